@@ -24,7 +24,7 @@ func TestRowsOfOneRunAreJoined(t *testing.T) {
 		t.Fatal(cases, err)
 	}
 	c := cases[0]
-	if len(c.Values) != 2 || c.Values[1].Name() != "tpot mean" || c.Values[1].Value != 8 || c.Extra["c"] != "2" || c.Line != 2 || !c.closed() || c.open() {
+	if len(c.Values) != 2 || c.Values[1].Name() != "tpot mean" || c.Values[1].Value != 8 || c.Extra["c"] != "2" || c.Line != 2 || !c.isClosedLoop() || c.hasRateStages() {
 		t.Errorf("%+v", c)
 	}
 }
@@ -55,8 +55,8 @@ func TestBundledMeasurementsAreUsable(t *testing.T) {
 			t.Errorf("line %d: source %s, trust %s", c.Line, c.Source, c.Trust)
 		}
 	}
-	if values < 4500 || len(bundled) > 1<<20 {
-		t.Errorf("%d figures in %d bytes", values, len(bundled))
+	if values < 4500 || len(bundledTable) > 1<<20 {
+		t.Errorf("%d figures in %d bytes", values, len(bundledTable))
 	}
 }
 
@@ -136,8 +136,8 @@ func TestSweepsCompleteTheirRows(t *testing.T) {
 	if c.TP != 2 || c.DP != 1 || c.ExpertEP != 2 || c.GPUs != 2 || c.MaxTokens != 2048 || c.Cache != "fp8" || c.Spread != sweepSpread || c.Doubt != "" {
 		t.Errorf("%+v", c)
 	}
-	if c := read("aic-silicon-sample,h200_sxm,meta-llama/Llama-3.1-70B,vllm,,agg,closed-loop,fp8,2,1,1,1024,1024,64,origin=2026-04-06.csv,2025-10-29"); c.engine() != "vllm" || c.MaxSeqs != 64 {
-		t.Errorf("%s, %+v", c.engine(), c)
+	if c := read("aic-silicon-sample,h200_sxm,meta-llama/Llama-3.1-70B,vllm,,agg,closed-loop,fp8,2,1,1,1024,1024,64,origin=2026-04-06.csv,2025-10-29"); c.presetName() != "vllm" || c.MaxSeqs != 64 {
+		t.Errorf("%s, %+v", c.presetName(), c)
 	}
 	const deepSeek = "aic-silicon-sample,b200_sxm,deepseek-ai/DeepSeek-R1,"
 	for row, want := range map[string]string{

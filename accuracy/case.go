@@ -44,7 +44,7 @@ type Case struct {
 	Feature  string // the feature under test, such as speculation
 	Baseline string // the Run without that feature
 
-	described *description
+	description *runDescription
 }
 
 // Value is one measurement.
@@ -59,15 +59,15 @@ type Value struct {
 // Name returns the metric and statistic, such as "ttft mean".
 func (v *Value) Name() string { return v.Metric + " " + v.Stat }
 
-// perValue lists the columns that vary within one configuration.
-var perValue = []string{"id", "metric", "stat", "value", "unit", "stage"}
+// perValueColumns lists the columns that vary within one configuration.
+var perValueColumns = []string{"id", "metric", "stat", "value", "unit", "stage"}
 
 //go:embed measured.csv.gz
-var bundled []byte
+var bundledTable []byte
 
 // Bundled returns the embedded cases. They are redistributable (see NOTICE), have trust A or B, and
 // exclude disaggregated runs.
-func Bundled() ([]*Case, error) { return Read("measured.csv.gz", bytes.NewReader(bundled)) }
+func Bundled() ([]*Case, error) { return Read("measured.csv.gz", bytes.NewReader(bundledTable)) }
 
 // Read reads a plain or gzipped table with one measurement per row, and groups the rows by
 // configuration. accuracy/README.md explains the columns. file is used only in errors.
@@ -84,28 +84,28 @@ func Read(file string, r io.Reader) ([]*Case, error) {
 	}
 
 	var cases []*Case
-	known := map[string]*Case{}
+	byKey := map[string]*Case{}
 	for r := range t.Rows() {
-		key := configuration(t, r)
-		if known[key] == nil {
-			known[key] = newCase(r)
-			cases = append(cases, known[key])
+		key := caseKey(t, r)
+		if byKey[key] == nil {
+			byKey[key] = newCase(r)
+			cases = append(cases, byKey[key])
 		}
-		known[key].Values = append(known[key].Values, Value{
+		byKey[key].Values = append(byKey[key].Values, Value{
 			ID: r.Word("id"), Metric: r.Text("metric"), Stat: r.Text("stat"), Value: r.Number("value"), Unit: r.Text("unit"), Stage: r.Word("stage"),
 		})
 	}
 	return cases, t.Err()
 }
 
-// configuration returns the key that groups rows into a case.
-func configuration(t *table.Table, r *table.Row) string {
+// caseKey returns the key that groups rows into a case.
+func caseKey(t *table.Table, r *table.Row) string {
 	if run := r.Word("run"); run != "" {
 		return run
 	}
 	var b strings.Builder
 	for _, name := range t.Header() {
-		if !slices.Contains(perValue, name) {
+		if !slices.Contains(perValueColumns, name) {
 			b.WriteString(r.Text(name))
 			b.WriteByte('|')
 		}
@@ -134,25 +134,25 @@ func newCase(r *table.Row) *Case {
 	if c.DP > 1 && c.TP == c.GPUs && c.TP%c.DP == 0 { // SGLang's --tp counts the GPUs of all ranks
 		c.TP /= c.DP
 	}
-	c.complete()
-	c.completeOverview()
-	c.completeOthers()
+	c.fillFromSweep()
+	c.fillFromTRTLLMOverview()
+	c.fillFromPublisherNotes()
 	return c
 }
 
-// publishers have several sources, whose names begin with the publisher's.
-var publishers = []string{"gpustack", "inferencex", "llm-d", "trtllm", "blis"}
+// multiSourcePublishers have several sources, whose names begin with the publisher's.
+var multiSourcePublishers = []string{"gpustack", "inferencex", "llm-d", "trtllm", "blis"}
 
 // Origin identifies the publisher who ran the case. AIConfigurator's sample mixes InferenceX's sweeps
 // with its own runs.
 func (c *Case) Origin() string {
 	switch {
-	case c.Source == sweptSource && strings.HasPrefix(c.Extra["origin"], "gap-analysis/"), c.Source == "aisimulate-evidence":
+	case c.Source == aicSampleSource && strings.HasPrefix(c.Extra["origin"], "gap-analysis/"), c.Source == "aisimulate-evidence":
 		return "aiconfigurator"
-	case c.Source == sweptSource:
+	case c.Source == aicSampleSource:
 		return "inferencex"
 	}
-	for _, name := range publishers {
+	for _, name := range multiSourcePublishers {
 		if strings.HasPrefix(c.Source, name+"-") {
 			return name
 		}
@@ -168,14 +168,14 @@ func ReadFiles(paths []string) (cases []*Case, err error) {
 		if err != nil {
 			return nil, err
 		}
-		more, err := Read(path, bytes.NewReader(text))
+		fileCases, err := Read(path, bytes.NewReader(text))
 		if err == nil {
-			err = describe(more, filepath.Join(filepath.Dir(path), runsFile))
+			err = attachDescriptions(fileCases, filepath.Join(filepath.Dir(path), runsFile))
 		}
 		if err != nil {
 			return nil, err
 		}
-		cases = append(cases, more...)
+		cases = append(cases, fileCases...)
 	}
 	return cases, nil
 }

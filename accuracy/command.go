@@ -14,9 +14,9 @@ import (
 // commandKey is the entry of [Case].Extra that holds the server's command line.
 const commandKey = "server_command"
 
-// commanded adds the settings of a case that states its server's command. The command stands above the
+// addCommandSettings adds the settings of a case that states its server's command. The command stands above the
 // columns. The entries base_model and base_weights name a checkpoint that the catalogue lacks.
-func (c *Case) commanded(s *settings) error {
+func (c *Case) addCommandSettings(s *settingList) error {
 	gpu, err := hardware.Find(c.Hardware)
 	if err != nil {
 		return fmt.Errorf("hardware %s: not in the catalogue", c.Hardware)
@@ -38,7 +38,7 @@ func (c *Case) commanded(s *settings) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", commandKey, err)
 	}
-	if err := c.server(s); err != nil {
+	if err := c.addEngineSettings(s); err != nil {
 		return err
 	}
 	for _, f := range flags.Settings {
@@ -46,21 +46,21 @@ func (c *Case) commanded(s *settings) error {
 	}
 	s.set("latency.gpu", gpu.Name)
 	s.set("latency.model_name", name)
-	s.set("cluster.num_instances", flags.Replicas*max(1, int(c.extra("replicas"))))
-	s.keepLast()
+	s.set("cluster.num_instances", flags.Replicas*max(1, int(c.extraNumber("replicas"))))
+	s.dropOverridden()
 	return nil
 }
 
-// keepLast drops the settings that a later one replaces.
-func (s *settings) keepLast() {
-	last := map[string]int{}
+// dropOverridden drops the settings that a later one replaces.
+func (s *settingList) dropOverridden() {
+	lastIndex := map[string]int{}
 	for i, pair := range *s {
 		key, _, _ := strings.Cut(pair, "=")
-		last[key] = i
+		lastIndex[key] = i
 	}
-	var kept settings
+	var kept settingList
 	for i, pair := range *s {
-		if key, _, _ := strings.Cut(pair, "="); last[key] == i {
+		if key, _, _ := strings.Cut(pair, "="); lastIndex[key] == i {
 			kept = append(kept, pair)
 		}
 	}

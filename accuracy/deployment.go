@@ -13,7 +13,7 @@ import (
 // Deploy returns the uncalibrated roofline setup of a case, or an error that names the unsupported
 // part. Of a prefill and a decode pool, it is the decode pool's.
 func Deploy(c *Case) (roofline.Setup, error) {
-	plan, err := c.plan()
+	plan, err := c.resolvePlan()
 	if err != nil {
 		return roofline.Setup{}, err
 	}
@@ -46,27 +46,27 @@ func modelName(name string) string {
 	return name
 }
 
-// preset returns the engine preset of a case.
-func (c *Case) preset() (roofline.Engine, error) { return roofline.FindEngine(c.engine()) }
+// enginePreset returns the engine preset of a case.
+func (c *Case) enginePreset() (roofline.Engine, error) { return roofline.FindEngine(c.presetName()) }
 
-// engine names the preset. The Splitwise profile of 2023 ran without CUDA graphs. The preset vllm-0.12 has the
+// presetName names the preset. The Splitwise profile of 2023 ran without CUDA graphs. The preset vllm-0.12 has the
 // host time of synchronous scheduling. Sources that give no version of vLLM date from before 0.13.
 // NIM 1.8 and builds that are named after a day of 2025 predate TensorRT-LLM 1.1.
-func (c *Case) engine() string {
+func (c *Case) presetName() string {
 	switch {
 	case c.Source == "splitwise-sim-profile":
 		return "vllm-eager"
 	case c.Engine == "transformers":
 		return "plain"
-	case c.Source == sweptSource && c.Mode == "disagg": // the version is Dynamo's
+	case c.Source == aicSampleSource && c.Mode == "disagg": // the version is Dynamo's
 		return c.Engine
-	case strings.Contains(c.Engine, "trtllm") && (c.before(1, 1) || c.Engine != "trtllm" || strings.Contains(c.Version, "2025")):
+	case strings.Contains(c.Engine, "trtllm") && (c.versionOlderThan(1, 1) || c.Engine != "trtllm" || strings.Contains(c.Version, "2025")):
 		return "trtllm-1.0"
-	case c.Engine == "sglang" && c.before(0, 5):
+	case c.Engine == "sglang" && c.versionOlderThan(0, 5):
 		return "sglang-0.4"
-	case c.Engine == "vllm" && c.before(0, 9):
+	case c.Engine == "vllm" && c.versionOlderThan(0, 9):
 		return "vllm-0.8"
-	case c.Engine == "vllm" && !c.Async && (c.Version == "" || c.before(0, 13)):
+	case c.Engine == "vllm" && !c.Async && (c.Version == "" || c.versionOlderThan(0, 13)):
 		return "vllm-0.12"
 	}
 	return c.Engine
@@ -77,17 +77,17 @@ func (c *Case) vllmVersion() string {
 	switch {
 	case c.Source == "splitwise-sim-profile", c.Engine == "transformers":
 		return "0.2" // of 2023
-	case c.Source == sweptSource && c.Mode == "disagg": // the version is Dynamo's
+	case c.Source == aicSampleSource && c.Mode == "disagg": // the version is Dynamo's
 		return ""
 	}
 	return c.Version
 }
 
-// before reports whether the case states an engine version that is older than major.minor.
-func (c *Case) before(major, minor int) bool {
-	var a, b int
-	n, _ := fmt.Sscanf(strings.TrimPrefix(c.Version, "v"), "%d.%d", &a, &b)
-	isOlder := a < major || a == major && b < minor
+// versionOlderThan reports whether the case states an engine version that is older than major.minor.
+func (c *Case) versionOlderThan(major, minor int) bool {
+	var caseMajor, caseMinor int
+	n, _ := fmt.Sscanf(strings.TrimPrefix(c.Version, "v"), "%d.%d", &caseMajor, &caseMinor)
+	isOlder := caseMajor < major || caseMajor == major && caseMinor < minor
 	return n == 2 && isOlder
 }
 
@@ -107,20 +107,20 @@ func Price(s roofline.Setup, calibrated bool) (latency.Model, error) {
 // checkpoint. Sources give a base model and a number format. Checkpoints with experts differ in the parts
 // that they quantise, which the catalogue knows by their names.
 func (c *Case) checkpoint(base string, m *arch.Model) (name, weights string, err error) {
-	own := m.Weights[arch.Experts]
-	if c.Weights == "" || c.Weights == "unspecified" || own == precision.MXFP4 { // sources call gpt-oss's only checkpoint nvfp4
+	nativeFormat := m.Weights[arch.Experts]
+	if c.Weights == "" || c.Weights == "unspecified" || nativeFormat == precision.MXFP4 { // sources call gpt-oss's only checkpoint nvfp4
 		return base, "", nil
 	}
-	f, err := precision.Find(c.Weights)
+	format, err := precision.Find(c.Weights)
 	switch {
-	case err != nil, f == own, f == precision.FP8 && own == precision.FP8Block:
+	case err != nil, format == nativeFormat, format == precision.FP8 && nativeFormat == precision.FP8Block:
 		return base, "", err
 	case m.MoE():
-		name = base + "-" + f.Name
-		_, unknown := arch.Find(name)
-		if unknown == nil {
+		name = base + "-" + format.Name
+		_, findErr := arch.Find(name)
+		if findErr == nil {
 			return name, "", nil
 		}
 	}
-	return base, f.Name, nil
+	return base, format.Name, nil
 }

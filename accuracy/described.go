@@ -17,34 +17,34 @@ import (
 // runsFile lies beside a table of measurements whose rows name a run.
 const runsFile = "runs.jsonl"
 
-// standIns describes published runs whose table comes without a [runsFile]. Their loads and settings are
+// standInRuns describes published runs whose table comes without a [runsFile]. Their loads and settings are
 // partly guessed, so they check what a feature gains, and nothing is fitted to them.
 //
 //go:embed runs.jsonl
-var standIns []byte
+var standInRuns []byte
 
-// standIn is the entry of [Case].Extra that marks a run with such a description.
-const standIn = "stand_in"
+// standInKey is the entry of [Case].Extra that marks a run with such a description.
+const standInKey = "stand_in"
 
-// description is a line of [runsFile]: a run that the columns of a table cannot describe.
-type description struct {
+// runDescription is a line of [runsFile]: a run that the columns of a table cannot describe.
+type runDescription struct {
 	Run     string         `json:"run"`
-	Load    load           `json:"load"`
+	Load    loadSpec       `json:"load"`
 	Config  map[string]any `json:"config"` // as in a configuration file
 	Assumed []string       `json:"assumed"`
 }
 
 // readDescriptions reads the runs by name. file is used only in errors.
-func readDescriptions(file string, text []byte) (map[string]*description, error) {
-	runs := map[string]*description{}
+func readDescriptions(file string, text []byte) (map[string]*runDescription, error) {
+	runs := map[string]*runDescription{}
 	for i, line := range bytes.Split(text, []byte("\n")) {
 		if len(bytes.TrimSpace(line)) == 0 {
 			continue
 		}
-		d := &description{}
+		d := &runDescription{}
 		err := decodeStrictly(line, d)
 		if err == nil {
-			err = d.Load.check()
+			err = d.Load.validate()
 		}
 		if err == nil && runs[d.Run] != nil {
 			err = usererr.New("an earlier line already describes the run %q", d.Run).Remedy("Give each run its own name.")
@@ -57,13 +57,13 @@ func readDescriptions(file string, text []byte) (map[string]*description, error)
 	return runs, nil
 }
 
-// describe gives the cases that name a run its description from a file.
-func describe(cases []*Case, path string) error {
+// attachDescriptions gives the cases that name a run its description from a file.
+func attachDescriptions(cases []*Case, path string) error {
 	if !slices.ContainsFunc(cases, func(c *Case) bool { return c.Run != "" }) {
 		return nil
 	}
 	text, err := textfile.ReadFile(path)
-	if errors.Is(err, fs.ErrNotExist) && describeByStandIns(cases) {
+	if errors.Is(err, fs.ErrNotExist) && attachStandIns(cases) {
 		return nil
 	}
 	if err != nil {
@@ -74,22 +74,22 @@ func describe(cases []*Case, path string) error {
 		return err
 	}
 	for _, c := range cases {
-		c.described = runs[c.Run]
-		if c.Run != "" && c.described == nil {
+		c.description = runs[c.Run]
+		if c.Run != "" && c.description == nil {
 			return usererr.New("%s has no run %q, which line %d of the table names", path, c.Run, c.Line)
 		}
 	}
 	return nil
 }
 
-// describeByStandIns reports whether any of the cases is among the [standIns]. The other named runs are
+// attachStandIns reports whether any of the cases is among the [standInRuns]. The other named runs are
 // left out.
-func describeByStandIns(cases []*Case) (found bool) {
-	runs, _ := readDescriptions(runsFile, standIns) // a test reads them
+func attachStandIns(cases []*Case) (found bool) {
+	runs, _ := readDescriptions(runsFile, standInRuns) // a test reads them
 	for _, c := range cases {
-		c.described = runs[c.Run]
-		if c.described != nil {
-			c.Extra[standIn] = "yes"
+		c.description = runs[c.Run]
+		if c.description != nil {
+			c.Extra[standInKey] = "yes"
 			found = true
 		} else if c.Run != "" {
 			c.Doubt = "the run is not described"
@@ -98,11 +98,11 @@ func describeByStandIns(cases []*Case) (found bool) {
 	return found
 }
 
-// flatten sets each key of a section of a configuration.
-func (s *settings) flatten(prefix string, section map[string]any) {
+// addSection sets each key of a section of a configuration.
+func (s *settingList) addSection(prefix string, section map[string]any) {
 	for _, key := range slices.Sorted(maps.Keys(section)) {
 		if inner, ok := section[key].(map[string]any); ok && len(inner) > 0 {
-			s.flatten(prefix+key+".", inner)
+			s.addSection(prefix+key+".", inner)
 			continue
 		}
 		text, _ := json.Marshal(section[key]) // it came from JSON

@@ -10,12 +10,12 @@ import (
 )
 
 func TestStandInsCanBeSimulated(t *testing.T) {
-	runs, err := readDescriptions(runsFile, standIns)
+	runs, err := readDescriptions(runsFile, standInRuns)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for name, d := range runs {
-		if _, err := (&Case{described: d}).plan(); err != nil {
+		if _, err := (&Case{description: d}).resolvePlan(); err != nil {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

@@ -27,42 +27,42 @@ type PoolSplit struct {
 	Power float64
 }
 
-// nudge is the factor by which the first pool is slowed down to find its Power.
-const nudge = 1.1
+// slowdownFactor is the factor by which the first pool is slowed down to find its Power.
+const slowdownFactor = 1.1
 
 // split explains the prediction of v. nudged holds the figures of the slowed-down run, or is nil.
-func (t *timelines) split(v *Value, f, nudged *figures) *Split {
-	s, ms := &Split{}, f.ms(v)
+func (t *passTimelines) split(v *Value, predicted, slowed *predictions) *Split {
+	split, totalMs := &Split{}, predicted.timeMs(v)
 	for i := range t.pools {
-		s.Pools = append(s.Pools, PoolSplit{Setup: t.pools[i].setup, Power: 1})
+		split.Pools = append(split.Pools, PoolSplit{Setup: t.pools[i].setup, Power: 1})
 	}
-	first, later := v.Metric == "ttft" || v.Metric == "request_latency", v.Metric == "tpot" || v.Metric == "itl" || v.Metric == "request_latency"
-	list := f.calls.stage(v.Stage)
-	for i := range list {
-		c := &list[i]
-		if first {
-			t.instances[c.first].between(&s.Pools[c.first.pool].Parts, c.arrivalMs+c.frontMs, c.arrivalMs+c.ttftMs)
-			s.OtherMs += (c.frontMs + c.transferMs) / float64(len(list))
+	includesPrefill, includesDecode := v.Metric == "ttft" || v.Metric == "request_latency", v.Metric == "tpot" || v.Metric == "itl" || v.Metric == "request_latency"
+	calls := predicted.calls.inStage(v.Stage)
+	for i := range calls {
+		c := &calls[i]
+		if includesPrefill {
+			t.byInstance[c.prefillInstance].addTimeBetween(&split.Pools[c.prefillInstance.pool].Parts, c.arrivalMs+c.frontMs, c.arrivalMs+c.ttftMs)
+			split.OtherMs += (c.frontMs + c.transferMs) / float64(len(calls))
 		}
-		if later {
-			t.instances[c.last].between(&s.Pools[c.last.pool].Parts, c.arrivalMs+c.ttftMs, c.arrivalMs+c.e2eMs)
-		}
-	}
-	for i := range s.Pools {
-		if p := &s.Pools[i]; !(p.Parts.Ms() > 0) {
-			p.Parts = t.pools[i].all
+		if includesDecode {
+			t.byInstance[c.decodeInstance].addTimeBetween(&split.Pools[c.decodeInstance.pool].Parts, c.arrivalMs+c.ttftMs, c.arrivalMs+c.e2eMs)
 		}
 	}
-	s.OtherMs = min(s.OtherMs, 0.95*ms) // a median may lie below the mean of its parts
-	s.PassMs, s.FrontMs = ms-s.OtherMs, min(s.OtherMs, s.Pools[0].Setup.FrontMs)
-	s.OtherMs -= s.FrontMs
-	if nudged != nil {
-		s.Pools[0].Power = math.Log(max(0.5, 1+(nudged.ms(v)-ms)/s.PassMs)) / math.Log(nudge)
+	for i := range split.Pools {
+		if p := &split.Pools[i]; !(p.Parts.Ms() > 0) {
+			p.Parts = t.pools[i].totalMs
+		}
 	}
-	if len(s.Pools) > 1 { // slowing both pools scales the whole time
-		s.Pools[1].Power = 1 - s.Pools[0].Power
+	split.OtherMs = min(split.OtherMs, 0.95*totalMs) // a median may lie below the mean of its parts
+	split.PassMs, split.FrontMs = totalMs-split.OtherMs, min(split.OtherMs, split.Pools[0].Setup.FrontMs)
+	split.OtherMs -= split.FrontMs
+	if slowed != nil {
+		split.Pools[0].Power = math.Log(max(0.5, 1+(slowed.timeMs(v)-totalMs)/split.PassMs)) / math.Log(slowdownFactor)
 	}
-	return s
+	if len(split.Pools) > 1 { // slowing both pools scales the whole time
+		split.Pools[1].Power = 1 - split.Pools[0].Power
+	}
+	return split
 }
 
 // Features holds the measured times of a case and their parts. Weighted by the setup's factors, the
@@ -88,18 +88,18 @@ func FeaturesOf(c *Case) (Features, bool) {
 // the case cannot be compared, has two pools, or has neither TPOT nor run time. [Outcome.Split] has
 // none of these limits.
 func FeaturesAt(c *Case, s roofline.Setup) (Features, bool) {
-	f := Features{Setup: s}
-	weigh := func(_ *Case, own *roofline.Setup) {
-		own.Factors = s.Factors
-		own.FrontMs = s.FrontMs
-		own.Front = s.Front
+	features := Features{Setup: s}
+	weigh := func(_ *Case, poolSetup *roofline.Setup) {
+		poolSetup.Factors = s.Factors
+		poolSetup.FrontMs = s.FrontMs
+		poolSetup.Front = s.Front
 	}
 	samples := map[string]*fit.Sample{
-		"tpot mean": &f.Token, "itl mean": &f.Token, "ttft mean": &f.First,
-		"run_time total": &f.Run, singleRate: &f.Run, "output_throughput total": &f.Run, "output_throughput_per_gpu total": &f.Run,
+		"tpot mean": &features.Token, "itl mean": &features.Token, "ttft mean": &features.First,
+		"run_time total": &features.Run, singleRequestThroughput: &features.Run, "output_throughput total": &features.Run, "output_throughput_per_gpu total": &features.Run,
 	}
-	if c.static() {
-		samples["request_latency mean"] = &f.Run
+	if c.isStaticBatch() {
+		samples["request_latency mean"] = &features.Run
 	}
 	for _, o := range predictCase(context.Background(), c, Options{Weigh: weigh, Split: true}) {
 		sample, split := samples[o.Value.Name()], o.Split
@@ -114,5 +114,5 @@ func FeaturesAt(c *Case, s roofline.Setup) (Features, bool) {
 			sample.Parts[roofline.Groups] = split.FrontMs / s.FrontMs * roofline.FrontMs
 		}
 	}
-	return f, f.Token.Value+f.Run.Value > 0
+	return features, features.Token.Value+features.Run.Value > 0
 }

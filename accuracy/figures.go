@@ -11,58 +11,58 @@ import (
 	"github.com/reprise-sim/reprise/latency/fit"
 )
 
-// figures holds the predictions for a case.
-type figures struct {
-	calls        calls
-	stages       map[string]map[string]float64 // by [Value.Stage] and [Value.Name], in ms, tokens/s or blocks
-	wave, steady float64                       // mean times to first token, ms
+// predictions holds the predictions for a case.
+type predictions struct {
+	calls                    callResults
+	byStage                  map[string]map[string]float64 // by [Value.Stage] and [Value.Name], in ms, tokens/s or blocks
+	waveTTFTMs, steadyTTFTMs float64                       // mean times to first token, ms
 }
 
-// of returns the prediction for v, in the unit of v.
-func (f *figures) of(v *Value) (float64, bool) {
-	p := f.stages[v.Stage][v.Name()]
+// valueFor returns the prediction for v, in the unit of v.
+func (p *predictions) valueFor(v *Value) (float64, bool) {
+	value := p.byStage[v.Stage][v.Name()]
 	if v.Unit == "s" {
-		p /= 1000
+		value /= 1000
 	}
-	return p, p > 0
+	return value, value > 0
 }
 
-// rate reports whether a larger value means a faster server.
-func (v *Value) rate() bool { return strings.Contains(v.Metric, "throughput") }
+// isThroughput reports whether a larger value means a faster server.
+func (v *Value) isThroughput() bool { return strings.Contains(v.Metric, "throughput") }
 
-// ms returns the prediction for v as a time.
-func (f *figures) ms(v *Value) float64 {
-	if v.rate() {
-		return f.stages[v.Stage]["run_time total"]
+// timeMs returns the prediction for v as a time.
+func (p *predictions) timeMs(v *Value) float64 {
+	if v.isThroughput() {
+		return p.byStage[v.Stage]["run_time total"]
 	}
-	return f.stages[v.Stage][v.Name()]
+	return p.byStage[v.Stage][v.Name()]
 }
 
-// figuresOf summarises the calls of a run, for each stage that the case has a value of.
-func figuresOf(c *Case, plan *run.Plan, list calls) *figures {
-	f := &figures{calls: list, stages: map[string]map[string]float64{}}
+// predictionsOf summarises the calls of a run, for each stage that the case has a value of.
+func predictionsOf(c *Case, plan *run.Plan, calls callResults) *predictions {
+	p := &predictions{calls: calls, byStage: map[string]map[string]float64{}}
 	for _, v := range c.Values {
-		if f.stages[v.Stage] != nil {
+		if p.byStage[v.Stage] != nil {
 			continue
 		}
-		if own := list.stage(v.Stage); c.static() {
-			f.stages[v.Stage] = staticFigures(&list[0])
-		} else if len(own) > 0 {
-			f.stages[v.Stage] = servedFigures(plan, own.all())
+		if stageCalls := calls.inStage(v.Stage); c.isStaticBatch() {
+			p.byStage[v.Stage] = staticBatchMetrics(&calls[0])
+		} else if len(stageCalls) > 0 {
+			p.byStage[v.Stage] = servedMetrics(plan, stageCalls.aggregate())
 		}
 	}
-	if n := plan.Arrival.Concurrency; n != nil && *n < len(list) {
-		f.wave, f.steady = Mean(list[:*n].all().TTFT), Mean(list[*n:].all().TTFT)
+	if n := plan.Arrival.Concurrency; n != nil && *n < len(calls) {
+		p.waveTTFTMs, p.steadyTTFTMs = Mean(calls[:*n].aggregate().TTFT), Mean(calls[*n:].aggregate().TTFT)
 	}
-	return f
+	return p
 }
 
-// servedFigures returns the figures of a simulated run.
-func servedFigures(plan *run.Plan, r *Served) map[string]float64 {
-	byName := throughputs(plan, r.prompts, r.Tokens, r.ClockMs)
-	maps.Copy(byName, summary(r))
-	byName["prefix_hit_rate mean"] = 100 * float64(r.cached) / float64(r.prompts)
-	byName["ttft first"], byName["task_time mean"] = r.TTFT[0], r.taskMs
+// servedMetrics returns the figures of a simulated run.
+func servedMetrics(plan *run.Plan, r *Served) map[string]float64 {
+	byName := throughputs(plan, r.promptTokens, r.Tokens, r.ClockMs)
+	maps.Copy(byName, latencyStats(r))
+	byName["prefix_hit_rate mean"] = 100 * float64(r.cachedTokens) / float64(r.promptTokens)
+	byName["ttft first"], byName["task_time mean"] = r.TTFT[0], r.meanTaskMs
 	return byName
 }
 
@@ -82,8 +82,8 @@ func throughputs(plan *run.Plan, prompts, outputs int64, ms float64) map[string]
 	return byName
 }
 
-// summary returns the latency statistics of a run by name.
-func summary(r *Served) map[string]float64 {
+// latencyStats returns the latency statistics of a run by name.
+func latencyStats(r *Served) map[string]float64 {
 	byName := map[string]float64{}
 	for name, list := range map[string][]float64{"ttft": r.TTFT, "tpot": r.TPOT, "request_latency": r.E2E} {
 		byName[name+" mean"] = Mean(list)
@@ -95,8 +95,8 @@ func summary(r *Served) map[string]float64 {
 	return byName
 }
 
-// staticFigures returns the figures of a static batch.
-func staticFigures(batch *call) map[string]float64 {
+// staticBatchMetrics returns the figures of a static batch.
+func staticBatchMetrics(batch *callResult) map[string]float64 {
 	byName := map[string]float64{}
 	for _, stat := range []string{" mean", " median", " value"} {
 		byName["prefill_time"+stat], byName["first_token_latency"+stat] = batch.ttftMs, batch.ttftMs
@@ -105,26 +105,26 @@ func staticFigures(batch *call) map[string]float64 {
 	return byName
 }
 
-// steadyFigures returns the figures of a load of steady decodes.
-func steadyFigures(l *load, m latency.Model) (*figures, error) {
-	batch, err := staticBatch(&Case{Batch: l.Requests, Input: int(l.Input.least()), Output: 1 + int(l.Output.least())}, m, nil)
+// predictSteadyDecodes returns the figures of a load of steady decodes.
+func predictSteadyDecodes(l *loadSpec, m latency.Model) (*predictions, error) {
+	batch, err := predictStaticBatch(&Case{Batch: l.Requests, Input: int(l.Input.lowOrMean()), Output: 1 + int(l.Output.lowOrMean())}, m, nil)
 	if err != nil {
 		return nil, err
 	}
 	stepMs := batch[0].tpotMs
 	byName := map[string]float64{"tpot mean": stepMs, "output_throughput total": 1000 * float64(l.Requests) / stepMs}
-	return &figures{stages: map[string]map[string]float64{"": byName}}, nil
+	return &predictions{byStage: map[string]map[string]float64{"": byName}}, nil
 }
 
-// blocksOnly reports whether a case has only KV block counts.
-func (c *Case) blocksOnly() bool {
+// hasOnlyBlockCounts reports whether a case has only KV block counts.
+func (c *Case) hasOnlyBlockCounts() bool {
 	return !slices.ContainsFunc(c.Values, func(v Value) bool { return v.Metric != "kv_blocks" })
 }
 
-// blocks predicts the number of KV blocks.
-func blocks(p *run.Pool) (*figures, error) {
+// predictKVBlocks predicts the number of KV blocks.
+func predictKVBlocks(p *run.Pool) (*predictions, error) {
 	if p.Shortage != nil {
 		return nil, fmt.Errorf("capacity: %w", p.Shortage)
 	}
-	return &figures{stages: map[string]map[string]float64{"": {"kv_blocks value": float64(p.Memory.Blocks)}}}, nil
+	return &predictions{byStage: map[string]map[string]float64{"": {"kv_blocks value": float64(p.Memory.Blocks)}}}, nil
 }

@@ -9,12 +9,12 @@ import (
 	"github.com/reprise-sim/reprise/latency/hardware"
 )
 
-// writeHost writes a temporary GPU file for a run on PCIe cards in NVIDIA's own servers, whose links are fast.
+// writeGPUFile writes a temporary GPU file for a run on PCIe cards in NVIDIA's own servers, whose links are fast.
 // The path is "" for other runs.
-func (c *Case) writeHost() (path string, err error) {
-	gpu, unknown := hardware.Find(c.Hardware)
+func (c *Case) writeGPUFile() (path string, err error) {
+	gpu, findErr := hardware.Find(c.Hardware)
 	byNVIDIA := c.Origin() == "trtllm" || c.Origin() == "aiconfigurator" || strings.HasPrefix(c.Source, "nvidia-")
-	if unknown != nil || !byNVIDIA || !support.JoinedByPCIe(&gpu) {
+	if findErr != nil || !byNVIDIA || !support.JoinedByPCIe(&gpu) {
 		return "", nil
 	}
 	f, err := os.CreateTemp("", "reprise-*.csv")

@@ -12,11 +12,11 @@ import (
 // memoryError reports that the estimate of the memory may leave too little KV cache for a run.
 type memoryError struct{ error }
 
-// leastCaches returns the settings that give each pool room for the longest request, which the measured
+// minCacheSettings returns the settings that give each pool room for the longest request, which the measured
 // server evidently had. It returns none for weights beyond the whole GPU, since the description is then wrong.
-func (c *Case) leastCaches() (set []string) {
-	const key, plenty = "engine.num_gpu_blocks=", 1 << 24
-	plan, err := c.plan(fmt.Sprint(key, plenty))
+func (c *Case) minCacheSettings() (overrides []string) {
+	const key, plentyOfBlocks = "engine.num_gpu_blocks=", 1 << 24
+	plan, err := c.resolvePlan(fmt.Sprint(key, plentyOfBlocks))
 	if err != nil {
 		return nil
 	}
@@ -25,19 +25,19 @@ func (c *Case) leastCaches() (set []string) {
 		if p.Memory == nil || p.Memory.Weights >= p.Memory.Total {
 			return nil
 		}
-		blocks := sort.Search(plenty, func(n int) bool {
+		blocks := sort.Search(plentyOfBlocks, func(n int) bool {
 			p.Engine.NumGPUBlocks = n
 			return n > 1 && p.Longest() > longest+longest/16 // schedulers keep a little free
 		})
 		if blocks > p.Memory.Blocks {
-			set = append(set, fmt.Sprint(sectionOf(&p), key, blocks))
+			overrides = append(overrides, fmt.Sprint(poolKeyPrefix(&p), key, blocks))
 		}
 	}
-	return set
+	return overrides
 }
 
-// sectionOf returns the prefix of a pool's own keys.
-func sectionOf(p *run.Pool) string {
+// poolKeyPrefix returns the prefix of a pool's own keys.
+func poolKeyPrefix(p *run.Pool) string {
 	if p.Role == metrics.Aggregated {
 		return ""
 	}
@@ -47,11 +47,11 @@ func sectionOf(p *run.Pool) string {
 // longestRequest returns the most tokens of a prompt with its output.
 func (c *Case) longestRequest() int {
 	longest := c.Input + c.Output
-	requests, err := c.load()
-	if err != nil || c.static() || requests.Kind == steady {
+	requests, err := c.loadSpec()
+	if err != nil || c.isStaticBatch() || requests.Kind == kindSteadyDecodes {
 		return longest
 	}
-	_ = trace.Each(requests.trace(), func(task *trace.Task) error { // a generated trace has no errors
+	_ = trace.Each(requests.generateTrace(), func(task *trace.Task) error { // a generated trace has no errors
 		for i := range task.Nodes {
 			longest = max(longest, int(task.Nodes[i].InputTokens)+int(task.Nodes[i].OutputTokens))
 		}

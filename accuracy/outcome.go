@@ -41,7 +41,7 @@ func (o *Outcome) Error() float64 { return o.Predicted/o.Value.Value - 1 }
 
 // Slower returns the predicted over the measured time; for a throughput, that of the run.
 func (o *Outcome) Slower() float64 {
-	if o.Value.rate() {
+	if o.Value.isThroughput() {
 		return o.Value.Value / o.Predicted
 	}
 	return o.Predicted / o.Value.Value
@@ -87,149 +87,149 @@ func Predict(ctx context.Context, cases []*Case, o Options) ([]Outcome, error) {
 	return slices.Concat(byCase...), ctx.Err()
 }
 
-func predictCase(ctx context.Context, c *Case, o Options) []Outcome {
-	t := trial{Case: c, Options: o}
-	err := t.run(ctx)
-	if errors.As(err, new(memoryError)) && !c.blocksOnly() {
-		t = trial{Case: c, Options: o}
-		err = t.run(ctx, c.leastCaches()...)
+func predictCase(ctx context.Context, c *Case, opts Options) []Outcome {
+	predictor := casePredictor{Case: c, Options: opts}
+	err := predictor.run(ctx)
+	if errors.As(err, new(memoryError)) && !c.hasOnlyBlockCounts() {
+		predictor = casePredictor{Case: c, Options: opts}
+		err = predictor.run(ctx, c.minCacheSettings()...)
 	}
-	list := make([]Outcome, len(c.Values))
+	outcomes := make([]Outcome, len(c.Values))
 	for i, v := range c.Values {
-		list[i] = Outcome{Case: c, Value: v, Deployments: t.deployments, Calibrated: t.ranged, Experts: t.experts}
+		outcomes[i] = Outcome{Case: c, Value: v, Deployments: predictor.deployments, Calibrated: predictor.calibrationApplies, Experts: predictor.isMoE}
 		if err != nil {
-			list[i].LeftOut = usererr.Of(err).Statement()
+			outcomes[i].LeftOut = usererr.Of(err).Statement()
 			continue
 		}
-		p, ok := t.figures.of(&v)
+		predicted, ok := predictor.predictions.valueFor(&v)
 		switch {
 		case c.FirstDoubt != "" && v.Metric == "ttft":
-			list[i].LeftOut = c.FirstDoubt
+			outcomes[i].LeftOut = c.FirstDoubt
 		case !ok, v.Value == 0:
-			list[i].LeftOut = fmt.Sprintf("%s of %s: nothing to compare with", v.Name(), c.Mode)
+			outcomes[i].LeftOut = fmt.Sprintf("%s of %s: nothing to compare with", v.Name(), c.Mode)
 		default:
-			list[i].Predicted = p
-			list[i].WaveMs, list[i].SteadyMs = t.figures.wave, t.figures.steady
-			if t.passes != nil {
-				list[i].Split = t.passes.split(&v, t.figures, t.nudged)
+			outcomes[i].Predicted = predicted
+			outcomes[i].WaveMs, outcomes[i].SteadyMs = predictor.predictions.waveTTFTMs, predictor.predictions.steadyTTFTMs
+			if predictor.timelines != nil {
+				outcomes[i].Split = predictor.timelines.split(&v, predictor.predictions, predictor.slowedPredictions)
 			}
 		}
 	}
-	return list
+	return outcomes
 }
 
-// trial is the prediction of one case.
-type trial struct {
+// casePredictor is the prediction of one case.
+type casePredictor struct {
 	*Case
 	Options
 
-	plan            *run.Plan
-	deployments     []calibration.Deployment // by pool
-	ranged, experts bool
-	figures, nudged *figures
-	passes          *timelines // nil without [Options].Split
+	plan                           *run.Plan
+	deployments                    []calibration.Deployment // by pool
+	calibrationApplies, isMoE      bool
+	predictions, slowedPredictions *predictions
+	timelines                      *passTimelines // nil without [Options].Split
 }
 
 // run fills in the results. set holds settings beside the case's own.
-func (t *trial) run(ctx context.Context, set ...string) (err error) {
-	if err := t.comparable(); err != nil {
+func (p *casePredictor) run(ctx context.Context, overrides ...string) (err error) {
+	if err := p.checkComparable(); err != nil {
 		return err
 	}
-	requests, unknown := t.load()
-	if t.blocksOnly() {
-		unknown = nil
+	requests, loadErr := p.loadSpec()
+	if p.hasOnlyBlockCounts() {
+		loadErr = nil
 	}
-	t.plan, err = t.Case.plan(set...)
-	if err != nil || unknown != nil {
-		return cmp.Or(err, unknown)
+	p.plan, err = p.Case.resolvePlan(overrides...)
+	if err != nil || loadErr != nil {
+		return cmp.Or(err, loadErr)
 	}
-	if err := t.price(); err != nil {
+	if err := p.buildLatencyModels(); err != nil {
 		return err
 	}
-	if t.blocksOnly() {
-		t.figures, err = blocks(&t.plan.Pools[0])
+	if p.hasOnlyBlockCounts() {
+		p.predictions, err = predictKVBlocks(&p.plan.Pools[0])
 		return err
 	}
-	if t.passes == nil {
-		t.figures, err = t.send(ctx, requests, nil)
+	if p.timelines == nil {
+		p.predictions, err = p.simulateLoad(ctx, requests, nil)
 		return err
 	}
-	t.figures, err = t.send(ctx, requests, t.passes)
+	p.predictions, err = p.simulateLoad(ctx, requests, p.timelines)
 	if err != nil {
 		return err
 	}
 	hasNoRate := requests.Rate == 0 && requests.Stages == nil
-	if len(t.plan.Pools) == 1 && hasNoRate {
+	if len(p.plan.Pools) == 1 && hasNoRate {
 		return nil
 	}
-	first := &t.plan.Pools[0]
-	first.Model, err = latency.Scale(t.passes.pools[0].model, cmp.Or(first.Latency.Speedup, 1)/nudge, first.Latency.DecodeSpeedup)
+	firstPool := &p.plan.Pools[0]
+	firstPool.Model, err = latency.Scale(p.timelines.pools[0].model, cmp.Or(firstPool.Latency.Speedup, 1)/slowdownFactor, firstPool.Latency.DecodeSpeedup)
 	if err == nil {
-		t.nudged, err = t.send(ctx, requests, nil)
+		p.slowedPredictions, err = p.simulateLoad(ctx, requests, nil)
 	}
 	return err
 }
 
-// splittable reports whether a fit can use the run's times.
-func (t *trial) splittable() bool {
-	return t.Extra[standIn] == "" && (t.described == nil || t.described.Load.Kind != steady)
+// canSplit reports whether a fit can use the run's times.
+func (p *casePredictor) canSplit() bool {
+	return p.Extra[standInKey] == "" && (p.description == nil || p.description.Load.Kind != kindSteadyDecodes)
 }
 
-// price gives each pool its latency model, as [run.Plan.BuildModels] would but for [Options].Weigh.
-func (t *trial) price() error {
-	if t.Split && len(t.plan.Buckets) == 1 && !t.blocksOnly() && t.splittable() {
-		t.passes = &timelines{instances: map[place]*timeline{}}
+// buildLatencyModels gives each pool its latency model, as [run.Plan.BuildModels] would but for [Options].Weigh.
+func (p *casePredictor) buildLatencyModels() error {
+	if p.Split && len(p.plan.Buckets) == 1 && !p.hasOnlyBlockCounts() && p.canSplit() {
+		p.timelines = &passTimelines{byInstance: map[instanceKey]*instanceTimeline{}}
 	}
-	for i := range t.plan.Pools {
-		p := &t.plan.Pools[i]
-		if p.Latency.Model != "roofline" {
-			return usererr.Invalid("the latency model", p.Latency.Model, "the roofline of a GPU and a language model")
+	for i := range p.plan.Pools {
+		pool := &p.plan.Pools[i]
+		if pool.Latency.Model != "roofline" {
+			return usererr.Invalid("the latency model", pool.Latency.Model, "the roofline of a GPU and a language model")
 		}
-		if !t.Calibrated || t.Weigh != nil {
-			p.Latency.Calibration = "off"
+		if !p.Calibrated || p.Weigh != nil {
+			pool.Latency.Calibration = "off"
 		}
-		s, err := p.Roofline()
+		setup, err := pool.Roofline()
 		if err != nil {
 			return err
 		}
-		if t.Weigh != nil {
-			t.Weigh(t.Case, &s)
+		if p.Weigh != nil {
+			p.Weigh(p.Case, &setup)
 		}
-		m, err := roofline.New(s)
+		model, err := roofline.New(setup)
 		if err == nil {
-			p.Model, err = latency.Scale(m, p.Latency.Speedup, p.Latency.DecodeSpeedup)
+			pool.Model, err = latency.Scale(model, pool.Latency.Speedup, pool.Latency.DecodeSpeedup)
 		}
 		if err != nil {
 			return err
 		}
-		d := s.Describe(int64(t.Input))
-		d.Traits |= t.plan.Traits(p)
-		t.deployments = append(t.deployments, d)
-		t.ranged = s.Ranged
-		t.experts = s.Deployment.Model.MoE()
-		if t.passes != nil {
-			t.passes.pools = append(t.passes.pools, poolShares{setup: &s, model: m, known: map[passKind]*roofline.Parts{}})
+		d := setup.Describe(int64(p.Input))
+		d.Traits |= p.plan.Traits(pool)
+		p.deployments = append(p.deployments, d)
+		p.calibrationApplies = setup.Ranged
+		p.isMoE = setup.Deployment.Model.MoE()
+		if p.timelines != nil {
+			p.timelines.pools = append(p.timelines.pools, poolBreakdown{setup: &setup, model: model, fractionsByBucket: map[passBucket]*roofline.Parts{}})
 		}
 	}
 	return nil
 }
 
-// send runs the requests on the plan.
-func (t *trial) send(ctx context.Context, requests *load, passes cluster.PassObserver) (_ *figures, err error) {
-	var list calls
-	if requests.Kind == steady {
-		return steadyFigures(requests, t.plan.Pools[0].Model)
+// simulateLoad runs the requests on the plan.
+func (p *casePredictor) simulateLoad(ctx context.Context, requests *loadSpec, passes cluster.PassObserver) (_ *predictions, err error) {
+	var calls callResults
+	if requests.Kind == kindSteadyDecodes {
+		return predictSteadyDecodes(requests, p.plan.Pools[0].Model)
 	}
-	if t.static() {
-		list, err = staticBatch(t.Case, t.plan.Pools[0].Model, passes)
+	if p.isStaticBatch() {
+		calls, err = predictStaticBatch(p.Case, p.plan.Pools[0].Model, passes)
 	} else {
-		list, err = serve(ctx, t.plan, requests.trace(), passes)
+		calls, err = simulateTrace(ctx, p.plan, requests.generateTrace(), passes)
 	}
 	if err != nil {
 		return nil, err
 	}
-	if requests.Kind == repeats {
-		list = list.stage("1")
+	if requests.Kind == kindRepeats {
+		calls = calls.inStage("1")
 	}
-	return figuresOf(t.Case, t.plan, list), nil
+	return predictionsOf(p.Case, p.plan, calls), nil
 }

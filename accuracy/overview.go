@@ -8,10 +8,10 @@ import (
 	"github.com/reprise-sim/reprise/latency/precision"
 )
 
-// completeOverview adds the settings of TensorRT-LLM's throughput tables. They are in the
+// fillFromTRTLLMOverview adds the settings of TensorRT-LLM's throughput tables. They are in the
 // section "Reproducing Benchmarked Results" of its performance overview (commits 00f37686aa85
 // and 03e27c7d5ff0), not in the tables.
-func (c *Case) completeOverview() {
+func (c *Case) fillFromTRTLLMOverview() {
 	if !strings.HasPrefix(c.Source, "trtllm-perf-overview") {
 		return
 	}

@@ -18,14 +18,14 @@ import (
 	"github.com/reprise-sim/reprise/trace/formats"
 )
 
-// recording is the run.json of a recorded run: its server settings and latency model.
-type recording struct {
+// recordedConfig is the run.json of a recorded run: its server settings and latency model.
+type recordedConfig struct {
 	Name    string           `json:"name"`
 	Engine  engine.Settings  `json:"engine"`
 	Latency latency.Settings `json:"latency"`
 }
 
-func (r *recording) read(path string) error {
+func (r *recordedConfig) read(path string) error {
 	f, err := os.Open(path)
 	if err != nil {
 		return err
@@ -43,57 +43,57 @@ func (r *recording) read(path string) error {
 // workload.jsonl (requests in Mooncake format), requests.jsonl (send, first-token and last-token
 // times), and any tables or GPU file that run.json names.
 func Recorded(folder string) ([]Outcome, error) {
-	r := recording{Engine: engine.Defaults(), Latency: latency.Defaults()}
-	if err := r.read(filepath.Join(folder, "run.json")); err != nil {
+	cfg := recordedConfig{Engine: engine.Defaults(), Latency: latency.Defaults()}
+	if err := cfg.read(filepath.Join(folder, "run.json")); err != nil {
 		return nil, err
 	}
-	if r.Latency.Path != "" {
-		r.Latency.Path = filepath.Join(folder, r.Latency.Path)
+	if cfg.Latency.Path != "" {
+		cfg.Latency.Path = filepath.Join(folder, cfg.Latency.Path)
 	}
-	if filepath.Ext(r.Latency.GPU) == ".csv" {
-		r.Latency.GPU = filepath.Join(folder, r.Latency.GPU)
+	if filepath.Ext(cfg.Latency.GPU) == ".csv" {
+		cfg.Latency.GPU = filepath.Join(folder, cfg.Latency.GPU)
 	}
 	measured, err := readRequests(filepath.Join(folder, "requests.jsonl"))
 	if err != nil {
 		return nil, err
 	}
-	m, err := latency.NewFor(r.Latency, latency.Deployment{
-		Backend: r.Engine.Backend, TensorParallel: r.Engine.TensorParallelSize, DataParallel: r.Engine.DPSize,
+	model, err := latency.NewFor(cfg.Latency, latency.Deployment{
+		Backend: cfg.Engine.Backend, TensorParallel: cfg.Engine.TensorParallelSize, DataParallel: cfg.Engine.DPSize,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", folder, err)
 	}
-	t, err := formats.Open([]string{filepath.Join(folder, "workload.jsonl")}, formats.Options{BlockSize: r.Engine.BlockSize})
+	workload, err := formats.Open([]string{filepath.Join(folder, "workload.jsonl")}, formats.Options{BlockSize: cfg.Engine.BlockSize})
 	if err != nil {
 		return nil, err
 	}
-	if err := engine.Resolve(&r.Engine); err != nil {
+	if err := engine.Resolve(&cfg.Engine); err != nil {
 		return nil, fmt.Errorf("%s: %w", folder, err)
 	}
-	served, err := serve(context.Background(), run.Of(run.Fixed(1, r.Engine, m)), t, nil)
+	served, err := simulateTrace(context.Background(), run.Of(run.Fixed(1, cfg.Engine, model)), workload, nil)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", folder, err)
 	}
-	c := &Case{Source: r.Name, Hardware: r.Latency.GPU, Model: r.Latency.ModelName, Engine: r.Engine.Backend, Trust: "A"}
-	return compare(c, measured, served.all()), nil
+	c := &Case{Source: cfg.Name, Hardware: cfg.Latency.GPU, Model: cfg.Latency.ModelName, Engine: cfg.Engine.Backend, Trust: "A"}
+	return compareLatencies(c, measured, served.aggregate()), nil
 }
 
-// compare compares the figures of two runs of the same requests.
-func compare(c *Case, measured, predicted *Served) []Outcome {
-	want, got := summary(measured), summary(predicted)
-	var list []Outcome
+// compareLatencies compares the figures of two runs of the same requests.
+func compareLatencies(c *Case, measured, predicted *Served) []Outcome {
+	want, got := latencyStats(measured), latencyStats(predicted)
+	var outcomes []Outcome
 	for _, metric := range []string{"ttft", "tpot", "request_latency"} {
 		for _, stat := range []string{"mean", "median", "p90", "p95", "p99"} {
 			v := Value{Metric: metric, Stat: stat, Unit: "ms"}
 			v.Value = want[v.Name()]
-			list = append(list, Outcome{Case: c, Value: v, Predicted: got[v.Name()]})
+			outcomes = append(outcomes, Outcome{Case: c, Value: v, Predicted: got[v.Name()]})
 		}
 	}
-	return list
+	return outcomes
 }
 
-// request is a line of requests.jsonl, times in seconds.
-type request struct {
+// recordedRequest is a line of requests.jsonl, times in seconds.
+type recordedRequest struct {
 	Output  int     `json:"output_toks"`
 	Queued  float64 `json:"queued_ts"`
 	First   float64 `json:"first_token_ts"`
@@ -108,10 +108,10 @@ func readRequests(path string) (*Served, error) {
 		return nil, err
 	}
 	defer f.Close()
-	s := &Served{}
+	served := &Served{}
 	lines := bufio.NewScanner(f)
 	for n := 1; lines.Scan(); n++ {
-		var r request
+		var r recordedRequest
 		if err := jsonfield.UnmarshalText(lines.Bytes(), &r); err != nil {
 			return nil, fmt.Errorf("%s:%d: %w", path, n, err)
 		}
@@ -119,14 +119,14 @@ func readRequests(path string) (*Served, error) {
 			return nil, usererr.New("%s:%d: queued_ts, first_token_ts and last_token_ts must be in that order, but are %v, %v and %v",
 				path, n, r.Queued, r.First, r.Last)
 		}
-		s.TTFT = append(s.TTFT, 1000*(r.First-r.Queued))
+		served.TTFT = append(served.TTFT, 1000*(r.First-r.Queued))
 		tpot := math.NaN()
 		if r.Output > 1 {
 			tpot = 1000 * (r.Last - r.First) / float64(r.Output-1)
 		}
-		s.TPOT = append(s.TPOT, tpot)
-		s.E2E = append(s.E2E, 1000*(r.Last-r.Queued))
-		s.Tokens += int64(r.Output)
+		served.TPOT = append(served.TPOT, tpot)
+		served.E2E = append(served.E2E, 1000*(r.Last-r.Queued))
+		served.Tokens += int64(r.Output)
 	}
-	return s, lines.Err()
+	return served, lines.Err()
 }

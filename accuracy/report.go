@@ -51,7 +51,7 @@ type Report struct {
 
 // Summarize aggregates outcomes into a report.
 func Summarize(outcomes []Outcome) *Report {
-	r := &Report{LeftOut: leftOut(outcomes)}
+	r := &Report{LeftOut: countLeftOut(outcomes)}
 	r.Totals = groupBy(outcomes, func(o *Outcome) Group {
 		return Group{Metric: o.Value.Name(), Source: o.Case.Source, Experts: o.Experts, Trust: o.Case.Trust}
 	})
@@ -65,12 +65,12 @@ func Summarize(outcomes []Outcome) *Report {
 }
 
 // groupBy groups outcomes by name and sorts the groups.
-func groupBy(outcomes []Outcome, name func(*Outcome) Group) []Group {
+func groupBy(outcomes []Outcome, keyOf func(*Outcome) Group) []Group {
 	var groups []*Group
-	find := func(g Group) *Group {
-		for _, have := range groups {
-			if have.compare(&g) == 0 {
-				return have
+	findOrAdd := func(g Group) *Group {
+		for _, existing := range groups {
+			if existing.compare(&g) == 0 {
+				return existing
 			}
 		}
 		groups = append(groups, &g)
@@ -78,14 +78,14 @@ func groupBy(outcomes []Outcome, name func(*Outcome) Group) []Group {
 	}
 	for i := range outcomes {
 		if o := &outcomes[i]; o.LeftOut == "" {
-			g := find(name(o))
+			g := findOrAdd(keyOf(o))
 			g.outcomes = append(g.outcomes, o)
 		}
 	}
 	slices.SortFunc(groups, (*Group).compare)
 	list := make([]Group, len(groups))
 	for i, g := range groups {
-		g.close()
+		g.computeErrors()
 		list[i] = *g
 	}
 	return list
@@ -103,8 +103,8 @@ func (g *Group) compare(o *Group) int {
 		cmp.Compare(g.Source, o.Source), cmp.Compare(g.Engine, o.Engine), cmp.Compare(g.Model, o.Model), cmp.Compare(g.GPU, o.GPU))
 }
 
-// close computes the errors of a group.
-func (g *Group) close() {
+// computeErrors computes the errors of a group.
+func (g *Group) computeErrors() {
 	var errors, wave, steady []float64
 	for _, o := range g.outcomes {
 		errors = append(errors, o.Error())
@@ -123,8 +123,8 @@ func (g *Group) close() {
 	}
 }
 
-// leftOut counts the skipped outcomes by reason.
-func leftOut(outcomes []Outcome) []LeftOut {
+// countLeftOut counts the skipped outcomes by reason.
+func countLeftOut(outcomes []Outcome) []LeftOut {
 	counts := map[string]int{}
 	for i := range outcomes {
 		if why := outcomes[i].LeftOut; why != "" {

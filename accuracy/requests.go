@@ -17,24 +17,24 @@ import (
 
 // The kinds of load.
 const (
-	independent  = "independent"   // prompts share nothing
-	sharedPrefix = "shared_prefix" // inference-perf's groups of prompts, sent in stages of rising rates
-	steady       = "decodes"       // a batch that decodes steadily, after prompts that take no time
-	rounds       = "rounds"        // SGLang's bench_multiturn: each round adds input tokens to every client's history
-	repeats      = "repeats"       // prompts of which a share was sent before, and has left the GPU since
-	sessions     = "sessions"      // agents, whose every turn adds a tool's output to the context
+	kindIndependent   = "independent"   // prompts share nothing
+	kindSharedPrefix  = "shared_prefix" // inference-perf's groups of prompts, sent in stages of rising rates
+	kindSteadyDecodes = "decodes"       // a batch that decodes steadily, after prompts that take no time
+	kindRounds        = "rounds"        // SGLang's bench_multiturn: each round adds input tokens to every client's history
+	kindRepeats       = "repeats"       // prompts of which a share was sent before, and has left the GPU since
+	kindSessions      = "sessions"      // agents, whose every turn adds a tool's output to the context
 )
 
-// load describes what a load generator sent. accuracy/README.md explains the fields.
-type load struct {
-	Kind        string  `json:"kind"`
-	Seed        uint64  `json:"seed"`
-	Concurrency int     `json:"concurrency"`
-	Rate        float64 `json:"rate"`
-	Process     string  `json:"process"`
-	Requests    int     `json:"requests"`
-	Input       lengths `json:"input"`
-	Output      lengths `json:"output"`
+// loadSpec describes what a load generator sent. accuracy/README.md explains the fields.
+type loadSpec struct {
+	Kind        string             `json:"kind"`
+	Seed        uint64             `json:"seed"`
+	Concurrency int                `json:"concurrency"`
+	Rate        float64            `json:"rate"`
+	Process     string             `json:"process"`
+	Requests    int                `json:"requests"`
+	Input       lengthDistribution `json:"input"`
+	Output      lengthDistribution `json:"output"`
 
 	Groups   int          `json:"groups"`
 	PerGroup int          `json:"per_group"`
@@ -55,20 +55,20 @@ type load struct {
 
 // Limits of a load, which is held in memory.
 const (
-	mostCalls  = 1 << 21
-	mostTokens = 1 << 24
+	maxCalls  = 1 << 21
+	maxTokens = 1 << 24
 )
 
 // stageMs is the time from the start of one stage to the next, in which it drains.
 const stageMs = 1e7
 
-// check returns an error if the load cannot be drawn.
-func (l *load) check() error {
+// validate returns an error if the load cannot be drawn.
+func (l *loadSpec) validate() error {
 	calls, shortest := 0.0, 0.0
 	switch l.Kind {
-	case independent, steady:
-		calls, shortest = float64(l.Requests), l.Input.least()
-	case sharedPrefix:
+	case kindIndependent, kindSteadyDecodes:
+		calls, shortest = float64(l.Requests), l.Input.lowOrMean()
+	case kindSharedPrefix:
 		for _, s := range l.Stages {
 			if !(s[0] > 0 && s[0]*s[1] >= 1 && s[1] <= stageMs/2000) {
 				return usererr.Invalid("a stage", s, fmt.Sprintf("a rate and at most %.0f seconds that give at least one request", stageMs/2000))
@@ -81,36 +81,36 @@ func (l *load) check() error {
 		if l.Prefix < 0 {
 			return usererr.Invalid("prefix", l.Prefix, "at least 0 tokens")
 		}
-		if l.Groups < 1 || l.Groups > mostCalls || l.PerGroup < 0 || l.PerGroup > mostCalls/l.Groups {
-			return usererr.New("the load must have 1 to %d prompts, but has %d groups of %d", mostCalls, l.Groups, l.PerGroup)
+		if l.Groups < 1 || l.Groups > maxCalls || l.PerGroup < 0 || l.PerGroup > maxCalls/l.Groups {
+			return usererr.New("the load must have 1 to %d prompts, but has %d groups of %d", maxCalls, l.Groups, l.PerGroup)
 		}
 		shortest = float64(l.Question)
-	case sessions:
+	case kindSessions:
 		calls, shortest = float64(l.Sessions)*float64(1+len(l.Added)), float64(slices.Min(append([]int{l.First}, l.Added...)))
-	case rounds:
+	case kindRounds:
 		if l.Parallel < 1 {
 			return usererr.Invalid("the number of calls at once", l.Parallel, "at least 1")
 		}
-		if float64(l.Rounds)*l.Input.least() > mostTokens {
-			return usererr.New("%d rounds make a history longer than the limit of %d tokens", l.Rounds, mostTokens)
+		if float64(l.Rounds)*l.Input.lowOrMean() > maxTokens {
+			return usererr.New("%d rounds make a history longer than the limit of %d tokens", l.Rounds, maxTokens)
 		}
-		calls, shortest = float64(max(0, l.Sessions))*float64(l.Rounds), l.Input.least()
-	case repeats:
+		calls, shortest = float64(max(0, l.Sessions))*float64(l.Rounds), l.Input.lowOrMean()
+	case kindRepeats:
 		if l.Hits < 0 || l.Hits > 1 {
 			return usererr.Invalid("hits", l.Hits, "a fraction from 0 to 1")
 		}
-		if l.Evict < 0 || l.Evict > mostTokens {
-			return usererr.Invalid("evict", l.Evict, fmt.Sprintf("from 0 to %d tokens", mostTokens))
+		if l.Evict < 0 || l.Evict > maxTokens {
+			return usererr.Invalid("evict", l.Evict, fmt.Sprintf("from 0 to %d tokens", maxTokens))
 		}
-		calls, shortest = float64(l.Requests), l.Input.least()
+		calls, shortest = float64(l.Requests), l.Input.lowOrMean()
 	default:
-		return usererr.Unknown("", "kind", l.Kind, []string{independent, sharedPrefix, rounds, repeats, sessions, steady})
+		return usererr.Unknown("", "kind", l.Kind, []string{kindIndependent, kindSharedPrefix, kindRounds, kindRepeats, kindSessions, kindSteadyDecodes})
 	}
 	switch {
-	case calls < 1 || calls > mostCalls:
-		return usererr.New("the load must have 1 to %d requests, but has %.0f", mostCalls, calls)
-	case shortest < 1 || l.Output.least() < 1 || l.longest() > mostTokens:
-		return usererr.New("the lengths of prompts and outputs must be from 1 to %d tokens", mostTokens)
+	case calls < 1 || calls > maxCalls:
+		return usererr.New("the load must have 1 to %d requests, but has %.0f", maxCalls, calls)
+	case shortest < 1 || l.Output.lowOrMean() < 1 || l.longestRequest() > maxTokens:
+		return usererr.New("the lengths of prompts and outputs must be from 1 to %d tokens", maxTokens)
 	case l.Rate < 0:
 		return usererr.Invalid("rate", l.Rate, "at least 0")
 	case l.ToolMs < 0:
@@ -121,8 +121,8 @@ func (l *load) check() error {
 	return nil
 }
 
-// longest returns the tokens of the longest request, or for lognormal lengths of a typical one.
-func (l *load) longest() float64 {
+// longestRequest returns the tokens of the longest request, or for lognormal lengths of a typical one.
+func (l *loadSpec) longestRequest() float64 {
 	output := max(l.Output.High, l.Output.Mean)
 	tokens := max(l.Input.High, l.Input.Mean) + float64(l.Prefix) + float64(l.Question) + float64(l.First) + output
 	for _, added := range l.Added {
@@ -131,21 +131,21 @@ func (l *load) longest() float64 {
 	return tokens
 }
 
-// lengths is a distribution of token counts: uniform from Low to High, or lognormal.
-type lengths struct {
+// lengthDistribution is a distribution of token counts: uniform from Low to High, or lognormal.
+type lengthDistribution struct {
 	Low, High        float64 `json:"-"`
 	Mean, Sigma, Max float64
 }
 
 // UnmarshalJSON reads a number, [low, high] or {mean, sigma, max}.
-func (d *lengths) UnmarshalJSON(text []byte) error {
-	type lognormal lengths
-	var both []float64
+func (d *lengthDistribution) UnmarshalJSON(text []byte) error {
+	type lognormal lengthDistribution
+	var bounds []float64
 	switch {
 	case json.Unmarshal(text, &d.Low) == nil:
 		d.High = d.Low
-	case json.Unmarshal(text, &both) == nil && len(both) == 2 && both[0] <= both[1]:
-		d.Low, d.High = both[0], both[1]
+	case json.Unmarshal(text, &bounds) == nil && len(bounds) == 2 && bounds[0] <= bounds[1]:
+		d.Low, d.High = bounds[0], bounds[1]
 	case decodeStrictly(text, (*lognormal)(d)) != nil || d.Sigma < 0 || d.Sigma > 4:
 		return usererr.New("a length must be a number, [low, high], or an object of mean, sigma (at most 4) and max, but is %s", text)
 	}
@@ -158,11 +158,11 @@ func decodeStrictly(text []byte, v any) error {
 	return d.Decode(v)
 }
 
-func (d *lengths) least() float64 { return max(d.Low, d.Mean) }
+func (d *lengthDistribution) lowOrMean() float64 { return max(d.Low, d.Mean) }
 
-// draw returns n lengths with the distribution's mean, however few they are: evenly spaced quantiles
+// sample returns n lengths with the distribution's mean, however few they are: evenly spaced quantiles
 // in random order, or scaled lognormal draws.
-func (d *lengths) draw(n int, r *arrival.Rand) []int32 {
+func (d *lengthDistribution) sample(n int, r *arrival.Rand) []int32 {
 	values, sum := make([]float64, n), 0.0
 	for i := range values {
 		values[i] = d.Low + float64((float64(i)+0.5)/float64(n)*(d.High-d.Low))
@@ -171,17 +171,17 @@ func (d *lengths) draw(n int, r *arrival.Rand) []int32 {
 		}
 		sum += values[i]
 	}
-	list := make([]int32, n)
+	lengths := make([]int32, n)
 	for i, v := range values {
 		if d.Mean > 0 {
-			v = min(v/sum*d.Mean*float64(n), cmp.Or(d.Max, mostTokens), mostTokens)
+			v = min(v/sum*d.Mean*float64(n), cmp.Or(d.Max, maxTokens), maxTokens)
 		}
-		list[i] = int32(max(1, math.Round(v)))
+		lengths[i] = int32(max(1, math.Round(v)))
 	}
-	return shuffled(list, r)
+	return shuffle(lengths, r)
 }
 
-func shuffled[T any](list []T, r *arrival.Rand) []T {
+func shuffle[T any](list []T, r *arrival.Rand) []T {
 	for i := len(list) - 1; i > 0; i-- {
 		j := r.Below(uint64(i + 1))
 		list[i], list[j] = list[j], list[i]
@@ -189,42 +189,42 @@ func shuffled[T any](list []T, r *arrival.Rand) []T {
 	return list
 }
 
-// times returns n arrival times in ms that fill n / rate seconds. Without a rate all are 0.
-func (l *load) times(n int, rate float64, r *arrival.Rand) []float64 {
-	list := make([]float64, n)
+// arrivalTimes returns n arrival times in ms that fill n / rate seconds. Without a rate all are 0.
+func (l *loadSpec) arrivalTimes(n int, rate float64, r *arrival.Rand) []float64 {
+	timesMs := make([]float64, n)
 	for i := 0; i < n && rate > 0; i++ {
-		list[i] = 1000 * float64(i) / rate
+		timesMs[i] = 1000 * float64(i) / rate
 		if l.Process != "constant" {
-			list[i] = 1000 * float64(n) * r.Float64() / rate
+			timesMs[i] = 1000 * float64(n) * r.Float64() / rate
 		}
 	}
-	slices.Sort(list)
-	return list
+	slices.Sort(timesMs)
+	return timesMs
 }
 
-// trace draws the requests.
-func (l *load) trace() trace.Trace {
+// generateTrace draws the requests.
+func (l *loadSpec) generateTrace() trace.Trace {
 	r := arrival.NewRand(l.Seed, "accuracy")
 	switch l.Kind {
-	case sharedPrefix:
+	case kindSharedPrefix:
 		return trace.Of(trace.Header{Extended: true}, l.stagedTasks(r)...)
-	case rounds:
+	case kindRounds:
 		return trace.Of(trace.Header{Extended: true}, l.roundTasks(r)...)
-	case repeats:
+	case kindRepeats:
 		return trace.Of(trace.Header{Extended: true}, l.repeatedTasks(r)...)
-	case sessions:
+	case kindSessions:
 		return trace.Of(trace.Header{Extended: true}, l.sessionTasks(r)...)
 	}
-	inputs, outputs := l.Input.draw(l.Requests, r), l.Output.draw(l.Requests, r)
+	inputs, outputs := l.Input.sample(l.Requests, r), l.Output.sample(l.Requests, r)
 	tasks := make([]*trace.Task, l.Requests)
-	for i, ms := range l.times(l.Requests, l.Rate, r) {
-		tasks[i] = oneCall(i, ms, inputs[i], outputs[i])
+	for i, ms := range l.arrivalTimes(l.Requests, l.Rate, r) {
+		tasks[i] = singleCallTask(i, ms, inputs[i], outputs[i])
 	}
 	return trace.Of(trace.Header{}, tasks...)
 }
 
-// oneCall returns the n-th task of a trace, with a prompt that shares nothing.
-func oneCall(n int, releaseMs float64, input, output int32) *trace.Task {
+// singleCallTask returns the n-th task of a trace, with a prompt that shares nothing.
+func singleCallTask(n int, releaseMs float64, input, output int32) *trace.Task {
 	id := strconv.Itoa(n)
 	call := trace.Node{ID: id, Kind: trace.LLM, InputTokens: input, OutputTokens: output, Extends: -1}
 	return &trace.Task{ID: id, ReleaseMs: releaseMs, Nodes: []trace.Node{call}}
@@ -232,21 +232,21 @@ func oneCall(n int, releaseMs float64, input, output int32) *trace.Task {
 
 // stagedTasks cycles through one shuffled list of prompts in each stage. Without PerGroup, every
 // request asks a new question.
-func (l *load) stagedTasks(r *arrival.Rand) (tasks []*trace.Task) {
+func (l *loadSpec) stagedTasks(r *arrival.Rand) (tasks []*trace.Task) {
 	order := make([]int, l.Groups*max(1, l.PerGroup))
 	for i := range order {
 		order[i] = i
 	}
-	shuffled(order, r)
+	shuffle(order, r)
 	stages := l.Stages
 	if stages == nil { // a closed loop
 		stages = [][2]float64{{1, float64(l.Requests)}}
 	}
 	for stage, s := range stages {
 		n := int(s[0] * s[1])
-		outputs := l.Output.draw(n, r)
-		for i, ms := range l.times(n, s[0], r) {
-			t := oneCall(len(tasks), float64(stageMs*float64(stage))+ms, int32(l.Prefix+l.Question), outputs[i])
+		outputs := l.Output.sample(n, r)
+		for i, ms := range l.arrivalTimes(n, s[0], r) {
+			t := singleCallTask(len(tasks), float64(stageMs*float64(stage))+ms, int32(l.Prefix+l.Question), outputs[i])
 			prompt, question := order[i%len(order)], t.ID
 			if l.PerGroup > 0 {
 				question = strconv.Itoa(prompt)
@@ -262,23 +262,23 @@ func (l *load) stagedTasks(r *arrival.Rand) (tasks []*trace.Task) {
 }
 
 // sessionTasks gives each session the tools' outputs in an order of its own.
-func (l *load) sessionTasks(r *arrival.Rand) (tasks []*trace.Task) {
-	for s, ms := range l.times(l.Sessions, l.Rate, r) {
+func (l *loadSpec) sessionTasks(r *arrival.Rand) (tasks []*trace.Task) {
+	for s, ms := range l.arrivalTimes(l.Sessions, l.Rate, r) {
 		t := &trace.Task{ID: strconv.Itoa(s), ReleaseMs: ms}
-		outputs := l.Output.draw(1+len(l.Added), r)
+		outputs := l.Output.sample(1+len(l.Added), r)
 		var context *token.Seq
-		for turn, added := range append([]int{l.First}, shuffled(slices.Clone(l.Added), r)...) {
-			n := trace.Node{
+		for turn, added := range append([]int{l.First}, shuffle(slices.Clone(l.Added), r)...) {
+			node := trace.Node{
 				ID: fmt.Sprint(s, "/", turn), Session: t.ID, Kind: trace.LLM,
 				Turn: int32(turn), Extends: int32(turn - 1), OutputTokens: outputs[turn],
 			}
-			n.Input, n.Output = trace.PrivatePrompt(n.ID, added), trace.Generated(n.ID, int(n.OutputTokens))
+			node.Input, node.Output = trace.PrivatePrompt(node.ID, added), trace.Generated(node.ID, int(node.OutputTokens))
 			if turn > 0 {
-				n.Input, n.Keep = context.Extend(context.Len(), n.Input), int32(context.Len())
-				n.After = []trace.Edge{{From: n.Extends, Trigger: trace.Completion, DelayMs: l.ToolMs}}
+				node.Input, node.Keep = context.Extend(context.Len(), node.Input), int32(context.Len())
+				node.After = []trace.Edge{{From: node.Extends, Trigger: trace.Completion, DelayMs: l.ToolMs}}
 			}
-			n.InputTokens, context = int32(n.Input.Len()), n.Input.Extend(n.Input.Len(), n.Output)
-			t.Nodes = append(t.Nodes, n)
+			node.InputTokens, context = int32(node.Input.Len()), node.Input.Extend(node.Input.Len(), node.Output)
+			t.Nodes = append(t.Nodes, node)
 		}
 		tasks = append(tasks, t)
 	}

@@ -10,16 +10,16 @@ import (
 )
 
 // roundTasks makes a task of each round, in the stage of its number from 1. The clients go in random order.
-func (l *load) roundTasks(r *arrival.Rand) (tasks []*trace.Task) {
+func (l *loadSpec) roundTasks(r *arrival.Rand) (tasks []*trace.Task) {
 	histories, order := make([]*token.Seq, l.Sessions), make([]int, l.Sessions)
 	for client := range order {
 		order[client] = client
 	}
 	for round := 1; round <= l.Rounds; round++ {
 		t := &trace.Task{ID: fmt.Sprint(round), ReleaseMs: stageMs * float64(round)}
-		for i, client := range shuffled(order, r) {
-			n := trace.Node{ID: fmt.Sprint(round, "/", client), Kind: trace.LLM, Extends: -1, OutputTokens: int32(l.Output.least())}
-			n.Input = trace.PrivatePrompt(n.ID, int(l.Input.least()))
+		for i, client := range shuffle(order, r) {
+			n := trace.Node{ID: fmt.Sprint(round, "/", client), Kind: trace.LLM, Extends: -1, OutputTokens: int32(l.Output.lowOrMean())}
+			n.Input = trace.PrivatePrompt(n.ID, int(l.Input.lowOrMean()))
 			if past := histories[client]; past != nil {
 				n.Input = past.Extend(past.Len(), n.Input)
 			}
@@ -37,10 +37,10 @@ func (l *load) roundTasks(r *arrival.Rand) (tasks []*trace.Task) {
 
 // repeatedTasks sends the prompts that shall hit and those that evict them in stage 0, which is not measured.
 // All prompts follow at once in stage 1.
-func (l *load) repeatedTasks(r *arrival.Rand) (tasks []*trace.Task) {
+func (l *loadSpec) repeatedTasks(r *arrival.Rand) (tasks []*trace.Task) {
 	const evictingTokens = 8192
 	send := func(stage int, name string, tokens int) {
-		t := oneCall(len(tasks), stageMs*float64(stage), int32(tokens), int32(l.Output.least()))
+		t := singleCallTask(len(tasks), stageMs*float64(stage), int32(tokens), int32(l.Output.lowOrMean()))
 		t.Nodes[0].Input = trace.PrivatePrompt(name, tokens)
 		tasks = append(tasks, t)
 	}
@@ -49,13 +49,13 @@ func (l *load) repeatedTasks(r *arrival.Rand) (tasks []*trace.Task) {
 		names = append(names, fmt.Sprint("prompt ", i))
 	}
 	for _, name := range names[:int(l.Hits*float64(l.Requests))] {
-		send(0, name, int(l.Input.least()))
+		send(0, name, int(l.Input.lowOrMean()))
 	}
 	for i := 0; i < l.Evict; i += evictingTokens {
 		send(0, fmt.Sprint("other ", i), evictingTokens)
 	}
-	for _, name := range shuffled(slices.Clone(names), r) {
-		send(1, name, int(l.Input.least()))
+	for _, name := range shuffle(slices.Clone(names), r) {
+		send(1, name, int(l.Input.lowOrMean()))
 	}
 	return tasks
 }

@@ -38,12 +38,12 @@ func TestValidationGivesTheFiguresOfASimulation(t *testing.T) {
 		pairRow: "latency.model_name=llama-3.1-8b cluster.prefill.num_instances=1 cluster.decode.num_instances=2 cluster.decode.engine.tensor_parallel_size=2",
 	} {
 		c := rowsOf(t, row)
-		requests, _ := c.load()
+		requests, _ := c.loadSpec()
 		user, err := config.Load(config.Sources{Set: strings.Fields(vllm + settings), Traceless: true})
 		if err != nil {
 			t.Fatal(err)
 		}
-		s, err := config.Prepare(t.Context(), user, config.Options{Trace: requests.trace()})
+		s, err := config.Prepare(t.Context(), user, config.Options{Trace: requests.generateTrace()})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -101,12 +101,12 @@ func TestSplitsPredictOtherFactors(t *testing.T) {
 
 func TestFewRequestsHaveTheStatedMeanLength(t *testing.T) {
 	for spread, want := range map[string][3]float64{"": {1000, 1000, 1000}, `"uniform[0.8,1.0]"`: {810, 900, 990}, "random": {101, 1000, 1899}} {
-		requests, err := rowsOf(t, "new,h100,llama-3.1-8b,vllm,0.20,agg,closed-loop,1,,,1000,9,"+spread+",1,,,").load()
+		requests, err := rowsOf(t, "new,h100,llama-3.1-8b,vllm,0.20,agg,closed-loop,1,,,1000,9,"+spread+",1,,,").loadSpec()
 		if err != nil {
 			t.Fatal(err)
 		}
 		var prompts []float64
-		trace.Each(requests.trace(), func(task *trace.Task) error {
+		trace.Each(requests.generateTrace(), func(task *trace.Task) error {
 			prompts = append(prompts, float64(task.Nodes[0].InputTokens))
 			return nil
 		})
@@ -161,7 +161,7 @@ func FuzzReadDescriptions(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text []byte) {
 		runs, _ := readDescriptions(runsFile, text)
 		for _, d := range runs {
-			if small := d.Load.Requests+d.Load.Sessions < 1000 && d.Load.Stages == nil; small && d.Load.trace().Report().Calls == 0 {
+			if small := d.Load.Requests+d.Load.Sessions < 1000 && d.Load.Stages == nil; small && d.Load.generateTrace().Report().Calls == 0 {
 				t.Errorf("%+v has no calls", d)
 			}
 		}
@@ -185,7 +185,7 @@ nvidia-nim-docs,h100,llama-3.1-8b,trtllm,agg,closed-loop,500,10,,,,ttft,mean,9,m
 	if err != nil {
 		t.Fatal(err)
 	}
-	if l, err := cases[0].load(); err != nil || l.Groups*l.PerGroup != 45 || cases[1].Cache != "fp8" {
+	if l, err := cases[0].loadSpec(); err != nil || l.Groups*l.PerGroup != 45 || cases[1].Cache != "fp8" {
 		t.Errorf("%+v, %v, a cache in %q: want 45 prompts and fp8", l, err, cases[1].Cache)
 	}
 }

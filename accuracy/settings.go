@@ -12,11 +12,11 @@ import (
 	"github.com/reprise-sim/reprise/latency/hardware"
 )
 
-// settings are arguments of --set.
-type settings []string
+// settingList are arguments of --set.
+type settingList []string
 
 // set adds a key, unless its value is 0 or empty and so not stated.
-func (s *settings) set(key string, value any) {
+func (s *settingList) set(key string, value any) {
 	if value != 0 && value != 0.0 && value != "" {
 		*s = append(*s, fmt.Sprint(key, "=", value))
 	}
@@ -25,23 +25,23 @@ func (s *settings) set(key string, value any) {
 // Settings returns the case's deployment as the key=value settings of a configuration. What the
 // case does not state is left to the defaults. Entries of Extra that have a dot are keys too.
 func (c *Case) Settings() ([]string, error) {
-	var s settings
-	if c.described != nil {
-		if c.underLMCache() {
+	var s settingList
+	if c.description != nil {
+		if c.usesLMCache() {
 			s.set("cluster.cache.l1_store_gbps", "0")
 		}
-		s.flatten("", c.described.Config)
+		s.addSection("", c.description.Config)
 	} else if c.Extra[commandKey] != "" {
-		if err := c.commanded(&s); err != nil {
+		if err := c.addCommandSettings(&s); err != nil {
 			return nil, err
 		}
-	} else if err := c.deployment(&s); err != nil {
+	} else if err := c.addColumnSettings(&s); err != nil {
 		return nil, err
 	}
-	if l, err := c.load(); err == nil && l.Concurrency > 0 {
+	if l, err := c.loadSpec(); err == nil && l.Concurrency > 0 {
 		s.set("arrival.mode", "concurrency")
 		s.set("arrival.concurrency", l.Concurrency)
-	} else if err == nil && (l.Stages != nil || l.Kind == rounds) { // a request's time tells its stage
+	} else if err == nil && (l.Stages != nil || l.Kind == kindRounds) { // a request's time tells its stage
 		s.set("arrival.origin", "recorded")
 	}
 	for _, key := range slices.Sorted(maps.Keys(c.Extra)) {
@@ -52,14 +52,14 @@ func (c *Case) Settings() ([]string, error) {
 	return s, nil
 }
 
-// underLMCache reports whether a run offloads with LMCacheConnectorV1, which stores inside the pass.
-func (c *Case) underLMCache() bool {
-	cluster, _ := c.described.Config["cluster"].(map[string]any)
+// usesLMCache reports whether a run offloads with LMCacheConnectorV1, which stores inside the pass.
+func (c *Case) usesLMCache() bool {
+	cluster, _ := c.description.Config["cluster"].(map[string]any)
 	return cluster["cache"] != nil && (c.Source == "gpustack-lmcache" || c.Source == "agent-offload-study")
 }
 
-// deployment adds the settings that the columns state.
-func (c *Case) deployment(s *settings) error {
+// addColumnSettings adds the settings that the columns state.
+func (c *Case) addColumnSettings(s *settingList) error {
 	gpu, err := hardware.Find(c.Hardware)
 	if err != nil {
 		return fmt.Errorf("hardware %s: not in the catalogue", c.Hardware)
@@ -76,7 +76,7 @@ func (c *Case) deployment(s *settings) error {
 	s.set("latency.model_name", name)
 	s.set("latency.weights", weights)
 	s.set("latency.kv_cache_dtype", c.Cache)
-	if err := c.server(s); err != nil {
+	if err := c.addEngineSettings(s); err != nil {
 		return err
 	}
 	if model.MoE() && c.Spread != "random" { // the data set "random" repeats real text
@@ -86,38 +86,38 @@ func (c *Case) deployment(s *settings) error {
 		s.set("latency.request_us", "0")
 	}
 	if c.Mode != "disagg" {
-		c.pool(s, model, "", "cluster.", sizes{c.TP, c.DP, c.PP, c.ExpertEP, int(c.extra("num_workers"))})
+		c.addPoolSettings(s, model, "", "cluster.", poolSizes{c.TP, c.DP, c.PP, c.ExpertEP, int(c.extraNumber("num_workers"))})
 		return nil
 	}
 	for _, role := range []string{"prefill", "decode"} {
-		size := func(name string) int { return int(c.extra(role + "_" + name)) }
+		size := func(name string) int { return int(c.extraNumber(role + "_" + name)) }
 		if size("tp_size") == 0 {
 			return usererr.Needs("mode disagg", role+"_tp_size in the column extra")
 		}
 		key := "cluster." + role + "."
-		c.pool(s, model, key, key, sizes{size("tp_size"), size("attention_dp_size"), size("pp_size"), size("moe_ep_size"), max(1, size("num_workers"))})
+		c.addPoolSettings(s, model, key, key, poolSizes{size("tp_size"), size("attention_dp_size"), size("pp_size"), size("moe_ep_size"), max(1, size("num_workers"))})
 	}
 	return nil
 }
 
-// server adds the engine's settings. It picks the oldest scheduler rules, since the measurements are
+// addEngineSettings adds the engine's settings. It picks the oldest scheduler rules, since the measurements are
 // older still.
-func (c *Case) server(s *settings) error {
-	preset, err := c.preset()
+func (c *Case) addEngineSettings(s *settingList) error {
+	preset, err := c.enginePreset()
 	if err != nil {
 		return err
 	}
-	backend, budget := preset.Family(), "engine.max_num_batched_tokens"
+	backend, budgetKey := preset.Family(), "engine.max_num_batched_tokens"
 	switch backend {
 	case "sglang":
-		budget = "engine.sglang.chunked_prefill_size"
+		budgetKey = "engine.sglang.chunked_prefill_size"
 		s.set("engine.rules", "sglang-0.5")
 		s.set("engine.sglang.ignore_eos", true)
 	case "trtllm":
 	default:
 		backend = "vllm"
 		rules := "vllm-0.32"
-		if n := int(c.extra("prefill_schedule_interval")); n > 1 {
+		if n := int(c.extraNumber("prefill_schedule_interval")); n > 1 {
 			s.set("engine.prefill_schedule_interval", n)
 			rules = "vllm-0.35" // which allows it for a single rank
 		}
@@ -128,25 +128,25 @@ func (c *Case) server(s *settings) error {
 	if preset.Name != backend {
 		s.set("latency.engine", preset.Name)
 	}
-	s.set(budget, c.MaxTokens)
+	s.set(budgetKey, c.MaxTokens)
 	s.set("engine.gpu_memory_utilization", c.Utilization)
-	if c.blocksOnly() {
-		s.set("engine.block_size", int(c.extra("block_size")))
+	if c.hasOnlyBlockCounts() {
+		s.set("engine.block_size", int(c.extraNumber("block_size")))
 	}
 	return nil
 }
 
-// sizes describes a pool; 0 means not stated.
-type sizes struct{ tp, dp, pp, ep, instances int }
+// poolSizes describes a pool; 0 means not stated.
+type poolSizes struct{ tp, dp, pp, ep, instances int }
 
-// pool adds the sizes of a pool. engine and cluster are the prefixes of its keys.
-func (c *Case) pool(s *settings, model *arch.Model, engine, cluster string, n sizes) {
-	s.set(cluster+"num_instances", n.instances)
-	s.set(engine+"engine.tensor_parallel_size", n.tp)
-	s.set(engine+"engine.dp_size", n.dp)
-	s.set(engine+"latency.pipeline_parallel_size", n.pp)
+// addPoolSettings adds the sizes of a pool. engine and cluster are the prefixes of its keys.
+func (c *Case) addPoolSettings(s *settingList, model *arch.Model, enginePrefix, clusterPrefix string, sizes poolSizes) {
+	s.set(clusterPrefix+"num_instances", sizes.instances)
+	s.set(enginePrefix+"engine.tensor_parallel_size", sizes.tp)
+	s.set(enginePrefix+"engine.dp_size", sizes.dp)
+	s.set(enginePrefix+"latency.pipeline_parallel_size", sizes.pp)
 	if model.MoE() {
-		s.set(engine+"latency.expert_parallel_size", n.ep)
+		s.set(enginePrefix+"latency.expert_parallel_size", sizes.ep)
 	}
-	s.set(engine+"engine.max_num_seqs", c.MaxSeqs)
+	s.set(enginePrefix+"engine.max_num_seqs", c.MaxSeqs)
 }

@@ -12,24 +12,24 @@ import (
 	"github.com/reprise-sim/reprise/latency/hardware"
 )
 
-// sweep holds settings that appear in a benchmark's published scripts but not in its result rows. A
+// sweepSettings holds settings that appear in a benchmark's published scripts but not in its result rows. A
 // zero condition matches all runs, and a zero setting is unknown.
-type sweep struct {
+type sweepSettings struct {
 	engine, gpu, model, weights string
 	version, origin             string // prefixes
 	since, until                string // YYYY-MM-DD; until is exclusive
-	tp, ep, from                int    // parallel sizes; minimum concurrency
+	tp, ep, minConcurrency      int    // parallel sizes; minimum concurrency
 
-	doubt                     string // why runs cannot be compared
-	seqs, graphs              int
-	tokens, perInput, perSlot int // token budget: tokens + perInput·prompt + perSlot·concurrency
-	cache, moeBackend         string
-	utilization               float64
-	async, late               bool
+	skipReason                       string // why runs cannot be compared
+	maxSeqs, maxGraphSize            int
+	baseTokens, perInput, perSlot    int // token budget: tokens + perInput·prompt + perSlot·concurrency
+	cacheFormat, moeBackend          string
+	utilization                      float64
+	asyncScheduling, delaysStreaming bool
 }
 
-// sweptSource is the source whose rows [sweep] completes.
-const sweptSource = "aic-silicon-sample"
+// aicSampleSource is the source whose rows [sweepSettings] completes.
+const aicSampleSource = "aic-silicon-sample"
 
 // Reasons for not comparing a run's TTFT.
 const (
@@ -42,44 +42,44 @@ const (
 const unknownSpeculation = "the row does not say whether the run speculated"
 
 //go:embed sweeps.csv
-var sweepRows []byte
+var sweepsCSV []byte
 
-var sweeps = table.Embedded("sweeps.csv", sweepRows, readSweeps)
+var sweeps = table.Embedded("sweeps.csv", sweepsCSV, readSweeps)
 
-func readSweeps(file string, text []byte) ([]sweep, error) {
+func readSweeps(file string, text []byte) ([]sweepSettings, error) {
 	t, err := table.Read(file, bytes.NewReader(text))
 	if err != nil {
 		return nil, err
 	}
-	var list []sweep
+	var list []sweepSettings
 	for r := range t.Rows() {
-		list = append(list, sweep{
+		list = append(list, sweepSettings{
 			engine: r.Text("engine"), gpu: r.Text("gpu"), model: r.Text("model"), weights: r.Text("weights"),
 			version: r.Text("version"), origin: r.Text("origin"), since: r.Text("since"), until: r.Text("until"),
-			tp: r.OptionalInt("tp"), ep: r.OptionalInt("ep"), from: r.OptionalInt("from"), doubt: r.Text("doubt"),
-			seqs: r.OptionalInt("seqs"), graphs: r.OptionalInt("graphs"), tokens: r.OptionalInt("tokens"),
+			tp: r.OptionalInt("tp"), ep: r.OptionalInt("ep"), minConcurrency: r.OptionalInt("from"), skipReason: r.Text("doubt"),
+			maxSeqs: r.OptionalInt("seqs"), maxGraphSize: r.OptionalInt("graphs"), baseTokens: r.OptionalInt("tokens"),
 			perInput: r.OptionalInt("per_input"), perSlot: r.OptionalInt("per_slot"),
-			cache: r.Text("cache"), moeBackend: r.Text("moe_backend"), utilization: r.Optional("utilization"), async: r.Text("async") == "yes", late: r.Text("late") == "yes",
+			cacheFormat: r.Text("cache"), moeBackend: r.Text("moe_backend"), utilization: r.Optional("utilization"), asyncScheduling: r.Text("async") == "yes", delaysStreaming: r.Text("late") == "yes",
 		})
 	}
 	return list, t.Err()
 }
 
 // covers reports whether c belongs to the sweep. gpu and model are catalogue names.
-func (s *sweep) covers(c *Case, gpu, model string) bool {
+func (s *sweepSettings) covers(c *Case, gpu, model string) bool {
 	same := func(condition, value string) bool { return condition == "" || condition == value }
-	group := func(condition, value int) bool { return condition == 0 || condition == max(value, 1) }
+	sameSize := func(condition, value int) bool { return condition == 0 || condition == max(value, 1) }
 	sameStack := same(s.engine, c.Engine) && same(s.gpu, gpu) && same(s.model, model) && same(s.weights, c.Weights)
 	sameSource := strings.HasPrefix(c.Version, s.version) && strings.HasPrefix(c.Extra["origin"], s.origin)
 	inPeriod := s.since <= c.Day && (s.until == "" || c.Day < s.until)
-	sameLayout := group(s.tp, c.TP) && group(s.ep, c.ExpertEP)
-	return sameStack && sameSource && inPeriod && sameLayout && s.from <= c.Concurrency
+	sameLayout := sameSize(s.tp, c.TP) && sameSize(s.ep, c.ExpertEP)
+	return sameStack && sameSource && inPeriod && sameLayout && s.minConcurrency <= c.Concurrency
 }
 
-// complete fills in missing settings from the case's sweep.
-func (c *Case) complete() {
+// fillFromSweep fills in missing settings from the case's sweep.
+func (c *Case) fillFromSweep() {
 	gpu, err := hardware.Find(c.Hardware)
-	if c.Source != sweptSource || err != nil {
+	if c.Source != aicSampleSource || err != nil {
 		return
 	}
 	c.countGPUsOnce()
@@ -87,26 +87,26 @@ func (c *Case) complete() {
 	if err != nil {
 		return
 	}
-	if c.closed() && c.Spread == "" {
+	if c.isClosedLoop() && c.Spread == "" {
 		c.FirstDoubt = unknownArrivals
 	}
 	if c.Mode == "disagg" && model.Name == "deepseek-v3" {
 		c.Doubt = unknownSpeculation
 		return
 	}
-	all := sweeps()
-	for i := range all {
-		if s := &all[i]; s.covers(c, gpu.Name, model.Name) {
+	knownSweeps := sweeps()
+	for i := range knownSweeps {
+		if s := &knownSweeps[i]; s.covers(c, gpu.Name, model.Name) {
 			c.applySweep(s)
 			return
 		}
 	}
 }
 
-// completeOthers adds what publishers say beside their figures: InferenceX in its scripts for
+// fillFromPublisherNotes adds what publishers say beside their figures: InferenceX in its scripts for
 // TensorRT-LLM on one node, LMSYS in its post on large-scale expert parallelism, and SGLang's cookbook in
 // its commands.
-func (c *Case) completeOthers() {
+func (c *Case) fillFromPublisherNotes() {
 	switch {
 	case c.Source == "sgl-cookbook" && c.Concurrency > 1:
 		c.FirstDoubt = warmCache
@@ -130,28 +130,28 @@ func (c *Case) countGPUsOnce() {
 }
 
 // applySweep copies the settings of s that c lacks.
-func (c *Case) applySweep(s *sweep) {
-	c.Doubt = s.doubt
-	c.Async = s.async
+func (c *Case) applySweep(s *sweepSettings) {
+	c.Doubt = s.skipReason
+	c.Async = s.asyncScheduling
 	c.FirstDoubt = ""
-	if s.late {
+	if s.delaysStreaming {
 		c.FirstDoubt = delayedStreaming
 	}
-	if s.graphs > 0 {
-		c.Extra["latency.max_cudagraph_capture_size"] = strconv.Itoa(s.graphs)
+	if s.maxGraphSize > 0 {
+		c.Extra["latency.max_cudagraph_capture_size"] = strconv.Itoa(s.maxGraphSize)
 	}
 	if s.moeBackend != "" {
 		c.Extra["latency.moe_backend"] = s.moeBackend
 	}
 	c.Extra["engine.enable_prefix_caching"] = "false"
 	if c.MaxSeqs == 0 {
-		c.MaxSeqs = cmp.Or(s.seqs, c.Concurrency)
+		c.MaxSeqs = cmp.Or(s.maxSeqs, c.Concurrency)
 	}
 	if c.MaxTokens == 0 {
-		c.MaxTokens = s.tokens + s.perInput*c.Input + s.perSlot*c.Concurrency
+		c.MaxTokens = s.baseTokens + s.perInput*c.Input + s.perSlot*c.Concurrency
 	}
 	if c.Cache == "" {
-		c.Cache = s.cache
+		c.Cache = s.cacheFormat
 	}
 	if c.Utilization == 0 {
 		c.Utilization = s.utilization

@@ -37,22 +37,22 @@ func CompareKernels(file string, r io.Reader, g *hardware.GPU, engine string) ([
 	if err != nil {
 		return nil, err
 	}
-	shapes, points := map[string][]float64{}, map[string][]float64{}
+	shapeErrors, pointErrors := map[string][]float64{}, map[string][]float64{}
 	kernels.LeaveOut(func(l profile.LeftOut) {
-		errors := points
+		errors := pointErrors
 		if l.Shape {
-			errors = shapes
+			errors = shapeErrors
 		}
 		errors[l.Format] = append(errors[l.Format], l.Predicted/l.Measured-1)
 	})
-	all, long := lawErrors(kernels, g, engine)
-	if len(shapes)+len(points) == 0 {
+	lawAll, lawLong := lawErrors(kernels, g, engine)
+	if len(shapeErrors)+len(pointErrors) == 0 {
 		return nil, usererr.New("%s has too few measurements to leave one out", file).Remedy("Give a table of several shapes.")
 	}
 	var list []TableErrors
-	for _, format := range slices.Sorted(maps.Keys(all)) {
+	for _, format := range slices.Sorted(maps.Keys(lawAll)) {
 		list = append(list, TableErrors{
-			format, fit.SumUp(shapes[format]), fit.SumUp(points[format]), fit.SumUp(all[format]), fit.SumUp(long[format]),
+			format, fit.SumUp(shapeErrors[format]), fit.SumUp(pointErrors[format]), fit.SumUp(lawAll[format]), fit.SumUp(lawLong[format]),
 		})
 	}
 	return list, nil
@@ -68,10 +68,10 @@ func lawErrors(kernels *profile.Operators, g *hardware.GPU, engine string) (all,
 		if err != nil {
 			return
 		}
-		format, off := o.Format.Name, law.Terms(o, g).Ms()/ms-1
-		all[format] = append(all[format], off)
+		format, relErr := o.Format.Name, law.Terms(o, g).Ms()/ms-1
+		all[format] = append(all[format], relErr)
 		if o.Shape.New+o.Shape.Before >= 8192 && o.Shape.Window == 0 {
-			long[format] = append(long[format], off)
+			long[format] = append(long[format], relErr)
 		}
 	})
 	return all, long

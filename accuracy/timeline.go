@@ -10,100 +10,100 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// place is an instance. pool is 1 for the decode pool of a pair, and otherwise 0.
-type place struct{ pool, instance int32 }
+// instanceKey is an instance. pool is 1 for the decode pool of a pair, and otherwise 0.
+type instanceKey struct{ pool, instance int32 }
 
-// timelines adds up the time of a run's passes by instance and group.
-type timelines struct {
-	pools     []poolShares
-	instances map[place]*timeline
+// passTimelines adds up the time of a run's passes by instance and group.
+type passTimelines struct {
+	pools      []poolBreakdown
+	byInstance map[instanceKey]*instanceTimeline
 }
 
 // Passes implements [cluster.PassObserver]: a stretch counts as its middle pass.
-func (t *timelines) Passes(in *cluster.Instance, first *latency.Pass, startMs float64, ends []float64) {
+func (t *passTimelines) Passes(in *cluster.Instance, first *latency.Pass, startMs float64, ends []float64) {
 	if first.Idle() {
 		return
 	}
-	var at place
+	var key instanceKey
 	if in != nil {
-		at.instance = in.ID()
+		key.instance = in.ID()
 	}
 	if in != nil && in.Pool() == metrics.DecodePool {
-		at.pool = 1
+		key.pool = 1
 	}
-	if t.instances[at] == nil {
-		t.instances[at] = &timeline{}
+	if t.byInstance[key] == nil {
+		t.byInstance[key] = &instanceTimeline{}
 	}
 	middle := *first
-	pool := &t.pools[at.pool]
-	own := t.instances[at]
+	pool := &t.pools[key.pool]
+	timeline := t.byInstance[key]
 	middle.Advance(int64(len(ends) / 2))
-	shares, ms := pool.shares(&middle), ends[len(ends)-1]-startMs
-	own.begin, own.until = append(own.begin, startMs), append(own.until, own.all)
-	add(&own.all, shares, ms)
-	add(&pool.all, shares, ms)
+	fractions, ms := pool.groupFractions(&middle), ends[len(ends)-1]-startMs
+	timeline.startMs, timeline.cumulativeMs = append(timeline.startMs, startMs), append(timeline.cumulativeMs, timeline.totalMs)
+	addScaled(&timeline.totalMs, fractions, ms)
+	addScaled(&pool.totalMs, fractions, ms)
 }
 
-// poolShares splits the passes of one pool.
-type poolShares struct {
-	setup *roofline.Setup
-	model *roofline.Model
-	known map[passKind]*roofline.Parts
-	all   roofline.Parts // ms
+// poolBreakdown splits the passes of one pool.
+type poolBreakdown struct {
+	setup             *roofline.Setup
+	model             *roofline.Model
+	fractionsByBucket map[passBucket]*roofline.Parts
+	totalMs           roofline.Parts // ms
 }
 
-// passKind buckets passes whose sums agree within 25 %, and thus have similar time shares.
-type passKind [4]uint64
+// passBucket buckets passes whose sums agree within 25 %, and thus have similar time shares.
+type passBucket [4]uint64
 
-// shares returns the fraction of a pass's time that each group takes.
-func (s *poolShares) shares(p *latency.Pass) *roofline.Parts {
+// groupFractions returns the fraction of a pass's time that each group takes.
+func (b *poolBreakdown) groupFractions(p *latency.Pass) *roofline.Parts {
 	coarse := func(n int64) uint64 { return math.Float64bits(float64(n)) >> 50 }
-	kind := passKind{coarse(p.PrefillNew), coarse(p.PrefillDeepest), coarse(p.DecodeSeqs), coarse(p.DecodeContext)}
-	if s.known[kind] == nil {
-		parts := s.model.Parts(p)
+	bucket := passBucket{coarse(p.PrefillNew), coarse(p.PrefillDeepest), coarse(p.DecodeSeqs), coarse(p.DecodeContext)}
+	if b.fractionsByBucket[bucket] == nil {
+		parts := b.model.Parts(p)
 		for g := range parts {
-			parts[g] *= s.setup.Factors[g]
+			parts[g] *= b.setup.Factors[g]
 		}
-		s.known[kind] = new(roofline.Parts)
-		add(s.known[kind], &parts, 1/parts.Ms())
+		b.fractionsByBucket[bucket] = new(roofline.Parts)
+		addScaled(b.fractionsByBucket[bucket], &parts, 1/parts.Ms())
 	}
-	return s.known[kind]
+	return b.fractionsByBucket[bucket]
 }
 
-func add(sum, p *roofline.Parts, times float64) {
+func addScaled(sum, p *roofline.Parts, factor float64) {
 	for g := range sum {
-		sum[g] += float64(p[g] * times)
+		sum[g] += float64(p[g] * factor)
 	}
 }
 
-// timeline holds the passes of one instance.
-type timeline struct {
-	begin []float64        // start of each stretch of passes, ms
-	until []roofline.Parts // cumulative time before each stretch
-	all   roofline.Parts
+// instanceTimeline holds the passes of one instance.
+type instanceTimeline struct {
+	startMs      []float64        // start of each stretch of passes, ms
+	cumulativeMs []roofline.Parts // cumulative time before each stretch
+	totalMs      roofline.Parts
 }
 
-// between adds the time between two instants to sum. t may be nil.
-func (t *timeline) between(sum *roofline.Parts, fromMs, toMs float64) {
+// addTimeBetween adds the time between two instants to sum. t may be nil.
+func (t *instanceTimeline) addTimeBetween(sum *roofline.Parts, fromMs, toMs float64) {
 	if t == nil {
 		return
 	}
-	before, after := t.at(fromMs), t.at(toMs)
-	add(&after, &before, -1)
-	add(sum, &after, 1)
+	before, after := t.timeBefore(fromMs), t.timeBefore(toMs)
+	addScaled(&after, &before, -1)
+	addScaled(sum, &after, 1)
 }
 
-// at returns the time of all passes before an instant.
-func (t *timeline) at(ms float64) roofline.Parts {
-	i, _ := slices.BinarySearch(t.begin, ms)
+// timeBefore returns the time of all passes before an instant.
+func (t *instanceTimeline) timeBefore(ms float64) roofline.Parts {
+	i, _ := slices.BinarySearch(t.startMs, ms)
 	if i == 0 {
 		return roofline.Parts{}
 	}
-	sum, stretch := t.until[i-1], t.all
-	if i < len(t.until) {
-		stretch = t.until[i]
+	sum, stretch := t.cumulativeMs[i-1], t.totalMs
+	if i < len(t.cumulativeMs) {
+		stretch = t.cumulativeMs[i]
 	}
-	add(&stretch, &sum, -1)
-	add(&sum, &stretch, min(1, (ms-t.begin[i-1])/stretch.Ms()))
+	addScaled(&stretch, &sum, -1)
+	addScaled(&sum, &stretch, min(1, (ms-t.startMs[i-1])/stretch.Ms()))
 	return sum
 }

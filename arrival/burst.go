@@ -7,9 +7,9 @@ import (
 )
 
 func init() {
-	processes["burst"] = kind[ProcessSettings, Process]{
-		about: "everything at once",
-		make:  func(ProcessSettings, *setting.Problems) Process { return Burst{} },
+	processKinds["burst"] = policyKind[ProcessSettings, Process]{
+		description: "everything at once",
+		build:       func(ProcessSettings, *setting.Problems) Process { return Burst{} },
 	}
 }
 

@@ -3,11 +3,11 @@ package arrival
 import "github.com/reprise-sim/reprise/setting"
 
 func init() {
-	processes["constant"] = kind[ProcessSettings, Process]{
-		about: "evenly spaced",
-		needs: []string{"rate"},
-		make: func(s ProcessSettings, p *setting.Problems) Process {
-			return Constant{PerSecond: rate(s, p)}
+	processKinds["constant"] = policyKind[ProcessSettings, Process]{
+		description: "evenly spaced",
+		required:    []string{"rate"},
+		build: func(s ProcessSettings, p *setting.Problems) Process {
+			return Constant{PerSecond: validateRate(s, p)}
 		},
 	}
 }

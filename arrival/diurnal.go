@@ -9,15 +9,15 @@ import (
 )
 
 func init() {
-	processes["diurnal"] = kind[ProcessSettings, Process]{
-		about: "independent arrivals whose rate rises and falls once in each period",
-		needs: []string{"rate"},
-		takes: []string{"amplitude", "period_s"},
-		make: func(s ProcessSettings, p *setting.Problems) Process {
+	processKinds["diurnal"] = policyKind[ProcessSettings, Process]{
+		description: "independent arrivals whose rate rises and falls once in each period",
+		required:    []string{"rate"},
+		optional:    []string{"amplitude", "period_s"},
+		build: func(s ProcessSettings, p *setting.Problems) Process {
 			amplitude, period := *cmp.Or(s.Amplitude, new(0.5)), *cmp.Or(s.PeriodS, new(86_400.0))
 			invalid.CheckFraction(p, amplitude >= 0 && amplitude <= 1, "amplitude", amplitude, "of the mean rate from 0 to 1")
 			p.Check(period >= 1, "period_s", period, "at least 1 second")
-			return Diurnal{PerSecond: rate(s, p), Amplitude: amplitude, PeriodMs: 1000 * period}
+			return Diurnal{PerSecond: validateRate(s, p), Amplitude: amplitude, PeriodMs: 1000 * period}
 		},
 	}
 }

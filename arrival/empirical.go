@@ -10,14 +10,14 @@ import (
 )
 
 func init() {
-	distributions["empirical"] = kind[DistributionSettings, Distribution]{
-		about: "weighted draws from a list, clipped to min and max",
-		needs: []string{"values"},
-		takes: []string{"weights", "min", "max"},
-		make: func(s DistributionSettings, p *setting.Problems) Distribution {
+	distributionKinds["empirical"] = policyKind[DistributionSettings, Distribution]{
+		description: "weighted draws from a list, clipped to min and max",
+		required:    []string{"values"},
+		optional:    []string{"weights", "min", "max"},
+		build: func(s DistributionSettings, p *setting.Problems) Distribution {
 			e, err := NewEmpirical(s.Values, s.Weights)
 			p.Add(err)
-			return clip(e, s, p)
+			return clipToBounds(e, s, p)
 		},
 	}
 }
@@ -28,39 +28,39 @@ func init() {
 //
 // NewEmpirical([]float64{10, 20, 500}, []float64{7, 2, 1}) yields, with one seed, 20 10 10 10.
 type Empirical struct {
-	values []float64
-	upTo   []float64 // cumulative weights, including that of value i
+	values     []float64
+	cumWeights []float64 // cumulative weights, including that of value i
 }
 
 // NewEmpirical returns a distribution over values, which it retains. Values and weights must be finite
 // and non-negative. Nil weights mean equal probabilities.
 func NewEmpirical(values, weights []float64) (*Empirical, error) {
-	var p setting.Problems
+	var problems setting.Problems
 	if len(values) == 0 {
-		p.Add(invalid.Setting("values", "an empty list", usererr.Invalid(usererr.This, "", "a list of at least one number")))
+		problems.Add(invalid.Setting("values", "an empty list", usererr.Invalid(usererr.This, "", "a list of at least one number")))
 	}
 	for i, v := range values {
-		p.Check(notNegative(v), fmt.Sprintf("values.%d", i), v, wantNotNegative)
+		problems.Check(notNegative(v), fmt.Sprintf("values.%d", i), v, wantNotNegative)
 	}
 	e := &Empirical{values: values}
 	if weights != nil {
 		if len(weights) != len(values) {
 			mismatch := usererr.New("%s must have one number for each value, but has %d for %d", usererr.This, len(weights), len(values))
-			p.Add(invalid.Setting("weights", fmt.Sprintf("%d numbers", len(weights)), mismatch))
+			problems.Add(invalid.Setting("weights", fmt.Sprintf("%d numbers", len(weights)), mismatch))
 		}
 
 		sum := 0.0
 		for i, w := range weights {
-			p.Check(notNegative(w), fmt.Sprintf("weights.%d", i), w, wantNotNegative)
+			problems.Check(notNegative(w), fmt.Sprintf("weights.%d", i), w, wantNotNegative)
 			sum += w
-			e.upTo = append(e.upTo, sum)
+			e.cumWeights = append(e.cumWeights, sum)
 		}
 		if sum == 0 || !notNegative(sum) {
 			wrongSum := usererr.Invalid(usererr.Words("the sum of %s", usererr.This), sum, "a finite number above 0")
-			p.Add(invalid.Setting("weights", fmt.Sprintf("sum %v", sum), wrongSum))
+			problems.Add(invalid.Setting("weights", fmt.Sprintf("sum %v", sum), wrongSum))
 		}
 	}
-	if err := p.Err(); err != nil {
+	if err := problems.Err(); err != nil {
 		return nil, err
 	}
 	return e, nil
@@ -68,23 +68,23 @@ func NewEmpirical(values, weights []float64) (*Empirical, error) {
 
 // Draw implements [Distribution].
 func (e *Empirical) Draw(r *Rand) float64 {
-	if e.upTo == nil {
+	if e.cumWeights == nil {
 		return e.values[r.Below(uint64(len(e.values)))]
 	}
-	x := r.Float64() * e.upTo[len(e.upTo)-1] // below the sum: see TestZeroWeightIsNeverDrawn
-	return e.values[sort.Search(len(e.upTo)-1, func(i int) bool { return e.upTo[i] > x })]
+	x := r.Float64() * e.cumWeights[len(e.cumWeights)-1] // below the sum: see TestZeroWeightIsNeverDrawn
+	return e.values[sort.Search(len(e.cumWeights)-1, func(i int) bool { return e.cumWeights[i] > x })]
 }
 
 // Expected is the weighted mean.
 func (e *Empirical) Expected() float64 {
-	sum, before := 0.0, 0.0
+	sum, prevCumWeight := 0.0, 0.0
 	for i, v := range e.values {
-		if e.upTo == nil {
+		if e.cumWeights == nil {
 			sum += v / float64(len(e.values))
 			continue
 		}
-		sum += float64(v * (e.upTo[i] - before) / e.upTo[len(e.upTo)-1])
-		before = e.upTo[i]
+		sum += float64(v * (e.cumWeights[i] - prevCumWeight) / e.cumWeights[len(e.cumWeights)-1])
+		prevCumWeight = e.cumWeights[i]
 	}
 	return sum
 }

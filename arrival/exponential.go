@@ -3,13 +3,13 @@ package arrival
 import "github.com/reprise-sim/reprise/setting"
 
 func init() {
-	distributions["exponential"] = kind[DistributionSettings, Distribution]{
-		about: "exponential with a mean, clipped to min and max",
-		needs: []string{"mean"},
-		takes: []string{"min", "max"},
-		make: func(s DistributionSettings, p *setting.Problems) Distribution {
+	distributionKinds["exponential"] = policyKind[DistributionSettings, Distribution]{
+		description: "exponential with a mean, clipped to min and max",
+		required:    []string{"mean"},
+		optional:    []string{"min", "max"},
+		build: func(s DistributionSettings, p *setting.Problems) Distribution {
 			p.Check(*s.Mean >= 0, "mean", *s.Mean, "at least 0")
-			return clip(Exponential{Mean: *s.Mean}, s, p)
+			return clipToBounds(Exponential{Mean: *s.Mean}, s, p)
 		},
 	}
 }

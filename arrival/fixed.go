@@ -3,10 +3,10 @@ package arrival
 import "github.com/reprise-sim/reprise/setting"
 
 func init() {
-	distributions["fixed"] = kind[DistributionSettings, Distribution]{
-		about: "always the same",
-		needs: []string{"value"},
-		make: func(s DistributionSettings, p *setting.Problems) Distribution {
+	distributionKinds["fixed"] = policyKind[DistributionSettings, Distribution]{
+		description: "always the same",
+		required:    []string{"value"},
+		build: func(s DistributionSettings, p *setting.Problems) Distribution {
 			p.Check(*s.Value >= 0, "value", *s.Value, "at least 0")
 			return Fixed{Value: *s.Value}
 		},

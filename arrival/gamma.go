@@ -7,16 +7,16 @@ import (
 )
 
 func init() {
-	processes["gamma"] = kind[ProcessSettings, Process]{
-		about: "gamma gaps: from bursty (cv above 1) through poisson (1) to even (0)",
-		needs: []string{"rate"},
-		takes: []string{"smoothness", "cv"},
-		make:  newGamma,
+	processKinds["gamma"] = policyKind[ProcessSettings, Process]{
+		description: "gamma gaps: from bursty (cv above 1) through poisson (1) to even (0)",
+		required:    []string{"rate"},
+		optional:    []string{"smoothness", "cv"},
+		build:       newGamma,
 	}
 }
 
 func newGamma(s ProcessSettings, p *setting.Problems) Process {
-	g := Gamma{PerSecond: rate(s, p)}
+	g := Gamma{PerSecond: validateRate(s, p)}
 	switch {
 	case s.Smoothness != nil && s.CV != nil:
 		conflict := usererr.Conflict(usererr.This, usererr.Sibling("smoothness")).Because("both set the burstiness (smoothness is 1/cv²)").
@@ -24,10 +24,10 @@ func newGamma(s ProcessSettings, p *setting.Problems) Process {
 		p.Add(invalid.Setting("cv", *s.CV, conflict))
 	case s.Smoothness != nil:
 		g.Smoothness = *s.Smoothness
-		p.Check(isShape(g.Smoothness), "smoothness", g.Smoothness, "from 0.000001 to 1,000,000")
+		p.Check(isUsableShape(g.Smoothness), "smoothness", g.Smoothness, "from 0.000001 to 1,000,000")
 	case s.CV != nil:
 		g.Smoothness = 1 / *s.CV / *s.CV
-		p.Check(*s.CV > 0 && isShape(g.Smoothness), "cv", *s.CV, "from 0.001 to 1,000")
+		p.Check(*s.CV > 0 && isUsableShape(g.Smoothness), "cv", *s.CV, "from 0.001 to 1,000")
 	default:
 		cv := usererr.Sibling("cv")
 		missing := usererr.Needs("the gamma process", usererr.Words("%s or %s", cv, usererr.This)).
@@ -37,9 +37,9 @@ func newGamma(s ProcessSettings, p *setting.Problems) Process {
 	return g
 }
 
-// isShape reports whether s is a usable gamma shape. Outside this range, gaps are all 0 or all
+// isUsableShape reports whether s is a usable gamma shape. Outside this range, gaps are all 0 or all
 // equal in double precision.
-func isShape(s float64) bool { return s >= 1e-6 && s <= 1e6 }
+func isUsableShape(s float64) bool { return s >= 1e-6 && s <= 1e6 }
 
 // Gamma draws gamma-distributed gaps with a given mean rate and burstiness:
 //

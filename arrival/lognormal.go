@@ -9,18 +9,18 @@ import (
 )
 
 func init() {
-	distributions["lognormal"] = kind[DistributionSettings, Distribution]{
-		about: "lognormal with mean and std of the numbers themselves, clipped to min and max",
-		needs: []string{"mean", "std"},
-		takes: []string{"min", "max"},
-		make: func(s DistributionSettings, p *setting.Problems) Distribution {
+	distributionKinds["lognormal"] = policyKind[DistributionSettings, Distribution]{
+		description: "lognormal with mean and std of the numbers themselves, clipped to min and max",
+		required:    []string{"mean", "std"},
+		optional:    []string{"min", "max"},
+		build: func(s DistributionSettings, p *setting.Problems) Distribution {
 			mean, std := *s.Mean, *s.StdDev
 			p.Check(mean > 0, "mean", mean, "above 0")
 			p.Check(std >= 0 && std <= 1e6*mean, "std", std, "from 0 to a million times the mean")
 			if p.Err() != nil {
 				return nil
 			}
-			return clip(NewLogNormal(mean, std), s, p)
+			return clipToBounds(NewLogNormal(mean, std), s, p)
 		},
 	}
 }

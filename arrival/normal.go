@@ -3,14 +3,14 @@ package arrival
 import "github.com/reprise-sim/reprise/setting"
 
 func init() {
-	distributions["normal"] = kind[DistributionSettings, Distribution]{
-		about: "normal with mean and std, clipped to min and max",
-		needs: []string{"mean", "std"},
-		takes: []string{"min", "max"},
-		make: func(s DistributionSettings, p *setting.Problems) Distribution {
+	distributionKinds["normal"] = policyKind[DistributionSettings, Distribution]{
+		description: "normal with mean and std, clipped to min and max",
+		required:    []string{"mean", "std"},
+		optional:    []string{"min", "max"},
+		build: func(s DistributionSettings, p *setting.Problems) Distribution {
 			p.Check(*s.Mean >= 0, "mean", *s.Mean, "at least 0")
 			p.Check(*s.StdDev >= 0, "std", *s.StdDev, "at least 0")
-			return clip(Normal{Mean: *s.Mean, StdDev: *s.StdDev}, s, p)
+			return clipToBounds(Normal{Mean: *s.Mean, StdDev: *s.StdDev}, s, p)
 		},
 	}
 }

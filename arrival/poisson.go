@@ -3,11 +3,11 @@ package arrival
 import "github.com/reprise-sim/reprise/setting"
 
 func init() {
-	processes["poisson"] = kind[ProcessSettings, Process]{
-		about: "independent arrivals: exponential gaps",
-		needs: []string{"rate"},
-		make: func(s ProcessSettings, p *setting.Problems) Process {
-			return Poisson{PerSecond: rate(s, p)}
+	processKinds["poisson"] = policyKind[ProcessSettings, Process]{
+		description: "independent arrivals: exponential gaps",
+		required:    []string{"rate"},
+		build: func(s ProcessSettings, p *setting.Problems) Process {
+			return Poisson{PerSecond: validateRate(s, p)}
 		},
 	}
 }

@@ -26,10 +26,10 @@ func (ProcessFunc) Rate() float64 { return math.NaN() }
 
 // Times iterates over the arrivals of a process.
 type Times struct {
-	process Process
-	rand    *Rand
-	n       int64
-	atMs    float64
+	process    Process
+	rand       *Rand
+	nextIndex  int64
+	previousMs float64
 }
 
 // NewTimes starts at the first arrival.
@@ -39,15 +39,15 @@ func NewTimes(p Process, r *Rand) *Times { return &Times{process: p, rand: r} }
 // because the process continues from the unrounded time. It panics if the process goes back in
 // time.
 func (t *Times) Next() float64 {
-	if t.n > 0 {
-		at := t.process.Next(t.n, t.atMs, t.rand)
-		if !(at >= t.atMs) {
+	if t.nextIndex > 0 {
+		nextMs := t.process.Next(t.nextIndex, t.previousMs, t.rand)
+		if !(nextMs >= t.previousMs) {
 			panic("arrival: a process went back in time")
 		}
-		t.atMs = at
+		t.previousMs = nextMs
 	}
-	t.n++
-	return Micros(t.atMs)
+	t.nextIndex++
+	return Micros(t.previousMs)
 }
 
 // Micros rounds a time in ms to whole µs, halves away from 0. The result is the

@@ -33,32 +33,32 @@ type DistributionSettings struct {
 	Weights      []float64 `yaml:"weights,omitempty" json:"weights,omitempty" doc:"empirical: their weights" empty:"equal"`
 }
 
-// kind is a registered process or distribution.
-type kind[S, P any] struct {
-	about string
-	needs []string // parameters that must be set
-	takes []string // parameters that may be set
-	// make checks the values and builds the policy. It may assume that all of needs are set.
-	make func(S, *setting.Problems) P
+// policyKind is a registered process or distribution.
+type policyKind[S, P any] struct {
+	description string
+	required    []string // parameters that must be set
+	optional    []string // parameters that may be set
+	// build checks the values and builds the policy. It may assume that all of needs are set.
+	build func(S, *setting.Problems) P
 }
 
-// processes and distributions are the policies by name. Only init functions write
+// processKinds and distributions are the policies by name. Only init functions write
 // them.
 var (
-	processes     = map[string]kind[ProcessSettings, Process]{}
-	distributions = map[string]kind[DistributionSettings, Distribution]{}
+	processKinds      = map[string]policyKind[ProcessSettings, Process]{}
+	distributionKinds = map[string]policyKind[DistributionSettings, Distribution]{}
 )
 
 // Processes and Distributions return the sorted names of the registered policies.
-func Processes() []string     { return slices.Sorted(maps.Keys(processes)) }
-func Distributions() []string { return slices.Sorted(maps.Keys(distributions)) }
+func Processes() []string     { return slices.Sorted(maps.Keys(processKinds)) }
+func Distributions() []string { return slices.Sorted(maps.Keys(distributionKinds)) }
 
 // About returns a one-line description of a process or distribution, or "" for an unknown name.
 func About(name string) string {
-	if k, ok := processes[name]; ok {
-		return k.about
+	if k, ok := processKinds[name]; ok {
+		return k.description
 	}
-	return distributions[name].about
+	return distributionKinds[name].description
 }
 
 // Validate reports every invalid setting as a [setting.Error].
@@ -75,100 +75,100 @@ func (s DistributionSettings) Validate() error {
 
 // NewProcess returns the process that s describes.
 func NewProcess(s ProcessSettings) (Process, error) {
-	return build(processes, "process", s.Process, s, []parameter{
-		number("rate", s.Rate),
-		number("smoothness", s.Smoothness),
-		number("cv", s.CV),
-		number("amplitude", s.Amplitude),
-		number("period_s", s.PeriodS),
+	return buildPolicy(processKinds, "process", s.Process, s, []parameter{
+		numberParameter("rate", s.Rate),
+		numberParameter("smoothness", s.Smoothness),
+		numberParameter("cv", s.CV),
+		numberParameter("amplitude", s.Amplitude),
+		numberParameter("period_s", s.PeriodS),
 	})
 }
 
 // NewDistribution returns the distribution that s describes.
 func NewDistribution(s DistributionSettings) (Distribution, error) {
-	return build(distributions, "distribution", s.Distribution, s, []parameter{
-		number("value", s.Value),
-		number("mean", s.Mean),
-		number("std", s.StdDev),
-		number("range_ratio", s.RangeRatio),
-		number("min", s.Min),
-		number("max", s.Max),
-		{key: "values", set: s.Values != nil},
-		{key: "weights", set: s.Weights != nil},
+	return buildPolicy(distributionKinds, "distribution", s.Distribution, s, []parameter{
+		numberParameter("value", s.Value),
+		numberParameter("mean", s.Mean),
+		numberParameter("std", s.StdDev),
+		numberParameter("range_ratio", s.RangeRatio),
+		numberParameter("min", s.Min),
+		numberParameter("max", s.Max),
+		{key: "values", isSet: s.Values != nil},
+		{key: "weights", isSet: s.Weights != nil},
 	})
 }
 
 // parameter is a setting that some policies have.
 type parameter struct {
-	key    string
-	set    bool
-	number float64 // 0 for lists
+	key   string
+	isSet bool
+	value float64 // 0 for lists
 }
 
-func number(key string, v *float64) parameter {
+func numberParameter(key string, v *float64) parameter {
 	if v == nil {
 		return parameter{key: key}
 	}
 	return parameter{key, true, *v}
 }
 
-// build creates the named policy. It rejects missing and inapplicable parameters.
-func build[S, P any](kinds map[string]kind[S, P], what, name string, s S, parameters []parameter) (P, error) {
-	var p setting.Problems
-	var none P
-	k, known := kinds[name]
+// buildPolicy creates the named policy. It rejects missing and inapplicable parameters.
+func buildPolicy[S, P any](kinds map[string]policyKind[S, P], category, name string, s S, parameters []parameter) (P, error) {
+	var problems setting.Problems
+	var zero P
+	kind, known := kinds[name]
 	if !known {
-		invalid.CheckName(&p, what, what, name, slices.Sorted(maps.Keys(kinds))...)
-		return none, p.Err()
+		invalid.CheckName(&problems, category, category, name, slices.Sorted(maps.Keys(kinds))...)
+		return zero, problems.Err()
 	}
 
-	for _, a := range parameters {
+	for _, param := range parameters {
 		switch {
-		case a.set && !k.uses(a.key):
-			unused := usererr.New("%s does not apply to the %s %s", usererr.This, name, what).
-				Remedy("Remove it, or set %s to %s.", usererr.Sibling(what), usererr.Or(kindsUsing(kinds, a.key)))
-			p.Add(invalid.Setting(a.key, "set", unused))
-		case !a.set && slices.Contains(k.needs, a.key):
-			missing := usererr.Needs("the "+name+" "+what, usererr.This)
-			if a.key == "rate" {
+		case param.isSet && !kind.hasParameter(param.key):
+			unused := usererr.New("%s does not apply to the %s %s", usererr.This, name, category).
+				Remedy("Remove it, or set %s to %s.", usererr.Sibling(category), usererr.Or(kindsUsing(kinds, param.key)))
+			problems.Add(invalid.Setting(param.key, "set", unused))
+		case !param.isSet && slices.Contains(kind.required, param.key):
+			missing := usererr.Needs("the "+name+" "+category, usererr.This)
+			if param.key == "rate" {
 				missing = missing.Remedy("Add the mean arrivals per second, such as %s.", usererr.This.To(2))
 			}
-			p.Add(invalid.Setting(a.key, "not set", missing))
-		case math.IsNaN(a.number) || math.IsInf(a.number, 0):
-			p.Check(false, a.key, a.number, "a finite number")
+			problems.Add(invalid.Setting(param.key, "not set", missing))
+		case math.IsNaN(param.value) || math.IsInf(param.value, 0):
+			problems.Check(false, param.key, param.value, "a finite number")
 		}
 	}
-	if err := p.Err(); err != nil {
-		return none, err
+	if err := problems.Err(); err != nil {
+		return zero, err
 	}
-	policy := k.make(s, &p)
-	if err := p.Err(); err != nil {
-		return none, err
+	policy := kind.build(s, &problems)
+	if err := problems.Err(); err != nil {
+		return zero, err
 	}
 	return policy, nil
 }
 
-func (k kind[S, P]) uses(key string) bool {
-	return slices.Contains(k.needs, key) || slices.Contains(k.takes, key)
+func (k policyKind[S, P]) hasParameter(key string) bool {
+	return slices.Contains(k.required, key) || slices.Contains(k.optional, key)
 }
 
 // kindsUsing returns the sorted names of the kinds that have a parameter.
-func kindsUsing[S, P any](kinds map[string]kind[S, P], key string) []string {
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(kinds)), func(name string) bool { return !kinds[name].uses(key) })
+func kindsUsing[S, P any](kinds map[string]policyKind[S, P], key string) []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(kinds)), func(name string) bool { return !kinds[name].hasParameter(key) })
 }
 
 const wantNotNegative = "a finite number of at least 0"
 
 func notNegative(v float64) bool { return v >= 0 && v <= math.MaxFloat64 }
 
-// rate validates and returns the rate of a process.
-func rate(s ProcessSettings, p *setting.Problems) float64 {
+// validateRate validates and returns the rate of a process.
+func validateRate(s ProcessSettings, p *setting.Problems) float64 {
 	p.Check(*s.Rate >= 1e-9 && *s.Rate <= 1e9, "rate", *s.Rate, "a positive number of arrivals per second (1e-9 to 1e9)")
 	return *s.Rate
 }
 
-// clip applies min and max, if they are set.
-func clip(d Distribution, s DistributionSettings, p *setting.Problems) Distribution {
+// clipToBounds applies min and max, if they are set.
+func clipToBounds(d Distribution, s DistributionSettings, p *setting.Problems) Distribution {
 	if s.Min == nil && s.Max == nil {
 		return d
 	}

@@ -11,10 +11,10 @@ func Softmax(logits []float64, u float64) int {
 		logits[i] = portablemath.Exp(x)
 		sum += logits[i]
 	}
-	below := 0.0
+	cumProbability := 0.0
 	for i, weight := range logits {
-		below += weight / sum
-		if u <= below {
+		cumProbability += weight / sum
+		if u <= cumProbability {
 			return i
 		}
 	}

@@ -9,21 +9,21 @@ import (
 )
 
 func init() {
-	distributions["uniform"] = kind[DistributionSettings, Distribution]{
-		about: "whole numbers from min to max, or within ± range_ratio of the mean",
-		takes: []string{"min", "max", "mean", "range_ratio"},
-		make:  newUniform,
+	distributionKinds["uniform"] = policyKind[DistributionSettings, Distribution]{
+		description: "whole numbers from min to max, or within ± range_ratio of the mean",
+		optional:    []string{"min", "max", "mean", "range_ratio"},
+		build:       newUniform,
 	}
 }
 
 func newUniform(s DistributionSettings, p *setting.Problems) Distribution {
 	var low, high float64
-	switch bounds, ratio := s.Min != nil && s.Max != nil, s.Mean != nil && s.RangeRatio != nil; {
-	case bounds && s.Mean == nil && s.RangeRatio == nil:
+	switch hasBounds, hasRatio := s.Min != nil && s.Max != nil, s.Mean != nil && s.RangeRatio != nil; {
+	case hasBounds && s.Mean == nil && s.RangeRatio == nil:
 		low, high = *s.Min, *s.Max
 		p.Check(low >= 0, "min", low, "at least 0")
 		checkBounds(p, low, high)
-	case ratio && s.Min == nil && s.Max == nil:
+	case hasRatio && s.Min == nil && s.Max == nil:
 		mean, ratio := *s.Mean, *s.RangeRatio
 		p.Check(mean >= 0, "mean", mean, "at least 0")
 		invalid.CheckFraction(p, ratio >= 0 && ratio <= 1, "range_ratio", ratio, "from 0 to 1")

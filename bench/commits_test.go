@@ -16,8 +16,8 @@ func TestOnlyALastingSlowdownFails(t *testing.T) {
 		fails        bool
 	}{{1, 1, 1, false}, {2, 1, 9, false}, {1.14, 1.14, 9, false}, {1.16, 1.16, 25, true}, {1.11, 1.5, 25, true}} {
 		rounds := 0
-		changes, err := takeTurns("chat", []string{"slow", "fast"}, 1, func(version string) (float64, error) {
-			if version != current {
+		changes, err := timeInRounds("chat", []string{"slow", "fast"}, 1, func(version string) (float64, error) {
+			if version != currentBuild {
 				return map[string]float64{"slow": 3, "fast": 1}[version], nil
 			}
 			rounds++
@@ -28,13 +28,13 @@ func TestOnlyALastingSlowdownFails(t *testing.T) {
 		})
 		expect.NoError(t, err)
 		expect.Same(t, c, rounds, c.rounds)
-		expect.Same(t, c, judge(changes) != nil, c.fails)
+		expect.Same(t, c, checkRegressions(changes) != nil, c.fails)
 	}
 }
 
 func TestOnlyARefusalOfAnEarlierBuildIsPassedOver(t *testing.T) {
-	failing := func(failed, status string) ([]change, error) {
-		return takeTurns("chat", []string{"old"}, 1, func(version string) (float64, error) {
+	failing := func(failed, status string) ([]cpuComparison, error) {
+		return timeInRounds("chat", []string{"old"}, 1, func(version string) (float64, error) {
 			if version == failed {
 				return 0, exec.Command("sh", "-c", "exit "+status).Run()
 			}
@@ -44,9 +44,9 @@ func TestOnlyARefusalOfAnEarlierBuildIsPassedOver(t *testing.T) {
 	changes, err := failing("old", "2")
 	expect.NoError(t, err)
 	expect.Says(t, "the row", changes[0].String(), "not compared with old")
-	expect.Same(t, "nothing compared fails", judge(changes) != nil, true)
-	expect.NoError(t, judge(append(changes, change{Ratio: 1})))
-	for failed, status := range map[string]string{"old": "1", current: "2"} {
+	expect.Same(t, "nothing compared fails", checkRegressions(changes) != nil, true)
+	expect.NoError(t, checkRegressions(append(changes, cpuComparison{Ratio: 1})))
+	for failed, status := range map[string]string{"old": "1", currentBuild: "2"} {
 		_, err := failing(failed, status)
 		expect.Same(t, "exit "+status, err != nil, true)
 	}

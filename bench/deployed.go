@@ -14,36 +14,36 @@ import (
 // eagleRates are the rates at which the drafts of EAGLE are accepted.
 const eagleRates = "0.8,0.6,0.4"
 
-// drafts returns the setting of a method that drafts one token for each rate.
-func drafts(method, rates string) string {
+// speculativeSetting returns the setting of a method that drafts one token for each rate.
+func speculativeSetting(method, rates string) string {
 	tokens := strconv.Itoa(1 + strings.Count(rates, ","))
 	return "engine.speculative={method: " + method + ", num_speculative_tokens: " + tokens + ", acceptance: [" + rates + "], seed: 42}"
 }
 
-// likeNVIDIA is speculation and data-parallel ranks as NVIDIA's replay can run them too. The figures are
+// nvidiaWorkloads is speculation and data-parallel ranks as NVIDIA's replay can run them too. The figures are
 // its results on Mooncake's trace.
-func likeNVIDIA(chat source, mooncake bool) []workload {
-	mtp, ranks := drafts("mtp", eagleRates), "engine.dp_size=8"
+func nvidiaWorkloads(chat traceSource, isMooncake bool) []workload {
+	mtp, ranks := speculativeSetting("mtp", eagleRates), "engine.dp_size=8"
 	list := []workload{
-		{name: "chat-drafts", settings: pool(reference, 8, mtp), replay: []string{"8", "{out}", "1", eagleRates},
-			want: figures{3538823.546516999, 322.21800659686625, 0.07623043422232176}},
-		{name: "chat-ranks", settings: pool(reference, 1, ranks), replay: []string{"1", "{out}", "8"},
-			want: figures{3543578.075315004, 399.40849042711335, 0.08174890167793968}},
-		{name: "chat-ranks-drafts", settings: pool(reference, 1, ranks, mtp), replay: []string{"1", "{out}", "8", eagleRates},
-			want: figures{3538841.2518939935, 393.1690374727668, 0.07623043422232176}},
+		{name: "chat-drafts", settings: poolSettings(referenceRules, 8, mtp), replayArgs: []string{"8", "{out}", "1", eagleRates},
+			want: summaryMetrics{3538823.546516999, 322.21800659686625, 0.07623043422232176}},
+		{name: "chat-ranks", settings: poolSettings(referenceRules, 1, ranks), replayArgs: []string{"1", "{out}", "8"},
+			want: summaryMetrics{3543578.075315004, 399.40849042711335, 0.08174890167793968}},
+		{name: "chat-ranks-drafts", settings: poolSettings(referenceRules, 1, ranks, mtp), replayArgs: []string{"1", "{out}", "8", eagleRates},
+			want: summaryMetrics{3538841.2518939935, 393.1690374727668, 0.07623043422232176}},
 	}
 	for i := range list {
 		list[i].trace = chat
-		list[i].against = "chat"
-		if !mooncake {
-			list[i].want = figures{}
+		list[i].relativeTo = "chat"
+		if !isMooncake {
+			list[i].want = summaryMetrics{}
 		}
 	}
 	return list
 }
 
-// words splits flags at spaces, and appends a --set for each setting.
-func words(flags string, settings ...string) []string {
+// commandArgs splits flags at spaces, and appends a --set for each setting.
+func commandArgs(flags string, settings ...string) []string {
 	args := strings.Fields(flags)
 	for _, s := range settings {
 		args = append(args, "--set", s)
@@ -51,13 +51,13 @@ func words(flags string, settings ...string) []string {
 	return args
 }
 
-// deepSeek returns the flags of DeepSeek V3 with MTP, data-parallel attention and expert parallelism.
-func deepSeek(flags string, settings ...string) []string {
-	return words("--model deepseek-v3 --engine sglang --tp 1 --router kv_router "+flags,
-		append(settings, drafts("mtp", "0.85,0.6"), "latency.enable_expert_parallel=true")...)
+// deepSeekFlags returns the flags of DeepSeek V3 with MTP, data-parallel attention and expert parallelism.
+func deepSeekFlags(flags string, settings ...string) []string {
+	return commandArgs("--model deepseek-v3 --engine sglang --tp 1 --router kv_router "+flags,
+		append(settings, speculativeSetting("mtp", "0.85,0.6"), "latency.enable_expert_parallel=true")...)
 }
 
-const llama70 = "--gpu h200-sxm --model llama-3.1-70b "
+const llama70Flags = "--gpu h200-sxm --model llama-3.1-70b "
 
 // wekaFiles returns Weka's traces of coding agents, if REPRISE_TRACES has them.
 func wekaFiles() []string {
@@ -65,50 +65,50 @@ func wekaFiles() []string {
 	return files
 }
 
-// large lists large deployments on the hour of chat. Those that agents use also run on Weka's traces of
+// largeWorkloads lists large deployments on the hour of chat. Those that agents use also run on Weka's traces of
 // coding agents, if REPRISE_TRACES has them.
-func large(chat source) (list []workload) {
-	agents := wekaFiles()
-	eagle, stages := drafts("eagle", eagleRates), "engine.pipeline_parallel_size=2"
+func largeWorkloads(chat traceSource) (list []workload) {
+	runsAgents := wekaFiles()
+	eagle, stages := speculativeSetting("eagle", eagleRates), "engine.pipeline_parallel_size=2"
 	const hybrid = "--gpu h200-sxm --tp 2 --instances 8 --router kv_router --model "
 	for _, d := range []struct {
 		name   string
 		agents bool
 		flags  []string
 	}{
-		{"ranks", false, deepSeek("--gpu h200-sxm --instances 12", "engine.dp_size=8")},
-		{"pools", true, deepSeek("--gpu gb200", "latency.weights=nvfp4", "cluster.prefill.num_instances=4", "cluster.prefill.engine.dp_size=4",
+		{"ranks", false, deepSeekFlags("--gpu h200-sxm --instances 12", "engine.dp_size=8")},
+		{"pools", true, deepSeekFlags("--gpu gb200", "latency.weights=nvfp4", "cluster.prefill.num_instances=4", "cluster.prefill.engine.dp_size=4",
 			"cluster.decode.num_instances=1", "cluster.decode.engine.dp_size=32")},
-		{"tp8", false, words("--gpu h200-sxm --model deepseek-v3 --tp 8 --instances 8")},
-		{"eagle", true, words(llama70+"--tp 4 --instances 8", eagle)},
-		{"stages", false, words(llama70+"--tp 2 --instances 8", stages)},
-		{"offload", true, words("--gpu b200-sxm --model kimi-k2.5 --tp 8 --instances 4 --router kv_router", "cluster.cache.l1_gib=1024")},
-		{"gpt-oss", true, words(hybrid + "gpt-oss-120b")},
-		{"gemma", false, words(hybrid + "gemma-4-31b")},
-		{"ranks-vllm", false, words("--model deepseek-v3 --gpu h200-sxm --tp 1 --instances 12 --router kv_router",
-			drafts("mtp", "0.85,0.6"), "latency.enable_expert_parallel=true", "engine.dp_size=8")},
-		{"stages-sglang", false, words(llama70+"--tp 2 --instances 8 --engine sglang", stages)},
-		{"gpt-oss-eagle", false, words(hybrid+"gpt-oss-120b", eagle)},
+		{"tp8", false, commandArgs("--gpu h200-sxm --model deepseek-v3 --tp 8 --instances 8")},
+		{"eagle", true, commandArgs(llama70Flags+"--tp 4 --instances 8", eagle)},
+		{"stages", false, commandArgs(llama70Flags+"--tp 2 --instances 8", stages)},
+		{"offload", true, commandArgs("--gpu b200-sxm --model kimi-k2.5 --tp 8 --instances 4 --router kv_router", "cluster.cache.l1_gib=1024")},
+		{"gpt-oss", true, commandArgs(hybrid + "gpt-oss-120b")},
+		{"gemma", false, commandArgs(hybrid + "gemma-4-31b")},
+		{"ranks-vllm", false, commandArgs("--model deepseek-v3 --gpu h200-sxm --tp 1 --instances 12 --router kv_router",
+			speculativeSetting("mtp", "0.85,0.6"), "latency.enable_expert_parallel=true", "engine.dp_size=8")},
+		{"stages-sglang", false, commandArgs(llama70Flags+"--tp 2 --instances 8 --engine sglang", stages)},
+		{"gpt-oss-eagle", false, commandArgs(hybrid+"gpt-oss-120b", eagle)},
 	} {
 		list = append(list, workload{name: "large-" + d.name, trace: chat, command: slices.Concat([]string{"simulate", "{trace}"}, d.flags)})
-		if d.agents && len(agents) > 0 {
-			load := words("--concurrency 64", "arrival.profile.duration_s=1800")
-			list = append(list, workload{name: "large-" + d.name + "-agents", command: slices.Concat([]string{"simulate"}, agents, load, d.flags)})
+		if d.agents && len(runsAgents) > 0 {
+			load := commandArgs("--concurrency 64", "arrival.profile.duration_s=1800")
+			list = append(list, workload{name: "large-" + d.name + "-agents", command: slices.Concat([]string{"simulate"}, runsAgents, load, d.flags)})
 		}
 	}
 	return list
 }
 
-// searches are questions to `reprise recommend`. They name their axes, so that every build has the same space.
-func searches(chat source) []workload {
-	ask := words("recommend {trace} --limit 3000 --slo ttft<=10s,tpot<=100ms --attain 95%")
+// searchWorkloads are questions to `reprise recommend`. They name their axes, so that every build has the same space.
+func searchWorkloads(chat traceSource) []workload {
+	ask := commandArgs("recommend {trace} --limit 3000 --slo ttft<=10s,tpot<=100ms --attain 95%")
 	return []workload{
 		{name: "ask-70b", trace: chat, command: slices.Concat(ask,
-			words(llama70+"--max-gpus 32 --vary tp=2,4,8 --vary router=least_tokens,kv_router", drafts("eagle", eagleRates)))},
+			commandArgs(llama70Flags+"--max-gpus 32 --vary tp=2,4,8 --vary router=least_tokens,kv_router", speculativeSetting("eagle", eagleRates)))},
 		{name: "ask-deepseek", trace: chat, command: slices.Concat(ask,
-			words("--model deepseek-v3 --engine sglang --gpu h200-sxm --tp 8 --router kv_router --max-gpus 64 "+
-				"--vary latency.enable_expert_parallel=false,true --vary engine.sglang.chunked_prefill_size=2048,8192", drafts("mtp", "0.85,0.6")))},
-		{name: "ask-log", command: words("recommend examples/gateway.csv --model gpt-oss-120b --gpu h100-sxm --slo ttft<=1s,tpot<=30ms --attain 95% " +
+			commandArgs("--model deepseek-v3 --engine sglang --gpu h200-sxm --tp 8 --router kv_router --max-gpus 64 "+
+				"--vary latency.enable_expert_parallel=false,true --vary engine.sglang.chunked_prefill_size=2048,8192", speculativeSetting("mtp", "0.85,0.6")))},
+		{name: "ask-log", command: commandArgs("recommend examples/gateway.csv --model gpt-oss-120b --gpu h100-sxm --slo ttft<=1s,tpot<=30ms --attain 95% " +
 			"--vary tp=1,2,4,8 --vary router=least_loaded,round_robin,power_of_two,random --vary engine.max_num_batched_tokens=512,2048,8192")},
 	}
 }
@@ -126,12 +126,12 @@ func defaultSearches() (list []workload) {
 		{"replaced", "--input 3000 --output 300 --cached 40% --rate 20 --model qwen3-32b --gpu a100-sxm-80 --slo ttft<=2s,tpot<=40ms --attain 95%", true},
 		{"gemma", "--input 2000 --output 350 --cached 30% --rate 30 --model gemma-3-27b --gpu h100-sxm --slo ttft<=1s,tpot<=35ms --attain 95%", true},
 	} {
-		w := workload{name: "ask-" + q.name, command: words("recommend --jobs 2 " + q.flags), screen: true, mayFindNone: q.name == "one-client"}
+		w := workload{name: "ask-" + q.name, command: commandArgs("recommend --jobs 2 " + q.flags), printsScreen: true, mayFindNone: q.name == "one-client"}
 		list = append(list, w)
 		if q.timesAnswer {
-			w.against = w.name
+			w.relativeTo = w.name
 			w.name += "-answer"
-			w.untilAnswer = true
+			w.stopsAtAnswer = true
 			list = append(list, w)
 		}
 	}
@@ -140,10 +140,10 @@ func defaultSearches() (list []workload) {
 
 // agentSizing is a default search for 50 coding agents. It has two jobs on any machine, since more would add guessed trials.
 func agentSizing() []workload {
-	agents := wekaFiles()
-	if len(agents) == 0 {
+	agentFiles := wekaFiles()
+	if len(agentFiles) == 0 {
 		return nil
 	}
-	ask := words("recommend --users 50 --model kimi-k2.5 --gpu h200-sxm --slo ttft<=5s,tpot<=50ms --attain 95% --jobs 2")
-	return []workload{{name: "ask-kimi-agents", command: append(ask, agents...), screen: true}}
+	ask := commandArgs("recommend --users 50 --model kimi-k2.5 --gpu h200-sxm --slo ttft<=5s,tpot<=50ms --attain 95% --jobs 2")
+	return []workload{{name: "ask-kimi-agents", command: append(ask, agentFiles...), printsScreen: true}}
 }

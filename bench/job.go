@@ -26,13 +26,13 @@ const (
 // job is a workload and the program that runs it: a build of reprise, or a peer.
 type job struct {
 	workload
-	program string
-	peer    []string // a command line with {trace}, {instances} and {out}
-	summary bool     // the peer writes a summary.json
+	program           string
+	peerCommand       []string // a command line with {trace}, {instances} and {out}
+	peerWritesSummary bool     // the peer writes a summary.json
 }
 
-// result is the figures of a run, or their medians.
-type result struct {
+// runResult is the figures of a run, or their medians.
+type runResult struct {
 	Workload string  `json:"workload"`
 	CPUS     float64 `json:"cpu_s"`  // user and system time of the process
 	WallS    float64 `json:"wall_s"` // elapsed time of the process
@@ -43,35 +43,35 @@ type result struct {
 }
 
 // run runs the job once, into a new folder.
-func (j *job) run(trace, out string) (result, error) {
-	fill := func(words []string) (args []string) {
-		places := strings.NewReplacer("{trace}", trace, "{instances}", "8", "{out}", out)
-		for _, arg := range words {
-			args = append(args, places.Replace(arg))
+func (j *job) run(trace, out string) (runResult, error) {
+	expand := func(template []string) (args []string) {
+		placeholders := strings.NewReplacer("{trace}", trace, "{instances}", "8", "{out}", out)
+		for _, arg := range template {
+			args = append(args, placeholders.Replace(arg))
 		}
 		return args
 	}
 	switch {
-	case j.peer != nil:
-		return j.process(fill(j.peer), out, j.summary)
-	case j.screen:
-		return j.process(slices.Concat([]string{j.program}, fill(j.command)), out, false)
+	case j.peerCommand != nil:
+		return j.timeProcess(expand(j.peerCommand), out, j.peerWritesSummary)
+	case j.printsScreen:
+		return j.timeProcess(slices.Concat([]string{j.program}, expand(j.command)), out, false)
 	case j.command != nil:
-		return j.process(slices.Concat([]string{j.program}, fill(j.command), []string{"--quiet", "--json"}), out, false)
-	case j.sizes == 0:
-		return j.reprise(trace, out, append([]string{"simulate"}, j.flags...)...)
+		return j.timeProcess(slices.Concat([]string{j.program}, expand(j.command), []string{"--quiet", "--json"}), out, false)
+	case j.maxInstances == 0:
+		return j.runReprise(trace, out, append([]string{"simulate"}, j.flags...)...)
 	case j.oneByOne:
-		return j.eachSize(trace, out)
+		return j.runEachSize(trace, out)
 	}
-	return j.reprise(trace, out, "fleet", fmt.Sprintf("--instances=1..%d", j.sizes))
+	return j.runReprise(trace, out, "fleet", fmt.Sprintf("--instances=1..%d", j.maxInstances))
 }
 
-// eachSize simulates each fleet size in its own process. Wall time is the sum ÷ cores.
-func (j *job) eachSize(trace, out string) (sum result, err error) {
-	for n := 1; n <= j.sizes; n++ {
-		one := *j
-		one.settings = append(slices.Clone(j.settings), "cluster.num_instances="+strconv.Itoa(n))
-		r, err := one.reprise(trace, out, "simulate")
+// runEachSize simulates each fleet size in its own process. Wall time is the sum ÷ cores.
+func (j *job) runEachSize(trace, out string) (sum runResult, err error) {
+	for n := 1; n <= j.maxInstances; n++ {
+		sizedJob := *j
+		sizedJob.settings = append(slices.Clone(j.settings), "cluster.num_instances="+strconv.Itoa(n))
+		r, err := sizedJob.runReprise(trace, out, "simulate")
 		if err != nil {
 			return r, err
 		}
@@ -82,63 +82,63 @@ func (j *job) eachSize(trace, out string) (sum result, err error) {
 	return sum, nil
 }
 
-func (j *job) reprise(trace, out string, command ...string) (result, error) {
+func (j *job) runReprise(trace, out string, command ...string) (runResult, error) {
 	args := slices.Concat([]string{j.program}, command, []string{"--quiet", "--out", out, "--trace", trace})
 	for _, s := range j.settings {
 		args = append(args, "--set", s)
 	}
-	return j.process(args, out, true)
+	return j.timeProcess(args, out, true)
 }
 
-// process times one command in a fresh process.
-func (j *job) process(args []string, out string, checks bool) (result, error) {
+// timeProcess times one command in a fresh process.
+func (j *job) timeProcess(args []string, out string, hasSummary bool) (runResult, error) {
 	if err := os.RemoveAll(out); err != nil {
-		return result{}, err
+		return runResult{}, err
 	}
 	cmd := exec.Command(args[0], args[1:]...)
 	cmd.Env = append(os.Environ(), j.env...)
 	started := time.Now()
-	output := &watcher{job: j, cmd: cmd}
+	output := &outputWatcher{job: j, cmd: cmd}
 	cmd.Stdout = output
 	cmd.Stderr = output
 	err := cmd.Run()
 	wall := time.Since(started)
 	isAnswer := output.hasStopped || j.mayFindNone && cmd.ProcessState.ExitCode() == 3
 	if err != nil && !isAnswer {
-		return result{}, fmt.Errorf("%w: %s", err, output.text)
+		return runResult{}, fmt.Errorf("%w: %s", err, output.text)
 	}
-	r := result{
-		Workload: j.name, Against: j.against, Requests: j.requests(), WallS: wall.Seconds(),
+	r := runResult{
+		Workload: j.name, Against: j.relativeTo, Requests: j.numRequests(), WallS: wall.Seconds(),
 		CPUS:    (cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()).Seconds(),
 		PeakMiB: float64(cmd.ProcessState.SysUsage().(*syscall.Rusage).Maxrss) / 1024,
 	}
-	if checks {
-		return r, j.check(out)
+	if hasSummary {
+		return r, j.checkSummary(out)
 	}
 	return r, nil
 }
 
-// watcher keeps the output of a job's process, and stops that if it only runs until its answer.
-type watcher struct {
+// outputWatcher keeps the output of a job's process, and stops that if it only runs until its answer.
+type outputWatcher struct {
 	job        *job
 	cmd        *exec.Cmd
 	text       []byte
 	hasStopped bool
 }
 
-func (w *watcher) Write(p []byte) (int, error) {
+func (w *outputWatcher) Write(p []byte) (int, error) {
 	w.text = append(w.text, p...)
-	if w.job.untilAnswer && !w.hasStopped && bytes.Contains(w.text, []byte("reprise: answer:")) {
+	if w.job.stopsAtAnswer && !w.hasStopped && bytes.Contains(w.text, []byte("reprise: answer:")) {
 		w.hasStopped = w.cmd.Process.Kill() == nil
 	}
 	return len(p), nil
 }
 
-func (w *workload) requests() int64 { return max(1, w.scale) * w.trace.requests }
+func (w *workload) numRequests() int64 { return max(1, w.scale) * w.trace.numRequests }
 
-// check compares the summary of a run with what the workload must give.
-func (w *workload) check(dir string) error {
-	var s struct {
+// checkSummary compares the summary of a run with what the workload must give.
+func (w *workload) checkSummary(dir string) error {
+	var summary struct {
 		Completed  int64   `json:"completed_requests"`
 		DurationMs float64 `json:"duration_ms"`
 		TTFTMs     float64 `json:"mean_ttft_ms"`
@@ -150,18 +150,18 @@ func (w *workload) check(dir string) error {
 	}
 	text, err := os.ReadFile(filepath.Join(dir, "summary.json"))
 	if err == nil {
-		err = json.Unmarshal(text, &s)
+		err = json.Unmarshal(text, &summary)
 	}
-	switch got := (figures{s.DurationMs, s.TTFTMs, s.Reuse}); {
+	switch got := (summaryMetrics{summary.DurationMs, summary.TTFTMs, summary.Reuse}); {
 	case err != nil:
 		return err
-	case w.users > 0:
-		if s.Load.Users != w.users || !s.Load.Reached {
-			return fmt.Errorf("the load is %+v, want %d steady users", s.Load, w.users)
+	case w.numUsers > 0:
+		if summary.Load.Users != w.numUsers || !summary.Load.Reached {
+			return fmt.Errorf("the load is %+v, want %d steady users", summary.Load, w.numUsers)
 		}
-	case s.Completed != w.requests():
-		return fmt.Errorf("%d requests completed, want %d", s.Completed, w.requests())
-	case !w.want.agree(got):
+	case summary.Completed != w.numRequests():
+		return fmt.Errorf("%d requests completed, want %d", summary.Completed, w.numRequests())
+	case !w.want.matches(got):
 		return fmt.Errorf("the results are %+v, want %+v", got, w.want)
 	}
 	return nil

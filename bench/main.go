@@ -29,18 +29,18 @@ import (
 const baselineVariable = "REPRISE_BASELINE"
 
 type options struct {
-	only, before, after, nvidia, out string
-	runs                             int
+	only, before, after, nvidiaPython, outDir string
+	numRuns                                   int
 }
 
 func main() {
 	var o options
 	flag.StringVar(&o.only, "only", "", "regular expression for the names of workloads; default: all")
-	flag.IntVar(&o.runs, "n", 7, "runs of each workload; medians are reported")
+	flag.IntVar(&o.numRuns, "n", 7, "runs of each workload; medians are reported")
 	flag.StringVar(&o.before, "before", "", "commits or programs, with commas between them; fail if a workload is over 15 % slower than there")
 	flag.StringVar(&o.after, "after", "", "the commit or program to measure; default: this checkout")
-	flag.StringVar(&o.nvidia, "nvidia", "", "a Python that has ai-dynamo-runtime, to compare with its replay")
-	flag.StringVar(&o.out, "out", filepath.Join("bench", "out"), "folder for traces, runs and bench.json")
+	flag.StringVar(&o.nvidiaPython, "nvidia", "", "a Python that has ai-dynamo-runtime, to compare with its replay")
+	flag.StringVar(&o.outDir, "out", filepath.Join("bench", "out"), "folder for traces, runs and bench.json")
 	flag.Parse()
 	if err := o.bench(); err != nil {
 		fmt.Fprintln(os.Stderr, "bench:", err)
@@ -50,11 +50,11 @@ func main() {
 
 // bench runs the chosen workloads and reports them.
 func (o *options) bench() error {
-	jobs, err := o.choose()
+	jobs, err := o.selectJobs()
 	if err != nil {
 		return err
 	}
-	program, err := builds.Program(o.after, o.out)
+	program, err := builds.Program(o.after, o.outDir)
 	if err != nil {
 		return err
 	}
@@ -62,26 +62,26 @@ func (o *options) bench() error {
 		jobs[i].program = program
 	}
 	if o.before != "" {
-		return o.compare(jobs)
+		return o.compareBuilds(jobs)
 	}
 	results, err := o.measure(jobs, program)
 	if err != nil {
 		return err
 	}
-	report(results)
-	return o.write("bench.json", results)
+	printResults(results)
+	return o.writeJSON("bench.json", results)
 }
 
-func (o *options) write(name string, figures any) error {
-	text, err := json.MarshalIndent(figures, "", "  ")
+func (o *options) writeJSON(name string, results any) error {
+	text, err := json.MarshalIndent(results, "", "  ")
 	if err != nil {
 		return err
 	}
-	return os.WriteFile(filepath.Join(o.out, name), append(text, '\n'), 0o644)
+	return os.WriteFile(filepath.Join(o.outDir, name), append(text, '\n'), 0o644)
 }
 
-// choose returns the jobs that match, and those that they are compared with.
-func (o *options) choose() ([]job, error) {
+// selectJobs returns the jobs that match, and those that they are compared with.
+func (o *options) selectJobs() ([]job, error) {
 	only, err := regexp.Compile(o.only)
 	if err != nil {
 		return nil, fmt.Errorf("-only: %w", err)
@@ -93,34 +93,34 @@ func (o *options) choose() ([]job, error) {
 	var jobs []job
 	for _, w := range allWorkloads() {
 		if baseline == "" {
-			w.against = strings.TrimSuffix(w.against, baselineSuffix)
+			w.relativeTo = strings.TrimSuffix(w.relativeTo, baselineSuffix)
 		}
 		jobs = append(jobs, job{workload: w})
-		also := func(suffix string, j job) {
+		addPeerJob := func(suffix string, j job) {
 			j.workload = w
 			j.name = w.name + suffix
-			j.against = w.name
+			j.relativeTo = w.name
 			j.env = slices.Concat(w.env, []string{"DYN_LOG=error"})
 			jobs = append(jobs, j)
 		}
 		if o.before != "" {
-			jobs[len(jobs)-1].against = "" // it is compared with itself
+			jobs[len(jobs)-1].relativeTo = "" // it is compared with itself
 			continue
 		}
-		if w.peers {
-			w.replay = []string{"{instances}", "{out}"}
+		if w.runsOnPeers {
+			w.replayArgs = []string{"{instances}", "{out}"}
 		}
-		if w.replay != nil && o.nvidia != "" {
-			also(nvidiaSuffix, job{peer: append([]string{o.nvidia, filepath.Join("bench", "dynamo_replay.py"), "{trace}"}, w.replay...), summary: true})
+		if w.replayArgs != nil && o.nvidiaPython != "" {
+			addPeerJob(nvidiaSuffix, job{peerCommand: append([]string{o.nvidiaPython, filepath.Join("bench", "dynamo_replay.py"), "{trace}"}, w.replayArgs...), peerWritesSummary: true})
 		}
-		if w.peers && baseline != "" {
-			also(baselineSuffix, job{peer: strings.Fields(baseline)})
+		if w.runsOnPeers && baseline != "" {
+			addPeerJob(baselineSuffix, job{peerCommand: strings.Fields(baseline)})
 		}
 	}
 	wanted := map[string]bool{}
 	for _, j := range jobs {
 		if only.MatchString(j.name) {
-			wanted[j.name], wanted[j.against] = true, true
+			wanted[j.name], wanted[j.relativeTo] = true, true
 		}
 	}
 	if len(wanted) == 0 {
@@ -130,31 +130,31 @@ func (o *options) choose() ([]job, error) {
 }
 
 // measure runs the jobs in turn, several times, so that a slow spell of the machine hits all alike.
-func (o *options) measure(jobs []job, program string) (results []result, err error) {
-	all := make([][]result, len(jobs))
-	for round := range max(1, o.runs) {
-		fmt.Fprintf(os.Stderr, "round %d of %d\n", round+1, max(1, o.runs))
+func (o *options) measure(jobs []job, program string) (results []runResult, err error) {
+	runsByJob := make([][]runResult, len(jobs))
+	for round := range max(1, o.numRuns) {
+		fmt.Fprintf(os.Stderr, "round %d of %d\n", round+1, max(1, o.numRuns))
 		for i, j := range jobs {
-			trace, err := j.trace.path(program, o.out)
+			trace, err := j.trace.ensureFile(program, o.outDir)
 			if err != nil {
 				return nil, err
 			}
-			r, err := j.run(trace, filepath.Join(o.out, "run"))
+			r, err := j.run(trace, filepath.Join(o.outDir, "run"))
 			if err != nil {
 				return nil, fmt.Errorf("%s: %w", j.name, err)
 			}
-			all[i] = append(all[i], r)
+			runsByJob[i] = append(runsByJob[i], r)
 		}
 	}
-	cpuS := map[string]float64{}
-	for _, runs := range all {
-		r := medians(runs)
+	cpuSByWorkload := map[string]float64{}
+	for _, runs := range runsByJob {
+		r := medianResult(runs)
 		results = append(results, r)
-		cpuS[r.Workload] = r.CPUS
+		cpuSByWorkload[r.Workload] = r.CPUS
 	}
 	for i := range results {
-		if r := &results[i]; cpuS[r.Against] > 0 {
-			r.Ratio = r.CPUS / cpuS[r.Against]
+		if r := &results[i]; cpuSByWorkload[r.Against] > 0 {
+			r.Ratio = r.CPUS / cpuSByWorkload[r.Against]
 		} else {
 			r.Against = ""
 		}
@@ -162,8 +162,8 @@ func (o *options) measure(jobs []job, program string) (results []result, err err
 	return results, nil
 }
 
-// medians takes the median of each figure.
-func medians(runs []result) result {
+// medianResult takes the median of each figure.
+func medianResult(runs []runResult) runResult {
 	var cpu, wall, peak []float64
 	for _, r := range runs {
 		cpu = append(cpu, r.CPUS)
@@ -177,8 +177,8 @@ func medians(runs []result) result {
 	return r
 }
 
-// report prints the table.
-func report(results []result) {
+// printResults prints the table.
+func printResults(results []runResult) {
 	t := table.NewWriter()
 	t.SetOutputMirror(os.Stdout)
 	t.SetStyle(table.StyleLight)

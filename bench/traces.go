@@ -15,15 +15,15 @@ import (
 	"github.com/reprise-sim/reprise/internal/testkit/externaldata"
 )
 
-// source is a trace that the benchmark writes once. It is plain text, which every program reads.
-type source struct {
-	file     string
-	requests int64
-	write    func(w io.Writer, program string) error
+// traceSource is a trace that the benchmark writes once. It is plain text, which every program reads.
+type traceSource struct {
+	file        string
+	numRequests int64
+	write       func(w io.Writer, program string) error
 }
 
-// path returns the trace's file in dir, which it writes if necessary. The zero source has none.
-func (s *source) path(program, dir string) (string, error) {
+// ensureFile returns the trace's file in dir, which it writes if necessary. The zero source has none.
+func (s *traceSource) ensureFile(program, dir string) (string, error) {
 	if s.write == nil {
 		return "", nil
 	}
@@ -49,12 +49,12 @@ func (s *source) path(program, dir string) (string, error) {
 const mooncakeTrace = "bench/testdata/conversation_trace.jsonl.gz" // below REPRISE_DATA
 
 // hourOfChat returns Mooncake's conversation trace, or without REPRISE_DATA a similar one.
-func hourOfChat() (source, figures) {
+func hourOfChat() (traceSource, summaryMetrics) {
 	dir := externaldata.Folder(externaldata.DataVariable)
 	if dir == "" {
-		return generated("long-prompts.jsonl", 12_000, "--spec", filepath.Join("examples", "long-prompts.yaml"), "--to", "mooncake"), figures{}
+		return generatedTrace("long-prompts.jsonl", 12_000, "--spec", filepath.Join("examples", "long-prompts.yaml"), "--to", "mooncake"), summaryMetrics{}
 	}
-	return source{"conversation_trace.jsonl", 12_031, func(w io.Writer, _ string) error {
+	return traceSource{"conversation_trace.jsonl", 12_031, func(w io.Writer, _ string) error {
 		f, err := os.Open(filepath.Join(dir, mooncakeTrace))
 		if err != nil {
 			return err
@@ -65,12 +65,12 @@ func hourOfChat() (source, figures) {
 			_, err = io.Copy(w, text)
 		}
 		return err
-	}}, figures{3542944.092686997, 321.1362799685393, 0.08174359758426987}
+	}}, summaryMetrics{3542944.092686997, 321.1362799685393, 0.08174359758426987}
 }
 
-// generated returns a trace from `reprise trace generate`.
-func generated(file string, requests int64, flags ...string) source {
-	return source{file, requests, func(w io.Writer, program string) error {
+// generatedTrace returns a trace from `reprise trace generate`.
+func generatedTrace(file string, requests int64, flags ...string) traceSource {
+	return traceSource{file, requests, func(w io.Writer, program string) error {
 		generate := exec.Command(program, append([]string{"trace", "generate", "--out", "-"}, flags...)...)
 		generate.Stdout = w
 		generate.Stderr = os.Stderr
@@ -78,19 +78,19 @@ func generated(file string, requests int64, flags ...string) source {
 	}}
 }
 
-// reasoning returns 20 sessions of 12 turns, whose outputs of 8,000 tokens stay in the context.
-func reasoning() source {
-	return generated("reasoning.jsonl", 240, words("--tasks 20 --rate 0.002 --input 2000 --output 8000 --turns 12",
+// reasoningTrace returns 20 sessions of 12 turns, whose outputs of 8,000 tokens stay in the context.
+func reasoningTrace() traceSource {
+	return generatedTrace("reasoning.jsonl", 240, commandArgs("--tasks 20 --rate 0.002 --input 2000 --output 8000 --turns 12",
 		"keep_output=true", "turn_input.distribution=fixed", "turn_input.value=300")...)
 }
 
-// uniform returns equal requests that share nothing. Row k arrives at k × gapMs.
-func uniform(rows, input, output int, gapMs float64) source {
-	return source{fmt.Sprintf("%dx%d-%d-gap%v.jsonl", rows, input, output, gapMs), int64(rows), func(w io.Writer, _ string) error {
+// uniformTrace returns equal requests that share nothing. Row k arrives at k × gapMs.
+func uniformTrace(rows, input, output int, gapMs float64) traceSource {
+	return traceSource{fmt.Sprintf("%dx%d-%d-gap%v.jsonl", rows, input, output, gapMs), int64(rows), func(w io.Writer, _ string) error {
 		blocks := (input + 511) / 512
 		for k := range rows {
-			at := strconv.FormatFloat(float64(k)*gapMs, 'g', -1, 64)
-			fmt.Fprintf(w, `{"timestamp":%s,"input_length":%d,"output_length":%d,"hash_ids":[%d`, at, input, output, k*blocks)
+			timestamp := strconv.FormatFloat(float64(k)*gapMs, 'g', -1, 64)
+			fmt.Fprintf(w, `{"timestamp":%s,"input_length":%d,"output_length":%d,"hash_ids":[%d`, timestamp, input, output, k*blocks)
 			for i := 1; i < blocks; i++ {
 				fmt.Fprintf(w, ",%d", k*blocks+i)
 			}
@@ -100,10 +100,10 @@ func uniform(rows, input, output int, gapMs float64) source {
 	}}
 }
 
-// sessions returns 4,000 calls in sessions that grow to 40,000 tokens in the given number of turns.
-func sessions(turns int) source {
+// sessionTrace returns 4,000 calls in sessions that grow to 40,000 tokens in the given number of turns.
+func sessionTrace(turns int) traceSource {
 	const calls, tokens, output = 4000, 40_000, 8
-	return source{fmt.Sprintf("sessions-of-%d.jsonl", turns), calls, func(w io.Writer, _ string) error {
+	return traceSource{fmt.Sprintf("sessions-of-%d.jsonl", turns), calls, func(w io.Writer, _ string) error {
 		fmt.Fprintln(w, `{"schema":"reprise.trace","version":1,"block_size":16,"ids":"global"}`)
 		for k := range calls {
 			task := k / turns
@@ -119,11 +119,11 @@ func sessions(turns int) source {
 	}}
 }
 
-// agents returns 10 tasks of 10 to 100 turns, whose contexts grow from 4,000 tokens. A turn follows after 10 to
+// agentTrace returns 10 tasks of 10 to 100 turns, whose contexts grow from 4,000 tokens. A turn follows after 10 to
 // 40 s, and every twentieth after an hour, which an idle cap shortens.
-func agents() source {
+func agentTrace() traceSource {
 	const tasks, first, added, output = 10, 4000, 100, 100
-	return source{"agents.jsonl", 550, func(w io.Writer, _ string) error {
+	return traceSource{"agents.jsonl", 550, func(w io.Writer, _ string) error {
 		fmt.Fprintln(w, `{"schema":"reprise.trace","version":1}`)
 		for task := range tasks {
 			fmt.Fprintf(w, `{"id":"a%d/0","task":"a%[1]d","kind":"llm","not_before_ms":0,"input":{"length":%d},"output":{"length":%d}}`+"\n", task, first, output)
@@ -132,9 +132,9 @@ func agents() source {
 				if turn%20 == 0 {
 					pauseMs = 3_600_000
 				}
-				before := fmt.Sprintf("a%d/%d", task, turn-1)
+				previousID := fmt.Sprintf("a%d/%d", task, turn-1)
 				fmt.Fprintf(w, `{"id":"a%d/%d","task":"a%[1]d","kind":"llm","after":[{"id":%[3]q,"delay_ms":%d}],"input":{"extends":%[3]q,"keep":%[5]d,"length":%d},"output":{"length":%d}}`+"\n",
-					task, turn, before, pauseMs, first+turn*(added+output)-added, added, output)
+					task, turn, previousID, pauseMs, first+turn*(added+output)-added, added, output)
 			}
 		}
 		return nil

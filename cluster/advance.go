@@ -19,10 +19,10 @@ func (c EngineCrash) Error() string { return string(c) }
 // left to Start, so that it sees the arrivals at tMs. tMs must not decrease.
 func (in *Instance) AdvanceTo(tMs float64) error {
 	in.catchUp()
-	t := &in.timeline
+	timeline := &in.timeline
 	for in.err == nil {
-		if t.due { // the scheduler must run at t.nowMs
-			if t.nowMs >= tMs {
+		if timeline.schedulerDue { // the scheduler must run at timeline.nowMs
+			if timeline.nowMs >= tMs {
 				break
 			}
 			in.runScheduler(tMs)
@@ -35,8 +35,8 @@ func (in *Instance) AdvanceTo(tMs float64) error {
 		if passEnds && in.runSteadyRounds(tMs) { // decodes with speculation or a pipeline, without the full scheduler
 			continue
 		}
-		t.nowMs = eventMs
-		t.due = true
+		timeline.nowMs = eventMs
+		timeline.schedulerDue = true
 		if passEnds {
 			in.completePasses(1)
 		}
@@ -47,32 +47,32 @@ func (in *Instance) AdvanceTo(tMs float64) error {
 // instantRounds is the latest instant of a pool that had several rounds. A round is one turn of Settle, arrivals and
 // Start. An instant has another round if a turn causes more events at the same time, such as a pass of zero length.
 type instantRounds struct {
-	atMs float64
-	n    int // counts all rounds but the first of an instant
+	atMs     float64
+	numExtra int // counts all rounds but the first of an instant
 }
 
 // roundCursor says how many of its pool's rounds an instance has caught up with.
 type roundCursor struct {
-	pool *instantRounds // nil without a pool
-	seen int
+	poolRounds *instantRounds // nil without a pool
+	numSeen    int
 }
 
-// behind reports whether the pool has begun another round since the last call.
-func (c *roundCursor) behind() bool {
-	if c.pool == nil || c.seen == c.pool.n {
+// observeNewRound reports whether the pool has begun another round since the last call.
+func (c *roundCursor) observeNewRound() bool {
+	if c.poolRounds == nil || c.numSeen == c.poolRounds.numExtra {
 		return false
 	}
-	c.seen = c.pool.n
+	c.numSeen = c.poolRounds.numExtra
 	return true
 }
 
 // catchUp runs a lagging instance through the first round of an instant, once its pool has begun another round. An
 // instance that was on time would have scheduled a pass then, without the requests that arrive in later rounds.
 func (in *Instance) catchUp() {
-	if !in.rounds.behind() {
+	if !in.roundCursor.observeNewRound() {
 		return
 	}
-	atMs := in.rounds.pool.atMs
+	atMs := in.roundCursor.poolRounds.atMs
 	if in.timeline.nowMs < atMs && in.AdvanceTo(atMs) == nil {
 		in.Start(atMs) // the instance keeps the error
 	}
@@ -85,7 +85,7 @@ func (in *Instance) catchUp() {
 // count, because logging must not change when an instance schedules.
 func (in *Instance) Start(tMs float64) error {
 	t := &in.timeline
-	if !t.due {
+	if !t.schedulerDue {
 		eventMs, passEnds := in.nextEventMs()
 		if passEnds || eventMs > tMs {
 			return in.err
@@ -110,7 +110,7 @@ func (in *Instance) Finish(tMs float64) error {
 		if err := in.Start(tMs); err != nil {
 			return err
 		}
-		if eventMs, _ := in.nextEventMs(); eventMs > tMs && !in.timeline.due {
+		if eventMs, _ := in.nextEventMs(); eventMs > tMs && !in.timeline.schedulerDue {
 			return nil
 		}
 	}
@@ -121,7 +121,7 @@ func (in *Instance) BusyUntilMs() float64 { return in.timeline.endMs }
 
 // Idle reports whether the instance has no pending event.
 func (in *Instance) Idle() bool {
-	return !in.timeline.due && in.timeline.inFlight() == 0 && in.inbound.inbox.len() == 0
+	return !in.timeline.schedulerDue && in.timeline.inFlight() == 0 && in.inbound.inbox.len() == 0
 }
 
 // NowMs returns the time of the instance's last event.
@@ -132,22 +132,22 @@ func (in *Instance) NowMs() float64 { return in.timeline.nowMs }
 // will happen.
 func (in *Instance) NextMs() float64 {
 	t := &in.timeline
-	if t.due {
+	if t.schedulerDue {
 		return t.nowMs
 	}
 	eventMs, passEnds := in.nextEventMs()
 	// Any pass may concern a caller that streams tokens, a pending hand-off, or a placement that is told of admissions.
-	watchedEachPass := in.stopsEachPass || in.handoff.needsPolling() || in.subscribed&routing.Admission != 0
+	watchedEachPass := in.stopsEachPass || in.handoffQueue.needsPolling() || in.placementNeeds&routing.Admission != 0
 	if !passEnds || watchedEachPass || t.zeroLengthPass() {
 		return eventMs
 	}
 	// Nobody needs each pass. So skip to the pass in flight that has something to report, or else to the end of the
 	// plan. An instance that can load from the cache tiers must still be visited whenever its scheduler decides.
-	if pass, ok := in.rank.NextEffect(in.subscribed&routing.FirstToken != 0); ok {
+	if pass, ok := in.engine.NextEffect(in.placementNeeds&routing.FirstToken != 0); ok {
 		if in.queriesTiers() {
 			return eventMs
 		}
-		return t.log.End(pass)
+		return t.passLog.End(pass)
 	}
 	if t.full() && in.ensurePlan() {
 		lastMs := in.plan.lastMs()
@@ -175,12 +175,12 @@ func (in *Instance) nextEventMs() (ms float64, passEnds bool) {
 // completePasses applies the results of the n oldest passes.
 func (in *Instance) completePasses(n int) {
 	t := &in.timeline
-	if g, ok := in.rank.(*engine.Group); ok && in.inbound.inbox.nextMs() < t.nowMs { // a request arrived during the pass
+	if g, ok := in.engine.(*engine.Group); ok && in.inbound.inbox.nextMs() < t.nowMs { // a request arrived during the pass
 		g.Expect() // keeps the prefill cadence of the data-parallel ranks going
 	}
-	t.completed += n
+	t.numCompleted += n
 	in.effects.Reset()
-	in.rank.Complete(n, &in.effects)
+	in.engine.Complete(n, &in.effects)
 	in.applyEffects(t.nowMs)
 }
 
@@ -188,12 +188,12 @@ func (in *Instance) completePasses(n int) {
 // batch queue. If only decode passes follow, it commits them as a stretch, which moves the clock toward untilMs.
 func (in *Instance) runScheduler(untilMs float64) {
 	t := &in.timeline
-	t.due = false
+	t.schedulerDue = false
 	for in.inbound.inbox.nextMs() <= t.nowMs {
 		in.dropPlanForArrival()
 		r := &in.inbound.inbox.pop().request
 		in.noteWaiting(r.Row, waitingPrompt{tokens: r.InputTokens})
-		in.rank.Submit(r)
+		in.engine.Submit(r)
 	}
 	for in.err == nil && !t.full() {
 		if in.commitStretch(untilMs) {
@@ -207,7 +207,7 @@ func (in *Instance) runScheduler(untilMs float64) {
 		return
 	}
 	// A request that even an idle engine cannot admit fails. Cancel wakes the scheduler for the requests behind it.
-	if row, reason, stuck := in.rank.Stuck(); stuck {
+	if row, reason, stuck := in.engine.Stuck(); stuck {
 		in.Cancel(row, metrics.Failed, reason, t.nowMs)
 	}
 }
@@ -217,12 +217,12 @@ func (in *Instance) scheduleStep() bool {
 	t := &in.timeline
 	in.plan.drop()
 	in.effects.Reset()
-	decision := in.rank.Schedule(&in.pass, &in.effects)
+	decision := in.engine.Schedule(&in.lastPass, &in.effects)
 	in.applyEffects(t.nowMs)
 	in.reporter.countPreempted(in.effects.Events)
-	in.tiers.collect(in)
+	in.tiers.collectEvents(in)
 	if decision == engine.Died {
-		_, reason, _ := in.rank.Stuck()
+		_, reason, _ := in.engine.Stuck()
 		in.fail(EngineCrash(reason))
 	}
 	if decision != engine.Decided {
@@ -230,17 +230,17 @@ func (in *Instance) scheduleStep() bool {
 		// engine then waits for the pass in flight. So only an idle engine whose state has changed tries again at once.
 		return decision == engine.Changed && t.inFlight() == 0
 	}
-	cost, err := in.pricing.pass(&in.pass)
+	cost, err := in.predictor.predictPass(&in.lastPass)
 	if err != nil {
 		in.fail(err)
 		return false
 	}
-	startMs := t.addPass(cost, in.pass.Continued)
-	if in.parts != nil { // the run splits each request's latency by cause
-		in.parts.meterPass(in, startMs)
+	startMs := t.addPass(cost, in.lastPass.Continued)
+	if in.partsMeter != nil { // the run splits each request's latency by cause
+		in.partsMeter.meterPass(in, startMs)
 	}
-	in.reporter.reportPass(in, &in.pass.Cost, in.pass.Peers, startMs)
-	in.reporter.preempted = 0
+	in.reporter.reportPass(in, &in.lastPass.Cost, in.lastPass.Peers, startMs)
+	in.reporter.numPreempted = 0
 	return true
 }
 
@@ -250,7 +250,7 @@ func (in *Instance) fail(err error) {
 	if in.role != metrics.Aggregated {
 		pool = in.role.String() + " "
 	}
-	in.err = fmt.Errorf("bucket %d, %sinstance %d at %v ms: %w", in.bucket, pool, in.id, in.timeline.nowMs, err)
+	in.err = fmt.Errorf("bucket %d, %sinstance %d at %v ms: %w", in.bucketID, pool, in.id, in.timeline.nowMs, err)
 }
 
 // Routers and cache indexes keep what they have read of an instance. The next three methods say until when such a
@@ -259,7 +259,7 @@ func (in *Instance) fail(err error) {
 
 // unchangedUntilMs returns the earliest time at which anything may change.
 func (in *Instance) unchangedUntilMs() float64 {
-	if in.timeline.due {
+	if in.timeline.schedulerDue {
 		return math.Inf(-1)
 	}
 	eventMs, _ := in.nextEventMs()
@@ -269,9 +269,9 @@ func (in *Instance) unchangedUntilMs() float64 {
 // sameBlocksUntilMs returns until when the instance's requests and KV blocks stay as they are. While it only decodes,
 // that is until it schedules the first planned pass in which a request needs another block.
 func (in *Instance) sameBlocksUntilMs() float64 {
-	r, ok := in.rank.(engine.Blockwise)
+	r, ok := in.engine.(engine.Blockwise)
 	if ok && r.PassesWithinBlocks(1) > 0 && in.onlyDecodes() {
-		return in.plan.scheduledAtMs(&in.timeline, r.PassesWithinBlocks(len(in.plan.ends)))
+		return in.plan.scheduledAtMs(&in.timeline, r.PassesWithinBlocks(len(in.plan.endTimesMs)))
 	}
 	return in.unchangedUntilMs()
 }
@@ -288,14 +288,14 @@ func (in *Instance) sameBatchUntilMs() float64 {
 // timeline must be full, because the plan's times assume that pass i + depth is scheduled when pass i ends.
 func (in *Instance) onlyDecodes() bool {
 	t := &in.timeline
-	if t.due || !t.full() || in.freesInStretch { // freesInStretch: a model with sliding windows or Mamba states
+	if t.schedulerDue || !t.full() || in.freesInStretch { // freesInStretch: a model with sliding windows or Mamba states
 		return false
 	}
-	singlePassInFlight := t.afterLastSingle > t.completed // a pass outside a stretch may compute a prompt
-	expectsWork := in.inbound.inbox.len() > 0 || in.handoff.needsPolling()
+	singlePassInFlight := t.afterLastSingle > t.numCompleted // a pass outside a stretch may compute a prompt
+	expectsWork := in.inbound.inbox.len() > 0 || in.handoffQueue.needsPolling()
 	if singlePassInFlight || expectsWork {
 		return false
 	}
-	_, requestEnds := in.rank.NextEffect(false)
+	_, requestEnds := in.engine.NextEffect(false)
 	return !requestEnds && in.ensurePlan()
 }

@@ -5,43 +5,43 @@ import (
 	"github.com/reprise-sim/reprise/latency"
 )
 
-// barrier prices the steps of an instance with several data-parallel ranks. The ranks run each step together, so the
+// dpBarrier prices the steps of an instance with several data-parallel ranks. The ranks run each step together, so the
 // barrier also sums up how long they wait for the slowest one.
-type barrier struct {
-	waitMs  float64            // total over all ranks and scheduled steps
-	planned []float64          // the wait of each planned step
-	passes  []latency.Pass     // this and the following fields are buffers
-	alone   latency.Pass       // a rank's work without its padding
-	costs   []latency.Duration // pass time of each rank alone
-	own     [maxPlanned]float64
-	waits   [maxPlanned]float64
+type dpBarrier struct {
+	waitMs        float64            // total over all ranks and scheduled steps
+	plannedWaitMs []float64          // the wait of each planned step
+	passes        []latency.Pass     // this and the following fields are buffers
+	unpaddedPass  latency.Pass       // a rank's work without its padding
+	rankCosts     []latency.Duration // pass time of each rank alone
+	rankMs        [maxPlannedPasses]float64
+	stepWaitMs    [maxPlannedPasses]float64
 }
 
 // rankPasses lists the work of all ranks.
-func (b *barrier) rankPasses(first *latency.Pass, peers []latency.Pass) []latency.Pass {
+func (b *dpBarrier) rankPasses(first *latency.Pass, peers []latency.Pass) []latency.Pass {
 	b.passes = append(append(b.passes[:0], *first), peers...)
 	return b.passes
 }
 
-// unpadded returns a rank's own work, without the padding to the token count of the step's largest rank.
-func (b *barrier) unpadded(p *latency.Pass) *latency.Pass {
+// withoutPadding returns a rank's own work, without the padding to the token count of the step's largest rank.
+func (b *dpBarrier) withoutPadding(p *latency.Pass) *latency.Pass {
 	if p.Padded == 0 {
 		return p
 	}
-	b.alone = *p
-	b.alone.Padded = 0
-	return &b.alone
+	b.unpaddedPass = *p
+	b.unpaddedPass.Padded = 0
+	return &b.unpaddedPass
 }
 
-// cost prices the scheduled step, and adds the ranks' waits in it to the total.
-func (b *barrier) cost(pricer latency.Pricer, ranks []latency.Pass) (latency.Duration, error) {
-	step, err := pricer.Step(ranks, b.costs)
+// predictStep prices the scheduled step, and adds the ranks' waits in it to the total.
+func (b *dpBarrier) predictStep(pricer latency.Pricer, ranks []latency.Pass) (latency.Duration, error) {
+	step, err := pricer.Step(ranks, b.rankCosts)
 	if err != nil {
 		return step, err
 	}
 	var slowestMs, sumMs float64
-	for _, own := range b.costs {
-		ms := own.Ms()
+	for _, rankCost := range b.rankCosts {
+		ms := rankCost.Ms()
 		sumMs += ms
 		if ms > slowestMs {
 			slowestMs = ms
@@ -51,12 +51,12 @@ func (b *barrier) cost(pricer latency.Pricer, ranks []latency.Pass) (latency.Dur
 	return step, nil
 }
 
-// decodes writes the duration of each step of a stretch to dst. It keeps the ranks' waits aside, because the steps may
-// never run; commit counts them. The results are bit-identical to those of [barrier.cost].
-func (b *barrier) decodes(m latency.Model, s *engine.Stretch, dst []float64) error {
+// predictStretch writes the duration of each step of a stretch to dst. It keeps the ranks' waits aside, because the steps may
+// never run; commit counts them. The results are bit-identical to those of [dpBarrier.predictStep].
+func (b *dpBarrier) predictStretch(m latency.Model, s *engine.Stretch, dst []float64) error {
 	ranks := b.rankPasses(&s.First, s.Peers)
-	own := b.own[:len(dst)]
-	sums := b.waits[:len(dst)]
+	rankMs := b.rankMs[:len(dst)]
+	sums := b.stepWaitMs[:len(dst)]
 	clear(dst)
 	clear(sums)
 	// Price each rank alone. For each step, dst gets the longest of the ranks' times, and sums gets their total.
@@ -64,17 +64,17 @@ func (b *barrier) decodes(m latency.Model, s *engine.Stretch, dst []float64) err
 		if ranks[r].Idle() {
 			continue
 		}
-		if err := m.Decodes(b.unpadded(&ranks[r]), own); err != nil {
+		if err := m.Decodes(b.withoutPadding(&ranks[r]), rankMs); err != nil {
 			return err
 		}
-		for i, ms := range own {
+		for i, ms := range rankMs {
 			sums[i] += ms
 			if ms > dst[i] {
 				dst[i] = ms
 			}
 		}
 	}
-	slowest := own // the buffer is free again
+	slowest := rankMs // the buffer is free again
 	copy(slowest, dst)
 	if _, grouped := m.(latency.Grouped); grouped { // the ranks share expert layers, so price each step as a whole
 		if err := latency.StepDecodes(m, ranks, dst); err != nil {
@@ -84,7 +84,7 @@ func (b *barrier) decodes(m latency.Model, s *engine.Stretch, dst []float64) err
 	for i := range sums {
 		sums[i] = waitMs(len(ranks), slowest[i], sums[i], dst[i])
 	}
-	b.planned = sums
+	b.plannedWaitMs = sums
 	return nil
 }
 
@@ -101,10 +101,10 @@ func waitMs(ranks int, slowestMs, sumMs, stepMs float64) float64 {
 	return ms
 }
 
-// commit counts the waits of the first n planned steps.
-func (b *barrier) commit(n int) {
-	for _, ms := range b.planned[:n] {
+// commitWaits counts the waits of the first n planned steps.
+func (b *dpBarrier) commitWaits(n int) {
+	for _, ms := range b.plannedWaitMs[:n] {
 		b.waitMs += ms
 	}
-	b.planned = b.planned[n:]
+	b.plannedWaitMs = b.plannedWaitMs[n:]
 }

@@ -11,192 +11,192 @@ import (
 // resetFor resets the bucket's views for a new decision.
 func (k *bucket) resetFor(r *routing.Request, nowMs float64) {
 	k.view.resetFor(r, nowMs)
-	k.now.counted = false
-	if k.past != nil {
-		k.past.resetFor(nowMs)
+	k.currentView.hasCounts = false
+	if k.delayedView != nil {
+		k.delayedView.resetFor(nowMs)
 	}
 }
 
 // bucketView is the current state of a bucket, as the global router sees it.
 type bucketView struct {
-	b       *bucket
-	counted bool // counts and tokens have been summed for the current decision
-	counts  routing.Counts
-	tokens  int64 // prefill tokens left to compute
+	bucket        *bucket
+	hasCounts     bool // counts and tokens have been summed for the current decision
+	counts        routing.Counts
+	prefillTokens int64 // prefill tokens left to compute
 }
 
 // Bucket implements [routing.BucketView].
-func (v *bucketView) Bucket() *routing.Bucket { return &v.b.Bucket }
+func (v *bucketView) Bucket() *routing.Bucket { return &v.bucket.Bucket }
 
 // Counts implements [routing.BucketView].
 func (v *bucketView) Counts() routing.Counts {
-	v.count()
+	v.sumLoads()
 	return v.counts
 }
 
 // Predicted implements [routing.BucketView].
-func (v *bucketView) Predicted() int32 { return v.b.view.Predicted() }
+func (v *bucketView) Predicted() int32 { return v.bucket.view.Predicted() }
 
 // DrainMs implements [routing.BucketView].
 func (v *bucketView) DrainMs() (float64, bool) {
-	v.count()
-	return v.b.drainMs(v.tokens)
+	v.sumLoads()
+	return v.bucket.drainMs(v.prefillTokens)
 }
 
 // AgeMs implements [routing.BucketView].
 func (v *bucketView) AgeMs() float64 { return 0 }
 
-// count sums the loads of the bucket's instances, once per decision.
-func (v *bucketView) count() {
-	if v.counted {
+// sumLoads sums the loads of the bucket's instances, once per decision.
+func (v *bucketView) sumLoads() {
+	if v.hasCounts {
 		return
 	}
-	v.counted = true
+	v.hasCounts = true
 	v.counts = routing.Counts{}
-	v.tokens = 0
-	for _, c := range v.b.pools {
-		v.add(c)
+	v.prefillTokens = 0
+	for _, c := range v.bucket.pools {
+		v.addPool(c)
 	}
-	if p := v.b.pair; p != nil { // add the requests that the pair has accepted, but not yet given to a pool
+	if p := v.bucket.pair; p != nil { // add the requests that the pair has accepted, but not yet given to a pool
 		v.counts.QueueSum += int32(len(p.arrivals))
 		v.counts.Active += int32(len(p.arrivals))
 	}
 }
 
-// add adds the instances of a pool.
-func (v *bucketView) add(c *Cluster) {
-	c.view.nowMs = v.b.view.nowMs
-	v.counts.Instances += int32(len(c.ready) / c.ranks)
+// addPool adds the instances of a pool.
+func (v *bucketView) addPool(c *Cluster) {
+	c.view.nowMs = v.bucket.view.nowMs
+	v.counts.Instances += int32(len(c.readyTargets) / c.dpSize)
 	v.counts.QueueSum += int32(c.Kept()) // requests that still wait in the router
 	v.counts.Active += int32(c.Kept())
-	s := c.view.loadTotals()
-	v.counts.QueueSum += int32(s.sum.Waiting)
-	v.counts.QueueMax = max(v.counts.QueueMax, s.longestQueue())
-	v.counts.Active += int32(s.sum.Waiting + s.sum.Running)
-	v.counts.BlocksUsed += int64(s.sum.BlocksUsed)
-	v.counts.BlocksTotal += int64(s.sum.BlocksTotal)
-	v.tokens += int64(s.sum.PrefillTokens)
+	totals := c.view.loadTotals()
+	v.counts.QueueSum += int32(totals.sum.Waiting)
+	v.counts.QueueMax = max(v.counts.QueueMax, totals.longestQueue())
+	v.counts.Active += int32(totals.sum.Waiting + totals.sum.Running)
+	v.counts.BlocksUsed += int64(totals.sum.BlocksUsed)
+	v.counts.BlocksTotal += int64(totals.sum.BlocksTotal)
+	v.prefillTokens += int64(totals.sum.PrefillTokens)
 }
 
 // drainMs estimates how long a bucket needs for so many prefill tokens, if its ready ranks share them equally.
 func (k *bucket) drainMs(tokens int64) (float64, bool) {
-	n := int64(max(len(k.ready), 1))
-	return k.view.price((tokens + n - 1) / n)
+	n := int64(max(len(k.readyTargets), 1))
+	return k.view.predictPrefillMs((tokens + n - 1) / n)
 }
 
-// pastView is a bucket as it was delayMs ago, for a global router with view_delay_ms. The counts are saved after each
+// delayedView is a bucket as it was delayMs ago, for a global router with view_delay_ms. The counts are saved after each
 // instant, and a copy of the meta store gets the real one's changes with the same delay.
-type pastView struct {
-	b          *bucket
-	delayMs    float64
-	atMs       float64            // the past time that the view shows
-	history    []pastState        // oldest first
-	store      *kvcache.Directory // the delayed copy of the meta store
-	changes    []kvcache.Change   // not applied yet, in time order
-	prefix     []int32            // scratch
-	hasLongest bool
-	longest    int32 // the result of Predicted for this decision, if hasLongest
+type delayedView struct {
+	bucket         *bucket
+	delayMs        float64
+	atMs           float64            // the past time that the view shows
+	history        []bucketSnapshot   // oldest first
+	metaStore      *kvcache.Directory // the delayed copy of the meta store
+	pendingChanges []kvcache.Change   // not applied yet, in time order
+	prefixByTarget []int32            // scratch
+	hasLongest     bool
+	longestPrefix  int32 // the result of Predicted for this decision, if hasLongest
 }
 
-// pastState is a bucket at the end of the instant ms.
-type pastState struct {
-	ms     float64
-	counts routing.Counts
-	tokens int64
+// bucketSnapshot is a bucket at the end of the instant ms.
+type bucketSnapshot struct {
+	atMs          float64
+	counts        routing.Counts
+	prefillTokens int64
 }
 
-func newPastView(b *bucket, delayMs float64) *pastView {
-	p := &pastView{b: b, delayMs: delayMs}
+func newDelayedView(b *bucket, delayMs float64) *delayedView {
+	p := &delayedView{bucket: b, delayMs: delayMs}
 	for _, in := range b.service.Instances() {
 		in.stopsEachPass = true // the counts change with every pass, and must be saved each time
 	}
 	if t := b.tiers; t != nil {
-		p.store = kvcache.NewDirectory(b.view.Len(), 0, t.Visibility)
-		t.share(p.store)
-		t.dir.Watch(p.change)
-		t.delayedView = true
+		p.metaStore = kvcache.NewDirectory(b.view.Len(), 0, t.Visibility)
+		t.shareHashFormat(p.metaStore)
+		t.metaStore.Watch(p.queueChange)
+		t.hasDelayedView = true
 	}
 	return p
 }
 
-// change queues a change of the meta store. Lagging instances report late, so the change is inserted by its time.
-func (p *pastView) change(c kvcache.Change) {
-	at := len(p.changes)
-	for at > 0 && p.changes[at-1].AtMs > c.AtMs {
-		at--
+// queueChange queues a change of the meta store. Lagging instances report late, so the change is inserted by its time.
+func (d *delayedView) queueChange(c kvcache.Change) {
+	index := len(d.pendingChanges)
+	for index > 0 && d.pendingChanges[index-1].AtMs > c.AtMs {
+		index--
 	}
-	p.changes = slices.Insert(p.changes, at, c)
+	d.pendingChanges = slices.Insert(d.pendingChanges, index, c)
 }
 
 // saveState saves the state at the end of an instant.
-func (p *pastView) saveState(nowMs float64) {
-	v := &p.b.now
-	p.b.view.nowMs = nowMs
-	v.counted = false
-	v.count()
-	if n := len(p.history); n > 0 && p.history[n-1].ms == nowMs {
-		p.history = p.history[:n-1]
+func (d *delayedView) saveState(nowMs float64) {
+	v := &d.bucket.currentView
+	d.bucket.view.nowMs = nowMs
+	v.hasCounts = false
+	v.sumLoads()
+	if n := len(d.history); n > 0 && d.history[n-1].atMs == nowMs {
+		d.history = d.history[:n-1]
 	}
-	p.history = append(p.history, pastState{nowMs, v.counts, v.tokens})
+	d.history = append(d.history, bucketSnapshot{nowMs, v.counts, v.prefillTokens})
 }
 
 // resetFor moves the view to nowMs − delayMs.
-func (p *pastView) resetFor(nowMs float64) {
-	p.atMs = nowMs - p.delayMs
-	p.hasLongest = false
-	drop := 0
-	for drop+1 < len(p.history) && p.history[drop+1].ms <= p.atMs {
-		drop++
+func (d *delayedView) resetFor(nowMs float64) {
+	d.atMs = nowMs - d.delayMs
+	d.hasLongest = false
+	numOutdated := 0
+	for numOutdated+1 < len(d.history) && d.history[numOutdated+1].atMs <= d.atMs {
+		numOutdated++
 	}
-	p.history = p.history[drop:]
+	d.history = d.history[numOutdated:]
 }
 
 // state returns the counts at atMs. Before the first instant the bucket is empty.
-func (p *pastView) state() pastState {
-	if len(p.history) > 0 && p.history[0].ms <= p.atMs {
-		return p.history[0]
+func (d *delayedView) state() bucketSnapshot {
+	if len(d.history) > 0 && d.history[0].atMs <= d.atMs {
+		return d.history[0]
 	}
-	empty := pastState{ms: math.Inf(-1)}
-	for _, in := range p.b.service.Instances() {
+	empty := bucketSnapshot{atMs: math.Inf(-1)}
+	for _, in := range d.bucket.service.Instances() {
 		empty.counts.Instances++
-		empty.counts.BlocksTotal += int64(in.rank.Load().BlocksTotal)
+		empty.counts.BlocksTotal += int64(in.engine.Load().BlocksTotal)
 	}
 	return empty
 }
 
 // Bucket implements [routing.BucketView].
-func (p *pastView) Bucket() *routing.Bucket { return &p.b.Bucket }
+func (d *delayedView) Bucket() *routing.Bucket { return &d.bucket.Bucket }
 
 // Counts implements [routing.BucketView].
-func (p *pastView) Counts() routing.Counts { return p.state().counts }
+func (d *delayedView) Counts() routing.Counts { return d.state().counts }
 
 // DrainMs implements [routing.BucketView].
-func (p *pastView) DrainMs() (float64, bool) { return p.b.drainMs(p.state().tokens) }
+func (d *delayedView) DrainMs() (float64, bool) { return d.bucket.drainMs(d.state().prefillTokens) }
 
 // AgeMs implements [routing.BucketView].
-func (p *pastView) AgeMs() float64 { return p.delayMs }
+func (d *delayedView) AgeMs() float64 { return d.delayMs }
 
 // Predicted implements [routing.BucketView].
-func (p *pastView) Predicted() int32 {
-	if p.store == nil {
+func (d *delayedView) Predicted() int32 {
+	if d.metaStore == nil {
 		return 0
 	}
-	if p.hasLongest {
-		return p.longest
+	if d.hasLongest {
+		return d.longestPrefix
 	}
-	p.hasLongest = true
+	d.hasLongest = true
 	n := 0
-	for n < len(p.changes) && p.changes[n].AtMs <= p.atMs {
-		p.store.Apply(p.changes[n])
+	for n < len(d.pendingChanges) && d.pendingChanges[n].AtMs <= d.atMs {
+		d.metaStore.Apply(d.pendingChanges[n])
 		n++
 	}
-	p.changes = p.changes[n:]
-	v := &p.b.view
-	p.prefix = slices.Grow(p.prefix[:0], v.Len())[:v.Len()]
-	all := p.store.Prefix(p.prefix, v.blockHashes(), v.maxHit(), p.atMs) // the blocks may be on different instances
-	p.longest = all
-	if !p.b.tiers.Remote { // without fetches between instances, one of them must hold the whole prefix
-		p.longest = slices.Max(p.prefix)
+	d.pendingChanges = d.pendingChanges[n:]
+	v := &d.bucket.view
+	d.prefixByTarget = slices.Grow(d.prefixByTarget[:0], v.Len())[:v.Len()]
+	poolPrefix := d.metaStore.Prefix(d.prefixByTarget, v.blockHashes(), v.maxHitBlocks(), d.atMs) // the blocks may be on different instances
+	d.longestPrefix = poolPrefix
+	if !d.bucket.tiers.Remote { // without fetches between instances, one of them must hold the whole prefix
+		d.longestPrefix = slices.Max(d.prefixByTarget)
 	}
-	return p.longest
+	return d.longestPrefix
 }

@@ -6,20 +6,20 @@ import "github.com/reprise-sim/reprise/metrics"
 func (c *Cluster) Cancel(row int32, status metrics.Status, reason string, nowMs float64) error {
 	// The request is in one of three places: it waits in the router, is on its way to an instance (a prefetch from the
 	// shared store, or a delay in transit), or has reached the instance.
-	if c.drop(row) {
+	if c.removeQueued(row) {
 		if status != metrics.Open {
 			c.ledger.Row(row).End(status, reason, nowMs, nil, nil, false)
 		}
 		return nil
 	}
-	u, delayed := c.tiers.cancelPrefetch(row)
-	if !delayed {
-		u, delayed = c.inTransit.remove(row)
+	delayed, inTransit := c.tiers.cancelPrefetch(row)
+	if !inTransit {
+		delayed, inTransit = c.inTransit.remove(row)
 	}
-	if delayed {
-		c.instances[u.instance].inbound.expect(&u.request, -1) // routers stop counting it as waiting there
-		c.instances[u.instance].end(row, status, reason, nowMs)
-		c.touch(int(u.instance))
+	if inTransit {
+		c.instances[delayed.instance].inbound.addInTransit(&delayed.request, -1) // routers stop counting it as waiting there
+		c.instances[delayed.instance].endRequest(row, status, reason, nowMs)
+		c.markChanged(int(delayed.instance))
 		return nil
 	}
 	instance, _ := c.ledger.Row(row).Seat(c.role)
@@ -28,7 +28,7 @@ func (c *Cluster) Cancel(row int32, status metrics.Status, reason string, nowMs 
 		return err
 	}
 	c.instances[i].Cancel(row, status, reason, nowMs)
-	c.touch(i)
+	c.markChanged(i)
 	return nil
 }
 

@@ -46,49 +46,49 @@ type Service interface {
 // so that an event costs time only for the instances that it concerns. Whoever changes an instance must therefore call
 // touch. An instance's id is never reused.
 type Cluster struct {
-	instances []*Instance // by id; nil after removal
-	live      []*Instance // the non-nil instances
-	ready     []int32     // targets that the placement may choose, ascending
-	role      metrics.Pool
-	ranks     int               // per instance
-	pair      *Pair             // set for a prefill pool
-	router    *routing.Settings // see [Setup]
-	placement routing.Placement
-	scheduler routing.Scheduler // the placement, if it releases queued requests on timers of its own
-	submitted int               // requests that this scheduler has sent to instances
-	tiers     *tiers            // nil if cached blocks are not tracked
+	instances      []*Instance // by id; nil after removal
+	liveInstances  []*Instance // the non-nil instances
+	readyTargets   []int32     // targets that the placement may choose, ascending
+	role           metrics.Pool
+	dpSize         int               // per instance
+	pair           *Pair             // set for a prefill pool
+	routerSettings *routing.Settings // see [Setup]
+	placement      routing.Placement
+	scheduler      routing.Scheduler // the placement, if it releases queued requests on timers of its own
+	numSubmitted   int               // requests that this scheduler has sent to instances
+	tiers          *cacheTiers       // nil if cached blocks are not tracked
 
 	// Which instances need a visit, and what is cached about them.
-	nextMs       timeTree // cached next event of each instance
-	stale        idSet    // instances whose entry in nextMs must be recomputed
-	touched      idSet    // instances that may need scheduling or have events to report
-	unpolled     idSet    // instances that may have ends or hand-off events for the pool's pair
-	leastLoaded  leastLoaded
-	totals       loadTotals
-	rounds       instantRounds
-	loads        []engine.Load // cached, by target
-	loadsUntilMs []float64     // by instance: when the cached loads expire
+	visitTimes      timeTree // cached next event of each instance
+	staleVisitTimes idSet    // instances whose entry in visitTimes must be recomputed
+	needsVisit      idSet    // instances that may need scheduling or have events to report
+	needsPoll       idSet    // instances that may have ends or hand-off events for the pool's pair
+	leastLoaded     leastLoaded
+	loadTotals      loadTotals
+	rounds          instantRounds
+	cachedLoads     []engine.Load // cached, by target
+	loadsUntilMs    []float64     // by instance: when the cached loads expire
 
-	relaxed   bool       // instances may lag; see [Service].Relax
-	estimates *Estimates // if set, NextMs may return a lower bound instead of an event's time
-	startedMs float64    // time of the last Start
+	mayLag      bool       // instances may lag; see [Service].Relax
+	estimates   *Estimates // if set, NextMs may return a lower bound instead of an event's time
+	lastStartMs float64    // time of the last Start
 
 	// Routing, and the way from the router to an instance.
-	view             view
-	declared         routing.View     // the part of view that the placement may read
-	queued           map[int32]queued // requests queued in the placement
-	released         []routing.Choice // buffer for the placement's answers
+	view             poolView
+	declaredView     routing.View            // the part of view that the placement may read
+	queuedByRow      map[int32]queuedRequest // requests queued in the placement
+	choiceBuffer     []routing.Choice        // buffer for the placement's answers
 	inTransit        transitQueue
-	ahead            bool            // requests are placed before the instances reach their time; see [PlaceAhead]
+	placesAhead      bool            // requests are placed before the instances reach their time; see [PlaceAhead]
 	front            *latency.Front  // the front end (HTTP, tokenizing), if its time varies by request
 	frontMs          float64         // otherwise, its fixed time
 	images           *latency.Images // nil: images count as text
 	defaultPriority  *int32
 	ledger           *metrics.Ledger
-	decisions        *decisionLog // nil: decisions are not logged
-	ended            []Ended      // requests that ended before reaching an instance
-	parked           []queued     // requests that found no instance, oldest first
-	keepsRetryCopies bool         // instances may crash, so requests are copied for retries
+	decisionLog      *decisionLog    // nil: decisions are not logged
+	endedRequests    []Ended         // requests that ended before reaching an instance
+	parkedRequests   []queuedRequest // requests that found no instance, oldest first
+	keepsRetryCopies bool            // instances may crash, so requests are copied for retries
 }
 
 var _ Service = (*Cluster)(nil)
@@ -131,60 +131,60 @@ func New(instances []*Instance, p routing.Placement) *Cluster {
 }
 
 // NewBucket returns a cluster of idle instances and announces them to the placement in order.
-func NewBucket(instances []*Instance, s Setup) (*Cluster, error) {
+func NewBucket(instances []*Instance, setup Setup) (*Cluster, error) {
 	n := len(instances)
 	c := &Cluster{
-		placement: s.Placement, defaultPriority: s.DefaultPriority,
-		frontMs: s.FrontMs, front: s.Front, images: s.Images, router: s.Router,
-		queued: map[int32]queued{}, startedMs: math.Inf(-1), ranks: 1,
+		placement: setup.Placement, defaultPriority: setup.DefaultPriority,
+		frontMs: setup.FrontMs, front: setup.Front, images: setup.Images, routerSettings: setup.Router,
+		queuedByRow: map[int32]queuedRequest{}, lastStartMs: math.Inf(-1), dpSize: 1,
 	}
-	if s.Price == nil {
-		s.Price = func(int64) (float64, bool) { return 0, false }
+	if setup.Price == nil {
+		setup.Price = func(int64) (float64, bool) { return 0, false }
 	}
 	if n > 0 {
 		c.ledger = instances[0].ledger
 		c.role = instances[0].role
-		c.ranks = len(instances[0].ranks)
+		c.dpSize = len(instances[0].ranks)
 	}
-	c.scheduler, _ = s.Placement.(routing.Scheduler)
-	c.view = view{c: c, blockSize: s.BlockSize, price: s.Price}
-	c.declared = c.view.declaredBy(s.Placement.Needs())
+	c.scheduler, _ = setup.Placement.(routing.Scheduler)
+	c.view = poolView{pool: c, blockSize: setup.BlockSize, predictPrefillMs: setup.Price}
+	c.declaredView = c.view.declaredBy(setup.Placement.Needs())
 	for _, in := range instances {
 		c.addInstance(in)
-		c.ready = append(c.ready, in.targets()...)
+		c.readyTargets = append(c.readyTargets, in.targets()...)
 	}
-	events := newEventIndex(s.Placement)
-	withoutTiers := s.Tiers == nil
+	events := newEventIndex(setup.Placement)
+	withoutTiers := setup.Tiers == nil
 	if events != nil && withoutTiers { // KV events come through the tiers, so empty ones are needed
-		s.Tiers = &TierSettings{BlockSize: s.BlockSize}
+		setup.Tiers = &TierSettings{BlockSize: setup.BlockSize}
 	}
-	if s.Tiers != nil {
-		t, err := newTiers(c, &s)
+	if setup.Tiers != nil {
+		t, err := newCacheTiers(c, &setup)
 		if err != nil {
 			return nil, err
 		}
 		c.tiers = t
-		t.events = events
+		t.eventIndex = events
 		t.eventsOnly = withoutTiers
 		if events != nil {
-			t.share(events.dir) // both indexes must use the same form of block hashes
+			t.shareHashFormat(events.dir) // both indexes must use the same form of block hashes
 		}
 	}
-	p := s.Placement
-	if prepared, ok := p.(routing.Prepared); ok {
-		prepared.Prepare(s.Environment)
+	placement := setup.Placement
+	if prepared, ok := placement.(routing.Prepared); ok {
+		prepared.Prepare(setup.Environment)
 	}
 	for i := range instances {
-		instances[i].subscribed = p.Needs()
-		instances[i].life.known = true
-		p.Topology(routing.Change{State: routing.Ready, Worker: int32(i), Targets: instances[i].targets()}, 0, nil)
+		instances[i].placementNeeds = placement.Needs()
+		instances[i].lifecycle.isRegistered = true
+		placement.Topology(routing.Change{State: routing.Ready, Worker: int32(i), Targets: instances[i].targets()}, 0, nil)
 	}
-	p.Settled(0, nil)
+	placement.Settled(0, nil)
 	return c, nil
 }
 
 // Instances implements [Service].
-func (c *Cluster) Instances() []*Instance { return c.live }
+func (c *Cluster) Instances() []*Instance { return c.liveInstances }
 
 // Blind implements [Service]. A pool with a front-end delay is not blind, because each delayed submission is an event.
 // [PlaceAhead] handles that case.
@@ -197,11 +197,11 @@ func (c *Cluster) routesStatelessly() bool {
 }
 
 // Kept implements [Service].
-func (c *Cluster) Kept() int { return len(c.queued) + len(c.parked) }
+func (c *Cluster) Kept() int { return len(c.queuedByRow) + len(c.parkedRequests) }
 
 // checkChoice returns an error if the chosen target does not exist or is not ready.
 func (c *Cluster) checkChoice(choice routing.Choice) error {
-	if choice.Target >= 0 && int(choice.Target) < c.view.Len() && c.isReady(int(choice.Target)/c.ranks) {
+	if choice.Target >= 0 && int(choice.Target) < c.view.Len() && c.isReady(int(choice.Target)/c.dpSize) {
 		return nil
 	}
 	return fmt.Errorf("request row %d: the placement of bucket %d chose target %d of %d",
@@ -210,17 +210,17 @@ func (c *Cluster) checkChoice(choice routing.Choice) error {
 
 // isReady reports whether the placement may choose an instance.
 func (c *Cluster) isReady(id int) bool {
-	return c.instances[id] != nil && !c.instances[id].life.draining
+	return c.instances[id] != nil && !c.instances[id].lifecycle.appearsDraining
 }
 
 // submit hands a placed request to its instance. The router's probes, the front end, image preprocessing or a prefetch
 // from the shared store may delay the request. It is then in transit, and already counts as waiting on the instance.
 func (c *Cluster) submit(choice routing.Choice, r *routing.Request, e *engine.Request, nowMs float64) {
-	i := choice.Target / int32(c.ranks)
-	e.Rank = choice.Target % int32(c.ranks)
-	in := c.instances[i]
+	id := choice.Target / int32(c.dpSize)
+	e.Rank = choice.Target % int32(c.dpSize)
+	in := c.instances[id]
 	if c.keepsRetryCopies && c.role == metrics.Aggregated { // a pair keeps its own copy until the hand-off ends
-		in.life.pool.keepForRetry(in, r, e)
+		in.lifecycle.pool.keepForRetry(in, r, e)
 	}
 	priority := choice.Priority
 	if priority == nil && e.NoPriority {
@@ -231,166 +231,166 @@ func (c *Cluster) submit(choice routing.Choice, r *routing.Request, e *engine.Re
 		e.NoPriority = false
 	}
 	if c.scheduler != nil { // the router may have reordered requests, and an engine breaks ties by when it got them
-		e.Arrival = float64(c.submitted)
-		c.submitted++
+		e.Arrival = float64(c.numSubmitted)
+		c.numSubmitted++
 	}
 	if e.Output != nil && c.tiers != nil {
 		c.tiers.knownOutputs = true // later prompts may hit generated blocks
 	}
 	frontMs := c.frontMs
 	if c.front != nil {
-		frontMs = c.front.For(e.Tokenized).At(e.Row, in.inbound.burst.join(e.InputTokens, nowMs))
+		frontMs = c.front.For(e.Tokenized).At(e.Row, in.inbound.burst.addPrompt(e.InputTokens, nowMs))
 	}
-	delayMs := choice.DelayMs + frontMs + c.preprocess(in, e, nowMs+choice.DelayMs)
-	prefetches := c.tiers.prefetch(in, r, e, delayMs, nowMs)
+	delayMs := choice.DelayMs + frontMs + c.preprocessImages(in, e, nowMs+choice.DelayMs)
+	prefetches := c.tiers.beginPrefetch(in, r, e, delayMs, nowMs)
 	if prefetches || delayMs > 0 {
 		if !prefetches { // otherwise the end of the prefetch sends it on
-			c.inTransit.push(delayedRequest{dueMs: nowMs + delayMs, instance: i, request: *e})
+			c.inTransit.push(delayedRequest{dueMs: nowMs + delayMs, instance: id, request: *e})
 		}
-		in.assign(e)
-		if c.ahead { // no router reads the load; only samples need to know when the request was in transit
+		in.recordAssignment(e)
+		if c.placesAhead { // no router reads the load; only samples need to know when the request was in transit
 			in.inbound.transitTimes.add(nowMs, nowMs+delayMs, in.timeline.nowMs)
 			return
 		}
-		in.inbound.expect(e, 1)
-		c.loadsUntilMs[i] = math.Inf(-1)
-		c.revisit(int(i))
+		in.inbound.addInTransit(e, 1)
+		c.loadsUntilMs[id] = math.Inf(-1)
+		c.invalidateIndexes(int(id))
 		return
 	}
 	in.Submit(e, nowMs)
-	c.touch(int(i))
+	c.markChanged(int(id))
 }
 
-// arrive submits the in-transit requests that are due by nowMs. It returns the time of the last submission, or −Inf.
-func (c *Cluster) arrive(nowMs float64) (lastMs float64) {
+// submitDue submits the in-transit requests that are due by nowMs. It returns the time of the last submission, or −Inf.
+func (c *Cluster) submitDue(nowMs float64) (lastMs float64) {
 	lastMs = math.Inf(-1)
 	for len(c.inTransit) > 0 && c.inTransit.nextMs() <= nowMs {
-		u := c.inTransit.pop()
-		if !c.ahead {
-			c.instances[u.instance].inbound.expect(&u.request, -1)
+		delayed := c.inTransit.pop()
+		if !c.placesAhead {
+			c.instances[delayed.instance].inbound.addInTransit(&delayed.request, -1)
 		}
-		c.instances[u.instance].Submit(&u.request, u.dueMs)
-		c.touch(int(u.instance))
-		lastMs = u.dueMs
+		c.instances[delayed.instance].Submit(&delayed.request, delayed.dueMs)
+		c.markChanged(int(delayed.instance))
+		lastMs = delayed.dueMs
 	}
 	return lastMs
 }
 
-// touch records that an instance has changed. Its cached loads and next event become invalid, and the next Settle and
+// markChanged records that an instance has changed. Its cached loads and next event become invalid, and the next Settle and
 // Start visit it.
-func (c *Cluster) touch(i int) {
+func (c *Cluster) markChanged(i int) {
 	if c.instances[i] == nil { // it has left
 		return
 	}
 	c.loadsUntilMs[i] = math.Inf(-1)
-	c.touched.add(i)
-	c.stale.add(i)
-	c.revisit(i)
+	c.needsVisit.add(i)
+	c.staleVisitTimes.add(i)
+	c.invalidateIndexes(i)
 }
 
-// revisit makes the pair, the routers' indexes of loads and the tiers read an instance again. Unlike touch, revisit
+// invalidateIndexes makes the pair, the routers' indexes of loads and the tiers read an instance again. Unlike touch, revisit
 // does not make Settle or Start visit the instance.
-func (c *Cluster) revisit(i int) {
-	c.unpolled.add(i)
-	c.leastLoaded.changed.add(i)
-	c.totals.changed.add(i)
+func (c *Cluster) invalidateIndexes(i int) {
+	c.needsPoll.add(i)
+	c.leastLoaded.changedIDs.add(i)
+	c.loadTotals.changedIDs.add(i)
 	if c.tiers != nil {
-		c.tiers.revisit(i)
+		c.tiers.markStale(i)
 	}
 }
 
-// refresh brings the next events of all instances up to date.
-func (c *Cluster) refresh() {
-	for i := c.stale.from(0); i >= 0; i = c.stale.from(i + 1) {
-		c.next(i)
+// refreshVisitTimes brings the next events of all instances up to date.
+func (c *Cluster) refreshVisitTimes() {
+	for i := c.staleVisitTimes.firstFrom(0); i >= 0; i = c.staleVisitTimes.firstFrom(i + 1) {
+		c.visitTimeMs(i)
 	}
 }
 
-// next returns when instance i needs its next visit, from the cache unless that is stale. An instance that was removed
+// visitTimeMs returns when instance i needs its next visit, from the cache unless that is stale. An instance that was removed
 // or may lag needs no visit.
-func (c *Cluster) next(i int) (ms float64) {
-	if !c.stale.has(i) {
-		return c.nextMs.at(i)
+func (c *Cluster) visitTimeMs(i int) (ms float64) {
+	if !c.staleVisitTimes.has(i) {
+		return c.visitTimes.at(i)
 	}
 	switch in := c.instances[i]; {
-	case in == nil, c.relaxed && c.independent(in):
+	case in == nil, c.mayLag && c.isSafeToLag(in):
 		ms = math.Inf(1)
-	case len(in.ended) > 0 && !c.relaxed: // the instance has ended requests to report
+	case len(in.endedRequests) > 0 && !c.mayLag: // the instance has ended requests to report
 		ms = in.timeline.nowMs
 	case c.estimates != nil:
 		ms = in.nextVisitMs()
 	default:
 		ms = in.NextMs()
 	}
-	c.stale.remove(i)
-	c.nextMs.set(i, ms)
+	c.staleVisitTimes.remove(i)
+	c.visitTimes.set(i, ms)
 	return ms
 }
 
-// independent reports whether an instance can lag behind the clock until its next submission, without a change in any
+// isSafeToLag reports whether an instance can lag behind the clock until its next submission, without a change in any
 // result. With cache tiers, it must not look up blocks meanwhile: no request waits, and none can be preempted.
-func (c *Cluster) independent(in *Instance) bool {
+func (c *Cluster) isSafeToLag(in *Instance) bool {
 	if !in.queriesTiers() {
 		return true
 	}
-	return in.inbound.inbox.len() == 0 && in.blocks.needsNoTiers() && !in.timeline.zeroLengthPass()
+	return in.inbound.inbox.len() == 0 && in.blockFeed.needsNoTiers() && !in.timeline.zeroLengthPass()
 }
 
 // Relax implements [Service]. Instances must not lag if the placement needs their notices on time.
 func (c *Cluster) Relax(on bool) {
 	needs := c.placement.Needs()
 	needsTimelyNotices := needs&(routing.Ends|routing.FirstToken|routing.Admission) != 0 && needs&routing.Lazily == 0
-	c.relaxed = on && !needsTimelyNotices
-	for _, in := range c.live {
-		c.stale.add(int(in.id))
+	c.mayLag = on && !needsTimelyNotices
+	for _, in := range c.liveInstances {
+		c.staleVisitTimes.add(int(in.id))
 	}
 }
 
 // Gather implements [Service].
 func (c *Cluster) Gather(nowMs float64) error {
-	for _, in := range c.live {
+	for _, in := range c.liveInstances {
 		i := int(in.id)
 		if err := in.AdvanceTo(nowMs); err != nil {
 			return err
 		}
-		c.touch(i)
+		c.markChanged(i)
 	}
 	return nil
 }
 
 // NextMs implements [Service].
 func (c *Cluster) NextMs() float64 {
-	if len(c.ended) > 0 {
-		return c.ended[0].AtMs
+	if len(c.endedRequests) > 0 {
+		return c.endedRequests[0].AtMs
 	}
-	next := min(c.inTransit.nextMs(), c.releaseMs())
+	next := min(c.inTransit.nextMs(), c.nextReleaseMs())
 	if c.tiers != nil {
 		next = min(next, c.tiers.nextMs())
 	}
-	c.refresh()
-	return min(next, c.nextMs.earliest())
+	c.refreshVisitTimes()
+	return min(next, c.visitTimes.earliest())
 }
 
 // Settle implements [Service]. It visits the instances that are due or were touched, then ends the transfers between
 // tiers, and last submits the requests whose transit is over.
 func (c *Cluster) Settle(nowMs float64, ended func(Ended)) error {
-	for _, e := range c.ended {
+	for _, e := range c.endedRequests {
 		ended(e)
 	}
-	c.ended = c.ended[:0]
-	if c.startedMs == nowMs { // another round of the same instant; see [Instance.catchUp]
-		c.rounds = instantRounds{nowMs, c.rounds.n + 1}
+	c.endedRequests = c.endedRequests[:0]
+	if c.lastStartMs == nowMs { // another round of the same instant; see [Instance.catchUp]
+		c.rounds = instantRounds{nowMs, c.rounds.numExtra + 1}
 	}
-	c.refresh()
-	c.nextMs.collect(nowMs, &c.touched)
-	for i := c.touched.from(0); i >= 0; i = c.touched.from(i + 1) {
+	c.refreshVisitTimes()
+	c.visitTimes.collectDue(nowMs, &c.needsVisit)
+	for i := c.needsVisit.firstFrom(0); i >= 0; i = c.needsVisit.firstFrom(i + 1) {
 		in := c.instances[i]
-		if c.next(i) <= nowMs {
+		if c.visitTimeMs(i) <= nowMs {
 			c.estimates.visit(in, nowMs)
 			if err := in.AdvanceTo(nowMs); err != nil {
 				return err
 			}
-			c.touch(i)
+			c.markChanged(i)
 		}
 		in.Ended(ended)
 		if err := c.deliverNotices(i, nowMs); err != nil {
@@ -398,25 +398,25 @@ func (c *Cluster) Settle(nowMs float64, ended func(Ended)) error {
 		}
 	}
 	if c.tiers != nil {
-		c.tiers.net.Finish(nowMs, func(l *fetch.Load) {
-			c.tiers.loaded(l, nowMs)
-			c.touch(int(l.Target) / c.ranks)
+		c.tiers.network.Finish(nowMs, func(l *fetch.Load) {
+			c.tiers.finishLoad(l, nowMs)
+			c.markChanged(int(l.Target) / c.dpSize)
 		})
 	}
-	c.arrive(nowMs)
+	c.submitDue(nowMs)
 	return nil
 }
 
 // Start implements [Service]. First the placement releases the queued requests that are due. Then the touched instances
 // schedule, in the order of their ids. Last, the transfers that those instances have queued start.
 func (c *Cluster) Start(nowMs float64) error {
-	if c.releaseMs() <= nowMs {
+	if c.nextReleaseMs() <= nowMs {
 		if err := c.releaseDue(nowMs); err != nil {
 			return err
 		}
 	}
-	c.startedMs = nowMs
-	for i := c.touched.from(0); i >= 0; i = c.touched.from(i + 1) {
+	c.lastStartMs = nowMs
+	for i := c.needsVisit.firstFrom(0); i >= 0; i = c.needsVisit.firstFrom(i + 1) {
 		in := c.instances[i]
 		if err := in.AdvanceTo(nowMs); err != nil {
 			return err
@@ -427,16 +427,16 @@ func (c *Cluster) Start(nowMs float64) error {
 		if err := c.deliverNotices(i, nowMs); err != nil {
 			return err
 		}
-		c.stale.add(i)
-		if len(in.ended) == 0 { // else it stays touched, so that the next Settle reports the ended requests
-			c.touched.remove(i)
+		c.staleVisitTimes.add(i)
+		if len(in.endedRequests) == 0 { // else it stays touched, so that the next Settle reports the ended requests
+			c.needsVisit.remove(i)
 		}
 		if in.timeline.nowMs == nowMs { // it may have scheduled
-			c.revisit(i)
+			c.invalidateIndexes(i)
 		}
 	}
 	if c.tiers != nil {
-		c.tiers.start(nowMs)
+		c.tiers.startTransfers(nowMs)
 	}
 	return nil
 }

@@ -13,15 +13,15 @@ import (
 // time off. An undeclared read would thus be right in some runs and wrong in others, so these views refuse it in all
 // runs.
 
-// undeclared records that the router has called a method without declaring its need, unless *err is already set.
-func undeclared(err *error, method, need string) {
+// recordUndeclaredRead records that the router has called a method without declaring its need, unless *err is already set.
+func recordUndeclaredRead(err *error, method, need string) {
 	if *err == nil {
 		*err = fmt.Errorf("the router calls %s but does not declare routing.%s: add it to the router's needs", method, need)
 	}
 }
 
 // declaredBy returns the view for a placement with the given needs.
-func (v *view) declaredBy(needs routing.Needs) routing.View {
+func (v *poolView) declaredBy(needs routing.Needs) routing.View {
 	switch {
 	case needs == 0:
 		return statelessView{noPrefixView{v}}
@@ -32,17 +32,17 @@ func (v *view) declaredBy(needs routing.Needs) routing.View {
 }
 
 // noPrefixView is a view without the meta store.
-type noPrefixView struct{ *view }
+type noPrefixView struct{ *poolView }
 
 // Prefix implements [routing.View].
 func (v noPrefixView) Prefix() []int32 {
-	undeclared(&v.err, "View.Prefix", "Prefixes")
+	recordUndeclaredRead(&v.err, "View.Prefix", "Prefixes")
 	return make([]int32, v.Len())
 }
 
 // Predicted implements [routing.View].
 func (v noPrefixView) Predicted() int32 {
-	undeclared(&v.err, "View.Predicted", "Prefixes")
+	recordUndeclaredRead(&v.err, "View.Predicted", "Prefixes")
 	return 0
 }
 
@@ -51,13 +51,13 @@ type statelessView struct{ noPrefixView }
 
 // Load implements [routing.View].
 func (v statelessView) Load(int) engine.Load {
-	undeclared(&v.err, "View.Load", "Views")
+	recordUndeclaredRead(&v.err, "View.Load", "Views")
 	return engine.Load{}
 }
 
 // Gauges implements [routing.Gauged].
 func (v statelessView) Gauges(int) engine.Load {
-	undeclared(&v.err, "Reported", "Gauges")
+	recordUndeclaredRead(&v.err, "Reported", "Gauges")
 	return engine.Load{}
 }
 
@@ -66,7 +66,7 @@ func (v statelessView) Lowest(routing.Order) (int, bool) { return 0, false }
 
 // Resident implements [routing.View].
 func (v statelessView) Resident(int, *token.Seq) int {
-	undeclared(&v.err, "View.Resident", "Probes")
+	recordUndeclaredRead(&v.err, "View.Resident", "Probes")
 	return 0
 }
 
@@ -80,7 +80,7 @@ type declaredBucket struct {
 // Counts implements [routing.BucketView].
 func (v *declaredBucket) Counts() routing.Counts {
 	if v.needs == 0 {
-		undeclared(v.err, "BucketView.Counts", "Views")
+		recordUndeclaredRead(v.err, "BucketView.Counts", "Views")
 	}
 	return v.BucketView.Counts()
 }
@@ -88,7 +88,7 @@ func (v *declaredBucket) Counts() routing.Counts {
 // Predicted implements [routing.BucketView].
 func (v *declaredBucket) Predicted() int32 {
 	if v.needs&routing.Prefixes == 0 {
-		undeclared(v.err, "BucketView.Predicted", "Prefixes")
+		recordUndeclaredRead(v.err, "BucketView.Predicted", "Prefixes")
 	}
 	return v.BucketView.Predicted()
 }
@@ -96,7 +96,7 @@ func (v *declaredBucket) Predicted() int32 {
 // DrainMs implements [routing.BucketView].
 func (v *declaredBucket) DrainMs() (float64, bool) {
 	if v.needs == 0 {
-		undeclared(v.err, "BucketView.DrainMs", "Prices")
+		recordUndeclaredRead(v.err, "BucketView.DrainMs", "Prices")
 	}
 	return v.BucketView.DrainMs()
 }

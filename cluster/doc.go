@@ -23,7 +23,7 @@
 //
 //	  results applied │     in flight     │ planned: priced, but not committed
 //	──────────────────┼───────────────────┼────────────────────────────────────▶ pass number
-//	         timeline.completed  timeline.scheduled
+//	         timeline.numCompleted  timeline.numScheduled
 //
 // Instances advance lazily, when they have something to report or somebody reads them (advance.go). Advancing to t
 // completes the passes that end by t and runs the scheduler before t. The scheduling at t waits for Start(t), so that
@@ -46,7 +46,7 @@
 //
 // At admission the engine asks [engine.Lower.Find] for blocks beyond its GPU hit, allocates room for them
 // and calls Begin (tiers_lookup.go). That pins them in the host memory and queues a transfer in package
-// fetch. The request waits outside the batch. When the transfer ends, Settle calls tiers.loaded, which unpins
+// fetch. The request waits outside the batch. When the transfer ends, Settle calls cacheTiers.finishLoad, which unpins
 // the blocks, tells the engine and wakes its scheduler (tiers_load.go). SGLang instead loads a pure host hit
 // during the pass that admits it, which then lasts at least as long as the load.
 //

@@ -14,61 +14,61 @@ import (
 // scheduleFaults sets a timer for each scheduled fault.
 func (f *Fleet) scheduleFaults(faults []fleet.Fault) {
 	for _, fault := range slices.Backward(faults) { // timers fire from the end of the list, so ties keep the given order
-		i, err := fault.Locate(f.infos)
-		f.check(err)
+		i, err := fault.Locate(f.poolInfos)
+		f.recordError(err)
 		if err != nil || fault.LengthMs() == 0 {
 			continue
 		}
 		p := f.pools[i]
-		f.timers = append(f.timers, timer{*fault.AtMs, faultBegins, p, func() { p.inject(&fault) }})
-		if fatal(&fault) {
+		f.timers = append(f.timers, fleetTimer{*fault.AtMs, faultBegins, p, func() { p.injectFault(&fault) }})
+		if losesRequests(&fault) {
 			p.bucket.keepsRetryCopies = true
 			p.mayCrash[int32(*fault.Instance)] = true
 		}
 	}
-	f.due = len(f.timers)
-	slices.SortStableFunc(f.timers, func(a, b timer) int { return cmp.Compare(b.atMs, a.atMs) })
+	f.numPendingFaults = len(f.timers)
+	slices.SortStableFunc(f.timers, func(a, b fleetTimer) int { return cmp.Compare(b.atMs, a.atMs) })
 }
 
-// fatal reports whether a fault loses the requests of its instance: a crash, or a hang that never ends.
-func fatal(f *fleet.Fault) bool {
+// losesRequests reports whether a fault loses the requests of its instance: a crash, or a hang that never ends.
+func losesRequests(f *fleet.Fault) bool {
 	return f.Kind == fleet.Crash || f.Kind == fleet.Hang && f.ForMs == nil
 }
 
 // Fail injects a fault at an instant that has been settled; its AtMs is ignored. It needs
 // [Fleet.Listen].
 func (f *Fleet) Fail(fault fleet.Fault, nowMs float64) error {
-	if !f.listens {
+	if !f.stopsEachPass {
 		return errors.New("faults by call need Fleet.Listen")
 	}
 	fault.AtMs = &nowMs
 	f.nowMs = nowMs
-	i, err := fault.Locate(f.infos)
+	i, err := fault.Locate(f.poolInfos)
 	if err != nil {
 		return err
 	}
 	p := f.pools[i]
 	if fault.Kind != fleet.Restart {
-		if in := p.find(*fault.Instance); in != nil && in.faults.active != nil {
+		if in := p.findInstance(*fault.Instance); in != nil && in.faults.active != nil {
 			return usererr.New("instance %d cannot have another fault, because its %s fault is not over", in.id, in.faults.active.Kind).
 				Remedy("Choose another instance, or wait until that fault has ended.")
 		}
 	}
-	p.inject(&fault)
+	p.injectFault(&fault)
 	return f.Act(nowMs)
 }
 
-// find returns the instance with an id, or nil if it is gone or was never started.
-func (p *managedPool) find(id int) *Instance {
-	if id >= len(p.instances) || p.instances[id] == nil || p.instances[id].life.state == fleet.Gone {
+// findInstance returns the instance with an id, or nil if it is gone or was never started.
+func (p *managedPool) findInstance(id int) *Instance {
+	if id >= len(p.instances) || p.instances[id] == nil || p.instances[id].lifecycle.state == fleet.Gone {
 		return nil
 	}
 	return p.instances[id]
 }
 
-// inject begins a fault, and sets the timer that ends it. The fault is reported as missed if its instance is gone. So
+// injectFault begins a fault, and sets the timer that ends it. The fault is reported as missed if its instance is gone. So
 // is any fault but a restart if the instance already has a fault.
-func (p *managedPool) inject(fault *fleet.Fault) {
+func (p *managedPool) injectFault(fault *fleet.Fault) {
 	if fault.LengthMs() == 0 {
 		return
 	}
@@ -76,48 +76,48 @@ func (p *managedPool) inject(fault *fleet.Fault) {
 		p.rollingRestart(*fault)
 		return
 	}
-	in := p.find(*fault.Instance)
-	why := fleet.Order{Cause: string(fault.Kind)}
+	in := p.findInstance(*fault.Instance)
+	order := fleet.Order{Cause: string(fault.Kind)}
 	switch {
 	case in == nil, in.faults.active != nil && fault.Kind != fleet.Restart:
-		p.order(fleet.Missed, int32(*fault.Instance), why)
+		p.logOrder(fleet.Missed, int32(*fault.Instance), order)
 		return
 	case fault.Kind == fleet.Restart:
-		p.restart(in, *cmp.Or(fault.ForMs, &p.StartupMs), why)
+		p.restart(in, *cmp.Or(fault.ForMs, &p.StartupMs), order)
 		return
 	}
-	p.advance(in)
+	p.advanceInstance(in)
 	in.faults.active = fault
 	switch {
-	case fatal(fault):
-		p.crash(in, fault, why)
+	case losesRequests(fault):
+		p.crash(in, fault, order)
 	case fault.Kind == fleet.Hang:
-		p.hang(in, fault, why)
+		p.hang(in, fault, order)
 	default:
-		why.Factor = *fault.Factor
-		in.slowBy(why.Factor)
-		p.order(fleet.Slow, in.id, why)
+		order.Factor = *fault.Factor
+		in.slowBy(order.Factor)
+		p.logOrder(fleet.Slow, in.id, order)
 	}
-	p.after(in, fault, fault.LengthMs(), func() { p.recover(in, why) })
+	p.setFaultTimer(in, fault, fault.LengthMs(), func() { p.endFault(in, order) })
 }
 
-// after calls do in ms from now, unless the instance's fault has ended or been replaced by then.
-func (p *managedPool) after(in *Instance, fault *fleet.Fault, ms float64, do func()) {
-	p.at(p.fleet.nowMs+ms, faultEnds, func() {
+// setFaultTimer calls do in ms from now, unless the instance's fault has ended or been replaced by then.
+func (p *managedPool) setFaultTimer(in *Instance, fault *fleet.Fault, ms float64, do func()) {
+	p.setTimer(p.fleet.nowMs+ms, faultEnds, func() {
 		if in.faults.active == fault {
 			do()
 		}
 	})
 }
 
-// recover ends the fault of an instance.
-func (p *managedPool) recover(in *Instance, why fleet.Order) {
-	p.advance(in)
+// endFault ends the fault of an instance.
+func (p *managedPool) endFault(in *Instance, order fleet.Order) {
+	p.advanceInstance(in)
 	in.faults.active = nil
 	in.slowBy(0)
-	p.order(fleet.Recover, in.id, why)
-	if in.life.state == fleet.Ready {
-		p.announce(in, routing.Ready)
+	p.logOrder(fleet.Recover, in.id, order)
+	if in.lifecycle.state == fleet.Ready {
+		p.announceState(in, routing.Ready)
 	}
 }
 
@@ -130,70 +130,70 @@ func (in *Instance) slowBy(factor float64) {
 // rollingRestart restarts the instances that are ready or starting now, one every EveryMs.
 func (p *managedPool) rollingRestart(fault fleet.Fault) {
 	atMs := p.fleet.nowMs
-	for _, in := range p.live {
-		if s := in.life.state; s == fleet.Ready || s == fleet.Starting {
-			one := fault
-			one.Instance = new(int(in.id))
-			p.at(atMs, faultBegins, func() { p.inject(&one) })
+	for _, in := range p.liveInstances {
+		if s := in.lifecycle.state; s == fleet.Ready || s == fleet.Starting {
+			restart := fault
+			restart.Instance = new(int(in.id))
+			p.setTimer(atMs, faultBegins, func() { p.injectFault(&restart) })
 			atMs += *fault.EveryMs
 		}
 	}
 }
 
 // restart replaces an instance, unless it is draining already.
-func (p *managedPool) restart(in *Instance, startupMs float64, why fleet.Order) {
-	p.order(fleet.Restart, in.id, why)
-	if in.life.state != fleet.Draining {
-		in.life.successorMs = &startupMs // remove starts the replacement once the instance has drained
-		p.stop(in, why)
+func (p *managedPool) restart(in *Instance, startupMs float64, order fleet.Order) {
+	p.logOrder(fleet.Restart, in.id, order)
+	if in.lifecycle.state != fleet.Draining {
+		in.lifecycle.successorStartupMs = &startupMs // remove starts the replacement once the instance has drained
+		p.stopInstance(in, order)
 	}
 }
 
 // hang delays everything that an instance is doing: passes, transfers and its start-up.
-func (p *managedPool) hang(in *Instance, fault *fleet.Fault, why fleet.Order) {
+func (p *managedPool) hang(in *Instance, fault *fleet.Fault, order fleet.Order) {
 	ms := *fault.ForMs
 	in.plan.drop()
 	in.timeline.hang(p.fleet.nowMs, ms)
-	if in.life.state == fleet.Starting {
-		p.readyAt(in, in.life.readyMs+ms)
+	if in.lifecycle.state == fleet.Starting {
+		p.scheduleReady(in, in.lifecycle.readyMs+ms)
 	}
 	if p.tiers != nil {
-		p.tiers.net.Delay(in.has, ms)
+		p.tiers.network.Delay(in.hasTarget, ms)
 	}
 	if pair := p.bucket.pair; pair != nil {
-		pair.delay(in, ms)
+		pair.delayTransfers(in, ms)
 	}
-	p.order(fleet.Hang, in.id, why)
-	p.after(in, fault, fault.UnnoticedMs(), func() { // the router notices the hang, and stops sending requests
-		p.order(fleet.Detect, in.id, why)
-		p.announce(in, routing.Draining)
+	p.logOrder(fleet.Hang, in.id, order)
+	p.setFaultTimer(in, fault, fault.UnnoticedMs(), func() { // the router notices the hang, and stops sending requests
+		p.logOrder(fleet.Detect, in.id, order)
+		p.announceState(in, routing.Draining)
 	})
 }
 
 // crash kills an instance. If the fault has a duration, the instance restarts under the same id
 // unless it was draining. A permanently hung instance is billed until the router detects it.
-func (p *managedPool) crash(in *Instance, fault *fleet.Fault, why fleet.Order) {
+func (p *managedPool) crash(in *Instance, fault *fleet.Fault, order fleet.Order) {
 	p.kill(in, fault.OnCrash != "fail")
-	returns := fault.ForMs != nil && in.life.state != fleet.Draining // the instance restarts
-	if returns {
-		p.setState(in, fleet.Starting, fleet.Crash, why)
-		p.readyAt(in, max(in.life.readyMs, p.fleet.nowMs+*fault.ForMs))
+	restarts := fault.ForMs != nil && in.lifecycle.state != fleet.Draining // the instance restarts
+	if restarts {
+		p.setState(in, fleet.Starting, fleet.Crash, order)
+		p.scheduleReady(in, max(in.lifecycle.readyMs, p.fleet.nowMs+*fault.ForMs))
 	} else {
-		in.life.readyMs = math.Inf(1)
-		p.order(fault.Kind, in.id, why)
+		in.lifecycle.readyMs = math.Inf(1)
+		p.logOrder(fault.Kind, in.id, order)
 		if fault.Kind == fleet.Crash {
-			p.setState(in, fleet.Gone, fleet.Leave, why)
+			p.setState(in, fleet.Gone, fleet.Leave, order)
 		}
 	}
 	delayMs := min(fault.UnnoticedMs(), fault.LengthMs()) // the router notices at the restart at the latest
-	p.after(in, fault, delayMs, func() {
+	p.setFaultTimer(in, fault, delayMs, func() {
 		if delayMs > 0 {
-			p.order(fleet.Detect, in.id, why)
+			p.logOrder(fleet.Detect, in.id, order)
 		}
-		if returns {
+		if restarts {
 			p.deregister(in)
 		} else {
-			p.remove(in, why)
+			p.removeInstance(in, order)
 		}
 	})
 }

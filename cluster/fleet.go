@@ -18,21 +18,21 @@ import (
 // It owns the timers of faults and start-ups, and the state of each instance (life.go). Every change is reported as a
 // [fleet.Order], an entry in the fleet's log. The first error is kept, and stops the timers.
 type Fleet struct {
-	service *Buckets
-	pools   []*managedPool
-	infos   []fleet.PoolInfo
-	scalers []*scaler
-	orders  func(*fleet.Order) error
+	service   *Buckets
+	pools     []*managedPool
+	poolInfos []fleet.PoolInfo
+	scalers   []*scalerState
+	onOrder   func(*fleet.Order) error
 
-	nowMs    float64
-	timers   []timer       // latest first
-	due      int           // the number of timers that begin a fault
-	draining []*Instance   // in the order of their drain orders
-	retired  []*Instance   // removed instances whose token gaps are not collected yet
-	past     []metrics.Use // the totals of removed instances that have been collected
-	version  int           // see [Fleet.Version]
-	listens  bool          // instances stop after each pass, and Fail may be called; see [Fleet.Listen]
-	err      error
+	nowMs             float64
+	timers            []fleetTimer  // latest first
+	numPendingFaults  int           // the number of timers that begin a fault
+	drainingInstances []*Instance   // in the order of their drain orders
+	removedInstances  []*Instance   // removed instances whose token gaps are not collected yet
+	removedUses       []metrics.Use // the totals of removed instances that have been collected
+	version           int           // see [Fleet.Version]
+	stopsEachPass     bool          // instances stop after each pass, and Fail may be called; see [Fleet.Listen]
+	err               error
 }
 
 // FleetSetup configures scaling and faults for a service.
@@ -57,58 +57,58 @@ type FleetPool struct {
 type managedPool struct {
 	FleetPool
 	*Cluster
-	fleet    *Fleet
-	index    int32 // in Fleet.pools
-	bucket   *bucket
-	spare    freeRequests        // unused copies of requests, for retries
-	gauge    fleet.Gauge         // measures the pool's demand for scaling policies
-	mayCrash map[int32]bool      // ids with a scheduled fault that loses requests
-	sizes    [fleet.Gone + 1]int // instances by state
-	changed  bool                // the placement got a topology change and awaits Settled
+	fleet           *Fleet
+	index           int32 // in Fleet.pools
+	bucket          *bucket
+	freeCopies      freeRequests        // unused copies of requests, for retries
+	demandGauge     fleet.Gauge         // measures the pool's demand for scaling policies
+	mayCrash        map[int32]bool      // ids with a scheduled fault that loses requests
+	countByState    [fleet.Gone + 1]int // instances by state
+	topologyChanged bool                // the placement got a topology change and awaits Settled
 }
 
-// timer is a scheduled action. At equal times, faults end first, then faults begin, then instances
+// fleetTimer is a scheduled action. At equal times, faults end first, then faults begin, then instances
 // become ready.
-type timer struct {
+type fleetTimer struct {
 	atMs  float64
-	phase phase
+	phase timerPhase
 	pool  *managedPool
-	do    func()
+	fire  func()
 }
 
-// phase orders the timers of one time.
-type phase uint8
+// timerPhase orders the timers of one time.
+type timerPhase uint8
 
 const (
-	faultEnds phase = iota
+	faultEnds timerPhase = iota
 	faultBegins
 	startupEnds
 )
 
 // NewFleet returns the fleet of a service. Call it before the first request.
-func NewFleet(b *Buckets, s FleetSetup) (*Fleet, error) {
-	f := &Fleet{service: b, orders: s.Orders, listens: b.delayMs > 0}
-	for _, k := range b.buckets {
-		for _, c := range k.pools {
-			f.pools = append(f.pools, &managedPool{Cluster: c, fleet: f, index: int32(len(f.pools)), bucket: k, mayCrash: map[int32]bool{}})
+func NewFleet(b *Buckets, setup FleetSetup) (*Fleet, error) {
+	f := &Fleet{service: b, onOrder: setup.Orders, stopsEachPass: b.viewDelayMs > 0}
+	for _, bucket := range b.buckets {
+		for _, c := range bucket.pools {
+			f.pools = append(f.pools, &managedPool{Cluster: c, fleet: f, index: int32(len(f.pools)), bucket: bucket, mayCrash: map[int32]bool{}})
 		}
 	}
-	if len(s.Pools) != len(f.pools) {
-		return nil, fmt.Errorf("a fleet of %d pools for a service of %d", len(s.Pools), len(f.pools))
+	if len(setup.Pools) != len(f.pools) {
+		return nil, fmt.Errorf("a fleet of %d pools for a service of %d", len(setup.Pools), len(f.pools))
 	}
 	for i, p := range f.pools {
-		p.FleetPool = s.Pools[i]
-		p.sizes[fleet.Ready] = len(p.live)
-		f.infos = append(f.infos, p.PoolInfo)
-		p.gauge.Profile = p.profile()
-		for _, in := range p.live {
-			in.life.pool = p
+		p.FleetPool = setup.Pools[i]
+		p.countByState[fleet.Ready] = len(p.liveInstances)
+		f.poolInfos = append(f.poolInfos, p.PoolInfo)
+		p.demandGauge.Profile = p.profile()
+		for _, in := range p.liveInstances {
+			in.lifecycle.pool = p
 		}
 	}
-	for _, one := range s.Scalers {
-		f.addScaler(one)
+	for _, scaler := range setup.Scalers {
+		f.addScaler(scaler)
 	}
-	f.scheduleFaults(s.Faults)
+	f.scheduleFaults(setup.Faults)
 	b.fleet = f
 	return f, f.err
 }
@@ -124,7 +124,7 @@ func FleetOf(s Service) *Fleet {
 // Listen prepares for an external clock: new instances stop after each pass (see [Instance.Listen]), and [Fleet.Fail]
 // may be called. Listen must precede the first request.
 func (f *Fleet) Listen() {
-	f.listens = true
+	f.stopsEachPass = true
 	for _, p := range f.pools {
 		p.keepsRetryCopies = true
 	}
@@ -136,7 +136,7 @@ func (f *Fleet) NextMs() float64 {
 	if n := len(f.timers); n > 0 {
 		next = f.timers[n-1].atMs
 	}
-	for _, in := range f.draining {
+	for _, in := range f.drainingInstances {
 		next = min(next, in.NextMs())
 	}
 	return next
@@ -149,34 +149,34 @@ func (f *Fleet) Act(nowMs float64) error {
 		t := f.timers[n-1]
 		f.timers = f.timers[:n-1]
 		if t.phase == faultBegins {
-			f.due--
+			f.numPendingFaults--
 		}
-		t.do()
+		t.fire()
 	}
-	return f.settle()
+	return f.settleTopology()
 }
 
 // Reap removes the draining instances that are empty at the end of an instant.
 func (f *Fleet) Reap(nowMs float64) error {
 	f.nowMs = nowMs
-	for i := 0; i < len(f.draining) && f.err == nil; i++ {
-		in := f.draining[i]
+	for i := 0; i < len(f.drainingInstances) && f.err == nil; i++ {
+		in := f.drainingInstances[i]
 		if in.NextMs() <= nowMs {
-			f.check(in.Finish(nowMs))
+			f.recordError(in.Finish(nowMs))
 		}
-		if p := in.life.pool; p.empty(in) {
-			p.remove(in, fleet.Order{})
-			i-- // remove has taken the instance out of f.draining
+		if p := in.lifecycle.pool; p.isDrained(in) {
+			p.removeInstance(in, fleet.Order{})
+			i-- // remove has taken the instance out of f.drainingInstances
 		}
 	}
-	return f.settle()
+	return f.settleTopology()
 }
 
 // Version grows with every change to an instance.
 func (f *Fleet) Version() int { return f.version }
 
 // LateFaults returns the number of scheduled faults that have not begun.
-func (f *Fleet) LateFaults() int { return f.due }
+func (f *Fleet) LateFaults() int { return f.numPendingFaults }
 
 // Stranded reports whether requests wait because there is no working instance (no healthy replica).
 func (f *Fleet) Stranded() bool { return slices.ContainsFunc(f.pools, (*managedPool).lacksInstance) }
@@ -185,25 +185,25 @@ func (f *Fleet) Stranded() bool { return slices.ContainsFunc(f.pools, (*managedP
 func (f *Fleet) Pending() bool {
 	for _, p := range f.pools {
 		if p.lacksInstance() || p.Kept() > 0 {
-			if slices.ContainsFunc(f.timers, func(t timer) bool { return t.pool.bucket == p.bucket }) {
+			if slices.ContainsFunc(f.timers, func(t fleetTimer) bool { return t.pool.bucket == p.bucket }) {
 				return true
 			}
 		}
 	}
-	return slices.ContainsFunc(f.scalers, (*scaler).pending)
+	return slices.ContainsFunc(f.scalers, (*scalerState).mayUnblockRequests)
 }
 
 // Collect passes the remaining inter-token gaps of removed instances to take. It then keeps only each instance's
 // totals, and frees the rest.
 func (f *Fleet) Collect(take func(*Instance, *metrics.Gaps) error) (err error) {
-	for _, in := range f.retired {
+	for _, in := range f.removedInstances {
 		err = cmp.Or(err, take(in, in.Fold(true)))
 		u := in.Use()
 		u.Gaps = u.Gaps.Totals()
-		f.past = append(f.past, u)
-		*in = Instance{bucket: in.bucket, id: in.id, role: in.role, life: life{state: fleet.Gone}} // a timer may still refer to it
+		f.removedUses = append(f.removedUses, u)
+		*in = Instance{bucketID: in.bucketID, id: in.id, role: in.role, lifecycle: lifecycle{state: fleet.Gone}} // a timer may still refer to it
 	}
-	f.retired = nil
+	f.removedInstances = nil
 	return err
 }
 
@@ -211,8 +211,8 @@ func (f *Fleet) Collect(take func(*Instance, *metrics.Gaps) error) (err error) {
 func Uses(s Service) (uses []metrics.Use) {
 	instances := s.Instances()
 	if f := FleetOf(s); f != nil {
-		uses = slices.Clone(f.past)
-		instances = slices.Concat(instances, f.retired)
+		uses = slices.Clone(f.removedUses)
+		instances = slices.Concat(instances, f.removedInstances)
 	}
 	for _, in := range instances {
 		uses = append(uses, in.Use())
@@ -223,53 +223,53 @@ func Uses(s Service) (uses []metrics.Use) {
 	return uses
 }
 
-// at sets a timer. Timers of equal time and phase fire in the order they were set.
-func (p *managedPool) at(ms float64, ph phase, do func()) {
-	if math.IsInf(ms, 1) {
+// setTimer sets a timer. Timers of equal time and phase fire in the order they were set.
+func (p *managedPool) setTimer(atMs float64, phase timerPhase, fire func()) {
+	if math.IsInf(atMs, 1) {
 		return
 	}
 	f := p.fleet
-	if ph == faultBegins {
-		f.due++
+	if phase == faultBegins {
+		f.numPendingFaults++
 	}
 	i := sort.Search(len(f.timers), func(i int) bool {
-		return cmp.Or(cmp.Compare(f.timers[i].atMs, ms), cmp.Compare(f.timers[i].phase, ph)) <= 0
+		return cmp.Or(cmp.Compare(f.timers[i].atMs, atMs), cmp.Compare(f.timers[i].phase, phase)) <= 0
 	})
-	f.timers = slices.Insert(f.timers, i, timer{ms, ph, p, do})
+	f.timers = slices.Insert(f.timers, i, fleetTimer{atMs, phase, p, fire})
 }
 
-// settle ends a batch of topology changes. Placements may release queued requests, and the requests that were parked
+// settleTopology ends a batch of topology changes. Placements may release queued requests, and the requests that were parked
 // because no instance was ready are routed again.
-func (f *Fleet) settle() error {
+func (f *Fleet) settleTopology() error {
 	for _, p := range f.pools {
-		if p.changed && f.err == nil {
-			p.changed = false
-			f.check(p.release(p.placement.Settled(f.nowMs, nil), f.nowMs))
-			f.check(p.unpark(f.nowMs))
+		if p.topologyChanged && f.err == nil {
+			p.topologyChanged = false
+			f.recordError(p.dispatchReleased(p.placement.Settled(f.nowMs, nil), f.nowMs))
+			f.recordError(p.unpark(f.nowMs))
 			p.pollPair()
 		}
 	}
 	return f.err
 }
 
-// check keeps the first error.
-func (f *Fleet) check(err error) {
+// recordError keeps the first error.
+func (f *Fleet) recordError(err error) {
 	if f.err == nil {
 		f.err = err
 	}
 }
 
-// order reports a change to an instance. why supplies the cause, and the other fields are filled in here.
-func (p *managedPool) order(kind fleet.OrderKind, id int32, why fleet.Order) {
+// logOrder reports a change to an instance. why supplies the cause, and the other fields are filled in here.
+func (p *managedPool) logOrder(kind fleet.OrderKind, id int32, order fleet.Order) {
 	f := p.fleet
 	f.version++
-	why.Kind = kind
-	why.Pool = p.index
-	why.Instance = id
-	why.AtMs = f.nowMs
-	copy(why.Sizes[:], p.sizes[:])
-	if f.orders != nil {
-		f.check(f.orders(&why))
+	order.Kind = kind
+	order.Pool = p.index
+	order.Instance = id
+	order.AtMs = f.nowMs
+	copy(order.Sizes[:], p.countByState[:])
+	if f.onOrder != nil {
+		f.recordError(f.onOrder(&order))
 	}
 }
 
@@ -277,6 +277,6 @@ func (p *managedPool) order(kind fleet.OrderKind, id int32, why fleet.Order) {
 // call [Service.Settle].
 func (f *Fleet) DropEnded() {
 	for _, p := range f.pools {
-		p.ended = p.ended[:0]
+		p.endedRequests = p.endedRequests[:0]
 	}
 }

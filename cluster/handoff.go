@@ -13,52 +13,52 @@ import (
 // handoffQueue is an instance's side of the hand-offs (P/D KV transfers) of its [Pair]: the events that the instance
 // has to report, and the actions that the pair wants done when the current pass ends.
 type handoffQueue struct {
-	events    []engine.Event  // Held and Reserved events for the pair to collect
-	deferred  []handoffAction // waiting for the end of a pass, ordered by rank
-	reserving int             // requests that wait for blocks
+	events          []engine.Event  // Held and Reserved events for the pair to collect
+	deferredActions []handoffAction // waiting for the end of a pass, ordered by rank
+	numReserving    int             // requests that wait for blocks
 }
 
 // needsPolling reports whether the pair must poll the instance after each pass.
-func (q *handoffQueue) needsPolling() bool { return q.reserving+len(q.deferred) > 0 }
+func (q *handoffQueue) needsPolling() bool { return q.numReserving+len(q.deferredActions) > 0 }
 
 // empty reports whether there is nothing for the pair to collect.
-func (q *handoffQueue) empty() bool { return len(q.deferred)+len(q.events) == 0 }
+func (q *handoffQueue) empty() bool { return len(q.deferredActions)+len(q.events) == 0 }
 
-// post queues an event for the pair.
-func (q *handoffQueue) post(e *engine.Event) {
+// queueEvent queues an event for the pair.
+func (q *handoffQueue) queueEvent(e *engine.Event) {
 	if e.Kind == engine.Reserved {
-		q.reserving--
+		q.numReserving--
 	}
 	q.events = append(q.events, *e)
 }
 
-// postpone keeps an action until the pass ends, behind the other actions for the same rank.
-func (q *handoffQueue) postpone(a handoffAction) {
-	at := sort.Search(len(q.deferred), func(i int) bool { return q.deferred[i].rank > a.rank })
-	q.deferred = slices.Insert(q.deferred, at, a)
+// deferAction keeps an action until the pass ends, behind the other actions for the same rank.
+func (q *handoffQueue) deferAction(a handoffAction) {
+	index := sort.Search(len(q.deferredActions), func(i int) bool { return q.deferredActions[i].rank > a.rank })
+	q.deferredActions = slices.Insert(q.deferredActions, index, a)
 }
 
 // takeDeferred moves the postponed actions to dst.
 func (q *handoffQueue) takeDeferred(dst []handoffAction) []handoffAction {
-	dst = append(dst, q.deferred...)
-	q.deferred = q.deferred[:0]
+	dst = append(dst, q.deferredActions...)
+	q.deferredActions = q.deferredActions[:0]
 	return dst
 }
 
 // Pool returns the role of the instance's pool.
 func (in *Instance) Pool() metrics.Pool { return in.role }
 
-// reserve allocates a prompt's blocks on a decode rank. A request that can never fit fails.
-func (in *Instance) reserve(r *engine.Request, nowMs float64) {
+// reserveBlocks allocates a prompt's blocks on a decode rank. A request that can never fit fails.
+func (in *Instance) reserveBlocks(r *engine.Request, nowMs float64) {
 	if in.AdvanceTo(nowMs) != nil { // the instance keeps the error
 		return
 	}
 	destination := in.ranks[r.Rank].(engine.Destination)
 	if reason := destination.Hopeless(r); reason != "" {
-		in.end(r.Row, metrics.Failed, reason, nowMs)
+		in.endRequest(r.Row, metrics.Failed, reason, nowMs)
 		return
 	}
-	in.handoff.reserving++
+	in.handoffQueue.numReserving++
 	in.noteWaiting(r.Row, waitingPrompt{tokens: r.InputTokens})
 	in.changeRank(r.Rank, nowMs, func(engine.Rank) { destination.Reserve(r, &in.effects) })
 }
@@ -69,9 +69,9 @@ func (in *Instance) reserve(r *engine.Request, nowMs float64) {
 // Block events normally take their times from their passes, but the events of this change have no pass. So the earlier
 // events are collected first, and all new ones are dated nowMs.
 func (in *Instance) changeRank(rank int32, nowMs float64, do func(engine.Rank)) {
-	in.tiers.collect(in)
-	if len(in.blocks.outbox.events) > 0 { // KV events for the router's index
-		in.tiers.events.receive(in, nowMs)
+	in.tiers.collectEvents(in)
+	if len(in.blockFeed.outbox.events) > 0 { // KV events for the router's index
+		in.tiers.eventIndex.deliverEvents(in, nowMs)
 	}
 	in.effects.Reset()
 	do(in.ranks[rank])
@@ -81,12 +81,12 @@ func (in *Instance) changeRank(rank int32, nowMs float64, do func(engine.Rank)) 
 	}
 	in.effects.Blocks = in.effects.Blocks[:0]
 	in.applyEffects(nowMs)
-	in.tiers.collectSince(in, in.timeline.scheduled, nowMs)
-	if len(in.blocks.outbox.events) > 0 && in.timeline.inFlight() == 0 { // no pass will end and send these KV events
-		in.tiers.events.flush(in, nowMs)
+	in.tiers.collectEventsSince(in, in.timeline.numScheduled, nowMs)
+	if len(in.blockFeed.outbox.events) > 0 && in.timeline.inFlight() == 0 { // no pass will end and send these KV events
+		in.tiers.eventIndex.flush(in, nowMs)
 	}
 	in.plan.drop()
-	in.timeline.wake(nowMs)
+	in.timeline.wakeScheduler(nowMs)
 }
 
 // applyHandoff records the milestones of a hand-off. Held means that a prefill instance has computed the prompt and
@@ -103,14 +103,14 @@ func (in *Instance) applyHandoff(e *engine.Event, h *metrics.Handoff, nowMs floa
 	case engine.First, engine.Tokens, engine.Burst:
 		return in.role == metrics.DecodePool
 	case engine.Held:
-		h.HeldMs = in.timeline.log.End(e.Pass)
+		h.HeldMs = in.timeline.passLog.End(e.Pass)
 		// A scaling policy needs to know whether the prefill had the instance to itself.
-		h.PrefillAlone = in.life.hasScaler() && in.scaling.leavesAlone(in.hasCompany(e.Row), in.ledger.Row(e.Row).AdmitMs, h.HeldMs)
-		in.notify(routing.FirstToken, engine.First, e.Row)
-		in.handoff.post(e)
+		h.PrefillAlone = in.lifecycle.hasScaler() && in.scalingMeter.recordDeparture(in.runsOtherRequests(e.Row), in.ledger.Row(e.Row).AdmitMs, h.HeldMs)
+		in.queueNotice(routing.FirstToken, engine.First, e.Row)
+		in.handoffQueue.queueEvent(e)
 	case engine.Reserved:
 		h.ReservedMs = nowMs
-		in.handoff.post(e)
+		in.handoffQueue.queueEvent(e)
 		in.plan.drop()
 	}
 	return true

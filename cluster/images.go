@@ -11,8 +11,8 @@ import (
 // serves its requests in order of arrival. Requests without images do not wait for it.
 type imageQueues []float64
 
-// join queues a request's work at atMs, and returns the time from atMs until that work is done.
-func (q *imageQueues) join(queue int, workMs, atMs float64) float64 {
+// enqueue queues a request's work at atMs, and returns the time from atMs until that work is done.
+func (q *imageQueues) enqueue(queue int, workMs, atMs float64) float64 {
 	for queue >= len(*q) {
 		*q = append(*q, 0)
 	}
@@ -21,10 +21,10 @@ func (q *imageQueues) join(queue int, workMs, atMs float64) float64 {
 	return waitMs + workMs
 }
 
-// preprocess returns how long the images of a request delay it, if it reaches an instance at atMs. It derives the count
+// preprocessImages returns how long the images of a request delay it, if it reaches an instance at atMs. It derives the count
 // or the tokens of the images if one is missing, and records both. Every image takes time, even if its tokens are
 // cached. A pool without an image encoder treats the tokens as text.
-func (c *Cluster) preprocess(in *Instance, e *engine.Request, atMs float64) (delayMs float64) {
+func (c *Cluster) preprocessImages(in *Instance, e *engine.Request, atMs float64) (delayMs float64) {
 	textOnly := e.Images == 0 && e.ImageTokens == 0
 	if textOnly || c.role == metrics.DecodePool {
 		return 0
@@ -33,11 +33,11 @@ func (c *Cluster) preprocess(in *Instance, e *engine.Request, atMs float64) (del
 	if row.Images == nil {
 		row.Images = new(metrics.Images)
 	}
-	if m := c.images; m != nil && !in.faults.down {
+	if m := c.images; m != nil && !in.faults.isDown {
 		e.Images, e.ImageTokens = m.Complete(e.Images, e.ImageTokens, e.InputTokens)
 		if e.ImageTokens > 0 && !in.tooManyImages(e) {
 			row.Images.HostMs = float64(m.QueueMs * float64(e.ImageTokens))
-			delayMs = in.inbound.images.join(int(e.Rank)%m.Queues, row.Images.HostMs, atMs)
+			delayMs = in.inbound.imageQueues.enqueue(int(e.Rank)%m.Queues, row.Images.HostMs, atMs)
 		}
 	}
 	row.Images.Count = e.Images
@@ -54,10 +54,10 @@ func (in *Instance) tooManyImages(e *engine.Request) bool {
 	return in.maxImages != nil && e.Images > *in.maxImages
 }
 
-// refuse returns why the server or its engine rejects a request, or "".
-func (in *Instance) refuse(e *engine.Request) string {
+// rejectReason returns why the server or its engine rejects a request, or "".
+func (in *Instance) rejectReason(e *engine.Request) string {
 	if in.tooManyImages(e) {
 		return fmt.Sprintf("%s: %d of %d", metrics.TooManyImages, e.Images, *in.maxImages)
 	}
-	return in.rank.Refuse(e)
+	return in.engine.Refuse(e)
 }

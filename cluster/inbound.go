@@ -7,60 +7,60 @@ import (
 	"github.com/reprise-sim/reprise/engine"
 )
 
-// inbound holds the requests that are routed to an instance but have not reached its engine. Routers count
+// inboundRequests holds the requests that are routed to an instance but have not reached its engine. Routers count
 // them as waiting there.
-type inbound struct {
-	inbox        inbox         // submitted; the engine gets them when its scheduler next runs
-	inTransit    []engine.Load // by rank: the load of the requests that the pool still delays
-	transitTimes transitTimes  // replaces inTransit if requests are placed ahead of time
+type inboundRequests struct {
+	inbox        submissionQueue // submitted; the engine gets them when its scheduler next runs
+	inTransit    []engine.Load   // by rank: the load of the requests that the pool still delays
+	transitTimes transitTimes    // replaces inTransit if requests are placed ahead of time
 	// sentWhileDown holds requests sent to the dead instance. They count as in transit from their arrival,
 	// which may be in the future.
-	sentWhileDown inbox
-	burst         burst
-	images        imageQueues
+	sentWhileDown submissionQueue
+	burst         arrivalBurst
+	imageQueues   imageQueues
 }
 
-// burst describes the requests that were routed to an instance at one instant. vLLM 0.35 tokenizes prompts in
+// arrivalBurst describes the requests that were routed to an instance at one instant. vLLM 0.35 tokenizes prompts in
 // order of arrival, on one thread (renderer_num_workers), so a short prompt does not overtake a longer one.
-type burst struct {
+type arrivalBurst struct {
 	atMs          float64
 	longestPrompt int32
 }
 
-// join adds a prompt to the burst. It returns the length of the longest prompt so far, whose tokenizing the new prompt
+// addPrompt adds a prompt to the burst. It returns the length of the longest prompt so far, whose tokenizing the new prompt
 // must wait for.
-func (b *burst) join(promptTokens int32, nowMs float64) int32 {
+func (b *arrivalBurst) addPrompt(promptTokens int32, nowMs float64) int32 {
 	if nowMs != b.atMs {
-		*b = burst{atMs: nowMs}
+		*b = arrivalBurst{atMs: nowMs}
 	}
 	b.longestPrompt = max(b.longestPrompt, promptTokens)
 	return b.longestPrompt
 }
 
-// expect adds (n = 1) or removes (n = −1) the load of a request in transit.
-func (b *inbound) expect(r *engine.Request, n int) {
+// addInTransit adds (n = 1) or removes (n = −1) the load of a request in transit.
+func (b *inboundRequests) addInTransit(r *engine.Request, n int) {
 	b.inTransit[r.Rank].Waiting += n
 	b.inTransit[r.Rank].PrefillTokens += n * int(r.InputTokens)
 }
 
-// addTo adds to an engine's load l the inbound requests for ranks [from, to) that have arrived by nowMs.
-func (b *inbound) addTo(l engine.Load, from, to int32, nowMs float64) engine.Load {
+// addToLoad adds to an engine's load l the inbound requests for ranks [from, to) that have arrived by nowMs.
+func (b *inboundRequests) addToLoad(l engine.Load, from, to int32, nowMs float64) engine.Load {
 	for b.sentWhileDown.len() > 0 && b.sentWhileDown.nextMs() <= nowMs {
-		b.expect(&b.sentWhileDown.pop().request, 1)
+		b.addInTransit(&b.sentWhileDown.pop().request, 1)
 	}
 	for rank := from; rank < to; rank++ {
 		l.Waiting += b.inTransit[rank].Waiting
 		l.PrefillTokens += b.inTransit[rank].PrefillTokens
 	}
-	waiting, tokens := b.inbox.arrived(from, to, nowMs)
+	waiting, tokens := b.inbox.countArrived(from, to, nowMs)
 	l.Waiting += waiting
 	l.PrefillTokens += tokens
 	return l
 }
 
 // forgetLost stops counting the requests of a dead instance, once the router knows of its death.
-func (b *inbound) forgetLost() {
-	b.sentWhileDown = inbox{}
+func (b *inboundRequests) forgetLost() {
+	b.sentWhileDown = submissionQueue{}
 	clear(b.inTransit)
 }
 
@@ -70,50 +70,50 @@ type submission struct {
 	request engine.Request
 }
 
-// inbox holds submissions in order of time.
-type inbox struct {
-	list []submission
-	head int                              // the entries before it have been popped
-	sums []struct{ requests, tokens int } // by rank
+// submissionQueue holds submissions in order of time.
+type submissionQueue struct {
+	entries    []submission
+	head       int                              // the entries before it have been popped
+	sumsByRank []struct{ requests, tokens int } // by rank
 }
 
-func (b *inbox) len() int             { return len(b.list) - b.head }
-func (b *inbox) at(i int) *submission { return &b.list[b.head+i] }
+func (q *submissionQueue) len() int             { return len(q.entries) - q.head }
+func (q *submissionQueue) at(i int) *submission { return &q.entries[q.head+i] }
 
 // push appends a request. A full buffer is compacted first, since the inbox may never empty.
-func (b *inbox) push(r *engine.Request, atMs float64) {
-	if len(b.list) == cap(b.list) {
-		b.list = b.list[:copy(b.list, b.list[b.head:])]
-		b.head = 0
-		b.list = slices.Grow(b.list, len(b.list)+1)
+func (q *submissionQueue) push(r *engine.Request, atMs float64) {
+	if len(q.entries) == cap(q.entries) {
+		q.entries = q.entries[:copy(q.entries, q.entries[q.head:])]
+		q.head = 0
+		q.entries = slices.Grow(q.entries, len(q.entries)+1)
 	}
-	b.list = b.list[:len(b.list)+1]
-	s := &b.list[len(b.list)-1]
+	q.entries = q.entries[:len(q.entries)+1]
+	s := &q.entries[len(q.entries)-1]
 	s.atMs = atMs
 	s.request = *r
-	b.count(r, 1)
+	q.adjustSums(r, 1)
 }
 
-// count adds (n = 1) or removes (n = −1) a request in the sums.
-func (b *inbox) count(r *engine.Request, n int) {
-	for int(r.Rank) >= len(b.sums) {
-		b.sums = append(b.sums, struct{ requests, tokens int }{})
+// adjustSums adds (n = 1) or removes (n = −1) a request in the sums.
+func (q *submissionQueue) adjustSums(r *engine.Request, n int) {
+	for int(r.Rank) >= len(q.sumsByRank) {
+		q.sumsByRank = append(q.sumsByRank, struct{ requests, tokens int }{})
 	}
-	b.sums[r.Rank].requests += n
-	b.sums[r.Rank].tokens += n * int(r.InputTokens)
+	q.sumsByRank[r.Rank].requests += n
+	q.sumsByRank[r.Rank].tokens += n * int(r.InputTokens)
 }
 
-// arrived counts the requests for ranks [from, to) that have arrived by nowMs, and their prompt tokens.
-func (b *inbox) arrived(from, to int32, nowMs float64) (requests, tokens int) {
-	if n := b.len(); n > 0 && b.at(n-1).atMs <= nowMs { // all have arrived, so the sums answer
-		for rank := int(from); rank < min(int(to), len(b.sums)); rank++ {
-			requests = requests + b.sums[rank].requests
-			tokens = tokens + b.sums[rank].tokens
+// countArrived counts the requests for ranks [from, to) that have arrived by nowMs, and their prompt tokens.
+func (q *submissionQueue) countArrived(from, to int32, nowMs float64) (requests, tokens int) {
+	if n := q.len(); n > 0 && q.at(n-1).atMs <= nowMs { // all have arrived, so the sums answer
+		for rank := int(from); rank < min(int(to), len(q.sumsByRank)); rank++ {
+			requests = requests + q.sumsByRank[rank].requests
+			tokens = tokens + q.sumsByRank[rank].tokens
 		}
 		return requests, tokens
 	}
-	for i := 0; i < b.len() && b.at(i).atMs <= nowMs; i++ {
-		if r := &b.at(i).request; from <= r.Rank && r.Rank < to {
+	for i := 0; i < q.len() && q.at(i).atMs <= nowMs; i++ {
+		if r := &q.at(i).request; from <= r.Rank && r.Rank < to {
 			requests = requests + 1
 			tokens = tokens + int(r.InputTokens)
 		}
@@ -121,30 +121,30 @@ func (b *inbox) arrived(from, to int32, nowMs float64) (requests, tokens int) {
 	return requests, tokens
 }
 
-func (b *inbox) nextMs() float64 {
-	if b.len() == 0 {
+func (q *submissionQueue) nextMs() float64 {
+	if q.len() == 0 {
 		return math.Inf(1)
 	}
-	return b.list[b.head].atMs
+	return q.entries[q.head].atMs
 }
 
 // pop removes the first submission. The result is valid until the next push.
-func (b *inbox) pop() *submission {
-	s := &b.list[b.head]
-	b.count(&s.request, -1)
-	b.head++
-	if b.head == len(b.list) {
-		b.list = b.list[:0]
-		b.head = 0
+func (q *submissionQueue) pop() *submission {
+	s := &q.entries[q.head]
+	q.adjustSums(&s.request, -1)
+	q.head++
+	if q.head == len(q.entries) {
+		q.entries = q.entries[:0]
+		q.head = 0
 	}
 	return s
 }
 
-func (b *inbox) remove(row int32) bool {
-	for i := b.head; i < len(b.list); i++ {
-		if b.list[i].request.Row == row {
-			b.count(&b.list[i].request, -1)
-			b.list = append(b.list[:i], b.list[i+1:]...)
+func (q *submissionQueue) remove(row int32) bool {
+	for i := q.head; i < len(q.entries); i++ {
+		if q.entries[i].request.Row == row {
+			q.adjustSums(&q.entries[i].request, -1)
+			q.entries = append(q.entries[:i], q.entries[i+1:]...)
 			return true
 		}
 	}

@@ -17,48 +17,48 @@ import (
 // Its components (timeline, pricing, inbound and so on) keep their own state and do not point back to the instance. The
 // instance's methods pass requests and passes between the components and the engine.
 type Instance struct {
-	bucket, id int32
-	role       metrics.Pool
-	rank       engine.Rank // the engine: one rank or a group
-	ranks      []engine.Rank
-	blockSize  int32  // tokens
-	maxImages  *int32 // of a prompt; nil: no limit
-	ledger     *metrics.Ledger
-	tiers      *tiers // shared by the pool; may be nil
+	bucketID, id int32
+	role         metrics.Pool
+	engine       engine.Rank // the engine: one rank or a group
+	ranks        []engine.Rank
+	blockSize    int32  // tokens
+	maxImages    *int32 // of a prompt; nil: no limit
+	ledger       *metrics.Ledger
+	tiers        *cacheTiers // shared by the pool; may be nil
 
 	chainsFreePasses bool // AISimulate's rules: a pass of zero length completes at once
 	freesInStretch   bool // decoding may free blocks, as with sliding windows or Mamba states
 	noStretches      bool // each pass goes through the scheduler
 	stopsEachPass    bool // a listener inspects the instance after each pass
 
-	timeline timeline
-	pricing  passPricer
-	inbound  inbound
-	handoff  handoffQueue
-	blocks   blockFeed
-	life     life
-	faults   faultState
+	timeline     timeline
+	predictor    passPredictor
+	inbound      inboundRequests
+	handoffQueue handoffQueue
+	blockFeed    blockFeed
+	lifecycle    lifecycle
+	faults       faultState
 
 	// Ways to run many passes at once, with which a lagging instance catches up with the pool.
-	plan     plan
-	repeater *repeater // nil if it has no steady rounds
-	rounds   roundCursor
+	plan         decodePlan
+	steadyRunner *steadyRunner // nil if it has no steady rounds
+	roundCursor  roundCursor
 
 	// Measuring.
-	reporter passReporter
-	parts    *partsMeter    // splits latencies by cause; nil unless MeasureParts was called
-	scaling  scalingMeter   // what scaling policies see
-	waiting  waitingPrompts // the waiting prompts, for the same policies
-	sampled  busyMeter      // busy time since the last sample
-	gaps     metrics.Gaps   // inter-token latencies
+	reporter       passReporter
+	partsMeter     *partsMeter    // splits latencies by cause; nil unless MeasureParts was called
+	scalingMeter   scalingMeter   // what scaling policies see
+	waitingPrompts waitingPrompts // the waiting prompts, for the same policies
+	sampleMeter    busyMeter      // busy time since the last sample
+	tokenGaps      metrics.Gaps   // inter-token latencies
 
 	// What the engine has reported last, and what waits to be passed on.
-	pass       engine.Pass
-	effects    engine.Effects
-	ended      []Ended
-	subscribed routing.Needs // the notices that the placement needs
-	notices    []routing.Notice
-	err        error // once set, the instance stops, and AdvanceTo and Start return it
+	lastPass       engine.Pass
+	effects        engine.Effects
+	endedRequests  []Ended
+	placementNeeds routing.Needs // the notices that the placement needs
+	notices        []routing.Notice
+	err            error // once set, the instance stops, and AdvanceTo and Start return it
 }
 
 // Ended reports the outcome of a request to the client.
@@ -96,48 +96,48 @@ type Equipment struct {
 }
 
 // NewInstance returns an idle instance.
-func NewInstance(bucket, id int32, e Equipment) *Instance {
-	ranks := engine.Ranks(e.Rank)
+func NewInstance(bucket, id int32, equipment Equipment) *Instance {
+	ranks := engine.Ranks(equipment.Rank)
 	return &Instance{
-		bucket:           bucket,
+		bucketID:         bucket,
 		id:               id,
-		role:             e.Pool,
-		rank:             e.Rank,
+		role:             equipment.Pool,
+		engine:           equipment.Rank,
 		ranks:            ranks,
-		blockSize:        int32(max(e.BlockSize, 1)),
-		maxImages:        e.MaxImages,
-		ledger:           e.Ledger,
-		chainsFreePasses: e.ChainsFreePasses,
-		freesInStretch:   e.FreesInStretch,
-		noStretches:      e.Singly,
-		timeline:         newTimeline(&e),
-		pricing:          newPassPricer(&e, len(ranks)),
-		inbound:          inbound{inTransit: make([]engine.Load, len(ranks))},
-		repeater:         newRepeater(&e, len(ranks)),
-		reporter:         passReporter{observer: e.Passes},
+		blockSize:        int32(max(equipment.BlockSize, 1)),
+		maxImages:        equipment.MaxImages,
+		ledger:           equipment.Ledger,
+		chainsFreePasses: equipment.ChainsFreePasses,
+		freesInStretch:   equipment.FreesInStretch,
+		noStretches:      equipment.Singly,
+		timeline:         newTimeline(&equipment),
+		predictor:        newPassPredictor(&equipment, len(ranks)),
+		inbound:          inboundRequests{inTransit: make([]engine.Load, len(ranks))},
+		steadyRunner:     newSteadyRunner(&equipment, len(ranks)),
+		reporter:         passReporter{observer: equipment.Passes},
 	}
 }
 
-// target returns the pool-wide index of a rank, as used by placements and tiers.
-func (in *Instance) target(rank int32) int32 { return in.id*int32(len(in.ranks)) + rank }
+// targetOf returns the pool-wide index of a rank, as used by placements and tiers.
+func (in *Instance) targetOf(rank int32) int32 { return in.id*int32(len(in.ranks)) + rank }
 
-// has reports whether a target is a rank of the instance.
-func (in *Instance) has(target int32) bool { return target/int32(len(in.ranks)) == in.id }
+// hasTarget reports whether a target is a rank of the instance.
+func (in *Instance) hasTarget(target int32) bool { return target/int32(len(in.ranks)) == in.id }
 
 // targets lists the targets of all ranks.
 func (in *Instance) targets() []int32 {
-	all := make([]int32, len(in.ranks))
-	for rank := range all {
-		all[rank] = in.target(int32(rank))
+	targets := make([]int32, len(in.ranks))
+	for rank := range targets {
+		targets[rank] = in.targetOf(int32(rank))
 	}
-	return all
+	return targets
 }
 
-// assign records the instance and rank in the request's row.
-func (in *Instance) assign(r *engine.Request) *metrics.Row {
+// recordAssignment records the instance and rank in the request's row.
+func (in *Instance) recordAssignment(r *engine.Request) *metrics.Row {
 	row := in.ledger.Row(r.Row)
 	instance, rank := row.Seat(in.role)
-	row.Bucket = in.bucket
+	row.Bucket = in.bucketID
 	*instance = in.id
 	*rank = r.Rank
 	return row
@@ -148,18 +148,18 @@ func (in *Instance) assign(r *engine.Request) *metrics.Row {
 // there atMs must be the current time.
 func (in *Instance) Submit(r *engine.Request, atMs float64) {
 	in.catchUp()
-	row := in.assign(r)
-	if in.faults.down { // the instance has crashed, and the router has not noticed
+	row := in.recordAssignment(r)
+	if in.faults.isDown { // the instance has crashed, and the router has not noticed
 		in.inbound.sentWhileDown.push(r, atMs)
-		in.lose(r.Row, true, atMs)
+		in.recordLoss(r.Row, true, atMs)
 		return
 	}
 	if in.role == metrics.DecodePool {
-		in.reserve(r, atMs)
+		in.reserveBlocks(r, atMs)
 		return
 	}
-	if reason := in.refuse(r); reason != "" {
-		in.end(r.Row, metrics.Rejected, reason, atMs)
+	if reason := in.rejectReason(r); reason != "" {
+		in.endRequest(r.Row, metrics.Rejected, reason, atMs)
 		return
 	}
 	if row.Admissions == 0 { // else it resumes after a crash
@@ -173,41 +173,41 @@ func (in *Instance) Submit(r *engine.Request, atMs float64) {
 
 // Cancel ends a request. The instance must have been advanced to nowMs.
 func (in *Instance) Cancel(row int32, status metrics.Status, reason string, nowMs float64) bool {
-	if in.faults.down {
+	if in.faults.isDown {
 		in.timeline.nowMs = nowMs
-		in.end(row, status, reason, nowMs)
+		in.endRequest(row, status, reason, nowMs)
 		return true
 	}
 	in.effects.Reset()
-	if !in.inbound.inbox.remove(row) && !in.rank.Cancel(row, &in.effects) {
+	if !in.inbound.inbox.remove(row) && !in.engine.Cancel(row, &in.effects) {
 		return false
 	}
 	if in.role == metrics.DecodePool && math.IsNaN(in.ledger.Row(row).Handoff.ReservedMs) { // still waiting for blocks
-		in.handoff.reserving--
+		in.handoffQueue.numReserving--
 	}
 	in.plan.drop()
 	in.applyEffects(nowMs)
-	in.end(row, status, reason, nowMs)
-	in.timeline.wake(nowMs)
+	in.endRequest(row, status, reason, nowMs)
+	in.timeline.wakeScheduler(nowMs)
 	return true
 }
 
 // Abandon ends all open requests. The instance must have been advanced to nowMs. Afterwards only
 // its statistics may be read.
 func (in *Instance) Abandon(status metrics.Status, reason string, nowMs float64) {
-	in.halt(nowMs)
+	in.haltEngine(nowMs)
 	in.ledger.OpenRows(func(n int32, r *metrics.Row) {
 		// In a pair, r.Instance is the decode instance, so a prefill instance must not take it for its own id.
-		if r.Bucket == in.bucket && r.Instance == in.id && in.role != metrics.PrefillPool {
-			in.end(n, status, reason, nowMs)
+		if r.Bucket == in.bucketID && r.Instance == in.id && in.role != metrics.PrefillPool {
+			in.endRequest(n, status, reason, nowMs)
 		}
 	})
 }
 
-// halt collects the tokens generated so far. The engine is unusable afterwards.
-func (in *Instance) halt(nowMs float64) {
+// haltEngine collects the tokens generated so far. The engine is unusable afterwards.
+func (in *Instance) haltEngine(nowMs float64) {
 	in.effects.Reset()
-	in.rank.Abandon(&in.effects)
+	in.engine.Abandon(&in.effects)
 	in.applyEffects(nowMs)
 	in.timeline.cutShort(nowMs)
 }
@@ -215,16 +215,16 @@ func (in *Instance) halt(nowMs float64) {
 // Load returns the load of an instance that has been advanced to nowMs. Requests in transit or in
 // the inbox count as waiting.
 func (in *Instance) Load(nowMs float64) engine.Load {
-	return in.inbound.addTo(in.rank.Load(), 0, int32(len(in.ranks)), nowMs)
+	return in.inbound.addToLoad(in.engine.Load(), 0, int32(len(in.ranks)), nowMs)
 }
 
 // rankLoad is Load for one rank.
 func (in *Instance) rankLoad(rank int32, nowMs float64) engine.Load {
-	return in.inbound.addTo(in.ranks[rank].Load(), rank, rank+1, nowMs)
+	return in.inbound.addToLoad(in.ranks[rank].Load(), rank, rank+1, nowMs)
 }
 
 // Resident returns how many leading tokens of the prompt the instance holds.
-func (in *Instance) Resident(prompt *token.Seq) int { return in.rank.Resident(prompt) }
+func (in *Instance) Resident(prompt *token.Seq) int { return in.engine.Resident(prompt) }
 
 // Words appends a sequence's block hashes as they appear in the instance's block events.
 func (in *Instance) Words(dst []uint64, seq *token.Seq, blockSize int) []uint64 {
@@ -237,14 +237,14 @@ func (in *Instance) Words(dst []uint64, seq *token.Seq, blockSize int) []uint64 
 // Use returns the instance's usage statistics.
 func (in *Instance) Use() metrics.Use {
 	u := metrics.Use{
-		Bucket: in.bucket, Instance: in.id, Pool: in.role, Ranks: len(in.ranks),
-		Passes: int64(in.faults.earlierPasses + in.timeline.scheduled),
+		Bucket: in.bucketID, Instance: in.id, Pool: in.role, Ranks: len(in.ranks),
+		Passes: int64(in.faults.earlierPasses + in.timeline.numScheduled),
 		BusyMs: in.timeline.busyUntil(math.Inf(1)),
-		Gaps:   &in.gaps,
-		FromMs: in.life.fromMs, Gone: in.life.state == fleet.Gone, GoneMs: in.life.goneMs,
+		Gaps:   &in.tokenGaps,
+		FromMs: in.lifecycle.createdMs, Gone: in.lifecycle.state == fleet.Gone, GoneMs: in.lifecycle.goneMs,
 	}
-	if in.pricing.barrier != nil {
-		u.RankWaitMs = in.pricing.barrier.waitMs
+	if in.predictor.barrier != nil {
+		u.RankWaitMs = in.predictor.barrier.waitMs
 	}
 	return u
 }
@@ -256,32 +256,32 @@ func (in *Instance) Sample(nowMs float64) (metrics.Sample, error) {
 	}
 	l := in.Load(nowMs)
 	s := metrics.Sample{
-		TimeMs: nowMs, Bucket: in.bucket, Instance: in.id, Pool: in.role, State: in.life.state.String(),
-		Queue: int32(l.Waiting + in.inbound.transitTimes.at(nowMs)), Running: int32(l.Running),
+		TimeMs: nowMs, Bucket: in.bucketID, Instance: in.id, Pool: in.role, State: in.lifecycle.state.String(),
+		Queue: int32(l.Waiting + in.inbound.transitTimes.countAt(nowMs)), Running: int32(l.Running),
 		KVUsed: int32(l.BlocksUsed), KVTotal: int32(l.BlocksTotal),
 	}
-	s.BusyFraction = in.sampled.read(&in.timeline, nowMs)
+	s.BusyFraction = in.sampleMeter.read(&in.timeline, nowMs)
 	if in.tiers != nil {
-		in.tiers.collect(in)
+		in.tiers.collectEvents(in)
 		for rank := range int32(len(in.ranks)) {
-			s.L1Used += in.tiers.hostUsed(in.target(rank))
+			s.L1Used += in.tiers.hostUsed(in.targetOf(rank))
 		}
 	}
 	return s, nil
 }
 
 // Bucket and ID identify the instance.
-func (in *Instance) Bucket() int32 { return in.bucket }
+func (in *Instance) Bucket() int32 { return in.bucketID }
 func (in *Instance) ID() int32     { return in.id }
 
 // Fold returns the instance's inter-token gaps, after adding those of the passes that no open request refers to. It
 // drops these passes from the log; see [metrics.PassLog.Fold].
 func (in *Instance) Fold(all bool) *metrics.Gaps {
-	if len(in.blocks.outbox.events) > 0 { // pending KV events need the end times of their passes
-		in.tiers.events.receive(in, in.timeline.nowMs)
+	if len(in.blockFeed.outbox.events) > 0 { // pending KV events need the end times of their passes
+		in.tiers.eventIndex.deliverEvents(in, in.timeline.nowMs)
 	}
-	in.timeline.log.Fold(in.wantedGaps(), all)
-	return &in.gaps
+	in.timeline.passLog.Fold(in.wantedGaps(), all)
+	return &in.tokenGaps
 }
 
 // wantedGaps returns where the inter-token latencies go, or nil if the run needs none.
@@ -289,5 +289,5 @@ func (in *Instance) wantedGaps() *metrics.Gaps {
 	if in.ledger.NoGaps {
 		return nil
 	}
-	return &in.gaps
+	return &in.tokenGaps
 }

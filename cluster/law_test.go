@@ -227,8 +227,8 @@ func (l *trial) render() (rows, passes []string) {
 		rows = append(rows, fmt.Sprintf("%s %v %s: %d tokens, %d/%d cached, %d admissions, %d preemptions, %x",
 			r.Request, r.Status, r.Reason, r.OutputTokens, r.CachedTokens, r.CachedMax, r.Admissions, r.Preemptions, times))
 	}
-	for i := range l.in.timeline.log.Len() {
-		passes = append(passes, fmt.Sprintf("%x", math.Float64bits(l.in.timeline.log.End(i))))
+	for i := range l.in.timeline.passLog.Len() {
+		passes = append(passes, fmt.Sprintf("%x", math.Float64bits(l.in.timeline.passLog.End(i))))
 	}
 	return rows, passes
 }
@@ -282,12 +282,12 @@ func TestPlansAreTheSameAsPassesOneByOne(t *testing.T) {
 				t.Fatalf("request %d:\n got %+v\nwant %+v", n, *r, *want)
 			}
 		}
-		if a.in.timeline.log.Len() != len(p.ends) {
-			t.Fatalf("%d passes, want %d", a.in.timeline.log.Len(), len(p.ends))
+		if a.in.timeline.passLog.Len() != len(p.ends) {
+			t.Fatalf("%d passes, want %d", a.in.timeline.passLog.Len(), len(p.ends))
 		}
 		for i, end := range p.ends {
-			if !sameBits(a.in.timeline.log.End(i), end) {
-				t.Fatalf("pass %d ends at %v, want %v", i, a.in.timeline.log.End(i), end)
+			if !sameBits(a.in.timeline.passLog.End(i), end) {
+				t.Fatalf("pass %d ends at %v, want %v", i, a.in.timeline.passLog.End(i), end)
 			}
 		}
 	})

@@ -29,50 +29,50 @@ type loadKey struct {
 // notReady is the key of a target that takes no requests.
 var notReady = loadKey{count: math.MaxInt, target: -1}
 
-func (s *loadKey) before(o *loadKey) bool {
-	if s.count != o.count {
-		return s.count < o.count
+func (s *loadKey) before(other *loadKey) bool {
+	if s.count != other.count {
+		return s.count < other.count
 	}
-	return s.load < o.load || s.load == o.load && s.target < o.target
+	return s.load < other.load || s.load == other.load && s.target < other.target
 }
 
 // Lowest implements [routing.Ordered].
-func (v *view) Lowest(order routing.Order) (target int, ok bool) {
-	c := v.c
-	k := &v.c.leastLoaded
-	logReadAllLoads := v.r.Decision != nil && len(v.r.Decision.Instances) > 0
-	if v.r.Rank >= 0 || logReadAllLoads { // only one rank is eligible, or all loads have been read anyway
+func (v *poolView) Lowest(order routing.Order) (target int, ok bool) {
+	c := v.pool
+	index := &v.pool.leastLoaded
+	logReadAllLoads := v.request.Decision != nil && len(v.request.Decision.Instances) > 0
+	if v.request.Rank >= 0 || logReadAllLoads { // only one rank is eligible, or all loads have been read anyway
 		return 0, false
 	}
-	outgrown := 2*v.Len() > len(k.tree)
-	if k.order != order || outgrown {
-		k.reset(order, v.Len())
-		for _, in := range c.live {
-			k.changed.add(int(in.id))
+	outgrown := 2*v.Len() > len(index.tree)
+	if index.order != order || outgrown {
+		index.reset(order, v.Len())
+		for _, in := range c.liveInstances {
+			index.changedIDs.add(int(in.id))
 		}
 	}
-	k.update(v.nowMs, v.enterLoads)
+	index.refreshStale(v.nowMs, v.updateLoadKeys)
 	// The root holds the lowest bound. Replace it by its target's current load, until the same target stays at the
 	// root.
-	for read := -1; k.tree[1].target != read; {
-		read = k.tree[1].target
-		i, _ := v.split(read)
-		k.markFresh(i, v.enterLoads(i))
+	for lastRead := -1; index.tree[1].target != lastRead; {
+		lastRead = index.tree[1].target
+		i, _ := v.splitTarget(lastRead)
+		index.markFresh(i, v.updateLoadKeys(i))
 	}
-	return k.tree[1].target, k.tree[1].target >= 0
+	return index.tree[1].target, index.tree[1].target >= 0
 }
 
-// enterLoads records the current loads of an instance, and returns until when they are lower bounds.
-func (v *view) enterLoads(i int) (untilMs float64) {
-	c := v.c
-	k := &v.c.leastLoaded
-	for target := i * c.ranks; target < (i+1)*c.ranks; target++ {
-		s := notReady
+// updateLoadKeys records the current loads of an instance, and returns until when they are lower bounds.
+func (v *poolView) updateLoadKeys(i int) (untilMs float64) {
+	c := v.pool
+	index := &v.pool.leastLoaded
+	for target := i * c.dpSize; target < (i+1)*c.dpSize; target++ {
+		key := notReady
 		if c.isReady(i) {
 			l := v.Load(target)
-			s = loadKey{k.order.Count(l), routing.Load(l, k.order.LoadAlpha), target}
+			key = loadKey{index.order.Count(l), routing.Load(l, index.order.LoadAlpha), target}
 		}
-		k.set(target, s)
+		index.set(target, key)
 	}
 	if !c.isReady(i) {
 		return math.Inf(1)
@@ -90,11 +90,11 @@ func (k *leastLoaded) reset(order routing.Order, targets int) {
 }
 
 // set gives a target its key, and updates the winners above it until one stays the same. Node n^1 is the sibling of n.
-func (k *leastLoaded) set(target int, s loadKey) {
-	for n := len(k.tree)/2 + target; n > 0 && k.tree[n] != s; n /= 2 {
-		k.tree[n] = s
-		if other := &k.tree[n^1]; other.before(&s) {
-			s = *other
+func (k *leastLoaded) set(target int, key loadKey) {
+	for n := len(k.tree)/2 + target; n > 0 && k.tree[n] != key; n /= 2 {
+		k.tree[n] = key
+		if other := &k.tree[n^1]; other.before(&key) {
+			key = *other
 		}
 	}
 }

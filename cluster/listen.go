@@ -17,12 +17,12 @@ type Run struct {
 func (in *Instance) Listen() { in.stopsEachPass = true }
 
 // Complete returns the number of completed passes.
-func (in *Instance) Complete() int { return in.faults.earlierPasses + in.timeline.completed }
+func (in *Instance) Complete() int { return in.faults.earlierPasses + in.timeline.numCompleted }
 
 // OpenRuns adds the unfinished token runs to runs, by row. An engine that is not
 // [engine.Progressive] adds none; its tokens appear when a run ends.
 func (in *Instance) OpenRuns(runs map[int32]Run) {
-	if p, ok := in.rank.(engine.Progressive); ok && in.role != metrics.PrefillPool { // the client never sees a prefill pool's token
+	if p, ok := in.engine.(engine.Progressive); ok && in.role != metrics.PrefillPool { // the client never sees a prefill pool's token
 		p.OpenRuns(func(row int32, from int, n int32) { runs[row] = Run{from, n} })
 	}
 }
@@ -34,11 +34,11 @@ func (in *Instance) TokenMs(dst []float64, row int32, open Run, skip int) []floa
 	dst = append(dst, earlier[min(skip, len(earlier)):]...)
 	skip = max(skip-len(earlier), 0)
 	add := func(from int, n int32) {
-		end := max(from, min(from+int(n), in.timeline.completed)) // leaves out the passes in flight
+		end := max(from, min(from+int(n), in.timeline.numCompleted)) // leaves out the passes in flight
 		skipped := min(skip, end-from)
 		skip -= skipped
 		for p := from + skipped; p < end; p++ {
-			dst = append(dst, in.timeline.log.End(p))
+			dst = append(dst, in.timeline.passLog.End(p))
 		}
 	}
 	in.ledger.Row(row).Runs(add)

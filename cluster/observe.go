@@ -16,42 +16,42 @@ type PassObserver interface {
 
 // passReporter reports an instance's passes to its observer and its scaling policy.
 type passReporter struct {
-	observer  PassObserver // may be nil
-	preempted int          // requests preempted since the last pass
-	oneEnd    [1]float64   // buffer
+	observer     PassObserver // may be nil
+	numPreempted int          // requests preempted since the last pass
+	oneEnd       [1]float64   // buffer
 }
 
-// report reports back-to-back passes that begin at startMs.
-func (r *passReporter) report(in *Instance, first *latency.Pass, peers []latency.Pass, startMs float64, ends []float64) {
-	if in.life.hasScaler() {
-		_, work := busiest(first, peers)
-		in.scaling.pass = *work
-		in.scaling.pass.Advance(int64(len(ends) - 1))
+// reportPasses reports back-to-back passes that begin at startMs.
+func (r *passReporter) reportPasses(in *Instance, first *latency.Pass, peers []latency.Pass, startMs float64, ends []float64) {
+	if in.lifecycle.hasScaler() {
+		_, work := busiestRank(first, peers)
+		in.scalingMeter.lastPass = *work
+		in.scalingMeter.lastPass.Advance(int64(len(ends) - 1))
 	}
 	if r.observer != nil {
-		_, work := busiest(first, peers)
+		_, work := busiestRank(first, peers)
 		r.observer.Passes(in, work, startMs, ends)
 	}
 }
 
 // reportPass reports the last pass of the timeline.
 func (r *passReporter) reportPass(in *Instance, first *latency.Pass, peers []latency.Pass, startMs float64) {
-	if r.observer != nil || in.life.hasScaler() {
+	if r.observer != nil || in.lifecycle.hasScaler() {
 		r.oneEnd[0] = in.timeline.endMs
-		r.report(in, first, peers, startMs, r.oneEnd[:])
+		r.reportPasses(in, first, peers, startMs, r.oneEnd[:])
 	}
 }
 
 func (r *passReporter) countPreempted(events []engine.Event) {
 	for i := range events {
 		if events[i].Kind == engine.Preempted {
-			r.preempted++
+			r.numPreempted++
 		}
 	}
 }
 
-// busiest returns the rank that computes the most tokens; the lowest rank wins ties.
-func busiest(first *latency.Pass, peers []latency.Pass) (rank int32, work *latency.Pass) {
+// busiestRank returns the rank that computes the most tokens; the lowest rank wins ties.
+func busiestRank(first *latency.Pass, peers []latency.Pass) (rank int32, work *latency.Pass) {
 	work = first
 	for i := range peers {
 		if p := &peers[i]; p.PrefillNew+p.DecodeNew > work.PrefillNew+work.DecodeNew {
@@ -65,7 +65,7 @@ func busiest(first *latency.Pass, peers []latency.Pass) (rank int32, work *laten
 // Shares appends each request's share of the last scheduled pass, if the engine can list them. It
 // is for a [PassObserver] that receives one pass at a time.
 func (in *Instance) Shares(dst []engine.Share) []engine.Share {
-	if i, ok := in.rank.(engine.Inspector); ok {
+	if i, ok := in.engine.(engine.Inspector); ok {
 		return i.Shares(dst)
 	}
 	return dst
@@ -81,8 +81,8 @@ type Decision struct {
 
 // Decision describes the pass being reported to a [PassObserver]; see [Equipment].Singly.
 func (in *Instance) Decision() Decision {
-	rank, _ := busiest(&in.pass.Cost, in.pass.Peers)
-	return Decision{in.timeline.nowMs, in.rank.Load(), in.reporter.preempted, rank}
+	rank, _ := busiestRank(&in.lastPass.Cost, in.lastPass.Peers)
+	return Decision{in.timeline.nowMs, in.engine.Load(), in.reporter.numPreempted, rank}
 }
 
 // BlockObserver receives an instance's block events with their times. It must not keep the event.

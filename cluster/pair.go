@@ -22,16 +22,16 @@ type Pair struct {
 	PairSetup
 	prefill, decode *Cluster
 	instances       []*Instance
-	links           [2]links // of the prefill and of the decode pool
+	links           [2]linkSet // of the prefill and of the decode pool
 	nowMs           float64
 
-	handoffs map[int32]*pendingHandoff // by row
+	handoffByRow map[int32]*pendingHandoff // by row
 	// arrivals enter their first pool in the next round of the instant, as in AISimulate.
-	arrivals  []*pendingHandoff
-	actions   []handoffAction   // first in, first out
-	transfers []*pendingHandoff // ordered by transfer end
-	ended     []Ended           // not reported yet
-	processed int               // entries of ended already applied to their hand-offs
+	arrivals       []*pendingHandoff
+	actions        []handoffAction   // first in, first out
+	transfers      []*pendingHandoff // ordered by transfer end
+	endedRequests  []Ended           // not reported yet
+	numEndsApplied int               // entries of ended already applied to their hand-offs
 }
 
 // PairSetup configures a pair.
@@ -51,11 +51,11 @@ type PairSetup struct {
 // pendingHandoff tracks a hand-off from the request's arrival until its prefill blocks are released.
 type pendingHandoff struct {
 	handoff.State
-	routed        routing.Request
-	request       engine.Request
-	row           *metrics.Row
-	missing       int32 // prompt tokens that the destination lacks
-	transferEndMs float64
+	routingRequest routing.Request
+	request        engine.Request
+	row            *metrics.Row
+	missingTokens  int32 // prompt tokens that the destination lacks
+	transferEndMs  float64
 	// Whether the request is in each pool: queued, in transit or on an instance.
 	inPrefill, inDecode bool
 	sourceLost          bool // the prefill instance died when it only had to free the blocks
@@ -74,9 +74,9 @@ func NewPair(prefill, decode *Cluster, s PairSetup) (*Pair, error) {
 		return nil, errors.New("P/D disaggregation needs a prefill pool and a decode pool whose engine supports KV transfer")
 	}
 	prefill.pair = &Pair{
-		PairSetup: s, prefill: prefill, decode: decode, handoffs: map[int32]*pendingHandoff{},
+		PairSetup: s, prefill: prefill, decode: decode, handoffByRow: map[int32]*pendingHandoff{},
 		instances: slices.Concat(prefill.instances, decode.instances),
-		links:     [2]links{newLinks(s.Links[0], prefill.ranks), newLinks(s.Links[1], decode.ranks)},
+		links:     [2]linkSet{newLinkSet(s.Links[0], prefill.dpSize), newLinkSet(s.Links[1], decode.dpSize)},
 	}
 	return prefill.pair, nil
 }
@@ -100,15 +100,15 @@ func (p *Pair) Kept() int { return p.prefill.Kept() + p.decode.Kept() }
 
 // Place implements [Service].
 func (p *Pair) Place(r *routing.Request, e *engine.Request, nowMs float64) error {
-	h := &pendingHandoff{routed: *r, request: *e, row: p.prefill.ledger.Row(e.Row)}
+	h := &pendingHandoff{routingRequest: *r, request: *e, row: p.prefill.ledger.Row(e.Row)}
 	if p.DestinationFirst {
 		h.First = handoff.Destination
 	}
 	if r.Decision != nil {
-		h.routed.Decision = new(r.Decision.Clone())
+		h.routingRequest.Decision = new(r.Decision.Clone())
 	}
 	h.row.Handoff = metrics.NewHandoff()
-	p.handoffs[e.Row] = h
+	p.handoffByRow[e.Row] = h
 	p.arrivals = append(p.arrivals, h)
 	p.nowMs = nowMs
 	return nil
@@ -116,7 +116,7 @@ func (p *Pair) Place(r *routing.Request, e *engine.Request, nowMs float64) error
 
 // NextMs implements [Service].
 func (p *Pair) NextMs() float64 {
-	if len(p.actions)+len(p.ended) > 0 {
+	if len(p.actions)+len(p.endedRequests) > 0 {
 		return p.nowMs
 	}
 	next := min(p.prefill.NextMs(), p.decode.NextMs())
@@ -130,19 +130,19 @@ func (p *Pair) NextMs() float64 {
 func (p *Pair) Settle(nowMs float64, ended func(Ended)) error {
 	p.nowMs = nowMs
 	for _, c := range p.pools() {
-		if err := c.Settle(nowMs, func(e Ended) { p.end(c, e) }); err != nil {
+		if err := c.Settle(nowMs, func(e Ended) { p.recordEnd(c, e) }); err != nil {
 			return err
 		}
 	}
 	err := p.poll()
 	for ; len(p.transfers) > 0 && p.transfers[0].transferEndMs <= nowMs; p.transfers = p.transfers[1:] {
-		p.record(p.transfers[0], handoff.Transferred)
+		p.recordEvent(p.transfers[0], handoff.Transferred)
 	}
-	for _, e := range p.ended {
+	for _, e := range p.endedRequests {
 		ended(e)
 	}
-	p.ended = p.ended[:0]
-	p.processed = 0
+	p.endedRequests = p.endedRequests[:0]
+	p.numEndsApplied = 0
 	return err
 }
 
@@ -150,13 +150,13 @@ func (p *Pair) Settle(nowMs float64, ended func(Ended)) error {
 func (p *Pair) Start(nowMs float64) error {
 	p.nowMs = nowMs
 	for i := 0; i < len(p.actions); i++ { // an action may queue further ones
-		if err := cmp.Or(p.run(p.actions[i]), p.poll()); err != nil {
+		if err := cmp.Or(p.runAction(p.actions[i]), p.poll()); err != nil {
 			return err
 		}
 	}
 	p.actions = p.actions[:0]
 	for _, h := range p.arrivals {
-		p.record(h, handoff.Arrived)
+		p.recordEvent(h, handoff.Arrived)
 	}
 	p.arrivals = p.arrivals[:0]
 	return cmp.Or(p.prefill.Start(nowMs), p.decode.Start(nowMs), p.poll())
@@ -165,7 +165,7 @@ func (p *Pair) Start(nowMs float64) error {
 // Cancel implements [Service].
 func (p *Pair) Cancel(row int32, status metrics.Status, reason string, nowMs float64) error {
 	p.nowMs = nowMs
-	h := p.handoffs[row]
+	h := p.handoffByRow[row]
 	if h == nil && p.decode.ledger.Row(row).Instance < 0 { // it waits on a dead prefill instance
 		return cmp.Or(p.prefill.Cancel(row, status, reason, nowMs), p.poll())
 	}
@@ -174,22 +174,22 @@ func (p *Pair) Cancel(row int32, status metrics.Status, reason string, nowMs flo
 	}
 	if h.row.Status == metrics.Open { // in mid hand-off: end the row here, and poll withdraws the request
 		h.row.End(status, reason, nowMs, nil, nil, false)
-		p.ended = append(p.ended, Ended{Row: row, Status: status, AtMs: nowMs})
+		p.endedRequests = append(p.endedRequests, Ended{Row: row, Status: status, AtMs: nowMs})
 	}
 	return p.poll()
 }
 
-// record gives an event to the hand-off's state machine and queues the resulting action.
-func (p *Pair) record(h *pendingHandoff, e handoff.Event) {
+// recordEvent gives an event to the hand-off's state machine and queues the resulting action.
+func (p *Pair) recordEvent(h *pendingHandoff, e handoff.Event) {
 	if action, ok := h.Record(e); ok {
 		p.actions = append(p.actions, handoffAction{kind: action, handoff: h})
 	}
 }
 
-// end records that a request has ended in a pool.
-func (p *Pair) end(c *Cluster, e Ended) {
-	p.ended = append(p.ended, e)
-	if h := p.handoffs[e.Row]; h != nil {
+// recordEnd records that a request has ended in a pool.
+func (p *Pair) recordEnd(c *Cluster, e Ended) {
+	p.endedRequests = append(p.endedRequests, e)
+	if h := p.handoffByRow[e.Row]; h != nil {
 		h.inPrefill = h.inPrefill && c != p.prefill
 		h.inDecode = h.inDecode && c != p.decode
 	}
@@ -199,8 +199,8 @@ func (p *Pair) end(c *Cluster, e Ended) {
 // admit it, is withdrawn from both pools.
 func (p *Pair) poll() error {
 	p.pollPools()
-	for ; p.processed < len(p.ended); p.processed++ {
-		if h := p.handoffs[p.ended[p.processed].Row]; h != nil && !h.Reached(handoff.Activated) {
+	for ; p.numEndsApplied < len(p.endedRequests); p.numEndsApplied++ {
+		if h := p.handoffByRow[p.endedRequests[p.numEndsApplied].Row]; h != nil && !h.Reached(handoff.Activated) {
 			if err := p.withdraw(h); err != nil {
 				return err
 			}
@@ -213,13 +213,13 @@ func (p *Pair) poll() error {
 // pollPools collects the ends and hand-off events of the instances that have changed since the last call.
 func (p *Pair) pollPools() {
 	for _, c := range p.pools() {
-		for _, e := range c.ended {
-			p.end(c, e)
+		for _, e := range c.endedRequests {
+			p.recordEnd(c, e)
 		}
-		c.ended = c.ended[:0]
-		for i := c.unpolled.from(0); i >= 0; i = c.unpolled.from(i + 1) {
-			c.unpolled.remove(i)
-			if in := c.instances[i]; in != nil && (!in.handoff.empty() || len(in.ended) > 0) {
+		c.endedRequests = c.endedRequests[:0]
+		for i := c.needsPoll.firstFrom(0); i >= 0; i = c.needsPoll.firstFrom(i + 1) {
+			c.needsPoll.remove(i)
+			if in := c.instances[i]; in != nil && (!in.handoffQueue.empty() || len(in.endedRequests) > 0) {
 				p.pollInstance(c, in)
 			}
 		}
@@ -229,18 +229,18 @@ func (p *Pair) pollPools() {
 // pollInstance takes an instance's ends and events, and its postponed actions if its pass has ended.
 func (p *Pair) pollInstance(c *Cluster, in *Instance) {
 	if in.timeline.betweenPasses(p.nowMs) {
-		p.actions = in.handoff.takeDeferred(p.actions)
+		p.actions = in.handoffQueue.takeDeferred(p.actions)
 	}
-	for _, e := range in.handoff.events {
-		if h := p.handoffs[e.Row]; e.Kind == engine.Held {
-			p.record(h, handoff.Held)
+	for _, e := range in.handoffQueue.events {
+		if h := p.handoffByRow[e.Row]; e.Kind == engine.Held {
+			p.recordEvent(h, handoff.Held)
 		} else { // engine.Reserved
-			h.missing = e.N
-			p.record(h, handoff.Reserved)
+			h.missingTokens = e.N
+			p.recordEvent(h, handoff.Reserved)
 		}
 	}
-	in.handoff.events = in.handoff.events[:0]
-	in.Ended(func(e Ended) { p.end(c, e) })
+	in.handoffQueue.events = in.handoffQueue.events[:0]
+	in.Ended(func(e Ended) { p.recordEnd(c, e) })
 }
 
 // withdraw removes an ended request from both pools. If the prefill instance already holds the computed prompt, the
@@ -254,6 +254,6 @@ func (p *Pair) withdraw(h *pendingHandoff) (err error) {
 		p.pollPools() // a zero-length pass may just have ended
 	}
 	p.transfers = slices.DeleteFunc(p.transfers, func(m *pendingHandoff) bool { return m == h })
-	p.record(h, handoff.Lost)
+	p.recordEvent(h, handoff.Lost)
 	return err
 }

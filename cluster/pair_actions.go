@@ -17,8 +17,8 @@ type handoffAction struct {
 	rank    int32 // orders deferred actions
 }
 
-// run carries out an action, unless its request has left meanwhile.
-func (p *Pair) run(action handoffAction) error {
+// runAction carries out an action, unless its request has left meanwhile.
+func (p *Pair) runAction(action handoffAction) error {
 	h := action.handoff
 	if h.aborted || h.Obsolete(action.kind) {
 		return nil
@@ -42,19 +42,19 @@ func (p *Pair) run(action handoffAction) error {
 		return p.runBetweenPasses(p.decode, action, p.activate)
 	case handoff.Release:
 		if h.sourceLost { // the prefill instance has crashed, so there are no blocks to free
-			p.record(h, handoff.Released)
+			p.recordEvent(h, handoff.Released)
 			return nil
 		}
-		return p.runBetweenPasses(p.prefill, action, p.release)
+		return p.runBetweenPasses(p.prefill, action, p.releaseBlocks)
 	case handoff.Finish:
-		return p.finish(h)
+		return p.finishHandoff(h)
 	}
 	return nil
 }
 
 // place routes the request within one pool. Each pool logs its own decision.
 func (p *Pair) place(c *Cluster, h *pendingHandoff, e engine.Request) error {
-	r := h.routed
+	r := h.routingRequest
 	if r.Decision != nil {
 		r.Decision = new(r.Decision.Clone())
 		r.Decision.TimeMs = p.nowMs
@@ -76,13 +76,13 @@ func (p *Pair) startTransfer(h *pendingHandoff) {
 	startMs := max(p.nowMs, source.timeline.hangEndMs, destination.timeline.hangEndMs)
 	h.transferEndMs = p.queueTransfer(h, startMs)
 	if h.transferEndMs == p.nowMs {
-		p.record(h, handoff.Transferred)
+		p.recordEvent(h, handoff.Transferred)
 		return
 	}
-	at, _ := slices.BinarySearchFunc(p.transfers, h, func(a, b *pendingHandoff) int {
+	index, _ := slices.BinarySearchFunc(p.transfers, h, func(a, b *pendingHandoff) int {
 		return cmp.Or(cmp.Compare(a.transferEndMs, b.transferEndMs), cmp.Compare(a.request.Row, b.request.Row))
 	})
-	p.transfers = slices.Insert(p.transfers, at, h)
+	p.transfers = slices.Insert(p.transfers, index, h)
 }
 
 // runBetweenPasses runs an action on the request's rank in a pool. If the instance is in
@@ -90,13 +90,13 @@ func (p *Pair) startTransfer(h *pendingHandoff) {
 func (p *Pair) runBetweenPasses(c *Cluster, action handoffAction, do func(*pendingHandoff, engine.Rank, *engine.Effects)) error {
 	i, rank := action.handoff.row.Seat(c.role)
 	in := c.instances[*i]
-	c.touch(int(*i))
+	c.markChanged(int(*i))
 	if err := in.AdvanceTo(p.nowMs); err != nil {
 		return err
 	}
 	if !in.timeline.betweenPasses(p.nowMs) {
 		action.rank = *rank
-		in.handoff.postpone(action)
+		in.handoffQueue.deferAction(action)
 		return nil
 	}
 	in.changeRank(*rank, p.nowMs, func(r engine.Rank) { do(action.handoff, r, &in.effects) })
@@ -107,30 +107,30 @@ func (p *Pair) runBetweenPasses(c *Cluster, action handoffAction, do func(*pendi
 func (p *Pair) activate(h *pendingHandoff, rank engine.Rank, fx *engine.Effects) {
 	rank.(engine.Destination).Activate(h.request.Row, fx)
 	h.row.Handoff.ActivatedMs = p.nowMs
-	p.record(h, handoff.Activated)
+	p.recordEvent(h, handoff.Activated)
 }
 
-// release frees the blocks that the prefill rank has held for the transfer.
-func (p *Pair) release(h *pendingHandoff, rank engine.Rank, fx *engine.Effects) {
+// releaseBlocks frees the blocks that the prefill rank has held for the transfer.
+func (p *Pair) releaseBlocks(h *pendingHandoff, rank engine.Rank, fx *engine.Effects) {
 	rank.(engine.Source).Release(h.request.Row, fx)
 	if h.Reached(handoff.Activated) { // else the hand-off was cut short, and has no release time
 		h.row.Handoff.ReleasedMs = p.nowMs
 	}
-	p.record(h, handoff.Released)
+	p.recordEvent(h, handoff.Released)
 }
 
-// finish closes a hand-off. Only now does the prefill placement learn that the request has left.
-func (p *Pair) finish(h *pendingHandoff) error {
-	delete(p.handoffs, h.request.Row)
+// finishHandoff closes a hand-off. Only now does the prefill placement learn that the request has left.
+func (p *Pair) finishHandoff(h *pendingHandoff) error {
+	delete(p.handoffByRow, h.request.Row)
 	if p.prefill.keepsRetryCopies && h.row.Status == metrics.Open { // a crash of the decode instance needs a copy
 		in := p.decode.instances[h.row.Instance]
-		in.life.pool.keepForRetry(in, &h.routed, &h.request)
+		in.lifecycle.pool.keepForRetry(in, &h.routingRequest, &h.request)
 	}
 	times := h.row.Handoff
 	times.Pending = false                         // the ledger may now hand out the row once it has ended
 	if h.sourceLost || !h.Reached(handoff.Held) { // the request has left the prefill pool, or never entered it
 		return nil
 	}
-	p.prefill.instances[times.PrefillInstance].notify(routing.Ends, engine.Finished, h.request.Row)
+	p.prefill.instances[times.PrefillInstance].queueNotice(routing.Ends, engine.Finished, h.request.Row)
 	return p.prefill.deliverNotices(int(times.PrefillInstance), p.nowMs)
 }

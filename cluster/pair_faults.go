@@ -14,7 +14,7 @@ import (
 func (p *managedPool) pollPair() {
 	if pair := p.bucket.pair; pair != nil {
 		pair.nowMs = p.fleet.nowMs
-		p.fleet.check(pair.poll())
+		p.fleet.recordError(pair.poll())
 	}
 }
 
@@ -25,9 +25,9 @@ func (h *pendingHandoff) involves(in *Instance) bool {
 	return *id == in.id && !diedSince
 }
 
-// uses reports whether an open hand-off needs an instance.
-func (p *Pair) uses(in *Instance) bool {
-	for _, h := range p.handoffs {
+// usesInstance reports whether an open hand-off needs an instance.
+func (p *Pair) usesInstance(in *Instance) bool {
+	for _, h := range p.handoffByRow {
 		if h.involves(in) {
 			return true
 		}
@@ -35,8 +35,8 @@ func (p *Pair) uses(in *Instance) bool {
 	return false
 }
 
-// delay makes the running transfers from and to an instance end later.
-func (p *Pair) delay(in *Instance, ms float64) {
+// delayTransfers makes the running transfers from and to an instance end later.
+func (p *Pair) delayTransfers(in *Instance, ms float64) {
 	p.linksOf(in).reschedule(in.id, func(wasMs float64) float64 { return wasMs + ms })
 	for _, h := range p.transfers {
 		if h.involves(in) {
@@ -49,12 +49,12 @@ func (p *Pair) delay(in *Instance, ms float64) {
 // abortHandoffs aborts the hand-offs that depend on a dead instance. It returns their requests and the
 // requests that the instance was decoding.
 func (p *Pair) abortHandoffs(in *Instance) (lost []retryCopy, err error) {
-	p.actions = in.handoff.takeDeferred(p.actions)
-	in.handoff = handoffQueue{}
+	p.actions = in.handoffQueue.takeDeferred(p.actions)
+	in.handoffQueue = handoffQueue{}
 	p.linksOf(in).reschedule(in.id, func(float64) float64 { return 0 }) // its links become free
-	lost = in.faults.sent
+	lost = in.faults.sentRequests
 	var affected []*pendingHandoff
-	for _, h := range p.handoffs {
+	for _, h := range p.handoffByRow {
 		if h.involves(in) {
 			affected = append(affected, h)
 		}
@@ -62,15 +62,15 @@ func (p *Pair) abortHandoffs(in *Instance) (lost []retryCopy, err error) {
 	// Sort the hand-offs, so that the order of the map does not reach the results.
 	slices.SortFunc(affected, func(a, b *pendingHandoff) int { return cmp.Compare(a.request.Row, b.request.Row) })
 	for _, h := range affected {
-		source := in.role == metrics.PrefillPool
-		kvHasLeft := source && h.Reached(handoff.Transferred)
+		isSource := in.role == metrics.PrefillPool
+		kvHasLeft := isSource && h.Reached(handoff.Transferred)
 		switch {
 		case h.row.Status == metrics.Open && !kvHasLeft: // the request must start over
-			lost = append(lost, in.life.pool.spare.copyOf(&h.routed, &h.request))
+			lost = append(lost, in.lifecycle.pool.freeCopies.copyOf(&h.routingRequest, &h.request))
 			err = cmp.Or(err, p.abort(h, in))
-		case source && h.Reached(handoff.Held): // only the release was left, and the crash has freed the blocks
+		case isSource && h.Reached(handoff.Held): // only the release was left, and the crash has freed the blocks
 			h.sourceLost = true // so the Release action is skipped
-			in.notify(routing.Ends, engine.Finished, h.request.Row)
+			in.queueNotice(routing.Ends, engine.Finished, h.request.Row)
 		}
 	}
 	return lost, cmp.Or(err, p.poll())
@@ -81,47 +81,47 @@ func (p *Pair) abortHandoffs(in *Instance) (lost []retryCopy, err error) {
 func (p *Pair) abort(h *pendingHandoff, dead *Instance) (err error) {
 	h.aborted = true
 	p.transfers = slices.DeleteFunc(p.transfers, func(m *pendingHandoff) bool { return m == h })
-	c := p.decode        // the surviving pool
-	inside := h.inDecode // whether the request is in that pool
+	otherPool := p.decode     // the surviving pool
+	inOtherPool := h.inDecode // whether the request is in that pool
 	if dead.role == metrics.DecodePool {
-		c = p.prefill
-		inside = h.inPrefill && !h.sourceLost
+		otherPool = p.prefill
+		inOtherPool = h.inPrefill && !h.sourceLost
 	}
-	id, rank := h.row.Seat(c.role)
-	if inside && *id >= 0 { // the request's instance there may lag, so collect its events first
-		err = c.instances[*id].AdvanceTo(p.nowMs)
-		c.unpolled.add(int(*id))
+	id, rank := h.row.Seat(otherPool.role)
+	if inOtherPool && *id >= 0 { // the request's instance there may lag, so collect its events first
+		err = otherPool.instances[*id].AdvanceTo(p.nowMs)
+		otherPool.needsPoll.add(int(*id))
 		p.pollPools()
 	}
 	switch row := h.request.Row; {
-	case !inside:
-	case c == p.prefill && h.Reached(handoff.Held): // the prefill is done, and only its blocks are left
-		in := c.instances[*id]
+	case !inOtherPool:
+	case otherPool == p.prefill && h.Reached(handoff.Held): // the prefill is done, and only its blocks are left
+		in := otherPool.instances[*id]
 		if !h.Reached(handoff.Released) {
-			in.changeRank(*rank, p.nowMs, func(r engine.Rank) { p.release(h, r, &in.effects) })
+			in.changeRank(*rank, p.nowMs, func(r engine.Rank) { p.releaseBlocks(h, r, &in.effects) })
 		}
-		in.notify(routing.Ends, engine.Finished, row)
-		c.touch(int(*id))
+		in.queueNotice(routing.Ends, engine.Finished, row)
+		otherPool.markChanged(int(*id))
 	default:
-		err = cmp.Or(err, c.Cancel(row, metrics.Open, "", p.nowMs)) // removes the request without ending it
+		err = cmp.Or(err, otherPool.Cancel(row, metrics.Open, "", p.nowMs)) // removes the request without ending it
 	}
-	if inside && *id >= 0 {
-		err = cmp.Or(err, c.deliverNotices(int(*id), p.nowMs))
+	if inOtherPool && *id >= 0 {
+		err = cmp.Or(err, otherPool.deliverNotices(int(*id), p.nowMs))
 	}
 	p.pollPools()
-	if c == p.decode {
+	if otherPool == p.decode {
 		*id = -1 // the retry chooses a decode instance anew
 	}
 	h.row.Handoff.Pending = false
-	delete(p.handoffs, h.request.Row)
+	delete(p.handoffByRow, h.request.Row)
 	return err
 }
 
 // retry begins a new hand-off for a lost request. Unlike an arrival, it does not wait for the next round.
 func (p *Pair) retry(c *routedRequest, nowMs float64) error {
-	err := p.Place(&c.routed, &c.request, nowMs)
+	err := p.Place(&c.routingRequest, &c.request, nowMs)
 	last := len(p.arrivals) - 1
-	p.record(p.arrivals[last], handoff.Arrived)
+	p.recordEvent(p.arrivals[last], handoff.Arrived)
 	p.arrivals = p.arrivals[:last]
 	return err
 }

@@ -14,15 +14,15 @@ import (
 // for all decoding requests, so the meter keeps one running sum of it. A request is charged the difference between two
 // readings (marks) of that sum. Decode-only passes add nothing, and so cost the meter no work.
 type partsMeter struct {
-	prefillNs int64    // the running sum
-	inFlight  []charge // passes with prefill that may not be complete
-	preempted []pendingPreemption
-	chunks    []engine.Share
-	ranks     []latency.Pass // scratch
+	prefillNs          int64          // the running sum
+	inFlight           []prefillDelay // passes with prefill that may not be complete
+	pendingPreemptions []pendingPreemption
+	chunks             []engine.Share
+	rankPasses         []latency.Pass // scratch
 }
 
-// charge is the delay that a pass's prefills add to each decoding request.
-type charge struct {
+// prefillDelay is the delay that a pass's prefills add to each decoding request.
+type prefillDelay struct {
 	pass int
 	ns   int64
 }
@@ -30,16 +30,16 @@ type charge struct {
 // pendingPreemption is a preemption that takes effect only when the passes in flight end. If the request finishes in
 // one of those passes, the preemption never takes effect.
 type pendingPreemption struct {
-	row    int32
-	atMs   float64
-	before metrics.Parts // restored if the preemption never takes effect
+	row       int32
+	atMs      float64
+	prevParts metrics.Parts // restored if the preemption never takes effect
 }
 
 // MeasureParts makes the instance fill in [metrics.Row].Parts. No other result changes.
 // It does nothing if the engine is not an [engine.Inspector].
 func (in *Instance) MeasureParts() {
-	if _, ok := in.rank.(engine.Inspector); ok {
-		in.parts = &partsMeter{}
+	if _, ok := in.engine.(engine.Inspector); ok {
+		in.partsMeter = &partsMeter{}
 	}
 }
 
@@ -50,26 +50,26 @@ func (m *partsMeter) meterEvent(t *timeline, e *engine.Event, row *metrics.Row, 
 		row.Parts.Admit(m.mark(nowMs))
 	case engine.Preempted: // the request still takes part in the passes in flight
 		atMs := max(nowMs, t.endMs)
-		m.preempted = slices.DeleteFunc(m.preempted, func(p pendingPreemption) bool { return p.atMs <= nowMs })
-		m.preempted = append(m.preempted, pendingPreemption{e.Row, atMs, row.Parts})
+		m.pendingPreemptions = slices.DeleteFunc(m.pendingPreemptions, func(p pendingPreemption) bool { return p.atMs <= nowMs })
+		m.pendingPreemptions = append(m.pendingPreemptions, pendingPreemption{e.Row, atMs, row.Parts})
 		row.Parts.Preempt(m.mark(atMs))
 	case engine.Finished:
-		m.revoke(e.Row, &row.Parts, t.log.End(e.Pass))
-		at := m.mark(t.log.End(e.Pass))
+		m.undoPreemption(e.Row, &row.Parts, t.passLog.End(e.Pass))
+		endMark := m.mark(t.passLog.End(e.Pass))
 		for _, c := range m.inFlight {
 			if c.pass > e.Pass { // already in the sum, but after the request's end
-				at.PrefillNs -= c.ns
+				endMark.PrefillNs -= c.ns
 			}
 		}
-		row.Parts.Complete(at)
+		row.Parts.Complete(endMark)
 	}
 }
 
-// revoke undoes the preemptions of a request that leaves the instance at atMs, before they take effect.
-func (m *partsMeter) revoke(row int32, parts *metrics.Parts, atMs float64) {
-	for _, p := range m.preempted {
+// undoPreemption undoes the preemptions of a request that leaves the instance at atMs, before they take effect.
+func (m *partsMeter) undoPreemption(row int32, parts *metrics.Parts, atMs float64) {
+	for _, p := range m.pendingPreemptions {
 		if p.row == row && p.atMs > atMs {
-			*parts = p.before
+			*parts = p.prevParts
 			return
 		}
 	}
@@ -83,16 +83,16 @@ func (m *partsMeter) mark(ms float64) metrics.Mark {
 // meterPass accounts for the pass just scheduled. Decoding requests are charged the time that the pass's prompts add.
 // For each prompt, the pass is split into the time with only that prompt and the decodes, and what other prompts add.
 func (m *partsMeter) meterPass(in *Instance, startMs float64) {
-	ns := metrics.Nanoseconds(in.timeline.endMs) - metrics.Nanoseconds(startMs)
-	prompts := in.pass.Cost.PrefillSeqs
-	for i := range in.pass.Peers {
-		prompts += in.pass.Peers[i].PrefillSeqs
+	passNs := metrics.Nanoseconds(in.timeline.endMs) - metrics.Nanoseconds(startMs)
+	numPrompts := in.lastPass.Cost.PrefillSeqs
+	for i := range in.lastPass.Peers {
+		numPrompts += in.lastPass.Peers[i].PrefillSeqs
 	}
-	if prompts > 0 {
-		decodesNs := m.priceAlone(in, engine.Share{}, ns) // the pass without any prompt
-		m.charge(charge{pass: in.timeline.scheduled - 1, ns: ns - decodesNs}, in.timeline.depth)
+	if numPrompts > 0 {
+		decodesNs := m.predictAloneNs(in, engine.Share{}, passNs) // the pass without any prompt
+		m.addDelay(prefillDelay{pass: in.timeline.numScheduled - 1, ns: passNs - decodesNs}, in.timeline.maxInFlight)
 	}
-	if rank, ok := in.rank.(engine.ChunkLister); ok {
+	if rank, ok := in.engine.(engine.ChunkLister); ok {
 		m.chunks = rank.Chunks(m.chunks[:0])
 	} else {
 		m.chunks = in.Shares(m.chunks[:0])
@@ -101,23 +101,23 @@ func (m *partsMeter) meterPass(in *Instance, startMs float64) {
 	for _, c := range m.chunks {
 		parts := &in.ledger.Row(c.Row).Parts
 		if parts.Prefilling() {
-			own := ns
-			if prompts > 1 {
-				own = m.priceAlone(in, c, ns)
+			aloneNs := passNs
+			if numPrompts > 1 {
+				aloneNs = m.predictAloneNs(in, c, passNs)
 			}
-			parts.Prefill(own, ns-own)
+			parts.Prefill(aloneNs, passNs-aloneNs)
 		}
 		parts.Computed(end, c.Before+c.New, c.Yields)
 	}
 }
 
-// charge adds a pass's delay to the running sum. It remembers the last depth charges, whose passes may be in flight.
-func (m *partsMeter) charge(c charge, depth int) {
-	if len(m.inFlight) == depth {
+// addDelay adds a pass's delay to the running sum. It remembers the last depth charges, whose passes may be in flight.
+func (m *partsMeter) addDelay(delay prefillDelay, maxInFlight int) {
+	if len(m.inFlight) == maxInFlight {
 		m.inFlight = append(m.inFlight[:0], m.inFlight[1:]...)
 	}
-	m.inFlight = append(m.inFlight, c)
-	m.prefillNs += c.ns
+	m.inFlight = append(m.inFlight, delay)
+	m.prefillNs += delay.ns
 }
 
 // addImages adds the images in a request's chunk to a pass.
@@ -131,13 +131,13 @@ func addImages(p *latency.Pass, chunk engine.Share, r *metrics.Row) {
 	}
 }
 
-// priceAlone prices the last pass with its decodes and one prompt chunk, which may be empty.
-// The price is at most wholeNs, the time of the real pass.
-func (m *partsMeter) priceAlone(in *Instance, chunk engine.Share, wholeNs int64) int64 {
-	m.ranks = append(append(m.ranks[:0], in.pass.Cost), in.pass.Peers...)
-	largest := int64(0)
-	for i := range m.ranks {
-		p := &m.ranks[i]
+// predictAloneNs prices the last pass with its decodes and one prompt chunk, which may be empty.
+// The price is at most realNs, the time of the real pass.
+func (m *partsMeter) predictAloneNs(in *Instance, chunk engine.Share, realNs int64) int64 {
+	m.rankPasses = append(append(m.rankPasses[:0], in.lastPass.Cost), in.lastPass.Peers...)
+	maxRankTokens := int64(0)
+	for i := range m.rankPasses {
+		p := &m.rankPasses[i]
 		removePrefill(p)
 		p.Sampled = min(p.Sampled, p.DecodeNew) // only the decodes still yield tokens
 		if chunk.New > 0 && i == int(chunk.Rank) {
@@ -147,17 +147,17 @@ func (m *partsMeter) priceAlone(in *Instance, chunk engine.Share, wholeNs int64)
 				p.Sampled++
 			}
 		}
-		largest = max(largest, p.PrefillNew+p.DecodeNew)
+		maxRankTokens = max(maxRankTokens, p.PrefillNew+p.DecodeNew)
 	}
-	if largest == 0 {
+	if maxRankTokens == 0 {
 		return 0
 	}
-	for i := range m.ranks { // ranks are padded to the largest one, which may have shrunk
-		m.ranks[i].Padded = min(m.ranks[i].Padded, largest)
+	for i := range m.rankPasses { // ranks are padded to the largest one, which may have shrunk
+		m.rankPasses[i].Padded = min(m.rankPasses[i].Padded, maxRankTokens)
 	}
-	cost, err := in.pricing.hypothetical(m.ranks)
+	cost, err := in.predictor.predictHypothetical(m.rankPasses)
 	if err != nil { // a latency table may lack this shape; a pass that never ran must not end the run
-		return wholeNs
+		return realNs
 	}
-	return min(wholeNs, metrics.Nanoseconds(in.timeline.passEndMs(0, cost)))
+	return min(realNs, metrics.Nanoseconds(in.timeline.passEndMs(0, cost)))
 }

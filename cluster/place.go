@@ -29,34 +29,34 @@ func (c *Cluster) Place(r *routing.Request, e *engine.Request, nowMs float64) er
 // place asks the placement where a request goes, and sends it there unless the placement queues it. The view must
 // have been reset for r. bestPrefix returns the longest cached prefix anywhere, and is called only for the log.
 func (c *Cluster) place(r *routing.Request, e *engine.Request, bestPrefix func() int32, nowMs float64) error {
-	if int(r.Rank) >= c.ranks {
-		return usererr.New("request %d asks for data-parallel rank %d, but the highest rank is %d", r.Row, r.Rank, c.ranks-1)
+	if int(r.Rank) >= c.dpSize {
+		return usererr.New("request %d asks for data-parallel rank %d, but the highest rank is %d", r.Row, r.Rank, c.dpSize-1)
 	}
-	if len(c.ready) == 0 || len(c.parked) > 0 { // a new request must not overtake those that wait for a ready instance
-		c.parked = append(c.parked, enqueue(r, e, nowMs))
+	if len(c.readyTargets) == 0 || len(c.parkedRequests) > 0 { // a new request must not overtake those that wait for a ready instance
+		c.parkedRequests = append(c.parkedRequests, beginQueueTime(r, e, nowMs))
 		return nil
 	}
 	if err := c.deliverLateNotices(nowMs); err != nil {
 		return err
 	}
-	d := r.Decision
-	if d != nil && c.decisions != nil {
-		d.SeeLater(loggedView{&c.view}, c.decisions.loadAlpha)
-		d.BestAvailable = bestPrefix()
-		d.LocalMode = c.decisions.mode
-		if c.ranks > 1 {
-			d.Ranks = c.ranks
+	decision := r.Decision
+	if decision != nil && c.decisionLog != nil {
+		decision.SeeLater(loggedView{&c.view}, c.decisionLog.loadAlpha)
+		decision.BestAvailable = bestPrefix()
+		decision.LocalMode = c.decisionLog.mode
+		if c.dpSize > 1 {
+			decision.Ranks = c.dpSize
 		}
 	}
-	choice, later, err := c.placement.Place(r, c.declared, nowMs)
-	d.Seen(choice, later)
+	choice, isQueued, err := c.placement.Place(r, c.declaredView, nowMs)
+	decision.Seen(choice, isQueued)
 	switch {
 	case err != nil:
 		return err
 	case c.view.err != nil:
 		return c.view.err
-	case later: // the placement has queued the request, and will release it
-		c.queued[e.Row] = enqueue(r, e, nowMs)
+	case isQueued: // the placement has queued the request, and will release it
+		c.queuedByRow[e.Row] = beginQueueTime(r, e, nowMs)
 		return nil
 	case choice.Row != r.Row:
 		return fmt.Errorf("request row %d: the placement answered for row %d", r.Row, choice.Row)
@@ -67,7 +67,7 @@ func (c *Cluster) place(r *routing.Request, e *engine.Request, bestPrefix func()
 // dispatch carries out a choice and logs it.
 func (c *Cluster) dispatch(choice routing.Choice, r *routing.Request, e *engine.Request, nowMs float64) error {
 	if choice.Rejected {
-		c.end(e.Row, metrics.Rejected, choice.Reason, nowMs)
+		c.endRequest(e.Row, metrics.Rejected, choice.Reason, nowMs)
 	} else {
 		if err := c.checkChoice(choice); err != nil {
 			return err
@@ -75,18 +75,18 @@ func (c *Cluster) dispatch(choice routing.Choice, r *routing.Request, e *engine.
 		c.submit(choice, r, e, nowMs)
 	}
 	d := r.Decision
-	if d == nil || c.decisions == nil {
+	if d == nil || c.decisionLog == nil {
 		return nil
 	}
 	d.ChooseInstance(choice, d.BestAvailable)
-	return c.decisions.write(d)
+	return c.decisionLog.write(d)
 }
 
-// end ends a request that has not reached an instance.
-func (c *Cluster) end(n int32, status metrics.Status, reason string, nowMs float64) {
-	row := c.ledger.Row(n)
+// endRequest ends a request that has not reached an instance.
+func (c *Cluster) endRequest(rowID int32, status metrics.Status, reason string, nowMs float64) {
+	row := c.ledger.Row(rowID)
 	row.End(status, reason, nowMs, nil, nil, false)
-	c.ended = append(c.ended, Ended{n, status, row.OutputTokens, nowMs})
+	c.endedRequests = append(c.endedRequests, Ended{rowID, status, row.OutputTokens, nowMs})
 }
 
 // deliverNotices delivers an instance's notices to the placement.
@@ -95,7 +95,7 @@ func (c *Cluster) deliverNotices(i int, nowMs float64) error {
 	for k := 0; k < len(in.notices); k++ { // a released request may end at once and add a notice
 		n := in.notices[k]
 		n.Last = n.Kind == engine.First && !c.ledger.IsOpen(n.Row) // the first token was also the last
-		if err := c.release(c.placement.Tell(n, nowMs, c.released[:0]), nowMs); err != nil {
+		if err := c.dispatchReleased(c.placement.Tell(n, nowMs, c.choiceBuffer[:0]), nowMs); err != nil {
 			return err
 		}
 	}
@@ -109,8 +109,8 @@ func (c *Cluster) deliverLateNotices(nowMs float64) error {
 	if c.placement.Needs()&routing.Lazily == 0 {
 		return nil
 	}
-	for _, in := range c.live {
-		c.view.Load(int(in.target(0))) // reading the load advances the instance if anything is due
+	for _, in := range c.liveInstances {
+		c.view.Load(int(in.targetOf(0))) // reading the load advances the instance if anything is due
 		if err := c.deliverNotices(int(in.id), nowMs); err != nil {
 			return err
 		}
@@ -118,9 +118,9 @@ func (c *Cluster) deliverLateNotices(nowMs float64) error {
 	return nil
 }
 
-// releaseMs returns when the placement wants to release requests, or +Inf.
-func (c *Cluster) releaseMs() float64 {
-	if c.scheduler == nil || len(c.ready) == 0 {
+// nextReleaseMs returns when the placement wants to release requests, or +Inf.
+func (c *Cluster) nextReleaseMs() float64 {
+	if c.scheduler == nil || len(c.readyTargets) == 0 {
 		return math.Inf(1)
 	}
 	return c.scheduler.NextMs()
@@ -130,29 +130,29 @@ func (c *Cluster) releaseMs() float64 {
 // data-parallel rank gets that rank of the chosen instance.
 func (c *Cluster) releaseDue(nowMs float64) error {
 	c.view.resetFor(&routing.Request{Row: -1, Rank: -1}, nowMs) // a view without a prompt
-	choices, err := c.scheduler.Release(c.declared, nowMs)
+	choices, err := c.scheduler.Release(c.declaredView, nowMs)
 	if err != nil || c.view.err != nil {
 		return cmp.Or(err, c.view.err)
 	}
 	for i := range choices {
-		if q, ok := c.queued[choices[i].Row]; ok && q.routed.Rank >= 0 {
-			choices[i].Target += q.routed.Rank - choices[i].Target%int32(c.ranks)
+		if q, ok := c.queuedByRow[choices[i].Row]; ok && q.routingRequest.Rank >= 0 {
+			choices[i].Target += q.routingRequest.Rank - choices[i].Target%int32(c.dpSize)
 		}
 	}
-	return c.release(choices, nowMs)
+	return c.dispatchReleased(choices, nowMs)
 }
 
-// release dispatches requests that the placement had queued.
-func (c *Cluster) release(choices []routing.Choice, nowMs float64) error {
-	c.released = choices
+// dispatchReleased dispatches requests that the placement had queued.
+func (c *Cluster) dispatchReleased(choices []routing.Choice, nowMs float64) error {
+	c.choiceBuffer = choices
 	for _, choice := range choices {
-		q, ok := c.queued[choice.Row]
+		q, ok := c.queuedByRow[choice.Row]
 		if !ok {
 			return fmt.Errorf("request row %d: the placement released it and does not keep it", choice.Row)
 		}
-		delete(c.queued, choice.Row)
-		c.dequeue(&q, nowMs)
-		if err := c.dispatch(choice, &q.routed, &q.request, nowMs); err != nil {
+		delete(c.queuedByRow, choice.Row)
+		c.endQueueTime(&q, nowMs)
+		if err := c.dispatch(choice, &q.routingRequest, &q.request, nowMs); err != nil {
 			return err
 		}
 	}

@@ -26,15 +26,15 @@ func PlaceAhead(s Service) *Ahead {
 		if !s.routesStatelessly() || s.fleet != nil {
 			return nil
 		}
-		for _, k := range s.buckets {
-			a.pools = append(a.pools, k.Cluster)
+		for _, bucket := range s.buckets {
+			a.pools = append(a.pools, bucket.Cluster)
 		}
 	}
 	if len(a.pools) == 0 || slices.ContainsFunc(a.pools, func(c *Cluster) bool { return c.pair != nil || !c.routesStatelessly() }) {
 		return nil
 	}
 	for _, c := range a.pools {
-		c.ahead = true
+		c.placesAhead = true
 	}
 	return a
 }
@@ -44,7 +44,7 @@ func PlaceAhead(s Service) *Ahead {
 func (a *Ahead) Arrive(untilMs float64) (lastMs float64) {
 	lastMs = math.Inf(-1)
 	for _, c := range a.pools {
-		lastMs = max(lastMs, c.arrive(untilMs))
+		lastMs = max(lastMs, c.submitDue(untilMs))
 	}
 	return lastMs
 }
@@ -60,19 +60,19 @@ type transitTimes []struct{ fromMs, toMs float64 }
 
 // add appends a request. nowMs is the time of the instance.
 func (t *transitTimes) add(fromMs, toMs, nowMs float64) {
-	t.forget(nowMs)
+	t.dropArrived(nowMs)
 	*t = append(*t, struct{ fromMs, toMs float64 }{fromMs, toMs})
 }
 
-func (t *transitTimes) forget(nowMs float64) {
+func (t *transitTimes) dropArrived(nowMs float64) {
 	for len(*t) > 0 && (*t)[0].toMs <= nowMs {
 		*t = (*t)[1:]
 	}
 }
 
-// at counts the requests in transit at the end of the instant nowMs, which must not decrease.
-func (t *transitTimes) at(nowMs float64) (n int) {
-	t.forget(nowMs)
+// countAt counts the requests in transit at the end of the instant nowMs, which must not decrease.
+func (t *transitTimes) countAt(nowMs float64) (n int) {
+	t.dropArrived(nowMs)
 	for _, r := range *t {
 		if r.fromMs > nowMs {
 			break

@@ -6,22 +6,22 @@ import (
 	"github.com/reprise-sim/reprise/engine"
 )
 
-// plan is a stretch (passes that only decode the same requests) that is priced but not yet committed. It lets a lagging
+// decodePlan is a stretch (passes that only decode the same requests) that is priced but not yet committed. It lets a lagging
 // instance catch up many passes at a time, and tells when the instance next needs attention. The engine has only
 // described these passes and not run them, so dropping the plan undoes nothing.
-type plan struct {
-	stretch engine.Stretch
-	ends    []float64 // end times of the remaining passes
-	buffer  []float64
-	stepMs  float64 // duration of the first priced pass, to guess how many are needed
-	// watched says that the event loop or a router has asked when a plan ends. Each end then costs a visit of the
+type decodePlan struct {
+	stretch    engine.Stretch
+	endTimesMs []float64 // end times of the remaining passes
+	buffer     []float64
+	stepMs     float64 // duration of the first priced pass, to guess how many are needed
+	// isWatched says that the event loop or a router has asked when a plan ends. Each end then costs a visit of the
 	// instance, so later plans are made longer.
-	watched bool
+	isWatched bool
 }
 
 const (
-	// maxPlanned is the maximum number of passes priced at once.
-	maxPlanned = 256
+	// maxPlannedPasses is the maximum number of passes priced at once.
+	maxPlannedPasses = 256
 	// watchedPasses is the least number of passes that a watched plan asks for. Shorter plans need more visits, and
 	// with longer ones an arrival discards more priced passes.
 	watchedPasses = 100
@@ -30,68 +30,70 @@ const (
 	sparePasses = 4
 )
 
-func (p *plan) empty() bool     { return len(p.ends) == 0 }
-func (p *plan) drop()           { p.ends = p.ends[:0] }
-func (p *plan) lastMs() float64 { return p.ends[len(p.ends)-1] }
+func (p *decodePlan) empty() bool     { return len(p.endTimesMs) == 0 }
+func (p *decodePlan) drop()           { p.endTimesMs = p.endTimesMs[:0] }
+func (p *decodePlan) lastMs() float64 { return p.endTimesMs[len(p.endTimesMs)-1] }
 
 // nextDecisionMs returns when the first pass after the plan is scheduled.
-func (p *plan) nextDecisionMs(t *timeline) float64 { return p.scheduledAtMs(t, len(p.ends)) }
-
-// scheduledAtMs returns when the pass after the first n planned ones is scheduled: at the end of the pass t.depth
-// places before it, which is either in the plan or already on the timeline.
-func (p *plan) scheduledAtMs(t *timeline, n int) float64 {
-	if n >= t.depth {
-		return p.ends[n-t.depth]
-	}
-	return t.scheduledAtMs(t.scheduled + n)
+func (p *decodePlan) nextDecisionMs(t *timeline) float64 {
+	return p.scheduledAtMs(t, len(p.endTimesMs))
 }
 
-// price gives the passes of the stretch their end times, after those on the timeline.
-func (p *plan) price(pricing *passPricer, t *timeline) error {
-	if p.buffer == nil {
-		p.buffer = make([]float64, maxPlanned)
+// scheduledAtMs returns when the pass after the first n planned ones is scheduled: at the end of the pass t.maxInFlight
+// places before it, which is either in the plan or already on the timeline.
+func (p *decodePlan) scheduledAtMs(t *timeline, n int) float64 {
+	if n >= t.maxInFlight {
+		return p.endTimesMs[n-t.maxInFlight]
 	}
-	p.ends = p.buffer[:p.stretch.Passes]
-	if err := pricing.stretch(&p.stretch, p.ends); err != nil {
+	return t.scheduledAtMs(t.numScheduled + n)
+}
+
+// predictEndTimes gives the passes of the stretch their end times, after those on the timeline.
+func (p *decodePlan) predictEndTimes(pricing *passPredictor, t *timeline) error {
+	if p.buffer == nil {
+		p.buffer = make([]float64, maxPlannedPasses)
+	}
+	p.endTimesMs = p.buffer[:p.stretch.Passes]
+	if err := pricing.predictStretch(&p.stretch, p.endTimesMs); err != nil {
 		p.drop()
 		return err
 	}
 	startMs := t.nextStartMs()
-	t.toEndTimes(startMs, p.ends)
-	p.stepMs = p.ends[0] - startMs
+	t.toEndTimes(startMs, p.endTimesMs)
+	p.stepMs = p.endTimesMs[0] - startMs
 	return nil
 }
 
 // passesBefore returns how many planned passes are scheduled before untilMs, at least 1.
-func (p *plan) passesBefore(t *timeline, untilMs float64) int {
-	// The first t.depth planned passes are scheduled when passes that are already on the timeline end.
+func (p *decodePlan) passesBefore(t *timeline, untilMs float64) int {
+	// The first t.maxInFlight planned passes are scheduled when passes that are already on the timeline end.
 	n := 1
-	for n < min(len(p.ends), t.depth) && t.scheduledAtMs(t.scheduled+n) < untilMs {
+	for n < min(len(p.endTimesMs), t.maxInFlight) && t.scheduledAtMs(t.numScheduled+n) < untilMs {
 		n++
 	}
-	// Any later pass i is scheduled at p.ends[i−t.depth], so each end before untilMs adds one pass.
-	if n < t.depth {
+	// Any later pass i is scheduled at p.endTimesMs[i−t.maxInFlight], so each end before untilMs adds one pass.
+	if n < t.maxInFlight {
 		return n
 	}
-	return min(len(p.ends), t.depth+sort.SearchFloat64s(p.ends, untilMs))
+	return min(len(p.endTimesMs), t.maxInFlight+sort.SearchFloat64s(p.endTimesMs, untilMs))
 }
 
 // estimatePasses estimates how many passes the next plan needs to cover a time.
-func (p *plan) estimatePasses(ms float64) int {
+func (p *decodePlan) estimatePasses(ms float64) int {
 	if p.stepMs <= 0 {
-		return maxPlanned
+		return maxPlannedPasses
 	}
-	n := int(min(ms/p.stepMs+sparePasses, maxPlanned))
-	if p.watched {
-		return min(n+watchedPasses, maxPlanned)
+	n := int(min(ms/p.stepMs+sparePasses, maxPlannedPasses))
+	if p.isWatched {
+		return min(n+watchedPasses, maxPlannedPasses)
 	}
 	return n
 }
 
 // moveTo moves the first n passes to the timeline.
-func (p *plan) moveTo(t *timeline, n int) {
-	t.addStretch(p.ends[:n], p.stretch.Continued)
-	p.ends = p.ends[n:]
+func (p *decodePlan) moveTo(t *timeline, n int) {
+	t.addStretch(p.endTimesMs[:n], p.stretch.Continued)
+	p.endTimesMs = p.endTimesMs[n:]
 	p.stretch.First.Advance(int64(n))
 	for i := range p.stretch.Peers {
 		p.stretch.Peers[i].Advance(int64(n))
@@ -101,7 +103,7 @@ func (p *plan) moveTo(t *timeline, n int) {
 // dropPlanForArrival drops the plan, which a new request may change, unless the rank is quiet: unable to admit any
 // request before a running one ends.
 func (in *Instance) dropPlanForArrival() {
-	if !in.plan.empty() && !in.rank.Quiet() {
+	if !in.plan.empty() && !in.engine.Quiet() {
 		in.plan.drop()
 	}
 }
@@ -109,16 +111,16 @@ func (in *Instance) dropPlanForArrival() {
 // ensurePlan makes a plan if there is none, and marks it as watched. It returns false if the next pass needs the
 // scheduler.
 func (in *Instance) ensurePlan() bool {
-	in.plan.watched = true
+	in.plan.isWatched = true
 	return !in.plan.empty() || in.makePlan(watchedPasses)
 }
 
 // makePlan prices at most limit passes of the next stretch, and reports whether there is one.
 func (in *Instance) makePlan(limit int) bool {
-	if in.err != nil || in.noStretches || !in.rank.Stretch(limit, &in.plan.stretch) {
+	if in.err != nil || in.noStretches || !in.engine.Stretch(limit, &in.plan.stretch) {
 		return false
 	}
-	if err := in.plan.price(&in.pricing, &in.timeline); err != nil {
+	if err := in.plan.predictEndTimes(&in.predictor, &in.timeline); err != nil {
 		in.fail(err)
 		return false
 	}
@@ -128,7 +130,7 @@ func (in *Instance) makePlan(limit int) bool {
 // commitStretch schedules the planned pass that is due, and its successors up to untilMs or the next
 // arrival that could change them. It returns false if the next pass is not part of a stretch.
 func (in *Instance) commitStretch(untilMs float64) bool {
-	if arrivalMs := in.inbound.inbox.nextMs(); arrivalMs < untilMs && !in.rank.Quiet() { // the arrival may be admitted
+	if arrivalMs := in.inbound.inbox.nextMs(); arrivalMs < untilMs && !in.engine.Quiet() { // the arrival may be admitted
 		untilMs = arrivalMs
 	}
 	p := &in.plan
@@ -137,15 +139,15 @@ func (in *Instance) commitStretch(untilMs float64) bool {
 		return false
 	}
 	n := p.passesBefore(t, untilMs)
-	in.rank.Skip(n) // the engine's state changes as if it had scheduled n passes
-	in.reporter.report(in, &p.stretch.First, p.stretch.Peers, t.occupy(), p.ends[:n])
-	in.pricing.commit(n)
+	in.engine.Skip(n) // the engine's state changes as if it had scheduled n passes
+	in.reporter.reportPasses(in, &p.stretch.First, p.stretch.Peers, t.markBusy(), p.endTimesMs[:n])
+	in.predictor.commit(n)
 	p.moveTo(t, n)
-	in.tiers.collectSince(in, t.scheduled-n, t.nowMs)
-	// The clock moves to when the last of the n passes was scheduled. All but t.depth passes have ended by then.
-	if ended := t.inFlight() - t.depth; ended > 0 {
-		t.nowMs = t.scheduledAtMs(t.scheduled - 1)
-		in.completePasses(ended)
+	in.tiers.collectEventsSince(in, t.numScheduled-n, t.nowMs)
+	// The clock moves to when the last of the n passes was scheduled. All but t.maxInFlight passes have ended by then.
+	if numEnded := t.inFlight() - t.maxInFlight; numEnded > 0 {
+		t.nowMs = t.scheduledAtMs(t.numScheduled - 1)
+		in.completePasses(numEnded)
 	}
 	return true
 }

@@ -12,24 +12,24 @@ import (
 // function caches the times of the full passes, so that its cost does not grow with the prompt.
 func Price(m latency.Model, budget int) func(tokens int64) (float64, bool) {
 	var mutex sync.Mutex
-	whole := []float64{0} // whole[n] is the total time of the first n full passes
+	cumulativeMs := []float64{0} // whole[fullPasses] is the total time of the first fullPasses full passes
 	return func(tokens int64) (float64, bool) {
 		mutex.Lock()
 		defer mutex.Unlock()
-		size := int64(budget)
-		n := max(tokens, 0) / size
-		for k := int64(len(whole)) - 1; k < n; k++ {
-			ms, ok := prefillMs(m, budget, size, k*size)
+		passTokens := int64(budget)
+		fullPasses := max(tokens, 0) / passTokens
+		for k := int64(len(cumulativeMs)) - 1; k < fullPasses; k++ {
+			ms, ok := prefillMs(m, budget, passTokens, k*passTokens)
 			if !ok {
 				return 0, false
 			}
-			whole = append(whole, whole[k]+ms)
+			cumulativeMs = append(cumulativeMs, cumulativeMs[k]+ms)
 		}
-		ms, ok := prefillMs(m, budget, tokens-n*size, n*size)
+		ms, ok := prefillMs(m, budget, tokens-fullPasses*passTokens, fullPasses*passTokens)
 		if !ok {
 			return 0, false
 		}
-		return whole[n] + ms, true
+		return cumulativeMs[fullPasses] + ms, true
 	}
 }
 
@@ -37,22 +37,24 @@ func Price(m latency.Model, budget int) func(tokens int64) (float64, bool) {
 func Environment(s *engine.Settings, m latency.Model, seed uint64) routing.Environment {
 	return routing.Environment{
 		Draws: routing.Draws(seed), BlockSize: s.BlockSize, BatchTokens: s.MaxNumBatchedTokens,
-		PrefillMs: func(tokens, before int64) (float64, bool) { return prefillMs(m, s.MaxNumBatchedTokens, tokens, before) },
+		PrefillMs: func(tokens, prefixLen int64) (float64, bool) {
+			return prefillMs(m, s.MaxNumBatchedTokens, tokens, prefixLen)
+		},
 	}
 }
 
 // prefillMs prices the chunked prefill of tokens that follow a prefix of length before, alone on an instance.
-func prefillMs(m latency.Model, budget int, tokens, before int64) (ms float64, ok bool) {
-	for end := before + tokens; before < end; {
-		n := min(end-before, int64(budget))
+func prefillMs(m latency.Model, budget int, tokens, prefixLen int64) (ms float64, ok bool) {
+	for end := prefixLen + tokens; prefixLen < end; {
+		n := min(end-prefixLen, int64(budget))
 		p := latency.Pass{Window: latency.Window(m)}
-		p.AddPrefill(n, before)
+		p.AddPrefill(n, prefixLen)
 		cost, err := m.Cost(&p)
 		if err != nil {
 			return 0, false
 		}
 		ms += cost.PrefillMs
-		before += n
+		prefixLen += n
 	}
 	return ms, true
 }

@@ -8,30 +8,30 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// passPricer says how long the passes of an instance take on its GPUs.
-type passPricer struct {
-	model     latency.Model
-	pricer    latency.Pricer  // prices passes with model
-	barrier   *barrier        // nil with one rank
-	phase     metrics.Pool    // under AISimulate's rules, the pool's role: only its work is priced
-	storeMs   float64         // time for each prompt token to be offloaded to the host memory
-	images    *latency.Images // nil: images count as text
-	hostLoads passLoads       // SGLang's loads from the host memory during the next pass
+// passPredictor says how long the passes of an instance take on its GPUs.
+type passPredictor struct {
+	model             latency.Model
+	pricer            latency.Pricer  // prices passes with model
+	barrier           *dpBarrier      // nil with one rank
+	phase             metrics.Pool    // under AISimulate's rules, the pool's role: only its work is priced
+	offloadMsPerToken float64         // time for each prompt token to be offloaded to the host memory
+	images            *latency.Images // nil: images count as text
+	hostLoads         passLoads       // SGLang's loads from the host memory during the next pass
 }
 
-func newPassPricer(e *Equipment, ranks int) passPricer {
-	p := passPricer{model: e.Model, pricer: latency.NewPricer(e.Model), phase: metrics.Aggregated, storeMs: e.StoreMs, images: e.Images}
+func newPassPredictor(e *Equipment, ranks int) passPredictor {
+	p := passPredictor{model: e.Model, pricer: latency.NewPricer(e.Model), phase: metrics.Aggregated, offloadMsPerToken: e.StoreMs, images: e.Images}
 	if e.PricesOwnPhase {
 		p.phase = e.Pool
 	}
 	if ranks > 1 {
-		p.barrier = &barrier{costs: make([]latency.Duration, ranks)}
+		p.barrier = &dpBarrier{rankCosts: make([]latency.Duration, ranks)}
 	}
 	return p
 }
 
-// pass prices a pass that the scheduler has decided, with its loads from and stores to the host memory.
-func (p *passPricer) pass(pass *engine.Pass) (cost latency.Duration, err error) {
+// predictPass prices a pass that the scheduler has decided, with its loads from and stores to the host memory.
+func (p *passPredictor) predictPass(pass *engine.Pass) (cost latency.Duration, err error) {
 	if p.phase != metrics.Aggregated {
 		keepPhase(&pass.Cost, p.phase)
 		for i := range pass.Peers {
@@ -39,42 +39,42 @@ func (p *passPricer) pass(pass *engine.Pass) (cost latency.Duration, err error) 
 		}
 	}
 	if p.barrier != nil {
-		cost, err = p.barrier.cost(p.pricer, p.barrier.rankPasses(&pass.Cost, pass.Peers))
+		cost, err = p.barrier.predictStep(p.pricer, p.barrier.rankPasses(&pass.Cost, pass.Peers))
 	} else {
 		cost, err = p.model.Cost(&pass.Cost)
 	}
 	if len(p.hostLoads) > 0 {
 		cost = p.hostLoads.stall(cost)
 	}
-	return p.withPrompts(cost, &pass.Cost, pass.Peers), err
+	return p.addPromptCosts(cost, &pass.Cost, pass.Peers), err
 }
 
-// decodePass prices a pass without prompts, given the work of each rank.
-func (p *passPricer) decodePass(ranks []latency.Pass) (latency.Duration, error) {
+// predictDecodePass prices a pass without prompts, given the work of each rank.
+func (p *passPredictor) predictDecodePass(ranks []latency.Pass) (latency.Duration, error) {
 	if p.barrier != nil {
-		return p.barrier.cost(p.pricer, ranks)
+		return p.barrier.predictStep(p.pricer, ranks)
 	}
 	return p.model.Cost(&ranks[0])
 }
 
-// hypothetical prices a pass that does not run, so no rank's wait is counted.
-func (p *passPricer) hypothetical(ranks []latency.Pass) (cost latency.Duration, err error) {
+// predictHypothetical prices a pass that does not run, so no rank's wait is counted.
+func (p *passPredictor) predictHypothetical(ranks []latency.Pass) (cost latency.Duration, err error) {
 	if len(ranks) == 1 {
 		cost, err = p.model.Cost(&ranks[0])
 	} else {
 		cost, err = latency.Step(p.model, ranks)
 	}
-	return p.withPrompts(cost, &ranks[0], ranks[1:]), err
+	return p.addPromptCosts(cost, &ranks[0], ranks[1:]), err
 }
 
-// withPrompts adds the time to offload a pass's prompt tokens to the host memory, and to encode their images. The ranks
+// addPromptCosts adds the time to offload a pass's prompt tokens to the host memory, and to encode their images. The ranks
 // do both in parallel, so the slowest counts.
-func (p *passPricer) withPrompts(cost latency.Duration, first *latency.Pass, peers []latency.Pass) latency.Duration {
+func (p *passPredictor) addPromptCosts(cost latency.Duration, first *latency.Pass, peers []latency.Pass) latency.Duration {
 	tokens := first.PrefillNew
 	for i := range peers {
 		tokens = max(tokens, peers[i].PrefillNew)
 	}
-	cost.PrefillMs += float64(p.storeMs * float64(tokens))
+	cost.PrefillMs += float64(p.offloadMsPerToken * float64(tokens))
 	if p.images != nil {
 		ms := p.images.PassMs(first)
 		for i := range peers {
@@ -85,18 +85,18 @@ func (p *passPricer) withPrompts(cost latency.Duration, first *latency.Pass, pee
 	return cost
 }
 
-// stretch writes the duration of each pass of a stretch to dst.
-func (p *passPricer) stretch(s *engine.Stretch, dst []float64) error {
+// predictStretch writes the duration of each pass of a stretch to dst.
+func (p *passPredictor) predictStretch(s *engine.Stretch, dst []float64) error {
 	if p.barrier != nil {
-		return p.barrier.decodes(p.model, s, dst)
+		return p.barrier.predictStretch(p.model, s, dst)
 	}
 	return p.model.Decodes(&s.First, dst)
 }
 
 // commit notes that the next n passes of the last stretch really run.
-func (p *passPricer) commit(n int) {
+func (p *passPredictor) commit(n int) {
 	if p.barrier != nil {
-		p.barrier.commit(n)
+		p.barrier.commitWaits(n)
 	}
 }
 

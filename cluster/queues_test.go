@@ -14,7 +14,7 @@ import (
 )
 
 func TestAnInboxCountsTheRequestsOfSomeRanksThatHaveArrived(t *testing.T) {
-	var b inbox
+	var b submissionQueue
 	for row, rank := range []int32{0, 1, 2, 1} {
 		b.push(&engine.Request{Row: int32(row), Rank: rank, InputTokens: 1 << row}, float64(10*row))
 	}
@@ -23,23 +23,23 @@ func TestAnInboxCountsTheRequestsOfSomeRanksThatHaveArrived(t *testing.T) {
 		nowMs    float64
 		want     string
 	}{{0, 3, 9, "1 1"}, {0, 3, 10, "2 3"}, {1, 2, 29, "1 2"}, {1, 2, 30, "2 10"}, {0, 9, 30, "4 15"}} {
-		expect.Same(t, c, fmt.Sprint(b.arrived(c.from, c.to, c.nowMs)), c.want)
+		expect.Same(t, c, fmt.Sprint(b.countArrived(c.from, c.to, c.nowMs)), c.want)
 	}
 	b.pop()
 	expect.Same(t, "removed", fmt.Sprint(b.remove(0), b.remove(2)), "false true")
-	expect.Same(t, "the rest", fmt.Sprint(b.arrived(0, 3, 30)), "2 10")
+	expect.Same(t, "the rest", fmt.Sprint(b.countArrived(0, 3, 30)), "2 10")
 }
 
 func TestARequestToADeadInstanceWaitsThereFromItsArrival(t *testing.T) {
-	b := inbound{inTransit: make([]engine.Load, 1)}
+	b := inboundRequests{inTransit: make([]engine.Load, 1)}
 	b.sentWhileDown.push(&engine.Request{InputTokens: 7}, 10)
-	expect.Same(t, "before", b.addTo(engine.Load{}, 0, 1, 9), engine.Load{})
-	expect.Same(t, "at its arrival", b.addTo(engine.Load{}, 0, 1, 10), engine.Load{Waiting: 1, PrefillTokens: 7})
+	expect.Same(t, "before", b.addToLoad(engine.Load{}, 0, 1, 9), engine.Load{})
+	expect.Same(t, "at its arrival", b.addToLoad(engine.Load{}, 0, 1, 10), engine.Load{Waiting: 1, PrefillTokens: 7})
 }
 
 func TestEachImageQueueServesInOrderOfArrival(t *testing.T) {
 	var q imageQueues
-	waits := []float64{q.join(1, 10, 100), q.join(1, 5, 104), q.join(0, 5, 104), q.join(1, 1, 114), q.join(1, 2, 200)}
+	waits := []float64{q.enqueue(1, 10, 100), q.enqueue(1, 5, 104), q.enqueue(0, 5, 104), q.enqueue(1, 1, 114), q.enqueue(1, 2, 200)}
 	expect.Same(t, "times", waits, []float64{10, 6 + 5, 5, 1 + 1, 2})
 }
 
@@ -49,16 +49,16 @@ func TestARequestIsInTransitUntilItsArrival(t *testing.T) {
 	times.add(20, 30, 0)
 	var counts []int
 	for _, nowMs := range []float64{9, 10, 20, 29, 30, 49, 50} {
-		counts = append(counts, times.at(nowMs))
+		counts = append(counts, times.countAt(nowMs))
 	}
 	expect.Same(t, "counts", counts, []int{0, 1, 2, 2, 1, 1, 0})
 }
 
 func TestTheLightestTargetsComeByLoadAndThenByNumber(t *testing.T) {
-	c := &Cluster{ranks: 1}
-	c.totals.weights = []float64{3, math.Inf(1), 1, 3, 2, 1, 2}
+	c := &Cluster{dpSize: 1}
+	c.loadTotals.weights = []float64{3, math.Inf(1), 1, 3, 2, 1, 2}
 	for n, want := range map[int]string{1: "[2]", 3: "[2 5 4]", 5: "[2 5 4 6 0]", 9: "[2 5 4 6 0 3]"} {
-		expect.Same(t, n, loggedView{&view{c: c}}.Lightest(n), want)
+		expect.Same(t, n, loggedView{&poolView{pool: c}}.Lightest(n), want)
 	}
 }
 
@@ -81,24 +81,24 @@ func TestOnlyEvictionsThatAdjoinInOnePromptAreMerged(t *testing.T) {
 
 func TestAPoolThatPricesItsOwnPhaseIgnoresTheOther(t *testing.T) {
 	for role, want := range map[metrics.Pool]float64{metrics.Aggregated: 110, metrics.PrefillPool: 100, metrics.DecodePool: 10} {
-		p := newPassPricer(&Equipment{Model: latency.Fixed{PrefillMs: 100, DecodeMs: 10}, Pool: role, PricesOwnPhase: true}, 1)
+		p := newPassPredictor(&Equipment{Model: latency.Fixed{PrefillMs: 100, DecodeMs: 10}, Pool: role, PricesOwnPhase: true}, 1)
 		var pass engine.Pass
 		pass.Cost.AddPrefill(8, 0)
 		pass.Cost.AddDecode(8)
-		cost, err := p.pass(&pass)
+		cost, err := p.predictPass(&pass)
 		expect.NoError(t, err)
 		expect.Near(t, role, cost.Ms(), want)
 	}
 }
 
 func TestRanksEncodeTheirImagesSideBySide(t *testing.T) {
-	p := passPricer{images: &latency.Images{UnpackMs: 2}}
-	cost := p.withPrompts(latency.Duration{PrefillMs: 100}, &latency.Pass{ImageUnpacked: 3}, []latency.Pass{{ImageUnpacked: 5}, {ImageUnpacked: 1}})
+	p := passPredictor{images: &latency.Images{UnpackMs: 2}}
+	cost := p.addPromptCosts(latency.Duration{PrefillMs: 100}, &latency.Pass{ImageUnpacked: 3}, []latency.Pass{{ImageUnpacked: 5}, {ImageUnpacked: 1}})
 	expect.Near(t, "the slowest counts", cost.PrefillMs, 100+2*5)
 }
 
 func TestTheBusiestRankComputesTheMostTokensOfBothPhases(t *testing.T) {
-	rank, _ := busiest(&latency.Pass{PrefillNew: 4, DecodeNew: 2}, []latency.Pass{{PrefillNew: 5}, {PrefillNew: 3, DecodeNew: 4}, {PrefillNew: 7}})
+	rank, _ := busiestRank(&latency.Pass{PrefillNew: 4, DecodeNew: 2}, []latency.Pass{{PrefillNew: 5}, {PrefillNew: 3, DecodeNew: 4}, {PrefillNew: 7}})
 	expect.Same(t, "rank", rank, 2)
 }
 
@@ -111,25 +111,25 @@ func TestASlowdownStretchesAPassWithItsOverhead(t *testing.T) {
 }
 
 func TestSamplesCountOnlyTheHostsOwnBlocks(t *testing.T) {
-	lower := tiers{TierSettings: TierSettings{DeviceBlocks: 2, Split: 4}, dir: kvcache.NewDirectory(2, 20, kvcache.Visibility{TTLMs: 1})}
-	lower.dir.Put(0, make([]uint64, 10), 0, 10, 0)
+	lower := cacheTiers{TierSettings: TierSettings{DeviceBlocks: 2, Split: 4}, metaStore: kvcache.NewDirectory(2, 20, kvcache.Visibility{TTLMs: 1})}
+	lower.metaStore.Put(0, make([]uint64, 10), 0, 10, 0)
 	expect.Same(t, "blocks", []int32{lower.hostUsed(0), lower.hostUsed(1)}, []int32{(10 - 2) / 4, 0})
 }
 
 func TestEachRankOfEachInstanceMayHaveALink(t *testing.T) {
-	l := newLinks(Link{GBps: 1, PerRank: true}, 2)
+	l := newLinkSet(Link{GBps: 1, PerRank: true}, 2)
 	carryAll := func() (ends []float64) {
 		for target := range int32(6) {
-			ends = append(ends, l.carry(target/2, target%2, 1e6, 0))
+			ends = append(ends, l.enqueue(target/2, target%2, 1e6, 0))
 		}
 		return ends
 	}
 	expect.Same(t, "1 MB each", carryAll(), []float64{1, 1, 1, 1, 1, 1})
 	l.reschedule(1, func(wasMs float64) float64 { return wasMs + 10 })
 	expect.Same(t, "the second instance hangs", carryAll(), []float64{2, 2, 12, 12, 2, 2})
-	expect.Near(t, "no bytes wait for nothing", l.carry(1, 0, 0, 3), 3)
-	l.carry(0, 1, 5e6, 50)
-	expect.Near(t, "the busiest link", (&Pair{links: [2]links{1: l}}).LinkBusyMs(1), 2+5)
+	expect.Near(t, "no bytes wait for nothing", l.enqueue(1, 0, 0, 3), 3)
+	l.enqueue(0, 1, 5e6, 50)
+	expect.Near(t, "the busiest link", (&Pair{links: [2]linkSet{1: l}}).LinkBusyMs(1), 2+5)
 }
 
 // atLeast9Ms is a pricer that knows only the least time of a pass.
@@ -139,15 +139,15 @@ func (atLeast9Ms) Least([]latency.Pass) latency.Duration { return latency.Durati
 
 func TestSteadyRoundsEndNoEarlierThanAtTheLeastTimeOfEachPass(t *testing.T) {
 	// Passes that end at 100 and 120 are in flight.
-	line := timeline{scheduled: 3, completed: 1, endMs: 120, passOverheadMs: 1}
-	line.log.Extend([]float64{80, 100, 120}, 0)
+	line := timeline{numScheduled: 3, numCompleted: 1, endMs: 120, passOverheadMs: 1}
+	line.passLog.Extend([]float64{80, 100, 120}, 0)
 	for _, c := range []struct {
 		stages *pipeline
 		rounds int
 		wantMs float64
 	}{{nil, 1, 120}, {nil, 2, 130}, {nil, 7, 180}, {nil, 1 << 20, 120 + 4096*10}, {&pipeline{}, 7, 100 + 3*10}} {
-		line.stages = c.stages
-		gotMs := new(repeater).earliestEndMs(&line, atLeast9Ms{}, c.rounds)
+		line.pipeline = c.stages
+		gotMs := new(steadyRunner).earliestEndMs(&line, atLeast9Ms{}, c.rounds)
 		if gotMs > c.wantMs || gotMs < c.wantMs*(1-2e-9) {
 			t.Errorf("%d rounds: %v ms, want %v or just less", c.rounds, gotMs, c.wantMs)
 		}
@@ -155,11 +155,11 @@ func TestSteadyRoundsEndNoEarlierThanAtTheLeastTimeOfEachPass(t *testing.T) {
 }
 
 func TestABucketCountsTheRequestsThatWaitBeforeItsPools(t *testing.T) {
-	pool := &Cluster{ranks: 2, ready: []int32{0, 1, 2, 3}, queued: map[int32]queued{7: {}}, parked: make([]queued, 2)}
-	pool.view.c = pool
-	pool.totals.sum = engine.Load{Waiting: 10, Running: 20}
-	pool.totals.waiting = []int32{4, 6}
-	v := bucketView{b: &bucket{Cluster: pool, pools: []*Cluster{pool}}}
+	pool := &Cluster{dpSize: 2, readyTargets: []int32{0, 1, 2, 3}, queuedByRow: map[int32]queuedRequest{7: {}}, parkedRequests: make([]queuedRequest, 2)}
+	pool.view.pool = pool
+	pool.loadTotals.sum = engine.Load{Waiting: 10, Running: 20}
+	pool.loadTotals.waitingByTarget = []int32{4, 6}
+	v := bucketView{bucket: &bucket{Cluster: pool, pools: []*Cluster{pool}}}
 	pool.pair = &Pair{arrivals: make([]*pendingHandoff, 100)}
 	expect.Same(t, "counts", v.Counts(), routing.Counts{Instances: 2, QueueSum: 113, QueueMax: 6, Active: 133})
 }

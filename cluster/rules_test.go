@@ -15,15 +15,15 @@ import (
 )
 
 func TestALinkCarriesOneTransferAtATimeInGBPerSecond(t *testing.T) {
-	l := newLinks(Link{GBps: 2, PerRank: true}, 2)
-	expect.Near(t, "1 GB", l.carry(1, 0, 1e9, 100), 600)
-	expect.Near(t, "behind it", l.carry(1, 0, 1e9, 200), 1100)
-	expect.Near(t, "another rank", l.carry(1, 1, 1e9, 200), 700)
-	expect.Near(t, "another instance", l.carry(2, 0, 1e9, 200), 700)
-	expect.Near(t, "nothing", l.carry(1, 0, 0, 200), 200)
+	l := newLinkSet(Link{GBps: 2, PerRank: true}, 2)
+	expect.Near(t, "1 GB", l.enqueue(1, 0, 1e9, 100), 600)
+	expect.Near(t, "behind it", l.enqueue(1, 0, 1e9, 200), 1100)
+	expect.Near(t, "another rank", l.enqueue(1, 1, 1e9, 200), 700)
+	expect.Near(t, "another instance", l.enqueue(2, 0, 1e9, 200), 700)
+	expect.Near(t, "nothing", l.enqueue(1, 0, 0, 200), 200)
 	l.reschedule(1, func(ms float64) float64 { return ms + 1 })
-	expect.Same(t, "free and busy", l.all, []link{{}, {}, {1101, 1000}, {701, 500}, {700, 500}})
-	expect.Near(t, "the busiest", (&Pair{links: [2]links{{}, l}}).LinkBusyMs(1), 1000)
+	expect.Same(t, "free and busy", l.states, []linkState{{}, {}, {1101, 1000}, {701, 500}, {700, 500}})
+	expect.Near(t, "the busiest", (&Pair{links: [2]linkSet{{}, l}}).LinkBusyMs(1), 1000)
 
 	s := TransferSettings{GBps: new(2.0), LatencyMs: 7}
 	expect.Near(t, "a prompt", s.Ms(100, 10, 1e6), 57)
@@ -119,7 +119,7 @@ func TestBucketsHaveTheirOwnNamesAndRanges(t *testing.T) {
 }
 
 func TestAStageWorksOnOnePassAtATime(t *testing.T) {
-	p := pipeline{earlyMs: make([]float64, 2)}
+	p := pipeline{freeBeforeEndMs: make([]float64, 2)}
 	expect.Near(t, "alone", p.add(0, 20, 0), 20)
 	expect.Near(t, "a short pass waits at both stages", p.add(0, 4, 20), 22)
 	expect.Near(t, "a long one starts at 12", p.add(0, 40, 22), 52)
@@ -157,7 +157,7 @@ func TestARetryContinuesAfterTheDeliveredTokens(t *testing.T) {
 		n    int32
 		want string
 	}{{0, "2 2 6 6 9 [1 2 3]"}, {3, "5 5 3 3 6 [3]"}, {1, "6 6 2 2 5 [2]"}} {
-		c.resume(step.n)
+		c.moveOutputToPrompt(step.n)
 		e := &c.request
 		expect.Same(t, step.n, fmt.Sprint(e.InputTokens, e.Prompt.Len(), e.MaxTokens, e.Output.Len(), e.ClientLimit, e.Accepted), step.want)
 	}
@@ -166,7 +166,7 @@ func TestARetryContinuesAfterTheDeliveredTokens(t *testing.T) {
 func TestOnlyBlocksThatARequestHasPrefetchedCountAsTheStores(t *testing.T) {
 	// The request found blocks 0 and 1 on its GPU, and 2 to 6 in the host memory.
 	for read, want := range map[[2]int32]int32{{2, 5}: 5, {3, 2}: 2, {0, 3}: 1, {5, 9}: 2, {8, 1}: 0} {
-		all := &tiers{stores: &stores{prefetched: map[int32]kvcache.Source{7: {From: read[0], Blocks: read[1]}}}}
+		all := &cacheTiers{stores: &sharedStores{prefetchedByRow: map[int32]kvcache.Source{7: {From: read[0], Blocks: read[1]}}}}
 		counts := metrics.Tiers{L0: 2, L1: 5}
 		all.creditStore(7, &counts)
 		expect.Same(t, read, fmt.Sprint(counts.Storage, counts.L1), fmt.Sprint(want, 5-want))

@@ -17,36 +17,36 @@ type Scaler struct {
 	Pools  []int // pool indexes, all in one bucket; a pool has at most one scaler
 }
 
-// scaler runs a [Scaler]. Its snapshot collects the bucket's traffic from one tick to the next.
-type scaler struct {
+// scalerState runs a [Scaler]. Its snapshot collects the bucket's traffic from one tick to the next.
+type scalerState struct {
 	Scaler
-	pools    []*managedPool
-	nextMs   float64 // +Inf: no more ticks
-	snapshot fleet.Snapshot
-	idle     int // ticks in a row that saw no traffic and left requests waiting
+	pools      []*managedPool
+	nextTickMs float64 // +Inf: no more ticks
+	snapshot   fleet.Snapshot
+	idleTicks  int // ticks in a row that saw no traffic and left requests waiting
 }
 
 // maxIdleTicks limits how many ticks requests without an instance wait for a policy to start one.
 const maxIdleTicks = 1000
 
 // addScaler starts to collect traffic for a policy, unless it never ticks.
-func (f *Fleet) addScaler(one Scaler) {
-	s := &scaler{Scaler: one}
-	for _, i := range one.Pools {
+func (f *Fleet) addScaler(scaler Scaler) {
+	s := &scalerState{Scaler: scaler}
+	for _, i := range scaler.Pools {
 		s.pools = append(s.pools, f.pools[i])
-		s.snapshot.Pools = append(s.snapshot.Pools, fleet.Pool{PoolInfo: f.infos[i]})
+		s.snapshot.Pools = append(s.snapshot.Pools, fleet.Pool{PoolInfo: f.poolInfos[i]})
 	}
-	s.nextMs = one.Policy.FirstMs()
-	if s.nextMs >= 0 && !math.IsInf(s.nextMs, 1) {
-		k := s.pools[0].bucket
+	s.nextTickMs = scaler.Policy.FirstMs()
+	if s.nextTickMs >= 0 && !math.IsInf(s.nextTickMs, 1) {
+		bucket := s.pools[0].bucket
 		f.scalers = append(f.scalers, s)
-		k.windows = append(k.windows, &s.snapshot.Traffic)
+		bucket.trafficWindows = append(bucket.trafficWindows, &s.snapshot.Traffic)
 	}
 }
 
-// pending reports whether requests wait for an instance that a later tick may start.
-func (s *scaler) pending() bool {
-	ticksAgain := s.idle < maxIdleTicks && !math.IsInf(s.nextMs, 1)
+// mayUnblockRequests reports whether requests wait for an instance that a later tick may start.
+func (s *scalerState) mayUnblockRequests() bool {
+	ticksAgain := s.idleTicks < maxIdleTicks && !math.IsInf(s.nextTickMs, 1)
 	return ticksAgain && slices.ContainsFunc(s.pools, func(p *managedPool) bool { return p.Kept() > 0 })
 }
 
@@ -54,7 +54,7 @@ func (s *scaler) pending() bool {
 func (f *Fleet) TickMs() float64 {
 	next := math.Inf(1)
 	for _, s := range f.scalers {
-		next = min(next, s.nextMs)
+		next = min(next, s.nextTickMs)
 	}
 	return next
 }
@@ -63,31 +63,31 @@ func (f *Fleet) TickMs() float64 {
 func (f *Fleet) Tick(nowMs float64) error {
 	f.nowMs = nowMs
 	for _, s := range f.scalers {
-		if s.nextMs <= nowMs {
+		if s.nextTickMs <= nowMs {
 			f.takeSnapshot(s)
 		}
 	}
 	for _, s := range f.scalers {
-		if s.nextMs > nowMs || f.err != nil {
+		if s.nextTickMs > nowMs || f.err != nil {
 			continue
 		}
 		if err := s.tick(nowMs); err != nil {
 			return fmt.Errorf("scaling policy %s: %w", s.Name, err)
 		}
 	}
-	return f.settle()
+	return f.settleTopology()
 }
 
 // tick shows the policy its snapshot, resizes the pools to its targets, and begins the next window of traffic. A
 // policy whose next tick is not in the future has ended.
-func (s *scaler) tick(nowMs float64) error {
+func (s *scalerState) tick(nowMs float64) error {
 	var targets []int
 	for _, p := range s.pools {
 		targets = append(targets, p.size())
 	}
-	s.nextMs = s.Policy.Tick(&s.snapshot, targets)
-	if math.IsNaN(s.nextMs) || math.IsInf(s.nextMs, 0) {
-		return usererr.Invalid("the next tick", s.nextMs, "a finite time")
+	s.nextTickMs = s.Policy.Tick(&s.snapshot, targets)
+	if math.IsNaN(s.nextTickMs) || math.IsInf(s.nextTickMs, 0) {
+		return usererr.Invalid("the next tick", s.nextTickMs, "a finite time")
 	}
 	cause, err := s.cause()
 	if err != nil {
@@ -98,23 +98,23 @@ func (s *scaler) tick(nowMs float64) error {
 			return err
 		}
 	}
-	t := &s.snapshot.Traffic
-	s.idle++
-	sawTraffic := t.Offered+len(t.Completed) > 0
+	traffic := &s.snapshot.Traffic
+	s.idleTicks++
+	sawTraffic := traffic.Offered+len(traffic.Completed) > 0
 	requestsWait := slices.ContainsFunc(s.snapshot.Pools, func(p fleet.Pool) bool { return p.Queued > 0 })
 	if sawTraffic || !requestsWait {
-		s.idle = 0
+		s.idleTicks = 0
 	}
-	*t = fleet.Traffic{Completed: t.Completed[:0]}
-	if k := s.pools[0].bucket; s.nextMs <= nowMs {
-		s.nextMs = math.Inf(1)
-		k.windows = slices.DeleteFunc(k.windows, func(w *fleet.Traffic) bool { return w == t })
+	*traffic = fleet.Traffic{Completed: traffic.Completed[:0]}
+	if bucket := s.pools[0].bucket; s.nextTickMs <= nowMs {
+		s.nextTickMs = math.Inf(1)
+		bucket.trafficWindows = slices.DeleteFunc(bucket.trafficWindows, func(w *fleet.Traffic) bool { return w == traffic })
 	}
 	return nil
 }
 
 // cause returns what the orders of the last tick are put down to, or why the tick failed.
-func (s *scaler) cause() (string, error) {
+func (s *scalerState) cause() (string, error) {
 	f, ok := s.Policy.(fleet.Fallible)
 	if !ok {
 		return s.Name, nil
@@ -126,7 +126,7 @@ func (s *scaler) cause() (string, error) {
 // Scale sets the number of ready and starting instances of a pool. Call it after [Service.Settle].
 // bucket and pool may be empty if unambiguous.
 func (f *Fleet) Scale(bucket, pool string, target int, nowMs float64) error {
-	i, err := fleet.FindPool(f.infos, bucket, pool)
+	i, err := fleet.FindPool(f.poolInfos, bucket, pool)
 	if err != nil {
 		return err
 	}
@@ -139,9 +139,9 @@ func (f *Fleet) Scale(bucket, pool string, target int, nowMs float64) error {
 
 // size counts the instances that are ready or starting, or that a restart will replace.
 func (p *managedPool) size() int {
-	n := p.sizes[fleet.Ready] + p.sizes[fleet.Starting]
-	for _, in := range p.live {
-		if in.life.successorMs != nil {
+	n := p.countByState[fleet.Ready] + p.countByState[fleet.Starting]
+	for _, in := range p.liveInstances {
+		if in.lifecycle.successorStartupMs != nil {
 			n++
 		}
 	}
@@ -150,25 +150,25 @@ func (p *managedPool) size() int {
 
 // resize brings the pool to why.Target. To shrink, it drops planned replacements, then starting
 // instances, then ready ones, each from the highest id down.
-func (p *managedPool) resize(why fleet.Order) error {
-	surplus := p.size() - why.Target
-	growsTooLarge := surplus < 0 && why.Target > fleet.MaxTarget
-	if why.Target < 0 || growsTooLarge {
-		return usererr.Invalid("the target", why.Target, "from 0 to "+human.Count(fleet.MaxTarget)+" instances")
+func (p *managedPool) resize(order fleet.Order) error {
+	surplus := p.size() - order.Target
+	growsTooLarge := surplus < 0 && order.Target > fleet.MaxTarget
+	if order.Target < 0 || growsTooLarge {
+		return usererr.Invalid("the target", order.Target, "from 0 to "+human.Count(fleet.MaxTarget)+" instances")
 	}
 	for ; surplus < 0; surplus++ {
-		p.start(p.StartupMs, why)
+		p.startInstance(p.StartupMs, order)
 	}
-	for _, in := range slices.Backward(p.live) {
-		if surplus > 0 && in.life.successorMs != nil {
-			in.life.successorMs = nil
+	for _, in := range slices.Backward(p.liveInstances) {
+		if surplus > 0 && in.lifecycle.successorStartupMs != nil {
+			in.lifecycle.successorStartupMs = nil
 			surplus = surplus - 1
 		}
 	}
 	for _, state := range []fleet.State{fleet.Starting, fleet.Ready} {
-		for i := len(p.live) - 1; i >= 0 && surplus > 0; i-- {
-			if in := p.live[i]; in.life.state == state {
-				p.stop(in, why)
+		for i := len(p.liveInstances) - 1; i >= 0 && surplus > 0; i-- {
+			if in := p.liveInstances[i]; in.lifecycle.state == state {
+				p.stopInstance(in, order)
 				surplus--
 			}
 		}

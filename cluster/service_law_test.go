@@ -305,8 +305,8 @@ func (f *drawnFleet) play(t *rapid.T, relaxed bool) *account {
 	}
 	for _, in := range s.Instances() {
 		a.passes = append(a.passes, tellPasses(in))
-		if l := in.rank.Load(); l.BlocksUsed > 0 || l.Waiting+l.Running > 0 {
-			t.Fatalf("all has ended, and instance %d of bucket %d has %+v", in.id, in.bucket, l)
+		if l := in.engine.Load(); l.BlocksUsed > 0 || l.Waiting+l.Running > 0 {
+			t.Fatalf("all has ended, and instance %d of bucket %d has %+v", in.id, in.bucketID, l)
 		}
 	}
 	return a
@@ -319,8 +319,8 @@ func tellTransfer(x *Transfer) string {
 
 func tellPasses(in *Instance) string {
 	var b strings.Builder
-	for i := range in.timeline.log.Len() {
-		fmt.Fprintf(&b, "%v ", in.timeline.log.End(i))
+	for i := range in.timeline.passLog.Len() {
+		fmt.Fprintf(&b, "%v ", in.timeline.passLog.End(i))
 	}
 	return b.String()
 }

@@ -66,44 +66,44 @@ func checkBucketSize(p *setting.Problems, field string, n int) {
 
 // CheckBuckets reports every invalid bucket as a [setting.Error] (docs/design/buckets.md 2).
 func CheckBuckets(buckets []BucketSettings) error {
-	var p setting.Problems
+	var problems setting.Problems
 	if len(buckets) == 0 {
 		empty := usererr.New("%s is an empty list", usererr.This).Remedy("Add a bucket, or remove the setting.")
-		p.Add(invalid.Setting("buckets", "an empty list", empty))
+		problems.Add(invalid.Setting("buckets", "an empty list", empty))
 	}
 
-	named := map[string]int{}
+	indexByName := map[string]int{}
 	for i := range buckets {
 		b := &buckets[i]
-		at := fmt.Sprintf("buckets.%d.", i)
+		keyPrefix := fmt.Sprintf("buckets.%d.", i)
 		safeName := bucketName.MatchString(b.Name) && strings.Trim(b.Name, ".") != ""
 		if !safeName {
 			unsafe := usererr.Invalid(usererr.This, b.Name, `a name of letters, digits, "-", "_" and "." (not of dots alone)`)
-			p.Add(invalid.Setting(at+"name", fmt.Sprintf("%q", b.Name), unsafe))
+			problems.Add(invalid.Setting(keyPrefix+"name", fmt.Sprintf("%q", b.Name), unsafe))
 		}
-		if first, twice := named[b.Name]; twice {
-			duplicate := usererr.New("%s is %q, but buckets[%d] already has that name", usererr.This, b.Name, first).
+		if earlier, isDuplicate := indexByName[b.Name]; isDuplicate {
+			duplicate := usererr.New("%s is %q, but buckets[%d] already has that name", usererr.This, b.Name, earlier).
 				Remedy("Rename one of them.")
-			p.Add(invalid.Setting(at+"name", b.Name, duplicate))
+			problems.Add(invalid.Setting(keyPrefix+"name", b.Name, duplicate))
 		}
-		named[b.Name] = i
+		indexByName[b.Name] = i
 
-		invalid.CheckRange(&p, at+"input_length_min", b.InputLengthMin, 0, math.MaxInt32)
-		if top := b.InputLengthMax; top != nil {
-			if *top < 0 || *top >= routing.Unlimited {
-				p.Add(optionalValueError(at+"input_length_max", *top, "from 0 to 2,147,483,646 tokens", "for no limit"))
+		invalid.CheckRange(&problems, keyPrefix+"input_length_min", b.InputLengthMin, 0, math.MaxInt32)
+		if maxLength := b.InputLengthMax; maxLength != nil {
+			if *maxLength < 0 || *maxLength >= routing.Unlimited {
+				problems.Add(optionalValueError(keyPrefix+"input_length_max", *maxLength, "from 0 to 2,147,483,646 tokens", "for no limit"))
 			}
-			p.Check(*top < 0 || b.InputLengthMin <= *top, at+"input_length_min", b.InputLengthMin,
-				fmt.Sprintf("at most %d, the input_length_max of bucket %s", *top, b.Name))
+			problems.Check(*maxLength < 0 || b.InputLengthMin <= *maxLength, keyPrefix+"input_length_min", b.InputLengthMin,
+				fmt.Sprintf("at most %d, the input_length_max of bucket %s", *maxLength, b.Name))
 		}
 		if !b.Paired() {
-			checkBucketSize(&p, at+"num_instances", b.NumInstances)
+			checkBucketSize(&problems, keyPrefix+"num_instances", b.NumInstances)
 		}
 	}
-	if p.Err() == nil {
-		checkOverlaps(&p, buckets)
+	if problems.Err() == nil {
+		checkOverlaps(&problems, buckets)
 	}
-	return p.Err()
+	return problems.Err()
 }
 
 // optionalValueError refuses the value of a setting that may be left out, and says for what purpose.
@@ -141,11 +141,11 @@ func Range(low, high int32) string {
 
 // bucket returns the bucket's name and range for routers.
 func (b *BucketSettings) bucket() routing.Bucket {
-	top := int32(routing.Unlimited)
+	maxLength := int32(routing.Unlimited)
 	if b.InputLengthMax != nil {
-		top = int32(*b.InputLengthMax)
+		maxLength = int32(*b.InputLengthMax)
 	}
-	return routing.Bucket{Name: b.Name, Min: int32(b.InputLengthMin), Max: top}
+	return routing.Bucket{Name: b.Name, Min: int32(b.InputLengthMin), Max: maxLength}
 }
 
 // ByLength sorts valid buckets by input length, which gives their ids, and returns their ranges.

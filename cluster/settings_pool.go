@@ -51,19 +51,19 @@ func (s *TransferSettings) Validate() error {
 // Ms returns the time to transfer a prompt. missing is the number of its tokens that the
 // destination has not cached.
 func (s *TransferSettings) Ms(prompt, missing int32, tokenBytes float64) float64 {
-	return s.moveMs(float64(s.sent(prompt, missing)) * tokenBytes)
+	return s.transferMs(float64(s.tokensToSend(prompt, missing)) * tokenBytes)
 }
 
-// sent returns how many tokens of a prompt are transferred.
-func (s *TransferSettings) sent(prompt, missing int32) int32 {
+// tokensToSend returns how many tokens of a prompt are transferred.
+func (s *TransferSettings) tokensToSend(prompt, missing int32) int32 {
 	if s.Mode == "missing" {
 		return missing
 	}
 	return prompt
 }
 
-// moveMs returns the time of a transfer of the given size.
-func (s *TransferSettings) moveMs(bytes float64) float64 {
+// transferMs returns the time of a transfer of the given size.
+func (s *TransferSettings) transferMs(bytes float64) float64 {
 	if s.GBps == nil {
 		return s.LatencyMs
 	}

@@ -37,7 +37,7 @@ func (s *StoreSettings) On() bool {
 
 // Validate reports every invalid setting as a [setting.Error].
 func (s *StoreSettings) Validate() error {
-	const most = 1e12 // GiB and ms; keeps their products finite
+	const maxValue = 1e12 // GiB and ms; keeps their products finite
 	var p setting.Problems
 	gib, perGPU := s.Sizes()
 	if s.GiB == nil && s.GiBPerGPU == nil {
@@ -45,8 +45,8 @@ func (s *StoreSettings) Validate() error {
 			Remedy("Add one, such as %s, or set %s. A size of 0 runs without the store.", usererr.This.To("1TiB"), usererr.Sibling("gib_per_gpu"))
 		p.Add(invalid.Setting("gib", "not set", missing))
 	}
-	p.Check(gib >= 0 && gib <= most, "gib", gib, "from 0 to 1e12 GiB")
-	p.Check(perGPU >= 0 && perGPU <= most, "gib_per_gpu", perGPU, "from 0 to 1e12 GiB")
+	p.Check(gib >= 0 && gib <= maxValue, "gib", gib, "from 0 to 1e12 GiB")
+	p.Check(perGPU >= 0 && perGPU <= maxValue, "gib_per_gpu", perGPU, "from 0 to 1e12 GiB")
 	if gib != 0 && perGPU != 0 {
 		p.Add(twoSizesError("gib_per_gpu", perGPU, "gib", "store"))
 	}
@@ -61,7 +61,7 @@ func (s *StoreSettings) Validate() error {
 		p.Check(*s.TotalGBps >= 1e-9, "total_gbps", *s.TotalGBps, "above 0 GB/s (or .inf for no limit)")
 	}
 	if s.LatencyMs != nil {
-		p.Check(*s.LatencyMs >= 0 && *s.LatencyMs <= most, "latency_ms", *s.LatencyMs, "from 0 to 1e12 ms")
+		p.Check(*s.LatencyMs >= 0 && *s.LatencyMs <= maxValue, "latency_ms", *s.LatencyMs, "from 0 to 1e12 ms")
 	}
 	return p.Err()
 }
@@ -76,7 +76,7 @@ type StoreSetup struct {
 	MinBlocks                 int32 // a shorter hit is computed instead
 }
 
-// size returns the blocks of a store with so many instances.
-func (s *StoreSetup) size(instances int) int64 {
+// capacityBlocks returns the blocks of a store with so many instances.
+func (s *StoreSetup) capacityBlocks(instances int) int64 {
 	return int64(min(s.Blocks+float64(s.BlocksPerInstance*float64(instances)), math.MaxInt64/16))
 }

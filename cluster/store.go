@@ -10,23 +10,23 @@ import (
 	"github.com/reprise-sim/reprise/kvcache"
 )
 
-// stores is the tier of a pool's shared KV stores (docs/design/buckets.md 6.2).
+// sharedStores is the tier of a pool's shared KV stores (docs/design/buckets.md 6.2).
 //
 // Each instance has a seat, and consecutive seats share a store. A new instance takes the first free seat,
 // so a successor finds what its predecessor has stored.
-type stores struct {
+type sharedStores struct {
 	StoreSetup
-	blocks  *kvcache.Stores
-	seats   []int32      // by seat: the id of the instance that has or last had it
-	of      []int32      // by instance id: its store
-	links   links        // one for each store
-	writes  []write      // not applied yet
-	written staleTracker // tracks the instances that may have written more blocks
+	blocks          *kvcache.Stores
+	instanceBySlot  []int32      // by seat: the id of the instance that has or last had it
+	storeByInstance []int32      // by instance id: its store
+	links           linkSet      // one for each store
+	pendingWrites   []storeWrite // not applied yet
+	writeTracker    staleTracker // tracks the instances that may have written more blocks
 
 	// Prefetches from a store into the host memory (store_prefetch.go).
-	reading    map[int32]delayedRequest // by row: requests in mid prefetch; dueMs is the delay that follows it
-	prefetched map[int32]kvcache.Source // by row, until admission: what was read, beyond the rank's own blocks
-	askedMs    float64                  // when a prefetch was queued that no Start has seen, or +Inf
+	prefetchingByRow map[int32]delayedRequest // by row: requests in mid prefetch; dueMs is the delay that follows it
+	prefetchedByRow  map[int32]kvcache.Source // by row, until admission: what was read, beyond the rank's own blocks
+	prefetchQueuedMs float64                  // when a prefetch was queued that no Start has seen, or +Inf
 
 	uses     []StoreUse
 	readerMs []float64 // by target: the time that its reads need at the rank's own rate
@@ -43,39 +43,39 @@ type StoreUse struct {
 	SlowPrefetches int
 }
 
-// write is blocks [from, to) of hashes on their way to a store.
-type write struct {
-	atMs     float64
-	instance int32
-	hashes   []uint64
-	from, to int32
-	resumes  bool // the write holds no blocks, but the windows and Mamba states that let a hit end at block to
-	fills    bool // the write adds only those of blocks [0, to) that the store lacks, and renews none
+// storeWrite is blocks [from, to) of hashes on their way to a store.
+type storeWrite struct {
+	atMs          float64
+	instance      int32
+	hashes        []uint64
+	from, to      int32
+	isResumePoint bool // the write holds no blocks, but the windows and Mamba states that let a hit end at block to
+	fillsOnly     bool // the write adds only those of blocks [0, to) that the store lacks, and renews none
 }
 
-func newStores(s *StoreSetup) *stores {
-	return &stores{
-		StoreSetup: *s, blocks: kvcache.NewStores(), links: newLinks(Link{GBps: s.TotalGBps}, 1),
-		reading: map[int32]delayedRequest{}, prefetched: map[int32]kvcache.Source{}, askedMs: math.Inf(1),
+func newSharedStores(s *StoreSetup) *sharedStores {
+	return &sharedStores{
+		StoreSetup: *s, blocks: kvcache.NewStores(), links: newLinkSet(Link{GBps: s.TotalGBps}, 1),
+		prefetchingByRow: map[int32]delayedRequest{}, prefetchedByRow: map[int32]kvcache.Source{}, prefetchQueuedMs: math.Inf(1),
 	}
 }
 
-// seat gives the next instance a seat, and so its store. pool lists the instances by id, with nil for those that have
+// assignSlot gives the next instance a seat, and so its store. pool lists the instances by id, with nil for those that have
 // left. pool itself is nil at the start, when no seat can be free.
-func (s *stores) seat(pool []*Instance, ranks int32) {
-	seat := len(s.seats) // a new seat, unless one is free
+func (s *sharedStores) assignSlot(pool []*Instance, ranks int32) {
+	slot := len(s.instanceBySlot) // a new seat, unless one is free
 	if pool != nil {
-		seat = slices.IndexFunc(s.seats, func(id int32) bool { return pool[id] == nil })
+		slot = slices.IndexFunc(s.instanceBySlot, func(id int32) bool { return pool[id] == nil })
 	}
-	if seat < 0 || seat == len(s.seats) {
-		seat = len(s.seats)
-		s.seats = append(s.seats, 0)
+	if slot < 0 || slot == len(s.instanceBySlot) {
+		slot = len(s.instanceBySlot)
+		s.instanceBySlot = append(s.instanceBySlot, 0)
 	}
-	s.seats[seat] = int32(len(s.of))
+	s.instanceBySlot[slot] = int32(len(s.storeByInstance))
 	sharedBy := cmp.Or(s.SharedBy, math.MaxInt)
-	store := seat / sharedBy
-	s.of = append(s.of, int32(store))
-	s.blocks.Enlarge(int32(store), s.size(seat%sharedBy+1)) // a store grows with its taken seats, and never shrinks
+	store := slot / sharedBy
+	s.storeByInstance = append(s.storeByInstance, int32(store))
+	s.blocks.Enlarge(int32(store), s.capacityBlocks(slot%sharedBy+1)) // a store grows with its taken seats, and never shrinks
 	if store == len(s.uses) {
 		s.uses = append(s.uses, StoreUse{})
 	}
@@ -83,31 +83,31 @@ func (s *stores) seat(pool []*Instance, ranks int32) {
 }
 
 // storeOf returns the store that a target uses.
-func (t *tiers) storeOf(target int32) int32 { return t.stores.of[target/t.ranks] }
+func (t *cacheTiers) storeOf(target int32) int32 { return t.stores.storeByInstance[target/t.dpSize] }
 
-// offload queues a write of a target, if there is a store.
-func (t *tiers) offload(target int32, w write) {
+// queueStoreWrite queues a write of a target, if there is a store.
+func (t *cacheTiers) queueStoreWrite(target int32, w storeWrite) {
 	if t.stores != nil && w.from < w.to {
-		w.instance = target / t.ranks
-		t.stores.writes = append(t.stores.writes, w)
+		w.instance = target / t.dpSize
+		t.stores.pendingWrites = append(t.stores.pendingWrites, w)
 	}
 }
 
-// offloadHits writes a prompt's GPU hits to the store, in a pool without a host memory. The hits may be the output of
+// copyHitsToStore writes a prompt's GPU hits to the store, in a pool without a host memory. The hits may be the output of
 // an earlier request, which the connectors store only as part of a prompt (vLLM 0.35 mooncake_store/worker.py).
-func (t *tiers) offloadHits(target int32, e *engine.BlockEvent, atMs float64) {
+func (t *cacheTiers) copyHitsToStore(target int32, e *engine.BlockEvent, atMs float64) {
 	if t.knownOutputs && !t.KeepsOutputs && t.HostBlocks == 0 { // with KeepsOutputs, the store already got that output
-		t.offload(target, write{atMs: atMs, hashes: e.Words, to: e.To, fills: true})
+		t.queueStoreWrite(target, storeWrite{atMs: atMs, hashes: e.Words, to: e.To, fillsOnly: true})
 	}
 }
 
 // syncSharedStores brings the stores to nowMs. asker is the instance that is scheduling, or nil. Instances advance
 // lazily, so their writes are queued and applied only here, by time and instance.
-func (t *tiers) syncSharedStores(nowMs float64, asker *Instance) {
+func (t *cacheTiers) syncSharedStores(nowMs float64, asker *Instance) {
 	// With known outputs, syncPromptBlocks would follow each generated block for the meta store. A store gets no blocks
 	// while a request decodes, so a tracker of its own can skip the instances that only decode.
 	if t.knownOutputs {
-		t.stores.written.update(nowMs, func(i int) float64 { return t.syncOnePrompts(i, nowMs, asker) })
+		t.stores.writeTracker.refreshStale(nowMs, func(i int) float64 { return t.syncInstancePrompts(i, nowMs, asker) })
 	} else {
 		t.syncPromptBlocks(nowMs, asker)
 	}
@@ -116,52 +116,52 @@ func (t *tiers) syncSharedStores(nowMs float64, asker *Instance) {
 
 // applyWrites puts the writes up to untilMs into the stores. It sorts them by time and instance, so that a store's
 // evictions do not depend on the order in which the instances were advanced.
-func (t *tiers) applyWrites(untilMs float64) {
+func (t *cacheTiers) applyWrites(untilMs float64) {
 	s := t.stores
-	slices.SortStableFunc(s.writes, func(a, b write) int {
+	slices.SortStableFunc(s.pendingWrites, func(a, b storeWrite) int {
 		return cmp.Or(cmp.Compare(a.atMs, b.atMs), cmp.Compare(a.instance, b.instance))
 	})
-	n := 0
-	for ; n < len(s.writes) && s.writes[n].atMs <= untilMs; n++ {
-		w := &s.writes[n]
-		store := s.of[w.instance]
-		var added, again int32
+	numApplied := 0
+	for ; numApplied < len(s.pendingWrites) && s.pendingWrites[numApplied].atMs <= untilMs; numApplied++ {
+		w := &s.pendingWrites[numApplied]
+		store := s.storeByInstance[w.instance]
+		var added, rewritten int32
 		switch {
-		case w.resumes:
+		case w.isResumePoint:
 			added = s.blocks.Resume(store, w.hashes, w.to, t.Wires.ResumeBlocks)
-		case w.fills:
+		case w.fillsOnly:
 			added = s.blocks.Fill(store, w.hashes, w.to)
 		default:
-			added, again = s.blocks.Write(store, w.hashes, w.from, w.to)
+			added, rewritten = s.blocks.Write(store, w.hashes, w.from, w.to)
 		}
 		s.uses[store].Written += float64(float64(added) * t.Wires.BlockBytes)
-		s.uses[store].Rewritten += int64(again)
+		s.uses[store].Rewritten += int64(rewritten)
 	}
-	s.writes = slices.Delete(s.writes, 0, n)
+	s.pendingWrites = slices.Delete(s.pendingWrites, 0, numApplied)
 }
 
 // findStored returns the leading blocks among [from, limit) that a target would read from its store. A hit shorter than
 // MinBlocks counts as none.
-func (t *tiers) findStored(target int32, hashes []uint64, from, limit int32) kvcache.Source {
-	found := t.stores.blocks.Find(t.storeOf(target), hashes, from, limit)
-	if found.Blocks < t.stores.MinBlocks {
-		found.Blocks = 0
+func (t *cacheTiers) findStored(target int32, hashes []uint64, from, limit int32) kvcache.Source {
+	hit := t.stores.blocks.Find(t.storeOf(target), hashes, from, limit)
+	if hit.Blocks < t.stores.MinBlocks {
+		hit.Blocks = 0
 	}
-	return found
+	return hit
 }
 
 // findResumable is findStored, but in a model with sliding windows or Mamba states the hit ends at the last block for
 // which the store also has the windows and states.
-func (t *tiers) findResumable(target int32, hashes []uint64, from, limit int32) kvcache.Source {
-	found := t.findStored(target, hashes, from, limit)
-	if found.Blocks > 0 && t.Wires.ResumeBlocks > 0 {
-		found.Blocks = t.stores.blocks.Resumable(t.storeOf(target), hashes, found)
+func (t *cacheTiers) findResumable(target int32, hashes []uint64, from, limit int32) kvcache.Source {
+	hit := t.findStored(target, hashes, from, limit)
+	if hit.Blocks > 0 && t.Wires.ResumeBlocks > 0 {
+		hit.Blocks = t.stores.blocks.Resumable(t.storeOf(target), hashes, hit)
 	}
-	return found
+	return hit
 }
 
 // storeRoute returns the route from the stores into a rank. Its Link also counts the reads for [StoreUse].
-func (t *tiers) storeRoute() fetch.Route {
+func (t *cacheTiers) storeRoute() fetch.Route {
 	s := t.stores
 	return fetch.Route{GBps: s.GBps, LatencyMs: s.LatencyMs, Holds: fetch.Pinned, Link: func(target int32, bytes, atMs float64) float64 {
 		store := t.storeOf(target)
@@ -170,7 +170,7 @@ func (t *tiers) storeRoute() fetch.Route {
 		s.readerMs[target] += bytes / (s.GBps * 1e6)
 		use.ReaderBusyMs = max(use.ReaderBusyMs, s.readerMs[target])
 		use.LinkBusyMs += bytes / (s.TotalGBps * 1e6)
-		return s.links.carry(store, 0, bytes, atMs)
+		return s.links.enqueue(store, 0, bytes, atMs)
 	}}
 }
 
@@ -180,8 +180,8 @@ func (b *Buckets) StoreUses(bucket int) []StoreUse {
 	if t == nil || t.stores == nil {
 		return nil
 	}
-	for _, in := range t.pool.live {
-		t.collect(in)
+	for _, in := range t.pool.liveInstances {
+		t.collectEvents(in)
 	}
 	t.applyWrites(math.Inf(1))
 	uses := slices.Clone(t.stores.uses)

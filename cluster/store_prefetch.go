@@ -15,105 +15,105 @@ import (
 // into the host memory before the engine gets the request. The request holds no GPU blocks meanwhile, and other
 // requests overtake it, as in SGLang's HiCache (prefetch_from_storage) and vLLM's secondary tiers.
 
-// prefetch starts the prefetch of a request that has just been routed, and reports whether there is anything to read.
+// beginPrefetch starts the prefetch of a request that has just been routed, and reports whether there is anything to read.
 // If so, the request is submitted delayMs after the read ends.
-func (t *tiers) prefetch(in *Instance, r *routing.Request, e *engine.Request, delayMs, nowMs float64) bool {
+func (t *cacheTiers) beginPrefetch(in *Instance, r *routing.Request, e *engine.Request, delayMs, nowMs float64) bool {
 	prefetches := t != nil && t.stores != nil && t.HostBlocks > 0
-	if !prefetches || in.faults.down {
+	if !prefetches || in.faults.isDown {
 		return false
 	}
-	delete(t.stores.prefetched, e.Row)
+	delete(t.stores.prefetchedByRow, e.Row)
 	v := &t.pool.view
-	if v.r != r { // the request has waited in the router's queue, so the pool's view shows another prompt
-		v = &view{c: t.pool, blockSize: v.blockSize, r: r}
+	if v.request != r { // the request has waited in the router's queue, so the pool's view shows another prompt
+		v = &poolView{pool: t.pool, blockSize: v.blockSize, request: r}
 	}
-	if v.maxHit() == 0 {
+	if v.maxHitBlocks() == 0 {
 		return false
 	}
 	t.syncSharedStores(nowMs, nil)
-	t.synced.markFresh(int(in.id), t.syncOne(int(in.id), nowMs, nil)) // the instance's own blocks must be up to date too
-	target := in.target(e.Rank)
-	source := t.findPrefetch(target, v.blockHashes(), v.maxHit())
-	if source.Blocks == 0 || in.refuse(e) != "" {
-		t.stores.prefetched[e.Row] = kvcache.Source{From: source.From} // lets the admission skip a second lookup
+	t.blockTracker.markFresh(int(in.id), t.syncInstance(int(in.id), nowMs, nil)) // the instance's own blocks must be up to date too
+	target := in.targetOf(e.Rank)
+	source := t.findPrefetch(target, v.blockHashes(), v.maxHitBlocks())
+	if source.Blocks == 0 || in.rejectReason(e) != "" {
+		t.stores.prefetchedByRow[e.Row] = kvcache.Source{From: source.From} // lets the admission skip a second lookup
 		return false
 	}
 	hashes := v.blockHashes()
-	if !t.packed { // packed hashes are not one for each block, so they cannot be cut by index
+	if !t.packsHashes { // packed hashes are not one for each block, so they cannot be cut by index
 		hashes = hashes[:source.From+source.Blocks]
 	}
 	l := &fetch.Load{
 		Row: e.Row, Target: target, Hashes: slices.Clone(hashes), Prefetch: true,
 		Sources: []kvcache.Source{source}, FromBlock: source.From, ToBlock: source.From + source.Blocks,
 	}
-	t.begin(l, nowMs)
-	t.stores.askedMs = nowMs
-	t.stores.reading[e.Row] = delayedRequest{dueMs: delayMs, instance: in.id, request: *e}
+	t.beginLoad(l, nowMs)
+	t.stores.prefetchQueuedMs = nowMs
+	t.stores.prefetchingByRow[e.Row] = delayedRequest{dueMs: delayMs, instance: in.id, request: *e}
 	return true
 }
 
 // findPrefetch returns the blocks that a target's store has after those in its GPU and host memory, up to the size of
 // the host memory. Under load_policy: cheaper, it returns none unless both hops together are faster than a prefill.
-func (t *tiers) findPrefetch(target int32, hashes []uint64, limit int32) kvcache.Source {
-	from := t.dir.Holds(target, hashes, 0, limit)
+func (t *cacheTiers) findPrefetch(target int32, hashes []uint64, limit int32) kvcache.Source {
+	from := t.metaStore.Holds(target, hashes, 0, limit)
 	source := t.findResumable(target, hashes, from, int32(min(int(limit), int(from)+t.HostBlocks)))
-	if t.Cheaper && !t.beatsComputing(t.loadMs(source)+t.net.Ms(tier.Host, source.Blocks), source.Blocks) {
+	if t.Cheaper && !t.beatsComputing(t.loadMs(source)+t.network.Ms(tier.Host, source.Blocks), source.Blocks) {
 		source.Blocks = 0
 	}
 	return source
 }
 
-// prefetched puts the blocks of a finished prefetch into the host memory, and sends the request on to its engine.
-func (t *tiers) prefetched(in *Instance, l *fetch.Load, nowMs float64) {
+// finishPrefetch puts the blocks of a finished prefetch into the host memory, and sends the request on to its engine.
+func (t *cacheTiers) finishPrefetch(in *Instance, load *fetch.Load, nowMs float64) {
 	s := t.stores
-	t.collect(in)
-	t.dir.Use(l.Target, l.Hashes, 0, l.FromBlock, nowMs) // renew the prefix, so that the new blocks do not evict it
-	moved, _ := l.Got(0)
-	t.dir.Put(l.Target, l.Hashes, l.ToBlock-moved, l.ToBlock, nowMs)
+	t.collectEvents(in)
+	t.metaStore.Use(load.Target, load.Hashes, 0, load.FromBlock, nowMs) // renew the prefix, so that the new blocks do not evict it
+	moved, _ := load.Got(0)
+	t.metaStore.Put(load.Target, load.Hashes, load.ToBlock-moved, load.ToBlock, nowMs)
 	if moved > 0 && t.Wires.ResumeBlocks > 0 { // a model with sliding windows or Mamba states
-		t.dir.Resume(l.Target, l.Hashes, l.ToBlock, t.Wires.ResumeBlocks, nowMs)
+		t.metaStore.Resume(load.Target, load.Hashes, load.ToBlock, t.Wires.ResumeBlocks, nowMs)
 	}
-	row := t.ledger.Row(l.Row)
-	waitMs := nowMs - l.BeganMs
+	row := t.ledger.Row(load.Row)
+	waitMs := nowMs - load.BeganMs
 	row.Tiers.LoadWaitMs += waitMs
 	if row.Admissions > 0 { // the request is retried after a crash
 		row.Tiers.ReloadWaitMs += waitMs
 	} else {
 		row.Tiers.PrefetchMs += waitMs
-		s.prefetched[l.Row] = kvcache.Source{Store: true, From: l.ToBlock - moved, Blocks: moved}
+		s.prefetchedByRow[load.Row] = kvcache.Source{Store: true, From: load.ToBlock - moved, Blocks: moved}
 	}
-	if waitMs > prefetchTimeoutMs(int(l.ToBlock-l.FromBlock)*t.BlockSize) {
-		s.uses[t.storeOf(l.Target)].SlowPrefetches++
+	if waitMs > prefetchTimeoutMs(int(load.ToBlock-load.FromBlock)*t.BlockSize) {
+		s.uses[t.storeOf(load.Target)].SlowPrefetches++
 	}
-	u := s.reading[l.Row]
-	delete(s.reading, l.Row)
-	u.dueMs += nowMs // until here, dueMs was the delay that follows the read
-	t.pool.inTransit.push(u)
+	delayed := s.prefetchingByRow[load.Row]
+	delete(s.prefetchingByRow, load.Row)
+	delayed.dueMs += nowMs // until here, dueMs was the delay that follows the read
+	t.pool.inTransit.push(delayed)
 }
 
 // prefetchTimeoutMs returns after what time SGLang 1.0's policy "timeout" stops a prefetch.
 func prefetchTimeoutMs(tokens int) float64 { return 1000 + float64(float64(tokens)*250/1024) }
 
 // cancelPrefetch drops the read of a request, and returns that request if there was one.
-func (t *tiers) cancelPrefetch(row int32) (u delayedRequest, ok bool) {
+func (t *cacheTiers) cancelPrefetch(row int32) (delayed delayedRequest, ok bool) {
 	if t == nil || t.stores == nil {
-		return u, false
+		return delayed, false
 	}
-	u, ok = t.stores.reading[row]
+	delayed, ok = t.stores.prefetchingByRow[row]
 	if ok {
-		t.cancel(row)
+		t.cancelLoad(row)
 	}
-	return u, ok
+	return delayed, ok
 }
 
 // creditStore corrects the tier counts of a request at its first admission. The blocks that the request has prefetched
 // reach the GPU from the host memory, but count as hits of the store. With nil counts it only forgets the prefetch.
-func (t *tiers) creditStore(row int32, counts *metrics.Tiers) {
+func (t *cacheTiers) creditStore(row int32, counts *metrics.Tiers) {
 	if t == nil || t.stores == nil {
 		return
 	}
-	read := t.stores.prefetched[row]
-	delete(t.stores.prefetched, row)
+	read := t.stores.prefetchedByRow[row]
+	delete(t.stores.prefetchedByRow, row)
 	if counts == nil {
 		return
 	}

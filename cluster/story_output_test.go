@@ -20,7 +20,7 @@ func (s *story) picture(ms float64, err error) string {
 	in := s.instances[0]
 	l := in.Load(ms)
 	return fmt.Sprintf("at %v: %d running, %d waiting; passes: %d decided, %d complete\n%s%s",
-		ms, l.Running, l.Waiting, in.timeline.scheduled, in.timeline.completed, s.ended(), s.next())
+		ms, l.Running, l.Waiting, in.timeline.numScheduled, in.timeline.numCompleted, s.ended(), s.next())
 }
 
 // ended formats the ended requests.

@@ -268,8 +268,8 @@ func (s *story) abandon(t *testing.T, td *datadriven.TestData) string {
 
 func (s *story) passes(*testing.T, *datadriven.TestData) string {
 	var ends []string
-	for i := range s.instances[0].timeline.log.Len() {
-		ends = append(ends, fmt.Sprint(s.instances[0].timeline.log.End(i)))
+	for i := range s.instances[0].timeline.passLog.Len() {
+		ends = append(ends, fmt.Sprint(s.instances[0].timeline.passLog.End(i)))
 	}
 	return strings.Join(ends, " ")
 }

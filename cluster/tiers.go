@@ -34,47 +34,47 @@ type TierSettings struct {
 // canLoad reports whether requests may wait for loads.
 func (s *TierSettings) canLoad() bool { return s.HostBlocks > 0 || s.Store != nil || s.Remote }
 
-// tiers holds a pool's cache state beyond the engines: the meta store, which says what each target holds in its GPU
+// cacheTiers holds a pool's cache state beyond the engines: the meta store, which says what each target holds in its GPU
 // and host memory, the shared stores, and the transfers between them.
 //
 // It learns of the GPU caches from the engines' block events. Instances advance lazily, so a reader must first sync the
 // instances that its answer depends on (tiers_sync.go).
-type tiers struct {
+type cacheTiers struct {
 	TierSettings
-	dir                   *kvcache.Directory // the meta store, with the host memories
-	stores                *stores            // nil without a store
-	net                   *fetch.Network
-	pool                  *Cluster
-	ranks                 int32 // per instance; the directory and the lanes are indexed by target
-	ledger                *metrics.Ledger
-	price                 func(tokens int64) (float64, bool)
-	loads                 map[int32]*fetch.Load // by row
-	blocks                BlockObserver         // may be nil
-	events                *eventIndex           // nil unless the placement subscribes to KV events
-	packed                bool                  // block hashes are in the form [token.Packed]; see pack
-	others                []*kvcache.Directory  // further indexes that need the same form; see share
-	synced, promptsSynced staleTracker          // the instances that syncAllBlocks and syncPromptBlocks must visit
-	err                   error                 // an error that arose while an instance was synced
-	delayedView           bool                  // the global router sees the meta store with a delay
-	knownOutputs          bool                  // some output's tokens are known, so prompts may hit generated blocks
-	eventsOnly            bool                  // the meta store is unused; blocks are watched only for KV events
+	metaStore                   *kvcache.Directory // the meta store, with the host memories
+	stores                      *sharedStores      // nil without a store
+	network                     *fetch.Network
+	pool                        *Cluster
+	dpSize                      int32 // per instance; the directory and the lanes are indexed by target
+	ledger                      *metrics.Ledger
+	predictPrefillMs            func(tokens int64) (float64, bool)
+	loadByRow                   map[int32]*fetch.Load // by row
+	blockObserver               BlockObserver         // may be nil
+	eventIndex                  *eventIndex           // nil unless the placement subscribes to KV events
+	packsHashes                 bool                  // block hashes are in the form [token.Packed]; see pack
+	otherIndexes                []*kvcache.Directory  // further indexes that need the same form; see share
+	blockTracker, promptTracker staleTracker          // the instances that syncAllBlocks and syncPromptBlocks must visit
+	err                         error                 // an error that arose while an instance was synced
+	hasDelayedView              bool                  // the global router sees the meta store with a delay
+	knownOutputs                bool                  // some output's tokens are known, so prompts may hit generated blocks
+	eventsOnly                  bool                  // the meta store is unused; blocks are watched only for KV events
 }
 
-func newTiers(c *Cluster, s *Setup) (*tiers, error) {
-	instances := c.live
-	ranks := c.ranks
-	t := &tiers{
+func newCacheTiers(c *Cluster, s *Setup) (*cacheTiers, error) {
+	instances := c.liveInstances
+	ranks := c.dpSize
+	t := &cacheTiers{
 		TierSettings: *s.Tiers,
-		dir:          kvcache.NewDirectory(len(instances)*ranks, s.Tiers.HostBlocks, s.Tiers.Visibility),
-		pool:         c, ranks: int32(ranks), ledger: s.Ledger, price: s.Price, loads: map[int32]*fetch.Load{}, blocks: s.Blocks,
+		metaStore:    kvcache.NewDirectory(len(instances)*ranks, s.Tiers.HostBlocks, s.Tiers.Visibility),
+		pool:         c, dpSize: int32(ranks), ledger: s.Ledger, predictPrefillMs: s.Price, loadByRow: map[int32]*fetch.Load{}, blockObserver: s.Blocks,
 	}
 	if t.Store != nil {
-		t.stores = newStores(t.Store)
+		t.stores = newSharedStores(t.Store)
 		for range instances {
-			t.stores.seat(nil, t.ranks)
+			t.stores.assignSlot(nil, t.dpSize)
 		}
 	}
-	t.net = t.newNetwork(len(instances)*ranks, s.Transfers)
+	t.network = t.newNetwork(len(instances)*ranks, s.Transfers)
 	for _, in := range instances {
 		if err := t.attach(in); err != nil {
 			return nil, err
@@ -84,149 +84,149 @@ func newTiers(c *Cluster, s *Setup) (*tiers, error) {
 }
 
 // attach turns on the block events of each rank of an instance, and gives the rank its view of the lower tiers.
-func (t *tiers) attach(in *Instance) error {
+func (t *cacheTiers) attach(in *Instance) error {
 	for i, r := range in.ranks {
 		rank, ok := r.(engine.Tiered)
 		if !ok {
 			return usererr.New("this engine supports no cache tiers below GPU memory").Remedy("Remove cluster.cache.")
 		}
-		if p, ok := r.(engine.Packer); ok && t.blocks == nil { // an observer needs one hash for each block
+		if p, ok := r.(engine.Packer); ok && t.blockObserver == nil { // an observer needs one hash for each block
 			p.Pack()
-			t.pack()
+			t.usePackedHashes()
 		}
 		in.tiers = t
-		in.blocks.ranks = append(in.blocks.ranks, rank)
-		rank.Attach(&lowerTiers{t: t, in: in, rank: int32(i), finder: kvcache.Finder{
-			Instance: in.target(int32(i)), // the directory calls each rank an instance
+		in.blockFeed.ranks = append(in.blockFeed.ranks, rank)
+		rank.Attach(&lowerTiers{tiers: t, instance: in, rank: int32(i), finder: kvcache.Finder{
+			Instance: in.targetOf(int32(i)), // the directory calls each rank an instance
 			Host:     t.HostBlocks > 0, Remote: t.Remote,
-			Usable:  func(owner int32) bool { return t.pool.isReady(int(owner / t.ranks)) },
-			Backlog: func(owner int32) float64 { return t.net.Backlog(tier.Remote, owner, in.timeline.nowMs) },
+			Usable:  func(owner int32) bool { return t.pool.isReady(int(owner / t.dpSize)) },
+			Backlog: func(owner int32) float64 { return t.network.Backlog(tier.Remote, owner, in.timeline.nowMs) },
 		}})
 	}
 	return nil
 }
 
-// pack switches all indexes from one hash for each block to the shorter [token.Packed] form. SGLang's engine uses that
+// usePackedHashes switches all indexes from one hash for each block to the shorter [token.Packed] form. SGLang's engine uses that
 // form, because its blocks can be single tokens. pack must be called before any index holds a block.
-func (t *tiers) pack() {
-	t.packed = true
-	t.dir.Pack()
+func (t *cacheTiers) usePackedHashes() {
+	t.packsHashes = true
+	t.metaStore.Pack()
 	if t.stores != nil {
 		t.stores.blocks.Pack()
 	}
-	for _, d := range t.others {
+	for _, d := range t.otherIndexes {
 		d.Pack()
 	}
 }
 
-// share makes another directory take the same kind of block hashes as the meta store.
-func (t *tiers) share(d *kvcache.Directory) {
-	t.others = append(t.others, d)
-	if t.packed {
+// shareHashFormat makes another directory take the same kind of block hashes as the meta store.
+func (t *cacheTiers) shareHashFormat(d *kvcache.Directory) {
+	t.otherIndexes = append(t.otherIndexes, d)
+	if t.packsHashes {
 		d.Pack()
 	}
 }
 
 // nextMs returns when the next transfer ends, or a queued one must be started.
-func (t *tiers) nextMs() float64 {
+func (t *cacheTiers) nextMs() float64 {
 	if t.stores != nil {
-		return min(t.net.NextMs(), t.stores.askedMs)
+		return min(t.network.NextMs(), t.stores.prefetchQueuedMs)
 	}
-	return t.net.NextMs()
+	return t.network.NextMs()
 }
 
-// start starts the transfers whose lanes are free.
-func (t *tiers) start(nowMs float64) {
-	t.net.Start(nowMs)
+// startTransfers starts the transfers whose lanes are free.
+func (t *cacheTiers) startTransfers(nowMs float64) {
+	t.network.Start(nowMs)
 	if t.stores != nil {
-		t.stores.askedMs = math.Inf(1)
+		t.stores.prefetchQueuedMs = math.Inf(1)
 	}
 }
 
 // stillHolds counts the leading blocks among [from, to) that their owner still has when a transfer starts. Transfers
 // start after all scheduling of an instant, so the owner's evictions at nowMs count.
-func (t *tiers) stillHolds(owner int32, hashes []uint64, from, to int32, nowMs float64) int32 {
-	if in := t.pool.instances[owner/t.ranks]; in != nil {
+func (t *cacheTiers) stillHolds(owner int32, hashes []uint64, from, to int32, nowMs float64) int32 {
+	if in := t.pool.instances[owner/t.dpSize]; in != nil {
 		t.syncBlocks(in, nowMs, true) // the instance keeps the error
-		t.pool.unpolled.add(int(in.id))
+		t.pool.needsPoll.add(int(in.id))
 	}
-	return t.dir.Holds(owner, hashes, from, to)
+	return t.metaStore.Holds(owner, hashes, from, to)
 }
 
 // ignoresEvictionTimes reports whether it makes no difference in which of the completed passes a block was evicted, so
 // that the evictions of a stretch may be merged into one event. The exact time matters only to an observer of block
 // events, and to an index that learns of evictions after a delay.
-func (t *tiers) ignoresEvictionTimes() bool {
-	eventsLag := t.events != nil && t.events.lagMs != 0
-	seenLate := t.delayedView || t.Visibility.WithdrawMs != 0 || eventsLag
-	return t.blocks == nil && !seenLate
+func (t *cacheTiers) ignoresEvictionTimes() bool {
+	eventsLag := t.eventIndex != nil && t.eventIndex.lagMs != 0
+	seenLate := t.hasDelayedView || t.Visibility.WithdrawMs != 0 || eventsLag
+	return t.blockObserver == nil && !seenLate
 }
 
 // applyEvent passes a block event of an instance on to the observer, the router's index of KV events, the meta store,
 // the host memory and the shared store.
-func (t *tiers) applyEvent(in *Instance, e *engine.BlockEvent, atMs float64) {
-	if e.Kind == engine.Resumable { // the sliding windows and Mamba states at block e.To are stored
-		t.markResumable(in.target(e.Rank), e.Words, e.To, atMs)
+func (t *cacheTiers) applyEvent(in *Instance, event *engine.BlockEvent, atMs float64) {
+	if event.Kind == engine.Resumable { // the sliding windows and Mamba states at block event.To are stored
+		t.markResumable(in.targetOf(event.Rank), event.Words, event.To, atMs)
 		if t.Wires.ResumeBlocks > 0 {
-			t.offload(in.target(e.Rank), write{atMs: atMs, hashes: e.Words, to: e.To, resumes: true})
+			t.queueStoreWrite(in.targetOf(event.Rank), storeWrite{atMs: atMs, hashes: event.Words, to: event.To, isResumePoint: true})
 		}
 		return
 	}
-	if t.blocks != nil {
-		t.blocks(in, e, atMs)
+	if t.blockObserver != nil {
+		t.blockObserver(in, event, atMs)
 	}
-	t.events.post(in, e)
+	t.eventIndex.queueEvent(in, event)
 	if t.eventsOnly {
 		return
 	}
-	switch target := in.target(e.Rank); e.Kind {
+	switch target := in.targetOf(event.Rank); event.Kind {
 	case engine.Stored:
-		t.dir.Store(target, e.Words, e.From, e.To, atMs)          // the GPU has the blocks
-		t.dir.Keep(target, e.Words, e.From, t.offloaded(e), atMs) // the host memory gets a copy
-		t.offload(target, write{atMs: atMs, hashes: e.Words, from: e.From, to: t.offloaded(e)})
+		t.metaStore.Store(target, event.Words, event.From, event.To, atMs)           // the GPU has the blocks
+		t.metaStore.Keep(target, event.Words, event.From, t.offloadEnd(event), atMs) // the host memory gets a copy
+		t.queueStoreWrite(target, storeWrite{atMs: atMs, hashes: event.Words, from: event.From, to: t.offloadEnd(event)})
 		// A later chunk of a prompt renews the earlier ones, so that the host memory evicts the prompt from its end.
-		if end := t.offloaded(e); 0 < e.From && e.From < end {
-			t.offerHits(target, e.Words, end, atMs)
+		if end := t.offloadEnd(event); 0 < event.From && event.From < end {
+			t.copyHitsToHost(target, event.Words, end, atMs)
 		}
 	case engine.Evicted:
-		t.dir.Evict(target, e.Words, e.From, e.To, atMs)
+		t.metaStore.Evict(target, event.Words, event.From, event.To, atMs)
 	case engine.Used: // a lookup has hit the blocks
-		t.dir.Use(target, e.Words, e.To, e.Found, atMs)
-		t.offerHits(target, e.Words, e.To, atMs)
-		t.offloadHits(target, e, atMs)
+		t.metaStore.Use(target, event.Words, event.To, event.Found, atMs)
+		t.copyHitsToHost(target, event.Words, event.To, atMs)
+		t.copyHitsToStore(target, event, atMs)
 	}
 }
 
-// offloaded returns the end of the blocks that the lower tiers take from a Stored event: all blocks, or only the
+// offloadEnd returns the end of the blocks that the lower tiers take from a Stored event: all blocks, or only the
 // prompt's.
-func (t *tiers) offloaded(e *engine.BlockEvent) int32 {
+func (t *cacheTiers) offloadEnd(e *engine.BlockEvent) int32 {
 	if t.KeepsOutputs {
 		return e.To
 	}
 	return min(e.To, e.Prompt)
 }
 
-// offerHits copies to the host memory, and to the store, those of a prompt's first n blocks that the host lacks. These
+// copyHitsToHost copies to the host memory, and to the store, those of a prompt's first n blocks that the host lacks. These
 // may be the output of an earlier request, which vLLM offloads only as part of a prompt
 // (offloading/store_triggers/on_compute.py).
-func (t *tiers) offerHits(target int32, hashes []uint64, n int32, atMs float64) {
+func (t *cacheTiers) copyHitsToHost(target int32, hashes []uint64, n int32, atMs float64) {
 	if t.KeepsHits && t.knownOutputs {
-		t.dir.Offer(target, hashes, n, atMs, func(from, to int32) {
-			t.offload(target, write{atMs: atMs, hashes: hashes, from: from, to: to})
+		t.metaStore.Offer(target, hashes, n, atMs, func(from, to int32) {
+			t.queueStoreWrite(target, storeWrite{atMs: atMs, hashes: hashes, from: from, to: to})
 		})
 	}
 }
 
 // hostUsed returns the blocks in a target's host memory, as samples count them.
-func (t *tiers) hostUsed(target int32) int32 {
-	used := max(0, int(t.dir.HostUsed(target))-t.DeviceBlocks)
+func (t *cacheTiers) hostUsed(target int32) int32 {
+	used := max(0, int(t.metaStore.HostUsed(target))-t.DeviceBlocks)
 	return int32(float64(used) / max(1, t.Split))
 }
 
 // markResumable notes that a target has the sliding windows and Mamba states after the leading blocks of hashes. In a
 // model with such layers, a hit can end only at such a point.
-func (t *tiers) markResumable(target int32, hashes []uint64, blocks int32, atMs float64) {
+func (t *cacheTiers) markResumable(target int32, hashes []uint64, blocks int32, atMs float64) {
 	if t.Wires.ResumeBlocks > 0 && t.canLoad() && blocks > 0 {
-		t.dir.Resume(target, hashes, blocks, t.Wires.ResumeBlocks, atMs)
+		t.metaStore.Resume(target, hashes, blocks, t.Wires.ResumeBlocks, atMs)
 	}
 }

@@ -1,44 +1,44 @@
 package cluster
 
 // grow makes room for one more instance.
-func (t *tiers) grow() {
-	t.dir.Grow(int(t.ranks), t.HostBlocks)
-	t.net.Grow(int(t.ranks))
+func (t *cacheTiers) grow() {
+	t.metaStore.Grow(int(t.dpSize), t.HostBlocks)
+	t.network.Grow(int(t.dpSize))
 	if t.stores != nil {
-		t.stores.seat(t.pool.instances, t.ranks)
+		t.stores.assignSlot(t.pool.instances, t.dpSize)
 	}
 }
 
-// wipe discards an instance's blocks and aborts its transfers, as a crash does. The indexes go on listing the blocks
+// wipeInstance discards an instance's blocks and aborts its transfers, as a crash does. The indexes go on listing the blocks
 // until forget is called, because the router has not noticed yet.
-func (t *tiers) wipe(in *Instance, nowMs float64) {
-	for row, l := range t.loads {
-		if in.has(l.Target) {
-			t.cancel(row)
+func (t *cacheTiers) wipeInstance(in *Instance, nowMs float64) {
+	for row, l := range t.loadByRow {
+		if in.hasTarget(l.Target) {
+			t.cancelLoad(row)
 		}
 	}
-	t.net.Abort(in.has, nowMs)
-	if t.events != nil {
-		t.events.receive(in, nowMs)
+	t.network.Abort(in.hasTarget, nowMs)
+	if t.eventIndex != nil {
+		t.eventIndex.deliverEvents(in, nowMs)
 	}
-	in.blocks.outbox = outbox{}
-	t.dir.Wipe(in.target(0), in.target(t.ranks))
+	in.blockFeed.outbox = eventOutbox{}
+	t.metaStore.Wipe(in.targetOf(0), in.targetOf(t.dpSize))
 }
 
-// forget removes an instance's blocks from the meta store and the KV router's index.
-func (t *tiers) forget(in *Instance, nowMs float64) {
-	if !in.faults.down { // a crashed instance has been wiped already
-		t.wipe(in, nowMs)
+// removeFromIndexes removes an instance's blocks from the meta store and the KV router's index.
+func (t *cacheTiers) removeFromIndexes(in *Instance, nowMs float64) {
+	if !in.faults.isDown { // a crashed instance has been wiped already
+		t.wipeInstance(in, nowMs)
 	}
-	t.dir.Withdraw(in.target(0), in.target(t.ranks), nowMs)
-	if t.events != nil {
-		t.events.dir.Withdraw(in.target(0), in.target(t.ranks), nowMs)
+	t.metaStore.Withdraw(in.targetOf(0), in.targetOf(t.dpSize), nowMs)
+	if t.eventIndex != nil {
+		t.eventIndex.dir.Withdraw(in.targetOf(0), in.targetOf(t.dpSize), nowMs)
 	}
 }
 
 // hangEndMs returns when the last hang of a target's instance ends.
-func (t *tiers) hangEndMs(target int32) float64 {
-	if in := t.pool.instances[target/t.ranks]; in != nil {
+func (t *cacheTiers) hangEndMs(target int32) float64 {
+	if in := t.pool.instances[target/t.dpSize]; in != nil {
 		return in.timeline.hangEndMs
 	}
 	return 0

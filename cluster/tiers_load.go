@@ -13,81 +13,81 @@ import (
 // A load brings cached blocks from a lower tier into a rank's GPU memory while its request waits outside the batch.
 // A request's row counts its blocks by where they were found: L0 is the GPU memory, and L1 the host memory.
 
-// begin queues a load. The blocks that it reads from the host memory are pinned until it ends, and those from a store
+// beginLoad queues a load. The blocks that it reads from the host memory are pinned until it ends, and those from a store
 // are marked as recently used.
-func (t *tiers) begin(l *fetch.Load, nowMs float64) {
-	t.loads[l.Row] = l
+func (t *cacheTiers) beginLoad(l *fetch.Load, nowMs float64) {
+	t.loadByRow[l.Row] = l
 	t.pin(l)
 	for _, s := range slices.Backward(l.Sources) {
 		if s.Store {
 			t.stores.blocks.Read(t.storeOf(l.Target), l.Hashes, s)
 		}
 	}
-	t.net.Enqueue(l, nowMs)
+	t.network.Enqueue(l, nowMs)
 }
 
-// cancel drops the load of a request.
-func (t *tiers) cancel(row int32) {
-	l := t.loads[row]
-	delete(t.loads, row)
+// cancelLoad drops the load of a request.
+func (t *cacheTiers) cancelLoad(row int32) {
+	l := t.loadByRow[row]
+	delete(t.loadByRow, row)
 	if l.Prefetch {
-		delete(t.stores.reading, row)
+		delete(t.stores.prefetchingByRow, row)
 	}
-	t.net.CancelQueued(l)
+	t.network.CancelQueued(l)
 	l.Cancelled = true
 }
 
-// sharer is a rank in which a loading request can free the blocks that it has allocated, and share copies that have
+// blockSharer is a rank in which a loading request can free the blocks that it has allocated, and share copies that have
 // reached the GPU meanwhile.
-type sharer interface{ Share(row, blocks int32) }
+type blockSharer interface{ Share(row, blocks int32) }
 
-// loaded completes a load whose last transfer has ended, as vLLM's Scheduler._update_waiting_for_remote_kv
+// finishLoad completes a load whose last transfer has ended, as vLLM's Scheduler._update_waiting_for_remote_kv
 // does. The next scheduling step can admit its request.
-func (t *tiers) loaded(l *fetch.Load, nowMs float64) {
-	if l.Cancelled {
+func (t *cacheTiers) finishLoad(load *fetch.Load, nowMs float64) {
+	if load.Cancelled {
 		return
 	}
-	in := t.pool.instances[l.Target/t.ranks]
+	in := t.pool.instances[load.Target/t.dpSize]
 	in.AdvanceTo(nowMs) // the instance keeps the error
-	delete(t.loads, l.Row)
-	if l.Prefetch { // a prefetch only fills the host memory, and the engine does not have the request yet
-		t.prefetched(in, l, nowMs)
+	delete(t.loadByRow, load.Row)
+	if load.Prefetch { // a prefetch only fills the host memory, and the engine does not have the request yet
+		t.finishPrefetch(in, load, nowMs)
 		return
 	}
-	t.unpin(l)
-	rank := in.blocks.ranks[l.Target%t.ranks]
-	if r, ok := rank.(sharer); ok && l.Skipped != nil { // some blocks were not moved, because the GPU had got them
-		r.Share(l.Row, l.ToBlock)
+	t.unpin(load)
+	rank := in.blockFeed.ranks[load.Target%t.dpSize]
+	if r, ok := rank.(blockSharer); ok && load.Skipped != nil { // some blocks were not moved, because the GPU had got them
+		r.Share(load.Row, load.ToBlock)
 	}
-	rank.Loaded(l.Row, l.ToBlock)
+	rank.Loaded(load.Row, load.ToBlock)
 	in.plan.drop()
-	t.publishLoaded(in, l, nowMs)
-	t.recordLoad(l, nowMs-l.BeganMs)
-	in.timeline.wake(nowMs)
+	t.publishLoaded(in, load, nowMs)
+	t.recordLoad(load, nowMs-load.BeganMs)
+	in.timeline.wakeScheduler(nowMs)
 }
 
 // publishLoaded records that the blocks of a load are in an instance's GPU memory. Blocks from a store or another
 // instance also enter the host memory, and blocks from another instance also enter the store.
-func (t *tiers) publishLoaded(in *Instance, l *fetch.Load, nowMs float64) {
-	t.dir.Store(l.Target, l.Hashes, l.FromBlock, l.ToBlock, nowMs)
-	t.events.post(in, &engine.BlockEvent{
+func (t *cacheTiers) publishLoaded(in *Instance, l *fetch.Load, nowMs float64) {
+	t.metaStore.Store(l.Target, l.Hashes, l.FromBlock, l.ToBlock, nowMs)
+	t.eventIndex.queueEvent(in, &engine.BlockEvent{
 		Kind: engine.Stored, Words: l.Hashes, From: l.FromBlock, To: l.ToBlock,
-		Pass: in.timeline.scheduled, Rank: l.Target % t.ranks,
+		Pass: in.timeline.numScheduled, Rank: l.Target % t.dpSize,
 	})
 	for _, s := range slices.Backward(l.Sources) {
 		to := min(s.From+s.Blocks, l.ToBlock)
 		if s.Tier() > tier.Host { // the tiers are ordered Device, Host, Store, Remote
-			t.dir.Keep(l.Target, l.Hashes, s.From, to, nowMs)
+			t.metaStore.Keep(l.Target, l.Hashes, s.From, to, nowMs)
 		}
 		if s.Tier() > tier.Store {
-			t.offload(l.Target, write{atMs: nowMs, hashes: l.Hashes, from: s.From, to: to})
+			t.queueStoreWrite(l.Target, storeWrite{atMs: nowMs, hashes: l.Hashes, from: s.From, to: to})
 		}
 	}
 	t.markResumable(l.Target, l.Hashes, l.ToBlock, nowMs)
 }
 
 // recordLoad records a load, for which its request has waited outside the batch, in the request's row.
-func (t *tiers) recordLoad(l *fetch.Load, waitMs float64) {
+func (t *cacheTiers) recordLoad(l *fetch.Load, waitMs float64) {
 	row := t.ledger.Row(l.Row)
 	row.Tiers.RemoteStale += l.Stale
 	row.Tiers.LoadWaitMs += waitMs
@@ -95,7 +95,7 @@ func (t *tiers) recordLoad(l *fetch.Load, waitMs float64) {
 		row.Tiers.ReloadWaitMs += waitMs
 		return
 	}
-	countFound(&row.Tiers, l.FromBlock)
+	initTierCounts(&row.Tiers, l.FromBlock)
 	for i, s := range l.Sources {
 		loaded, skipped := l.Got(i)
 		row.Tiers.L0 += skipped
@@ -104,21 +104,21 @@ func (t *tiers) recordLoad(l *fetch.Load, waitMs float64) {
 }
 
 // recordAdmission records, at a request's first admission, which tiers its blocks came from. t may be nil.
-func (t *tiers) recordAdmission(n int32, row *metrics.Row, blockSize int32) {
+func (t *cacheTiers) recordAdmission(rowID int32, row *metrics.Row, blockSize int32) {
 	counts := &row.Tiers
 	if row.Admissions > 1 {
-		t.creditStore(n, nil)
+		t.creditStore(rowID, nil)
 		return
 	}
 	if counts.L0 < 0 { // recordLoad has not set the counts, so all hits were on the GPU
-		countFound(counts, row.CachedTokens/blockSize)
+		initTierCounts(counts, row.CachedTokens/blockSize)
 	}
-	t.creditStore(n, counts)
+	t.creditStore(rowID, counts)
 	counts.Miss = row.InputTokens/blockSize - counts.Found()
 }
 
-// countFound starts the counts of a row with the blocks that were in device memory.
-func countFound(t *metrics.Tiers, hits int32) {
+// initTierCounts starts the counts of a row with the blocks that were in device memory.
+func initTierCounts(t *metrics.Tiers, hits int32) {
 	for source := range tier.Count {
 		*t.From(source) = 0
 	}
@@ -128,32 +128,32 @@ func countFound(t *metrics.Tiers, hits int32) {
 // alreadyArrived counts the leading blocks of a source that need no transfer, because they have reached the target's
 // GPU since the load began. For a prefetch, the host memory counts too. decided says that the instances have scheduled
 // at nowMs.
-func (t *tiers) alreadyArrived(l *fetch.Load, s kvcache.Source, nowMs float64, decided bool) int32 {
+func (t *cacheTiers) alreadyArrived(l *fetch.Load, s kvcache.Source, nowMs float64, afterScheduling bool) int32 {
 	if t.Wires.SeparateLoads {
 		return 0
 	}
-	in := t.pool.instances[l.Target/t.ranks]
-	t.syncBlocks(in, nowMs, decided) // the instance keeps the error
-	t.pool.unpolled.add(int(in.id))
+	in := t.pool.instances[l.Target/t.dpSize]
+	t.syncBlocks(in, nowMs, afterScheduling) // the instance keeps the error
+	t.pool.needsPoll.add(int(in.id))
 	if l.Prefetch {
-		return t.dir.Holds(l.Target, l.Hashes, s.From, s.From+s.Blocks)
+		return t.metaStore.Holds(l.Target, l.Hashes, s.From, s.From+s.Blocks)
 	}
-	return t.dir.Arrived(l.Target, l.Hashes, s, l.BeganMs, t.Wires.ResumeBlocks > 0)
+	return t.metaStore.Arrived(l.Target, l.Hashes, s, l.BeganMs, t.Wires.ResumeBlocks > 0)
 }
 
 // pin keeps the host memory from evicting the blocks that a load reads from it.
-func (t *tiers) pin(l *fetch.Load) {
+func (t *cacheTiers) pin(l *fetch.Load) {
 	for _, s := range l.Sources {
 		if s.Tier() == tier.Host {
-			t.dir.Pin(l.Target, l.Hashes, s.From, s.From+s.Blocks)
+			t.metaStore.Pin(l.Target, l.Hashes, s.From, s.From+s.Blocks)
 		}
 	}
 }
 
-func (t *tiers) unpin(l *fetch.Load) {
+func (t *cacheTiers) unpin(l *fetch.Load) {
 	for _, s := range l.Sources {
 		if s.Tier() == tier.Host {
-			t.dir.Unpin(l.Target, l.Hashes, s.From, s.From+s.Blocks)
+			t.metaStore.Unpin(l.Target, l.Hashes, s.From, s.From+s.Blocks)
 		}
 	}
 }

@@ -20,7 +20,7 @@ import (
 type blockFeed struct {
 	ranks  []engine.Tiered // nil unless its blocks are watched
 	events engine.Effects  // buffer of its own, because events are also collected during Schedule
-	outbox outbox          // KV events on their way to the router's index
+	outbox eventOutbox     // KV events on their way to the router's index
 }
 
 // needsNoTiers reports whether no rank will look up blocks before the next submission; see [engine.Tiered.Secure].
@@ -44,26 +44,26 @@ func (f *blockFeed) flush() []engine.BlockEvent {
 	return f.events.Blocks
 }
 
-// collect applies the pending block events of an instance. t may be nil.
-func (t *tiers) collect(in *Instance) {
+// collectEvents applies the pending block events of an instance. t may be nil.
+func (t *cacheTiers) collectEvents(in *Instance) {
 	if t != nil {
-		t.collectSince(in, in.timeline.scheduled, in.timeline.nowMs)
+		t.collectEventsSince(in, in.timeline.numScheduled, in.timeline.nowMs)
 	}
 }
 
-// collectSince applies the pending block events of an instance, and gives each its time. A block is cached when its
+// collectEventsSince applies the pending block events of an instance, and gives each its time. A block is cached when its
 // pass ends, and evicted when the pass that needs its room is scheduled. first is the earliest pass whose evictions may
 // be pending, and firstMs is when that pass was scheduled.
-func (t *tiers) collectSince(in *Instance, first int, firstMs float64) {
+func (t *cacheTiers) collectEventsSince(in *Instance, firstPass int, firstMs float64) {
 	if t == nil {
 		return
 	}
-	events := in.blocks.flush()
-	merges := t.ignoresEvictionTimes()
-	completed := in.timeline.scheduled - in.timeline.depth // the passes before this one have ended
+	events := in.blockFeed.flush()
+	mayMerge := t.ignoresEvictionTimes()
+	completed := in.timeline.numScheduled - in.timeline.maxInFlight // the passes before this one have ended
 	for i := range events {
 		e := &events[i]
-		if merges && i+1 < len(events) {
+		if mayMerge && i+1 < len(events) {
 			next := &events[i+1]
 			if next.Pass < completed && extendsEviction(next, e) {
 				next.To = e.To
@@ -73,8 +73,8 @@ func (t *tiers) collectSince(in *Instance, first int, firstMs float64) {
 		atMs := firstMs
 		switch {
 		case e.Kind == engine.Stored:
-			atMs = in.timeline.log.End(e.Pass)
-		case e.Pass > first:
+			atMs = in.timeline.passLog.End(e.Pass)
+		case e.Pass > firstPass:
 			atMs = in.timeline.scheduledAtMs(e.Pass)
 		}
 		t.applyEvent(in, e, atMs)
@@ -83,45 +83,45 @@ func (t *tiers) collectSince(in *Instance, first int, firstMs float64) {
 
 // syncAllBlocks updates all instances' blocks to nowMs. asker is the instance that is scheduling, or nil. Instances
 // schedule in the order of their ids, so those with a lower id than asker have already scheduled at nowMs.
-func (t *tiers) syncAllBlocks(nowMs float64, asker *Instance) {
-	t.synced.update(nowMs, func(i int) float64 { return t.syncOne(i, nowMs, asker) })
+func (t *cacheTiers) syncAllBlocks(nowMs float64, asker *Instance) {
+	t.blockTracker.refreshStale(nowMs, func(i int) float64 { return t.syncInstance(i, nowMs, asker) })
 }
 
 // syncPromptBlocks is syncAllBlocks for the instances that may have cached blocks that a prompt can hit. The other
 // instances only decode, which at most evicts such blocks. Afterwards the meta store lacks no block, but may still list
 // evicted ones.
-func (t *tiers) syncPromptBlocks(nowMs float64, asker *Instance) {
-	t.promptsSynced.update(nowMs, func(i int) float64 {
+func (t *cacheTiers) syncPromptBlocks(nowMs float64, asker *Instance) {
+	t.promptTracker.refreshStale(nowMs, func(i int) float64 {
 		if !t.knownOutputs { // otherwise a prompt can hit generated blocks too, and no instance may be skipped
-			return t.syncOnePrompts(i, nowMs, asker)
+			return t.syncInstancePrompts(i, nowMs, asker)
 		}
-		untilMs := t.syncOne(i, nowMs, asker)
-		t.synced.markFresh(i, untilMs)
+		untilMs := t.syncInstance(i, nowMs, asker)
+		t.blockTracker.markFresh(i, untilMs)
 		return untilMs
 	})
 }
 
-// revisit makes the next sync of any kind look at an instance.
-func (t *tiers) revisit(i int) {
-	t.synced.changed.add(i)
-	t.promptsSynced.changed.add(i)
+// markStale makes the next sync of any kind look at an instance.
+func (t *cacheTiers) markStale(i int) {
+	t.blockTracker.changedIDs.add(i)
+	t.promptTracker.changedIDs.add(i)
 	if t.stores != nil {
-		t.stores.written.changed.add(i)
+		t.stores.writeTracker.changedIDs.add(i)
 	}
 }
 
-// syncOnePrompts is syncOne, but returns a later time if the instance only decodes: when its batch may next change.
-func (t *tiers) syncOnePrompts(i int, nowMs float64, asker *Instance) (untilMs float64) {
-	untilMs = t.syncOne(i, nowMs, asker)
-	t.synced.markFresh(i, untilMs)
+// syncInstancePrompts is syncInstance, but returns a later time if the instance only decodes: when its batch may next change.
+func (t *cacheTiers) syncInstancePrompts(i int, nowMs float64, asker *Instance) (untilMs float64) {
+	untilMs = t.syncInstance(i, nowMs, asker)
+	t.blockTracker.markFresh(i, untilMs)
 	if in := t.pool.instances[i]; in != nil && in != asker {
 		return in.sameBatchUntilMs()
 	}
 	return untilMs
 }
 
-// syncOne updates the blocks and KV events of an instance, and returns until when they stay as they are.
-func (t *tiers) syncOne(i int, nowMs float64, asker *Instance) (untilMs float64) {
+// syncInstance updates the blocks and KV events of an instance, and returns until when they stay as they are.
+func (t *cacheTiers) syncInstance(i int, nowMs float64, asker *Instance) (untilMs float64) {
 	in := t.pool.instances[i]
 	switch in {
 	case nil:
@@ -130,14 +130,14 @@ func (t *tiers) syncOne(i int, nowMs float64, asker *Instance) (untilMs float64)
 		return math.Inf(-1)
 	}
 	t.err = cmp.Or(t.err, t.syncBlocks(in, nowMs, asker != nil && in.id < asker.id))
-	t.pool.unpolled.add(i)
-	if in.timeline.due { // a pass has just ended, so it must schedule in this round
-		t.pool.touch(i)
+	t.pool.needsPoll.add(i)
+	if in.timeline.schedulerDue { // a pass has just ended, so it must schedule in this round
+		t.pool.markChanged(i)
 	}
-	untilMs = t.events.receiveAndPeek(in, nowMs)
+	untilMs = t.eventIndex.deliverAndPeek(in, nowMs)
 	// Any pass may change an index if prompts can hit generated blocks, or if KV events are pending. Otherwise only a
 	// pass that takes another block can.
-	if t.knownOutputs || len(in.blocks.outbox.events) > 0 {
+	if t.knownOutputs || len(in.blockFeed.outbox.events) > 0 {
 		return min(untilMs, in.unchangedUntilMs())
 	}
 	return in.sameBlocksUntilMs()
@@ -146,24 +146,24 @@ func (t *tiers) syncOne(i int, nowMs float64, asker *Instance) (untilMs float64)
 // syncBlocks advances an instance to nowMs and collects its block events. If decided is set, it also lets the instance
 // schedule at nowMs. An instance that has already scheduled at nowMs is not advanced again: that would complete a pass
 // of zero length, which must end only in the instant's next round.
-func (t *tiers) syncBlocks(in *Instance, nowMs float64, decided bool) error {
+func (t *cacheTiers) syncBlocks(in *Instance, nowMs float64, alsoSchedule bool) error {
 	var err error
-	if in.timeline.nowMs < nowMs || in.timeline.due {
+	if in.timeline.nowMs < nowMs || in.timeline.schedulerDue {
 		err = in.AdvanceTo(nowMs)
-		if err == nil && decided {
+		if err == nil && alsoSchedule {
 			err = in.Start(nowMs)
 		}
 	}
-	t.collect(in)
+	t.collectEvents(in)
 	return err
 }
 
 // longestPrefix returns how many leading blocks of a prompt the pool can supply from its caches, and syncs only the
 // instances that this depends on. prefix is scratch space for each target's own prefix.
-func (t *tiers) longestPrefix(prefix []int32, hashes []uint64, limit int32, nowMs float64) int32 {
+func (t *cacheTiers) longestPrefix(prefix []int32, hashes []uint64, limit int32, nowMs float64) int32 {
 	t.syncPromptBlocks(nowMs, nil)
-	all := t.dir.Prefix(prefix, hashes, limit, nowMs) // these blocks may be on different instances
-	if all == 0 {
+	poolPrefix := t.metaStore.Prefix(prefix, hashes, limit, nowMs) // these blocks may be on different instances
+	if poolPrefix == 0 {
 		return 0
 	}
 	// Without fetches between instances, only the target with the longest prefix counts. A further sync can only reveal
@@ -171,20 +171,20 @@ func (t *tiers) longestPrefix(prefix []int32, hashes []uint64, limit int32, nowM
 	if !t.Remote {
 		longest := slices.Max(prefix)
 		holder := slices.Index(prefix, longest)
-		i := holder / int(t.ranks)
-		if t.synced.isFresh(i, nowMs) {
+		i := holder / int(t.dpSize)
+		if t.blockTracker.isFresh(i, nowMs) {
 			return longest
 		}
-		t.synced.markFresh(i, t.syncOne(i, nowMs, nil))
-		t.dir.Prefix(prefix, hashes, limit, nowMs)
+		t.blockTracker.markFresh(i, t.syncInstance(i, nowMs, nil))
+		t.metaStore.Prefix(prefix, hashes, limit, nowMs)
 		if prefix[holder] == longest {
 			return longest
 		}
 	}
 	t.syncAllBlocks(nowMs, nil)
-	all = t.dir.Prefix(prefix, hashes, limit, nowMs)
+	poolPrefix = t.metaStore.Prefix(prefix, hashes, limit, nowMs)
 	if t.Remote {
-		return all
+		return poolPrefix
 	}
 	return slices.Max(prefix)
 }

@@ -32,22 +32,22 @@ type Transfer struct {
 }
 
 // newNetwork gives each tier its route. started, if set, is called for each transfer that starts.
-func (t *tiers) newNetwork(targets int, started func(*Transfer)) *fetch.Network {
+func (t *cacheTiers) newNetwork(targets int, onStart func(*Transfer)) *fetch.Network {
 	w := &t.Wires
-	n := &fetch.Network{BlockBytes: w.BlockBytes, Extra: w.ResumeBlocks, HangEndMs: t.hangEndMs, Arrived: t.alreadyArrived}
-	n.Routes[tier.Host] = fetch.Route{GBps: w.HostGBps, Holds: fetch.Pinned}
-	n.Routes[tier.Remote] = fetch.Route{GBps: w.RemoteGBps, LatencyMs: w.RemoteLatMs, Holds: t.stillHolds}
+	network := &fetch.Network{BlockBytes: w.BlockBytes, Extra: w.ResumeBlocks, HangEndMs: t.hangEndMs, Arrived: t.alreadyArrived}
+	network.Routes[tier.Host] = fetch.Route{GBps: w.HostGBps, Holds: fetch.Pinned}
+	network.Routes[tier.Remote] = fetch.Route{GBps: w.RemoteGBps, LatencyMs: w.RemoteLatMs, Holds: t.stillHolds}
 	if t.stores != nil {
-		n.Routes[tier.Store] = t.storeRoute()
+		network.Routes[tier.Store] = t.storeRoute()
 	}
-	if started != nil {
-		n.Started = func(m *fetch.Move) {
-			started(&Transfer{
+	if onStart != nil {
+		network.Started = func(m *fetch.Move) {
+			onStart(&Transfer{
 				Row: m.Load.Row, Instance: m.Load.Target, Source: m.Source, Moved: m.Moved,
 				AskedMs: m.AskedMs, StartMs: m.StartMs, EndMs: m.EndMs,
 			})
 		}
 	}
-	n.Grow(targets)
-	return n
+	network.Grow(targets)
+	return network
 }

@@ -23,8 +23,8 @@ func (s idSet) remove(i int) {
 	}
 }
 
-// from returns the first member that is at least i, or −1. A loop over it also sees the higher ids that the loop adds.
-func (s idSet) from(i int) int {
+// firstFrom returns the first member that is at least i, or −1. A loop over it also sees the higher ids that the loop adds.
+func (s idSet) firstFrom(i int) int {
 	mask := ^uint64(0) << (i & 63) // hides the ids below i in the first word
 	for word := i >> 6; word < len(s); word++ {
 		if members := s[word] & mask; members != 0 {
@@ -79,8 +79,8 @@ func (a *timeTree) grow(i int) {
 	}
 }
 
-// collect adds the instances whose time is at most ms to a set.
-func (a timeTree) collect(ms float64, into *idSet) {
+// collectDue adds the instances whose time is at most ms to a set.
+func (a timeTree) collectDue(ms float64, into *idSet) {
 	if a.earliest() <= ms {
 		a.collectBelow(1, ms, into)
 	}
@@ -100,25 +100,25 @@ func (a timeTree) collectBelow(n int, ms float64, into *idSet) {
 // staleTracker tells a cache of readings which instances it must read again: those that were changed from outside, and
 // those whose last reading has expired.
 type staleTracker struct {
-	changed idSet
-	untilMs timeTree // by instance: when its last reading expires
+	changedIDs idSet
+	untilMs    timeTree // by instance: when its last reading expires
 }
 
-// update calls look for each stale instance, in the order of their ids. look returns until when its reading holds.
-func (w *staleTracker) update(nowMs float64, look func(i int) (untilMs float64)) {
-	w.untilMs.collect(nowMs, &w.changed)
-	for i := w.changed.from(0); i >= 0; i = w.changed.from(i + 1) {
-		w.markFresh(i, look(i))
+// refreshStale calls look for each stale instance, in the order of their ids. look returns until when its reading holds.
+func (w *staleTracker) refreshStale(nowMs float64, read func(i int) (untilMs float64)) {
+	w.untilMs.collectDue(nowMs, &w.changedIDs)
+	for i := w.changedIDs.firstFrom(0); i >= 0; i = w.changedIDs.firstFrom(i + 1) {
+		w.markFresh(i, read(i))
 	}
 }
 
 // markFresh records a look at an instance.
 func (w *staleTracker) markFresh(i int, untilMs float64) {
 	w.untilMs.set(i, untilMs)
-	w.changed.remove(i)
+	w.changedIDs.remove(i)
 }
 
 // isFresh reports whether the last look at an instance still holds.
 func (w *staleTracker) isFresh(i int, nowMs float64) bool {
-	return !w.changed.has(i) && nowMs < w.untilMs.at(i)
+	return !w.changedIDs.has(i) && nowMs < w.untilMs.at(i)
 }

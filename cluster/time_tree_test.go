@@ -17,14 +17,14 @@ func TestATimeTreeFindsTheInstancesThatAreDue(t *testing.T) {
 			a.set(i, ms)
 			plain[i] = ms
 			var due idSet
-			a.collect(2, &due)
+			a.collectDue(2, &due)
 			next := -1
 			for i, ms := range slices.Backward(plain) {
 				if ms <= 2 {
 					next = i
 				}
-				if due.from(i) != next || a.at(i) != ms {
-					t.Fatalf("instance %d is at %v and the next due one is %d; want %v and %d", i, a.at(i), due.from(i), ms, next)
+				if due.firstFrom(i) != next || a.at(i) != ms {
+					t.Fatalf("instance %d is at %v and the next due one is %d; want %v and %d", i, a.at(i), due.firstFrom(i), ms, next)
 				}
 			}
 			if a.earliest() != slices.Min(plain) {

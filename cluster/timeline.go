@@ -12,16 +12,16 @@ import (
 // Passes [0, completed) have had their results applied, and [completed, scheduled) are in flight. They run
 // back to back, so pass i + depth is scheduled when pass i ends, unless the engine has nothing to do.
 type timeline struct {
-	nowMs float64 // time of the last event
-	due   bool    // the scheduler must run at nowMs
+	nowMs        float64 // time of the last event
+	schedulerDue bool    // the scheduler must run at nowMs
 
-	depth           int // the most passes in flight
-	scheduled       int
-	completed       int
+	maxInFlight     int // the most passes in flight
+	numScheduled    int
+	numCompleted    int
 	afterLastSingle int             // the pass after the last one that was added singly; later ones are stretches
-	log             metrics.PassLog // the end of each scheduled pass
+	passLog         metrics.PassLog // the end of each scheduled pass
 	endMs           float64         // end of the last scheduled pass
-	stages          *pipeline       // pipeline parallelism; nil if passes do not overlap
+	pipeline        *pipeline       // pipeline parallelism; nil if passes do not overlap
 
 	passOverheadMs float64 // CPU time that is added to each pass
 	slowdown       float64 // the factor by which a fault lengthens passes; 0: none
@@ -32,24 +32,24 @@ type timeline struct {
 }
 
 func newTimeline(e *Equipment) timeline {
-	t := timeline{nowMs: math.Inf(-1), depth: e.Rank.Depth(), passOverheadMs: e.HostMs}
-	if e.Stages > 1 && t.depth > 1 { // passes overlap only if several can be in flight
-		t.stages = &pipeline{make([]float64, e.Stages)}
+	t := timeline{nowMs: math.Inf(-1), maxInFlight: e.Rank.Depth(), passOverheadMs: e.HostMs}
+	if e.Stages > 1 && t.maxInFlight > 1 { // passes overlap only if several can be in flight
+		t.pipeline = &pipeline{make([]float64, e.Stages)}
 	}
 	return t
 }
 
 // inFlight counts the passes that are scheduled and not complete.
-func (t *timeline) inFlight() int { return t.scheduled - t.completed }
+func (t *timeline) inFlight() int { return t.numScheduled - t.numCompleted }
 
 // full reports whether no pass can be scheduled before the oldest one ends.
-func (t *timeline) full() bool { return t.inFlight() >= t.depth }
+func (t *timeline) full() bool { return t.inFlight() >= t.maxInFlight }
 
 // oldestEndMs returns when the oldest pass in flight ends. There must be one.
-func (t *timeline) oldestEndMs() float64 { return t.log.End(t.completed) }
+func (t *timeline) oldestEndMs() float64 { return t.passLog.End(t.numCompleted) }
 
 // scheduledAtMs returns when a pass is scheduled if the timeline stays full.
-func (t *timeline) scheduledAtMs(pass int) float64 { return t.log.End(pass - t.depth) }
+func (t *timeline) scheduledAtMs(pass int) float64 { return t.passLog.End(pass - t.maxInFlight) }
 
 // zeroLengthPass reports whether the oldest pass in flight has zero length. Such a pass ends in the instant's next
 // round and not at once, and other instances can observe the difference.
@@ -58,23 +58,23 @@ func (t *timeline) zeroLengthPass() bool { return t.inFlight() > 0 && t.oldestEn
 // betweenPasses reports whether the instance is idle, or has completed a pass at nowMs and not yet
 // scheduled the next.
 func (t *timeline) betweenPasses(nowMs float64) bool {
-	return t.inFlight() == 0 || t.due && t.nowMs == nowMs
+	return t.inFlight() == 0 || t.schedulerDue && t.nowMs == nowMs
 }
 
-// wake makes the scheduler run at nowMs unless a pass is in flight.
-func (t *timeline) wake(nowMs float64) {
+// wakeScheduler makes the scheduler run at nowMs unless a pass is in flight.
+func (t *timeline) wakeScheduler(nowMs float64) {
 	if t.inFlight() == 0 {
 		t.nowMs = nowMs
-		t.due = true
+		t.schedulerDue = true
 	}
 }
 
 // nextStartMs returns when a pass that is scheduled now starts: at once, or after the passes in flight.
 func (t *timeline) nextStartMs() float64 { return max(t.nowMs, t.endMs, t.hangEndMs) }
 
-// occupy returns the start of the passes that are about to be added, like nextStartMs. If the GPUs have been idle
+// markBusy returns the start of the passes that are about to be added, like nextStartMs. If the GPUs have been idle
 // before that start, it also closes the last busy period and begins a new one.
-func (t *timeline) occupy() (startMs float64) {
+func (t *timeline) markBusy() (startMs float64) {
 	if atMs := max(t.nowMs, t.hangEndMs); atMs > t.endMs {
 		t.busyMs += t.endMs - t.busyFromMs
 		t.busyFromMs = atMs
@@ -87,23 +87,23 @@ func (t *timeline) occupy() (startMs float64) {
 // also got one in the previous pass, from which the log derives inter-token latencies.
 func (t *timeline) addPass(cost latency.Duration, continued int) (startMs float64) {
 	lastMs := t.endMs
-	startMs = t.occupy()
-	if t.stages == nil {
+	startMs = t.markBusy()
+	if t.pipeline == nil {
 		t.endMs = t.passEndMs(startMs, cost)
 	} else { // passes overlap in a pipeline, but startMs shows each as starting no earlier than the end of the last
-		t.endMs = t.stages.add(max(t.nowMs, t.hangEndMs), t.passEndMs(0, cost), lastMs)
+		t.endMs = t.pipeline.add(max(t.nowMs, t.hangEndMs), t.passEndMs(0, cost), lastMs)
 	}
-	t.log.Append(t.endMs, int32(continued))
-	t.scheduled++
-	t.afterLastSingle = t.scheduled
+	t.passLog.Append(t.endMs, int32(continued))
+	t.numScheduled++
+	t.afterLastSingle = t.numScheduled
 	return startMs
 }
 
 // addStretch appends planned passes, after a call of occupy. More than depth passes may then be in flight,
 // and the caller must complete the surplus.
 func (t *timeline) addStretch(ends []float64, continued int) {
-	t.log.Extend(ends, int32(continued))
-	t.scheduled += len(ends)
+	t.passLog.Extend(ends, int32(continued))
+	t.numScheduled += len(ends)
 	t.endMs = ends[len(ends)-1]
 }
 
@@ -139,7 +139,7 @@ func (t *timeline) toEndTimes(startMs float64, passes []float64) {
 func (t *timeline) hang(nowMs, ms float64) {
 	t.hangEndMs = nowMs + ms
 	if t.inFlight() > 0 {
-		t.log.Delay(t.completed, ms)
+		t.passLog.Delay(t.numCompleted, ms)
 		t.endMs += ms
 	}
 }
@@ -164,11 +164,11 @@ func (t *timeline) busyUntil(nowMs float64) float64 {
 type busyMeter struct{ atMs, busyMs float64 }
 
 // read returns the busy share of the time since the last reading.
-func (m *busyMeter) read(t *timeline, nowMs float64) (share float64) {
+func (m *busyMeter) read(t *timeline, nowMs float64) (fraction float64) {
 	busyMs := t.busyUntil(nowMs)
 	if nowMs > m.atMs {
-		share = min(max(0, (busyMs-m.busyMs)/(nowMs-m.atMs)), 1)
+		fraction = min(max(0, (busyMs-m.busyMs)/(nowMs-m.atMs)), 1)
 	}
 	*m = busyMeter{nowMs, busyMs}
-	return share
+	return fraction
 }

@@ -23,13 +23,13 @@ func (u *delayedRequest) compare(o *delayedRequest) int {
 	return cmp.Or(cmp.Compare(u.dueMs, o.dueMs), cmp.Compare(u.request.Row, o.request.Row))
 }
 
-func (o *transitQueue) push(u delayedRequest) {
-	q := append(*o, u)
+func (o *transitQueue) push(delayed delayedRequest) {
+	q := append(*o, delayed)
 	i := len(q) - 1
-	for ; i > 0 && u.compare(&q[(i-1)/2]) < 0; i = (i - 1) / 2 {
+	for ; i > 0 && delayed.compare(&q[(i-1)/2]) < 0; i = (i - 1) / 2 {
 		q[i] = q[(i-1)/2]
 	}
-	q[i] = u
+	q[i] = delayed
 	*o = q
 }
 
@@ -53,19 +53,19 @@ func (o *transitQueue) pop() delayedRequest {
 	return first
 }
 
-func (o *transitQueue) remove(row int32) (u delayedRequest, ok bool) {
-	o.drop(func(d delayedRequest) bool {
+func (o *transitQueue) remove(row int32) (delayed delayedRequest, ok bool) {
+	o.removeFunc(func(d delayedRequest) bool {
 		if d.request.Row == row {
-			u = d
+			delayed = d
 			ok = true
 		}
 		return d.request.Row == row
 	})
-	return u, ok
+	return delayed, ok
 }
 
-// drop removes the matching requests.
-func (o *transitQueue) drop(matches func(delayedRequest) bool) {
+// removeFunc removes the matching requests.
+func (o *transitQueue) removeFunc(matches func(delayedRequest) bool) {
 	before := len(*o)
 	*o = slices.DeleteFunc(*o, matches)
 	if len(*o) < before { // a sorted list is a heap

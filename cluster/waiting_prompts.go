@@ -13,8 +13,8 @@ type waitingPrompt struct {
 
 // noteWaiting records that a request waits in the engine, if a scaling policy watches it.
 func (in *Instance) noteWaiting(row int32, p waitingPrompt) {
-	w := &in.waiting
-	if !in.life.hasScaler() {
+	w := &in.waitingPrompts
+	if !in.lifecycle.hasScaler() {
 		return
 	}
 	if w.byRow == nil {
@@ -22,16 +22,16 @@ func (in *Instance) noteWaiting(row int32, p waitingPrompt) {
 	}
 	w.remove(row)
 	w.byRow[row] = p
-	w.count(p, 1)
+	w.adjustSums(p, 1)
 }
 
 // remove does nothing for a request that does not wait.
 func (w *waitingPrompts) remove(row int32) {
-	w.count(w.byRow[row], -1)
+	w.adjustSums(w.byRow[row], -1)
 	delete(w.byRow, row)
 }
 
-func (w *waitingPrompts) count(p waitingPrompt, sign int64) {
+func (w *waitingPrompts) adjustSums(p waitingPrompt, sign int64) {
 	w.tokens += sign * int64(p.tokens)
 	if p.isReserved {
 		w.reservedTokens += sign * int64(p.tokens)

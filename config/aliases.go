@@ -8,14 +8,14 @@ import (
 
 // Aliases maps other names of keys to the keys: sla.tpot_ms, and under engine the names that vLLM
 // and SGLang use. The caller must not modify the result.
-func (*Config) Aliases() map[string]string { return aliases() }
+func (*Config) Aliases() map[string]string { return keysByAlias() }
 
-var aliases = sync.OnceValue(func() map[string]string {
-	all := map[string]string{"sla.tpot_ms": "sla.itl_ms"}
+var keysByAlias = sync.OnceValue(func() map[string]string {
+	aliases := map[string]string{"sla.tpot_ms": "sla.itl_ms"}
 	for name, key := range servercmd.Synonyms() {
 		if alias := "engine." + name; alias != key {
-			all[alias] = key
+			aliases[alias] = key
 		}
 	}
-	return all
+	return aliases
 })

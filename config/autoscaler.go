@@ -14,7 +14,7 @@ import (
 	"github.com/reprise-sim/reprise/latency/arch"
 )
 
-const scalingKey = "cluster.scaling.policy"
+const scalingPolicyKey = "cluster.scaling.policy"
 
 // poolRoles lists the roles that the pools of a script or a deployment can have. An aggregated pool has "".
 var poolRoles = []string{"", servercmd.Prefill, servercmd.Decode}
@@ -27,19 +27,19 @@ func (r *fleetReader) readAutoscaler(poolIndex int, autoscaler *manifest.Autosca
 	}
 
 	role := r.fleet.Pools[poolIndex].Role
-	policyKey := poolKey(role, scalingKey)
-	location := filepath.Base(r.where(autoscaler.At)) // results must not depend on the folder
+	policyKey := poolKey(role, scalingPolicyKey)
+	location := filepath.Base(r.locationOf(autoscaler.At)) // results must not depend on the folder
 	if obstacle := r.autoscalerObstacle(poolIndex, autoscaler); obstacle != nil {
-		r.note(policyKey, fixedFleetNote, location, obstacle, describeScaling)
+		r.addNote(policyKey, fixedFleetNote, location, obstacle, describeScalingAdvice)
 		return
 	}
 
 	// A later argument may still fix the pool's size. This note is shown only if the run ends up without an autoscaler.
-	remedy := followAutoscaler
+	remedy := followAutoscalerAdvice
 	if autoscaler.NeedsOverrides {
-		remedy = describeScaling
+		remedy = describeScalingAdvice
 	}
-	r.note(policyKey, "An autoscaler controls the number of servers (%s), but this run has a fixed number: %s.", location, remedy)
+	r.addNote(policyKey, "An autoscaler controls the number of servers (%s), but this run has a fixed number: %s.", location, remedy)
 
 	if r.configReplacesAutoscaler(role, autoscaler) {
 		return
@@ -47,10 +47,10 @@ func (r *fleetReader) readAutoscaler(poolIndex int, autoscaler *manifest.Autosca
 
 	r.sharesAutoscaler = autoscaler.IsPlanner
 	for _, setting := range autoscaler.Settings {
-		r.add(poolIndex, autoscaler.At, setting)
+		r.addSetting(poolIndex, autoscaler.At, setting)
 	}
 	if autoscaler.OlderVersion != "" {
-		r.remark("", "The image has Dynamo %s, but Reprise knows only the rules and defaults of the Planner of 1.6.1.",
+		r.addRoutineNote("", "The image has Dynamo %s, but Reprise knows only the rules and defaults of the Planner of 1.6.1.",
 			autoscaler.OlderVersion)
 	}
 }
@@ -61,7 +61,7 @@ func (r *fleetReader) autoscalerObstacle(poolIndex int, autoscaler *manifest.Aut
 	// must not, because [Config.settlePlanner] checks those ranks later.
 	var model *arch.Model
 	if autoscaler.IsPlanner {
-		model, _ = r.config.loader.Model(r.final.Latency.ModelName)
+		model, _ = r.config.loader.Model(r.finalConfig.Latency.ModelName)
 	}
 
 	translation, err := r.fleet.Pools[poolIndex].Translate(model)
@@ -75,13 +75,13 @@ func (r *fleetReader) autoscalerObstacle(poolIndex int, autoscaler *manifest.Aut
 // the deployment's autoscaler for a role.
 func (r *fleetReader) configReplacesAutoscaler(role string, autoscaler *manifest.Autoscaler) bool {
 	cluster := &r.config.Cluster
-	splitsAggregatedPool := role == "" && (cluster.Buckets != nil || cluster.paired())
+	splitsAggregatedPool := role == "" && (cluster.Buckets != nil || cluster.isDisaggregated())
 	if cluster.Scaling.Policy != fleet.None || splitsAggregatedPool {
 		return true
 	}
 
 	// One Planner sizes all pools, so a policy for any of them replaces it.
-	return autoscaler.IsPlanner && hasAutoscaler(r.config.pools(), scalingKey)
+	return autoscaler.IsPlanner && hasAutoscaler(r.config.pools(), scalingPolicyKey)
 }
 
 // fixedFleetNote takes an autoscaler's place in the files, the reason why it is not simulated, and a remedy.
@@ -90,10 +90,10 @@ const fixedFleetNote = "An autoscaler controls the number of servers (%s), but t
 // isAutoscalerNote reports whether the notes under a key are those of [fleetReader.readAutoscaler].
 func isAutoscalerNote(key string) bool { return strings.HasSuffix(key, ".scaling.policy") }
 
-// hasAutoscaler reports whether a pool to which policyKey applies has an autoscaler. [scalingKey] applies to all pools.
+// hasAutoscaler reports whether a pool to which policyKey applies has an autoscaler. [scalingPolicyKey] applies to all pools.
 func hasAutoscaler(pools []*pool, policyKey string) bool {
 	return slices.ContainsFunc(pools, func(p *pool) bool {
-		keyApplies := policyKey == scalingKey || policyKey == p.section()+".scaling.policy"
+		keyApplies := policyKey == scalingPolicyKey || policyKey == p.sectionKey()+".scaling.policy"
 		return keyApplies && p.Cluster.Scaling.Policy != fleet.None
 	})
 }
@@ -102,17 +102,17 @@ func hasAutoscaler(pools []*pool, policyKey string) bool {
 // assigned fixes the size of their pool or names another policy.
 func (s serverKeySync) dropOverriddenAutoscaler(assignedKey string) {
 	role, sizesPool := roleSizedBy(assignedKey)
-	if !sizesPool || s.command == nil || s.config.restatesPlanner() {
+	if !sizesPool || s.commandRecord == nil || s.config.restatesPlanner() {
 		return
 	}
 
 	// A key of the prefill or decode pool leaves the other pool's autoscaler alone, unless both share the Planner.
 	affectsAllPools := role == "" || s.config.Cluster.Scaling.Policy == "planner"
-	for _, key := range s.record().Keys {
+	for _, key := range s.effectiveRecord().Keys {
 		inAffectedPool := affectsAllPools || keys.Within(key, "cluster."+role)
 		if inAffectedPool && strings.Contains(key, ".scaling.") && key != assignedKey {
 			s.config.keyTracker.Forget(key)
-			s.config.reset(key)
+			s.config.resetValue(key)
 		}
 	}
 }
@@ -120,7 +120,7 @@ func (s serverKeySync) dropOverriddenAutoscaler(assignedKey string) {
 // roleSizedBy returns the role of the pool whose number of instances or scaling policy a key sets.
 func roleSizedBy(key string) (string, bool) {
 	for _, role := range poolRoles {
-		if key == poolKey(role, countKey) || key == poolKey(role, scalingKey) {
+		if key == poolKey(role, numInstancesKey) || key == poolKey(role, scalingPolicyKey) {
 			return role, true
 		}
 	}
@@ -129,12 +129,12 @@ func roleSizedBy(key string) (string, bool) {
 
 // dropAutoscalerNotes drops the notes on autoscalers if the section that a search has cleared is cluster.scaling.
 func (s serverKeySync) dropAutoscalerNotes(clearedSection string) {
-	if s.command == nil || clearedSection != "cluster.scaling" {
+	if s.commandRecord == nil || clearedSection != "cluster.scaling" {
 		return
 	}
 
 	// Other copies of the configuration share the command and its notes.
-	s.command = new(*s.command)
-	s.command.Notes = maps.Clone(s.command.Notes)
-	maps.DeleteFunc(s.command.Notes, func(key string, _ []string) bool { return isAutoscalerNote(key) })
+	s.commandRecord = new(*s.commandRecord)
+	s.commandRecord.Notes = maps.Clone(s.commandRecord.Notes)
+	maps.DeleteFunc(s.commandRecord.Notes, func(key string, _ []string) bool { return isAutoscalerNote(key) })
 }

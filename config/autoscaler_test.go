@@ -125,7 +125,7 @@ func TestAnAxisOfSizesTakesThePlaceOfTheAutoscaler(t *testing.T) {
 	if p, _ := readingOf(t, b, err, metrics.Caution); *p.Cluster.NumInstances != 2 {
 		t.Errorf("it starts with %d instances: want the autoscaler's minimum", *p.Cluster.NumInstances)
 	}
-	sized, err := b.With(keys.Assign("--vary", countKey, "3"))
+	sized, err := b.With(keys.Assign("--vary", numInstancesKey, "3"))
 	if p, cautions := readingOf(t, sized, err, metrics.Caution); p.Cluster.Scaling.Policy != fleet.None || cautions == "" {
 		t.Errorf("policy %s, cautions %q", p.Cluster.Scaling.Policy, cautions)
 	}
@@ -259,7 +259,7 @@ func TestAPoolWithoutASizeStartsAtItsMinimum(t *testing.T) {
 		if err != nil {
 			t.Fatal(name, err)
 		}
-		if got := p.pools()[0].size; got != c.want {
+		if got := p.pools()[0].numInstances; got != c.want {
 			t.Errorf("%s: it starts with %d instances, want %d", name, got, c.want)
 		}
 	}

@@ -19,11 +19,11 @@ import (
 
 // Base is a configuration as the user wrote it, from which a sweep derives its points. It need not be
 // valid by itself: its model may fit the GPU only at the sizes that are varied.
-type Base struct{ c *Config }
+type Base struct{ config *Config }
 
 // LoadBase reads a configuration without resolving it. It reports unknown keys and values of a wrong type.
 func LoadBase(s Sources) (*Base, error) {
-	c, err := read(s)
+	c, err := readSources(s)
 	if err != nil {
 		return nil, err
 	}
@@ -43,29 +43,29 @@ func ReadAxes(path string) ([]keys.Axis, error) {
 	return d.Axes()
 }
 
-func (b *Base) copy() *Base {
-	c := new(keys.Copy(*b.c))
-	c.keyTracker = b.c.keyTracker.Fork(c)
+func (b *Base) clone() *Base {
+	c := new(keys.Copy(*b.config))
+	c.keyTracker = b.config.keyTracker.Fork(c)
 	return &Base{c}
 }
 
 // With returns a copy of b with the assignments applied. It reports what [LoadBase] does.
 func (b *Base) With(set ...keys.Assignment) (*Base, error) {
-	next := b.copy()
-	c := next.c
+	next := b.clone()
+	c := next.config
 	for _, a := range set {
 		before := c.keyTracker
 		if a.File() != "" {
 			before = before.Fork(c)
 		}
 		path := c.keyTracker.Apply(a)
-		c.servers().yieldTo(path, true)
+		c.serverSync().yieldToKey(path, true)
 		if a.File() == "" {
 			continue
 		}
-		c.anchor(func(key string) string {
-			was, _ := before.Written(key)
-			if is, _ := c.keyTracker.Written(key); is != was {
+		c.anchorPaths(func(key string) string {
+			oldOrigin, _ := before.Written(key)
+			if newOrigin, _ := c.keyTracker.Written(key); newOrigin != oldOrigin {
 				return input.Dir(a.File())
 			}
 			return ""
@@ -77,63 +77,63 @@ func (b *Base) With(set ...keys.Assignment) (*Base, error) {
 
 // Without returns a copy of b in which the keys are not set.
 func (b *Base) Without(paths ...string) *Base {
-	next := b.copy()
+	next := b.clone()
 	for _, path := range paths {
-		next.c.keyTracker.Forget(path)
-		next.c.reset(path)
-		next.c.servers().dropAutoscalerNotes(path)
+		next.config.keyTracker.Forget(path)
+		next.config.resetValue(path)
+		next.config.serverSync().dropAutoscalerNotes(path)
 	}
 	return next
 }
 
 // WithoutTerms returns a copy of b in which a correction has only its factor.
 func (b *Base) WithoutTerms() *Base {
-	next := b.copy()
-	next.c.loader = &predict.Loader{FactorOnly: true}
+	next := b.clone()
+	next.config.loader = &predict.Loader{FactorOnly: true}
 	return next
 }
 
 // Written returns the values as they were written, with nothing derived. The caller must not modify them.
-func (b *Base) Written() *Config { return b.c }
+func (b *Base) Written() *Config { return b.config }
 
 // Loader returns what reads the GPUs and models for b and all that is derived from it.
-func (b *Base) Loader() *predict.Loader { return b.c.loader }
+func (b *Base) Loader() *predict.Loader { return b.config.loader }
 
 // NameOf returns the name of a key in a message: its flag if that set it, and otherwise the key.
-func (b *Base) NameOf(key string) string { return b.c.nameOf(key) }
+func (b *Base) NameOf(key string) string { return b.config.nameOf(key) }
 
 func (c *Config) nameOf(key string) string {
-	if o, _ := c.keyTracker.Written(key); o.Kind == keys.Flag && tunable.StandsFor(o.At, key) {
-		return o.At
+	if origin, _ := c.keyTracker.Written(key); origin.Kind == keys.Flag && tunable.StandsFor(origin.At, key) {
+		return origin.At
 	}
 	return key
 }
 
 // Mentions reports whether a key, or one below it, is set.
-func (b *Base) Mentions(key string) bool { return b.c.keyTracker.Mentions(key) }
+func (b *Base) Mentions(key string) bool { return b.config.keyTracker.Mentions(key) }
 
 // Fixes reports whether the user chose a key. A server's command line only supplies defaults, and a
 // run.json also lists the keys that nobody chose.
 func (b *Base) Fixes(key string) bool {
-	c := b.c
-	if !b.Mentions(key) || c.ofServer(key) {
+	c := b.config
+	if !b.Mentions(key) || c.isFromServer(key) {
 		return false
 	}
 	within := func(other string) bool { return keys.Within(other, key) }
-	return c.earlier == nil || slices.ContainsFunc(slices.Concat(c.keyTracker.Overrides(), keys.Diff(new(Defaults()), c)), within)
+	return c.storedRun == nil || slices.ContainsFunc(slices.Concat(c.keyTracker.Overrides(), keys.Diff(new(Defaults()), c)), within)
 }
 
 // Given lists the keys to which the user gave another value than the default, in arguments and in a
 // file. A list stands for its items. What a server's command line sets is not among them.
 func (b *Base) Given() (inArguments, inFile []string) {
-	changed := keys.Diff(new(Defaults()), b.c)
+	changed := keys.Diff(new(Defaults()), b.config)
 	for _, l := range b.Leaves() {
 		key := listItem.ReplaceAllString(l.Path, "")
-		o, _ := b.c.keyTracker.Written(l.Path)
+		origin, _ := b.config.keyTracker.Written(l.Path)
 		isChanged := slices.ContainsFunc(changed, func(other string) bool { return keys.Within(key, other) || keys.Within(other, key) })
 		switch {
-		case !isChanged, b.c.ofServer(l.Path), o.Kind == keys.Server, o.Kind == keys.Varied, o.Kind == keys.Code:
-		case o.Kind != keys.File:
+		case !isChanged, b.config.isFromServer(l.Path), origin.Kind == keys.Server, origin.Kind == keys.Varied, origin.Kind == keys.Code:
+		case origin.Kind != keys.File:
 			inArguments = append(inArguments, key)
 		default:
 			inFile = append(inFile, key)
@@ -147,32 +147,32 @@ var listItem = regexp.MustCompile(`\.\d+(\..*)?$`)
 
 // Changes lists the keys that [Base.With] has set since b was made from an earlier one, with their values.
 func (b *Base) Changes(earlier *Base) []keys.Leaf {
-	return slices.DeleteFunc(b.c.keyTracker.Leaves(), func(l keys.Leaf) bool {
-		is, _ := b.c.keyTracker.Written(l.Path)
-		was, written := earlier.c.keyTracker.Written(l.Path)
-		return written && is == was
+	return slices.DeleteFunc(b.config.keyTracker.Leaves(), func(l keys.Leaf) bool {
+		newOrigin, _ := b.config.keyTracker.Written(l.Path)
+		oldOrigin, written := earlier.config.keyTracker.Written(l.Path)
+		return written && newOrigin == oldOrigin
 	})
 }
 
 // Leaves lists the keys that are set, with their values. It leaves out the defaults that a run.json lists.
 func (b *Base) Leaves() []keys.Leaf {
-	return slices.DeleteFunc(b.c.keyTracker.Leaves(), func(l keys.Leaf) bool {
-		unset, known := keys.Lookup(new(Defaults()), l.Path)
-		replacesFlag := slices.ContainsFunc(b.c.serverText.Overridden, func(key string) bool { return keys.Within(key, l.Path) })
+	return slices.DeleteFunc(b.config.keyTracker.Leaves(), func(l keys.Leaf) bool {
+		defaultValue, known := keys.Lookup(new(Defaults()), l.Path)
+		replacesFlag := slices.ContainsFunc(b.config.userServers.Overridden, func(key string) bool { return keys.Within(key, l.Path) })
 		replacesVersion := l.Path == deploy.AsyncKey &&
-			(support.IsSerial(b.c.serverText.Version, "") || support.IsSerial("", b.c.Latency.Engine))
-		if b.c.earlier == nil || !known || replacesFlag || replacesVersion || slices.Contains(derivable, l.Path) || b.c.isHostRate(l.Path) {
+			(support.IsSerial(b.config.userServers.Version, "") || support.IsSerial("", b.config.Latency.Engine))
+		if b.config.storedRun == nil || !known || replacesFlag || replacesVersion || slices.Contains(derivableKeys, l.Path) || b.config.isHostRate(l.Path) {
 			return false
 		}
-		value, _ := json.Marshal(unset.Interface())
+		value, _ := json.Marshal(defaultValue.Interface())
 		return string(value) == string(l.Value)
 	})
 }
 
 // YAML returns the configuration as a file in dir.
 func (b *Base) YAML(dir string) []byte {
-	moved := b.copy()
-	moved.c.relocate(dir)
+	moved := b.clone()
+	moved.config.relocatePaths(dir)
 	leaves := moved.Leaves()
 	for i := range leaves {
 		if leaves[i].Path == "sla.itl_ms" { // it bounds TPOT, and ITL means a single gap
@@ -184,37 +184,39 @@ func (b *Base) YAML(dir string) []byte {
 
 // OpenTrace opens the configured trace. It may record in b how the trace has to be read.
 func (b *Base) OpenTrace() (trace.Trace, error) {
-	c := b.c
+	c := b.config
 	if err := c.Trace.Validate(); err != nil {
-		return nil, c.located(invalid.In("trace", err))
+		return nil, c.locateErrors(invalid.In("trace", err))
 	}
 	before := c.Trace
 	t, err := c.openTrace()
 	for _, key := range keys.Diff(before, c.Trace) {
 		c.keyTracker.Mark("trace."+key, keys.Origin{})
 	}
-	return t, c.located(err)
+	return t, c.locateErrors(err)
 }
 
 // CheckSLA reports the invalid keys of the section sla, which must be there.
-func (b *Base) CheckSLA() error { return b.c.located(invalid.In("sla", b.c.SLA.Validate())) }
+func (b *Base) CheckSLA() error {
+	return b.config.locateErrors(invalid.In("sla", b.config.SLA.Validate()))
+}
 
 // Point is a resolved [Base].
 type Point struct{ *Config }
 
 // Resolve validates the configuration and derives its unset keys.
 func (b *Base) Resolve() (Point, error) {
-	c := b.copy().c
-	return Point{c}, c.resolveRead()
+	c := b.clone().config
+	return Point{c}, c.resolveAndReport()
 }
 
 // Explain gives an error of a run the keys at fault, and the places where they were set.
-func (p Point) Explain(err error) error { return p.explained(err) }
+func (p Point) Explain(err error) error { return p.explainRunError(err) }
 
 // Sections returns for each pool the section with its own keys, such as cluster or cluster.prefill.
 func (p Point) Sections() (sections []string) {
-	for _, one := range p.pools() {
-		sections = append(sections, one.section())
+	for _, p := range p.pools() {
+		sections = append(sections, p.sectionKey())
 	}
 	return sections
 }
@@ -224,7 +226,7 @@ func (p Point) Sections() (sections []string) {
 func (p Point) Identity(content func(path string) (string, error)) (text []byte, err error) {
 	c := keys.Copy(*p.Config)
 	c.Trace.Path = nil // the reader has the digest of the trace
-	for _, f := range c.files() {
+	for _, f := range c.filesToRead() {
 		*f.path, err = content(*f.path)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", f.key, err)
@@ -234,8 +236,8 @@ func (p Point) Identity(content func(path string) (string, error)) (text []byte,
 	if p.loader.FactorOnly {
 		identity = map[string]*Config{"without_terms": &c}
 	}
-	for _, one := range p.pools() {
-		if facts := one.deployment().Facts; !reflect.ValueOf(facts).IsZero() {
+	for _, p := range p.pools() {
+		if facts := p.deployment().Facts; !reflect.ValueOf(facts).IsZero() {
 			identity = []any{identity, facts}
 		}
 	}

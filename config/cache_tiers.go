@@ -27,10 +27,10 @@ func (c *Config) deriveHostRates() {
 	if !cache.Host() || len(pools) == 0 {
 		return
 	}
-	if !c.wrote(hostRateKey) {
+	if !c.isSet(hostRateKey) {
 		cache.L1GBps = cmp.Or(setting.Rate(pools[0].deployment().HostGBps()), cache.L1GBps)
 	}
-	if !c.wrote(storeRateKey) {
+	if !c.isSet(storeRateKey) {
 		cache.L1StoreGBps = setting.Rate(math.Inf(1))
 	}
 }
@@ -42,26 +42,26 @@ func (c *Config) keepHostRates(derived []string) {
 	switch cache := &c.Cluster.Cache; {
 	case !cache.Host() && cache.L1GBps == cluster.CacheDefaults().L1GBps: // it had no rate in use
 		c.keyTracker.Forget(hostRateKey)
-	case cache.Host() && derived != nil && !c.wrote(storeRateKey):
-		c.keyTracker.Mark(storeRateKey, c.earlier.origin())
+	case cache.Host() && derived != nil && !c.isSet(storeRateKey):
+		c.keyTracker.Mark(storeRateKey, c.storedRun.origin())
 	}
 }
 
 // resizeHostCache makes a host cache that the user's servers have for each GPU follow the GPUs of an instance,
 // after a key was assigned that may change them. Pools share one size, which is the prefill pool's.
-func (s serverKeySync) resizeHostCache(assigned string) {
-	sizes := []string{tunable.TensorParallel, tunable.DataParallel, tunable.PipelineParallel}
-	_, _, common := tunable.Split(assigned)
-	if s.fleet == nil || !slices.Contains(sizes, common) {
+func (s serverKeySync) resizeHostCache(assignedKey string) {
+	parallelKeys := []string{tunable.TensorParallel, tunable.DataParallel, tunable.PipelineParallel}
+	_, _, common := tunable.Split(assignedKey)
+	if s.fleet == nil || !slices.Contains(parallelKeys, common) {
 		return
 	}
-	if !s.config.wrote(tunable.HostGiB) || !s.config.ofServer(tunable.HostGiB) {
+	if !s.config.isSet(tunable.HostGiB) || !s.config.isFromServer(tunable.HostGiB) {
 		return
 	}
 	gib := s.fleet.Pools[0].Command().HostGiBPerGPU()
-	for _, key := range sizes {
-		if own := poolKey(servercmd.Prefill, key); s.config.keyTracker.Wrote(own) {
-			key = own
+	for _, key := range parallelKeys {
+		if prefillKey := poolKey(servercmd.Prefill, key); s.config.keyTracker.Wrote(prefillKey) {
+			key = prefillKey
 		}
 		if size, exists := keys.Lookup(s.config, key); exists {
 			gib *= float64(max(1, size.Int()))
@@ -87,34 +87,34 @@ type CacheTier struct {
 // CacheTiers returns the cache capacities of a resolved configuration and the KV bytes per token (0
 // without a model).
 func (c *Config) CacheTiers() (tiers []CacheTier, bytesPerToken float64) {
-	one := 0
-	device := 0
-	host := 0
-	store := 0
+	firstInstanceTokens := 0
+	l0Tokens := 0
+	tokensWithL1 := 0
+	tokensWithStore := 0
 	for _, p := range c.pools() {
-		if p.job == metrics.DecodePool { // only prefill looks up prefixes
+		if p.role == metrics.DecodePool { // only prefill looks up prefixes
 			continue
 		}
 		e := &p.deployment().Engine
-		own := e.Layout.Tokens(e.NumGPUBlocks*e.DPSize, e.BlockSize)
-		below := p.hostBlocks() * e.DPSize * e.BlockSize
+		gpuTokens := e.Layout.Tokens(e.NumGPUBlocks*e.DPSize, e.BlockSize)
+		hostTokens := p.hostBlocks() * e.DPSize * e.BlockSize
 		if c.Cluster.Cache.WritesBack() {
-			below += own
+			hostTokens += gpuTokens
 		}
-		one = cmp.Or(one, own)
-		device += p.size * own
-		host += p.size * max(own, below)
-		store += max(p.size*max(own, below), p.storeTokens())
+		firstInstanceTokens = cmp.Or(firstInstanceTokens, gpuTokens)
+		l0Tokens += p.numInstances * gpuTokens
+		tokensWithL1 += p.numInstances * max(gpuTokens, hostTokens)
+		tokensWithStore += max(p.numInstances*max(gpuTokens, hostTokens), p.storeTokens())
 		if e.KVCacheBytesPerToken != nil {
 			bytesPerToken = cmp.Or(bytesPerToken, *e.KVCacheBytesPerToken)
 		}
 	}
-	tiers = []CacheTier{{"L0 of one instance", one}, {"L0 of all instances", device}}
+	tiers = []CacheTier{{"L0 of one instance", firstInstanceTokens}, {"L0 of all instances", l0Tokens}}
 	if c.Cluster.Cache.Host() {
-		tiers = append(tiers, CacheTier{"with L1", host})
+		tiers = append(tiers, CacheTier{"with L1", tokensWithL1})
 	}
 	if c.Cluster.Cache.Store.On() {
-		tiers = append(tiers, CacheTier{"with the store", store})
+		tiers = append(tiers, CacheTier{"with the store", tokensWithStore})
 	}
 	return tiers, bytesPerToken
 }
@@ -139,8 +139,8 @@ func (p *pool) storeTokens() int {
 	if !s.On() {
 		return 0
 	}
-	own, perInstance := run.StoreBlocks(p.deployment(), s)
-	stores := math.Ceil(float64(p.size) / float64(*cmp.Or(s.SharedBy, &p.size)))
-	blocks := float64(stores*own) + float64(float64(p.size)*perInstance)
+	baseBlocks, perInstance := run.StoreBlocks(p.deployment(), s)
+	stores := math.Ceil(float64(p.numInstances) / float64(*cmp.Or(s.SharedBy, &p.numInstances)))
+	blocks := float64(stores*baseBlocks) + float64(float64(p.numInstances)*perInstance)
 	return int(min(blocks*float64(p.deployment().Engine.BlockSize), 1<<53))
 }

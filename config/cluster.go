@@ -42,7 +42,7 @@ const soleBucket = "default"
 
 func clusterDefaults() Cluster {
 	return Cluster{
-		Topology: aggregated, Transfer: cluster.TransferDefaults(), Router: routing.Defaults(), GlobalRouter: routing.GlobalDefaults(),
+		Topology: topologyAggregated, Transfer: cluster.TransferDefaults(), Router: routing.Defaults(), GlobalRouter: routing.GlobalDefaults(),
 		MetaStore: cluster.MetaStoreDefaults(), Cache: cluster.CacheDefaults(), OnUnroutable: unroutableRefuse,
 		Scaling: Scaling{Policy: fleet.None, Settings: fleet.Defaults()},
 	}
@@ -62,7 +62,7 @@ func (c *Cluster) resolve() error {
 		// The caller reports this conflict, because it knows where both keys were set.
 	case c.Buckets != nil:
 		p.Add(cluster.CheckBuckets(c.Buckets))
-	case c.paired():
+	case c.isDisaggregated():
 	case c.NumInstances == nil:
 		one := 1
 		c.NumInstances = &one
@@ -79,31 +79,31 @@ func (c *Cluster) resolve() error {
 
 // checkCluster reports settings that conflict with the cluster. derived says whether the engines have their
 // derived values.
-func (c *Config) checkCluster(derived bool) error {
+func (c *Config) checkCluster(enginesResolved bool) error {
 	var p setting.Problems
 	p.Add(c.checkFleet())
-	if k := &c.Cluster; k.Buckets != nil && k.NumInstances != nil {
+	if clusterCfg := &c.Cluster; clusterCfg.Buckets != nil && clusterCfg.NumInstances != nil {
 		conflict := usererr.Conflict(usererr.This, usererr.Key("cluster.buckets")).
 			Remedy("Remove %s, and set num_instances in each bucket instead, as in %s",
-				usererr.This, usererr.Key("cluster.buckets.0.num_instances").To(*k.NumInstances))
-		p.Add(invalid.Setting(countKey, *k.NumInstances, conflict))
+				usererr.This, usererr.Key("cluster.buckets.0.num_instances").To(*clusterCfg.NumInstances))
+		p.Add(invalid.Setting(numInstancesKey, *clusterCfg.NumInstances, conflict))
 	}
 	c.resolveTopology(&p)
 	errs, pools := []error{p.Err()}, c.pools()
 	for i, pool := range pools {
-		errs = append(errs, pool.checkTiers(derived), pool.rename(pool.deployment().CheckDCP(run.Use(pool.job, &c.Cluster.Cache))))
-		if slices.ContainsFunc(pool.layers, func(l layer) bool { return l.Router != nil }) {
-			errs = append(errs, pool.rename(invalid.In("cluster.router", pool.Cluster.Router.Validate())))
+		errs = append(errs, pool.checkTiers(enginesResolved), pool.renameErrorKeys(pool.deployment().CheckDCP(run.Use(pool.role, &c.Cluster.Cache))))
+		if slices.ContainsFunc(pool.layers, func(l overrideLayer) bool { return l.Router != nil }) {
+			errs = append(errs, pool.renameErrorKeys(invalid.In("cluster.router", pool.Cluster.Router.Validate())))
 		}
-		if pool.job == metrics.DecodePool {
+		if pool.role == metrics.DecodePool {
 			errs = append(errs, checkPair(pools[i-1], pool))
 		}
 	}
-	return distinct(errs)
+	return joinDistinct(errs)
 }
 
 // checkTiers reports cache tiers that the engine's settings rule out.
-func (p *pool) checkTiers(derived bool) error {
+func (p *pool) checkTiers(enginesResolved bool) error {
 	const holdsBlock = "0 or large enough for one KV block"
 	var problems setting.Problems
 	cache := &p.Cluster.Cache
@@ -117,9 +117,9 @@ func (p *pool) checkTiers(derived bool) error {
 		problems.Check(p.hostBlocks() != 0, sizeKey, size, holdsBlock)
 	}
 	storeKey, storeSize := p.storeSize()
-	if cache.Store.On() && p.Engine.KVCacheBytesPerToken != nil && p.job != metrics.DecodePool {
-		own, perInstance := run.StoreBlocks(p.deployment(), cache.Store)
-		problems.Check(!(own+perInstance < 1), storeKey, storeSize, holdsBlock)
+	if cache.Store.On() && p.Engine.KVCacheBytesPerToken != nil && p.role != metrics.DecodePool {
+		baseBlocks, perInstance := run.StoreBlocks(p.deployment(), cache.Store)
+		problems.Check(!(baseBlocks+perInstance < 1), storeKey, storeSize, holdsBlock)
 	}
 	for _, tier := range []struct {
 		on    bool
@@ -127,13 +127,13 @@ func (p *pool) checkTiers(derived bool) error {
 		value any
 	}{
 		{cache.Host(), sizeKey, size},
-		{cache.Store.On() && p.job != metrics.DecodePool, storeKey, storeSize},
+		{cache.Store.On() && p.role != metrics.DecodePool, storeKey, storeSize},
 		{p.Cluster.Cache.Remote(), "cluster.cache.remote_gbps", float64(p.Cluster.Cache.RemoteGBps)},
 	} {
-		if tier.on && derived && p.Engine.KVCacheBytesPerToken == nil {
+		if tier.on && enginesResolved && p.Engine.KVCacheBytesPerToken == nil {
 			problems.Add(invalid.Setting(tier.field, tier.value, needsTokenBytes("the time to load a block depends on it")))
 		}
-		if tier.on && !p.Engine.EnablePrefixCaching && p.job != metrics.DecodePool {
+		if tier.on && !p.Engine.EnablePrefixCaching && p.role != metrics.DecodePool {
 			needs := usererr.Needs(usererr.This, "prefix caching").Because("a cache tier holds only prefixes").
 				Remedy("Use %s, or remove %s.", usererr.Key(p.keyOf("engine.enable_prefix_caching")).To(true), usererr.This)
 			problems.Add(invalid.Setting(tier.field, tier.value, needs))
@@ -142,8 +142,8 @@ func (p *pool) checkTiers(derived bool) error {
 	return problems.Err()
 }
 
-// ranges returns the buckets in id order. By default one bucket covers all lengths.
-func (c *Config) ranges() []routing.Bucket {
+// bucketRanges returns the buckets in id order. By default one bucket covers all lengths.
+func (c *Config) bucketRanges() []routing.Bucket {
 	if c.Cluster.Buckets == nil {
 		return []routing.Bucket{{Name: soleBucket, Max: routing.Unlimited}}
 	}
@@ -154,14 +154,14 @@ func (c *Config) ranges() []routing.Bucket {
 // checkFleet validates scaling settings, prices and inline faults. Files are read later, by Prepare.
 func (c *Config) checkFleet() error {
 	var p setting.Problems
-	price := func(key string, usd *float64) {
+	checkPrice := func(key string, usd *float64) {
 		if usd != nil {
 			p.Check(*usd >= 0 && *usd <= 1e9, key+".usd_per_gpu_hour", *usd, "from 0 to 1,000,000,000 US dollars per GPU-hour")
 		}
 	}
-	price("cluster", c.Cluster.USDPerGPUHour)
-	for _, l := range c.layers() {
-		price(l.key, l.USDPerGPUHour)
+	checkPrice("cluster", c.Cluster.USDPerGPUHour)
+	for _, l := range c.allLayers() {
+		checkPrice(l.key, l.USDPerGPUHour)
 	}
 	for i, f := range c.Cluster.Faults {
 		if f.Path == "" {
@@ -169,12 +169,12 @@ func (c *Config) checkFleet() error {
 		}
 	}
 	errs := []error{p.Err()}
-	for _, one := range c.pools() {
-		s := &one.Cluster.Scaling
-		errs = append(errs, one.rename(invalid.In("cluster.scaling", s.Validate(s.Policy))))
-		if one.isPlanned() {
-			errs = append(errs, one.checkPlanned(c.pools()))
+	for _, pool := range c.pools() {
+		s := &pool.Cluster.Scaling
+		errs = append(errs, pool.renameErrorKeys(invalid.In("cluster.scaling", s.Validate(s.Policy))))
+		if pool.usesPlanner() {
+			errs = append(errs, pool.checkPlanner(c.pools()))
 		}
 	}
-	return distinct(errs)
+	return joinDistinct(errs)
 }

@@ -32,15 +32,15 @@ const (
 	deploymentFlag = "--deployment"
 )
 
-// serverText is what is known of the user's servers besides their keys, and the number of GPUs that the user
+// userServers is what is known of the user's servers besides their keys, and the number of GPUs that the user
 // has for them.
-type serverText struct {
-	command    *rundir.ServerCommand // nil unless keys came from a description of servers
-	name       string                // of the input with their commands
-	origin     keys.Kind             // likewise: Server, File for a run.json, or Described
-	gpus       int                   // see [Sources].GPUs
-	fleet      *fleetcmd.Fleet       // their commands, or nil
-	deployment *manifest.Deployment  // the files of that fleet, or nil
+type userServers struct {
+	commandRecord *rundir.ServerCommand // nil unless keys came from a description of servers
+	sourceName    string                // of the input with their commands
+	sourceKind    keys.Kind             // likewise: Server, File for a run.json, or Described
+	ownedGPUs     int                   // see [Sources].GPUs
+	fleet         *fleetcmd.Fleet       // their commands, or nil
+	deployment    *manifest.Deployment  // the files of that fleet, or nil
 	serverFacts
 }
 
@@ -55,8 +55,8 @@ type serverFacts struct {
 	AdviceByNote map[string]advice.Advice `json:"advice,omitempty"`
 }
 
-// wordNote returns the text of a note, and remembers the advice among its arguments.
-func (f *serverFacts) wordNote(format string, args ...any) string {
+// formatNote returns the text of a note, and remembers the advice among its arguments.
+func (f *serverFacts) formatNote(format string, args ...any) string {
 	note := fmt.Sprintf(format, args...)
 	if noteAdvice := advice.Among(args...); noteAdvice.Text != "" {
 		adviceByNote := map[string]advice.Advice{note: noteAdvice}
@@ -72,12 +72,12 @@ type storedServers struct {
 	Fleet *fleetcmd.Fleet `json:"fleet,omitempty"`
 }
 
-// stored returns what a file keeps of the servers, or nil.
-func (s serverKeySync) stored() *rundir.ServerCommand {
-	record := s.record()
+// recordToStore returns what a file keeps of the servers, or nil.
+func (s serverKeySync) recordToStore() *rundir.ServerCommand {
+	record := s.effectiveRecord()
 	if record != nil && s.Engine != "" {
 		facts := s.serverFacts
-		facts.Overridden = sortedSet(slices.Concat(facts.Overridden, lists.Filter(s.command.Keys, s.isOverridden)))
+		facts.Overridden = sortedSet(slices.Concat(facts.Overridden, lists.Filter(s.commandRecord.Keys, s.isOverridden)))
 
 		notes := slices.Concat(slices.Collect(maps.Values(record.Notes))...)
 		facts.AdviceByNote = maps.Clone(facts.AdviceByNote)
@@ -88,15 +88,15 @@ func (s serverKeySync) stored() *rundir.ServerCommand {
 	return record
 }
 
-// restore is the inverse of [serverKeySync.stored].
-func (t *serverText) restore(record *rundir.ServerCommand) (err error) {
+// restore is the inverse of [serverKeySync.recordToStore].
+func (s *userServers) restore(record *rundir.ServerCommand) (err error) {
 	var stored storedServers
 	if record != nil && record.Servers != nil {
 		err = jsonfield.UnmarshalText(record.Servers, &stored)
 	}
-	t.command = record
-	t.fleet = stored.Fleet
-	t.serverFacts = stored.serverFacts
+	s.commandRecord = record
+	s.fleet = stored.Fleet
+	s.serverFacts = stored.serverFacts
 	return err
 }
 
@@ -104,67 +104,67 @@ func (t *serverText) restore(record *rundir.ServerCommand) (err error) {
 // that their text stands for, takes them back when an argument overrides them, and reports where the
 // run differs from that text.
 type serverKeySync struct {
-	*serverText
+	*userServers
 	config *Config
 }
 
-func (c *Config) servers() serverKeySync { return serverKeySync{&c.serverText, c} }
+func (c *Config) serverSync() serverKeySync { return serverKeySync{&c.userServers, c} }
 
 // ServedName returns the name under which the server of [Base.Fleet] offers its model, or "".
 func (c *Config) ServedName() string {
-	if c.serverText.fleet == nil {
+	if c.userServers.fleet == nil {
 		return ""
 	}
-	return c.serverText.fleet.Pools[0].Command().ServedName()
+	return c.userServers.fleet.Pools[0].Command().ServedName()
 }
 
 // Fleet returns the commands of the user's servers, from whichever input has them, or nil.
-func (b *Base) Fleet() *fleetcmd.Fleet { return b.c.serverText.fleet }
+func (b *Base) Fleet() *fleetcmd.Fleet { return b.config.userServers.fleet }
 
-// apply sets the keys that a server's command line or a deployment stands for. It runs before
+// applySources sets the keys that a server's command line or a deployment stands for. It runs before
 // the other arguments, which override it.
-func (s serverKeySync) apply(given *Sources) error {
-	switch deployed := len(given.Deployments) > 0; {
-	case deployed && given.ServerCommand != "":
+func (s serverKeySync) applySources(sources *Sources) error {
+	switch deployed := len(sources.Deployments) > 0; {
+	case deployed && sources.ServerCommand != "":
 		return usererr.New("%s cannot be used with %s", deploymentFlag, commandFlag).Because("both describe the servers").
 			Remedy("Remove one of them.")
 	case deployed:
-		return s.applyDeployment(given)
-	case given.Workload != "":
+		return s.applyDeployment(sources)
+	case sources.Workload != "":
 		return usererr.Needs("--workload", deploymentFlag).Because("it names one of the servers in that file").
 			Remedy("Add that file, or remove --workload.").
 			Advise("", "Give a manifest as %s FILE. A trace file needs no flag.", deploymentFlag)
-	case given.ServerCommand == "":
+	case sources.ServerCommand == "":
 		return nil
 	}
-	return afterFlag(commandFlag, s.applyCommand(given))
+	return prefixWithFlag(commandFlag, s.applyCommand(sources))
 }
 
-// afterFlag puts a flag before an error, unless that is nil. An error that begins with FILE:LINE needs none.
-func afterFlag(flag string, err error) error {
+// prefixWithFlag puts a flag before an error, unless that is nil. An error that begins with FILE:LINE needs none.
+func prefixWithFlag(flag string, err error) error {
 	if err == nil {
 		return nil
 	}
 	return fmt.Errorf("%s: %w", flag, err)
 }
 
-func (s serverKeySync) applyCommand(given *Sources) error {
-	fleet, err := fleetcmd.ParseFleet(given.ServerCommand, readFile)
+func (s serverKeySync) applyCommand(sources *Sources) error {
+	fleet, err := fleetcmd.ParseFleet(sources.ServerCommand, readFile)
 	if err != nil {
 		return err
 	}
-	return s.newFleetReader(given, commandFlag, fleet).apply()
+	return s.newFleetReader(sources, commandFlag, fleet).applyKeys()
 }
 
 func sortedSet(list []string) []string { return slices.Compact(slices.Sorted(slices.Values(list))) }
 
 // namesGPU reports whether any pool names a GPU, or a correction does.
 func (c *Config) namesGPU() bool {
-	return c.Latency.GPU != "" || c.corrected() || slices.ContainsFunc(c.pools(), func(p *pool) bool { return p.Latency.GPU != "" })
+	return c.Latency.GPU != "" || c.hasCorrection() || slices.ContainsFunc(c.pools(), func(p *pool) bool { return p.Latency.GPU != "" })
 }
 
-// takes reports whether the configuration has a use for a key from the command line of an engine.
-func (c *Config) takes(key, engine string) bool {
+// acceptsKey reports whether the configuration has a use for a key from the command line of an engine.
+func (c *Config) acceptsKey(key, engine string) bool {
 	section, name, _ := strings.Cut(key, ".")
 	name, _, _ = strings.Cut(name, ".")
 	switch {
@@ -182,36 +182,36 @@ func (c *Config) takes(key, engine string) bool {
 	if section != "latency" {
 		return true
 	}
-	return c.namesGPU() && (!c.wrote("latency.model") || c.loader.Takes(c.Latency, name))
+	return c.namesGPU() && (!c.isSet("latency.model") || c.loader.Takes(c.Latency, name))
 }
 
-// undo takes back the keys that the server command of an earlier run set, since a new
+// unsetCommandKeys takes back the keys that the server command of an earlier run set, since a new
 // command replaces it.
-func (s serverKeySync) undo() {
-	if s.command == nil {
+func (s serverKeySync) unsetCommandKeys() {
+	if s.commandRecord == nil {
 		return
 	}
-	for _, key := range s.command.Keys {
+	for _, key := range s.commandRecord.Keys {
 		for _, section := range []string{"engine.speculative", "cluster.prefill", "cluster.decode"} {
 			if keys.Within(key, section) {
 				key = section
 			}
 		}
 		s.config.keyTracker.Forget(key)
-		s.config.reset(key)
+		s.config.resetValue(key)
 	}
 	if e := s.config.Latency.Experts; e != nil && *e == (latency.Experts{}) {
 		s.config.Latency.Experts = nil
 	}
 }
 
-// record returns the server command for run.json, without the keys that other arguments have
+// effectiveRecord returns the server command for run.json, without the keys that other arguments have
 // overridden since, or nil.
-func (s serverKeySync) record() *rundir.ServerCommand {
-	if s.command == nil {
+func (s serverKeySync) effectiveRecord() *rundir.ServerCommand {
+	if s.commandRecord == nil {
 		return nil
 	}
-	record := *s.command
+	record := *s.commandRecord
 	record.Keys = slices.DeleteFunc(slices.Clone(record.Keys), s.isOverridden)
 	record.Notes = maps.Clone(record.Notes)
 	maps.DeleteFunc(record.Notes, func(key string, _ []string) bool {
@@ -222,73 +222,73 @@ func (s serverKeySync) record() *rundir.ServerCommand {
 
 func (s serverKeySync) isOverridden(key string) bool {
 	_, exists := keys.Lookup(s.config, key)
-	o, written := s.config.keyTracker.Written(key)
-	return !exists || written && !slices.Contains([]keys.Kind{keys.File, keys.Server, keys.Described}, o.Kind)
+	origin, written := s.config.keyTracker.Written(key)
+	return !exists || written && !slices.Contains([]keys.Kind{keys.File, keys.Server, keys.Described}, origin.Kind)
 }
 
-// yieldTo takes back or adjusts the servers' keys that an assigned key contradicts. With inPools, these include
+// yieldToKey takes back or adjusts the servers' keys that an assigned key contradicts. With includePools, these include
 // the values of single pools, so that the assignment reaches all.
-func (s serverKeySync) yieldTo(assigned string, inPools bool) {
-	if assigned == countKey && s.origin == keys.Described { // [Config.applyDescriptions] decides on the pools
+func (s serverKeySync) yieldToKey(assignedKey string, includePools bool) {
+	if assignedKey == numInstancesKey && s.sourceKind == keys.Described { // [Config.applyDescriptions] decides on the pools
 		return
 	}
 	for _, role := range poolRoles {
-		if key := poolKey(role, assigned); inPools && s.Engine != "" && key != assigned && s.config.wrote(key) && s.config.ofServer(key) {
+		if key := poolKey(role, assignedKey); includePools && s.Engine != "" && key != assignedKey && s.config.isSet(key) && s.config.isFromServer(key) {
 			s.config.keyTracker.Forget(key)
-			s.config.reset(key)
+			s.config.resetValue(key)
 		}
 	}
-	if assigned == tunable.Engine && s.Engine != "" && s.Engine != s.config.Engine.Backend {
-		for _, key := range s.record().Keys {
-			if !s.config.takes(inCommon(key), s.Engine) {
-				s.config.unset(key)
+	if assignedKey == tunable.Engine && s.Engine != "" && s.Engine != s.config.Engine.Backend {
+		for _, key := range s.effectiveRecord().Keys {
+			if !s.config.acceptsKey(toCommonKey(key), s.Engine) {
+				s.config.unsetKey(key)
 			}
 		}
 	}
-	if assigned == tunable.Model && inPools && s.origin != keys.Described && s.config.ofServer(checkpointKey) {
-		s.config.unset(checkpointKey)
+	if assignedKey == tunable.Model && includePools && s.sourceKind != keys.Described && s.config.isFromServer(checkpointBytesKey) {
+		s.config.unsetKey(checkpointBytesKey)
 	}
-	s.dropOverriddenAutoscaler(assigned)
-	s.resizeHostCache(assigned)
+	s.dropOverriddenAutoscaler(assignedKey)
+	s.resizeHostCache(assignedKey)
 }
 
 // blameUnreadFlags adds to a lack of memory all flags of the server command that the run does not model, since
 // any of them may save memory on the real server.
 func (s serverKeySync) blameUnreadFlags(err error) error {
-	if !lacksMemory(err) || s.command == nil {
+	if !lacksMemory(err) || s.commandRecord == nil {
 		return err
 	}
-	names := sortedSet(slices.Concat(s.command.Unmodelled, s.command.OfImages))
+	names := sortedSet(slices.Concat(s.commandRecord.Unmodelled, s.commandRecord.OfImages))
 	if len(names) == 0 {
 		return err
 	}
 	unreadFlags := strings.Join(names, ", ")
 	var p setting.Problems
 	for _, e := range setting.All(err) {
-		if short, ok := errors.AsType[*capacity.Shortage](e); ok {
+		if shortage, ok := errors.AsType[*capacity.Shortage](e); ok {
 			e.Wording = e.Message().Remedy("Check whether the real server needs less, because these flags are not modelled: %s.", unreadFlags)
 			// A search reports only the cause.
-			short.Text += "; the real server may need less, because these flags are not modelled: " + unreadFlags
+			shortage.Text += "; the real server may need less, because these flags are not modelled: " + unreadFlags
 		}
 		p.Add(e)
 	}
 	return p.Err()
 }
 
-// unmodelled lists the flags that set no key. Where only the value is unknown, it says which one runs instead.
-func (s serverKeySync) unmodelled(pools []*pool) []string {
-	names := slices.Clone(s.command.Unmodelled)
-	for _, written := range cmp.Or(s.fleet, &fleetcmd.Fleet{}).Pools {
-		command := written.Command()
-		own := max(0, slices.IndexFunc(pools, func(p *pool) bool { return p.job.String() == string(written.Role) }))
-		for i, flag := range s.command.Unmodelled {
+// unmodelledFlags lists the flags that set no key. Where only the value is unknown, it says which one runs instead.
+func (s serverKeySync) unmodelledFlags(pools []*pool) []string {
+	names := slices.Clone(s.commandRecord.Unmodelled)
+	for _, serverPool := range cmp.Or(s.fleet, &fleetcmd.Fleet{}).Pools {
+		command := serverPool.Command()
+		poolIndex := max(0, slices.IndexFunc(pools, func(p *pool) bool { return p.role.String() == string(serverPool.Role) }))
+		for i, flag := range s.commandRecord.Unmodelled {
 			name := strings.TrimPrefix(flag, "--")
 			choices := command.Choices(name)
 			if choices == nil {
 				continue
 			}
-			used, exists := keys.Lookup(pools[own].Config, servercmd.Key(command.Engine(), name))
-			names[i] = fmt.Sprintf("%s %.40q (it uses %s, and knows %s)", flag, command.Value(name), cmp.Or(when(exists, used.String()), "the default"), strings.Join(choices, ", "))
+			used, exists := keys.Lookup(pools[poolIndex].Config, servercmd.Key(command.Engine(), name))
+			names[i] = fmt.Sprintf("%s %.40q (it uses %s, and knows %s)", flag, command.Value(name), cmp.Or(textIf(exists, used.String()), "the default"), strings.Join(choices, ", "))
 		}
 	}
 	return names
@@ -296,68 +296,68 @@ func (s serverKeySync) unmodelled(pools []*pool) []string {
 
 // hasAdapters reports whether the servers run LoRA adapters: by vLLM's flag, by either of SGLang's, or by TensorRT-LLM's option.
 func (s serverKeySync) hasAdapters() bool {
-	return s.command != nil && slices.ContainsFunc(s.command.Unmodelled, func(name string) bool {
+	return s.commandRecord != nil && slices.ContainsFunc(s.commandRecord.Unmodelled, func(name string) bool {
 		return name == "--enable-lora" || name == "--lora-paths" || strings.Contains(name, "lora_config")
 	})
 }
 
 // findings returns the ways in which the run differs from the server command.
-func (s serverKeySync) findings(pools []*pool) (found metrics.Findings) {
-	if s.command == nil {
+func (s serverKeySync) findings(pools []*pool) (findings metrics.Findings) {
+	if s.commandRecord == nil {
 		return nil
 	}
-	unmodelled := s.unmodelled(pools)
+	unmodelled := s.unmodelledFlags(pools)
 	if i := slices.Index(unmodelled, "--no-enable-prefix-caching"); i >= 0 && s.config.Engine.EnablePrefixCaching {
 		unmodelled = slices.Delete(unmodelled, i, i+1)
-		found.Add("unmodelled_flag", "This run does not model --no-enable-prefix-caching beside a cache tier, and keeps prefixes in GPU memory too: expect the server to load those hits from the tier, which takes longer.")
+		findings.Add("unmodelled_flag", "This run does not model --no-enable-prefix-caching beside a cache tier, and keeps prefixes in GPU memory too: expect the server to load those hits from the tier, which takes longer.")
 	}
 	remedy := "check the figures against a replay on that server"
 	if s.hasAdapters() {
 		remedy = "expect that server to be slower, because published runs lose a third to a half of their throughput with LoRA adapters; reprise fit can measure its loss"
 	}
-	switch names, tuning := strings.Join(unmodelled, ", "), len(s.command.Tuning); {
+	switch names, tuning := strings.Join(unmodelled, ", "), len(s.commandRecord.Tuning); {
 	case names != "" && tuning > 0:
-		found.Add("unmodelled_flag", "This run does not model %s of the server command, nor %s of its kernels: %s.", names, human.Plural(tuning, "setting"), remedy)
+		findings.Add("unmodelled_flag", "This run does not model %s of the server command, nor %s of its kernels: %s.", names, human.Plural(tuning, "setting"), remedy)
 	case names != "":
-		found.Add("unmodelled_flag", "This run does not model %s of the server command: %s.", names, remedy)
+		findings.Add("unmodelled_flag", "This run does not model %s of the server command: %s.", names, remedy)
 	case tuning > 0:
-		found.Add("tuned_kernels", "The server command has %s of kernels, but this run assumes the default kernels: %s.", human.Plural(tuning, "setting"),
+		findings.Add("tuned_kernels", "The server command has %s of kernels, but this run assumes the default kernels: %s.", human.Plural(tuning, "setting"),
 			advice.On("", "correct the times with reprise fit --requests"))
 	}
-	if slices.Contains(s.command.Unmodelled, "--prefill-context-parallel-size") {
-		found.Add("unmodelled_flag", "vLLM's --prefill-context-parallel-size multiplies the GPUs of an instance, so this run's GPU count and cost are too low: multiply them by that size.")
+	if slices.Contains(s.commandRecord.Unmodelled, "--prefill-context-parallel-size") {
+		findings.Add("unmodelled_flag", "vLLM's --prefill-context-parallel-size multiplies the GPUs of an instance, so this run's GPU count and cost are too low: multiply them by that size.")
 	}
-	instances, targets := 0, 0
+	instances, maxTargets := 0, 0
 	for _, p := range pools {
-		instances += p.size
-		targets = max(targets, p.size*p.Engine.DPSize)
+		instances += p.numInstances
+		maxTargets = max(maxTargets, p.numInstances*p.Engine.DPSize)
 	}
-	found.Join(s.refusals(pools)...)
-	found.Join(s.kvEventFindings(pools)...)
-	notes := s.record().Notes
-	if targets < 2 { // no router has a choice
+	findings.Join(s.startupFindings(pools)...)
+	findings.Join(s.kvEventFindings(pools)...)
+	notes := s.effectiveRecord().Notes
+	if maxTargets < 2 { // no router has a choice
 		delete(notes, servercmd.RouterKey)
 	}
 	maps.DeleteFunc(notes, func(key string, _ []string) bool { return isAutoscalerNote(key) && hasAutoscaler(pools, key) })
 	for _, key := range slices.Sorted(maps.Keys(notes)) {
 		for _, note := range notes[key] {
-			weight := metrics.Caution
-			if slices.Contains(s.command.Routine, note) {
-				weight = metrics.Note
+			severity := metrics.Caution
+			if slices.Contains(s.commandRecord.Routine, note) {
+				severity = metrics.Note
 			}
-			found.Join(metrics.Finding{Code: "deployment_reading", Text: note, Advice: s.AdviceByNote[note]}.AtMost(weight))
+			findings.Join(metrics.Finding{Code: "deployment_reading", Text: note, Advice: s.AdviceByNote[note]}.AtMost(severity))
 		}
 	}
-	if n := s.command.Replicas; n > 1 && n != instances && !s.countSearched() {
-		found.Add("server_replicas", "The server command starts %d data-parallel replicas, each an instance, but the run has %d in all: count the replicas of all servers, and leave the flag out.", n, instances)
+	if n := s.commandRecord.Replicas; n > 1 && n != instances && !s.searchChoseCount() {
+		findings.Add("server_replicas", "The server command starts %d data-parallel replicas, each an instance, but the run has %d in all: count the replicas of all servers, and leave the flag out.", n, instances)
 	}
-	return found
+	return findings
 }
 
-// countSearched reports whether a search chose the number of instances, and not the user.
-func (s serverKeySync) countSearched() bool {
+// searchChoseCount reports whether a search chose the number of instances, and not the user.
+func (s serverKeySync) searchChoseCount() bool {
 	return slices.ContainsFunc(s.config.keyTracker.Overrides(), func(key string) bool {
-		o, _ := s.config.keyTracker.Written(key)
-		return strings.HasSuffix(key, ".num_instances") && o.Kind == keys.Searched
+		origin, _ := s.config.keyTracker.Written(key)
+		return strings.HasSuffix(key, ".num_instances") && origin.Kind == keys.Searched
 	})
 }

@@ -26,8 +26,8 @@ import (
 	"github.com/reprise-sim/reprise/setting"
 )
 
-// corrected reports whether the latency model is the roofline with a correction from reprise fit.
-func (c *Config) corrected() bool { return c.loader.CorrectionOf(c.Latency) != nil }
+// hasCorrection reports whether the latency model is the roofline with a correction from reprise fit.
+func (c *Config) hasCorrection() bool { return c.loader.CorrectionOf(c.Latency) != nil }
 
 // storedDescription is [fit.Card].Description.
 type storedDescription struct {
@@ -37,8 +37,8 @@ type storedDescription struct {
 
 // describesServers reports whether a correction may hold a key.
 func describesServers(key string) bool {
-	common := inCommon(key)
-	isCount := slices.ContainsFunc(poolRoles, func(role string) bool { return key == poolKey(role, countKey) })
+	common := toCommonKey(key)
+	isCount := slices.ContainsFunc(poolRoles, func(role string) bool { return key == poolKey(role, numInstancesKey) })
 	isSection := !strings.Contains(common, ".")
 	isOfServers := withinAny(common, "engine", "latency", "cluster.cache", "cluster.router")
 	choosesLatencyModel := withinAny(common, "latency.model", "latency.path")
@@ -48,54 +48,54 @@ func describesServers(key string) bool {
 // StoreIn gives a correction the description of the servers, without secrets. That is one server, or a prefill and
 // a decode pool; of several buckets, it is the first.
 func (b *Base) StoreIn(card *fit.Card) (err error) {
-	c := b.copy().c
-	s := c.servers()
-	d := storedDescription{Keys: map[string]json.RawMessage{}}
-	s.command = new(*cmp.Or(s.command, &rundir.ServerCommand{}))
-	s.command.Notes = nil // the card has them as findings
-	s.command.Routine = nil
-	s.Engine = card.Deployment.Backend
-	s.Cache = nil // the card has fields for it
-	hasRouter := s.fleet != nil && (s.fleet.Router != nil || s.fleet.Pools[0].Command().BalancesRanks())
+	c := b.clone().config
+	servers := c.serverSync()
+	stored := storedDescription{Keys: map[string]json.RawMessage{}}
+	servers.commandRecord = new(*cmp.Or(servers.commandRecord, &rundir.ServerCommand{}))
+	servers.commandRecord.Notes = nil // the card has them as findings
+	servers.commandRecord.Routine = nil
+	servers.Engine = card.Deployment.Backend
+	servers.Cache = nil // the card has fields for it
+	hasRouter := servers.fleet != nil && (servers.fleet.Router != nil || servers.fleet.Pools[0].Command().BalancesRanks())
 	pools := c.pools()
 	for _, l := range b.Leaves() {
 		key := l.Path
 		if c.Cluster.Buckets != nil {
-			for _, own := range slices.Backward(pools[0].layers) {
-				key = strings.TrimPrefix(key, own.key+".")
+			for _, layer := range slices.Backward(pools[0].layers) {
+				key = strings.TrimPrefix(key, layer.key+".")
 			}
 		}
-		o, _ := c.keyTracker.Written(l.Path)
-		isOfRouter := keys.Within(inCommon(key), "cluster.router")
-		isOfFleet := key == countKey || isOfRouter && !(hasRouter && c.ofServer(key))
-		if describesServers(key) && !isOfFleet && o.Kind != keys.Searched {
-			d.Keys[key] = l.Value
+		origin, _ := c.keyTracker.Written(l.Path)
+		isOfRouter := keys.Within(toCommonKey(key), "cluster.router")
+		isOfFleet := key == numInstancesKey || isOfRouter && !(hasRouter && c.isFromServer(key))
+		if describesServers(key) && !isOfFleet && origin.Kind != keys.Searched {
+			stored.Keys[key] = l.Value
 		}
 	}
-	set := func(key string, value any) { d.Keys[key], _ = json.Marshal(value) } // numbers and texts
+	set := func(key string, value any) { stored.Keys[key], _ = json.Marshal(value) } // numbers and texts
 	set(tunable.Engine, card.Deployment.Backend)
 	set(rulesKey, card.Deployment.Rules) // the factor is relative to them
 	set(tunable.GPU, card.Settings.GPU)
 	set(tunable.Model, card.Settings.ModelName)
 	if c.Cluster.Decode != nil {
 		for _, p := range pools {
-			set(poolKey(p.job.String(), countKey), p.size)
+			set(poolKey(p.role.String(), numInstancesKey), p.numInstances)
 		}
-	} else if s.command.Replicas > 1 {
-		set(countKey, s.command.Replicas)
+	} else if servers.commandRecord.Replicas > 1 {
+		set(numInstancesKey, servers.commandRecord.Replicas)
 	}
-	if s.fleet != nil && len(s.fleet.Pools) == 1 {
-		s.fleet = &fleetcmd.Fleet{Pools: []servercmd.Pool{{Commands: s.fleet.Pools[0].Commands}}, Router: s.fleet.Router}
+	if servers.fleet != nil && len(servers.fleet.Pools) == 1 {
+		servers.fleet = &fleetcmd.Fleet{Pools: []servercmd.Pool{{Commands: servers.fleet.Pools[0].Commands}}, Router: servers.fleet.Router}
 	}
 	limits := card.Server
 	for key, field := range map[string]any{
 		tunable.MemoryShare: &limits.MemoryShare, tunable.Sequences: &limits.Sequences,
-		budgetKey: &limits.BatchedTokens, tunable.Context: &limits.Context,
+		tokenBudgetKey: &limits.BatchedTokens, tunable.Context: &limits.Context,
 	} {
-		_ = json.Unmarshal(d.Keys[key], field) // it stays zero unless it is stated
+		_ = json.Unmarshal(stored.Keys[key], field) // it stays zero unless it is stated
 	}
-	d.Command = s.stored()
-	card.Description, err = json.Marshal(d)
+	stored.Command = servers.recordToStore()
+	card.Description, err = json.Marshal(stored)
 	return err
 }
 
@@ -104,15 +104,15 @@ func (b *Base) StoreIn(card *fit.Card) (err error) {
 func (c *Config) correctionPaths() map[string]string {
 	paths := map[string]string{}
 	add := func(section string, l latency.Settings) {
-		o, _ := c.keyTracker.Written(section + "latency.path")
-		isRepeated := o.Kind == keys.File && c.serverText.origin == keys.File
+		origin, _ := c.keyTracker.Written(section + "latency.path")
+		isRepeated := origin.Kind == keys.File && c.userServers.sourceKind == keys.File
 		if card := c.loader.CorrectionOf(l); card != nil && card.Description != nil && !isRepeated {
 			paths[section] = l.Path
 		}
 	}
 	add("", c.Latency)
-	for _, l := range (&Config{Cluster: c.Cluster}).layers() { // a search calls this often, and origins are costly to copy
-		if c.wrote(l.key+".latency.path") && l.Latency != nil {
+	for _, l := range (&Config{Cluster: c.Cluster}).allLayers() { // a search calls this often, and origins are costly to copy
+		if c.isSet(l.key+".latency.path") && l.Latency != nil {
 			add(l.key+".", latency.Settings{Model: "fitted", Path: l.Latency.Path})
 		}
 	}
@@ -122,9 +122,9 @@ func (c *Config) correctionPaths() map[string]string {
 // readCorrection returns the description in one of the [Config.correctionPaths].
 func (c *Config) readCorrection(path string) *reportedSettings {
 	var stored storedDescription
-	d := &reportedSettings{name: filepath.Base(path)}
+	description := &reportedSettings{sourceName: filepath.Base(path)}
 	err := jsonfield.UnmarshalText(c.loader.CorrectionOf(latency.Settings{Model: "fitted", Path: path}).Description, &stored)
-	err = cmp.Or(err, d.text.restore(cmp.Or(stored.Command, &rundir.ServerCommand{})))
+	err = cmp.Or(err, description.servers.restore(cmp.Or(stored.Command, &rundir.ServerCommand{})))
 	for _, key := range slices.Sorted(maps.Keys(stored.Keys)) {
 		if !describesServers(key) || strings.ContainsAny(key, "=[]") {
 			err = cmp.Or[error](err, usererr.New("the key %q does not describe a server", key))
@@ -136,80 +136,80 @@ func (c *Config) readCorrection(path string) *reportedSettings {
 		c.keyTracker.Check(&setting.Error{Field: "latency.path", Cause: damaged})
 		return &reportedSettings{}
 	}
-	d.keys = stored.Keys
-	return d
+	description.valuesByKey = stored.Keys
+	return description
 }
 
-// ofCheckpoint lists the keys that describe a checkpoint rather than its architecture.
-var ofCheckpoint = []string{tunable.Model, checkpointKey, tunable.Weights, "latency.linear_backend", tunable.KVCache}
+// checkpointSpecificKeys lists the keys that describe a checkpoint rather than its architecture.
+var checkpointSpecificKeys = []string{tunable.Model, checkpointBytesKey, tunable.Weights, "latency.linear_backend", tunable.KVCache}
 
-// bearingOf returns the part of a correction's description that holds beside the other inputs. It applies wherever
+// applicableSettings returns the part of a correction's description that holds beside the other inputs. It applies wherever
 // the factor does, and another model gets only its GPU. A command replaces its flags, also by silence.
-func (c *Config) bearingOf(d *reportedSettings, section string, hasCommand bool) *reportedSettings {
-	measured := gjson.ParseBytes(d.keys[tunable.Model]).Str
-	named := cmp.Or(c.stated(section+tunable.Model), c.Latency.ModelName, measured)
-	sameShape, sameCheckpoint := c.relates(measured, named)
-	report := cmp.Or(c.described.report, &reportedSettings{})
+func (c *Config) applicableSettings(description *reportedSettings, section string, hasCommand bool) *reportedSettings {
+	measuredModel := gjson.ParseBytes(description.valuesByKey[tunable.Model]).Str
+	configuredModel := cmp.Or(c.explicitValue(section+tunable.Model), c.Latency.ModelName, measuredModel)
+	sameShape, sameCheckpoint := c.compareModels(measuredModel, configuredModel)
+	report := cmp.Or(c.descriptions.report, &reportedSettings{})
 	isReplaced := func(key string) bool {
-		return withinAny(key, report.reportedKeys...) || !sameCheckpoint && slices.Contains(ofCheckpoint, key)
+		return withinAny(key, report.reportedKeys...) || !sameCheckpoint && slices.Contains(checkpointSpecificKeys, key)
 	}
-	part := &reportedSettings{name: d.name, keys: maps.Clone(d.keys)}
-	maps.DeleteFunc(part.keys, func(key string, _ json.RawMessage) bool {
-		switch common := inCommon(key); {
+	part := &reportedSettings{sourceName: description.sourceName, valuesByKey: maps.Clone(description.valuesByKey)}
+	maps.DeleteFunc(part.valuesByKey, func(key string, _ json.RawMessage) bool {
+		switch common := toCommonKey(key); {
 		case common == tunable.GPU:
 			return false
 		case !sameShape, isReplaced(common):
 			return true
-		case !hasCommand && !report.whole, common == rulesKey, common == tunable.Model:
+		case !hasCommand && !report.hasAllArgs, common == rulesKey, common == tunable.Model:
 			return false
-		case hasCommand && keys.Within(common, "cluster") && slices.Contains(d.text.command.Keys, key):
+		case hasCommand && keys.Within(common, "cluster") && slices.Contains(description.servers.commandRecord.Keys, key):
 			return true
 		}
-		return c.servers().changedBy(key, d.keys)
+		return c.serverSync().needsOtherFlags(key, description.valuesByKey)
 	})
 	if !sameShape {
 		return part
 	}
-	c.adaptAcceptance(part, d)
-	part.text = d.text
-	part.text.fleet = d.text.fleet.Without(func(_, flag, key string) bool {
-		isLeftToReport := report.whole && key != "" && key != tunable.Model
+	c.adaptAcceptance(part, description)
+	part.servers = description.servers
+	part.servers.fleet = description.servers.fleet.Without(func(_, flag, key string) bool {
+		isLeftToReport := report.hasAllArgs && key != "" && key != tunable.Model
 		isOfOtherCheckpoint := !sameCheckpoint && flag == "revision"
 		return isReplaced(key) || isLeftToReport || isOfOtherCheckpoint
 	})
-	share, isOld := servercmd.EarlierShare(d.text.Engine, d.text.Version)
-	if isOld && hasCommand && !c.wrote(rulesKey) && !c.wrote(bytesKey) && !c.wrote(tunable.Blocks) {
-		part.keys[share.Key] = json.RawMessage(share.Value)
+	utilization, isOld := servercmd.EarlierShare(description.servers.Engine, description.servers.Version)
+	if isOld && hasCommand && !c.isSet(rulesKey) && !c.isSet(cacheBytesKey) && !c.isSet(tunable.Blocks) {
+		part.valuesByKey[utilization.Key] = json.RawMessage(utilization.Value)
 	}
-	model, _ := c.loader.Model(named) // Resolve reports an unknown one
-	caching, isOff := servercmd.EarlierCaching(d.text.Engine, d.text.Version, model)
-	if isOff && hasCommand && !c.wrote(rulesKey) && !c.states("cluster.cache") && d.keys[caching.Key] != nil {
-		part.keys[caching.Key] = json.RawMessage(caching.Value)
+	model, _ := c.loader.Model(configuredModel) // Resolve reports an unknown one
+	caching, isOff := servercmd.EarlierCaching(description.servers.Engine, description.servers.Version, model)
+	if isOff && hasCommand && !c.isSet(rulesKey) && !c.isExplicit("cluster.cache") && description.valuesByKey[caching.Key] != nil {
+		part.valuesByKey[caching.Key] = json.RawMessage(caching.Value)
 	}
 	return part
 }
 
-// statedDrafts returns the method and the number of draft tokens that the inputs above the descriptions state, or zeros.
-func (c *Config) statedDrafts() (method string, tokens int) {
-	if c.states(tunable.Drafts + ".num_speculative_tokens") {
+// explicitDrafts returns the method and the number of draft tokens that the inputs above the descriptions state, or zeros.
+func (c *Config) explicitDrafts() (method string, tokens int) {
+	if c.isExplicit(tunable.Drafts + ".num_speculative_tokens") {
 		tokens = c.Engine.Speculative.NumTokens
 	}
-	return c.stated(tunable.Drafts + ".method"), tokens
+	return c.explicitValue(tunable.Drafts + ".method"), tokens
 }
 
 // adaptAcceptance fits the acceptance rates in a part of a description to the stated drafts. They do not hold for
 // another method, and further draft tokens get the last rate.
-func (c *Config) adaptAcceptance(part, whole *reportedSettings) {
-	method, tokens := c.statedDrafts()
-	for key, value := range part.keys {
+func (c *Config) adaptAcceptance(part, description *reportedSettings) {
+	method, tokens := c.explicitDrafts()
+	for key, value := range part.valuesByKey {
 		var rates []float64
 		section, isRates := strings.CutSuffix(key, ".acceptance")
 		switch {
 		case !isRates || json.Unmarshal(value, &rates) != nil || len(rates) == 0:
-		case method != "" && method != gjson.ParseBytes(whole.keys[section+".method"]).Str:
-			delete(part.keys, key)
-		case tokens > 0 && int64(tokens) != gjson.ParseBytes(whole.keys[section+".num_speculative_tokens"]).Int():
-			part.keys[key] = ratesFor(tokens, rates)
+		case method != "" && method != gjson.ParseBytes(description.valuesByKey[section+".method"]).Str:
+			delete(part.valuesByKey, key)
+		case tokens > 0 && int64(tokens) != gjson.ParseBytes(description.valuesByKey[section+".num_speculative_tokens"]).Int():
+			part.valuesByKey[key] = ratesFor(tokens, rates)
 		}
 	}
 }
@@ -221,45 +221,45 @@ func ratesFor(tokens int, rates []float64) json.RawMessage {
 	return text
 }
 
-// adoptEarlierCorrection fills in what a correction without a description supplies, as up to version 0.7. That
+// adoptLegacyCorrection fills in what a correction without a description supplies, as up to version 0.7. That
 // depends on the layout of each pool. It returns the keys that it has filled in.
-func (c *Config) adoptEarlierCorrection() (adopted []string) {
+func (c *Config) adoptLegacyCorrection() (adopted []string) {
 	card := c.loader.CorrectionOf(c.Latency)
 	if card == nil || card.Description != nil {
 		return nil
 	}
 	server := card.Deployment
 	limits := cmp.Or(card.Server, &fit.ServerCard{})
-	was := keys.Copy(Config{Latency: *card.Settings, Engine: engine.Settings{
+	measured := keys.Copy(Config{Latency: *card.Settings, Engine: engine.Settings{
 		Backend: server.Backend, Rules: server.Rules, TensorParallelSize: server.TensorParallel, DPSize: server.DataParallel,
 		DecodeContextParallelSize: &server.DecodeContextParallel, MaxNumSeqs: limits.Sequences,
 		MaxNumBatchedTokens: limits.BatchedTokens, MaxModelLen: limits.Context,
 	}})
 	adopt := func(applies bool, section, names string) {
-		for name := range strings.FieldsSeq(when(applies, names)) {
+		for name := range strings.FieldsSeq(textIf(applies, names)) {
 			key := section + "." + name
 			field, _ := keys.Lookup(c, key)
-			if value, _ := keys.Lookup(&was, key); !value.IsZero() && !c.wrote(key) {
+			if value, _ := keys.Lookup(&measured, key); !value.IsZero() && !c.isSet(key) {
 				field.Set(value)
 				adopted = append(adopted, key)
 			}
 		}
 	}
 	l := &c.Latency
-	unnamed := l.ModelName == ""
-	l.GPU = cmp.Or(l.GPU, was.Latency.GPU)
-	l.ModelName = cmp.Or(l.ModelName, was.Latency.ModelName)
-	adopt(unnamed, "engine", "backend tensor_parallel_size dp_size")
-	adopt(unnamed && server.DecodeContextParallel > 1 && c.Engine.TensorParallelSize == server.TensorParallel, "engine", "decode_context_parallel_size")
-	adopt(unnamed, "latency", "pipeline_parallel_size expert_parallel_size enable_expert_parallel weights kv_cache_dtype")
+	namesNoModel := l.ModelName == ""
+	l.GPU = cmp.Or(l.GPU, measured.Latency.GPU)
+	l.ModelName = cmp.Or(l.ModelName, measured.Latency.ModelName)
+	adopt(namesNoModel, "engine", "backend tensor_parallel_size dp_size")
+	adopt(namesNoModel && server.DecodeContextParallel > 1 && c.Engine.TensorParallelSize == server.TensorParallel, "engine", "decode_context_parallel_size")
+	adopt(namesNoModel, "latency", "pipeline_parallel_size expert_parallel_size enable_expert_parallel weights kv_cache_dtype")
 	sameEngine := c.Engine.Backend == server.Backend
-	adopt(unnamed && sameEngine, "engine", "max_num_seqs max_num_batched_tokens max_model_len")
-	adopt(unnamed && sameEngine, "latency", "engine max_position_embeddings language_model_only mm_encoder_tp_mode mm_feature_transport")
-	if bearing := c.loader.Correction(*l, deploy.Server(c.Engine)); bearing == nil || !bearing.Applies {
+	adopt(namesNoModel && sameEngine, "engine", "max_num_seqs max_num_batched_tokens max_model_len")
+	adopt(namesNoModel && sameEngine, "latency", "engine max_position_embeddings language_model_only mm_encoder_tp_mode mm_feature_transport")
+	if correction := c.loader.Correction(*l, deploy.Server(c.Engine)); correction == nil || !correction.Applies {
 		return adopted
 	}
 	hasBasis := card.Server != nil
-	noCommand := c.serverText.command == nil || c.serverText.origin == keys.Described
+	noCommand := c.userServers.commandRecord == nil || c.userServers.sourceKind == keys.Described
 	adopt(true, "latency", "speedup decode_speedup")
 	adopt(hasBasis && sameEngine && c.Engine.Rules == "", "engine", "rules") // a stored run keeps its own
 	adopt(hasBasis, "latency", "calibration kernels")
@@ -269,14 +269,14 @@ func (c *Config) adoptEarlierCorrection() (adopted []string) {
 	return adopted
 }
 
-// relates reports whether a named model has the shape of a measured one, and whether it is the same checkpoint.
-func (c *Config) relates(measured, named string) (sameShape, sameCheckpoint bool) {
+// compareModels reports whether a named model has the shape of a measured one, and whether it is the same checkpoint.
+func (c *Config) compareModels(measured, named string) (sameShape, sameCheckpoint bool) {
 	sameFile := modelname.SameFile(measured, named)
-	was, err := c.loader.Model(measured)
+	measuredModel, err := c.loader.Model(measured)
 	if err != nil { // its file may lie elsewhere by now
 		return sameFile, sameFile
 	}
-	is, err := c.loader.Model(named)
-	sameShape = err == nil && was.SameShape(is)
-	return sameShape, sameShape && (was.Name == is.Name || sameFile) && was.Weights == is.Weights
+	namedModel, err := c.loader.Model(named)
+	sameShape = err == nil && measuredModel.SameShape(namedModel)
+	return sameShape, sameShape && (measuredModel.Name == namedModel.Name || sameFile) && measuredModel.Weights == namedModel.Weights
 }

@@ -15,50 +15,50 @@ import (
 // AsDeployed returns b without the arguments that change the servers or the router of [Base.Fleet]. Those
 // that say what its text leaves open stay, and so do the GPU and the number of instances.
 func (b *Base) AsDeployed() (*Base, error) {
-	if b.c.serverText.fleet == nil {
+	if b.config.userServers.fleet == nil {
 		return b, nil
 	}
-	var given []string
-	var kept Sources
-	for _, l := range b.c.keyTracker.Leaves() {
-		o, _ := b.c.keyTracker.Written(l.Path)
-		isVariedGPU := o.Kind == keys.Varied && l.Path == tunable.GPU
-		isArgument := o.Kind == keys.Argument || o.Kind == keys.Flag || isVariedGPU
+	var keysToUnset []string
+	var keptArgs Sources
+	for _, l := range b.config.keyTracker.Leaves() {
+		origin, _ := b.config.keyTracker.Written(l.Path)
+		isVariedGPU := origin.Kind == keys.Varied && l.Path == tunable.GPU
+		isArgument := origin.Kind == keys.Argument || origin.Kind == keys.Flag || isVariedGPU
 		if !isArgument || !withinAny(l.Path, "engine", "latency", "cluster") {
 			continue
 		}
-		given = append(given, l.Path)
-		if !b.c.servers().changedBy(l.Path, nil) {
-			kept.Set = append(kept.Set, l.Path+"="+string(l.Value))
+		keysToUnset = append(keysToUnset, l.Path)
+		if !b.config.serverSync().needsOtherFlags(l.Path, nil) {
+			keptArgs.Set = append(keptArgs.Set, l.Path+"="+string(l.Value))
 		} else if section := optionalSection(l.Path); section != "" {
-			given = append(given, section)
+			keysToUnset = append(keysToUnset, section)
 		}
 	}
-	if len(given) == len(kept.Set) {
+	if len(keysToUnset) == len(keptArgs.Set) {
 		return b, nil
 	}
-	next := b.Without(given...)
-	c := next.c
+	next := b.Without(keysToUnset...)
+	c := next.config
 	var err error
 	c.retractDescriptions()
 	switch {
-	case c.serverText.deployment != nil:
-		err = c.servers().readDeployment(&kept, c.serverText.deployment)
-	case c.serverText.origin == keys.Server:
-		err = c.servers().newFleetReader(&kept, commandFlag, c.serverText.fleet).apply()
-	case c.serverText.origin == keys.File:
-		for _, l := range c.earlier.leaves {
-			isGiven := withinAny(inCommon(l.Path), given...) || withinAny(l.Path, given...)
-			if isGiven || !c.wrote(l.Path) && c.ofServer(l.Path) {
-				c.keyTracker.SetAs(keys.Server, c.earlier.file, l.Path+"="+string(l.Value))
+	case c.userServers.deployment != nil:
+		err = c.serverSync().readDeployment(&keptArgs, c.userServers.deployment)
+	case c.userServers.sourceKind == keys.Server:
+		err = c.serverSync().newFleetReader(&keptArgs, commandFlag, c.userServers.fleet).applyKeys()
+	case c.userServers.sourceKind == keys.File:
+		for _, l := range c.storedRun.leaves {
+			wasUnset := withinAny(toCommonKey(l.Path), keysToUnset...) || withinAny(l.Path, keysToUnset...)
+			if wasUnset || !c.isSet(l.Path) && c.isFromServer(l.Path) {
+				c.keyTracker.SetAs(keys.Server, c.storedRun.file, l.Path+"="+string(l.Value))
 			}
 		}
-		c.servers().resizeHostCache(tunable.TensorParallel)
+		c.serverSync().resizeHostCache(tunable.TensorParallel)
 	}
 	if err != nil {
 		return nil, err
 	}
-	c.applyArguments(&kept)
+	c.applyArguments(&keptArgs)
 	c.applyDescriptions()
 	return next, c.keyTracker.Err()
 }
@@ -79,7 +79,7 @@ func optionalSection(key string) string {
 
 // commonKey is the inverse of [poolKey].
 func commonKey(role, key string) string {
-	for _, s := range sections {
+	for _, s := range overridableSections {
 		if rest, ok := strings.CutPrefix(key, "cluster."+role+"."+s[0]+"."); ok {
 			return s[1] + "." + rest
 		}
@@ -87,9 +87,9 @@ func commonKey(role, key string) string {
 	return key
 }
 
-// changedBy reports whether the servers or the router would have to be started otherwise for a key, which is
+// needsOtherFlags reports whether the servers or the router would have to be started otherwise for a key, which is
 // set or among some more.
-func (s serverKeySync) changedBy(path string, more map[string]json.RawMessage) bool {
+func (s serverKeySync) needsOtherFlags(path string, extraValues map[string]json.RawMessage) bool {
 	return slices.ContainsFunc(s.fleet.Pools, func(p servercmd.Pool) bool {
 		key, command := commonKey(p.Role, path), p.Command()
 		section := optionalSection(key)
@@ -101,13 +101,13 @@ func (s serverKeySync) changedBy(path string, more map[string]json.RawMessage) b
 			return s.showsRouter(p)
 		case !withinAny(key, "engine", "latency", "cluster.cache"), s.leavesOpen(command, key):
 			return false
-		case section != "" && !slices.ContainsFunc(s.command.Keys, func(own string) bool { return keys.Within(commonKey(p.Role, own), section) }):
+		case section != "" && !slices.ContainsFunc(s.commandRecord.Keys, func(serverKey string) bool { return keys.Within(commonKey(p.Role, serverKey), section) }):
 			return true
 		case keys.Within(key, "engine") && s.config.Engine.Backend != command.Engine():
 			return true
 		}
 		settings := map[string]json.RawMessage{}
-		for path, value := range more {
+		for path, value := range extraValues {
 			settings[commonKey(p.Role, path)] = value
 		}
 		for _, l := range s.config.keyTracker.Leaves() {
@@ -136,15 +136,15 @@ func (s serverKeySync) showsRouter(p servercmd.Pool) bool {
 
 // leavesOpen reports whether a command has something for a key that could not be read.
 func (s serverKeySync) leavesOpen(command *servercmd.Command, key string) bool {
-	var open []string
+	var unreadKeys []string
 	for _, g := range command.Gaps() {
-		open = append(open, g.Key)
+		unreadKeys = append(unreadKeys, g.Key)
 	}
-	for _, flag := range s.command.Unmodelled {
-		open = append(open, servercmd.Key(command.Engine(), strings.TrimPrefix(flag, "--")))
+	for _, flag := range s.commandRecord.Unmodelled {
+		unreadKeys = append(unreadKeys, servercmd.Key(command.Engine(), strings.TrimPrefix(flag, "--")))
 	}
 	if m, err := s.config.loader.Model(command.Model()); err != nil || checkpoint.Inferred(command.Model(), m) {
-		open = append(open, "latency.model_name", "latency.weights")
+		unreadKeys = append(unreadKeys, "latency.model_name", "latency.weights")
 	}
-	return withinAny(key, slices.DeleteFunc(open, func(section string) bool { return section == "" })...)
+	return withinAny(key, slices.DeleteFunc(unreadKeys, func(section string) bool { return section == "" })...)
 }

@@ -9,11 +9,11 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// derivation is an engine with its unset keys filled in.
-type derivation struct {
+// derivedEngine is an engine with its unset keys filled in.
+type derivedEngine struct {
 	deploy.Deployment
 	notes deploy.Notes
-	job   metrics.Pool
+	role  metrics.Pool
 }
 
 // Derivations explains the settings that follow from the servers' descriptions, the backend and the hardware, one per line.
@@ -23,10 +23,10 @@ func (c *Config) Derivations() (lines []string) {
 	}
 	seen := map[string]bool{}
 	for _, p := range c.pools() {
-		if d := c.derivations[p.engineKey()]; d != nil && !seen[p.engineKey()] {
+		if d := c.derivedEngines[p.engineKey()]; d != nil && !seen[p.engineKey()] {
 			seen[p.engineKey()] = true
 			for _, note := range d.notes.Lines {
-				lines = append(lines, p.prefix()+note)
+				lines = append(lines, p.messagePrefix()+note)
 			}
 		}
 	}
@@ -35,62 +35,62 @@ func (c *Config) Derivations() (lines []string) {
 
 // deployment returns what an instance of the pool runs. It names no hardware before Resolve.
 func (p *pool) deployment() *deploy.Deployment {
-	if d := p.derivations[p.engineKey()]; d != nil {
+	if d := p.derivedEngines[p.engineKey()]; d != nil {
 		return &d.Deployment
 	}
 	return &deploy.Deployment{Engine: p.Engine, Latency: p.Latency}
 }
 
-// jobOf returns the job for which an engine's defaults are derived. One that prefill and decode pools
+// engineRole returns the job for which an engine's defaults are derived. One that prefill and decode pools
 // share has those of a prefill pool, which leave less memory for the cache.
-func jobOf(pools []*pool, engineKey string) metrics.Pool {
-	job, found := metrics.Aggregated, false
+func engineRole(pools []*pool, engineKey string) metrics.Pool {
+	role, found := metrics.Aggregated, false
 	for _, p := range pools {
-		if p.engineKey() == engineKey && (!found || p.job < job) {
-			job, found = p.job, true
+		if p.engineKey() == engineKey && (!found || p.role < role) {
+			role, found = p.role, true
 		}
 	}
-	return job
+	return role
 }
 
 // resolveEngine checks the sections engine and latency, and fills in the defaults that depend on the
 // backend and the hardware. stored is the engine of an earlier run, or nil. If that run is repeated,
 // its values stand, however this version would derive them.
-func (c *Config) resolveEngine(d *derivation, stored *engine.Settings, repeated bool) (err error) {
+func (c *Config) resolveEngine(derived *derivedEngine, stored *engine.Settings, repeated bool) (err error) {
 	e := &c.Engine
-	if stored != nil && stored.Backend == e.Backend && !c.wrote("engine.rules") {
+	if stored != nil && stored.Backend == e.Backend && !c.isSet("engine.rules") {
 		e.Rules = stored.Rules
 	}
-	if e.Speculative != nil && e.Speculative.NumTokens == 0 && c.wrote("engine.speculative.num_speculative_tokens") {
+	if e.Speculative != nil && e.Speculative.NumTokens == 0 && c.isSet("engine.speculative.num_speculative_tokens") {
 		e.Speculative = nil // so that an axis of drafts can hold its baseline
 	}
 	if e.Speculative != nil && e.Speculative.Seed == nil {
 		e.Speculative = clone(e.Speculative)
 		e.Speculative.Seed = new(c.Seed)
 	}
-	c.chooseModel()
-	adopted := c.adoptEarlierCorrection()
+	c.chooseLatencyModel()
+	adopted := c.adoptLegacyCorrection()
 	isSet := func(key string) bool {
 		isCleared := key == "cluster.cache.l1_blocks" && c.Cluster.Cache.L1Blocks == 0 // by a run.json, or for another unit
-		return c.wrote(key) && !isCleared || slices.Contains(adopted, key)
+		return c.isSet(key) && !isCleared || slices.Contains(adopted, key)
 	}
-	d.Deployment, d.notes, err = c.servers().facts(d.job).Resolve(c.loader, *e, c.Latency, d.job, isSet)
+	derived.Deployment, derived.notes, err = c.serverSync().facts(derived.role).Resolve(c.loader, *e, c.Latency, derived.role, isSet)
 	if stored != nil && repeated {
 		stored.Speculative = e.Speculative
-		if stored.NumGPUBlocks != d.Engine.NumGPUBlocks {
-			d.notes.Lines = nil
+		if stored.NumGPUBlocks != derived.Engine.NumGPUBlocks {
+			derived.notes.Lines = nil
 		}
-		d.Deployment, err = d.Repeat(*stored)
+		derived.Deployment, err = derived.Repeat(*stored)
 	}
-	*e = d.Stated()
-	return c.sizeRefused(err)
+	*e = derived.Stated()
+	return c.addFootprintToErrors(err)
 }
 
-// chooseModel selects the hardware latency model if the configuration names hardware but no latency
+// chooseLatencyModel selects the hardware latency model if the configuration names hardware but no latency
 // model.
-func (c *Config) chooseModel() {
+func (c *Config) chooseLatencyModel() {
 	s := &c.Latency
-	if (s.GPU != "" || s.ModelName != "") && s.Path == "" && !c.wrote("latency.model") && s.Model == latency.Defaults().Model {
+	if (s.GPU != "" || s.ModelName != "") && s.Path == "" && !c.isSet("latency.model") && s.Model == latency.Defaults().Model {
 		s.Model = "roofline"
 	}
 }

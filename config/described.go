@@ -19,99 +19,99 @@ import (
 
 // reportedSettings is what a correction or a report says of its servers. It is never modified.
 type reportedSettings struct {
-	name string
-	keys map[string]json.RawMessage
-	text serverText
+	sourceName  string
+	valuesByKey map[string]json.RawMessage
+	servers     userServers
 	// reportedKeys are those that a report states, if only by a default. whole: it has all arguments.
 	reportedKeys []string
-	whole        bool
-	// cacheDoubts says why the KV cache of a report may not be that of the described servers.
-	cacheDoubts metrics.Findings
-	drafts      *loggedDrafts
+	hasAllArgs   bool
+	// cacheWarnings says why the KV cache of a report may not be that of the described servers.
+	cacheWarnings metrics.Findings
+	drafts        *loggedDrafts
 }
 
-// descriptions are the inputs that rank below a configuration file. Later ones win:
+// serverDescriptions are the inputs that rank below a configuration file. Later ones win:
 //
 //	defaults, correction, report, configuration file, command or deployment, flags
 //
 // The later inputs name them and decide whether they apply, so they fill in what those have left open.
-type descriptions struct {
-	report     *reportedSettings
-	correction *reportedSettings // it stays if latency.path is taken away, as for a new fit
-	drafts     *loggedDrafts     // of a log, also if that is the deployment
-	appliedFor string            // what their keys depended on
+type serverDescriptions struct {
+	report             *reportedSettings
+	correction         *reportedSettings // it stays if latency.path is taken away, as for a new fit
+	drafts             *loggedDrafts     // of a log, also if that is the deployment
+	appliedFingerprint string            // what their keys depended on
 }
 
 // applyDescriptions sets the keys of the report and of the corrections, and does so anew once the user names
 // another correction, model, engine or topology. Problems stay in the reading.
 func (c *Config) applyDescriptions() {
-	d := &c.described
+	descriptions := &c.descriptions
 	paths := c.correctionPaths()
-	if len(paths) == 0 && d.report == nil && d.correction == nil && d.drafts == nil {
+	if len(paths) == 0 && descriptions.report == nil && descriptions.correction == nil && descriptions.drafts == nil {
 		return
 	}
-	isPaired := c.states("cluster.prefill") || c.states("cluster.decode")
-	statesAggregated := c.states("cluster.topology") && c.Cluster.Topology == aggregated
-	isSingle := !isPaired && (c.states(countKey) || c.states("cluster.buckets") || statesAggregated)
-	basis := func() string {
-		method, tokens := c.statedDrafts()
-		overridesPools := isSingle && (d.report.hasPools() || d.correction.hasPools())
-		return fmt.Sprint(paths, method, tokens, c.stated(tunable.Model), c.stated(tunable.Engine), overridesPools)
+	isDisaggregated := c.isExplicit("cluster.prefill") || c.isExplicit("cluster.decode")
+	statesAggregated := c.isExplicit("cluster.topology") && c.Cluster.Topology == topologyAggregated
+	isAggregated := !isDisaggregated && (c.isExplicit(numInstancesKey) || c.isExplicit("cluster.buckets") || statesAggregated)
+	fingerprint := func() string {
+		method, tokens := c.explicitDrafts()
+		overridesPools := isAggregated && (descriptions.report.hasPools() || descriptions.correction.hasPools())
+		return fmt.Sprint(paths, method, tokens, c.explicitValue(tunable.Model), c.explicitValue(tunable.Engine), overridesPools)
 	}
-	if d.appliedFor == basis() {
+	if descriptions.appliedFingerprint == fingerprint() {
 		return
 	}
 	c.retractDescriptions()
 	if paths[""] != "" {
-		d.correction = c.readCorrection(paths[""])
+		descriptions.correction = c.readCorrection(paths[""])
 	}
-	d.appliedFor = basis()
-	hasCommand := c.serverText.fleet != nil
-	commandHasOnePool := hasCommand && len(c.serverText.fleet.Pools) == 1
-	isSingle = isSingle || !isPaired && c.earlier != nil || commandHasOnePool
-	if d.report != nil {
-		c.supply(d.report.inPools(!isSingle), "")
+	descriptions.appliedFingerprint = fingerprint()
+	hasCommand := c.userServers.fleet != nil
+	commandHasOnePool := hasCommand && len(c.userServers.fleet.Pools) == 1
+	isAggregated = isAggregated || !isDisaggregated && c.storedRun != nil || commandHasOnePool
+	if descriptions.report != nil {
+		c.fillUnsetKeys(descriptions.report.forTopology(!isAggregated), "")
 	}
-	c.supplyAcceptance()
+	c.fillAcceptanceRates()
 	for _, section := range slices.Backward(slices.Sorted(maps.Keys(paths))) {
 		if section != "" {
-			c.supply(c.bearingOf(c.readCorrection(paths[section]).inPools(false), section, hasCommand), section)
+			c.fillUnsetKeys(c.applicableSettings(c.readCorrection(paths[section]).forTopology(false), section, hasCommand), section)
 		}
 	}
-	if d.correction != nil {
-		c.supply(c.bearingOf(d.correction.inPools(!isSingle), "", hasCommand), "")
+	if descriptions.correction != nil {
+		c.fillUnsetKeys(c.applicableSettings(descriptions.correction.forTopology(!isAggregated), "", hasCommand), "")
 	}
 }
 
-// states reports whether an input above the descriptions gives a value to a key, or to one below it.
-func (c *Config) states(key string) bool {
+// isExplicit reports whether an input above the descriptions gives a value to a key, or to one below it.
+func (c *Config) isExplicit(key string) bool {
 	v, exists := keys.Lookup(c, key)
 	return exists && !v.IsZero() && c.keyTracker.States(key)
 }
 
-// stated returns the text that such an input gives to a key, or "".
-func (c *Config) stated(key string) string {
+// explicitValue returns the text that such an input gives to a key, or "".
+func (c *Config) explicitValue(key string) string {
 	v, _ := keys.Lookup(c, key)
-	return when(c.states(key), v.String())
+	return textIf(c.isExplicit(key), v.String())
 }
 
 // retractDescriptions takes back all that [Config.applyDescriptions] did.
 func (c *Config) retractDescriptions() {
 	for _, l := range c.keyTracker.Leaves() {
-		if o, _ := c.keyTracker.Written(l.Path); o.Kind == keys.Described {
-			c.unset(l.Path)
+		if origin, _ := c.keyTracker.Written(l.Path); origin.Kind == keys.Described {
+			c.unsetKey(l.Path)
 		}
 	}
-	if c.serverText.origin == keys.Described {
-		c.serverText = serverText{gpus: c.serverText.gpus}
+	if c.userServers.sourceKind == keys.Described {
+		c.userServers = userServers{ownedGPUs: c.userServers.ownedGPUs}
 	}
-	c.described.appliedFor = ""
+	c.descriptions.appliedFingerprint = ""
 }
 
-// supply sets those keys of a description that are open and of use. section is "", or that of a pool with a dot.
-func (c *Config) supply(d *reportedSettings, section string) {
+// fillUnsetKeys sets those keys of a description that are open and of use. section is "", or that of a pool with a dot.
+func (c *Config) fillUnsetKeys(description *reportedSettings, section string) {
 	leaves := (&Base{c}).Leaves()
-	if c.earlier != nil && c.states(tunable.Model) { // a run.json does not say which defaults were chosen, but its layout stands
+	if c.storedRun != nil && c.isExplicit(tunable.Model) { // a run.json does not say which defaults were chosen, but its layout stands
 		for _, key := range []string{
 			tunable.Engine, tunable.TensorParallel, tunable.DataParallel, tunable.PipelineParallel,
 			tunable.ExpertParallel, tunable.AllExpertParallel, deploy.DCPKey,
@@ -125,11 +125,11 @@ func (c *Config) supply(d *reportedSettings, section string) {
 		})
 	}
 	var supplied []string
-	for _, key := range slices.Sorted(maps.Keys(d.keys)) {
-		hasCounts := key == countKey && (c.Cluster.Buckets != nil || c.Cluster.paired())
+	for _, key := range slices.Sorted(maps.Keys(description.valuesByKey)) {
+		hasCounts := key == numInstancesKey && (c.Cluster.Buckets != nil || c.Cluster.isDisaggregated())
 		isForAllPools := section != "" && !withinAny(key, "engine", "latency")
-		if !isTaken(section+key) && !isTaken(inCommon(key)) && !hasCounts && !isForAllPools {
-			c.keyTracker.SetAs(keys.Described, d.name, section+key+"="+string(d.keys[key]))
+		if !isTaken(section+key) && !isTaken(toCommonKey(key)) && !hasCounts && !isForAllPools {
+			c.keyTracker.SetAs(keys.Described, description.sourceName, section+key+"="+string(description.valuesByKey[key]))
 			supplied = append(supplied, key)
 		}
 	}
@@ -137,61 +137,61 @@ func (c *Config) supply(d *reportedSettings, section string) {
 		return
 	}
 	for _, key := range supplied {
-		lacksRule := strings.HasPrefix(c.Engine.Rules, "aisimulate") && keys.Within(key, "engine."+d.text.Engine)
-		if lacksRule || !c.takes(inCommon(key), d.text.Engine) {
-			c.unset(key)
+		lacksRule := strings.HasPrefix(c.Engine.Rules, "aisimulate") && keys.Within(key, "engine."+description.servers.Engine)
+		if lacksRule || !c.acceptsKey(toCommonKey(key), description.servers.Engine) {
+			c.unsetKey(key)
 		}
 	}
-	c.servers().borrow(&d.text, supplied)
-	if c.states(tunable.TensorParallel) || c.states(tunable.DataParallel) || c.states(tunable.PipelineParallel) {
-		c.servers().resizeHostCache(tunable.TensorParallel)
+	c.serverSync().mergeDescription(&description.servers, supplied)
+	if c.isExplicit(tunable.TensorParallel) || c.isExplicit(tunable.DataParallel) || c.isExplicit(tunable.PipelineParallel) {
+		c.serverSync().resizeHostCache(tunable.TensorParallel)
 	}
 }
 
-// borrow takes from a description what is not yet known of the servers, and counts its keys as theirs. The command
+// mergeDescription takes from a description what is not yet known of the servers, and counts its keys as theirs. The command
 // of a correction replaces that of a report, which lacks the unmodelled flags.
-func (s serverKeySync) borrow(from *serverText, supplied []string) {
-	record := *cmp.Or(s.command, &rundir.ServerCommand{})
+func (s serverKeySync) mergeDescription(from *userServers, supplied []string) {
+	record := *cmp.Or(s.commandRecord, &rundir.ServerCommand{})
 	supplied = sortedSet(slices.Concat(record.Keys, supplied))
-	if s.command == nil {
-		s.origin = keys.Described
+	if s.commandRecord == nil {
+		s.sourceKind = keys.Described
 	}
-	if from.fleet != nil && (s.fleet == nil || s.origin == keys.Described) {
+	if from.fleet != nil && (s.fleet == nil || s.sourceKind == keys.Described) {
 		s.fleet = from.fleet
 		unmodelled := record.Unmodelled
-		record = *from.command
+		record = *from.commandRecord
 		record.Unmodelled = sortedSet(slices.Concat(unmodelled, record.Unmodelled))
 	}
 	record.Keys = supplied
-	s.command = &record
+	s.commandRecord = &record
 	s.Engine = cmp.Or(s.Engine, from.Engine)
-	s.Version = cmp.Or(s.Version, when(s.Engine == from.Engine, from.Version))
+	s.Version = cmp.Or(s.Version, textIf(s.Engine == from.Engine, from.Version))
 	s.Cache = cmp.Or(s.Cache, from.Cache)
 }
 
-// inCommon returns the common key that a key of a prefill or decode pool overrides, and any other as it is.
-func inCommon(key string) string {
+// toCommonKey returns the common key that a key of a prefill or decode pool overrides, and any other as it is.
+func toCommonKey(key string) string {
 	return commonKey(servercmd.Prefill, commonKey(servercmd.Decode, key))
 }
 
-func (d *reportedSettings) hasPools() bool {
-	return d != nil && d.keys[poolKey(servercmd.Decode, countKey)] != nil
+func (s *reportedSettings) hasPools() bool {
+	return s != nil && s.valuesByKey[poolKey(servercmd.Decode, numInstancesKey)] != nil
 }
 
-// inPools returns the description for a fleet that may have prefill and decode pools, or that has not. The latter
+// forTopology returns the description for a fleet that may have prefill and decode pools, or that has not. The latter
 // gets the servers that decode.
-func (d *reportedSettings) inPools(paired bool) *reportedSettings {
-	if paired || !d.hasPools() {
-		return d
+func (s *reportedSettings) forTopology(allowsPools bool) *reportedSettings {
+	if allowsPools || !s.hasPools() {
+		return s
 	}
-	single := *d
-	single.keys = maps.Clone(d.keys)
-	for key, value := range d.keys {
+	single := *s
+	single.valuesByKey = maps.Clone(s.valuesByKey)
+	for key, value := range s.valuesByKey {
 		if common := commonKey(servercmd.Decode, key); common != key {
-			single.keys[common] = value
+			single.valuesByKey[common] = value
 		}
 		if withinAny(key, "cluster.prefill", "cluster.decode") {
-			delete(single.keys, key)
+			delete(single.valuesByKey, key)
 		}
 	}
 	return &single
@@ -201,17 +201,17 @@ func (d *reportedSettings) inPools(paired bool) *reportedSettings {
 func (c *Config) sourceLines() (lines []string) {
 	bySource := map[string]map[string]json.RawMessage{}
 	for _, l := range c.keyTracker.Leaves() {
-		o, _ := c.keyTracker.Written(l.Path)
-		if o.Kind != keys.Described {
-			o.At = c.serverText.name
+		origin, _ := c.keyTracker.Written(l.Path)
+		if origin.Kind != keys.Described {
+			origin.At = c.userServers.sourceName
 		}
-		if !c.ofServer(l.Path) {
+		if !c.isFromServer(l.Path) {
 			continue
 		}
-		if bySource[o.At] == nil {
-			bySource[o.At] = map[string]json.RawMessage{}
+		if bySource[origin.At] == nil {
+			bySource[origin.At] = map[string]json.RawMessage{}
 		}
-		bySource[o.At][l.Path] = l.Value
+		bySource[origin.At][l.Path] = l.Value
 	}
 	for _, name := range slices.Sorted(maps.Keys(bySource)) {
 		text := servercmd.Brief(c.Engine.Backend, bySource[name])

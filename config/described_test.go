@@ -68,7 +68,7 @@ func TestLaterDescriptionsWin(t *testing.T) {
 		eager, keyed   bool
 		speedup        float64
 	}
-	path := correctionFor(t, "docker run vllm/vllm-openai:v0.19.0 Qwen/Qwen3-8B --max-num-seqs 4 --kv-cache-dtype fp8 --api-key abc", "latency.speedup=2", graphKey+"=0")
+	path := correctionFor(t, "docker run vllm/vllm-openai:v0.19.0 Qwen/Qwen3-8B --max-num-seqs 4 --kv-cache-dtype fp8 --api-key abc", "latency.speedup=2", cudaGraphKey+"=0")
 	measured := server{sequences: 4, version: "0.19.0", cache: "fp8", eager: true, keyed: true, speedup: 2}
 	for name, c := range map[string]struct {
 		report, file, command, set string
@@ -129,7 +129,7 @@ func TestACorrectionReachesOtherTopologies(t *testing.T) {
 			set: "latency.gpu=h100-sxm latency.model_name=qwen3-8b cluster.prefill={} cluster.decode.latency.model=fitted cluster.decode.latency.path=" + one, role: metrics.DecodePool,
 		},
 	} {
-		set := strings.Fields(c.set + when(c.role != metrics.Aggregated, " cluster.prefill.num_instances=1 cluster.decode.num_instances=1"))
+		set := strings.Fields(c.set + textIf(c.role != metrics.Aggregated, " cluster.prefill.num_instances=1 cluster.decode.num_instances=1"))
 		if p := lastPool(t, baseFrom(t, Sources{Set: set})); p.Engine.MaxNumSeqs != 4 || p.Role != c.role {
 			t.Errorf("%s: %d sequences in the pool %v", name, p.Engine.MaxNumSeqs, p.Role)
 		}
@@ -204,7 +204,7 @@ func TestARevisionStaysWithItsCheckpointAndAVersionWithItsEngine(t *testing.T) {
 		expect.Same(t, model, b.Fleet().Pools[0].Command().Value("revision"), want)
 	}
 	other := baseFrom(t, Sources{Set: fitted, ServerCommand: "sglang serve --model-path Qwen/Qwen3-8B"})
-	expect.Same(t, "SGLang's version", other.c.serverText.Version, "")
+	expect.Same(t, "SGLang's version", other.config.userServers.Version, "")
 }
 
 func TestTheAcceptanceOfACorrectionFollowsTheDrafts(t *testing.T) {

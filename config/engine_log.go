@@ -19,13 +19,13 @@ import (
 	"github.com/reprise-sim/reprise/latency/arch"
 )
 
-const checkpointKey = "latency.checkpoint_bytes"
+const checkpointBytesKey = "latency.checkpoint_bytes"
 
-var countServers = advice.On(countKey, "give their number with --instances")
+var serverCountAdvice = advice.On(numInstancesKey, "give their number with --instances")
 
 // applyLog sets the keys that an engine's log stands for, with the rank of a command.
-func (s serverKeySync) applyLog(given *Sources, path string) error {
-	if len(given.Deployments) > 1 || given.Workload != "" {
+func (s serverKeySync) applyLog(sources *Sources, path string) error {
+	if len(sources.Deployments) > 1 || sources.Workload != "" {
 		return usererr.Conflict("an engine's log", "another file or --workload").Because("it describes its server alone").
 			Remedy("Give only the log, or only the other files.")
 	}
@@ -43,71 +43,71 @@ func (s serverKeySync) applyLog(given *Sources, path string) error {
 		return unreadableArguments(log.Name, err)
 	}
 	name := filepath.Base(log.Name)
-	r := s.newFleetReader(given, name, &fleetcmd.Fleet{Pools: []servercmd.Pool{{Commands: []*servercmd.Command{command}}}})
-	d, err := r.final.describeLog(report)
+	r := s.newFleetReader(sources, name, &fleetcmd.Fleet{Pools: []servercmd.Pool{{Commands: []*servercmd.Command{command}}}})
+	description, err := r.finalConfig.readLogSettings(report)
 	if err != nil {
 		return err
 	}
-	r.fleet = d.text.fleet
-	r.noteLog(report, d)
-	s.Cache = d.text.Cache
-	s.config.described.drafts = d.drafts
-	return r.apply()
+	r.fleet = description.servers.fleet
+	r.noteLog(report, description)
+	s.Cache = description.servers.Cache
+	s.config.descriptions.drafts = description.drafts
+	return r.applyKeys()
 }
 
-// describeLog reads a log, which does not name its GPU. That is the one of a correction with about the same cache,
+// readLogSettings reads a log, which does not name its GPU. That is the one of a correction with about the same cache,
 // and otherwise the user's.
-func (c *Config) describeLog(report *serverinfo.Report) (*reportedSettings, error) {
-	const apart = 0.05 // the cache differs between a cold and a warm start
-	on := func(gpu string) (*reportedSettings, error) {
-		user := (&Base{c}).copy().c
+func (c *Config) readLogSettings(report *serverinfo.Report) (*reportedSettings, error) {
+	const tolerance = 0.05 // the cache differs between a cold and a warm start
+	readForGPU := func(gpu string) (*reportedSettings, error) {
+		user := (&Base{c}).clone().config
 		user.Latency.GPU = gpu
-		d, alone, err := user.readReport(report)
+		description, serverConfig, err := user.readReport(report)
 		if err == nil {
-			d.observeCache(report, alone, true)
+			description.observeCache(report, serverConfig, true)
 		}
-		return d, err
+		return description, err
 	}
 	card := c.loader.CorrectionOf(c.Latency)
 	if card == nil || card.Server == nil {
-		return on(c.Latency.GPU)
+		return readForGPU(c.Latency.GPU)
 	}
-	d, err := on(card.Settings.GPU)
-	if err == nil && d.text.Cache != nil && math.Abs(card.Server.CacheBytes/d.text.Cache.CacheBytes-1) < apart {
-		return d, nil
+	description, err := readForGPU(card.Settings.GPU)
+	if err == nil && description.servers.Cache != nil && math.Abs(card.Server.CacheBytes/description.servers.Cache.CacheBytes-1) < tolerance {
+		return description, nil
 	}
-	return on(cmp.Or(c.Latency.GPU, card.Settings.GPU))
+	return readForGPU(cmp.Or(c.Latency.GPU, card.Settings.GPU))
 }
 
 // noteLog names what the run does not take from a log.
-func (r *fleetReader) noteLog(report *serverinfo.Report, d *reportedSettings) {
+func (r *fleetReader) noteLog(report *serverinfo.Report, description *reportedSettings) {
 	log := report.Log
 	for _, note := range report.LeftOut() {
-		r.remark("", "%s", note)
+		r.addRoutineNote("", "%s", note)
 	}
-	for _, doubt := range d.cacheDoubts {
-		r.note("", "%s", doubt.Text)
+	for _, warning := range description.cacheWarnings {
+		r.addNote("", "%s", warning.Text)
 	}
-	if log.CacheTokens > 0 && d.text.Cache == nil && d.cacheDoubts == nil {
-		r.remark("", "The run does not use the logged KV cache of %s tokens. To use it, name the GPU and set no flag that sizes the cache; for a model with sliding-window or Mamba layers, the log must also give the size in bytes.", human.Count(log.CacheTokens))
+	if log.CacheTokens > 0 && description.servers.Cache == nil && description.cacheWarnings == nil {
+		r.addRoutineNote("", "The run does not use the logged KV cache of %s tokens. To use it, name the GPU and set no flag that sizes the cache; for a model with sliding-window or Mamba layers, the log must also give the size in bytes.", human.Count(log.CacheTokens))
 	}
-	if log.Acceptance() != nil && d.drafts == nil {
-		r.remark("", "The run does not use the logged acceptance rates: they apply only to the logged model with speculative decoding, and not to ngram, whose rates count only the forward passes with draft tokens.")
+	if log.Acceptance() != nil && description.drafts == nil {
+		r.addRoutineNote("", "The run does not use the logged acceptance rates: they apply only to the logged model with speculative decoding, and not to ngram, whose rates count only the forward passes with draft tokens.")
 	}
-	if log.Servers > 1 && !r.final.wrote(countKey) {
-		r.note("", "%s has lines of %d servers, but the fleet takes only their settings from it: %s.", d.name, log.Servers, countServers)
+	if log.Servers > 1 && !r.finalConfig.isSet(numInstancesKey) {
+		r.addNote("", "%s has lines of %d servers, but the fleet takes only their settings from it: %s.", description.sourceName, log.Servers, serverCountAdvice)
 	}
 	if log.Memory.Lacking {
-		r.note("", "The server of %s ran out of memory: give that log to reprise explain.", d.name)
+		r.addNote("", "The server of %s ran out of memory: give that log to reprise explain.", description.sourceName)
 	} else if len(log.Deaths) > 0 {
-		r.note("", "A server of %s has crashed: give that log to reprise explain.", d.name)
+		r.addNote("", "A server of %s has crashed: give that log to reprise explain.", description.sourceName)
 	}
 }
 
 // loggedDrafts are the acceptance rates that a log states for a method of speculative decoding.
 type loggedDrafts struct {
-	name, method string
-	rates        []float64
+	logName, method string
+	rates           []float64
 }
 
 // draftsOf returns those of a log, whose server has a configuration, or nil.
@@ -116,51 +116,51 @@ func draftsOf(log *enginelog.Log, server *Config) *loggedDrafts {
 	if s == nil || !s.HasDraftModel() || log.Acceptance() == nil {
 		return nil
 	}
-	d := &loggedDrafts{name: filepath.Base(log.Name), method: s.Method}
+	d := &loggedDrafts{logName: filepath.Base(log.Name), method: s.Method}
 	for _, rate := range log.Acceptance() {
 		d.rates = append(d.rates, math.Round(1000*rate)/1000) // as many digits as the log has
 	}
 	return d
 }
 
-// supplyAcceptance gives the logged rates to drafts of that method, however many tokens those have by now.
-func (c *Config) supplyAcceptance() {
+// fillAcceptanceRates gives the logged rates to drafts of that method, however many tokens those have by now.
+func (c *Config) fillAcceptanceRates() {
 	const key = tunable.Drafts + ".acceptance"
-	d := c.described.drafts
+	d := c.descriptions.drafts
 	s := c.Engine.Speculative
 	isLogged := d != nil && s != nil && s.Method == d.method && s.NumTokens > 0
 	if isLogged && !c.keyTracker.Mentions(key) {
-		c.keyTracker.SetAs(keys.Described, d.name, key+"="+string(ratesFor(s.NumTokens, d.rates)))
+		c.keyTracker.SetAs(keys.Described, d.logName, key+"="+string(ratesFor(s.NumTokens, d.rates)))
 	}
 }
 
 // readCheckpoint takes what a log states of its checkpoint, unless the run has another. model may be nil.
-func (r *fleetReader) readCheckpoint(command *servercmd.Command, model *arch.Model, t *servercmd.Translation) {
-	if !command.IsLogged || model == nil || !r.final.runsCheckpointOf(command) {
+func (r *fleetReader) readCheckpoint(command *servercmd.Command, model *arch.Model, translation *servercmd.Translation) {
+	if !command.IsLogged || model == nil || !r.finalConfig.runsCheckpointOf(command) {
 		return
 	}
-	t.Defaults = append(t.Defaults, command.CheckpointDefaults(model)...)
+	translation.Defaults = append(translation.Defaults, command.CheckpointDefaults(model)...)
 	size := command.CheckpointBytes
 	if size == 0 {
 		return
 	}
-	if least, most := checkpoint.Sizes(model); size < least || size > most {
-		r.note("", "The logged checkpoint has %.1f GB, which %s cannot have, so the run estimates its size: check the model.", float64(size)/1e9, model.Name)
+	if minBytes, maxBytes := checkpoint.Sizes(model); size < minBytes || size > maxBytes {
+		r.addNote("", "The logged checkpoint has %.1f GB, which %s cannot have, so the run estimates its size: check the model.", float64(size)/1e9, model.Name)
 		return
 	}
-	t.Defaults = append(t.Defaults, servercmd.Setting{Key: checkpointKey, Value: fmt.Sprint(size)})
+	translation.Defaults = append(translation.Defaults, servercmd.Setting{Key: checkpointBytesKey, Value: fmt.Sprint(size)})
 }
 
 // runsCheckpointOf reports whether the configured model is that of a command, or stands for an unknown one.
 func (c *Config) runsCheckpointOf(command *servercmd.Command) bool {
-	own := c.knownModelOf(command)
-	_, same := c.relates(own, cmp.Or(c.Latency.ModelName, own))
-	return same || own == ""
+	commandModel := c.knownModelOf(command)
+	_, same := c.compareModels(commandModel, cmp.Or(c.Latency.ModelName, commandModel))
+	return same || commandModel == ""
 }
 
 // knownModelOf returns the model of a command if that can be loaded, or else "".
 func (c *Config) knownModelOf(command *servercmd.Command) string {
 	name, _ := c.modelOf(command)
 	_, err := c.loader.Model(name)
-	return when(err == nil, name)
+	return textIf(err == nil, name)
 }

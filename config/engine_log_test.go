@@ -39,14 +39,14 @@ func TestAFlagBeatsALogsStatementWhichBeatsTheDefault(t *testing.T) {
 		{model: "Qwen/Qwen3-8B", resolved: "kv_cache_dtype=fp8_e4m3,", key: "latency.kv_cache_dtype", stated: "fp8", flag: "bf16"},
 		{model: "Qwen/Qwen3-8B", resolved: "quantization=awq_marlin,", key: "latency.weights", stated: "int4", flag: "fp8"},
 		{model: "Qwen/Qwen3-8B", resolved: "max_seq_len=4096,", key: "engine.max_model_len", stated: "4096", flag: "8192"},
-		{model: "Qwen/Qwen3-8B", resolved: "enforce_eager=True,", key: graphKey, stated: "0", flag: "64"},
+		{model: "Qwen/Qwen3-8B", resolved: "enforce_eager=True,", key: cudaGraphKey, stated: "0", flag: "64"},
 	} {
 		log := startLog{model: c.model, version: "0.25.1", resolved: c.resolved}
 		for set, want := range map[string]string{"": c.stated, c.key + "=" + c.flag: c.flag} {
 			for _, b := range log.routes(t, set) {
 				point, err := b.Resolve()
 				expect.NoError(t, err)
-				expect.Same(t, c.resolved+set, point.pools()[0].value(c.key), want)
+				expect.Same(t, c.resolved+set, point.pools()[0].effectiveValue(c.key), want)
 			}
 		}
 	}
@@ -120,5 +120,5 @@ func TestALogOfSeveralServersAsksForTheirNumber(t *testing.T) {
 	const log = "[pod/a/vllm]" + start + "[pod/b/vllm]" + start
 
 	expect.Says(t, "uncounted", deployedRun(t, log), "2 servers*only their settings*--instances")
-	expect.Equal(t, "counted", strings.Contains(deployedRun(t, log, countKey+"=2"), "--instances"), false)
+	expect.Equal(t, "counted", strings.Contains(deployedRun(t, log, numInstancesKey+"=2"), "--instances"), false)
 }

@@ -12,30 +12,30 @@ import (
 
 // facts returns what is known of the servers of a pool with a job, beyond their keys. A version holds only with
 // its own rules.
-func (s serverKeySync) facts(job metrics.Pool) (f deploy.Facts) {
+func (s serverKeySync) facts(role metrics.Pool) (f deploy.Facts) {
 	f.Cache = s.Cache
 	f.Version = s.Version
-	if command := s.commandFor(job); command != nil {
+	if command := s.commandFor(role); command != nil {
 		f.AttentionBackend = command.Value("attention-backend")
-		f.Version = cmp.Or(when(s.origin != keys.Described, command.Version), s.Version)
+		f.Version = cmp.Or(textIf(s.sourceKind != keys.Described, command.Version), s.Version)
 	}
 	if rules, _ := rulesFor(s.config.Engine.Backend, f.Version); rules != s.config.Engine.Rules {
 		f.Version = ""
 	}
-	f.Behaviour = s.behaviour(job)
+	f.Behaviour = s.behaviour(role)
 	return f
 }
 
-func (s serverKeySync) behaviour(job metrics.Pool) (b deploy.Behaviour) {
-	command := s.commandFor(job)
+func (s serverKeySync) behaviour(role metrics.Pool) (b deploy.Behaviour) {
+	command := s.commandFor(role)
 	// Other graphs than TensorRT-LLM's default need an options file, and those of the measured servers pad.
 	hasOptions := command != nil && command.UnreadOptions()
 	hasDefaultGraphs := optional.Or(s.config.Latency.GraphTokens, 0) == servercmd.TRTLLMLargestGraph
 	b.Unpadded = s.config.Engine.Backend == "trtllm" && hasDefaultGraphs && !hasOptions
 	// Beside a correction, whose command is the one that stays, a report of all arguments still decides.
-	if report := s.config.described.report; s.origin == keys.Described && report != nil && report.whole {
-		s.serverText = &report.text
-		command = s.commandFor(job)
+	if report := s.config.descriptions.report; s.sourceKind == keys.Described && report != nil && report.hasAllArgs {
+		s.userServers = &report.servers
+		command = s.commandFor(role)
 	}
 	if command == nil {
 		return b
@@ -48,11 +48,11 @@ func (s serverKeySync) behaviour(job metrics.Pool) (b deploy.Behaviour) {
 }
 
 // commandFor returns the user's command for a pool with a job, or nil if its engine has none.
-func (s serverKeySync) commandFor(job metrics.Pool) *servercmd.Command {
+func (s serverKeySync) commandFor(role metrics.Pool) *servercmd.Command {
 	if s.fleet == nil || s.fleet.Pools[0].Command().Engine() != s.config.Engine.Backend {
 		return nil
 	}
-	if job == metrics.PrefillPool {
+	if role == metrics.PrefillPool {
 		return s.fleet.Pools[0].Command()
 	}
 	return s.fleet.Pools[len(s.fleet.Pools)-1].Command()

@@ -13,12 +13,12 @@ import (
 // sizingKey matches the keys that give a fleet other sizes than those of its files.
 var sizingKey = regexp.MustCompile(`^cluster\.(buckets|\w+\.num_instances|.*scaling\.policy)$`)
 
-// configured returns the keys that the configuration file sets and no argument overrides, each with its value.
-func (r *fleetReader) configured() map[string]string {
+// configFileSettings returns the keys that the configuration file sets and no argument overrides, each with its value.
+func (r *fleetReader) configFileSettings() map[string]string {
 	b := &Base{r.config}
 	_, inFile := b.Given()
 	values := map[string]string{}
-	for _, key := range slices.DeleteFunc(inFile, r.overridden) {
+	for _, key := range slices.DeleteFunc(inFile, r.isOverridden) {
 		values[key] = key // a list has no single value
 	}
 	for _, l := range b.Leaves() {
@@ -29,30 +29,30 @@ func (r *fleetReader) configured() map[string]string {
 	return values
 }
 
-// noteConfigured names the keys of the configuration file that make the run differ from the servers'
+// noteConfigFileSettings names the keys of the configuration file that make the run differ from the servers'
 // text, and those that the text has replaced. Its argument is from before the text was applied.
-func (r *fleetReader) noteConfigured(configured map[string]string) {
-	leftOpen := func(s *manifest.Site) bool {
+func (r *fleetReader) noteConfigFileSettings(fileSettings map[string]string) {
+	leavesSizeOpen := func(s *manifest.Site) bool {
 		return s.Autoscaler != nil && (s.Autoscaler.NotModelled != nil || s.Autoscaler.NeedsOverrides)
 	}
-	statesSize := r.config.serverText.deployment != nil && !slices.ContainsFunc(r.config.serverText.deployment.Sites, leftOpen)
+	statesSize := r.config.userServers.deployment != nil && !slices.ContainsFunc(r.config.userServers.deployment.Sites, leavesSizeOpen)
 	var kept, replaced []string
-	for _, key := range slices.Sorted(maps.Keys(configured)) {
+	for _, key := range slices.Sorted(maps.Keys(fileSettings)) {
 		switch {
 		case slices.Contains(r.record.Keys, key):
-			isSame := func(l keys.Leaf) bool { return l.Path+"="+strings.Trim(string(l.Value), `"`) == configured[key] }
+			isSame := func(l keys.Leaf) bool { return l.Path+"="+strings.Trim(string(l.Value), `"`) == fileSettings[key] }
 			if key != "latency.model_name" && !slices.ContainsFunc(r.config.keyTracker.Leaves(), isSame) { // a model has several names
-				replaced = append(replaced, configured[key])
+				replaced = append(replaced, fileSettings[key])
 			}
 		case keys.Within(key, "cluster.router"): // a configuration is the place for a router that the text lacks
-		case statesSize && sizingKey.MatchString(key), r.config.servers().changedBy(key, nil):
-			kept = append(kept, configured[key])
+		case statesSize && sizingKey.MatchString(key), r.config.serverSync().needsOtherFlags(key, nil):
+			kept = append(kept, fileSettings[key])
 		}
 	}
 	if kept != nil {
-		r.note("", "The run has %s from the configuration, which %s does not say: to simulate the servers as they are started, remove that from the configuration.", strings.Join(kept, ", "), r.flag)
+		r.addNote("", "The run has %s from the configuration, which %s does not say: to simulate the servers as they are started, remove that from the configuration.", strings.Join(kept, ", "), r.sourceName)
 	}
 	if replaced != nil {
-		r.remark("", "%s replaces %s of the configuration.", r.flag, strings.Join(replaced, ", "))
+		r.addRoutineNote("", "%s replaces %s of the configuration.", r.sourceName, strings.Join(replaced, ", "))
 	}
 }

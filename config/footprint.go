@@ -14,10 +14,10 @@ import (
 	"github.com/reprise-sim/reprise/setting"
 )
 
-// withSize lets a refusal lead to the size of the model.
-func (c *Config) withSize(err error) *footprint.Refusal {
+// withFootprint lets a refusal lead to the size of the model.
+func (c *Config) withFootprint(err error) *footprint.Refusal {
 	return &footprint.Refusal{Cause: err, Question: footprint.Question{
-		Loader: c.loader, Latency: c.Latency, Context: c.Engine.MaxModelLen, GPUs: []string{c.Latency.GPU}, Count: c.serverText.gpus,
+		Loader: c.loader, Latency: c.Latency, Context: c.Engine.MaxModelLen, GPUs: []string{c.Latency.GPU}, Count: c.userServers.ownedGPUs,
 	}}
 }
 
@@ -25,21 +25,21 @@ func namesHardware(key string) bool { return key == tunable.GPU || key == tunabl
 
 func lacksMemory(err error) bool { return errors.As(err, new(*capacity.Shortage)) }
 
-// sizeRefused applies [Config.withSize] to the problems of the GPU and the model. A lack of memory has its own figures.
-func (c *Config) sizeRefused(err error) error {
+// addFootprintToErrors applies [Config.withFootprint] to the problems of the GPU and the model. A lack of memory has its own figures.
+func (c *Config) addFootprintToErrors(err error) error {
 	var p setting.Problems
 	for _, e := range setting.All(err) {
 		if namesHardware(e.Field) && !lacksMemory(e) {
 			e.Wording = invalid.PlaceFirst(e)
-			e.Cause = c.withSize(cmp.Or[error](e.Cause, e.Wording))
+			e.Cause = c.withFootprint(cmp.Or[error](e.Cause, e.Wording))
 		}
 		p.Add(e)
 	}
 	return cmp.Or(p.Err(), err)
 }
 
-// sizeOtherEngine applies [Config.withSize] if err refuses the command of an engine that is not simulated.
-func (c *Config) sizeOtherEngine(err error, s *Sources) error {
+// addFootprintIfOtherEngine applies [Config.withFootprint] if err refuses the command of an engine that is not simulated.
+func (c *Config) addFootprintIfOtherEngine(err error, s *Sources) error {
 	other, ok := errors.AsType[*servercmd.OtherEngineError](err)
 	if !ok {
 		return err
@@ -47,22 +47,22 @@ func (c *Config) sizeOtherEngine(err error, s *Sources) error {
 	c.Latency.ModelName = cmp.Or(other.Model, c.Latency.ModelName)
 	c.Engine.MaxModelLen = cmp.Or(other.Context, c.Engine.MaxModelLen)
 	c.applyArguments(s)
-	refusal := c.withSize(err)
-	refusal.CacheTypes = other.CacheTypes
-	return refusal
+	wrapped := c.withFootprint(err)
+	wrapped.CacheTypes = other.CacheTypes
+	return wrapped
 }
 
-// sizeGaps applies [Config.withSize] if the GPU or the model is among the settings that cannot be read.
-func (r *fleetReader) sizeGaps(err error) error {
-	model, _ := r.config.loader.Model(r.final.Latency.ModelName)
-	t, unreadable := r.fleet.Pools[0].Translate(model)
-	if unreadable != nil || !slices.ContainsFunc(r.gaps, func(g servercmd.Gap) bool { return namesHardware(g.Key) }) {
+// addFootprintToGaps applies [Config.withFootprint] if the GPU or the model is among the settings that cannot be read.
+func (r *fleetReader) addFootprintToGaps(err error) error {
+	model, _ := r.config.loader.Model(r.finalConfig.Latency.ModelName)
+	translation, translateErr := r.fleet.Pools[0].Translate(model)
+	if translateErr != nil || !slices.ContainsFunc(r.gaps, func(g servercmd.Gap) bool { return namesHardware(g.Key) }) {
 		return err
 	}
-	for _, s := range t.Settings {
-		if s.Key != tunable.Model && !r.overridden(s.Key) {
-			r.final.keyTracker.SetAs(keys.Server, r.flag, s.Key+"="+s.Value)
+	for _, s := range translation.Settings {
+		if s.Key != tunable.Model && !r.isOverridden(s.Key) {
+			r.finalConfig.keyTracker.SetAs(keys.Server, r.sourceName, s.Key+"="+s.Value)
 		}
 	}
-	return r.final.withSize(err)
+	return r.finalConfig.withFootprint(err)
 }

@@ -19,15 +19,15 @@ import (
 func Help(key string) (string, error) {
 	var b strings.Builder
 	var paths []string
-	var visit func(all []keys.Key, inside bool)
+	var visit func(sectionKeys []keys.Key, parentShown bool)
 	name := strings.NewReplacer("-", "_", "[]", "", "[0]", "", ".0", "").Replace(strings.ToLower(key))
-	wanted, other := "."+name, cmp.Or(aliases()[name], aliases()["engine."+name], aliases()["sla."+name])
-	visit = func(all []keys.Key, inside bool) {
-		for _, k := range all {
+	suffix, aliasedKey := "."+name, cmp.Or(keysByAlias()[name], keysByAlias()["engine."+name], keysByAlias()["sla."+name])
+	visit = func(sectionKeys []keys.Key, parentShown bool) {
+		for _, k := range sectionKeys {
 			path := strings.ReplaceAll(k.Path, "[]", "")
 			paths = append(paths, path)
-			isAskedFor := strings.HasSuffix("."+path, wanted) || path == other
-			shown := inside && !hasOneValue(k) || isAskedFor
+			isAskedFor := strings.HasSuffix("."+path, suffix) || path == aliasedKey
+			shown := parentShown && !hasOneValue(k) || isAskedFor
 			if shown {
 				describeKey(&b, &k)
 			}

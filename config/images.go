@@ -14,9 +14,9 @@ import (
 	"github.com/reprise-sim/reprise/setting"
 )
 
-// images returns the images of each request of assumed traffic. A size alone stands for one.
-func (t *Trace) images() int {
-	if t.ImageSize != "" && t.assumed() {
+// imagesPerRequest returns the images of each request of assumed traffic. A size alone stands for one.
+func (t *Trace) imagesPerRequest() int {
+	if t.ImageSize != "" && t.isAssumed() {
 		return *cmp.Or(t.Images, new(1))
 	}
 	return 0
@@ -36,7 +36,7 @@ func (t *Trace) checkImages() error {
 		conflict := usererr.Conflict(usererr.This, "a trace").Because("the trace's columns num_images and image_tokens give its images").
 			Remedy("Remove %s.", usererr.This)
 		p.Add(invalid.Setting("images", n, conflict))
-	} else if n > 0 && t.assumed() && t.ImageSize == "" {
+	} else if n > 0 && t.isAssumed() && t.ImageSize == "" {
 		needs := usererr.Needs(usererr.Sibling("images"), usererr.This).
 			Remedy("Add the size of an image in pixels or in tokens, such as %s.", usererr.This.To("1280x720"))
 		p.Add(invalid.Setting("image_size", "not set", needs))
@@ -44,8 +44,8 @@ func (t *Trace) checkImages() error {
 	return p.Err()
 }
 
-// vision returns the image encoder of a pool's model, which is zero if it has none.
-func (c *Config) vision(l *latency.Settings) arch.Vision {
+// imageEncoder returns the image encoder of a pool's model, which is zero if it has none.
+func (c *Config) imageEncoder(l *latency.Settings) arch.Vision {
 	if l.ModelName == "" || l.TextOnly {
 		return arch.Vision{}
 	}
@@ -62,12 +62,12 @@ func (c *Config) imageTokens(l *latency.Settings) int {
 	if !valid {
 		return 0
 	}
-	return size.In(c.vision(l).ImageTokens)
+	return size.In(c.imageEncoder(l).ImageTokens)
 }
 
 // checkEncoders refuses the images of assumed traffic if a pool could not take them.
 func (c *Config) checkEncoders() error {
-	n := c.Trace.images()
+	n := c.Trace.imagesPerRequest()
 	if n == 0 {
 		return nil
 	}
@@ -77,17 +77,17 @@ func (c *Config) checkEncoders() error {
 		case l.ModelName == "" || l.GPU == "":
 			message = usererr.New("images need a model and a GPU, from which their time follows").
 				Remedy("Add both, such as %s", exampleHardware("qwen3-vl-8b"))
-		case l.TextOnly && p.job != metrics.DecodePool:
+		case l.TextOnly && p.role != metrics.DecodePool:
 			textOnly := usererr.Key(p.keyOf("latency.language_model_only"))
 			message = usererr.Conflict("images", textOnly).Because("it turns the image encoder off").
 				Remedy("Remove %s, or the images.", textOnly)
-		case c.vision(l).Hidden == 0 && p.job != metrics.DecodePool:
+		case c.imageEncoder(l).Hidden == 0 && p.role != metrics.DecodePool:
 			message = usererr.New("the traffic has images, but no image encoder of %s is known", l.ModelName).
 				Remedy("Name a vision model, such as %s, or give its config.json.", usererr.Key(p.keyOf(tunable.Model)).To("qwen3-vl-8b"))
 		default:
 			continue
 		}
-		return c.located(invalid.Setting("trace.images", n, message))
+		return c.locateErrors(invalid.Setting("trace.images", n, message))
 	}
 	return nil
 }

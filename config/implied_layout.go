@@ -8,25 +8,25 @@ import (
 	"github.com/reprise-sim/reprise/internal/run/deploy"
 )
 
-// implyLayout deals with several GPUs of which nothing says how they are used. A server's command always does, if
+// inferLayout deals with several GPUs of which nothing says how they are used. A server's command always does, if
 // only by its defaults. They form one instance if a single GPU cannot hold the model. Otherwise the user must choose
 // among the layouts that start. If none does, the widest is taken, so that its refusal or its findings say why.
-func (c *Config) implyLayout() error {
-	count := c.serverText.gpus
-	if count < 2 || c.mentionsLayout() || c.serverText.command != nil || c.serverText.fleet != nil {
+func (c *Config) inferLayout() error {
+	ownedGPUs := c.userServers.ownedGPUs
+	if ownedGPUs < 2 || c.mentionsLayout() || c.userServers.commandRecord != nil || c.userServers.fleet != nil {
 		return nil
 	}
 	var sizes []int
-	for tp := 1; tp <= count; tp++ {
-		if isPowerOfTwo := tp&(tp-1) == 0; count%tp == 0 || isPowerOfTwo {
+	for tp := 1; tp <= ownedGPUs; tp++ {
+		if isPowerOfTwo := tp&(tp-1) == 0; ownedGPUs%tp == 0 || isPowerOfTwo {
 			sizes = append(sizes, tp)
 		}
 	}
-	starting, refused := c.trySizes(tunable.TensorParallel, sizes)
-	widest := slices.Max(slices.Concat([]int{1}, starting, refused))
-	if isOnlyChoice := slices.Contains(starting, count) && starting[0] > 1; !isOnlyChoice {
+	starting, rejected := c.trySizes(tunable.TensorParallel, sizes)
+	widest := slices.Max(slices.Concat([]int{1}, starting, rejected))
+	if isOnlyChoice := slices.Contains(starting, ownedGPUs) && starting[0] > 1; !isOnlyChoice {
 		if offers := c.layoutOffers(starting, widest); offers != nil {
-			return fmt.Errorf("--gpu: %w", &deploy.NoLayoutError{GPUs: count, Offers: offers})
+			return fmt.Errorf("--gpu: %w", &deploy.NoLayoutError{GPUs: ownedGPUs, Offers: offers})
 		}
 	}
 	c.keyTracker.SetBy("--gpu", fmt.Sprint(tunable.TensorParallel, "=", widest))
@@ -36,30 +36,30 @@ func (c *Config) implyLayout() error {
 // layoutOffers returns the largest and the smallest of the tensor-parallel sizes that start. If there are none, and
 // the model's heads keep it from using all GPUs, pipeline stages may.
 func (c *Config) layoutOffers(starting []int, widest int) (offers []deploy.Offer) {
-	count := c.serverText.gpus
+	ownedGPUs := c.userServers.ownedGPUs
 	if starting == nil {
-		if stages, _ := c.trySizes(tunable.PipelineParallel, []int{count}); stages != nil && widest < count {
-			return []deploy.Offer{{Flags: fmt.Sprint("--set ", tunable.PipelineParallel, "=", count), Purpose: "for a pipeline stage on each"}}
+		if stages, _ := c.trySizes(tunable.PipelineParallel, []int{ownedGPUs}); stages != nil && widest < ownedGPUs {
+			return []deploy.Offer{{Flags: fmt.Sprint("--set ", tunable.PipelineParallel, "=", ownedGPUs), Purpose: "for a pipeline stage on each"}}
 		}
 		return nil
 	}
 	for _, tp := range slices.Compact([]int{slices.Max(starting), starting[0]}) {
-		offers = append(offers, deploy.OfferOf(count, tp))
+		offers = append(offers, deploy.OfferOf(ownedGPUs, tp))
 	}
 	return offers
 }
 
 // trySizes returns the values of a parallel size with which the server starts, and the others that divide the model.
-func (c *Config) trySizes(key string, sizes []int) (starting, refused []int) {
+func (c *Config) trySizes(key string, sizes []int) (starting, rejected []int) {
 	search := deploy.LayoutSearch[int]{
 		Excused: []deploy.Kind{deploy.NoKernel, deploy.SmallBudget, deploy.BeyondContext}, // they hold for every layout
 		Resolve: func(size int) (*deploy.Deployment, error) {
-			probe := (&Base{c}).copy().c
+			probe := (&Base{c}).clone().config
 			probe.keyTracker.SetBy("--gpu", fmt.Sprint(key, "=", size))
 			if err := probe.Resolve(); err != nil {
 				return nil, err
 			}
-			return &probe.derivations[""].Deployment, nil
+			return &probe.derivedEngines[""].Deployment, nil
 		},
 	}
 	starting = slices.Collect(search.Starting(sizes))

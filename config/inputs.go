@@ -21,38 +21,38 @@ import (
 	"github.com/reprise-sim/reprise/trace/experts"
 )
 
-// inputs returns the digests of the files that a run reads, other than its trace.
-func (c *Config) inputs() (all []rundir.Input) {
-	for _, f := range c.files() {
-		for _, path := range f.reads() {
+// inputDigests returns the digests of the files that a run reads, other than its trace.
+func (c *Config) inputDigests() (inputs []rundir.Input) {
+	for _, f := range c.filesToRead() {
+		for _, path := range f.filesRead() {
 			info, err := input.Stat(path)
 			if err != nil || !info.Mode().IsRegular() && !info.IsDir() { // a pipe cannot be read again
 				continue
 			}
 			digest, _ := input.Digest(path) // the reader of the file reports an error
-			all = append(all, rundir.Input{Key: f.key, Name: filepath.Base(path), Digest: digest})
+			inputs = append(inputs, rundir.Input{Key: f.key, Name: filepath.Base(path), Digest: digest})
 		}
 	}
 	for _, f := range c.latencyFiles() {
 		if f.namesModel() && *f.path != "" && !f.isPath("") {
-			all = append(all, c.addedModel(f)...)
+			inputs = append(inputs, c.userModelDigest(f)...)
 		}
 	}
-	return all
+	return inputs
 }
 
-func (f *file) namesModel() bool { return strings.HasSuffix(f.key, ".model_name") }
+func (s *pathSetting) namesModel() bool { return strings.HasSuffix(s.key, ".model_name") }
 
-// reads returns the files that a setting leads to. They need not exist.
-func (f *file) reads() []string {
-	path := *f.path
+// filesRead returns the files that a setting leads to. They need not exist.
+func (s *pathSetting) filesRead() []string {
+	path := *s.path
 	info, err := input.Stat(path)
 	switch {
 	case err != nil:
 		return nil
-	case keys.Within(f.key, "trace.path"): // the trace has its own digest
+	case keys.Within(s.key, "trace.path"): // the trace has its own digest
 		return []string{experts.Find(path)}
-	case f.namesModel():
+	case s.namesModel():
 		if info.IsDir() {
 			path = filepath.Join(path, "config.json")
 		}
@@ -61,7 +61,7 @@ func (f *file) reads() []string {
 			paths = append(paths, filepath.Join(filepath.Dir(path), name))
 		}
 		return paths
-	case strings.HasSuffix(f.key, "latency.path") && info.Mode().IsRegular():
+	case strings.HasSuffix(s.key, "latency.path") && info.Mode().IsRegular():
 		return append([]string{path}, namedByFit(path)...)
 	}
 	return []string{path}
@@ -76,15 +76,15 @@ func namedByFit(path string) (paths []string) {
 	}
 	fitted := Config{Latency: *card.Settings}
 	fitted.Latency.Path = ""
-	for _, f := range fitted.files() {
-		paths = append(paths, f.reads()...)
+	for _, f := range fitted.filesToRead() {
+		paths = append(paths, f.filesRead()...)
 	}
 	return paths
 }
 
-// addedModel returns the digest of a model in the user's own catalogue, whose other rows may change, or in
+// userModelDigest returns the digest of a model in the user's own catalogue, whose other rows may change, or in
 // the Hugging Face cache.
-func (c *Config) addedModel(f file) []rundir.Input {
+func (c *Config) userModelDigest(f pathSetting) []rundir.Input {
 	m, err := c.loader.Model(*f.path)
 	if err != nil {
 		return nil
@@ -112,34 +112,34 @@ func (c *Config) addedModel(f file) []rundir.Input {
 
 // checkInputs refuses to repeat a run if a file that it read has changed, unless the user names that anew.
 func (c *Config) checkInputs() error {
-	if c.earlier.repeatedTrace(c.keyTracker) == nil {
+	if c.storedRun.repeatedTrace(c.keyTracker) == nil {
 		return nil
 	}
-	now := c.inputs()
+	currentInputs := c.inputDigests()
 	namedAnew := func(in rundir.Input) bool {
 		return slices.ContainsFunc(c.keyTracker.Overrides(), func(key string) bool {
 			return keys.Within(in.Key, key) || strings.HasSuffix(in.Key, "."+key)
 		})
 	}
-	for _, is := range now {
-		wasRead := slices.ContainsFunc(c.earlier.inputs, func(was rundir.Input) bool { return was.Key == is.Key })
-		if id, ok := strings.CutPrefix(is.Name, hub.Scheme); ok && !wasRead && !namedAnew(is) {
+	for _, current := range currentInputs {
+		wasRead := slices.ContainsFunc(c.storedRun.inputs, func(stored rundir.Input) bool { return stored.Key == current.Key })
+		if id, ok := strings.CutPrefix(current.Name, hub.Scheme); ok && !wasRead && !namedAnew(current) {
 			return usererr.New("the run used the built-in model for %s, but that name now stands for a downloaded config.json", id).
 				Remedy("Add --model %s to repeat the run, or --model %s to use the config.json.", filepath.Base(id), id)
 		}
 	}
-	for _, was := range c.earlier.inputs {
-		named := namedAnew(was)
-		i := slices.IndexFunc(now, func(is rundir.Input) bool { return is.Key == was.Key && is.Name == was.Name })
-		if id, ok := strings.CutPrefix(was.Name, hub.Scheme); ok && i < 0 && !named {
-			return usererr.Needs("the run", "the config.json of "+id).At(c.earlier.file).Remedy("Download it: reprise catalog add %s", id)
+	for _, stored := range c.storedRun.inputs {
+		named := namedAnew(stored)
+		i := slices.IndexFunc(currentInputs, func(current rundir.Input) bool { return current.Key == stored.Key && current.Name == stored.Name })
+		if id, ok := strings.CutPrefix(stored.Name, hub.Scheme); ok && i < 0 && !named {
+			return usererr.Needs("the run", "the config.json of "+id).At(c.storedRun.file).Remedy("Download it: reprise catalog add %s", id)
 		}
-		if named || i < 0 || now[i].Digest == was.Digest {
+		if named || i < 0 || currentInputs[i].Digest == stored.Digest {
 			continue
 		}
-		return usererr.New("the file is not what it was when %s was written", c.earlier.file).At(was.Name).
-			Remedy("Give %s again to use it anyway.", flagOfInput(was.Key)).
-			Remedy("Or restore the file with the digest %s. This one has %s.", was.Digest, now[i].Digest)
+		return usererr.New("the file is not what it was when %s was written", c.storedRun.file).At(stored.Name).
+			Remedy("Give %s again to use it anyway.", flagOfInput(stored.Key)).
+			Remedy("Or restore the file with the digest %s. This one has %s.", stored.Digest, currentInputs[i].Digest)
 	}
 	return nil
 }

@@ -11,32 +11,32 @@ import (
 	"github.com/reprise-sim/reprise/latency/predict"
 )
 
-// ungrouped is an engine of a run that had no KV cache groups. If its model has windows or states, its
+// ungroupedEngine is an engine of a run that had no KV cache groups. If its model has windows or states, its
 // blocks were those of the scheme capacity.Reserved.
-type ungrouped struct {
+type ungroupedEngine struct {
 	engine  engine.Settings
 	latency latency.Settings
 }
 
-// bytes returns the size of the engine's cache on one GPU, or 0 if u is nil or names no hardware.
-func (u *ungrouped) bytes(now *deploy.Deployment) float64 {
+// cacheBytes returns the size of the engine's cache on one GPU, or 0 if u is nil or names no hardware.
+func (u *ungroupedEngine) cacheBytes(current *deploy.Deployment) float64 {
 	if u == nil || !predict.Hardware(u.latency) {
 		return 0
 	}
-	then, err := now.With(func(e *engine.Settings, l *latency.Settings) { *e, *l = u.engine, u.latency })
+	stored, err := current.With(func(e *engine.Settings, l *latency.Settings) { *e, *l = u.engine, u.latency })
 	if err != nil {
 		return 0
 	}
-	return cmp.Or(then.Memory.Reserved, then.Memory).Bytes(u.engine.NumGPUBlocks)
+	return cmp.Or(stored.Memory.Reserved, stored.Memory).Bytes(u.engine.NumGPUBlocks)
 }
 
-// fitBlocks deals with a number of KV blocks that was not derived, for a model with a cache layout.
+// convertLegacyBlocks deals with a number of KV blocks that was not derived, for a model with a cache layout.
 // A number from a run without groups keeps its bytes. Any other may be as old, and gets a finding.
 // old is the engine of such a run, or nil.
-func (c *Config) fitBlocks(d *derivation, old *ungrouped, repeated bool) {
+func (c *Config) convertLegacyBlocks(d *derivedEngine, old *ungroupedEngine, repeated bool) {
 	e := &c.Engine
 	repeatsUngrouped := old != nil && repeated
-	if e.Layout == nil || !c.wrote("engine.num_gpu_blocks") && !repeatsUngrouped {
+	if e.Layout == nil || !c.isSet("engine.num_gpu_blocks") && !repeatsUngrouped {
 		return
 	}
 	if repeatsUngrouped && e.Rules == "sglang-0.5" { // the run keeps the approximation that these rules had
@@ -45,13 +45,13 @@ func (c *Config) fitBlocks(d *derivation, old *ungrouped, repeated bool) {
 		d.Memory = cmp.Or(d.Memory.Reserved, d.Memory)
 		return
 	}
-	now := d.Memory // the start-up check reports a lack of memory
+	memory := d.Memory // the start-up check reports a lack of memory
 	overridden := slices.ContainsFunc(c.keyTracker.Overrides(), func(key string) bool { return strings.HasSuffix(key, "num_gpu_blocks") })
-	if e.Layout.States > 0 && e.NumGPUBlocks <= now.Blocks { // SGLang's pages never included the states
+	if e.Layout.States > 0 && e.NumGPUBlocks <= memory.Blocks { // SGLang's pages never included the states
 		return
 	}
-	if bytes := old.bytes(&d.Deployment); bytes > 0 && !overridden {
-		blocks := max(2, int((bytes-now.States)/now.BlockBytes))
+	if bytes := old.cacheBytes(&d.Deployment); bytes > 0 && !overridden {
+		blocks := max(2, int((bytes-memory.States)/memory.BlockBytes))
 		if e.NumGPUBlocks == old.engine.NumGPUBlocks || e.NumGPUBlocks == blocks { // Resolve may run again
 			e.NumGPUBlocks = blocks
 			d.Engine.NumGPUBlocks = blocks
@@ -60,18 +60,18 @@ func (c *Config) fitBlocks(d *derivation, old *ungrouped, repeated bool) {
 			return
 		}
 	}
-	if !e.Layout.Grouped() || e.NumGPUBlocks >= now.Blocks-now.Blocks/10 { // about as many as a real server has
+	if !e.Layout.Grouped() || e.NumGPUBlocks >= memory.Blocks-memory.Blocks/10 { // about as many as a real server has
 		return
 	}
-	was := now.Reserved
-	for fewer := *e; was.States > was.Cache && fewer.MaxNumSeqs > 1 && !c.wrote("engine.max_num_seqs"); { // the former default
+	legacyMemory := memory.Reserved
+	for fewer := *e; legacyMemory.States > legacyMemory.Cache && fewer.MaxNumSeqs > 1 && !c.isSet("engine.max_num_seqs"); { // the former default
 		fewer.MaxNumSeqs /= 2
-		memory, _ := d.MemoryUnder(fewer)
-		was = memory.Reserved
+		withFewer, _ := d.MemoryUnder(fewer)
+		legacyMemory = withFewer.Reserved
 	}
-	bytes := was.Bytes(e.NumGPUBlocks)
-	if same := int(bytes / now.BlockBytes); same > e.NumGPUBlocks {
+	bytes := legacyMemory.Bytes(e.NumGPUBlocks)
+	if equivalentBlocks := int(bytes / memory.BlockBytes); equivalentBlocks > e.NumGPUBlocks {
 		d.notes.Findings.Add("hybrid_blocks", "The %d KV blocks are %.1f GB and hold this model's sliding-window or Mamba layers too, as in vLLM: if the number is from an earlier Reprise, it meant %.1f GB, so set engine.num_gpu_blocks=%d.",
-			e.NumGPUBlocks, now.Bytes(e.NumGPUBlocks)/1e9, bytes/1e9, min(same, now.Blocks))
+			e.NumGPUBlocks, memory.Bytes(e.NumGPUBlocks)/1e9, bytes/1e9, min(equivalentBlocks, memory.Blocks))
 	}
 }

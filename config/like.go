@@ -17,28 +17,28 @@ import (
 // Like turns a recorded server into configuration keys. The value is "" for a key that the
 // server did not report, or whose GPU or model is not in the catalogue.
 func Like(s *trace.Server) map[string]string {
-	like := map[string]string{rulesKey: "", tunable.GPU: "", tunable.Blocks: when(s.NumBlocks > 0, strconv.Itoa(s.NumBlocks))}
+	valuesByKey := map[string]string{rulesKey: "", tunable.GPU: "", tunable.Blocks: textIf(s.NumBlocks > 0, strconv.Itoa(s.NumBlocks))}
 	command, _, _ := servercmd.Reported(s) // the arguments before an invalid one stay
-	if t, err := command.Translate(nil); err == nil {
-		for _, one := range t.Settings {
-			like[one.Key] = strings.Trim(one.Value, `"`)
+	if translation, err := command.Translate(nil); err == nil {
+		for _, setting := range translation.Settings {
+			valuesByKey[setting.Key] = strings.Trim(setting.Value, `"`)
 		}
-		like[countKey] = when(s.Parallel.Data > 0 && like[tunable.DataParallel] == "", strconv.Itoa(t.Replicas))
+		valuesByKey[numInstancesKey] = textIf(s.Parallel.Data > 0 && valuesByKey[tunable.DataParallel] == "", strconv.Itoa(translation.Replicas))
 	}
 	if rules, _ := rulesFor(s.Engine, command.Version); command.Version != "" {
-		like[rulesKey] = cmp.Or(rules, s.Engine)
+		valuesByKey[rulesKey] = cmp.Or(rules, s.Engine)
 	}
 	if s.Args["num_speculative_tokens"] != nil || s.Args["speculative_algorithm"] != nil {
-		like[tunable.Drafts] = "" // servers do not report acceptance rates
+		valuesByKey[tunable.Drafts] = "" // servers do not report acceptance rates
 	}
-	like[tunable.Engine] = s.Engine
-	like[tunable.Model] = ""
-	maps.Copy(like, hardwareOf(s))
-	return like
+	valuesByKey[tunable.Engine] = s.Engine
+	valuesByKey[tunable.Model] = ""
+	maps.Copy(valuesByKey, hardwareOf(s))
+	return valuesByKey
 }
 
-// likeServer applies the report in the header of the trace.
-func (c *Config) likeServer(say func(string)) error {
+// applyRecordedServer applies the report in the header of the trace.
+func (c *Config) applyRecordedServer(printLine func(string)) error {
 	files := c.Trace
 	if len(files.Path) == 0 || slices.Contains(files.Path, "-") {
 		return usererr.New("the trace must be the file of a recording, whose header describes the server").
@@ -54,7 +54,7 @@ func (c *Config) likeServer(say func(string)) error {
 	}
 	err = c.applyReport(&serverinfo.Report{Name: files.Path[0], Server: *t.Header().Server}, false)
 	for _, line := range c.sourceLines() {
-		say(line)
+		printLine(line)
 	}
 	return err
 }

@@ -57,9 +57,9 @@ type Sources struct {
 // Load reads a configuration and resolves it. The error lists every problem, as [keys.Problems], or
 // says why the file cannot be read.
 func Load(s Sources) (*Config, error) {
-	c, err := read(s)
+	c, err := readSources(s)
 	if err == nil {
-		err = c.resolveRead()
+		err = c.resolveAndReport()
 	}
 	if err != nil {
 		return nil, err
@@ -67,26 +67,26 @@ func Load(s Sources) (*Config, error) {
 	return c, nil
 }
 
-// read applies the sources to the defaults. Problems with single keys stay in the reading.
-func read(s Sources) (*Config, error) {
+// readSources applies the sources to the defaults. Problems with single keys stay in the reading.
+func readSources(s Sources) (*Config, error) {
 	c := Defaults()
 	c.loader = new(predict.Loader)
-	c.served, c.traceless = s.Served, s.Traceless
-	c.serverText.gpus = s.GPUs
-	c.ofFlags = s.Findings
+	c.isServing, c.traceless = s.Served, s.Traceless
+	c.userServers.ownedGPUs = s.GPUs
+	c.flagFindings = s.Findings
 	if err := c.describePolicy(s.Policy); err != nil {
 		return nil, err
 	}
-	c.keyTracker = newReading(&c)
+	c.keyTracker = newKeyTracker(&c)
 	c.keyTracker.Flags = s.Flags
 	if s.File != "" {
-		if err := c.load(&s); err != nil {
+		if err := c.loadFile(&s); err != nil {
 			return nil, err
 		}
 	}
-	c.anchor(func(key string) string {
-		o, _ := c.keyTracker.Origin(key)
-		return o.Dir
+	c.anchorPaths(func(key string) string {
+		origin, _ := c.keyTracker.Origin(key)
+		return origin.Dir
 	})
 	if c.Cluster.USDPerGPUHour != nil {
 		c.pricedGPU = c.Latency.GPU
@@ -100,14 +100,14 @@ func read(s Sources) (*Config, error) {
 	if s.OnUnroutable != "" {
 		c.keyTracker.Give("--on-unroutable", "cluster.on_unroutable", s.OnUnroutable)
 	}
-	if err := c.servers().apply(&s); err != nil {
-		return nil, c.sizeOtherEngine(err, &s)
+	if err := c.serverSync().applySources(&s); err != nil {
+		return nil, c.addFootprintIfOtherEngine(err, &s)
 	}
 	c.assignRoles()
 	c.applyArguments(&s)
 	c.applyDescriptions()
 	if s.LikeServer != nil && c.keyTracker.Err() == nil {
-		if err := c.likeServer(s.LikeServer); err != nil {
+		if err := c.applyRecordedServer(s.LikeServer); err != nil {
 			return nil, fmt.Errorf("--like-server: %w", err)
 		}
 	}
@@ -127,22 +127,22 @@ func (c *Config) applyArguments(s *Sources) {
 	for _, argument := range s.Set {
 		c.keyTracker.Set(argument)
 	}
-	if o, set := c.keyTracker.Written("arrival.concurrency"); set && c.Arrival.Concurrency != nil && o.Kind != keys.File && !c.wrote("arrival.mode") {
-		c.keyTracker.SetBy(o.At, "arrival.mode="+workload.ModeConcurrency) // as its flag does
+	if origin, set := c.keyTracker.Written("arrival.concurrency"); set && c.Arrival.Concurrency != nil && origin.Kind != keys.File && !c.isSet("arrival.mode") {
+		c.keyTracker.SetBy(origin.At, "arrival.mode="+workload.ModeConcurrency) // as its flag does
 	}
 	for _, key := range c.keyTracker.Overrides() {
-		if o, _ := c.keyTracker.Written(key); o.Kind != keys.Server {
-			c.servers().yieldTo(key, c.serverText.origin == keys.File && key != countKey)
+		if origin, _ := c.keyTracker.Written(key); origin.Kind != keys.Server {
+			c.serverSync().yieldToKey(key, c.userServers.sourceKind == keys.File && key != numInstancesKey)
 		}
 	}
 }
 
-// maxFile limits a configuration's size in bytes. A larger file is probably not a configuration,
+// maxConfigBytes limits a configuration's size in bytes. A larger file is probably not a configuration,
 // and parse time is quadratic in the size of a mapping.
-const maxFile = 1 << 18
+const maxConfigBytes = 1 << 18
 
-// load applies the file of s to the configuration.
-func (c *Config) load(s *Sources) error {
+// loadFile applies the file of s to the configuration.
+func (c *Config) loadFile(s *Sources) error {
 	text, err := readFile(s.File)
 	if err != nil {
 		return err
@@ -154,10 +154,10 @@ func (c *Config) load(s *Sources) error {
 	if err == nil {
 		c.keyTracker.Document(d)
 	}
-	if refused := cmp.Or(err, c.keyTracker.Err()); refused != nil && isPipe(s.File) && !startsLikeConfiguration(text) {
-		return usererr.New("the pipe %s holds no valid configuration", s.File).Wrap(refused).
+	if readErr := cmp.Or(err, c.keyTracker.Err()); readErr != nil && isPipe(s.File) && !startsLikeConfiguration(text) {
+		return usererr.New("the pipe %s holds no valid configuration", s.File).Wrap(readErr).
 			Remedy(pipeAdvice).
-			Remedy("If it is meant as a configuration, correct this: %s", refused.Error())
+			Remedy("If it is meant as a configuration, correct this: %s", readErr.Error())
 	}
 	return err
 }
@@ -179,7 +179,7 @@ func readFile(path string) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
-	text, err := io.ReadAll(io.LimitReader(r, maxFile+1))
+	text, err := io.ReadAll(io.LimitReader(r, maxConfigBytes+1))
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
@@ -187,16 +187,16 @@ func readFile(path string) ([]byte, error) {
 		return nil, usererr.New("%s is an engine's log, not a configuration", path).
 			Remedy("To take the server's settings from it, use %s %s", deploymentFlag, shell.Quote(path))
 	}
-	if len(text) > maxFile {
-		return nil, usererr.New("%s has more than %s bytes, which is too large for a configuration", path, human.Count(maxFile)).
+	if len(text) > maxConfigBytes {
+		return nil, usererr.New("%s has more than %s bytes, which is too large for a configuration", path, human.Count(maxConfigBytes)).
 			Remedy("If it is a trace, use --trace %s", shell.Quote(path))
 	}
 	return textfile.Clean(text), nil
 }
 
-// newReading starts decoding into c.
-func newReading(c *Config) *keys.Reading {
-	r := keys.Read(c, isPlanned)
+// newKeyTracker starts decoding into c.
+func newKeyTracker(c *Config) *keys.Reading {
+	r := keys.Read(c, isReservedKey)
 	r.Help = helpCommand
 	return r
 }
@@ -205,8 +205,8 @@ func newReading(c *Config) *keys.Reading {
 func helpCommand(section string) string {
 	parts := slices.DeleteFunc(strings.Split(section, "."), func(part string) bool { return strings.Trim(part, "0123456789") == "" })
 	for i, part := range parts {
-		if at := slices.IndexFunc(sections[:], func(s [2]string) bool { return s[0] == part }); at >= 0 {
-			parts = append([]string{sections[at][1]}, parts[i+1:]...)
+		if index := slices.IndexFunc(overridableSections[:], func(s [2]string) bool { return s[0] == part }); index >= 0 {
+			parts = append([]string{overridableSections[index][1]}, parts[i+1:]...)
 			break
 		}
 	}

@@ -52,29 +52,29 @@ func OpenLoadPoint(dir string, c *Config) (*LoadPoint, error) {
 		}
 	}
 	p := &LoadPoint{Dir: dir, config: c}
-	arrivals, err := p.read(r)
+	arrivals, err := p.readRequests(r)
 	if err != nil {
 		return nil, err
 	}
 	if err := c.Resolve(); err != nil {
-		return nil, c.located(err)
+		return nil, c.locateErrors(err)
 	}
-	if c.Trace.assumed() {
+	if c.Trace.isAssumed() {
 		return nil, fmt.Errorf("%s: %w", dir, errNoTrace)
 	}
 	input, err := c.openTrace()
 	if err != nil {
-		return nil, c.located(err)
+		return nil, c.locateErrors(err)
 	}
-	p.calls, err = sameCalls(input, arrivals)
+	p.calls, err = callsAtArrivals(input, arrivals)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", dir, err)
 	}
 	return p, nil
 }
 
-// sameCalls returns the calls of a trace that arrived in a run, each as a task at its time there.
-func sameCalls(input trace.Trace, arrivals map[uint64]float64) (trace.Trace, error) {
+// callsAtArrivals returns the calls of a trace that arrived in a run, each as a task at its time there.
+func callsAtArrivals(input trace.Trace, arrivals map[uint64]float64) (trace.Trace, error) {
 	var calls []*trace.Task
 	err := trace.Each(input, func(t *trace.Task) error {
 		for _, call := range t.Nodes {
@@ -102,19 +102,19 @@ func (p *LoadPoint) Config() *Config { return p.config }
 // Deployment returns the server settings that a latency model needs.
 func (p *LoadPoint) Deployment() latency.Deployment {
 	server := deploy.Server(p.config.Engine)
-	server.Unpadded = p.config.servers().behaviour(metrics.Aggregated).Unpadded
+	server.Unpadded = p.config.serverSync().behaviour(metrics.Aggregated).Unpadded
 	return server
 }
 
-// read loads a run's requests and returns their arrival times by hashed id.
-func (p *LoadPoint) read(r *rundir.Run) (arrivals map[uint64]float64, err error) {
+// readRequests loads a run's requests and returns their arrival times by hashed id.
+func (p *LoadPoint) readRequests(r *rundir.Run) (arrivals map[uint64]float64, err error) {
 	rows, err := r.Requests()
 	if err != nil {
 		return nil, err
 	}
 	defer rows.Close()
 	arrivals = map[uint64]float64{}
-	seen := cachedShare{}
+	cacheHits := cacheHitCounter{}
 	for {
 		var row rundir.Record
 		err = rows.Next(&row)
@@ -130,9 +130,9 @@ func (p *LoadPoint) read(r *rundir.Run) (arrivals map[uint64]float64, err error)
 		id := token.Identity(trace.CurrentID(row.Request))
 		arrivals[id] = row.ArrivalMs
 		p.Requests = append(p.Requests, fit.Request{TTFTMs: row.TTFTMs, TPOTMs: row.TPOTMs, E2EMs: row.E2EMs, ID: id})
-		seen.add(row.Admissions > 0, row.CachedTokens, row.InputTokens)
+		cacheHits.add(row.Admissions > 0, row.CachedTokens, row.InputTokens)
 	}
-	p.Cached = seen.share()
+	p.Cached = cacheHits.hitRate()
 	if len(p.Requests) == 0 {
 		return nil, usererr.New("no request completed in this run").At(p.Dir).Remedy("Leave it out, or measure it again.")
 	}
@@ -162,43 +162,43 @@ func (p *LoadPoint) simulate(ctx context.Context, m latency.Model, adjust func(*
 	plan.Window = metrics.Window{}
 	plan.Arrival.Origin = workload.OriginRecorded
 	for i, pool := range p.config.pools() {
-		if !pool.ownEngine() {
+		if !pool.overridesEngine() {
 			plan.Pools[i].Model = m
 			adjust(&plan.Pools[i].Latency)
 		}
 	}
-	var seen cachedShare
-	var lost error
+	var cacheHits cacheHitCounter
+	var incompleteErr error
 	_, err = run.Rows(ctx, plan, p.calls, run.Options{Row: func(r *metrics.Row) {
-		if r.Status != metrics.Completed && lost == nil {
-			lost = usererr.New("request %s completed in the run but not in the simulation (%s)", r.Request, r.Reason).
+		if r.Status != metrics.Completed && incompleteErr == nil {
+			incompleteErr = usererr.New("request %s completed in the run but not in the simulation (%s)", r.Request, r.Reason).
 				Remedy("Check that the configuration has the context length and the KV cache of the real servers.")
 		}
 		requests = append(requests, fit.Request{
 			TTFTMs: r.TTFTMs(), TPOTMs: r.TPOTMs(), E2EMs: r.E2EMs(), ID: token.Identity(r.Request),
 			Prompt: r.InputTokens, QueueMs: r.QueueMs(),
 		})
-		seen.add(true, r.CachedTokens, r.InputTokens)
+		cacheHits.add(true, r.CachedTokens, r.InputTokens)
 	}})
-	if err := cmp.Or(p.config.explained(err), lost); err != nil {
+	if err := cmp.Or(p.config.explainRunError(err), incompleteErr); err != nil {
 		return nil, 0, err
 	}
-	return requests, seen.share(), nil
+	return requests, cacheHits.hitRate(), nil
 }
 
-// cachedShare counts prompt tokens from the prefix cache.
-type cachedShare struct{ cached, of int64 }
+// cacheHitCounter counts prompt tokens from the prefix cache.
+type cacheHitCounter struct{ cachedTokens, promptTokens int64 }
 
-func (s *cachedShare) add(known bool, cached, of int32) {
+func (c *cacheHitCounter) add(known bool, cachedTokens, promptTokens int32) {
 	if known {
-		s.cached, s.of = s.cached+int64(cached), s.of+int64(of)
+		c.cachedTokens, c.promptTokens = c.cachedTokens+int64(cachedTokens), c.promptTokens+int64(promptTokens)
 	}
 }
 
-// share returns NaN if no tokens were counted.
-func (s *cachedShare) share() float64 {
-	if s.of == 0 {
+// hitRate returns NaN if no tokens were counted.
+func (c *cacheHitCounter) hitRate() float64 {
+	if c.promptTokens == 0 {
 		return math.NaN()
 	}
-	return float64(s.cached) / float64(s.of)
+	return float64(c.cachedTokens) / float64(c.promptTokens)
 }

@@ -38,14 +38,14 @@ func hardware(t *testing.T, dir, out string, set ...string) *Config {
 // runTo runs a configuration, priced by a model.
 func runTo(t *testing.T, c *Config, m latency.Model) string {
 	t.Helper()
-	var f folder
+	var f runFolder
 	plan, options, err := f.begin(c, &Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
 	plan.Pools[0].Model = cmp.Or(m, plan.Pools[0].Model)
 	input, err := c.openTrace()
-	if err := errors.Join(err, c.describe(plan, rundir.Tool{})); err != nil {
+	if err := errors.Join(err, c.fillRunInfo(plan, rundir.Tool{})); err != nil {
 		t.Fatal(err)
 	}
 	s, err := run.New(plan, input, options)

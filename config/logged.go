@@ -11,10 +11,10 @@ func (s *Simulation) sampleLog(o *run.Options) (err error) {
 	if !measurement.Comparable(s.trace, s.config.Arrival) {
 		return nil
 	}
-	s.logged, err = measurement.NewSample(s.trace, s.config.SLA)
+	s.loggedTimes, err = measurement.NewSample(s.trace, s.config.SLA)
 	observe := o.Row
 	o.Row = func(r *metrics.Row) {
-		s.logged.Add(r)
+		s.loggedTimes.Add(r)
 		if observe != nil {
 			observe(r)
 		}
@@ -24,7 +24,7 @@ func (s *Simulation) sampleLog(o *run.Options) (err error) {
 
 // describeLog adds the measured medians to a summary, and how to correct a prediction that misses them.
 func (s *Simulation) describeLog(summary *metrics.Summary) {
-	if s.logged != nil {
-		s.logged.Describe(summary, false)
+	if s.loggedTimes != nil {
+		s.loggedTimes.Describe(summary, false)
 	}
 }

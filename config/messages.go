@@ -37,8 +37,8 @@ func exampleHardware(model string) fmt.Stringer {
 	return usererr.Words("%s %s", usererr.Key(tunable.Model).To(model), usererr.Key(tunable.GPU).To(example.GPU))
 }
 
-// damagedRun refuses a run.json that no version of Reprise has written like that.
-func damagedRun(file, format string, args ...any) error {
+// damagedRunError refuses a run.json that no version of Reprise has written like that.
+func damagedRunError(file, format string, args ...any) error {
 	return usererr.New(format, args...).At(file).Remedy("Use the file as Reprise wrote it, or give a configuration and a trace instead.")
 }
 

@@ -35,7 +35,7 @@ func (c *Config) modelOf(command *servercmd.Command) (name, flag string) {
 		case err != nil:
 		case first != nil && !first.SameShape(m):
 			return command.Model(), ""
-		case first == nil && agrees(command, hint, spelling):
+		case first == nil && hintAgrees(command, hint, spelling):
 			first = m
 			name = spelling
 			flag = hint.Flag
@@ -44,80 +44,80 @@ func (c *Config) modelOf(command *servercmd.Command) (name, flag string) {
 	return name, flag
 }
 
-// agrees reports whether a command's path may hold the model that a hint names. A tokenizer serves a whole
+// hintAgrees reports whether a command's path may hold the model that a hint names. A tokenizer serves a whole
 // family, so the served name must not state another member either.
-func agrees(command *servercmd.Command, hint servercmd.Hint, spelling string) bool {
+func hintAgrees(command *servercmd.Command, hint servercmd.Hint, spelling string) bool {
 	served := command.Hints()[0]
 	return arch.MayHold(cmp.Or(command.Model(), command.Value("model")), spelling) && (hint == served || arch.MayHold(served.Name, spelling))
 }
 
 // inferModel gives a translation the model that another flag than the command's path names, and notes what a mount adds.
-func (r *fleetReader) inferModel(command *servercmd.Command, t *servercmd.Translation) {
-	if doubt := command.MountDoubt(); doubt != "" && !r.overridden(tunable.Model) {
-		r.note(tunable.Model, "%s: %s.", doubt, correctModel)
+func (r *fleetReader) inferModel(command *servercmd.Command, translation *servercmd.Translation) {
+	if warning := command.MountDoubt(); warning != "" && !r.isOverridden(tunable.Model) {
+		r.addNote(tunable.Model, "%s: %s.", warning, modelAdvice)
 	}
 	name, flag := r.config.modelOf(command)
-	if flag == "" || r.overridden(tunable.Model) {
+	if flag == "" || r.isOverridden(tunable.Model) {
 		return
 	}
-	t.Settings = slices.DeleteFunc(t.Settings, func(s servercmd.Setting) bool { return s.Key == tunable.Model })
-	t.Settings = append(t.Settings, servercmd.Setting{Flag: flag, Key: tunable.Model, Value: strconv.Quote(name)})
-	r.note(tunable.Model, "The command's checkpoint is not on this machine, so the run takes %s from %s: %s.", name, flag, correctModel)
+	translation.Settings = slices.DeleteFunc(translation.Settings, func(s servercmd.Setting) bool { return s.Key == tunable.Model })
+	translation.Settings = append(translation.Settings, servercmd.Setting{Flag: flag, Key: tunable.Model, Value: strconv.Quote(name)})
+	r.addNote(tunable.Model, "The command's checkpoint is not on this machine, so the run takes %s from %s: %s.", name, flag, modelAdvice)
 }
 
 // inferWeights keeps the number format in the name of an unknown checkpoint, of which --model gives only the
 // architecture. model may be nil.
-func (r *fleetReader) inferWeights(command *servercmd.Command, model *arch.Model, t *servercmd.Translation) {
-	_, unknown := r.config.loader.Model(command.Model())
-	isStated := modelname.Quantized(r.final.Latency.ModelName) || r.final.wrote(tunable.Weights) ||
-		slices.ContainsFunc(t.Settings, func(s servercmd.Setting) bool { return s.Key == tunable.Weights })
-	if format := command.NamedWeights(model); unknown != nil && !isStated && format != "" {
-		t.Settings = append(t.Settings, servercmd.Setting{Flag: "--model", Key: tunable.Weights, Value: strconv.Quote(format)})
-		r.note(tunable.Weights, "The run takes weights in %s from the name of the command's checkpoint: if it has another format, set %s.", format, tunable.Weights)
+func (r *fleetReader) inferWeights(command *servercmd.Command, model *arch.Model, translation *servercmd.Translation) {
+	_, loadErr := r.config.loader.Model(command.Model())
+	isStated := modelname.Quantized(r.finalConfig.Latency.ModelName) || r.finalConfig.isSet(tunable.Weights) ||
+		slices.ContainsFunc(translation.Settings, func(s servercmd.Setting) bool { return s.Key == tunable.Weights })
+	if format := command.NamedWeights(model); loadErr != nil && !isStated && format != "" {
+		translation.Settings = append(translation.Settings, servercmd.Setting{Flag: "--model", Key: tunable.Weights, Value: strconv.Quote(format)})
+		r.addNote(tunable.Weights, "The run takes weights in %s from the name of the command's checkpoint: if it has another format, set %s.", format, tunable.Weights)
 	}
 }
 
-var correctModel = advice.On(tunable.Model, "if it has another architecture or number format, give --model its config.json")
+var modelAdvice = advice.On(tunable.Model, "if it has another architecture or number format, give --model its config.json")
 
-// namedFindings says which models were taken from a part of their names, and whether GPUs of the user's stay unused.
-func (c *Config) namedFindings(pools []*pool) (found metrics.Findings) {
+// modelAndGPUFindings says which models were taken from a part of their names, and whether GPUs of the user's stay unused.
+func (c *Config) modelAndGPUFindings(pools []*pool) (findings metrics.Findings) {
 	for _, p := range pools {
-		if spelling, whole := checkpoint.Matched(p.Latency.ModelName, p.deployment().Checkpoint()); spelling != "" && !whole {
-			found.Add("deployment_reading", "%s is not on this machine, so the run takes %s from its name: %s.", p.Latency.ModelName, spelling, correctModel)
+		if spelling, isFullMatch := checkpoint.Matched(p.Latency.ModelName, p.deployment().Checkpoint()); spelling != "" && !isFullMatch {
+			findings.Add("deployment_reading", "%s is not on this machine, so the run takes %s from its name: %s.", p.Latency.ModelName, spelling, modelAdvice)
 		}
 	}
-	if c.serverText.gpus == 0 {
-		return found
+	if c.userServers.ownedGPUs == 0 {
+		return findings
 	}
-	if used, _ := total(pools, (*pool).gpus); used < int64(c.serverText.gpus) {
+	if used, _ := sumOverInstances(pools, (*pool).gpusPerInstance); used < int64(c.userServers.ownedGPUs) {
 		subject := "The run"
-		if c.serverText.command != nil && c.serverText.origin != keys.Described && !c.mentionsLayout() {
+		if c.userServers.commandRecord != nil && c.userServers.sourceKind != keys.Described && !c.mentionsLayout() {
 			subject = "This command"
 		}
-		found.Add("deployment_reading", "%s uses %d of your %d GPUs: %s.", subject, used, c.serverText.gpus, advice.On("cluster.num_instances", "to use more, raise --instances or --tp"))
+		findings.Add("deployment_reading", "%s uses %d of your %d GPUs: %s.", subject, used, c.userServers.ownedGPUs, advice.On("cluster.num_instances", "to use more, raise --instances or --tp"))
 	}
-	return found
+	return findings
 }
 
-// gpus returns the number of GPUs of an instance.
-func (p *pool) gpus() int { return int(p.deployment().GPUs()) }
+// gpusPerInstance returns the number of GPUs of an instance.
+func (p *pool) gpusPerInstance() int { return int(p.deployment().GPUs()) }
 
 // checkOwnedGPUs refuses a fleet that needs more GPUs than the user has.
 func (c *Config) checkOwnedGPUs() error {
-	if c.serverText.gpus == 0 {
+	if c.userServers.ownedGPUs == 0 {
 		return nil
 	}
-	used, largest := total(c.pools(), (*pool).gpus)
-	if used <= int64(c.serverText.gpus) {
+	used, largest := sumOverInstances(c.pools(), (*pool).gpusPerInstance)
+	if used <= int64(c.userServers.ownedGPUs) {
 		return nil
 	}
 
-	owned := fmt.Sprintf("%d × %s", c.serverText.gpus, c.Latency.GPU)
+	owned := fmt.Sprintf("%d × %s", c.userServers.ownedGPUs, c.Latency.GPU)
 	enough := usererr.This.To(fmt.Sprintf("%dx%s", used, c.Latency.GPU))
-	maxInstances, sizeKey := largest.largest()
+	maxInstances, sizeKey := largest.maxInstances()
 	message := usererr.New("the layout takes %d GPUs, but %s gives only %s", used, usererr.This, owned).
 		Remedy("Lower %s or %s, or use %s.", usererr.Key(largest.keyOf(tunable.TensorParallel)), usererr.Key(sizeKey), enough)
-	if maxInstances > largest.size {
+	if maxInstances > largest.numInstances {
 		message = usererr.New("the autoscaler may take %d GPUs, but %s gives only %s", used, usererr.This, owned).
 			Remedy("Lower %s, or use %s.", usererr.Key(sizeKey), enough)
 	}
@@ -125,24 +125,24 @@ func (c *Config) checkOwnedGPUs() error {
 }
 
 func (c *Config) mentionsLayout() bool {
-	layout := []string{tunable.TensorParallel, tunable.DataParallel, "latency.pipeline_parallel_size", countKey, "cluster.buckets", "cluster.prefill", "cluster.scaling"}
+	layout := []string{tunable.TensorParallel, tunable.DataParallel, "latency.pipeline_parallel_size", numInstancesKey, "cluster.buckets", "cluster.prefill", "cluster.scaling"}
 	return slices.ContainsFunc(layout, c.keyTracker.Mentions)
 }
 
-// askByFlag tells programs that the flag of a missing GPU or model is at fault, if a flag gave the other of the two.
-func (c *Config) askByFlag(err error) error {
-	missing := tunable.GPU
-	given := tunable.Model
+// blameMissingFlag tells programs that the flag of a missing GPU or model is at fault, if a flag gave the other of the two.
+func (c *Config) blameMissingFlag(err error) error {
+	missingKey := tunable.GPU
+	presentKey := tunable.Model
 	if c.Latency.GPU != "" {
-		missing = tunable.Model
-		given = tunable.GPU
+		missingKey = tunable.Model
+		presentKey = tunable.GPU
 	}
 	problems, _ := errors.AsType[keys.Problems](err)
-	o, _ := c.keyTracker.Written(given)
-	byFlag := o.Kind == keys.Flag || o.Kind == keys.Server || o.Kind == keys.Described || o.Kind == keys.Varied
+	origin, _ := c.keyTracker.Written(presentKey)
+	byFlag := origin.Kind == keys.Flag || origin.Kind == keys.Server || origin.Kind == keys.Described || origin.Kind == keys.Varied
 	for _, p := range problems {
-		if p.Key == missing && !c.keyTracker.Mentions(missing) && byFlag {
-			p.At = "--" + tunable.Of(missing).Flag
+		if p.Key == missingKey && !c.keyTracker.Mentions(missingKey) && byFlag {
+			p.At = "--" + tunable.Of(missingKey).Flag
 			p.Key = ""
 		}
 	}

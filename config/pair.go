@@ -15,12 +15,12 @@ import (
 
 // The values of cluster.topology.
 const (
-	aggregated    = "aggregated"
-	disaggregated = "disaggregated"
+	topologyAggregated    = "aggregated"
+	topologyDisaggregated = "disaggregated"
 )
 
-// paired reports whether the cluster or one of its buckets names a prefill or decode pool.
-func (c *Cluster) paired() bool {
+// isDisaggregated reports whether the cluster or one of its buckets names a prefill or decode pool.
+func (c *Cluster) isDisaggregated() bool {
 	return c.Prefill != nil || c.Decode != nil ||
 		slices.ContainsFunc(c.Buckets, func(b cluster.BucketSettings) bool { return b.Paired() })
 }
@@ -29,35 +29,35 @@ const topologyKey = "cluster.topology"
 
 // resolveTopology validates the prefill and decode sections and sets the topology.
 func (c *Config) resolveTopology(p *setting.Problems) {
-	k := &c.Cluster
-	if !k.paired() {
-		if k.Topology == disaggregated {
-			p.Add(invalid.Setting(topologyKey, k.Topology, needsPair(usererr.Words("%s disaggregated", usererr.This))))
+	clusterCfg := &c.Cluster
+	if !clusterCfg.isDisaggregated() {
+		if clusterCfg.Topology == topologyDisaggregated {
+			p.Add(invalid.Setting(topologyKey, clusterCfg.Topology, needsPair(usererr.Words("%s disaggregated", usererr.This))))
 		} else {
-			invalid.CheckName(p, topologyKey, "topology", k.Topology, aggregated, disaggregated)
+			invalid.CheckName(p, topologyKey, "topology", clusterCfg.Topology, topologyAggregated, topologyDisaggregated)
 		}
-		if k.Transfer != cluster.TransferDefaults() && k.Transfer != (cluster.TransferSettings{}) {
+		if clusterCfg.Transfer != cluster.TransferDefaults() && clusterCfg.Transfer != (cluster.TransferSettings{}) {
 			p.Add(invalid.Setting("cluster.transfer", "settings", needsPair(usererr.This)))
 		}
 		return
 	}
 
-	p.Check(k.Topology == disaggregated || !c.wrote(topologyKey), topologyKey, k.Topology, "disaggregated with prefill and decode pools")
-	k.Topology = disaggregated
-	p.Under("cluster.transfer", k.Transfer.Validate())
-	if named := c.checkPoolSizes(p, "cluster", k.Prefill, k.Decode); named != "" {
-		if k.NumInstances != nil {
-			p.Add(countBesidePair("cluster", *k.NumInstances, named))
+	p.Check(clusterCfg.Topology == topologyDisaggregated || !c.isSet(topologyKey), topologyKey, clusterCfg.Topology, "disaggregated with prefill and decode pools")
+	clusterCfg.Topology = topologyDisaggregated
+	p.Under("cluster.transfer", clusterCfg.Transfer.Validate())
+	if firstPoolKey := c.checkPoolSizes(p, "cluster", clusterCfg.Prefill, clusterCfg.Decode); firstPoolKey != "" {
+		if clusterCfg.NumInstances != nil {
+			p.Add(countBesidePair("cluster", *clusterCfg.NumInstances, firstPoolKey))
 		}
-		if k.Buckets != nil {
-			conflict := usererr.Conflict(usererr.This, named).Remedy("Give each bucket its own prefill and decode instead.")
+		if clusterCfg.Buckets != nil {
+			conflict := usererr.Conflict(usererr.This, firstPoolKey).Remedy("Give each bucket its own prefill and decode instead.")
 			p.Add(invalid.Setting("cluster.buckets", "a list", conflict))
 		}
 	}
-	for i, b := range k.Buckets {
+	for i, b := range clusterCfg.Buckets {
 		key := fmt.Sprintf("cluster.buckets.%d", i)
-		if named := c.checkPoolSizes(p, key, b.Prefill, b.Decode); named != "" && b.NumInstances != 0 {
-			p.Add(countBesidePair(key, b.NumInstances, named))
+		if firstPoolKey := c.checkPoolSizes(p, key, b.Prefill, b.Decode); firstPoolKey != "" && b.NumInstances != 0 {
+			p.Add(countBesidePair(key, b.NumInstances, firstPoolKey))
 		}
 	}
 }
@@ -67,8 +67,8 @@ const transferModeKey = "cluster.transfer.mode"
 // deriveTransferMode follows vLLM's NIXL connector, which pulls only the blocks that the decode rank lacks
 // (get_num_new_matched_tokens). SGLang's decode servers keep no prefix cache by default.
 func (c *Config) deriveTransferMode() {
-	pulls := func(p *pool) bool { return p.job == metrics.DecodePool && p.deployment().UnderVLLM() }
-	if !c.wrote(transferModeKey) && slices.ContainsFunc(c.pools(), pulls) {
+	pulls := func(p *pool) bool { return p.role == metrics.DecodePool && p.deployment().UnderVLLM() }
+	if !c.isSet(transferModeKey) && slices.ContainsFunc(c.pools(), pulls) {
 		c.Cluster.Transfer.Mode = "missing"
 	}
 }
@@ -94,53 +94,53 @@ func countBesidePair(section string, instances int, pool usererr.Key) error {
 
 // checkPoolSizes validates the prefill and decode pools under key. It returns the key of
 // the first one present, or "".
-func (c *Config) checkPoolSizes(p *setting.Problems, key string, prefill, decode *cluster.PoolSettings) (named usererr.Key) {
-	names, halves := [...]string{"prefill", "decode"}, [...]*cluster.PoolSettings{prefill, decode}
-	for i, s := range halves {
+func (c *Config) checkPoolSizes(p *setting.Problems, key string, prefill, decode *cluster.PoolSettings) (firstPoolKey usererr.Key) {
+	names, pools := [...]string{"prefill", "decode"}, [...]*cluster.PoolSettings{prefill, decode}
+	for i, s := range pools {
 		if s == nil {
 			continue
 		}
-		own, other := key+"."+names[i], key+"."+names[1-i]
-		if named == "" {
-			named = usererr.Key(own)
+		thisKey, otherKey := key+"."+names[i], key+"."+names[1-i]
+		if firstPoolKey == "" {
+			firstPoolKey = usererr.Key(thisKey)
 		}
 		if s.NumInstances == nil {
 			s.NumInstances = new(1)
 		}
-		cluster.CheckInstances(p, own+".num_instances", *s.NumInstances)
-		if halves[1-i] == nil && c.keyTracker != nil {
-			c.keyTracker.Blame(other, own)
+		cluster.CheckInstances(p, thisKey+".num_instances", *s.NumInstances)
+		if pools[1-i] == nil && c.keyTracker != nil {
+			c.keyTracker.Blame(otherKey, thisKey)
 		}
-		if halves[1-i] == nil {
-			needs := usererr.Needs(own, usererr.This).Because("disaggregated serving takes both pools").
-				Remedy("Add the %s pool, as in %s", names[1-i], usererr.Key(other+".num_instances").To(1))
-			p.Add(invalid.Setting(other, "missing", needs))
+		if pools[1-i] == nil {
+			needs := usererr.Needs(thisKey, usererr.This).Because("disaggregated serving takes both pools").
+				Remedy("Add the %s pool, as in %s", names[1-i], usererr.Key(otherKey+".num_instances").To(1))
+			p.Add(invalid.Setting(otherKey, "missing", needs))
 		}
 	}
-	return named
+	return firstPoolKey
 }
 
 // checkPair refuses pools that cannot transfer KV to each other.
 func checkPair(prefill, decode *pool) error {
 	var p setting.Problems
-	same := func(key string, of func(*pool) any) bool {
-		odd, other := decode, prefill
+	requireSame := func(key string, valueOf func(*pool) any) bool {
+		blamed, other := decode, prefill
 		if decode.keyOf(key) == key {
-			odd, other = prefill, decode
+			blamed, other = prefill, decode
 		}
-		if of(odd) != of(other) {
-			differs := usererr.Invalid(usererr.This, of(odd), fmt.Sprintf("%v as in the %s pool", of(other), other.job)).
+		if valueOf(blamed) != valueOf(other) {
+			differs := usererr.Invalid(usererr.This, valueOf(blamed), fmt.Sprintf("%v as in the %s pool", valueOf(other), other.role)).
 				Remedy("Give both pools the same value, since the KV cache moves only between equal engines.")
-			p.Add(invalid.Setting(odd.keyOf(key), of(odd), differs))
+			p.Add(invalid.Setting(blamed.keyOf(key), valueOf(blamed), differs))
 		}
-		return of(odd) == of(other)
+		return valueOf(blamed) == valueOf(other)
 	}
-	if same("engine.backend", func(p *pool) any { return p.Engine.Backend }) {
-		same("engine.block_size", func(p *pool) any { return p.Engine.BlockSize })
+	if requireSame("engine.backend", func(p *pool) any { return p.Engine.Backend }) {
+		requireSame("engine.block_size", func(p *pool) any { return p.Engine.BlockSize })
 	}
-	p.Add(decode.rename(prefill.deployment().CheckHandOff(decode.deployment())))
+	p.Add(decode.renameErrorKeys(prefill.deployment().CheckHandOff(decode.deployment())))
 	if differentModels(prefill.deployment().Sharded, decode.deployment().Sharded) {
-		same("latency.model_name", func(p *pool) any { return p.Latency.ModelName })
+		requireSame("latency.model_name", func(p *pool) any { return p.Latency.ModelName })
 	}
 	// Named hardware either supplies the bytes per token or reports its own error.
 	knowsTokenBytes := predict.Hardware(prefill.Latency) || prefill.Engine.KVCacheBytesPerToken != nil

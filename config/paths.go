@@ -13,51 +13,51 @@ import (
 	"github.com/reprise-sim/reprise/latency"
 )
 
-// file is a setting that may be the path of a file.
-type file struct {
+// pathSetting is a setting that may be the path of a file.
+type pathSetting struct {
 	key  string
 	path *string
 }
 
 // latencyFiles returns the latency and tokenizer settings that may be paths.
-func (c *Config) latencyFiles() []file {
-	of := func(key string, s *latency.Settings) []file {
-		files := []file{{key + ".gpu", &s.GPU}, {key + ".model_name", &s.ModelName}, {key + ".kernels", &s.Kernels}, {key + ".path", &s.Path}}
+func (c *Config) latencyFiles() []pathSetting {
+	pathSettingsOf := func(key string, s *latency.Settings) []pathSetting {
+		files := []pathSetting{{key + ".gpu", &s.GPU}, {key + ".model_name", &s.ModelName}, {key + ".kernels", &s.Kernels}, {key + ".path", &s.Path}}
 		if e := s.Experts; e != nil {
 			key += ".experts."
-			files = append(files, file{key + "profile", &e.Profile}, file{key + "placement_profile", &e.PlacementProfile})
+			files = append(files, pathSetting{key + "profile", &e.Profile}, pathSetting{key + "placement_profile", &e.PlacementProfile})
 			if e.Listed() {
-				files = append(files, file{key + "placement", &e.Placement})
+				files = append(files, pathSetting{key + "placement", &e.Placement})
 			}
 		}
 		return files
 	}
-	files := append(of("latency", &c.Latency), file{"trace.tokenizer", &c.Trace.Tokenizer})
-	for _, l := range c.layers() {
+	files := append(pathSettingsOf("latency", &c.Latency), pathSetting{"trace.tokenizer", &c.Trace.Tokenizer})
+	for _, l := range c.allLayers() {
 		if l.Latency != nil {
-			files = append(files, of(l.key+".latency", l.Latency)...)
+			files = append(files, pathSettingsOf(l.key+".latency", l.Latency)...)
 		}
 	}
 	return files
 }
 
 // isPath reports whether the setting is a path relative to dir rather than a catalogue name.
-func (f *file) isPath(dir string) bool {
-	switch filepath.Ext(*f.path) {
+func (s *pathSetting) isPath(dir string) bool {
+	switch filepath.Ext(*s.path) {
 	case ".csv", ".json", ".gz", ".parquet":
 		return true
 	case "":
-		if *f.path == "" {
+		if *s.path == "" {
 			return false
 		}
 	}
-	_, err := input.Stat(relativeTo(dir, *f.path))
+	_, err := input.Stat(relativeTo(dir, *s.path))
 	return err == nil
 }
 
-// anchor makes paths relative to the working directory instead of the file that names them. dirOf
+// anchorPaths makes paths relative to the working directory instead of the file that names them. dirOf
 // returns the folder of that file.
-func (c *Config) anchor(dirOf func(key string) string) {
+func (c *Config) anchorPaths(dirOf func(key string) string) {
 	for _, f := range c.latencyFiles() {
 		if f.isPath(dirOf(f.key)) {
 			*f.path = relativeTo(dirOf(f.key), *f.path)
@@ -65,7 +65,7 @@ func (c *Config) anchor(dirOf func(key string) string) {
 	}
 	files := c.inputFiles()
 	if c.Output.Dir != nil {
-		files = append(files, file{"output.dir", c.Output.Dir})
+		files = append(files, pathSetting{"output.dir", c.Output.Dir})
 	}
 	for _, f := range files {
 		*f.path = relativeTo(dirOf(f.key), *f.path)
@@ -73,18 +73,18 @@ func (c *Config) anchor(dirOf func(key string) string) {
 }
 
 // inputFiles returns the settings that are always paths: traces, schedules and lists of faults.
-func (c *Config) inputFiles() []file {
-	files := []file{{"cluster.scaling.path", &c.Cluster.Scaling.Path}}
+func (c *Config) inputFiles() []pathSetting {
+	files := []pathSetting{{"cluster.scaling.path", &c.Cluster.Scaling.Path}}
 	for i := range c.Trace.Path {
-		files = append(files, file{fmt.Sprint("trace.path.", i), &c.Trace.Path[i]})
+		files = append(files, pathSetting{fmt.Sprint("trace.path.", i), &c.Trace.Path[i]})
 	}
-	for _, l := range c.layers() {
+	for _, l := range c.allLayers() {
 		if l.Scaling != nil {
-			files = append(files, file{l.key + ".scaling.path", &l.Scaling.Path})
+			files = append(files, pathSetting{l.key + ".scaling.path", &l.Scaling.Path})
 		}
 	}
 	for i := range c.Cluster.Faults {
-		files = append(files, file{fmt.Sprintf("cluster.faults.%d.path", i), &c.Cluster.Faults[i].Path})
+		files = append(files, pathSetting{fmt.Sprintf("cluster.faults.%d.path", i), &c.Cluster.Faults[i].Path})
 	}
 	return files
 }
@@ -97,39 +97,39 @@ func relativeTo(dir, path string) string {
 	return filepath.Join(dir, filepath.FromSlash(path))
 }
 
-// portable returns the configuration for run.json. Paths are relative to the run folder, and
+// portableJSON returns the configuration for run.json. Paths are relative to the run folder, and
 // output.dir is unset so that repeating the run overwrites nothing.
-func (c *Config) portable() (json.RawMessage, error) {
-	p := keys.Copy(*c)
-	p.Policy = parameter.Fill(parameter.Section(c.policies().usedKeys()), c.Policy)
-	for i, path := range p.Trace.Path {
-		p.Trace.Path[i] = traffic.Public(path)
+func (c *Config) portableJSON() (json.RawMessage, error) {
+	stored := keys.Copy(*c)
+	stored.Policy = parameter.Fill(parameter.Section(c.policies().usedKeys()), c.Policy)
+	for i, path := range stored.Trace.Path {
+		stored.Trace.Path[i] = traffic.Public(path)
 	}
-	if t := c.traffic(); t != nil {
+	if t := c.assumedTraffic(); t != nil {
 		_, _ = c.sampleTraffic(t) // it lowers an open spread as the run does, which reports any error
-		p.Trace.Spread = &t.Spread
+		stored.Trace.Spread = &t.Spread
 	}
 	if c.Output.Dir == nil {
-		return json.Marshal(&p)
+		return json.Marshal(&stored)
 	}
-	p.Output.Dir = nil
-	p.relocate(*c.Output.Dir)
-	if c.keepsTrace {
-		p.Trace.useKept()
+	stored.Output.Dir = nil
+	stored.relocatePaths(*c.Output.Dir)
+	if c.savesRebuiltTrace {
+		stored.Trace.useRebuiltFile()
 	}
-	return json.Marshal(&p)
+	return json.Marshal(&stored)
 }
 
-// files returns the settings that name a file or a folder to read.
-func (c *Config) files() []file {
-	files := slices.DeleteFunc(c.latencyFiles(), func(f file) bool { return !f.isPath("") })
-	isNoFile := func(f file) bool { return *f.path == "" || *f.path == "-" || traffic.IsURL(*f.path) }
+// filesToRead returns the settings that name a file or a folder to read.
+func (c *Config) filesToRead() []pathSetting {
+	files := slices.DeleteFunc(c.latencyFiles(), func(f pathSetting) bool { return !f.isPath("") })
+	isNoFile := func(f pathSetting) bool { return *f.path == "" || *f.path == "-" || traffic.IsURL(*f.path) }
 	return append(files, slices.DeleteFunc(c.inputFiles(), isNoFile)...)
 }
 
-// relocate makes the paths of those relative to dir.
-func (c *Config) relocate(dir string) {
-	for _, f := range c.files() {
+// relocatePaths makes the paths of those relative to dir.
+func (c *Config) relocatePaths(dir string) {
+	for _, f := range c.filesToRead() {
 		*f.path = relativePath(dir, *f.path)
 	}
 }

@@ -10,17 +10,17 @@ import (
 
 // chooseBaselineProfile gives that profile to llm_d, whether the files or the user have named the router.
 func (r *fleetReader) chooseBaselineProfile() {
-	mode := r.final.Cluster.Router.Mode
-	if router := r.fleet.Router; router != nil && !r.overridden(servercmd.RouterKey) {
-		if t, gap := router.Translate(""); gap == nil {
-			mode = t.Settings[0].Value
+	mode := r.finalConfig.Cluster.Router.Mode
+	if router := r.fleet.Router; router != nil && !r.isOverridden(servercmd.RouterKey) {
+		if translation, gap := router.Translate(""); gap == nil {
+			mode = translation.Settings[0].Value
 		}
 	}
 	if mode != "llm_d" {
 		return
 	}
 	for i := range r.fleet.Pools {
-		r.add(i, script.Word{}, servercmd.Setting{Flag: "EndpointPickerConfig", Key: "cluster.router.profile", Value: routing.OptimizedBaseline})
+		r.addSetting(i, script.Word{}, servercmd.Setting{Flag: "EndpointPickerConfig", Key: "cluster.router.profile", Value: routing.OptimizedBaseline})
 	}
 }
 

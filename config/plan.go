@@ -14,35 +14,35 @@ import (
 
 // Plan returns the plan of a resolved configuration, for this module's own packages.
 func (c *Config) Plan() *run.Plan {
-	pools, k := c.pools(), &c.Cluster
+	pools, clusterCfg := c.pools(), &c.Cluster
 	plan := &run.Plan{
-		GlobalRouter: k.GlobalRouter, LocalRouter: k.Router, RejectUnroutable: k.OnUnroutable == unroutableReject,
-		Cache: k.Cache, DerivesHostGBps: k.Cache.Host() && !c.wrote(hostRateKey),
-		MetaStore: k.MetaStore, Transfer: k.Transfer, Faults: k.Faults, Adapters: c.servers().hasAdapters(),
-		Assumed: c.traffic(), Arrival: c.Arrival, Limits: c.Limits, SLA: c.SLA, Window: c.Metrics, Seed: c.Seed,
+		GlobalRouter: clusterCfg.GlobalRouter, LocalRouter: clusterCfg.Router, RejectUnroutable: clusterCfg.OnUnroutable == unroutableReject,
+		Cache: clusterCfg.Cache, DerivesHostGBps: clusterCfg.Cache.Host() && !c.isSet(hostRateKey),
+		MetaStore: clusterCfg.MetaStore, Transfer: clusterCfg.Transfer, Faults: clusterCfg.Faults, Adapters: c.serverSync().hasAdapters(),
+		Assumed: c.assumedTraffic(), Arrival: c.Arrival, Limits: c.Limits, SLA: c.SLA, Window: c.Metrics, Seed: c.Seed,
 		Tasks: c.Output.Tasks, Output: output.Settings{Settings: c.Output.Settings, Passes: c.Output.Passes, Trace: c.Output.Trace},
-		Findings: c.findings(), Program: c.program,
+		Findings: c.findings(), Program: c.policyProgram,
 	}
 	plan.GlobalRouter.Parameters = c.Policy
-	if c.program != nil {
-		plan.ProgramKeys = parameter.Fill(c.program.DefaultKeys(), c.Policy)
+	if c.policyProgram != nil {
+		plan.ProgramKeys = parameter.Fill(c.policyProgram.DefaultKeys(), c.Policy)
 	}
 	for i, p := range pools {
-		use := run.Use(p.job, &k.Cache)
-		use.OtherConnector = c.serverText.fleet != nil && c.serverText.fleet.Pools[0].Role != "" &&
-			c.serverText.fleet.Pools[0].Command().HasOtherConnector()
-		if f := c.serverText.fleet; f != nil {
+		use := run.Use(p.role, &clusterCfg.Cache)
+		use.OtherConnector = c.userServers.fleet != nil && c.userServers.fleet.Pools[0].Role != "" &&
+			c.userServers.fleet.Pools[0].Command().HasOtherConnector()
+		if f := c.userServers.fleet; f != nil {
 			command := f.Pools[min(i, len(f.Pools)-1)].Command()
 			use.NoFullGraphs = command.LacksFullGraphs()
 			use.NamesAllToAll = command.Value("moe-a2a-backend")+command.Value("all2all-backend") != ""
 			use.ShardsTokens = command.Value("moe-a2a-backend") == "megamoe" || command.Value("enable-layernorm-sp") == "true"
 		}
 		d := p.deployment().For(use)
-		if p.job == metrics.DecodePool {
+		if p.role == metrics.DecodePool {
 			d = d.After(plan.Pools[i-1].Deployment)
 		}
 		plan.Pools = append(plan.Pools, run.Pool{
-			Name: p.name, Bucket: p.bucket, Role: p.job, Instances: p.size,
+			Name: p.name, Bucket: p.bucket, Role: p.role, Instances: p.numInstances,
 			Deployment: d,
 			Router:     p.Cluster.Router, Scaling: fleet.Scaling(p.Cluster.Scaling), USDPerGPUHour: p.Cluster.USDPerGPUHour,
 		})
@@ -50,20 +50,20 @@ func (c *Config) Plan() *run.Plan {
 		plan.Pools[i].Router.Parameters = c.Policy
 		plan.Pools[i].Scaling.Parameters = c.Policy
 	}
-	plan.Buckets = run.Sized(c.ranges(), plan.Pools)
+	plan.Buckets = run.Sized(c.bucketRanges(), plan.Pools)
 	return plan
 }
 
-// describe adds the configuration to the plan's run.json.
-func (c *Config) describe(plan *run.Plan, tool rundir.Tool) (err error) {
+// fillRunInfo adds the configuration to the plan's run.json.
+func (c *Config) fillRunInfo(plan *run.Plan, tool rundir.Tool) (err error) {
 	plan.Info = rundir.Info{
-		Tool: tool, KeptDerived: c.earlier.keepsDerived(c.keyTracker),
-		ServerCommand: c.servers().stored(), Inputs: c.inputs(),
+		Tool: tool, KeptDerived: c.storedRun.keepsDerived(c.keyTracker),
+		ServerCommand: c.serverSync().recordToStore(), Inputs: c.inputDigests(),
 	}
 	plan.Info.CacheGroups = slices.ContainsFunc(plan.Pools, func(p run.Pool) bool { return p.Engine.Layout != nil })
-	if c.earlier == nil || !c.earlier.opaque {
-		plan.Info.Derived = append([]string{}, c.derived...)
-		if c.traffic() != nil && c.Trace.Spread == nil {
+	if c.storedRun == nil || !c.storedRun.lacksDerivedList {
+		plan.Info.Derived = append([]string{}, c.derivedKeys...)
+		if c.assumedTraffic() != nil && c.Trace.Spread == nil {
 			plan.Info.Derived = sortedSet(append(plan.Info.Derived, spreadKey))
 		}
 	}
@@ -71,17 +71,17 @@ func (c *Config) describe(plan *run.Plan, tool rundir.Tool) (err error) {
 	if err != nil {
 		return err
 	}
-	plan.Info.Config, err = c.portable()
+	plan.Info.Config, err = c.portableJSON()
 	return err
 }
 
-// explained gives the errors of a run the keys that override a setting for the pool at fault, and
+// explainRunError gives the errors of a run the keys that override a setting for the pool at fault, and
 // the places where the user set them.
-func (c *Config) explained(err error) error {
+func (c *Config) explainRunError(err error) error {
 	var errs []error
 	pools := c.pools()
 	for _, e := range run.PoolErrors(err) {
-		errs = append(errs, pools[e.Pool].rename(e.Err))
+		errs = append(errs, pools[e.Pool].renameErrorKeys(e.Err))
 	}
-	return c.located(cmp.Or(distinct(errs), err))
+	return c.locateErrors(cmp.Or(joinDistinct(errs), err))
 }

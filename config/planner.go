@@ -14,34 +14,34 @@ import (
 	"github.com/reprise-sim/reprise/setting"
 )
 
-// isPlanned reports whether NVIDIA Dynamo's Planner sizes the pool.
-func (p *pool) isPlanned() bool { return p.Cluster.Scaling.Policy == "planner" }
+// usesPlanner reports whether NVIDIA Dynamo's Planner sizes the pool.
+func (p *pool) usesPlanner() bool { return p.Cluster.Scaling.Policy == "planner" }
 
-// fewest returns the smallest size at which the pool's autoscaler keeps it.
-func (p *pool) fewest() int {
+// minInstances returns the smallest size at which the pool's autoscaler keeps it.
+func (p *pool) minInstances() int {
 	s := &p.Cluster.Scaling
-	if !p.isPlanned() {
+	if !p.usesPlanner() {
 		return s.Min
 	}
-	own := map[metrics.Pool]*int{metrics.PrefillPool: s.Planner.PrefillMinEndpoint, metrics.DecodePool: s.Planner.DecodeMinEndpoint}
-	return optional.Or(own[p.job], s.Planner.MinEndpoint)
+	minByRole := map[metrics.Pool]*int{metrics.PrefillPool: s.Planner.PrefillMinEndpoint, metrics.DecodePool: s.Planner.DecodeMinEndpoint}
+	return optional.Or(minByRole[p.role], s.Planner.MinEndpoint)
 }
 
-// checkPlanned refuses a pool that one Planner cannot size together with the others of its bucket.
-func (p *pool) checkPlanned(pools []*pool) error {
+// checkPlanner refuses a pool that one Planner cannot size together with the others of its bucket.
+func (p *pool) checkPlanner(pools []*pool) error {
 	var problems setting.Problems
-	problems.Add(p.rename(p.checkPlannedRanks()))
-	problems.Add(p.checkOwnedBudget())
+	problems.Add(p.renameErrorKeys(p.checkPlannerRanks()))
+	problems.Add(p.checkPlannerBudget())
 	for _, other := range pools {
 		if other.bucket != p.bucket {
 			continue
 		}
 		const sizesBoth = "one Planner sizes the prefill and the decode pool"
-		if !other.isPlanned() {
+		if !other.usesPlanner() {
 			policy := other.Cluster.Scaling.Policy
 			differs := usererr.Invalid(usererr.This, policy, "planner as in the other pool").
 				Remedy("Use %s, since %s.", usererr.This.To("planner"), sizesBoth)
-			problems.Add(invalid.Setting(other.keyOf(scalingKey), policy, differs))
+			problems.Add(invalid.Setting(other.keyOf(scalingPolicyKey), policy, differs))
 		}
 		for _, name := range keys.Diff(&other.Cluster.Scaling.Planner, &p.Cluster.Scaling.Planner) {
 			key := "cluster.scaling.planner." + name
@@ -56,53 +56,53 @@ func (p *pool) checkPlanned(pools []*pool) error {
 
 const dpSizeKey = "engine.dp_size"
 
-// checkPlannedRanks refuses data-parallel ranks under the Planner.
-func (p *pool) checkPlannedRanks() error {
+// checkPlannerRanks refuses data-parallel ranks under the Planner.
+func (p *pool) checkPlannerRanks() error {
 	if p.Engine.DPSize <= 1 {
 		return nil
 	}
 	message := usererr.New("the Planner is not simulated for data-parallel ranks, but %s is %d", usererr.This, p.Engine.DPSize).
-		Remedy("Use %s, or choose another %s.", usererr.This.To(1), usererr.Key(scalingKey))
+		Remedy("Use %s, or choose another %s.", usererr.This.To(1), usererr.Key(scalingPolicyKey))
 	return invalid.Setting(dpSizeKey, p.Engine.DPSize, message)
 }
 
-// checkOwnedBudget refuses a Planner that may take more GPUs than the user has.
-func (p *pool) checkOwnedBudget() error {
-	budget, ownedGPUs := p.Cluster.Scaling.Planner.MaxGPUBudget, p.serverText.gpus
+// checkPlannerBudget refuses a Planner that may take more GPUs than the user has.
+func (p *pool) checkPlannerBudget() error {
+	budget, ownedGPUs := p.Cluster.Scaling.Planner.MaxGPUBudget, p.userServers.ownedGPUs
 	if ownedGPUs == 0 || (budget >= 0 && budget <= ownedGPUs) {
 		return nil
 	}
 	return &setting.Error{Field: plannerPrefix + "max_gpu_budget", Value: budget, Want: fmt.Sprintf("within the %d GPUs of --gpu", ownedGPUs)}
 }
 
-// unreadOfPlanner says why the pool's Planner does not read a key of cluster.scaling.
-func (p *pool) unreadOfPlanner(name string) string {
+// whyPlannerKeyUnused says why the pool's Planner does not read a key of cluster.scaling.
+func (p *pool) whyPlannerKeyUnused(name string) string {
 	s := &p.Cluster.Scaling.Planner
-	unless := func(target string) string {
-		return when(s.OptimizationTarget != target, "the Planner ignores it unless its optimization_target is "+target)
+	unlessTarget := func(target string) string {
+		return textIf(s.OptimizationTarget != target, "the Planner ignores it unless its optimization_target is "+target)
 	}
-	unpaired := when(p.job == metrics.Aggregated, "the fleet is not disaggregated")
+	ifAggregated := textIf(p.role == metrics.Aggregated, "the fleet is not disaggregated")
 	switch strings.TrimPrefix(name, "planner.") {
 	case "min", "max":
 		return "the Planner has min_endpoint and max_gpu_budget instead"
 	case "min_endpoint":
-		return when(unpaired == "" && s.PrefillMinEndpoint != nil && s.DecodeMinEndpoint != nil, "both pools have their own")
+		return textIf(ifAggregated == "" && s.PrefillMinEndpoint != nil && s.DecodeMinEndpoint != nil, "both pools have their own")
 	case "prefill_min_endpoint", "decode_min_endpoint":
-		return unpaired
+		return ifAggregated
 	case "prefill_scale_up_queue_tokens", "prefill_scale_down_queue_tokens":
-		return cmp.Or(unless("load"), unpaired)
+		return cmp.Or(unlessTarget("load"), ifAggregated)
 	case "decode_scale_up_kv_rate", "decode_scale_down_kv_rate":
-		return unless("load")
+		return unlessTarget("load")
 	case "ttft_ms": // a deployment sets both limits, also if its files have none
-		return when(!p.ofServer("cluster.scaling."+name) || optional.Or(s.TTFTMs, 0) != manifest.PlannerTTFTMs, unless("sla"))
+		return textIf(!p.isFromServer("cluster.scaling."+name) || optional.Or(s.TTFTMs, 0) != manifest.PlannerTTFTMs, unlessTarget("sla"))
 	case "itl_ms":
-		return when(!p.ofServer("cluster.scaling."+name) || optional.Or(s.ITLMs, 0) != manifest.PlannerITLMs, unless("sla"))
+		return textIf(!p.isFromServer("cluster.scaling."+name) || optional.Or(s.ITLMs, 0) != manifest.PlannerITLMs, unlessTarget("sla"))
 	case "enable_throughput_scaling", "enable_load_scaling":
-		return unless("sla")
+		return unlessTarget("sla")
 	case "throughput_adjustment_interval_seconds", "max_throughput_scaling_replicas", "load_predictor":
-		return cmp.Or(unless("sla"), when(!s.EnableThroughputScaling, "the Planner's enable_throughput_scaling is false"))
+		return cmp.Or(unlessTarget("sla"), textIf(!s.EnableThroughputScaling, "the Planner's enable_throughput_scaling is false"))
 	case "load_scaling_down_sensitivity":
-		return cmp.Or(unless("sla"), when(!s.EnableLoadScaling, "the Planner's enable_load_scaling is false"))
+		return cmp.Or(unlessTarget("sla"), textIf(!s.EnableLoadScaling, "the Planner's enable_load_scaling is false"))
 	}
 	return ""
 }

@@ -22,15 +22,15 @@ const plannerPrefix = "cluster.scaling.planner."
 
 // hasDeployedPlanner reports whether a deployment's files ask for the Planner, and not the user.
 func (c *Config) hasDeployedPlanner() bool {
-	return c.Cluster.Scaling.Policy == "planner" && c.ofServer(scalingKey)
+	return c.Cluster.Scaling.Policy == "planner" && c.isFromServer(scalingPolicyKey)
 }
 
 // restatesPlanner reports whether the user asks for the Planner, and a deployment's files have settings for it.
 func (c *Config) restatesPlanner() bool {
-	if c.Cluster.Scaling.Policy != "planner" || c.ofServer(scalingKey) || c.serverText.command == nil {
+	if c.Cluster.Scaling.Policy != "planner" || c.isFromServer(scalingPolicyKey) || c.userServers.commandRecord == nil {
 		return false
 	}
-	return slices.ContainsFunc(c.serverText.command.Keys, func(key string) bool { return strings.HasPrefix(key, plannerPrefix) })
+	return slices.ContainsFunc(c.userServers.commandRecord.Keys, func(key string) bool { return strings.HasPrefix(key, plannerPrefix) })
 }
 
 // settlePlanner decides whether the Planner of a deployment can be simulated, now that all arguments are applied and the
@@ -48,7 +48,7 @@ func (c *Config) settlePlanner() {
 	for _, leaf := range c.keyTracker.Leaves() {
 		if strings.HasPrefix(leaf.Path, plannerPrefix) && (&Base{c}).Fixes(leaf.Path) {
 			obstacles = slices.DeleteFunc(obstacles, func(e *setting.Error) bool { return e.Field == leaf.Path })
-			pools[0].reset(leaf.Path) // in the pool's copy
+			pools[0].resetValue(leaf.Path) // in the pool's copy
 		}
 	}
 
@@ -65,17 +65,17 @@ func (c *Config) plannerObstacles(pools []*pool) []*setting.Error {
 	}
 
 	var problems setting.Problems
-	plan := run.Plan{Buckets: c.ranges()}
+	plan := run.Plan{Buckets: c.bucketRanges()}
 	for _, p := range pools {
-		problems.Add(p.checkPlannedRanks())
-		plan.Pools = append(plan.Pools, run.Pool{Bucket: p.bucket, Role: p.job, Deployment: *p.deployment()})
+		problems.Add(p.checkPlannerRanks())
+		plan.Pools = append(plan.Pools, run.Pool{Bucket: p.bucket, Role: p.role, Deployment: *p.deployment()})
 	}
 
 	setup := fleet.Setup{Settings: fleet.Defaults(), All: plan.PoolInfos()}
 	setup.Planner = pools[0].Cluster.Scaling.Planner
 	_, err := fleet.New("planner", setup)
 	problems.Add(invalid.In("cluster.scaling", err))
-	problems.Add(pools[0].checkOwnedBudget())
+	problems.Add(pools[0].checkPlannerBudget())
 	return setting.All(problems.Err())
 }
 
@@ -91,7 +91,7 @@ func (c *Config) describeObstacle(obstacle *setting.Error) string {
 	switch {
 	case name == dpSizeKey:
 		return "it is not simulated for data-parallel ranks (engine.dp_size)"
-	case name == scalingKey:
+	case name == scalingPolicyKey:
 		return "it knows no length buckets"
 	case name == "load_predictor" && manifest.IsUnsimulatedPredictor(predictor):
 		return fmt.Sprintf("its load_predictor %s is not simulated (%s simulates constant instead)", predictor, c.plannerWithConstantPredictor())
@@ -105,7 +105,7 @@ func (c *Config) describeObstacle(obstacle *setting.Error) string {
 	message := obstacle.Message().Named(func(key string) usererr.Name {
 		return usererr.Name{Text: "its " + strings.TrimPrefix(key, plannerPrefix)}
 	})
-	return message.Statement() + when(name == "max_gpu_budget" && !c.wrote(obstacle.Field), " by default")
+	return message.Statement() + textIf(name == "max_gpu_budget" && !c.isSet(obstacle.Field), " by default")
 }
 
 // plannerWithConstantPredictor returns an argument for the whole Planner, so that it also suits a stored run without one.
@@ -122,23 +122,23 @@ func (c *Config) plannerWithConstantPredictor() string {
 // dropPlanner takes back the keys of a deployment's Planner, and leaves a warning with the reason. The fleet is then fixed,
 // unless the user has asked for the Planner too.
 func (c *Config) dropPlanner(reason string) {
-	plannerKeys := lists.Filter(c.servers().record().Keys, func(key string) bool { return keys.Within(key, "cluster.scaling") })
+	plannerKeys := lists.Filter(c.serverSync().effectiveRecord().Keys, func(key string) bool { return keys.Within(key, "cluster.scaling") })
 	for _, key := range plannerKeys {
 		c.keyTracker.Forget(key)
-		c.reset(key)
+		c.resetValue(key)
 	}
-	for _, l := range c.layers() {
-		inherit(c, l.key+".scaling", "cluster.scaling", (*Scaling)(l.Scaling), &c.Cluster.Scaling)
+	for _, l := range c.allLayers() {
+		inheritSection(c, l.key+".scaling", "cluster.scaling", (*Scaling)(l.Scaling), &c.Cluster.Scaling)
 	}
 
-	where := c.serverText.name
-	if d := c.serverText.deployment; d != nil {
+	where := c.userServers.sourceName
+	if d := c.userServers.deployment; d != nil {
 		where = d.Where(d.Sites[0].Autoscaler.At)
 	}
-	note := c.serverText.wordNote(fixedFleetNote, filepath.Base(where), "it is Dynamo's Planner, and "+reason, describeScaling)
+	note := c.userServers.formatNote(fixedFleetNote, filepath.Base(where), "it is Dynamo's Planner, and "+reason, describeScalingAdvice)
 
 	// The points of a sweep share the record.
-	record := *c.serverText.command
+	record := *c.userServers.commandRecord
 	record.Keys = lists.Filter(record.Keys, func(key string) bool { return !slices.Contains(plannerKeys, key) })
 	record.Notes = maps.Clone(record.Notes)
 	for key := range record.Notes {
@@ -150,5 +150,5 @@ func (c *Config) dropPlanner(reason string) {
 		unusedNote := fmt.Sprintf("The run does not use the settings of the deployment's Planner (%s), because %s.", filepath.Base(where), reason)
 		record.Notes[""] = append(slices.Clone(record.Notes[""]), unusedNote)
 	}
-	c.serverText.command = &record
+	c.userServers.commandRecord = &record
 }

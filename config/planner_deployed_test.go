@@ -60,12 +60,12 @@ func TestThePlannerOfADeploymentIsJudgedAfterAllArguments(t *testing.T) {
 
 		var warnings string
 		for _, f := range loaded.findings() {
-			warnings += when(strings.Contains(f.Text, "fixed number"), f.Text)
+			warnings += textIf(strings.Contains(f.Text, "fixed number"), f.Text)
 		}
 		expect.Says(t, c, warnings, c.warning)
 		for _, pool := range loaded.pools() {
-			expect.Equal(t, c, pool.isPlanned(), c.warning == "")
-			expect.Equal(t, c, pool.size, 1)
+			expect.Equal(t, c, pool.usesPlanner(), c.warning == "")
+			expect.Equal(t, c, pool.numInstances, 1)
 		}
 	}
 }
@@ -78,7 +78,7 @@ func TestTheAdviceOfANoteSurvivesInAStoredRun(t *testing.T) {
 		loaded, err := Load(sources)
 		expect.NoError(t, err)
 
-		hasAdvice := slices.ContainsFunc(loaded.findings(), func(f metrics.Finding) bool { return f.Advice == describeScaling })
+		hasAdvice := slices.ContainsFunc(loaded.findings(), func(f metrics.Finding) bool { return f.Advice == describeScalingAdvice })
 		expect.Equal(t, "advice", hasAdvice, true)
 		return loaded
 	}
@@ -124,7 +124,7 @@ func TestAStudyOfOnePoolRefusesOnlyTheUsersOwnPlanner(t *testing.T) {
 		expect.Says(t, set, err, refusal)
 		expect.Equal(t, "the caller's policy", loaded.Cluster.Scaling.Policy, "planner")
 		if err == nil {
-			expect.Says(t, "findings", study.main.config.findings(), "fixed number*cannot size one pool")
+			expect.Says(t, "findings", study.configuredRun.config.findings(), "fixed number*cannot size one pool")
 		}
 	}
 }
@@ -149,7 +149,7 @@ func TestARestatedPlannerUsesOrNamesTheSettingsOfTheDeployment(t *testing.T) {
 		`"max_gpu_budget": 12`:                               `"max_gpu_budget":12`,
 		`"max_gpu_budget": 12, "optimization_target": "sla"`: `"max_gpu_budget":8*does not use the settings*arima`,
 	} {
-		run := deployedRun(t, dynamoPair+plannerWith(settings), scalingKey+"=planner", "cluster.decode.num_instances=2")
+		run := deployedRun(t, dynamoPair+plannerWith(settings), scalingPolicyKey+"=planner", "cluster.decode.num_instances=2")
 		expect.Says(t, settings, run, `"policy":"planner"*`+want)
 	}
 }

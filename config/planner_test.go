@@ -115,7 +115,7 @@ func TestAPoolStartsWithAtLeastItsFloor(t *testing.T) {
 	b, err := LoadBase(Sources{Traceless: true, Set: []string{"cluster.prefill.num_instances=1", "cluster.decode={}",
 		"cluster.scaling={policy: planner, planner: {min_endpoint: 2, decode_min_endpoint: 3}}"}})
 	p, _ := readingOf(t, b, err, metrics.Caution)
-	expect.Equal(t, "sizes", []int{p.pools()[0].size, p.pools()[1].size}, []int{2, 3})
+	expect.Equal(t, "sizes", []int{p.pools()[0].numInstances, p.pools()[1].numInstances}, []int{2, 3})
 }
 
 func TestAPlannerThatIsLeftOutIsNamed(t *testing.T) {

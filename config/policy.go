@@ -38,36 +38,36 @@ func (c *Config) describePolicy(p PolicyCommand) (err error) {
 	if p.Command == "" {
 		return nil
 	}
-	c.program, err = policy.Describe(p.Command, p.Timeout)
+	c.policyProgram, err = policy.Describe(p.Command, p.Timeout)
 	if err != nil {
 		return fmt.Errorf("%s: %w", policyFlag, err)
 	}
-	c.Policy = cmp.Or(parameter.Section(slices.Concat(c.policies().programKeys(), registeredKeys())), c.program.DefaultKeys())
+	c.Policy = cmp.Or(parameter.Section(slices.Concat(c.policies().programKeys(), registeredKeys())), c.policyProgram.DefaultKeys())
 	return nil
 }
 
 // assignRoles gives the program all of its roles, unless the file says where it decides.
 func (c *Config) assignRoles() {
 	ps := c.policies()
-	if c.program == nil || len(ps.programUses()) > 0 || ps.stored != nil {
+	if c.policyProgram == nil || len(ps.programUses()) > 0 || ps.storedProgram != nil {
 		return
 	}
-	for _, role := range c.program.Roles {
+	for _, role := range c.policyProgram.Roles {
 		c.keyTracker.SetAs(keys.Code, policyFlag, roleKeys[role]+"="+routing.Program)
 	}
 }
 
-// policies tells which routers and scalers decide in a configuration, and which keys they have.
-type policies struct {
-	c       *Config
-	program *policy.Program // nil unless [Sources].Policy named one
-	stored  *rundir.Policy  // the program of the run.json that c was read from, or nil
+// policySet tells which routers and scalers decide in a configuration, and which keys they have.
+type policySet struct {
+	config        *Config
+	program       *policy.Program // nil unless [Sources].Policy named one
+	storedProgram *rundir.Policy  // the program of the run.json that c was read from, or nil
 }
 
-func (c *Config) policies() policies {
-	ps := policies{c: c, program: c.program}
-	if c.earlier != nil {
-		ps.stored = c.earlier.policy
+func (c *Config) policies() policySet {
+	ps := policySet{config: c, program: c.policyProgram}
+	if c.storedRun != nil {
+		ps.storedProgram = c.storedRun.policy
 	}
 	return ps
 }
@@ -75,14 +75,14 @@ func (c *Config) policies() policies {
 // programUse is a key that hands a role to the program.
 type programUse struct{ role, key string }
 
-func (ps policies) programUses() (uses []programUse) {
+func (ps policySet) programUses() (uses []programUse) {
 	add := func(used bool, role, key string) {
 		if u := (programUse{role, key}); used && !slices.Contains(uses, u) {
 			uses = append(uses, u)
 		}
 	}
-	add(ps.c.Cluster.GlobalRouter.Mode == routing.Program, policy.BucketRouter, roleKeys[policy.BucketRouter])
-	for _, p := range ps.c.pools() {
+	add(ps.config.Cluster.GlobalRouter.Mode == routing.Program, policy.BucketRouter, roleKeys[policy.BucketRouter])
+	for _, p := range ps.config.pools() {
 		add(p.Cluster.Router.Mode == routing.Program, policy.Router, p.keyOf(roleKeys[policy.Router]))
 		add(p.Cluster.Scaling.Policy == fleet.Program, policy.Scaler, p.keyOf(roleKeys[policy.Scaler]))
 	}
@@ -90,13 +90,13 @@ func (ps policies) programUses() (uses []programUse) {
 }
 
 // missingProgram says why no program takes the role that a setting gives to one.
-func (ps policies) missingProgram(role string) *usererr.Error {
+func (ps policySet) missingProgram(role string) *usererr.Error {
 	switch {
 	case ps.program != nil:
 		return usererr.New("%s is program, but the program of %s is no %s", usererr.This, policyFlag, role).
 			Remedy("Give %s the command of a %s, or choose a built-in policy.", policyFlag, role)
-	case ps.stored != nil:
-		return usererr.New("%s needs the policy program %q, but a run.json never starts a program", usererr.This, ps.stored.Name).
+	case ps.storedProgram != nil:
+		return usererr.New("%s needs the policy program %q, but a run.json never starts a program", usererr.This, ps.storedProgram.Name).
 			Remedy("Add %s with the command of that program, or choose a built-in policy.", policyFlag)
 	}
 	return usererr.New("%s is program, which needs %s", usererr.This, policyFlag).Because("a configuration never starts a program").
@@ -104,15 +104,15 @@ func (ps policies) missingProgram(role string) *usererr.Error {
 }
 
 // check refuses roles that no program takes, and values that cannot be sent to it.
-func (ps policies) check(p *setting.Problems) {
+func (ps policySet) check(p *setting.Problems) {
 	for _, u := range ps.programUses() {
 		if ps.program == nil || !ps.program.Plays(u.role) {
 			p.Add(invalid.Setting(u.key, routing.Program, ps.missingProgram(u.role)))
 		}
 	}
 	ps.checkKeys(p)
-	for _, key := range keys.Diff(&Config{}, &Config{Policy: ps.c.Policy}) {
-		if v, _ := keys.Lookup(ps.c, key); v.CanFloat() {
+	for _, key := range keys.Diff(&Config{}, &Config{Policy: ps.config.Policy}) {
+		if v, _ := keys.Lookup(ps.config, key); v.CanFloat() {
 			p.Check(math.Abs(v.Float()) <= math.MaxFloat64, key, v.Float(), "a finite number")
 		}
 	}
@@ -121,10 +121,10 @@ func (ps policies) check(p *setting.Problems) {
 // PolicyDigest identifies the command of the policy program and the present content of the files that
 // it names. It is "" without a program.
 func (c *Config) PolicyDigest() (string, error) {
-	if c.program == nil {
+	if c.policyProgram == nil {
 		return "", nil
 	}
-	digest, err := c.program.Digest()
+	digest, err := c.policyProgram.Digest()
 	if err != nil {
 		return "", fmt.Errorf("%s: %w", policyFlag, err)
 	}
@@ -132,13 +132,13 @@ func (c *Config) PolicyDigest() (string, error) {
 }
 
 // record returns what run.json keeps of the program, or nil if none decides.
-func (ps policies) record(found *metrics.Findings) (*rundir.Policy, error) {
-	digest, err := ps.c.PolicyDigest()
+func (ps policySet) record(findings *metrics.Findings) (*rundir.Policy, error) {
+	digest, err := ps.config.PolicyDigest()
 	if digest == "" || len(ps.programUses()) == 0 {
 		return nil, err
 	}
-	if ps.stored != nil && ps.stored.Digest != digest {
-		found.Add("policy_changed", "The command of %s, or a file that it names, differs from the one that made this run.json, so the results may differ too.", policyFlag)
+	if ps.storedProgram != nil && ps.storedProgram.Digest != digest {
+		findings.Add("policy_changed", "The command of %s, or a file that it names, differs from the one that made this run.json, so the results may differ too.", policyFlag)
 	}
 	return &rundir.Policy{Name: ps.program.Name, Digest: digest}, nil
 }

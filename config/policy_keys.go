@@ -31,7 +31,7 @@ func registeredKeys() (list []parameter.Parameter) {
 }
 
 // programKeys lists the parameters of the policy program, with their defaults.
-func (ps policies) programKeys() []parameter.Parameter {
+func (ps policySet) programKeys() []parameter.Parameter {
 	if ps.program == nil {
 		return nil
 	}
@@ -39,21 +39,21 @@ func (ps policies) programKeys() []parameter.Parameter {
 }
 
 // usedKeys lists the parameters of the policies that decide in this run, with their defaults.
-func (ps policies) usedKeys() (list []parameter.Parameter) {
-	if ps.c.Policy == nil && registeredKeys() == nil {
+func (ps policySet) usedKeys() (list []parameter.Parameter) {
+	if ps.config.Policy == nil && registeredKeys() == nil {
 		return nil
 	}
 	if len(ps.programUses()) > 0 {
 		list = ps.programKeys()
 	}
-	pools := ps.c.pools()
+	pools := ps.config.pools()
 	for _, router := range routing.Policies() {
 		if slices.ContainsFunc(pools, func(p *pool) bool { return p.Cluster.Router.Mode == router.Mode }) {
 			list = append(list, parameter.Of(router.Parameters)...)
 		}
 	}
 	for _, router := range routing.GlobalPolicies() {
-		if ps.c.Cluster.GlobalRouter.Mode == router.Mode {
+		if ps.config.Cluster.GlobalRouter.Mode == router.Mode {
 			list = append(list, parameter.Of(router.Parameters)...)
 		}
 	}
@@ -66,14 +66,14 @@ func (ps policies) usedKeys() (list []parameter.Parameter) {
 }
 
 // checkKeys refuses a policy that would get the default of another one's key.
-func (ps policies) checkKeys(p *setting.Problems) {
-	for _, own := range ps.usedKeys() {
-		first := parameter.Find(slices.Concat(ps.programKeys(), registeredKeys()), own.Name)
-		if first != own.Value {
-			declarations := fmt.Sprintf("declared as %T %[1]v and as %T %[2]v", first, own.Value)
+func (ps policySet) checkKeys(p *setting.Problems) {
+	for _, param := range ps.usedKeys() {
+		firstDefault := parameter.Find(slices.Concat(ps.programKeys(), registeredKeys()), param.Name)
+		if firstDefault != param.Value {
+			declarations := fmt.Sprintf("declared as %T %[1]v and as %T %[2]v", firstDefault, param.Value)
 			conflict := usererr.New("%s is %s", usererr.This, declarations).
 				Remedy("Give it the same type and default in all policies that have it, or rename it in one.")
-			p.Add(invalid.Setting("policy."+own.Name, declarations, conflict))
+			p.Add(invalid.Setting("policy."+param.Name, declarations, conflict))
 		}
 	}
 }

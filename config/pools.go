@@ -17,56 +17,56 @@ type pool struct {
 	// Config is a copy of the configuration with the pool's sections in place of the
 	// common ones.
 	*Config
-	bucket int32
-	job    metrics.Pool
-	size   int
-	name   string  // display name: "prefill", "short decode"
-	layers []layer // the innermost last
+	bucket       int32
+	role         metrics.Pool
+	numInstances int
+	name         string          // display name: "prefill", "short decode"
+	layers       []overrideLayer // the innermost last
 }
 
-// layer is a place in the configuration that can override common sections.
-type layer struct {
+// overrideLayer is a place in the configuration that can override common sections.
+type overrideLayer struct {
 	key string // cluster.prefill, cluster.buckets.1
 	*cluster.Overrides
 }
 
-// sections pairs each key of [cluster.Overrides] with the common section that it overrides.
-var sections = [...][2]string{{"engine", "engine"}, {"latency", "latency"}, {"router", "cluster.router"}, {"scaling", "cluster.scaling"}}
+// overridableSections pairs each key of [cluster.Overrides] with the common section that it overrides.
+var overridableSections = [...][2]string{{"engine", "engine"}, {"latency", "latency"}, {"router", "cluster.router"}, {"scaling", "cluster.scaling"}}
 
 // pools lists the pools by (bucket, job).
-func (c *Config) pools() (all []*pool) {
-	k := &c.Cluster
-	if k.Buckets == nil {
-		return c.poolsOf(pool{size: *cmp.Or(k.NumInstances, new(1))}, "cluster", k.Prefill, k.Decode)
+func (c *Config) pools() (pools []*pool) {
+	clusterCfg := &c.Cluster
+	if clusterCfg.Buckets == nil {
+		return c.poolsOf(pool{numInstances: *cmp.Or(clusterCfg.NumInstances, new(1))}, "cluster", clusterCfg.Prefill, clusterCfg.Decode)
 	}
-	sorted, _ := cluster.ByLength(k.Buckets)
+	sorted, _ := cluster.ByLength(clusterCfg.Buckets)
 	for id := range sorted {
-		i := slices.Index(k.Buckets, sorted[id])
-		b, key := &k.Buckets[i], fmt.Sprintf("cluster.buckets.%d", i)
-		whole := pool{bucket: int32(id), size: b.NumInstances, name: b.Name, layers: []layer{{key, &b.Overrides}}}
-		all = append(all, c.poolsOf(whole, key, b.Prefill, b.Decode)...)
+		i := slices.Index(clusterCfg.Buckets, sorted[id])
+		b, key := &clusterCfg.Buckets[i], fmt.Sprintf("cluster.buckets.%d", i)
+		bucketPool := pool{bucket: int32(id), numInstances: b.NumInstances, name: b.Name, layers: []overrideLayer{{key, &b.Overrides}}}
+		pools = append(pools, c.poolsOf(bucketPool, key, b.Prefill, b.Decode)...)
 	}
-	return all
+	return pools
 }
 
 // poolsOf returns a bucket's single pool, or its prefill and decode pools.
-func (c *Config) poolsOf(whole pool, key string, prefill, decode *cluster.PoolSettings) []*pool {
+func (c *Config) poolsOf(bucketPool pool, key string, prefill, decode *cluster.PoolSettings) []*pool {
 	if prefill == nil || decode == nil {
-		return []*pool{c.layered(whole)}
+		return []*pool{c.withLayers(bucketPool)}
 	}
-	half := func(job metrics.Pool, s *cluster.PoolSettings) *pool {
-		p := whole
-		p.job = job
-		p.size = *cmp.Or(s.NumInstances, new(1))
-		p.name = strings.TrimSpace(p.name + " " + job.String())
-		p.layers = append(slices.Clip(p.layers), layer{key + "." + job.String(), &s.Overrides})
-		return c.layered(p)
+	poolFor := func(role metrics.Pool, s *cluster.PoolSettings) *pool {
+		p := bucketPool
+		p.role = role
+		p.numInstances = *cmp.Or(s.NumInstances, new(1))
+		p.name = strings.TrimSpace(p.name + " " + role.String())
+		p.layers = append(slices.Clip(p.layers), overrideLayer{key + "." + role.String(), &s.Overrides})
+		return c.withLayers(p)
 	}
-	return []*pool{half(metrics.PrefillPool, prefill), half(metrics.DecodePool, decode)}
+	return []*pool{poolFor(metrics.PrefillPool, prefill), poolFor(metrics.DecodePool, decode)}
 }
 
-// layered builds a pool's configuration from its layers.
-func (c *Config) layered(p pool) *pool {
+// withLayers builds a pool's configuration from its layers.
+func (c *Config) withLayers(p pool) *pool {
 	p.Config = new(*c)
 	for _, l := range p.layers {
 		p.applyLayer(l)
@@ -75,56 +75,56 @@ func (c *Config) layered(p pool) *pool {
 }
 
 // applyLayer replaces the common sections with a layer's overrides.
-func (c *Config) applyLayer(l layer) {
+func (c *Config) applyLayer(l overrideLayer) {
 	c.Engine, c.Latency = *cmp.Or(l.Engine, &c.Engine), *cmp.Or(l.Latency, &c.Latency)
 	c.Cluster.Router = *cmp.Or(l.Router, &c.Cluster.Router)
 	c.Cluster.Scaling = *cmp.Or((*Scaling)(l.Scaling), &c.Cluster.Scaling)
 	c.Cluster.USDPerGPUHour = cmp.Or(l.USDPerGPUHour, c.Cluster.USDPerGPUHour)
-	for _, s := range sections {
+	for _, s := range overridableSections {
 		if c.keyTracker != nil && *l.Overrides != (cluster.Overrides{}) {
 			c.keyTracker = c.keyTracker.Over(l.key+"."+s[0], s[1])
 		}
 	}
 }
 
-// inherit fills unset pool and bucket keys from the common sections. An opaque run.json sets all
+// inheritCommonKeys fills unset pool and bucket keys from the common sections. An opaque run.json sets all
 // keys, so there command-line values for common keys take precedence.
-func (c *Config) inherit() {
+func (c *Config) inheritCommonKeys() {
 	for _, p := range c.pools() {
-		below := *c
+		parent := *c
 		for _, l := range p.layers {
-			inherit(c, l.key+".engine", "engine", l.Engine, &below.Engine)
-			inherit(c, l.key+".latency", "latency", l.Latency, &below.Latency)
-			inherit(c, l.key+".router", "cluster.router", l.Router, &below.Cluster.Router)
-			inherit(c, l.key+".scaling", "cluster.scaling", (*Scaling)(l.Scaling), &below.Cluster.Scaling)
-			below.applyLayer(l)
+			inheritSection(c, l.key+".engine", "engine", l.Engine, &parent.Engine)
+			inheritSection(c, l.key+".latency", "latency", l.Latency, &parent.Latency)
+			inheritSection(c, l.key+".router", "cluster.router", l.Router, &parent.Cluster.Router)
+			inheritSection(c, l.key+".scaling", "cluster.scaling", (*Scaling)(l.Scaling), &parent.Cluster.Scaling)
+			parent.applyLayer(l)
 		}
 	}
 }
 
-func inherit[T any](c *Config, key, commonKey string, own, common *T) {
-	if own != nil {
-		c.keyTracker.Inherit(key, commonKey, own, common, c.earlier != nil && c.earlier.opaque)
+func inheritSection[T any](c *Config, key, commonKey string, override, common *T) {
+	if override != nil {
+		c.keyTracker.Inherit(key, commonKey, override, common, c.storedRun != nil && c.storedRun.lacksDerivedList)
 	}
 }
 
-// ownEngine reports whether the pool's engine or hardware differs from the common one.
-func (p *pool) ownEngine() bool {
-	return slices.ContainsFunc(p.layers, func(l layer) bool { return l.Engine != nil || l.Latency != nil })
+// overridesEngine reports whether the pool's engine or hardware differs from the common one.
+func (p *pool) overridesEngine() bool {
+	return slices.ContainsFunc(p.layers, func(l overrideLayer) bool { return l.Engine != nil || l.Latency != nil })
 }
 
 // engineKey identifies the engine that the pool runs: the key of its innermost layer, or "" for the
 // common one.
 func (p *pool) engineKey() string {
-	if !p.ownEngine() {
+	if !p.overridesEngine() {
 		return ""
 	}
 	return p.layers[len(p.layers)-1].key
 }
 
-// prefix introduces a message about the pool's own engine.
-func (p *pool) prefix() string {
-	if !p.ownEngine() {
+// messagePrefix introduces a message about the pool's own engine.
+func (p *pool) messagePrefix() string {
+	if !p.overridesEngine() {
 		return ""
 	}
 	return p.name + ": "
@@ -134,32 +134,32 @@ func (p *pool) prefix() string {
 // sections, they may be incomplete.
 func (c *Config) resolveEngines() error {
 	var errs []error
-	pools, repeated := c.pools(), !changesEngine(c.keyTracker) && c.described.report == nil
-	c.derivations = map[string]*derivation{}
-	resolve := func(in *Config, key string) error {
-		c.derivations[key] = &derivation{job: jobOf(pools, key)}
-		err := in.resolveEngine(c.derivations[key], c.earlier.storedEngine(key), repeated)
+	pools, repeated := c.pools(), !changesEngine(c.keyTracker) && c.descriptions.report == nil
+	c.derivedEngines = map[string]*derivedEngine{}
+	resolve := func(cfg *Config, key string) error {
+		c.derivedEngines[key] = &derivedEngine{role: engineRole(pools, key)}
+		err := cfg.resolveEngine(c.derivedEngines[key], c.storedRun.storedEngine(key), repeated)
 		if err == nil {
-			in.fitBlocks(c.derivations[key], c.earlier.ungroupedEngine(key), repeated)
+			cfg.convertLegacyBlocks(c.derivedEngines[key], c.storedRun.ungroupedEngine(key), repeated)
 		}
 		return err
 	}
 	for _, p := range pools {
-		if p.ownEngine() {
-			errs = append(errs, p.rename(resolve(p.Config, p.engineKey())))
-			own := p.layers[len(p.layers)-1]
-			own.Engine, own.Latency = new(p.Engine), new(p.Latency)
+		if p.overridesEngine() {
+			errs = append(errs, p.renameErrorKeys(resolve(p.Config, p.engineKey())))
+			innermost := p.layers[len(p.layers)-1]
+			innermost.Engine, innermost.Latency = new(p.Engine), new(p.Latency)
 		}
 	}
-	used := len(pools) == 0 || len(errs) < len(pools)
-	if err := resolve(c, ""); used {
+	usesCommonEngine := len(pools) == 0 || len(errs) < len(pools)
+	if err := resolve(c, ""); usesCommonEngine {
 		errs = append(errs, err)
 	}
-	return distinct(errs)
+	return joinDistinct(errs)
 }
 
-// rename rewrites the keys in err to the pool's overriding keys.
-func (p *pool) rename(err error) error {
+// renameErrorKeys rewrites the keys in err to the pool's overriding keys.
+func (p *pool) renameErrorKeys(err error) error {
 	var renamed setting.Problems
 	for _, e := range setting.All(err) {
 		e.Wording = invalid.PlaceFirst(e).InPool(p.keyOf)
@@ -172,7 +172,7 @@ func (p *pool) rename(err error) error {
 // keyOf returns the key that overrides common for this pool, or common itself.
 func (p *pool) keyOf(common string) string {
 	for _, l := range slices.Backward(p.layers) {
-		for _, s := range sections {
+		for _, s := range overridableSections {
 			if rest, ok := strings.CutPrefix(common, s[1]+"."); ok && p.keyTracker != nil && p.keyTracker.Mentions(l.key+"."+s[0]+"."+rest) {
 				return l.key + "." + s[0] + "." + rest
 			}
@@ -181,9 +181,9 @@ func (p *pool) keyOf(common string) string {
 	return common
 }
 
-// distinct joins setting errors without duplicates, which arise when pools share an invalid key, or two
+// joinDistinct joins setting errors without duplicates, which arise when pools share an invalid key, or two
 // checks refuse it.
-func distinct(errs []error) error {
+func joinDistinct(errs []error) error {
 	var p setting.Problems
 	seen := map[string]bool{}
 	for _, err := range errs {
@@ -198,16 +198,16 @@ func distinct(errs []error) error {
 	return p.Err()
 }
 
-// layers lists every layer once.
-func (c *Config) layers() (all []layer) {
+// allLayers lists every layer once.
+func (c *Config) allLayers() (layers []overrideLayer) {
 	for _, p := range c.pools() {
 		for _, l := range p.layers {
-			if !slices.Contains(all, l) {
-				all = append(all, l)
+			if !slices.Contains(layers, l) {
+				layers = append(layers, l)
 			}
 		}
 	}
-	return all
+	return layers
 }
 
 func clone[T any](p *T) *T {

@@ -24,8 +24,8 @@ import (
 	"github.com/reprise-sim/reprise/trace/sheet"
 )
 
-// rebuild returns the traffic that servers have counted in some files or, without files, in a Prometheus.
-func (t *Trace) rebuild(files []*trace.Input, longest int) (trace.Trace, error) {
+// rebuildFromMetrics returns the traffic that servers have counted in some files or, without files, in a Prometheus.
+func (t *Trace) rebuildFromMetrics(files []*trace.Input, contextTokens int) (trace.Trace, error) {
 	selection, err := traffic.Select(t.Match, t.Period)
 	var p setting.Problems
 	p.Add(err)
@@ -45,87 +45,87 @@ func (t *Trace) rebuild(files []*trace.Input, longest int) (trace.Trace, error) 
 	if p.Err() != nil {
 		return nil, p.Err()
 	}
-	var found *frommetrics.Traffic
+	var rebuilt *frommetrics.Traffic
 	if files == nil {
-		found, err = traffic.Fetch(t.Path[0], selection, longest)
+		rebuilt, err = traffic.Fetch(t.Path[0], selection, contextTokens)
 	} else {
-		found, err = traffic.Read(files, selection, longest)
+		rebuilt, err = traffic.Read(files, selection, contextTokens)
 	}
 	if err != nil {
 		return nil, err
 	}
 	if t.Sharing != "" && t.Sharing != formats.Auto {
-		found.Verdict = frommetrics.Stated
-		found.Prefixes = 0
+		rebuilt.Verdict = frommetrics.Stated
+		rebuilt.Prefixes = 0
 	}
 	switch t.Sharing {
 	case sheet.SharingLogged:
-		found.Prefixes = 1
+		rebuilt.Prefixes = 1
 	case sheet.SharingNone:
-		found.DropHits()
+		rebuilt.DropHits()
 	}
-	return found.Trace(traffic.Public(t.Path[0])), nil
+	return rebuilt.Trace(traffic.Public(t.Path[0])), nil
 }
 
-// useKept names the file in which the folder of a run keeps its rebuilt traffic, in place of the source.
-func (t *Trace) useKept() {
+// useRebuiltFile names the file in which the folder of a run keeps its rebuilt traffic, in place of the source.
+func (t *Trace) useRebuiltFile() {
 	t.Path = []string{tasks.RebuiltFile}
 	t.Match = ""
 	t.Period = ""
 }
 
-// checked returns rebuilt traffic after it has been tried on the servers that counted it, and any other trace as it is.
-func (c *Config) checked(t trace.Trace) trace.Trace {
-	own, ok := t.(*frommetrics.Trace)
-	if !ok || own.Verdict != "" {
+// checkRebuiltTraffic returns rebuilt traffic after it has been tried on the servers that counted it, and any other trace as it is.
+func (c *Config) checkRebuiltTraffic(t trace.Trace) trace.Trace {
+	rebuiltTrace, ok := t.(*frommetrics.Trace)
+	if !ok || rebuiltTrace.Verdict != "" {
 		return t
 	}
-	found := own.Traffic
-	_ = found.Check(func(t trace.Trace, row func(*metrics.Row) bool) error { // the verdict tells of an error
-		plan, hasRouter, err := c.observedFleet(&found)
+	rebuilt := rebuiltTrace.Traffic
+	_ = rebuilt.Check(func(t trace.Trace, row func(*metrics.Row) bool) error { // the verdict tells of an error
+		plan, hasRouter, err := c.observedFleet(&rebuilt)
 		if err != nil {
 			return err
 		}
 		pool := &plan.Pools[0]
-		found.Fleet = human.Plural(pool.Instances, "simulated server")
+		rebuilt.Fleet = human.Plural(pool.Instances, "simulated server")
 		if gpu := pool.GPUName(); gpu != "" {
-			found.Fleet += fmt.Sprintf(" (%s TP%d)", gpu, pool.Engine.TensorParallelSize)
+			rebuilt.Fleet += fmt.Sprintf(" (%s TP%d)", gpu, pool.Engine.TensorParallelSize)
 		}
 		if hasRouter && pool.Instances*pool.Engine.DPSize > 1 {
-			found.Router = pool.Router.Mode
-			found.IgnoresPrefixes = !pool.SeeksHits()
+			rebuilt.Router = pool.Router.Mode
+			rebuilt.IgnoresPrefixes = !pool.SeeksHits()
 		}
 		return simulateRows(plan, t, row)
 	})
-	if found.Router != "" && !found.IgnoresPrefixes && found.HitRate() > 0 && c.addsRouter() {
-		found.Notes = slices.Concat([]string{"your deployment shows no router, so the cache hits are taken to be those of " + found.Router +
-			"; if that router is new, its gain is missing, so save a run with today's router and try the new one on that run"}, found.Notes)
+	if rebuilt.Router != "" && !rebuilt.IgnoresPrefixes && rebuilt.HitRate() > 0 && c.addsRouter() {
+		rebuilt.Notes = slices.Concat([]string{"your deployment shows no router, so the cache hits are taken to be those of " + rebuilt.Router +
+			"; if that router is new, its gain is missing, so save a run with today's router and try the new one on that run"}, rebuilt.Notes)
 	}
-	return found.Trace(t.Report().Files[0].Path)
+	return rebuilt.Trace(t.Report().Files[0].Path)
 }
 
 // addsRouter reports whether an argument names a router for a deployment without one. That may be today's or a new one.
 func (c *Config) addsRouter() bool {
-	o, _ := c.keyTracker.Written(tunable.Router)
-	isArgument := o.Kind == keys.Argument || o.Kind == keys.Flag
-	return isArgument && c.serverText.deployment != nil && c.serverText.deployment.Router == nil
+	origin, _ := c.keyTracker.Written(tunable.Router)
+	isArgument := origin.Kind == keys.Argument || origin.Kind == keys.Flag
+	return isArgument && c.userServers.deployment != nil && c.userServers.deployment.Router == nil
 }
 
 // observedFleet returns the plan of today's servers in the observed number, under the traffic as it came. Unless their
 // router is known, they get one that suits the guess.
 func (c *Config) observedFleet(t *frommetrics.Traffic) (_ *run.Plan, hasRouter bool, _ error) {
-	written := new(keys.Copy(*c))
-	written.unresolve()
-	written.serverText.gpus = 0
-	today, err := (&Base{written}).AsDeployed()
+	unresolved := new(keys.Copy(*c))
+	unresolved.unresolve()
+	unresolved.userServers.ownedGPUs = 0
+	deployed, err := (&Base{unresolved}).AsDeployed()
 	if err != nil {
 		return nil, false, err
 	}
 	var set []string
-	if d := today.Deployment(); d != nil && len(d.Sites) > 0 && d.Sites[0].GPU != "" {
+	if d := deployed.Deployment(); d != nil && len(d.Sites) > 0 && d.Sites[0].GPU != "" {
 		set = append(set, tunable.GPU+"="+strconv.Quote(d.Sites[0].GPU))
 	}
-	hasRouter = today.Mentions("cluster.router")
+	hasRouter = deployed.Mentions("cluster.router")
 	if !hasRouter {
 		router := "least_loaded"
 		if t.Prefixes != 1 && t.HitRate() > 0 {
@@ -133,13 +133,13 @@ func (c *Config) observedFleet(t *frommetrics.Traffic) (_ *run.Plan, hasRouter b
 		}
 		set = append(set, tunable.Router+"="+router)
 	}
-	resolved, err := today.Without("arrival", "limits", "metrics", "output", "cluster.faults").c.With(set...)
+	resolved, err := deployed.Without("arrival", "limits", "metrics", "output", "cluster.faults").config.With(set...)
 	if err != nil {
 		return nil, false, err
 	}
 	plan := resolved.Plan()
 	pool := &plan.Pools[0]
-	hasSpeed := pool.GPUName() != "" || today.Mentions("latency.model")
+	hasSpeed := pool.GPUName() != "" || deployed.Mentions("latency.model")
 	if len(plan.Pools) > 1 || plan.Program != nil || !hasSpeed {
 		return nil, false, errors.New("today's servers are unknown")
 	}
@@ -147,7 +147,7 @@ func (c *Config) observedFleet(t *frommetrics.Traffic) (_ *run.Plan, hasRouter b
 	pool.Scaling.Policy = fleet.None
 	plan.Seed = Defaults().Seed
 	plan.SLA = nil
-	plan.Buckets = run.Sized(resolved.ranges(), plan.Pools)
+	plan.Buckets = run.Sized(resolved.bucketRanges(), plan.Pools)
 	return plan, hasRouter, nil
 }
 

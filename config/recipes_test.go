@@ -93,7 +93,7 @@ func loadRecipe(t *testing.T, s Sources) *Config {
 func TestOnlyTheSimpleConnectorNeedsPrefixCaching(t *testing.T) {
 	const flag = "--no-enable-prefix-caching"
 	c := loadRecipe(t, recipe("l40s", lmCacheServer+flag))
-	if named := c.serverText.command.Unmodelled; !c.Cluster.Cache.Host() || !slices.Contains(named, flag) {
+	if named := c.userServers.commandRecord.Unmodelled; !c.Cluster.Cache.Host() || !slices.Contains(named, flag) {
 		t.Errorf("LMCache: %v GiB, unmodelled %v", c.Cluster.Cache.L1GiB, named)
 	}
 	if !slices.ContainsFunc(c.Plan().Findings, func(f metrics.Finding) bool { return strings.Contains(f.Text, "keeps prefixes in GPU memory") }) {

@@ -17,12 +17,12 @@ import (
 
 // Reference generates docs/configuration.md from the settings types.
 func Reference() string {
-	p := referencePage{headings: map[reflect.Type]heading{}}
+	p := referencePage{headings: map[reflect.Type]sectionHeading{}}
 	p.WriteString(strings.ReplaceAll(referenceHead, "'", "`"))
-	p.section(keys.Walk(Defaults()), true)
+	p.writeSection(keys.Walk(Defaults()), true)
 	p.WriteString("\n## Synthetic traces\n\n`reprise trace generate --spec FILE` reads a separate file with these keys.\n")
 	p.prefix = "synthetic "
-	p.section(keys.Walk(synth.Defaults()), true)
+	p.writeSection(keys.Walk(synth.Defaults()), true)
 	return p.String()
 }
 
@@ -49,28 +49,28 @@ const maxInlineKeys = 3 // a subsection up to this size joins its parent's table
 
 type referencePage struct {
 	strings.Builder
-	prefix   string                   // text before each heading
-	headings map[reflect.Type]heading // so that each section type is described once
+	prefix   string                          // text before each heading
+	headings map[reflect.Type]sectionHeading // so that each section type is described once
 }
 
-// heading is that of a section.
-type heading struct{ prefix, path string }
+// sectionHeading is that of a section.
+type sectionHeading struct{ prefix, path string }
 
 // link returns a Markdown link to the heading.
-func (h heading) link(name string) string {
-	return fmt.Sprintf("[`%s`](#%s)", name, anchor.Replace(h.prefix+h.path))
+func (h sectionHeading) link(name string) string {
+	return fmt.Sprintf("[`%s`](#%s)", name, anchorReplacer.Replace(h.prefix+h.path))
 }
 
 // referenceRow describes a key. The rows with a condition have a table of their own.
-type referenceRow struct{ condition, key, initial, doc string }
+type referenceRow struct{ condition, key, defaultValue, doc string }
 
-// section writes the tables of a section, followed by its subsections.
-func (p *referencePage) section(all []keys.Key, top bool) {
+// writeSection writes the tables of a section, followed by its subsections.
+func (p *referencePage) writeSection(sectionKeys []keys.Key, isTopLevel bool) {
 	var sections []keys.Key
 	var rows []referenceRow
 	var overrides []string
-	for _, k := range slices.DeleteFunc(all, hasOneValue) {
-		row, like := rowOf(&k, ""), cmp.Or(p.headings[k.Type], heading{path: k.Like})
+	for _, k := range slices.DeleteFunc(sectionKeys, hasOneValue) {
+		row, like := rowOf(&k, ""), cmp.Or(p.headings[k.Type], sectionHeading{path: k.Like})
 		switch {
 		case k.Like != "" && k.Tag.Get("doc") == "":
 			overrides = append(overrides, like.link(k.Name()))
@@ -79,7 +79,7 @@ func (p *referencePage) section(all []keys.Key, top bool) {
 			rows = append(rows, row)
 		case k.Keys == nil:
 			rows = append(rows, row)
-		case !top && len(k.Keys) <= maxInlineKeys:
+		case !isTopLevel && len(k.Keys) <= maxInlineKeys:
 			if k.Optional() { // setting the section has an effect by itself
 				rows = append(rows, row)
 			}
@@ -87,11 +87,11 @@ func (p *referencePage) section(all []keys.Key, top bool) {
 				rows = append(rows, rowOf(&inner, k.Name()+"."))
 			}
 		default:
-			p.headings[k.Type] = heading{p.prefix, k.Path}
+			p.headings[k.Type] = sectionHeading{p.prefix, k.Path}
 			sections = append(sections, k)
 		}
 	}
-	p.tables(rows)
+	p.writeTables(rows)
 	if overrides != nil {
 		fmt.Fprintf(p, "\nThe keys %s override the common sections.\n", strings.Join(overrides, ", "))
 	}
@@ -101,12 +101,12 @@ func (p *referencePage) section(all []keys.Key, top bool) {
 			doc = k.Tag.Get("doc") + " (default: " + meaning + ")"
 		}
 		fmt.Fprintf(p, "\n## %s`%s`\n\n%s.\n", p.prefix, k.Path, strings.ToUpper(doc[:1])+doc[1:])
-		p.section(k.Keys, false)
+		p.writeSection(k.Keys, false)
 	}
 }
 
-// tables writes the general rows, and then a table for each condition.
-func (p *referencePage) tables(rows []referenceRow) {
+// writeTables writes the general rows, and then a table for each condition.
+func (p *referencePage) writeTables(rows []referenceRow) {
 	tables := map[string][]referenceRow{}
 	for _, r := range rows {
 		tables[r.condition] = append(tables[r.condition], r)
@@ -115,38 +115,38 @@ func (p *referencePage) tables(rows []referenceRow) {
 		if condition != "" {
 			fmt.Fprintf(p, "\nWith %s:\n", condition)
 		}
-		p.table(tables[condition])
+		p.writeTable(tables[condition])
 	}
 }
 
-// table writes rows, without the column of defaults if it would be empty.
-func (p *referencePage) table(rows []referenceRow) {
-	if !slices.ContainsFunc(rows, func(r referenceRow) bool { return r.initial != "" }) {
+// writeTable writes rows, without the column of defaults if it would be empty.
+func (p *referencePage) writeTable(rows []referenceRow) {
+	if !slices.ContainsFunc(rows, func(r referenceRow) bool { return r.defaultValue != "" }) {
 		p.WriteString("\n| key | meaning |\n|---|---|\n")
 		for _, r := range rows {
-			fmt.Fprintf(p, "| `%s` | %s |\n", r.key, cell(r.doc))
+			fmt.Fprintf(p, "| `%s` | %s |\n", r.key, escapeCell(r.doc))
 		}
 		return
 	}
 	p.WriteString("\n| key | default | meaning |\n|---|---|---|\n")
 	for _, r := range rows {
-		fmt.Fprintf(p, "| `%s` | %s | %s |\n", r.key, cell(r.initial), cell(r.doc))
+		fmt.Fprintf(p, "| `%s` | %s | %s |\n", r.key, escapeCell(r.defaultValue), escapeCell(r.doc))
 	}
 }
 
 // rowOf describes a key. If it has fixed values, they are listed with the default in bold.
 func rowOf(k *keys.Key, parent string) referenceRow {
-	row := referenceRow{condition: k.Tag.Get("when"), key: parent + k.Name(), initial: defaultInWords(k), doc: k.Tag.Get("doc")}
-	plain := row.initial
-	if plain == "" {
+	row := referenceRow{condition: k.Tag.Get("when"), key: parent + k.Name(), defaultValue: defaultInWords(k), doc: k.Tag.Get("doc")}
+	plainDefault := row.defaultValue
+	if plainDefault == "" {
 		for _, unset := range []string{"null", "empty"} {
 			if meaning := k.Tag.Get(unset); meaning != "" {
 				row.doc += "; " + unset + ": " + meaning
 			}
 		}
 		if v := defaultOf(k); v != nil {
-			plain = fmt.Sprint(v)
-			row.initial = "`" + plain + "`"
+			plainDefault = fmt.Sprint(v)
+			row.defaultValue = "`" + plainDefault + "`"
 		}
 	}
 	values := choices(k)
@@ -155,17 +155,17 @@ func rowOf(k *keys.Key, parent string) referenceRow {
 	}
 	var listed []string
 	for _, v := range values {
-		if v == plain {
+		if v == plainDefault {
 			listed = append(listed, "**`"+v+"`**")
 		} else {
 			listed = append(listed, "`"+v+"`")
 		}
 	}
 	list := strings.Join(listed, ", ")
-	if plain != "" && !slices.Contains(values, plain) {
-		list = "**" + row.initial + "**; " + list
+	if plainDefault != "" && !slices.Contains(values, plainDefault) {
+		list = "**" + row.defaultValue + "**; " + list
 	}
-	row.initial = list
+	row.defaultValue = list
 	return row
 }
 
@@ -188,7 +188,7 @@ func choices(k *keys.Key) []string {
 	if k.Type == reflect.TypeFor[setting.Switch]() {
 		return []string{"auto", "true", "false"}
 	}
-	return words(k.Enum)
+	return enumValues(k.Enum)
 }
 
 // typeName returns the type or the values of a key that is not a section.
@@ -218,8 +218,8 @@ func typeName(k *keys.Key) string {
 	return "integer"
 }
 
-// anchor converts a key path to its heading's anchor.
-var anchor = strings.NewReplacer(".", "", "[", "", "]", "", " ", "-")
+// anchorReplacer converts a key path to its heading's anchor.
+var anchorReplacer = strings.NewReplacer(".", "", "[", "", "]", "", " ", "-")
 
 // defaultText returns the default of a key that is not a section, as YAML.
 func defaultText(k *keys.Key) string {
@@ -232,5 +232,5 @@ func defaultText(k *keys.Key) string {
 	return "not set"
 }
 
-// cell escapes text for a Markdown table.
-func cell(text string) string { return strings.ReplaceAll(text, "|", `\|`) }
+// escapeCell escapes text for a Markdown table.
+func escapeCell(text string) string { return strings.ReplaceAll(text, "|", `\|`) }

@@ -32,15 +32,15 @@ import (
 // reportReader reads a report as the commands of its servers.
 type reportReader struct {
 	*serverinfo.Report
-	user         *Config
-	fleet        *fleetcmd.Fleet
-	reportedKeys []string
-	named        map[string]string // the GPU and the model that it names, if the user's latency model takes them
-	given        Sources           // those, and what only the user can say of the servers
+	userConfig    *Config
+	fleet         *fleetcmd.Fleet
+	reportedKeys  []string
+	hardwareByKey map[string]string // the GPU and the model that it names, if the user's latency model takes them
+	arguments     Sources           // those, and what only the user can say of the servers
 }
 
 func (c *Config) newReportReader(report *serverinfo.Report) (*reportReader, error) {
-	r := &reportReader{Report: report, user: c, fleet: &fleetcmd.Fleet{}, named: hardwareOf(&report.Server)}
+	r := &reportReader{Report: report, userConfig: c, fleet: &fleetcmd.Fleet{}, hardwareByKey: hardwareOf(&report.Server)}
 	pools := []servercmd.Pool{{}}
 	if r.Prefill != nil {
 		pools = []servercmd.Pool{{Role: servercmd.Prefill, Servers: r.Prefills}, {Role: servercmd.Decode, Servers: r.Decodes}}
@@ -63,55 +63,55 @@ func (c *Config) newReportReader(report *serverinfo.Report) (*reportReader, erro
 	}
 	logsModel := loggedModel != ""
 	if logsModel {
-		r.named[tunable.Model] = loggedModel
+		r.hardwareByKey[tunable.Model] = loggedModel
 	}
-	if c.wrote("latency.model") && c.Latency.Model != "roofline" && !c.corrected() {
-		clear(r.named)
+	if c.isSet("latency.model") && c.Latency.Model != "roofline" && !c.hasCorrection() {
+		clear(r.hardwareByKey)
 	}
-	give := func(applies bool, key string, value any) {
+	setIf := func(applies bool, key string, value any) {
 		if applies {
-			r.given.Set = append(r.given.Set, fmt.Sprintf("%s=%#v", key, value))
+			r.arguments.Set = append(r.arguments.Set, fmt.Sprintf("%s=%#v", key, value))
 		}
 	}
-	gpu := cmp.Or(r.named[tunable.GPU], c.Latency.GPU)
-	model := cmp.Or(r.named[tunable.Model], c.Latency.ModelName)
-	priced := gpu != "" && model != ""
-	if !priced {
-		clear(r.named)
+	gpu := cmp.Or(r.hardwareByKey[tunable.GPU], c.Latency.GPU)
+	model := cmp.Or(r.hardwareByKey[tunable.Model], c.Latency.ModelName)
+	knowsHardware := gpu != "" && model != ""
+	if !knowsHardware {
+		clear(r.hardwareByKey)
 	}
 	backend := cmp.Or(r.Engine, c.Engine.Backend)
-	give(priced, tunable.GPU, gpu)
-	give(priced && !logsModel, tunable.Model, model)
-	give(priced && r.HasCommand() && !logsModel && c.Latency.Weights != "", tunable.Weights, c.Latency.Weights)
-	give(r.Engine == "", tunable.Engine, backend)
-	give(r.Engine == "" || pools[0].Command().Version == "" && backend == c.Engine.Backend, rulesKey, c.Engine.Rules)
-	give(!slices.Contains(r.reportedKeys, tunable.TensorParallel), tunable.TensorParallel, c.Engine.TensorParallelSize)
+	setIf(knowsHardware, tunable.GPU, gpu)
+	setIf(knowsHardware && !logsModel, tunable.Model, model)
+	setIf(knowsHardware && r.HasCommand() && !logsModel && c.Latency.Weights != "", tunable.Weights, c.Latency.Weights)
+	setIf(r.Engine == "", tunable.Engine, backend)
+	setIf(r.Engine == "" || pools[0].Command().Version == "" && backend == c.Engine.Backend, rulesKey, c.Engine.Rules)
+	setIf(!slices.Contains(r.reportedKeys, tunable.TensorParallel), tunable.TensorParallel, c.Engine.TensorParallelSize)
 	return r, nil
 }
 
 // hardwareOf returns the keys of a server's GPU and model, as far as the catalogues have them. A report chooses no
 // files to read.
 func hardwareOf(s *trace.Server) map[string]string {
-	named := map[string]string{}
+	hardwareByKey := map[string]string{}
 	if gpu, err := gpus.Find(s.GPU); err == nil {
-		named[tunable.GPU] = gpu.Name
+		hardwareByKey[tunable.GPU] = gpu.Name
 	}
 	model := cmp.Or(gjson.ParseBytes(s.Args["model_path"]).Str, gjson.ParseBytes(s.Args["model"]).Str)
 	if _, err := arch.Find(model); err == nil {
-		named[tunable.Model] = path.Base(model)
+		hardwareByKey[tunable.Model] = path.Base(model)
 	}
-	return named
+	return hardwareByKey
 }
 
 // resolve returns the configuration of some servers alone, resolved as far as it is valid.
 func (r *reportReader) resolve(fleet *fleetcmd.Fleet) (*Config, error) {
 	c := new(Defaults())
-	c.loader = r.user.loader
-	c.keyTracker = newReading(c)
-	if err := c.servers().newFleetReader(&r.given, r.Name, fleet).apply(); err != nil {
+	c.loader = r.userConfig.loader
+	c.keyTracker = newKeyTracker(c)
+	if err := c.serverSync().newFleetReader(&r.arguments, r.Name, fleet).applyKeys(); err != nil {
 		return nil, unreadableArguments(r.Name, err)
 	}
-	c.applyArguments(&r.given)
+	c.applyArguments(&r.arguments)
 	_ = c.Resolve() // the user's own keys may mend it
 	if r.Log == nil && c.pools()[0].deployment().Approximated() && fleet.Pools[0].Command().Value("block-size") != "" {
 		// vLLM reports the smallest block of its groups, which the simulation of this model does not have.
@@ -126,13 +126,13 @@ func (r *reportReader) withoutDefaults(c *Config) *Config {
 	if r.Log != nil && !r.Log.HasDefaults {
 		return c
 	}
-	for _, p := range c.serverText.fleet.Pools {
+	for _, p := range c.userServers.fleet.Pools {
 		for _, a := range slices.Backward(p.Command().Arguments()) {
 			if !servercmd.IsReported(a.Name) || servercmd.IsOfDrafts(a.Name) ||
 				servercmd.Key(p.Command().Engine(), a.Name) == tunable.Model {
 				continue
 			}
-			fewer, err := r.resolve(c.serverText.fleet.Without(func(role, flag, _ string) bool { return role == p.Role && flag == a.Name }))
+			fewer, err := r.resolve(c.userServers.fleet.Without(func(role, flag, _ string) bool { return role == p.Role && flag == a.Name }))
 			if err == nil && runsAlike(c, fewer) {
 				c = fewer
 			}
@@ -143,27 +143,27 @@ func (r *reportReader) withoutDefaults(c *Config) *Config {
 
 // runsAlike reports whether two commands give the same servers. Without a GPU, its defaults are not known.
 func runsAlike(a, b *Config) bool {
-	own := a.serverText.command
-	other := b.serverText.command
-	compared := slices.Concat(own.Keys, other.Keys, []string{tunable.Blocks})
-	return slices.Equal(own.Unmodelled, other.Unmodelled) && slices.EqualFunc(a.pools(), b.pools(), func(p, q *pool) bool {
+	recordA := a.userServers.commandRecord
+	recordB := b.userServers.commandRecord
+	compared := slices.Concat(recordA.Keys, recordB.Keys, []string{tunable.Blocks})
+	return slices.Equal(recordA.Unmodelled, recordB.Unmodelled) && slices.EqualFunc(a.pools(), b.pools(), func(p, q *pool) bool {
 		facts := p.deployment().Facts
 		facts.AttentionBackend = q.deployment().Facts.AttentionBackend // it counts only if it changes the blocks
 		return reflect.DeepEqual(facts, q.deployment().Facts) && !slices.ContainsFunc(compared, func(key string) bool {
-			key = inCommon(key)
-			hasUnknownDefault := !a.namesGPU() && slices.Contains(derivable, key)
-			return p.value(key) != q.value(key) || hasUnknownDefault && p.wrote(key) != q.wrote(key)
+			key = toCommonKey(key)
+			hasUnknownDefault := !a.namesGPU() && slices.Contains(derivableKeys, key)
+			return p.effectiveValue(key) != q.effectiveValue(key) || hasUnknownDefault && p.isSet(key) != q.isSet(key)
 		})
 	})
 }
 
-// value returns what the servers of a resolved pool have for a common key, also if that is null or empty.
-func (p *pool) value(key string) string {
+// effectiveValue returns what the servers of a resolved pool have for a common key, also if that is null or empty.
+func (p *pool) effectiveValue(key string) string {
 	if v := p.deployment().InEffect(key); v != nil {
 		return fmt.Sprint(v)
 	}
 	if v, exists := keys.Lookup(p.Config, key); exists && !(v.Kind() == reflect.Pointer && v.IsNil()) {
-		return cmp.Or(shown(v), "its default")
+		return cmp.Or(formatValue(v), "its default")
 	}
 	return "none"
 }
@@ -174,116 +174,118 @@ func (c *Config) readReport(report *serverinfo.Report) (*reportedSettings, *Conf
 	if err != nil {
 		return nil, nil, err
 	}
-	alone, err := r.resolve(r.fleet)
+	serverConfig, err := r.resolve(r.fleet)
 	if err != nil {
 		return nil, nil, err
 	}
-	alone = r.withoutDefaults(alone)
-	d := &reportedSettings{name: filepath.Base(r.Name), keys: map[string]json.RawMessage{}, text: alone.serverText, reportedKeys: r.reportedKeys}
+	serverConfig = r.withoutDefaults(serverConfig)
+	description := &reportedSettings{sourceName: filepath.Base(r.Name), valuesByKey: map[string]json.RawMessage{}, servers: serverConfig.userServers, reportedKeys: r.reportedKeys}
 	// Only the page with all arguments tells of both.
 	isExcerpt := r.Log != nil && !r.HasCommand()
-	d.whole = r.Engine != "" && !isExcerpt &&
-		slices.Contains(r.reportedKeys, tunable.TensorParallel) && slices.Contains(r.reportedKeys, graphKey)
+	description.hasAllArgs = r.Engine != "" && !isExcerpt &&
+		slices.Contains(r.reportedKeys, tunable.TensorParallel) && slices.Contains(r.reportedKeys, cudaGraphKey)
 	hasFlags := len(r.reportedKeys) > 0 || r.fleet.Pools[0].Command().MaxImages() != nil
 	if r.Engine == "" || !hasFlags {
-		d.text.fleet = nil
+		description.servers.fleet = nil
 	}
-	for _, l := range alone.keyTracker.Leaves() {
-		if alone.ofServer(l.Path) || r.named[l.Path] != "" {
-			d.keys[l.Path] = l.Value
+	for _, l := range serverConfig.keyTracker.Leaves() {
+		if serverConfig.isFromServer(l.Path) || r.hardwareByKey[l.Path] != "" {
+			description.valuesByKey[l.Path] = l.Value
 		}
 	}
 	if r.HasCommand() && !c.runsCheckpointOf(r.fleet.Pools[0].Command()) {
-		delete(d.keys, checkpointKey)
+		delete(description.valuesByKey, checkpointBytesKey)
 	} else if r.HasCommand() {
-		d.drafts = draftsOf(r.Log, alone)
+		description.drafts = draftsOf(r.Log, serverConfig)
 	}
-	return d, alone, nil
+	return description, serverConfig, nil
 }
 
 // applyReport makes a report one of the descriptions. If isMeasured, the user's keys describe the very servers that
 // made it, and otherwise they may ask what a change would do.
 func (c *Config) applyReport(r *serverinfo.Report, isMeasured bool) error {
-	d, alone, err := c.readReport(r)
+	description, serverConfig, err := c.readReport(r)
 	if err != nil {
 		return err
 	}
 	tokens := r.BlockSize * r.NumBlocks
-	if !alone.namesGPU() && r.NumBlocks > 0 { // nothing else can size the cache
+	if !serverConfig.namesGPU() && r.NumBlocks > 0 { // nothing else can size the cache
 		blocks := r.NumBlocks
-		if c.states(tunable.BlockSize) && tokens > 0 {
+		if c.isExplicit(tunable.BlockSize) && tokens > 0 {
 			blocks = tokens / c.Engine.BlockSize
 		}
-		d.keys[tunable.Blocks] = json.RawMessage(strconv.Itoa(blocks))
+		description.valuesByKey[tunable.Blocks] = json.RawMessage(strconv.Itoa(blocks))
 	}
 	c.retractDescriptions()
-	c.serverText.Cache = nil
-	c.described.report = d
-	c.described.drafts = cmp.Or(d.drafts, c.described.drafts)
+	c.userServers.Cache = nil
+	c.descriptions.report = description
+	c.descriptions.drafts = cmp.Or(description.drafts, c.descriptions.drafts)
 	if isMeasured {
-		replaced := slices.DeleteFunc(slices.Clone(d.reportedKeys), func(key string) bool { return key == tunable.Weights }) // a method need not tell their format
-		point, _ := (&Base{c}).Without(replaced...).Resolve()                                                                // as in reportReader.resolve
-		alone = point.Config
+		replaced := slices.DeleteFunc(slices.Clone(description.reportedKeys), func(key string) bool { return key == tunable.Weights }) // a method need not tell their format
+		point, _ := (&Base{c}).Without(replaced...).Resolve()                                                                          // as in reportReader.resolve
+		serverConfig = point.Config
 	}
-	d.observeCache(r, alone, isMeasured && c.serverText.fleet != nil)
+	description.observeCache(r, serverConfig, isMeasured && c.userServers.fleet != nil)
 	c.applyDescriptions()
 	return nil
 }
 
 // cacheOf returns the simulated blocks that the KV cache of a report holds, or 0, and a function that words a number
 // of them. Tokens are exact, but engines count them in their own ways beside windows and states, so bytes stand in.
-func cacheOf(r *serverinfo.Report, m *deploy.Deployment) (blocks int, size func(blocks float64) string) {
+func cacheOf(r *serverinfo.Report, deployment *deploy.Deployment) (blocks int, formatSize func(blocks float64) string) {
 	inTokens := func(blocks float64) string {
-		return human.Count(blocks*float64(cmp.Or(r.BlockSize, m.Engine.BlockSize))) + " tokens"
+		return human.Count(blocks*float64(cmp.Or(r.BlockSize, deployment.Engine.BlockSize))) + " tokens"
 	}
-	inBytes := func(blocks float64) string { return fmt.Sprintf("%.1f GiB", m.Memory.Bytes(int(blocks))/(1<<30)) }
+	inBytes := func(blocks float64) string {
+		return fmt.Sprintf("%.1f GiB", deployment.Memory.Bytes(int(blocks))/(1<<30))
+	}
 	switch log := r.Log; {
-	case m.Memory == nil:
-	case log == nil && r.BlockSize > 0 && !m.Approximated():
+	case deployment.Memory == nil:
+	case log == nil && r.BlockSize > 0 && !deployment.Approximated():
 		return r.NumBlocks, inTokens
-	case log != nil && log.CacheTokens > 0 && !capacity.Hybrid(m.Sharded):
-		return int(log.CacheTokens) / max(1, m.Engine.BlockSize), inTokens
+	case log != nil && log.CacheTokens > 0 && !capacity.Hybrid(deployment.Sharded):
+		return int(log.CacheTokens) / max(1, deployment.Engine.BlockSize), inTokens
 	case log != nil && log.Memory.CacheBytes != nil && (log.Ready || !log.Memory.Lacking):
-		return int(min((*log.Memory.CacheBytes-m.Memory.States)/m.Memory.BlockBytes, math.MaxInt32)), inBytes
+		return int(min((*log.Memory.CacheBytes-deployment.Memory.States)/deployment.Memory.BlockBytes, math.MaxInt32)), inBytes
 	}
 	return 0, nil
 }
 
 // observeCache takes the KV cache of a report as that of some resolved servers. The silence of a command means the
 // default share.
-func (d *reportedSettings) observeCache(r *serverinfo.Report, servers *Config, hasCommand bool) {
+func (s *reportedSettings) observeCache(r *serverinfo.Report, servers *Config, hasCommand bool) {
 	pools := servers.pools()
-	m := pools[0].deployment()
-	blocks, size := cacheOf(r, m)
+	deployment := pools[0].deployment()
+	blocks, formatSize := cacheOf(r, deployment)
 	if len(pools) > 1 || blocks <= 0 {
 		return
 	}
-	knowsShare := hasCommand || slices.Contains(d.reportedKeys, tunable.MemoryShare) || pools[0].wrote(tunable.MemoryShare)
-	d.text.Cache = m.Observe(d.name, blocks, knowsShare)
-	if seen := d.text.Cache; seen != nil && seen.Inferred {
-		d.cacheDoubts.Add("description_in_doubt", "%s does not report its GPU memory utilization, and has a KV cache of only %s, so a utilization of %.2f is assumed: %s.",
-			d.name, size(float64(blocks)), seen.MemoryShare, checkOrDescribe)
+	knowsUtilization := hasCommand || slices.Contains(s.reportedKeys, tunable.MemoryShare) || pools[0].isSet(tunable.MemoryShare)
+	s.servers.Cache = deployment.Observe(s.sourceName, blocks, knowsUtilization)
+	if cache := s.servers.Cache; cache != nil && cache.Inferred {
+		s.cacheWarnings.Add("description_in_doubt", "%s does not report its GPU memory utilization, and has a KV cache of only %s, so a utilization of %.2f is assumed: %s.",
+			s.sourceName, formatSize(float64(blocks)), cache.MemoryShare, checkOrDescribeAdvice)
 	}
-	if d.text.Cache == nil && blocks > max(m.Engine.NumGPUBlocks, m.Memory.Blocks) {
-		d.cacheDoubts.Add("description_in_doubt", "%s reports a KV cache of %s, which %s has no room for, so the cache is estimated: %s.",
-			d.name, size(float64(blocks)), m.Describe(), checkLayout)
+	if s.servers.Cache == nil && blocks > max(deployment.Engine.NumGPUBlocks, deployment.Memory.Blocks) {
+		s.cacheWarnings.Add("description_in_doubt", "%s reports a KV cache of %s, which %s has no room for, so the cache is estimated: %s.",
+			s.sourceName, formatSize(float64(blocks)), deployment.Describe(), checkLayoutAdvice)
 	}
-	if seen := d.text.Cache; r.Log != nil && seen != nil && seen.IsFarOff() {
-		d.cacheDoubts.Add("description_in_doubt", "%s has a KV cache of %s, which is used, but about %s are expected of %s: check that this is the GPU and the model of the log.",
-			d.name, size(float64(blocks)), size(float64(blocks)*seen.EstimatedBytes/seen.CacheBytes), m.Describe())
+	if cache := s.servers.Cache; r.Log != nil && cache != nil && cache.IsFarOff() {
+		s.cacheWarnings.Add("description_in_doubt", "%s has a KV cache of %s, which is used, but about %s are expected of %s: check that this is the GPU and the model of the log.",
+			s.sourceName, formatSize(float64(blocks)), formatSize(float64(blocks)*cache.EstimatedBytes/cache.CacheBytes), deployment.Describe())
 	}
 }
 
 // WithReport returns a copy of b that a report of its servers completes. It is for this module's own packages.
 func (b *Base) WithReport(report *serverinfo.Report) (*Base, error) {
-	next := b.copy()
-	err := next.c.applyReport(report, true)
-	return next, cmp.Or(err, next.c.keyTracker.Err())
+	next := b.clone()
+	err := next.config.applyReport(report, true)
+	return next, cmp.Or(err, next.config.keyTracker.Err())
 }
 
 // Differences compares a report with the configuration, key by key. Another engine, model or topology is the only
 // difference, since all others follow. It is for this module's own packages.
-func (p Point) Differences(report *serverinfo.Report) (found []serverinfo.Difference, err error) {
+func (p Point) Differences(report *serverinfo.Report) (differences []serverinfo.Difference, err error) {
 	r, err := p.newReportReader(report)
 	if err != nil {
 		return nil, err
@@ -293,39 +295,39 @@ func (p Point) Differences(report *serverinfo.Report) (found []serverinfo.Differ
 		return nil, err
 	}
 	pools := p.pools()
-	for i, own := range reported.pools() {
-		described := pools[min(i, len(pools)-1)]
+	for i, reportedPool := range reported.pools() {
+		configuredPool := pools[min(i, len(pools)-1)]
 		differs := func(key string) []serverinfo.Difference {
-			return []serverinfo.Difference{{Key: described.keyOf(key), Reported: own.value(key), Described: described.value(key)}}
+			return []serverinfo.Difference{{Key: configuredPool.keyOf(key), Reported: reportedPool.effectiveValue(key), Described: configuredPool.effectiveValue(key)}}
 		}
-		sameShape, _ := p.relates(cmp.Or(r.named[tunable.Model], described.Latency.ModelName), described.Latency.ModelName)
+		sameShape, _ := p.compareModels(cmp.Or(r.hardwareByKey[tunable.Model], configuredPool.Latency.ModelName), configuredPool.Latency.ModelName)
 		switch {
-		case r.Engine != "" && r.Engine != described.Engine.Backend:
+		case r.Engine != "" && r.Engine != configuredPool.Engine.Backend:
 			return differs(tunable.Engine), nil
 		case !sameShape:
 			return differs(tunable.Model), nil
-		case own.job != metrics.Aggregated && described.job == metrics.Aggregated:
+		case reportedPool.role != metrics.Aggregated && configuredPool.role == metrics.Aggregated:
 			return differs("cluster.topology"), nil
-		case own.job != described.job: // it is the report of one worker, or of a router
+		case reportedPool.role != configuredPool.role: // it is the report of one worker, or of a router
 			return nil, nil
-		case own.job == metrics.Aggregated && own.size > described.size*described.Engine.DPSize:
-			found = append(found, differs(countKey)...)
+		case reportedPool.role == metrics.Aggregated && reportedPool.numInstances > configuredPool.numInstances*configuredPool.Engine.DPSize:
+			differences = append(differences, differs(numInstancesKey)...)
 		}
-		compared := slices.Concat(r.reportedKeys, slices.Collect(maps.Keys(r.named)))
-		for _, key := range reported.servers().record().Keys {
-			compared = append(compared, inCommon(key))
+		compared := slices.Concat(r.reportedKeys, slices.Collect(maps.Keys(r.hardwareByKey)))
+		for _, key := range reported.serverSync().effectiveRecord().Keys {
+			compared = append(compared, toCommonKey(key))
 		}
 		for _, key := range sortedSet(compared) {
-			isUnread := slices.ContainsFunc(reported.serverText.command.Unmodelled, func(flag string) bool {
+			isUnread := slices.ContainsFunc(reported.userServers.commandRecord.Unmodelled, func(flag string) bool {
 				return servercmd.Key(r.Engine, strings.TrimLeft(flag, "-")) == key
 			})
 			isComparable := withinAny(key, "engine", "latency", tunable.HostGiB, tunable.HostRatio) &&
 				key != tunable.Model && key != tunable.Drafts && !isUnread
-			countsReplicas := key == tunable.DataParallel && own.size > 1 // they were compared above
-			if isComparable && !countsReplicas && described.keyTracker.States(key) && own.value(key) != described.value(key) {
-				found = append(found, differs(key)...)
+			countsReplicas := key == tunable.DataParallel && reportedPool.numInstances > 1 // they were compared above
+			if isComparable && !countsReplicas && configuredPool.keyTracker.States(key) && reportedPool.effectiveValue(key) != configuredPool.effectiveValue(key) {
+				differences = append(differences, differs(key)...)
 			}
 		}
 	}
-	return found, nil
+	return differences, nil
 }

@@ -17,34 +17,34 @@ import (
 // withRetry gives the last error that depends on the layout a [deploy.Retry] as its cause. One is enough, because
 // its remedies cover all pools.
 func (c *Config) withRetry(err error) error {
-	all := setting.All(err)
-	for _, refusal := range slices.Backward(all) {
-		if !deploy.DependsOnLayout(refusal) {
+	settingErrs := setting.All(err)
+	for _, settingErr := range slices.Backward(settingErrs) {
+		if !deploy.DependsOnLayout(settingErr) {
 			continue
 		}
 
 		unreported := *c // its reading does not get the problems of this attempt
 		unreported.keyTracker = new(*c.keyTracker)
 
-		plainRefusal := *refusal
-		if lacksMemory(refusal) {
-			refusal.Wording = refusal.Message().Remedy(deploy.UntriedRemedy)
+		plainErr := *settingErr
+		if lacksMemory(settingErr) {
+			settingErr.Wording = settingErr.Message().Remedy(deploy.UntriedRemedy)
 		}
-		refusal.Cause = &deploy.Retry{
-			Cause:     refusal.Cause,
-			OwnedGPUs: c.serverText.gpus,
+		settingErr.Cause = &deploy.Retry{
+			Cause:     settingErr.Cause,
+			OwnedGPUs: c.userServers.ownedGPUs,
 			Resolve: func(valuesByKey map[string]any) ([]deploy.RetriedPool, error) {
 				pools, err := unreported.retry(valuesByKey)
-				return pools, c.newProblem(err)
+				return pools, c.firstNewProblem(err)
 			},
 			Amend: func(change func(*usererr.Error) *usererr.Error) *usererr.Error {
-				outsidePool := usererr.Of(&plainRefusal) // the remedies name the keys of all pools in full
-				return c.reword(*refusal, change(outsidePool))
+				outsidePool := usererr.Of(&plainErr) // the remedies name the keys of all pools in full
+				return c.rewordProblem(*settingErr, change(outsidePool))
 			},
 		}
 
 		var p setting.Problems
-		for _, e := range all {
+		for _, e := range settingErrs {
 			p.Add(e)
 		}
 		return p.Err()
@@ -52,14 +52,14 @@ func (c *Config) withRetry(err error) error {
 	return err
 }
 
-// reword replaces the message of a problem that has been reported.
-func (c *Config) reword(refusal setting.Error, message *usererr.Error) *usererr.Error {
-	refusal.Wording = message
-	reworded := c.keyTracker.Locate(&refusal)
+// rewordProblem replaces the message of a problem that has been reported.
+func (c *Config) rewordProblem(settingErr setting.Error, message *usererr.Error) *usererr.Error {
+	settingErr.Wording = message
+	reworded := c.keyTracker.Locate(&settingErr)
 
 	problems, _ := errors.AsType[keys.Problems](c.keyTracker.Err())
 	for _, problem := range problems {
-		if errors.Is(problem, refusal.Cause) {
+		if errors.Is(problem, settingErr.Cause) {
 			*problem = *reworded
 		}
 	}
@@ -68,13 +68,13 @@ func (c *Config) reword(refusal setting.Error, message *usererr.Error) *usererr.
 
 // retry resolves a copy of a refused configuration with new values for some keys.
 func (c *Config) retry(valuesByKey map[string]any) (pools []deploy.RetriedPool, err error) {
-	written := (&Base{c}).copy()
-	written.c.unresolve()
+	base := (&Base{c}).clone()
+	base.config.unresolve()
 	for _, key := range slices.Sorted(maps.Keys(valuesByKey)) {
-		written, _ = written.With(keys.Assign("--set", key, fmt.Sprint(valuesByKey[key]))) // Resolve reports it
+		base, _ = base.With(keys.Assign("--set", key, fmt.Sprint(valuesByKey[key]))) // Resolve reports it
 	}
 
-	point, err := written.Resolve()
+	point, err := base.Resolve()
 	for _, p := range point.pools() {
 		pools = append(pools, deploy.RetriedPool{Deployment: p.deployment(), KeyOf: p.keyBesideTP})
 	}
@@ -89,8 +89,8 @@ func (c *Config) retry(valuesByKey map[string]any) (pools []deploy.RetriedPool, 
 	return pools, nil
 }
 
-// newProblem returns the first problem of a retry that depends on the layout, or that c does not have too.
-func (c *Config) newProblem(err error) error {
+// firstNewProblem returns the first problem of a retry that depends on the layout, or that c does not have too.
+func (c *Config) firstNewProblem(err error) error {
 	problems, ok := errors.AsType[keys.Problems](err)
 	if !ok {
 		return err

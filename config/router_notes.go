@@ -11,9 +11,9 @@ import (
 // noteRouter says what the run assumes about the fleet's own router, which has some mode.
 func (r *fleetReader) noteRouter(mode string) {
 	router := r.fleet.Router
-	noteKey := when(!r.overridden(servercmd.RouterKey), servercmd.RouterKey) // the notes outlast an argument that restates the mode
+	noteKey := textIf(!r.isOverridden(servercmd.RouterKey), servercmd.RouterKey) // the notes outlast an argument that restates the mode
 	if hidden := router.HiddenFlags(); hidden != nil {
-		r.note(noteKey, "The command of %s takes words from %s, which has no value here: if that holds flags, write them out.",
+		r.addNote(noteKey, "The command of %s takes words from %s, which has no value here: if that holds flags, write them out.",
 			router.Name(), servercmd.NameVariables(hidden))
 	}
 
@@ -21,10 +21,10 @@ func (r *fleetReader) noteRouter(mode string) {
 	tracksLoad := !slices.Contains([]string{"round_robin", "random", "session_affinity"}, mode)
 	switch replicas := r.fleet.RouterReplicas; {
 	case replicas > 1 && tracksLoad:
-		r.note(noteKey, oneRouter+" Unless the replicas synchronize, each sees only its own requests, so expect a less even load.",
+		r.addNote(noteKey, oneRouter+" Unless the replicas synchronize, each sees only its own requests, so expect a less even load.",
 			replicas, router.Name())
 	case replicas > 1:
-		r.remark(noteKey, oneRouter, replicas, router.Name())
+		r.addRoutineNote(noteKey, oneRouter, replicas, router.Name())
 	}
 }
 
@@ -38,7 +38,7 @@ func (s serverKeySync) kvEventFindings(pools []*pool) (findings metrics.Findings
 	if worker := s.fleet.Pools[0].Command(); worker.LacksKVEvents() {
 		findings.Add("deployment_reading", "The run assumes that the workers publish KV events, but no --kv-events-config enables them. "+
 			"Without that, the KV router of Dynamo%s cannot see what they have cached, so expect fewer cache hits.",
-			when(worker.Engine() == "vllm", " 1.1 or later"))
+			textIf(worker.Engine() == "vllm", " 1.1 or later"))
 	}
 	return findings
 }
@@ -46,7 +46,7 @@ func (s serverKeySync) kvEventFindings(pools []*pool) (findings metrics.Findings
 // routesByKVEvents reports whether KV events can change where the pool's requests go.
 func (p *pool) routesByKVEvents() bool {
 	router := &p.Cluster.Router
-	creditsHits := router.Mode == "kv_router" && router.OverlapScoreCredit > 0 && p.job != metrics.DecodePool
-	hasChoice := p.size*p.Engine.DPSize > 1 || p.Cluster.Scaling.Policy != fleet.None
+	creditsHits := router.Mode == "kv_router" && router.OverlapScoreCredit > 0 && p.role != metrics.DecodePool
+	hasChoice := p.numInstances*p.Engine.DPSize > 1 || p.Cluster.Scaling.Policy != fleet.None
 	return creditsHits && hasChoice && p.Engine.EnablePrefixCaching
 }

@@ -14,57 +14,57 @@ import (
 // Schema generates the configuration's JSON Schema (draft 2020-12) from its Go types.
 func Schema() ([]byte, error) {
 	root := sectionSchema(keys.Walk(Defaults()))
-	for alias, key := range aliases() {
+	for alias, key := range keysByAlias() {
 		section, name, _ := strings.Cut(alias, ".")
-		root.Properties[section].Properties[name] = &schema{Ref: reference(key)}
+		root.Properties[section].Properties[name] = &jsonSchema{Ref: schemaRef(key)}
 	}
-	root.Properties["policy"] = &schema{Type: []string{"object", "null"}, Description: "the keys of the program that --policy starts, and of policies registered in Go"}
+	root.Properties["policy"] = &jsonSchema{Type: []string{"object", "null"}, Description: "the keys of the program that --policy starts, and of policies registered in Go"}
 	root.Dialect = "https://json-schema.org/draft/2020-12/schema"
 	root.Title = "Reprise configuration"
 	text, err := json.MarshalIndent(root, "", "  ")
 	return append(text, '\n'), err
 }
 
-// schema is the subset of JSON Schema that settings need.
-type schema struct {
-	Dialect     string             `json:"$schema,omitempty"`
-	Ref         string             `json:"$ref,omitempty"`
-	Title       string             `json:"title,omitempty"`
-	Description string             `json:"description,omitempty"`
-	Type        any                `json:"type,omitempty"` // a name or a list of names
-	Enum        []any              `json:"enum,omitempty"`
-	Default     any                `json:"default,omitempty"`
-	Pattern     string             `json:"pattern,omitempty"`
-	Minimum     *int               `json:"minimum,omitempty"`
-	Items       *schema            `json:"items,omitempty"`
-	Properties  map[string]*schema `json:"properties,omitempty"`
-	Closed      *bool              `json:"additionalProperties,omitempty"`
+// jsonSchema is the subset of JSON Schema that settings need.
+type jsonSchema struct {
+	Dialect     string                 `json:"$schema,omitempty"`
+	Ref         string                 `json:"$ref,omitempty"`
+	Title       string                 `json:"title,omitempty"`
+	Description string                 `json:"description,omitempty"`
+	Type        any                    `json:"type,omitempty"` // a name or a list of names
+	Enum        []any                  `json:"enum,omitempty"`
+	Default     any                    `json:"default,omitempty"`
+	Pattern     string                 `json:"pattern,omitempty"`
+	Minimum     *int                   `json:"minimum,omitempty"`
+	Items       *jsonSchema            `json:"items,omitempty"`
+	Properties  map[string]*jsonSchema `json:"properties,omitempty"`
+	Closed      *bool                  `json:"additionalProperties,omitempty"`
 }
 
 // sectionSchema describes an object with these keys and no others.
-func sectionSchema(all []keys.Key) *schema {
+func sectionSchema(sectionKeys []keys.Key) *jsonSchema {
 	closed := false
-	s := &schema{Type: "object", Closed: &closed, Properties: map[string]*schema{}}
-	for i := range all {
-		s.Properties[all[i].Name()] = keySchema(&all[i])
+	s := &jsonSchema{Type: "object", Closed: &closed, Properties: map[string]*jsonSchema{}}
+	for i := range sectionKeys {
+		s.Properties[sectionKeys[i].Name()] = keySchema(&sectionKeys[i])
 	}
 	return s
 }
 
 // keySchema describes the value of a key.
-func keySchema(k *keys.Key) *schema {
+func keySchema(k *keys.Key) *jsonSchema {
 	t := k.Type
 	if k.Optional() {
 		t = t.Elem()
 	}
-	s := &schema{}
+	s := &jsonSchema{}
 	switch {
 	case k.Type == reflect.TypeFor[setting.Switch]():
-		return &schema{Enum: []any{true, false, setting.Auto}, Description: k.Doc, Default: k.Default.Interface()}
+		return &jsonSchema{Enum: []any{true, false, setting.Auto}, Description: k.Doc, Default: k.Default.Interface()}
 	case k.Type == reflect.TypeFor[setting.Size]():
 		s.Type = []string{"integer", "string"}
 	case k.Like != "":
-		s.Ref = reference(k.Like)
+		s.Ref = schemaRef(k.Like)
 	case setting.UnitOf(k.Path) != nil:
 		types := []string{"number", "string"}
 		if k.Optional() {
@@ -73,7 +73,7 @@ func keySchema(k *keys.Key) *schema {
 		s.Type, s.Pattern = types, setting.UnitOf(k.Path).Pattern.String()
 	case k.Word() != "":
 		s.Type = []string{"array", "number", "string", "null"}
-		s.Items = &schema{Type: "number"}
+		s.Items = &jsonSchema{Type: "number"}
 		s.Pattern = "^" + k.Word() + "$"
 	case k.List():
 		s.Type, s.Items = []string{"array", "null"}, sectionSchema(k.Keys)
@@ -82,7 +82,7 @@ func keySchema(k *keys.Key) *schema {
 		s.Type = []string{"object", "null"} // an empty section changes nothing
 	case t.Kind() == reflect.Slice: // a lone value is a list of one, null an empty one
 		item := jsonType(t.Elem())
-		s.Type, s.Items = []string{"array", item, "null"}, &schema{Type: item}
+		s.Type, s.Items = []string{"array", item, "null"}, &jsonSchema{Type: item}
 	case k.Optional():
 		s.Type = []string{jsonType(t), "null"}
 	default:
@@ -91,8 +91,8 @@ func keySchema(k *keys.Key) *schema {
 	if t.Kind() == reflect.Uint64 {
 		s.Minimum = new(int)
 	}
-	for _, word := range k.Enum {
-		s.Enum = append(s.Enum, word)
+	for _, value := range k.Enum {
+		s.Enum = append(s.Enum, value)
 	}
 	if s.Enum != nil && k.Optional() {
 		s.Enum = append(s.Enum, nil)
@@ -101,8 +101,8 @@ func keySchema(k *keys.Key) *schema {
 	return s
 }
 
-// reference returns the address of a key in the schema.
-func reference(key string) string {
+// schemaRef returns the address of a key in the schema.
+func schemaRef(key string) string {
 	return "#/properties/" + strings.ReplaceAll(key, ".", "/properties/")
 }
 
@@ -137,7 +137,7 @@ func defaultOf(k *keys.Key) any {
 	return v.Interface()
 }
 
-// words returns an enum's values without "", which marks an optional key.
-func words(enum []string) []string {
+// enumValues returns an enum's values without "", which marks an optional key.
+func enumValues(enum []string) []string {
 	return slices.DeleteFunc(slices.Clone(enum), func(s string) bool { return s == "" })
 }

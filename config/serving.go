@@ -15,7 +15,7 @@ import (
 // them. The caller must call Finish or Abort.
 type Serving struct {
 	config *Config
-	folder folder
+	folder runFolder
 	server *run.Server
 }
 
@@ -24,13 +24,13 @@ func PrepareServing(c *Config, o Options) (*Serving, error) {
 	v := &Serving{config: c}
 	plan, options, err := v.folder.begin(c, &o)
 	if err == nil {
-		err = c.describe(plan, o.Tool)
+		err = c.fillRunInfo(plan, o.Tool)
 	}
 	if err == nil {
 		v.server, err = run.NewServer(plan, options)
 	}
 	if err != nil {
-		return nil, errors.Join(c.explained(err), v.Abort())
+		return nil, errors.Join(c.explainRunError(err), v.Abort())
 	}
 	return v, nil
 }
@@ -74,7 +74,7 @@ func (v *Serving) Config() *Config { return v.config }
 func (v *Serving) Findings() metrics.Findings { return v.server.Findings() }
 
 // Notes returns the derivations of settings, and the text of the findings.
-func (v *Serving) Notes() []string { return notes(v.config, v.Findings()) }
+func (v *Serving) Notes() []string { return noteLines(v.config, v.Findings()) }
 
 // Finish completes the files of a run that has ended.
 func (v *Serving) Finish(end simulate.End) (*Result, error) {

@@ -45,7 +45,7 @@ type Options struct {
 	PolicyLog io.Writer
 
 	predictionDir string                           // set for the prediction of a replay: the folder in which it ends up
-	task          func(startMs float64, good bool) // see [run.Options]
+	onTask        func(startMs float64, good bool) // see [run.Options]
 }
 
 // Result is the outcome of a run.
@@ -56,13 +56,13 @@ type Result struct {
 	Findings metrics.Findings // those of the summary
 }
 
-// folder holds the files of a run in progress. Any goroutine may abort it.
-type folder struct {
+// runFolder holds the files of a run in progress. Any goroutine may abort it.
+type runFolder struct {
 	draft atomic.Pointer[rundir.Draft] // nil if no files are written
 }
 
 // abort deletes the run's files, unless they are complete.
-func (f *folder) abort() error {
+func (f *runFolder) abort() error {
 	if d := f.draft.Load(); d != nil {
 		return d.Abort()
 	}
@@ -70,11 +70,11 @@ func (f *folder) abort() error {
 }
 
 // begin resolves c and does all that needs no trace: it starts the run's folder and builds the plan.
-func (f *folder) begin(c *Config, o *Options) (*run.Plan, run.Options, error) {
+func (f *runFolder) begin(c *Config, o *Options) (*run.Plan, run.Options, error) {
 	options := run.Options{
 		Started: time.Now(), Workers: o.Workers, Stepwise: o.Stepwise, Row: o.Row,
 		Transfers: o.Transfers, Blocks: o.Blocks, Progress: o.Progress,
-		PolicyLog: o.PolicyLog, Task: o.task, RangeCheck: true, Memory: memory.Available(),
+		PolicyLog: o.PolicyLog, Task: o.onTask, RangeCheck: true, Memory: memory.Available(),
 	}
 	if o.Begun != nil {
 		o.Begun(f.abort)
@@ -93,7 +93,7 @@ func (f *folder) begin(c *Config, o *Options) (*run.Plan, run.Options, error) {
 
 // resolveFor resolves c for a run on t, or on c's own trace if t is nil.
 func (c *Config) resolveFor(t trace.Trace) error {
-	if t != nil && c.Trace.assumed() {
+	if t != nil && c.Trace.isAssumed() {
 		return usererr.Conflict("trace."+string(c.Trace.firstAssumedKey()), "the trace that the run is given").
 			Remedy("Remove one of them.")
 	}
@@ -108,7 +108,7 @@ func (c *Config) resolveFor(t trace.Trace) error {
 }
 
 // save completes the files of a run that has ended with r or err.
-func (f *folder) save(r *run.Result, err error) (*Result, error) {
+func (f *runFolder) save(r *run.Result, err error) (*Result, error) {
 	if err == nil {
 		err = r.Save()
 	}
@@ -124,11 +124,11 @@ func (f *folder) save(r *run.Result, err error) (*Result, error) {
 
 // Simulation is a prepared run. The caller must call Run once, or Abort.
 type Simulation struct {
-	config *Config
-	folder folder
-	trace  trace.Trace
-	run    *run.Simulation
-	logged *measurement.Sample // nil unless the trace has measured times for this load
+	config      *Config
+	folder      runFolder
+	trace       trace.Trace
+	run         *run.Simulation
+	loggedTimes *measurement.Sample // nil unless the trace has measured times for this load
 }
 
 // Prepare resolves c, reads the trace and builds the simulation. An error means that the
@@ -136,7 +136,7 @@ type Simulation struct {
 func Prepare(ctx context.Context, c *Config, o Options) (*Simulation, error) {
 	s := &Simulation{config: c, trace: o.Trace}
 	if err := s.prepare(ctx, &o); err != nil {
-		return nil, errors.Join(c.explained(err), s.Abort())
+		return nil, errors.Join(c.explainRunError(err), s.Abort())
 	}
 	return s, nil
 }
@@ -151,17 +151,17 @@ func (s *Simulation) prepare(ctx context.Context, o *Options) error {
 	if err == nil && s.trace == nil {
 		s.trace, err = c.openTrace()
 	} else if err == nil {
-		s.trace = c.checked(s.trace)
+		s.trace = c.checkRebuiltTraffic(s.trace)
 	}
 	if err == nil {
-		_, c.keepsTrace = s.trace.(*frommetrics.Trace)
-		err = cmp.Or(ctx.Err(), c.describe(plan, o.Tool), frommetrics.Keep(s.trace, options.Draft))
+		_, c.savesRebuiltTrace = s.trace.(*frommetrics.Trace)
+		err = cmp.Or(ctx.Err(), c.fillRunInfo(plan, o.Tool), frommetrics.Keep(s.trace, options.Draft))
 	}
 	if err != nil {
 		return err
 	}
-	if reading := keys.Diff(Defaults().Trace, c.Trace); o.Trace != nil {
-		for _, key := range slices.DeleteFunc(reading, func(key string) bool { return key == "path" }) {
+	if traceKeys := keys.Diff(Defaults().Trace, c.Trace); o.Trace != nil {
+		for _, key := range slices.DeleteFunc(traceKeys, func(key string) bool { return key == "path" }) {
 			plan.Findings.Join(metrics.NoEffect("trace."+key, "the run was given a trace that is already read"))
 		}
 	}
@@ -174,12 +174,12 @@ func (s *Simulation) prepare(ctx context.Context, o *Options) error {
 
 // Notes returns the derivations of settings, and the text of the findings that are known before
 // the run.
-func (s *Simulation) Notes() []string { return notes(s.config, s.run.Findings()) }
+func (s *Simulation) Notes() []string { return noteLines(s.config, s.run.Findings()) }
 
 // Trace returns the trace that is simulated.
 func (s *Simulation) Trace() trace.Trace { return s.trace }
 
-func notes(c *Config, findings metrics.Findings) []string {
+func noteLines(c *Config, findings metrics.Findings) []string {
 	lines := slices.Concat(c.Rederived(), c.Derivations())
 	for _, f := range findings {
 		lines = append(lines, f.Text)

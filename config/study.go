@@ -35,70 +35,70 @@ type Sizing struct {
 
 // Study compares the configured run with one trial per fixed fleet size.
 type Study struct {
-	facts    fleet.Study
-	main     *Simulation
-	pool     int
-	runner   *trial.Runner
-	progress func(done, all int)
-	unused   metrics.Findings
+	results          fleet.Study
+	configuredRun    *Simulation
+	poolIndex        int
+	runner           *trial.Runner
+	progress         func(done, all int)
+	noEffectFindings metrics.Findings
 }
 
 // PrepareStudy is like [Prepare], but also refuses configurations that cannot be sized.
-func PrepareStudy(ctx context.Context, c *Config, z Sizing, o Options) (_ *Study, err error) {
+func PrepareStudy(ctx context.Context, c *Config, sizing Sizing, o Options) (_ *Study, err error) {
 	if c.hasDeployedPlanner() && c.plansTwoPools() {
 		c = new(keys.Copy(*c))
 		c.unresolve()
 		c.dropPlanner("it cannot size one pool while the other is fixed")
-		if err := c.resolveRead(); err != nil {
+		if err := c.resolveAndReport(); err != nil {
 			return nil, err
 		}
 	}
 
 	if err := c.checkStudy(); err != nil {
-		return nil, c.located(err)
+		return nil, c.locateErrors(err)
 	}
-	empty := fleet.Attainment{SLA: c.SLA, WindowMs: z.WindowMs}
-	y := &Study{runner: trial.NewRunner(z.Jobs, nil), progress: o.Progress, facts: fleet.Study{Attain: z.Attain, Actual: empty}}
-	for _, n := range z.Instances {
-		y.facts.Trials = append(y.facts.Trials, fleet.Trial{Instances: n, Attainment: empty})
+	empty := fleet.Attainment{SLA: c.SLA, WindowMs: sizing.WindowMs}
+	study := &Study{runner: trial.NewRunner(sizing.Jobs, nil), progress: o.Progress, results: fleet.Study{Attain: sizing.Attain, Actual: empty}}
+	for _, n := range sizing.Instances {
+		study.results.Trials = append(study.results.Trials, fleet.Trial{Instances: n, Attainment: empty})
 	}
-	row := o.Row
+	callerRow := o.Row
 	o.Progress = nil
 	o.Workers = 1
 	o.Row = func(r *metrics.Row) {
-		y.facts.Actual.Row(r)
-		if row != nil {
-			row(r)
+		study.results.Actual.Row(r)
+		if callerRow != nil {
+			callerRow(r)
 		}
 	}
-	o.task = y.facts.Actual.Task
-	y.main, err = Prepare(ctx, c, o)
+	o.onTask = study.results.Actual.Task
+	study.configuredRun, err = Prepare(ctx, c, o)
 	if err != nil {
 		return nil, err
 	}
-	pools := y.main.run.Plan().PoolInfos()
-	y.pool, err = fleet.FindPool(pools, z.Bucket, z.Pool)
+	pools := study.configuredRun.run.Plan().PoolInfos()
+	study.poolIndex, err = fleet.FindPool(pools, sizing.Bucket, sizing.Pool)
 	if err != nil {
 		err = usererr.Of(err).Named(func(key string) usererr.Name { return usererr.Name{Text: "--" + key, Setter: "--" + key + " "} })
-	} else if c.Limits.Requests == nil && y.main.run.ArrivalSpanMs()/z.WindowMs >= fleet.MaxWindows {
-		err = tooManyWindows(z.WindowMs)
+	} else if c.Limits.Requests == nil && study.configuredRun.run.ArrivalSpanMs()/sizing.WindowMs >= fleet.MaxWindows {
+		err = tooManyWindows(sizing.WindowMs)
 	} else {
-		err = checkSize(y.main.config.pools(), y.pool, slices.Max(z.Instances))
+		err = checkTrialSize(study.configuredRun.config.pools(), study.poolIndex, slices.Max(sizing.Instances))
 	}
 	if err != nil {
-		return nil, errors.Join(err, y.main.Abort(), y.main.run.Close())
+		return nil, errors.Join(err, study.configuredRun.Abort(), study.configuredRun.run.Close())
 	}
-	y.facts.Pool = pools[y.pool]
-	if y.facts.Pool.Job == fleet.Aggregated && z.Pool != "" && z.Pool != y.facts.Pool.Bucket {
-		y.unused.Join(metrics.NoEffect("--pool", "the fleet is not disaggregated"))
+	study.results.Pool = pools[study.poolIndex]
+	if study.results.Pool.Job == fleet.Aggregated && sizing.Pool != "" && sizing.Pool != study.results.Pool.Bucket {
+		study.noEffectFindings.Join(metrics.NoEffect("--pool", "the fleet is not disaggregated"))
 	}
-	return y, nil
+	return study, nil
 }
 
 // plansTwoPools reports whether one Planner sizes a prefill and a decode pool.
 func (c *Config) plansTwoPools() bool {
 	first := c.pools()[0]
-	return first.isPlanned() && first.job != metrics.Aggregated
+	return first.usesPlanner() && first.role != metrics.Aggregated
 }
 
 func tooManyWindows(ms float64) error {
@@ -123,9 +123,9 @@ func (c *Config) checkStudy() error {
 	if c.plansTwoPools() {
 		conflict := usererr.New("%s is planner, but the Planner cannot size one pool while the other is fixed", usererr.This).
 			Remedy("Choose another policy, or compare the Planner with fixed fleets in reprise sweep.")
-		p.Add(invalid.Setting(c.pools()[0].keyOf(scalingKey), "planner", conflict))
+		p.Add(invalid.Setting(c.pools()[0].keyOf(scalingPolicyKey), "planner", conflict))
 	}
-	if c.Trace.assumed() {
+	if c.Trace.isAssumed() {
 		conflict := usererr.Conflict(usererr.This, "reprise fleet").Because("assumed traffic needs the same fleet at all times").
 			Remedy(useRecommend)
 		p.Add(invalid.Setting("trace.input", "set", conflict))
@@ -148,7 +148,7 @@ func (c *Config) checkStudy() error {
 }
 
 // Notes is [Simulation.Notes] for the configured run.
-func (y *Study) Notes() []string { return y.main.Notes() }
+func (y *Study) Notes() []string { return y.configuredRun.Notes() }
 
 // Run runs all sizes in parallel. If ctx is cancelled, it leaves no files.
 func (y *Study) Run(ctx context.Context) (*fleet.Ideal, error) {
@@ -156,18 +156,18 @@ func (y *Study) Run(ctx context.Context) (*fleet.Ideal, error) {
 	var trials sync.WaitGroup
 	defer trials.Wait()
 	defer cancel(nil)
-	if calls := y.main.trace.Report().Calls; y.progress != nil {
-		y.runner.Progress = func(done int) { y.progress(done*calls, len(y.facts.Trials)*calls) }
+	if calls := y.configuredRun.trace.Report().Calls; y.progress != nil {
+		y.runner.Progress = func(done int) { y.progress(done*calls, len(y.results.Trials)*calls) }
 	}
-	y.main.trace = transform.Pooled(y.main.trace)
+	y.configuredRun.trace = transform.Pooled(y.configuredRun.trace)
 	trials.Go(func() {
-		if err := y.runner.Each(ctx, len(y.facts.Trials), y.try); err != nil {
+		if err := y.runner.Each(ctx, len(y.results.Trials), y.runTrial); err != nil {
 			cancel(err)
 		}
 	})
 	var ideal *fleet.Ideal
-	y.main.run.AbandonWith(ctx)
-	r, err := y.main.run.Run(ctx)
+	y.configuredRun.run.AbandonWith(ctx)
+	r, err := y.configuredRun.run.Run(ctx)
 	if err == nil {
 		trials.Wait()
 	}
@@ -175,22 +175,22 @@ func (y *Study) Run(ctx context.Context) (*fleet.Ideal, error) {
 	if err == nil {
 		ideal, err = y.conclude(r)
 	}
-	saved, err := y.main.folder.save(r, err)
+	saved, err := y.configuredRun.folder.save(r, err)
 	if err != nil {
 		return nil, err
 	}
-	if dir := y.main.config.Output.Dir; dir != nil && saved.Dir != *dir {
+	if dir := y.configuredRun.config.Output.Dir; dir != nil && saved.Dir != *dir {
 		return nil, usererr.New("%s is unchanged, because the new result is unfinished", *dir).Remedy("Find that result in %s.", saved.Dir)
 	}
 	return ideal, nil
 }
 
-// try runs trial i: the trace without faults and files, with the pool at a fixed size.
-func (y *Study) try(ctx context.Context, i int) (err error) {
-	plan, t := *y.main.run.Plan(), &y.facts.Trials[i]
+// runTrial runs trial i: the trace without faults and files, with the pool at a fixed size.
+func (y *Study) runTrial(ctx context.Context, i int) (err error) {
+	plan, t := *y.configuredRun.run.Plan(), &y.results.Trials[i]
 	plan.Pools, plan.Faults = slices.Clone(plan.Pools), nil
-	plan.Pools[y.pool].Instances, plan.Pools[y.pool].Scaling.Policy = t.Instances, fleet.None
-	t.EndMs, err = y.runner.Rows(ctx, &plan, y.main.trace, t.Row, t.Task)
+	plan.Pools[y.poolIndex].Instances, plan.Pools[y.poolIndex].Scaling.Policy = t.Instances, fleet.None
+	t.EndMs, err = y.runner.Rows(ctx, &plan, y.configuredRun.trace, t.Row, t.Task)
 	if err != nil {
 		return usererr.New("with %d instances, %w", t.Instances, err)
 	}
@@ -199,14 +199,14 @@ func (y *Study) try(ctx context.Context, i int) (err error) {
 
 // conclude compares the configured run with the trials, and writes ideal.csv.
 func (y *Study) conclude(r *run.Result) (*fleet.Ideal, error) {
-	if y.facts.Actual.Overflow {
-		return nil, tooManyWindows(y.facts.Actual.WindowMs)
+	if y.results.Actual.Overflow {
+		return nil, tooManyWindows(y.results.Actual.WindowMs)
 	}
-	y.facts.Sizes, y.facts.EndMs = r.Summary.Scaling.Pools[y.pool].Sizes, r.ClockMs
-	r.Summary.Findings.Join(y.unused...)
-	y.facts.Configured = r.Summary
-	ideal := y.facts.Ideal()
-	d := y.main.folder.draft.Load()
+	y.results.Sizes, y.results.EndMs = r.Summary.Scaling.Pools[y.poolIndex].Sizes, r.ClockMs
+	r.Summary.Findings.Join(y.noEffectFindings...)
+	y.results.Configured = r.Summary
+	ideal := y.results.Ideal()
+	d := y.configuredRun.folder.draft.Load()
 	if d == nil {
 		return ideal, nil
 	}

@@ -19,12 +19,12 @@ var (
 )
 
 // codeArgument returns the expression that gives a finding its code, if the node makes one: a
-// Finding literal, or a call of Add, find or FindingOfReason with a code and then a sentence.
+// Finding literal, or a call of Add, addFinding or FindingOfReason with a code and then a sentence.
 func codeArgument(node ast.Node) ast.Expr {
 	switch n := node.(type) {
 	case *ast.CallExpr:
 		name := lastName(n.Fun)
-		takesCodeFirst := name == "Add" || name == "find" || name == "FindingOfReason"
+		takesCodeFirst := name == "Add" || name == "addFinding" || name == "FindingOfReason"
 		if takesCodeFirst && len(n.Args) > 1 && isSentence(n.Args[1]) {
 			return n.Args[0]
 		} else if name == "AddAtMost" && len(n.Args) > 2 {

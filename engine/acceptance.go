@@ -28,32 +28,32 @@ type Speculator interface{ Speculate(Acceptance) }
 // NewAcceptance returns the acceptance of one rank. Each rank draws from its own stream, numbered
 // instance × dp_size + rank.
 func (s *Speculative) NewAcceptance(stream int) Acceptance {
-	a := &rates{stream: chacha.New(s.seed() + uint64(stream)), bounds: make([]uint64, s.NumTokens)}
-	for i, p := range s.rates() {
-		a.bounds[i] = certain
+	a := &rateAcceptance{stream: chacha.New(s.seed() + uint64(stream)), thresholds: make([]uint64, s.NumTokens)}
+	for i, p := range s.effectiveRates() {
+		a.thresholds[i] = alwaysAccept
 		if p < 1 {
-			a.bounds[i] = uint64(p * (1 << 64)) // a uniform uint64 is below this with probability p
+			a.thresholds[i] = uint64(p * (1 << 64)) // a uniform uint64 is below this with probability p
 		}
 	}
 	if s.Acceptance.Recorded {
-		return recorded{a}
+		return recordedAcceptance{a}
 	}
 	return a
 }
 
-// rates accepts each draft with its own probability, if all drafts before it were accepted.
-type rates struct {
-	stream *chacha.Stream
-	bounds []uint64 // a draw below the bound accepts
+// rateAcceptance accepts each draft with its own probability, if all drafts before it were accepted.
+type rateAcceptance struct {
+	stream     *chacha.Stream
+	thresholds []uint64 // a draw below the bound accepts
 }
 
-// certain marks a rate of 1. It takes no draw, as in Bernoulli of Rust's rand 0.9.
-const certain = math.MaxUint64
+// alwaysAccept marks a rate of 1. It takes no draw, as in Bernoulli of Rust's rand 0.9.
+const alwaysAccept = math.MaxUint64
 
-func (a *rates) Tokens(_ *Request, _, drafts int32) int32 {
+func (a *rateAcceptance) Tokens(_ *Request, _, drafts int32) int32 {
 	n := int32(1)
-	for _, bound := range a.bounds[:drafts] {
-		if bound != certain && a.stream.Uint64() >= bound {
+	for _, threshold := range a.thresholds[:drafts] {
+		if threshold != alwaysAccept && a.stream.Uint64() >= threshold {
 			break
 		}
 		n++
@@ -61,33 +61,33 @@ func (a *rates) Tokens(_ *Request, _, drafts int32) int32 {
 	return n
 }
 
-// recorded replays a trace's acceptance lengths, the tokens that each pass yielded. It looks them up by output
+// recordedAcceptance replays a trace's acceptance lengths, the tokens that each pass yielded. It looks them up by output
 // position, so that a preemption, a truncated burst or a different batch does not shift later entries.
-type recorded struct{ fallback *rates }
+type recordedAcceptance struct{ fallback *rateAcceptance }
 
 // recordCursor is a place in [Request.Accepted]: the index of an entry, and the output position at which it starts.
 type recordCursor struct {
-	entry, from int32
-	started     bool
+	index, startPosition int32
+	started              bool
 }
 
 // Tokens returns what is left of the recorded pass that covers the next output, or 1 outside the record.
-func (a recorded) Tokens(r *Request, outputs, drafts int32) int32 {
+func (a recordedAcceptance) Tokens(r *Request, outputs, drafts int32) int32 {
 	if r.Accepted == nil {
 		return a.fallback.Tokens(r, outputs, drafts)
 	}
-	c := &r.cursor
-	if !c.started || outputs < c.from { // the first call, or the request has started over
-		*c = recordCursor{from: r.recordStart(), started: true}
+	cursor := &r.cursor
+	if !cursor.started || outputs < cursor.startPosition { // the first call, or the request has started over
+		*cursor = recordCursor{startPosition: r.recordStart(), started: true}
 	}
-	for int(c.entry) < len(r.Accepted) && r.Accepted[c.entry] <= outputs-c.from {
-		c.from += r.Accepted[c.entry]
-		c.entry++
+	for int(cursor.index) < len(r.Accepted) && r.Accepted[cursor.index] <= outputs-cursor.startPosition {
+		cursor.startPosition += r.Accepted[cursor.index]
+		cursor.index++
 	}
-	if outputs < c.from || int(c.entry) == len(r.Accepted) {
+	if outputs < cursor.startPosition || int(cursor.index) == len(r.Accepted) {
 		return 1
 	}
-	return min(r.Accepted[c.entry]-(outputs-c.from), drafts+1)
+	return min(r.Accepted[cursor.index]-(outputs-cursor.startPosition), drafts+1)
 }
 
 // recordStart returns the output position of the record's first entry. A record that is one token

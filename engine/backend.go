@@ -98,17 +98,17 @@ func (s *Settings) RuleSet() (RuleSet, error) {
 	if err != nil {
 		return RuleSet{}, err
 	}
-	var families []string
+	var suggestions []string
 	for _, r := range b.RuleSets {
 		if s.Rules == "" || s.Rules == r.Name || s.Rules == r.family() {
 			return r, nil
 		}
-		families = append(families, r.family())
+		suggestions = append(suggestions, r.family())
 	}
-	if slices.Contains(families, RuleSet{Name: s.Rules}.family()) { // an unknown version
-		families = slices.Clone(b.Rules)
+	if slices.Contains(suggestions, RuleSet{Name: s.Rules}.family()) { // an unknown version
+		suggestions = slices.Clone(b.Rules)
 	}
-	unknown := usererr.Unknown(usererr.This, productName(s.Backend)+" rule set", s.Rules, slices.Compact(families))
+	unknown := usererr.Unknown(usererr.This, productName(s.Backend)+" rule set", s.Rules, slices.Compact(suggestions))
 	return RuleSet{}, invalid.Setting("rules", s.Rules, unknown)
 }
 
@@ -154,6 +154,6 @@ func NewInstance(s *Settings, instance int) Rank {
 	}
 	set, _ := s.RuleSet() // a backend without rule sets does not pad
 	g := NewGroup(ranks, s.PrefillScheduleInterval, set.Pads)
-	g.balanceBy(&s.TRTLLM.AttentionDP)
+	g.configureBalancer(&s.TRTLLM.AttentionDP)
 	return g
 }

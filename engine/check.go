@@ -17,36 +17,36 @@ const (
 	maxRanks     = 1 << 10
 )
 
-func checkCount(p *setting.Problems, field string, n, most int) {
-	invalid.CheckRange(p, field, n, 1, most)
+func checkCount(problems *setting.Problems, field string, n, maxCount int) {
+	invalid.CheckRange(problems, field, n, 1, maxCount)
 }
 
 func (s *Settings) checkShared() error {
-	var p setting.Problems
-	checkCount(&p, "block_size", s.BlockSize, maxBlockSize)
-	checkCount(&p, "num_gpu_blocks", s.NumGPUBlocks, math.MaxInt32)
+	var problems setting.Problems
+	checkCount(&problems, "block_size", s.BlockSize, maxBlockSize)
+	checkCount(&problems, "num_gpu_blocks", s.NumGPUBlocks, math.MaxInt32)
 	if s.MaxModelLen != nil {
-		checkCount(&p, "max_model_len", *s.MaxModelLen, math.MaxInt32)
+		checkCount(&problems, "max_model_len", *s.MaxModelLen, math.MaxInt32)
 	}
-	checkCount(&p, "max_num_seqs", s.MaxNumSeqs, math.MaxInt32)
-	checkCount(&p, "max_num_batched_tokens", s.MaxNumBatchedTokens, math.MaxInt32)
-	p.Check(s.TensorParallelSize > 0, "tensor_parallel_size", s.TensorParallelSize, "at least 1")
+	checkCount(&problems, "max_num_seqs", s.MaxNumSeqs, math.MaxInt32)
+	checkCount(&problems, "max_num_batched_tokens", s.MaxNumBatchedTokens, math.MaxInt32)
+	problems.Check(s.TensorParallelSize > 0, "tensor_parallel_size", s.TensorParallelSize, "at least 1")
 	if n := s.DecodeContextParallelSize; n != nil {
-		checkCount(&p, "decode_context_parallel_size", *n, maxRanks)
+		checkCount(&problems, "decode_context_parallel_size", *n, maxRanks)
 	}
 	if bytes := s.KVCacheBytesPerToken; bytes != nil {
-		p.Check(*bytes > 0 && *bytes <= math.MaxFloat64, "kv_cache_bytes_per_token", *bytes, "a finite number above 0")
+		problems.Check(*bytes > 0 && *bytes <= math.MaxFloat64, "kv_cache_bytes_per_token", *bytes, "a finite number above 0")
 	}
-	p.Check(s.KVCacheMemoryBytes >= 0, "kv_cache_memory_bytes", s.KVCacheMemoryBytes, "at least 0")
-	checkCount(&p, "dp_size", s.DPSize, maxRanks)
-	checkCount(&p, "prefill_schedule_interval", s.PrefillScheduleInterval, math.MaxInt32)
+	problems.Check(s.KVCacheMemoryBytes >= 0, "kv_cache_memory_bytes", s.KVCacheMemoryBytes, "at least 0")
+	checkCount(&problems, "dp_size", s.DPSize, maxRanks)
+	checkCount(&problems, "prefill_schedule_interval", s.PrefillScheduleInterval, math.MaxInt32)
 	if s.PrefillScheduleInterval > 1 && s.Backend != "vllm" {
-		p.Add(invalid.Setting("prefill_schedule_interval", s.PrefillScheduleInterval, s.appliesOnlyTo("vllm")))
+		problems.Add(invalid.Setting("prefill_schedule_interval", s.PrefillScheduleInterval, s.appliesOnlyTo("vllm")))
 	}
 	if s.Speculative != nil {
-		p.Under("speculative", s.Speculative.validate())
+		problems.Under("speculative", s.Speculative.validate())
 	}
-	return p.Err()
+	return problems.Err()
 }
 
 // appliesOnlyTo is the message for a setting of another backend.
@@ -57,36 +57,36 @@ func (s *Settings) appliesOnlyTo(backend string) *usererr.Error {
 
 // checkSections rejects settings that belong to another backend or rule set.
 func (s *Settings) checkSections(set RuleSet) error {
-	var p setting.Problems
-	d := Defaults()
+	var problems setting.Problems
+	defaults := Defaults()
 	for _, section := range []struct {
 		key, backend, family string // family "": all rule sets of the backend
-		value, unset         any
+		value, defaultValue  any
 	}{
-		{"vllm", "vllm", "vllm", s.VLLM, d.VLLM},
-		{"aisimulate", "vllm", "aisimulate", s.AISimulate, d.AISimulate},
-		{"trtllm", "trtllm", "", s.TRTLLM, d.TRTLLM},
-		{"sglang", "sglang", "", s.SGLang, d.SGLang},
+		{"vllm", "vllm", "vllm", s.VLLM, defaults.VLLM},
+		{"aisimulate", "vllm", "aisimulate", s.AISimulate, defaults.AISimulate},
+		{"trtllm", "trtllm", "", s.TRTLLM, defaults.TRTLLM},
+		{"sglang", "sglang", "", s.SGLang, defaults.SGLang},
 	} {
-		ofOtherBackend := section.backend != s.Backend
+		forOtherBackend := section.backend != s.Backend
 		switch {
-		case reflect.DeepEqual(section.value, section.unset): // left at its defaults
-		case ofOtherBackend && reflect.ValueOf(section.value).IsZero(): // never filled in
-		case ofOtherBackend:
-			key, value := firstChange(section.value, section.unset)
-			p.Add(invalid.Setting(section.key+"."+key, value, s.appliesOnlyTo(section.backend)))
+		case reflect.DeepEqual(section.value, section.defaultValue): // left at its defaults
+		case forOtherBackend && reflect.ValueOf(section.value).IsZero(): // never filled in
+		case forOtherBackend:
+			key, value := firstNonDefault(section.value, section.defaultValue)
+			problems.Add(invalid.Setting(section.key+"."+key, value, s.appliesOnlyTo(section.backend)))
 		case section.family != "" && section.family != set.family():
-			ofOtherRules := usererr.New("%s applies only to the %s scheduler rules, but the rules are %s",
+			wrongRules := usererr.New("%s applies only to the %s scheduler rules, but the rules are %s",
 				usererr.This, section.family, set.family()).
 				Remedy("Add %s, or remove the setting.", usererr.Sibling("rules").To(section.family))
-			p.Add(invalid.Setting(section.key, "settings", ofOtherRules))
+			problems.Add(invalid.Setting(section.key, "settings", wrongRules))
 		}
 	}
-	return p.Err()
+	return problems.Err()
 }
 
-// firstChange returns the first key in which a section differs from its defaults.
-func firstChange(section, defaults any) (key string, value any) {
+// firstNonDefault returns the first key in which a section differs from its defaults.
+func firstNonDefault(section, defaults any) (key string, value any) {
 	v, d := reflect.ValueOf(section), reflect.ValueOf(defaults)
 	i := 0
 	for reflect.DeepEqual(v.Field(i).Interface(), d.Field(i).Interface()) {
@@ -94,7 +94,7 @@ func firstChange(section, defaults any) (key string, value any) {
 	}
 	key, _, _ = strings.Cut(v.Type().Field(i).Tag.Get("yaml"), ",")
 	if v.Field(i).Kind() == reflect.Struct {
-		inner, value := firstChange(v.Field(i).Interface(), d.Field(i).Interface())
+		inner, value := firstNonDefault(v.Field(i).Interface(), d.Field(i).Interface())
 		return key + "." + inner, value
 	}
 	return key, fmt.Sprint(reflect.Indirect(v.Field(i)))

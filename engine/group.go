@@ -27,39 +27,39 @@ type Coupled interface {
 // A rank that has no work while another computes rests: it counts the pass and computes nothing. So all members always
 // have the same numbers of scheduled and of completed passes.
 type Group struct {
-	members  []member
-	interval int             // prefills start in every interval-th step
-	pads     bool            // see [RuleSet]
-	wave     int             // steps since all ranks were last empty; prefills start when it is a multiple of interval
-	expects  bool            // a request is about to be submitted; see Expect
-	dead     Rank            // the rank that returned Died
-	balance  *balance        // nil: prompts run as they come
-	pass     Pass            // scratch
-	stretch  Stretch         // scratch
-	work     [1]latency.Pass // scratch for staysIdle
+	members         []groupMember
+	prefillInterval int             // prefills start in every interval-th step
+	padsRanks       bool            // see [RuleSet]
+	waveSteps       int             // steps since all ranks were last empty; prefills start when it is a multiple of interval
+	expectsRequest  bool            // a request is about to be submitted; see Expect
+	deadRank        Rank            // the rank that returned Died
+	balancer        *promptBalancer // nil: prompts run as they come
+	scratchPass     Pass            // scratch
+	scratchStretch  Stretch         // scratch
+	scratchWork     [1]latency.Pass // scratch for staysIdle
 
-	repeating []int // the ranks that have work in steady rounds; see [Repeater]
-	unsteady  int   // the rank that last ruled steady rounds out, and is asked first
+	repeatingRanks   []int // the ranks that have work in steady rounds; see [Repeater]
+	lastUnsteadyRank int   // the rank that last ruled steady rounds out, and is asked first
 }
 
-// member is a rank of a group, with its optional interfaces looked up once.
-type member struct {
+// groupMember is a rank of a group, with its optional interfaces looked up once.
+type groupMember struct {
 	Rank
-	rester   Rester
-	coupled  Coupled  // nil if the rank does not implement it
-	repeater Repeater // likewise
-	rests    bool     // idle in the last step or stretch
+	rester    Rester
+	coupled   Coupled  // nil if the rank does not implement it
+	repeater  Repeater // likewise
+	isResting bool     // idle in the last step or stretch
 }
 
 var _ Rank = (*Group)(nil)
 
 // NewGroup groups empty ranks that have equal settings. They must implement [Rester].
 func NewGroup(ranks []Rank, prefillInterval int, pads bool) *Group {
-	g := &Group{interval: max(1, prefillInterval), pads: pads}
+	g := &Group{prefillInterval: max(1, prefillInterval), padsRanks: pads}
 	for _, r := range ranks {
 		coupled, _ := r.(Coupled)
 		repeater, _ := r.(Repeater)
-		g.members = append(g.members, member{Rank: r, rester: r.(Rester), coupled: coupled, repeater: repeater})
+		g.members = append(g.members, groupMember{Rank: r, rester: r.(Rester), coupled: coupled, repeater: repeater})
 	}
 	return g
 }
@@ -86,9 +86,9 @@ func (g *Group) Submit(r *Request) { g.members[r.Rank].Submit(r) }
 // Cancel implements [Rank].
 func (g *Group) Cancel(row int32, fx *Effects) bool {
 	for i := range g.members {
-		from := len(fx.Blocks)
+		firstEvent := len(fx.Blocks)
 		if g.members[i].Cancel(row, fx) {
-			fx.MarkRank(from, i)
+			fx.MarkRank(firstEvent, i)
 			g.endWave()
 			return true
 		}
@@ -108,34 +108,34 @@ func (g *Group) Depth() int { return g.members[0].Depth() }
 
 // Schedule implements [Rank]. If any rank has work, the others rest.
 func (g *Group) Schedule(p *Pass, fx *Effects) Decision {
-	*p = Pass{Peers: g.sizePeers(p.Peers), Throttled: g.wave%g.interval != 0}
-	p.HoldsPrompts = g.balance != nil && g.balance.holds(g.members)
+	*p = Pass{Peers: g.resizePeers(p.Peers), Throttled: g.waveSteps%g.prefillInterval != 0}
+	p.HoldsPrompts = g.balancer != nil && g.balancer.holdPrompts(g.members)
 	decision, prefills := Idle, false
-	g.pass = Pass{Throttled: p.Throttled, HoldsPrompts: p.HoldsPrompts}
+	g.scratchPass = Pass{Throttled: p.Throttled, HoldsPrompts: p.HoldsPrompts}
 	for i := range g.members {
-		m, from := &g.members[i], len(fx.Blocks)
-		d := m.Schedule(&g.pass, fx)
-		fx.MarkRank(from, i)
-		if d == Died {
-			g.dead = m.Rank
-			return d
+		member, firstEvent := &g.members[i], len(fx.Blocks)
+		rankDecision := member.Schedule(&g.scratchPass, fx)
+		fx.MarkRank(firstEvent, i)
+		if rankDecision == Died {
+			g.deadRank = member.Rank
+			return rankDecision
 		}
-		decision = max(decision, d) // Decided outranks Changed, which outranks Idle
-		m.rests = d != Decided
-		if m.rests {
+		decision = max(decision, rankDecision) // Decided outranks Changed, which outranks Idle
+		member.isResting = rankDecision != Decided
+		if member.isResting {
 			*workOf(i, &p.Cost, p.Peers) = latency.Pass{}
 			continue
 		}
-		p.Index = g.pass.Index
-		p.Tokens += g.pass.Tokens
-		p.Continued += g.pass.Continued
-		prefills = prefills || g.pass.Cost.PrefillNew > 0
-		*workOf(i, &p.Cost, p.Peers) = g.pass.Cost
-		g.pass = Pass{Throttled: p.Throttled, HoldsPrompts: p.HoldsPrompts}
+		p.Index = g.scratchPass.Index
+		p.Tokens += g.scratchPass.Tokens
+		p.Continued += g.scratchPass.Continued
+		prefills = prefills || g.scratchPass.Cost.PrefillNew > 0
+		*workOf(i, &p.Cost, p.Peers) = g.scratchPass.Cost
+		g.scratchPass = Pass{Throttled: p.Throttled, HoldsPrompts: p.HoldsPrompts}
 	}
 	for i := range g.members {
 		m := &g.members[i]
-		if m.rests && decision == Decided {
+		if m.isResting && decision == Decided {
 			m.rester.Rest(1)
 		}
 		if m.coupled != nil {
@@ -143,14 +143,14 @@ func (g *Group) Schedule(p *Pass, fx *Effects) Decision {
 		}
 	}
 	if decision != Idle {
-		g.wave++
-		g.pad(&p.Cost, p.Peers)
+		g.waveSteps++
+		g.padRanks(&p.Cost, p.Peers)
 	}
 	return decision
 }
 
-// sizePeers returns room for the work of ranks 1 and up, in the storage of peers.
-func (g *Group) sizePeers(peers []latency.Pass) []latency.Pass {
+// resizePeers returns room for the work of ranks 1 and up, in the storage of peers.
+func (g *Group) resizePeers(peers []latency.Pass) []latency.Pass {
 	n := len(g.members) - 1
 	return slices.Grow(peers[:0], n)[:n]
 }
@@ -163,10 +163,10 @@ func workOf(rank int, first *latency.Pass, peers []latency.Pass) *latency.Pass {
 	return &peers[rank-1]
 }
 
-// pad gives every rank the token count of the busiest rank, if the rule set pads (vLLM 0.35
+// padRanks gives every rank the token count of the busiest rank, if the rule set pads (vLLM 0.35
 // coordinate_batch_across_dp).
-func (g *Group) pad(first *latency.Pass, peers []latency.Pass) {
-	if !g.pads {
+func (g *Group) padRanks(first *latency.Pass, peers []latency.Pass) {
+	if !g.padsRanks {
 		return
 	}
 	first.Padded = first.PrefillNew + first.DecodeNew
@@ -181,31 +181,31 @@ func (g *Group) pad(first *latency.Pass, peers []latency.Pass) {
 // Complete implements [Rank].
 func (g *Group) Complete(n int, fx *Effects) {
 	for i := range g.members {
-		from := len(fx.Blocks)
+		firstEvent := len(fx.Blocks)
 		g.members[i].Complete(n, fx)
-		fx.MarkRank(from, i)
+		fx.MarkRank(firstEvent, i)
 	}
 	g.endWave()
 }
 
 // endWave restarts the prefill cadence once all ranks are empty.
 func (g *Group) endWave() {
-	if g.interval > 1 && !g.expects && g.Load().empty() {
-		g.wave = 0
+	if g.prefillInterval > 1 && !g.expectsRequest && g.Load().empty() {
+		g.waveSteps = 0
 	}
-	g.expects = false
+	g.expectsRequest = false
 }
 
 // Expect tells the group before Complete that a request has arrived during the step and is about to
 // be submitted. The prefill cadence then continues.
-func (g *Group) Expect() { g.expects = true }
+func (g *Group) Expect() { g.expectsRequest = true }
 
 func (l Load) empty() bool { return l.Waiting+l.Running == 0 }
 
 // NextEffect implements [Rank]: the earliest effect of any rank.
 func (g *Group) NextEffect(first bool) (pass int, ok bool) {
 	for i := range g.members {
-		if p, has := g.members[i].NextEffect(first); has && (!ok || p < pass) {
+		if p, hasEffect := g.members[i].NextEffect(first); hasEffect && (!ok || p < pass) {
 			pass, ok = p, true
 		}
 	}
@@ -214,46 +214,46 @@ func (g *Group) NextEffect(first bool) (pass int, ok bool) {
 
 // Stretch implements [Rank]: the shortest stretch of the ranks that have work.
 func (g *Group) Stretch(limit int, s *Stretch) bool {
-	if g.balance != nil && g.promptPending() { // the balancer must decide pass by pass when that prompt runs
+	if g.balancer != nil && g.promptPending() { // the balancer must decide pass by pass when that prompt runs
 		return false
 	}
-	*s = Stretch{Passes: limit, Peers: g.sizePeers(s.Peers)}
-	one, found := &g.stretch, false
+	*s = Stretch{Passes: limit, Peers: g.resizePeers(s.Peers)}
+	rankStretch, anyHasWork := &g.scratchStretch, false
 	for i := range g.members {
 		m := &g.members[i]
-		m.rests = !m.Stretch(s.Passes, one)
-		if m.rests {
+		m.isResting = !m.Stretch(s.Passes, rankStretch)
+		if m.isResting {
 			if !g.staysIdle(m) {
 				return false
 			}
 			*workOf(i, &s.First, s.Peers) = latency.Pass{}
 			continue
 		}
-		found = true
-		keepsLength := one.Passes == s.Passes // a shorter stretch stops before the earlier ranks' requests end
-		s.Ends = one.Ends || s.Ends && keepsLength
-		s.Passes = one.Passes
-		s.Continued += one.Continued
-		*workOf(i, &s.First, s.Peers) = one.First
+		anyHasWork = true
+		keepsLength := rankStretch.Passes == s.Passes // a shorter stretch stops before the earlier ranks' requests end
+		s.Ends = rankStretch.Ends || s.Ends && keepsLength
+		s.Passes = rankStretch.Passes
+		s.Continued += rankStretch.Continued
+		*workOf(i, &s.First, s.Peers) = rankStretch.First
 	}
-	g.pad(&s.First, s.Peers)
-	return found
+	g.padRanks(&s.First, s.Peers)
+	return anyHasWork
 }
 
 // staysIdle reports whether a member has no requests, or only requests that wait for a transfer.
-func (g *Group) staysIdle(m *member) bool {
+func (g *Group) staysIdle(m *groupMember) bool {
 	load := m.Load()
-	return load.empty() || load.Running == 0 && m.steadyRounds(g.work[:]) == Resting
+	return load.empty() || load.Running == 0 && m.steadyRounds(g.scratchWork[:]) == Resting
 }
 
 // Skip implements [Rank].
 func (g *Group) Skip(n int) {
-	g.wave += n
-	if g.balance != nil {
-		g.balance.skip(n)
+	g.waveSteps += n
+	if g.balancer != nil {
+		g.balancer.countWaitSteps(n)
 	}
 	for i := range g.members {
-		if m := &g.members[i]; m.rests {
+		if m := &g.members[i]; m.isResting {
 			m.rester.Rest(n)
 		} else {
 			m.Skip(n)
@@ -268,13 +268,13 @@ func (g *Group) Quiet() bool {
 			return false
 		}
 	}
-	return g.balance == nil // under balancing, an arrival on one rank can release the prompts of others
+	return g.balancer == nil // under balancing, an arrival on one rank can release the prompts of others
 }
 
 // Stuck implements [Rank].
 func (g *Group) Stuck() (row int32, reason string, ok bool) {
-	if g.dead != nil {
-		return g.dead.Stuck()
+	if g.deadRank != nil {
+		return g.deadRank.Stuck()
 	}
 	for i := range g.members {
 		row, reason, ok = g.members[i].Stuck()

@@ -7,16 +7,16 @@ var (
 )
 
 // Shares implements [Inspector], rank by rank.
-func (g *Group) Shares(dst []Share) []Share { return g.list(dst, false) }
+func (g *Group) Shares(dst []Share) []Share { return g.appendShares(dst, false) }
 
 // Chunks implements [ChunkLister], rank by rank.
-func (g *Group) Chunks(dst []Share) []Share { return g.list(dst, true) }
+func (g *Group) Chunks(dst []Share) []Share { return g.appendShares(dst, true) }
 
-// list appends the shares of the ranks that computed in the last pass, each marked with its rank. If chunksSuffice is
+// appendShares appends the shares of the ranks that computed in the last pass, each marked with its rank. If chunksSuffice is
 // set, a rank may leave out the requests that only decode.
-func (g *Group) list(dst []Share, chunksSuffice bool) []Share {
+func (g *Group) appendShares(dst []Share, chunksSuffice bool) []Share {
 	for i, m := range g.members {
-		if m.rests {
+		if m.isResting {
 			continue
 		}
 		from := len(dst)

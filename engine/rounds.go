@@ -46,31 +46,31 @@ var _ Repeater = (*Group)(nil)
 
 // SteadyRounds implements [Repeater]: the smallest count of any rank.
 func (g *Group) SteadyRounds(work []latency.Pass) int {
-	balancesStages := g.balance != nil && g.Depth() > 1 // the balancer also counts steps that schedule nothing
+	balancesStages := g.balancer != nil && g.Depth() > 1 // the balancer also counts steps that schedule nothing
 	// Asking the rank that refused last time first usually saves asking the others.
-	if balancesStages || g.members[g.unsteady].steadyRounds(work[g.unsteady:]) == 0 {
+	if balancesStages || g.members[g.lastUnsteadyRank].steadyRounds(work[g.lastUnsteadyRank:]) == 0 {
 		return 0
 	}
 	rounds := Resting
-	g.repeating = g.repeating[:0]
+	g.repeatingRanks = g.repeatingRanks[:0]
 	for i := range g.members {
 		switch n := g.members[i].steadyRounds(work[i:]); n {
 		case 0:
-			g.unsteady = i
+			g.lastUnsteadyRank = i
 			return 0
 		case Resting:
 			work[i] = latency.Pass{}
 		default:
-			g.repeating = append(g.repeating, i)
+			g.repeatingRanks = append(g.repeatingRanks, i)
 			rounds = min(rounds, n)
 		}
 	}
-	g.pad(&work[0], work[1:])
+	g.padRanks(&work[0], work[1:])
 	return rounds
 }
 
 // steadyRounds is [Repeater.SteadyRounds] for one member, which describes its pass in work[0].
-func (m *member) steadyRounds(work []latency.Pass) int {
+func (m *groupMember) steadyRounds(work []latency.Pass) int {
 	if m.repeater == nil {
 		return 0
 	}
@@ -79,27 +79,27 @@ func (m *member) steadyRounds(work []latency.Pass) int {
 
 // Round implements [Repeater].
 func (g *Group) Round(work []latency.Pass, fx *Effects) (continued int, looks bool) {
-	largest := int64(0)
-	for _, i := range g.repeating {
-		from := len(fx.Blocks)
-		n, has := g.members[i].repeater.Round(work[i:i+1], fx)
-		fx.MarkRank(from, i)
+	maxTokens := int64(0)
+	for _, i := range g.repeatingRanks {
+		firstEvent := len(fx.Blocks)
+		n, mayHaveEvents := g.members[i].repeater.Round(work[i:i+1], fx)
+		fx.MarkRank(firstEvent, i)
 		continued += n
-		looks = looks || has
-		largest = max(largest, work[i].DecodeNew)
+		looks = looks || mayHaveEvents
+		maxTokens = max(maxTokens, work[i].DecodeNew)
 	}
-	if largest != work[0].Padded { // otherwise the padding of the last round still holds
-		g.pad(&work[0], work[1:])
+	if maxTokens != work[0].Padded { // otherwise the padding of the last round still holds
+		g.padRanks(&work[0], work[1:])
 	}
 	return continued, looks
 }
 
 // EndRounds implements [Repeater].
 func (g *Group) EndRounds(n int, dst []Yield) []Yield {
-	g.wave += n
-	g.expects = false
-	if g.balance != nil {
-		g.balance.skip(n)
+	g.waveSteps += n
+	g.expectsRequest = false
+	if g.balancer != nil {
+		g.balancer.countWaitSteps(n)
 	}
 	for i := range g.members {
 		dst = g.members[i].repeater.EndRounds(n, dst)

@@ -28,19 +28,19 @@ type AcceptanceRates struct {
 	Recorded bool
 }
 
-const recordedWord = "recorded"
+const recordedKeyword = "recorded"
 
 // MarshalJSON encodes the value in configuration syntax.
 func (a AcceptanceRates) MarshalJSON() ([]byte, error) {
 	if a.Recorded {
-		return json.Marshal(recordedWord)
+		return json.Marshal(recordedKeyword)
 	}
 	return json.Marshal(a.Rates)
 }
 
 // UnmarshalJSON is the inverse of MarshalJSON.
 func (a *AcceptanceRates) UnmarshalJSON(text []byte) error {
-	*a = (AcceptanceRates{Recorded: string(text) == `"`+recordedWord+`"`})
+	*a = (AcceptanceRates{Recorded: string(text) == `"`+recordedKeyword+`"`})
 	if a.Recorded {
 		return nil
 	}
@@ -49,7 +49,7 @@ func (a *AcceptanceRates) UnmarshalJSON(text []byte) error {
 
 // Alternatives implements [setting.ListOrWord].
 func (a *AcceptanceRates) Alternatives() (list *[]float64, word string, isWord *bool) {
-	return &a.Rates, recordedWord, &a.Recorded
+	return &a.Rates, recordedKeyword, &a.Recorded
 }
 
 // maxDrafts is far above what any drafter offers.
@@ -58,8 +58,8 @@ const maxDrafts = 255
 // HasDraftModel reports whether the drafter is a model with KV of its own.
 func (s *Speculative) HasDraftModel() bool { return s.Method != "ngram" }
 
-// rates returns the effective rates. Drafts without a rate are never accepted.
-func (s *Speculative) rates() []float64 {
+// effectiveRates returns the effective rates. Drafts without a rate are never accepted.
+func (s *Speculative) effectiveRates() []float64 {
 	switch {
 	case s.Acceptance.Rates != nil:
 		return s.Acceptance.Rates
@@ -78,31 +78,31 @@ func (s *Speculative) seed() uint64 {
 }
 
 func (s *Speculative) validate() error {
-	var p setting.Problems
+	var problems setting.Problems
 	if methods := []string{"ngram", "eagle", "mtp", "dflash", "dspark"}; !slices.Contains(methods, s.Method) {
-		p.Add(invalid.Setting("method", cmp.Or(s.Method, "not set"), invalid.NotAmong("method", s.Method, methods...)))
+		problems.Add(invalid.Setting("method", cmp.Or(s.Method, "not set"), invalid.NotAmong("method", s.Method, methods...)))
 	}
-	checkCount(&p, "num_speculative_tokens", s.NumTokens, maxDrafts)
-	s.checkRates(&p, "acceptance", s.Acceptance.Rates)
-	s.checkRates(&p, "fallback_acceptance", s.Fallback)
+	checkCount(&problems, "num_speculative_tokens", s.NumTokens, maxDrafts)
+	s.checkRates(&problems, "acceptance", s.Acceptance.Rates)
+	s.checkRates(&problems, "fallback_acceptance", s.Fallback)
 	if s.Fallback != nil && !s.Acceptance.Recorded {
 		acceptance := usererr.Sibling("acceptance")
-		unused := usererr.New("%s applies only if %s is %q", usererr.This, acceptance, recordedWord).
-			Remedy("Add %s, or remove the setting.", acceptance.To(recordedWord))
-		p.Add(invalid.Setting("fallback_acceptance", s.Fallback, unused))
+		unused := usererr.New("%s applies only if %s is %q", usererr.This, acceptance, recordedKeyword).
+			Remedy("Add %s, or remove the setting.", acceptance.To(recordedKeyword))
+		problems.Add(invalid.Setting("fallback_acceptance", s.Fallback, unused))
 	}
-	return p.Err()
+	return problems.Err()
 }
 
-func (s *Speculative) checkRates(p *setting.Problems, field string, rates []float64) {
+func (s *Speculative) checkRates(problems *setting.Problems, field string, rates []float64) {
 	for _, rate := range rates {
-		invalid.CheckFraction(p, rate >= 0 && rate <= 1, field, rate, "from 0 to 1 for each draft token")
+		invalid.CheckFraction(problems, rate >= 0 && rate <= 1, field, rate, "from 0 to 1 for each draft token")
 	}
 
 	if len(rates) > s.NumTokens && s.NumTokens >= 1 {
 		tooMany := usererr.New("%s has %d rates, but %s is %d",
 			usererr.This, len(rates), usererr.Sibling("num_speculative_tokens"), s.NumTokens).
 			Remedy("Give at most one rate for each draft token.")
-		p.Add(invalid.Setting(field, fmt.Sprintf("%d rates", len(rates)), tooMany))
+		problems.Add(invalid.Setting(field, fmt.Sprintf("%d rates", len(rates)), tooMany))
 	}
 }

@@ -25,30 +25,30 @@ type Story struct {
 	// Record is the request's line of per_request.csv; nil if the run wrote none.
 	Record *rundir.Record
 
-	line     []byte // the decision's raw log line
-	settings settings
+	decisionLine []byte // the decision's raw log line
+	settings     runSettings
 
 	// Later holds the request's later decisions: in the other pool of a pair, and after crashes.
-	Later      []routing.Decision
-	laterLines []json.RawMessage
-	unlogged   bool // Decision was built from per_request.csv alone
+	Later          []routing.Decision
+	laterLines     []json.RawMessage
+	fromRecordOnly bool // Decision was built from per_request.csv alone
 }
 
-// settings are the configuration keys that an explanation needs.
-type settings struct {
-	Engine  blocks `json:"engine"`
+// runSettings are the configuration keys that an explanation needs.
+type runSettings struct {
+	Engine  engineSettings `json:"engine"`
 	Cluster struct {
 		Router          routing.Settings       `json:"router"`
 		GlobalRouter    routing.GlobalSettings `json:"global_router"`
 		Cache           struct{ Storage *struct{} }
-		Prefill, Decode *layer
-		Buckets         []layer
+		Prefill, Decode *layerSettings
+		Buckets         []layerSettings
 	} `json:"cluster"`
 	Router *routing.Settings `json:"router"` // the router of a replay
 }
 
-// blocks are the keys of an engine that an explanation needs.
-type blocks struct {
+// engineSettings are the keys of an engine that an explanation needs.
+type engineSettings struct {
 	BlockSize int32 `json:"block_size"`
 	DCP       int32 `json:"decode_context_parallel_size"` // a block spans so many times its size
 }
@@ -61,32 +61,32 @@ func Find(dir, request string) (*Story, error) {
 	}
 	s := &Story{}
 	if err := s.findDecision(run, request); err != nil {
-		missing := s.findRecord(run, request)
+		recordErr := s.findRecord(run, request)
 		noLog := errors.Is(err, errNoLog)
-		if noLog && missing != nil {
-			return nil, missing
+		if noLog && recordErr != nil {
+			return nil, recordErr
 		}
 		// Where there is a log, a record stands in for a decision only if it has more to tell than a placement.
-		hasRecord := missing == nil && s.Record != nil
-		recordSuffices := hasRecord && (noLog || eventful(s.Record))
+		hasRecord := recordErr == nil && s.Record != nil
+		recordSuffices := hasRecord && (noLog || hasRoutingEvents(s.Record))
 		if !recordSuffices {
 			return nil, err
 		}
 		r := s.Record
 		s.Decision = routing.Decision{RequestID: r.Request, SessionID: r.Session, TimeMs: r.ArrivalMs, InputLength: r.InputTokens}
-		s.unlogged = true
+		s.fromRecordOnly = true
 	}
 	s.Decision.Outside = run.Info.Kind == rundir.KindLive
 	if err := jsonfield.UnmarshalText(run.Info.Config, &s.settings); err != nil {
 		return nil, usererr.New("the run's config cannot be read, because %w", err).At(filepath.Join(dir, rundir.InfoFile))
 	}
-	if s.unlogged {
+	if s.fromRecordOnly {
 		return s, nil
 	}
 	if err := s.findRecord(run, s.Decision.RequestID); err != nil {
 		return nil, err
 	}
-	return s, s.findLater(run)
+	return s, s.findLaterDecisions(run)
 }
 
 var errNoLog = errors.New("no " + rundir.RoutingFile)
@@ -104,10 +104,10 @@ func (s *Story) findDecision(run *rundir.Run, request string) error {
 		return err
 	}
 	defer f.Close()
-	s.line, err = search(f, request, &s.Decision)
-	var none *notFound
+	s.decisionLine, err = searchLog(f, request, &s.Decision)
+	var notFound *notFoundError
 	switch {
-	case errors.As(err, &none):
+	case errors.As(err, &notFound):
 		return fmt.Errorf("%s: %w", dir, err)
 	case err != nil:
 		return fmt.Errorf("%s:%w", path, err)
@@ -125,12 +125,12 @@ func (s *Story) findRecord(run *rundir.Run, request string) error {
 		return err
 	}
 	defer rows.Close()
-	none, logged := &notFound{request: request}, s.line != nil
+	notFound, hasDecision := &notFoundError{request: request}, s.decisionLine != nil
 	for {
 		r := &rundir.Record{}
 		switch err := rows.Next(r); {
-		case err == io.EOF && !logged:
-			return fmt.Errorf("%s: %w", run.Dir, none)
+		case err == io.EOF && !hasDecision:
+			return fmt.Errorf("%s: %w", run.Dir, notFound)
 		case err == io.EOF:
 			return usererr.New("the request %q is missing, although %s has it", request, rundir.RoutingFile).
 				At(filepath.Join(run.Dir, rundir.RequestsFile)).
@@ -138,48 +138,48 @@ func (s *Story) findRecord(run *rundir.Run, request string) error {
 		case err != nil:
 			return err
 		}
-		if r.Request == request || !logged && trace.CurrentID(r.Request) == trace.CurrentID(request) {
+		if r.Request == request || !hasDecision && trace.CurrentID(r.Request) == trace.CurrentID(request) {
 			s.Record = r
 			return nil
 		}
-		if !logged {
-			none.consider(r.Request)
+		if !hasDecision {
+			notFound.addIfSimilar(r.Request)
 		}
 	}
 }
 
-// maxSuggestions is the number of similar request ids that a notFound error lists.
+// maxSuggestions is the number of similar request ids that a notFoundError error lists.
 const maxSuggestions = 3
 
-// notFound is the error for a request that is not in the log.
-type notFound struct {
-	request string
-	near    []string
+// notFoundError is the error for a request that is not in the log.
+type notFoundError struct {
+	request    string
+	similarIDs []string
 }
 
-// consider keeps an id if it is among the most similar so far.
-func (e *notFound) consider(id string) {
-	near := slices.Compact(setting.Nearest(e.request, append(e.near, id)))
-	e.near = near[:min(len(near), maxSuggestions)]
+// addIfSimilar keeps an id if it is among the most similar so far.
+func (e *notFoundError) addIfSimilar(id string) {
+	near := slices.Compact(setting.Nearest(e.request, append(e.similarIDs, id)))
+	e.similarIDs = near[:min(len(near), maxSuggestions)]
 }
 
-func (e *notFound) Error() string {
-	if len(e.near) == 0 {
+func (e *notFoundError) Error() string {
+	if len(e.similarIDs) == 0 {
 		return fmt.Sprintf("the run has no request %q, because no request was routed.", e.request)
 	}
-	return fmt.Sprintf("the run has no request %q. Did you mean %s?", e.request, usererr.Or(e.near))
+	return fmt.Sprintf("the run has no request %q. Did you mean %s?", e.request, usererr.Or(e.similarIDs))
 }
 
-// search finds a request's decision in a log and returns its line. It first parses only the lines
-// that contain the request's name, and then all of them. Errors other than [notFound] start with a
+// searchLog finds a request's decision in a log and returns its line. It first parses only the lines
+// that contain the request's name, and then all of them. Errors other than [notFoundError] start with a
 // line number.
-func search(log io.ReadSeeker, request string, d *routing.Decision) ([]byte, error) {
-	name, err := json.Marshal(request)
+func searchLog(log io.ReadSeeker, request string, d *routing.Decision) ([]byte, error) {
+	quotedID, err := json.Marshal(request)
 	if err != nil {
 		return nil, err
 	}
 	line, err := findLine(log, func(line []byte) (bool, error) {
-		if !bytes.Contains(line, name) {
+		if !bytes.Contains(line, quotedID) {
 			return false, nil
 		}
 		*d = routing.Decision{}
@@ -191,41 +191,41 @@ func search(log io.ReadSeeker, request string, d *routing.Decision) ([]byte, err
 	if _, err := log.Seek(0, io.SeekStart); err != nil {
 		return nil, err
 	}
-	none := &notFound{request: request}
+	notFound := &notFoundError{request: request}
 	line, err = findLine(log, func(line []byte) (bool, error) {
 		*d = routing.Decision{}
 		if err := jsonfield.UnmarshalText(line, d); err != nil {
 			return false, usererr.New("the line is not a routing decision, because %w", err)
 		}
-		none.consider(d.RequestID)
+		notFound.addIfSimilar(d.RequestID)
 		return trace.CurrentID(d.RequestID) == trace.CurrentID(request), nil
 	})
 	if line != nil || err != nil {
 		return line, err
 	}
-	return nil, none
+	return nil, notFound
 }
 
 // findLine returns the first non-blank line that matches, or nil.
 func findLine(r io.Reader, match func(line []byte) (bool, error)) ([]byte, error) {
 	lines := bufio.NewReader(r)
-	for n := 1; ; n++ {
-		line, end := lines.ReadBytes('\n')
+	for lineNum := 1; ; lineNum++ {
+		line, readErr := lines.ReadBytes('\n')
 		line = bytes.TrimSpace(line)
 		if len(line) > 0 {
 			found, err := match(line)
 			if err != nil {
-				return nil, fmt.Errorf("%d: %w", n, err)
+				return nil, fmt.Errorf("%d: %w", lineNum, err)
 			}
 			if found {
 				return line, nil
 			}
 		}
 		switch {
-		case end == io.EOF:
+		case readErr == io.EOF:
 			return nil, nil
-		case end != nil:
-			return nil, fmt.Errorf("%d: %w", n, end)
+		case readErr != nil:
+			return nil, fmt.Errorf("%d: %w", lineNum, readErr)
 		}
 	}
 }
@@ -236,5 +236,5 @@ func (s *Story) MarshalJSON() ([]byte, error) {
 		Decision json.RawMessage   `json:"decision"`
 		Request  *rundir.Record    `json:"request"`
 		Later    []json.RawMessage `json:"later_decisions,omitempty"`
-	}{s.line, s.Record, s.laterLines})
+	}{s.decisionLine, s.Record, s.laterLines})
 }

@@ -17,7 +17,7 @@ func TestADecisionIsFoundByItsName(t *testing.T) {
 { "time_ms": 12, "request_id": "spaced" }`
 	for request, ms := range map[string]float64{"line:1": 1, "line:10": 10, "request_11": 10, `a "b" <c>`: 11, "spaced": 12} {
 		var d routing.Decision
-		line, err := search(strings.NewReader(log), request, &d)
+		line, err := searchLog(strings.NewReader(log), request, &d)
 		if err != nil || d.TimeMs != ms || !strings.Contains(log, string(line)) {
 			t.Errorf("%s: %s, %+v, %v", request, line, d, err)
 		}
@@ -26,14 +26,14 @@ func TestADecisionIsFoundByItsName(t *testing.T) {
 		"line:11": `the run has no request "line:11". Did you mean line:1, line:10 or spaced?`,
 		"line":    `the run has no request "line". Did you mean line:1, line:10 or spaced?`,
 	} {
-		if _, err := search(strings.NewReader(log), request, &routing.Decision{}); err == nil || err.Error() != want {
+		if _, err := searchLog(strings.NewReader(log), request, &routing.Decision{}); err == nil || err.Error() != want {
 			t.Errorf("%v, want %s", err, want)
 		}
 	}
-	if _, err := search(strings.NewReader("\n"), "x", &routing.Decision{}); err == nil || err.Error() != `the run has no request "x", because no request was routed.` {
+	if _, err := searchLog(strings.NewReader("\n"), "x", &routing.Decision{}); err == nil || err.Error() != `the run has no request "x", because no request was routed.` {
 		t.Error(err)
 	}
-	if _, err := search(strings.NewReader("{}\n{\"request_id\":3}\n"), "x", &routing.Decision{}); err == nil || !strings.HasPrefix(err.Error(), "2: ") {
+	if _, err := searchLog(strings.NewReader("{}\n{\"request_id\":3}\n"), "x", &routing.Decision{}); err == nil || !strings.HasPrefix(err.Error(), "2: ") {
 		t.Error(err)
 	}
 }
@@ -46,8 +46,8 @@ func FuzzLogs(f *testing.F) {
 	f.Add(`{"request_id":"","chosen_bucket":7,"global_reason":"lowest_load","local_mode":"x"}`, "")
 	f.Fuzz(func(t *testing.T, log, request string) {
 		s := &Story{}
-		line, err := search(strings.NewReader(log), request, &s.Decision)
-		var none *notFound
+		line, err := searchLog(strings.NewReader(log), request, &s.Decision)
+		var none *notFoundError
 		switch {
 		case errors.As(err, &none):
 			return
@@ -60,7 +60,7 @@ func FuzzLogs(f *testing.F) {
 		if s.Decision.RequestID != request || !json.Valid(line) {
 			t.Fatalf("%q is not about %q", line, request)
 		}
-		s.line = line
+		s.decisionLine = line
 		var text strings.Builder
 		if err := s.WriteText(&text); err != nil || text.Len() == 0 {
 			t.Fatal(err)
@@ -72,7 +72,7 @@ func FuzzLogs(f *testing.F) {
 }
 
 func TestTimesHaveNoRoundingNoise(t *testing.T) {
-	if got := exact(2999.4298360000007); got != "2999.429836" {
+	if got := formatExactMs(2999.4298360000007); got != "2999.429836" {
 		t.Error(got)
 	}
 }

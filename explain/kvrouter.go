@@ -9,8 +9,8 @@ import (
 	"github.com/reprise-sim/reprise/routing"
 )
 
-// target formats a candidate: "3", or "1/2" for rank 2 of instance 1.
-func target(d *routing.Decision, id int32) string {
+// formatTarget formats a candidate: "3", or "1/2" for rank 2 of instance 1.
+func formatTarget(d *routing.Decision, id int32) string {
 	if ranks := int32(d.Ranks); ranks > 1 {
 		return fmt.Sprintf("%d/%d", id/ranks, id%ranks)
 	}
@@ -27,11 +27,11 @@ func targetHeading(d *routing.Decision) string {
 
 // hasCosts reports whether the KV router made the decision.
 func hasCosts(d *routing.Decision) bool {
-	return slices.ContainsFunc(d.Instances, func(c instance) bool { return c.Terms != nil })
+	return slices.ContainsFunc(d.Instances, func(c instanceCandidate) bool { return c.Terms != nil })
 }
 
-// queueing describes the request's wait in the router's queue, or its rejection there.
-func queueing(b *page, d *routing.Decision) {
+// writeQueueWait describes the request's wait in the router's queue, or its rejection there.
+func writeQueueWait(b *textBuilder, d *routing.Decision) {
 	queue := "the router's queue"
 	if d.Class != "" {
 		queue += " of class " + human.Printable(d.Class)
@@ -39,27 +39,27 @@ func queueing(b *page, d *routing.Decision) {
 	switch q := d.Queue; {
 	case d.ChosenInstance == nil && d.LocalReason != nil:
 		b.WriteByte('\n')
-		say(b, "No instance: %s rejected it (%s).", queue, *d.LocalReason)
+		writeParagraph(b, "No instance: %s rejected it (%s).", queue, *d.LocalReason)
 	case q != nil && (q.ReleasedMs > q.EnteredMs || d.LocalMode != routing.Program):
 		b.WriteByte('\n')
-		say(b, "It waited %s ms in %s, from %s to %s ms.", number(q.ReleasedMs-q.EnteredMs), queue, number(q.EnteredMs), number(q.ReleasedMs))
+		writeParagraph(b, "It waited %s ms in %s, from %s to %s ms.", formatNumber(q.ReleasedMs-q.EnteredMs), queue, formatNumber(q.EnteredMs), formatNumber(q.ReleasedMs))
 		if d.LocalMode == routing.Program {
-			say(b, "The table below shows the instances when it arrived.")
+			writeParagraph(b, "The table below shows the instances when it arrived.")
 		}
 	}
 }
 
-// costTable lists the terms of each candidate's cost.
-func costTable(b *page, d *routing.Decision, s *routing.Settings) {
+// writeCostTable lists the terms of each candidate's cost.
+func writeCostTable(b *textBuilder, d *routing.Decision, s *routing.Settings) {
 	t := screen.NewTable("", "<"+targetHeading(d), "requests", "prefill tokens", "overlap", "prefill blocks", "credit", "decode blocks", "cost")
 	for _, c := range d.Instances {
-		if k := c.Terms; k != nil {
-			t.Addf("%s\t%s\t%d\t%d\t%d\t%s\t%s\t%d\t%s", mark(d.ChosenInstance, c.ID), target(d, c.ID),
-				k.Requests, k.PrefillTokens, k.Overlap, number(k.PrefillBlocks), number(k.Credit), k.DecodeBlocks, optional(c.Score))
+		if terms := c.Terms; terms != nil {
+			t.Addf("%s\t%s\t%d\t%d\t%d\t%s\t%s\t%d\t%s", chosenMark(d.ChosenInstance, c.ID), formatTarget(d, c.ID),
+				terms.Requests, terms.PrefillTokens, terms.Overlap, formatNumber(terms.PrefillBlocks), formatNumber(terms.Credit), terms.DecodeBlocks, formatOptional(c.Score))
 		}
 	}
-	b.table(t)
+	b.writeTable(t)
 	noteTruncated(b, len(d.Instances), d.InstancesTotal)
 	fmt.Fprintf(b, "  cost = %s × max(prefill blocks − credit, 0) + decode blocks + %s × requests\n",
-		number(s.PrefillLoadScale), number(s.DecodeActiveRequestWeight))
+		formatNumber(s.PrefillLoadScale), formatNumber(s.DecodeActiveRequestWeight))
 }

@@ -14,41 +14,41 @@ import (
 	"github.com/reprise-sim/reprise/rundir"
 )
 
-// layer is a bucket or a pool, which may have an engine and a router of its own.
-type layer struct {
+// layerSettings is a bucket or a pool, which may have an engine and a router of its own.
+type layerSettings struct {
 	Name            string
-	Engine          *blocks
+	Engine          *engineSettings
 	Router          *routing.Settings
-	Prefill, Decode *layer
+	Prefill, Decode *layerSettings
 }
 
-// layers returns the bucket of the decision, and its pool or else the bucket again.
-func (s *Story) layers() (bucket, pool *layer) {
+// bucketAndPool returns the bucket of the decision, and its pool or else the bucket again.
+func (s *Story) bucketAndPool() (bucket, pool *layerSettings) {
 	c, d := &s.settings.Cluster, &s.Decision
-	bucket = &layer{Prefill: c.Prefill, Decode: c.Decode}
+	bucket = &layerSettings{Prefill: c.Prefill, Decode: c.Decode}
 	for _, b := range c.Buckets {
 		if d.ChosenBucketName != nil && b.Name == *d.ChosenBucketName {
 			bucket = &b
 		}
 	}
-	return bucket, cmp.Or(map[string]*layer{"prefill": bucket.Prefill, "decode": bucket.Decode}[d.Pool], bucket)
+	return bucket, cmp.Or(map[string]*layerSettings{"prefill": bucket.Prefill, "decode": bucket.Decode}[d.Pool], bucket)
 }
 
-// router returns the router that made the decision.
-func (s *Story) router() *routing.Settings {
-	bucket, pool := s.layers()
+// routerSettings returns the router that made the decision.
+func (s *Story) routerSettings() *routing.Settings {
+	bucket, pool := s.bucketAndPool()
 	return cmp.Or(pool.Router, bucket.Router, s.settings.Router, &s.settings.Cluster.Router)
 }
 
 // blockSize returns the tokens in a KV block of the pool that took the request.
 func (s *Story) blockSize() int32 {
-	bucket, pool := s.layers()
+	bucket, pool := s.bucketAndPool()
 	e := cmp.Or(pool.Engine, bucket.Engine, &s.settings.Engine)
 	return e.BlockSize * max(1, e.DCP)
 }
 
-// eventful reports whether the record shows more than a single, immediate placement.
-func eventful(r *rundir.Record) bool {
+// hasRoutingEvents reports whether the record shows more than a single, immediate placement.
+func hasRoutingEvents(r *rundir.Record) bool {
 	if r == nil {
 		return false
 	}
@@ -56,9 +56,9 @@ func eventful(r *rundir.Record) bool {
 	return r.Handoff != nil || r.Loss != nil || r.RouterQueueMs > 0 || hasNoInstance
 }
 
-// findLater reads the decisions after the first: the second pool of a pair, and retries.
-func (s *Story) findLater(run *rundir.Run) error {
-	if s.Record != nil && !eventful(s.Record) {
+// findLaterDecisions reads the decisions after the first: the second pool of a pair, and retries.
+func (s *Story) findLaterDecisions(run *rundir.Run) error {
+	if s.Record != nil && !hasRoutingEvents(s.Record) {
 		return nil
 	}
 	f, err := os.Open(filepath.Join(run.Dir, rundir.RoutingFile))
@@ -66,10 +66,10 @@ func (s *Story) findLater(run *rundir.Run) error {
 		return err
 	}
 	defer f.Close()
-	name, _ := json.Marshal(s.Decision.RequestID)
+	quotedID, _ := json.Marshal(s.Decision.RequestID)
 	_, err = findLine(f, func(line []byte) (bool, error) {
 		var d routing.Decision
-		mayBeAnother := bytes.Contains(line, name) && !bytes.Equal(line, s.line)
+		mayBeAnother := bytes.Contains(line, quotedID) && !bytes.Equal(line, s.decisionLine)
 		if mayBeAnother && json.Unmarshal(line, &d) == nil && d.RequestID == s.Decision.RequestID {
 			s.Later, s.laterLines = append(s.Later, d), append(s.laterLines, line)
 		}
@@ -78,66 +78,66 @@ func (s *Story) findLater(run *rundir.Run) error {
 	return err
 }
 
-// choices describes every routing decision for the request.
-func (s *Story) choices(b *page) {
-	if s.unlogged {
-		say(b, "The run logged no routing decision for it (see output.routing_log).")
+// writeDecisions describes every routing decision for the request.
+func (s *Story) writeDecisions(b *textBuilder) {
+	if s.fromRecordOnly {
+		writeParagraph(b, "The run logged no routing decision for it (see output.routing_log).")
 		return
 	}
-	s.bucketChoice(b)
+	s.writeBucketChoice(b)
 	for _, d := range append([]routing.Decision{s.Decision}, s.Later...) {
-		one := Story{Decision: d, settings: s.settings}
+		step := Story{Decision: d, settings: s.settings}
 		if d.GlobalReason == routing.Retry {
 			b.WriteByte('\n')
-			say(b, "At %s ms it was placed again, with %s to compute.", number(d.TimeMs), human.Plural(d.InputLength, "token"))
+			writeParagraph(b, "At %s ms it was placed again, with %s to compute.", formatNumber(d.TimeMs), human.Plural(d.InputLength, "token"))
 		}
-		queueing(b, &d)
-		one.instanceChoice(b)
+		writeQueueWait(b, &d)
+		step.writeInstanceChoice(b)
 		if d.Pool != "decode" {
-			one.prefixes(b)
+			step.writeRegret(b)
 		}
 	}
 }
 
-// loss describes when the request lost its instance, and what that cost.
-func loss(b *page, r *rundir.Record) {
+// writeLoss describes when the request lost its instance, and what that cost.
+func writeLoss(b *textBuilder, r *rundir.Record) {
 	l := r.Loss
 	if l == nil {
 		return
 	}
 	when := "its instance"
 	if l.Instance >= 0 {
-		when = fmt.Sprintf("its instance, %d, at %s ms", l.Instance, exact(l.AtMs))
+		when = fmt.Sprintf("its instance, %d, at %s ms", l.Instance, formatExactMs(l.AtMs))
 	}
 	if !r.Resumed() {
-		say(b, "It lost %s and was not placed again.", when)
+		writeParagraph(b, "It lost %s and was not placed again.", when)
 	} else {
-		say(b, "It lost %s and was placed again %s. It made no progress for %s ms.", when, human.Plural(l.Retries, "time"), number(l.Ms))
+		writeParagraph(b, "It lost %s and was placed again %s. It made no progress for %s ms.", when, human.Plural(l.Retries, "time"), formatNumber(l.Ms))
 	}
 	b.WriteByte('\n')
 }
 
-// handoff prints the TTFT breakdown of a disaggregated request, up to the last phase it finished.
-func handoff(b *page, r *rundir.Record) {
+// writeHandoff prints the TTFT breakdown of a disaggregated request, up to the last phase it finished.
+func writeHandoff(b *textBuilder, r *rundir.Record) {
 	if !math.IsNaN(r.TTFTMs) {
-		say(b, "First token after %s ms:", number(r.TTFTMs))
+		writeParagraph(b, "First token after %s ms:", formatNumber(r.TTFTMs))
 	}
-	part := func(ms float64, format string, args ...any) {
+	writePhase := func(ms float64, format string, args ...any) {
 		if !math.IsNaN(ms) {
-			fmt.Fprintf(b, "%9s ms  %s\n", number(ms), fmt.Sprintf(format, args...))
+			fmt.Fprintf(b, "%9s ms  %s\n", formatNumber(ms), fmt.Sprintf(format, args...))
 		}
 	}
-	p := r.TTFTParts()
+	phases := r.TTFTParts()
 	h := r.Handoff
-	before := "routing and tokenization"
+	routingLabel := "routing and tokenization"
 	if h.ReservedMs <= r.SubmitMs {
-		before = "routing, tokenization, and waiting for blocks in the decode pool"
+		routingLabel = "routing, tokenization, and waiting for blocks in the decode pool"
 	}
-	part(p.Routing, "%s", before)
-	part(p.Queue, "queue of prefill instance %d", h.PrefillInstance)
-	part(p.Prefill, "prefill")
-	part(p.Reserve, "waiting for blocks on decode instance %d", r.Instance)
-	part(p.Transfer, "KV transfer, and waiting for the end of a forward pass")
-	part(p.DecodeQueue, "decode queue")
-	part(p.FirstStep, "first decode step")
+	writePhase(phases.Routing, "%s", routingLabel)
+	writePhase(phases.Queue, "queue of prefill instance %d", h.PrefillInstance)
+	writePhase(phases.Prefill, "prefill")
+	writePhase(phases.Reserve, "waiting for blocks on decode instance %d", r.Instance)
+	writePhase(phases.Transfer, "KV transfer, and waiting for the end of a forward pass")
+	writePhase(phases.DecodeQueue, "decode queue")
+	writePhase(phases.FirstStep, "first decode step")
 }

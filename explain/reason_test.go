@@ -115,35 +115,35 @@ func TestEveryGlobalReasonHasAWording(t *testing.T) {
 
 // An unknown reason is printed by its name.
 func TestUnknownReasonIsPrintedByName(t *testing.T) {
-	if r := why(instanceReasons, "most_free", "most_free_blocks"); r.words != "of most_free_blocks" || r.by != nil {
+	if r := lookupReason(instanceReasons, "most_free", "most_free_blocks"); r.clause != "of most_free_blocks" || r.metric != nil {
 		t.Errorf("%+v", r)
 	}
 }
 
 func TestMargins(t *testing.T) {
-	name := func(i *instance) string { return string('a' + rune(i.ID)) }
-	scored := func(scores ...float64) (all []instance) {
+	name := func(i *instanceCandidate) string { return string('a' + rune(i.ID)) }
+	scored := func(scores ...float64) (all []instanceCandidate) {
 		for i, s := range scores {
-			all = append(all, instance{ID: int32(i), Score: &s, Prefix: int32(s)})
+			all = append(all, instanceCandidate{ID: int32(i), Score: &s, Prefix: int32(s)})
 		}
 		return all
 	}
-	unscored := instance{ID: 9}
+	unscored := instanceCandidate{ID: 9}
 	for _, c := range []struct {
-		by   measure[instance]
-		all  []instance // the first one won
+		by   rankingMetric[instanceCandidate]
+		all  []instanceCandidate // the first one won
 		want string
 	}{
 		{instanceScore, scored(0.25, 0.5, 0.375), "score 0.25; the runner-up, c, has 0.375."},
 		{instanceScore, scored(0.25, 0.5, 0.25), "score 0.25, tied with c; tie."},
 		{instanceScore, scored(0.25), "score 0.25; it was the only candidate."},
 		{instanceScore, append(scored(0.25), unscored), "score 0.25; it was the only candidate."},
-		{instanceScore, []instance{unscored}, ""},
-		{prefix, scored(7, 2, 4), "prefix in blocks 7; the runner-up, c, has 4."},
-		{resident, scored(7, 2), ""},
+		{instanceScore, []instanceCandidate{unscored}, ""},
+		{metaStorePrefix, scored(7, 2, 4), "prefix in blocks 7; the runner-up, c, has 4."},
+		{probedPrefix, scored(7, 2), ""},
 	} {
-		r := reason[instance]{by: &c.by, ties: "tie"}
-		if got := r.margin(&c.all[0], c.all[1:], name); got != c.want {
+		r := choiceReason[instanceCandidate]{metric: &c.by, tieBreak: "tie"}
+		if got := r.formatMargin(&c.all[0], c.all[1:], name); got != c.want {
 			t.Errorf("%q, want %q", got, c.want)
 		}
 	}

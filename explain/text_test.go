@@ -18,11 +18,11 @@ import (
 //	tell         explains a log line, which may be wrapped; outside marks a live run
 func TestStories(t *testing.T) {
 	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
-		var now settings
+		var now runSettings
 		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
 			switch d.Cmd {
 			case "settings":
-				now = settings{}
+				now = runSettings{}
 				read(t, d, &now)
 				return ""
 			case "tell":
@@ -97,8 +97,8 @@ It ended as unfinished (interrupted) 7 ms after arrival, with 1 token.
 	} {
 		s := &Story{Record: &c.record}
 		s.Decision.InputLength, s.settings.Engine.BlockSize = 43, 4
-		got := page{width: widest}
-		s.outcome(&got)
+		got := textBuilder{width: maxParagraphWidth}
+		s.writeOutcome(&got)
 		if got.String() != c.want {
 			t.Errorf("%s: got%swant%s", c.name, got.String(), c.want)
 		}

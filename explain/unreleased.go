@@ -46,7 +46,7 @@ var whyUnreleased = map[metrics.Reason]string{
 	metrics.NoInstance:        "no working instance was left",
 }
 
-// FindUnreleased explains a request that the run never released. notFound is the error from [Find],
+// FindUnreleased explains a request that the run never released. notFoundError is the error from [Find],
 // and is returned for any other request. open opens the run's trace.
 func FindUnreleased(dir, request string, notFound error, open func() (trace.Trace, error)) (*Unreleased, error) {
 	run, err := rundir.Open(dir)
@@ -68,7 +68,7 @@ func FindUnreleased(dir, request string, notFound error, open func() (trace.Trac
 	}
 	u.Task, u.Line = task.ID+request[len(id):], task.Nodes[node].Line
 	records, err := recordsWhere(run, func(r *rundir.Record) bool { return r.Task == u.Task })
-	u.narrow(records, dependents(task, node))
+	u.narrowReasons(records, dependents(task, node))
 	return u, err
 }
 
@@ -85,13 +85,13 @@ func (u *Unreleased) missingTraceError(dir string, run *rundir.Run) error {
 	return message.Remedy("Name the run's unchanged trace with --trace FILE to see whether this is one of them.")
 }
 
-// narrow keeps the reasons that fit the released calls of the task. later holds the request and its
+// narrowReasons keeps the reasons that fit the released calls of the task. later holds the request and its
 // dependents.
-func (u *Unreleased) narrow(records []*rundir.Record, later map[string]bool) {
+func (u *Unreleased) narrowReasons(records []*rundir.Record, downstream map[string]bool) {
 	primed, failed := false, false
 	for _, r := range records {
 		id, _, priming := strings.Cut(r.Request, tasks.PrimeMark)
-		if later[tasks.Original(id)] && slices.Contains(u.Reasons, metrics.BeforeSnapshot) {
+		if downstream[tasks.Original(id)] && slices.Contains(u.Reasons, metrics.BeforeSnapshot) {
 			u.Reasons, u.Lost = []metrics.Reason{metrics.BeforeSnapshot}, nil
 			return
 		}
@@ -104,8 +104,8 @@ func (u *Unreleased) narrow(records []*rundir.Record, later map[string]bool) {
 	if failed && slices.Contains(u.Reasons, metrics.PredecessorFailed) {
 		u.Reasons = []metrics.Reason{metrics.PredecessorFailed}
 	}
-	u.Reasons = slices.DeleteFunc(u.Reasons, func(why metrics.Reason) bool {
-		switch why {
+	u.Reasons = slices.DeleteFunc(u.Reasons, func(reason metrics.Reason) bool {
+		switch reason {
 		case metrics.BeforeSnapshot:
 			return !primed
 		case metrics.PredecessorFailed:
@@ -125,16 +125,16 @@ func dependents(t *trace.Task, node int) map[string]bool {
 }
 
 // findCall returns the task and the index of a call; the task is nil if there is no such call.
-func findCall(t trace.Trace, id string) (found *trace.Task, node int, err error) {
+func findCall(t trace.Trace, id string) (match *trace.Task, node int, err error) {
 	err = trace.Each(t, func(task *trace.Task) error {
 		node = slices.IndexFunc(task.Nodes, func(n trace.Node) bool { return n.ID == id && n.Kind == trace.LLM })
 		if node < 0 {
 			return nil
 		}
-		found = task
+		match = task
 		return io.EOF
 	})
-	return found, node, err
+	return match, node, err
 }
 
 // recordsWhere reads the matching lines of per_request.csv.
@@ -159,11 +159,11 @@ func recordsWhere(run *rundir.Run, match func(*rundir.Record) bool) (records []*
 
 // WriteText prints why the call was never released.
 func (u *Unreleased) WriteText(w io.Writer) error {
-	var why []string
+	var reasons []string
 	for _, reason := range u.Reasons {
-		why = append(why, fmt.Sprintf("%s (%s)", whyUnreleased[reason], reason))
+		reasons = append(reasons, fmt.Sprintf("%s (%s)", whyUnreleased[reason], reason))
 	}
-	text := fmt.Sprintf("%s (task %s, line %d) was never released: %s.\n", u.Request, u.Task, u.Line, strings.Join(why, ", or "))
+	text := fmt.Sprintf("%s (task %s, line %d) was never released: %s.\n", u.Request, u.Task, u.Line, strings.Join(reasons, ", or "))
 	if c := u.Lost; c != nil {
 		text += fmt.Sprintf("%s of the same task ended as %s at %.3f ms: %s.\n", c.Request, c.Status, c.EndMs, c.Reason)
 	}

@@ -2,37 +2,37 @@ package fleet
 
 import "math"
 
-// bursts keeps a pool from shrinking in the lulls of bursty traffic. A burst is over before a new instance can start,
+// burstGuard keeps a pool from shrinking in the lulls of bursty traffic. A burst is over before a new instance can start,
 // so only the instances that are already there can serve it. Traffic counts as bursty after three recent jumps of the
 // arrivals in alternating directions (docs/design/scaling.md, section 4).
-type bursts struct {
-	offered float64    // arrivals in the previous window
-	rising  bool       // the direction of the latest jump
-	jumpsMs [3]float64 // times of the latest jumps, oldest first, which alternate in direction; 0: none
-	kept    float64    // the largest recent size, in instances, which fades while the traffic is bursty
+type burstGuard struct {
+	prevArrivals  float64    // arrivals in the previous window
+	lastJumpWasUp bool       // the direction of the latest jump
+	jumpsMs       [3]float64 // times of the latest jumps, oldest first, which alternate in direction; 0: none
+	recentPeak    float64    // the largest recent size, in instances, which fades while the traffic is bursty
 }
 
-// fadeMs is the time constant with which the kept size decays.
-const fadeMs = 1_800_000
+// peakDecayMs is the time constant with which the kept size decays.
+const peakDecayMs = 1_800_000
 
-// floor returns the size below which the pool should not shrink, given the size that it needs now and the size that it
+// updateFloor returns the size below which the pool should not shrink, given the size that it needs now and the size that it
 // has. The floor never makes a pool grow.
-func (b *bursts) floor(s *Snapshot, need, have int) int {
-	now, before := float64(s.Traffic.Offered), b.offered
+func (b *burstGuard) updateFloor(s *Snapshot, neededSize, currentSize int) int {
+	now, before := float64(s.Traffic.Offered), b.prevArrivals
 	doubledOrHalved := max(now, before) > 2*min(now, before)
 	beyondChance := math.Abs(math.Sqrt(now)-math.Sqrt(before)) > 2.5 // 3.5 standard errors for two Poisson counts
 	jumped := s.AtMs > s.WindowMs && doubledOrHalved && beyondChance // the first window has none to compare with
-	alternates := b.jumpsMs[2] == 0 || b.rising != (now > before)
+	alternates := b.jumpsMs[2] == 0 || b.lastJumpWasUp != (now > before)
 	if jumped && alternates {
-		b.rising = now > before
+		b.lastJumpWasUp = now > before
 		b.jumpsMs = [3]float64{b.jumpsMs[1], b.jumpsMs[2], s.AtMs}
 	}
-	b.offered = now
-	notBursty := b.jumpsMs[0] == 0 || s.AtMs-b.jumpsMs[0] > memoryMs // fewer than three recent jumps
+	b.prevArrivals = now
+	notBursty := b.jumpsMs[0] == 0 || s.AtMs-b.jumpsMs[0] > lookbackMs // fewer than three recent jumps
 	if notBursty {
-		b.kept = float64(have)
+		b.recentPeak = float64(currentSize)
 		return 0
 	}
-	b.kept = max(float64(b.kept*max(0, 1-s.WindowMs/fadeMs)), float64(need))
-	return min(instances(b.kept), have)
+	b.recentPeak = max(float64(b.recentPeak*max(0, 1-s.WindowMs/peakDecayMs)), float64(neededSize))
+	return min(ceilInstances(b.recentPeak), currentSize)
 }

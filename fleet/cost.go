@@ -34,8 +34,8 @@ func (s *Sizes) set(size metrics.PoolSize) {
 	*s = append(*s, size)
 }
 
-// extent fills in the smallest, largest and mean size.
-func (s Sizes) extent(u *metrics.FleetUse, endMs float64) {
+// fillSizeStats fills in the smallest, largest and mean size.
+func (s Sizes) fillSizeStats(u *metrics.FleetUse, endMs float64) {
 	u.Min = math.MaxInt
 	for _, size := range s {
 		u.Min, u.Max = min(u.Min, size.Paid()), max(u.Max, size.Paid())
@@ -49,23 +49,23 @@ func (s Sizes) extent(u *metrics.FleetUse, endMs float64) {
 // Bill computes the cost of a fleet from its orders. It keeps the history of each pool's size, from time 0, and
 // integrates that over the run at the end.
 type Bill struct {
-	pools []billed
+	pools []poolBill
 	total Sizes // all pools; Ready counts every billed instance
 }
 
-// billed is one pool's part of a [Bill].
-type billed struct {
+// poolBill is one pool's part of a [Bill].
+type poolBill struct {
 	PoolInfo
-	sizes            Sizes
-	started, stopped int
-	kept             bool // the pool has no autoscaler, see [Bill.Keep]
+	sizes                  Sizes
+	numStarted, numStopped int
+	paysForLost            bool // the pool has no autoscaler, see [Bill.Keep]
 }
 
 // NewBill returns a bill with the pools at their initial sizes.
 func NewBill(pools []PoolInfo) *Bill {
 	b := &Bill{total: Sizes{{}}}
 	for _, p := range pools {
-		b.pools = append(b.pools, billed{PoolInfo: p, sizes: Sizes{{Ready: p.Initial}}})
+		b.pools = append(b.pools, poolBill{PoolInfo: p, sizes: Sizes{{Ready: p.Initial}}})
 		b.total[0].Ready += p.Initial
 	}
 	return b
@@ -73,12 +73,12 @@ func NewBill(pools []PoolInfo) *Bill {
 
 // Keep marks a pool that has no autoscaler. Such a pool does not give back the GPUs of an instance that is lost to a
 // fault, so those GPUs are paid for until the run ends.
-func (b *Bill) Keep(pool int) { b.pools[pool].kept = true }
+func (b *Bill) Keep(pool int) { b.pools[pool].paysForLost = true }
 
 // FailedMs returns the time until endMs for which the lost instances of a pool are paid.
 func (b *Bill) FailedMs(pool int, endMs float64) float64 { return b.pools[pool].failedMs(endMs) }
 
-func (p *billed) failedMs(endMs float64) float64 {
+func (p *poolBill) failedMs(endMs float64) float64 {
 	return p.sizes.InstanceMs(func(s metrics.PoolSize) int { return s.Failed }, 0, endMs)
 }
 
@@ -87,24 +87,24 @@ func (b *Bill) Order(o *Order) {
 	p := &b.pools[o.Pool]
 	switch o.Kind {
 	case Start:
-		p.started++
+		p.numStarted++
 	case Leave:
-		p.stopped++
+		p.numStopped++
 	}
-	was := p.sizes[len(p.sizes)-1]
-	is := metrics.PoolSize{TimeMs: o.AtMs, Ready: o.Sizes[Ready], Starting: o.Sizes[Starting], Draining: o.Sizes[Draining]}
+	prev := p.sizes[len(p.sizes)-1]
+	next := metrics.PoolSize{TimeMs: o.AtMs, Ready: o.Sizes[Ready], Starting: o.Sizes[Starting], Draining: o.Sizes[Draining]}
 	// A pool without scaling goes on paying for an instance that a fault has removed, until a new one takes its place.
 	// Failed counts such instances, and cannot exceed what the pool lacks of its initial size.
-	missing := max(0, p.Initial-is.Paid())
-	is.Failed = min(was.Failed, missing)
+	missing := max(0, p.Initial-next.Paid())
+	next.Failed = min(prev.Failed, missing)
 	byFault := o.Cause == string(Crash) || o.Cause == string(Hang)
-	if byFault && p.kept && o.Kind == Leave {
-		is.Failed = min(was.Failed+1, missing)
+	if byFault && p.paysForLost && o.Kind == Leave {
+		next.Failed = min(prev.Failed+1, missing)
 	}
-	was.TimeMs = o.AtMs // so that only the counts are compared
-	if is != was {
-		p.sizes.set(is)
-		b.total.set(metrics.PoolSize{TimeMs: o.AtMs, Ready: b.total[len(b.total)-1].Ready + is.Paid() - was.Paid()})
+	prev.TimeMs = o.AtMs // so that only the counts are compared
+	if next != prev {
+		p.sizes.set(next)
+		b.total.set(metrics.PoolSize{TimeMs: o.AtMs, Ready: b.total[len(b.total)-1].Ready + next.Paid() - prev.Paid()})
 	}
 }
 
@@ -113,9 +113,9 @@ func (b *Bill) Order(o *Order) {
 func (b *Bill) Close(run *metrics.Summary, tasks int64, busyMs []float64, endMs float64) *metrics.Scaling {
 	s := &metrics.Scaling{}
 	s.USD = new(0.0)
-	b.total.extent(&s.FleetUse, endMs)
+	b.total.fillSizeStats(&s.FleetUse, endMs)
 	for i := range b.pools {
-		u := b.pools[i].use(busyMs[i], endMs)
+		u := b.pools[i].usage(busyMs[i], endMs)
 		s.Pools = append(s.Pools, u)
 		s.Started += u.Started
 		s.Stopped += u.Stopped
@@ -129,21 +129,21 @@ func (b *Bill) Close(run *metrics.Summary, tasks int64, busyMs []float64, endMs 
 			*s.USD += *u.USD
 		}
 	}
-	s.PerMillionOutputTokens = per(s.Cost, float64(run.OutputTokens)/1e6)
-	s.PerMillionTokens = per(s.Cost, float64(run.InputTokens+run.OutputTokens)/1e6)
-	s.PerTask = per(s.Cost, float64(tasks))
+	s.PerMillionOutputTokens = costPer(s.Cost, float64(run.OutputTokens)/1e6)
+	s.PerMillionTokens = costPer(s.Cost, float64(run.InputTokens+run.OutputTokens)/1e6)
+	s.PerTask = costPer(s.Cost, float64(tasks))
 	if run.Goodput != nil {
 		s.SLAMisses = new(run.Accounting.Offered - run.Goodput.Completed)
 	}
 	return s
 }
 
-// use returns the pool's GPU time and cost until endMs. Idle time is what is paid for, but is not spent starting,
+// usage returns the pool's GPU time and cost until endMs. Idle time is what is paid for, but is not spent starting,
 // failed or in forward passes.
-func (p *billed) use(busyMs, endMs float64) metrics.PoolUse {
+func (p *poolBill) usage(busyMs, endMs float64) metrics.PoolUse {
 	u := metrics.PoolUse{Bucket: p.Bucket, Pool: string(p.Job), Sizes: p.sizes}
-	p.sizes.extent(&u.FleetUse, endMs)
-	u.Started, u.Stopped = p.started, p.stopped
+	p.sizes.fillSizeStats(&u.FleetUse, endMs)
+	u.Started, u.Stopped = p.numStarted, p.numStopped
 	u.GPUHours = p.gpuHours(p.sizes.InstanceMs(metrics.PoolSize.Paid, 0, endMs))
 	u.StartingGPUHours = p.gpuHours(p.sizes.InstanceMs(func(s metrics.PoolSize) int { return s.Starting }, 0, endMs))
 	u.DrainingGPUHours = p.gpuHours(p.sizes.InstanceMs(func(s metrics.PoolSize) int { return s.Draining }, 0, endMs))
@@ -156,8 +156,8 @@ func (p *billed) use(busyMs, endMs float64) metrics.PoolUse {
 
 func (p *PoolInfo) gpuHours(instanceMs float64) float64 { return instanceMs * float64(p.GPUs) / hourMs }
 
-// per divides a cost by n. It returns nil if n is 0.
-func per(c metrics.Cost, n float64) *metrics.Cost {
+// costPer divides a cost by n. It returns nil if n is 0.
+func costPer(c metrics.Cost, n float64) *metrics.Cost {
 	if n == 0 {
 		return nil
 	}

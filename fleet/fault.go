@@ -69,7 +69,7 @@ func (f *Fault) Locate(pools []PoolInfo) (int, error) {
 
 // checkKeysOfKind demands the keys that the kind of fault needs, and refuses the numbers that it would ignore.
 func (f *Fault) checkKeysOfKind(p *setting.Problems) {
-	unused := func(key string, v *float64, appliesTo string) {
+	rejectIfSet := func(key string, v *float64, appliesTo string) {
 		if v != nil {
 			p.Add(invalid.Setting(key, *v, usererr.New("%s applies only to %s", usererr.This, appliesTo).Remedy("Remove it.")))
 		}
@@ -77,20 +77,20 @@ func (f *Fault) checkKeysOfKind(p *setting.Problems) {
 
 	if f.Instance != nil {
 		p.Check(*f.Instance >= 0 && *f.Instance <= math.MaxInt32, "instance", *f.Instance, "the id of an instance, counted from 0")
-		unused("every_ms", f.EveryMs, "a restart of the whole pool, but this fault names one instance")
+		rejectIfSet("every_ms", f.EveryMs, "a restart of the whole pool, but this fault names one instance")
 	} else if f.Kind != Restart || f.EveryMs == nil {
 		p.Add(missingError("instance", "the id of an instance, such as 0, or restart the whole pool with the kind restart and every_ms"))
 	}
 
 	switch {
 	case f.Kind != Slow:
-		unused("factor", f.Factor, "the kind slow, but the kind is "+string(f.Kind))
+		rejectIfSet("factor", f.Factor, "the kind slow, but the kind is "+string(f.Kind))
 	case f.Factor == nil:
 		p.Add(missingError("factor", "how many times as long forward passes take, such as 2"))
 	default:
 		invalid.CheckRange(p, "factor", *f.Factor, 1, 1e6)
 	}
 	if f.Kind == Slow || f.Kind == Restart {
-		unused("detect_ms", f.DetectMs, "the kinds crash and hang, but the kind is "+string(f.Kind))
+		rejectIfSet("detect_ms", f.DetectMs, "the kinds crash and hang, but the kind is "+string(f.Kind))
 	}
 }

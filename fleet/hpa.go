@@ -19,19 +19,19 @@ func init() {
 	})
 }
 
-// hpa follows the controller of Kubernetes 1.37 (pkg/controller/podautoscaler) on external metrics, which is how KEDA
+// hpaPolicy follows the controller of Kubernetes 1.37 (pkg/controller/podautoscaler) on external metrics, which is how KEDA
 // feeds it. KEDA itself scales between 0 and 1. The two take turns at intervals of their own: sync is a turn of the
 // controller, and poll one of KEDA (docs/design/scaling.md, section 5).
-type hpa struct {
+type hpaPolicy struct {
 	HPA
-	least, most       int
-	up, down          direction
-	fullQueue, fullKV float64 // the waiting requests and the KV usage at which an instance is saturated
+	minReplicas, maxReplicas int
+	up, down                 directionRules
+	fullQueue, fullKV        float64 // the waiting requests and the KV usage at which an instance is saturated
 
-	syncMs, pollMs float64  // the next turns of the controller and of KEDA
-	activeMs       float64  // when KEDA last saw a trigger active
-	recommended    []sizeAt // what the triggers asked for, within the stabilization windows
-	changes        []sizeAt // by how much the controller resized the pool
+	nextSyncMs, nextPollMs float64  // the next turns of the controller and of KEDA
+	lastActiveMs           float64  // when KEDA last saw a trigger active
+	recommendations        []sizeAt // what the triggers asked for, within the stabilization windows
+	changes                []sizeAt // by how much the controller resized the pool
 }
 
 // sizeAt is a number of instances, or a change of it, with its time.
@@ -40,12 +40,12 @@ type sizeAt struct {
 	n    int
 }
 
-// direction is a [ScalingRules] with its defaults filled in.
-type direction struct {
+// directionRules is a [ScalingRules] with its defaults filled in.
+type directionRules struct {
 	sign                int // 1 for scaling up, −1 for scaling down
 	windowMs, tolerance float64
 	limits              []RateLimit
-	choice              string // selectPolicy
+	selectPolicy        string // selectPolicy
 }
 
 // newHPA builds the policy for one pool. KEDA polls only with min 0, since it then has an empty pool to wake.
@@ -55,55 +55,55 @@ func newHPA(s Setup) (Policy, error) {
 			Remedy("Raise it to 1, or add the metric waiting to %s.", usererr.Sibling("hpa.triggers"))
 		return nil, invalid.Setting("min", "0", neverWakes)
 	}
-	h := &hpa{
-		HPA: s.HPA, least: max(s.Min, 1), most: s.MostUnder(hpaName, s.Pool.Initial),
-		syncMs: float64(1000 * s.HPA.SyncPeriodSeconds), pollMs: math.Inf(1), recommended: []sizeAt{{0, s.Pool.Initial}},
+	h := &hpaPolicy{
+		HPA: s.HPA, minReplicas: max(s.Min, 1), maxReplicas: s.MostUnder(hpaName, s.Pool.Initial),
+		nextSyncMs: float64(1000 * s.HPA.SyncPeriodSeconds), nextPollMs: math.Inf(1), recommendations: []sizeAt{{0, s.Pool.Initial}},
 	}
 	h.fullQueue = cmp.Or(s.SaturatedQueue, defaultSaturatedQueue)
 	h.fullKV = cmp.Or(s.SaturatedKVUsage, defaultSaturatedKVUsage)
 	if s.Min == 0 {
-		h.pollMs = float64(1000 * h.PollingInterval)
+		h.nextPollMs = float64(1000 * h.PollingInterval)
 	}
-	fill := func(sign int, r ScalingRules, windowSeconds float64, limits []RateLimit) direction {
-		return direction{
-			sign:      sign,
-			windowMs:  1000 * optional.Or(r.StabilizationWindowSeconds, windowSeconds),
-			tolerance: optional.Or(r.Tolerance, h.Tolerance),
-			limits:    optional.Or(r.Policies, limits),
-			choice:    optional.Or(r.SelectPolicy, "Max"),
+	withDefaults := func(sign int, r ScalingRules, windowSeconds float64, limits []RateLimit) directionRules {
+		return directionRules{
+			sign:         sign,
+			windowMs:     1000 * optional.Or(r.StabilizationWindowSeconds, windowSeconds),
+			tolerance:    optional.Or(r.Tolerance, h.Tolerance),
+			limits:       optional.Or(r.Policies, limits),
+			selectPolicy: optional.Or(r.SelectPolicy, "Max"),
 		}
 	}
 	b := optional.Or(h.Behavior, Behavior{})
-	h.up = fill(1, b.ScaleUp, 0, defaultUpLimits)
-	h.down = fill(-1, b.ScaleDown, h.DownscaleStabilizationSeconds, defaultDownLimits)
+	h.up = withDefaults(1, b.ScaleUp, 0, defaultUpLimits)
+	h.down = withDefaults(-1, b.ScaleDown, h.DownscaleStabilizationSeconds, defaultDownLimits)
 	return h, nil
 }
 
 // FirstMs implements [Policy].
-func (h *hpa) FirstMs() float64 { return min(h.syncMs, h.pollMs) }
+func (h *hpaPolicy) FirstMs() float64 { return min(h.nextSyncMs, h.nextPollMs) }
 
 // Tick implements [Policy].
-func (h *hpa) Tick(s *Snapshot, targets []int) float64 {
+func (h *hpaPolicy) Tick(s *Snapshot, targets []int) float64 {
 	p := &s.Pools[0]
-	if s.AtMs >= h.syncMs {
+	if s.AtMs >= h.nextSyncMs {
 		targets[0] = h.sync(s.AtMs, p, targets[0])
-		h.syncMs = s.AtMs + float64(1000*h.SyncPeriodSeconds)
+		h.nextSyncMs = s.AtMs + float64(1000*h.SyncPeriodSeconds)
 	}
-	if s.AtMs >= h.pollMs {
+	if s.AtMs >= h.nextPollMs {
 		targets[0] = h.poll(s.AtMs, p, targets[0])
-		h.pollMs = s.AtMs + float64(1000*h.PollingInterval)
+		h.nextPollMs = s.AtMs + float64(1000*h.PollingInterval)
 	}
 	return h.FirstMs()
 }
 
 // poll follows KEDA's RequestScale for a pool with min 0. An active trigger wakes an empty pool, and a cooldown period
 // without one empties the pool.
-func (h *hpa) poll(nowMs float64, p *Pool, size int) int {
+func (h *hpaPolicy) poll(nowMs float64, p *Pool, size int) int {
 	switch {
-	case slices.ContainsFunc(h.triggers(), func(t Trigger) bool { return h.value(&t, p) > t.ActivationThreshold }):
-		h.activeMs = nowMs
+	case slices.ContainsFunc(h.triggers(), func(t Trigger) bool { return h.metricValue(&t, p) > t.ActivationThreshold }):
+		h.lastActiveMs = nowMs
 		return max(size, 1)
-	case nowMs-h.activeMs >= 1000*h.CooldownPeriod:
+	case nowMs-h.lastActiveMs >= 1000*h.CooldownPeriod:
 		return 0
 	}
 	return size
@@ -111,28 +111,28 @@ func (h *hpa) poll(nowMs float64, p *Pool, size int) int {
 
 // sync follows the controller's reconcileAutoscaler, and returns the new size. The trigger that asks for the most
 // instances wins.
-func (h *hpa) sync(nowMs float64, p *Pool, size int) int {
-	if size == 0 && !math.IsInf(h.pollMs, 1) { // with min 0 KEDA polls, and the controller leaves an empty pool to it
+func (h *hpaPolicy) sync(nowMs float64, p *Pool, size int) int {
+	if size == 0 && !math.IsInf(h.nextPollMs, 1) { // with min 0 KEDA polls, and the controller leaves an empty pool to it
 		return 0
 	}
-	next := min(max(size, h.least), h.most)
+	next := min(max(size, h.minReplicas), h.maxReplicas)
 	if next == size { // otherwise the size was out of bounds, and is corrected without a look at the metrics
-		wanted := 0
+		desired := 0
 		for _, t := range h.triggers() {
-			wanted = max(wanted, h.replicas(&t, p, size))
+			desired = max(desired, h.desiredReplicas(&t, p, size))
 		}
-		next = min(max(h.normalize(nowMs, wanted, size), h.least), h.most)
+		next = min(max(h.normalize(nowMs, desired, size), h.minReplicas), h.maxReplicas)
 	}
-	h.changes = since(h.changes, nowMs-1000*maxPeriodSeconds)
+	h.changes = entriesAfter(h.changes, nowMs-1000*maxPeriodSeconds)
 	if next != size {
 		h.changes = append(h.changes, sizeAt{nowMs, next - size})
 	}
 	return next
 }
 
-// value is the result of the trigger's query: the sum over the ready instances, or for the type Value
+// metricValue is the result of the trigger's query: the sum over the ready instances, or for the type Value
 // their mean. Saturation is one series for the whole pool, under both types.
-func (h *hpa) value(t *Trigger, p *Pool) float64 {
+func (h *hpaPolicy) metricValue(t *Trigger, p *Pool) float64 {
 	l, ready := p.Load(), float64(max(p.Count(Ready), 1))
 	sum := float64(l.KVUsage * ready)
 	switch t.Metric {
@@ -143,7 +143,7 @@ func (h *hpa) value(t *Trigger, p *Pool) float64 {
 	case "running":
 		sum = float64(l.Running)
 	}
-	if t.ofReady() {
+	if t.usesReadyMean() {
 		return sum / ready
 	}
 	return sum
@@ -151,7 +151,7 @@ func (h *hpa) value(t *Trigger, p *Pool) float64 {
 
 // saturation follows Detector.Saturation of llm-d-router 1.0: the mean over the ready instances of how full the queue
 // or the KV cache is, whichever is fuller.
-func (h *hpa) saturation(p *Pool) float64 {
+func (h *hpaPolicy) saturation(p *Pool) float64 {
 	ready := p.Count(Ready)
 	if ready == 0 {
 		return 1
@@ -165,17 +165,17 @@ func (h *hpa) saturation(p *Pool) float64 {
 	return sum / float64(ready)
 }
 
-// ofReady reports whether the threshold applies to the mean of the ready instances. Otherwise the metric's sum is
+// usesReadyMean reports whether the threshold applies to the mean of the ready instances. Otherwise the metric's sum is
 // divided among all instances, including those that are starting.
-func (t *Trigger) ofReady() bool { return optional.Or(t.MetricType, "") == "Value" }
+func (t *Trigger) usesReadyMean() bool { return optional.Or(t.MetricType, "") == "Value" }
 
-// replicas returns the size that a trigger asks for. It follows Kubernetes' GetExternalPerPodMetricReplicas, or for the
+// desiredReplicas returns the size that a trigger asks for. It follows Kubernetes' GetExternalPerPodMetricReplicas, or for the
 // type Value GetExternalMetricReplicas. Both count in whole thousandths, and keep the size while the ratio of the
 // metric to its threshold is within the tolerance of 1.
-func (h *hpa) replicas(t *Trigger, p *Pool, size int) int {
-	value, threshold := math.Floor(1000*h.value(t, p)), math.Floor(1000*t.Threshold)
+func (h *hpaPolicy) desiredReplicas(t *Trigger, p *Pool, size int) int {
+	value, threshold := math.Floor(1000*h.metricValue(t, p)), math.Floor(1000*t.Threshold)
 	ratio, need := value/(threshold*float64(size)), value/threshold
-	if t.ofReady() {
+	if t.usesReadyMean() {
 		ratio, need = need, need*float64(p.Count(Ready))
 	}
 	if 1-h.down.tolerance <= ratio && ratio <= 1+h.up.tolerance {
@@ -186,44 +186,44 @@ func (h *hpa) replicas(t *Trigger, p *Pool, size int) int {
 
 // normalize applies the stabilization windows and the rate limits to a recommendation. With a behavior, the pool grows
 // only to the lowest recommendation of the scale-up window, and shrinks only to the highest of the scale-down window.
-func (h *hpa) normalize(nowMs float64, wanted, size int) int {
-	lowest, highest := wanted, wanted
-	for _, r := range since(h.recommended, nowMs-h.up.windowMs) {
+func (h *hpaPolicy) normalize(nowMs float64, desired, size int) int {
+	lowest, highest := desired, desired
+	for _, r := range entriesAfter(h.recommendations, nowMs-h.up.windowMs) {
 		lowest = min(lowest, r.n)
 	}
-	for _, r := range since(h.recommended, nowMs-h.down.windowMs) {
+	for _, r := range entriesAfter(h.recommendations, nowMs-h.down.windowMs) {
 		highest = max(highest, r.n)
 	}
-	h.recommended = append(since(h.recommended, nowMs-max(h.up.windowMs, h.down.windowMs)), sizeAt{nowMs, wanted})
+	h.recommendations = append(entriesAfter(h.recommendations, nowMs-max(h.up.windowMs, h.down.windowMs)), sizeAt{nowMs, desired})
 	switch {
 	case h.Behavior == nil: // normalizeDesiredReplicas: the highest recent recommendation, but at most a doubling, or 4
 		return min(highest, max(2*size, 4))
 	case lowest > size:
-		return min(lowest, size+h.allowed(&h.up, nowMs, size))
+		return min(lowest, size+h.maxStep(&h.up, nowMs, size))
 	case highest < size:
-		return max(highest, size-h.allowed(&h.down, nowMs, size))
+		return max(highest, size-h.maxStep(&h.down, nowMs, size))
 	}
 	return size
 }
 
-// allowed returns by how many instances the rate limits let the pool move in a direction. Each limit
+// maxStep returns by how many instances the rate limits let the pool move in a direction. Each limit
 // counts from the size at the start of its period.
-func (h *hpa) allowed(d *direction, nowMs float64, size int) int {
+func (h *hpaPolicy) maxStep(d *directionRules, nowMs float64, size int) int {
 	var steps []int
-	for _, l := range d.limits {
-		start := size
-		for _, c := range since(h.changes, nowMs-float64(1000*l.PeriodSeconds)) {
-			start -= c.n
+	for _, limit := range d.limits {
+		startSize := size
+		for _, c := range entriesAfter(h.changes, nowMs-float64(1000*limit.PeriodSeconds)) {
+			startSize -= c.n
 		}
-		bound := start + d.sign*l.Value
-		if scaled := float64(start) * (1 + float64(d.sign*l.Value)/100); l.Type == "Percent" && d.sign > 0 {
+		bound := startSize + d.sign*limit.Value
+		if scaled := float64(startSize) * (1 + float64(d.sign*limit.Value)/100); limit.Type == "Percent" && d.sign > 0 {
 			bound = int(math.Ceil(scaled))
-		} else if l.Type == "Percent" {
+		} else if limit.Type == "Percent" {
 			bound = int(scaled)
 		}
 		steps = append(steps, max(d.sign*(bound-size), 0))
 	}
-	switch d.choice {
+	switch d.selectPolicy {
 	case "Disabled":
 		return 0
 	case "Min":
@@ -232,8 +232,8 @@ func (h *hpa) allowed(d *direction, nowMs float64, size int) int {
 	return slices.Max(steps)
 }
 
-// since returns the entries after a time.
-func since(list []sizeAt, ms float64) []sizeAt {
+// entriesAfter returns the entries after a time.
+func entriesAfter(list []sizeAt, ms float64) []sizeAt {
 	for len(list) > 0 && list[0].atMs <= ms {
 		list = list[1:]
 	}

@@ -107,8 +107,8 @@ func (t *Trigger) validate() error {
 	default:
 		p.Check(t.Threshold >= 0.001 && t.Threshold <= 1e12, "threshold", t.Threshold, "from 0.001 to 1e12 requests")
 	}
-	kind := optional.Or(t.MetricType, "AverageValue")
-	p.Check(kind == "AverageValue" || kind == "Value", "metric_type", kind, "AverageValue or Value")
+	metricType := optional.Or(t.MetricType, "AverageValue")
+	p.Check(metricType == "AverageValue" || metricType == "Value", "metric_type", metricType, "AverageValue or Value")
 	p.Check(t.ActivationThreshold >= 0 && t.ActivationThreshold <= 1e12, "activation_threshold", t.ActivationThreshold, "from 0 to 1e12")
 	return p.Err()
 }
@@ -117,22 +117,22 @@ func (r *ScalingRules) validate() error {
 	var p setting.Problems
 	checkSeconds(&p, "stabilization_window_seconds", optional.Or(r.StabilizationWindowSeconds, 0), 0, maxWindowSeconds)
 	checkTolerance(&p, optional.Or(r.Tolerance, 0))
-	choice := optional.Or(r.SelectPolicy, "Max")
-	p.Check(choice == "Max" || choice == "Min" || choice == "Disabled", "select_policy", choice, "Max, Min or Disabled")
+	selectPolicy := optional.Or(r.SelectPolicy, "Max")
+	p.Check(selectPolicy == "Max" || selectPolicy == "Min" || selectPolicy == "Disabled", "select_policy", selectPolicy, "Max, Min or Disabled")
 	p.Check(r.Policies == nil || len(*r.Policies) > 0, "policies", "[]", "a list of at least one rate limit")
 	for i, l := range optional.Or(r.Policies, nil) {
-		at := fmt.Sprintf("policies.%d.", i)
-		p.Check(l.Type == "Pods" || l.Type == "Percent", at+"type", l.Type, "Pods or Percent")
-		p.Check(l.Value > 0 && l.Value <= 1e9, at+"value", l.Value, "from 1 to 1,000,000,000")
-		checkSeconds(&p, at+"period_seconds", float64(l.PeriodSeconds), 1, maxPeriodSeconds)
+		keyPrefix := fmt.Sprintf("policies.%d.", i)
+		p.Check(l.Type == "Pods" || l.Type == "Percent", keyPrefix+"type", l.Type, "Pods or Percent")
+		p.Check(l.Value > 0 && l.Value <= 1e9, keyPrefix+"value", l.Value, "from 1 to 1,000,000,000")
+		checkSeconds(&p, keyPrefix+"period_seconds", float64(l.PeriodSeconds), 1, maxPeriodSeconds)
 	}
 	return p.Err()
 }
 
-func checkSeconds(p *setting.Problems, field string, seconds, least, most float64) {
-	p.Check(seconds >= least && seconds <= most, field, seconds, fmt.Sprintf("from %v to %s seconds", least, human.Count(most)))
+func checkSeconds(p *setting.Problems, field string, seconds, minSeconds, maxSeconds float64) {
+	p.Check(seconds >= minSeconds && seconds <= maxSeconds, field, seconds, fmt.Sprintf("from %v to %s seconds", minSeconds, human.Count(maxSeconds)))
 }
 
-func checkTolerance(p *setting.Problems, share float64) {
-	p.Check(share >= 0 && share <= 1e6, "tolerance", share, "a ratio from 0 to 1,000,000, such as 0.1")
+func checkTolerance(p *setting.Problems, tolerance float64) {
+	p.Check(tolerance >= 0 && tolerance <= 1e6, "tolerance", tolerance, "a ratio from 0 to 1,000,000, such as 0.1")
 }

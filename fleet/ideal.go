@@ -23,43 +23,43 @@ type Attainment struct {
 	SLA      *metrics.SLA
 	WindowMs float64
 	Overflow bool // a request arrived after the last window
-	windows  []tallies
+	windows  []countsByClass
 	queues   metrics.Queues // the waits of each window, which show an overload
 }
 
-// tally counts requests, and those of them that met the SLA.
-type tally struct{ requests, good int64 }
+// sloCounts counts requests, and those of them that met the SLA.
+type sloCounts struct{ requests, good int64 }
 
-// share returns good ÷ requests, or nil without requests.
-func (t tally) share() *float64 {
-	if t.requests == 0 {
+// attainment returns good ÷ requests, or nil without requests.
+func (c sloCounts) attainment() *float64 {
+	if c.requests == 0 {
 		return nil
 	}
-	return new(float64(t.good) / float64(t.requests))
+	return new(float64(c.good) / float64(c.requests))
 }
 
-// tallies holds a tally for each class of requests. The key "" stands for the requests without a class.
-type tallies map[string]tally
+// countsByClass holds a tally for each class of requests. The key "" stands for the requests without a class.
+type countsByClass map[string]sloCounts
 
-// ofTasks is the key under which whole tasks are tallied, if the SLA has targets for them. No class has this name.
-const ofTasks = "\x00tasks"
+// tasksKey is the key under which whole tasks are tallied, if the SLA has targets for them. No class has this name.
+const tasksKey = "\x00tasks"
 
-func (ts tallies) add(class string, t tally) {
-	ts[class] = tally{ts[class].requests + t.requests, ts[class].good + t.good}
+func (c countsByClass) add(class string, t sloCounts) {
+	c[class] = sloCounts{c[class].requests + t.requests, c[class].good + t.good}
 }
 
-// lowest returns the number of requests in all classes, and the lowest attainment of any class or of the tasks. The
+// worstAttainment returns the number of requests in all classes, and the lowest attainment of any class or of the tasks. The
 // share is nil without requests.
-func (ts tallies) lowest() (requests int64, share *float64) {
-	for class, t := range ts {
-		if class != ofTasks {
+func (c countsByClass) worstAttainment() (requests int64, attainment *float64) {
+	for class, t := range c {
+		if class != tasksKey {
 			requests += t.requests
 		}
-		if share == nil || *t.share() < *share {
-			share = t.share()
+		if attainment == nil || *t.attainment() < *attainment {
+			attainment = t.attainment()
 		}
 	}
-	return requests, share
+	return requests, attainment
 }
 
 // Row counts an ended request. An incomplete or clipped request misses the SLA, but a request cut short by the
@@ -67,7 +67,7 @@ func (ts tallies) lowest() (requests int64, share *float64) {
 func (a *Attainment) Row(r *metrics.Row) {
 	a.Overflow = a.Overflow || r.ArrivalMs/a.WindowMs >= MaxWindows
 	if r.Reason != metrics.TimeCap {
-		a.count(r.Class, r.ArrivalMs, r.Status == metrics.Completed && r.Reason != metrics.ContextClipped && a.SLA.Good(r))
+		a.addOutcome(r.Class, r.ArrivalMs, r.Status == metrics.Completed && r.Reason != metrics.ContextClipped && a.SLA.Good(r))
 	}
 	if !a.Overflow {
 		a.queues.Add(int(r.ArrivalMs/a.WindowMs), r, a.SLA)
@@ -78,32 +78,32 @@ func (a *Attainment) Row(r *metrics.Row) {
 // are judged like a class of their own, so good requests cannot make up for them.
 func (a *Attainment) Task(startMs float64, good bool) {
 	a.Overflow = a.Overflow || startMs/a.WindowMs >= MaxWindows
-	a.count(ofTasks, startMs, good)
+	a.addOutcome(tasksKey, startMs, good)
 }
 
-// count adds one request or task to the window that holds atMs.
-func (a *Attainment) count(class string, atMs float64, good bool) {
+// addOutcome adds one request or task to the window that holds atMs.
+func (a *Attainment) addOutcome(class string, atMs float64, good bool) {
 	if a.Overflow {
 		return
 	}
 	i := int(atMs / a.WindowMs)
 	for len(a.windows) <= i {
-		a.windows = append(a.windows, tallies{})
+		a.windows = append(a.windows, countsByClass{})
 	}
-	one := tally{requests: 1}
+	outcome := sloCounts{requests: 1}
 	if good {
-		one.good = 1
+		outcome.good = 1
 	}
-	a.windows[i].add(class, one)
+	a.windows[i].add(class, outcome)
 }
 
-// misses reports whether a window of a run misses the SLO, because its worst class is below s.Attain or because it has
+// missesSLO reports whether a window of a run misses the SLO, because its worst class is below s.Attain or because it has
 // a standing queue. A queue does not count against a batch job, whose requests are meant to wait.
-func (s *Study) misses(a *Attainment, window int) bool {
+func (s *Study) missesSLO(a *Attainment, window int) bool {
 	if window >= len(a.windows) {
 		return false
 	}
-	_, lowest := a.windows[window].lowest()
+	_, lowest := a.windows[window].worstAttainment()
 	isJob := s.Configured != nil && s.Configured.Load.IsJob()
 	facts := judge.Facts{Overloaded: !isJob && a.queues.Stands(window), Lowest: *cmp.Or(lowest, new(math.NaN()))}
 	return facts.Judge(s.Attain).Misses()
@@ -159,13 +159,13 @@ type ClassShare struct {
 	Within   *float64 `json:"within_sla"`
 }
 
-// shares lists the classes, or returns nil if no request has one.
-func (ts tallies) shares() (list []ClassShare) {
-	if _, unnamed := ts[""]; unnamed && len(ts) == 1 {
+// classShares lists the classes, or returns nil if no request has one.
+func (c countsByClass) classShares() (list []ClassShare) {
+	if _, unnamed := c[""]; unnamed && len(c) == 1 {
 		return nil
 	}
-	for _, name := range slices.Sorted(maps.Keys(ts)) {
-		list = append(list, ClassShare{name, ts[name].requests, ts[name].share()})
+	for _, name := range slices.Sorted(maps.Keys(c)) {
+		list = append(list, ClassShare{name, c[name].requests, c[name].attainment()})
 	}
 	return list
 }
@@ -183,62 +183,62 @@ type Window struct {
 
 // Ideal takes, for each window, the smallest size whose trial met the SLA there.
 func (s *Study) Ideal() *Ideal {
-	d := &Ideal{
+	ideal := &Ideal{
 		USDPerGPUHour: s.Pool.USDPerGPUHour, WindowMs: s.Actual.WindowMs, Attain: s.Attain,
 		Largest: s.Trials[len(s.Trials)-1].Instances, Windows: []Window{},
 		Note: `"needed" is the fewest instances that met the SLO in that window without autoscaling. It is an estimate, because a small fleet may still have a backlog from earlier windows.`,
 	}
-	all := tallies{}
-	for i, t := range s.Actual.windows {
-		w := Window{StartMs: float64(float64(i) * d.WindowMs), Missed: s.misses(&s.Actual, i)}
-		w.Requests, w.Within = t.lowest()
+	totals := countsByClass{}
+	for i, windowCounts := range s.Actual.windows {
+		w := Window{StartMs: float64(float64(i) * ideal.WindowMs), Missed: s.missesSLO(&s.Actual, i)}
+		w.Requests, w.Within = windowCounts.worstAttainment()
 		// The last window ends with the run, but lasts at least 1 ms.
-		endMs := min(w.StartMs+d.WindowMs, max(s.EndMs, w.StartMs+1))
-		ready := s.Sizes.InstanceMs(func(p metrics.PoolSize) int { return p.Ready }, w.StartMs, endMs)
-		w.Had = math.Round(ready/(endMs-w.StartMs)*1e6) / 1e6
-		trial, met := s.needed(i)
+		endMs := min(w.StartMs+ideal.WindowMs, max(s.EndMs, w.StartMs+1))
+		readyMs := s.Sizes.InstanceMs(func(p metrics.PoolSize) int { return p.Ready }, w.StartMs, endMs)
+		w.Had = math.Round(readyMs/(endMs-w.StartMs)*1e6) / 1e6
+		trial, met := s.smallestPassingTrial(i)
 		size := trial.Instances
 		if met {
 			w.Needed = &size
 		} else {
-			d.Unmet++
+			ideal.Unmet++
 		}
 		w.TooFew = w.Requests > 0 && w.Had < float64(size)
 		if w.TooFew {
-			d.Below++
+			ideal.Below++
 		}
 		// The needed fleet is paid only until its own trial ended. The configured run may have taken longer, to work
 		// off a backlog.
-		neededMs := min(d.WindowMs, max(cmp.Or(trial.EndMs, s.EndMs)-w.StartMs, 1))
-		d.NeededGPUHours += s.Pool.gpuHours(float64(size) * neededMs)
-		d.HadGPUHours += s.Pool.gpuHours(s.Sizes.InstanceMs(metrics.PoolSize.Paid, w.StartMs, endMs))
-		d.Windows = append(d.Windows, w)
-		for class, one := range t {
-			all.add(class, one)
+		neededMs := min(ideal.WindowMs, max(cmp.Or(trial.EndMs, s.EndMs)-w.StartMs, 1))
+		ideal.NeededGPUHours += s.Pool.gpuHours(float64(size) * neededMs)
+		ideal.HadGPUHours += s.Pool.gpuHours(s.Sizes.InstanceMs(metrics.PoolSize.Paid, w.StartMs, endMs))
+		ideal.Windows = append(ideal.Windows, w)
+		for class, counts := range windowCounts {
+			totals.add(class, counts)
 		}
 	}
-	_, d.Within = all.lowest()
-	delete(all, ofTasks)
-	d.Classes = all.shares()
-	if d.Unmet > 0 {
-		d.Findings.Add("no_size", "No size met the SLO in %s, for which the total assumes %s: try larger sizes with --instances, or another layout.",
-			human.Plural(d.Unmet, "window"), human.Plural(d.Largest, "instance"))
+	_, ideal.Within = totals.worstAttainment()
+	delete(totals, tasksKey)
+	ideal.Classes = totals.classShares()
+	if ideal.Unmet > 0 {
+		ideal.Findings.Add("no_size", "No size met the SLO in %s, for which the total assumes %s: try larger sizes with --instances, or another layout.",
+			human.Plural(ideal.Unmet, "window"), human.Plural(ideal.Largest, "instance"))
 	}
 	if c := s.Configured; c != nil {
-		d.System = c.System
-		d.Load = c.Load
-		d.Findings.Join(c.Findings...)
-		d.Configured = new(*c)
-		d.Configured.Findings = d.Findings
-		d.NotRead = c.NotRead
+		ideal.System = c.System
+		ideal.Load = c.Load
+		ideal.Findings.Join(c.Findings...)
+		ideal.Configured = new(*c)
+		ideal.Configured.Findings = ideal.Findings
+		ideal.NotRead = c.NotRead
 	}
-	return d
+	return ideal
 }
 
-// needed returns the smallest trial that met the SLA in a window, or else the largest.
-func (s *Study) needed(window int) (t *Trial, met bool) {
+// smallestPassingTrial returns the smallest trial that met the SLA in a window, or else the largest.
+func (s *Study) smallestPassingTrial(window int) (t *Trial, met bool) {
 	for i := range s.Trials {
-		if t := &s.Trials[i]; !s.misses(&t.Attainment, window) {
+		if t := &s.Trials[i]; !s.missesSLO(&t.Attainment, window) {
 			return t, true
 		}
 	}

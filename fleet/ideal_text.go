@@ -31,18 +31,18 @@ func (d *Ideal) CSV() []byte {
 }
 
 // String formats the result as a table.
-func (d *Ideal) String() string { return d.text(metrics.TableWidth) }
+func (d *Ideal) String() string { return d.render(metrics.TableWidth) }
 
 // WriteText prints the table.
 func (d *Ideal) WriteText(w io.Writer) error {
-	_, err := io.WriteString(w, d.text(screen.Within(w, metrics.TableWidth)))
+	_, err := io.WriteString(w, d.render(screen.Within(w, metrics.TableWidth)))
 	return err
 }
 
 const legend = ` "had" is your fleet's average of ready instances. Equal windows share a row with their lowest attainment, ` +
 	`and the last window counts only until the run ends. To compare other sizes or autoscaler settings, use "reprise sweep".`
 
-func (d *Ideal) text(width int) string {
+func (d *Ideal) render(width int) string {
 	var b strings.Builder
 	paragraph := func(lines []string) {
 		if len(lines) > 0 {
@@ -50,7 +50,7 @@ func (d *Ideal) text(width int) string {
 		}
 	}
 	paragraph(d.Findings.Opening(width))
-	head := human.Wrap(d.balance(), width)
+	head := human.Wrap(d.headline(), width)
 	head = append(head, human.Hang("your fleet  ", d.System, width)...)
 	if d.Load != nil {
 		head = append(head, human.Hang("load        ", d.Load.String(), width)...)
@@ -73,7 +73,7 @@ func (d *Ideal) classLines(width int) []string {
 	}
 	lines := []string{"Each attainment is that of the worst class. Over all windows:"}
 	for _, c := range d.Classes {
-		line := fmt.Sprintf("%s: %s of %s", metrics.ClassName(c.Name), percent(c.Within), human.Plural(c.Requests, "request"))
+		line := fmt.Sprintf("%s: %s of %s", metrics.ClassName(c.Name), formatAttainment(c.Within), human.Plural(c.Requests, "request"))
 		lines = append(lines, human.Hang("  ", line, width)...)
 	}
 	return lines
@@ -91,10 +91,10 @@ func (d *Ideal) windowLines(width int) []string {
 				worst = within
 			}
 		}
-		t.Add(d.clock(rest[0].StartMs), d.clock(rest[n-1].StartMs+d.WindowMs), cells.needed, cells.had, percent(worst), cells.remark)
+		t.Add(d.formatClock(rest[0].StartMs), d.formatClock(rest[n-1].StartMs+d.WindowMs), cells.needed, cells.had, formatAttainment(worst), cells.remark)
 		rest = rest[n:]
 	}
-	overall := fmt.Sprintf("Over all windows, SLO attainment is %s; the target is %.6g %%.", percent(d.Within), 100*d.Attain)
+	overall := fmt.Sprintf("Over all windows, SLO attainment is %s; the target is %.6g %%.", formatAttainment(d.Within), 100*d.Attain)
 	return append(t.Lines(width), human.Wrap(overall, width)...)
 }
 
@@ -117,40 +117,40 @@ func (d *Ideal) cells(w *Window) windowCells {
 	return c
 }
 
-// balance returns the opening sentences: whether the run met the SLO, and its GPU time against the needed one.
-func (d *Ideal) balance() string {
+// headline returns the opening sentences: whether the run met the SLO, and its GPU time against the needed one.
+func (d *Ideal) headline() string {
 	if d.NeededGPUHours == 0 {
 		return ""
 	}
-	missed := len(lists.Filter(d.Windows, func(w Window) bool { return w.Missed }))
+	numMissed := len(lists.Filter(d.Windows, func(w Window) bool { return w.Missed }))
 	reason := ""
 	if d.Configured != nil {
 		reason = human.Sentence(judge.Of(d.Configured).Judge(d.Attain).Reason())
 	}
-	if reason != "" && missed == 0 {
+	if reason != "" && numMissed == 0 {
 		return reason + " No single window shows that, so the sizes below may be too small."
 	}
-	text := "It used " + human.Number(d.HadGPUHours) + " GPU-hours, "
+	usage := "It used " + human.Number(d.HadGPUHours) + " GPU-hours, "
 	needed := human.Number(d.NeededGPUHours)
 	switch excess := math.Round(100 * (d.HadGPUHours/d.NeededGPUHours - 1)); {
 	case d.Unmet > 0:
-		text += "and the traffic needed at least " + needed + "."
+		usage += "and the traffic needed at least " + needed + "."
 	case excess > 0:
-		text += fmt.Sprintf("%.0f %% more than the %s that the traffic needed.", excess, needed)
+		usage += fmt.Sprintf("%.0f %% more than the %s that the traffic needed.", excess, needed)
 	case excess < 0:
-		text += fmt.Sprintf("%.0f %% less than the %s that the traffic needed.", -excess, needed)
+		usage += fmt.Sprintf("%.0f %% less than the %s that the traffic needed.", -excess, needed)
 	default:
-		text += "which is what the traffic needed."
+		usage += "which is what the traffic needed."
 	}
 	verdict := "Your fleet met the SLO in every window."
-	if missed > 0 {
-		verdict = fmt.Sprintf("Your fleet missed the SLO in %s of %s.", human.Count(float64(missed)), human.Counted(len(d.Windows), "window"))
+	if numMissed > 0 {
+		verdict = fmt.Sprintf("Your fleet missed the SLO in %s of %s.", human.Count(float64(numMissed)), human.Counted(len(d.Windows), "window"))
 	}
-	return human.Join(" ", reason, verdict, text)
+	return human.Join(" ", reason, verdict, usage)
 }
 
-// clock formats the time since the start as hh:mm, with seconds if the window length needs them.
-func (d *Ideal) clock(atMs float64) string {
+// formatClock formats the time since the start as hh:mm, with seconds if the window length needs them.
+func (d *Ideal) formatClock(atMs float64) string {
 	ms := int64(atMs)
 	text := fmt.Sprintf("%02d:%02d", ms/hourMs, ms/60_000%60)
 	if math.Mod(d.WindowMs, 60_000) != 0 {
@@ -162,6 +162,6 @@ func (d *Ideal) clock(atMs float64) string {
 	return text
 }
 
-func percent(share *float64) string {
-	return human.Attainment(optional.Or(share, math.NaN()))
+func formatAttainment(attainment *float64) string {
+	return human.Attainment(optional.Or(attainment, math.NaN()))
 }

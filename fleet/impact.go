@@ -7,21 +7,21 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// impactMs is the time before and after a fault in which TTFT is compared.
-const impactMs = 60_000
+// impactWindowMs is the time before and after a fault in which TTFT is compared.
+const impactWindowMs = 60_000
 
 // Impact summarizes the effect of faults from a run's orders and requests.
 type Impact struct {
-	faults        metrics.Faults
-	plannedMs     []float64 // the times of the faults, ascending
-	before, after []float64 // the TTFTs of the requests just before and just after a fault
+	faults                  metrics.Faults
+	faultTimesMs            []float64 // the times of the faults, ascending
+	ttftsBefore, ttftsAfter []float64 // the TTFTs of the requests just before and just after a fault
 }
 
 // NewImpact returns an Impact for faults sorted by time.
 func NewImpact(plan []Fault) *Impact {
 	m := &Impact{}
 	for _, f := range plan {
-		m.plannedMs = append(m.plannedMs, *f.AtMs)
+		m.faultTimesMs = append(m.faultTimesMs, *f.AtMs)
 	}
 	return m
 }
@@ -51,29 +51,29 @@ func (m *Impact) Row(r *metrics.Row) {
 	if r.Reason == metrics.InstanceLost {
 		m.faults.Failed++
 	}
-	// Find the first fault that is at most impactMs before the request's arrival, or later. The request counts as after
+	// Find the first fault that is at most impactWindowMs before the request's arrival, or later. The request counts as after
 	// the fault if the fault came before its first token. Otherwise it counts as before the fault, if the fault came
-	// within impactMs of its arrival.
-	next, _ := slices.BinarySearch(m.plannedMs, r.ArrivalMs-impactMs)
+	// within impactWindowMs of its arrival.
+	next, _ := slices.BinarySearch(m.faultTimesMs, r.ArrivalMs-impactWindowMs)
 	switch {
-	case next == len(m.plannedMs) || math.IsNaN(r.FirstMs):
-	case m.plannedMs[next] < r.FirstMs:
-		m.after = append(m.after, r.TTFTMs())
-	case m.plannedMs[next] <= r.ArrivalMs+impactMs:
-		m.before = append(m.before, r.TTFTMs())
+	case next == len(m.faultTimesMs) || math.IsNaN(r.FirstMs):
+	case m.faultTimesMs[next] < r.FirstMs:
+		m.ttftsAfter = append(m.ttftsAfter, r.TTFTMs())
+	case m.faultTimesMs[next] <= r.ArrivalMs+impactWindowMs:
+		m.ttftsBefore = append(m.ttftsBefore, r.TTFTMs())
 	}
 }
 
 // Close returns the impact, or nil for a run without faults. late is the number of faults scheduled
 // after the run's end.
-func (m *Impact) Close(late int) *metrics.Faults {
+func (m *Impact) Close(numLate int) *metrics.Faults {
 	f := m.faults
-	f.Missed += late
+	f.Missed += numLate
 	if f == (metrics.Faults{}) {
 		return nil
 	}
 	if f.Crashes+f.Hangs+f.Slowdowns+f.Restarts > 0 {
-		f.P99TTFTBeforeMs, f.P99TTFTAfterMs = p99(m.before), p99(m.after)
+		f.P99TTFTBeforeMs, f.P99TTFTAfterMs = p99(m.ttftsBefore), p99(m.ttftsAfter)
 	}
 	return &f
 }

@@ -49,8 +49,8 @@ const OrderHeader = "time_ms,bucket,pool,instance,order,cause,ready,starting,dra
 func (o *Order) AppendCSV(b []byte, pools []PoolInfo) []byte {
 	p := &pools[o.Pool]
 	b = strconv.AppendFloat(b, o.AtMs, 'f', -1, 64)
-	for _, word := range []string{p.Bucket, string(p.Job), strconv.Itoa(int(o.Instance)), string(o.Kind), o.Cause} {
-		b = append(append(b, ','), word...)
+	for _, cell := range []string{p.Bucket, string(p.Job), strconv.Itoa(int(o.Instance)), string(o.Kind), o.Cause} {
+		b = append(append(b, ','), cell...)
 	}
 	factor := math.NaN()
 	if o.Kind == Slow {

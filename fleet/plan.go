@@ -19,25 +19,25 @@ import (
 // time. It drops faults of 0 ms. An invalid item gives a [setting.Error] under its index; an
 // invalid row gives an error with file and line.
 func Plan(list []Fault, pools []PoolInfo) ([]Fault, error) {
-	p := planner{pools: pools}
+	p := faultPlanner{pools: pools}
 	for i, f := range list {
 		report := func(err error) { p.problems.Under(strconv.Itoa(i), err) }
 		switch {
 		case f.Path == "":
-			p.add(planned{Fault: f, name: fmt.Sprintf("faults[%d]", i), report: report})
+			p.add(plannedFault{Fault: f, source: fmt.Sprintf("faults[%d]", i), reportError: report})
 		case f != Fault{Path: f.Path}:
 			conflict := usererr.Conflict(usererr.This, "other keys in the same item").Because("the file describes its faults in full").
 				Remedy("Remove the other keys, or move them to an item of their own.")
 			report(invalid.Setting("path", f.Path, conflict))
 		default:
-			err := p.read(f.Path)
+			err := p.readFile(f.Path)
 			if err != nil && setting.All(err) == nil {
 				return nil, err
 			}
 			report(err)
 		}
 	}
-	slices.SortStableFunc(p.faults, func(a, b planned) int { return cmp.Compare(*a.AtMs, *b.AtMs) })
+	slices.SortStableFunc(p.faults, func(a, b plannedFault) int { return cmp.Compare(*a.AtMs, *b.AtMs) })
 	if p.err() == nil {
 		p.checkInstances()
 	}
@@ -48,36 +48,36 @@ func Plan(list []Fault, pools []PoolInfo) ([]Fault, error) {
 	return faults, p.err()
 }
 
-// planner collects the faults of a [Plan] with all their problems. A problem with an item of the configuration goes to
+// faultPlanner collects the faults of a [Plan] with all their problems. A problem with an item of the configuration goes to
 // the field problems, and a problem with a row of a file stays in that file's table.
-type planner struct {
+type faultPlanner struct {
 	pools    []PoolInfo
-	faults   []planned
+	faults   []plannedFault
 	problems setting.Problems
 	tables   []*table.Table
 }
 
-// planned is a fault with its source location.
-type planned struct {
+// plannedFault is a fault with its source location.
+type plannedFault struct {
 	Fault
-	pool   int
-	name   string
-	report func(error) // files a problem under the fault's item or row; nil is no problem
+	pool        int
+	source      string
+	reportError func(error) // files a problem under the fault's item or row; nil is no problem
 }
 
-func (p *planner) err() error {
-	var inFiles error
+func (p *faultPlanner) err() error {
+	var fileErrs error
 	for _, t := range p.tables {
-		inFiles = errors.Join(inFiles, t.Err())
+		fileErrs = errors.Join(fileErrs, t.Err())
 	}
-	return cmp.Or(p.problems.Err(), inFiles)
+	return cmp.Or(p.problems.Err(), fileErrs)
 }
 
-func (p *planner) add(f planned) {
+func (p *faultPlanner) add(f plannedFault) {
 	var err error
 	f.pool, err = f.Locate(p.pools)
 	if err != nil {
-		f.report(err)
+		f.reportError(err)
 	} else if f.LengthMs() > 0 {
 		p.faults = append(p.faults, f)
 	}
@@ -85,8 +85,8 @@ func (p *planner) add(f planned) {
 
 var faultColumns = []string{"at_ms", "time_ms", "kind", "bucket", "pool", "instance", "for_ms", "duration_ms", "factor", "on_crash", "detect_ms", "every_ms"}
 
-// read adds the faults of a CSV file.
-func (p *planner) read(path string) error {
+// readFile adds the faults of a CSV file.
+func (p *faultPlanner) readFile(path string) error {
 	const columns = "at_ms, kind and instance"
 	t, err := readTable(path, columns)
 	if err != nil {
@@ -102,33 +102,33 @@ func (p *planner) read(path string) error {
 		}
 	}
 	p.tables = append(p.tables, t)
-	at, length := columnOf(t, "at_ms", "time_ms"), columnOf(t, "for_ms", "duration_ms")
+	timeColumn, durationColumn := columnOf(t, "at_ms", "time_ms"), columnOf(t, "for_ms", "duration_ms")
 	for r := range t.Rows() {
-		number := func(column string) *float64 {
+		optionalNumber := func(column string) *float64 {
 			if r.Word(column) == "" {
 				return nil
 			}
 			return new(r.Number(column))
 		}
 		f := Fault{
-			AtMs: new(r.Number(at)), Kind: OrderKind(strings.ToLower(r.Text("kind"))), Bucket: r.Word("bucket"), Pool: r.Word("pool"),
-			ForMs: number(length), Factor: number("factor"), OnCrash: strings.ToLower(r.Word("on_crash")),
-			DetectMs: number("detect_ms"), EveryMs: number("every_ms"),
+			AtMs: new(r.Number(timeColumn)), Kind: OrderKind(strings.ToLower(r.Text("kind"))), Bucket: r.Word("bucket"), Pool: r.Word("pool"),
+			ForMs: optionalNumber(durationColumn), Factor: optionalNumber("factor"), OnCrash: strings.ToLower(r.Word("on_crash")),
+			DetectMs: optionalNumber("detect_ms"), EveryMs: optionalNumber("every_ms"),
 		}
 		if r.Word("instance") != "" {
 			f.Instance = new(r.Int("instance"))
 		}
 		row := *r
-		p.add(planned{Fault: f, name: fmt.Sprintf("%s:%d", path, r.Line()), report: func(err error) { failRow(&row, err) }})
+		p.add(plannedFault{Fault: f, source: fmt.Sprintf("%s:%d", path, r.Line()), reportError: func(err error) { failRow(&row, err) }})
 	}
 	return nil
 }
 
 // checkInstances refuses faults of instances that cannot exist at their time, and faults
 // that overlap on one instance. Each restart may add an id to its pool.
-func (p *planner) checkInstances() {
+func (p *faultPlanner) checkInstances() {
 	restarts := make([]int, len(p.pools))
-	last := map[[2]int]*planned{} // the latest fault, by pool and instance
+	lastFault := map[[2]int]*plannedFault{} // the latest fault, by pool and instance
 	for i := range p.faults {
 		f := &p.faults[i]
 		pool := &p.pools[f.pool]
@@ -136,28 +136,28 @@ func (p *planner) checkInstances() {
 			restarts[f.pool] += pool.Initial
 			continue
 		}
-		var wrong setting.Problems
-		ids, key := pool.Initial+restarts[f.pool], [2]int{f.pool, *f.Instance}
-		wrong.Check(pool.Scaled || *f.Instance < ids, "instance", *f.Instance,
-			fmt.Sprintf("an instance that exists at %s ms (0 to %d)", plain(*f.AtMs), ids-1))
-		if before := last[key]; before != nil && *f.AtMs < *before.AtMs+before.LengthMs() {
+		var problems setting.Problems
+		numIDs, key := pool.Initial+restarts[f.pool], [2]int{f.pool, *f.Instance}
+		problems.Check(pool.Scaled || *f.Instance < numIDs, "instance", *f.Instance,
+			fmt.Sprintf("an instance that exists at %s ms (0 to %d)", formatValue(*f.AtMs), numIDs-1))
+		if prev := lastFault[key]; prev != nil && *f.AtMs < *prev.AtMs+prev.LengthMs() {
 			overlap := usererr.New("%s is %s, but instance %d still has the %s fault of %s, %s",
-				usererr.This, plain(*f.AtMs), *f.Instance, before.Kind, before.name, before.span()).
+				usererr.This, formatValue(*f.AtMs), *f.Instance, prev.Kind, prev.source, prev.formatSpan()).
 				Remedy("Choose another time or instance, or end the earlier fault sooner with for_ms.")
-			wrong.Add(invalid.Setting("at_ms", *f.AtMs, overlap))
+			problems.Add(invalid.Setting("at_ms", *f.AtMs, overlap))
 		}
-		f.report(wrong.Err())
+		f.reportError(problems.Err())
 		if f.Kind == Restart {
 			restarts[f.pool]++
 		} else {
-			last[key] = f
+			lastFault[key] = f
 		}
 	}
 }
 
-func (f *Fault) span() string {
+func (f *Fault) formatSpan() string {
 	if math.IsInf(f.LengthMs(), 1) {
-		return fmt.Sprintf("which is permanent from %s ms on", plain(*f.AtMs))
+		return fmt.Sprintf("which is permanent from %s ms on", formatValue(*f.AtMs))
 	}
-	return fmt.Sprintf("from %s to %s ms", plain(*f.AtMs), plain(*f.AtMs+*f.ForMs))
+	return fmt.Sprintf("from %s to %s ms", formatValue(*f.AtMs), formatValue(*f.AtMs+*f.ForMs))
 }

@@ -11,9 +11,9 @@ import (
 
 // trafficMeans is what the Planner knows of the traffic. An interval without completions keeps the earlier means.
 type trafficMeans struct {
-	interval                             Traffic
-	input, output, hitRate, acceptLength float64
-	requests, inputs, outputs            predictor
+	interval                                          Traffic
+	inputTokens, outputTokens, hitRate, acceptLength  float64
+	requestPredictor, inputPredictor, outputPredictor predictor
 }
 
 func (t *trafficMeans) add(more *Traffic) {
@@ -23,48 +23,48 @@ func (t *trafficMeans) add(more *Traffic) {
 
 // endInterval takes the means of the interval, and returns its requests.
 func (t *trafficMeans) endInterval() (requests float64) {
-	const mostHits = 0.95 // MAX_KV_HIT_RATE_DISCOUNT
-	seen := t.interval
-	t.input = optional.IfNaN(seen.Mean(func(c *Completion) float64 { return float64(c.InputTokens) }), t.input)
-	t.output = optional.IfNaN(seen.Mean(func(c *Completion) float64 { return float64(c.OutputTokens) }), t.output)
-	t.hitRate = min(optional.IfNaN(seen.Mean(HitRate), t.hitRate), mostHits)
-	t.acceptLength = optional.IfNaN(seen.AcceptLength(), t.acceptLength)
-	t.interval = Traffic{Completed: seen.Completed[:0]}
-	return float64(seen.Offered)
+	const maxHitRate = 0.95 // MAX_KV_HIT_RATE_DISCOUNT
+	interval := t.interval
+	t.inputTokens = optional.IfNaN(interval.Mean(func(c *Completion) float64 { return float64(c.InputTokens) }), t.inputTokens)
+	t.outputTokens = optional.IfNaN(interval.Mean(func(c *Completion) float64 { return float64(c.OutputTokens) }), t.outputTokens)
+	t.hitRate = min(optional.IfNaN(interval.Mean(HitRate), t.hitRate), maxHitRate)
+	t.acceptLength = optional.IfNaN(interval.AcceptLength(), t.acceptLength)
+	t.interval = Traffic{Completed: interval.Completed[:0]}
+	return float64(interval.Offered)
 }
 
-// uncached returns how many of some prompt tokens are computed.
-func (t *trafficMeans) uncached(tokens float64) int64 {
+// uncachedTokens returns how many of some prompt tokens are computed.
+func (t *trafficMeans) uncachedTokens(tokens float64) int64 {
 	return int64(math.Ceil(tokens * (1 - t.hitRate)))
 }
 
 // sizesForForecast ends an interval, and returns the wishes for the next (dynamo/planner/core/throughput_scaling.py).
 // If one pool has no capacity, none has a wish.
-func (p *dynamoPlanner) sizesForForecast() (wishes sizes) {
-	t, name := &p.traffic, *p.LoadPredictor
-	rate := t.requests.next(name, t.endInterval()) / float64(p.ThroughputAdjustmentIntervalSeconds)
-	input, output := int64(math.Ceil(t.inputs.next(name, t.input))), int64(math.Ceil(t.outputs.next(name, t.output)))
+func (p *dynamoPlanner) sizesForForecast() (proposals poolCounts) {
+	t, predictorName := &p.traffic, *p.LoadPredictor
+	rate := t.requestPredictor.updateForecast(predictorName, t.endInterval()) / float64(p.ThroughputAdjustmentIntervalSeconds)
+	input, output := int64(math.Ceil(t.inputPredictor.updateForecast(predictorName, t.inputTokens))), int64(math.Ceil(t.outputPredictor.updateForecast(predictorName, t.outputTokens)))
 	if input == 0 || output == 0 {
-		return sizes{}
+		return poolCounts{}
 	}
 	for i, pool := range p.pools {
 		capacity, isWithinLimits := pool.capacity(input, output)
 		if capacity == 0 {
-			return sizes{}
+			return poolCounts{}
 		}
 		if !isWithinLimits {
 			pool.forecastsBeyondLimits++
 		}
 
-		n, step := len(pool.ready), p.MaxThroughputScalingReplicas
-		wishes[i] = max(min(instances(rate/capacity), n+step), n-step, pool.floor)
+		numReady, maxStep := len(pool.ready), p.MaxThroughputScalingReplicas
+		proposals[i] = max(min(ceilInstances(rate/capacity), numReady+maxStep), numReady-maxStep, pool.minSize)
 	}
-	return wishes
+	return proposals
 }
 
 // Findings implements [Reporter].
 func (p *dynamoPlanner) Findings() metrics.Findings {
-	findings := p.budget.Findings()
+	findings := p.gpuBudget.Findings()
 	ttftLimit := fmt.Sprintf("ttft_ms of %g", *p.TTFTMs)
 	itlLimit := fmt.Sprintf("itl_ms of %g", *p.ITLMs)
 	limitsByJob := map[Job]string{Prefill: ttftLimit, Decode: itlLimit, Aggregated: ttftLimit + " and " + itlLimit}
@@ -82,30 +82,30 @@ func (p *dynamoPlanner) Findings() metrics.Findings {
 // predictor forecasts a series from its first value above 0 on. It is a Kalman filter of a level and a trend, with
 // the constants of dynamo/planner/config/defaults.py.
 type predictor struct {
-	seen                           int
+	numSamples                     int
 	level, trend                   float64
 	levelVar, trendVar, covariance float64
 }
 
-// next takes in a value, and returns the forecast of the predictor of that name.
-func (k *predictor) next(name string, value float64) float64 {
-	const initialVar, levelNoise, trendNoise, measurementNoise, fewestValues = 1000, 1, 0.1, 10, 5
-	if k.seen > 0 {
+// updateForecast takes in a value, and returns the forecast of the predictor of that name.
+func (k *predictor) updateForecast(name string, value float64) float64 {
+	const initialVar, levelNoise, trendNoise, measurementNoise, minSamples = 1000, 1, 0.1, 10, 5
+	if k.numSamples > 0 {
 		k.level += k.trend
 		k.levelVar += k.covariance + k.covariance + k.trendVar + levelNoise
 		k.covariance += k.trendVar
 		k.trendVar += trendNoise
-		surprise, spread := value-k.level, k.levelVar+measurementNoise
-		k.level += k.levelVar * surprise / spread
-		k.trend += k.covariance * surprise / spread
-		k.trendVar -= k.covariance * k.covariance / spread
-		k.covariance -= k.levelVar * k.covariance / spread
-		k.levelVar -= k.levelVar * k.levelVar / spread
-		k.seen++
+		residual, residualVar := value-k.level, k.levelVar+measurementNoise
+		k.level += k.levelVar * residual / residualVar
+		k.trend += k.covariance * residual / residualVar
+		k.trendVar -= k.covariance * k.covariance / residualVar
+		k.covariance -= k.levelVar * k.covariance / residualVar
+		k.levelVar -= k.levelVar * k.levelVar / residualVar
+		k.numSamples++
 	} else if value > 0 {
-		*k = predictor{seen: 1, level: value, levelVar: initialVar, trendVar: initialVar}
+		*k = predictor{numSamples: 1, level: value, levelVar: initialVar, trendVar: initialVar}
 	}
-	if name == "constant" || k.seen < fewestValues {
+	if name == "constant" || k.numSamples < minSamples {
 		return value
 	}
 	return max(k.level+k.trend, 0)

@@ -12,14 +12,14 @@ import (
 
 // plannedPool makes the wishes of one of the Planner's pools.
 type plannedPool struct {
-	*Pool    // of the present tick
-	ready    []Instance
-	settings *Planner
-	traffic  *trafficMeans
-	floor    int
-	limits   thresholds
+	*Pool      // of the present tick
+	ready      []Instance
+	settings   *Planner
+	traffic    *trafficMeans
+	minSize    int
+	thresholds scalingThresholds
 	// Of the recent passes: the new tokens of a prompt, the context of a decode, and all new prompt tokens.
-	prompt, context, mix movingMean
+	promptTokens, decodeContext, passPrefillTokens movingMean
 
 	forecastsBeyondLimits int // for which no batch met the latency limits
 }
@@ -47,56 +47,56 @@ func (p *plannedPool) observe(pool *Pool) {
 	p.Pool = pool
 	p.ready = lists.Filter(pool.Instances, func(in Instance) bool { return in.State == Ready })
 	for _, in := range p.ready {
-		p.prompt.add(float64(in.Pass.PrefillNew) / float64(max(in.Pass.PrefillSeqs, 1)))
-		p.mix.add(float64(in.Pass.PrefillNew))
+		p.promptTokens.add(float64(in.Pass.PrefillNew) / float64(max(in.Pass.PrefillSeqs, 1)))
+		p.passPrefillTokens.add(float64(in.Pass.PrefillNew))
 		if in.Pass.DecodeSeqs > 0 {
-			p.context.add(float64(in.Pass.DecodeContext) / float64(in.Pass.DecodeSeqs))
+			p.decodeContext.add(float64(in.Pass.DecodeContext) / float64(in.Pass.DecodeSeqs))
 		}
 	}
 }
 
-// wishForLoad returns the size that suits the present load, or 0 (dynamo/planner/core/load_scaling.py).
-func (p *plannedPool) wishForLoad() int {
+// proposeForLoad returns the size that suits the present load, or 0 (dynamo/planner/core/load_scaling.py).
+func (p *plannedPool) proposeForLoad() int {
 	switch {
 	case p.ready == nil:
 		return 0
 	case p.settings.OptimizationTarget == "sla":
-		return p.wishForLatency()
+		return p.proposeForLatency()
 	}
-	return p.wishForThresholds()
+	return p.proposeForThresholds()
 }
 
-// thresholds bound the queued tokens of a prefill instance, in some unit, or the KV usage of any other.
-type thresholds struct {
+// scalingThresholds bound the queued tokens of a prefill instance, in some unit, or the KV usage of any other.
+type scalingThresholds struct {
 	up, down, unit           float64
 	growsAtUp, shrinksAtDown bool
 }
 
-func (s *Planner) thresholds(pool *PoolInfo) (thresholds, error) {
+func (s *Planner) thresholds(pool *PoolInfo) (scalingThresholds, error) {
 	context := float64(pool.ContextTokens)
 	switch target := s.OptimizationTarget; {
 	case target == "sla":
-		return thresholds{}, nil
+		return scalingThresholds{}, nil
 	case target == "load" && pool.Job == Prefill:
-		return ownThresholds("prefill_scale_up_queue_tokens", "prefill_scale_down_queue_tokens", s.PrefillScaleUpQueueTokens, s.PrefillScaleDownQueueTokens, 1)
+		return userThresholds("prefill_scale_up_queue_tokens", "prefill_scale_down_queue_tokens", s.PrefillScaleUpQueueTokens, s.PrefillScaleDownQueueTokens, 1)
 	case target == "load":
-		return ownThresholds("decode_scale_up_kv_rate", "decode_scale_down_kv_rate", s.DecodeScaleUpKVRate, s.DecodeScaleDownKVRate, 100)
+		return userThresholds("decode_scale_up_kv_rate", "decode_scale_down_kv_rate", s.DecodeScaleUpKVRate, s.DecodeScaleDownKVRate, 100)
 	case pool.Job != Prefill && target == "latency":
-		return thresholds{up: 0.4, down: 0.1}, nil
+		return scalingThresholds{up: 0.4, down: 0.1}, nil
 	case pool.Job != Prefill:
-		return thresholds{up: 1, down: 0.6}, nil
+		return scalingThresholds{up: 1, down: 0.6}, nil
 	case pool.ContextTokens == math.MaxInt:
 		needs := usererr.Needs(usererr.Words("%s %s", usererr.This, target), "the context length, with which it compares the prefill queue").
 			Remedy("Set %s or %s.", usererr.Key("latency.model_name"), usererr.Key("engine.max_model_len"))
-		return thresholds{}, invalid.Setting("optimization_target", target, needs)
+		return scalingThresholds{}, invalid.Setting("optimization_target", target, needs)
 	case target == "latency":
-		return thresholds{up: 0.1, down: 0, unit: context, growsAtUp: true, shrinksAtDown: true}, nil
+		return scalingThresholds{up: 0.1, down: 0, unit: context, growsAtUp: true, shrinksAtDown: true}, nil
 	}
-	return thresholds{up: 1, down: 0.1, unit: context, growsAtUp: true}, nil
+	return scalingThresholds{up: 1, down: 0.1, unit: context, growsAtUp: true}, nil
 }
 
-// ownThresholds returns those of the target load.
-func ownThresholds[N int | float64](upKey, downKey string, up, down *N, divisor float64) (thresholds, error) {
+// userThresholds returns those of the target load.
+func userThresholds[N int | float64](upKey, downKey string, up, down *N, divisor float64) (scalingThresholds, error) {
 	var p setting.Problems
 	const threshold = "a threshold, which the optimization target load needs"
 	if up == nil {
@@ -106,66 +106,66 @@ func ownThresholds[N int | float64](upKey, downKey string, up, down *N, divisor 
 		p.Add(missingError(downKey, threshold))
 	}
 	if up == nil || down == nil {
-		return thresholds{}, p.Err()
+		return scalingThresholds{}, p.Err()
 	}
 
 	p.Check(*up > *down, upKey, *up, fmt.Sprintf("above %v, the value of %s", *down, downKey))
-	return thresholds{up: float64(*up) / divisor, down: float64(*down) / divisor, unit: 1, growsAtUp: true, shrinksAtDown: true}, p.Err()
+	return scalingThresholds{up: float64(*up) / divisor, down: float64(*down) / divisor, unit: 1, growsAtUp: true, shrinksAtDown: true}, p.Err()
 }
 
-func (p *plannedPool) wishForThresholds() int {
-	t, peak := &p.limits, 0.0
+func (p *plannedPool) proposeForThresholds() int {
+	t, peak := &p.thresholds, 0.0
 	for i := range p.ready {
 		if in := &p.ready[i]; p.Job == Prefill {
 			peak = max(peak, float64(in.WaitingTokens)/t.unit)
 		} else {
-			peak = max(peak, p.allRequests(in).tokens/float64(p.Profile.KVTokens))
+			peak = max(peak, p.totalLoad(in).tokens/float64(p.Profile.KVTokens))
 		}
 	}
 	n := len(p.ready)
-	fewer := max(n-1, p.floor)
+	smallerSize := max(n-1, p.minSize)
 	grows, shrinks := peak > t.up || t.growsAtUp && peak == t.up, peak < t.down || t.shrinksAtDown && peak == t.down
 	switch {
 	case grows:
 		return n + 1
 	case !shrinks:
 		return 0
-	case fewer < n && peak*float64(n)/float64(fewer) >= t.up: // the smaller pool would grow again
+	case smallerSize < n && peak*float64(n)/float64(smallerSize) >= t.up: // the smaller pool would grow again
 		return n
 	}
-	return fewer
+	return smallerSize
 }
 
-// wishForLatency asks for more if every instance exceeds one limit, and for less if each could take its share
+// proposeForLatency asks for more if every instance exceeds one limit, and for less if each could take its share
 // of another's load.
-func (p *plannedPool) wishForLatency() int {
-	n := len(p.ready)
-	crowding := float64(n) / float64(max(n-1, 1))
+func (p *plannedPool) proposeForLatency() int {
+	numReady := len(p.ready)
+	crowding := float64(numReady) / float64(max(numReady-1, 1))
 	sensitivity := float64(p.settings.LoadScalingDownSensitivity) / 100
 	ttftMs, itlMs := *p.settings.TTFTMs, *p.settings.ITLMs
 	missesTTFT, missesITL := p.Job != Decode, p.Job != Prefill
 	hasRoom := true
 	for i := range p.ready {
 		in := &p.ready[i]
-		running, decodes := p.decodes(in)
+		running, decodes := p.decodeLoads(in)
 		if p.Job != Decode {
 			queued := float64(in.WaitingTokens)
 			missesTTFT = missesTTFT && p.nextTTFTMs(queued, running) > ttftMs
-			ownMs := p.nextTTFTMs(0, decodes.times(crowding))
-			waitMs := p.nextTTFTMs(float64(queued*crowding), decodes.times(crowding)) - ownMs
-			hasRoom = hasRoom && waitMs < (ttftMs-ownMs)*sensitivity
+			unqueuedMs := p.nextTTFTMs(0, decodes.times(crowding))
+			waitMs := p.nextTTFTMs(float64(queued*crowding), decodes.times(crowding)) - unqueuedMs
+			hasRoom = hasRoom && waitMs < (ttftMs-unqueuedMs)*sensitivity
 		}
 		if p.Job != Prefill {
 			missesITL = missesITL && p.nextITLMs(decodes) > itlMs
-			crowded := p.allRequests(in).times(crowding)
+			crowded := p.totalLoad(in).times(crowding)
 			hasRoom = hasRoom && crowded.tokens < float64(p.Profile.KVTokens) && p.nextITLMs(crowded) < itlMs*sensitivity
 		}
 	}
 	switch {
 	case missesTTFT || missesITL:
-		return n + 1
+		return numReady + 1
 	case hasRoom:
-		return max(n-1, p.floor)
+		return max(numReady-1, p.minSize)
 	}
 	return 0
 }

@@ -86,8 +86,8 @@ func (s *Planner) validate() error {
 }
 
 // checkRange validates an optional number.
-func checkRange[N int | float64](p *setting.Problems, field string, n *N, least, most int) {
+func checkRange[N int | float64](p *setting.Problems, field string, n *N, minValue, maxValue int) {
 	if n != nil {
-		invalid.CheckRange(p, field, *n, least, most)
+		invalid.CheckRange(p, field, *n, minValue, maxValue)
 	}
 }

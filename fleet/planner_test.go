@@ -69,11 +69,11 @@ func (m *lastPass) Cost(p *latency.Pass) (latency.Duration, error) {
 
 func TestThePlannerPricesPromptTokensAsPromptsOfTheMeanLength(t *testing.T) {
 	m := new(lastPass)
-	p := plannedPool{Pool: &Pool{Profile: &Profile{Model: m, Ranks: 1}}, traffic: &trafficMeans{input: 1000, hitRate: 0.5}}
-	p.passMs(1500, decoding{2, 301})
+	p := plannedPool{Pool: &Pool{Profile: &Profile{Model: m, Ranks: 1}}, traffic: &trafficMeans{inputTokens: 1000, hitRate: 0.5}}
+	p.passMs(1500, decodeLoad{2, 301})
 	expect.Same(t, "three prompts behind their cached halves", []int64{m.pass.PrefillSeqs, m.pass.PrefillNew, m.pass.PrefillBefore}, "[3 1500 1500]")
 	expect.Same(t, "beside the decodes", []int64{m.pass.DecodeSeqs, m.pass.DecodeContext, m.pass.Sampled}, "[2 301 5]")
-	p.passMs(100, decoding{})
+	p.passMs(100, decodeLoad{})
 	expect.Same(t, "a chunk in the middle of the other half", m.pass.PrefillBefore, 700)
 }
 

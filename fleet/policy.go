@@ -90,12 +90,12 @@ var builders = []Builder{{
 
 // Register adds a value of cluster.scaling.policy. It is called from init functions.
 func Register(b Builder) {
-	at, twice := find(b.Name)
-	if twice {
+	i, exists := findBuilder(b.Name)
+	if exists {
 		panic("fleet: two policies are called " + b.Name)
 	}
 	parameter.Of(b.Parameters) // panics on an invalid struct, which is better now than in a run
-	builders = slices.Insert(builders, at, b)
+	builders = slices.Insert(builders, i, b)
 }
 
 // Builders lists the policies by name.
@@ -106,11 +106,11 @@ func New(name string, s Setup) (Policy, error) {
 	if err := s.Validate(name); err != nil {
 		return nil, err
 	}
-	at, _ := find(name)
-	s.Parameters = parameter.Fill(builders[at].Parameters, s.Parameters)
-	return builders[at].New(s)
+	i, _ := findBuilder(name)
+	s.Parameters = parameter.Fill(builders[i].Parameters, s.Parameters)
+	return builders[i].New(s)
 }
 
-func find(name string) (int, bool) {
+func findBuilder(name string) (int, bool) {
 	return slices.BinarySearchFunc(builders, name, func(b Builder, name string) int { return cmp.Compare(b.Name, name) })
 }

@@ -32,9 +32,9 @@ type PoolInfo struct {
 	USDPerGPUHour *float64 // nil: no price
 }
 
-// is reports whether the pool matches a bucket and a pool name; an empty name matches all. An
+// matches reports whether the pool matches a bucket and a pool name; an empty name matches all. An
 // aggregated pool also matches "decode" and the name of its bucket.
-func (p *PoolInfo) is(bucket, pool string) bool {
+func (p *PoolInfo) matches(bucket, pool string) bool {
 	job := Job(strings.ToLower(pool))
 	inBucket := bucket == "" || bucket == p.Bucket
 	isAlias := p.Job == Aggregated && (job == Decode || pool == p.Bucket)
@@ -43,18 +43,18 @@ func (p *PoolInfo) is(bucket, pool string) bool {
 
 // FindPool returns the index of the only pool that matches the names, or a [setting.Error].
 func FindPool(pools []PoolInfo, bucket, pool string) (int, error) {
-	var found []int
+	var matches []int
 	var buckets, jobs []string
 	for i, p := range pools {
-		if p.is(bucket, pool) {
-			found = append(found, i)
+		if p.matches(bucket, pool) {
+			matches = append(matches, i)
 		}
-		if p.is(bucket, "") {
+		if p.matches(bucket, "") {
 			jobs = append(jobs, string(p.Job))
 		}
 		buckets = append(buckets, p.Bucket)
 	}
-	wrong := func(field, value string, choices []string) (int, error) {
+	nameError := func(field, value string, choices []string) (int, error) {
 		slices.Sort(choices)
 		choices = slices.Compact(choices)
 		if value == "" {
@@ -62,11 +62,11 @@ func FindPool(pools []PoolInfo, bucket, pool string) (int, error) {
 		}
 		return 0, invalid.Setting(field, value, usererr.Unknown(usererr.This, field, value, choices))
 	}
-	switch n := len(found); {
+	switch n := len(matches); {
 	case n == 1:
-		return found[0], nil
-	case jobs == nil, n > 1 && buckets[found[0]] != buckets[found[n-1]]: // no such bucket, or several fit
-		return wrong("bucket", bucket, buckets)
+		return matches[0], nil
+	case jobs == nil, n > 1 && buckets[matches[0]] != buckets[matches[n-1]]: // no such bucket, or several fit
+		return nameError("bucket", bucket, buckets)
 	}
-	return wrong("pool", pool, jobs)
+	return nameError("pool", pool, jobs)
 }

@@ -27,14 +27,14 @@ func (p *Profile) emptyPass() latency.Pass {
 
 // passMs returns the time of a step in which some data-parallel ranks each run the pass, while the others idle. busy is
 // the number of ranks that run it.
-func (p *Profile) passMs(pass latency.Pass, busy int) float64 {
+func (p *Profile) passMs(pass latency.Pass, busyRanks int) float64 {
 	var cost latency.Duration
 	var err error
 	if p.Ranks == 1 {
 		cost, err = p.Model.Cost(&pass)
 	} else {
 		ranks := slices.Repeat([]latency.Pass{p.emptyPass()}, p.Ranks)
-		for i := range busy {
+		for i := range busyRanks {
 			ranks[i] = pass
 		}
 		cost, err = latency.Step(p.Model, ranks)
@@ -45,9 +45,9 @@ func (p *Profile) passMs(pass latency.Pass, busy int) float64 {
 	return cost.Ms() + p.HostMs
 }
 
-// prompts returns a pass that prefills n equal chunks. tokens is the length of a chunk, and before is the context that
+// prefillPass returns a pass that prefills n equal chunks. tokens is the length of a chunk, and before is the context that
 // precedes it.
-func (p *Profile) prompts(n, tokens, before int64) latency.Pass {
+func (p *Profile) prefillPass(n, tokens, before int64) latency.Pass {
 	return withPrompts(p.emptyPass(), n, tokens, before)
 }
 
@@ -63,8 +63,8 @@ func withPrompts(pass latency.Pass, n, tokens, before int64) latency.Pass {
 	return pass
 }
 
-// decodes returns a pass that decodes n requests of the given context.
-func (p *Profile) decodes(n, context int64) latency.Pass {
+// decodePass returns a pass that decodes n requests of the given context.
+func (p *Profile) decodePass(n, context int64) latency.Pass {
 	pass := p.emptyPass()
 	pass.AddVerify(1+p.Drafts, context)
 	for _, sum := range []*int64{&pass.DecodeSeqs, &pass.DecodeNew, &pass.DecodeContext, &pass.WindowDecodes, &pass.WindowOpen} {
@@ -78,18 +78,18 @@ func (p *Profile) decodes(n, context int64) latency.Pass {
 // PrefillMs returns how long an otherwise idle instance takes for the uncached part of a prompt.
 func (p *Profile) PrefillMs(c *Completion) float64 {
 	tokens := int64(max(c.InputTokens-c.CachedTokens, 1))
-	full, rest := tokens/p.BatchTokens, tokens%p.BatchTokens
+	fullChunks, restTokens := tokens/p.BatchTokens, tokens%p.BatchTokens
 	var chunkMs, restMs float64
-	if full > 0 { // the price is about linear in the position, so the middle chunk stands for all
-		chunkMs = p.passMs(p.prompts(1, p.BatchTokens, int64(c.CachedTokens)+(full-1)*p.BatchTokens/2), 1)
+	if fullChunks > 0 { // the price is about linear in the position, so the middle chunk stands for all
+		chunkMs = p.passMs(p.prefillPass(1, p.BatchTokens, int64(c.CachedTokens)+(fullChunks-1)*p.BatchTokens/2), 1)
 	}
-	if rest > 0 {
-		restMs = p.passMs(p.prompts(1, rest, int64(c.CachedTokens)+tokens-rest), 1)
+	if restTokens > 0 {
+		restMs = p.passMs(p.prefillPass(1, restTokens, int64(c.CachedTokens)+tokens-restTokens), 1)
 	}
 	// The chunks of one prompt follow each other through the stages, at the pace of the longest chunk. A pass's time
 	// covers all pipeline stages, so one stage takes that time ÷ stages.
 	stages := float64(p.Stages)
-	return (float64(float64(full)*chunkMs) + restMs + float64((stages-1)*max(chunkMs, restMs))) / stages
+	return (float64(float64(fullChunks)*chunkMs) + restMs + float64((stages-1)*max(chunkMs, restMs))) / stages
 }
 
 // DecodeMs returns how long an otherwise idle instance takes for the tokens after the first.
@@ -97,5 +97,5 @@ func (p *Profile) DecodeMs(c *Completion) float64 {
 	if c.DecodePasses == 0 {
 		return 0
 	}
-	return float64(float64(c.DecodePasses) * p.passMs(p.decodes(1, int64(c.InputTokens)+int64(c.OutputTokens)/2), 1))
+	return float64(float64(c.DecodePasses) * p.passMs(p.decodePass(1, int64(c.InputTokens)+int64(c.OutputTokens)/2), 1))
 }

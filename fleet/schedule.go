@@ -70,20 +70,20 @@ func readSchedule(s Setup) (Policy, error) {
 		return nil, usererr.New("the schedule has no rows").At(s.Path).
 			Remedy("Write a header with the columns %s, and a row such as 60000,4 for each change.", columns)
 	}
-	most := optional.Or(s.Max, MaxTarget)
-	time, target := columnOf(t, "time_ms", "at_ms"), columnOf(t, "target", "instances", "num_instances", "replicas")
+	maxSize := optional.Or(s.Max, MaxTarget)
+	timeColumn, targetColumn := columnOf(t, "time_ms", "at_ms"), columnOf(t, "target", "instances", "num_instances", "replicas")
 	var steps Schedule
 	last, lastLine := Step{}, 0
 	for r := range t.Rows() {
-		if !s.applies(r) {
+		if !s.rowApplies(r) {
 			continue
 		}
-		step := Step{r.Number(time), r.Int(target)}
+		step := Step{r.Number(timeColumn), r.Int(targetColumn)}
 		var p setting.Problems
-		checkMs(&p, time, &step.AtMs, 0)
-		p.Check(step.AtMs >= last.AtMs, time, step.AtMs, fmt.Sprintf("at least %s, the time of line %d", plain(last.AtMs), lastLine))
-		p.Check(step.Target >= s.Min && step.Target <= most, target, step.Target,
-			fmt.Sprintf("from %d to %d instances (the pool's min and max)", s.Min, most))
+		checkMs(&p, timeColumn, &step.AtMs, 0)
+		p.Check(step.AtMs >= last.AtMs, timeColumn, step.AtMs, fmt.Sprintf("at least %s, the time of line %d", formatValue(last.AtMs), lastLine))
+		p.Check(step.Target >= s.Min && step.Target <= maxSize, targetColumn, step.Target,
+			fmt.Sprintf("from %d to %d instances (the pool's min and max)", s.Min, maxSize))
 		failRow(r, p.Err())
 		// A repeated target replaces lost instances; a repeated 0 does nothing.
 		if lastLine == 0 || step.Target > 0 || last.Target > 0 {
@@ -94,13 +94,13 @@ func readSchedule(s Setup) (Policy, error) {
 	return &steps, t.Err()
 }
 
-// applies reports whether a row matches the pool. A row that matches no pool is an error.
-func (s *Setup) applies(r *table.Row) bool {
+// rowApplies reports whether a row matches the pool. A row that matches no pool is an error.
+func (s *Setup) rowApplies(r *table.Row) bool {
 	bucket, pool := r.Word("bucket"), r.Word("pool")
-	if s.Pool.is(bucket, pool) {
+	if s.Pool.matches(bucket, pool) {
 		return true
 	}
-	if !slices.ContainsFunc(s.All, func(p PoolInfo) bool { return p.is(bucket, pool) }) {
+	if !slices.ContainsFunc(s.All, func(p PoolInfo) bool { return p.matches(bucket, pool) }) {
 		_, err := FindPool(s.All, bucket, pool)
 		failRow(r, err)
 	}
@@ -131,8 +131,8 @@ func failRow(r *table.Row, err error) {
 	}
 }
 
-// plain formats a value; times up to maxMs have no exponent.
-func plain(v any) string {
+// formatValue formats a value; times up to maxMs have no exponent.
+func formatValue(v any) string {
 	if f, ok := v.(float64); ok {
 		return fmt.Sprintf("%.15g", f)
 	}

@@ -70,7 +70,7 @@ func (s Settings) Validate(policy string) error {
 	for _, b := range builders {
 		names = append(names, b.Name)
 	}
-	_, known := find(policy)
+	_, known := findBuilder(policy)
 	if !known {
 		p.Add(invalid.Setting("policy", policy, usererr.Unknown(usererr.This, "scaling policy", policy, names)))
 	}
@@ -104,9 +104,9 @@ func (s Settings) Validate(policy string) error {
 }
 
 // checkMs validates an optional time.
-func checkMs(p *setting.Problems, field string, ms *float64, least float64) {
+func checkMs(p *setting.Problems, field string, ms *float64, minMs float64) {
 	if ms != nil {
-		p.Check(*ms >= least && *ms <= maxMs, field, *ms, fmt.Sprintf("from %v to 1e11 ms", least))
+		p.Check(*ms >= minMs && *ms <= maxMs, field, *ms, fmt.Sprintf("from %v to 1e11 ms", minMs))
 	}
 }
 

@@ -74,14 +74,14 @@ func (p *Pool) backlog() int {
 	return n
 }
 
-// saturated is the share of busy time from which an instance has no time to spare.
-const saturated = 0.9
+// saturatedBusy is the share of busy time from which an instance has no time to spare.
+const saturatedBusy = 0.9
 
-// blocked reports whether the other pool of a P/D pair causes the queue at an instance. A prefill instance is blocked
+// blockedByOtherPool reports whether the other pool of a P/D pair causes the queue at an instance. A prefill instance is blocked
 // if it idles although requests wait, because the decode pool does not take them over. A decode instance is blocked if
 // more of its requests wait for their prefill than are running.
-func (p *Pool) blocked(in *Instance) bool {
-	prefillIdles := p.Job == Prefill && in.Busy < saturated
+func (p *Pool) blockedByOtherPool(in *Instance) bool {
+	prefillIdles := p.Job == Prefill && in.Busy < saturatedBusy
 	awaitsPrompts := in.Incoming > in.Running
 	return prefillIdles || awaitsPrompts
 }

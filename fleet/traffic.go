@@ -49,12 +49,12 @@ func HitRate(c *Completion) float64 { return float64(c.CachedTokens) / float64(c
 
 // Mean returns the mean of a figure's defined values, or NaN if there are none.
 func (t *Traffic) Mean(f Figure) float64 {
-	values := t.values(f)
+	values := t.definedValues(f)
 	return lists.Sum(values) / float64(len(values))
 }
 
 // Percentile returns the p-th percentile of a figure's defined values, or NaN if there are none.
-func (t *Traffic) Percentile(f Figure, p float64) float64 { return percentile(t.values(f), p) }
+func (t *Traffic) Percentile(f Figure, p float64) float64 { return percentile(t.definedValues(f), p) }
 
 // AcceptLength returns the mean number of tokens per request and decode pass.
 func (t *Traffic) AcceptLength() float64 {
@@ -65,7 +65,7 @@ func (t *Traffic) AcceptLength() float64 {
 	return tokens / passes
 }
 
-func (t *Traffic) values(f Figure) []float64 {
+func (t *Traffic) definedValues(f Figure) []float64 {
 	values := make([]float64, 0, len(t.Completed))
 	for i := range t.Completed {
 		if v := f(&t.Completed[i]); !math.IsNaN(v) {

@@ -18,15 +18,15 @@ type Transport struct{ *http.Transport }
 // RoundTrip implements [http.RoundTripper].
 func (t Transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	trip := tripOf(r.Context())
-	r = r.WithContext(httptrace.WithClientTrace(r.Context(), trip.trace()))
+	r = r.WithContext(httptrace.WithClientTrace(r.Context(), trip.clientTrace()))
 	for {
-		trip.begin()
+		trip.beginAttempt()
 		response, err := t.Transport.RoundTrip(r)
-		if err == nil || r.Context().Err() != nil || !trip.neverRead() || r.GetBody == nil {
+		if err == nil || r.Context().Err() != nil || !trip.hitStaleConn() || r.GetBody == nil {
 			return response, err
 		}
-		body, gone := r.GetBody()
-		if gone != nil {
+		body, bodyErr := r.GetBody()
+		if bodyErr != nil {
 			return nil, err
 		}
 		r = r.Clone(r.Context())

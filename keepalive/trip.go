@@ -11,32 +11,32 @@ import (
 // Trip records the progress of a request; see [Follow]. Times are NaN until their event happens,
 // and may be read at any moment.
 type Trip struct {
-	now                       func() float64 // ms
-	connected, written, first moment
-	reused                    atomic.Bool
+	nowMs                               func() float64 // ms
+	connectedAt, writtenAt, firstByteAt atomicTime
+	connReused                          atomic.Bool
 }
 
-// moment is an atomic time in ms.
-type moment struct{ bits atomic.Uint64 }
+// atomicTime is an atomic time in ms.
+type atomicTime struct{ bits atomic.Uint64 }
 
-func (m *moment) set(ms float64) { m.bits.Store(math.Float64bits(ms)) }
-func (m *moment) ms() float64    { return math.Float64frombits(m.bits.Load()) }
+func (t *atomicTime) set(ms float64) { t.bits.Store(math.Float64bits(ms)) }
+func (t *atomicTime) ms() float64    { return math.Float64frombits(t.bits.Load()) }
 
 // Reused reports whether the connection had been used before.
-func (t *Trip) Reused() bool { return t.reused.Load() }
+func (t *Trip) Reused() bool { return t.connReused.Load() }
 
 // WrittenMs returns the time at which the request was fully written.
-func (t *Trip) WrittenMs() float64 { return t.written.ms() }
+func (t *Trip) WrittenMs() float64 { return t.writtenAt.ms() }
 
 // FirstByteMs returns the arrival time of the first response byte.
-func (t *Trip) FirstByteMs() float64 { return t.first.ms() }
+func (t *Trip) FirstByteMs() float64 { return t.firstByteAt.ms() }
 
 type tripKey struct{}
 
 // Follow returns a context for one request and a Trip that records its progress. now reads a clock in ms.
 func Follow(ctx context.Context, now func() float64) (context.Context, *Trip) {
-	t := &Trip{now: now}
-	t.begin()
+	t := &Trip{nowMs: now}
+	t.beginAttempt()
 	return context.WithValue(ctx, tripKey{}, t), t
 }
 
@@ -45,37 +45,37 @@ func tripOf(ctx context.Context) *Trip {
 	if t, ok := ctx.Value(tripKey{}).(*Trip); ok {
 		return t
 	}
-	began := time.Now()
-	return &Trip{now: func() float64 { return float64(time.Since(began)) / 1e6 }}
+	start := time.Now()
+	return &Trip{nowMs: func() float64 { return float64(time.Since(start)) / 1e6 }}
 }
 
-// begin resets t for a new attempt.
-func (t *Trip) begin() {
-	t.reused.Store(false)
-	for _, m := range []*moment{&t.connected, &t.written, &t.first} {
+// beginAttempt resets t for a new attempt.
+func (t *Trip) beginAttempt() {
+	t.connReused.Store(false)
+	for _, m := range []*atomicTime{&t.connectedAt, &t.writtenAt, &t.firstByteAt} {
 		m.set(math.NaN())
 	}
 }
 
-// trace returns hooks that update t. The HTTP client calls them from other goroutines.
-func (t *Trip) trace() *httptrace.ClientTrace {
+// clientTrace returns hooks that update t. The HTTP client calls them from other goroutines.
+func (t *Trip) clientTrace() *httptrace.ClientTrace {
 	return &httptrace.ClientTrace{
 		GotConn: func(i httptrace.GotConnInfo) {
-			t.connected.set(t.now())
-			t.reused.Store(i.Reused)
+			t.connectedAt.set(t.nowMs())
+			t.connReused.Store(i.Reused)
 		},
 		WroteRequest: func(i httptrace.WroteRequestInfo) {
 			if i.Err == nil {
-				t.written.set(t.now())
+				t.writtenAt.set(t.nowMs())
 			}
 		},
-		GotFirstResponseByte: func() { t.first.set(t.now()) },
+		GotFirstResponseByte: func() { t.firstByteAt.set(t.nowMs()) },
 	}
 }
 
-// neverRead reports whether a failed request hit a stale connection: a reused one that closed
+// hitStaleConn reports whether a failed request hit a stale connection: a reused one that closed
 // immediately with no response. A server that aborts a request takes longer or sends an error.
-func (t *Trip) neverRead() bool {
-	const atOnceMs = 1000
-	return t.Reused() && math.IsNaN(t.FirstByteMs()) && t.now()-t.connected.ms() < atOnceMs
+func (t *Trip) hitStaleConn() bool {
+	const maxCloseDelayMs = 1000
+	return t.Reused() && math.IsNaN(t.FirstByteMs()) && t.nowMs()-t.connectedAt.ms() < maxCloseDelayMs
 }

@@ -10,40 +10,40 @@ func audit(p *Pool) error {
 	active, evictable := map[int32]int32{}, int32(0)
 	for n := range p.nodes {
 		nd := &p.nodes[n]
-		if n == int(root) || nd.first == none {
+		if n == int(rootNode) || nd.firstEntry == noIndex {
 			continue
 		}
-		if p.find(nd.parent, nd.hashes[nd.lo]) != int32(n) {
+		if p.findChild(nd.parent, nd.hashes[nd.lo]) != int32(n) {
 			return fmt.Errorf("node %d cannot be found from its parent", n)
 		}
 		if p.nodes[nd.parent].hi != nd.lo {
 			return fmt.Errorf("node %d starts at %d, its parent ends at %d", n, nd.lo, p.nodes[nd.parent].hi)
 		}
-		for c := nd.first; c != none; c = p.entries[c].next {
+		for c := nd.firstEntry; c != noIndex; c = p.entries[c].next {
 			if p.entries[c].data.refs > 0 {
 				active[c] = nd.len()
 			}
 		}
 	}
 	kids := map[int32]int32{}
-	for _, s := range p.children.slots {
+	for _, s := range p.childIndex.slots {
 		if s.node != 0 {
 			kids[p.nodes[s.node].parent]++
 		}
 	}
 	for n := range p.nodes {
-		if p.nodes[n].children != kids[int32(n)] {
-			return fmt.Errorf("node %d counts %d children, has %d", n, p.nodes[n].children, kids[int32(n)])
+		if p.nodes[n].numChildren != kids[int32(n)] {
+			return fmt.Errorf("node %d counts %d children, has %d", n, p.nodes[n].numChildren, kids[int32(n)])
 		}
 	}
 	seen := map[int32]bool{}
-	for c := p.evictionQueue.oldest; c != none; c = p.entries[c].newer {
+	for c := p.evictionQueue.oldest; c != noIndex; c = p.entries[c].newer {
 		if seen[c] || p.entries[c].data.refs != 0 {
 			return fmt.Errorf("copy %d is in the idle list twice, or held", c)
 		}
 		seen[c] = true
-		if n := p.entries[c].node; n == none {
-			evictable += p.entries[c].data.blocks
+		if n := p.entries[c].node; n == noIndex {
+			evictable += p.entries[c].data.numBlocks
 		} else {
 			evictable += p.nodes[n].len()
 		}

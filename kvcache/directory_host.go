@@ -5,14 +5,14 @@ package kvcache
 // block after a prefix is still on the device, that length is merely out of date, and is not extended.
 func (d *Directory) ExtendInHost(prefix, extended []int32, hashes []uint64) {
 	copy(extended, prefix)
-	var stack [16]piece
-	for _, p := range d.pieces(stack[:0], hashes, 0, d.blocksIn(hashes)) { // a piece is the part [lo, hi) on one node
-		for e := d.nodes[p.node].first; e != none; e = d.entries[e].next {
-			h := &d.entries[e].data
-			at := extended[h.instance]
-			continues := h.host && p.lo <= at && at < p.hi
-			if continues && (!h.device || at > prefix[h.instance]) { // the device matters only for the first added block
-				extended[h.instance] = p.hi
+	var stack [16]nodeRange
+	for _, part := range d.matchRanges(stack[:0], hashes, 0, d.blocksIn(hashes)) { // a piece is the part [lo, hi) on one node
+		for e := d.nodes[part.node].firstEntry; e != noIndex; e = d.entries[e].next {
+			state := &d.entries[e].data
+			prefixEnd := extended[state.instance]
+			continues := state.onHost && part.lo <= prefixEnd && prefixEnd < part.hi
+			if continues && (!state.onDevice || prefixEnd > prefix[state.instance]) { // the device matters only for the first added block
+				extended[state.instance] = part.hi
 			}
 		}
 	}
@@ -21,20 +21,20 @@ func (d *Directory) ExtendInHost(prefix, extended []int32, hashes []uint64) {
 // Arrived counts the leading blocks of a source that an instance has stored or used on its device at or after sinceMs.
 // If resumable is set, the count is cut back to the last block after which windows and states were stored too.
 func (d *Directory) Arrived(instance int32, hashes []uint64, s Source, sinceMs float64, resumable bool) (blocks int32) {
-	var stack [16]piece
-	at := s.From
-	for _, p := range d.pieces(stack[:0], hashes, s.From, s.From+s.Blocks) {
-		e := d.findEntry(p.node, instance)
-		if p.lo != at || e == none {
+	var stack [16]nodeRange
+	next := s.From
+	for _, part := range d.matchRanges(stack[:0], hashes, s.From, s.From+s.Blocks) {
+		e := d.findEntry(part.node, instance)
+		if part.lo != next || e == noIndex {
 			break
 		}
-		h := &d.entries[e].data
-		if !h.device || h.published < sinceMs {
+		state := &d.entries[e].data
+		if !state.onDevice || state.publishedMs < sinceMs {
 			break
 		}
-		at = p.hi
-		if !resumable || h.resumes && at == d.nodes[p.node].hi { // states lie only at the end of a node
-			blocks = at - s.From
+		next = part.hi
+		if !resumable || state.deviceHasStates && next == d.nodes[part.node].hi { // states lie only at the end of a node
+			blocks = next - s.From
 		}
 	}
 	return blocks

@@ -124,7 +124,7 @@ func TestACrashedInstanceStaysListedUntilItIsWithdrawn(t *testing.T) {
 		used = append(used, d.HostUsed(instance))
 	}
 	expect.Same(t, "held, in the host, listed", fmt.Sprint(held, used, listed(d, 10)), "[3 0 0 3] [2 0 0 2] [3 3 3 3]")
-	d.rules.WithdrawMs = 50
+	d.visibility.WithdrawMs = 50
 	d.Withdraw(1, 3, 10)
 	expect.Same(t, "at once", listed(d, 10), []int32{3, 0, 0, 3})
 }

@@ -7,51 +7,51 @@ package kvcache
 // Resume records that an instance has stored the windows and states at the end of the first blocks of hashes. In host
 // memory they take the room of size blocks, and are evicted together with the last block of that prefix.
 func (d *Directory) Resume(instance int32, hashes []uint64, blocks, size int32, atMs float64) {
-	d.resume(instance, hashes, blocks, size, atMs)
+	d.addResumePoint(instance, hashes, blocks, size, atMs)
 }
 
-// resume is [Directory.Resume]. It returns the blocks of room that it took in host memory.
-func (d *Directory) resume(instance int32, hashes []uint64, blocks, size int32, atMs float64) (added int32) {
+// addResumePoint is [Directory.Resume]. It returns the blocks of room that it took in host memory.
+func (d *Directory) addResumePoint(instance int32, hashes []uint64, blocks, size int32, atMs float64) (added int32) {
 	// last returns the instance's holding on the last of the blocks, or a blank one if it has none.
-	last := func() *holding {
-		if nodes := d.span(hashes, blocks-1, blocks, false); len(nodes) > 0 {
-			if e := d.findEntry(nodes[0], instance); e != none {
+	lastBlockState := func() *instanceState {
+		if nodes := d.coverRange(hashes, blocks-1, blocks, false); len(nodes) > 0 {
+			if e := d.findEntry(nodes[0], instance); e != noIndex {
 				return &d.entries[e].data
 			}
 		}
-		return new(holding)
+		return new(instanceState)
 	}
-	memory := &d.hosts[instance]
-	if h := last(); h.host && h.stateBlocks == 0 { // the block is in host memory, but its states are not yet
-		d.evictFromHost(instance, int32(max(0, memory.used+int64(size)-memory.size)), atMs)
+	host := &d.hosts[instance]
+	if state := lastBlockState(); state.onHost && state.stateBlocks == 0 { // the block is in host memory, but its states are not yet
+		d.evictFromHost(instance, int32(max(0, host.usedBlocks+int64(size)-host.maxBlocks)), atMs)
 	}
-	h := last() // eviction may have moved or dropped it
-	if h.host && h.stateBlocks == 0 && memory.used+int64(size) <= memory.size {
-		h.stateBlocks = size
-		memory.used += int64(size)
+	state := lastBlockState() // eviction may have moved or dropped it
+	if state.onHost && state.stateBlocks == 0 && host.usedBlocks+int64(size) <= host.maxBlocks {
+		state.stateBlocks = size
+		host.usedBlocks += int64(size)
 		added = size
 	}
-	h.resumes = h.device
+	state.deviceHasStates = state.onDevice
 	return added
 }
 
 // Resumable shortens the result of [Directory.Find] so that it ends at a block after which the source has the windows
 // and states. It searches from the back, and drops the sources that have no such block.
-func (d *Directory) Resumable(found []Source, instance int32, hashes []uint64) []Source {
-	var stack [16]piece
-	for ; len(found) > 0; found = found[:len(found)-1] {
-		s := &found[len(found)-1]
+func (d *Directory) Resumable(sources []Source, instance int32, hashes []uint64) []Source {
+	var stack [16]nodeRange
+	for ; len(sources) > 0; sources = sources[:len(sources)-1] {
+		s := &sources[len(sources)-1]
 		holder := s.Holder(instance)
-		pieces := d.pieces(stack[:0], hashes, s.From, s.From+s.Blocks)
-		for i := len(pieces) - 1; i >= 0; i-- {
-			p := pieces[i]
-			h := &d.entries[d.findEntry(p.node, holder)].data
-			hasStates := h.stateBlocks > 0 || !s.Host && h.resumes // in host memory, or on a remote device
-			if p.hi == d.nodes[p.node].hi && hasStates {           // states lie only at the end of a node
-				s.Blocks = p.hi - s.From
-				return found
+		ranges := d.matchRanges(stack[:0], hashes, s.From, s.From+s.Blocks)
+		for i := len(ranges) - 1; i >= 0; i-- {
+			part := ranges[i]
+			state := &d.entries[d.findEntry(part.node, holder)].data
+			hasStates := state.stateBlocks > 0 || !s.Host && state.deviceHasStates // in host memory, or on a remote device
+			if part.hi == d.nodes[part.node].hi && hasStates {                     // states lie only at the end of a node
+				s.Blocks = part.hi - s.From
+				return sources
 			}
 		}
 	}
-	return found
+	return sources
 }

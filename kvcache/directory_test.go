@@ -159,7 +159,7 @@ func TestDirectoryMatchesPerBlockReference(t *testing.T) {
 		}
 		size := rapid.IntRange(0, 9).Draw(t, "host")
 		d := NewDirectory(instances, size, v)
-		d.swept = -500 // sweep often
+		d.nodesAfterSweep = -500 // sweep often
 		late := NewDirectory(instances, 0, v)
 		d.Watch(late.Apply)
 		p := &plainDirectory{blocks: map[string][]*plainHolding{}, recent: make([][]*plainHolding, instances), size: size, rules: v}
@@ -326,7 +326,7 @@ func TestTheNextBlockOfAnOutputIsStoredWithoutAWalk(t *testing.T) {
 	hashes, other := []uint64{1, 2, 3, 4, 5}, []uint64{9, 2, 3, 4, 5}
 	for n := range int32(4) {
 		d.Store(0, hashes, n, n+1, float64(n))
-		if at := d.tailAt(hashes, n+1); d.nodes[at].hi != n+1 {
+		if at := d.walkStart(hashes, n+1); d.nodes[at].hi != n+1 {
 			t.Errorf("block %d is sought from block %d", n+1, d.nodes[at].hi)
 		}
 	}
@@ -336,7 +336,7 @@ func TestTheNextBlockOfAnOutputIsStoredWithoutAWalk(t *testing.T) {
 	}
 	d.Store(0, hashes, 4, 5, 5)
 	d.Evict(0, hashes, 0, 5, 6)
-	if at := d.tailAt(hashes, 5); at != root {
+	if at := d.walkStart(hashes, 5); at != rootNode {
 		t.Errorf("the evicted node %d is still a tail", at)
 	}
 }

@@ -40,58 +40,58 @@ func (s Source) Holder(finder int32) int32 {
 	return s.Owner
 }
 
-// piece is the part of a block sequence that lies on one node.
-type piece struct{ node, lo, hi int32 }
+// nodeRange is the part of a block sequence that lies on one node.
+type nodeRange struct{ node, lo, hi int32 }
 
-// pieces returns the existing nodes along blocks [from, limit) of hashes, without splitting any. It appends to buf.
-func (d *Directory) pieces(buf []piece, hashes []uint64, from, limit int32) []piece {
-	at := root
-	for b := int32(0); b < limit; {
-		k, end := d.follow(at, hashes, limit)
-		if k == 0 {
+// matchRanges returns the existing nodes along blocks [from, limit) of hashes, without splitting any. It appends to buf.
+func (d *Directory) matchRanges(buf []nodeRange, hashes []uint64, from, limit int32) []nodeRange {
+	parent := rootNode
+	for block := int32(0); block < limit; {
+		child, end := d.matchChild(parent, hashes, limit)
+		if child == 0 {
 			break
 		}
-		nd := &d.nodes[k]
+		nd := &d.nodes[child]
 		if end > from {
-			buf = append(buf, piece{k, max(b, from), end})
+			buf = append(buf, nodeRange{child, max(block, from), end})
 		}
 		if end < nd.hi {
 			break
 		}
-		b = end
-		at = k
+		block = end
+		parent = child
 	}
 	return buf
 }
 
 // Prefix stores in dst, by instance, how many leading blocks of hashes the meta store (the global index) lists at atMs,
 // up to limit. It returns the length of the longest prefix in which every block has some owner.
-func (d *Directory) Prefix(dst []int32, hashes []uint64, limit int32, atMs float64) (any int32) {
+func (d *Directory) Prefix(dst []int32, hashes []uint64, limit int32, atMs float64) (longest int32) {
 	clear(dst)
-	at := root
-	for b := int32(0); b < limit && any == b; { // any falls behind b at a node without a visible owner
-		k, end := d.follow(at, hashes, limit)
-		if k == 0 {
+	parent := rootNode
+	for block := int32(0); block < limit && longest == block; { // any falls behind block at a node without a visible owner
+		child, end := d.matchChild(parent, hashes, limit)
+		if child == 0 {
 			break
 		}
-		nd := &d.nodes[k]
-		for e := nd.first; e != none; e = d.entries[e].next {
-			h := &d.entries[e].data
-			if !d.visible(h, atMs) {
+		nd := &d.nodes[child]
+		for e := nd.firstEntry; e != noIndex; e = d.entries[e].next {
+			state := &d.entries[e].data
+			if !d.isVisible(state, atMs) {
 				continue
 			}
-			any = end
-			if dst[h.instance] == b { // this instance has all blocks before the node
-				dst[h.instance] = end
+			longest = end
+			if dst[state.instance] == block { // this instance has all blocks before the node
+				dst[state.instance] = end
 			}
 		}
 		if end < nd.hi {
 			break
 		}
-		b = end
-		at = k
+		block = end
+		parent = child
 	}
-	return any
+	return longest
 }
 
 // Finder configures how an instance looks for blocks that are not on its device.
@@ -110,75 +110,75 @@ type Finder struct {
 // that block, then the least backlog, then the lowest id. A remote run ends before a block that is
 // in local host memory (docs/design/buckets.md 6).
 func (d *Directory) Find(dst []Source, f *Finder, hashes []uint64, from, limit int32, atMs float64) []Source {
-	var stack [16]piece
-	pieces := d.pieces(stack[:0], hashes, from, limit)
-	for i := 0; i < len(pieces); {
+	var stack [16]nodeRange
+	ranges := d.matchRanges(stack[:0], hashes, from, limit)
+	for i := 0; i < len(ranges); {
 		next := from
 		if len(dst) > 0 {
-			next = end(dst)
+			next = sourcesEnd(dst)
 		}
-		if pieces[i].lo != next { // a gap after the last source
+		if ranges[i].lo != next { // a gap after the last source
 			break
 		}
-		n := 0 // pieces of this source
-		s := Source{From: pieces[i].lo}
-		if d.inHost(pieces[i].node, f) {
-			for s.Host = true; i+n < len(pieces) && d.inHost(pieces[i+n].node, f); n++ {
-				s.Blocks = pieces[i+n].hi - s.From
+		numRanges := 0 // pieces of this source
+		source := Source{From: ranges[i].lo}
+		if d.inHost(ranges[i].node, f) {
+			for source.Host = true; i+numRanges < len(ranges) && d.inHost(ranges[i+numRanges].node, f); numRanges++ {
+				source.Blocks = ranges[i+numRanges].hi - source.From
 			}
 		} else if f.Remote {
-			s.Owner, n = d.bestOwner(pieces[i:], f, atMs)
-			if n > 0 {
-				s.Blocks = pieces[i+n-1].hi - s.From
+			source.Owner, numRanges = d.bestOwner(ranges[i:], f, atMs)
+			if numRanges > 0 {
+				source.Blocks = ranges[i+numRanges-1].hi - source.From
 			}
 		}
-		if n == 0 {
+		if numRanges == 0 {
 			break
 		}
-		dst = append(dst, s)
-		i += n
+		dst = append(dst, source)
+		i += numRanges
 	}
 	return dst
 }
 
-// end returns the block after the last source.
-func end(found []Source) int32 {
-	last := found[len(found)-1]
+// sourcesEnd returns the block after the last source.
+func sourcesEnd(sources []Source) int32 {
+	last := sources[len(sources)-1]
 	return last.From + last.Blocks
 }
 
 // inHost reports whether a node is in the finder's own host memory.
 func (d *Directory) inHost(n int32, f *Finder) bool {
 	e := d.findEntry(n, f.Instance)
-	return f.Host && e != none && d.entries[e].data.host
+	return f.Host && e != noIndex && d.entries[e].data.onHost
 }
 
 // bestOwner returns the best instance to fetch from and how many leading pieces it holds, 0 if none.
-func (d *Directory) bestOwner(pieces []piece, f *Finder, atMs float64) (best int32, most int) {
-	var backlog float64
-	for e := d.nodes[pieces[0].node].first; e != none; e = d.entries[e].next {
-		o := d.entries[e].data.instance
-		if o == f.Instance || !f.Usable(o) {
+func (d *Directory) bestOwner(ranges []nodeRange, f *Finder, atMs float64) (best int32, maxRanges int) {
+	var bestBacklog float64
+	for e := d.nodes[ranges[0].node].firstEntry; e != noIndex; e = d.entries[e].next {
+		owner := d.entries[e].data.instance
+		if owner == f.Instance || !f.Usable(owner) {
 			continue
 		}
-		n := d.piecesHeldBy(pieces, o, f, atMs)
-		b := f.Backlog(o)
-		winsTie := b < backlog || b == backlog && o < best
-		ties := n > 0 && n == most
-		if n > most || ties && winsTie {
-			best = o
-			most = n
-			backlog = b
+		n := d.rangesHeldBy(ranges, owner, f, atMs)
+		backlog := f.Backlog(owner)
+		winsTie := backlog < bestBacklog || backlog == bestBacklog && owner < best
+		ties := n > 0 && n == maxRanges
+		if n > maxRanges || ties && winsTie {
+			best = owner
+			maxRanges = n
+			bestBacklog = backlog
 		}
 	}
-	return best, most
+	return best, maxRanges
 }
 
-// piecesHeldBy counts the leading pieces that the meta store lists for an owner, up to one in the finder's host memory.
-func (d *Directory) piecesHeldBy(pieces []piece, owner int32, f *Finder, atMs float64) int {
-	for i, p := range pieces {
-		e := d.findEntry(p.node, owner)
-		if e == none || !d.visible(&d.entries[e].data, atMs) || d.inHost(p.node, f) {
+// rangesHeldBy counts the leading pieces that the meta store lists for an owner, up to one in the finder's host memory.
+func (d *Directory) rangesHeldBy(pieces []nodeRange, owner int32, f *Finder, atMs float64) int {
+	for i, part := range pieces {
+		e := d.findEntry(part.node, owner)
+		if e == noIndex || !d.isVisible(&d.entries[e].data, atMs) || d.inHost(part.node, f) {
 			return i
 		}
 	}
@@ -188,28 +188,28 @@ func (d *Directory) piecesHeldBy(pieces []piece, owner int32, f *Finder, atMs fl
 // Holds counts the leading blocks among [from, to) of hashes that an instance really holds, either
 // fully computed on its device or in host memory.
 func (d *Directory) Holds(instance int32, hashes []uint64, from, to int32) int32 {
-	var stack [16]piece
-	at := from
-	for _, p := range d.pieces(stack[:0], hashes, from, to) {
-		e := d.findEntry(p.node, instance)
-		if p.lo != at || e == none || !d.entries[e].data.hasCopy() {
+	var stack [16]nodeRange
+	next := from
+	for _, part := range d.matchRanges(stack[:0], hashes, from, to) {
+		e := d.findEntry(part.node, instance)
+		if part.lo != next || e == noIndex || !d.entries[e].data.hasCopy() {
 			break
 		}
-		at = p.hi
+		next = part.hi
 	}
-	return at - from
+	return next - from
 }
 
 // InHost counts the leading blocks among [from, to) of hashes that are in an instance's host memory.
 func (d *Directory) InHost(instance int32, hashes []uint64, from, to int32) int32 {
-	var stack [16]piece
-	at := from
+	var stack [16]nodeRange
+	next := from
 	f := Finder{Instance: instance, Host: true}
-	for _, p := range d.pieces(stack[:0], hashes, from, to) {
-		if p.lo != at || !d.inHost(p.node, &f) {
+	for _, part := range d.matchRanges(stack[:0], hashes, from, to) {
+		if part.lo != next || !d.inHost(part.node, &f) {
 			break
 		}
-		at = p.hi
+		next = part.hi
 	}
-	return at - from
+	return next - from
 }

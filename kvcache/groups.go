@@ -37,118 +37,118 @@ type GroupRules struct {
 // prefix instead of a path in the tree. Positions are in tokens.
 type Groups struct {
 	GroupRules
-	pool                  *Pool
-	specs                 []groupSpec
-	unit                  int               // least common multiple of the block sizes
-	aligns                bool              // states are cached, so chunks must end at block boundaries; see Cut
-	resume                resumeBlocks      // the cached blocks of windows and states
-	evictable             [2]evictableQueue // evictable window and state blocks: released ones, and those to evict first
-	marks                 int32             // the last number that newMark has used
-	step                  int               // counts calls of Begin
-	growing               int               // tables that hold blocks, and whose output others may look up
-	watcher               watcher
-	firstFull, firstOther int   // indexes of the first spec of full attention and of another kind; -1: none
-	probe                 Table // scratch for Resident
+	pool                            *Pool
+	specs                           []groupSpec
+	unitTokens                      int               // least common multiple of the block sizes
+	cachesStates                    bool              // states are cached, so chunks must end at block boundaries; see Cut
+	resumeCache                     resumeBlocks      // the cached blocks of windows and states
+	evictableQueues                 [2]evictableQueue // evictable window and state blocks: released ones, and those to evict first
+	lastMark                        int32             // the last number that newMark has used
+	step                            int               // counts calls of Begin
+	numGrowingTables                int               // tables that hold blocks, and whose output others may look up
+	watcher                         groupWatcher
+	firstFullSpec, firstNonFullSpec int   // indexes of the first spec of full attention and of another kind; -1: none
+	probeTable                      Table // scratch for Resident
 }
 
 // groupSpec stands for consecutive window or state groups with the same KV cache spec, whose tables
 // always have the same shape, or for a single full group.
 type groupSpec struct {
-	size   int // tokens per block
-	groups int // how many it stands for
-	full   bool
-	state  bool
-	reach  int    // tokens before a position that are needed to go on from it
-	stride int    // hashes per block
-	salt   uint64 // added to its hashes, to set them apart from those of other specs; even
+	blockSize       int // tokens per block
+	numGroups       int // how many it stands for
+	isFullAttention bool
+	isState         bool
+	lookbackTokens  int    // tokens before a position that are needed to go on from it
+	hashesPerBlock  int    // hashes per block
+	salt            uint64 // added to its hashes, to set them apart from those of other specs; even
 	// lineage links the states of a conversation, for each group: it maps the key of a state to that of the previous
-	// turn's state, or to rootState or extendedState. See [Groups.supersede].
-	lineage  []map[uint64]uint64
-	detached []detachedCheckpoint
+	// turn's state, or to rootState or extendedState. See [Groups.supersedeState].
+	lineage     []map[uint64]uint64
+	checkpoints []detachedCheckpoint
 }
 
 // unbounded is more tokens than a request can have.
 const unbounded = math.MaxInt32
 
 // NewGroups divides an empty pool, which must be used only through the result from then on.
-func NewGroups(p *Pool, r GroupRules) *Groups {
-	g := &Groups{GroupRules: r, pool: p, unit: 1}
+func NewGroups(pool *Pool, rules GroupRules) *Groups {
+	g := &Groups{GroupRules: rules, pool: pool, unitTokens: 1}
 	if g.MaxLen == 0 {
 		g.MaxLen = unbounded
 	}
-	for i, group := range r.Groups {
+	for i, group := range rules.Groups {
 		full := !group.State && group.Window == 0
-		spec := groupSpec{size: group.BlockSize, groups: 1, state: group.State, reach: group.Window - 1, full: full}
-		if !spec.full && i > 0 && group == r.Groups[i-1] {
-			g.specs[len(g.specs)-1].groups++
+		spec := groupSpec{blockSize: group.BlockSize, numGroups: 1, isState: group.State, lookbackTokens: group.Window - 1, isFullAttention: full}
+		if !spec.isFullAttention && i > 0 && group == rules.Groups[i-1] {
+			g.specs[len(g.specs)-1].numGroups++
 			continue
 		}
-		for step := g.unit; g.unit%spec.size != 0; { // up to the least common multiple
-			g.unit += step
+		for step := g.unitTokens; g.unitTokens%spec.blockSize != 0; { // up to the least common multiple
+			g.unitTokens += step
 		}
-		if spec.state {
-			spec.reach = 1
-			g.aligns = p.caching
+		if spec.isState {
+			spec.lookbackTokens = 1
+			g.cachesStates = pool.caching
 		}
-		if spec.state && !p.caching { // a request then has a single state, however long it gets
-			spec.size = unbounded
+		if spec.isState && !pool.caching { // a request then has a single state, however long it gets
+			spec.blockSize = unbounded
 		}
-		spec.stride = spec.size / g.WordSize
+		spec.hashesPerBlock = spec.blockSize / g.WordSize
 		spec.salt = uint64(i) << 33
 		g.specs = append(g.specs, spec)
 	}
 	for i := range g.specs {
-		g.resume.shift = max(g.resume.shift, bits.Len(uint(g.specs[i].groups-1))) // bits that number the groups of a spec
+		g.resumeCache.groupBits = max(g.resumeCache.groupBits, bits.Len(uint(g.specs[i].numGroups-1))) // bits that number the groups of a spec
 	}
-	g.resume.grow()
-	g.firstFull = slices.IndexFunc(g.specs, func(spec groupSpec) bool { return spec.full })
-	g.firstOther = slices.IndexFunc(g.specs, func(spec groupSpec) bool { return !spec.full })
-	p.evictResume = g.evict
+	g.resumeCache.grow()
+	g.firstFullSpec = slices.IndexFunc(g.specs, func(spec groupSpec) bool { return spec.isFullAttention })
+	g.firstNonFullSpec = slices.IndexFunc(g.specs, func(spec groupSpec) bool { return !spec.isFullAttention })
+	pool.evictResume = g.evictCopies
 	return g
 }
 
 // Unit returns the number of tokens of which every hit is a multiple.
-func (g *Groups) Unit() int { return g.unit }
+func (g *Groups) Unit() int { return g.unitTokens }
 
 // Begin starts the scheduling of a pass.
 func (g *Groups) Begin() { g.step++ }
 
-// quo returns a / b. Many processors divide 32 bits several times as fast as 64.
-func quo(a, b int) int {
+// fastDiv returns a / b. Many processors divide 32 bits several times as fast as 64.
+func fastDiv(a, b int) int {
 	if uint64(a|b) <= math.MaxUint32 {
 		return int(uint32(a) / uint32(b))
 	}
 	return a / b
 }
 
-func ceil(a, b int) int { return quo(a+b-1, b) }
+func ceilDiv(a, b int) int { return fastDiv(a+b-1, b) }
 
-// floor rounds a position down to the unit.
-func (g *Groups) floor(position int) int { return quo(position, g.unit) * g.unit }
+// floorToUnit rounds a position down to the unit.
+func (g *Groups) floorToUnit(position int) int { return fastDiv(position, g.unitTokens) * g.unitTokens }
 
-// needed returns the blocks [lo, hi) of a window or state that a request needs in order to go on from a position.
-func (spec *groupSpec) needed(position int) (lo, hi int) {
-	return quo(max(position-spec.reach, 0), spec.size), quo(position, spec.size)
+// neededBlocks returns the blocks [lo, hi) of a window or state that a request needs in order to go on from a position.
+func (spec *groupSpec) neededBlocks(position int) (lo, hi int) {
+	return fastDiv(max(position-spec.lookbackTokens, 0), spec.blockSize), fastDiv(position, spec.blockSize)
 }
 
-// widest returns how many blocks a window can hold for a request of the given length: the window and the tokens in
+// maxWindowBlocks returns how many blocks a window can hold for a request of the given length: the window and the tokens in
 // flight, plus a block because they may start in the middle of one (SlidingWindowSpec.max_memory_usage_bytes).
-func (g *Groups) widest(spec *groupSpec, tokens int) int {
-	return ceil(min(spec.reach+g.InFlight, tokens), spec.size) + 1
+func (g *Groups) maxWindowBlocks(spec *groupSpec, tokens int) int {
+	return ceilDiv(min(spec.lookbackTokens+g.InFlight, tokens), spec.blockSize) + 1
 }
 
 // Most returns how many blocks a request of the given length can hold at once.
 func (g *Groups) Most(tokens int) (n int) {
 	for i := range g.specs {
 		switch spec := &g.specs[i]; {
-		case spec.full:
-			n += ceil(tokens, spec.size)
-		case !spec.state:
-			n += spec.groups * g.widest(spec, tokens)
-		case g.aligns: // the previous state, a checkpoint and the running state
-			n += spec.groups * (3 + g.Drafts)
+		case spec.isFullAttention:
+			n += ceilDiv(tokens, spec.blockSize)
+		case !spec.isState:
+			n += spec.numGroups * g.maxWindowBlocks(spec, tokens)
+		case g.cachesStates: // the previous state, a checkpoint and the running state
+			n += spec.numGroups * (3 + g.Drafts)
 		default:
-			n += spec.groups * (1 + g.Drafts)
+			n += spec.numGroups * (1 + g.Drafts)
 		}
 	}
 	return n
@@ -157,20 +157,20 @@ func (g *Groups) Most(tokens int) (n int) {
 // Decoding returns how many blocks a decoding request holds in the pass that brings its computed tokens to position.
 // Unlike [Groups.Most], it leaves no room for the chunks of a prefill.
 func (g *Groups) Decoding(prompt, position int) (n int) {
-	t := Table{prompt: prompt}
+	t := Table{promptTokens: prompt}
 	for i := range g.specs {
 		spec := &g.specs[i]
-		top := ceil(position, spec.size)
+		numEntries := ceilDiv(position, spec.blockSize)
 		switch {
-		case spec.full:
-			n += ceil(position+g.Lookahead, spec.size)
-		case !spec.state:
-			lo, _ := spec.needed(position - 1)
-			n += spec.groups * (ceil(position+g.Lookahead, spec.size) - lo)
-		case g.decodeState(spec, &t, (top-1)*spec.size) >= 0: // it keeps its last completed state beside the running one
-			n += spec.groups * (2 + g.Drafts)
+		case spec.isFullAttention:
+			n += ceilDiv(position+g.Lookahead, spec.blockSize)
+		case !spec.isState:
+			lo, _ := spec.neededBlocks(position - 1)
+			n += spec.numGroups * (ceilDiv(position+g.Lookahead, spec.blockSize) - lo)
+		case g.decodeStateEntry(spec, &t, (numEntries-1)*spec.blockSize) >= 0: // it keeps its last completed state beside the running one
+			n += spec.numGroups * (2 + g.Drafts)
 		default:
-			n += spec.groups * (1 + g.Drafts)
+			n += spec.numGroups * (1 + g.Drafts)
 		}
 	}
 	return n
@@ -181,7 +181,7 @@ func (g *Groups) Decoding(prompt, position int) (n int) {
 func (g *Groups) Steady() (tokens, groups int) {
 	tokens = unbounded
 	for i := range g.specs {
-		tokens = min(tokens, g.specs[i].size)
+		tokens = min(tokens, g.specs[i].blockSize)
 	}
 	return tokens, len(g.Groups)
 }
@@ -190,21 +190,21 @@ func (g *Groups) Steady() (tokens, groups int) {
 // lag is how many of its computed tokens are in flight at any time; releasing and registering trail by that many.
 func (g *Groups) Unchanged(computed, lag int) int {
 	// until returns the distance from a position to the next multiple of size, 0 if it is one.
-	until := func(position, size int) int {
+	toBoundary := func(position, size int) int {
 		if position < 0 {
 			return -position % size
 		}
-		return ceil(position, size)*size - position
+		return ceilDiv(position, size)*size - position
 	}
-	n := until(computed+1-lag, g.unit) // it registers blocks
+	n := toBoundary(computed+1-lag, g.unitTokens) // it registers blocks
 	for i := range g.specs {
 		spec := &g.specs[i]
-		n = min(n, until(computed, spec.size)) // it takes a block
-		if !spec.full {
-			n = min(n, until(computed-lag-spec.reach, spec.size)) // it releases one
+		n = min(n, toBoundary(computed, spec.blockSize)) // it takes a block
+		if !spec.isFullAttention {
+			n = min(n, toBoundary(computed-lag-spec.lookbackTokens, spec.blockSize)) // it releases one
 		}
-		if spec.state { // it completes a state, which replaces the one that it keeps
-			n = min(n, until(computed-lag, spec.size))
+		if spec.isState { // it completes a state, which replaces the one that it keeps
+			n = min(n, toBoundary(computed-lag, spec.blockSize))
 		}
 	}
 	return n

@@ -34,7 +34,7 @@ func TestAPreemptedChunkLeavesNoDetachedCheckpoint(t *testing.T) {
 func TestAResumedRequestSavesTheStateOfItsPrompt(t *testing.T) {
 	g := detaching()
 	for chunk, want := range map[Chunk]int{{0, 22, 21}: 8, {0, 12, 21}: 8, {0, 8, 21}: 0, {8, 22, 21}: 0} {
-		expect.Same(t, chunk, g.checkpoint(&g.specs[1], &Table{prompt: 10}, chunk), want)
+		expect.Same(t, chunk, g.checkpointPosition(&g.specs[1], &Table{promptTokens: 10}, chunk), want)
 	}
 	expect.Same(t, "its last chunk is not cut", g.Cut(&Table{}, Chunk{16, 21, 20}, 21, 99), 21)
 }
@@ -46,7 +46,7 @@ func TestADecodeStateStaysUntilALaterOneExists(t *testing.T) {
 	for _, c := range []Chunk{{0, 8, 18}, {8, 19, 18}, {19, 20, 19}} {
 		g.Grow(table, c)
 		g.Trim(table, c.End)
-		held = append(held, table.rows[1].count())
+		held = append(held, table.rows[1].numBlocks())
 	}
 	expect.Same(t, "the states after 8, after 8 and 19, and after 20 tokens", held, []int{1, 2, 1})
 }

@@ -22,117 +22,119 @@ type GroupHit struct {
 // If full attention alone reaches further, that position becomes the table's junction. The request will cache its
 // windows and states there, for the next one with the same prefix.
 func (g *Groups) Find(t *Table, limit int) GroupHit {
-	longest, growing := g.longest(t, limit)
-	if g.firstFull < 0 { // no full attention: the first spec's hit takes its place
-		longest = g.resumable(t, longest, g.specs[:1])
+	longest, growing := g.longestFullHit(t, limit)
+	if g.firstFullSpec < 0 { // no full attention: the first spec's hit takes its place
+		longest = g.lastResumePoint(t, longest, g.specs[:1])
 	}
-	hit := g.resumable(t, longest, g.specs)
+	hit := g.lastResumePoint(t, longest, g.specs)
 	t.junction = 0
 	if hit < longest {
 		t.junction = longest
 	}
-	p := g.fullPrefix(t, hit)
-	p.Growing = growing || g.Retention != 0 && g.growing > 0 // decodes also cache periodic resume points
+	result := g.resetToHit(t, hit)
+	result.Growing = growing || g.Retention != 0 && g.numGrowingTables > 0 // decodes also cache periodic resume points
 	for i := range g.specs {
 		spec := &g.specs[i]
-		if spec.full {
+		if spec.isFullAttention {
 			continue
 		}
-		lo, hi := spec.needed(hit)
+		lo, hi := spec.neededBlocks(hit)
 		for ; lo < hi; lo++ {
 			var stack [8]int32
-			for _, c := range g.resume.appendOldest(stack[:0], spec.key(t, lo), spec.groups) {
+			for _, c := range g.resumeCache.appendOldest(stack[:0], spec.entryKey(t, lo), spec.numGroups) {
 				// A state that this step has registered is not computed yet.
-				p.Fresh = p.Fresh || spec.state && g.resume.sets[c>>g.resume.shift].step == g.step
-				p.Blocks++
-				if g.resume.uses[c] < 0 { // evictable
-					p.Idle++
-					p.Loose++
+				result.Fresh = result.Fresh || spec.isState && g.resumeCache.sets[c>>g.resumeCache.groupBits].step == g.step
+				result.Blocks++
+				if g.resumeCache.refs[c] < 0 { // evictable
+					result.Idle++
+					result.Loose++
 				}
 			}
 		}
 	}
-	return p
+	return result
 }
 
 // Branch raises the junction of a table after [Groups.Find]: the full groups reach that position with the
 // help of a lower tier.
-func (g *Groups) Branch(t *Table, position int) { t.junction = max(t.junction, g.floor(position)) }
+func (g *Groups) Branch(t *Table, position int) {
+	t.junction = max(t.junction, g.floorToUnit(position))
+}
 
 // FindFull is like [Groups.Find] for a request whose windows and states come from elsewhere; see
 // [Groups.Receive].
 func (g *Groups) FindFull(t *Table, limit int) GroupHit {
-	longest, _ := g.longest(t, limit)
-	return g.fullPrefix(t, longest)
+	longest, _ := g.longestFullHit(t, limit)
+	return g.resetToHit(t, longest)
 }
 
 // Resident returns the tokens that [Groups.Find] would find for the hashes.
 func (g *Groups) Resident(hashes []uint64, limit int) int {
-	g.Open(&g.probe, hashes, 0, 0, false)
-	longest, _ := g.longest(&g.probe, limit)
-	return g.resumable(&g.probe, longest, g.specs)
+	g.Open(&g.probeTable, hashes, 0, 0, false)
+	longest, _ := g.longestFullHit(&g.probeTable, limit)
+	return g.lastResumePoint(&g.probeTable, longest, g.specs)
 }
 
-// longest returns the longest hit of all full groups.
-func (g *Groups) longest(t *Table, limit int) (tokens int, growing bool) {
+// longestFullHit returns the longest hit of all full groups.
+func (g *Groups) longestFullHit(t *Table, limit int) (tokens int, growing bool) {
 	if !g.pool.caching {
 		return 0, false
 	}
 	g.pool.evictDeferred()
 	limit = min(limit, len(t.hashes)*g.WordSize)
 	for i := range g.specs {
-		if spec := &g.specs[i]; spec.full {
-			h := g.pool.Match(t.rows[i].lease.Words, int32(limit/spec.size))
-			limit = int(h.Blocks) * spec.size
+		if spec := &g.specs[i]; spec.isFullAttention {
+			h := g.pool.Match(t.rows[i].lease.Words, int32(limit/spec.blockSize))
+			limit = int(h.Blocks) * spec.blockSize
 			growing = growing || h.Growing
 		}
 	}
-	return g.floor(limit), growing
+	return g.floorToUnit(limit), growing
 }
 
-// resumable returns the last position up to hit at which all windows and states among specs are cached.
-func (g *Groups) resumable(t *Table, hit int, specs []groupSpec) int {
+// lastResumePoint returns the last position up to hit at which all windows and states among specs are cached.
+func (g *Groups) lastResumePoint(t *Table, hit int, specs []groupSpec) int {
 	for i := 0; i < len(specs); i++ {
 		spec := &specs[i]
-		if spec.full {
+		if spec.isFullAttention {
 			continue
 		}
-		lo, hi := spec.needed(hit)
-		for lo < hi && g.resume.complete(spec.key(t, lo), spec.groups) {
+		lo, hi := spec.neededBlocks(hit)
+		for lo < hi && g.resumeCache.inAllGroups(spec.entryKey(t, lo), spec.numGroups) {
 			lo++
 		}
 		if lo < hi { // block lo is missing, and every position between its end and hit needs it
-			hit = g.floor(lo * spec.size)
+			hit = g.floorToUnit(lo * spec.blockSize)
 			i = -1 // check all specs again at the shorter hit
 		}
 	}
 	return hit
 }
 
-// fullPrefix resets the rows of a table to start at a hit, and counts the hit's blocks in the full groups.
-func (g *Groups) fullPrefix(t *Table, hit int) GroupHit {
-	p := GroupHit{Tokens: hit}
+// resetToHit resets the rows of a table to start at a hit, and counts the hit's blocks in the full groups.
+func (g *Groups) resetToHit(t *Table, hit int) GroupHit {
+	result := GroupHit{Tokens: hit}
 	pool := g.pool
 	for i := range g.specs {
 		spec := &g.specs[i]
-		r := &t.rows[i]
-		r.startAtHit(hit / spec.size)
-		if !spec.full {
+		row := &t.rows[i]
+		row.startAtHit(hit / spec.blockSize)
+		if !spec.isFullAttention {
 			continue
 		}
-		h := pool.Match(r.lease.Words, int32(r.length))
-		p.Blocks = p.Blocks + h.Blocks
-		p.Idle = p.Idle + h.Idle
+		h := pool.Match(row.lease.Words, int32(row.numEntries))
+		result.Blocks = result.Blocks + h.Blocks
+		result.Idle = result.Idle + h.Idle
 		// Count the Loose blocks, which are evictable and have a second copy. If the first copy is evicted, the hit
 		// moves to the second. Another request may already hold that one, in which case the hit costs no available
 		// block.
-		for n := h.node; n != root; n = pool.nodes[n].parent {
-			if first := &pool.entries[pool.nodes[n].first]; first.data.refs == 0 && first.next != none {
-				p.Loose += pool.nodes[n].len()
+		for n := h.node; n != rootNode; n = pool.nodes[n].parent {
+			if first := &pool.entries[pool.nodes[n].firstEntry]; first.data.refs == 0 && first.next != noIndex {
+				result.Loose += pool.nodes[n].len()
 			}
 		}
 	}
-	return p
+	return result
 }
 
 // Take makes t hold the blocks of the hit that [Groups.Find] has just returned for it.
@@ -140,53 +142,53 @@ func (g *Groups) Take(t *Table, hit int) {
 	g.takeFull(t)
 	for i := range g.specs {
 		spec := &g.specs[i]
-		r := &t.rows[i]
-		if spec.full {
+		row := &t.rows[i]
+		if spec.isFullAttention {
 			continue
 		}
-		lo, hi := spec.needed(hit)
-		r.add(lo, hi)
-		r.origin = hit
+		lo, hi := spec.neededBlocks(hit)
+		row.addRange(lo, hi)
+		row.hitPos = hit
 		for ; lo < hi; lo++ {
-			r.cached = append(r.cached, lo)
-			r.copies = g.resume.appendOldest(r.copies, spec.key(t, lo), spec.groups)
+			row.cachedEntries = append(row.cachedEntries, lo)
+			row.copyNumbers = g.resumeCache.appendOldest(row.copyNumbers, spec.entryKey(t, lo), spec.numGroups)
 		}
-		for _, c := range r.copies {
-			g.refer(c)
+		for _, c := range row.copyNumbers {
+			g.acquireCopy(c)
 		}
 	}
 }
 
 // takeFull makes the table hold the blocks of its hit in the full groups.
 func (g *Groups) takeFull(t *Table) {
-	t.holds = true
-	if t.grows {
-		g.growing++
+	t.holdsBlocks = true
+	if t.sharesOutput {
+		g.numGrowingTables++
 	}
 	for i := range g.specs {
-		if r := &t.rows[i]; g.specs[i].full {
-			g.pool.Take(&r.lease, g.pool.Match(r.lease.Words, int32(r.length)), 0)
+		if row := &t.rows[i]; g.specs[i].isFullAttention {
+			g.pool.Take(&row.lease, g.pool.Match(row.lease.Words, int32(row.numEntries)), 0)
 		}
 	}
 }
 
-// received returns the entries [lo, hi) of a window or state that a request needs to compute tokens [from, to).
-func (g *Groups) received(spec *groupSpec, from, to int) (lo, hi int) {
-	lo, _ = spec.needed(from)
-	if spec.state {
-		return lo, ceil(to, spec.size) + g.Drafts
+// entriesToReceive returns the entries [lo, hi) of a window or state that a request needs to compute tokens [from, to).
+func (g *Groups) entriesToReceive(spec *groupSpec, from, to int) (lo, hi int) {
+	lo, _ = spec.neededBlocks(from)
+	if spec.isState {
+		return lo, ceilDiv(to, spec.blockSize) + g.Drafts
 	}
-	return lo, ceil(to, spec.size)
+	return lo, ceilDiv(to, spec.blockSize)
 }
 
 // Receiving returns how many blocks a table holds after [Groups.Receive].
 func (g *Groups) Receiving(from, to int) (n int) {
 	for i := range g.specs {
-		if spec := &g.specs[i]; spec.full {
-			n += ceil(to, spec.size)
+		if spec := &g.specs[i]; spec.isFullAttention {
+			n += ceilDiv(to, spec.blockSize)
 		} else {
-			lo, hi := g.received(spec, from, to)
-			n += spec.groups * (hi - lo)
+			lo, hi := g.entriesToReceive(spec, from, to)
+			n += spec.numGroups * (hi - lo)
 		}
 	}
 	return n
@@ -196,23 +198,23 @@ func (g *Groups) Receiving(from, to int) (n int) {
 // new blocks for all else that the request needs to compute tokens [from, to). If less arrives, a second call, before
 // anything is registered, moves the windows and states to the earlier position.
 func (g *Groups) Receive(t *Table, from, to int) {
-	if !t.holds {
+	if !t.holdsBlocks {
 		g.takeFull(t)
 	}
 	for i := range g.specs {
 		spec := &g.specs[i]
-		r := &t.rows[i]
-		if spec.full {
-			g.pool.Grow(int32(max(0, ceil(to, spec.size)-r.length)))
-			r.length = max(r.length, ceil(to, spec.size))
+		row := &t.rows[i]
+		if spec.isFullAttention {
+			g.pool.Grow(int32(max(0, ceilDiv(to, spec.blockSize)-row.numEntries)))
+			row.numEntries = max(row.numEntries, ceilDiv(to, spec.blockSize))
 			continue
 		}
-		g.release(spec, r, unbounded) // what a first call has taken
-		lo, hi := g.received(spec, from, to)
-		r.add(lo, hi)
-		r.length = hi
-		r.considered = lo
-		r.drafting = true
-		g.pool.Grow(int32(spec.groups * (hi - lo)))
+		g.releaseBefore(spec, row, unbounded) // what a first call has taken
+		lo, hi := g.entriesToReceive(spec, from, to)
+		row.addRange(lo, hi)
+		row.numEntries = hi
+		row.nextToRegister = lo
+		row.hasDraftBlocks = true
+		g.pool.Grow(int32(spec.numGroups * (hi - lo)))
 	}
 }

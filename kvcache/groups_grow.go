@@ -13,46 +13,46 @@ type Chunk struct{ Start, End, Last int }
 // chunk's end and at most one checkpoint inside. So a chunk ends at a block boundary, and does not run past a point
 // from which another request may resume. known is the request's length, and widest the largest chunk that the settings
 // allow (vLLM 0.35 Scheduler._mamba_block_aligned_split; docs/design/hybrid.md 5).
-func (g *Groups) Cut(t *Table, c Chunk, known, widest int) int {
-	if !g.aligns || c.Start >= c.Last { // no states are cached, or the request only decodes
+func (g *Groups) Cut(t *Table, c Chunk, knownTokens, maxChunk int) int {
+	if !g.cachesStates || c.Start >= c.Last { // no states are cached, or the request only decodes
 		return c.End
 	}
 	end := c.End
-	canAlign := g.floor(end) > c.Start || g.unit <= widest // false if chunks are too small ever to span a block
+	canAlign := g.floorToUnit(end) > c.Start || g.unitTokens <= maxChunk // false if chunks are too small ever to span a block
 	if end < c.Last && canAlign {
-		end = g.floor(end)
+		end = g.floorToUnit(end)
 	}
 	stopAt := func(position int) {
 		if position > c.Start {
 			end = min(end, position)
 		}
 	}
-	stopAt(t.junction)                     // where the request's hit in full attention ended
-	stopAt(ceil(c.Start, g.unit) * g.unit) // the next boundary, if the chunk starts between two
-	longEnough := g.DetachedCheckpoints || c.Last-c.Start > g.unit
-	checkpointSavesLast := c.End >= c.Last && c.Start%g.unit == 0 && longEnough
+	stopAt(t.junction)                                    // where the request's hit in full attention ended
+	stopAt(ceilDiv(c.Start, g.unitTokens) * g.unitTokens) // the next boundary, if the chunk starts between two
+	longEnough := g.DetachedCheckpoints || c.Last-c.Start > g.unitTokens
+	checkpointSavesLast := c.End >= c.Last && c.Start%g.unitTokens == 0 && longEnough
 	if !checkpointSavesLast {
-		stopAt(g.floor(known - 1)) // the last boundary that a request with the same tokens could hit
+		stopAt(g.floorToUnit(knownTokens - 1)) // the last boundary that a request with the same tokens could hit
 	}
 	return max(end, c.Start)
 }
 
-// demand returns how many new blocks a chunk takes in each group of a spec.
-func (g *Groups) demand(spec *groupSpec, t *Table, r *row, c Chunk) int {
-	if !spec.state {
-		return max(0, ceil(min(c.End+g.Lookahead, g.MaxLen), spec.size)-r.length)
+// demandPerGroup returns how many new blocks a chunk takes in each group of a spec.
+func (g *Groups) demandPerGroup(spec *groupSpec, t *Table, row *tableRow, c Chunk) int {
+	if !spec.isState {
+		return max(0, ceilDiv(min(c.End+g.Lookahead, g.MaxLen), spec.blockSize)-row.numEntries)
 	}
-	most := 1 + min(1, g.checkpoint(spec, t, c)) // the running state, and a checkpoint if there is one
-	if !r.drafting {                             // the blocks for drafts are taken once, and then move along
-		most += g.Drafts
+	maxBlocks := 1 + min(1, g.checkpointPosition(spec, t, c)) // the running state, and a checkpoint if there is one
+	if !row.hasDraftBlocks {                                  // the blocks for drafts are taken once, and then move along
+		maxBlocks += g.Drafts
 	}
-	return max(0, min(ceil(c.End, spec.size)+g.Drafts-r.length, most))
+	return max(0, min(ceilDiv(c.End, spec.blockSize)+g.Drafts-row.numEntries, maxBlocks))
 }
 
 // Demand returns how many new blocks a chunk takes.
 func (g *Groups) Demand(t *Table, c Chunk) (n int) {
 	for i := range g.specs {
-		n += g.specs[i].groups * g.demand(&g.specs[i], t, &t.rows[i], c)
+		n += g.specs[i].numGroups * g.demandPerGroup(&g.specs[i], t, &t.rows[i], c)
 	}
 	return n
 }
@@ -61,13 +61,13 @@ func (g *Groups) Demand(t *Table, c Chunk) (n int) {
 // left of the request's known tokens. A window asks for no more than its widest extent, and a state for one chunk.
 func (g *Groups) WholeDemand(t *Table, c Chunk) (n int) {
 	for i := range g.specs {
-		switch spec, r := &g.specs[i], &t.rows[i]; {
-		case spec.full:
-			n += max(0, ceil(c.End, spec.size)-r.length)
-		case spec.state:
-			n += spec.groups * g.demand(spec, t, r, c)
+		switch spec, row := &g.specs[i], &t.rows[i]; {
+		case spec.isFullAttention:
+			n += max(0, ceilDiv(c.End, spec.blockSize)-row.numEntries)
+		case spec.isState:
+			n += spec.numGroups * g.demandPerGroup(spec, t, row, c)
 		default:
-			n += spec.groups * max(0, min(ceil(c.End, spec.size), g.widest(spec, g.MaxLen))-r.length)
+			n += spec.numGroups * max(0, min(ceilDiv(c.End, spec.blockSize), g.maxWindowBlocks(spec, g.MaxLen))-row.numEntries)
 		}
 	}
 	return n
@@ -78,17 +78,17 @@ func (g *Groups) Grow(t *Table, c Chunk) {
 	total := 0
 	for i := range g.specs {
 		spec := &g.specs[i]
-		r := &t.rows[i]
-		n := g.demand(spec, t, r, c)
-		total += spec.groups * n
+		row := &t.rows[i]
+		n := g.demandPerGroup(spec, t, row, c)
+		total += spec.numGroups * n
 		switch {
-		case spec.full:
-			r.length += n
-		case spec.state:
-			g.growState(spec, t, r, c)
+		case spec.isFullAttention:
+			row.numEntries += n
+		case spec.isState:
+			g.growState(spec, t, row, c)
 		default:
-			r.add(r.length, r.length+n)
-			r.length += n
+			row.addRange(row.numEntries, row.numEntries+n)
+			row.numEntries += n
 		}
 	}
 	g.pool.Grow(int32(total))
@@ -96,33 +96,33 @@ func (g *Groups) Grow(t *Table, c Chunk) {
 
 // growState adds a chunk's entries to the row of a state group: one for the state at the chunk's end, one before it if
 // the request holds a checkpoint, and after it the draft blocks. The other entries that the chunk covers get no block.
-func (g *Groups) growState(spec *groupSpec, t *Table, r *row, c Chunk) {
-	r.checkpoint = g.checkpoint(spec, t, c)
-	top := ceil(c.End, spec.size)
-	if top+g.Drafts <= r.length {
+func (g *Groups) growState(spec *groupSpec, t *Table, row *tableRow, c Chunk) {
+	row.checkpointPos = g.checkpointPosition(spec, t, c)
+	endEntry := ceilDiv(c.End, spec.blockSize)
+	if endEntry+g.Drafts <= row.numEntries {
 		return
 	}
-	if r.drafting && g.Drafts > 0 { // move the draft blocks from their old entries to the new end
-		r.length -= g.Drafts
-		r.dropFrom(r.length)
+	if row.hasDraftBlocks && g.Drafts > 0 { // move the draft blocks from their old entries to the new end
+		row.numEntries -= g.Drafts
+		row.dropFrom(row.numEntries)
 	}
-	first := top - 1
-	if r.checkpoint > 0 && !g.DetachedCheckpoints {
+	first := endEntry - 1
+	if row.checkpointPos > 0 && !g.DetachedCheckpoints {
 		first--
 	}
-	r.add(max(first, r.length), top+g.Drafts)
-	r.length = top + g.Drafts
-	r.drafting = true
+	row.addRange(max(first, row.numEntries), endEntry+g.Drafts)
+	row.numEntries = endEntry + g.Drafts
+	row.hasDraftBlocks = true
 }
 
-// decodeState returns the entry of the decode state, or -1 if there is none. That is the last state which decoding has
+// decodeStateEntry returns the entry of the decode state, or -1 if there is none. That is the last state which decoding has
 // completed within the settled tokens (see [Groups.Trim]). A request keeps it, and caches it when it leaves, for the
 // conversation's next turn. With a negative Retention every state is cached anyway.
-func (g *Groups) decodeState(spec *groupSpec, t *Table, settled int) int {
-	if !spec.state || !g.aligns || g.Retention < 0 {
+func (g *Groups) decodeStateEntry(spec *groupSpec, t *Table, settled int) int {
+	if !spec.isState || !g.cachesStates || g.Retention < 0 {
 		return -1
 	}
-	if i := settled/spec.size - 1; i >= t.prompt/spec.size {
+	if i := settled/spec.blockSize - 1; i >= t.promptTokens/spec.blockSize {
 		return i
 	}
 	return -1
@@ -133,21 +133,21 @@ func (g *Groups) decodeState(spec *groupSpec, t *Table, settled int) int {
 func (g *Groups) Trim(t *Table, settled int) {
 	for i := range g.specs {
 		spec := &g.specs[i]
-		if spec.full {
+		if spec.isFullAttention {
 			continue
 		}
-		r := &t.rows[i]
-		below := g.decodeState(spec, t, settled) // entries before this one are released
+		row := &t.rows[i]
+		keepFrom := g.decodeStateEntry(spec, t, settled) // entries before this one are released
 		switch {
-		case below < 0: // no decode state: keep only what the next token needs
-			below, _ = spec.needed(settled)
+		case keepFrom < 0: // no decode state: keep only what the next token needs
+			keepFrom, _ = spec.neededBlocks(settled)
 		case !g.DetachedCheckpoints: // vLLM 0.35 releases all before the decode state
-		case r.has(below): // vLLM 0.36 does so only if the request has a block for that state
-			r.keepsFirst = true
-		case r.keepsFirst: // it has none, so the older decode state stays (vLLM 0.36 _decode_resume_blocks)
+		case row.hasBlock(keepFrom): // vLLM 0.36 does so only if the request has a block for that state
+			row.keepsDecodeState = true
+		case row.keepsDecodeState: // it has none, so the older decode state stays (vLLM 0.36 _decode_resume_blocks)
 			continue
 		}
-		g.release(spec, r, below)
+		g.releaseBefore(spec, row, keepFrom)
 	}
 }
 
@@ -158,18 +158,18 @@ func (g *Groups) Register(t *Table, tokens, hashable int) {
 	if !g.pool.caching {
 		return
 	}
-	tokens = min(g.floor(tokens), hashable)
+	tokens = min(g.floorToUnit(tokens), hashable)
 	for i := range g.specs {
-		switch spec, r := &g.specs[i], &t.rows[i]; {
-		case tokens < (r.considered+1)*spec.size: // no further block is full
-		case spec.full:
-			r.considered = quo(tokens, spec.size)
-			if i == g.firstFull && g.watched() {
-				g.noteBlocks(spec, t, int(r.lease.registered), r.considered)
+		switch spec, row := &g.specs[i], &t.rows[i]; {
+		case tokens < (row.nextToRegister+1)*spec.blockSize: // no further block is full
+		case spec.isFullAttention:
+			row.nextToRegister = fastDiv(tokens, spec.blockSize)
+			if i == g.firstFullSpec && g.hasWatcher() {
+				g.noteBlocks(spec, t, int(row.lease.registeredBlocks), row.nextToRegister)
 			}
-			g.pool.Register(&r.lease, int32(r.considered))
+			g.pool.Register(&row.lease, int32(row.nextToRegister))
 		default:
-			g.registerResumable(i, t, quo(tokens, spec.size))
+			g.registerResumable(i, t, fastDiv(tokens, spec.blockSize))
 		}
 	}
 }
@@ -179,21 +179,21 @@ func (g *Groups) Register(t *Table, tokens, hashable int) {
 // attention ended), the last boundary up to the prompt's end, and each multiple of Retention (docs/design/hybrid.md 3).
 func (g *Groups) registerResumable(specIndex int, t *Table, upTo int) {
 	spec := &g.specs[specIndex]
-	r := &t.rows[specIndex]
-	from := r.considered
-	r.considered = upTo
-	if r.checkpoint > 0 && g.DetachedCheckpoints {
+	row := &t.rows[specIndex]
+	from := row.nextToRegister
+	row.nextToRegister = upTo
+	if row.checkpointPos > 0 && g.DetachedCheckpoints {
 		g.cacheDetached(specIndex, t)
 	}
-	if g.Retention == 0 && from*spec.size >= max(t.prompt, t.junction) { // all points lie before the new entries
+	if g.Retention == 0 && from*spec.blockSize >= max(t.promptTokens, t.junction) { // all points lie before the new entries
 		return
 	}
-	var points [3]span // the entries that each of the first three points needs
-	for i, position := range [...]int{t.prompt - 1, t.junction, t.prompt} {
-		points[i].lo, points[i].hi = spec.needed(g.floor(position))
+	var points [3]entryRange // the entries that each of the first three points needs
+	for i, position := range [...]int{t.promptTokens - 1, t.junction, t.promptTokens} {
+		points[i].lo, points[i].hi = spec.neededBlocks(g.floorToUnit(position))
 	}
-	if spec.state && r.checkpoint == g.floor(t.prompt) { // the checkpoint of a preempted and resumed request does not count
-		points[2] = span{}
+	if spec.isState && row.checkpointPos == g.floorToUnit(t.promptTokens) { // the checkpoint of a preempted and resumed request does not count
+		points[2] = entryRange{}
 	}
 	if g.Retention == 0 { // skip the blocks of a long chunk that come before all points
 		first := upTo
@@ -204,54 +204,54 @@ func (g *Groups) registerResumable(specIndex int, t *Table, upTo int) {
 		}
 		from = max(from, first)
 	}
-	for _, s := range r.held {
+	for _, s := range row.heldRanges {
 		for i := max(s.lo, from); i < min(s.hi, upTo); i++ {
-			atPoint := slices.ContainsFunc(points[:], func(p span) bool { return p.lo <= i && i < p.hi })
-			if !atPoint && !g.retained(spec, i) {
+			atPoint := slices.ContainsFunc(points[:], func(p entryRange) bool { return p.lo <= i && i < p.hi })
+			if !atPoint && !g.periodicPointNeeds(spec, i) {
 				continue
 			}
-			if set := g.cache(specIndex, t, i); g.watched() { // routers and tiers learn of a point with its last entry
-				periodic := g.Retention != 0 && (i+1)*spec.size%max(g.Retention, g.unit) == 0
-				endsPoint := periodic || slices.ContainsFunc(points[:], func(p span) bool { return p.hi == i+1 })
+			if set := g.cacheEntry(specIndex, t, i); g.hasWatcher() { // routers and tiers learn of a point with its last entry
+				periodic := g.Retention != 0 && (i+1)*spec.blockSize%max(g.Retention, g.unitTokens) == 0
+				endsPoint := periodic || slices.ContainsFunc(points[:], func(p entryRange) bool { return p.hi == i+1 })
 				g.noteResumable(specIndex, t, i, set, endsPoint)
 			}
 		}
 	}
 }
 
-// retained reports whether a periodic resume point needs entry i.
-func (g *Groups) retained(spec *groupSpec, i int) bool {
+// periodicPointNeeds reports whether a periodic resume point needs entry i.
+func (g *Groups) periodicPointNeeds(spec *groupSpec, i int) bool {
 	if g.Retention == 0 {
 		return false
 	}
-	every := max(g.Retention, g.unit)
-	nextPoint := ceil((i+1)*spec.size, every) * every
-	lo, hi := spec.needed(g.floor(nextPoint))
+	interval := max(g.Retention, g.unitTokens)
+	nextPoint := ceilDiv((i+1)*spec.blockSize, interval) * interval
+	lo, hi := spec.neededBlocks(g.floorToUnit(nextPoint))
 	return lo <= i && i < hi
 }
 
 // Release frees all blocks of a table, group by group and last block first. It first caches the decode state (see
-// decodeState). If the request has finished normally, an older state of its conversation is marked for early eviction.
+// decodeStateEntry). If the request has finished normally, an older state of its conversation is marked for early eviction.
 func (g *Groups) Release(t *Table, settled, hashable int, finished bool) {
 	for i := range g.specs {
 		spec := &g.specs[i]
-		r := &t.rows[i]
-		if spec.full {
-			g.pool.Release(&r.lease, int32(r.length), 0)
+		row := &t.rows[i]
+		if spec.isFullAttention {
+			g.pool.Release(&row.lease, int32(row.numEntries), 0)
 			continue
 		}
-		last := g.decodeState(spec, t, settled)
-		if r.has(last) && !slices.Contains(r.cached, last) && (last+1)*spec.size <= hashable {
-			g.cache(i, t, last)
+		decodeEntry := g.decodeStateEntry(spec, t, settled)
+		if row.hasBlock(decodeEntry) && !slices.Contains(row.cachedEntries, decodeEntry) && (decodeEntry+1)*spec.blockSize <= hashable {
+			g.cacheEntry(i, t, decodeEntry)
 		}
-		if finished && spec.state && g.aligns {
-			g.supersede(spec, spec.keyAt(t, r.origin), spec.keyAt(t, r.tip), spec.keyAt(t, t.junction))
+		if finished && spec.isState && g.cachesStates {
+			g.supersedeState(spec, spec.keyAt(t, row.hitPos), spec.keyAt(t, row.lastCachedPos), spec.keyAt(t, t.junction))
 		}
 		g.dropDetached(spec, t)
-		g.release(spec, r, unbounded)
+		g.releaseBefore(spec, row, unbounded)
 	}
-	t.holds = false
-	if t.grows {
-		g.growing--
+	t.holdsBlocks = false
+	if t.sharesOutput {
+		g.numGrowingTables--
 	}
 }

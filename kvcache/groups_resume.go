@@ -7,18 +7,18 @@ import "slices"
 // each group. The copies are evicted one by one, and the set is removed with its last copy. Content that is computed
 // twice has two sets, and a lookup takes each group's oldest copy.
 type resumeBlocks struct {
-	sets    []copySet
-	shift   int     // copy i of set s has the number s<<shift + i
-	uses    []int32 // by copy: its references; 0: evicted; below 0: evictable, see [evictableCopy]
-	buckets []int32 // hash chains of sets, newest first; the length is a power of two
-	unused  []int32 // free sets
+	sets      []copySet
+	groupBits int     // copy i of set s has the number s<<shift + i
+	refs      []int32 // by copy: its references; 0: evicted; below 0: evictable, see [evictableCopy]
+	buckets   []int32 // hash chains of sets, newest first; the length is a power of two
+	freeSets  []int32 // free sets
 }
 
 // copySet is one registration of the block that ends a prefix.
 type copySet struct {
 	key        uint64
 	prev, next int32 // neighbours in its bucket's chain; 0: none
-	left       int32 // copies that are not evicted
+	numCopies  int32 // copies that are not evicted
 	step       int   // the step that registered it; a state cannot be hit in that step
 }
 
@@ -26,18 +26,18 @@ func (r *resumeBlocks) bucket(key uint64) *int32 { return &r.buckets[int(key>>32
 
 // add registers a set, each of whose copies has one reference, and returns the number of its first copy.
 func (r *resumeBlocks) add(key uint64, groups int) int32 {
-	if len(r.unused) == 0 {
+	if len(r.freeSets) == 0 {
 		r.grow()
 	}
-	s := r.unused[len(r.unused)-1]
-	r.unused = r.unused[:len(r.unused)-1]
-	r.sets[s] = copySet{key: key, left: int32(groups)}
+	s := r.freeSets[len(r.freeSets)-1]
+	r.freeSets = r.freeSets[:len(r.freeSets)-1]
+	r.sets[s] = copySet{key: key, numCopies: int32(groups)}
 	r.link(s)
-	uses := r.uses[s<<r.shift:][:groups]
-	for i := range uses {
-		uses[i] = 1
+	refs := r.refs[s<<r.groupBits:][:groups]
+	for i := range refs {
+		refs[i] = 1
 	}
-	return s << r.shift
+	return s << r.groupBits
 }
 
 // link makes a set the first of its bucket. Set 0 is a dummy that ends all chains, so link and unlink need not test for
@@ -51,8 +51,8 @@ func (r *resumeBlocks) link(s int32) {
 	r.sets[set.next].prev = s
 }
 
-// unlink forgets a set whose copies are all evicted.
-func (r *resumeBlocks) unlink(s int32) {
+// removeSet forgets a set whose copies are all evicted.
+func (r *resumeBlocks) removeSet(s int32) {
 	set := &r.sets[s]
 	r.sets[set.next].prev = set.prev
 	if set.prev == 0 {
@@ -60,22 +60,22 @@ func (r *resumeBlocks) unlink(s int32) {
 	} else {
 		r.sets[set.prev].next = set.next
 	}
-	r.unused = append(r.unused, s)
+	r.freeSets = append(r.freeSets, s)
 }
 
 // grow doubles the room for sets.
 func (r *resumeBlocks) grow() {
-	had := len(r.sets)
-	old := r.buckets
-	more := max(had, 16)
-	r.sets = append(r.sets, make([]copySet, more)...)
-	r.uses = append(r.uses, make([]int32, more<<r.shift)...)
-	r.unused = slices.Grow(r.unused, had+more)
-	for s := had + more - 1; s >= max(had, 1); s-- {
-		r.unused = append(r.unused, int32(s))
+	oldLen := len(r.sets)
+	oldBuckets := r.buckets
+	numNew := max(oldLen, 16)
+	r.sets = append(r.sets, make([]copySet, numNew)...)
+	r.refs = append(r.refs, make([]int32, numNew<<r.groupBits)...)
+	r.freeSets = slices.Grow(r.freeSets, oldLen+numNew)
+	for s := oldLen + numNew - 1; s >= max(oldLen, 1); s-- {
+		r.freeSets = append(r.freeSets, int32(s))
 	}
 	r.buckets = make([]int32, 2*len(r.sets))
-	for _, s := range old { // rehash each chain from its end, which keeps sets of the same key in order
+	for _, s := range oldBuckets { // rehash each chain from its end, which keeps sets of the same key in order
 		for r.sets[s].next != 0 {
 			s = r.sets[s].next
 		}
@@ -87,8 +87,8 @@ func (r *resumeBlocks) grow() {
 	}
 }
 
-// with yields the sets that have a key, newest first.
-func (r *resumeBlocks) with(key uint64) func(func(int32) bool) {
+// setsWithKey yields the sets that have a key, newest first.
+func (r *resumeBlocks) setsWithKey(key uint64) func(func(int32) bool) {
 	return func(yield func(int32) bool) {
 		for s := *r.bucket(key); s != 0; s = r.sets[s].next {
 			if r.sets[s].key == key && !yield(s) {
@@ -98,118 +98,118 @@ func (r *resumeBlocks) with(key uint64) func(func(int32) bool) {
 	}
 }
 
-// oldest returns the oldest copy of a block in one group of its spec, or none.
-func (r *resumeBlocks) oldest(key uint64, group int) int32 {
-	found := none
-	for s := range r.with(key) {
-		if c := s<<r.shift + int32(group); r.uses[c] != 0 {
-			found = c
+// oldestCopy returns the oldest copy of a block in one group of its spec, or none.
+func (r *resumeBlocks) oldestCopy(key uint64, group int) int32 {
+	oldest := noIndex
+	for s := range r.setsWithKey(key) {
+		if c := s<<r.groupBits + int32(group); r.refs[c] != 0 {
+			oldest = c
 		}
 	}
-	return found
+	return oldest
 }
 
 // appendOldest appends the result of oldest for each group of a spec.
 func (r *resumeBlocks) appendOldest(dst []int32, key uint64, groups int) []int32 {
 	for range groups {
-		dst = append(dst, none)
+		dst = append(dst, noIndex)
 	}
-	found := dst[len(dst)-groups:]
-	for s := range r.with(key) {
-		first := s << r.shift
-		for group, uses := range r.uses[first:][:groups] {
-			if uses != 0 {
-				found[group] = first + int32(group)
+	oldest := dst[len(dst)-groups:]
+	for s := range r.setsWithKey(key) {
+		first := s << r.groupBits
+		for group, refs := range r.refs[first:][:groups] {
+			if refs != 0 {
+				oldest[group] = first + int32(group)
 			}
 		}
 	}
 	return dst
 }
 
-// complete reports whether all groups of a spec have the block with the key.
-func (r *resumeBlocks) complete(key uint64, groups int) bool {
-	left := 0
-	for s := range r.with(key) {
-		if int(r.sets[s].left) == groups {
+// inAllGroups reports whether all groups of a spec have the block with the key.
+func (r *resumeBlocks) inAllGroups(key uint64, groups int) bool {
+	numCopies := 0
+	for s := range r.setsWithKey(key) {
+		if int(r.sets[s].numCopies) == groups {
 			return true
 		}
-		left += int(r.sets[s].left)
+		numCopies += int(r.sets[s].numCopies)
 	}
 	// No set is whole, but several together may still have a copy for each group.
 	var stack [8]int32
-	return left >= groups && !slices.Contains(r.appendOldest(stack[:0], key, groups), none)
+	return numCopies >= groups && !slices.Contains(r.appendOldest(stack[:0], key, groups), noIndex)
 }
 
 // addSet registers the content of a table's entry i in all groups of a spec.
 func (g *Groups) addSet(specIndex int, t *Table, i int) (set int32) {
 	spec := &g.specs[specIndex]
-	r := &t.rows[specIndex]
-	key := spec.key(t, i)
-	set = g.resume.add(key, spec.groups) >> g.resume.shift
-	g.resume.sets[set].step = g.step
-	if spec.state && !g.DetachedCheckpoints { // in vLLM 0.35, older copies cannot be hit in this step either
-		for s := range g.resume.with(key) {
-			g.resume.sets[s].step = g.step
+	row := &t.rows[specIndex]
+	key := spec.entryKey(t, i)
+	set = g.resumeCache.add(key, spec.numGroups) >> g.resumeCache.groupBits
+	g.resumeCache.sets[set].step = g.step
+	if spec.isState && !g.DetachedCheckpoints { // in vLLM 0.35, older copies cannot be hit in this step either
+		for s := range g.resumeCache.setsWithKey(key) {
+			g.resumeCache.sets[s].step = g.step
 		}
 	}
-	r.tip = max(r.tip, (i+1)*spec.size)
+	row.lastCachedPos = max(row.lastCachedPos, (i+1)*spec.blockSize)
 	return set
 }
 
-// cache registers entry i, which the table holds, and returns the new set.
-func (g *Groups) cache(specIndex int, t *Table, i int) (set int32) {
+// cacheEntry registers entry i, which the table holds, and returns the new set.
+func (g *Groups) cacheEntry(specIndex int, t *Table, i int) (set int32) {
 	spec := &g.specs[specIndex]
-	r := &t.rows[specIndex]
+	row := &t.rows[specIndex]
 	set = g.addSet(specIndex, t, i)
-	first := set << g.resume.shift
-	r.cached = append(r.cached, i)
-	for group := range int32(spec.groups) {
-		r.copies = append(r.copies, first+group)
+	first := set << g.resumeCache.groupBits
+	row.cachedEntries = append(row.cachedEntries, i)
+	for group := range int32(spec.numGroups) {
+		row.copyNumbers = append(row.copyNumbers, first+group)
 	}
 	// Keep cached and copies in ascending order. A decode state is cached late, and can lie before a periodic one.
-	for at := len(r.cached) - 1; at > 0 && r.cached[at-1] > i; at-- {
-		r.cached[at] = r.cached[at-1]
-		r.cached[at-1] = i
-		for k := at * spec.groups; k < (at+1)*spec.groups; k++ {
-			r.copies[k-spec.groups], r.copies[k] = r.copies[k], r.copies[k-spec.groups]
+	for pos := len(row.cachedEntries) - 1; pos > 0 && row.cachedEntries[pos-1] > i; pos-- {
+		row.cachedEntries[pos] = row.cachedEntries[pos-1]
+		row.cachedEntries[pos-1] = i
+		for k := pos * spec.numGroups; k < (pos+1)*spec.numGroups; k++ {
+			row.copyNumbers[k-spec.numGroups], row.copyNumbers[k] = row.copyNumbers[k], row.copyNumbers[k-spec.numGroups]
 		}
 	}
 	return set
 }
 
-// refer adds a reference to a copy, and makes it active if it was evictable.
-func (g *Groups) refer(c int32) {
-	uses := &g.resume.uses[c]
-	if *uses < 0 {
-		*uses = 0
+// acquireCopy adds a reference to a copy, and makes it active if it was evictable.
+func (g *Groups) acquireCopy(c int32) {
+	refs := &g.resumeCache.refs[c]
+	if *refs < 0 {
+		*refs = 0
 		g.pool.activate(1)
 	}
-	*uses++
+	*refs++
 }
 
-// release frees the blocks of a row's entries before entry below. Cached ones become evictable, last block first.
-func (g *Groups) release(spec *groupSpec, r *row, below int) {
-	n := r.dropBelow(below)
-	if n == 0 {
+// releaseBefore frees the blocks of a row's entries before entry below. Cached ones become evictable, last block first.
+func (g *Groups) releaseBefore(spec *groupSpec, row *tableRow, end int) {
+	numDropped := row.dropBelow(end)
+	if numDropped == 0 {
 		return
 	}
-	cached := 0
-	for cached < len(r.cached) && r.cached[cached] < below {
-		cached++
+	numCached := 0
+	for numCached < len(row.cachedEntries) && row.cachedEntries[numCached] < end {
+		numCached++
 	}
-	g.pool.Shrink(int32(spec.groups * (n - cached))) // blocks that are not cached are free at once
-	if cached == 0 {
+	g.pool.Shrink(int32(spec.numGroups * (numDropped - numCached))) // blocks that are not cached are free at once
+	if numCached == 0 {
 		return
 	}
-	r.keepStorage()
-	g.releaseCopies(r.copies[:cached*spec.groups], spec.groups)
-	r.cached = r.cached[cached:]
-	r.copies = r.copies[cached*spec.groups:]
+	row.keepStorage()
+	g.releaseCopies(row.copyNumbers[:numCached*spec.numGroups], spec.numGroups)
+	row.cachedEntries = row.cachedEntries[numCached:]
+	row.copyNumbers = row.copyNumbers[numCached*spec.numGroups:]
 }
 
 // releaseCopies drops one reference to each of the copies, and queues those that become evictable.
 func (g *Groups) releaseCopies(copies []int32, groups int) {
-	evictable := g.evictable[released].release(copies, groups, g.resume.uses, g.newMark())
+	evictable := g.evictableQueues[releasedQueue].release(copies, groups, g.resumeCache.refs, g.newMark())
 	g.pool.activate(int32(-evictable))
-	g.queueForEviction(released, evictable)
+	g.queueForEviction(releasedQueue, evictable)
 }

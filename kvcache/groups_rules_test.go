@@ -17,7 +17,7 @@ func TestAPrefillSavesAStateInsideAChunkThatBeginsAtABlock(t *testing.T) {
 		{0, Chunk{8, 12, 12}, 0}, {0, Chunk{8, 13, 13}, 12}, {0, Chunk{2, 10, 10}, 0},
 	} {
 		g := groupsOf(9, GroupRules{Groups: withStates, Retention: c.retention})
-		expect.Same(t, c, g.checkpoint(&g.specs[1], &Table{}, c.chunk), c.want)
+		expect.Same(t, c, g.checkpointPosition(&g.specs[1], &Table{}, c.chunk), c.want)
 	}
 }
 
@@ -44,7 +44,7 @@ func TestPeriodicResumePointsRetainTheWindowBeforeThem(t *testing.T) {
 		g := groupsOf(9, GroupRules{Groups: withWindows, Retention: retention})
 		got := ""
 		for block := range 8 {
-			got += map[bool]string{true: "r", false: "."}[g.retained(&g.specs[1], block)]
+			got += map[bool]string{true: "r", false: "."}[g.periodicPointNeeds(&g.specs[1], block)]
 		}
 		expect.Same(t, retention, got, want)
 	}
@@ -107,7 +107,7 @@ func TestADecodeStateIsCachedBesideALaterPeriodicOne(t *testing.T) {
 	g.Release(table, 15, unbounded, false)
 	expect.Same(t, "both are cached", []int{g.Resident(branch(1, 0), 15), g.Resident(branch(1, 0), 16)}, []int{12, 16})
 	row := &table.rows[1]
-	expect.Same(t, "nothing is held", fmt.Sprint(row.cached, row.count(), g.pool.Active()), "[] 0 0")
+	expect.Same(t, "nothing is held", fmt.Sprint(row.cachedEntries, row.numBlocks(), g.pool.Active()), "[] 0 0")
 }
 
 func TestAStateInUseIsNotSuperseded(t *testing.T) {
@@ -131,42 +131,42 @@ func TestAStateInUseIsNotSuperseded(t *testing.T) {
 }
 
 func TestCopiesOfTwoComputationsTogetherMakeABlockComplete(t *testing.T) {
-	r := resumeBlocks{shift: 1}
+	r := resumeBlocks{groupBits: 1}
 	r.grow()
 	const key = 1
 	older, newer := r.add(key, 2), r.add(key, 2)
 	evict := func(c int32) {
-		r.uses[c] = 0
-		r.sets[c>>1].left--
+		r.refs[c] = 0
+		r.sets[c>>1].numCopies--
 	}
 	evict(older)
 	evict(newer + 1)
-	expect.Same(t, "one of each group", fmt.Sprint(r.complete(key, 2), r.appendOldest(nil, key, 2)), fmt.Sprint(true, []int32{newer, older + 1}))
-	r.uses[newer+1] = 1
-	r.uses[newer] = 0
-	expect.Same(t, "two of one group", r.complete(key, 2), false)
+	expect.Same(t, "one of each group", fmt.Sprint(r.inAllGroups(key, 2), r.appendOldest(nil, key, 2)), fmt.Sprint(true, []int32{newer, older + 1}))
+	r.refs[newer+1] = 1
+	r.refs[newer] = 0
+	expect.Same(t, "two of one group", r.inAllGroups(key, 2), false)
 	for other := range uint64(40) {
 		r.add(other<<32+3, 2)
 	}
-	expect.Same(t, "the oldest stays so in a larger table", r.oldest(key, 1), older+1)
+	expect.Same(t, "the oldest stays so in a larger table", r.oldestCopy(key, 1), older+1)
 }
 
 func TestARowListsItsEntriesAsSpans(t *testing.T) {
-	var r row
-	for _, s := range []span{{1, 3}, {3, 4}, {5, 5}, {6, 9}} {
-		r.add(s.lo, s.hi)
+	var r tableRow
+	for _, s := range []entryRange{{1, 3}, {3, 4}, {5, 5}, {6, 9}} {
+		r.addRange(s.lo, s.hi)
 	}
-	expect.Same(t, "added", r.held, []span{{1, 4}, {6, 9}})
-	expect.Same(t, "ends", []bool{r.has(0), r.has(1), r.has(3), r.has(4)}, []bool{false, true, true, false})
-	expect.Same(t, "below 4", fmt.Sprint(r.dropBelow(4), r.held), "3 [{6 9}]")
+	expect.Same(t, "added", r.heldRanges, []entryRange{{1, 4}, {6, 9}})
+	expect.Same(t, "ends", []bool{r.hasBlock(0), r.hasBlock(1), r.hasBlock(3), r.hasBlock(4)}, []bool{false, true, true, false})
+	expect.Same(t, "below 4", fmt.Sprint(r.dropBelow(4), r.heldRanges), "3 [{6 9}]")
 	r.dropFrom(7)
-	expect.Same(t, "from 7", r.held, []span{{6, 7}})
+	expect.Same(t, "from 7", r.heldRanges, []entryRange{{6, 7}})
 	r.dropFrom(6)
-	expect.Same(t, "from 6", r.held, "[]")
+	expect.Same(t, "from 6", r.heldRanges, "[]")
 }
 
 func TestPositionsBeyond32BitsAreDividedExactly(t *testing.T) {
-	expect.Same(t, "quotients", []int{quo(1<<32-1, 3), quo(1<<32, 4), ceil(1<<32+1, 4)}, []int{1431655765, 1 << 30, 1<<30 + 1})
+	expect.Same(t, "quotients", []int{fastDiv(1<<32-1, 3), fastDiv(1<<32, 4), ceilDiv(1<<32+1, 4)}, []int{1431655765, 1 << 30, 1<<30 + 1})
 }
 
 func TestWithoutFullAttentionTheFirstWindowGivesTheJunction(t *testing.T) {

@@ -4,50 +4,50 @@ import "slices"
 
 // Table holds the blocks of one request in all groups. Its storage can be reused through [Groups.Open].
 type Table struct {
-	hashes       []uint64
-	public       int      // leading hashes that routers and cache tiers may learn of
-	prefixHashes []uint64 // at i, the hash of hashes[:i+1]; filled on demand
-	prompt       int      // tokens
-	junction     int      // where the hit in full attention ended, if windows or states cut it shorter; otherwise 0
-	grows        bool     // others may look up what it generates
-	holds        bool     // it has taken its hit, and is not released yet
-	rows         []row    // by spec
+	hashes          []uint64
+	numPublicHashes int        // leading hashes that routers and cache tiers may learn of
+	prefixHashes    []uint64   // at i, the hash of hashes[:i+1]; filled on demand
+	promptTokens    int        // tokens
+	junction        int        // where the hit in full attention ended, if windows or states cut it shorter; otherwise 0
+	sharesOutput    bool       // others may look up what it generates
+	holdsBlocks     bool       // it has taken its hit, and is not released yet
+	rows            []tableRow // by spec
 }
 
-// row is a request's block table in the groups of one spec. Entry i stands for the tokens of block i. A full group has
+// tableRow is a request's block table in the groups of one spec. Entry i stands for the tokens of block i. A full group has
 // a block for every entry, held through lease. A window or state has blocks only for the entries in held; the others
 // are gaps, which vLLM fills with its null block.
-type row struct {
-	length     int   // entries, including gaps
-	considered int   // entries that Register has already cached or skipped
-	lease      Lease // the blocks held in a full-attention group
+type tableRow struct {
+	numEntries     int   // entries, including gaps
+	nextToRegister int   // entries that Register has already cached or skipped
+	lease          Lease // the blocks held in a full-attention group
 
-	held   []span  // ascending
-	cached []int   // the held entries that are in the cache, ascending
-	copies []int32 // for each cached entry, the number of its copy in each group of the spec
+	heldRanges    []entryRange // ascending
+	cachedEntries []int        // the held entries that are in the cache, ascending
+	copyNumbers   []int32      // for each cached entry, the number of its copy in each group of the spec
 	// cached and copies are cut at the front as a window slides. These two keep the whole arrays for reuse.
-	allCached []int
-	allCopies []int32
+	cachedStorage []int
+	copiesStorage []int32
 
-	drafting    bool // it has its draft blocks
-	keepsFirst  bool // its first entry is a state saved in decode, which stays until a later one replaces it
-	checkpoint  int  // position of the last chunk's checkpoint, or 0
-	origin, tip int  // positions of the state that it hit and of the deepest that it registered
+	hasDraftBlocks        bool // it has its draft blocks
+	keepsDecodeState      bool // its first entry is a state saved in decode, which stays until a later one replaces it
+	checkpointPos         int  // position of the last chunk's checkpoint, or 0
+	hitPos, lastCachedPos int  // positions of the state that it hit and of the deepest that it registered
 }
 
-// span is the entries [lo, hi) of a table.
-type span struct{ lo, hi int }
+// entryRange is the entries [lo, hi) of a table.
+type entryRange struct{ lo, hi int }
 
 // Open prepares t, which holds nothing, for a request. With caching, hashes must cover all tokens that the request can
 // reach. public, prompt and grows are as in [Table].
 func (g *Groups) Open(t *Table, hashes []uint64, public, prompt int, grows bool) {
-	*t = Table{hashes: hashes, public: public, prefixHashes: t.prefixHashes[:0], prompt: prompt, grows: grows, rows: t.rows}
+	*t = Table{hashes: hashes, numPublicHashes: public, prefixHashes: t.prefixHashes[:0], promptTokens: prompt, sharesOutput: grows, rows: t.rows}
 	if t.rows == nil {
-		t.rows = make([]row, len(g.specs))
+		t.rows = make([]tableRow, len(g.specs))
 	}
 	for i := range t.rows {
 		t.rows[i].lease = Lease{Grows: grows}
-		if g.specs[i].full && g.pool.caching {
+		if g.specs[i].isFullAttention && g.pool.caching {
 			t.rows[i].lease.Words = g.groupHashes(t, i)
 		}
 	}
@@ -56,41 +56,41 @@ func (g *Groups) Open(t *Table, hashes []uint64, public, prompt int, grows bool)
 // Retains reports whether the pool may refer to the hashes of a table after its request has left.
 func (g *Groups) Retains() bool {
 	// With one hash per block, the tree uses the table's own hashes; see groupHashes.
-	return g.watched() || g.firstFull >= 0 && g.specs[g.firstFull].stride == 1
+	return g.hasWatcher() || g.firstFullSpec >= 0 && g.specs[g.firstFullSpec].hashesPerBlock == 1
 }
 
 // groupHashes returns one hash for each block of a full group. All full groups share the pool's tree, so each adds its
 // own salt. If evictions are watched, the first group's slice carries the request's public hashes in its spare
 // capacity. The tree hands that slice back at an eviction, and [Groups.Watch] recovers the public hashes from it.
 func (g *Groups) groupHashes(t *Table, specIndex int) []uint64 {
-	size := g.specs[specIndex].size
-	first := specIndex == g.firstFull
+	blockSize := g.specs[specIndex].blockSize
+	isFirst := specIndex == g.firstFullSpec
 	var public []uint64
 	switch {
-	case first && g.watched() && t != &g.probe:
-		public = t.hashes[:t.public]
-	case first && size == g.WordSize:
+	case isFirst && g.hasWatcher() && t != &g.probeTable:
+		public = t.hashes[:t.numPublicHashes]
+	case isFirst && blockSize == g.WordSize:
 		return t.hashes
 	}
-	n := len(t.hashes) * g.WordSize / size
-	ofGroup := make([]uint64, n, n+len(public))
-	copy(ofGroup[n:cap(ofGroup)], public)
-	if first && size == g.WordSize {
-		copy(ofGroup, t.hashes)
-		return ofGroup
+	n := len(t.hashes) * g.WordSize / blockSize
+	result := make([]uint64, n, n+len(public))
+	copy(result[n:cap(result)], public)
+	if isFirst && blockSize == g.WordSize {
+		copy(result, t.hashes)
+		return result
 	}
 	t.hashPrefixes(len(t.hashes))
 	spec := &g.specs[specIndex]
-	keys := t.prefixHashes
-	for i := range ofGroup {
-		ofGroup[i] = keys[(i+1)*spec.stride-1] + spec.salt
+	prefixHashes := t.prefixHashes
+	for i := range result {
+		result[i] = prefixHashes[(i+1)*spec.hashesPerBlock-1] + spec.salt
 	}
-	return ofGroup
+	return result
 }
 
-// key identifies entry i of a spec by the prefix that ends with it. A key is odd, so even values can serve as markers.
-func (spec *groupSpec) key(t *Table, i int) uint64 {
-	n := (i + 1) * spec.stride
+// entryKey identifies entry i of a spec by the prefix that ends with it. A key is odd, so even values can serve as markers.
+func (spec *groupSpec) entryKey(t *Table, i int) uint64 {
+	n := (i + 1) * spec.hashesPerBlock
 	if n > len(t.prefixHashes) {
 		t.hashPrefixes(n)
 	}
@@ -102,19 +102,19 @@ func (spec *groupSpec) keyAt(t *Table, position int) uint64 {
 	if position == 0 {
 		return 0
 	}
-	return spec.key(t, position/spec.size-1)
+	return spec.entryKey(t, position/spec.blockSize-1)
 }
 
 // hashPrefixes fills the first n prefix hashes.
 func (t *Table) hashPrefixes(n int) {
-	have := len(t.prefixHashes)
+	numFilled := len(t.prefixHashes)
 	h := uint64(0x9E3779B97F4A7C15)
-	if have > 0 {
-		h = t.prefixHashes[have-1]
+	if numFilled > 0 {
+		h = t.prefixHashes[numFilled-1]
 	}
-	t.prefixHashes = slices.Grow(t.prefixHashes, n-have)[:n]
-	keys := t.prefixHashes[have:]
-	for i, blockHash := range t.hashes[have:n] {
+	t.prefixHashes = slices.Grow(t.prefixHashes, n-numFilled)[:n]
+	keys := t.prefixHashes[numFilled:]
+	for i, blockHash := range t.hashes[numFilled:n] {
 		h = (h ^ blockHash) * 0xD6E8FEB86659FD93
 		h ^= h >> 29
 		keys[i] = h
@@ -122,73 +122,73 @@ func (t *Table) hashPrefixes(n int) {
 }
 
 // startAtHit resets the row for a request whose hit has the given number of entries. The row holds no block yet.
-func (r *row) startAtHit(length int) {
+func (r *tableRow) startAtHit(length int) {
 	r.keepStorage()
-	*r = row{length: length, considered: length, lease: r.lease, held: r.held[:0], cached: r.allCached[:0], copies: r.allCopies[:0]}
+	*r = tableRow{numEntries: length, nextToRegister: length, lease: r.lease, heldRanges: r.heldRanges[:0], cachedEntries: r.cachedStorage[:0], copyNumbers: r.copiesStorage[:0]}
 }
 
 // keepStorage remembers the largest storage that the row has had.
-func (r *row) keepStorage() {
-	if cap(r.cached) > cap(r.allCached) {
-		r.allCached = r.cached
+func (r *tableRow) keepStorage() {
+	if cap(r.cachedEntries) > cap(r.cachedStorage) {
+		r.cachedStorage = r.cachedEntries
 	}
-	if cap(r.copies) > cap(r.allCopies) {
-		r.allCopies = r.copies
+	if cap(r.copyNumbers) > cap(r.copiesStorage) {
+		r.copiesStorage = r.copyNumbers
 	}
 }
 
-// count returns the number of entries that have a block.
-func (r *row) count() (n int) {
-	for _, s := range r.held {
+// numBlocks returns the number of entries that have a block.
+func (r *tableRow) numBlocks() (n int) {
+	for _, s := range r.heldRanges {
 		n += s.hi - s.lo
 	}
 	return n
 }
 
-func (r *row) has(i int) bool {
-	return slices.ContainsFunc(r.held, func(s span) bool { return s.lo <= i && i < s.hi })
+func (r *tableRow) hasBlock(i int) bool {
+	return slices.ContainsFunc(r.heldRanges, func(s entryRange) bool { return s.lo <= i && i < s.hi })
 }
 
-// add appends the entries [lo, hi).
-func (r *row) add(lo, hi int) {
-	switch last := len(r.held) - 1; {
+// addRange appends the entries [lo, hi).
+func (r *tableRow) addRange(lo, hi int) {
+	switch last := len(r.heldRanges) - 1; {
 	case lo >= hi:
-	case last >= 0 && r.held[last].hi == lo:
-		r.held[last].hi = hi
+	case last >= 0 && r.heldRanges[last].hi == lo:
+		r.heldRanges[last].hi = hi
 	default:
-		r.held = append(r.held, span{lo, hi})
+		r.heldRanges = append(r.heldRanges, entryRange{lo, hi})
 	}
 }
 
 // dropBelow removes the entries before i and returns how many there were.
-func (r *row) dropBelow(i int) (n int) {
-	for len(r.held) > 0 && r.held[0].lo < i {
-		s := &r.held[0]
+func (r *tableRow) dropBelow(i int) (n int) {
+	for len(r.heldRanges) > 0 && r.heldRanges[0].lo < i {
+		s := &r.heldRanges[0]
 		n += min(s.hi, i) - s.lo
 		s.lo = i
 		if s.hi <= i {
-			r.held = slices.Delete(r.held, 0, 1)
+			r.heldRanges = slices.Delete(r.heldRanges, 0, 1)
 		}
 	}
 	return n
 }
 
 // dropFrom removes the entries from i on, all of which are in the last span.
-func (r *row) dropFrom(i int) {
-	last := len(r.held) - 1
-	r.held[last].hi = i
-	if r.held[last].lo >= i {
-		r.held = r.held[:last]
+func (r *tableRow) dropFrom(i int) {
+	last := len(r.heldRanges) - 1
+	r.heldRanges[last].hi = i
+	if r.heldRanges[last].lo >= i {
+		r.heldRanges = r.heldRanges[:last]
 	}
 }
 
 // Held returns the number of blocks that a table refers to.
 func (g *Groups) Held(t *Table) (n int) {
 	for i := range g.specs {
-		if spec := &g.specs[i]; spec.full {
-			n += t.rows[i].length
+		if spec := &g.specs[i]; spec.isFullAttention {
+			n += t.rows[i].numEntries
 		} else {
-			n += spec.groups * t.rows[i].count()
+			n += spec.numGroups * t.rows[i].numBlocks()
 		}
 	}
 	return n
@@ -199,10 +199,10 @@ func (g *Groups) Held(t *Table) (n int) {
 func (g *Groups) Spare(t *Table, lag int) (n int) {
 	for i := range g.specs {
 		switch spec := &g.specs[i]; {
-		case spec.state:
-			n += spec.groups * max(0, t.rows[i].count()-1)
-		case !spec.full:
-			n += spec.groups * max(0, t.rows[i].count()-ceil(spec.reach+lag+1, spec.size))
+		case spec.isState:
+			n += spec.numGroups * max(0, t.rows[i].numBlocks()-1)
+		case !spec.isFullAttention:
+			n += spec.numGroups * max(0, t.rows[i].numBlocks()-ceilDiv(spec.lookbackTokens+lag+1, spec.blockSize))
 		}
 	}
 	return n

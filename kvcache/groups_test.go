@@ -43,8 +43,8 @@ func admitted(g *Groups, hashes []uint64, prompt int) (*Table, GroupHit) {
 // compute runs the tokens [from, to) of a request in chunks of at most so many.
 func compute(g *Groups, t *Table, from, to, budget int) {
 	for from < to {
-		c := Chunk{from, min(from+budget, max(t.prompt, from+1)), t.prompt}
-		c.End = g.Cut(t, c, max(t.prompt, from+1), budget)
+		c := Chunk{from, min(from+budget, max(t.promptTokens, from+1)), t.promptTokens}
+		c.End = g.Cut(t, c, max(t.promptTokens, from+1), budget)
 		g.Trim(t, from)
 		g.Grow(t, c)
 		g.Register(t, c.End, unbounded)
@@ -289,8 +289,8 @@ func TestGroupsCountEachBlockOnce(t *testing.T) {
 			}
 		}
 		g.pool.Reset()
-		if g.pool.Active() != 0 || g.pool.Idle() != 0 || slices.ContainsFunc(g.resume.uses, func(n int32) bool { return n != 0 }) {
-			t.Fatalf("%d blocks stay active, and copies have the uses %v", g.pool.Active(), g.resume.uses)
+		if g.pool.Active() != 0 || g.pool.Idle() != 0 || slices.ContainsFunc(g.resumeCache.refs, func(n int32) bool { return n != 0 }) {
+			t.Fatalf("%d blocks stay active, and copies have the uses %v", g.pool.Active(), g.resumeCache.refs)
 		}
 	})
 }
@@ -301,7 +301,7 @@ func TestRepeatedHitsDoNotLengthenTheEvictionQueue(t *testing.T) {
 	for range 200 {
 		serve(g, branch(1, 0), 5, 0, 99)
 	}
-	if n := len(g.evictable[released].copies); n > 200 {
+	if n := len(g.evictableQueues[releasedQueue].copies); n > 200 {
 		t.Errorf("%d places for 4 copies", n)
 	}
 	squeeze(g, 3)

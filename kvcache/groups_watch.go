@@ -5,11 +5,11 @@ package kvcache
 // hashes (its stride), so reports are converted to ranges of those hashes. They cover only the public hashes: those of
 // the prompt, and of an output that others may look up.
 
-// watcher is the state of a [Groups] that reports its blocks.
-type watcher struct {
-	evicted func(hashes []uint64, lo, hi int32, step int)
-	news    []News
-	blocks  []watchedBlock // what to report when a set is evicted; only in a model without full attention
+// groupWatcher is the state of a [Groups] that reports its blocks.
+type groupWatcher struct {
+	onEvict     func(hashes []uint64, lo, hi int32, step int)
+	news        []News
+	blocksBySet []watchedBlock // what to report when a set is evicted; only in a model without full attention
 }
 
 // watchedBlock is the range hashes[lo:hi] that a set covers. It is zero for the sets of specs that are not watched.
@@ -27,23 +27,23 @@ type News struct {
 
 // Watch is like [Pool.Watch], and switches [Groups.News] on. It must precede the first request.
 func (g *Groups) Watch(evicted func(hashes []uint64, lo, hi int32, step int)) {
-	g.watcher.evicted = evicted
-	if g.firstFull < 0 {
+	g.watcher.onEvict = evicted
+	if g.firstFullSpec < 0 {
 		g.pool.Watch(evicted) // the pool then evicts step by step
 		return
 	}
-	stride := int32(g.specs[g.firstFull].stride)
-	g.pool.Watch(func(ofGroup []uint64, lo, hi int32, step int) {
-		hashes := ofGroup[len(ofGroup):cap(ofGroup)] // groupHashes has put the public hashes in the spare capacity
-		lo = lo * stride
-		hi = min(hi*stride, int32(len(hashes)))
+	hashesPerBlock := int32(g.specs[g.firstFullSpec].hashesPerBlock)
+	g.pool.Watch(func(groupHashes []uint64, lo, hi int32, step int) {
+		hashes := groupHashes[len(groupHashes):cap(groupHashes)] // groupHashes has put the public hashes in the spare capacity
+		lo = lo * hashesPerBlock
+		hi = min(hi*hashesPerBlock, int32(len(hashes)))
 		if lo < hi {
 			evicted(hashes, lo, hi, step)
 		}
 	})
 }
 
-func (g *Groups) watched() bool { return g.watcher.evicted != nil }
+func (g *Groups) hasWatcher() bool { return g.watcher.onEvict != nil }
 
 // News returns what the last call of [Groups.Register] has cached, blocks first.
 func (g *Groups) News() []News { return g.watcher.news }
@@ -51,7 +51,7 @@ func (g *Groups) News() []News { return g.watcher.news }
 // noteBlocks adds entries [lo, hi) of the watched spec to the news.
 func (g *Groups) noteBlocks(spec *groupSpec, t *Table, lo, hi int) {
 	w := &g.watcher
-	n := News{Lo: int32(lo * spec.stride), Hi: int32(min(hi*spec.stride, t.public))}
+	n := News{Lo: int32(lo * spec.hashesPerBlock), Hi: int32(min(hi*spec.hashesPerBlock, t.numPublicHashes))}
 	switch {
 	case n.Lo >= n.Hi:
 	case len(w.news) > 0 && w.news[0].Resumes: // blocks go before resume points
@@ -69,13 +69,13 @@ func (g *Groups) noteBlocks(spec *groupSpec, t *Table, lo, hi int) {
 func (g *Groups) noteResumable(specIndex int, t *Table, i int, set int32, resumes bool) {
 	spec := &g.specs[specIndex]
 	w := &g.watcher
-	end := int32((i + 1) * spec.stride)
+	end := int32((i + 1) * spec.hashesPerBlock)
 	switch {
-	case specIndex != g.firstOther || int(end) > t.public: // not reported
-	case g.firstFull < 0: // this spec is the watched one
+	case specIndex != g.firstNonFullSpec || int(end) > t.numPublicHashes: // not reported
+	case g.firstFullSpec < 0: // this spec is the watched one
 		g.noteBlocks(spec, t, i, i+1)
-		w.blocks = append(w.blocks, make([]watchedBlock, len(g.resume.sets)-len(w.blocks))...)
-		w.blocks[set] = watchedBlock{t.hashes[:t.public], end - int32(spec.stride), end}
+		w.blocksBySet = append(w.blocksBySet, make([]watchedBlock, len(g.resumeCache.sets)-len(w.blocksBySet))...)
+		w.blocksBySet[set] = watchedBlock{t.hashes[:t.numPublicHashes], end - int32(spec.hashesPerBlock), end}
 	case resumes:
 		w.news = append(w.news, News{end - 1, end, true})
 	}
@@ -84,12 +84,12 @@ func (g *Groups) noteResumable(specIndex int, t *Table, i int, set int32, resume
 // noteDropped reports the eviction of copy c, if it was the last copy of a watched block in the spec's first group.
 func (g *Groups) noteDropped(c int32) {
 	w := &g.watcher
-	set := c >> g.resume.shift
-	if int(set) >= len(w.blocks) || c != set<<g.resume.shift {
+	set := c >> g.resumeCache.groupBits
+	if int(set) >= len(w.blocksBySet) || c != set<<g.resumeCache.groupBits {
 		return
 	}
-	if b := w.blocks[set]; b.hashes != nil && g.resume.oldest(g.resume.sets[set].key, 0) == none {
-		w.evicted(b.hashes, b.lo, b.hi, g.pool.step)
+	if b := w.blocksBySet[set]; b.hashes != nil && g.resumeCache.oldestCopy(g.resumeCache.sets[set].key, 0) == noIndex {
+		w.onEvict(b.hashes, b.lo, b.hi, g.pool.step)
 	}
-	w.blocks[set] = watchedBlock{}
+	w.blocksBySet[set] = watchedBlock{}
 }

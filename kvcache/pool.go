@@ -9,23 +9,23 @@ import (
 // Pool is a fixed number of KV blocks, like vLLM's BlockPool. Each is free, active (referenced) or
 // evictable (unreferenced but still cached). Exported names call an evictable block idle.
 //
-// Cached content lies in a prefix [tree]. A node is a run of blocks, and each of its entries is one physical copy of
+// Cached content lies in a prefix [prefixTree]. A node is a run of blocks, and each of its entries is one physical copy of
 // that run.
 //
 // Eviction is lazy: allocation raises the active count at once, and the displaced runs are dropped at the next lookup.
 // Callers cannot observe the delay.
 type Pool struct {
-	size      int32
-	active    int32
-	evictable int32
-	caching   bool
-	leases    uint32 // last lease id
+	size        int32
+	active      int32
+	evictable   int32
+	caching     bool
+	lastLeaseID uint32 // last lease id
 
-	tree[blockCopy]
-	evictionQueue list // unreferenced copies, in eviction order
+	prefixTree[blockCopy]
+	evictionQueue lruList // unreferenced copies, in eviction order
 
 	// With a watcher, each deferred eviction must be reported with the step, or forward pass, that caused it.
-	evicted     func(hashes []uint64, lo, hi int32, step int)
+	onEvict     func(hashes []uint64, lo, hi int32, step int)
 	step        int
 	allocations []allocation // those whose evictions are still deferred
 
@@ -41,15 +41,15 @@ type allocation struct {
 // blockCopy is one copy of a node's blocks. Content that is computed twice has two copies; copies of
 // a node are listed oldest first. A run of blocks with unknown content has a copy without a node.
 type blockCopy struct {
-	refs   int32
-	lease  uint32 // the lease that computed it
-	blocks int32  // block count, if the copy has no node
+	refs      int32
+	lease     uint32 // the lease that computed it
+	numBlocks int32  // block count, if the copy has no node
 }
 
 // NewPool returns an empty pool of the given number of blocks. Without caching every lookup misses.
 func NewPool(blocks int, caching bool) *Pool {
 	p := &Pool{size: int32(blocks), caching: caching}
-	p.tree.init()
+	p.prefixTree.init()
 	p.evictionQueue.init()
 	return p
 }
@@ -57,10 +57,10 @@ func NewPool(blocks int, caching bool) *Pool {
 // Recycle gives a new pool the storage of an old one, which must not be used afterwards.
 func (p *Pool) Recycle(old *Pool) {
 	clear(old.nodes)
-	clear(old.children.slots)
+	clear(old.childIndex.slots)
 	p.nodes = append(old.nodes[:0], p.nodes...)
 	p.entries = old.entries[:0]
-	p.children.slots = old.children.slots
+	p.childIndex.slots = old.childIndex.slots
 }
 
 // Size returns the number of blocks.
@@ -77,7 +77,7 @@ func (p *Pool) Available() int32 { return p.size - p.active }
 
 // Watch sets a callback for content whose last copy is evicted. It receives the step whose
 // allocation caused the eviction; see [Pool.At].
-func (p *Pool) Watch(evicted func(hashes []uint64, lo, hi int32, step int)) { p.evicted = evicted }
+func (p *Pool) Watch(evicted func(hashes []uint64, lo, hi int32, step int)) { p.onEvict = evicted }
 
 // At sets the step, or forward pass, of subsequent allocations and registrations. A caller that registers blocks late
 // may go back to an earlier step. The deferred evictions of later steps then take those blocks into account.
@@ -95,13 +95,13 @@ type Lease struct {
 	// lazily; see Hit.Growing.
 	Grows bool
 
-	id         uint32
-	tip        int32 // node at which the registered path ends
-	registered int32 // blocks
+	id               uint32
+	tip              int32 // node at which the registered path ends
+	registeredBlocks int32 // blocks
 }
 
 // Registered returns the number of leading blocks that are in the prefix cache.
-func (l *Lease) Registered() int32 { return l.registered }
+func (l *Lease) Registered() int32 { return l.registeredBlocks }
 
 // Hit is the result of a prefix lookup.
 type Hit struct {
@@ -117,34 +117,34 @@ type Hit struct {
 // Match finds the longest cached prefix, up to limit blocks. It does not affect eviction order
 // (vLLM find_longest_cache_hit).
 func (p *Pool) Match(hashes []uint64, limit int32) Hit {
-	var h Hit
+	var hit Hit
 	if !p.caching {
-		return h
+		return hit
 	}
 	p.evictDeferred()
-	if n := int32(len(hashes)); limit > n {
-		limit = n
+	if matched := int32(len(hashes)); limit > matched {
+		limit = matched
 	}
 	growing := false
-	for h.Blocks < limit {
-		growing = growing || p.nodes[h.node].growing > 0
-		k := p.find(h.node, hashes[h.Blocks])
-		if k == 0 {
+	for hit.Blocks < limit {
+		growing = growing || p.nodes[hit.node].numGrowingLeases > 0
+		child := p.findChild(hit.node, hashes[hit.Blocks])
+		if child == 0 {
 			break
 		}
-		nd := &p.nodes[k]
-		n := common(nd.hashes[nd.lo:nd.hi], hashes[nd.lo:limit])
-		if p.entries[nd.first].data.refs == 0 { // the hit uses the oldest copy, which is evictable
-			h.Idle += n
+		nd := &p.nodes[child]
+		matched := commonPrefixLen(nd.hashes[nd.lo:nd.hi], hashes[nd.lo:limit])
+		if p.entries[nd.firstEntry].data.refs == 0 { // the hit uses the oldest copy, which is evictable
+			hit.Idle += matched
 		}
-		h.Blocks += n
-		h.node = k
-		if h.Blocks < nd.hi {
+		hit.Blocks += matched
+		hit.node = child
+		if hit.Blocks < nd.hi {
 			break
 		}
 	}
-	h.Growing = growing && h.Blocks < limit
-	return h
+	hit.Growing = growing && hit.Blocks < limit
+	return hit
 }
 
 // Take gives l the blocks of a hit and allocates newBlocks more (vLLM BlockPool.touch and get_new_blocks).
@@ -154,35 +154,35 @@ func (p *Pool) Take(l *Lease, h Hit, newBlocks int32) {
 		panic("kvcache: not enough available blocks")
 	}
 	if h.Blocks < p.nodes[h.node].hi { // the hit ends inside a node, and a lease can refer only to whole nodes
-		h.node = p.cut(h.node, h.Blocks)
+		h.node = p.splitNode(h.node, h.Blocks)
 	}
 	// Take a reference to the oldest copy of each node up to the root, and join the nodes that no longer differ.
-	for n, below := h.node, root; n != root; n = p.nodes[n].parent {
-		c := p.nodes[n].first
+	for n, child := h.node, rootNode; n != rootNode; n = p.nodes[n].parent {
+		c := p.nodes[n].firstEntry
 		if p.entries[c].data.refs == 0 {
-			p.unlink(&p.evictionQueue, c)
+			p.removeFromLRU(&p.evictionQueue, c)
 			p.activate(p.nodes[n].len())
 		}
 		p.entries[c].data.refs++
-		if below != root && p.heldAlike(n, below) {
-			p.join(below)
-			n = below
+		if child != rootNode && p.heldBySameLeases(n, child) {
+			p.mergeWithParent(child)
+			n = child
 		}
-		below = n
+		child = n
 	}
-	p.leases++
-	l.id = p.leases
+	p.lastLeaseID++
+	l.id = p.lastLeaseID
 	l.tip = h.node
-	l.registered = h.Blocks
+	l.registeredBlocks = h.Blocks
 	p.markGrowing(l, l.tip)
 	p.allocate(newBlocks)
 }
 
-// heldAlike reports whether a node and its only child have one copy each, held by the same leases.
-func (p *Pool) heldAlike(parent, child int32) bool {
-	a := &p.entries[p.nodes[parent].first]
-	b := &p.entries[p.nodes[child].first]
-	return p.nodes[parent].children == 1 && a.next == none && b.next == none && a.data.refs == b.data.refs
+// heldBySameLeases reports whether a node and its only child have one copy each, held by the same leases.
+func (p *Pool) heldBySameLeases(parent, child int32) bool {
+	a := &p.entries[p.nodes[parent].firstEntry]
+	b := &p.entries[p.nodes[child].firstEntry]
+	return p.nodes[parent].numChildren == 1 && a.next == noIndex && b.next == noIndex && a.data.refs == b.data.refs
 }
 
 // Grow allocates n more blocks for existing leases, whose holders track their own counts. It panics
@@ -203,7 +203,7 @@ func (p *Pool) Shrink(n int32) {
 // allocate makes n blocks active and defers any eviction that this needs.
 func (p *Pool) allocate(n int32) {
 	p.active += n
-	if p.evicted != nil && n > 0 {
+	if p.onEvict != nil && n > 0 {
 		p.allocations = append(p.allocations, allocation{p.active, p.step})
 	}
 }
@@ -211,22 +211,22 @@ func (p *Pool) allocate(n int32) {
 // Register adds the first upTo blocks of l to the prefix cache. Duplicate content is kept twice,
 // and lookups return the older copy (vLLM BlockPool.cache_full_blocks).
 func (p *Pool) Register(l *Lease, upTo int32) {
-	if !p.caching || upTo <= l.registered {
+	if !p.caching || upTo <= l.registeredBlocks {
 		return
 	}
 	p.evictDeferred()
 	tip := l.tip
-	for b := l.registered; b < upTo; b = p.nodes[tip].hi {
-		k := p.find(tip, l.Words[b])
+	for b := l.registeredBlocks; b < upTo; b = p.nodes[tip].hi {
+		child := p.findChild(tip, l.Words[b])
 		switch {
-		case k != 0: // the content is cached already, and gets another copy
-			nd := &p.nodes[k]
-			if end := b + common(nd.hashes[b:nd.hi], l.Words[b:upTo]); end < nd.hi {
-				k = p.cut(k, end)
+		case child != 0: // the content is cached already, and gets another copy
+			nd := &p.nodes[child]
+			if end := b + commonPrefixLen(nd.hashes[b:nd.hi], l.Words[b:upTo]); end < nd.hi {
+				child = p.splitNode(child, end)
 			}
-			p.addEntry(k, blockCopy{refs: 1, lease: l.id})
-			tip = k
-		case p.extendable(tip, l.id):
+			p.addEntry(child, blockCopy{refs: 1, lease: l.id})
+			tip = child
+		case p.canExtend(tip, l.id):
 			p.nodes[tip].hashes = l.Words
 			p.nodes[tip].hi = upTo
 		default:
@@ -239,7 +239,7 @@ func (p *Pool) Register(l *Lease, upTo int32) {
 		p.markGrowing(l, tip)
 	}
 	l.tip = tip
-	l.registered = upTo
+	l.registeredBlocks = upTo
 }
 
 // Release frees the blocks of l, whose number is held, last block first. Blocks [0, full) stay until they are evicted.
@@ -250,23 +250,23 @@ func (p *Pool) Release(l *Lease, held, full int32) {
 		return
 	}
 	p.evictDeferred()
-	full = max(full, l.registered)
+	full = max(full, l.registeredBlocks)
 	p.active -= held - full // blocks that are not full are free at once
-	if n := full - l.registered; n > 0 {
+	if n := full - l.registeredBlocks; n > 0 {
 		p.activate(-n)
-		p.push(&p.evictionQueue, p.newEntry(none, blockCopy{blocks: n}))
+		p.pushNewest(&p.evictionQueue, p.newEntry(noIndex, blockCopy{numBlocks: n}))
 	}
 	p.unmarkGrowing(l, l.tip)
-	for n := l.tip; n != root; n = p.nodes[n].parent {
+	for n := l.tip; n != rootNode; n = p.nodes[n].parent {
 		c := p.copyHeldBy(n, l.id)
 		p.entries[c].data.refs--
 		if p.entries[c].data.refs == 0 {
 			p.activate(-p.nodes[n].len())
-			p.push(&p.evictionQueue, c)
+			p.pushNewest(&p.evictionQueue, c)
 		}
 	}
-	l.tip = root
-	l.registered = 0
+	l.tip = rootNode
+	l.registeredBlocks = 0
 }
 
 // Reset drops all unreferenced content.
@@ -309,20 +309,20 @@ func (p *Pool) shrinkTo(n int32) {
 
 // evict drops at most n evictable blocks: the end of the run that was released first.
 func (p *Pool) evict(n int32) {
-	c := p.evictionQueue.oldest
-	nd := p.entries[c].node
+	oldest := p.evictionQueue.oldest
+	nd := p.entries[oldest].node
 	if nd == resumeNode { // a placeholder for blocks of windows or states
-		p.evictResume(c, n)
+		p.evictResume(oldest, n)
 		return
 	}
-	if nd == none { // blocks of unknown content
-		data := &p.entries[c].data
-		n = min(n, data.blocks)
-		data.blocks -= n
+	if nd == noIndex { // blocks of unknown content
+		data := &p.entries[oldest].data
+		n = min(n, data.numBlocks)
+		data.numBlocks -= n
 		p.evictable -= n
-		if data.blocks == 0 {
-			p.unlink(&p.evictionQueue, c)
-			p.freeEntry(c)
+		if data.numBlocks == 0 {
+			p.removeFromLRU(&p.evictionQueue, oldest)
+			p.freeEntry(oldest)
 		}
 		return
 	}
@@ -331,36 +331,36 @@ func (p *Pool) evict(n int32) {
 	p.evictable -= n
 	switch {
 	case n == node.len():
-		p.removeCopy(nd, c)
-	case p.entries[c].next == none && node.first == c: // the only copy, so the node just gets shorter
+		p.removeCopy(nd, oldest)
+	case p.entries[oldest].next == noIndex && node.firstEntry == oldest: // the only copy, so the node just gets shorter
 		node.hi -= n
-		p.notify(node, node.hi, node.hi+n)
+		p.notifyEviction(node, node.hi, node.hi+n)
 	default: // another copy stays whole, so split the node; nd keeps the end of the run
-		p.cut(nd, node.hi-n)
-		p.removeCopy(nd, c)
+		p.splitNode(nd, node.hi-n)
+		p.removeCopy(nd, oldest)
 	}
 }
 
 // removeCopy drops an evictable copy of node n. It also removes n if that was the last copy.
 func (p *Pool) removeCopy(n, c int32) {
-	p.unlink(&p.evictionQueue, c)
+	p.removeFromLRU(&p.evictionQueue, c)
 	p.removeEntry(n, c)
-	if nd := &p.nodes[n]; nd.first == none {
-		p.notify(nd, nd.lo, nd.hi)
+	if nd := &p.nodes[n]; nd.firstEntry == noIndex {
+		p.notifyEviction(nd, nd.lo, nd.hi)
 		p.removeNode(n)
 	}
 }
 
-// notify reports an eviction to the watcher.
-func (p *Pool) notify(n *node, lo, hi int32) {
-	if p.evicted != nil {
-		p.evicted(n.hashes, lo, hi, p.step)
+// notifyEviction reports an eviction to the watcher.
+func (p *Pool) notifyEviction(n *node, lo, hi int32) {
+	if p.onEvict != nil {
+		p.onEvict(n.hashes, lo, hi, p.step)
 	}
 }
 
-// cut splits node n at block m, and returns the new node for the blocks before m. An evictable copy of those is queued
+// splitNode splits node n at block m, and returns the new node for the blocks before m. An evictable copy of those is queued
 // right after the rest, so that the end of a run is evicted before its beginning.
-func (p *Pool) cut(n, m int32) int32 {
+func (p *Pool) splitNode(n, m int32) int32 {
 	return p.split(n, m, func(high, low int32) {
 		if p.entries[high].data.refs == 0 {
 			p.pushAfter(&p.evictionQueue, high, low)
@@ -371,8 +371,8 @@ func (p *Pool) cut(n, m int32) int32 {
 // copyHeldBy returns the copy of node n that lease id refers to: its own if it computed one, else the
 // oldest, which cannot have changed while it was held.
 func (p *Pool) copyHeldBy(n int32, id uint32) int32 {
-	first := p.nodes[n].first
-	for c := first; c != none; c = p.entries[c].next {
+	first := p.nodes[n].firstEntry
+	for c := first; c != noIndex; c = p.entries[c].next {
 		if p.entries[c].data.lease == id {
 			return c
 		}
@@ -380,30 +380,30 @@ func (p *Pool) copyHeldBy(n int32, id uint32) int32 {
 	return first
 }
 
-// extendable reports whether lease id may lengthen node n in place: its own copy is the only one, no
+// canExtend reports whether lease id may lengthen node n in place: its own copy is the only one, no
 // other lease refers to it, and n has no children.
-func (p *Pool) extendable(n int32, id uint32) bool {
-	if n == root || p.nodes[n].children > 0 {
+func (p *Pool) canExtend(n int32, id uint32) bool {
+	if n == rootNode || p.nodes[n].numChildren > 0 {
 		return false
 	}
-	c := &p.entries[p.nodes[n].first]
-	return c.next == none && c.data.lease == id && c.data.refs == 1
+	c := &p.entries[p.nodes[n].firstEntry]
+	return c.next == noIndex && c.data.lease == id && c.data.refs == 1
 }
 
 // markGrowing records that a lazily registering lease ends at node n. unmarkGrowing undoes it.
 func (p *Pool) markGrowing(l *Lease, n int32) {
 	if l.Grows {
-		p.nodes[n].growing++
+		p.nodes[n].numGrowingLeases++
 	}
 }
 
 func (p *Pool) unmarkGrowing(l *Lease, n int32) {
 	if l.Grows {
-		p.nodes[n].growing--
+		p.nodes[n].numGrowingLeases--
 	}
 }
 
-// common returns the length of the common prefix of a and b.
-func common(a, b []uint64) int32 {
+// commonPrefixLen returns the length of the common prefix of a and b.
+func commonPrefixLen(a, b []uint64) int32 {
 	return int32(lists.CommonPrefixLen(a, b))
 }

@@ -45,5 +45,5 @@ func TestAPoolFindsEachOfManyPromptsUntilItIsEvicted(t *testing.T) {
 	for name := range uint64(4 * size) {
 		expect.Same(t, name, p.Match([]uint64{name}, 1).Blocks == 1, name >= 3*size)
 	}
-	expect.Same(t, "entries of the table", p.children.n, size)
+	expect.Same(t, "entries of the table", p.childIndex.usedSlots, size)
 }

@@ -12,19 +12,19 @@ import "github.com/reprise-sim/reprise/token"
 // earlier tokens and is nearer to the root.
 type Radix struct {
 	RadixRules
-	page, size              int
-	free, evictable, locked int
+	pageSize, size                            int
+	freeTokens, evictableTokens, lockedTokens int
 
-	root        Prefix
-	children    map[uint64]*Prefix // by Prefix.key
-	leaves      leaves
-	spare       *Prefix // removed nodes, linked through parent
-	spareChains []*chain
-	clock       int // logical time: it advances with every use and every new node
-	evicted     func(c *Content, from, to int)
+	root       Prefix
+	children   map[uint64]*Prefix // by Prefix.key
+	leaves     leafHeap
+	freeNodes  *Prefix // removed nodes, linked through parent
+	freeChains []*nodeChain
+	clock      int // logical time: it advances with every use and every new node
+	onEvict    func(c *Content, from, to int)
 
-	side    *Side // nil for a model with full attention only
-	windows bool  // side holds sliding windows, not Mamba states
+	sidePool   *Side // nil for a model with full attention only
+	hasWindows bool  // side holds sliding windows, not Mamba states
 }
 
 // RadixRules configures a tree. The zero value is SGLang's UnifiedRadixCache with LRU eviction;
@@ -53,13 +53,13 @@ type Prefix struct {
 	// their keys.
 	key, salt uint64
 
-	chain   *chain // the run of nodes along which locks and lookups move in one step
-	created int    // on the tree's clock
-	usage
-	children int32
-	claims   int32 // claims whose paths end here
-	heapPos  int32 // 1-based position in the leaf heap; 0: absent
-	side     share
+	chain     *nodeChain // the run of nodes along which locks and lookups move in one step
+	createdAt int        // on the tree's clock
+	accessStats
+	numChildren int32
+	numClaims   int32 // claims whose paths end here
+	heapPos     int32 // 1-based position in the leaf heap; 0: absent
+	side        sideData
 }
 
 // Len returns the number of tokens from the root to the end of the node.
@@ -70,14 +70,14 @@ type Claim struct {
 	Content  *Content
 	Priority int // priority of the nodes it inserts, see [ByPriority]
 
-	tip      *Prefix // the node at which its locked path ends; nil: none
-	held     int     // see Held
-	inserted int     // the end of its path after its last insert
-	side     sideClaim
+	tip            *Prefix // the node at which its locked path ends; nil: none
+	heldTokens     int     // see Held
+	insertedTokens int     // the end of its path after its last insert
+	side           sideClaim
 }
 
 // Held returns the token capacity of the claim's pages, including shared pages.
-func (c *Claim) Held() int { return c.held }
+func (c *Claim) Held() int { return c.heldTokens }
 
 // Shared returns how many of the claim's leading tokens are in the tree.
 func (c *Claim) Shared() int {
@@ -88,14 +88,14 @@ func (c *Claim) Shared() int {
 }
 
 // Alone reports whether the path ends in a leaf that no other claim has locked.
-func (c *Claim) Alone() bool { return c.tip.children == 0 && c.tip.claims == 1 }
+func (c *Claim) Alone() bool { return c.tip.numChildren == 0 && c.tip.numClaims == 1 }
 
 // NewRadix returns an empty pool.
 func NewRadix(pages, pageSize int, rules RadixRules) *Radix {
 	size := pages * pageSize
 	return &Radix{
-		RadixRules: rules, page: pageSize, size: size, free: size,
-		children: map[uint64]*Prefix{}, leaves: leaves{order: rules.Eviction},
+		RadixRules: rules, pageSize: pageSize, size: size, freeTokens: size,
+		children: map[uint64]*Prefix{}, leaves: leafHeap{order: rules.Eviction},
 	}
 }
 
@@ -103,27 +103,27 @@ func NewRadix(pages, pageSize int, rules RadixRules) *Radix {
 func (t *Radix) Size() int { return t.size }
 
 // Free returns the token capacity of the free pages.
-func (t *Radix) Free() int { return t.free }
+func (t *Radix) Free() int { return t.freeTokens }
 
 // Evictable returns the number of tokens in unlocked nodes.
-func (t *Radix) Evictable() int { return t.evictable }
+func (t *Radix) Evictable() int { return t.evictableTokens }
 
 // Locked returns the number of tokens in locked nodes.
-func (t *Radix) Locked() int { return t.locked }
+func (t *Radix) Locked() int { return t.lockedTokens }
 
 // Available returns the free plus evictable tokens, the most that [Radix.MakeRoom] can provide.
-func (t *Radix) Available() int { return t.free + t.evictable }
+func (t *Radix) Available() int { return t.freeTokens + t.evictableTokens }
 
 // Down rounds tokens down to whole pages.
 func (t *Radix) Down(tokens int) int {
-	if mask := t.page - 1; t.page&mask == 0 { // a power of two needs no division
+	if mask := t.pageSize - 1; t.pageSize&mask == 0 { // a power of two needs no division
 		return tokens &^ mask
 	}
-	return tokens - tokens%t.page
+	return tokens - tokens%t.pageSize
 }
 
 // Up rounds tokens up to whole pages.
-func (t *Radix) Up(tokens int) int { return t.Down(tokens + t.page - 1) }
+func (t *Radix) Up(tokens int) int { return t.Down(tokens + t.pageSize - 1) }
 
 // Peek returns how many of the first limit tokens of c are cached. It changes nothing.
 func (t *Radix) Peek(c *Content, limit int) int {
@@ -133,20 +133,20 @@ func (t *Radix) Peek(c *Content, limit int) int {
 
 // descend returns the length of the cached prefix and the node in which it ends. It starts at a node
 // of that prefix.
-func (t *Radix) descend(at *Prefix, c *Content, limit int) (*Prefix, int) {
+func (t *Radix) descend(node *Prefix, c *Content, limit int) (*Prefix, int) {
 	for {
-		next, end := t.child(at, c, limit)
+		next, end := t.matchChild(node, c, limit)
 		if next == nil {
-			return at, end
+			return node, end
 		}
-		entersLongChain := next.chain != at.chain && next.chain.tail != next
+		entersLongChain := next.chain != node.chain && next.chain.tail != next
 		if end == next.to && entersLongChain {
 			next, end = t.followChain(next, c, limit)
 		}
 		if end < next.to {
 			return next, end
 		}
-		at = next
+		node = next
 	}
 }
 
@@ -161,16 +161,16 @@ func (t *Radix) Match(c *Content, limit int) *Prefix {
 			return n
 		}
 	}
-	return t.use(n)
+	return t.touchMatch(n)
 }
 
-// use marks the path to n as used, and returns n. In a hybrid model it first backs up to the last node at which a
+// touchMatch marks the path to n as used, and returns n. In a hybrid model it first backs up to the last node at which a
 // request can resume, and returns that node.
-func (t *Radix) use(n *Prefix) *Prefix {
-	if t.side != nil {
+func (t *Radix) touchMatch(n *Prefix) *Prefix {
+	if t.sidePool != nil {
 		n, _ = t.resumePoint(n, n.to)
 		t.clock++
-		t.touchShares(n)
+		t.touchSideData(n)
 	}
 	t.touchPath(n)
 	return n
@@ -178,17 +178,17 @@ func (t *Radix) use(n *Prefix) *Prefix {
 
 // Bookmark remembers the node at which a sequence's cached prefix ended. The zero value remembers nothing.
 type Bookmark struct {
-	node       *Prefix
-	salt, next uint64 // the salt of the node, and the hash of the sequence's page after it
+	node               *Prefix
+	salt, nextPageHash uint64 // the salt of the node, and the hash of the sequence's page after it
 }
 
 // Refresh has the effect of [Radix.Match] under SGLang's rules. If it is repeated with the same
 // arguments, it does not read the sequence again unless the tree has changed at the bookmark.
 func (t *Radix) Refresh(c *Content, limit int, b *Bookmark) {
 	n := b.node
-	known := n != nil && n.salt == b.salt           // a removed or reused node has another salt
-	if !known || t.children[b.salt+b.next] != nil { // a child with that key would continue the prefix
-		if !known {
+	isValid := n != nil && n.salt == b.salt                   // a removed or reused node has another salt
+	if !isValid || t.children[b.salt+b.nextPageHash] != nil { // a child with that key would continue the prefix
+		if !isValid {
 			n = &t.root
 		}
 		var end int
@@ -196,16 +196,16 @@ func (t *Radix) Refresh(c *Content, limit int, b *Bookmark) {
 		if end < n.to {
 			n = t.split(n, end)
 		}
-		*b = Bookmark{node: n, salt: n.salt, next: c.Hash(end, min(end+t.page, limit))}
+		*b = Bookmark{node: n, salt: n.salt, nextPageHash: c.Hash(end, min(end+t.pageSize, limit))}
 	}
-	t.use(n)
+	t.touchMatch(n)
 }
 
 // Lock locks the path to tip for c and unlocks its previous path.
 func (t *Radix) Lock(c *Claim, tip *Prefix) {
 	t.lockPath(c, tip)
-	if t.side != nil {
-		t.lockShares(c, tip)
+	if t.sidePool != nil {
+		t.lockSideData(c, tip)
 	}
 }
 
@@ -215,21 +215,21 @@ func (t *Radix) lockPath(c *Claim, tip *Prefix) {
 		t.addLock(c.tip, -1)
 	}
 	c.tip = tip
-	c.held = max(c.held, tip.to)
+	c.heldTokens = max(c.heldTokens, tip.to)
 }
 
 // Missing returns the extra capacity that c needs to hold the given number of tokens.
-func (t *Radix) Missing(c *Claim, tokens int) int { return max(0, t.Up(tokens)-c.held) }
+func (t *Radix) Missing(c *Claim, tokens int) int { return max(0, t.Up(tokens)-c.heldTokens) }
 
 // Grow gives c the pages that it is missing. It panics unless they are free.
 func (t *Radix) Grow(c *Claim, tokens int) {
 	n := t.Missing(c, tokens)
-	if t.windows {
-		t.side.free -= t.missingWindows(c, tokens)
+	if t.hasWindows {
+		t.sidePool.free -= t.missingWindows(c, tokens)
 	}
-	c.held += n
-	t.free -= n
-	if t.free < 0 || t.windows && t.side.free < 0 {
+	c.heldTokens += n
+	t.freeTokens -= n
+	if t.freeTokens < 0 || t.hasWindows && t.sidePool.free < 0 {
 		panic("kvcache: not enough free pages")
 	}
 }
@@ -238,12 +238,12 @@ func (t *Radix) Grow(c *Claim, tokens int) {
 // free enough.
 func (t *Radix) Allocate(c *Claim, tokens int) bool {
 	missing := t.Missing(c, tokens)
-	lacksWindows := t.windows && t.missingWindows(c, tokens) > t.side.Available()
+	lacksWindows := t.hasWindows && t.missingWindows(c, tokens) > t.sidePool.Available()
 	if missing > t.Available() || lacksWindows {
 		return false
 	}
 	t.makePageRoom(missing)
-	if t.windows {
+	if t.hasWindows {
 		t.makeSideRoom(t.missingWindows(c, tokens))
 	}
 	t.Grow(c, tokens)
@@ -252,26 +252,26 @@ func (t *Radix) Allocate(c *Claim, tokens int) bool {
 
 // Shrink frees the private pages and states of c.
 func (t *Radix) Shrink(c *Claim) {
-	if t.side != nil {
-		t.side.free += t.side.Owned(c)
-		c.side.states = 0
-		c.side.retired = 0
+	if t.sidePool != nil {
+		t.sidePool.free += t.sidePool.Owned(c)
+		c.side.numStates = 0
+		c.side.retiredTokens = 0
 	}
-	t.free += c.held - c.Shared()
-	c.held = c.Shared()
+	t.freeTokens += c.heldTokens - c.Shared()
+	c.heldTokens = c.Shared()
 }
 
 // Release frees the private pages of c and unlocks its path.
 func (t *Radix) Release(c *Claim) {
 	t.Shrink(c)
 	t.addLock(c.tip, -1)
-	if t.side != nil {
-		t.lockShares(c, &t.root)
+	if t.sidePool != nil {
+		t.lockSideData(c, &t.root)
 		c.side = sideClaim{}
 	}
 	c.tip = nil
-	c.held = 0
-	c.inserted = 0
+	c.heldTokens = 0
+	c.insertedTokens = 0
 }
 
 // Insert adds the full pages among the leading tokens of c to the tree and extends c's path over
@@ -281,15 +281,15 @@ func (t *Radix) Insert(c *Claim, tokens int) (from int) {
 	if t.Disabled {
 		return 0
 	}
-	if t.side == nil {
+	if t.sidePool == nil {
 		return t.insertPages(c, tokens)
 	}
 	shared := c.Shared()
-	owned := t.side.Owned(c)
+	owned := t.sidePool.Owned(c)
 	from = t.insertPages(c, tokens)
-	t.insertShares(c, shared, from)
+	t.insertSideData(c, shared, from)
 	// Free what c has ceased to own. The nodes that took a part of it over have already been charged for that part.
-	t.side.free += owned - t.side.Owned(c)
+	t.sidePool.free += owned - t.sidePool.Owned(c)
 	return from
 }
 
@@ -297,28 +297,28 @@ func (t *Radix) Insert(c *Claim, tokens int) (from int) {
 // has, and then adds the rest.
 func (t *Radix) insertPages(c *Claim, tokens int) (from int) {
 	end := t.Down(tokens)
-	at, from := t.descend(c.tip, c.Content, end)
-	cut := from < at.to
-	if cut {
-		at = t.split(at, from)
+	matched, from := t.descend(c.tip, c.Content, end)
+	needsSplit := from < matched.to
+	if needsSplit {
+		matched = t.split(matched, from)
 	}
-	t.free += from - c.tip.to // the claim's own copies of what the tree has
-	t.lockPath(c, at)
+	t.freeTokens += from - c.tip.to // the claim's own copies of what the tree has
+	t.lockPath(c, matched)
 	switch {
 	case from >= end: // nothing is new
 	case t.Extends && c.Alone(): // lengthen the leaf in place, unlocked meanwhile to keep the counts right
-		t.addLock(at, -1)
-		at.content = c.Content
-		at.to = end
-		t.evictable += end - from
-		t.addLock(at, 1)
+		t.addLock(matched, -1)
+		matched.content = c.Content
+		matched.to = end
+		t.evictableTokens += end - from
+		t.addLock(matched, 1)
 	default:
-		t.lockPath(c, t.addLeaf(at, c, end))
+		t.lockPath(c, t.addLeaf(matched, c, end))
 	}
-	if cut && t.QuietSplit { // the upper part of the split node keeps its time
-		t.touchPath(at.parent)
-		if c.tip != at {
-			c.tip.used = t.clock
+	if needsSplit && t.QuietSplit { // the upper part of the split node keeps its time
+		t.touchPath(matched.parent)
+		if c.tip != matched {
+			c.tip.lastUse = t.clock
 		}
 	} else {
 		t.touchPath(c.tip)
@@ -330,14 +330,14 @@ func (t *Radix) insertPages(c *Claim, tokens int) (from int) {
 // countInsert counts a hit, for LFU and SLRU, on the nodes that c has added to its path since its last insert.
 func (c *Claim) countInsert() {
 	c.tip.priority = max(c.tip.priority, c.Priority)
-	if c.inserted == 0 { // the first insert covers the whole path, which one note at its end records
+	if c.insertedTokens == 0 { // the first insert covers the whole path, which one note at its end records
 		c.tip.pathHits++
 	} else {
-		for n := c.tip; n.to > c.inserted; n = n.parent {
+		for n := c.tip; n.to > c.insertedTokens; n = n.parent {
 			n.hits++
 		}
 	}
-	c.inserted = c.tip.to
+	c.insertedTokens = c.tip.to
 }
 
 // Favor splits c's path at tokens, rounded down to a page, and raises the first part to c's
@@ -358,65 +358,65 @@ func (t *Radix) Favor(c *Claim, tokens int) {
 	t.touchPath(n)
 }
 
-// child returns the child of at that continues c, and the page-aligned end of the match, at most
+// matchChild returns the child of at that continues c, and the page-aligned end of the match, at most
 // limit. If no child matches, it returns nil and the end of at.
-func (t *Radix) child(at *Prefix, c *Content, limit int) (next *Prefix, end int) {
-	if at.children > 0 && at.to+t.page <= limit {
-		next = t.children[t.key(at, c)]
+func (t *Radix) matchChild(parent *Prefix, c *Content, limit int) (next *Prefix, end int) {
+	if parent.numChildren > 0 && parent.to+t.pageSize <= limit {
+		next = t.children[t.childKey(parent, c)]
 	}
 	if next == nil {
-		return nil, at.to
+		return nil, parent.to
 	}
-	return next, t.Down(c.Mismatch(&next.content.Runs, at.to+t.page, min(next.to, limit)))
+	return next, t.Down(c.Mismatch(&next.content.Runs, parent.to+t.pageSize, min(next.to, limit)))
 }
 
-// key returns the key in children of the node with which c would go on after parent.
-func (t *Radix) key(parent *Prefix, c *Content) uint64 {
-	return parent.salt + c.Hash(parent.to, parent.to+t.page)
+// childKey returns the key in children of the node with which c would go on after parent.
+func (t *Radix) childKey(parent *Prefix, c *Content) uint64 {
+	return parent.salt + c.Hash(parent.to, parent.to+t.pageSize)
 }
 
 func (t *Radix) addLeaf(parent *Prefix, c *Claim, end int) *Prefix {
-	n := t.add(Prefix{
+	n := t.addNode(Prefix{
 		content: c.Content, parent: parent, from: parent.to, to: end,
-		key: t.key(parent, c.Content), created: t.clock, usage: usage{priority: c.Priority},
+		key: t.childKey(parent, c.Content), createdAt: t.clock, accessStats: accessStats{priority: c.Priority},
 	})
-	parent.children++
+	parent.numChildren++
 	t.joinChain(n)
-	t.evictable += end - n.from
+	t.evictableTokens += end - n.from
 	return n
 }
 
 // split cuts n at a page boundary and returns the upper part, a new node that takes n's place among its siblings. n
 // becomes the lower part, and so keeps its children and claims.
-func (t *Radix) split(n *Prefix, at int) *Prefix {
-	upper := t.add(*n)
-	upper.to = at
-	upper.children = 1
-	upper.claims = 0
+func (t *Radix) split(n *Prefix, position int) *Prefix {
+	upper := t.addNode(*n)
+	upper.to = position
+	upper.numChildren = 1
+	upper.numClaims = 0
 	upper.pathHits = 0
 	upper.heapPos = 0
 	n.parent = upper
-	n.from = at
-	n.key = t.key(upper, n.content)
+	n.from = position
+	n.key = t.childKey(upper, n.content)
 	t.children[n.key] = n
 	if !t.QuietSplit {
-		upper.used = t.clock
-		n.used = t.clock
+		upper.lastUse = t.clock
+		n.lastUse = t.clock
 		t.leaves.update(n)
 	}
-	if t.side != nil {
-		t.side.divide(upper)
+	if t.sidePool != nil {
+		t.sidePool.splitData(upper)
 	}
 	return upper
 }
 
-// add stores a node under its key.
-func (t *Radix) add(node Prefix) *Prefix {
-	n := t.spare
+// addNode stores a node under its key.
+func (t *Radix) addNode(node Prefix) *Prefix {
+	n := t.freeNodes
 	if n == nil {
 		n = new(Prefix)
 	} else {
-		t.spare = n.parent
+		t.freeNodes = n.parent
 	}
 	t.clock++
 	*n = node
@@ -425,12 +425,12 @@ func (t *Radix) add(node Prefix) *Prefix {
 	return n
 }
 
-// touchPath marks n and its ancestors as used. It writes only to n: an ancestor inherits pathUsed when its child is
+// touchPath marks n and its ancestors as used. It writes only to n: an ancestor inherits pathLastUse when its child is
 // evicted. The nodes of a path can share a timestamp, because no two of them are leaves at the same time.
 func (t *Radix) touchPath(n *Prefix) {
 	t.clock++
-	n.used = t.clock
-	n.pathUsed = t.clock
+	n.lastUse = t.clock
+	n.pathLastUse = t.clock
 	if n.heapPos > 0 {
 		t.leaves.update(n)
 	}

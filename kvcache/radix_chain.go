@@ -2,72 +2,72 @@ package kvcache
 
 import "slices"
 
-// chain is a downward path in a [Radix]: each of its nodes is a child of the one before. Every node lies on exactly one
+// nodeChain is a downward path in a [Radix]: each of its nodes is a child of the one before. Every node lies on exactly one
 // chain. A long session adds a node with each turn, and all of them lengthen the same chain. So finding or locking its
 // prefix takes one step per chain instead of one per node.
-type chain struct {
-	above *Prefix // parent of its first node
-	tail  *Prefix
+type nodeChain struct {
+	parent *Prefix // parent of its first node
+	tail   *Prefix
 	// locks are the positions at which locks end, ascending. A lock is that of a claim, or of a chain that branches
 	// off.
 	locks []lockEnd
 }
 
 // lockEnd counts the locks that end at one position of a chain.
-type lockEnd struct{ at, count int }
+type lockEnd struct{ position, count int }
 
 // lockedTo returns the end of the chain's locked nodes, or its start if there are none.
-func (s *chain) lockedTo() int {
-	if len(s.locks) == 0 {
-		return s.above.to
+func (c *nodeChain) lockedTo() int {
+	if len(c.locks) == 0 {
+		return c.parent.to
 	}
-	return s.locks[len(s.locks)-1].at
+	return c.locks[len(c.locks)-1].position
 }
 
 // addLock counts one more or one fewer lock up to a position.
-func (s *chain) addLock(at, by int) {
-	i := len(s.locks)
-	for i > 0 && s.locks[i-1].at >= at {
+func (c *nodeChain) addLock(position, delta int) {
+	i := len(c.locks)
+	for i > 0 && c.locks[i-1].position >= position {
 		i--
 	}
 	switch {
-	case i == len(s.locks) || s.locks[i].at != at:
-		s.locks = slices.Insert(s.locks, i, lockEnd{at, by})
-	case s.locks[i].count+by == 0:
-		s.locks = slices.Delete(s.locks, i, i+1)
+	case i == len(c.locks) || c.locks[i].position != position:
+		c.locks = slices.Insert(c.locks, i, lockEnd{position, delta})
+	case c.locks[i].count+delta == 0:
+		c.locks = slices.Delete(c.locks, i, i+1)
 	default:
-		s.locks[i].count += by
+		c.locks[i].count += delta
 	}
 }
 
 // addLock adds (1) or removes (−1) the lock of a claim whose path ends in n.
-func (t *Radix) addLock(n *Prefix, by int) {
+func (t *Radix) addLock(n *Prefix, delta int) {
 	if n == nil || n == &t.root {
 		return
 	}
-	n.claims += int32(by)
+	n.numClaims += int32(delta)
 	t.leaves.update(n)
 	for {
-		s := n.chain
-		was := s.lockedTo()
-		start := s.above.to
-		s.addLock(n.to, by)
-		now := s.lockedTo()
-		t.locked += now - was
-		t.evictable -= now - was
+		chain := n.chain
+		oldEnd := chain.lockedTo()
+		start := chain.parent.to
+		chain.addLock(n.to, delta)
+		newEnd := chain.lockedTo()
+		t.lockedTokens += newEnd - oldEnd
+		t.evictableTokens -= newEnd - oldEnd
 		// A chain with any lock holds one lock on the path above it. A chain is unlocked if lockedTo is its start. So
 		// go up only if the chain has just got its first lock or lost its last.
-		if (was == start) == (now == start) || s.above == &t.root {
+		if (oldEnd == start) == (newEnd == start) || chain.parent == &t.root {
 			return
 		}
-		n = s.above
+		n = chain.parent
 	}
 }
 
 // lockedAbove returns the end of the locked part of the path to n.
 func (t *Radix) lockedAbove(n *Prefix) int {
 	for n != &t.root && len(n.chain.locks) == 0 {
-		n = n.chain.above
+		n = n.chain.parent
 	}
 	if n == &t.root {
 		return 0
@@ -83,48 +83,48 @@ const maxDisplaced = 4
 // unlocked. Those move to a chain of their own. Otherwise the leaf starts a new chain.
 func (t *Radix) joinChain(leaf *Prefix) {
 	parent := leaf.parent
-	s := leaf.parent.chain
-	free := s != nil && s.lockedTo() <= parent.to // s is nil if the parent is the root
-	if free {
-		n := s.tail
+	chain := leaf.parent.chain
+	canJoin := chain != nil && chain.lockedTo() <= parent.to // chain is nil if the parent is the root
+	if canJoin {
+		n := chain.tail
 		for i := 0; i < maxDisplaced && n != parent; i++ {
 			n = n.parent
 		}
-		free = n == parent
+		canJoin = n == parent
 	}
-	if !free {
+	if !canJoin {
 		t.newChain(parent, leaf)
 		return
 	}
-	if s.tail != parent {
-		t.newChain(parent, s.tail)
+	if chain.tail != parent {
+		t.newChain(parent, chain.tail)
 	}
-	leaf.chain = s
-	s.tail = leaf
+	leaf.chain = chain
+	chain.tail = leaf
 }
 
 // newChain makes a new chain of the nodes between above and tail, which are unlocked.
-func (t *Radix) newChain(above, tail *Prefix) {
-	var s *chain
-	if n := len(t.spareChains); n > 0 {
-		s = t.spareChains[n-1]
-		t.spareChains = t.spareChains[:n-1]
+func (t *Radix) newChain(parent, tail *Prefix) {
+	var chain *nodeChain
+	if n := len(t.freeChains); n > 0 {
+		chain = t.freeChains[n-1]
+		t.freeChains = t.freeChains[:n-1]
 	} else {
-		s = new(chain)
+		chain = new(nodeChain)
 	}
-	s.above = above
-	s.tail = tail
-	for n := tail; n != above; n = n.parent {
-		n.chain = s
+	chain.parent = parent
+	chain.tail = tail
+	for n := tail; n != parent; n = n.parent {
+		n.chain = chain
 	}
 }
 
 // leaveChain takes an evicted leaf off its chain.
 func (t *Radix) leaveChain(leaf *Prefix) {
-	s := leaf.chain
-	s.tail = leaf.parent
-	if s.tail == s.above {
-		t.spareChains = append(t.spareChains, s)
+	chain := leaf.chain
+	chain.tail = leaf.parent
+	if chain.tail == chain.parent {
+		t.freeChains = append(t.freeChains, chain)
 	}
 }
 

@@ -11,23 +11,23 @@ const (
 	ByPriority          // lowest priority; a node has the highest priority inserted through it
 )
 
-// usage decides a node's place in the eviction order, which matters only once the node is a leaf. So a use of a whole
+// accessStats decides a node's place in the eviction order, which matters only once the node is a leaf. So a use of a whole
 // path is noted only at the path's last node. When a leaf is evicted, its parent inherits those notes.
-type usage struct {
-	used, hits                   int // last use and hit count of this node; used is on the tree's clock
-	pathUsed, pathHits, priority int // these cover this node and its ancestors
+type accessStats struct {
+	lastUse, hits                   int // last use and hit count of this node; used is on the tree's clock
+	pathLastUse, pathHits, priority int // these cover this node and its ancestors
 }
 
 // inherit takes over what an evicted child has noted for its whole path.
-func (u *usage) inherit(child *usage) {
-	u.used = max(u.used, child.pathUsed)
-	u.pathUsed = max(u.pathUsed, child.pathUsed)
-	u.pathHits = u.pathHits + child.pathHits
-	u.priority = max(u.priority, child.priority)
+func (s *accessStats) inherit(child *accessStats) {
+	s.lastUse = max(s.lastUse, child.pathLastUse)
+	s.pathLastUse = max(s.pathLastUse, child.pathLastUse)
+	s.pathHits = s.pathHits + child.pathHits
+	s.priority = max(s.priority, child.priority)
 }
 
-// rank returns a leaf's first sort key: the lowest goes first. Under SLRU it is 1 from the second hit on.
-func (e Eviction) rank(n *Prefix) int {
+// sortKey returns a leaf's first sort key: the lowest goes first. Under SLRU it is 1 from the second hit on.
+func (e Eviction) sortKey(n *Prefix) int {
 	switch e {
 	case LFU:
 		return n.hits + n.pathHits
@@ -40,38 +40,38 @@ func (e Eviction) rank(n *Prefix) int {
 }
 
 // Watch makes the tree report the tokens that it evicts.
-func (t *Radix) Watch(evicted func(c *Content, from, to int)) { t.evicted = evicted }
+func (t *Radix) Watch(evicted func(c *Content, from, to int)) { t.onEvict = evicted }
 
 // MakeRoom evicts until the given number of tokens is free, in the pool of sliding windows too if there is one. If that
 // is impossible, it evicts all it can and returns false.
 func (t *Radix) MakeRoom(tokens int) bool {
 	fits := t.makePageRoom(tokens)
-	return (!t.windows || t.makeSideRoom(tokens)) && fits
+	return (!t.hasWindows || t.makeSideRoom(tokens)) && fits
 }
 
 // makePageRoom is [Radix.MakeRoom] for the pages alone.
 func (t *Radix) makePageRoom(tokens int) bool {
-	for t.free < tokens && t.evictable > 0 {
-		n := t.leaves.victims[0].node
+	for t.freeTokens < tokens && t.evictableTokens > 0 {
+		n := t.leaves.victimHeap[0].node
 		from := n.from
 		if t.Trims { // AISimulate takes only the pages that it needs from the leaf's end
-			from = max(from, n.to-t.Up(tokens-t.free))
+			from = max(from, n.to-t.Up(tokens-t.freeTokens))
 		}
 		t.evict(n, from)
 	}
-	return t.free >= tokens
+	return t.freeTokens >= tokens
 }
 
 // evict frees the tokens of an unlocked leaf from a position on.
 func (t *Radix) evict(n *Prefix, from int) {
-	if t.evicted != nil {
-		t.evicted(n.content, from, n.to)
+	if t.onEvict != nil {
+		t.onEvict(n.content, from, n.to)
 	}
-	if t.side != nil {
-		t.side.drop(n)
+	if t.sidePool != nil {
+		t.sidePool.freeData(n)
 	}
-	t.free += n.to - from
-	t.evictable -= n.to - from
+	t.freeTokens += n.to - from
+	t.evictableTokens -= n.to - from
 	n.to = from
 	if n.to == n.from {
 		t.removeLeaf(n)
@@ -80,27 +80,27 @@ func (t *Radix) evict(n *Prefix, from int) {
 
 // removeLeaf takes an emptied leaf out of the tree and keeps it for reuse. Its parent may become the next victim.
 func (t *Radix) removeLeaf(n *Prefix) {
-	t.leaves.set(victim{place: &n.heapPos}, false) // takes the leaf out of the heap
+	t.leaves.set(victim{heapPos: &n.heapPos}, false) // takes the leaf out of the heap
 	t.leaveChain(n)
-	n.parent.inherit(&n.usage)
+	n.parent.inherit(&n.accessStats)
 	delete(t.children, n.key)
-	n.parent.children--
+	n.parent.numChildren--
 	if n.parent != &t.root {
 		t.leaves.update(n.parent)
 	}
-	*n = Prefix{parent: t.spare}
-	t.spare = n
+	*n = Prefix{parent: t.freeNodes}
+	t.freeNodes = n
 }
 
-// leaves is a heap of the unlocked leaves, the next victim first.
-type leaves struct {
+// leafHeap is a heap of the unlocked leaves, the next victim first.
+type leafHeap struct {
 	order Eviction
-	victims
+	victimHeap
 }
 
 // update adds, moves or removes a node that has changed.
-func (h *leaves) update(n *Prefix) {
-	if belongs := n.claims == 0 && n.children == 0; belongs || n.heapPos > 0 {
-		h.set(victim{h.order.rank(n), n.used, n, &n.heapPos}, belongs)
+func (h *leafHeap) update(n *Prefix) {
+	if belongs := n.numClaims == 0 && n.numChildren == 0; belongs || n.heapPos > 0 {
+		h.set(victim{h.order.sortKey(n), n.lastUse, n, &n.heapPos}, belongs)
 	}
 }

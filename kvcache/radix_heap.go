@@ -1,14 +1,14 @@
 package kvcache
 
-// victims is a binary heap of nodes, the next to be evicted first. An item holds its keys, so that
+// victimHeap is a binary heap of nodes, the next to be evicted first. An item holds its keys, so that
 // comparing reads no node.
-type victims []victim
+type victimHeap []victim
 
 // victim is a node with its sort keys. The smallest major goes first, and minor breaks ties.
 type victim struct {
 	major, minor int
 	node         *Prefix
-	place        *int32 // the node's 1-based position in the heap; 0: absent
+	heapPos      *int32 // the node's 1-based position in the heap; 0: absent
 }
 
 func (a *victim) before(b *victim) bool {
@@ -16,8 +16,8 @@ func (a *victim) before(b *victim) bool {
 }
 
 // set adds or moves v if it belongs in the heap, and otherwise removes it.
-func (h *victims) set(v victim, belongs bool) {
-	i := int(*v.place) - 1
+func (h *victimHeap) set(v victim, belongs bool) {
+	i := int(*v.heapPos) - 1
 	switch {
 	case belongs && i < 0:
 		i = len(*h)
@@ -26,7 +26,7 @@ func (h *victims) set(v victim, belongs bool) {
 		return
 	case !belongs:
 		last := len(*h) - 1
-		*v.place = 0
+		*v.heapPos = 0
 		v = (*h)[last]
 		*h = (*h)[:last]
 		if i == last {
@@ -37,10 +37,10 @@ func (h *victims) set(v victim, belongs bool) {
 }
 
 // sift moves v from the gap at i to its place.
-func (h victims) sift(i int, v victim) {
+func (h victimHeap) sift(i int, v victim) {
 	put := func(i int, v victim) {
 		h[i] = v
-		*v.place = int32(i + 1)
+		*v.heapPos = int32(i + 1)
 	}
 	for c := 2*i + 1; c < len(h); c = 2*i + 1 {
 		if c+1 < len(h) && h[c+1].before(&h[c]) {

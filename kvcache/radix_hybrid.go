@@ -8,55 +8,55 @@ package kvcache
 // window tokens. Every new page then takes a page of that pool too.
 func (t *Radix) AddWindows(window, tokens int) {
 	tokens = t.Down(tokens)
-	t.side = &Side{window: window, size: tokens, free: tokens}
-	t.windows = true
+	t.sidePool = &Side{windowTokens: window, size: tokens, free: tokens}
+	t.hasWindows = true
 }
 
 // AddStates gives an empty tree a [Side] pool of recurrent states.
-func (t *Radix) AddStates(states int) { t.side = &Side{size: states, free: states} }
+func (t *Radix) AddStates(states int) { t.sidePool = &Side{size: states, free: states} }
 
 // Retired returns the position before which c has given up its windows.
-func (c *Claim) Retired() int { return c.side.retired }
+func (c *Claim) Retired() int { return c.side.retiredTokens }
 
 // Retire frees the private window pages of c that end at or before a position. If c has no pages
 // there yet, it will take them without windows.
 func (t *Radix) Retire(c *Claim, before int) {
 	// Return all that c owns, and take back what it still owns afterwards.
-	t.side.free += t.side.Owned(c)
-	c.side.retired = max(c.side.retired, c.Shared(), t.Down(max(0, before)))
-	t.side.free -= t.side.Owned(c)
+	t.sidePool.free += t.sidePool.Owned(c)
+	c.side.retiredTokens = max(c.side.retiredTokens, c.Shared(), t.Down(max(0, before)))
+	t.sidePool.free -= t.sidePool.Owned(c)
 }
 
 // missingWindows returns the window tokens that [Radix.Grow] would take.
 func (t *Radix) missingWindows(c *Claim, tokens int) int {
-	return max(0, t.Up(tokens)-max(c.held, c.side.retired))
+	return max(0, t.Up(tokens)-max(c.heldTokens, c.side.retiredTokens))
 }
 
 // HoldStates lets c own n states, if eviction can free those that it lacks.
 func (t *Radix) HoldStates(c *Claim, n int) bool {
-	more := n - c.side.states
-	if !t.makeSideRoom(more) {
+	missing := n - c.side.numStates
+	if !t.makeSideRoom(missing) {
 		return false
 	}
-	t.side.free -= more
-	c.side.states = n
+	t.sidePool.free -= missing
+	c.side.numStates = n
 	return true
 }
 
-// insertShares gives the nodes of an insert their shares of the [Side] pool. The insert has extended the path of c
+// insertSideData gives the nodes of an insert their shares of the [Side] pool. The insert has extended the path of c
 // beyond position shared, and its first new page is at firstNew. With windows, each node takes over the claim's window
 // tokens. With states, the last node takes one of the claim's states. A node that has its share (side.held) keeps it.
-func (t *Radix) insertShares(c *Claim, shared, firstNew int) {
+func (t *Radix) insertSideData(c *Claim, shared, firstNew int) {
 	switch tip := c.tip; {
-	case t.windows:
+	case t.hasWindows:
 		t.insertWindows(c, shared, firstNew)
-	case tip != &t.root && !tip.side.held:
-		c.side.states--
-		t.side.give(tip, t.clock)
+	case tip != &t.root && !tip.side.isPresent:
+		c.side.numStates--
+		t.sidePool.allocateData(tip, t.clock)
 		t.dropEarlierStates(tip)
 	}
-	t.touchShares(c.tip)
-	t.lockShares(c, c.tip)
+	t.touchSideData(c.tip)
+	t.lockSideData(c, c.tip)
 }
 
 // insertWindows gives window tokens to the nodes from where the claim's own windows begin, and splits a node there. It
@@ -65,19 +65,19 @@ func (t *Radix) insertShares(c *Claim, shared, firstNew int) {
 // split returns the upper part, with the earlier tokens. SGLang counts the insert as a hit (for LFU and SLRU) only on
 // the lowest part, so each upper part gives one hit back.
 func (t *Radix) insertWindows(c *Claim, shared, firstNew int) {
-	from := max(shared, c.side.retired)
+	from := max(shared, c.side.retiredTokens)
 	now := t.clock
 	for n := c.tip; n.to > from; n = n.parent {
-		if n.side.held {
+		if n.side.isPresent {
 			continue
 		}
 		if n.from < from {
 			t.split(n, from).hits--
 		}
-		t.side.give(n, now)
+		t.sidePool.allocateData(n, now)
 	}
-	if tail := c.tip.to - t.Up(t.side.window); tail > max(from, firstNew) { // where the last window begins
-		t.split(c.tip, tail).hits--
+	if lastWindowStart := c.tip.to - t.Up(t.sidePool.windowTokens); lastWindowStart > max(from, firstNew) { // where the last window begins
+		t.split(c.tip, lastWindowStart).hits--
 	}
 }
 
@@ -85,8 +85,8 @@ func (t *Radix) insertWindows(c *Claim, shared, firstNew int) {
 // MambaComponent._evict_excess_path_states).
 func (t *Radix) dropEarlierStates(tip *Prefix) {
 	for n := tip.parent; n != &t.root; n = n.parent {
-		if n.side.locks == 0 && n.children == 1 {
-			t.side.drop(n)
+		if n.side.locks == 0 && n.numChildren == 1 {
+			t.sidePool.freeData(n)
 		}
 	}
 }

@@ -24,7 +24,7 @@ func inserted(r *Radix, content *Content, n int) *Claim {
 	c := &Claim{Content: content}
 	r.Lock(c, r.Match(content, n))
 	r.Grow(c, n)
-	if r.side != nil && !r.windows {
+	if r.sidePool != nil && !r.hasWindows {
 		r.HoldStates(c, 1)
 	}
 	r.Insert(c, n)

@@ -14,12 +14,12 @@ import (
 
 func TestVictimsLeaveInTheOrderOfTheirKeys(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		var h victims
+		var h victimHeap
 		places := make([]int32, 20)
 		present := map[int]victim{}
 		for range 60 {
 			i := rapid.IntRange(0, len(places)-1).Draw(t, "node")
-			v := victim{major: rapid.IntRange(0, 5).Draw(t, "rank"), minor: i, place: &places[i]}
+			v := victim{major: rapid.IntRange(0, 5).Draw(t, "rank"), minor: i, heapPos: &places[i]}
 			belongs := rapid.IntRange(0, 3).Draw(t, "belongs") < 3
 			h.set(v, belongs)
 			delete(present, i)

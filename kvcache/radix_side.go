@@ -4,29 +4,29 @@ package kvcache
 // states (SGLang 1.0 SWAComponent and MambaComponent). A node's part of this pool is its share, which has its own locks
 // and LRU order. A node can lose its share and keep its pages, but a request can then not resume there.
 type Side struct {
-	window                int // tokens that a resumed sequence needs before it; 0: the pool holds states
+	windowTokens          int // tokens that a resumed sequence needs before it; 0: the pool holds states
 	size, free, evictable int // window tokens, or states
-	unlocked              sideHeap
+	unlockedNodes         sideHeap
 }
 
-// share is what a node has in the [Side] pool.
-type share struct {
-	used           int   // on the tree's clock
+// sideData is what a node has in the [Side] pool.
+type sideData struct {
+	lastUse        int   // on the tree's clock
 	locks, heapPos int32 // heapPos: 1-based; 0: absent
-	held           bool  // the node has its window tokens, or the state at its end
+	isPresent      bool  // the node has its window tokens, or the state at its end
 }
 
 // sideClaim is what a [Claim] has in the [Side] pool.
 type sideClaim struct {
 	// The claim locks the shares of anchor and of those ancestors that end after position lockedFrom.
-	anchor     *Prefix
-	lockedFrom int
-	retired    int // leading tokens whose windows the claim has freed or never had
-	states     int // states that the claim owns outside the tree
+	anchor        *Prefix
+	lockedFrom    int
+	retiredTokens int // leading tokens whose windows the claim has freed or never had
+	numStates     int // states that the claim owns outside the tree
 }
 
 // Side returns the second pool, or nil for a model with full attention only.
-func (t *Radix) Side() *Side { return t.side }
+func (t *Radix) Side() *Side { return t.sidePool }
 
 // Size returns the capacity in window tokens or states.
 func (s *Side) Size() int { return s.size }
@@ -39,27 +39,27 @@ func (s *Side) Available() int { return s.free + s.evictable }
 
 // Owned returns the window tokens or states that c holds outside the tree.
 func (s *Side) Owned(c *Claim) int {
-	if s.window == 0 {
-		return c.side.states
+	if s.windowTokens == 0 {
+		return c.side.numStates
 	}
-	return max(0, c.held-max(c.Shared(), c.side.retired))
+	return max(0, c.heldTokens-max(c.Shared(), c.side.retiredTokens))
 }
 
-// weight returns the size of a node's share.
-func (s *Side) weight(n *Prefix) int {
-	if s.window == 0 {
+// dataSize returns the size of a node's share.
+func (s *Side) dataSize(n *Prefix) int {
+	if s.windowTokens == 0 {
 		return 1
 	}
 	return n.to - n.from
 }
 
-// reach returns how many tokens before a position a claim depends on.
-func (s *Side) reach() int { return max(s.window, 1) }
+// lookbackTokens returns how many tokens before a position a claim depends on.
+func (s *Side) lookbackTokens() int { return max(s.windowTokens, 1) }
 
 // Resumable is like [Radix.Peek], but returns a length at which a hybrid model can go on.
 func (t *Radix) Resumable(c *Content, limit int) int {
 	n, end := t.descend(&t.root, c, limit)
-	if t.side != nil {
+	if t.sidePool != nil {
 		_, end = t.resumePoint(n, end)
 	}
 	return end
@@ -75,101 +75,101 @@ func (t *Radix) ResumableLocked(c *Content, limit int) (tokens, locked int) {
 // resumePoint returns the last position up to end at which a request can resume, and the node there. Such a position
 // has a state, or a whole window before it. Node n must hold the token before end.
 func (t *Radix) resumePoint(n *Prefix, end int) (*Prefix, int) {
-	s := t.side
-	if s.window == 0 && end < n.to { // a node's state lies at its end
+	s := t.sidePool
+	if s.windowTokens == 0 && end < n.to { // a node's state lies at its end
 		end = n.from
 		n = n.parent
 	}
 	// If a node within reach has lost its share, the point moves back to that node's start, and the search goes on.
-	for at := n; at != &t.root && at.to > end-s.reach(); at = at.parent {
-		if !at.side.held {
-			n = at.parent
-			end = at.from
+	for node := n; node != &t.root && node.to > end-s.lookbackTokens(); node = node.parent {
+		if !node.side.isPresent {
+			n = node.parent
+			end = node.from
 		}
 	}
 	return n, end
 }
 
-// touchShares marks as used the state of tip, or the window and one more page before it.
-func (t *Radix) touchShares(tip *Prefix) {
-	s := t.side
+// touchSideData marks as used the state of tip, or the window and one more page before it.
+func (t *Radix) touchSideData(tip *Prefix) {
+	s := t.sidePool
 	from := tip.to - 1
-	if s.window > 0 {
-		from = tip.to - s.window - t.page
+	if s.windowTokens > 0 {
+		from = tip.to - s.windowTokens - t.pageSize
 	}
 	for n := tip; n != &t.root && n.to > from; n = n.parent {
-		n.side.used = t.clock
-		s.unlocked.update(n)
+		n.side.lastUse = t.clock
+		s.unlockedNodes.update(n)
 	}
 }
 
-// lockShares moves the lock of c to the state of tip, or to the nodes that hold its window.
-func (t *Radix) lockShares(c *Claim, tip *Prefix) {
+// lockSideData moves the lock of c to the state of tip, or to the nodes that hold its window.
+func (t *Radix) lockSideData(c *Claim, tip *Prefix) {
 	for n := c.side.anchor; n != nil && n.to > c.side.lockedFrom; n = n.parent {
-		t.side.addLock(n, -1)
+		t.sidePool.addLock(n, -1)
 	}
 	c.side.anchor = tip
 	c.side.lockedFrom = tip.to
-	for n := tip; n != &t.root && n.to > tip.to-t.side.reach(); n = n.parent {
-		t.side.addLock(n, 1)
+	for n := tip; n != &t.root && n.to > tip.to-t.sidePool.lookbackTokens(); n = n.parent {
+		t.sidePool.addLock(n, 1)
 		c.side.lockedFrom = n.from
 	}
-	if t.side.window == 0 { // lock tip alone: if it is split later, the upper part has no state to unlock
+	if t.sidePool.windowTokens == 0 { // lock tip alone: if it is split later, the upper part has no state to unlock
 		c.side.lockedFrom = max(0, tip.to-1)
 	}
 }
 
-func (s *Side) addLock(n *Prefix, locks int32) {
-	s.change(n, n.side.held, n.side.locks+locks)
+func (s *Side) addLock(n *Prefix, delta int32) {
+	s.updateData(n, n.side.isPresent, n.side.locks+delta)
 }
 
-// give hands a node its share. The room is taken from the free count, to which [Radix.Insert] returns the claim's own.
-func (s *Side) give(n *Prefix, now int) {
-	n.side.used = now
-	s.free -= s.weight(n)
-	s.change(n, true, n.side.locks)
+// allocateData hands a node its share. The room is taken from the free count, to which [Radix.Insert] returns the claim's own.
+func (s *Side) allocateData(n *Prefix, now int) {
+	n.side.lastUse = now
+	s.free -= s.dataSize(n)
+	s.updateData(n, true, n.side.locks)
 }
 
-// drop frees the share of an unlocked node, if it has one.
-func (s *Side) drop(n *Prefix) {
-	if n.side.held {
-		s.free += s.weight(n)
-		s.change(n, false, 0)
+// freeData frees the share of an unlocked node, if it has one.
+func (s *Side) freeData(n *Prefix) {
+	if n.side.isPresent {
+		s.free += s.dataSize(n)
+		s.updateData(n, false, 0)
 	}
 }
 
-// change sets the state of a node's share, and keeps the heap and the evictable count in step with it.
-func (s *Side) change(n *Prefix, held bool, locks int32) {
+// updateData sets the state of a node's share, and keeps the heap and the evictable count in step with it.
+func (s *Side) updateData(n *Prefix, isPresent bool, locks int32) {
 	if n.side.heapPos > 0 {
-		s.evictable -= s.weight(n)
+		s.evictable -= s.dataSize(n)
 	}
-	n.side.held = held
+	n.side.isPresent = isPresent
 	n.side.locks = locks
-	s.unlocked.update(n)
+	s.unlockedNodes.update(n)
 	if n.side.heapPos > 0 {
-		s.evictable += s.weight(n)
+		s.evictable += s.dataSize(n)
 	}
 }
 
-// divide fixes the share of the new upper part of a split node, which begins as a copy of the lower part. Both parts
+// splitData fixes the share of the new upper part of a split node, which begins as a copy of the lower part. Both parts
 // keep their windows, but a state lies at the node's end and so stays with the lower part.
-func (s *Side) divide(upper *Prefix) {
+func (s *Side) splitData(upper *Prefix) {
 	upper.side.heapPos = 0
-	if s.window == 0 {
-		upper.side = share{}
+	if s.windowTokens == 0 {
+		upper.side = sideData{}
 	}
-	s.unlocked.update(upper)
+	s.unlockedNodes.update(upper)
 }
 
 // makeSideRoom evicts the least recently used shares until n window tokens or states are free.
 func (t *Radix) makeSideRoom(n int) bool {
-	s := t.side
+	s := t.sidePool
 	for s.free < n && s.evictable > 0 {
-		next := s.unlocked.victims[0].node
+		next := s.unlockedNodes.victimHeap[0].node
 		if next.heapPos > 0 { // an unlocked leaf loses its pages too; an inner node keeps them
 			t.evict(next, next.from)
 		} else {
-			s.drop(next)
+			s.freeData(next)
 		}
 	}
 	return s.free >= n
@@ -177,11 +177,11 @@ func (t *Radix) makeSideRoom(n int) bool {
 
 // sideHeap is a heap of the nodes with an unlocked share. Nodes that were used together lie on one
 // path, and the upper ones go first.
-type sideHeap struct{ victims }
+type sideHeap struct{ victimHeap }
 
 // update adds, moves or removes a node that has changed.
 func (h *sideHeap) update(n *Prefix) {
-	if belongs := n.side.held && n.side.locks == 0; belongs || n.side.heapPos > 0 {
-		h.set(victim{n.side.used, n.to, n, &n.side.heapPos}, belongs)
+	if belongs := n.side.isPresent && n.side.locks == 0; belongs || n.side.heapPos > 0 {
+		h.set(victim{n.side.lastUse, n.to, n, &n.side.heapPos}, belongs)
 	}
 }

@@ -135,9 +135,9 @@ func TestRadixEqualsWalkingWholePaths(t *testing.T) {
 				if r.Locked() != locked || r.Evictable() != len(plain)-locked {
 					t.Fatalf("%d tokens are locked and %d evictable, want %d of %d locked", r.Locked(), r.Evictable(), locked, len(plain))
 				}
-				for _, v := range r.leaves.victims {
-					if u := plain[texts[v.node.content][:v.node.to]]; order.rank(v.node) != []int{LFU: u.hits, ByPriority: u.priority}[order] {
-						t.Fatalf("a leaf has %+v, want %+v", v.node.usage, u)
+				for _, v := range r.leaves.victimHeap {
+					if u := plain[texts[v.node.content][:v.node.to]]; order.sortKey(v.node) != []int{LFU: u.hits, ByPriority: u.priority}[order] {
+						t.Fatalf("a leaf has %+v, want %+v", v.node.accessStats, u)
 					}
 				}
 			},

@@ -10,25 +10,25 @@ import (
 // before its own tips.
 func (t *Radix) HeaviestFirst(tips []*Prefix) []int {
 	weight := map[*Prefix]int{}
-	below := map[*Prefix][]*Prefix{}
-	own := map[*Prefix][]int{}
+	children := map[*Prefix][]*Prefix{}
+	tipsByNode := map[*Prefix][]int{}
 	for i, tip := range tips {
-		own[tip] = append(own[tip], i)
+		tipsByNode[tip] = append(tipsByNode[tip], i)
 		for n := tip; n != &t.root; n = n.parent {
 			weight[n]++
 			if weight[n] == 1 {
-				below[n.parent] = append(below[n.parent], n)
+				children[n.parent] = append(children[n.parent], n)
 			}
 		}
 	}
 	order := make([]int, 0, len(tips))
 	var walk func(n *Prefix)
 	walk = func(n *Prefix) {
-		slices.SortFunc(below[n], func(a, b *Prefix) int { return cmp.Or(weight[b]-weight[a], a.created-b.created) })
-		for _, child := range below[n] {
+		slices.SortFunc(children[n], func(a, b *Prefix) int { return cmp.Or(weight[b]-weight[a], a.createdAt-b.createdAt) })
+		for _, child := range children[n] {
 			walk(child)
 		}
-		order = append(order, own[n]...)
+		order = append(order, tipsByNode[n]...)
 	}
 	walk(&t.root)
 	return order

@@ -11,50 +11,50 @@ import (
 //
 // An evicted block keeps its entry for a while, so that a store can count the blocks that are written to it again.
 type Stores struct {
-	dir    *Directory
-	listed int64 // blocks that have an entry, held or not
-	held   int64 // blocks in all stores
+	dir          *Directory
+	listedBlocks int64 // blocks that have an entry, held or not
+	storedBlocks int64 // blocks in all stores
 }
 
 // NewStores returns a set without stores.
 func NewStores() *Stores {
 	d := NewDirectory(0, 0, Visibility{TTLMs: math.Inf(1), WithdrawMs: math.Inf(1)})
-	d.trimmed = true // nodes copy their own hashes, and so keep no whole prompt in memory
+	d.trimsHashes = true // nodes copy their own hashes, and so keep no whole prompt in memory
 	return &Stores{dir: d}
 }
 
 // Pack makes empty stores take all hashes as a [token.Packed].
 func (s *Stores) Pack() {
 	s.dir.Pack()
-	s.dir.trimmed = false
+	s.dir.trimsHashes = false
 }
 
 // Enlarge makes a store hold at least so many blocks. It adds the stores up to that one.
 func (s *Stores) Enlarge(store int32, blocks int64) {
 	s.dir.Grow(int(store)+1-len(s.dir.hosts), 0)
-	h := &s.dir.hosts[store]
-	h.size = max(h.size, blocks)
+	host := &s.dir.hosts[store]
+	host.maxBlocks = max(host.maxBlocks, blocks)
 }
 
 // Blocks returns how many blocks a store holds, and how many it can.
 func (s *Stores) Blocks(store int32) (used, size int64) {
-	return s.dir.hosts[store].used, s.dir.hosts[store].size
+	return s.dir.hosts[store].usedBlocks, s.dir.hosts[store].maxBlocks
 }
 
 // Write adds blocks [from, to) of hashes to a store, or marks them as used. added counts the blocks that were not
 // there, and again counts those among them that the store had evicted before.
 func (s *Stores) Write(store int32, hashes []uint64, from, to int32) (added, again int32) {
 	d := s.dir
-	before := d.hosts[store].used
+	before := d.hosts[store].usedBlocks
 	added, again = d.Put(store, hashes, from, to, 0)
-	s.held += d.hosts[store].used - before
-	s.listed += int64(added - again)
+	s.storedBlocks += d.hosts[store].usedBlocks - before
+	s.listedBlocks += int64(added - again)
 	// Packed hashes cannot be trimmed. Point the path at these, so that the arrays of earlier turns can be collected.
 	if d.packed {
-		var stack [16]piece
-		for _, p := range d.pieces(stack[:0], hashes, 0, to) {
-			if p.hi == d.nodes[p.node].hi {
-				d.nodes[p.node].hashes = hashes
+		var stack [16]nodeRange
+		for _, part := range d.matchRanges(stack[:0], hashes, 0, to) {
+			if part.hi == d.nodes[part.node].hi {
+				d.nodes[part.node].hashes = hashes
 			}
 		}
 	}
@@ -64,53 +64,53 @@ func (s *Stores) Write(store int32, hashes []uint64, from, to int32) (added, aga
 
 // Fill adds those of the first n blocks of hashes that a store lacks, and renews none. It returns their number.
 func (s *Stores) Fill(store int32, hashes []uint64, n int32) (added int32) {
-	var stack [16]piece
-	holder := Finder{Instance: store, Host: true}
+	var stack [16]nodeRange
+	finder := Finder{Instance: store, Host: true}
 	gapEnd := n
 	var gaps [][2]int32 // ranges that the store lacks, the last one first
-	for _, p := range slices.Backward(s.dir.pieces(stack[:0], hashes, 0, n)) {
-		if s.dir.inHost(p.node, &holder) {
-			if p.hi < gapEnd {
-				gaps = append(gaps, [2]int32{p.hi, gapEnd})
+	for _, part := range slices.Backward(s.dir.matchRanges(stack[:0], hashes, 0, n)) {
+		if s.dir.inHost(part.node, &finder) {
+			if part.hi < gapEnd {
+				gaps = append(gaps, [2]int32{part.hi, gapEnd})
 			}
-			gapEnd = p.lo
+			gapEnd = part.lo
 		}
 	}
 	if gapEnd > 0 {
 		gaps = append(gaps, [2]int32{0, gapEnd})
 	}
 	for _, gap := range gaps {
-		more, _ := s.Write(store, hashes, gap[0], gap[1])
-		added += more
+		written, _ := s.Write(store, hashes, gap[0], gap[1])
+		added += written
 	}
 	return added
 }
 
-// Evicted blocks are forgotten once they exceed evictedPerHeld times the held blocks, plus leastEvicted.
+// Evicted blocks are forgotten once they exceed evictedPerStored times the held blocks, plus minEvicted.
 const (
-	evictedPerHeld = 4
-	leastEvicted   = 1 << 20
+	evictedPerStored = 4
+	minEvicted       = 1 << 20
 )
 
 // forgetEvicted drops the entries of all evicted blocks once there are too many, which bounds the memory.
 func (s *Stores) forgetEvicted() {
-	if s.listed-s.held <= evictedPerHeld*s.held+leastEvicted {
+	if s.listedBlocks-s.storedBlocks <= evictedPerStored*s.storedBlocks+minEvicted {
 		return
 	}
 	d := s.dir
-	d.entriesOf(0, int32(len(d.hosts)), func(n, e int32) {
-		if !d.entries[e].data.host {
-			d.forget(n, e)
+	d.forEachEntry(0, int32(len(d.hosts)), func(n, e int32) {
+		if !d.entries[e].data.onHost {
+			d.dropEntry(n, e)
 		}
 	})
-	s.listed = s.held
+	s.listedBlocks = s.storedBlocks
 }
 
 // Resume is [Directory.Resume] for a store. It returns the blocks of room that the windows and states took.
 func (s *Stores) Resume(store int32, hashes []uint64, blocks, size int32) (added int32) {
-	before := s.dir.hosts[store].used
-	added = s.dir.resume(store, hashes, blocks, size, 0)
-	s.held += s.dir.hosts[store].used - before
+	before := s.dir.hosts[store].usedBlocks
+	added = s.dir.addResumePoint(store, hashes, blocks, size, 0)
+	s.storedBlocks += s.dir.hosts[store].usedBlocks - before
 	return added
 }
 
@@ -120,18 +120,18 @@ func (s *Stores) Find(store int32, hashes []uint64, from, limit int32) Source {
 }
 
 // Resumable returns how many blocks of a source lie before the last windows and states that the store has.
-func (s *Stores) Resumable(store int32, hashes []uint64, found Source) int32 {
-	for _, rest := range s.dir.Resumable([]Source{found}, store, hashes) {
-		return rest.Blocks
+func (s *Stores) Resumable(store int32, hashes []uint64, source Source) int32 {
+	for _, shortened := range s.dir.Resumable([]Source{source}, store, hashes) {
+		return shortened.Blocks
 	}
 	return 0
 }
 
 // Read marks the blocks of a source, which the store must hold, as recently used.
-func (s *Stores) Read(store int32, hashes []uint64, found Source) {
+func (s *Stores) Read(store int32, hashes []uint64, source Source) {
 	d := s.dir
-	nodes := d.span(hashes, found.From, found.From+found.Blocks, false)
+	nodes := d.coverRange(hashes, source.From, source.From+source.Blocks, false)
 	for i := len(nodes) - 1; i >= 0; i-- {
-		d.refresh(&d.hosts[store], d.findEntry(nodes[i], store))
+		d.touchEntry(&d.hosts[store], d.findEntry(nodes[i], store))
 	}
 }

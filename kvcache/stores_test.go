@@ -84,9 +84,9 @@ func TestAStoreKnowsTheBlocksThatItHadEvicted(t *testing.T) {
 	s.Write(1, sixBlocks, 0, 3)
 	s.Write(1, []uint64{7, 8, 9, 10}, 0, 4)
 	expect.Same(t, "added and again", fmt.Sprint(s.Write(1, sixBlocks, 0, 4)), "4 3")
-	expect.Same(t, "listed and held", fmt.Sprint(s.listed, s.held), "8 4")
+	expect.Same(t, "listed and held", fmt.Sprint(s.listedBlocks, s.storedBlocks), "8 4")
 	s.Resume(1, sixBlocks, 2, 1)
-	expect.Same(t, "a state displaces a block", s.held, 4)
+	expect.Same(t, "a state displaces a block", s.storedBlocks, 4)
 	for blocks, want := range map[int32]int32{1: 0, 3: 2} {
 		expect.Same(t, blocks, s.Resumable(1, sixBlocks, s.Find(1, sixBlocks, 0, blocks)), want)
 	}

@@ -199,9 +199,9 @@ func (s *story) order(*testing.T, *datadriven.TestData) string {
 	p := s.pool
 	p.evictDeferred()
 	var blocks []string
-	for c := p.evictionQueue.oldest; c != none; c = p.entries[c].newer {
-		if p.entries[c].node == none {
-			blocks = append(blocks, strings.Fields(strings.Repeat("? ", int(p.entries[c].data.blocks)))...)
+	for c := p.evictionQueue.oldest; c != noIndex; c = p.entries[c].newer {
+		if p.entries[c].node == noIndex {
+			blocks = append(blocks, strings.Fields(strings.Repeat("? ", int(p.entries[c].data.numBlocks)))...)
 			continue
 		}
 		n := &p.nodes[p.entries[c].node]
@@ -218,7 +218,7 @@ func (s *story) order(*testing.T, *datadriven.TestData) string {
 func (s *story) tree(*testing.T, *datadriven.TestData) string {
 	var b strings.Builder
 	s.pool.evictDeferred()
-	s.branches(&b, root, "")
+	s.branches(&b, rootNode, "")
 	if b.Len() == 0 {
 		return "nothing"
 	}
@@ -229,13 +229,13 @@ func (s *story) tree(*testing.T, *datadriven.TestData) string {
 func (s *story) branches(b *strings.Builder, parent int32, indent string) {
 	p := s.pool
 	for w := range uint64(256) {
-		k := p.find(parent, w)
+		k := p.findChild(parent, w)
 		if k == 0 {
 			continue
 		}
 		n := &p.nodes[k]
 		var refs []string
-		for c := n.first; c != none; c = p.entries[c].next {
+		for c := n.firstEntry; c != noIndex; c = p.entries[c].next {
 			refs = append(refs, strconv.Itoa(int(p.entries[c].data.refs)))
 		}
 		fmt.Fprintf(b, "%s%s refs %s\n", indent, textOf(n.hashes[n.lo:n.hi]), strings.Join(refs, ", "))

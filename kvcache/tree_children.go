@@ -6,16 +6,16 @@ package kvcache
 // A slot holds a node number and 32 bits of the key's hash, which give its position and filter out
 // most mismatches. The keys themselves are in the nodes.
 type childTable struct {
-	slots []slot // its length is a power of two
-	n     int
+	slots     []childSlot // its length is a power of two
+	usedSlots int
 }
 
-type slot struct {
+type childSlot struct {
 	hash uint32
 	node int32 // 0: empty
 }
 
-func (t *childTable) init() { t.slots = make([]slot, 64) }
+func (t *childTable) init() { t.slots = make([]childSlot, 64) }
 
 // slotHash spreads a key over 32 bits: hashes may be small numbers, and equal under
 // different parents.
@@ -24,9 +24,9 @@ func slotHash(parent int32, blockHash uint64) uint32 {
 	return uint32(h >> 32)
 }
 
-// find returns the child of parent that begins with blockHash, 0 if there is none.
-func (t *tree[E]) find(parent int32, blockHash uint64) int32 {
-	slots := t.children.slots
+// findChild returns the child of parent that begins with blockHash, 0 if there is none.
+func (t *prefixTree[E]) findChild(parent int32, blockHash uint64) int32 {
+	slots := t.childIndex.slots
 	h := slotHash(parent, blockHash)
 	mask := uint32(len(slots) - 1)
 	for i := h & mask; ; i = (i + 1) & mask {
@@ -42,23 +42,23 @@ func (t *tree[E]) find(parent int32, blockHash uint64) int32 {
 	}
 }
 
-// insert adds node n, whose key must not be in the table.
-func (t *tree[E]) insert(n int32) {
-	k := &t.children
-	if 4*(k.n+1) > 3*len(k.slots) {
-		k.grow()
+// insertChild adds node n, whose key must not be in the table.
+func (t *prefixTree[E]) insertChild(n int32) {
+	table := &t.childIndex
+	if 4*(table.usedSlots+1) > 3*len(table.slots) {
+		table.grow()
 	}
-	k.n++
+	table.usedSlots++
 	nd := &t.nodes[n]
-	k.put(slot{slotHash(nd.parent, nd.firstHash), n})
+	table.put(childSlot{slotHash(nd.parent, nd.firstHash), n})
 }
 
-// rename points the slot of node n to node m, which has the same key.
-func (t *tree[E]) rename(n, m int32) { t.children.slots[t.slotOf(n)].node = m }
+// replaceChild points the slot of node n to node m, which has the same key.
+func (t *prefixTree[E]) replaceChild(n, m int32) { t.childIndex.slots[t.slotOf(n)].node = m }
 
-// remove deletes node n, whose key must be unchanged since its insertion.
-func (t *tree[E]) remove(n int32) {
-	slots := t.children.slots
+// removeChild deletes node n, whose key must be unchanged since its insertion.
+func (t *prefixTree[E]) removeChild(n int32) {
+	slots := t.childIndex.slots
 	mask := uint32(len(slots) - 1)
 	i := t.slotOf(n)
 	for j := (i + 1) & mask; slots[j].node != 0; j = (j + 1) & mask {
@@ -68,22 +68,22 @@ func (t *tree[E]) remove(n int32) {
 			i = j
 		}
 	}
-	slots[i] = slot{}
-	t.children.n--
+	slots[i] = childSlot{}
+	t.childIndex.usedSlots--
 }
 
 // slotOf returns the slot of node n.
-func (t *tree[E]) slotOf(n int32) uint32 {
+func (t *prefixTree[E]) slotOf(n int32) uint32 {
 	nd := &t.nodes[n]
-	mask := uint32(len(t.children.slots) - 1)
+	mask := uint32(len(t.childIndex.slots) - 1)
 	i := slotHash(nd.parent, nd.firstHash) & mask
-	for t.children.slots[i].node != n {
+	for t.childIndex.slots[i].node != n {
 		i = (i + 1) & mask
 	}
 	return i
 }
 
-func (k *childTable) put(s slot) {
+func (k *childTable) put(s childSlot) {
 	mask := uint32(len(k.slots) - 1)
 	i := s.hash & mask
 	for k.slots[i].node != 0 {
@@ -95,7 +95,7 @@ func (k *childTable) put(s slot) {
 // grow doubles the table.
 func (k *childTable) grow() {
 	old := k.slots
-	k.slots = make([]slot, 2*len(old))
+	k.slots = make([]childSlot, 2*len(old))
 	for _, s := range old {
 		if s.node != 0 {
 			k.put(s)

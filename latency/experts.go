@@ -19,7 +19,7 @@ type Experts struct {
 	InHost           int     `yaml:"in_host,omitempty" json:"in_host,omitempty" doc:"least used experts per layer kept in host memory"`
 	HostGBps         float64 `yaml:"host_gbps,omitempty" json:"host_gbps,omitempty" doc:"bandwidth at which each forward pass reads the host experts it touches, GB/s" empty:"the GPU's host link"`
 
-	recorded *RoutingProfile
+	recordedProfile *RoutingProfile
 }
 
 // RoutingProfile holds selection frequencies by layer and expert. Only the proportions within a
@@ -36,14 +36,14 @@ type Routed struct {
 	Counts          []int32 // tokens per expert, layer by layer
 }
 
-// WithRecorded returns a copy of e for passes with recorded ids. Tokens without ids follow s.
-func (e Experts) WithRecorded(s *RoutingProfile) *Experts {
-	e.recorded = s
+// WithRecorded returns a copy of e for passes with recorded ids. Tokens without ids follow profile.
+func (e Experts) WithRecorded(profile *RoutingProfile) *Experts {
+	e.recordedProfile = profile
 	return &e
 }
 
 // Recorded returns the profile given to [Experts.WithRecorded], or nil.
-func (e *Experts) Recorded() *RoutingProfile { return e.recorded }
+func (e *Experts) Recorded() *RoutingProfile { return e.recordedProfile }
 
 // Listed reports whether the placement is a file.
 func (e *Experts) Listed() bool { return filepath.Ext(e.Placement) != "" }
@@ -53,24 +53,24 @@ func (e *Experts) Validate() error {
 	if e == nil {
 		return nil
 	}
-	var p setting.Problems
-	p.Check(e.Listed() || slices.Contains([]string{"", "linear", "round_robin", "hot", "balanced"}, e.Placement),
+	var problems setting.Problems
+	problems.Check(e.Listed() || slices.Contains([]string{"", "linear", "round_robin", "hot", "balanced"}, e.Placement),
 		"placement", e.Placement, "linear, round_robin, hot, balanced or a .json file")
 	placement := usererr.Sibling("placement")
 
-	p.Check(e.Redundant >= 0, "redundant", e.Redundant, "at least 0")
+	problems.Check(e.Redundant >= 0, "redundant", e.Redundant, "at least 0")
 	if e.Redundant > 0 && e.Placement != "balanced" {
 		unbalanced := usererr.Needs(usererr.This, "the placement balanced").Remedy("Add %s, or remove the setting.", placement.To("balanced"))
-		p.Add(invalid.Setting("redundant", e.Redundant, unbalanced))
+		problems.Add(invalid.Setting("redundant", e.Redundant, unbalanced))
 	}
 
-	p.Check(e.InHost >= 0, "in_host", e.InHost, "at least 0")
+	problems.Check(e.InHost >= 0, "in_host", e.InHost, "at least 0")
 	if e.InHost > 0 && e.Listed() {
 		conflict := usererr.Conflict(usererr.This, usererr.Words("a file in %s", placement)).
 			Because("that file lists the experts in host memory").Remedy("Remove one of them.")
-		p.Add(invalid.Setting("in_host", e.InHost, conflict))
+		problems.Add(invalid.Setting("in_host", e.InHost, conflict))
 	}
 
-	p.Check(e.HostGBps == 0 || (e.HostGBps >= 1e-3 && notNegative(e.HostGBps)), "host_gbps", e.HostGBps, "finite and at least 0.001 GB/s")
-	return p.Err()
+	problems.Check(e.HostGBps == 0 || (e.HostGBps >= 1e-3 && isFiniteNonNegative(e.HostGBps)), "host_gbps", e.HostGBps, "finite and at least 0.001 GB/s")
+	return problems.Err()
 }

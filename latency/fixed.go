@@ -12,9 +12,9 @@ func init() {
 	Register("fixed", Kind{
 		About: "one price for prefill and one for decode, whatever the batch",
 		Keys:  []string{"prefill_ms", "decode_ms"},
-		Check: func(s Settings, p *setting.Problems) {
-			checkPrice(p, "prefill_ms", s.PrefillMs)
-			checkPrice(p, "decode_ms", s.DecodeMs)
+		Check: func(s Settings, problems *setting.Problems) {
+			validateFixedMs(problems, "prefill_ms", s.PrefillMs)
+			validateFixedMs(problems, "decode_ms", s.DecodeMs)
 		},
 		New: func(s Settings, _ Deployment) (Model, error) {
 			return Fixed{PrefillMs: *s.PrefillMs, DecodeMs: *s.DecodeMs}, nil
@@ -22,14 +22,14 @@ func init() {
 	})
 }
 
-// checkPrice records a problem if the price is missing or out of range.
-func checkPrice(p *setting.Problems, key string, ms *float64) {
+// validateFixedMs records a problem if the price is missing or out of range.
+func validateFixedMs(problems *setting.Problems, key string, ms *float64) {
 	if ms == nil {
 		missing := usererr.Needs("the latency model fixed", usererr.This).Remedy("Add a time in ms, such as %s.", usererr.This.To(10))
-		p.Add(invalid.Setting(key, "not set", missing))
+		problems.Add(invalid.Setting(key, "not set", missing))
 		return
 	}
-	p.Check(isTime(*ms), key, *ms, wantTime)
+	problems.Check(isTime(*ms), key, *ms, wantTime)
 }
 
 // Fixed charges the same for every pass: PrefillMs if there
@@ -51,7 +51,7 @@ func (Fixed) Needs() Detail { return Sums }
 // Cost implements [Model].
 func (f Fixed) Cost(p *Pass) (Duration, error) {
 	var d Duration
-	if p.meanNew() > 0 {
+	if p.meanNewTokens() > 0 {
 		d.PrefillMs = f.PrefillMs
 	}
 	if p.DecodeSeqs > 0 {

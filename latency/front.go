@@ -33,14 +33,14 @@ func (f *Front) At(n, promptTokens int32) float64 {
 // VaryingFront returns the model's per-request front end, or nil if every request takes [Settings.Front].
 func (s *Settings) VaryingFront(m Model) *Front {
 	var front *Front
-	if f, ok := unscaled(m).(interface{ Front() *Front }); ok && s.RequestUs == nil {
+	if f, ok := unscaledModel(m).(interface{ Front() *Front }); ok && s.RequestUs == nil {
 		front = f.Front()
 	}
 	if s.PromptTokenUs == nil {
 		return front
 	}
-	own := *cmp.Or(front, &Front{Ms: s.Front(m)})
-	own.TokenMs = *s.PromptTokenUs / 1000
-	own.IDMs = min(own.IDMs, own.TokenMs)
-	return &own
+	overridden := *cmp.Or(front, &Front{Ms: s.Front(m)})
+	overridden.TokenMs = *s.PromptTokenUs / 1000
+	overridden.IDMs = min(overridden.IDMs, overridden.TokenMs)
+	return &overridden
 }

@@ -45,8 +45,8 @@ func (m *Images) PassMs(p *Pass) float64 {
 	gpus := float64(m.GPUs)
 	busyMs := computeMs/gpus + float64(m.SendMs*tokens)
 	if m.WholeImages {
-		whole := max(1, math.Round(images))
-		busyMs = computeMs * math.Ceil(whole/gpus) / whole
+		wholeImages := max(1, math.Round(images))
+		busyMs = computeMs * math.Ceil(wholeImages/gpus) / wholeImages
 	}
 	return unpackMs + max(busyMs, m.LaunchMs*min(1, images))
 }
@@ -55,8 +55,8 @@ func (m *Images) PassMs(p *Pass) float64 {
 // large and count as its last tokens, so a prefix hit spares the oldest first.
 func (p *Pass) AddImages(n, before int64, images, imageTokens, promptTokens int32) {
 	end := int64(promptTokens)
-	if inside := min(before+n, end) - max(before, end-int64(imageTokens)); inside > 0 {
-		p.ImageNew += inside
-		p.ImagePairs += inside * int64(max(1, imageTokens/max(1, images)))
+	if newImageTokens := min(before+n, end) - max(before, end-int64(imageTokens)); newImageTokens > 0 {
+		p.ImageNew += newImageTokens
+		p.ImagePairs += newImageTokens * int64(max(1, imageTokens/max(1, images)))
 	}
 }

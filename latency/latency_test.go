@@ -274,8 +274,8 @@ func TestEveryModelDescribesItself(t *testing.T) {
 
 // The largest allowed price at the smallest allowed speed-up does not overflow a duration.
 func TestExtremeSettingsDoNotOverflow(t *testing.T) {
-	s, longest := Defaults(), longestTime
-	s.Model, s.PrefillMs, s.DecodeMs, s.Speedup = "fixed", &longest, &longest, smallestSpeedup
+	s, longest := Defaults(), maxTime
+	s.Model, s.PrefillMs, s.DecodeMs, s.Speedup = "fixed", &longest, &longest, minSpeedup
 	p := prefill(1, 4)
 	p.DecodeSeqs, p.DecodeNew, p.DecodeContext = 1, 1, 5
 	if d, err := mustNew(t, s).Cost(p); err != nil || d.PrefillMs != 1e21 || d.DecodeMs != 1e21 {

@@ -11,11 +11,11 @@ import (
 // seconds and nanoseconds. It rounds the exact value of a float64 in seconds to the nearest
 // nanosecond, ties to even. This file reproduces those operations; decimal rounding would differ.
 
-// Adding and then subtracting toInt rounds a number in [0, 2^51] to an integer, ties to even.
-const toInt = 1.5 * (1 << 52)
+// Adding and then subtracting roundingOffset rounds a number in [0, 2^51] to an integer, ties to even.
+const roundingOffset = 1.5 * (1 << 52)
 
 // Every float64 from fractional upwards is an integer.
-const fractional = 1 << 52
+const fractionalLimit = 1 << 52
 
 // maxSeconds is the exclusive upper bound of a duration.
 const maxSeconds = 1 << 64
@@ -24,12 +24,12 @@ const maxSeconds = 1 << 64
 // a relative error below 2^-50, which is less than half a nanosecond.
 const roundTripLimit = 1 << 19
 
-// round rounds x in [0, fractional) seconds and returns whole seconds + nanoseconds/1e9.
-func round(x float64) float64 {
+// roundToNanos rounds x in [0, fractional) seconds and returns whole seconds + nanoseconds/1e9.
+func roundToNanos(x float64) float64 {
 	whole := float64(int64(x))
 	fraction := x - whole // exact
 	y := float64(fraction * 1e9)
-	nanos := y + toInt - toInt
+	nanos := y + roundingOffset - roundingOffset
 	// Rounding the product is monotonic, so it changes the result only if it lands on a half.
 	if math.Abs(y-nanos) == 0.5 {
 		nanos = breakTie(fraction, y, nanos)
@@ -49,35 +49,35 @@ func breakTie(fraction, y, even float64) float64 {
 	return even
 }
 
-// nearest is round for any x ≥ 0.
-func nearest(x float64) (float64, error) {
+// roundChecked is round for any x ≥ 0.
+func roundChecked(x float64) (float64, error) {
 	switch {
-	case x < fractional:
-		return round(x), nil
+	case x < fractionalLimit:
+		return roundToNanos(x), nil
 	case x < maxSeconds:
 		return x, nil
 	}
 	return 0, fmt.Errorf("%v s is longer than a duration can be", x)
 }
 
-// wholeNanos divides a raw price in ms by ratio, unless ratio is 0, and rounds to whole nanoseconds
+// divideAndRound divides a raw price in ms by ratio, unless ratio is 0, and rounds to whole nanoseconds
 // before and after. The clock advances by the result.
-func wholeNanos(ms, ratio float64) (float64, error) {
+func divideAndRound(ms, ratio float64) (float64, error) {
 	if ms == 0 { // most passes have no prefill time, or no decode time
 		return 0, nil
 	}
-	if first, ok := roundSubsecond(ms / 1000); ok {
+	if rounded, ok := roundSubsecond(ms / 1000); ok {
 		if ratio == 1 {
-			return float64(first * 1000), nil
+			return float64(rounded * 1000), nil
 		}
-		if second, ok := roundSubsecond(first / ratio); ok {
-			return float64(second * 1000), nil
+		if divided, ok := roundSubsecond(rounded / ratio); ok {
+			return float64(divided * 1000), nil
 		}
 	}
-	if !notNegative(ms) {
-		return 0, usererr.Invalid("a time in ms", ms, wantNotNegative)
+	if !isFiniteNonNegative(ms) {
+		return 0, usererr.Invalid("a time in ms", ms, wantFiniteNonNegative)
 	}
-	seconds, err := nearest(ms / 1000)
+	seconds, err := roundChecked(ms / 1000)
 	if err != nil {
 		return 0, err
 	}
@@ -90,10 +90,10 @@ func wholeNanos(ms, ratio float64) (float64, error) {
 	return float64(seconds * 1000), nil
 }
 
-// roundSubsecond is a faster [round]. It returns false unless x lies between 0 and 1 s and is no tie.
+// roundSubsecond is a faster [roundToNanos]. It returns false unless x lies between 0 and 1 s and is no tie.
 func roundSubsecond(x float64) (float64, bool) {
 	y := float64(x * 1e9)
-	nanos := y + toInt - toInt
+	nanos := y + roundingOffset - roundingOffset
 	return nanos / 1e9, x > 0 && x < 1 && math.Abs(y-nanos) != 0.5
 }
 
@@ -102,7 +102,7 @@ func roundSubsecond(x float64) (float64, bool) {
 func rescale(seconds, ratio float64) (float64, error) {
 	var err error
 	if ratio > 0 {
-		seconds, err = nearest(seconds / ratio)
+		seconds, err = roundChecked(seconds / ratio)
 		if err != nil {
 			return 0, err
 		}
@@ -110,11 +110,11 @@ func rescale(seconds, ratio float64) (float64, error) {
 	if seconds < roundTripLimit {
 		return seconds, nil
 	}
-	return nearest(float64(seconds*1000) / 1000)
+	return roundChecked(float64(seconds*1000) / 1000)
 }
 
-// allWholeNanos applies wholeNanos to dst in place. On error it returns the failing index.
-func allWholeNanos(dst []float64, ratio float64) (int, error) {
+// divideAndRoundAll applies divideAndRound to dst in place. On error it returns the failing index.
+func divideAndRoundAll(dst []float64, ratio float64) (int, error) {
 	divide := ratio > 0 && ratio != 1
 	for i, ms := range dst {
 		seconds, ok := roundSubsecond(ms / 1000)
@@ -126,7 +126,7 @@ func allWholeNanos(dst []float64, ratio float64) (int, error) {
 			continue
 		}
 		var err error
-		dst[i], err = wholeNanos(ms, ratio)
+		dst[i], err = divideAndRound(ms, ratio)
 		if err != nil {
 			return i, err
 		}

@@ -10,7 +10,7 @@ import (
 // Test vectors of AISimulate 0.13.
 func TestSpeedupsDivide(t *testing.T) {
 	for _, c := range []struct{ ms, ratio, want float64 }{{12, 3, 4}, {12, 0, 12}, {0, 3, 0}} {
-		if got, err := wholeNanos(c.ms, c.ratio); err != nil || got != c.want {
+		if got, err := divideAndRound(c.ms, c.ratio); err != nil || got != c.want {
 			t.Errorf("scaled(%v, %v): %v, %v, want %v", c.ms, c.ratio, got, err, c.want)
 		}
 	}
@@ -75,7 +75,7 @@ func edgePrice(r *rand.Rand) float64 {
 	case 5:
 		return steps(float64(r.Int64N(1<<40))*1000 + 999.9999995)
 	case 6:
-		return steps([]float64{roundTripLimit, fractional, roundTripLimit - 1}[r.IntN(3)] * 1000)
+		return steps([]float64{roundTripLimit, fractionalLimit, roundTripLimit - 1}[r.IntN(3)] * 1000)
 	default:
 		return steps(float64(r.Int64N(1<<50)) / 1e6)
 	}
@@ -100,12 +100,12 @@ func TestRoundingIsExact(t *testing.T) {
 				continue
 			}
 			want := referenceRound(ms, ratio)
-			got, err := wholeNanos(ms, ratio)
+			got, err := divideAndRound(ms, ratio)
 			if err != nil || got != want {
 				t.Fatalf("scaled(%v, %v): %v, %v, want %v", ms, ratio, got, err, want)
 			}
 			bulk[0] = ms
-			if _, err := allWholeNanos(bulk, ratio); err != nil || bulk[0] != want {
+			if _, err := divideAndRoundAll(bulk, ratio); err != nil || bulk[0] != want {
 				t.Fatalf("scaled(%v, %v) in bulk: %v, %v, want %v", ms, ratio, bulk[0], err, want)
 			}
 		}
@@ -128,7 +128,7 @@ func TestTiesAreBrokenByTheExactValue(t *testing.T) {
 		if got := exactNanos(c.seconds); got.Cmp(big.NewInt(int64(c.wantNanos))) != 0 {
 			t.Errorf("reference of %v s: %v ns, want %v", c.seconds, got, c.wantNanos)
 		}
-		if got := round(c.seconds); got != c.wantNanos/1e9 {
+		if got := roundToNanos(c.seconds); got != c.wantNanos/1e9 {
 			t.Errorf("%v s: %v, want %v ns", c.seconds, got, c.wantNanos)
 		}
 	}

@@ -53,21 +53,21 @@ func (p *Pass) AddPrefill(n, before int64) {
 	p.PrefillSeqs++
 	p.PrefillNew += n
 	p.PrefillBefore += before
-	p.PrefillPairs += pairs(n, before)
+	p.PrefillPairs += causalPairs(n, before)
 	p.PrefillDeepest = max(p.PrefillDeepest, before+n)
 	if w := p.Window; w > 0 {
 		inside := max(0, min(n, w-before)) // new tokens whose whole context fits the window
-		p.WindowPairs += pairs(inside, before) + (n-inside)*w
+		p.WindowPairs += causalPairs(inside, before) + (n-inside)*w
 		p.WindowPrefill += min(before+n, n+w-1)
 	}
 }
 
-// pairs counts the causal (query, key) pairs of n new tokens at position before.
-func pairs(n, before int64) int64 { return n*before + n*(n+1)/2 }
+// causalPairs counts the causal (query, key) pairs of n new tokens at position before.
+func causalPairs(n, before int64) int64 { return n*before + n*(n+1)/2 }
 
-// meanNew returns the mean new tokens per prefill chunk as AISimulate 0.13 computes it: mean end
+// meanNewTokens returns the mean new tokens per prefill chunk as AISimulate 0.13 computes it: mean end
 // position minus mean start position, each rounded down. It is 0 without prefill.
-func (p *Pass) meanNew() int64 {
+func (p *Pass) meanNewTokens() int64 {
 	if p.PrefillSeqs <= 0 {
 		return 0
 	}

@@ -30,11 +30,11 @@ func (Polynomial) Needs() Detail { return Sums }
 // Cost implements [Model].
 func (Polynomial) Cost(p *Pass) (Duration, error) {
 	var d Duration
-	if n := p.meanNew(); n > 0 {
+	if n := p.meanNewTokens(); n > 0 {
 		d.PrefillMs = prefillPolynomial(float64(p.PrefillSeqs * n))
 	}
 	if p.DecodeSeqs > 0 {
-		d.DecodeMs = decodePolynomial(poolShare(p.DecodeContext, p.PoolTokens))
+		d.DecodeMs = decodePolynomial(poolUtilization(p.DecodeContext, p.PoolTokens))
 	}
 	return d, nil
 }
@@ -47,15 +47,15 @@ func (Polynomial) Decodes(first *Pass, dst []float64) error {
 	}
 	context := first.DecodeContext
 	for i := range dst {
-		dst[i] = decodePolynomial(poolShare(context, first.PoolTokens))
+		dst[i] = decodePolynomial(poolUtilization(context, first.PoolTokens))
 		context += first.DecodeNew
 	}
 	return nil
 }
 
-// poolShare returns min(context/pool, 1), or 1 for an empty pool. Keep the division: multiplying by
+// poolUtilization returns min(context/pool, 1), or 1 for an empty pool. Keep the division: multiplying by
 // 1/pool rounds differently.
-func poolShare(context, pool int64) float64 {
+func poolUtilization(context, pool int64) float64 {
 	if pool <= 0 || context >= pool {
 		return 1
 	}

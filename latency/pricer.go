@@ -20,14 +20,14 @@ type PricerMaker interface {
 
 // NewPricer returns a Pricer for any model. Unless the model makes its own, the lower bound is 0.
 func NewPricer(m Model) Pricer {
-	if p := ownPricer(m); p != nil {
+	if p := customPricer(m); p != nil {
 		return p
 	}
 	return &plainPricer{model: m}
 }
 
-// ownPricer returns the Pricer that m makes, or nil.
-func ownPricer(m Model) Pricer {
+// customPricer returns the Pricer that m makes, or nil.
+func customPricer(m Model) Pricer {
 	if maker, ok := m.(PricerMaker); ok {
 		return maker.PricerFor(m)
 	}
@@ -66,13 +66,13 @@ func (p *plainPricer) Step(ranks []Pass, alone []Duration) (longest Duration, er
 
 // scaledPricer applies speed-ups to the prices of a [Grouped] model's own Pricer.
 type scaledPricer struct {
-	model *scaled
+	model *scaledModel
 	raw   Pricer
 }
 
 // PricerFor implements [PricerMaker].
-func (s *scaled) PricerFor(Model) Pricer {
-	raw := ownPricer(s.raw)
+func (s *scaledModel) PricerFor(Model) Pricer {
+	raw := customPricer(s.raw)
 	if _, grouped := s.raw.(Grouped); raw == nil || !grouped {
 		return nil
 	}
@@ -84,21 +84,21 @@ func (p *scaledPricer) Step(ranks []Pass, alone []Duration) (Duration, error) {
 	if err != nil {
 		return d, err
 	}
-	for i, own := range alone {
-		if own == (Duration{}) {
+	for i, rankCost := range alone {
+		if rankCost == (Duration{}) {
 			continue
 		}
-		alone[i], err = p.model.scale(own, &ranks[i])
+		alone[i], err = p.model.scaleAndRound(rankCost, &ranks[i])
 		if err != nil {
-			return own, err
+			return rankCost, err
 		}
 	}
-	return p.model.scale(d, &ranks[0])
+	return p.model.scaleAndRound(d, &ranks[0])
 }
 
 // Least holds after scaling, because dividing and rounding never turn the order of two prices around.
 func (p *scaledPricer) Least(ranks []Pass) Duration {
-	d, err := p.model.scale(p.raw.Least(ranks), &ranks[0])
+	d, err := p.model.scaleAndRound(p.raw.Least(ranks), &ranks[0])
 	if err != nil { // the step itself will fail
 		return Duration{}
 	}

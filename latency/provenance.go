@@ -61,13 +61,13 @@ type Sourced interface {
 
 // AsSourced returns m as a [Sourced], unwrapping [Scale] if needed.
 func AsSourced(m Model) (Sourced, bool) {
-	sourced, ok := unscaled(m).(Sourced)
+	sourced, ok := unscaledModel(m).(Sourced)
 	return sourced, ok
 }
 
-// unscaled returns m without its speed-ups.
-func unscaled(m Model) Model {
-	if s, ok := m.(*scaled); ok {
+// unscaledModel returns m without its speed-ups.
+func unscaledModel(m Model) Model {
+	if s, ok := m.(*scaledModel); ok {
 		return s.raw
 	}
 	return m
@@ -82,7 +82,7 @@ type Ranged interface {
 
 // Expect calls [Ranged.Expect], or returns nil if m is not Ranged.
 func Expect(m Model, prompt int64, tpotMs, ttftMs float64) []string {
-	if r, ok := unscaled(m).(Ranged); ok {
+	if r, ok := unscaledModel(m).(Ranged); ok {
 		return r.Expect(prompt, tpotMs, ttftMs)
 	}
 	return nil

@@ -13,9 +13,9 @@ import (
 // m need not round its prices. A negative prefill price counts as 0. A negative decode price or a
 // non-finite price is an error.
 func Scale(m Model, speedup, decodeSpeedup float64) (Model, error) {
-	s := &scaled{raw: m, prefill: speedup, decode: speedup * decodeSpeedup}
-	if !notNegative(s.prefill) || !notNegative(s.decode) || !notNegative(decodeSpeedup) {
-		return nil, usererr.New("the speed-up %v, the decode speed-up %v and their product must be %s", speedup, decodeSpeedup, wantNotNegative)
+	s := &scaledModel{raw: m, prefillSpeedup: speedup, decodeSpeedup: speedup * decodeSpeedup}
+	if !isFiniteNonNegative(s.prefillSpeedup) || !isFiniteNonNegative(s.decodeSpeedup) || !isFiniteNonNegative(decodeSpeedup) {
+		return nil, usererr.New("the speed-up %v, the decode speed-up %v and their product must be %s", speedup, decodeSpeedup, wantFiniteNonNegative)
 	}
 	s.name = fmt.Sprintf("%s (speedup %v)", m.Name(), speedup)
 	if decodeSpeedup != 1 {
@@ -24,51 +24,51 @@ func Scale(m Model, speedup, decodeSpeedup float64) (Model, error) {
 	return s, nil
 }
 
-// scaled is a model with speed-ups.
-type scaled struct {
-	raw             Model
-	name            string
-	prefill, decode float64 // divisors; 0 is ignored
+// scaledModel is a model with speed-ups.
+type scaledModel struct {
+	raw                           Model
+	name                          string
+	prefillSpeedup, decodeSpeedup float64 // divisors; 0 is ignored
 }
 
-func (s *scaled) Name() string     { return s.name }
-func (s *scaled) Needs() Detail    { return s.raw.Needs() }
-func (s *scaled) Predicts() string { return Predicts(s.raw) }
-func (s *scaled) Window() int64    { return Window(s.raw) }
-func (s *scaled) FrontMs() float64 { return FrontMs(s.raw) }
+func (s *scaledModel) Name() string     { return s.name }
+func (s *scaledModel) Needs() Detail    { return s.raw.Needs() }
+func (s *scaledModel) Predicts() string { return Predicts(s.raw) }
+func (s *scaledModel) Window() int64    { return Window(s.raw) }
+func (s *scaledModel) FrontMs() float64 { return FrontMs(s.raw) }
 
-func (s *scaled) Cost(p *Pass) (Duration, error) {
+func (s *scaledModel) Cost(p *Pass) (Duration, error) {
 	d, err := s.raw.Cost(p)
 	if err != nil {
 		return d, err
 	}
-	return s.scale(d, p)
+	return s.scaleAndRound(d, p)
 }
 
 // Step scales each rank of a model that is not [Grouped] before it compares them: the
 // two speed-ups can change which rank is the slowest.
-func (s *scaled) Step(ranks []Pass) (Duration, error) {
+func (s *scaledModel) Step(ranks []Pass) (Duration, error) {
 	g, ok := s.raw.(Grouped)
 	if !ok || len(ranks) == 0 {
-		return slowest(s, ranks)
+		return slowestRankCost(s, ranks)
 	}
 	d, err := g.Step(ranks)
 	if err != nil {
 		return d, err
 	}
-	return s.scale(d, &ranks[0])
+	return s.scaleAndRound(d, &ranks[0])
 }
 
-func (s *scaled) StepDecodes(first []Pass, dst []float64) error {
+func (s *scaledModel) StepDecodes(first []Pass, dst []float64) error {
 	if err := StepDecodes(s.raw, first, dst); err != nil || len(first) == 0 {
 		return err
 	}
 	return s.scaleDecodes(&first[0], dst)
 }
 
-// scale applies the speed-ups to the raw price of p and rounds it.
-func (s *scaled) scale(d Duration, p *Pass) (_ Duration, err error) {
-	if d.PrefillMs == 0 && s.decode == 1 {
+// scaleAndRound applies the speed-ups to the raw price of p and rounds it.
+func (s *scaledModel) scaleAndRound(d Duration, p *Pass) (_ Duration, err error) {
+	if d.PrefillMs == 0 && s.decodeSpeedup == 1 {
 		if seconds, ok := roundSubsecond(d.DecodeMs / 1000); ok {
 			return Duration{DecodeMs: float64(seconds * 1000)}, nil
 		}
@@ -76,26 +76,26 @@ func (s *scaled) scale(d Duration, p *Pass) (_ Duration, err error) {
 	if d.PrefillMs < 0 && !math.IsInf(d.PrefillMs, -1) {
 		d.PrefillMs = 0
 	}
-	d.PrefillMs, err = wholeNanos(d.PrefillMs, s.prefill)
+	d.PrefillMs, err = divideAndRound(d.PrefillMs, s.prefillSpeedup)
 	if err != nil {
 		return d, s.wrapError("prefill", p, err)
 	}
-	d.DecodeMs, err = wholeNanos(d.DecodeMs, s.decode)
+	d.DecodeMs, err = divideAndRound(d.DecodeMs, s.decodeSpeedup)
 	if err != nil {
 		return d, s.wrapError("decode", p, err)
 	}
 	return d, nil
 }
 
-func (s *scaled) Decodes(first *Pass, dst []float64) error {
+func (s *scaledModel) Decodes(first *Pass, dst []float64) error {
 	if err := s.raw.Decodes(first, dst); err != nil {
 		return err
 	}
 	return s.scaleDecodes(first, dst)
 }
 
-func (s *scaled) scaleDecodes(first *Pass, dst []float64) error {
-	if i, err := allWholeNanos(dst, s.decode); err != nil {
+func (s *scaledModel) scaleDecodes(first *Pass, dst []float64) error {
+	if i, err := divideAndRoundAll(dst, s.decodeSpeedup); err != nil {
 		p := *first
 		p.DecodeContext += int64(i) * p.DecodeNew
 		return s.wrapError("decode", &p, err)
@@ -104,6 +104,6 @@ func (s *scaled) scaleDecodes(first *Pass, dst []float64) error {
 }
 
 // wrapError adds the model and the pass to err.
-func (s *scaled) wrapError(part string, p *Pass, err error) error {
+func (s *scaledModel) wrapError(part string, p *Pass, err error) error {
 	return usererr.New("the latency model %s cannot time the %s of the forward pass %+v: %w", s.name, part, *p, err)
 }

@@ -71,44 +71,44 @@ func Defaults() Settings {
 
 // Validate reports every invalid setting as a [setting.Error].
 func (s Settings) Validate() error {
-	var p setting.Problems
-	p.Check(isSpeedup(s.Speedup), "speedup", s.Speedup, wantSpeedup)
-	p.Check(isSpeedup(s.DecodeSpeedup), "decode_speedup", s.DecodeSpeedup, wantSpeedup)
-	p.Check(isTime(s.HostUs), "host_us", s.HostUs, wantTime)
+	var problems setting.Problems
+	problems.Check(isSpeedup(s.Speedup), "speedup", s.Speedup, wantSpeedup)
+	problems.Check(isSpeedup(s.DecodeSpeedup), "decode_speedup", s.DecodeSpeedup, wantSpeedup)
+	problems.Check(isTime(s.HostUs), "host_us", s.HostUs, wantTime)
 	if us := s.RequestUs; us != nil {
-		p.Check(isTime(*us), "request_us", *us, wantTime)
+		problems.Check(isTime(*us), "request_us", *us, wantTime)
 	}
 	if us := s.PromptTokenUs; us != nil {
-		p.Check(isTime(*us), "prompt_token_us", *us, wantTime)
+		problems.Check(isTime(*us), "prompt_token_us", *us, wantTime)
 	}
 	if ms := s.ImageMs; ms != nil {
-		p.Check(*ms >= 0 && *ms <= 1e6, "image_ms", *ms, "from 0 to 1,000,000 ms")
+		problems.Check(*ms >= 0 && *ms <= 1e6, "image_ms", *ms, "from 0 to 1,000,000 ms")
 	}
-	p.Check(slices.Contains([]string{"", "float32", "float16", "bfloat16"}, s.StateCache), "mamba_ssm_cache_dtype", s.StateCache, "float32, float16 or bfloat16")
-	p.Check(slices.Contains([]string{"", "weights", "data"}, s.EncoderMode), "mm_encoder_tp_mode", s.EncoderMode, "weights or data")
-	p.Check(slices.Contains([]string{"", "cpu", "cuda_ipc", "cuda_vmm"}, s.FeatureTransport), "mm_feature_transport", s.FeatureTransport, "cpu, cuda_ipc or cuda_vmm")
-	if product := s.Speedup * s.DecodeSpeedup; !isSpeedup(product) && p.Err() == nil {
+	problems.Check(slices.Contains([]string{"", "float32", "float16", "bfloat16"}, s.StateCache), "mamba_ssm_cache_dtype", s.StateCache, "float32, float16 or bfloat16")
+	problems.Check(slices.Contains([]string{"", "weights", "data"}, s.EncoderMode), "mm_encoder_tp_mode", s.EncoderMode, "weights or data")
+	problems.Check(slices.Contains([]string{"", "cpu", "cuda_ipc", "cuda_vmm"}, s.FeatureTransport), "mm_feature_transport", s.FeatureTransport, "cpu, cuda_ipc or cuda_vmm")
+	if product := s.Speedup * s.DecodeSpeedup; !isSpeedup(product) && problems.Err() == nil {
 		subject := usererr.Words("the product of %s and %s", usererr.This, usererr.Sibling("speedup"))
-		p.Add(invalid.Setting("decode_speedup", s.DecodeSpeedup, usererr.Invalid(subject, usererr.Words("%.6g", product), wantSpeedup)))
+		problems.Add(invalid.Setting("decode_speedup", s.DecodeSpeedup, usererr.Invalid(subject, usererr.Words("%.6g", product), wantSpeedup)))
 	}
-	p.Check(s.Positions >= 0 && s.Positions <= math.MaxInt32, "max_position_embeddings", s.Positions, "from 0 to 2,147,483,647 tokens")
-	p.Check(s.CheckpointBytes >= 0, "checkpoint_bytes", s.CheckpointBytes, "at least 0")
+	problems.Check(s.Positions >= 0 && s.Positions <= math.MaxInt32, "max_position_embeddings", s.Positions, "from 0 to 2,147,483,647 tokens")
+	problems.Check(s.CheckpointBytes >= 0, "checkpoint_bytes", s.CheckpointBytes, "at least 0")
 
-	k, known := kinds[s.Model]
+	kind, known := kindsByName[s.Model]
 	if !known {
 		unknown := usererr.Unknown(usererr.This, "latency model", s.Model, Names()).
 			Remedy("To name a language model, use %s instead.", usererr.Sibling("model_name"))
-		p.Add(invalid.Setting("model", s.Model, unknown))
-		return p.Err()
+		problems.Add(invalid.Setting("model", s.Model, unknown))
+		return problems.Err()
 	}
 
-	for _, o := range s.optional() {
-		if o.given && !slices.Contains(k.Keys, o.key) {
-			p.Add(invalid.Setting(o.key, "set", s.unusedKey(o.key)))
+	for _, option := range s.optionalKeys() {
+		if option.isSet && !slices.Contains(kind.Keys, option.key) {
+			problems.Add(invalid.Setting(option.key, "set", s.unusedKeyError(option.key)))
 		}
 	}
-	k.Check(s, &p)
-	return p.Err()
+	kind.Check(s, &problems)
+	return problems.Err()
 }
 
 // Front returns the front-end time per request in ms: request_us if set, otherwise the model's.
@@ -119,25 +119,25 @@ func (s *Settings) Front(m Model) float64 {
 	return FrontMs(m)
 }
 
-// unusedKey is the message for a key that the latency model does not use.
-func (s Settings) unusedKey(key string) *usererr.Error {
-	users := lists.Filter(Names(), func(name string) bool { return slices.Contains(kinds[name].Keys, key) })
+// unusedKeyError is the message for a key that the latency model does not use.
+func (s Settings) unusedKeyError(key string) *usererr.Error {
+	acceptingModels := lists.Filter(Names(), func(name string) bool { return slices.Contains(kindsByName[name].Keys, key) })
 	unused := usererr.New("%s does not apply to the latency model %s", usererr.This, s.Model)
 	lacksHardware := s.Model == Defaults().Model && s.GPU == "" && s.ModelName == ""
 
 	switch {
-	case users == nil:
+	case acceptingModels == nil:
 		return unused.Remedy("Remove the setting.")
-	case lacksHardware && slices.Contains(users, "roofline"):
+	case lacksHardware && slices.Contains(acceptingModels, "roofline"):
 		return unused.Remedy("Name a GPU and a model, such as %s %s, or remove the setting.",
 			usererr.Sibling("gpu").To(example.GPU), usererr.Sibling("model_name").To(example.Model))
 	}
-	return unused.Remedy("Remove the setting, or set %s to %s.", usererr.Sibling("model"), usererr.Or(users))
+	return unused.Remedy("Remove the setting, or set %s to %s.", usererr.Sibling("model"), usererr.Or(acceptingModels))
 }
 
-// optional lists the model-specific settings.
-func (s Settings) optional() []optional {
-	return []optional{
+// optionalKeys lists the model-specific settings.
+func (s Settings) optionalKeys() []optionalKey {
+	return []optionalKey{
 		{"prefill_ms", s.PrefillMs != nil}, {"decode_ms", s.DecodeMs != nil},
 		{"gpu", s.GPU != ""}, {"model_name", s.ModelName != ""}, {"weights", s.Weights != ""}, {"kv_cache_dtype", s.KVCache != ""},
 		{"pipeline_parallel_size", s.Pipeline != 0}, {"expert_parallel_size", s.ExpertGPUs != 0}, {"routing", s.Routing != ""},
@@ -149,28 +149,28 @@ func (s Settings) optional() []optional {
 	}
 }
 
-type optional struct {
+type optionalKey struct {
 	key   string
-	given bool
+	isSet bool
 }
 
-const wantNotNegative = "finite and at least 0"
+const wantFiniteNonNegative = "finite and at least 0"
 
-func notNegative(v float64) bool { return v >= 0 && v <= math.MaxFloat64 }
+func isFiniteNonNegative(v float64) bool { return v >= 0 && v <= math.MaxFloat64 }
 
 // Times and speed-ups are bounded so that no price leaves the range of a duration (2^64
 // s, nanos.go): the longest time over the smallest speed-up is 1e18 s.
 const (
-	longestTime     = 1e15 // ms or µs
-	smallestSpeedup = 1e-6
+	maxTime    = 1e15 // ms or µs
+	minSpeedup = 1e-6
 
 	wantTime    = "from 0 to 1e15"
 	wantSpeedup = "0 or from 0.000001 to 1e15"
 )
 
-func isTime(v float64) bool { return v >= 0 && v <= longestTime }
+func isTime(v float64) bool { return v >= 0 && v <= maxTime }
 
-func isSpeedup(v float64) bool { return v == 0 || v >= smallestSpeedup && v <= longestTime }
+func isSpeedup(v float64) bool { return v == 0 || v >= minSpeedup && v <= maxTime }
 
 // Deployment holds the engine settings that a model may need.
 type Deployment struct {
@@ -205,20 +205,20 @@ type Kind struct {
 	New func(Settings, Deployment) (Model, error)
 }
 
-// kinds are the registered models by name. Only init functions write it.
-var kinds = map[string]Kind{}
+// kindsByName are the registered models by name. Only init functions write it.
+var kindsByName = map[string]Kind{}
 
 // Register adds a model. It is called from init functions.
-func Register(name string, k Kind) { kinds[name] = k }
+func Register(name string, k Kind) { kindsByName[name] = k }
 
 // Names returns the sorted names of the registered models.
-func Names() []string { return slices.Sorted(maps.Keys(kinds)) }
+func Names() []string { return slices.Sorted(maps.Keys(kindsByName)) }
 
 // Takes reports whether the named model accepts a model-specific setting.
-func Takes(name, key string) bool { return slices.Contains(kinds[name].Keys, key) }
+func Takes(name, key string) bool { return slices.Contains(kindsByName[name].Keys, key) }
 
 // About returns a one-line description of the named model, or "" if it is unknown.
-func About(name string) string { return kinds[name].About }
+func About(name string) string { return kindsByName[name].About }
 
 // New builds the model that s describes for a single GPU, including speed-ups and rounding.
 func New(s Settings) (Model, error) {
@@ -230,7 +230,7 @@ func NewFor(s Settings, d Deployment) (Model, error) {
 	if err := s.Validate(); err != nil {
 		return nil, err
 	}
-	raw, err := kinds[s.Model].New(s, d)
+	raw, err := kindsByName[s.Model].New(s, d)
 	if err != nil {
 		return nil, err
 	}

@@ -20,10 +20,10 @@ func Step(m Model, ranks []Pass) (Duration, error) {
 	if g, ok := m.(Grouped); ok {
 		return g.Step(ranks)
 	}
-	return slowest(m, ranks)
+	return slowestRankCost(m, ranks)
 }
 
-func slowest(m Model, ranks []Pass) (Duration, error) {
+func slowestRankCost(m Model, ranks []Pass) (Duration, error) {
 	var longest Duration
 	for i := range ranks {
 		if ranks[i].Idle() {
@@ -52,17 +52,17 @@ func StepDecodes(m Model, first []Pass, dst []float64) error {
 	return slowestDecodes(m, first, dst)
 }
 
-// scratch holds the buffers of one call, so that pricing allocates nothing.
-type scratch struct {
-	ranks  []Pass
-	prices []float64
+// stepBuffers holds the buffers of one call, so that pricing allocates nothing.
+type stepBuffers struct {
+	ranks    []Pass
+	decodeMs []float64
 }
 
-var scratches = sync.Pool{New: func() any { return new(scratch) }}
+var stepBufferPool = sync.Pool{New: func() any { return new(stepBuffers) }}
 
 func stepByStep(g Grouped, first []Pass, dst []float64) error {
-	s := scratches.Get().(*scratch)
-	defer scratches.Put(s)
+	s := stepBufferPool.Get().(*stepBuffers)
+	defer stepBufferPool.Put(s)
 	s.ranks = append(s.ranks[:0], first...)
 	for i := range dst {
 		d, err := g.Step(s.ranks)
@@ -78,18 +78,18 @@ func stepByStep(g Grouped, first []Pass, dst []float64) error {
 }
 
 func slowestDecodes(m Model, first []Pass, dst []float64) error {
-	s := scratches.Get().(*scratch)
-	defer scratches.Put(s)
+	s := stepBufferPool.Get().(*stepBuffers)
+	defer stepBufferPool.Put(s)
 	clear(dst)
-	s.prices = append(s.prices[:0], dst...)
+	s.decodeMs = append(s.decodeMs[:0], dst...)
 	for r := range first {
 		if first[r].Idle() {
 			continue
 		}
-		if err := m.Decodes(&first[r], s.prices); err != nil {
+		if err := m.Decodes(&first[r], s.decodeMs); err != nil {
 			return err
 		}
-		for i, ms := range s.prices {
+		for i, ms := range s.decodeMs {
 			dst[i] = max(dst[i], ms)
 		}
 	}

@@ -10,7 +10,7 @@ import (
 func TestNotesAreAnnouncedByTheirKindAndNotByTheirText(t *testing.T) {
 	var r Replay
 	r.noteTrace(trace.Report{OutOfOrder: 1, Notes: []string{"a reader's note"}})
-	r.find("images", "same words")
+	r.addFinding("images", "same words")
 	r.noteDetails("in brief", "same words")
 	r.addNotes("same words")
 

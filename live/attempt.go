@@ -22,25 +22,25 @@ import (
 // reads the request from it, and writes no field but wants.
 type activeCall struct {
 	workload.Call
-	n       *trace.Node
-	row     int32 // the call's row in the collector; Call.Row is the driver's, which counts tools too
-	release *release
-	payload *payload
-	at      int32 // index of the target that the router chose
+	node        *trace.Node
+	row         int32 // the call's row in the collector; Call.Row is the driver's, which counts tools too
+	release     *callRelease
+	payload     *payload
+	targetIndex int32 // index of the target that the router chose
 
 	decision            *routing.Decision // nil if decisions are not logged
-	added               []dialect.Member  // JSON fields to add to the encoded body, which depend on the routing
+	extraFields         []dialect.Member  // JSON fields to add to the encoded body, which depend on the routing
 	heldSinceMs, heldMs float64           // since when, and for how long, the router has held the call back
 
-	attempts int32
-	failures []attempt    // failed attempts that were retried
-	sentMs   float64      // time of the first attempt; NaN until known
-	begun    bool         // the loop has seen the first token
-	wants    atomic.Int32 // the token count at which the loop wants its next report, see [loop.wanted]
+	attempts       int32
+	failures       []failedAttempt // failed attempts that were retried
+	sentMs         float64         // time of the first attempt; NaN until known
+	sawFirstToken  bool            // the loop has seen the first token
+	reportAtTokens atomic.Int32    // the token count at which the loop wants its next report, see [eventLoop.nextReportTokens]
 }
 
-// attempt describes a failed attempt.
-type attempt struct {
+// failedAttempt describes a failed attempt.
+type failedAttempt struct {
 	SendMs number         `json:"send_ms"`
 	EndMs  number         `json:"end_ms"`
 	Kind   metrics.Reason `json:"kind"`
@@ -48,98 +48,98 @@ type attempt struct {
 	Detail string         `json:"detail"`
 }
 
-// launch starts an attempt in its own goroutine, which waits for the encoded body and posts the outcome to the loop.
-// The goroutine posts a token count only when the count reaches f.wants, so most tokens cost the loop nothing.
-func (l *loop) launch(f *activeCall) {
-	f.attempts++
-	mode := f.payload.modes[f.at]
+// startAttempt starts an attempt in its own goroutine, which waits for the encoded body and posts the outcome to the loop.
+// The goroutine posts a token count only when the count reaches call.reportAtTokens, so most tokens cost the loop nothing.
+func (l *eventLoop) startAttempt(call *activeCall) {
+	call.attempts++
+	mode := call.payload.modes[call.targetIndex]
 	request := &wire.Request{
-		URL: l.targets.list[f.at].url + mode.Path(), Header: l.headerOf(f),
+		URL: l.targets.list[call.targetIndex].url + mode.Path(), Header: l.headerOf(call),
 		Tokens: func(n int32, atMs float64) {
-			if n < f.wants.Load() {
+			if n < call.reportAtTokens.Load() {
 				return
 			}
-			f.wants.Store(math.MaxInt32) // no more reports until the loop has handled this one
-			l.events <- func() { l.progress(f, n, atMs) }
+			call.reportAtTokens.Store(math.MaxInt32) // no more reports until the loop has handled this one
+			l.events <- func() { l.handleProgress(call, n, atMs) }
 		},
 	}
 	go func() {
-		<-f.payload.ready
-		if f.payload.err != nil {
-			l.events <- func() { l.fail(fmt.Errorf("call %s: %w", f.n.ID, f.payload.err), f) }
+		<-call.payload.ready
+		if call.payload.err != nil {
+			l.events <- func() { l.failRun(fmt.Errorf("call %s: %w", call.node.ID, call.payload.err), call) }
 			return
 		}
-		request.Body, request.Most = f.payload.bodies[f.at], force.Most(mode, f.payload.call)
-		for _, member := range f.added {
+		request.Body, request.Most = call.payload.bodies[call.targetIndex], force.Most(mode, call.payload.call)
+		for _, member := range call.extraFields {
 			request.Body = member.AddTo(request.Body)
 		}
-		request.PromptTokens = len(f.payload.call.Prompt)
-		l.sent.add(f.payload.prefixes) // to tell later whether this run explains a cache hit (warm.go)
-		a := l.client.Do(l.sending, request)
-		l.events <- func() { l.attemptEnded(f, a) }
+		request.PromptTokens = len(call.payload.call.Prompt)
+		l.sentPrefixes.add(call.payload.prefixes) // to tell later whether this run explains a cache hit (warm.go)
+		answer := l.client.Do(l.sendCtx, request)
+		l.events <- func() { l.attemptEnded(call, answer) }
 	}()
 }
 
-// progress handles a call's new token count.
-func (l *loop) progress(f *activeCall, tokens int32, atMs float64) {
-	if !f.begun {
-		l.targets.firstToken(f, atMs)
+// handleProgress handles a call's new token count.
+func (l *eventLoop) handleProgress(call *activeCall, tokens int32, atMs float64) {
+	if !call.sawFirstToken {
+		l.targets.firstToken(call, atMs)
 	}
-	l.driver.Progress(f.Row, tokens, atMs)
-	f.wants.Store(l.wanted(f))
+	l.driver.Progress(call.Row, tokens, atMs)
+	call.reportAtTokens.Store(l.nextReportTokens(call))
 }
 
-// wanted returns the output token count at which the loop next needs a report, or MaxInt32 for none. A router needs the
+// nextReportTokens returns the output token count at which the loop next needs a report, or MaxInt32 for none. A router needs the
 // first token, if there are several targets or a policy program. The driver needs the counts at which other nodes of
 // the task start.
-func (l *loop) wanted(f *activeCall) int32 {
-	if !f.begun && (len(l.targets.list) > 1 || l.program != nil) {
+func (l *eventLoop) nextReportTokens(call *activeCall) int32 {
+	if !call.sawFirstToken && (len(l.targets.list) > 1 || l.program != nil) {
 		return 1
 	}
-	if position := l.driver.WantsProgress(f.Row); position > 0 {
+	if position := l.driver.WantsProgress(call.Row); position > 0 {
 		return position
 	}
 	return math.MaxInt32
 }
 
 // attemptEnded retries or ends a call.
-func (l *loop) attemptEnded(f *activeCall, a *wire.Answer) {
-	if math.IsNaN(f.sentMs) {
-		f.sentMs = a.SendMs
+func (l *eventLoop) attemptEnded(call *activeCall, answer *wire.Answer) {
+	if math.IsNaN(call.sentMs) {
+		call.sentMs = answer.SendMs
 	}
-	if a.Failure != nil && l.retry(f, a) {
+	if answer.Failure != nil && l.scheduleRetry(call, answer) {
 		return
 	}
-	l.end(f, a)
+	l.endCall(call, answer)
 }
 
-// retry schedules another attempt and reports whether it did. It retries only transient server or
+// scheduleRetry schedules another attempt and reports whether it did. It retries only transient server or
 // network failures that occurred before the first token.
-func (l *loop) retry(f *activeCall, a *wire.Answer) bool {
-	failure := a.Failure
+func (l *eventLoop) scheduleRetry(call *activeCall, answer *wire.Answer) bool {
+	failure := answer.Failure
 	transient := failure.Kind == metrics.Unreachable || failure.Kind == metrics.ServerError || failure.Status == http.StatusTooManyRequests
-	if int(f.attempts) > l.Retries || !transient || len(a.Chunks) > 0 || l.ended != "" {
+	if int(call.attempts) > l.Retries || !transient || len(answer.Chunks) > 0 || l.stopReason != "" {
 		return false
 	}
-	if most := duration(l.MaxRetryWaitMs); most > 0 && failure.RetryAfter > most {
-		failure.Detail += fmt.Sprintf(" (the server asks to retry after %.0f s; --max-retry-wait is %v)", failure.RetryAfter.Seconds(), most)
+	if maxWait := msToDuration(l.MaxRetryWaitMs); maxWait > 0 && failure.RetryAfter > maxWait {
+		failure.Detail += fmt.Sprintf(" (the server asks to retry after %.0f s; --max-retry-wait is %v)", failure.RetryAfter.Seconds(), maxWait)
 		return false
 	}
-	f.failures = append(f.failures, attempt{number(a.SendMs), number(a.LastByteMs), failure.Kind, failure.Status, failure.Detail})
-	wait := math.Ldexp(l.RetryDelayMs, int(min(f.attempts-1, 20))) // exponential backoff
-	wait = max(wait, float64(failure.RetryAfter.Microseconds())/1000)
-	l.timers.add(a.LastByteMs+wait, func() { l.launch(f) })
+	call.failures = append(call.failures, failedAttempt{number(answer.SendMs), number(answer.LastByteMs), failure.Kind, failure.Status, failure.Detail})
+	waitMs := math.Ldexp(l.RetryDelayMs, int(min(call.attempts-1, 20))) // exponential backoff
+	waitMs = max(waitMs, float64(failure.RetryAfter.Microseconds())/1000)
+	l.timers.add(answer.LastByteMs+waitMs, func() { l.startAttempt(call) })
 	return true
 }
 
 // headerOf returns the HTTP headers of an attempt.
-func (l *loop) headerOf(f *activeCall) http.Header {
+func (l *eventLoop) headerOf(call *activeCall) http.Header {
 	h := l.header.Clone()
-	id := fmt.Sprintf("%s-%d-%s-%d", l.Run, l.repetition, nameOf(f.n.ID), f.attempts)
+	id := fmt.Sprintf("%s-%d-%s-%d", l.Run, l.repetition, headerSafeID(call.node.ID), call.attempts)
 	h.Set("X-Request-Id", id)
-	session := sessionOf(f.Task, f.n)
+	session := sessionOf(call.Task, call.node)
 	if l.SessionHeader != "" {
-		h.Set(l.SessionHeader, nameOf(session))
+		h.Set(l.SessionHeader, headerSafeID(session))
 	}
 	if l.DPRanks > 0 {
 		h.Set("X-data-parallel-rank", strconv.FormatUint(token.Identity(session)%uint64(l.DPRanks), 10))
@@ -147,25 +147,25 @@ func (l *loop) headerOf(f *activeCall) http.Header {
 	return h
 }
 
-// nameOf maps a trace id to a name that is safe in a header. Servers refuse duplicate request ids, so a hash of the id
+// headerSafeID maps a trace id to a name that is safe in a header. Servers refuse duplicate request ids, so a hash of the id
 // is appended if shortening or replacing characters could give two ids the same name.
-func nameOf(id string) string {
-	const most = 100
+func headerSafeID(id string) string {
+	const maxLen = 100
 	name := safeName(id)
 	reversible := name == strings.ReplaceAll(id, "/", "_") && !strings.Contains(id, "_")
-	if len(name) <= most && reversible {
+	if len(name) <= maxLen && reversible {
 		return name
 	}
-	return fmt.Sprintf("%s-%016x", name[:min(len(name), most)], token.Identity(id))
+	return fmt.Sprintf("%s-%016x", name[:min(len(name), maxLen)], token.Identity(id))
 }
 
 // saltOf returns the cache salt that isolates a call's prefixes (vLLM 0.32).
-func (l *loop) saltOf(t *trace.Task) string {
+func (l *eventLoop) saltOf(t *trace.Task) string {
 	switch l.CacheSalt {
 	case SaltTask:
-		return salt(l.salt, strconv.Itoa(l.repetition), t.ID)
+		return joinSalt(l.saltPrefix, strconv.Itoa(l.repetition), t.ID)
 	case SaltRun:
-		return salt(l.salt, strconv.Itoa(l.repetition))
+		return joinSalt(l.saltPrefix, strconv.Itoa(l.repetition))
 	}
 	return ""
 }
@@ -176,25 +176,25 @@ type saltUse struct {
 	salt   string
 }
 
-// coldStart imitates cache salts on a server that has none, which is llama.cpp. The first call of each salt on that
+// imitateSalt imitates cache salts on a server that has none, which is llama.cpp. The first call of each salt on that
 // server gets a field (Endpoint.Cold) that makes it read nothing from the cache.
-func (l *loop) coldStart(f *activeCall) {
-	cold := force.StyleOf(f.payload.modes[f.at]).Endpoint.Cold
+func (l *eventLoop) imitateSalt(call *activeCall) {
+	cold := force.StyleOf(call.payload.modes[call.targetIndex]).Endpoint.Cold
 	if cold == nil || l.CacheSalt == SaltNone {
 		return
 	}
-	if use := (saltUse{f.at, l.saltOf(f.Task)}); !l.salted[use] {
-		l.salted[use] = true
-		f.added = append(f.added, *cold)
+	if use := (saltUse{call.targetIndex, l.saltOf(call.Task)}); !l.usedSalts[use] {
+		l.usedSalts[use] = true
+		call.extraFields = append(call.extraFields, *cold)
 	}
 }
 
-// salt joins parts into a cache salt. It hashes salts that vLLM 0.32 would reject: those longer
+// joinSalt joins parts into a cache salt. It hashes salts that vLLM 0.32 would reject: those longer
 // than 128 characters or with forbidden characters.
-func salt(parts ...string) string {
-	word := strings.Join(parts, ":")
-	if len(word) > 128 || strings.ContainsAny(word, "@/\\\x00") {
-		return fmt.Sprintf("%016x", token.Identity(word))
+func joinSalt(parts ...string) string {
+	joined := strings.Join(parts, ":")
+	if len(joined) > 128 || strings.ContainsAny(joined, "@/\\\x00") {
+		return fmt.Sprintf("%016x", token.Identity(joined))
 	}
-	return word
+	return joined
 }

@@ -19,51 +19,51 @@ type Unable struct{ Err error }
 func (u *Unable) Error() string { return u.Err.Error() }
 func (u *Unable) Unwrap() error { return u.Err }
 
-// choice is the forcing mode of each server, with notes for the user. All modes have one level.
-type choice struct {
+// modeChoice is the forcing mode of each server, with notes for the user. All modes have one level.
+type modeChoice struct {
 	modes []force.Mix
 	notes []string
 }
 
-// choose picks a forcing mode for each server: the one that --force names, or else one of the strongest level that
+// chooseModes picks a forcing mode for each server: the one that --force names, or else one of the strongest level that
 // works on every server. A level that --tokens does not accept is an error. If the level is accepted, but below what
 // the trace would allow, a note says how to get more.
-func (s *Settings) choose(servers []*probe.Capabilities, h trace.Header) (choice, error) {
+func (s *Settings) chooseModes(servers []*probe.Capabilities, h trace.Header) (modeChoice, error) {
 	if s.Force != Auto {
 		m, err := force.Find(s.Force)
 		if err != nil {
-			return choice{}, err
+			return modeChoice{}, err
 		}
 		if err := s.checkMode(m); err != nil {
-			return choice{}, err
+			return modeChoice{}, err
 		}
-		var c choice
+		var choice modeChoice
 		for _, server := range servers {
 			w := server.Way(m)
 			if !w.Works {
-				return choice{}, namedModeError(failedMode{server.URL, w})
+				return modeChoice{}, namedModeError(failedMode{server.URL, w})
 			}
-			c.modes = append(c.modes, force.Mix{Mode: w.Mode})
+			choice.modes = append(choice.modes, force.Mix{Mode: w.Mode})
 		}
 		if h.Depth == trace.Tokens { // the trace has token ids, though perhaps not for every call
-			s.addFallbacks(c.modes, servers)
+			s.addFallbacks(choice.modes, servers)
 		}
-		return c, nil
+		return choice, nil
 	}
-	most := force.Tokens
+	maxLevel := force.Tokens
 	switch {
 	case s.Tokens == TokensLength:
-		most = force.Lengths
+		maxLevel = force.Lengths
 	case s.Tokens == TokensNone:
-		most = force.Floating
+		maxLevel = force.Floating
 	case h.Depth < trace.Tokens && s.Tokens == TokensExact:
 		lacksIDs := usererr.New("%s needs a trace with token ids, but this one has only %s", usererr.This.To(TokensExact), h.Depth).
 			Remedy("Use %s, or make ids from a recording's text with --tokenizer DIR.", usererr.This.To(TokensLength))
-		return choice{}, invalid.Setting("tokens", TokensExact, lacksIDs)
+		return modeChoice{}, invalid.Setting("tokens", TokensExact, lacksIDs)
 	case h.Depth < trace.Tokens:
-		most = force.Lengths
+		maxLevel = force.Lengths
 	}
-	return s.strongest(servers, most)
+	return s.strongestModes(servers, maxLevel)
 }
 
 // levelsOf lists the levels that each value of Settings.Tokens accepts, except auto.
@@ -73,14 +73,14 @@ var levelsOf = map[string][]force.Level{
 	TokensNone:   {force.Floating},
 }
 
-// accepts reports whether the tokens setting allows a level.
-func (s *Settings) accepts(l force.Level) bool {
+// acceptsLevel reports whether the tokens setting allows a level.
+func (s *Settings) acceptsLevel(l force.Level) bool {
 	return s.Tokens == Auto || slices.Contains(levelsOf[s.Tokens], l)
 }
 
 // checkMode rejects a forcing mode that conflicts with the tokens setting.
 func (s *Settings) checkMode(m force.Mode) error {
-	if !s.accepts(m.Level()) {
+	if !s.acceptsLevel(m.Level()) {
 		conflict := usererr.Conflict(usererr.This.To(m.Name()), usererr.Key("tokens").To(s.Tokens)).
 			Because("that mode forces %s", m.Level()).
 			Remedy("Remove one of them.")
@@ -101,36 +101,36 @@ func (s *Settings) addFallbacks(modes []force.Mix, servers []*probe.Capabilities
 	}
 }
 
-// strongest returns the modes of the strongest level, up to most, that works on every server.
-func (s *Settings) strongest(servers []*probe.Capabilities, most force.Level) (choice, error) {
+// strongestModes returns the modes of the strongest level, up to most, that works on every server.
+func (s *Settings) strongestModes(servers []*probe.Capabilities, maxLevel force.Level) (modeChoice, error) {
 	var failures []failedMode // why the stronger levels do not work
-	for level := most; level >= force.Floating && s.accepts(level); level-- {
+	for level := maxLevel; level >= force.Floating && s.acceptsLevel(level); level-- {
 		modes, missing := modesAt(servers, level)
 		failures = append(failures, missing...)
 		if modes == nil {
 			continue
 		}
-		var c choice
+		var choice modeChoice
 		for _, m := range modes {
-			c.modes = append(c.modes, force.Mix{Mode: m})
+			choice.modes = append(choice.modes, force.Mix{Mode: m})
 		}
-		s.addFallbacks(c.modes, servers)
-		if level < most {
-			c.notes = []string{fmt.Sprintf("forcing %s only; for more:", level)}
+		s.addFallbacks(choice.modes, servers)
+		if level < maxLevel {
+			choice.notes = []string{fmt.Sprintf("forcing %s only; for more:", level)}
 			for _, f := range failures {
-				c.notes = append(c.notes, f.note())
+				choice.notes = append(choice.notes, f.note())
 			}
 		}
-		return c, nil
+		return choice, nil
 	}
-	return choice{}, s.noModeError(servers, most, failures)
+	return modeChoice{}, s.noModeError(servers, maxLevel, failures)
 }
 
 // modesAt returns a mode of one level for each server: the same for all if possible. If a server has no such mode,
 // modes is nil and missing says why.
 func modesAt(servers []*probe.Capabilities, level force.Level) (modes []force.Mode, missing []failedMode) {
 	modes = make([]force.Mode, len(servers))
-	why := make([][]failedMode, len(servers))
+	failuresByServer := make([][]failedMode, len(servers))
 	for _, m := range force.Modes() {
 		if m.Level() != level {
 			continue
@@ -143,15 +143,15 @@ func modesAt(servers []*probe.Capabilities, level force.Level) (modes []force.Mo
 				modes[i] = cmp.Or(modes[i], w.Mode)
 				working = append(working, w.Mode)
 			default:
-				why[i] = append(why[i], failedMode{c.URL, w})
+				failuresByServer[i] = append(failuresByServer[i], failedMode{c.URL, w})
 			}
 		}
 		if len(working) == len(servers) {
 			return working, nil
 		}
 	}
-	if at := slices.Index(modes, nil); at >= 0 {
-		return nil, why[at]
+	if i := slices.Index(modes, nil); i >= 0 {
+		return nil, failuresByServer[i]
 	}
 	return modes, nil
 }

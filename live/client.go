@@ -22,8 +22,8 @@ type Client struct {
 }
 
 const (
-	// busyShare is the CPU share above which the client itself may delay tokens.
-	busyShare = 0.8
+	// busyCPUFraction is the CPU share above which the client itself may delay tokens.
+	busyCPUFraction = 0.8
 	// reservedFiles is how many files a replay opens in addition to its calls' connections.
 	reservedFiles = 24
 	// Tasks released within burstMs of each other are assumed to overlap.
@@ -46,30 +46,30 @@ func clientOf(cpu time.Duration, wallMs float64) Client {
 func (r *Replay) checkOpenFiles() error {
 	s := &r.settings
 	limit := openFilesLimit()
-	calls := r.found.calls
+	maxCalls := r.scan.numCalls
 	if users := s.Arrival.Users; users != nil { // users repeat the trace, and all may have a call open at once
-		calls = *users
+		maxCalls = *users
 	}
 	if s.Limits.Requests != nil {
-		calls = min(calls, *s.Limits.Requests)
+		maxCalls = min(maxCalls, *s.Limits.Requests)
 	}
-	room := max(1, limit-reservedFiles)
-	if limit == 0 || s.HTTP2 || calls <= room { // HTTP/2 calls share a connection
+	maxConnections := max(1, limit-reservedFiles)
+	if limit == 0 || s.HTTP2 || maxCalls <= maxConnections { // HTTP/2 calls share a connection
 		return nil
 	}
-	need, err := r.tasksAtOnce(calls)
-	if need > room {
-		return usererr.New("%d calls run at once, but this process may have only %d open files", need, limit).
-			Remedy("Lower the load, or raise the limit first: ulimit -n %d", need+reservedFiles)
+	numConcurrent, err := r.overlappingTasks(maxCalls)
+	if numConcurrent > maxConnections {
+		return usererr.New("%d calls run at once, but this process may have only %d open files", numConcurrent, limit).
+			Remedy("Lower the load, or raise the limit first: ulimit -n %d", numConcurrent+reservedFiles)
 	}
 	if limit < ampleFiles && s.Arrival.Mode != workload.ModeConcurrency {
-		r.addNotes(fmt.Sprintf("the limit of %d open files allows about %d concurrent calls; more will fail (raise it with ulimit -n)", limit, room))
+		r.addNotes(fmt.Sprintf("the limit of %d open files allows about %d concurrent calls; more will fail (raise it with ulimit -n)", limit, maxConnections))
 	}
 	return err
 }
 
-// tasksAtOnce returns how many of the first n tasks overlap however fast the server is.
-func (r *Replay) tasksAtOnce(n int) (most int, err error) {
+// overlappingTasks returns how many of the first n tasks overlap however fast the server is.
+func (r *Replay) overlappingTasks(n int) (peak int, err error) {
 	a := &r.settings.Arrival
 	if a.Users != nil {
 		return n, nil
@@ -79,36 +79,36 @@ func (r *Replay) tasksAtOnce(n int) (most int, err error) {
 		return int(min(slots, float64(min(r.trace.Report().Tasks, n)))), nil
 	}
 	var window []float64 // the releases within burstMs of the latest
-	err = trace.Each(&head{r.trace, n, *r.trace.Report()}, func(t *trace.Task) error {
+	err = trace.Each(&traceHead{r.trace, n, *r.trace.Report()}, func(t *trace.Task) error {
 		window = append(window, t.ReleaseMs)
 		for t.ReleaseMs-window[0] > burstMs*a.Speedup {
 			window = window[1:]
 		}
-		most = max(most, len(window))
+		peak = max(peak, len(window))
 		return nil
 	})
-	return most, err
+	return peak, err
 }
 
 // Invalid returns an error if the results reflect the client's limits rather than the server's.
 func (r *Repetition) Invalid() error {
-	if why := r.whyInvalid(); why != "" {
+	if why := r.invalidReason(); why != "" {
 		return usererr.New("the run is invalid: %s", why).Remedy("Lower the load, or give the client more resources.")
 	}
 	return nil
 }
 
-// whyInvalid says how the client spoilt the run, or returns "".
-func (r *Repetition) whyInvalid() string {
-	offered := calls(int(r.Summary.Accounting.Offered))
+// invalidReason says how the client spoilt the run, or returns "".
+func (r *Repetition) invalidReason() string {
+	offered := formatCalls(int(r.Summary.Accounting.Offered))
 	if n := r.Failures.Kinds[metrics.ClientLimit]; n > 0 {
 		return fmt.Sprintf("%d of %s failed because the client ran out of open files or ports (ulimit -n)", n, offered)
 	}
 	if lag := &r.Lag; lag.Late > 0 {
-		return fmt.Sprintf("the client sent %d of %s later than --max-lag %v, one by %.2f ms", lag.Late, offered, duration(lag.LimitMs), float64(lag.Max))
+		return fmt.Sprintf("the client sent %d of %s later than --max-lag %v, one by %.2f ms", lag.Late, offered, msToDuration(lag.LimitMs), float64(lag.Max))
 	}
 	if lag := &r.Lag; lag.LimitMs > 0 && lag.Stalled > 0 {
-		return fmt.Sprintf("the client stood still for longer than --max-lag %v during %d of %s, once for %.0f ms", duration(lag.LimitMs), lag.Stalled, offered, lag.StallMs)
+		return fmt.Sprintf("the client stood still for longer than --max-lag %v during %d of %s, once for %.0f ms", msToDuration(lag.LimitMs), lag.Stalled, offered, lag.StallMs)
 	}
 	return ""
 }
@@ -120,6 +120,6 @@ func (r *Repetition) Outage() error {
 	}
 	a := &r.Summary.Accounting
 	return usererr.New("%d of %s failed: the server does not answer any more (%s); results cover %s",
-		a.Failed, calls(int(a.Offered)), strings.Join(r.Failures.Gone, ", "), calls(int(a.Completed))).
+		a.Failed, formatCalls(int(a.Offered)), strings.Join(r.Failures.Gone, ", "), formatCalls(int(a.Completed))).
 		Remedy("Look for the cause in the server's log, and replay again once it is back.")
 }

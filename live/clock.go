@@ -5,22 +5,22 @@ import (
 	"time"
 )
 
-// clock is the monotonic time of a run in ms. It may be restarted when no call is running.
-type clock struct {
-	base   time.Time
-	origin atomic.Int64 // ns from base
+// runClock is the monotonic time of a run in ms. It may be restarted when no call is running.
+type runClock struct {
+	base     time.Time
+	originNs atomic.Int64 // ns from base
 }
 
-func newClock() *clock { return &clock{base: time.Now()} }
+func newClock() *runClock { return &runClock{base: time.Now()} }
 
-// now returns the time since the last restart.
-func (c *clock) now() float64 { return float64(int64(time.Since(c.base))-c.origin.Load()) / 1e6 }
+// nowMs returns the time since the last restart.
+func (c *runClock) nowMs() float64 { return float64(int64(time.Since(c.base))-c.originNs.Load()) / 1e6 }
 
 // restart resets the clock to 0.
-func (c *clock) restart() { c.origin.Store(int64(time.Since(c.base))) }
+func (c *runClock) restart() { c.originNs.Store(int64(time.Since(c.base))) }
 
-// duration converts ms to a Duration, saturating on overflow.
-func duration(ms float64) time.Duration {
+// msToDuration converts ms to a Duration, saturating on overflow.
+func msToDuration(ms float64) time.Duration {
 	const longest = 1 << 62
 	if !(ms < longest/1e6) {
 		return longest

@@ -18,9 +18,9 @@ import (
 // after a repetition, and reports the difference. Behind a gateway, /metrics may describe only one of several workers,
 // so counters that do not cover the whole run are marked as partial and left out.
 
-// watched returns the servers whose metrics and plug-ins describe the run: the workers that the user has named with
+// watchedServers returns the servers whose metrics and plug-ins describe the run: the workers that the user has named with
 // --worker, or else the targets.
-func (r *Replay) watched() []*probe.Capabilities {
+func (r *Replay) watchedServers() []*probe.Capabilities {
 	if r.workers != nil {
 		return r.workers
 	}
@@ -38,75 +38,75 @@ func (r *Replay) hasUnwatchedPeers(i int) bool {
 	return slices.ContainsFunc(r.servers, r.hidesWorkers)
 }
 
-// counts holds each watched server's counters, which cover all of its clients.
-type counts struct {
+// serverCounters holds each watched server's counters, which cover all of its clients.
+type serverCounters struct {
 	plugin []*probe.Counters // nil for a server without the plug-in
-	// From /metrics. A value is −1 if it is not reported, and −2 ([fell]) if the counter has decreased.
-	preemptions, outputs []int64
-	partial              []bool              // the metrics describe only some of the run
-	drafts               []*draftreuse.Count // nil if not reported, or if they fell
+	// From /metrics. A value is −1 if it is not reported, and −2 ([counterDecreased]) if the counter has decreased.
+	preemptions, outputTokens []int64
+	isPartial                 []bool              // the metrics describe only some of the run
+	drafts                    []*draftreuse.Count // nil if not reported, or if they fell
 }
 
-// fell marks a counter that is lower than before: the server has restarted, or another worker has answered.
-const fell = -2
+// counterDecreased marks a counter that is lower than before: the server has restarted, or another worker has answered.
+const counterDecreased = -2
 
 // countTimeout bounds reading the counters, which delays the end of a run.
 const countTimeout = 5 * time.Second
 
-// count reads the servers' cumulative counters. It skips /metrics if scraping is off.
-func (r *Replay) count(ctx context.Context) counts {
+// readCounters reads the servers' cumulative counters. It skips /metrics if scraping is off.
+func (r *Replay) readCounters(ctx context.Context) serverCounters {
 	ctx, stop := context.WithTimeout(ctx, countTimeout)
 	defer stop()
-	n := len(r.watched())
-	c := counts{make([]*probe.Counters, n), slices.Repeat([]int64{-1}, n), slices.Repeat([]int64{-1}, n), make([]bool, n), make([]*draftreuse.Count, n)}
-	for i, server := range r.watched() {
+	n := len(r.watchedServers())
+	counters := serverCounters{make([]*probe.Counters, n), slices.Repeat([]int64{-1}, n), slices.Repeat([]int64{-1}, n), make([]bool, n), make([]*draftreuse.Count, n)}
+	for i, server := range r.watchedServers() {
 		if server.Package != nil {
-			c.plugin[i] = r.prober(server.URL).Counters(ctx)
+			counters.plugin[i] = r.newProber(server.URL).Counters(ctx)
 		}
 		if r.settings.ScrapeMs > 0 {
-			p, _ := r.metricsOf(ctx, server.URL)
-			c.preemptions[i], c.outputs[i] = p.counters()
-			c.drafts[i] = serverinfo.Drafts(p)
+			p, _ := r.fetchMetrics(ctx, server.URL)
+			counters.preemptions[i], counters.outputTokens[i] = p.counters()
+			counters.drafts[i] = serverinfo.Drafts(p)
 		}
 	}
-	return c
+	return counters
 }
 
-// countSince returns what the servers have counted during a run. It marks a server's metrics as partial if they show
+// countersSince returns what the servers have counted during a run. It marks a server's metrics as partial if they show
 // fewer output tokens than the collector has received. A server may count a call a moment after its answer, so such
 // metrics are read again a few times.
-func (r *Replay) countSince(ctx context.Context, before counts, b *collector) (c counts) {
+func (r *Replay) countersSince(ctx context.Context, before serverCounters, collector *collector) (counters serverCounters) {
 	const tries, pause = 5, 100 * time.Millisecond
 	for try := 1; ; try++ {
-		c = r.count(ctx).since(before)
-		for i := range c.partial {
-			counted, received := c.outputs[i], b.outputs[int32(i)]
+		counters = r.readCounters(ctx).since(before)
+		for i := range counters.isPartial {
+			counted, received := counters.outputTokens[i], collector.outputsByTarget[int32(i)]
 			if r.workers != nil { // it is unknown which worker served a call, so compare the totals
-				counted, received = total(c.outputs), total(slices.Collect(maps.Values(b.outputs)))
+				counted, received = sumCounts(counters.outputTokens), sumCounts(slices.Collect(maps.Values(collector.outputsByTarget)))
 			}
 			missesTokens := counted >= 0 && counted < received
-			fellWithoutRestart := counted == fell && b.failures.Calls == 0 // a restart would have failed calls
-			c.partial[i] = missesTokens || fellWithoutRestart
+			fellWithoutRestart := counted == counterDecreased && collector.failures.Calls == 0 // a restart would have failed calls
+			counters.isPartial[i] = missesTokens || fellWithoutRestart
 		}
-		if try == tries || !slices.Contains(c.partial, true) {
+		if try == tries || !slices.Contains(counters.isPartial, true) {
 			break
 		}
 		time.Sleep(pause)
 	}
-	for i := range c.partial {
-		hasMetrics := max(c.outputs[i], c.preemptions[i]) >= 0
+	for i := range counters.isPartial {
+		hasMetrics := max(counters.outputTokens[i], counters.preemptions[i]) >= 0
 		if hasMetrics && r.hasUnwatchedPeers(i) {
-			c.partial[i] = true
+			counters.isPartial[i] = true
 		}
-		if c.partial[i] || c.preemptions[i] < 0 {
-			c.preemptions[i] = -1
+		if counters.isPartial[i] || counters.preemptions[i] < 0 {
+			counters.preemptions[i] = -1
 		}
 	}
-	return c
+	return counters
 }
 
-// total returns the sum of counts. If any is unknown, which is negative, it returns the lowest of them.
-func total(counts []int64) (sum int64) {
+// sumCounts returns the sum of counts. If any is unknown, which is negative, it returns the lowest of them.
+func sumCounts(counts []int64) (sum int64) {
 	for _, n := range counts {
 		if n < 0 {
 			return slices.Min(counts)
@@ -117,17 +117,17 @@ func total(counts []int64) (sum int64) {
 }
 
 // addCounts adds the preemptions of named workers to a summary, and a finding for partial metrics.
-func (r *Replay) addCounts(s *metrics.Summary, c counts) {
+func (r *Replay) addCounts(s *metrics.Summary, counters serverCounters) {
 	if r.workers != nil {
-		s.Preemptions = total(c.preemptions)
+		s.Preemptions = sumCounts(counters.preemptions)
 		s.PerBucket[0].Preemptions = s.Preemptions
 		if len(r.servers) == 1 {
 			s.PerInstance[0].Preemptions = s.Preemptions
 		}
 	}
 	var urls []string
-	for i, server := range r.watched() {
-		if c.partial[i] {
+	for i, server := range r.watchedServers() {
+		if counters.isPartial[i] {
 			urls = append(urls, server.URL)
 		}
 	}
@@ -137,14 +137,14 @@ func (r *Replay) addCounts(s *metrics.Summary, c counts) {
 	}
 }
 
-// deviations describes where servers deviated from what was forced.
-func (r *Replay) deviations(c counts) (lines []string) {
-	for i, plugin := range c.plugin {
+// forcingFailures describes where servers deviated from what was forced.
+func (r *Replay) forcingFailures(counters serverCounters) (lines []string) {
+	for i, plugin := range counters.plugin {
 		if plugin == nil {
 			continue
 		}
 		for _, line := range plugin.Astray() {
-			lines = append(lines, r.watched()[i].URL+": "+line)
+			lines = append(lines, r.watchedServers()[i].URL+": "+line)
 		}
 	}
 	return lines
@@ -152,26 +152,26 @@ func (r *Replay) deviations(c counts) (lines []string) {
 
 // pluginCounts returns the plug-ins' counters, first for the targets and then for the workers. An entry is nil if it is
 // unknown, as when a gateway has passed on the counters of only one of several workers.
-func (r *Replay) pluginCounts(c counts) []*probe.Counters {
+func (r *Replay) pluginCounts(counters serverCounters) []*probe.Counters {
 	if r.workers != nil {
-		return append(make([]*probe.Counters, len(r.servers)), c.plugin...)
+		return append(make([]*probe.Counters, len(r.servers)), counters.plugin...)
 	}
 	for i, server := range r.servers {
-		if c.partial[i] || r.hidesWorkers(server) {
-			c.plugin[i] = nil
+		if counters.isPartial[i] || r.hidesWorkers(server) {
+			counters.plugin[i] = nil
 		}
 	}
-	return c.plugin
+	return counters.plugin
 }
 
 // since returns the change since an earlier reading. It is unknown for a server that restarted.
-func (c counts) since(before counts) counts {
+func (c serverCounters) since(before serverCounters) serverCounters {
 	change := func(now, then int64) int64 {
 		switch {
 		case now < 0 || then < 0:
 			return -1
 		case now < then:
-			return fell
+			return counterDecreased
 		}
 		return now - then
 	}
@@ -179,18 +179,18 @@ func (c counts) since(before counts) counts {
 		if now, then := c.plugin[i], before.plugin[i]; now == nil || then == nil || now.CallsForced < then.CallsForced {
 			c.plugin[i] = nil
 		} else {
-			meanwhile := now.Since(*then)
-			c.plugin[i] = &meanwhile
+			delta := now.Since(*then)
+			c.plugin[i] = &delta
 		}
 		c.preemptions[i] = change(c.preemptions[i], before.preemptions[i])
-		c.outputs[i] = change(c.outputs[i], before.outputs[i])
+		c.outputTokens[i] = change(c.outputTokens[i], before.outputTokens[i])
 		c.drafts[i] = draftreuse.Between(before.drafts[i], c.drafts[i])
 	}
 	return c
 }
 
-// unreachable lists the servers that no longer respond or that return a gateway error.
-func (r *Replay) unreachable(ctx context.Context) (urls []string) {
+// unreachableServers lists the servers that no longer respond or that return a gateway error.
+func (r *Replay) unreachableServers(ctx context.Context) (urls []string) {
 	for _, server := range r.servers {
 		ctx, stop := context.WithTimeout(ctx, countTimeout)
 		if _, status, err := r.client.Get(ctx, server.URL+"/v1/models", r.header); err != nil || status >= http.StatusBadGateway {

@@ -11,15 +11,15 @@ import (
 	"github.com/reprise-sim/reprise/internal/servers/serverinfo"
 )
 
-// recallRecording takes the recording for the first pass over the work, if one of the servers made it.
-func (r *Replay) recallRecording(ctx context.Context) {
+// addRecordedDrafts takes the recording for the first pass over the work, if one of the servers made it.
+func (r *Replay) addRecordedDrafts(ctx context.Context) {
 	recorded := r.source.Header().Drafts
 	if recorded == nil {
 		return
 	}
 	ctx, stop := context.WithTimeout(ctx, countTimeout)
 	defer stop()
-	madeIt := func(server string) bool {
+	madeRecording := func(server string) bool {
 		address, err := url.Parse(server)
 		return err == nil && recorded.Server == serverinfo.Identity(address.Host, func(page string) []byte {
 			if text, status, err := r.client.Get(ctx, server+page, r.header); err == nil && status == http.StatusOK {
@@ -28,37 +28,37 @@ func (r *Replay) recallRecording(ctx context.Context) {
 			return nil
 		})
 	}
-	if slices.ContainsFunc(slices.Concat(r.settings.Targets, r.settings.Workers), madeIt) {
-		r.earlier = append(r.earlier, draftreuse.Earlier{In: "the recording", Count: draftreuse.Count{Accepted: recorded.Accepted, Outputs: recorded.Outputs}})
+	if slices.ContainsFunc(slices.Concat(r.settings.Targets, r.settings.Workers), madeRecording) {
+		r.earlierDrafts = append(r.earlierDrafts, draftreuse.Earlier{In: "the recording", Count: draftreuse.Count{Accepted: recorded.Accepted, Outputs: recorded.Outputs}})
 	}
 }
 
 // runUnmeasured runs a loop that precedes the repetitions, and keeps its count of drafts. The tokens of the trace that
 // it leaves out might all have been drafted, so they count as accepted.
-func (r *Replay) runUnmeasured(ctx context.Context, l *loop, name string) error {
+func (r *Replay) runUnmeasured(ctx context.Context, l *eventLoop, name string) error {
 	l.encodeFirst()
-	before := r.count(ctx)
+	before := r.readCounters(ctx)
 	r.clock.restart()
 	err := errors.Join(l.run(ctx), l.close())
-	if c := r.count(ctx).since(before).draftsOr(l.collector.drafts); c != nil {
+	if c := r.readCounters(ctx).since(before).draftsOr(l.collector.drafts); c != nil {
 		rest := max(0, r.trace.Report().OutputTokens-c.Outputs)
 		c.Add(draftreuse.Count{Accepted: rest, Outputs: rest})
-		r.earlier = append(r.earlier, draftreuse.Earlier{In: name, Count: *c})
+		r.earlierDrafts = append(r.earlierDrafts, draftreuse.Earlier{In: name, Count: *c})
 	}
 	return err
 }
 
 // draftsOr returns the drafts that the servers' metrics have counted, or else those that their responses have. It is
 // nil if there are no output tokens.
-func (c counts) draftsOr(ofResponses draftreuse.Count) *draftreuse.Count {
+func (c serverCounters) draftsOr(fromResponses draftreuse.Count) *draftreuse.Count {
 	var sum draftreuse.Count
-	for i, one := range c.drafts {
-		if one != nil && !c.partial[i] {
-			sum.Add(*one)
+	for i, drafts := range c.drafts {
+		if drafts != nil && !c.isPartial[i] {
+			sum.Add(*drafts)
 		}
 	}
 	if sum.Outputs == 0 {
-		sum = ofResponses
+		sum = fromResponses
 	}
 	if sum.Outputs == 0 {
 		return nil
@@ -67,8 +67,8 @@ func (c counts) draftsOr(ofResponses draftreuse.Count) *draftreuse.Count {
 }
 
 // draftsOf returns the drafts of a repetition, or nil if no server has counted them.
-func (p plan) draftsOf(b *collector, c counts) *draftreuse.Run {
-	count := c.draftsOr(b.drafts)
+func (p repetitionPlan) draftsOf(collector *collector, counters serverCounters) *draftreuse.Run {
+	count := counters.draftsOr(collector.drafts)
 	if count == nil {
 		return nil
 	}

@@ -13,9 +13,9 @@ import (
 )
 
 // encoded lists the calls whose bodies are encoded and not yet taken.
-func (d *encoder) encoded() string {
+func (e *bodyEncoder) encoded() string {
 	var ids []string
-	for p := range d.payloads {
+	for p := range e.payloads {
 		ids = append(ids, p.task.Nodes[p.node].ID)
 	}
 	slices.Sort(ids)

@@ -13,8 +13,8 @@ import (
 // The events below are the collector's only input. The loop emits them and the journal stores them,
 // so results can be rebuilt without the trace or the servers.
 
-// release is a call that has become due.
-type release struct {
+// callRelease is a call that has become due.
+type callRelease struct {
 	Row int32
 	metrics.Label
 	DueMs         float64
@@ -35,16 +35,16 @@ type taskState struct {
 	Tools            []metrics.Span `json:",omitempty"`
 }
 
-func stateOf(t *metrics.OpenTask) *taskState {
+func taskStateOf(t *metrics.OpenTask) *taskState {
 	if t == nil {
 		return nil
 	}
 	return &taskState{ID: t.ID, StartMs: t.StartMs, Calls: t.Calls, ToolCalls: t.ToolCalls, Resumed: t.Resumed}
 }
 
-// outcome is the result of a call.
-type outcome struct {
-	Release *release
+// callOutcome is the result of a call.
+type callOutcome struct {
+	Release *callRelease
 	Line    callLine
 	Target  int32   // -1: none
 	SentMs  number  // first attempt
@@ -64,8 +64,8 @@ type outcome struct {
 }
 
 // answer rebuilds the response from the fields that the line stores.
-func (e *outcome) answer() *wire.Answer {
-	l := &e.Line
+func (o *callOutcome) answer() *wire.Answer {
+	l := &o.Line
 	return &wire.Answer{
 		SendMs: float64(l.SendMs), WrittenMs: float64(l.WrittenMs),
 		FirstByteMs: float64(l.FirstByteMs), LastByteMs: float64(l.LastByteMs),
@@ -73,10 +73,10 @@ func (e *outcome) answer() *wire.Answer {
 	}
 }
 
-// unanswered returns the outcome of a call that has no response.
-func unanswered(r *release, status metrics.Status, reason, detail string, atMs float64) *outcome {
+// unansweredOutcome returns the outcome of a call that has no response.
+func unansweredOutcome(r *callRelease, status metrics.Status, reason, detail string, atMs float64) *callOutcome {
 	nan := number(math.NaN())
-	return &outcome{Release: r, Target: -1, SentMs: nan, Line: callLine{
+	return &callOutcome{Release: r, Target: -1, SentMs: nan, Line: callLine{
 		Request: r.Request, Task: r.Task, Status: status.String(), Reason: reason, Detail: detail,
 		DueMs: number(r.DueMs), SendMs: nan, WrittenMs: nan, FirstByteMs: nan, LastByteMs: number(atMs), IDs: []int32{},
 	}}
@@ -84,39 +84,39 @@ func unanswered(r *release, status metrics.Status, reason, detail string, atMs f
 
 // outcomeOf compares the last attempt of a call with the recording. A call gets no verdict if it failed, or if nothing
 // of its output was forced and nothing differs.
-func (l *loop) outcomeOf(f *activeCall, a *wire.Answer) *outcome {
-	status, reason := statusOf(a, l.ended)
-	e := &outcome{Release: f.release, Line: lineOf(f, a, status, reason, l.targets.list[f.at].url), Target: f.at, SentMs: number(f.sentMs)}
-	e.HeldMs = f.heldMs
-	e.StallMs = l.stalls.longest(a.SendMs, a.LastByteMs)
-	s, mode := f.payload, f.payload.modes[f.at]
-	e.AsText = force.StyleOf(mode).Text != nil
-	if !math.IsNaN(a.SendMs) && mode.Level() >= force.Tokens {
-		e.Forced, e.VerifiedTokens = s.call.Output, int64(force.Verified(s.call, a))
+func (l *eventLoop) outcomeOf(call *activeCall, answer *wire.Answer) *callOutcome {
+	status, reason := statusOf(answer, l.stopReason)
+	outcome := &callOutcome{Release: call.release, Line: callLineOf(call, answer, status, reason, l.targets.list[call.targetIndex].url), Target: call.targetIndex, SentMs: number(call.sentMs)}
+	outcome.HeldMs = call.heldMs
+	outcome.StallMs = l.stalls.longestStallMs(answer.SendMs, answer.LastByteMs)
+	payload, mode := call.payload, call.payload.modes[call.targetIndex]
+	outcome.AsText = force.StyleOf(mode).Text != nil
+	if !math.IsNaN(answer.SendMs) && mode.Level() >= force.Tokens {
+		outcome.Forced, outcome.VerifiedTokens = payload.call.Output, int64(force.Verified(payload.call, answer))
 	}
-	if a.Failure != nil {
-		e.HTTP = a.Failure.Status
-		return e
+	if answer.Failure != nil {
+		outcome.HTTP = answer.Failure.Status
+		return outcome
 	}
-	if cached, known := a.Usage.Cached(); known {
-		e.WarmTokens = int64(l.sent.unexplained(s.prefixes, len(s.call.Prompt), cached))
-		e.CachedPositions = min(int(cached), len(s.call.Prompt), experts.Positions(f.n))
+	if cached, known := answer.Usage.Cached(); known {
+		outcome.WarmTokens = int64(l.sentPrefixes.unexplainedTokens(payload.prefixes, len(payload.call.Prompt), cached))
+		outcome.CachedPositions = min(int(cached), len(payload.call.Prompt), experts.Positions(call.node))
 	}
-	e.Line.Differences = mode.Differences(s.call, a)
-	if s.table != nil { // the call's experts were forced
-		verified, wrong := compareExperts(s.table, e.CachedPositions, a)
-		e.ForcedExperts = countChoices(s.table.Slice(e.CachedPositions, s.table.Rows))
-		e.VerifiedExperts = verified
-		e.Line.Differences = append(e.Line.Differences, wrong...)
+	outcome.Line.Differences = mode.Differences(payload.call, answer)
+	if payload.expertTable != nil { // the call's experts were forced
+		verified, differences := compareExperts(payload.expertTable, outcome.CachedPositions, answer)
+		outcome.ForcedExperts = countChoices(payload.expertTable.Slice(outcome.CachedPositions, payload.expertTable.Rows))
+		outcome.VerifiedExperts = verified
+		outcome.Line.Differences = append(outcome.Line.Differences, differences...)
 	}
-	if f.n.HasImages() {
-		e.Line.Differences = append(e.Line.Differences, force.Difference{What: imagesDiffer, Position: -1, Want: "their pixels", Got: "their tokens as text"})
+	if call.node.HasImages() {
+		outcome.Line.Differences = append(outcome.Line.Differences, force.Difference{What: imagesDiffer, Position: -1, Want: "their pixels", Got: "their tokens as text"})
 	}
 	switch {
-	case len(e.Line.Differences) > 0 || l.foreignIDs: // ids of another tokenizer are never faithful
-		e.Verdict = rundir.Unfaithful
+	case len(outcome.Line.Differences) > 0 || l.foreignIDs: // ids of another tokenizer are never faithful
+		outcome.Verdict = rundir.Unfaithful
 	case mode.Level() > force.Floating: // at least the output length was forced
-		e.Verdict = rundir.Faithful
+		outcome.Verdict = rundir.Faithful
 	}
-	return e
+	return outcome
 }

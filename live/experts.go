@@ -21,9 +21,9 @@ import (
 // ids per call into a folder that the servers read, and each request names its table. A hole in a table is a choice
 // that was not recorded, which the model makes itself.
 type routeTables struct {
-	file *experts.File
-	dir  string
-	run  string // file name prefix, since runs may share the folder
+	file  *experts.File
+	dir   string
+	runID string // file name prefix, since runs may share the folder
 }
 
 // newRouteTables opens a trace's expert ids, one path per trace file, and checks that every server can
@@ -39,7 +39,7 @@ func newRouteTables(paths []string, files []trace.File, s *Settings, m force.Mod
 			return nil, &Unable{err}
 		}
 	}
-	if err := canWrite(s.RoutesDir); err != nil {
+	if err := checkWritable(s.RoutesDir); err != nil {
 		return nil, usererr.New("--routes-dir %s cannot be written to: %w", s.RoutesDir, err).
 			Remedy("Name an existing folder that you may write to, and that the server reads as REPRISE_ROUTES_DIR.")
 	}
@@ -55,8 +55,8 @@ func newRouteTables(paths []string, files []trace.File, s *Settings, m force.Mod
 	if err != nil {
 		return nil, err
 	}
-	g := &routeTables{file, s.RoutesDir, s.Run}
-	return g, g.checkShape(servers)
+	tables := &routeTables{file, s.RoutesDir, s.Run}
+	return tables, tables.checkShape(servers)
 }
 
 // checkForcesExperts refuses a server that cannot force experts.
@@ -75,8 +75,8 @@ func checkForcesExperts(c *probe.Capabilities) error {
 	return nil
 }
 
-// canWrite checks that a folder is writable.
-func canWrite(dir string) error {
+// checkWritable checks that a folder is writable.
+func checkWritable(dir string) error {
 	f, err := os.CreateTemp(dir, "reprise-")
 	if err != nil {
 		return err
@@ -116,8 +116,8 @@ func (g *routeTables) write(t *trace.Task, node int32, name string) (*experts.Ta
 	return table, os.Chmod(g.path(name), 0o644) // whatever the umask: the server may run as another user
 }
 
-// clear removes the table of a call that has ended.
-func (g *routeTables) clear(name string) error {
+// remove removes the table of a call that has ended.
+func (g *routeTables) remove(name string) error {
 	if err := os.Remove(g.path(name)); !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
@@ -126,17 +126,17 @@ func (g *routeTables) clear(name string) error {
 
 func (g *routeTables) path(name string) string { return filepath.Join(g.dir, name+".npy") }
 
-// name returns the name of a call's table.
-func (g *routeTables) name(repetition int, n *trace.Node) string {
-	return fmt.Sprintf("%s-%d-%016x", g.run, repetition, token.Identity(n.ID))
+// tableName returns the name of a call's table.
+func (g *routeTables) tableName(repetition int, n *trace.Node) string {
+	return fmt.Sprintf("%s-%d-%016x", g.runID, repetition, token.Identity(n.ID))
 }
 
-// sweep removes this run's leftover tables, which belong to calls that were never sent.
-func (g *routeTables) sweep() error {
+// removeLeftovers removes this run's leftover tables, which belong to calls that were never sent.
+func (g *routeTables) removeLeftovers() error {
 	entries, err := os.ReadDir(g.dir)
-	ours := regexp.MustCompile("^" + regexp.QuoteMeta(g.run) + `-[0-9]+-[0-9a-f]{16}\.npy$`)
+	tablePattern := regexp.MustCompile("^" + regexp.QuoteMeta(g.runID) + `-[0-9]+-[0-9a-f]{16}\.npy$`)
 	for _, e := range entries {
-		if ours.MatchString(e.Name()) {
+		if tablePattern.MatchString(e.Name()) {
 			err = errors.Join(err, os.Remove(filepath.Join(g.dir, e.Name())))
 		}
 	}
@@ -156,16 +156,16 @@ func countChoices(t *experts.Table) (n int64) {
 // compareExperts compares the experts that a server reports with the forced ones. It skips the cached positions,
 // because another call computed those. verified counts the equal choices. If the server reports no experts, nothing is
 // verified and nothing differs.
-func compareExperts(want *experts.Table, cached int, a *wire.Answer) (verified int64, d []force.Difference) {
+func compareExperts(want *experts.Table, cached int, answer *wire.Answer) (verified int64, differences []force.Difference) {
 	var (
 		got *experts.Table
 		err error
 	)
 	switch {
-	case a.FlatExperts != "":
-		got, err = experts.DecodeFlat(a.FlatExperts, want.Rows, want.TopK)
-	case a.Experts != "":
-		got, err = experts.Join(a.ExpertChunks, 0, want.Rows+1-len(a.IDs))
+	case answer.FlatExperts != "":
+		got, err = experts.DecodeFlat(answer.FlatExperts, want.Rows, want.TopK)
+	case answer.Experts != "":
+		got, err = experts.Join(answer.ExpertChunks, 0, want.Rows+1-len(answer.IDs))
 	default:
 		return 0, nil
 	}
@@ -184,13 +184,13 @@ func compareExperts(want *experts.Table, cached int, a *wire.Answer) (verified i
 		case sameExperts(w, g):
 			verified++
 		case slices.Contains(g, experts.Hole): // not reported by the server
-		case d == nil: // only the first difference is listed
+		case differences == nil: // only the first difference is listed
 			choice := i / want.TopK
 			what := fmt.Sprintf("experts of layer %d at", choice%want.Layers)
-			d = []force.Difference{{What: what, Position: choice / want.Layers, Want: fmt.Sprint(w), Got: fmt.Sprint(g)}}
+			differences = []force.Difference{{What: what, Position: choice / want.Layers, Want: fmt.Sprint(w), Got: fmt.Sprint(g)}}
 		}
 	}
-	return verified, d
+	return verified, differences
 }
 
 // sameExperts compares two choices as sets, since each engine lists a token's experts in its own order.

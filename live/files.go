@@ -8,8 +8,8 @@ import (
 	"github.com/reprise-sim/reprise/rundir"
 )
 
-// files holds the output files that a run writes incrementally.
-type files struct {
+// outputFiles holds the output files that a run writes incrementally.
+type outputFiles struct {
 	requests *rundir.Requests
 	tokens   *rundir.LiveTokens
 	routing  *rundir.Lines[routing.Decision] // nil with a single server and no policy program
@@ -19,14 +19,14 @@ type files struct {
 }
 
 // newFiles creates the output files. It returns nil without a draft, the folder of a run in progress.
-func newFiles(d *rundir.Draft, router string, logsRouting, classes bool) (*files, error) {
+func newFiles(d *rundir.Draft, router string, logsRouting, hasClasses bool) (*outputFiles, error) {
 	if d == nil {
 		return nil, nil
 	}
-	var f files
+	var f outputFiles
 	var errs [6]error
 	f.requests, errs[0] = d.LiveRequests(rundir.Routing{
-		Buckets: []string{bucket}, LocalPolicy: router, Classes: classes, Fleet: router == routing.Program,
+		Buckets: []string{defaultBucket}, LocalPolicy: router, Classes: hasClasses, Fleet: router == routing.Program,
 	})
 	f.calls, errs[1] = rundir.NewLines(d, rundir.CallsFile, appendLine[callLine])
 	f.tools, errs[2] = rundir.NewLines(d, rundir.ToolsFile, appendLine[toolLine])

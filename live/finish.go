@@ -27,7 +27,7 @@ import (
 // rebuilt in its own folder beside dir, and dir stays unchanged.
 func Finish(dir string) (*Result, error) {
 	result := &Result{}
-	if err := separate(dir); err != nil {
+	if err := moveStrayJournal(dir); err != nil {
 		return result, err
 	}
 	if later := rundir.Later(dir); later != "" && rundir.HasJournal(later) && !rundir.HasJournal(dir) {
@@ -40,10 +40,10 @@ func Finish(dir string) (*Result, error) {
 		dirs = append(dirs, rundir.RepetitionDir(dir, i))
 	}
 	for _, dir := range dirs {
-		one, err := finish(dir)
-		if one != nil {
-			result.Repetitions = append(result.Repetitions, one)
-			result.Interrupted = result.Interrupted || one.Info.Interrupted
+		rep, err := recoverRepetition(dir)
+		if rep != nil {
+			result.Repetitions = append(result.Repetitions, rep)
+			result.Interrupted = result.Interrupted || rep.Info.Interrupted
 		}
 		if err != nil {
 			return result, err
@@ -59,11 +59,11 @@ func Finish(dir string) (*Result, error) {
 	return result, nil
 }
 
-// separate handles a folder in which an earlier version has left the journal of a killed run among the files of the run
-// that it was overwriting ([replacing]). It moves that journal to a folder beside dir.
-func separate(dir string) error {
+// moveStrayJournal handles a folder in which an earlier version has left the journal of a killed run among the files of the run
+// that it was overwriting ([hasStrayJournal]). It moves that journal to a folder beside dir.
+func moveStrayJournal(dir string) error {
 	for _, inner := range []string{".", rundir.RepetitionDir("", 1)} {
-		if from := filepath.Join(dir, inner); replacing(from) && notRunning(from) == nil {
+		if from := filepath.Join(dir, inner); hasStrayJournal(from) && checkNotRunning(from) == nil {
 			beside, err := rundir.Beside(dir)
 			if err != nil {
 				return err
@@ -75,14 +75,14 @@ func separate(dir string) error {
 	return nil
 }
 
-// finish returns the repetition in dir, which it rebuilds if a journal is left. It returns nil if dir holds none.
-func finish(dir string) (*Repetition, error) {
-	if err := notRunning(dir); err != nil {
+// recoverRepetition returns the repetition in dir, which it rebuilds if a journal is left. It returns nil if dir holds none.
+func recoverRepetition(dir string) (*Repetition, error) {
+	if err := checkNotRunning(dir); err != nil {
 		return nil, err
 	}
 	f, err := os.Open(journalPath(dir))
 	if errors.Is(err, os.ErrNotExist) {
-		return load(dir)
+		return loadRepetition(dir)
 	} else if err != nil {
 		return nil, err
 	}
@@ -94,14 +94,14 @@ func finish(dir string) (*Repetition, error) {
 	if h.plan == nil { // killed before its first call
 		return nil, nil
 	}
-	if done, _ := load(dir); done != nil && done.Info.Wall.Started.Equal(h.plan.Info.Wall.Started) {
+	if done, _ := loadRepetition(dir); done != nil && done.Info.Wall.Started.Equal(h.plan.Info.Wall.Started) {
 		return done, os.Remove(f.Name()) // killed after its files were complete
 	}
 	return h.write(dir)
 }
 
 // write rebuilds the repetition and writes its files.
-func (h *history) write(dir string) (*Repetition, error) {
+func (h *journalHistory) write(dir string) (*Repetition, error) {
 	draft, err := rundir.Redo(dir)
 	if err != nil {
 		return nil, err
@@ -111,26 +111,26 @@ func (h *history) write(dir string) (*Repetition, error) {
 	if err != nil {
 		return nil, err
 	}
-	one, err := h.rebuild(files)
+	rep, err := h.rebuild(files)
 	if err == nil {
-		err = one.write(draft, dir, *h.plan, make([]*probe.Counters, len(h.plan.Servers)))
+		err = rep.writeFiles(draft, dir, *h.plan, make([]*probe.Counters, len(h.plan.Servers)))
 	}
-	return one, err
+	return rep, err
 }
 
-// history is the contents of a journal.
-type history struct {
-	plan     *plan
-	settings Settings
-	releases map[int32]*release
-	events   []entry
-	lastMs   float64 // the latest time at which the replay is known to have run
-	damage   linelog.Damage
+// journalHistory is the contents of a journal.
+type journalHistory struct {
+	plan         *repetitionPlan
+	settings     Settings
+	releaseByRow map[int32]*callRelease
+	events       []journalEntry
+	lastMs       float64 // the latest time at which the replay is known to have run
+	damage       linelog.Damage
 }
 
-func readHistory(r io.Reader) (h *history, err error) {
-	h = &history{releases: map[int32]*release{}}
-	h.damage, err = linelog.Read(r, h.take)
+func readHistory(r io.Reader) (h *journalHistory, err error) {
+	h = &journalHistory{releaseByRow: map[int32]*callRelease{}}
+	h.damage, err = linelog.Read(r, h.addLine)
 	switch {
 	case err != nil, h.plan == nil && h.damage.Lines == nil:
 		return h, err
@@ -141,9 +141,9 @@ func readHistory(r io.Reader) (h *history, err error) {
 	return h, json.Unmarshal(h.plan.Info.Config, &h.settings)
 }
 
-// take adds a line of the journal, and reports whether it was usable. verified says that its checksum is right.
-func (h *history) take(line []byte, verified bool) bool {
-	var e entry
+// addLine adds a line of the journal, and reports whether it was usable. verified says that its checksum is right.
+func (h *journalHistory) addLine(line []byte, verified bool) bool {
+	var e journalEntry
 	if !verified || json.Unmarshal(line, &e) != nil {
 		return false
 	}
@@ -156,9 +156,9 @@ func (h *history) take(line []byte, verified bool) bool {
 			h.lastMs = ms
 		}
 	}
-	if c := e.Release; c != nil {
-		h.releases[c.Row] = c
-		h.lastMs = max(h.lastMs, c.DueMs)
+	if release := e.Release; release != nil {
+		h.releaseByRow[release.Row] = release
+		h.lastMs = max(h.lastMs, release.DueMs)
 	}
 	h.plan = cmp.Or(h.plan, e.Plan)
 	h.lastMs = max(h.lastMs, e.AliveMs)
@@ -167,120 +167,120 @@ func (h *history) take(line []byte, verified bool) bool {
 }
 
 // rebuild feeds the events to a new collector.
-func (h *history) rebuild(f *files) (*Repetition, error) {
-	b, p := newCollector(&h.settings, f, h.plan.Classes), *h.plan
-	defer b.close()
-	b.fidelity = p.Planned
-	b.tasks.Judge(h.settings.SLA, p.Alone.Of)
-	open := h.release(b)
-	gone := map[string]bool{} // by URL: the server's last call found it unreachable
+func (h *journalHistory) rebuild(f *outputFiles) (*Repetition, error) {
+	collector, plan := newCollector(&h.settings, f, h.plan.Classes), *h.plan
+	defer collector.close()
+	collector.fidelity = plan.Planned
+	collector.tasks.Judge(h.settings.SLA, plan.Alone.Of)
+	openCalls := h.registerCalls(collector)
+	goneByURL := map[string]bool{} // by URL: the server's last call found it unreachable
 	for _, e := range h.events {
 		if e.Tool != nil {
-			b.tool(nil, *e.Tool, e.Stopped)
-		} else if e.End != nil && open[e.End.Release] && e.End.valid(len(b.gaps)) {
-			delete(open, e.End.Release)
-			b.end(nil, e.End)
-			gone[e.End.Line.Target] = e.End.Line.Reason == metrics.Unreachable
+			collector.addTool(nil, *e.Tool, e.Stopped)
+		} else if e.End != nil && openCalls[e.End.Release] && e.End.isValid(len(collector.gaps)) {
+			delete(openCalls, e.End.Release)
+			collector.endCall(nil, e.End)
+			goneByURL[e.End.Line.Target] = e.End.Line.Reason == metrics.Unreachable
 		}
 	}
-	for _, c := range slices.SortedFunc(maps.Keys(open), byRow) {
-		b.end(nil, unanswered(c, metrics.Unfinished, metrics.Interrupted, "the journal does not have its end", h.lastMs))
+	for _, release := range slices.SortedFunc(maps.Keys(openCalls), byRow) {
+		collector.endCall(nil, unansweredOutcome(release, metrics.Unfinished, metrics.Interrupted, "the journal does not have its end", h.lastMs))
 	}
-	b.flush()
-	b.failures.Gone = slices.DeleteFunc(slices.Clone(h.settings.Targets), func(url string) bool { return !gone[url] })
+	collector.flush()
+	collector.failures.Gone = slices.DeleteFunc(slices.Clone(h.settings.Targets), func(url string) bool { return !goneByURL[url] })
 	notReleased := map[metrics.Reason]int64{}
-	p.InTrace = max(p.InTrace, int64(b.ended))
-	if p.InTrace > int64(b.ended) {
-		notReleased[metrics.Interrupted] = p.InTrace - int64(b.ended)
+	plan.InTrace = max(plan.InTrace, int64(collector.numEndedCalls))
+	if plan.InTrace > int64(collector.numEndedCalls) {
+		notReleased[metrics.Interrupted] = plan.InTrace - int64(collector.numEndedCalls)
 	}
-	p.Info.Wall.LoopMs, p.Info.Wall.TotalMs = h.lastMs, h.lastMs
-	one, err := p.summarize(b, &h.settings, notReleased, slices.Repeat([]int64{-1}, len(h.settings.Targets)))
+	plan.Info.Wall.LoopMs, plan.Info.Wall.TotalMs = h.lastMs, h.lastMs
+	rep, err := plan.summarize(collector, &h.settings, notReleased, slices.Repeat([]int64{-1}, len(h.settings.Targets)))
 	if err != nil {
 		return nil, err
 	}
-	one.Info.Interrupted = one.Summary.Accounting.Unfinished+one.Summary.Accounting.NotReleased > 0
-	one.Notes = append(one.Notes, fromJournal)
-	one.drafts = p.draftsOf(b, counts{})
+	rep.Info.Interrupted = rep.Summary.Accounting.Unfinished+rep.Summary.Accounting.NotReleased > 0
+	rep.Notes = append(rep.Notes, fromJournalNote)
+	rep.drafts = plan.draftsOf(collector, serverCounters{})
 	if h.damage.Lines != nil {
-		one.Summary.Findings.Add(journalDamaged, "Results are missing: %s; replay again.", h.damage.String())
+		rep.Summary.Findings.Add(journalDamaged, "Results are missing: %s; replay again.", h.damage.String())
 	}
-	one.examine()
-	if i := slices.IndexFunc(h.events, func(e entry) bool { return e.Load != nil }); i >= 0 {
-		one.Summary.Findings.Join(h.events[i].Load.Findings...)
-		one.Summary.SetLoad(h.events[i].Load.Load)
-		judgeSLO(one.Summary)
+	rep.addFindings()
+	if i := slices.IndexFunc(h.events, func(e journalEntry) bool { return e.Load != nil }); i >= 0 {
+		rep.Summary.Findings.Join(h.events[i].Load.Findings...)
+		rep.Summary.SetLoad(h.events[i].Load.Load)
+		recordSLOResult(rep.Summary)
 	} else {
-		h.describeCutLoad(one.Summary)
+		h.describeKilledLoad(rep.Summary)
 	}
-	return one, b.err
+	return rep, collector.err
 }
 
-// judgeSLO records whether a replay met the SLO, unless a finding says that its result is void.
-func judgeSLO(s *metrics.Summary) {
+// recordSLOResult records whether a replay met the SLO, unless a finding says that its result is void.
+func recordSLOResult(s *metrics.Summary) {
 	if s.Findings.Of(metrics.Void) == nil {
 		slo.Record(s)
 	}
 }
 
-// describeCutLoad describes the load of a run that was killed before its driver could judge that load. Such a load does
+// describeKilledLoad describes the load of a run that was killed before its driver could judge that load. Such a load does
 // not count as reached.
-func (h *history) describeCutLoad(s *metrics.Summary) {
+func (h *journalHistory) describeKilledLoad(s *metrics.Summary) {
 	l := h.plan.Load
 	if l == nil || l.String() == "" { // the journal of an older version, or a trace as recorded
 		return
 	}
 	startsMs := map[string]float64{}
-	for _, c := range h.releases {
-		if c.Of != nil {
-			startsMs[c.Of.ID] = c.Of.StartMs
+	for _, release := range h.releaseByRow {
+		if release.Of != nil {
+			startsMs[release.Of.ID] = release.Of.StartMs
 		}
 	}
-	if all := slices.Sorted(maps.Values(startsMs)); len(all) > 0 {
-		l.Tasks = len(all)
-		l.SpanS = (all[len(all)-1] - all[0]) / 1000
+	if sortedMs := slices.Sorted(maps.Values(startsMs)); len(sortedMs) > 0 {
+		l.Tasks = len(sortedMs)
+		l.SpanS = (sortedMs[len(sortedMs)-1] - sortedMs[0]) / 1000
 	}
 	s.SetLoad(l)
 	s.Findings.Add("load_not_reached", "The replay was killed before it could show that its load was reached and steady: run it again with --resume.")
 }
 
-// valid reports whether the outcome is possible in a run with this number of servers.
-func (e *outcome) valid(servers int) bool {
-	chunksHaveServer := e.Target >= 0 || len(e.Line.Chunks) == 0
-	return int(e.Target) < servers && chunksHaveServer && e.Verdict <= rundir.Unfaithful
+// isValid reports whether the outcome is possible in a run with this number of servers.
+func (o *callOutcome) isValid(servers int) bool {
+	chunksHaveServer := o.Target >= 0 || len(o.Line.Chunks) == 0
+	return int(o.Target) < servers && chunksHaveServer && o.Verdict <= rundir.Unfaithful
 }
 
-func byRow(a, b *release) int { return cmp.Compare(a.Row, b.Row) }
+func byRow(a, b *callRelease) int { return cmp.Compare(a.Row, b.Row) }
 
-// release registers all tasks and calls with b, as the driver did, and returns the calls.
-func (h *history) release(b *collector) map[*release]bool {
+// registerCalls registers all tasks and calls with collector, as the driver did, and returns the calls.
+func (h *journalHistory) registerCalls(collector *collector) map[*callRelease]bool {
 	type key struct {
 		id      string
 		startMs float64
 	}
-	calls, tasks := map[*release]bool{}, map[key]*metrics.OpenTask{}
+	calls, tasks := map[*callRelease]bool{}, map[key]*metrics.OpenTask{}
 	taskOf := func(s *taskState) *metrics.OpenTask {
 		if s == nil {
 			return nil
 		}
 		k := key{s.ID, s.StartMs}
 		if tasks[k] == nil {
-			tasks[k] = b.tasks.Release(s.ID, s.Calls, s.StartMs)
+			tasks[k] = collector.tasks.Release(s.ID, s.Calls, s.StartMs)
 			tasks[k].ToolCalls, tasks[k].Resumed = s.ToolCalls, s.Resumed
 		}
 		return tasks[k]
 	}
-	if i := slices.IndexFunc(h.events, func(e entry) bool { return e.PrimedMs != nil }); i >= 0 {
-		b.tasks.Begin(*h.events[i].PrimedMs)
+	if i := slices.IndexFunc(h.events, func(e journalEntry) bool { return e.PrimedMs != nil }); i >= 0 {
+		collector.tasks.Begin(*h.events[i].PrimedMs)
 	}
-	for _, c := range slices.SortedFunc(maps.Values(h.releases), byRow) {
-		b.tasks.Send(taskOf(c.Of), float64(c.MovedMs))
-		b.arrive(c)
-		calls[c] = true
+	for _, release := range slices.SortedFunc(maps.Values(h.releaseByRow), byRow) {
+		collector.tasks.Send(taskOf(release.Of), float64(release.MovedMs))
+		collector.openCall(release)
+		calls[release] = true
 	}
 	for _, e := range h.events {
 		if task := taskOf(e.Task); task != nil {
 			task.Tools = e.Task.Tools
-			b.tasks.End(task, e.Task.EndMs)
+			collector.tasks.End(task, e.Task.EndMs)
 		}
 	}
 	return calls

@@ -13,22 +13,22 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// forcers has one member for each llama.cpp server whose output is forced with a grammar of token ids, and is nil
+// grammarForcers has one member for each llama.cpp server whose output is forced with a grammar of token ids, and is nil
 // otherwise. Replays that are compared ([Sides]) share one list, so that all of them refuse the same calls.
-type forcers []*llamacpp.Forcer
+type grammarForcers []*llamacpp.Forcer
 
-func (sides Sides) forcers() (all forcers) {
-	for _, m := range sides.modes {
+func (sides Sides) forcers() (forcers grammarForcers) {
+	for _, m := range sides.eachMode {
 		if f := force.StyleOf(*m).Forcer; f != nil {
-			all = append(all, f)
+			forcers = append(forcers, f)
 		}
 	}
-	return all
+	return forcers
 }
 
-// refuse is [force.Refuse], and also builds the grammar for the call's output, which llama.cpp may be unable to follow.
+// validateCall is [force.Refuse], and also builds the grammar for the call's output, which llama.cpp may be unable to follow.
 // If the server fails to look up a token, refuse returns an [*Unable].
-func (all forcers) refuse(ctx context.Context, m force.Mode, n *trace.Node, l force.Limits) error {
+func (all grammarForcers) validateCall(ctx context.Context, m force.Mode, n *trace.Node, l force.Limits) error {
 	if err := force.Refuse(m, n, l); err != nil || all == nil || m.Level() < force.Tokens {
 		return err
 	}
@@ -42,7 +42,7 @@ func (all forcers) refuse(ctx context.Context, m force.Mode, n *trace.Node, l fo
 	return nil
 }
 
-func (all forcers) prepare(ctx context.Context, output []uint32) (err error) {
+func (all grammarForcers) prepare(ctx context.Context, output []uint32) (err error) {
 	for i := 0; i < len(all) && err == nil; i++ {
 		err = all[i].Prepare(ctx, output)
 	}
@@ -52,7 +52,7 @@ func (all forcers) prepare(ctx context.Context, output []uint32) (err error) {
 // prepareCall builds the grammar of a call that the driver has derived from the trace, and that the check of the trace
 // has therefore not seen. A priming call generates a single token, which may be only part of a character and then
 // cannot be forced. That token never enters the cache, so a token that is known to work takes its place.
-func (all forcers) prepareCall(m force.Mode, n *trace.Node, c *force.Call) error {
+func (all grammarForcers) prepareCall(m force.Mode, n *trace.Node, c *force.Call) error {
 	if all == nil || m.Level() < force.Tokens {
 		return nil
 	}

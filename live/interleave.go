@@ -14,15 +14,15 @@ func Interleave(ctx context.Context, a, b *Replay) (results [2]*Result, err erro
 		defer r.close()
 		results[i] = &Result{}
 		if err == nil {
-			err = r.leadIn(ctx)
+			err = r.runUnmeasuredPasses(ctx)
 		}
 	}
 	for turn := 0; err == nil && turn < 2*a.settings.Repetitions && ctx.Err() == nil; turn++ {
 		side := (turn + 1) / 2 % 2 // 0, 1, 1, 0, 0, 1, …
-		var one *Repetition
-		one, err = sides[side].repeat(ctx, turn/2+1)
-		if one != nil {
-			results[side].Repetitions = append(results[side].Repetitions, one)
+		var rep *Repetition
+		rep, err = sides[side].runRepetition(ctx, turn/2+1)
+		if rep != nil {
+			results[side].Repetitions = append(results[side].Repetitions, rep)
 		}
 	}
 	for _, r := range results {
@@ -30,6 +30,6 @@ func Interleave(ctx context.Context, a, b *Replay) (results [2]*Result, err erro
 	}
 	err = errors.Join(err, a.Abort(), b.Abort())
 	// Both sides replace their earlier runs or neither does, so that the folders stay comparable.
-	finished := err == nil && results[0].finished(a.settings.Repetitions) && results[1].finished(a.settings.Repetitions)
-	return results, errors.Join(err, a.folders.conclude(results[0], finished), b.folders.conclude(results[1], finished))
+	finished := err == nil && results[0].isFinished(a.settings.Repetitions) && results[1].isFinished(a.settings.Repetitions)
+	return results, errors.Join(err, a.folders.replaceOldRun(results[0], finished), b.folders.replaceOldRun(results[1], finished))
 }

@@ -12,21 +12,21 @@ import (
 	"github.com/reprise-sim/reprise/rundir"
 )
 
-// entry is a line of a journal: one event.
-type entry struct {
-	Plan     *plan      `json:"plan,omitempty"`
-	Release  *release   `json:"release,omitempty"`
-	End      *outcome   `json:"end,omitempty"`
-	Task     *taskState `json:"task,omitempty"` // a task has ended
-	Tool     *toolLine  `json:"tool,omitempty"`
-	Stopped  bool       `json:"stopped,omitempty"`   // Tool was stopped
-	PrimedMs *float64   `json:"primed_ms,omitempty"` // priming of the cache has ended
-	AliveMs  float64    `json:"alive_ms,omitempty"`  // heartbeat
-	Load     *loadRun   `json:"load,omitempty"`      // the last call has ended
+// journalEntry is a line of a journal: one event.
+type journalEntry struct {
+	Plan     *repetitionPlan `json:"plan,omitempty"`
+	Release  *callRelease    `json:"release,omitempty"`
+	End      *callOutcome    `json:"end,omitempty"`
+	Task     *taskState      `json:"task,omitempty"` // a task has ended
+	Tool     *toolLine       `json:"tool,omitempty"`
+	Stopped  bool            `json:"stopped,omitempty"`   // Tool was stopped
+	PrimedMs *float64        `json:"primed_ms,omitempty"` // priming of the cache has ended
+	AliveMs  float64         `json:"alive_ms,omitempty"`  // heartbeat
+	Load     *loadReport     `json:"load,omitempty"`      // the last call has ended
 }
 
-// loadRun is what the driver has found out about the load, which the calls alone do not tell.
-type loadRun struct {
+// loadReport is what the driver has found out about the load, which the calls alone do not tell.
+type loadReport struct {
 	*metrics.Load
 	Findings metrics.Findings `json:"findings"`
 }
@@ -35,17 +35,17 @@ type loadRun struct {
 // kill. A separate goroutine encodes and writes, so a slow disk does not delay calls. A nil journal
 // writes nothing.
 type journal struct {
-	entries chan entry
-	done    chan struct{}
-	err     atomic.Pointer[error] // first error
-	aliveMs float64
+	entries         chan journalEntry
+	done            chan struct{}
+	err             atomic.Pointer[error] // first error
+	lastHeartbeatMs float64
 }
 
 func journalPath(dir string) string { return filepath.Join(dir, rundir.JournalFile) }
 
 // newJournal creates the journal in dir, replacing an earlier one.
 func newJournal(dir string) (*journal, error) {
-	if err := notRunning(dir); err != nil {
+	if err := checkNotRunning(dir); err != nil {
 		return nil, err
 	}
 	_ = os.Remove(journalPath(dir)) // if this fails, so does Create
@@ -53,7 +53,7 @@ func newJournal(dir string) (*journal, error) {
 	if err != nil {
 		return nil, err
 	}
-	j := &journal{entries: make(chan entry, 1<<14), done: make(chan struct{})}
+	j := &journal{entries: make(chan journalEntry, 1<<14), done: make(chan struct{})}
 	go func() {
 		defer close(j.done)
 		defer file.Close()
@@ -69,8 +69,8 @@ func newJournal(dir string) (*journal, error) {
 	return j, nil
 }
 
-// notRunning returns an error if a replay is writing to dir.
-func notRunning(dir string) error {
+// checkNotRunning returns an error if a replay is writing to dir.
+func checkNotRunning(dir string) error {
 	if linelog.InUse(journalPath(dir)) {
 		return usererr.New("the folder %s is being written by a running replay", dir).
 			Remedy("Wait until that replay has ended, or use another folder.")
@@ -79,29 +79,29 @@ func notRunning(dir string) error {
 }
 
 // begin subscribes to task events. It writes the plan twice, so that one damaged line cannot prevent recovery.
-func (j *journal) begin(p plan, tasks *metrics.Tasks) {
-	j.add(entry{Plan: &p})
-	j.add(entry{Plan: &p})
-	tasks.OnBegin = func(atMs float64) { j.add(entry{PrimedMs: &atMs}) }
+func (j *journal) begin(plan repetitionPlan, tasks *metrics.Tasks) {
+	j.add(journalEntry{Plan: &plan})
+	j.add(journalEntry{Plan: &plan})
+	tasks.OnBegin = func(atMs float64) { j.add(journalEntry{PrimedMs: &atMs}) }
 	tasks.OnEnd = func(t *metrics.OpenTask) {
-		state := stateOf(t)
+		state := taskStateOf(t)
 		state.EndMs, state.Tools = t.EndMs, slices.Clone(t.Tools)
-		j.add(entry{Task: state})
+		j.add(journalEntry{Task: state})
 	}
 }
 
 // add queues an entry, which must not change afterwards.
-func (j *journal) add(e entry) {
+func (j *journal) add(e journalEntry) {
 	if j != nil {
 		j.entries <- e
 	}
 }
 
-// alive logs a heartbeat once a second, so that the duration of hung calls survives a kill.
-func (j *journal) alive(nowMs float64) {
-	if j != nil && nowMs >= j.aliveMs+1000 {
-		j.aliveMs = nowMs
-		j.add(entry{AliveMs: nowMs})
+// addHeartbeat logs a heartbeat once a second, so that the duration of hung calls survives a kill.
+func (j *journal) addHeartbeat(nowMs float64) {
+	if j != nil && nowMs >= j.lastHeartbeatMs+1000 {
+		j.lastHeartbeatMs = nowMs
+		j.add(journalEntry{AliveMs: nowMs})
 	}
 }
 

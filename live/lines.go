@@ -18,7 +18,7 @@ type callLine struct {
 	Detail      string             `json:"detail,omitempty"`
 	Recorded    int32              `json:"recorded_attempt"` // attempt number in the recording
 	Attempts    int32              `json:"attempts"`
-	Failures    []attempt          `json:"failures,omitempty"` // attempts before the last one
+	Failures    []failedAttempt    `json:"failures,omitempty"` // attempts before the last one
 	Target      string             `json:"target"`
 	DueMs       number             `json:"due_ms"`
 	SendMs      number             `json:"send_ms"` // this and later fields describe the last attempt
@@ -26,7 +26,7 @@ type callLine struct {
 	FirstByteMs number             `json:"first_byte_ms"`
 	LastByteMs  number             `json:"last_byte_ms"`
 	Reused      bool               `json:"connection_reused"`
-	Chunks      chunks             `json:"chunks"` // [ms, ids] each
+	Chunks      chunkList          `json:"chunks"` // [ms, ids] each
 	IDs         []int32            `json:"ids"`
 	Finish      string             `json:"finish_reason"`
 	Usage       *wire.Usage        `json:"usage"`
@@ -35,24 +35,24 @@ type callLine struct {
 	Differences []force.Difference `json:"differences,omitempty"`
 }
 
-// chunks holds each stream chunk's arrival time and id count, which is 0 for text without ids.
-type chunks []wire.Chunk
+// chunkList holds each stream chunk's arrival time and id count, which is 0 for text without ids.
+type chunkList []wire.Chunk
 
 // MarshalJSON writes pairs.
-func (c chunks) MarshalJSON() ([]byte, error) {
+func (c chunkList) MarshalJSON() ([]byte, error) {
 	text := []byte{'['}
-	for i, piece := range c {
+	for i, chunk := range c {
 		if i > 0 {
 			text = append(text, ',')
 		}
-		text = append(appendNumber(append(text, '['), piece.AtMs), ',')
-		text = append(strconv.AppendInt(text, int64(piece.N), 10), ']')
+		text = append(appendNumber(append(text, '['), chunk.AtMs), ',')
+		text = append(strconv.AppendInt(text, int64(chunk.N), 10), ']')
 	}
 	return append(text, ']'), nil
 }
 
 // UnmarshalJSON reads pairs.
-func (c *chunks) UnmarshalJSON(text []byte) error {
+func (c *chunkList) UnmarshalJSON(text []byte) error {
 	var pairs [][2]float64
 	err := json.Unmarshal(text, &pairs)
 	for _, p := range pairs {
@@ -73,24 +73,24 @@ func appendLine[T any](text []byte, item *T) []byte {
 	return append(append(text, line...), '\n')
 }
 
-// lineOf returns the line of a call that has ended.
-func lineOf(f *activeCall, a *wire.Answer, status metrics.Status, reason string, target string) callLine {
+// callLineOf returns the line of a call that has ended.
+func callLineOf(call *activeCall, answer *wire.Answer, status metrics.Status, reason string, target string) callLine {
 	line := callLine{
-		Request: f.n.ID, Task: f.Task.ID, Status: status.String(), Reason: reason,
-		Attempts: f.attempts, Failures: f.failures, Target: target,
-		DueMs: number(f.ReadyMs), SendMs: number(a.SendMs), WrittenMs: number(a.WrittenMs),
-		FirstByteMs: number(a.FirstByteMs), LastByteMs: number(a.LastByteMs),
-		Reused: a.Reused, Chunks: a.Chunks, IDs: a.IDs, Finish: a.Finish, Usage: a.Usage, Server: a.Times,
-		Accepted: a.AcceptedDrafts,
+		Request: call.node.ID, Task: call.Task.ID, Status: status.String(), Reason: reason,
+		Attempts: call.attempts, Failures: call.failures, Target: target,
+		DueMs: number(call.ReadyMs), SendMs: number(answer.SendMs), WrittenMs: number(answer.WrittenMs),
+		FirstByteMs: number(answer.FirstByteMs), LastByteMs: number(answer.LastByteMs),
+		Reused: answer.Reused, Chunks: answer.Chunks, IDs: answer.IDs, Finish: answer.Finish, Usage: answer.Usage, Server: answer.Times,
+		Accepted: answer.AcceptedDrafts,
 	}
 	if line.IDs == nil {
 		line.IDs = []int32{}
 	}
-	if f.n.Details != nil {
-		line.Recorded = f.n.Details.Attempt
+	if call.node.Details != nil {
+		line.Recorded = call.node.Details.Attempt
 	}
-	if a.Failure != nil {
-		line.Detail = a.Failure.Detail
+	if answer.Failure != nil {
+		line.Detail = answer.Failure.Detail
 	}
 	return line
 }

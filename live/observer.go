@@ -27,10 +27,10 @@ type Observer interface {
 // ProviderObserver is an [Observer] that learns what kind of server each target is, before a repetition begins.
 type ProviderObserver interface{ Provider(target, name string) }
 
-// observers passes each event on to all of its members.
-type observers []Observer
+// observerList passes each event on to all of its members.
+type observerList []Observer
 
-func (all observers) begin(repetition int, servers []*probe.Capabilities, started time.Time) {
+func (all observerList) begin(repetition int, servers []*probe.Capabilities, started time.Time) {
 	for _, o := range all {
 		if named, ok := o.(ProviderObserver); ok {
 			for _, c := range servers {
@@ -41,25 +41,25 @@ func (all observers) begin(repetition int, servers []*probe.Capabilities, starte
 	}
 }
 
-func (all observers) offered() {
+func (all observerList) callOffered() {
 	for _, o := range all {
 		o.Offered()
 	}
 }
 
-func (all observers) call(task *trace.Task, row *metrics.Row, call *rundir.LiveCall) {
+func (all observerList) callEnded(task *trace.Task, row *metrics.Row, call *rundir.LiveCall) {
 	for _, o := range all {
 		o.Call(task, row, call)
 	}
 }
 
-func (all observers) tool(task *trace.Task, line *toolLine) {
+func (all observerList) toolEnded(task *trace.Task, line *toolLine) {
 	for _, o := range all {
 		o.Tool(task, line.Node, float64(line.StartMs), float64(line.EndMs))
 	}
 }
 
-func (all observers) end() {
+func (all observerList) end() {
 	for _, o := range all {
 		o.End()
 	}

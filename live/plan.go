@@ -13,9 +13,9 @@ import (
 	"github.com/reprise-sim/reprise/workload"
 )
 
-// plan holds the data, other than events, needed to compute a repetition's results. It is the first
+// repetitionPlan holds the data, other than events, needed to compute a repetition's results. It is the first
 // line of the journal.
-type plan struct {
+type repetitionPlan struct {
 	Version  int
 	Info     rundir.Info        // includes the settings
 	InTrace  int64              // calls
@@ -24,7 +24,7 @@ type plan struct {
 	Planned  Fidelity
 	Layers   int64  `json:",omitempty"` // the model's layers if experts are forced, otherwise 0
 	Exact    string // the fidelity level, if no call differs
-	Servers  []liveView
+	Servers  []serverEntry
 	Astray   []string         // forcing failures that belong to no single call
 	ColdFlag string           `json:",omitempty"` // the flag that a server needs for a cold cache
 	Trace    string           `json:",omitempty"` // how a request log was read
@@ -39,70 +39,70 @@ type plan struct {
 
 const journalVersion = 1
 
-// plan returns what is known of a repetition before its first call.
-func (r *Replay) plan(l *loop) (plan, error) {
-	info, err := r.info(l.repetition)
+// newPlan returns what is known of a repetition before its first call.
+func (r *Replay) newPlan(l *eventLoop) (repetitionPlan, error) {
+	info, err := r.runInfo(l.repetition)
 	if err != nil {
-		return plan{}, err
+		return repetitionPlan{}, err
 	}
 	report := r.trace.Report()
-	priming := int64(max(0, l.driver.Counts().InTrace-report.Calls)) // calls that fill the cache, with one output token each
-	p := plan{
-		Version: journalVersion, Info: *info, InTrace: int64(l.driver.Counts().InTrace), Exact: r.exact().String(),
-		Findings: r.findings, Classes: r.classes, Alone: r.alone, EarlierDrafts: r.earlier,
-		Planned: Fidelity{PlannedCalls: int64(report.Calls) + priming, PlannedTokens: report.OutputTokens + priming},
+	numPrimingCalls := int64(max(0, l.driver.Counts().InTrace-report.Calls)) // calls that fill the cache, with one output token each
+	plan := repetitionPlan{
+		Version: journalVersion, Info: *info, InTrace: int64(l.driver.Counts().InTrace), Exact: r.guaranteedLevel().String(),
+		Findings: r.findings, Classes: r.classes, Alone: r.aloneMakespans, EarlierDrafts: r.earlierDrafts,
+		Planned: Fidelity{PlannedCalls: int64(report.Calls) + numPrimingCalls, PlannedTokens: report.OutputTokens + numPrimingCalls},
 	}
-	p.Trace = report.Summary
-	p.Load = l.driver.Asked()
-	if r.routes != nil {
+	plan.Trace = report.Summary
+	plan.Load = l.driver.Asked()
+	if r.routeTables != nil {
 		positions := report.InputTokens + report.OutputTokens - int64(report.Calls) // no pass computes a call's last token
-		p.Layers = int64(r.servers[0].Package.MoE.HiddenLayers)
-		p.Planned.PlannedExperts = positions * p.Layers
+		plan.Layers = int64(r.servers[0].Package.MoE.HiddenLayers)
+		plan.Planned.PlannedExperts = positions * plan.Layers
 	}
 	for _, c := range r.servers {
-		p.Servers = append(p.Servers, liveView{URL: c.URL, About: c.Lines()})
-		p.ColdFlag = cmp.Or(p.ColdFlag, c.Dialect.Advice.Cold)
+		plan.Servers = append(plan.Servers, serverEntry{URL: c.URL, About: c.Lines()})
+		plan.ColdFlag = cmp.Or(plan.ColdFlag, c.Dialect.Advice.Cold)
 	}
 	for _, c := range r.workers {
-		p.Servers = append(p.Servers, liveView{URL: c.URL, About: []string{"worker " + c.Title()}})
+		plan.Servers = append(plan.Servers, serverEntry{URL: c.URL, About: []string{"worker " + c.Title()}})
 	}
 	if err := r.TokenizerMismatch(); err != nil {
-		p.Astray = []string{strings.TrimSuffix(usererr.Of(err).OneLine(), ".")} // a finding ends the sentence
+		plan.Astray = []string{strings.TrimSuffix(usererr.Of(err).OneLine(), ".")} // a finding ends the sentence
 	}
-	return p, nil
+	return plan, nil
 }
 
 // summarize computes a repetition's results. All rows must have been flushed.
-func (p plan) summarize(b *collector, s *Settings, notReleased map[metrics.Reason]int64, preemptions []int64) (*Repetition, error) {
+func (p repetitionPlan) summarize(collector *collector, s *Settings, notReleased map[metrics.Reason]int64, preemptions []int64) (*Repetition, error) {
 	run := metrics.Run{LatencyModel: metrics.Measured, InTrace: p.InTrace, NotReleased: notReleased}
-	for k := range b.gaps {
-		run.Uses = append(run.Uses, metrics.Use{Instance: int32(k), Gaps: &b.gaps[k]})
+	for k := range collector.gaps {
+		run.Uses = append(run.Uses, metrics.Use{Instance: int32(k), Gaps: &collector.gaps[k]})
 	}
-	summary, err := b.tally.Summary(run)
+	summary, err := collector.tally.Summary(run)
 	if err != nil {
 		return nil, err
 	}
-	if err := errors.Join(b.summarizeTasks(summary, s.GPUs), summary.SetUserRates(b.userRates(&summary.Measured))); err != nil {
+	if err := errors.Join(collector.summarizeTasks(summary, s.GPUs), summary.SetUserRates(collector.userRates(&summary.Measured))); err != nil {
 		return nil, err
 	}
 	// The calls beyond the request limit are not planned work. Which those are is known only after the run.
-	if beyond := notReleased[metrics.Limit]; beyond > 0 && s.Arrival.Users == nil {
-		v := &b.fidelity
-		v.PlannedCalls -= beyond
-		v.PlannedTokens = b.released.outputs
-		v.PlannedExperts = b.released.positions * p.Layers
+	if numBeyondLimit := notReleased[metrics.Limit]; numBeyondLimit > 0 && s.Arrival.Users == nil {
+		fidelity := &collector.fidelity
+		fidelity.PlannedCalls -= numBeyondLimit
+		fidelity.PlannedTokens = collector.releasedTokens.outputs
+		fidelity.PlannedExperts = collector.releasedTokens.positions * p.Layers
 	}
-	b.fidelity.PlannedExperts -= b.cachedPositions * p.Layers // no experts are chosen for cached tokens
-	if p.Layers > 0 && summary.Accounting.Completed > 0 && b.fidelity.ForcedExperts == 0 {
+	collector.fidelity.PlannedExperts -= collector.cachedPositions * p.Layers // no experts are chosen for cached tokens
+	if p.Layers > 0 && summary.Accounting.Completed > 0 && collector.fidelity.ForcedExperts == 0 {
 		p.Astray = append(p.Astray, "no expert was forced, because the recording has none for the tokens that the server computed; record it again")
 	}
 	summary.Outside(preemptions) // marks the figures that a client cannot observe as undefined
 	summary.Trace = p.Trace
 	summary.Findings.Join(append(olderNotes(p.Notes), p.Findings...)...)
-	b.compareReuse(summary)
-	if !b.cached { // no server reported its cache hits
+	collector.compareReuse(summary)
+	if !collector.cacheHitsReported { // no server reported its cache hits
 		summary.ReuseRatio, summary.FirstReuse = math.NaN(), math.NaN()
 	}
-	return &Repetition{Summary: summary, Info: &p.Info, Fidelity: b.fidelity, Failures: b.failures, Tools: b.tools,
-		Lag: lagOf(b.lags, b.stalls, s.MaxLagMs), Tasks: b.results, Astray: p.Astray, Warm: b.warm, coldFlag: p.ColdFlag}, nil
+	return &Repetition{Summary: summary, Info: &p.Info, Fidelity: collector.fidelity, Failures: collector.failures, Tools: collector.tools,
+		Lag: lagOf(collector.lagsMs, collector.stallsMs, s.MaxLagMs), Tasks: collector.taskResults, Astray: p.Astray, Warm: collector.warm, coldFlag: p.ColdFlag}, nil
 }

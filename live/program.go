@@ -28,16 +28,16 @@ func (r *Replay) checkRouter() error {
 				Remedy("Add its command, such as --policy 'python3 my_router.py'.")
 			p.Add(invalid.Setting("router", s.Router.Mode, noProgram))
 		} else {
-			p.Under("router", s.Router.Without(unobservable))
+			p.Under("router", s.Router.Without(unobservableInputs))
 		}
 		return p.Err()
 	}
-	switch hidden := program.Lacks(unobservable); {
+	switch unmetNeeds := program.Lacks(unobservableInputs); {
 	case !program.Plays(policy.Router):
 		return usererr.New("the program of --policy is no router, and a replay has no buckets and does not scale").
 			Remedy("Use a program with the role router, or remove --policy.")
-	case len(hidden) > 0:
-		return usererr.New("the program of --policy needs %s, which a client cannot know of a live server", usererr.And(hidden)).
+	case len(unmetNeeds) > 0:
+		return usererr.New("the program of --policy needs %s, which a client cannot know of a live server", usererr.And(unmetNeeds)).
 			Remedy("Declare only the needs events, hold, priority or keys.")
 	case program.Prioritizes() && !s.Priority:
 		return usererr.New("the program of --policy gives priorities, which are sent only with --priority").
@@ -112,7 +112,7 @@ func (r *Replay) priorityOrderOf(ctx context.Context, c *probe.Capabilities) (la
 
 // startRouter gives a loop its router. A policy program gets a new process for each loop, which starts before the run's
 // clock does.
-func (r *Replay) startRouter(l *loop) error {
+func (r *Replay) startRouter(l *eventLoop) error {
 	if r.options.Program == nil {
 		l.targets = newTargets(r.servers, l.Router, routing.New(l.Router, uint64(l.Seed)))
 		return nil

@@ -26,7 +26,7 @@ type liveFile struct {
 	Failures Failures        `json:"failures"`
 	Tools    ToolRuns        `json:"tools"`
 	Lag      Lag             `json:"lag"`
-	Servers  []liveView      `json:"servers"`
+	Servers  []serverEntry   `json:"servers"`
 	Valid    bool            `json:"valid"` // the client kept up
 	Client   Client          `json:"client"`
 	Warm     WarmCache       `json:"warm_cache"`
@@ -35,21 +35,21 @@ type liveFile struct {
 	Notes    []string        `json:"notes,omitempty"`
 }
 
-// liveView is a server in live.json.
-type liveView struct {
+// serverEntry is a server in live.json.
+type serverEntry struct {
 	URL      string          `json:"url"`
 	About    []string        `json:"about"`    // capabilities, as printed
 	Counters *probe.Counters `json:"counters"` // plug-in counts during the run; null without the plug-in
 }
 
-// write adds live.json to the draft and completes the repetition's files. Only then does it remove the journal, so a
+// writeFiles adds live.json to the draft and completes the repetition's files. Only then does it remove the journal, so a
 // kill at any moment leaves either the journal or the complete files.
-func (r *Repetition) write(d *rundir.Draft, dir string, p plan, counters []*probe.Counters) error {
-	out := liveFile{Schema: LiveSchema, Version: LiveVersion, Faithful: r.Faithful(), Force: p.Info.Live.Force, Exact: p.Exact,
+func (r *Repetition) writeFiles(d *rundir.Draft, dir string, plan repetitionPlan, counters []*probe.Counters) error {
+	out := liveFile{Schema: LiveSchema, Version: LiveVersion, Faithful: r.Faithful(), Force: plan.Info.Live.Force, Exact: plan.Exact,
 		Fidelity: r.Fidelity, Failures: r.Failures, Tools: r.Tools, Lag: r.Lag,
 		Valid: r.Invalid() == nil, Client: r.Client, Warm: r.Warm, Drafts: r.drafts, Astray: r.Astray, Notes: r.Notes}
-	for i, c := range p.Servers {
-		out.Servers = append(out.Servers, liveView{c.URL, c.About, counters[i]})
+	for i, c := range plan.Servers {
+		out.Servers = append(out.Servers, serverEntry{c.URL, c.About, counters[i]})
 	}
 	text, err := json.MarshalIndent(out, "", "  ")
 	if err != nil {

@@ -27,38 +27,38 @@ import (
 // resume keeps the complete repetitions of an earlier run of the same work. Those that were
 // interrupted or lost their server run again.
 func (r *Replay) resume() error {
-	f := r.folders
-	f.kept = map[int]*Repetition{}
+	folders := r.folders
+	folders.savedRepetitions = map[int]*Repetition{}
 	// New salts, since the server may still cache what an interrupted repetition sent under the same --run-id.
-	f.attempt = "+" + strconv.FormatInt(time.Now().UnixMilli(), 36)
-	if f.old != "" {
+	folders.saltSuffix = "+" + strconv.FormatInt(time.Now().UnixMilli(), 36)
+	if folders.oldDir != "" {
 		r.addNotes("resuming: no repetition is complete; those of the overwritten run are replaced")
 		return nil
 	}
-	if beyond := rundir.RepetitionDir(f.dir, r.settings.Repetitions+1); input.Exists(beyond) {
+	if nextDir := rundir.RepetitionDir(folders.dir, r.settings.Repetitions+1); input.Exists(nextDir) {
 		return usererr.New("--resume cannot continue with -n %d, because the earlier run has more repetitions, such as %s",
-			r.settings.Repetitions, beyond).
+			r.settings.Repetitions, nextDir).
 			Remedy("Set -n as in the earlier run, or higher.")
 	}
 	for i := 1; i <= r.settings.Repetitions; i++ {
-		one, err := load(f.of(i))
-		if err == nil && one != nil {
-			err = r.sameWork(one)
+		rep, err := loadRepetition(folders.repetitionDir(i))
+		if err == nil && rep != nil {
+			err = r.checkSameWork(rep)
 		}
 		if err != nil {
 			return fmt.Errorf("--resume: %w", err)
 		}
-		if one != nil && !one.Info.Interrupted && one.Outage() == nil {
-			f.kept[i] = one
+		if rep != nil && !rep.Info.Interrupted && rep.Outage() == nil {
+			folders.savedRepetitions[i] = rep
 		}
 	}
-	r.addNotes(fmt.Sprintf("resuming: %d of %s complete", len(f.kept), human.Plural(r.settings.Repetitions, "repetition")))
+	r.addNotes(fmt.Sprintf("resuming: %d of %s complete", len(folders.savedRepetitions), human.Plural(r.settings.Repetitions, "repetition")))
 	return nil
 }
 
-// replacing reports whether dir has the journal of one run among the files of another. Earlier
+// hasStrayJournal reports whether dir has the journal of one run among the files of another. Earlier
 // versions left that behind if a run with --overwrite was killed in its first repetition.
-func replacing(dir string) bool {
+func hasStrayJournal(dir string) bool {
 	f, err := os.Open(journalPath(dir))
 	if err != nil {
 		return false
@@ -68,57 +68,57 @@ func replacing(dir string) bool {
 	return err == nil && h.plan != nil && h.plan.Replaces
 }
 
-// sameWork refuses an earlier repetition that is not comparable to the new ones. The run name and the number of
+// checkSameWork refuses an earlier repetition that is not comparable to the new ones. The run name and the number of
 // repetitions may differ. So may the servers' addresses, which a restart can change.
-func (r *Replay) sameWork(earlier *Repetition) error {
-	now, err := r.info(0)
+func (r *Replay) checkSameWork(earlier *Repetition) error {
+	current, err := r.runInfo(0)
 	if err != nil {
 		return err
 	}
-	readingKnown := earlier.Info.Live.Reading != nil && now.Live.Reading != nil
+	readingKnown := earlier.Info.Live.Reading != nil && current.Live.Reading != nil
 	// facts returns what must be equal in both runs, by the name that an error gives it.
 	facts := func(info *rundir.Info) map[string]string {
-		all := map[string]string{"forcing": info.Live.Force}
+		byName := map[string]string{"forcing": info.Live.Force}
 		for name, v := range gjson.GetBytes(info.Config, "@ugly").ForEach {
-			all[name.Str] = v.Raw
+			byName[name.Str] = v.Raw
 		}
 		if p := info.Policy; p != nil {
-			all["--policy"] = fmt.Sprintf("%s (%.15s)", p.Name, p.Digest)
+			byName["--policy"] = fmt.Sprintf("%s (%.15s)", p.Name, p.Digest)
 		}
-		all["run"] = ""
-		all["repetitions"] = ""
-		all["targets"] = ""
-		all["workers"] = ""
+		byName["run"] = ""
+		byName["repetitions"] = ""
+		byName["targets"] = ""
+		byName["workers"] = ""
 		for _, t := range info.Traces {
-			all["trace"] += t.Digest
-			all["used rows of the trace"] += strconv.FormatInt(t.Used, 10)
+			byName["trace"] += t.Digest
+			byName["used rows of the trace"] += strconv.FormatInt(t.Used, 10)
 			if readingKnown {
-				all["values in the trace's folders"] += strings.Join(t.Partitions, ", ")
+				byName["values in the trace's folders"] += strings.Join(t.Partitions, ", ")
 			}
 		}
 		if readingKnown {
-			maps.Copy(all, info.Live.Reading)
+			maps.Copy(byName, info.Live.Reading)
 		}
 		for _, t := range info.Live.Targets {
-			all["targets"] += fmt.Sprintf("[model %s, version %s]", t.Model, t.Server)
+			byName["targets"] += fmt.Sprintf("[model %s, version %s]", t.Model, t.Server)
 		}
-		return all
+		return byName
 	}
-	was, is := facts(earlier.Info), facts(now)
-	names := slices.AppendSeq(slices.Collect(maps.Keys(was)), maps.Keys(is))
+	oldFacts, newFacts := facts(earlier.Info), facts(current)
+	names := slices.AppendSeq(slices.Collect(maps.Keys(oldFacts)), maps.Keys(newFacts))
 	slices.Sort(names)
 	for _, name := range names {
-		if was[name] != is[name] {
+		if oldFacts[name] != newFacts[name] {
 			return usererr.New("the run in %s had %s = %s, but this one has %s",
-				earlier.Dir, name, cmp.Or(was[name], "(not set)"), cmp.Or(is[name], "no value")).
+				earlier.Dir, name, cmp.Or(oldFacts[name], "(not set)"), cmp.Or(newFacts[name], "no value")).
 				Remedy("Use the trace, settings and servers of that run, or remove --resume and choose another --out.")
 		}
 	}
 	return nil
 }
 
-// load reads the repetition in a folder, nil if it has no complete files.
-func load(dir string) (*Repetition, error) {
+// loadRepetition reads the repetition in a folder, nil if it has no complete files.
+func loadRepetition(dir string) (*Repetition, error) {
 	if !input.Exists(filepath.Join(dir, rundir.InfoFile)) {
 		return nil, nil
 	}
@@ -129,9 +129,9 @@ func load(dir string) (*Repetition, error) {
 	if run.Info.Live == nil {
 		return nil, usererr.New("the folder %s holds a simulation, not a replay", dir).Remedy("Name the --out folder of a replay.")
 	}
-	var f liveFile
+	var saved liveFile
 	text, err := textfile.ReadFile(filepath.Join(dir, rundir.LiveFile))
-	err = cmp.Or(err, json.Unmarshal(text, &f))
+	err = cmp.Or(err, json.Unmarshal(text, &saved))
 	if err != nil {
 		return nil, usererr.New("the %s of the replay in %s cannot be read: %w", rundir.LiveFile, dir, err)
 	}
@@ -139,13 +139,13 @@ func load(dir string) (*Repetition, error) {
 	if err != nil {
 		return nil, err
 	}
-	one := &Repetition{Summary: &run.Summary, Info: &run.Info, Fidelity: f.Fidelity, Failures: f.Failures, Tools: f.Tools, Lag: f.Lag,
-		Tasks: tasks, Astray: f.Astray, Dir: dir, Warm: f.Warm, drafts: f.Drafts, Client: f.Client, Notes: f.Notes}
+	rep := &Repetition{Summary: &run.Summary, Info: &run.Info, Fidelity: saved.Fidelity, Failures: saved.Failures, Tools: saved.Tools, Lag: saved.Lag,
+		Tasks: tasks, Astray: saved.Astray, Dir: dir, Warm: saved.Warm, drafts: saved.Drafts, Client: saved.Client, Notes: saved.Notes}
 	if run.Summary.Findings == nil { // older versions stored none
-		run.Summary.Findings = olderNotes(f.Notes)
-		one.examine()
+		run.Summary.Findings = olderNotes(saved.Notes)
+		rep.addFindings()
 	}
-	return one, nil
+	return rep, nil
 }
 
 // loadTasks reads a repetition's tasks.csv, which a spreadsheet may have saved again.

@@ -5,13 +5,13 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// hit is the cached part of a prompt.
-type hit struct{ cached, input int32 }
+// cacheHit is the cached part of a prompt.
+type cacheHit struct{ cachedTokens, inputTokens int32 }
 
 // recordedHit is a call that was completed at endMs, and whose cached tokens the recording has.
 type recordedHit struct {
 	endMs              float64
-	recorded, replayed hit
+	recorded, replayed cacheHit
 }
 
 // recordedCached returns the prompt tokens that the recorded server had cached, or nil if it did not say.
@@ -29,25 +29,25 @@ func recordedCached(n *trace.Node) *int32 {
 // cached counts for only some calls, compareReuse also adds the replay's share for just those calls, so that the two
 // figures are comparable.
 func (b *collector) compareReuse(s *metrics.Summary) {
-	var recorded, replayed []hit
+	var recorded, replayed []cacheHit
 	for _, call := range b.recordedHits {
 		if s.Measured.Contains(call.endMs) {
 			recorded = append(recorded, call.recorded)
 			replayed = append(replayed, call.replayed)
 		}
 	}
-	s.RecordedReuse = reuseOf(recorded)
-	if b.cached && int64(len(b.recordedHits)) < s.Accounting.Completed {
-		s.ReplayedReuse = reuseOf(replayed)
+	s.RecordedReuse = hitRateOf(recorded)
+	if b.cacheHitsReported && int64(len(b.recordedHits)) < s.Accounting.Completed {
+		s.ReplayedReuse = hitRateOf(replayed)
 	}
 }
 
-// reuseOf returns the cached share of the prompts, or nil.
-func reuseOf(hits []hit) *float64 {
+// hitRateOf returns the cached share of the prompts, or nil.
+func hitRateOf(hits []cacheHit) *float64 {
 	var cached, input float64
 	for _, h := range hits {
-		cached += float64(max(0, h.cached))
-		input += float64(h.input)
+		cached += float64(max(0, h.cachedTokens))
+		input += float64(h.inputTokens)
 	}
 	if input == 0 {
 		return nil

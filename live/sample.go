@@ -10,11 +10,11 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// page is one scrape of a server's Prometheus /metrics, by metric name.
-type page map[string]*dto.MetricFamily
+// metricsPage is one scrape of a server's Prometheus /metrics, by metric name.
+type metricsPage map[string]*dto.MetricFamily
 
-// names returns the metric names of the server that wrote the page, which a gateway may pass on.
-func (p page) names() *dialect.Metrics {
+// metricNames returns the metric names of the server that wrote the page, which a gateway may pass on.
+func (p metricsPage) metricNames() *dialect.Metrics {
 	for _, d := range dialect.All {
 		m := &d.Metrics
 		if p[m.Running] != nil || p[m.Usage] != nil || p[m.Outputs] != nil || p[m.Preemptions] != nil {
@@ -26,23 +26,23 @@ func (p page) names() *dialect.Metrics {
 
 // sampleOf turns a server's /metrics into a line of instances.csv. Missing values are −1 or
 // NaN; ok is whether any is known.
-func sampleOf(p page) (s metrics.Sample, ok bool) {
-	names := p.names()
+func sampleOf(p metricsPage) (s metrics.Sample, ok bool) {
+	names := p.metricNames()
 	s = metrics.Sample{Queue: int32(p.sum(names.Waiting, names.Copies)), Running: int32(p.sum(names.Running, names.Copies)),
 		KVUsed: -1, KVTotal: -1, L1Used: -1, BusyFraction: math.NaN()}
-	if each := p.blocksOfEngine(names); each >= 0 && p[names.Usage] != nil {
+	if blocksPerEngine := p.blocksOfEngine(names); blocksPerEngine >= 0 && p[names.Usage] != nil {
 		s.KVUsed, s.KVTotal = 0, 0
-		for _, share := range p.engines(names.Usage, names.Copies) {
-			s.KVUsed += int32(math.Round(share * float64(each)))
-			s.KVTotal += int32(each)
+		for _, usage := range p.valuesByEngine(names.Usage, names.Copies) {
+			s.KVUsed += int32(math.Round(usage * float64(blocksPerEngine)))
+			s.KVTotal += int32(blocksPerEngine)
 		}
 	}
 	return s, s.KVTotal >= 0 || s.Queue >= 0 || s.Running >= 0
 }
 
 // counters returns the preemptions and the generated tokens, or −1.
-func (p page) counters() (preemptions, outputs int64) {
-	names := p.names()
+func (p metricsPage) counters() (preemptions, outputs int64) {
+	names := p.metricNames()
 	preemptions, outputs = p.sum(names.Preemptions, names.Copies), p.sum(names.Outputs, nil)
 	if names.Lazy { // this server writes no line for a counter that is still 0
 		return max(0, preemptions), max(0, outputs)
@@ -50,9 +50,9 @@ func (p page) counters() (preemptions, outputs int64) {
 	return preemptions, outputs
 }
 
-// engines returns a metric's value for each engine of a server. Some servers write several lines for one engine, which
+// valuesByEngine returns a metric's value for each engine of a server. Some servers write several lines for one engine, which
 // differ only in the labels named by copies. The largest of those lines counts.
-func (p page) engines(name string, copies []string) map[string]float64 {
+func (p metricsPage) valuesByEngine(name string, copies []string) map[string]float64 {
 	values := map[string]float64{}
 	for _, m := range p[name].GetMetric() {
 		engine := labelsOf(m, copies...)
@@ -62,11 +62,11 @@ func (p page) engines(name string, copies []string) map[string]float64 {
 }
 
 // sum sums a metric over all engines. It returns −1 if the metric is missing.
-func (p page) sum(name string, copies []string) (sum int64) {
+func (p metricsPage) sum(name string, copies []string) (sum int64) {
 	if p[name] == nil {
 		return -1
 	}
-	for _, v := range p.engines(name, copies) {
+	for _, v := range p.valuesByEngine(name, copies) {
 		sum += int64(v)
 	}
 	return sum
@@ -76,7 +76,7 @@ func (p page) sum(name string, copies []string) (sum int64) {
 // label, and reserves one block, which is subtracted. With data parallelism, each engine's line holds the sum over all
 // engines (vLLM 0.32, v1/engine/core_client.py), so the number is divided by the lines. A single line, as reprise serve
 // writes, describes one engine.
-func (p page) blocksOfEngine(names *dialect.Metrics) int64 {
+func (p metricsPage) blocksOfEngine(names *dialect.Metrics) int64 {
 	lines := p[names.Blocks].GetMetric()
 	if len(lines) == 0 {
 		return -1

@@ -26,24 +26,24 @@ import (
 	"github.com/reprise-sim/reprise/rundir"
 )
 
-// scrapes samples each server's /metrics in its own goroutine. All values go to server_metrics.csv. The values that a
+// scraper samples each server's /metrics in its own goroutine. All values go to server_metrics.csv. The values that a
 // simulation also has are kept, and go to instances.csv at the end if they cover all workers of the run (counts.go). A
 // failed scrape writes no line.
-type scrapes struct {
+type scraper struct {
 	stop    context.CancelFunc
 	running sync.WaitGroup
 
-	mu      sync.Mutex
-	file    *csv.Writer
-	samples *rundir.Samples
-	kept    []metrics.Sample
-	// taken and missed count the scrapes that succeeded and failed.
-	taken, missed atomic.Int64
+	mu             sync.Mutex
+	file           *csv.Writer
+	samplesFile    *rundir.Samples
+	pendingSamples []metrics.Sample
+	// numSucceeded and missed count the scrapes that succeeded and failed.
+	numSucceeded, numFailed atomic.Int64
 }
 
-// scrape starts the scrapers. It does nothing if no files are written (d is nil), or if scraping is off.
-func (r *Replay) scrape(ctx context.Context, d *rundir.Draft) (*scrapes, error) {
-	s := &scrapes{stop: func() {}}
+// startScraper starts the scrapers. It does nothing if no files are written (d is nil), or if scraping is off.
+func (r *Replay) startScraper(ctx context.Context, d *rundir.Draft) (*scraper, error) {
+	s := &scraper{stop: func() {}}
 	if d == nil || r.settings.ScrapeMs == 0 {
 		return s, nil
 	}
@@ -51,16 +51,16 @@ func (r *Replay) scrape(ctx context.Context, d *rundir.Draft) (*scrapes, error) 
 	if err != nil {
 		return nil, err
 	}
-	s.samples, err = d.Samples([]string{bucket})
+	s.samplesFile, err = d.Samples([]string{defaultBucket})
 	if err != nil {
 		return nil, err
 	}
 	s.file = csv.NewWriter(f)
 	s.file.Write([]string{"time_ms", "target", "name", "labels", "value"}) // the writer keeps its first error
 	ctx, s.stop = context.WithCancel(ctx)
-	for i, c := range r.watched() {
+	for i, c := range r.watchedServers() {
 		s.running.Go(func() {
-			ticker := time.NewTicker(duration(r.settings.ScrapeMs))
+			ticker := time.NewTicker(msToDuration(r.settings.ScrapeMs))
 			defer ticker.Stop()
 			r.scrapeSettings(ctx, s, c.URL, c.Dialect)
 			for {
@@ -78,8 +78,8 @@ func (r *Replay) scrape(ctx context.Context, d *rundir.Draft) (*scrapes, error) 
 
 const metricsPath = "/metrics"
 
-// metricsOf fetches a server's metrics.
-func (r *Replay) metricsOf(ctx context.Context, url string) (p page, ok bool) {
+// fetchMetrics fetches a server's metrics.
+func (r *Replay) fetchMetrics(ctx context.Context, url string) (p metricsPage, ok bool) {
 	text, status, err := r.client.Get(ctx, url+metricsPath, r.header)
 	if err != nil || status != http.StatusOK {
 		return nil, false
@@ -89,7 +89,7 @@ func (r *Replay) metricsOf(ctx context.Context, url string) (p page, ok bool) {
 }
 
 // scrapeSettings adds the settings of a server that reports them on a page of its own, as SGLang does.
-func (r *Replay) scrapeSettings(ctx context.Context, s *scrapes, url string, d *dialect.Dialect) {
+func (r *Replay) scrapeSettings(ctx context.Context, s *scraper, url string, d *dialect.Dialect) {
 	if d != dialect.SGLang {
 		return
 	}
@@ -100,7 +100,7 @@ func (r *Replay) scrapeSettings(ctx context.Context, s *scrapes, url string, d *
 		}
 		if labels := dialect.SettingsLabels(gjson.ParseBytes(text)); labels != "" {
 			s.mu.Lock()
-			s.file.Write([]string{cell(r.clock.now()), url, dialect.SettingsRow, labels, "1"})
+			s.file.Write([]string{csvNumber(r.clock.nowMs()), url, dialect.SettingsRow, labels, "1"})
 			s.mu.Unlock()
 			return
 		}
@@ -108,34 +108,34 @@ func (r *Replay) scrapeSettings(ctx context.Context, s *scrapes, url string, d *
 }
 
 // scrapeOnce samples the server at index at.
-func (r *Replay) scrapeOnce(ctx context.Context, s *scrapes, at int32, url string) {
-	atMs := r.clock.now()
-	families, ok := r.metricsOf(ctx, url)
+func (r *Replay) scrapeOnce(ctx context.Context, s *scraper, serverIndex int32, url string) {
+	atMs := r.clock.nowMs()
+	families, ok := r.fetchMetrics(ctx, url)
 	if !ok {
 		if ctx.Err() == nil {
-			s.missed.Add(1)
+			s.numFailed.Add(1)
 		}
 		return
 	}
-	s.taken.Add(1)
+	s.numSucceeded.Add(1)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if sample, ok := sampleOf(families); ok {
-		sample.TimeMs, sample.Instance = atMs, at
-		s.kept = append(s.kept, sample)
+		sample.TimeMs, sample.Instance = atMs, serverIndex
+		s.pendingSamples = append(s.pendingSamples, sample)
 	}
 	for _, name := range slices.Sorted(maps.Keys(families)) {
 		if isProcessMetric(name) {
 			continue
 		}
 		for _, v := range valuesOf(families[name]) {
-			s.file.Write([]string{cell(atMs), url, v.name, v.labels, cell(v.value)})
+			s.file.Write([]string{csvNumber(atMs), url, v.name, v.labels, csvNumber(v.value)})
 		}
 	}
 }
 
 // end stops the scrapers and returns any write error.
-func (s *scrapes) end() error {
+func (s *scraper) end() error {
 	s.stop()
 	s.running.Wait()
 	if s.file == nil {
@@ -145,28 +145,28 @@ func (s *scrapes) end() error {
 	return s.file.Error()
 }
 
-// write writes the samples of the servers whose metrics are not partial.
-func (s *scrapes) write(partial []bool) error {
-	for _, sample := range s.kept {
+// writeSamples writes the samples of the servers whose metrics are not partial.
+func (s *scraper) writeSamples(partial []bool) error {
+	for _, sample := range s.pendingSamples {
 		if partial[sample.Instance] {
 			continue
 		}
-		if err := s.samples.Add(sample); err != nil {
+		if err := s.samplesFile.Add(sample); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// examine adds a finding if some scrapes failed. If all did, the servers have no metrics.
-func (s *scrapes) examine(f *metrics.Findings) {
-	if taken, missed := s.taken.Load(), s.missed.Load(); taken > 0 && missed > 0 {
+// addFindings adds a finding if some scrapes failed. If all did, the servers have no metrics.
+func (s *scraper) addFindings(f *metrics.Findings) {
+	if taken, missed := s.numSucceeded.Load(), s.numFailed.Load(); taken > 0 && missed > 0 {
 		f.Add("scrapes_missed", "%d of %d requests for /metrics failed, so the server metrics have gaps; check the servers' logs.", missed, taken+missed)
 	}
 }
 
 // parseMetrics parses the Prometheus text format.
-func parseMetrics(text []byte) (page, error) {
+func parseMetrics(text []byte) (metricsPage, error) {
 	parser := expfmt.NewTextParser(model.UTF8Validation)
 	families, err := parser.TextToMetricFamilies(bytes.NewReader(text))
 	if err != nil {
@@ -181,31 +181,31 @@ func isProcessMetric(name string) bool {
 	return hasMore && slices.Contains([]string{"python", "process", "http", "go", "promhttp"}, first)
 }
 
-// value is one number of a metric.
-type value struct {
+// metricValue is one number of a metric.
+type metricValue struct {
 	name, labels string
 	value        float64
 }
 
 // valuesOf flattens a metric family. Histograms and summaries yield their count and sum, which give
 // the mean over any interval.
-func valuesOf(f *dto.MetricFamily) (list []value) {
+func valuesOf(f *dto.MetricFamily) (list []metricValue) {
 	name := f.GetName()
 	for _, m := range f.GetMetric() {
 		labels := labelsOf(m)
 		switch {
 		case m.Counter != nil:
-			list = append(list, value{name, labels, m.Counter.GetValue()})
+			list = append(list, metricValue{name, labels, m.Counter.GetValue()})
 		case m.Gauge != nil:
-			list = append(list, value{name, labels, m.Gauge.GetValue()})
+			list = append(list, metricValue{name, labels, m.Gauge.GetValue()})
 		case m.Untyped != nil:
-			list = append(list, value{name, labels, m.Untyped.GetValue()})
+			list = append(list, metricValue{name, labels, m.Untyped.GetValue()})
 		case m.Histogram != nil:
-			list = append(list, value{name + "_count", labels, float64(m.Histogram.GetSampleCount())})
-			list = append(list, value{name + "_sum", labels, m.Histogram.GetSampleSum()})
+			list = append(list, metricValue{name + "_count", labels, float64(m.Histogram.GetSampleCount())})
+			list = append(list, metricValue{name + "_sum", labels, m.Histogram.GetSampleSum()})
 		case m.Summary != nil:
-			list = append(list, value{name + "_count", labels, float64(m.Summary.GetSampleCount())})
-			list = append(list, value{name + "_sum", labels, m.Summary.GetSampleSum()})
+			list = append(list, metricValue{name + "_count", labels, float64(m.Summary.GetSampleCount())})
+			list = append(list, metricValue{name + "_sum", labels, m.Summary.GetSampleSum()})
 		}
 	}
 	return list
@@ -223,8 +223,8 @@ func labelsOf(m *dto.Metric, except ...string) string {
 	return strings.Join(pairs, ",")
 }
 
-// cell formats a number for CSV; NaN is empty.
-func cell(v float64) string {
+// csvNumber formats a number for CSV; NaN is empty.
+func csvNumber(v float64) string {
 	if math.IsNaN(v) {
 		return ""
 	}

@@ -8,34 +8,34 @@ import (
 )
 
 const (
-	// beatMs is the interval at which the client checks that it runs.
-	beatMs = 20
-	// stalledMs is the shortest stall that spoils the times of a call.
-	stalledMs = 100
+	// heartbeatMs is the interval at which the client checks that it runs.
+	heartbeatMs = 20
+	// minHarmfulStallMs is the shortest stall that spoils the times of a call.
+	minHarmfulStallMs = 100
 )
 
 // stallWatch notices when the client gets no CPU, by a heartbeat that comes late. During such a stall the client reads
 // no responses, so their latencies look longer than they were.
 type stallWatch struct {
-	mu     sync.Mutex
-	dueMs  float64 // time of the next beat
-	stalls []stall // by time
+	mu         sync.Mutex
+	nextBeatMs float64 // time of the next beat
+	stalls     []stall // by time
 }
 
 type stall struct{ fromMs, toMs float64 }
 
 // watchStalls watches until ctx ends.
-func watchStalls(ctx context.Context, c *clock) *stallWatch {
-	w := &stallWatch{dueMs: c.now() + beatMs}
+func watchStalls(ctx context.Context, c *runClock) *stallWatch {
+	w := &stallWatch{nextBeatMs: c.nowMs() + heartbeatMs}
 	go func() {
-		ticker := time.NewTicker(duration(beatMs))
+		ticker := time.NewTicker(msToDuration(heartbeatMs))
 		defer ticker.Stop()
 		for {
 			select {
 			case <-ctx.Done():
 				return
 			case <-ticker.C:
-				w.beat(c.now())
+				w.beat(c.nowMs())
 			}
 		}
 	}()
@@ -45,21 +45,21 @@ func watchStalls(ctx context.Context, c *clock) *stallWatch {
 func (w *stallWatch) beat(nowMs float64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if nowMs-w.dueMs > DegradedMs {
-		w.stalls = append(w.stalls, stall{w.dueMs, nowMs})
+	if nowMs-w.nextBeatMs > DegradedMs {
+		w.stalls = append(w.stalls, stall{w.nextBeatMs, nowMs})
 	}
-	w.dueMs = nowMs + beatMs
+	w.nextBeatMs = nowMs + heartbeatMs
 }
 
-// longest returns the longest part of a stall within the time of a call that has just ended. The heartbeat may not have
+// longestStallMs returns the longest part of a stall within the time of a call that has just ended. The heartbeat may not have
 // noticed the latest stall yet, so the time since an overdue beat counts too.
-func (w *stallWatch) longest(fromMs, toMs float64) (ms float64) {
+func (w *stallWatch) longestStallMs(fromMs, toMs float64) (ms float64) {
 	if !(fromMs <= toMs) { // it was never sent
 		return 0
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	ms = max(0, toMs-max(fromMs, w.dueMs))
+	ms = max(0, toMs-max(fromMs, w.nextBeatMs))
 	for _, s := range slices.Backward(w.stalls) {
 		if s.toMs < fromMs {
 			break

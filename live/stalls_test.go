@@ -7,7 +7,7 @@ import (
 )
 
 func TestAStallCountsForTheCallsThatWereOpen(t *testing.T) {
-	w := &stallWatch{dueMs: beatMs}
+	w := &stallWatch{nextBeatMs: heartbeatMs}
 	for _, ms := range []float64{20, 40, 1060, 1080} {
 		w.beat(ms)
 	}
@@ -15,7 +15,7 @@ func TestAStallCountsForTheCallsThatWereOpen(t *testing.T) {
 		{0, 50, 0}, {0, 1070, 1000}, {560, 1070, 500}, {1060, 1100, 0},
 		{1070, 1400, 300}, // the call ends before the late beat comes
 	} {
-		if got := w.longest(c.fromMs, c.toMs); got != c.want {
+		if got := w.longestStallMs(c.fromMs, c.toMs); got != c.want {
 			t.Errorf("%+v: %v", c, got)
 		}
 	}
@@ -27,7 +27,7 @@ func TestAStallIsNotChargedToTheServer(t *testing.T) {
 		cautioned, invalid bool
 	}{{50, 0, false, false}, {4000, 0, true, false}, {4000, 100, true, true}, {4000, 5000, false, false}} {
 		r := &Repetition{Summary: &metrics.Summary{}, Lag: lagOf(make([]float64, 10), []float64{c.stallMs}, c.limitMs)}
-		r.examine()
+		r.addFindings()
 		if r.Summary.Findings.Has("client_lag") != c.cautioned || (r.Invalid() != nil) != c.invalid {
 			t.Errorf("%+v: %v", c, r.Summary.Findings)
 		}

@@ -17,37 +17,37 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// target is a server, as its client sees it.
-type target struct {
-	url        string
-	running    int // open calls
-	unanswered int // open calls that have no first token yet
-	prefill    int // prompt tokens of calls without a first token
+// targetState is a server, as its client sees it.
+type targetState struct {
+	url           string
+	numOpen       int // open calls
+	numInPrefill  int // open calls that have no first token yet
+	prefillTokens int // prompt tokens of calls without a first token
 }
 
-// targets holds the servers and their router, and is that router's [routing.View]. The load of a server is what this
+// targetPool holds the servers and their router, and is that router's [routing.View]. The load of a server is what this
 // client has sent it and not yet got back. Server-side state, such as KV blocks and cache contents, is unknown.
-type targets struct {
-	list      []*target
-	placement routing.Placement
-	scheduler routing.Scheduler // the placement, if it can hold calls and release them later; otherwise nil
-	prompt    *token.Seq        // prompt of the call being routed
-	keys      []token.Key
-	misread   error // set if the router has read an input that it did not declare, see [targets.Overlap]
+type targetPool struct {
+	list              []*targetState
+	placement         routing.Placement
+	scheduler         routing.Scheduler // the placement, if it can hold calls and release them later; otherwise nil
+	prompt            *token.Seq        // prompt of the call being routed
+	keys              []token.Key
+	undeclaredReadErr error // set if the router has read an input that it did not declare, see [targetPool.Overlap]
 
-	mode      string // router mode
-	loadAlpha float64
-	log       func(*routing.Decision) error // nil if decisions are not logged
+	mode        string // router mode
+	loadAlpha   float64
+	logDecision func(*routing.Decision) error // nil if decisions are not logged
 }
 
-// unobservable lists the routing inputs that a client cannot observe.
-const unobservable = routing.Prefixes | routing.Probes | routing.Prices | routing.Gauges | routing.Overlap
+// unobservableInputs lists the routing inputs that a client cannot observe.
+const unobservableInputs = routing.Prefixes | routing.Probes | routing.Prices | routing.Gauges | routing.Overlap
 
-func newTargets(about []*probe.Capabilities, s routing.Settings, p routing.Placement) *targets {
-	t := &targets{placement: p, mode: s.Mode, loadAlpha: s.LoadAlpha}
+func newTargets(servers []*probe.Capabilities, s routing.Settings, p routing.Placement) *targetPool {
+	t := &targetPool{placement: p, mode: s.Mode, loadAlpha: s.LoadAlpha}
 	t.scheduler, _ = p.(routing.Scheduler)
-	for i, a := range about {
-		t.list = append(t.list, &target{url: a.URL})
+	for i, server := range servers {
+		t.list = append(t.list, &targetState{url: server.URL})
 		t.placement.Topology(routing.Change{State: routing.Ready, Worker: int32(i), Targets: []int32{int32(i)}}, 0, nil)
 	}
 	t.placement.Settled(0, nil)
@@ -55,21 +55,21 @@ func newTargets(about []*probe.Capabilities, s routing.Settings, p routing.Place
 }
 
 // place asks the router about a call. Only a [routing.Scheduler] may hold it.
-func (t *targets) place(f *activeCall, nowMs float64) (c routing.Choice, held bool, err error) {
-	n := f.n
+func (t *targetPool) place(call *activeCall, nowMs float64) (c routing.Choice, held bool, err error) {
+	n := call.node
 	t.prompt, t.keys = tasks.SaltedPrompt(n), nil
 	if t.prompt == nil { // the server gets made-up tokens, which no other prompt has
 		t.prompt = trace.PrivatePrompt(n.ID, int(n.InputTokens))
 	}
-	r := &routing.Request{Row: f.row, ID: n.ID, InputTokens: n.InputTokens, Session: sessionOf(f.Task, n), Prompt: t.prompt, Rank: -1,
-		Priority: n.Priority, Class: n.Class(), Task: f.Task.ID, LastOfTask: f.Last}
+	r := &routing.Request{Row: call.row, ID: n.ID, InputTokens: n.InputTokens, Session: sessionOf(call.Task, n), Prompt: t.prompt, Rank: -1,
+		Priority: n.Priority, Class: n.Class(), Task: call.Task.ID, LastOfTask: call.Last}
 	if n.Details != nil {
 		r.StrictPriority = int32(min(n.Details.StrictPriority, math.MaxInt32))
 	}
-	r.Decision = t.record(r, n.ID, nowMs)
-	f.decision = r.Decision
+	r.Decision = t.newDecision(r, n.ID, nowMs)
+	call.decision = r.Decision
 	c, held, err = t.placement.Place(r, t, nowMs)
-	err = cmp.Or(t.misread, err)
+	err = cmp.Or(t.undeclaredReadErr, err)
 	if err == nil && held && t.scheduler == nil {
 		err = usererr.New("the router keeps call %s, but cannot release it later", n.ID).
 			Remedy("Use a router that places calls at once, or implement routing.Scheduler.")
@@ -78,26 +78,26 @@ func (t *targets) place(f *activeCall, nowMs float64) (c routing.Choice, held bo
 }
 
 // assign adds a call to the load of the chosen target, and logs the decision.
-func (t *targets) assign(f *activeCall, c routing.Choice) error {
-	f.at = c.Target
-	to := t.list[c.Target]
-	to.running++
-	to.unanswered++
-	to.prefill += int(f.n.InputTokens)
-	d := f.decision
+func (t *targetPool) assign(call *activeCall, c routing.Choice) error {
+	call.targetIndex = c.Target
+	target := t.list[c.Target]
+	target.numOpen++
+	target.numInPrefill++
+	target.prefillTokens += int(call.node.InputTokens)
+	d := call.decision
 	if d == nil {
 		return nil
 	}
-	f.decision = nil
+	call.decision = nil
 	d.ChooseInstance(c, 0)
 	d.Regret = nil // the other servers' caches are unknown
-	return t.log(d)
+	return t.logDecision(d)
 }
 
-// record starts the record of a decision, in which all servers form one bucket. It returns nil if
+// newDecision starts the record of a decision, in which all servers form one bucket. It returns nil if
 // logging is off.
-func (t *targets) record(r *routing.Request, id string, nowMs float64) *routing.Decision {
-	if t.log == nil {
+func (t *targetPool) newDecision(r *routing.Request, id string, nowMs float64) *routing.Decision {
+	if t.logDecision == nil {
 		return nil
 	}
 	d := new(routing.Decision)
@@ -107,49 +107,49 @@ func (t *targets) record(r *routing.Request, id string, nowMs float64) *routing.
 	d.SessionID = r.Session
 	d.InputLength = r.InputTokens
 	d.LocalMode = t.mode
-	in := routing.BucketCandidate{Name: bucket, Instances: int32(len(t.list)), Load: math.NaN(), Miss: math.NaN()}
-	for _, one := range t.list {
-		in.Active += int32(one.running)
+	bucket := routing.BucketCandidate{Name: defaultBucket, Instances: int32(len(t.list)), Load: math.NaN(), Miss: math.NaN()}
+	for _, target := range t.list {
+		bucket.Active += int32(target.numOpen)
 	}
-	d.Buckets = append(d.Buckets, in)
+	d.Buckets = append(d.Buckets, bucket)
 	d.ChooseBucket(routing.BucketChoice{}, -1)
 	d.SeeInstances(t, t.loadAlpha)
 	for i := range d.Instances { // a client cannot see queues, so the log shows all open calls as running
-		d.Instances[i].Running = int32(t.list[i].running)
+		d.Instances[i].Running = int32(t.list[i].numOpen)
 	}
 	return d
 }
 
-// answer removes a call from its target's prefill load.
-func (t *targets) answer(f *activeCall) {
-	f.begun = true
-	t.list[f.at].unanswered--
-	t.list[f.at].prefill -= int(f.n.InputTokens)
+// endPrefill removes a call from its target's prefill load.
+func (t *targetPool) endPrefill(call *activeCall) {
+	call.sawFirstToken = true
+	t.list[call.targetIndex].numInPrefill--
+	t.list[call.targetIndex].prefillTokens -= int(call.node.InputTokens)
 }
 
 // firstToken notifies the router of a call's first token. Servers report cached tokens only at the end.
-func (t *targets) firstToken(f *activeCall, nowMs float64) {
-	t.answer(f)
+func (t *targetPool) firstToken(call *activeCall, nowMs float64) {
+	t.endPrefill(call)
 	if t.placement.Needs()&routing.FirstToken != 0 {
-		t.placement.Tell(routing.Notice{Kind: engine.First, Row: f.row, Target: f.at, CachedTokens: -1, OutputTokens: 1}, nowMs, nil)
+		t.placement.Tell(routing.Notice{Kind: engine.First, Row: call.row, Target: call.targetIndex, CachedTokens: -1, OutputTokens: 1}, nowMs, nil)
 	}
 }
 
-// end removes a call from its target's load and notifies the router.
-func (t *targets) end(f *activeCall, a *wire.Answer) {
+// endCall removes a call from its target's load and notifies the router.
+func (t *targetPool) endCall(call *activeCall, answer *wire.Answer) {
 	switch {
-	case f.begun:
-	case a.Tokens() == 0 && t.mode == routing.Program: // a policy program hears of a first token only if one came
-		t.answer(f)
+	case call.sawFirstToken:
+	case answer.Tokens() == 0 && t.mode == routing.Program: // a policy program hears of a first token only if one came
+		t.endPrefill(call)
 	default:
-		t.firstToken(f, a.LastByteMs)
+		t.firstToken(call, answer.LastByteMs)
 	}
-	t.list[f.at].running--
-	n := routing.Notice{Kind: engine.Finished, Row: f.row, Target: f.at, CachedTokens: -1, OutputTokens: a.Tokens()}
-	if cached, known := a.Usage.Cached(); known {
+	t.list[call.targetIndex].numOpen--
+	n := routing.Notice{Kind: engine.Finished, Row: call.row, Target: call.targetIndex, CachedTokens: -1, OutputTokens: answer.Tokens()}
+	if cached, known := answer.Usage.Cached(); known {
 		n.CachedTokens = cached
 	}
-	t.placement.Tell(n, a.LastByteMs, nil)
+	t.placement.Tell(n, answer.LastByteMs, nil)
 }
 
 // sessionOf returns a call's session id, which defaults to its task id.
@@ -161,52 +161,52 @@ func sessionOf(t *trace.Task, n *trace.Node) string {
 }
 
 // Len and the following methods implement [routing.View].
-func (t *targets) Len() int { return len(t.list) }
+func (t *targetPool) Len() int { return len(t.list) }
 
-func (t *targets) Draining(int) bool { return false }
+func (t *targetPool) Draining(int) bool { return false }
 
-func (t *targets) Load(i int) engine.Load {
-	l := engine.Load{Running: t.list[i].running, PrefillTokens: t.list[i].prefill}
+func (t *targetPool) Load(i int) engine.Load {
+	l := engine.Load{Running: t.list[i].numOpen, PrefillTokens: t.list[i].prefillTokens}
 	if t.mode == routing.Program { // calls without a first token are a client's best guess of the queue
-		l.Waiting = t.list[i].unanswered
+		l.Waiting = t.list[i].numInPrefill
 		l.Running -= l.Waiting
 	}
 	return l
 }
 
 // BlockSize returns vLLM's block size on GPUs. It is only used to hash prompts for routing.
-func (t *targets) BlockSize() int { return 16 }
+func (t *targetPool) BlockSize() int { return 16 }
 
-func (t *targets) Keys(most int) []token.Key {
-	if len(t.keys) < most && t.prompt != nil {
-		t.keys = t.prompt.FirstKeys(nil, t.BlockSize(), most)
+func (t *targetPool) Keys(maxKeys int) []token.Key {
+	if len(t.keys) < maxKeys && t.prompt != nil {
+		t.keys = t.prompt.FirstKeys(nil, t.BlockSize(), maxKeys)
 	}
-	return t.keys[:min(most, len(t.keys))]
+	return t.keys[:min(maxKeys, len(t.keys))]
 }
 
 // Overlap implements [routing.Overlapping]. A client cannot see the servers' caches, and a router that declares this
 // need is refused before the replay. So a call here is an undeclared read, which fails the run, unless the router is a
 // [routing.Subscriber].
-func (t *targets) Overlap() []int32 {
+func (t *targetPool) Overlap() []int32 {
 	if _, subscribes := t.placement.(routing.Subscriber); subscribes {
 		return nil
 	}
-	t.misread = usererr.New("the router calls Overlapping.Overlap, which a client cannot observe").
+	t.undeclaredReadErr = usererr.New("the router calls Overlapping.Overlap, which a client cannot observe").
 		Remedy("Use a router that does not need routing.Overlap.")
 	return make([]int32, len(t.list))
 }
 
 // Prefix and the following methods would tell of the servers' state. A router that needs it is refused before the
-// replay; see [unobservable].
-func (t *targets) Prefix() []int32                 { return make([]int32, len(t.list)) }
-func (t *targets) Predicted() int32                { return 0 }
-func (t *targets) Resident(int, *token.Seq) int    { return 0 }
-func (t *targets) PrefillMs(int64) (float64, bool) { return 0, false }
-func (t *targets) Remote() bool                    { return false }
-func (t *targets) RemoteMs(int32) float64          { return 0 }
+// replay; see [unobservableInputs].
+func (t *targetPool) Prefix() []int32                 { return make([]int32, len(t.list)) }
+func (t *targetPool) Predicted() int32                { return 0 }
+func (t *targetPool) Resident(int, *token.Seq) int    { return 0 }
+func (t *targetPool) PrefillMs(int64) (float64, bool) { return 0, false }
+func (t *targetPool) Remote() bool                    { return false }
+func (t *targetPool) RemoteMs(int32) float64          { return 0 }
 
-// header returns the headers sent with every request.
-func header(extra http.Header, key string) http.Header {
+// commonHeader returns the headers sent with every request.
+func commonHeader(extra http.Header, key string) http.Header {
 	h := http.Header{"Accept": {"text/event-stream, application/json"}, "User-Agent": {"reprise"}}
 	if key != "" {
 		h.Set("Authorization", "Bearer "+key)
@@ -215,16 +215,16 @@ func header(extra http.Header, key string) http.Header {
 	return h
 }
 
-// secrets returns the user-supplied header values, any of which may be a credential.
-func secrets(extra http.Header, key string) []string {
-	all := []string{key}
+// secretsOf returns the user-supplied header values, any of which may be a credential.
+func secretsOf(extra http.Header, key string) []string {
+	secrets := []string{key}
 	for _, values := range extra {
 		for _, v := range values {
-			all = append(all, v)
+			secrets = append(secrets, v)
 			if _, token, ok := strings.Cut(v, " "); ok { // strip the auth scheme
-				all = append(all, token)
+				secrets = append(secrets, token)
 			}
 		}
 	}
-	return all
+	return secrets
 }

@@ -151,8 +151,8 @@ func (r *Repetition) describeLag() string {
 
 // problemRows lists the first calls that differed or failed, and says if the results were recovered.
 func (r *Repetition) problemRows() (rows [][2]string) {
-	if slices.Contains(r.Notes, fromJournal) {
-		rows = append(rows, [2]string{"recovered", fromJournal})
+	if slices.Contains(r.Notes, fromJournalNote) {
+		rows = append(rows, [2]string{"recovered", fromJournalNote})
 	}
 
 	for _, call := range r.Fidelity.First {

@@ -8,23 +8,25 @@ import (
 
 // timerQueue is the event loop's heap of timers. The driver keeps its own deadlines.
 type timerQueue struct {
-	items minheap.Of[item]
-	added int64
+	items    minheap.Of[queuedTimer]
+	numAdded int64
 }
 
-// item is a timer: a function that the loop calls once atMs has come.
-type item struct {
+// queuedTimer is a timer: a function that the loop calls once atMs has come.
+type queuedTimer struct {
 	atMs  float64
 	order int64 // breaks ties in insertion order
 	do    func()
 }
 
-func (a item) Before(b item) bool { return a.atMs < b.atMs || a.atMs == b.atMs && a.order < b.order }
+func (t queuedTimer) Before(b queuedTimer) bool {
+	return t.atMs < b.atMs || t.atMs == b.atMs && t.order < b.order
+}
 
 // add schedules do at atMs.
 func (a *timerQueue) add(atMs float64, do func()) {
-	a.added++
-	a.items.Push(item{atMs, a.added, do})
+	a.numAdded++
+	a.items.Push(queuedTimer{atMs, a.numAdded, do})
 }
 
 // nextMs returns the time of the next timer, or +Inf.
@@ -35,8 +37,8 @@ func (a *timerQueue) nextMs() float64 {
 	return a.items[0].atMs
 }
 
-// run fires the timers that are due.
-func (a *timerQueue) run(nowMs float64) {
+// fireDue fires the timers that are due.
+func (a *timerQueue) fireDue(nowMs float64) {
 	for len(a.items) > 0 && a.items[0].atMs <= nowMs {
 		a.items.Pop().do()
 	}

@@ -27,7 +27,7 @@ func TestTimersFireInOrder(t *testing.T) {
 			}
 			now += rapid.Float64Range(0, 5).Draw(t, "later")
 			before := len(did)
-			a.run(now)
+			a.fireDue(now)
 			want := slices.DeleteFunc(slices.Clone(all), func(d done) bool { return d.atMs > now })
 			if len(did) != len(want) || a.nextMs() <= now {
 				t.Fatalf("at %v: %d done, want %d; next at %v", now, len(did), len(want), a.nextMs())
@@ -63,7 +63,7 @@ func TestHistogramsAreWrittenAsCountAndSum(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := []value{{"h_count", `m="a"`, 3}, {"h_sum", `m="a"`, 1.5}}
+	want := []metricValue{{"h_count", `m="a"`, 3}, {"h_sum", `m="a"`, 1.5}}
 	if got := valuesOf(families["h"]); !slices.Equal(got, want) {
 		t.Errorf("%v, want %v", got, want)
 	}

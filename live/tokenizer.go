@@ -22,7 +22,7 @@ import (
 
 // promptSample is a call whose prompt can reveal a tokenizer mismatch.
 type promptSample struct {
-	n     *trace.Node
+	node  *trace.Node
 	texts []string // substrings of the prompt
 }
 
@@ -46,20 +46,20 @@ func promptSampleOf(n *trace.Node) *promptSample {
 
 // textsOf returns the first line of each recorded message or prompt. A chat template may trim or
 // move a message, but leaves its lines unchanged.
-func textsOf(talk gjson.Result) (texts []string) {
+func textsOf(recorded gjson.Result) (texts []string) {
 	add := func(text string) {
 		line, _, _ := strings.Cut(strings.TrimSpace(text), "\n")
-		const least = 8 // bytes; shorter lines match by chance
+		const minLineBytes = 8 // bytes; shorter lines match by chance
 		line = strings.TrimSpace(line)
-		if len(line) >= least {
+		if len(line) >= minLineBytes {
 			texts = append(texts, line)
 		}
 	}
-	add(talk.Get("prompt").Str)
-	if !talk.IsArray() {
-		talk = talk.Get("messages")
+	add(recorded.Get("prompt").Str)
+	if !recorded.IsArray() {
+		recorded = recorded.Get("messages")
 	}
-	for _, m := range talk.Array() {
+	for _, m := range recorded.Array() {
 		add(m.Str)
 		for _, part := range m.Get("content").Array() {
 			add(cmp.Or(part.Str, part.Get("text").Str))
@@ -72,55 +72,55 @@ func textsOf(talk gjson.Result) (texts []string) {
 // exact, and otherwise gives a note and is reported by [Replay.TokenizerMismatch]. If the model name differs and no
 // check is possible, the results carry a finding.
 func (r *Replay) checkTokenizer(ctx context.Context) error {
-	if r.asText() {
+	if r.sendsText() {
 		return nil
 	}
 	for i, c := range r.servers {
-		for _, w := range r.found.samples {
-			recorded := cmp.Or(w.n.Details.Model, r.source.Header().Model)
-			fits, checked := w.fits(ctx, r.prober(r.settings.Targets[i]), c, recorded != c.Model)
-			if !checked && recorded != "" && recorded != c.Model && !r.settings.lengthsOnly() {
-				r.find(tokenizerUnchecked, "The tokenizer was not checked: the trace is from %s, and %s does not show how %s reads its ids; --tokens length works on any model.", recorded, c.URL, c.Model)
+		for _, sample := range r.scan.samples {
+			recordedModel := cmp.Or(sample.node.Details.Model, r.source.Header().Model)
+			matches, checked := sample.matchesTokenizer(ctx, r.newProber(r.settings.Targets[i]), c, recordedModel != c.Model)
+			if !checked && recordedModel != "" && recordedModel != c.Model && !r.settings.lengthsOnly() {
+				r.addFinding(tokenizerUnchecked, "The tokenizer was not checked: the trace is from %s, and %s does not show how %s reads its ids; --tokens length works on any model.", recordedModel, c.URL, c.Model)
 			}
-			if fits {
+			if matches {
 				continue
 			}
 
 			recordedWith := "the trace was recorded with another tokenizer" + digestOf(r.source.Header())
-			evidence := fmt.Sprintf("the prompt ids of invocation %s (line %d) decode to different text on %s", w.n.ID, w.n.Line, c.URL)
+			evidence := fmt.Sprintf("the prompt ids of invocation %s (line %d) decode to different text on %s", sample.node.ID, sample.node.Line, c.URL)
 			mismatch := tokenizerError(recordedWith, evidence)
 			if r.settings.Tokens == TokensExact {
 				return invalid.Setting("tokens", TokensExact, mismatch)
 			}
 			r.addNotes(recordedWith + ": " + evidence)
-			r.found.mismatch = mismatch
+			r.scan.tokenizerErr = mismatch
 			break
 		}
 	}
 	return nil
 }
 
-// fits reports whether the server's tokenizer could have produced the prompt's ids. The ids, as the server decodes
+// matchesTokenizer reports whether the server's tokenizer could have produced the prompt's ids. The ids, as the server decodes
 // them, must contain one of the recorded lines. If the server's model has another name than the recorded one (renamed),
 // encoding the decoded text again must also give nearly the same ids. That second test needs no recorded text, so it
 // works for redacted recordings. checked is false if no test was possible.
-func (w *promptSample) fits(ctx context.Context, p *probe.Prober, c *probe.Capabilities, renamed bool) (fits, checked bool) {
+func (w *promptSample) matchesTokenizer(ctx context.Context, p *probe.Prober, c *probe.Capabilities, renamed bool) (matches, checked bool) {
 	if len(w.texts) == 0 && !renamed {
 		return true, false
 	}
-	ids := force.IDs(w.n.Input)
+	ids := force.IDs(w.node.Input)
 	switch text, decoded := p.Text(ctx, c, ids); {
 	case !decoded && len(w.texts) == 0:
 		return true, false
 	case !decoded: // encode the recorded lines instead; at least half of their ids must be in the prompt
-		again := p.IDs(ctx, c, strings.Join(w.texts, "\n"))
-		return mostlyIn(again, ids, 0.5), len(again) > 0
+		reencoded := p.IDs(ctx, c, strings.Join(w.texts, "\n"))
+		return mostlyIn(reencoded, ids, 0.5), len(reencoded) > 0
 	case len(w.texts) > 0 && !slices.ContainsFunc(w.texts, func(part string) bool { return strings.Contains(text, part) }):
 		return false, true
 	case renamed:
-		if again := p.IDs(ctx, c, text); len(again) > 0 {
-			const added = 3 // tokens that Text and IDs may add
-			return mostlyIn(again, ids, 0.8-added/float64(len(again))) && mostlyIn(ids, again, 0.8), true
+		if reencoded := p.IDs(ctx, c, text); len(reencoded) > 0 {
+			const extraTokens = 3 // tokens that Text and IDs may add
+			return mostlyIn(reencoded, ids, 0.8-extraTokens/float64(len(reencoded))) && mostlyIn(ids, reencoded, 0.8), true
 		}
 	}
 	return true, len(w.texts) > 0
@@ -128,15 +128,15 @@ func (w *promptSample) fits(ctx context.Context, p *probe.Prober, c *probe.Capab
 
 // mostlyIn reports whether at least the given share of ids occur in others. Tokens next to special
 // tokens can differ even with the same tokenizer.
-func mostlyIn(ids, others []uint32, share float64) bool {
+func mostlyIn(ids, others []uint32, fraction float64) bool {
 	others = slices.Sorted(slices.Values(others))
-	found := 0
+	numFound := 0
 	for _, id := range ids {
 		if _, ok := slices.BinarySearch(others, id); ok {
-			found++
+			numFound++
 		}
 	}
-	return float64(found) >= share*float64(len(ids))
+	return float64(numFound) >= fraction*float64(len(ids))
 }
 
 // lengthsOnly reports whether the settings ask for less than exact tokens.
@@ -152,7 +152,7 @@ func (r *Replay) TokenizerMismatch() error {
 	if r.settings.lengthsOnly() {
 		return nil
 	}
-	return r.found.mismatch
+	return r.scan.tokenizerErr
 }
 
 // tokenizerError puts the evidence and the remedies below the statement of a tokenizer mismatch.

@@ -3,16 +3,16 @@ package live
 import "github.com/reprise-sim/reprise/rundir"
 
 // tokensOf returns a finished call's line of tokens.jsonl.
-func tokensOf(e *outcome, stream bool) rundir.CallTokens {
-	a := &e.Line
-	t := rundir.CallTokens{Request: a.Request, Received: a.IDs, Forced: e.Forced}
+func tokensOf(outcome *callOutcome, stream bool) rundir.CallTokens {
+	line := &outcome.Line
+	t := rundir.CallTokens{Request: line.Request, Received: line.IDs, Forced: outcome.Forced}
 	if !stream {
 		return t
 	}
-	t.AtMs = make([]float64, 0, len(a.IDs))
-	for _, piece := range a.Chunks {
-		for range piece.N {
-			t.AtMs = append(t.AtMs, piece.AtMs)
+	t.AtMs = make([]float64, 0, len(line.IDs))
+	for _, chunk := range line.Chunks {
+		for range chunk.N {
+			t.AtMs = append(t.AtMs, chunk.AtMs)
 		}
 	}
 	return t

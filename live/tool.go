@@ -40,8 +40,8 @@ const notExited = -1
 // anyTool is the key of the default tool command.
 const anyTool = "*"
 
-// command returns a tool's command, or "" if the replay waits for its recorded duration instead.
-func (s *Settings) command(n *trace.Node) string {
+// toolCommand returns a tool's command, or "" if the replay waits for its recorded duration instead.
+func (s *Settings) toolCommand(n *trace.Node) string {
 	if s.Tools.Kind != PaceExecute || n.Kind != trace.Tool {
 		return ""
 	}
@@ -51,18 +51,18 @@ func (s *Settings) command(n *trace.Node) string {
 	return s.ToolCommands[anyTool]
 }
 
-// runs reports whether n is a tool that the replay executes.
-func (s *Settings) runs(n *trace.Node) bool { return s.command(n) != "" }
+// executesTool reports whether n is a tool that the replay executes.
+func (s *Settings) executesTool(n *trace.Node) bool { return s.toolCommand(n) != "" }
 
 // checkTools rejects commands for tools that are not in the trace, and lists the tools without a
 // command. has holds the trace's tool names.
-func (s *Settings) checkTools(has map[string]bool) (idle []string, err error) {
+func (s *Settings) checkTools(inTrace map[string]bool) (withoutCommand []string, err error) {
 	if s.Tools.Kind != PaceExecute {
 		return nil, nil
 	}
-	names := slices.Sorted(maps.Keys(has))
+	names := slices.Sorted(maps.Keys(inTrace))
 	for _, name := range slices.Sorted(maps.Keys(s.ToolCommands)) {
-		if name != anyTool && !has[name] {
+		if name != anyTool && !inTrace[name] {
 			unknown := usererr.Unknown(usererr.This, "tool", name, names)
 			if len(names) == 0 {
 				unknown = usererr.New("%s names the tool %q, but the replayed part of the trace has no tools", usererr.This, name).
@@ -71,7 +71,7 @@ func (s *Settings) checkTools(has map[string]bool) (idle []string, err error) {
 			return nil, invalid.Setting("tool-command", name, unknown)
 		}
 	}
-	return slices.DeleteFunc(names, func(name string) bool { return s.runs(&trace.Node{Kind: trace.Tool, Name: name}) }), nil
+	return slices.DeleteFunc(names, func(name string) bool { return s.executesTool(&trace.Node{Kind: trace.Tool, Name: name}) }), nil
 }
 
 // ToolRuns counts the tools that were run.
@@ -94,9 +94,9 @@ func (r *ToolRuns) add(line *toolLine, stopped bool) {
 		return
 	}
 	r.Failed++
-	how := fmt.Sprintf("%s: %s", line.Node, cmp.Or(line.Error, fmt.Sprint("exit ", line.Exit)))
-	if r.Such == "" || how < r.Such { // keep the smallest, so that the example does not depend on timing
-		r.Such = how
+	example := fmt.Sprintf("%s: %s", line.Node, cmp.Or(line.Error, fmt.Sprint("exit ", line.Exit)))
+	if r.Such == "" || example < r.Such { // keep the smallest, so that the example does not depend on timing
+		r.Such = example
 	}
 }
 
@@ -120,18 +120,18 @@ const killAfter = 2 * time.Second
 // runTool runs a tool's command in a shell, with the recorded arguments on stdin. Its output is
 // discarded, since prompts come from the recording. A failed tool counts as completed, because
 // agents continue after tool errors.
-func (l *loop) runTool(c workload.Call, n *trace.Node) {
+func (l *eventLoop) runTool(c workload.Call, n *trace.Node) {
 	line := toolLine{Node: n.ID, Task: c.Task.ID, Name: n.Name, DueMs: number(c.ReadyMs), RecordedMs: number(n.DurationMs), Exit: notExited}
-	cmd := shell.Command(l.sending, l.command(n))
+	cmd := shell.Command(l.sendCtx, l.toolCommand(n))
 	cmd.WaitDelay = killAfter
 	if n.Details != nil {
 		cmd.Stdin = bytes.NewReader(n.Details.Args)
 	}
 	cmd.Env = append(os.Environ(), "REPRISE_TOOL="+n.Name, "REPRISE_NODE="+n.ID, "REPRISE_TASK="+c.Task.ID)
 	go func() {
-		line.StartMs = number(l.clock.now())
+		line.StartMs = number(l.clock.nowMs())
 		err := shell.Run(cmd)
-		line.EndMs = number(l.clock.now())
+		line.EndMs = number(l.clock.nowMs())
 		var exit *exec.ExitError
 		switch {
 		case err == nil:
@@ -145,17 +145,17 @@ func (l *loop) runTool(c workload.Call, n *trace.Node) {
 	}()
 }
 
-func (l *loop) toolEnded(c workload.Call, line toolLine) {
-	l.open--
+func (l *eventLoop) toolEnded(c workload.Call, line toolLine) {
+	l.numOpen--
 	status := metrics.Completed
-	if l.ended != "" {
+	if l.stopReason != "" {
 		status = metrics.Unfinished
 	}
-	stopped := l.ended != "" && line.Exit == notExited
+	stopped := l.stopReason != "" && line.Exit == notExited
 	if stopped {
-		line.Error = string(l.ended)
+		line.Error = string(l.stopReason)
 	}
-	l.collector.tool(c.Task, line, stopped)
+	l.collector.addTool(c.Task, line, stopped)
 	l.driver.Done(c.Row, workload.Outcome{Status: status}, float64(line.EndMs))
 }
 

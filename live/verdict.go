@@ -76,26 +76,26 @@ const imagesDiffer = "images"
 // maxListed limits how many calls of each kind are listed individually.
 const maxListed = 20
 
-// count adds a completed call.
-func (v *Fidelity) count(e *outcome) {
-	v.ForcedTokens += int64(min(len(e.Line.IDs), len(e.Forced))) // surplus tokens were not forced
-	v.VerifiedTokens += e.VerifiedTokens
-	v.ForcedExperts += e.ForcedExperts
-	v.VerifiedExperts += e.VerifiedExperts
-	if e.AsText {
+// addCall adds a completed call.
+func (v *Fidelity) addCall(outcome *callOutcome) {
+	v.ForcedTokens += int64(min(len(outcome.Line.IDs), len(outcome.Forced))) // surplus tokens were not forced
+	v.VerifiedTokens += outcome.VerifiedTokens
+	v.ForcedExperts += outcome.ForcedExperts
+	v.VerifiedExperts += outcome.VerifiedExperts
+	if outcome.AsText {
 		v.Text = cmp.Or(v.Text, &TextPrompts{})
-		v.Text.add(e.Release.Input, e.Line.Usage)
+		v.Text.add(outcome.Release.Input, outcome.Line.Usage)
 	}
-	switch e.Verdict {
+	switch outcome.Verdict {
 	case rundir.Faithful:
 		v.Faithful++
 	case rundir.Unfaithful:
 		v.Unfaithful++
 	}
-	if d := e.Line.Differences; len(d) == 1 && d[0].What == imagesDiffer { // one finding covers them all
+	if d := outcome.Line.Differences; len(d) == 1 && d[0].What == imagesDiffer { // one finding covers them all
 		v.WithImages++
 	} else if len(d) > 0 && len(v.First) < maxListed {
-		v.First = append(v.First, Unfaithful{e.Release.Request, e.Release.Line, d})
+		v.First = append(v.First, Unfaithful{outcome.Release.Request, outcome.Release.Line, d})
 	}
 }
 
@@ -118,15 +118,15 @@ type Failure struct {
 	Detail  string         `json:"detail"`
 }
 
-// count adds a failed call.
-func (v *Failures) count(e *outcome) {
+// addCall adds a failed call.
+func (v *Failures) addCall(outcome *callOutcome) {
 	v.Calls++
 	if v.Kinds == nil {
 		v.Kinds = map[metrics.Reason]int{}
 	}
-	v.Kinds[e.Line.Reason]++
+	v.Kinds[outcome.Line.Reason]++
 	if len(v.First) < maxListed {
-		v.First = append(v.First, Failure{e.Release.Request, e.Release.Line, e.Line.Reason, e.HTTP, e.Line.Detail})
+		v.First = append(v.First, Failure{outcome.Release.Request, outcome.Release.Line, outcome.Line.Reason, outcome.HTTP, outcome.Line.Detail})
 	}
 }
 
@@ -161,15 +161,15 @@ func lagOf(lags, stalls []float64, limitMs float64) Lag {
 	if n == 0 {
 		return Lag{}
 	}
-	at := func(percent float64) number { return number(lags[column.Rank(n, percent)]) }
-	l := Lag{N: n, P50: at(50), P90: at(90), P99: at(99), Max: number(lags[n-1])}
+	percentile := func(percent float64) number { return number(lags[column.Rank(n, percent)]) }
+	l := Lag{N: n, P50: percentile(50), P90: percentile(90), P99: percentile(99), Max: number(lags[n-1])}
 	l.LimitMs = limitMs
 	if limitMs > 0 {
 		l.Late = len(lags) - sort.Search(len(lags), func(i int) bool { return lags[i] > limitMs })
 	}
 	for _, ms := range stalls {
 		l.StallMs = max(l.StallMs, ms)
-		if ms > cmp.Or(limitMs, stalledMs) {
+		if ms > cmp.Or(limitMs, minHarmfulStallMs) {
 			l.Stalled++
 		}
 	}

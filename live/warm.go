@@ -18,8 +18,8 @@ type WarmCache struct {
 	Tokens int64 `json:"tokens_at_least"`
 }
 
-// prefix is the hash of a call's first tokens.
-type prefix struct {
+// prefixHash is the hash of a call's first tokens.
+type prefixHash struct {
 	tokens int32
 	hash   uint64
 }
@@ -29,7 +29,7 @@ const prefixStep = 8
 
 // prefixesOf hashes prefixes of the prompt followed by the recorded output. Beyond the first few, their lengths grow by
 // about a quarter each, so that even a long call costs only some dozen entries.
-func prefixesOf(c *force.Call) (all []prefix) {
+func prefixesOf(c *force.Call) (prefixes []prefixHash) {
 	hash := token.Identity(c.Salt)
 	n := int32(0)
 	next := int32(prefixStep)
@@ -38,14 +38,14 @@ func prefixesOf(c *force.Call) (all []prefix) {
 			hash = (hash ^ uint64(id)) * 0x100000001b3 // FNV-1a
 			n++
 			if n < prefixStep || n == next {
-				all = append(all, prefix{n, hash})
+				prefixes = append(prefixes, prefixHash{n, hash})
 			}
 			if n == next {
 				next += max(prefixStep, n/4/prefixStep*prefixStep)
 			}
 		}
 	}
-	return all
+	return prefixes
 }
 
 // sentPrefixes tracks which prefixes were sent more than once. It is safe for concurrent use.
@@ -62,7 +62,7 @@ type sentPrefix struct {
 	longerHashes []uint64 // the further prefixes of the only call that has sent this one
 }
 
-func (s *sentPrefixes) add(prefixes []prefix) {
+func (s *sentPrefixes) add(prefixes []prefixHash) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.byHash == nil {
@@ -83,7 +83,7 @@ func (s *sentPrefixes) add(prefixes []prefix) {
 	}
 }
 
-func hashesOf(prefixes []prefix) []uint64 {
+func hashesOf(prefixes []prefixHash) []uint64 {
 	hashes := make([]uint64, len(prefixes))
 	for i, p := range prefixes {
 		hashes[i] = p.hash
@@ -91,14 +91,14 @@ func hashesOf(prefixes []prefix) []uint64 {
 	return hashes
 }
 
-// unexplained returns a lower bound on a call's cached tokens that no other call has sent. Unrelated prompts may begin
+// unexplainedTokens returns a lower bound on a call's cached tokens that no other call has sent. Unrelated prompts may begin
 // alike, so a prefix shorter than prefixStep counts only if it is over half of the prompt.
-func (s *sentPrefixes) unexplained(prefixes []prefix, promptTokens int, cached int32) int32 {
-	least := int32(min(prefixStep, promptTokens/2+1))
+func (s *sentPrefixes) unexplainedTokens(prefixes []prefixHash, promptTokens int, cached int32) int32 {
+	minTokens := int32(min(prefixStep, promptTokens/2+1))
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, p := range prefixes {
-		if p.tokens >= least && !s.byHash[p.hash].isRepeated {
+		if p.tokens >= minTokens && !s.byHash[p.hash].isRepeated {
 			// No other call had this prefix, so this run explains a hit of at most p.tokens − 1.
 			return max(0, cached-p.tokens+1)
 		}

@@ -38,6 +38,6 @@ func BenchmarkFold(b *testing.B) {
 	var g Gaps
 	for b.Loop() {
 		g.addPasses(0, ends, continued)
-		g.values, g.runs = g.values[:0], g.runs[:0]
+		g.gapsMs, g.weightRuns = g.gapsMs[:0], g.weightRuns[:0]
 	}
 }

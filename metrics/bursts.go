@@ -10,16 +10,16 @@ type Bursts struct {
 	// keeps tokens.
 	Sizes []int32
 
-	extra  int32 // tokens after the first of each burst
-	opens  bool  // the request's second token is an extra one
-	passes []int // the pass of each extra token, if the ledger keeps tokens
+	extraTokens        int32 // tokens after the first of each burst
+	secondTokenIsExtra bool  // the request's second token is an extra one
+	extraPasses        []int // the pass of each extra token, if the ledger keeps tokens
 }
 
 // Burst records the n output tokens of a completed pass, and how many draft tokens it verified and
 // accepted.
 func (r *Row) Burst(pass int, n, drafted, accepted int32, log *PassLog, keepTokens bool) {
 	if r.Bursts == nil {
-		r.Bursts = &Bursts{opens: n > 1 && r.run.n == 0 && r.OutputTokens == 0}
+		r.Bursts = &Bursts{secondTokenIsExtra: n > 1 && r.lastRun.numTokens == 0 && r.OutputTokens == 0}
 	}
 	b := r.Bursts
 	if drafted > 0 {
@@ -27,10 +27,10 @@ func (r *Row) Burst(pass int, n, drafted, accepted int32, log *PassLog, keepToke
 		b.Drafted += drafted
 		b.Accepted += accepted
 	}
-	r.burstBegins(pass, log)
-	b.extra += n - 1
+	r.beginBurst(pass, log)
+	b.extraTokens += n - 1
 	for ; keepTokens && n > 1; n-- {
-		b.passes = append(b.passes, pass)
+		b.extraPasses = append(b.extraPasses, pass)
 	}
 }
 
@@ -41,28 +41,28 @@ func (r *Row) BurstsEvery(first int, stride, passes, tokens, drafts int32, log *
 		b.Verifications += passes
 		b.Drafted += passes * drafts
 		b.Accepted += tokens - passes
-		b.extra += tokens - passes
+		b.extraTokens += tokens - passes
 	}
-	r.burstBegins(first, log)
+	r.beginBurst(first, log)
 	switch {
 	case stride == 1:
-		r.run.n += passes - 1
+		r.lastRun.numTokens += passes - 1
 		for pass := first + 1; pass < first+int(passes); pass++ {
-			log.count(pass)
+			log.addContinued(pass)
 		}
 	case passes > 1:
 		r.Tokens(first+int(passes-1)*int(stride), 1)
 		if passes > 2 {
-			r.addRun(tokenRun{from: first + int(stride), n: passes - 2, stride: stride})
+			r.addRun(tokenRun{firstPass: first + int(stride), numTokens: passes - 2, stride: stride})
 		}
 	}
 }
 
-// burstBegins records the first token of a burst.
-func (r *Row) burstBegins(pass int, log *PassLog) {
-	if r.run.n > 0 && r.run.from+int(r.run.n) == pass {
-		r.run.n++
-		log.count(pass)
+// beginBurst records the first token of a burst.
+func (r *Row) beginBurst(pass int, log *PassLog) {
+	if r.lastRun.numTokens > 0 && r.lastRun.firstPass+int(r.lastRun.numTokens) == pass {
+		r.lastRun.numTokens++
+		log.addContinued(pass)
 	} else {
 		r.Tokens(pass, 1)
 	}
@@ -71,7 +71,7 @@ func (r *Row) burstBegins(pass int, log *PassLog) {
 // interleave wraps a visitor of runs so that it also gets each extra token, as a run of
 // one.
 func (b *Bursts) interleave(visit func(from int, n int32)) func(int, int32) {
-	passes := b.passes
+	passes := b.extraPasses
 	return func(from int, n int32) {
 		end := from + int(n)
 		for ; len(passes) > 0 && passes[0] < end; passes = passes[1:] {
@@ -87,48 +87,48 @@ func (b *Bursts) interleave(visit func(from int, n int32)) func(int, int32) {
 	}
 }
 
-// settleBursts adds the extra tokens to a row whose runs have been resolved.
-func (r *Row) settleBursts(s Status, log *PassLog, gaps *Gaps, keepTokens bool) {
+// resolveBursts adds the extra tokens to a row whose runs have been resolved.
+func (r *Row) resolveBursts(status Status, log *PassLog, gaps *Gaps, keepTokens bool) {
 	b := r.Bursts
-	if b.opens {
+	if b.secondTokenIsExtra {
 		r.SecondMs = r.FirstMs
 	}
-	r.OutputTokens += b.extra
-	if s == Completed && b.extra > 0 && gaps != nil {
-		gaps.addZeros(b.extra, r.LastMs)
+	r.OutputTokens += b.extraTokens
+	if status == Completed && b.extraTokens > 0 && gaps != nil {
+		gaps.addZeros(b.extraTokens, r.LastMs)
 	}
 	if keepTokens {
-		r.countBursts()
-		for _, pass := range b.passes {
+		r.fillBurstSizes()
+		for _, pass := range b.extraPasses {
 			r.TokenMs = append(r.TokenMs, log.End(pass))
 		}
 		slices.Sort(r.TokenMs)
 	}
-	b.extra, b.passes = 0, nil
+	b.extraTokens, b.extraPasses = 0, nil
 }
 
-// countBursts fills in the sizes.
-func (r *Row) countBursts() {
-	b, last := r.Bursts, -1
+// fillBurstSizes fills in the sizes.
+func (r *Row) fillBurstSizes() {
+	b, lastPass := r.Bursts, -1
 	r.Runs(func(from int, n int32) {
 		for pass := from; pass < from+int(n); pass++ {
-			if pass != last {
-				b.Sizes, last = append(b.Sizes, 0), pass
+			if pass != lastPass {
+				b.Sizes, lastPass = append(b.Sizes, 0), pass
 			}
 			b.Sizes[len(b.Sizes)-1]++
 		}
 	})
 }
 
-// count adds one continued token to a pass.
-func (l *PassLog) count(pass int) {
-	i := uint(pass - l.base)
-	l.chunks[i/logChunkLen].continued[i%logChunkLen]++
+// addContinued adds one continued token to a pass.
+func (l *PassLog) addContinued(pass int) {
+	i := uint(pass - l.basePass)
+	l.chunks[i/logChunkLen].numContinued[i%logChunkLen]++
 }
 
 // addZeros adds n gaps between tokens of one pass. A window counts them all at atMs.
 func (g *Gaps) addZeros(n int32, atMs float64) {
-	g.breaks.gap.Merge(Moments{N: int64(n)})
-	g.values, g.endsMs = append(g.values, 0), append(g.endsMs, atMs)
-	g.weigh(1, n)
+	g.nonAdjacent.gap.Merge(Moments{N: int64(n)})
+	g.gapsMs, g.endsMs = append(g.gapsMs, 0), append(g.endsMs, atMs)
+	g.recordWeight(1, n)
 }

@@ -25,82 +25,82 @@ type ClassSummary struct {
 func ClassName(name string) string { return cmp.Or(human.Printable(name), "(no class)") }
 
 // MarshalJSON implements [json.Marshaler].
-func (c *ClassSummary) MarshalJSON() ([]byte, error) { return writeFields(c.fields()) }
+func (c *ClassSummary) MarshalJSON() ([]byte, error) { return marshalFields(c.fields()) }
 
 // UnmarshalJSON implements [json.Unmarshaler].
-func (c *ClassSummary) UnmarshalJSON(b []byte) error { return readFields(b, c.fields()) }
+func (c *ClassSummary) UnmarshalJSON(b []byte) error { return unmarshalFields(b, c.fields()) }
 
-func (c *ClassSummary) fields() []field {
-	return slices.Concat([]field{
+func (c *ClassSummary) fields() []jsonField {
+	return slices.Concat([]jsonField{
 		{"name", &c.Name}, {"requests", &c.Requests}, {"completed", &c.Completed}, {"measured", &c.Measured},
-		{"sla", ifSet{&c.SLA}}, {"attainment", new(c.Measured.Attainment())}, {"goodput_request_throughput_rps", &c.GoodRate},
+		{"sla", omitIfZero{&c.SLA}}, {"attainment", new(c.Measured.Attainment())}, {"goodput_request_throughput_rps", &c.GoodRate},
 	}, c.TTFT.fields("ttft", "_ms"), c.TPOT.fields("tpot", "_ms"), c.E2E.fields("e2e_latency", "_ms"))
 }
 
-// class accumulates the requests of one class.
-type class struct {
-	measuring
-	samples            *group
-	offered, completed int64
+// classTally accumulates the requests of one class.
+type classTally struct {
+	windowTally
+	samples                  *groupTally
+	numOffered, numCompleted int64
 }
 
-func (t *Tally) startClasses() {
+func (t *Tally) initClasses() {
 	if t.setup.Classes == nil {
 		return
 	}
-	t.classes = map[string]*class{}
+	t.classes = map[string]*classTally{}
 	for _, name := range append(slices.Collect(maps.Keys(t.setup.Classes)), "") {
-		t.classes[name] = &class{measuring: measuring{window: t.measured.window}, samples: newGroup(t.spill)}
+		t.classes[name] = &classTally{windowTally: windowTally{window: t.inWindow.window}, samples: newGroupTally(t.spill)}
 	}
 }
 
 // classOf returns the class of a row, or nil in a run without classes.
-func (t *Tally) classOf(r *Row) *class {
+func (t *Tally) classOf(r *Row) *classTally {
 	if t.classes == nil {
 		return nil
 	}
 	return cmp.Or(t.classes[r.Class], t.classes[""])
 }
 
-func (c *class) count(r *Row) {
-	c.offered++
+func (c *classTally) countRow(r *Row) {
+	c.numOffered++
 	if r.Status == Completed {
-		c.completed++
+		c.numCompleted++
 	}
 }
 
-// perClass describes the classes of a summary that has its measurement.
+// fillClasses describes the classes of a summary that has its measurement.
 //
 // A call that was never released has no row, so a class is charged with as many of them as it can
 // have had. That is exact unless the run also leaves calls out on purpose or repeats the trace.
-func (t *Tally) perClass(s *Summary) error {
+func (t *Tally) fillClasses(s *Summary) error {
 	inTrace := int64(0)
 	for _, calls := range t.setup.Classes {
 		inTrace += int64(calls)
 	}
 	for _, name := range slices.Sorted(maps.Keys(t.classes)) {
-		c, calls := t.classes[name], int64(t.setup.Classes[name])
-		if name == "" && calls+c.offered == 0 {
+		class, calls := t.classes[name], int64(t.setup.Classes[name])
+		if name == "" && calls+class.numOffered == 0 {
 			continue
 		}
-		c.unsent = t.measured.unsent
+		class.unsentCalls = t.inWindow.unsentCalls
 		if inTrace == s.Accounting.InTrace {
-			c.unsent = min(c.unsent, max(0, calls-c.offered))
+			class.unsentCalls = min(class.unsentCalls, max(0, calls-class.numOffered))
 		}
-		l, err := t.describe([]*group{c.samples}, c.samples.sums, gapMoments{})
+		latencies, err := t.latenciesOf([]*groupTally{class.samples}, class.samples.sums, gapMoments{})
 		if err != nil {
 			return err
 		}
-		one := ClassSummary{Name: name, Requests: c.offered, Completed: c.completed, Measured: c.settle(&t.measured, t.setup.SLA),
-			GoodRate: math.NaN(), TTFT: l.TTFT, TPOT: l.TPOT, E2E: l.E2E}
+		classSummary := ClassSummary{Name: name, Requests: class.numOffered, Completed: class.numCompleted, Measured: class.finish(&t.inWindow, t.setup.SLA),
+			GoodRate: math.NaN(), TTFT: latencies.TTFT, TPOT: latencies.TPOT, E2E: latencies.E2E}
 		if t.setup.SLA != nil {
-			one.SLA, one.GoodRate = new(t.setup.SLA.For(name)), ratio(float64(c.good), (c.EndMs-c.StartMs)/1000)
+			classSummary.SLA, classSummary.GoodRate = new(t.setup.SLA.For(name)), ratio(float64(class.goodputCalls), (class.EndMs-class.StartMs)/1000)
 		}
-		s.PerClass = append(s.PerClass, one)
+		s.PerClass = append(s.PerClass, classSummary)
 	}
-	for _, own := range t.setup.SLA.OwnTargets() {
-		if c := t.classes[own.Name]; c != nil && c.Calls == 0 {
-			s.Findings.Join(NoEffect(fmt.Sprintf("The SLO of the class %q", own.Name), "no measured request has that class"))
+	for _, classSLO := range t.setup.SLA.OwnTargets() {
+		if c := t.classes[classSLO.Name]; c != nil && c.Calls == 0 {
+			s.Findings.Join(NoEffect(fmt.Sprintf("The SLO of the class %q", classSLO.Name), "no measured request has that class"))
 		}
 	}
 	return nil
@@ -116,8 +116,8 @@ func (s *Summary) lowestClass() *ClassSummary {
 	return new(slices.MinFunc(classes, byAttainment))
 }
 
-// judgesClasses reports whether each class must reach the target by itself.
-func (s *Summary) judgesClasses() bool { return s.Goodput != nil && s.Goodput.SLA.OwnTargets() != nil }
+// hasClassSLOs reports whether each class must reach the target by itself.
+func (s *Summary) hasClassSLOs() bool { return s.Goodput != nil && s.Goodput.SLA.OwnTargets() != nil }
 
 // classTable renders a row for each class.
 func classTable(s *Summary, width int) []string {
@@ -136,7 +136,7 @@ func classTable(s *Summary, width int) []string {
 		}
 		row := []any{
 			ClassName(c.Name), c.Measured.Calls, c.Measured.Lost,
-			figure(c.TTFT.Median), figure(c.TTFT.P99), figure(c.TPOT.P99), figure(c.E2E.P99), met,
+			formatNumber(c.TTFT.Median), formatNumber(c.TTFT.P99), formatNumber(c.TPOT.P99), formatNumber(c.E2E.P99), met,
 		}
 		t.Add(row[:len(header)]...)
 	}

@@ -10,21 +10,21 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/reasontext"
 )
 
-// findings adds the findings that follow from the rows alone, in simulations and on real servers.
-func (t *Tally) findings(s *Summary, uses []Use) {
-	s.Accounting.findings(t.measured.timed != nil, t.setup.SLA != nil, s.LatencyModel == Measured, &s.Findings)
-	t.quarters.describe(s, t.setup.ClosedLoop)
-	for from, to := range poolsOf(uses) {
-		if s.isLopsided(s.PerInstance[from:to], uses[from:to]) {
-			s.PerBucket[uses[from].Bucket].lopsided = true
+// addFindings adds the findings that follow from the rows alone, in simulations and on real servers.
+func (t *Tally) addFindings(s *Summary, uses []Use) {
+	s.Accounting.addFindings(t.inWindow.profile != nil, t.setup.SLA != nil, s.LatencyModel == Measured, &s.Findings)
+	t.quarters.addToSummary(s, t.setup.ClosedLoop)
+	for from, to := range poolRanges(uses) {
+		if s.isImbalanced(s.PerInstance[from:to], uses[from:to]) {
+			s.PerBucket[uses[from].Bucket].isImbalanced = true
 		}
-		s.findIdle(s.PerInstance[from:to], uses[from:to])
+		s.warnOfIdleInstances(s.PerInstance[from:to], uses[from:to])
 	}
-	s.findIdleBuckets()
+	s.warnOfIdleBuckets()
 }
 
-// poolsOf yields where the instances of each pool begin and end.
-func poolsOf(uses []Use) iter.Seq2[int, int] {
+// poolRanges yields where the instances of each pool begin and end.
+func poolRanges(uses []Use) iter.Seq2[int, int] {
 	return func(yield func(from, to int) bool) {
 		for from, to := 0, 1; from < len(uses); to++ {
 			if to == len(uses) || uses[to].Bucket != uses[from].Bucket || uses[to].Pool != uses[from].Pool {
@@ -37,8 +37,8 @@ func poolsOf(uses []Use) iter.Seq2[int, int] {
 	}
 }
 
-// within names a bucket or pool for a sentence, or returns "" if it is the whole fleet.
-func (s *Summary) within(bucket, pool string) (text string) {
+// locationPhrase names a bucket or pool for a sentence, or returns "" if it is the whole fleet.
+func (s *Summary) locationPhrase(bucket, pool string) (text string) {
 	if pool != "" {
 		text = " in the " + pool + " pool"
 	}
@@ -61,8 +61,8 @@ var remedies = map[Reason]any{
 	TooManyImages: "raise the server's --limit-mm-per-prompt, or under SGLang --limit-mm-data-per-request",
 }
 
-// longerContext says how to raise the context length. No key changes that of a real server.
-func longerContext(isMeasured bool) advice.Advice {
+// longerContextAdvice says how to raise the context length. No key changes that of a real server.
+func longerContextAdvice(isMeasured bool) advice.Advice {
 	const key = "engine.max_model_len"
 	if isMeasured {
 		return advice.On(key, "raise the server's --max-model-len, or under SGLang --context-length")
@@ -70,59 +70,59 @@ func longerContext(isMeasured bool) advice.Advice {
 	return advice.On(key, "raise %s", key)
 }
 
-// findings adds the requests that the latencies leave out or that were cut short. A timed run has
+// addFindings adds the requests that the latencies leave out or that were cut short. A timed run has
 // a [Profile], which ends it on purpose. A run with a target counts lost requests as misses.
-func (a *Accounting) findings(timed, hasTarget, isMeasured bool, found *Findings) {
+func (a *Accounting) addFindings(timed, hasSLO, isMeasured bool, findings *Findings) {
 	weightOfLost := func(lost int64) Weight {
-		if !hasTarget {
+		if !hasSLO {
 			return Caution
 		}
 		return WeightOfShare(lost, a.Offered)
 	}
 	remedy := func(reasons map[Reason]int64) any {
-		commonestReason := byFrequency(reasons)[0]
+		commonestReason := reasonsByFrequency(reasons)[0]
 		if commonestReason == MaxModelLen {
-			return longerContext(isMeasured)
+			return longerContextAdvice(isMeasured)
 		}
 		return cmp.Or[any](remedies[commonestReason], seeReasons)
 	}
 	if reasons := a.Reasons[Rejected.String()]; a.Rejected > 0 && len(reasons) > 0 {
-		found.AddAtMost(weightOfLost(a.Rejected), "rejected", "%d of %s were rejected%s, and the latencies cover only the others: %s.",
-			a.Rejected, human.Plural(a.Offered, "request"), reasonListIn(reasontext.Of, reasons, a.Rejected), remedy(reasons))
+		findings.AddAtMost(weightOfLost(a.Rejected), "rejected", "%d of %s were rejected%s, and the latencies cover only the others: %s.",
+			a.Rejected, human.Plural(a.Offered, "request"), formatReasonsWith(reasontext.Of, reasons, a.Rejected), remedy(reasons))
 	}
 	lost, reasons := int64(0), map[Reason]int64{}
 	for _, outcome := range []string{Failed.String(), Unfinished.String(), notReleased} {
 		for why, n := range a.Reasons[outcome] {
 			if why == Interrupted {
-				found.Join(InterruptedRun)
+				findings.Join(InterruptedRun)
 			} else if why != Limit && why != BeforeSnapshot && !(timed && why == TimeCap) && n > 0 {
 				lost, reasons[why] = lost+n, reasons[why]+n
 			}
 		}
 	}
 	if lost > 0 {
-		found.AddAtMost(weightOfLost(lost), "not_completed", "%d of %s failed or did not finish%s, and the latencies cover only the others: %s.",
-			lost, human.Plural(a.InTrace, "request"), reasonListIn(reasontext.Of, reasons, lost), remedy(reasons))
+		findings.AddAtMost(weightOfLost(lost), "not_completed", "%d of %s failed or did not finish%s, and the latencies cover only the others: %s.",
+			lost, human.Plural(a.InTrace, "request"), formatReasonsWith(reasontext.Of, reasons, lost), remedy(reasons))
 	}
 	if n := a.Reasons[Completed.String()][ContextClipped]; n > 0 {
-		found.AddAtMost(WeightOfShare(n, a.Completed), "clipped", "%d of %s were cut short at the context length, which makes them faster: %s.", n, human.Plural(a.Completed, "output"),
-			longerContext(isMeasured))
+		findings.AddAtMost(WeightOfShare(n, a.Completed), "clipped", "%d of %s were cut short at the context length, which makes them faster: %s.", n, human.Plural(a.Completed, "output"),
+			longerContextAdvice(isMeasured))
 	}
 }
 
-// An instance or bucket is idle beside a busy one if it has less than idleShare of that one's work.
+// An instance or bucket is idle beside a busy one if it has less than idleFraction of that one's work.
 const (
-	busyShare = 0.5 // as a share of a bucket's time
+	busyUtilization = 0.5 // as a share of a bucket's time
 	// busyRequests is the mean number of requests in a busy instance. Below it, routers that follow the
 	// load rightly leave instances unused.
 	busyRequests = 2
-	idleShare    = 0.1
-	// leastEach is the mean number of requests per instance below which chance leaves some without.
-	leastEach = 5
+	idleFraction = 0.1
+	// minRequestsPerInstance is the mean number of requests per instance below which chance leaves some without.
+	minRequestsPerInstance = 5
 )
 
-// longLived returns the instances of a pool that lived for over half the run, and their requests per ms of life.
-func (s *Summary) longLived(pool []InstanceSummary, uses []Use) (instances []*InstanceSummary, rates []float64) {
+// longLivedInstances returns the instances of a pool that lived for over half the run, and their requests per ms of life.
+func (s *Summary) longLivedInstances(pool []InstanceSummary, uses []Use) (instances []*InstanceSummary, rates []float64) {
 	for i := range pool {
 		if lifeMs := s.DurationMs - uses[i].AbsentMs(s.DurationMs); lifeMs > s.DurationMs/2 {
 			instances = append(instances, &pool[i])
@@ -132,17 +132,17 @@ func (s *Summary) longLived(pool []InstanceSummary, uses []Use) (instances []*In
 	return instances, rates
 }
 
-// isLopsided reports whether some long-lived instance of a pool got under half the requests of the busiest, and
-// had under a tenth of its TTFT. It leaves those without requests to findIdle.
-func (s *Summary) isLopsided(pool []InstanceSummary, uses []Use) bool {
-	instances, rates := s.longLived(pool, uses)
+// isImbalanced reports whether some long-lived instance of a pool got under half the requests of the busiest, and
+// had under a tenth of its TTFT. It leaves those without requests to warnOfIdleInstances.
+func (s *Summary) isImbalanced(pool []InstanceSummary, uses []Use) bool {
+	instances, rates := s.longLivedInstances(pool, uses)
 	if len(rates) < 2 {
 		return false
 	}
-	most := slices.Max(rates)
-	busiest := instances[slices.Index(rates, most)]
+	maxRate := slices.Max(rates)
+	busiest := instances[slices.Index(rates, maxRate)]
 	for i, rate := range rates {
-		underused := rate > 0 && rate < most/2
+		underused := rate > 0 && rate < maxRate/2
 		if underused && instances[i].MeanTTFTMs < busiest.MeanTTFTMs/10 {
 			return true
 		}
@@ -150,46 +150,46 @@ func (s *Summary) isLopsided(pool []InstanceSummary, uses []Use) bool {
 	return false
 }
 
-// findIdle finds the idle ones among the long-lived instances of one pool.
-func (s *Summary) findIdle(pool []InstanceSummary, uses []Use) {
-	instances, rates := s.longLived(pool, uses)
+// warnOfIdleInstances finds the idle ones among the long-lived instances of one pool.
+func (s *Summary) warnOfIdleInstances(pool []InstanceSummary, uses []Use) {
+	instances, rates := s.longLivedInstances(pool, uses)
 	var requests int64
-	for _, in := range instances {
-		requests += in.Requests
+	for _, instance := range instances {
+		requests += instance.Requests
 	}
-	if len(rates) < 2 || requests < leastEach*int64(len(rates)) {
+	if len(rates) < 2 || requests < minRequestsPerInstance*int64(len(rates)) {
 		return
 	}
-	l := &s.PerBucket[uses[0].Bucket].Latencies
-	stayMs := l.E2E.Mean
+	latencies := &s.PerBucket[uses[0].Bucket].Latencies
+	stayMs := latencies.E2E.Mean
 	if uses[0].Pool == PrefillPool {
-		stayMs = l.TTFT.Mean
+		stayMs = latencies.TTFT.Mean
 	}
-	idle, most := 0, slices.Max(rates)
+	numIdle, maxRate := 0, slices.Max(rates)
 	for _, rate := range rates {
-		if rate < idleShare*most {
-			idle++
+		if rate < idleFraction*maxRate {
+			numIdle++
 		}
 	}
-	if idle > 0 && most*stayMs >= busyRequests { // Little's law
+	if numIdle > 0 && maxRate*stayMs >= busyRequests { // Little's law
 		s.Findings.Add("idle_instances", "%d of %d instances%s were idle, each with less than a tenth of the busiest one's requests: check the router, or use fewer instances.",
-			idle, len(rates), s.within(pool[0].Bucket, pool[0].Pool))
+			numIdle, len(rates), s.locationPhrase(pool[0].Bucket, pool[0].Pool))
 	}
 }
 
-// findIdleBuckets finds buckets whose instances are idle while those of another are busy.
-func (s *Summary) findIdleBuckets() {
-	busiest := 0.0
+// warnOfIdleBuckets finds buckets whose instances are idle while those of another are busy.
+func (s *Summary) warnOfIdleBuckets() {
+	maxUtilization := 0.0
 	for i := range s.PerBucket {
-		if u := s.PerBucket[i].Utilisation; u > busiest {
-			busiest = u
+		if u := s.PerBucket[i].Utilisation; u > maxUtilization {
+			maxUtilization = u
 		}
 	}
 	for i := range s.PerBucket {
 		b := &s.PerBucket[i]
-		if busiest >= busyShare && b.Utilisation < idleShare*busiest && s.Accounting.Offered >= leastEach*int64(len(s.PerInstance)) {
+		if maxUtilization >= busyUtilization && b.Utilisation < idleFraction*maxUtilization && s.Accounting.Offered >= minRequestsPerInstance*int64(len(s.PerInstance)) {
 			s.Findings.Add("idle_instances", "Bucket %s, with %s, was busy for %s of the time and another for %s: move instances or the border between them.",
-				b.Name, human.Plural(b.Instances, "instance"), human.Percent(b.Utilisation), human.Percent(busiest))
+				b.Name, human.Plural(b.Instances, "instance"), human.Percent(b.Utilisation), human.Percent(maxUtilization))
 		}
 	}
 }

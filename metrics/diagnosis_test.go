@@ -33,7 +33,7 @@ func TestRequestsThatWereNotServedAreNamedWithARemedy(t *testing.T) {
 			a.Rejected = c.n
 		}
 		var found Findings
-		a.findings(c.timed, c.target, false, &found)
+		a.addFindings(c.timed, c.target, false, &found)
 		expect.Says(t, c, told(found), c.want)
 	}
 }
@@ -65,7 +65,7 @@ func TestAnInstanceIsIdleBelowATenthOfABusyOne(t *testing.T) {
 			for _, n := range c.requests {
 				s.PerInstance = append(s.PerInstance, InstanceSummary{Requests: n})
 			}
-			s.findIdle(s.PerInstance, []Use{{Pool: pool}, c.second, {}})
+			s.warnOfIdleInstances(s.PerInstance, []Use{{Pool: pool}, c.second, {}})
 			expect.Says(t, c, told(s.Findings), c.want)
 		}
 	}
@@ -79,9 +79,9 @@ func TestABucketIsIdleBelowATenthOfABusyOne(t *testing.T) {
 	}{{0.5, 0.04, 10, "Bucket b*for 4 % *for 50 %"}, {0.5, 0.05, 10, ""}, {0.49, 0, 10, ""}, {0.5, 0, 9, ""}} {
 		s := &Summary{PerBucket: []BucketSummary{{Name: "a", Utilisation: c.busy}, {Name: "b", Utilisation: c.other}}, PerInstance: make([]InstanceSummary, 2)}
 		s.Accounting.Offered = c.offered
-		s.findIdleBuckets()
+		s.warnOfIdleBuckets()
 		expect.Says(t, c, told(s.Findings), c.want)
-		expect.Same(t, "place", s.within("b", "decode"), " in the decode pool in bucket b")
+		expect.Same(t, "place", s.locationPhrase("b", "decode"), " in the decode pool in bucket b")
 	}
 }
 
@@ -102,9 +102,9 @@ func TestAWaitIsLongAboveTwoSecondsOrTenForAClient(t *testing.T) {
 }
 
 // toldOf returns the findings of a bucket with some periods among so many requests.
-func toldOf(o *overload, requests int64) string {
-	s := &Summary{PerBucket: []BucketSummary{{Requests: requests, WorstPeriod: o.worstAmong(requests)}}}
-	return told(s.describeBuckets())
+func toldOf(o *overloadDetector, requests int64) string {
+	s := &Summary{PerBucket: []BucketSummary{{Requests: requests, WorstPeriod: o.worstPeriod(requests)}}}
+	return told(s.bucketOverloadFindings())
 }
 
 func TestOverloadIsAStretchInWhichMostRequestsOrTokensWaitLong(t *testing.T) {
@@ -129,7 +129,7 @@ func TestOverloadIsAStretchInWhichMostRequestsOrTokensWaitLong(t *testing.T) {
 		{[]stretch{{5000, 20, 0, 10}, {15_000, 0, 99, 10}, {25_000, 30, 0, 10}, {35_000, 0, 1, 10}, {45_000, 30, 0, 10}}, 8000, "at 25 s, the worst of 3 such periods, when 30 "},
 		{[]stretch{{3_600_000, 20, 0, 10}}, 100, "at 1:00"},
 	} {
-		var o overload
+		var o overloadDetector
 		for _, s := range c.stretches {
 			for i := range s.delayed + s.prompt {
 				r := Row{ArrivalMs: s.atMs + float64(i), InputTokens: s.tokensOfTheLater}
@@ -144,7 +144,7 @@ func TestOverloadIsAStretchInWhichMostRequestsOrTokensWaitLong(t *testing.T) {
 		expect.Says(t, c, toldOf(&o, c.requests), c.want)
 	}
 	for requests, want := range map[int64]string{100: "90 requests arrived at once", 101: "exceeded the capacity"} {
-		var o overload
+		var o overloadDetector
 		for range 90 {
 			o.add(&Row{AdmitMs: 3000})
 		}
@@ -160,8 +160,8 @@ func TestTheCommonStartHoldsTheCallsBeforeItsLastFirstToken(t *testing.T) {
 			{ArrivalMs: 106, FirstMs: 900, EndMs: 1000}, {ArrivalMs: 400, FirstMs: 900, EndMs: 9000},
 		}
 		for i := range rows {
-			tally.opening.see(&rows[i])
-			tally.opening.count(&rows[i], i == 0 || goodAtStart)
+			tally.commonStart.observe(&rows[i])
+			tally.commonStart.countCall(&rows[i], i == 0 || goodAtStart)
 		}
 		s := &Summary{Load: &Load{PeakTasks: new(2)}, Measured: Measurement{Calls: calls, Good: good}}
 		tally.DescribeStart(s)
@@ -193,7 +193,7 @@ func TestAPoolIsLopsidedIfAnInstanceIsBothUnderusedAndQuick(t *testing.T) {
 	}{{49, 99, 0, true}, {50, 99, 0, false}, {49, 100, 0, false}, {49, 99, 256, false}, {1, 99, 512, false}, {0, 0, 0, false}} {
 		s := &Summary{DurationMs: 1024}
 		pool := []InstanceSummary{{Requests: c.requests, MeanTTFTMs: c.ttftMs}, {Requests: 100, MeanTTFTMs: 1000}}
-		expect.Same(t, c, s.isLopsided(pool, []Use{{FromMs: c.fromMs}, {}}), c.want)
+		expect.Same(t, c, s.isImbalanced(pool, []Use{{FromMs: c.fromMs}, {}}), c.want)
 	}
 }
 
@@ -203,7 +203,7 @@ func TestFindingsOfARealServer(t *testing.T) {
 		Failed.String():   {ServerRefused: 1, TimedOut: 2},
 	}}
 	var found Findings
-	a.findings(false, false, true, &found)
+	a.addFindings(false, false, true, &found)
 
 	expect.Says(t, "rejected", found[0].Text, "raise the server's --max-model-len")
 	expect.Says(t, "failed", found[1].Text, "(2 for a timeout, 1 for a refusal by the server)")

@@ -26,27 +26,27 @@ type Latencies struct {
 	Rate Distribution // output tokens per second as one user sees them: 1000 / gap for every gap above 0
 }
 
-// percents are the percentiles of a Distribution, in its order.
-var percents = [...]float64{50, 75, 90, 95, 99}
+// percentileLevels are the percentiles of a Distribution, in its order.
+var percentileLevels = [...]float64{50, 75, 90, 95, 99}
 
-// undefined returns the distribution of no samples.
-func undefined() Distribution {
+// emptyDistribution returns the distribution of no samples.
+func emptyDistribution() Distribution {
 	nan := math.NaN()
 	return Distribution{0, nan, nan, nan, nan, nan, nan, nan, nan, nan}
 }
 
-// describe computes the distribution of the columns' samples. sum is their sum in row order.
-func describe(sum float64, columns []*column.Column) (Distribution, error) {
-	n := total(columns)
+// distributionOf computes the distribution of the columns' samples. sum is their sum in row order.
+func distributionOf(sum float64, columns []*column.Column) (Distribution, error) {
+	n := countSamples(columns)
 	if n == 0 {
-		return undefined(), nil
+		return emptyDistribution(), nil
 	}
 	d := Distribution{N: n, Mean: sum / float64(n), Min: math.Inf(1), Max: math.Inf(-1)}
-	squares := 0.0
+	sumSquares := 0.0
 	for _, c := range columns {
 		err := c.Values(func(values []float64, _ int64) {
 			for _, v := range values {
-				squares += float64((v - d.Mean) * (v - d.Mean))
+				sumSquares += float64((v - d.Mean) * (v - d.Mean))
 			}
 		})
 		if err != nil {
@@ -56,62 +56,62 @@ func describe(sum float64, columns []*column.Column) (Distribution, error) {
 			d.Min, d.Max = min(d.Min, c.Min()), max(d.Max, c.Max())
 		}
 	}
-	d.Std = math.Sqrt(squares / float64(n))
+	d.Std = math.Sqrt(sumSquares / float64(n))
 	var ranks []int64
-	for _, p := range percents {
+	for _, p := range percentileLevels {
 		ranks = append(ranks, column.Rank(n, p))
 	}
-	at, err := column.AtRanks(ranks, columns...)
-	d.setPercentiles(at)
+	values, err := column.AtRanks(ranks, columns...)
+	d.setPercentiles(values)
 	return d, err
 }
 
-// describeGaps returns the distributions of gaps and per-user rates. A rate falls as its gap grows,
+// gapDistributions returns the distributions of gaps and per-user rates. A rate falls as its gap grows,
 // so rate percentiles come from the positive gaps in reverse order.
-func describeGaps(m gapMoments, columns []*column.Column) (itl, rate Distribution, err error) {
-	itl, rate = undefined(), undefined()
-	n, positive := m.gap.N, m.rate.N
+func gapDistributions(moments gapMoments, columns []*column.Column) (itl, rate Distribution, err error) {
+	itl, rate = emptyDistribution(), emptyDistribution()
+	n, numPositive := moments.gap.N, moments.rate.N
 	if n == 0 {
 		return itl, rate, nil
 	}
 	ranks := []int64{0, n - 1}
-	for _, p := range percents {
+	for _, p := range percentileLevels {
 		ranks = append(ranks, column.Rank(n, p))
 	}
-	if positive > 0 {
-		ranks = append(ranks, n-positive)
-		for _, p := range percents {
-			ranks = append(ranks, n-1-column.Rank(positive, p))
+	if numPositive > 0 {
+		ranks = append(ranks, n-numPositive)
+		for _, p := range percentileLevels {
+			ranks = append(ranks, n-1-column.Rank(numPositive, p))
 		}
 	}
-	at, err := column.AtRanks(ranks, columns...)
+	values, err := column.AtRanks(ranks, columns...)
 	if err != nil {
 		return itl, rate, err
 	}
-	itl = Distribution{N: n, Mean: m.gap.Mean, Min: at[0], Max: at[1], Std: m.gap.Std()}
-	itl.setPercentiles(at[2:])
-	if positive > 0 {
-		for i := range at {
-			at[i] = 1000 / at[i]
+	itl = Distribution{N: n, Mean: moments.gap.Mean, Min: values[0], Max: values[1], Std: moments.gap.Std()}
+	itl.setPercentiles(values[2:])
+	if numPositive > 0 {
+		for i := range values {
+			values[i] = 1000 / values[i]
 		}
-		rest := at[2+len(percents):]
-		rate = Distribution{N: positive, Mean: m.rate.Mean, Min: at[1], Max: rest[0], Std: m.rate.Std()}
-		rate.setPercentiles(rest[1:])
+		rateValues := values[2+len(percentileLevels):]
+		rate = Distribution{N: numPositive, Mean: moments.rate.Mean, Min: values[1], Max: rateValues[0], Std: moments.rate.Std()}
+		rate.setPercentiles(rateValues[1:])
 	}
 	return itl, rate, nil
 }
 
 // setPercentiles assigns the percentiles in the order of percents.
-func (d *Distribution) setPercentiles(at []float64) {
-	d.Median = at[0]
-	d.P75 = at[1]
-	d.P90 = at[2]
-	d.P95 = at[3]
-	d.P99 = at[4]
+func (d *Distribution) setPercentiles(values []float64) {
+	d.Median = values[0]
+	d.P75 = values[1]
+	d.P90 = values[2]
+	d.P95 = values[3]
+	d.P99 = values[4]
 }
 
-// total returns the number of samples in some columns.
-func total(columns []*column.Column) (n int64) {
+// countSamples returns the number of samples in some columns.
+func countSamples(columns []*column.Column) (n int64) {
 	for _, c := range columns {
 		n += c.Len()
 	}

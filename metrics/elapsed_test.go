@@ -16,7 +16,7 @@ func TestTimeOfHungRequestsCounts(t *testing.T) {
 		t.Errorf("duration %v ms, %+v", s.DurationMs, e)
 	}
 	for _, want := range []string{"1.500 requests/s", "over 2.000 s", "E2E p50 100.0, p90 ∞"} {
-		if got := fmt.Sprint((view{Summary: s}).facts()); !strings.Contains(got, want) {
+		if got := fmt.Sprint((summaryView{Summary: s}).resultRows()); !strings.Contains(got, want) {
 			t.Errorf("want %q in\n%s", want, got)
 		}
 	}

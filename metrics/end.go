@@ -4,8 +4,8 @@ import "slices"
 
 // First records the pass of the first token. It pins that pass and all later ones until the row ends.
 func (r *Row) First(pass int, log *PassLog) {
-	r.first = pass
-	r.pinned = true
+	r.firstPass = pass
+	r.pinsLog = true
 	log.Pin(pass)
 }
 
@@ -14,58 +14,58 @@ func (r *Row) First(pass int, log *PassLog) {
 // delivered. log is nil for a request that reached no instance. Gaps between runs (a token that
 // came after a preemption) go to gaps; the gaps of a row that did not complete are removed from the
 // log. gaps is nil under [Ledger].NoGaps.
-func (r *Row) End(s Status, reason string, atMs float64, log *PassLog, gaps *Gaps, keepTokens bool) {
-	r.Status = s
+func (r *Row) End(status Status, reason string, atMs float64, log *PassLog, gaps *Gaps, keepTokens bool) {
+	r.Status = status
 	r.Reason = reason
 	r.EndMs = atMs
-	r.settleAll(s, atMs, log, gaps, keepTokens)
-	r.Loss.close(atMs)
+	r.resolveAllRuns(status, atMs, log, gaps, keepTokens)
+	r.Loss.endInterval(atMs)
 }
 
-// settleAll resolves all runs and unpins the log.
-func (r *Row) settleAll(s Status, atMs float64, log *PassLog, gaps *Gaps, keepTokens bool) {
-	for _, n := range r.runs {
-		if n.stride > 1 && s == Completed && r.OutputTokens > 1 && !keepTokens {
-			r.resolveStrided(n, log, gaps)
+// resolveAllRuns resolves all runs and unpins the log.
+func (r *Row) resolveAllRuns(status Status, atMs float64, log *PassLog, gaps *Gaps, keepTokens bool) {
+	for _, run := range r.earlierRuns {
+		if run.stride > 1 && status == Completed && r.OutputTokens > 1 && !keepTokens {
+			r.resolveStrided(run, log, gaps)
 		} else {
-			n.each(func(n tokenRun) { r.settle(n, s, atMs, log, gaps, keepTokens) })
+			run.eachPlainRun(func(run tokenRun) { r.resolveDelivered(run, status, atMs, log, gaps, keepTokens) })
 		}
 	}
-	if r.run.n > 0 {
-		r.settle(r.run, s, atMs, log, gaps, keepTokens)
+	if r.lastRun.numTokens > 0 {
+		r.resolveDelivered(r.lastRun, status, atMs, log, gaps, keepTokens)
 	}
 	if r.Bursts != nil {
-		r.settleBursts(s, log, gaps, keepTokens)
+		r.resolveBursts(status, log, gaps, keepTokens)
 	}
-	if r.pinned {
-		log.Unpin(r.first)
-		r.pinned = false
+	if r.pinsLog {
+		log.Unpin(r.firstPass)
+		r.pinsLog = false
 	}
-	r.run, r.runs = tokenRun{}, nil
+	r.lastRun, r.earlierRuns = tokenRun{}, nil
 }
 
 // EndAt closes the row at atMs with explicit token times, for callers without a pass log. The times
 // must ascend; those after atMs are ignored. The caller may reuse tokenMs.
-func (r *Row) EndAt(s Status, reason string, atMs float64, tokenMs []float64, gaps *Gaps, keepTokens bool) {
-	r.Status = s
+func (r *Row) EndAt(status Status, reason string, atMs float64, tokenMs []float64, gaps *Gaps, keepTokens bool) {
+	r.Status = status
 	r.Reason = reason
 	r.EndMs = atMs
-	seen, _ := slices.BinarySearchFunc(tokenMs, atMs, func(t, at float64) int {
+	numDelivered, _ := slices.BinarySearchFunc(tokenMs, atMs, func(t, at float64) int {
 		if t <= at {
 			return -1
 		}
 		return 1
 	})
-	tokenMs = tokenMs[:seen]
-	if seen > 0 {
-		r.FirstMs, r.LastMs = tokenMs[0], tokenMs[seen-1]
+	tokenMs = tokenMs[:numDelivered]
+	if numDelivered > 0 {
+		r.FirstMs, r.LastMs = tokenMs[0], tokenMs[numDelivered-1]
 	}
-	if seen > 1 {
+	if numDelivered > 1 {
 		r.SecondMs = tokenMs[1]
 	}
-	r.OutputTokens = int32(seen)
-	if s == Completed {
-		for i := 1; i < seen; i++ {
+	r.OutputTokens = int32(numDelivered)
+	if status == Completed {
+		for i := 1; i < numDelivered; i++ {
 			gaps.AddAt(tokenMs[i]-tokenMs[i-1], tokenMs[i])
 		}
 	}
@@ -74,50 +74,50 @@ func (r *Row) EndAt(s Status, reason string, atMs float64, tokenMs []float64, ga
 	}
 }
 
-// settle resolves the delivered tokens of a run.
-func (r *Row) settle(n tokenRun, s Status, atMs float64, log *PassLog, gaps *Gaps, keepTokens bool) {
-	if s != Completed {
-		log.uncount(n)
-		for n.n > 0 && log.End(n.from+int(n.n)-1) > atMs {
-			n.n--
+// resolveDelivered resolves the delivered tokens of a run.
+func (r *Row) resolveDelivered(run tokenRun, status Status, atMs float64, log *PassLog, gaps *Gaps, keepTokens bool) {
+	if status != Completed {
+		log.removeContinued(run)
+		for run.numTokens > 0 && log.End(run.firstPass+int(run.numTokens)-1) > atMs {
+			run.numTokens--
 		}
 	}
-	if n.n > 0 {
-		r.resolve(n, s, log, gaps, keepTokens)
+	if run.numTokens > 0 {
+		r.resolveRun(run, status, log, gaps, keepTokens)
 	}
 }
 
-// resolve adds one run of tokens to the row's times.
-func (r *Row) resolve(n tokenRun, s Status, log *PassLog, gaps *Gaps, keepTokens bool) {
-	from := log.End(n.from)
-	r.Loss.close(from)
+// resolveRun adds one run of tokens to the row's times.
+func (r *Row) resolveRun(run tokenRun, status Status, log *PassLog, gaps *Gaps, keepTokens bool) {
+	firstMs := log.End(run.firstPass)
+	r.Loss.endInterval(firstMs)
 	switch {
 	case r.OutputTokens == 0:
-		r.FirstMs = from
-		if n.n > 1 {
-			r.SecondMs = log.End(n.from + 1)
+		r.FirstMs = firstMs
+		if run.numTokens > 1 {
+			r.SecondMs = log.End(run.firstPass + 1)
 		}
 	case r.OutputTokens == 1:
-		r.SecondMs = from
+		r.SecondMs = firstMs
 	}
-	if r.OutputTokens > 0 && s == Completed && gaps != nil {
-		gaps.AddAt(from-r.LastMs, from)
+	if r.OutputTokens > 0 && status == Completed && gaps != nil {
+		gaps.AddAt(firstMs-r.LastMs, firstMs)
 	}
-	r.LastMs = log.End(n.from + int(n.n) - 1)
-	r.OutputTokens += n.n
+	r.LastMs = log.End(run.firstPass + int(run.numTokens) - 1)
+	r.OutputTokens += run.numTokens
 	if keepTokens {
-		for p := n.from; p < n.from+int(n.n); p++ {
+		for p := run.firstPass; p < run.firstPass+int(run.numTokens); p++ {
 			r.TokenMs = append(r.TokenMs, log.End(p))
 		}
 	}
 }
 
-// resolveStrided is [Row.resolve] for the tokens of a strided run, of a completed row that has had two.
-func (r *Row) resolveStrided(n tokenRun, log *PassLog, gaps *Gaps) {
-	r.Loss.close(log.End(n.from))
+// resolveStrided is [Row.resolveRun] for the tokens of a strided run, of a completed row that has had two.
+func (r *Row) resolveStrided(run tokenRun, log *PassLog, gaps *Gaps) {
+	r.Loss.endInterval(log.End(run.firstPass))
 	if gaps != nil {
-		gaps.addStrided(r.LastMs, n, log)
+		gaps.addStrided(r.LastMs, run, log)
 	}
-	r.LastMs = log.End(n.lastPass())
-	r.OutputTokens += n.n
+	r.LastMs = log.End(run.lastPass())
+	r.OutputTokens += run.numTokens
 }

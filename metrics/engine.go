@@ -25,8 +25,8 @@ type RankWait struct {
 	InStepRate float64 `json:"in_step_output_tok_s,omitempty"`
 }
 
-// engines fills in the speculation and rank-wait metrics.
-func (t *Tally) engines(s *Summary, uses []Use) {
+// fillEngineMetrics fills in the speculation and rank-wait metrics.
+func (t *Tally) fillEngineMetrics(s *Summary, uses []Use) {
 	if n := t.speculation.Verifications; n > 0 {
 		s.Speculation = new(t.speculation)
 		s.AcceptanceLength = 1 + float64(t.speculation.Accepted)/float64(n)
@@ -43,10 +43,10 @@ func (t *Tally) engines(s *Summary, uses []Use) {
 	}
 }
 
-// engineFacts returns the report's lines on hand-offs, speculation and ranks.
-func engineFacts(s *Summary) (facts [][2]string) {
+// engineRows returns the report's lines on hand-offs, speculation and ranks.
+func engineRows(s *Summary) (rows [][2]string) {
 	if p := s.MeanTTFTParts; p != nil {
-		facts = append(facts, [2]string{"TTFT mean", fmt.Sprintf("routing and tokenization %.1f, queue %.1f, prefill %.1f, KV reserve %.1f, transfer %.1f, decode queue %.1f, first step %.1f ms",
+		rows = append(rows, [2]string{"TTFT mean", fmt.Sprintf("routing and tokenization %.1f, queue %.1f, prefill %.1f, KV reserve %.1f, transfer %.1f, decode queue %.1f, first step %.1f ms",
 			p.Routing, p.Queue, p.Prefill, p.Reserve, p.Transfer, p.DecodeQueue, p.FirstStep)})
 	}
 	if p := s.Speculation; p != nil {
@@ -56,14 +56,14 @@ func engineFacts(s *Summary) (facts [][2]string) {
 		} else if s.Findings.Has("acceptance_missing") {
 			origin = "the acceptance rate is assumed where none was recorded"
 		}
-		facts = append(facts, [2]string{"speculation", fmt.Sprintf("mean acceptance length %s; %s", figure(s.AcceptanceLength), origin)})
+		rows = append(rows, [2]string{"speculation", fmt.Sprintf("mean acceptance length %s; %s", formatNumber(s.AcceptanceLength), origin)})
 	}
 	if w := s.RankWait; w != nil {
-		line := fmt.Sprintf("waited %s s for the slowest one, %s %% of their time in steps", figure(w.Ms/1000), percentage(w.Share))
+		line := fmt.Sprintf("waited %s s for the slowest one, %s %% of their time in steps", formatNumber(w.Ms/1000), formatPercent(w.Share))
 		if w.InStepRate > 0 {
-			line += fmt.Sprintf("; equal requests that start together, as in a benchmark, give %s output tok/s", figure(w.InStepRate))
+			line += fmt.Sprintf("; equal requests that start together, as in a benchmark, give %s output tok/s", formatNumber(w.InStepRate))
 		}
-		facts = append(facts, [2]string{"DP ranks", line})
+		rows = append(rows, [2]string{"DP ranks", line})
 	}
-	return facts
+	return rows
 }

@@ -10,17 +10,17 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
-// field is a key of a JSON object and a pointer to its value.
-type field struct {
+// jsonField is a key of a JSON object and a pointer to its value.
+type jsonField struct {
 	key   string
 	value any
 }
 
-// ifSet marks an optional field: it is omitted if zero and may be missing on input.
-type ifSet struct{ value any }
+// omitIfZero marks an optional field: it is omitted if zero and may be missing on input.
+type omitIfZero struct{ value any }
 
-// added marks a field that is always written but that older versions lack.
-type added struct{ value any }
+// optionalOnRead marks a field that is always written but that older versions lack.
+type optionalOnRead struct{ value any }
 
 // nullableFloat is a float64 that is null in JSON where it is undefined.
 type nullableFloat float64
@@ -62,11 +62,11 @@ func (n *nullableInt) UnmarshalJSON(b []byte) error {
 	return json.Unmarshal(b, (*int64)(n))
 }
 
-// writeFields encodes fields as a JSON object, in order.
-func writeFields(fields []field) ([]byte, error) {
+// marshalFields encodes fields as a JSON object, in order.
+func marshalFields(fields []jsonField) ([]byte, error) {
 	var b bytes.Buffer
 	for _, f := range fields {
-		if o, optional := f.value.(ifSet); optional && reflect.ValueOf(o.value).Elem().IsZero() {
+		if o, optional := f.value.(omitIfZero); optional && reflect.ValueOf(o.value).Elem().IsZero() {
 			continue
 		}
 		text, err := json.Marshal(f.pointer())
@@ -81,9 +81,9 @@ func writeFields(fields []field) ([]byte, error) {
 	return append(append([]byte{'{'}, b.Bytes()...), '}'), nil
 }
 
-// readFields decodes a JSON object into fields. All but ifSet and added fields are required, and
+// unmarshalFields decodes a JSON object into fields. All but omitIfZero and added fields are required, and
 // unknown keys are ignored.
-func readFields(object []byte, fields []field) error {
+func unmarshalFields(object []byte, fields []jsonField) error {
 	var texts map[string]json.RawMessage
 	if err := json.Unmarshal(object, &texts); err != nil {
 		return err
@@ -92,7 +92,7 @@ func readFields(object []byte, fields []field) error {
 		text, ok := texts[f.key]
 		if !ok {
 			switch f.value.(type) {
-			case ifSet, added:
+			case omitIfZero, optionalOnRead:
 				continue
 			}
 			return usererr.New("the field %s is missing", f.key)
@@ -105,12 +105,12 @@ func readFields(object []byte, fields []field) error {
 }
 
 // pointer returns the value's pointer, converted to a nullable type if it points to a number.
-func (f field) pointer() any {
+func (f jsonField) pointer() any {
 	switch p := f.value.(type) {
-	case ifSet:
+	case omitIfZero:
 		return p.value
-	case added:
-		return field{value: p.value}.pointer()
+	case optionalOnRead:
+		return jsonField{value: p.value}.pointer()
 	case *float64:
 		return (*nullableFloat)(p)
 	case *int64:

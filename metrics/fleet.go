@@ -76,49 +76,49 @@ type Faults struct {
 	P99TTFTBeforeMs *float64 `json:"p99_ttft_before_ms"`
 }
 
-// fleetFacts returns the lines on a fleet that changed, and on its faults.
-func fleetFacts(run *Summary) (facts [][2]string) {
-	s, f := run.Scaling, run.Faults
-	if s != nil && s.Min < s.Max {
-		facts = append(facts, [2]string{"scaling", fmt.Sprintf("%d to %d instances, %.1f on average", s.Min, s.Max, s.Mean)})
+// fleetRows returns the lines on a fleet that changed, and on its faults.
+func fleetRows(run *Summary) (rows [][2]string) {
+	scaling, faults := run.Scaling, run.Faults
+	if scaling != nil && scaling.Min < scaling.Max {
+		rows = append(rows, [2]string{"scaling", fmt.Sprintf("%d to %d instances, %.1f on average", scaling.Min, scaling.Max, scaling.Mean)})
 	}
-	if f != nil {
-		facts = append(facts, [2]string{"faults", f.line()})
+	if faults != nil {
+		rows = append(rows, [2]string{"faults", faults.format()})
 	}
-	return facts
+	return rows
 }
 
-// cost formats the GPU time and its price.
-func (s *Scaling) cost() string {
-	line := figure(s.GPUHours) + " GPU-hours"
+// formatCost formats the GPU time and its price.
+func (s *Scaling) formatCost() string {
+	line := formatNumber(s.GPUHours) + " GPU-hours"
 	if s.USD != nil {
-		line += ", $" + figure(*s.USD)
+		line += ", $" + formatNumber(*s.USD)
 	}
 	switch c := s.PerMillionOutputTokens; {
 	case c == nil:
 		return line
 	case c.USD != nil:
-		return fmt.Sprintf("%s; $%s per million output tokens", line, figure(*c.USD))
+		return fmt.Sprintf("%s; $%s per million output tokens", line, formatNumber(*c.USD))
 	default:
-		return fmt.Sprintf("%s; %s GPU-hours per million output tokens", line, figure(c.GPUHours))
+		return fmt.Sprintf("%s; %s GPU-hours per million output tokens", line, formatNumber(c.GPUHours))
 	}
 }
 
-func (f *Faults) line() string {
+func (f *Faults) format() string {
 	var kinds, effects []string
-	count := func(n int, one, many string) {
+	addKind := func(n int, singular, noun string) {
 		if n == 1 {
-			many = one
+			noun = singular
 		}
 		if n > 0 {
-			kinds = append(kinds, fmt.Sprintf("%d %s", n, many))
+			kinds = append(kinds, fmt.Sprintf("%d %s", n, noun))
 		}
 	}
-	count(f.Crashes, "crash", "crashes")
-	count(f.Hangs, "hang", "hangs")
-	count(f.Slowdowns, "slowdown", "slowdowns")
-	count(f.Restarts, "restart", "restarts")
-	count(f.Missed, "missed", "missed")
+	addKind(f.Crashes, "crash", "crashes")
+	addKind(f.Hangs, "hang", "hangs")
+	addKind(f.Slowdowns, "slowdown", "slowdowns")
+	addKind(f.Restarts, "restart", "restarts")
+	addKind(f.Missed, "missed", "missed")
 	if f.Missed > 0 && len(kinds) == 1 {
 		return kinds[0] + ": the run had ended, or the instance did not exist"
 	}
@@ -129,9 +129,9 @@ func (f *Faults) line() string {
 		effects = append(effects, human.Plural(f.Failed, "request")+" failed")
 	}
 	if f.P99TTFTAfterMs != nil {
-		effects = append(effects, fmt.Sprintf("p99 TTFT %s ms in the minute after", figure(*f.P99TTFTAfterMs)))
+		effects = append(effects, fmt.Sprintf("p99 TTFT %s ms in the minute after", formatNumber(*f.P99TTFTAfterMs)))
 		if f.P99TTFTBeforeMs != nil {
-			effects = append(effects, figure(*f.P99TTFTBeforeMs)+" ms before")
+			effects = append(effects, formatNumber(*f.P99TTFTBeforeMs)+" ms before")
 		}
 	}
 	return human.Join(": ", strings.Join(kinds, ", "), strings.Join(effects, ", "))

@@ -15,11 +15,11 @@ import (
 type Gaps struct {
 	// Gaps between adjacent passes arrive in pass order, and gaps across a pause arrive as their
 	// requests end. Separate sums keep the result independent of how the two interleave.
-	passes, breaks gapMoments
+	adjacent, nonAdjacent gapMoments
 
-	values []float64 // not yet collected
-	endsMs []float64 // when each ended
-	runs   []gapRun  // their weights
+	gapsMs     []float64 // not yet collected
+	endsMs     []float64 // when each ended
+	weightRuns []gapRun  // their weights
 }
 
 // gapMoments describes gaps, in ms, and the rates that one user saw: 1000/gap
@@ -35,130 +35,130 @@ func (g *Gaps) Add(gapMs float64) { g.AddAt(gapMs, 0) }
 // AddAt adds one gap, in ms, that ends at atMs between tokens that are not from adjacent passes.
 func (g *Gaps) AddAt(gapMs, atMs float64) {
 	gapMs = max(0, gapMs)
-	g.breaks.gap.Add(gapMs)
+	g.nonAdjacent.gap.Add(gapMs)
 	if gapMs > 0 {
-		g.breaks.rate.Add(1000 / gapMs)
+		g.nonAdjacent.rate.Add(1000 / gapMs)
 	}
-	g.values, g.endsMs = append(g.values, gapMs), append(g.endsMs, atMs)
-	g.weigh(1, 1)
+	g.gapsMs, g.endsMs = append(g.gapsMs, gapMs), append(g.endsMs, atMs)
+	g.recordWeight(1, 1)
 }
 
 // addStrided is [Gaps.AddAt] for the gap before each token of a strided run. It takes the time of the token
 // before them.
 func (g *Gaps) addStrided(lastMs float64, tokens tokenRun, log *PassLog) {
-	at, n := len(g.values), int(tokens.n)
-	g.values = slices.Grow(g.values, n)[:at+n]
-	g.endsMs = slices.Grow(g.endsMs, n)[:at+n]
-	gap, rate := g.breaks.gap, g.breaks.rate
+	offset, n := len(g.gapsMs), int(tokens.numTokens)
+	g.gapsMs = slices.Grow(g.gapsMs, n)[:offset+n]
+	g.endsMs = slices.Grow(g.endsMs, n)[:offset+n]
+	gap, rate := g.nonAdjacent.gap, g.nonAdjacent.rate
 	for i := range n {
-		atMs := log.End(tokens.from + i*int(tokens.stride))
+		atMs := log.End(tokens.firstPass + i*int(tokens.stride))
 		gapMs := max(0, atMs-lastMs)
-		gap = gap.with(gapMs)
+		gap = gap.withSample(gapMs)
 		if gapMs > 0 {
-			rate = rate.with(1000 / gapMs)
+			rate = rate.withSample(1000 / gapMs)
 		}
-		g.values[at+i], g.endsMs[at+i] = gapMs, atMs
+		g.gapsMs[offset+i], g.endsMs[offset+i] = gapMs, atMs
 		lastMs = atMs
 	}
-	g.breaks = gapMoments{gap, rate}
-	g.weigh(tokens.n, 1)
+	g.nonAdjacent = gapMoments{gap, rate}
+	g.recordWeight(tokens.numTokens, 1)
 }
 
 // Totals returns a copy without the storage of single gaps, which must have been taken.
-func (g *Gaps) Totals() *Gaps { return &Gaps{passes: g.passes, breaks: g.breaks} }
+func (g *Gaps) Totals() *Gaps { return &Gaps{adjacent: g.adjacent, nonAdjacent: g.nonAdjacent} }
 
 // Moments describes all gaps so far, in ms.
 func (g *Gaps) Moments() Moments {
-	m := g.passes.gap
-	m.Merge(g.breaks.gap)
+	m := g.adjacent.gap
+	m.Merge(g.nonAdjacent.gap)
 	return m
 }
 
 // Rates describes 1000/gap, in tokens per second, of all gaps above 0.
 func (g *Gaps) Rates() Moments {
-	m := g.passes.rate
-	m.Merge(g.breaks.rate)
+	m := g.adjacent.rate
+	m.Merge(g.nonAdjacent.rate)
 	return m
 }
 
 // addPasses adds the gaps of consecutive passes; before is the end of the pass
 // before them.
-func (g *Gaps) addPasses(before float64, ends []float64, continued []int32) {
-	values, runs := len(g.values), len(g.runs)
+func (g *Gaps) addPasses(prevEndMs float64, endsMs []float64, continued []int32) {
+	firstGap, firstRun := len(g.gapsMs), len(g.weightRuns)
 	var sums gapSums
-	for len(ends) > 0 {
-		k, n := continued[0], 1
-		for n < len(continued) && continued[n] == k {
+	for len(endsMs) > 0 {
+		weight, n := continued[0], 1
+		for n < len(continued) && continued[n] == weight {
 			n++
 		}
-		if k > 0 {
-			g.values = slices.Grow(g.values, n)[:len(g.values)+n]
-			sums.add(g.values[len(g.values)-n:], before, ends[:n], int64(k))
-			g.endsMs = append(g.endsMs, ends[:n]...)
-			g.runs = append(g.runs, gapRun{int32(n), k})
+		if weight > 0 {
+			g.gapsMs = slices.Grow(g.gapsMs, n)[:len(g.gapsMs)+n]
+			sums.add(g.gapsMs[len(g.gapsMs)-n:], prevEndMs, endsMs[:n], int64(weight))
+			g.endsMs = append(g.endsMs, endsMs[:n]...)
+			g.weightRuns = append(g.weightRuns, gapRun{int32(n), weight})
 		}
-		before = ends[n-1]
-		ends = ends[n:]
+		prevEndMs = endsMs[n-1]
+		endsMs = endsMs[n:]
 		continued = continued[n:]
 	}
-	g.passes.addAll(sums, g.values[values:], g.runs[runs:])
+	g.adjacent.addAll(sums, g.gapsMs[firstGap:], g.weightRuns[firstRun:])
 }
 
 // gapSums holds the weighted counts and sums of gaps and of their rates.
 type gapSums struct {
-	gaps, rates     int64
-	gapSum, rateSum float64
+	numGaps, numRates int64
+	gapSum, rateSum   float64
 }
 
 // add stores the gaps of consecutive passes in dst, and adds them.
-func (s *gapSums) add(dst []float64, before float64, ends []float64, weight int64) {
-	var gaps, rates float64
-	positive := len(ends)
-	dst = dst[:len(ends)]
-	for i, end := range ends {
-		v := end - before
-		dst[i], before = v, end
-		gaps += v
+func (s *gapSums) add(dst []float64, prevEndMs float64, endsMs []float64, weight int64) {
+	var gapSum, rateSum float64
+	numPositive := len(endsMs)
+	dst = dst[:len(endsMs)]
+	for i, end := range endsMs {
+		v := end - prevEndMs
+		dst[i], prevEndMs = v, end
+		gapSum += v
 		if v > 0 {
-			rates += 1000 / v
+			rateSum += 1000 / v
 		} else {
-			positive--
+			numPositive--
 		}
 	}
-	s.gaps += weight * int64(len(ends))
-	s.rates += weight * int64(positive)
-	s.gapSum += float64(gaps * float64(weight))
-	s.rateSum += float64(rates * float64(weight))
+	s.numGaps += weight * int64(len(endsMs))
+	s.numRates += weight * int64(numPositive)
+	s.gapSum += float64(gapSum * float64(weight))
+	s.rateSum += float64(rateSum * float64(weight))
 }
 
-// weigh records the weight of the last n values.
-func (g *Gaps) weigh(n, weight int32) {
-	if last := len(g.runs) - 1; last >= 0 && g.runs[last].weight == weight {
-		g.runs[last].n += n
+// recordWeight records the weight of the last n values.
+func (g *Gaps) recordWeight(n, weight int32) {
+	if last := len(g.weightRuns) - 1; last >= 0 && g.weightRuns[last].weight == weight {
+		g.weightRuns[last].n += n
 		return
 	}
-	g.runs = append(g.runs, gapRun{n, weight})
+	g.weightRuns = append(g.weightRuns, gapRun{n, weight})
 }
 
 // addAll adds weighted gaps whose sums are known. This second pass over them spares a division for each.
 func (m *gapMoments) addAll(s gapSums, values []float64, runs []gapRun) {
-	if s.gaps == 0 {
+	if s.numGaps == 0 {
 		return
 	}
-	gap := Moments{N: s.gaps, Mean: s.gapSum / float64(s.gaps)}
-	rate := Moments{N: s.rates, Mean: s.rateSum / float64(max(1, s.rates))}
-	eachRun(values, runs, func(values []float64, weight int64) {
-		var gaps, rates float64
+	gap := Moments{N: s.numGaps, Mean: s.gapSum / float64(s.numGaps)}
+	rate := Moments{N: s.numRates, Mean: s.rateSum / float64(max(1, s.numRates))}
+	eachGapRun(values, runs, func(values []float64, weight int64) {
+		var gapSquares, rateSquares float64
 		for _, v := range values {
 			d := v - gap.Mean
-			gaps += float64(d * d)
+			gapSquares += float64(d * d)
 			if v > 0 {
 				d := 1000/v - rate.Mean
-				rates += float64(d * d)
+				rateSquares += float64(d * d)
 			}
 		}
-		gap.M2 += float64(gaps * float64(weight))
-		rate.M2 += float64(rates * float64(weight))
+		gap.M2 += float64(gapSquares * float64(weight))
+		rate.M2 += float64(rateSquares * float64(weight))
 	})
 	m.gap.Merge(gap)
 	m.rate.Merge(rate)
@@ -171,9 +171,9 @@ func (m *gapMoments) merge(o gapMoments) {
 }
 
 // moveTo moves the gaps into a column. With a window, it drops those that end outside.
-func (g *Gaps) moveTo(c *column.Column, window *interval) (err error) {
+func (g *Gaps) moveTo(c *column.Column, window *measureWindow) (err error) {
 	endsMs := g.endsMs
-	eachRun(g.values, g.runs, func(values []float64, weight int64) {
+	eachGapRun(g.gapsMs, g.weightRuns, func(values []float64, weight int64) {
 		inside := values
 		if window != nil {
 			inside = values[:0]
@@ -195,22 +195,22 @@ func (g *Gaps) moveTo(c *column.Column, window *interval) (err error) {
 // Inherit takes over the larger storage of gaps that have been collected, so that many instances need only
 // one large buffer. from may be nil.
 func (g *Gaps) Inherit(from *Gaps) {
-	if from != nil && len(from.values) == 0 && cap(from.values) > cap(g.values) {
-		g.values, from.values = append(from.values, g.values...), g.values[:0]
+	if from != nil && len(from.gapsMs) == 0 && cap(from.gapsMs) > cap(g.gapsMs) {
+		g.gapsMs, from.gapsMs = append(from.gapsMs, g.gapsMs...), g.gapsMs[:0]
 		g.endsMs, from.endsMs = append(from.endsMs[:0], g.endsMs...), g.endsMs[:0]
 	}
 }
 
 // Discard drops the gaps that were not yet collected. Their moments stay.
 func (g *Gaps) Discard() {
-	g.values = g.values[:0]
+	g.gapsMs = g.gapsMs[:0]
 	g.endsMs = g.endsMs[:0]
-	g.runs = g.runs[:0]
+	g.weightRuns = g.weightRuns[:0]
 }
 
-// momentsIn describes the gaps in some columns. The result does not depend on their order, which
+// columnGapMoments describes the gaps in some columns. The result does not depend on their order, which
 // follows from when they were collected.
-func momentsIn(columns []*column.Column) (m gapMoments, err error) {
+func columnGapMoments(columns []*column.Column) (m gapMoments, err error) {
 	var gaps, rates, gapSquares, rateSquares fixedSum
 	sum := func(values []float64, weight int64) {
 		for _, gapMs := range values {
@@ -244,8 +244,8 @@ func momentsIn(columns []*column.Column) (m gapMoments, err error) {
 	return m, err
 }
 
-// eachRun calls visit for each run of gaps of equal weight.
-func eachRun(values []float64, runs []gapRun, visit func(values []float64, weight int64)) {
+// eachGapRun calls visit for each run of gaps of equal weight.
+func eachGapRun(values []float64, runs []gapRun, visit func(values []float64, weight int64)) {
 	for _, r := range runs {
 		visit(values[:r.n], int64(r.weight))
 		values = values[r.n:]

@@ -29,7 +29,7 @@ func TestGapsAndRatesAreTheSameHoweverTheyAreAdded(t *testing.T) {
 			for _, ms := range ends {
 				log.Extend([]float64{ms, ms + 0.5}, 0)
 			}
-			g.addStrided(100, tokenRun{from: 1, n: 5, stride: 2}, log)
+			g.addStrided(100, tokenRun{firstPass: 1, numTokens: 5, stride: 2}, log)
 		},
 	} {
 		var g Gaps
@@ -38,10 +38,10 @@ func TestGapsAndRatesAreTheSameHoweverTheyAreAdded(t *testing.T) {
 		expect.Same(t, name, described(g.Totals().Moments())+", "+described(g.Totals().Rates()), gaps+", "+rates)
 		c := column.New(column.NewSpill(t.TempDir()))
 		expect.NoError(t, g.moveTo(c, nil))
-		m, err := momentsIn([]*column.Column{c})
+		m, err := columnGapMoments([]*column.Column{c})
 		expect.NoError(t, err)
 		expect.Same(t, name+", collected", described(m.gap)+", "+described(m.rate), gaps+", "+rates)
-		_, rate, _ := describeGaps(m, []*column.Column{c})
+		_, rate, _ := gapDistributions(m, []*column.Column{c})
 		expect.Same(t, name+", extreme rates", fmt.Sprint(rate.Min, rate.Max), "25 100")
 	}
 }
@@ -51,16 +51,16 @@ func TestGapsOfZeroHaveNoRate(t *testing.T) {
 	g.addZeros(3, 5)
 	c := column.New(column.NewSpill(t.TempDir()))
 	expect.NoError(t, g.moveTo(c, nil))
-	itl, rate, err := describeGaps(g.breaks, []*column.Column{c})
+	itl, rate, err := gapDistributions(g.nonAdjacent, []*column.Column{c})
 	expect.Same(t, "gaps and rates", fmt.Sprint(itl.N, itl.Max, rate.N, rate.Max, err), "3 0 0 NaN <nil>")
 }
 
 func TestOnlyLargerStorageThatIsEmptyIsInherited(t *testing.T) {
 	for _, c := range []struct{ length, capacity, want int }{{0, 64, 64}, {1, 64, 8}, {0, 4, 8}} {
-		g := &Gaps{values: append(make([]float64, 0, 8), 7), endsMs: []float64{9}}
-		g.Inherit(&Gaps{values: make([]float64, c.length, c.capacity)})
+		g := &Gaps{gapsMs: append(make([]float64, 0, 8), 7), endsMs: []float64{9}}
+		g.Inherit(&Gaps{gapsMs: make([]float64, c.length, c.capacity)})
 		g.Inherit(nil)
-		expect.Same(t, c, fmt.Sprint(cap(g.values), g.values, g.endsMs), fmt.Sprint(c.want, " [7] [9]"))
+		expect.Same(t, c, fmt.Sprint(cap(g.gapsMs), g.gapsMs, g.endsMs), fmt.Sprint(c.want, " [7] [9]"))
 	}
 }
 
@@ -77,7 +77,7 @@ func TestAFoldedLogKeepsItsLastEndAndCountsInItsOwnChunks(t *testing.T) {
 	const late = 3*logChunkLen + 7
 	log.Discard(late)
 	log.Discard(late + 1)
-	log.count(late)
+	log.addContinued(late)
 	log.Delay(late, 5)
 	expect.Same(t, "delayed", []float64{log.End(late - 1), log.End(late), log.End(log.Len() - 1)}, []float64{10 * late, 10*late + 15, 40*logChunkLen + 5})
 	log.Fold(&g, true)
@@ -196,13 +196,13 @@ func TestTokensOfOneStrideAreJoinedAndKeepTheirTimes(t *testing.T) {
 		for _, pass := range passes {
 			r.Burst(pass, 1, 0, 0, log, false)
 		}
-		expect.Equal(t, "runs", r.runs[2:], []tokenRun{{from: 4, n: 3, stride: 2}, {from: 11, n: 1}, {from: 14, n: 2}, {from: 17, n: 1}})
+		expect.Equal(t, "runs", r.earlierRuns[2:], []tokenRun{{firstPass: 4, numTokens: 3, stride: 2}, {firstPass: 11, numTokens: 1}, {firstPass: 14, numTokens: 2}, {firstPass: 17, numTokens: 1}})
 		r.End(Completed, "", 200, log, gaps, false)
 		log.Fold(gaps, true)
 		expect.Equal(t, "tokens", r.OutputTokens, 10)
 		expect.Equal(t, "times", []float64{r.FirstMs, r.SecondMs, r.LastMs}, []float64{10, 30, 200})
 		if gaps != nil {
-			expect.Equal(t, "gaps", gaps.values, []float64{20, 20, 20, 20, 30, 30, 20, 20, 10})
+			expect.Equal(t, "gaps", gaps.gapsMs, []float64{20, 20, 20, 20, 30, 30, 20, 20, 10})
 		}
 	}
 }

@@ -9,59 +9,59 @@ import (
 
 // Metrics with at most one sample per completed request.
 const (
-	ttft = iota
-	ttst
-	tpot
-	e2e
-	figures // number of metrics
+	ttftMetric = iota
+	ttstMetric
+	tpotMetric
+	e2eMetric
+	numRequestMetrics // number of metrics
 )
 
 // samplesOf returns a completed row's sample of each figure, NaN if it has none. Negative values,
 // caused by a clock step, count as 0.
-func samplesOf(r *Row) [figures]float64 {
+func samplesOf(r *Row) [numRequestMetrics]float64 {
 	return [...]float64{
-		ttft: max(0, r.TTFTMs()),
-		ttst: max(0, r.TTSTMs()),
-		tpot: max(0, r.TPOTMs()),
-		e2e:  max(0, r.E2EMs()),
+		ttftMetric: max(0, r.TTFTMs()),
+		ttstMetric: max(0, r.TTSTMs()),
+		tpotMetric: max(0, r.TPOTMs()),
+		e2eMetric:  max(0, r.E2EMs()),
 	}
 }
 
-// group accumulates the requests of one bucket.
-type group struct {
-	columns   [figures]*column.Column
-	sums      [figures]float64 // column sums, accumulated in row order
-	gaps      *column.Column
-	queue     backlog
-	overload  overload
-	instances []counts // by instance
-	unplaced  counts   // sent to the bucket, but to none of its instances
+// groupTally accumulates the requests of one bucket.
+type groupTally struct {
+	columns        [numRequestMetrics]*column.Column
+	sums           [numRequestMetrics]float64 // column sums, accumulated in row order
+	gaps           *column.Column
+	backlog        backlogTracker
+	overload       overloadDetector
+	instances      []instanceCounts // by instance
+	unplacedCounts instanceCounts   // sent to the bucket, but to none of its instances
 
-	pair          pairTally
-	tiers         tierSums
-	homes, atHome int64
+	handoffs               handoffTally
+	tiers                  tierSums
+	numWithHome, numAtHome int64
 }
 
-// counts are the figures of one instance.
-type counts struct {
+// instanceCounts are the figures of one instance.
+type instanceCounts struct {
 	requests, completed, rejected int64
 	inputTokens, outputTokens     int64 // tokens of completed requests
 	preemptions                   int64
-	ttftSum                       float64
-	ttfts                         int64
+	ttftSumMs                     float64
+	numTTFTs                      int64
 }
 
 // tierSums sums blocks by source tier. A sum is NaN until some row has a value.
 type tierSums struct {
-	found                   [tier.Count]float64
-	miss, stale, loadWaitMs float64
+	hitBlocks                           [tier.Count]float64
+	missBlocks, staleBlocks, loadWaitMs float64
 }
 
-func newGroup(s *column.Spill) *group {
+func newGroupTally(s *column.Spill) *groupTally {
 	nan := math.NaN()
-	g := &group{gaps: column.New(s), tiers: tierSums{miss: nan, stale: nan, loadWaitMs: nan}}
+	g := &groupTally{gaps: column.New(s), tiers: tierSums{missBlocks: nan, staleBlocks: nan, loadWaitMs: nan}}
 	for source := range tier.Count {
-		g.tiers.found[source] = nan
+		g.tiers.hitBlocks[source] = nan
 	}
 	for m := range g.columns {
 		g.columns[m] = column.New(s)
@@ -69,25 +69,25 @@ func newGroup(s *column.Spill) *group {
 	return g
 }
 
-// of returns the counts of an instance.
-func (g *group) of(instance int32) *counts {
+// countsFor returns the counts of an instance.
+func (g *groupTally) countsFor(instance int32) *instanceCounts {
 	if instance < 0 {
-		return &g.unplaced
+		return &g.unplacedCounts
 	}
-	return countsOf(&g.instances, instance)
+	return countsAt(&g.instances, instance)
 }
 
-// countsOf returns an entry of a list that grows as needed.
-func countsOf(list *[]counts, instance int32) *counts {
+// countsAt returns an entry of a list that grows as needed.
+func countsAt(list *[]instanceCounts, instance int32) *instanceCounts {
 	for int(instance) >= len(*list) {
-		*list = append(*list, counts{})
+		*list = append(*list, instanceCounts{})
 	}
 	return &(*list)[instance]
 }
 
-// count adds a row of any status.
-func (g *group) count(r *Row) {
-	c := g.of(r.Instance)
+// countRow adds a row of any status.
+func (g *groupTally) countRow(r *Row) {
+	c := g.countsFor(r.Instance)
 	c.requests++
 	c.preemptions += int64(r.Preemptions)
 	if r.Status == Completed {
@@ -98,40 +98,40 @@ func (g *group) count(r *Row) {
 	if r.Status == Rejected {
 		c.rejected++
 	} else {
-		g.queue.add(r)
+		g.backlog.add(r)
 		g.overload.add(r)
 	}
 	g.tiers.add(&r.Tiers)
 	if r.Tiers.LengthMatch != NoHome {
-		g.homes++
+		g.numWithHome++
 	}
 	if r.Tiers.LengthMatch == Matched {
-		g.atHome++
+		g.numAtHome++
 	}
 }
 
-// sample keeps the samples of a completed row.
-func (g *group) sample(instance int32, samples [figures]float64) error {
-	if !math.IsNaN(samples[ttft]) {
-		c := g.of(instance)
-		c.ttfts++
-		c.ttftSum += samples[ttft]
+// addSamples keeps the samples of a completed row.
+func (g *groupTally) addSamples(instance int32, samples [numRequestMetrics]float64) error {
+	if !math.IsNaN(samples[ttftMetric]) {
+		c := g.countsFor(instance)
+		c.numTTFTs++
+		c.ttftSumMs += samples[ttftMetric]
 	}
-	for m, v := range samples {
+	for metric, v := range samples {
 		if math.IsNaN(v) {
 			continue
 		}
-		g.sums[m] += v
-		if err := g.columns[m].Add(v); err != nil {
+		g.sums[metric] += v
+		if err := g.columns[metric].Add(v); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// total sums the counts of all instances.
-func (g *group) total() counts {
-	sum := g.unplaced
+// totalCounts sums the counts of all instances.
+func (g *groupTally) totalCounts() instanceCounts {
+	sum := g.unplacedCounts
 	for _, c := range g.instances {
 		sum.requests += c.requests
 		sum.completed += c.completed
@@ -146,10 +146,10 @@ func (g *group) total() counts {
 // add adds the known counts of a row.
 func (s *tierSums) add(t *Tiers) {
 	for source := range tier.Count {
-		addKnown(&s.found[source], *t.From(source))
+		addKnown(&s.hitBlocks[source], *t.From(source))
 	}
-	addKnown(&s.miss, t.Miss)
-	addKnown(&s.stale, t.RemoteStale)
+	addKnown(&s.missBlocks, t.Miss)
+	addKnown(&s.staleBlocks, t.RemoteStale)
 	if !math.IsNaN(t.LoadWaitMs) {
 		addTo(&s.loadWaitMs, t.LoadWaitMs)
 	}

@@ -95,6 +95,6 @@ func (r *Row) TTFTParts() TTFTParts {
 	}
 }
 
-func (p *TTFTParts) list() [7]*float64 {
+func (p *TTFTParts) pointers() [7]*float64 {
 	return [...]*float64{&p.Routing, &p.Queue, &p.Prefill, &p.Reserve, &p.Transfer, &p.DecodeQueue, &p.FirstStep}
 }

@@ -8,48 +8,48 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
-// claim is an attainment, and what it is a share of.
-type claim struct {
-	share   float64
-	of      string // such as "824 requests"
-	within  string // such as "within TTFT ≤ 3 s"
-	decides bool   // the target is held against it
+// attainmentClaim is an attainment, and what it is a share of.
+type attainmentClaim struct {
+	attainment float64
+	subject    string // such as "824 requests"
+	condition  string // such as "within TTFT ≤ 3 s"
+	decidesSLO bool   // the target is held against it
 }
 
-// claims lists the attainments of a run: of all requests, of the lowest class and of the tasks.
-func (s *Summary) claims() (list []claim) {
+// attainmentClaims lists the attainments of a run: of all requests, of the lowest class and of the tasks.
+func (s *Summary) attainmentClaims() (claims []attainmentClaim) {
 	if s.Goodput == nil {
 		return nil
 	}
-	requests := func(m *Measurement, sla *SLA) claim {
-		c := claim{share: m.Attainment(), of: human.Counted(m.Calls, "request"), within: "served in full", decides: true}
-		if bounds := sla.callBounds(); bounds != "" {
-			c.within = "within " + bounds
+	requestClaim := func(m *Measurement, sla *SLA) attainmentClaim {
+		c := attainmentClaim{attainment: m.Attainment(), subject: human.Counted(m.Calls, "request"), condition: "served in full", decidesSLO: true}
+		if bounds := sla.formatCallBounds(); bounds != "" {
+			c.condition = "within " + bounds
 		}
 		return c
 	}
 	sla := &s.Goodput.SLA
-	if m := &s.Measured; m.Calls > 0 && (sla.callBounds() != "" || m.Good < m.Calls) {
-		list = append(list, requests(m, sla))
+	if m := &s.Measured; m.Calls > 0 && (sla.formatCallBounds() != "" || m.Good < m.Calls) {
+		claims = append(claims, requestClaim(m, sla))
 		if c := s.lowestClass(); c != nil {
-			lowest := requests(&c.Measured, new(sla.For(c.Name)))
-			lowest.of += " of the lowest class, " + ClassName(c.Name) + ","
-			lowest.decides = s.judgesClasses()
-			list = append(list, lowest)
+			lowest := requestClaim(&c.Measured, new(sla.For(c.Name)))
+			lowest.subject += " of the lowest class, " + ClassName(c.Name) + ","
+			lowest.decidesSLO = s.hasClassSLOs()
+			claims = append(claims, lowest)
 		}
 	}
 	if t := s.taskTargets(); t != nil && t.Tasks > 0 {
-		c := claim{share: t.Attainment(), of: human.Counted(t.Tasks, "task"), within: "within " + sla.taskBounds(), decides: true}
+		c := attainmentClaim{attainment: t.Attainment(), subject: human.Counted(t.Tasks, "task"), condition: "within " + sla.formatTaskBounds(), decidesSLO: true}
 		if d := &t.Slowdown; d.N > 0 {
-			c.within += fmt.Sprintf("; slowdown p50 %.2f, p90 %.2f, max %.2f", d.Median, d.P90, d.Max)
+			c.condition += fmt.Sprintf("; slowdown p50 %.2f, p90 %.2f, max %.2f", d.Median, d.P90, d.Max)
 		}
-		list = append(list, c)
+		claims = append(claims, c)
 	}
-	return list
+	return claims
 }
 
-// shareRounding is the rounding error by which an attainment may fall short of the share that an SLO requires.
-const shareRounding = 1e-12
+// attainmentTolerance is the rounding error by which an attainment may fall short of the share that an SLO requires.
+const attainmentTolerance = 1e-12
 
 // Headline returns the first line of a run, on a screen and in a report. It is "" if the run shows nothing, or if it has
 // no SLO and a void finding speaks for it.
@@ -61,33 +61,33 @@ func (s *Summary) Headline() string {
 // headline returns the answer of a run, which has the attainment that decides if there is an SLO, and the
 // rows with the other attainments.
 func headline(s *Summary) (sentence string, rows [][2]string) {
-	claims := s.claims()
+	claims := s.attainmentClaims()
 	if claims == nil {
 		return s.answerWithoutSLO(), nil
 	}
-	deciding := slices.DeleteFunc(slices.Clone(claims), func(c claim) bool { return !c.decides })
-	lowest := slices.MinFunc(deciding, func(a, b claim) int { return cmp.Compare(a.share, b.share) })
+	deciding := slices.DeleteFunc(slices.Clone(claims), func(c attainmentClaim) bool { return !c.decidesSLO })
+	lowest := slices.MinFunc(deciding, func(a, b attainmentClaim) int { return cmp.Compare(a.attainment, b.attainment) })
 	for _, c := range claims {
 		if c != lowest {
-			rows = append(rows, [2]string{"attainment", fmt.Sprintf("%s of %s %s", human.Attainment(c.share), c.of, c.within)})
+			rows = append(rows, [2]string{"attainment", fmt.Sprintf("%s of %s %s", human.Attainment(c.attainment), c.subject, c.condition)})
 		}
 	}
 	if q := s.WorstQuarter; q != nil && s.Findings.Has("peak_missed") {
 		rows = append(rows, [2]string{"attainment", human.Attainment(q.Attainment) + " in the worst quarter of an hour, from " + human.Clock(q.StartMs)})
 	}
-	attained := fmt.Sprintf("%s of %s are %s", human.Attainment(lowest.share), lowest.of, lowest.within)
-	share := s.Goodput.SLA.Share()
-	required := fmt.Sprintf(" It requires %.6g %%.", 100*share)
+	attained := fmt.Sprintf("%s of %s are %s", human.Attainment(lowest.attainment), lowest.subject, lowest.condition)
+	minAttainment := s.Goodput.SLA.Share()
+	required := fmt.Sprintf(" It requires %.6g %%.", 100*minAttainment)
 	switch {
 	case s.Meets == nil, s.Findings.Has("would_not_start"), *s.Meets && s.Findings.Of(Void) != nil: // a void has opened the screen already
 		sentence = attained + "."
-	case *s.Meets && s.Logged.misses(share):
+	case *s.Meets && s.Logged.fallsShortOf(minAttainment):
 		logged := s.Logged.Attainment
 		sentence = fmt.Sprintf("The SLO is met in the simulation, but missed in your log: %s, against %s%s in the log.%s",
 			attained, human.Attainment(logged.Measured), human.InClass(logged.Class), required)
 	case *s.Meets:
 		sentence = "The SLO is met: " + attained + "." + required
-	case lowest.share < share:
+	case lowest.attainment < minAttainment:
 		sentence = "The SLO is missed: " + attained + "." + required
 	default:
 		sentence = human.Sentence(human.CannotKeepUp) + " In this run, " + attained + "."

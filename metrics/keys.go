@@ -10,7 +10,7 @@ import (
 )
 
 // MarshalJSON writes the keys of summary.json, always in the same order.
-func (s *Summary) MarshalJSON() ([]byte, error) { return writeFields(s.fields()) }
+func (s *Summary) MarshalJSON() ([]byte, error) { return marshalFields(s.fields()) }
 
 // UnmarshalJSON is the inverse of MarshalJSON.
 func (s *Summary) UnmarshalJSON(b []byte) error {
@@ -40,7 +40,7 @@ func (s *Summary) UnmarshalJSON(b []byte) error {
 		nan := math.NaN()
 		s.Elapsed = &Elapsed{TPOT: Percentiles{nan, nan, nan, nan, nan}} // older versions lack it
 	}
-	err := readFields(b, s.fields())
+	err := unmarshalFields(b, s.fields())
 	if head.Measured == nil { // older versions measured the whole run
 		good := int64(-1)
 		if s.Goodput != nil {
@@ -49,36 +49,36 @@ func (s *Summary) UnmarshalJSON(b []byte) error {
 		s.Measured = s.Accounting.WholeRun(good, s.DurationMs, s.Tasks != nil && s.Tasks.Profile != nil)
 	}
 	if err == nil && len(head.Buckets) > 0 && head.Buckets[0].WorstPeriod == nil {
-		s.interpretOlderStrain()
+		s.upgradeLegacyStrain()
 	}
 	return err
 }
 
 // fields lists the JSON keys of a summary in order, with pointers to their values. Keys without a
 // struct field are derived.
-func (s *Summary) fields() []field {
+func (s *Summary) fields() []jsonField {
 	return slices.Concat(s.headFields(), s.totalFields(), s.costFields(), s.goodputFields(), s.reuseFields(),
 		s.Latencies.fields(), s.Elapsed.fields(), s.detailFields())
 }
 
-func (s *Summary) headFields() []field {
-	return []field{
+func (s *Summary) headFields() []jsonField {
+	return []jsonField{
 		{"schema", new(SummarySchema)},
 		{"version", new(SummaryVersion)},
-		{"system", ifSet{&s.System}},
-		{"deployments", ifSet{&s.Deployments}},
+		{"system", omitIfZero{&s.System}},
+		{"deployments", omitIfZero{&s.Deployments}},
 		{"latency_model", &s.LatencyModel},
-		{"trace", ifSet{&s.Trace}},
-		{"not_read", ifSet{&s.NotRead}},
-		{"findings", added{&s.Findings}},
-		{"load", ifSet{&s.Load}},
+		{"trace", omitIfZero{&s.Trace}},
+		{"not_read", omitIfZero{&s.NotRead}},
+		{"findings", optionalOnRead{&s.Findings}},
+		{"load", omitIfZero{&s.Load}},
 		{"accounting", &s.Accounting},
-		{"measured", added{&s.Measured}},
+		{"measured", optionalOnRead{&s.Measured}},
 	}
 }
 
-func (s *Summary) totalFields() []field {
-	return []field{
+func (s *Summary) totalFields() []jsonField {
+	return []jsonField{
 		{"num_requests", new(s.Accounting.Offered)},
 		{"completed_requests", new(s.Accounting.Completed)},
 		{"rejected_no_bucket", new(s.Accounting.Reasons[Rejected.String()][NoBucket])},
@@ -98,7 +98,7 @@ func (s *Summary) totalFields() []field {
 	}
 }
 
-func (s *Summary) costFields() []field {
+func (s *Summary) costFields() []jsonField {
 	c := s.Scaling
 	if c == nil || c.USD == nil {
 		return nil
@@ -107,61 +107,61 @@ func (s *Summary) costFields() []field {
 	if c.PerMillionOutputTokens != nil {
 		perMillion = c.PerMillionOutputTokens.USD
 	}
-	return []field{{"usd", added{new(*c.USD)}}, {"usd_per_million_output_tokens", ifSet{&perMillion}}}
+	return []jsonField{{"usd", optionalOnRead{new(*c.USD)}}, {"usd_per_million_output_tokens", omitIfZero{&perMillion}}}
 }
 
-func (s *Summary) goodputFields() []field {
+func (s *Summary) goodputFields() []jsonField {
 	g := s.Goodput
 	if g == nil {
 		return nil
 	}
-	return []field{
+	return []jsonField{
 		{"sla", &g.SLA},
-		{"attainment", added{new(s.Attainment())}},
+		{"attainment", optionalOnRead{new(s.Attainment())}},
 		{"goodput_completed_requests", &g.Completed},
 		{"goodput_request_throughput_rps", &g.RequestRate},
 		{"goodput_output_throughput_tok_s", &g.OutputRate},
 	}
 }
 
-func (s *Summary) reuseFields() []field {
-	return []field{
+func (s *Summary) reuseFields() []jsonField {
+	return []jsonField{
 		{"prefix_cache_reused_ratio", &s.ReuseRatio},
 		{"first_admission_prefix_cache_reused_ratio", &s.FirstReuse},
-		{"recorded_prefix_cache_reused_ratio", ifSet{&s.RecordedReuse}},
-		{"replayed_prefix_cache_reused_ratio", ifSet{&s.ReplayedReuse}},
+		{"recorded_prefix_cache_reused_ratio", omitIfZero{&s.RecordedReuse}},
+		{"replayed_prefix_cache_reused_ratio", omitIfZero{&s.ReplayedReuse}},
 	}
 }
 
-func (s *Summary) detailFields() []field {
-	return []field{
+func (s *Summary) detailFields() []jsonField {
+	return []jsonField{
 		{"preemptions", &s.Preemptions},
 		{"saturated", &s.Saturation},
 		{"saturation_rule", new(SaturationRule)},
-		{"standing_queue", ifSet{&s.Queue}},
-		{"engine", ifSet{&s.Engine}},
-		{"acceptance_length", ifSet{&s.AcceptanceLength}},
-		{"speculation", ifSet{&s.Speculation}},
-		{"rank_wait", ifSet{&s.RankWait}},
-		{"mean_ttft_parts", ifSet{&s.MeanTTFTParts}},
-		{"tasks", ifSet{&s.Tasks}},
-		{"scaling", ifSet{&s.Scaling}},
-		{"faults", ifSet{&s.Faults}},
-		{"worst_quarter", ifSet{&s.WorstQuarter}},
-		{"expected", ifSet{&s.Expected}},
-		{"meets", ifSet{&s.Meets}},
-		{"logged", ifSet{&s.Logged}},
-		{"per_class", ifSet{&s.PerClass}},
-		{"per_pool", ifSet{&s.PerPool}},
+		{"standing_queue", omitIfZero{&s.Queue}},
+		{"engine", omitIfZero{&s.Engine}},
+		{"acceptance_length", omitIfZero{&s.AcceptanceLength}},
+		{"speculation", omitIfZero{&s.Speculation}},
+		{"rank_wait", omitIfZero{&s.RankWait}},
+		{"mean_ttft_parts", omitIfZero{&s.MeanTTFTParts}},
+		{"tasks", omitIfZero{&s.Tasks}},
+		{"scaling", omitIfZero{&s.Scaling}},
+		{"faults", omitIfZero{&s.Faults}},
+		{"worst_quarter", omitIfZero{&s.WorstQuarter}},
+		{"expected", omitIfZero{&s.Expected}},
+		{"meets", omitIfZero{&s.Meets}},
+		{"logged", omitIfZero{&s.Logged}},
+		{"per_class", omitIfZero{&s.PerClass}},
+		{"per_pool", omitIfZero{&s.PerPool}},
 		{"per_bucket", &s.PerBucket},
 		{"per_instance", &s.PerInstance},
 	}
 }
 
 // fields returns the keys of the distributions.
-func (l *Latencies) fields() []field {
-	var fields []field
-	for _, d := range l.named() {
+func (l *Latencies) fields() []jsonField {
+	var fields []jsonField
+	for _, d := range l.distributions() {
 		fields = append(fields, d.fields(d.key, d.unit)...)
 	}
 	return fields
@@ -173,8 +173,8 @@ type namedDistribution struct {
 	*Distribution
 }
 
-// named lists the distributions.
-func (l *Latencies) named() []namedDistribution {
+// distributions lists the distributions.
+func (l *Latencies) distributions() []namedDistribution {
 	return []namedDistribution{
 		{"ttft", "_ms", &l.TTFT},
 		{"ttst", "_ms", &l.TTST},
@@ -186,10 +186,10 @@ func (l *Latencies) named() []namedDistribution {
 }
 
 // fields returns the keys of one distribution.
-func (d *Distribution) fields(name, unit string) []field {
+func (d *Distribution) fields(name, unit string) []jsonField {
 	samples := "num_" + name + "_samples"
 	name += unit
-	return []field{
+	return []jsonField{
 		{samples, &d.N},
 		{"mean_" + name, &d.Mean},
 		{"min_" + name, &d.Min},
@@ -204,29 +204,29 @@ func (d *Distribution) fields(name, unit string) []field {
 }
 
 // MarshalJSON implements [json.Marshaler].
-func (s *Saturation) MarshalJSON() ([]byte, error) { return writeFields(s.fields()) }
+func (s *Saturation) MarshalJSON() ([]byte, error) { return marshalFields(s.fields()) }
 
 // UnmarshalJSON implements [json.Unmarshaler].
-func (s *Saturation) UnmarshalJSON(b []byte) error { return readFields(b, s.fields()) }
+func (s *Saturation) UnmarshalJSON(b []byte) error { return unmarshalFields(b, s.fields()) }
 
-func (s *Saturation) fields() []field {
-	return []field{{"state", &s.State}, {"reason", &s.Reason}, {"queue_growth_share", &s.Growth}}
+func (s *Saturation) fields() []jsonField {
+	return []jsonField{{"state", &s.State}, {"reason", &s.Reason}, {"queue_growth_share", &s.Growth}}
 }
 
 // MarshalJSON implements [json.Marshaler].
-func (s *BucketSummary) MarshalJSON() ([]byte, error) { return writeFields(s.fields()) }
+func (s *BucketSummary) MarshalJSON() ([]byte, error) { return marshalFields(s.fields()) }
 
 // UnmarshalJSON implements [json.Unmarshaler].
 func (s *BucketSummary) UnmarshalJSON(b []byte) error {
-	err := readFields(b, s.fields())
+	err := unmarshalFields(b, s.fields())
 	if err == nil && s.Storage != nil { // only then are its blocks among the keys
-		err = readFields(b, s.fields())
+		err = unmarshalFields(b, s.fields())
 	}
 	return err
 }
 
-func (s *BucketSummary) fields() []field {
-	fields := []field{
+func (s *BucketSummary) fields() []jsonField {
+	fields := []jsonField{
 		{"bucket", &s.Bucket},
 		{"name", &s.Name},
 		{"instances", &s.Instances},
@@ -238,33 +238,33 @@ func (s *BucketSummary) fields() []field {
 	}
 	fields = append(fields, s.Latencies.fields()...)
 	for _, source := range tier.Shown(s.Storage != nil) {
-		fields = append(fields, field{source.Key(), s.from(source)})
+		fields = append(fields, jsonField{source.Key(), s.blocksFrom(source)})
 	}
 	return append(fields,
-		field{"miss_blocks", &s.MissBlocks},
-		field{"remote_stale_blocks", &s.RemoteStaleBlocks},
-		field{"load_wait_ms", &s.LoadWaitMs},
-		field{"storage", ifSet{&s.Storage}},
-		field{"length_match_rate", &s.LengthMatchRate},
-		field{"preemptions", &s.Preemptions},
-		field{"passes", &s.Passes},
-		field{"busy_ms", &s.BusyMs},
-		field{"utilisation", &s.Utilisation},
-		field{"saturated", &s.Saturation},
-		field{"worst_period", added{&s.WorstPeriod}},
-		field{"lopsided", ifSet{&s.lopsided}})
+		jsonField{"miss_blocks", &s.MissBlocks},
+		jsonField{"remote_stale_blocks", &s.RemoteStaleBlocks},
+		jsonField{"load_wait_ms", &s.LoadWaitMs},
+		jsonField{"storage", omitIfZero{&s.Storage}},
+		jsonField{"length_match_rate", &s.LengthMatchRate},
+		jsonField{"preemptions", &s.Preemptions},
+		jsonField{"passes", &s.Passes},
+		jsonField{"busy_ms", &s.BusyMs},
+		jsonField{"utilisation", &s.Utilisation},
+		jsonField{"saturated", &s.Saturation},
+		jsonField{"worst_period", optionalOnRead{&s.WorstPeriod}},
+		jsonField{"lopsided", omitIfZero{&s.isImbalanced}})
 }
 
 // MarshalJSON implements [json.Marshaler].
-func (s *InstanceSummary) MarshalJSON() ([]byte, error) { return writeFields(s.fields()) }
+func (s *InstanceSummary) MarshalJSON() ([]byte, error) { return marshalFields(s.fields()) }
 
 // UnmarshalJSON implements [json.Unmarshaler].
-func (s *InstanceSummary) UnmarshalJSON(b []byte) error { return readFields(b, s.fields()) }
+func (s *InstanceSummary) UnmarshalJSON(b []byte) error { return unmarshalFields(b, s.fields()) }
 
-func (s *InstanceSummary) fields() []field {
-	return []field{
+func (s *InstanceSummary) fields() []jsonField {
+	return []jsonField{
 		{"bucket", &s.Bucket},
-		{"pool", ifSet{&s.Pool}},
+		{"pool", omitIfZero{&s.Pool}},
 		{"instance", &s.Instance},
 		{"requests", &s.Requests},
 		{"completed", &s.Completed},

@@ -11,60 +11,60 @@ type Ledger struct {
 	// NoGaps leaves the inter-token latencies uncollected. In a pipeline they cost time for every token.
 	NoGaps bool
 
-	chunks []*[ledgerChunk]Row // chunks[0] starts at row first
-	first  int32               // number of the first row of chunks[0]
-	next   int32               // number of the next row to be opened
-	out    int32               // number of the next row to be handed out
-	spare  []*[ledgerChunk]Row
+	chunks        []*[ledgerChunkLen]Row // chunks[0] starts at row first
+	baseRow       int32                  // number of the first row of chunks[0]
+	nextToOpen    int32                  // number of the next row to be opened
+	nextToHandOut int32                  // number of the next row to be handed out
+	freeChunks    []*[ledgerChunkLen]Row
 }
 
-const ledgerChunk = 256
+const ledgerChunkLen = 256
 
 // Open adds the row of a request that arrives now. Rows are numbered from 0.
 func (l *Ledger) Open(label Label, arrivalMs float64, input, requested int32) int32 {
-	n := l.next
-	if int(n-l.first) == len(l.chunks)*ledgerChunk {
-		l.chunks = append(l.chunks, l.chunk())
+	n := l.nextToOpen
+	if int(n-l.baseRow) == len(l.chunks)*ledgerChunkLen {
+		l.chunks = append(l.chunks, l.allocChunk())
 	}
-	l.next++
+	l.nextToOpen++
 	l.Row(n).reset(label, arrivalMs, input, requested)
 	return n
 }
 
 // Len returns the number of rows ever opened.
-func (l *Ledger) Len() int { return int(l.next) }
+func (l *Ledger) Len() int { return int(l.nextToOpen) }
 
 // Row returns row n, which must not have been handed out.
 func (l *Ledger) Row(n int32) *Row {
-	i := n - l.first
-	return &l.chunks[i/ledgerChunk][i%ledgerChunk]
+	i := n - l.baseRow
+	return &l.chunks[i/ledgerChunkLen][i%ledgerChunkLen]
 }
 
 // IsOpen reports whether row n has not ended.
-func (l *Ledger) IsOpen(n int32) bool { return n >= l.out && l.Row(n).Status == Open }
+func (l *Ledger) IsOpen(n int32) bool { return n >= l.nextToHandOut && l.Row(n).Status == Open }
 
 // HandOut calls visit for the rows that have ended, in order, up to the first one that is open, and
 // removes them. visit must not keep the row.
 func (l *Ledger) HandOut(visit func(row int32, r *Row)) {
-	for l.out < l.next {
-		r := l.Row(l.out)
+	for l.nextToHandOut < l.nextToOpen {
+		r := l.Row(l.nextToHandOut)
 		if r.Status == Open || r.Handoff != nil && r.Handoff.Pending {
 			return
 		}
 		r.restoreHandoff()
-		visit(l.out, r)
-		l.out++
-		if l.out-l.first == ledgerChunk {
-			l.spare = append(l.spare, l.chunks[0])
+		visit(l.nextToHandOut, r)
+		l.nextToHandOut++
+		if l.nextToHandOut-l.baseRow == ledgerChunkLen {
+			l.freeChunks = append(l.freeChunks, l.chunks[0])
 			l.chunks = append(l.chunks[:0], l.chunks[1:]...)
-			l.first += ledgerChunk
+			l.baseRow += ledgerChunkLen
 		}
 	}
 }
 
 // EndHandoffs marks all hand-offs as no longer pending, at the end of a run.
 func (l *Ledger) EndHandoffs() {
-	for n := l.out; n < l.next; n++ {
+	for n := l.nextToHandOut; n < l.nextToOpen; n++ {
 		if h := l.Row(n).Handoff; h != nil {
 			h.Pending = false
 		}
@@ -73,7 +73,7 @@ func (l *Ledger) EndHandoffs() {
 
 // OpenRows calls visit for every row that has not ended, in order.
 func (l *Ledger) OpenRows(visit func(row int32, r *Row)) {
-	for n := l.out; n < l.next; n++ {
+	for n := l.nextToHandOut; n < l.nextToOpen; n++ {
 		if r := l.Row(n); r.Status == Open {
 			visit(n, r)
 		}
@@ -82,16 +82,16 @@ func (l *Ledger) OpenRows(visit func(row int32, r *Row)) {
 
 // Held visits the rows that have not been handed out, in order, until visit returns false.
 func (l *Ledger) Held(visit func(r *Row) bool) {
-	for n := l.out; n < l.next && visit(l.Row(n)); n++ {
+	for n := l.nextToHandOut; n < l.nextToOpen && visit(l.Row(n)); n++ {
 	}
 }
 
-// chunk returns storage for rows, reusing a spare chunk if possible.
-func (l *Ledger) chunk() *[ledgerChunk]Row {
-	if n := len(l.spare); n > 0 {
-		c := l.spare[n-1]
-		l.spare = l.spare[:n-1]
+// allocChunk returns storage for rows, reusing a spare chunk if possible.
+func (l *Ledger) allocChunk() *[ledgerChunkLen]Row {
+	if n := len(l.freeChunks); n > 0 {
+		c := l.freeChunks[n-1]
+		l.freeChunks = l.freeChunks[:n-1]
 		return c
 	}
-	return new([ledgerChunk]Row)
+	return new([ledgerChunkLen]Row)
 }

@@ -27,7 +27,7 @@ func TestLedgerReleasesRowsInOrder(t *testing.T) {
 			}
 			out++
 		})
-		most = max(most, len(l.chunks)+len(l.spare))
+		most = max(most, len(l.chunks)+len(l.freeChunks))
 	}
 	if len(open) > 0 && out > open[0] {
 		t.Errorf("row %d came out though it is open", open[0])

@@ -18,11 +18,11 @@ func (s *Summary) Outside(preemptions []int64) {
 	s.DecodeFleet = s.PrefillFleet
 	s.Preemptions = 0
 	for i, n := range preemptions {
-		one := &s.PerInstance[i]
-		one.Preemptions = n
-		one.Passes = -1
-		one.BusyMs = nan
-		one.BusyShare = nan
+		instance := &s.PerInstance[i]
+		instance.Preemptions = n
+		instance.Passes = -1
+		instance.BusyMs = nan
+		instance.BusyShare = nan
 		s.Preemptions += n
 	}
 	if slices.Contains(preemptions, -1) {
@@ -48,7 +48,7 @@ func (s *Summary) SetUserRates(tokensPerS []float64) error {
 			return err
 		}
 	}
-	d, err := describe(sum, []*column.Column{c})
+	d, err := distributionOf(sum, []*column.Column{c})
 	s.Latencies.Rate, s.PerBucket[0].Latencies.Rate = d, d
 	return err
 }

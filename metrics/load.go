@@ -69,14 +69,14 @@ type Assumed struct {
 func (a *Assumed) String() string {
 	switch {
 	case a.ClientsStart != "":
-		return "assumed, clients start " + a.ClientsStart + ": " + a.means()
+		return "assumed, clients start " + a.ClientsStart + ": " + a.formatMeans()
 	case a.Bursts:
-		return "assumed, with bursts: " + a.means()
+		return "assumed, with bursts: " + a.formatMeans()
 	}
-	return "assumed, no bursts: " + a.means()
+	return "assumed, no bursts: " + a.formatMeans()
 }
 
-func (a *Assumed) means() string {
+func (a *Assumed) formatMeans() string {
 	text := fmt.Sprintf("%s tokens in, %s out", human.Short(a.Input), human.Short(a.Output))
 	if a.EqualLengths {
 		text = "exactly " + text
@@ -102,8 +102,8 @@ func (a *Assumed) means() string {
 	return text
 }
 
-// plain reports whether the user thinks of the load as requests, and not as tasks.
-func (l *Load) plain() bool { return l.SingleCalls || l.Assumed != nil }
+// countsInRequests reports whether the user thinks of the load as requests, and not as tasks.
+func (l *Load) countsInRequests() bool { return l.SingleCalls || l.Assumed != nil }
 
 // IsJob reports whether a fixed amount of work was there from the start, so that the time of its end is a result.
 // l may be nil.
@@ -118,7 +118,7 @@ func (l *Load) IsJob() bool {
 
 // String describes the load. It is "" for a trace that ran as it was recorded.
 func (l *Load) String() string {
-	parts := l.given()
+	parts := l.descriptionParts()
 	if l.Users != nil && l.IdleCapS != nil && l.Assumed == nil {
 		subject := "think times"
 		if l.ThinkSpread > 0 {
@@ -127,25 +127,25 @@ func (l *Load) String() string {
 		parts = append(parts, subject+" are limited to "+human.Short(*l.IdleCapS)+" s")
 	}
 	if l.Users != nil && l.Assumed == nil && l.WindowS != nil && l.WarmUpS != nil {
-		parts = append(parts, fmt.Sprintf("measured for %s after %s of warm-up", minutes(*l.WindowS), minutes(*l.WarmUpS)))
+		parts = append(parts, fmt.Sprintf("measured for %s after %s of warm-up", formatSeconds(*l.WindowS), formatSeconds(*l.WarmUpS)))
 	}
 	return strings.Join(parts, "; ")
 }
 
-// given describes the load that was asked for, and what ran of it. It is nil for a trace as recorded.
-func (l *Load) given() (parts []string) {
+// descriptionParts describes the load that was asked for, and what ran of it. It is nil for a trace as recorded.
+func (l *Load) descriptionParts() (parts []string) {
 	if l.Assumed != nil && l.IsJob() {
-		job := human.Join(", ", "a batch job of "+human.Counted(l.Tasks, "request"), l.asked())
+		job := human.Join(", ", "a batch job of "+human.Counted(l.Tasks, "request"), l.formatRequested())
 		if l.Assumed.ClientsStart != "" {
 			return []string{job + ", " + l.Assumed.String()}
 		}
-		return []string{job + ", assumed: " + l.Assumed.means()}
+		return []string{job + ", assumed: " + l.Assumed.formatMeans()}
 	}
 	if l.Users == nil && l.Concurrency == nil && l.Rate == nil && l.Scale == 1 && l.Speedup == 1 {
 		return nil
 	}
-	text := l.asked()
-	task := human.Task(l.plain())
+	text := l.formatRequested()
+	task := human.Task(l.countsInRequests())
 	switch a := l.Assumed; {
 	case a != nil:
 		text += ", " + a.String()
@@ -156,7 +156,7 @@ func (l *Load) given() (parts []string) {
 	case l.PeakTasks != nil:
 		text += fmt.Sprintf(", %d in all", l.Tasks)
 	default:
-		text += ": " + human.Counted(l.Tasks, task) + " started " + l.span()
+		text += ": " + human.Counted(l.Tasks, task) + " started " + l.formatSpan()
 	}
 	switch {
 	case l.Reached:
@@ -167,16 +167,16 @@ func (l *Load) given() (parts []string) {
 	return []string{text, "not reached"}
 }
 
-// span says over which time the tasks started.
-func (l *Load) span() string {
+// formatSpan says over which time the tasks started.
+func (l *Load) formatSpan() string {
 	if l.SpanS == 0 {
 		return "at once"
 	}
 	return "in " + human.Duration(1000*l.SpanS)
 }
 
-// asked describes the load that was asked for.
-func (l *Load) asked() string {
+// formatRequested describes the load that was asked for.
+func (l *Load) formatRequested() string {
 	var parts []string
 	unit := "arrivals/s"
 	if l.Assumed != nil {
@@ -190,7 +190,7 @@ func (l *Load) asked() string {
 	case l.Rate != nil:
 		parts = append(parts, fmt.Sprintf("%.6g %s", *l.Rate, unit))
 	case l.Concurrency != nil:
-		parts = append(parts, human.Plural(*l.Concurrency, human.Task(l.plain()))+" at a time")
+		parts = append(parts, human.Plural(*l.Concurrency, human.Task(l.countsInRequests()))+" at a time")
 	}
 	if l.Scale != 1 && parts != nil {
 		parts[0] += fmt.Sprintf(" (scaled by %.6g)", l.Scale)
@@ -203,8 +203,8 @@ func (l *Load) asked() string {
 	return strings.Join(parts, " at ")
 }
 
-// minutes formats seconds, as minutes from two of them on.
-func minutes(seconds float64) string {
+// formatSeconds formats seconds, as minutes from two of them on.
+func formatSeconds(seconds float64) string {
 	if seconds < 120 {
 		return human.Short(seconds) + " s"
 	}

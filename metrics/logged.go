@@ -48,13 +48,13 @@ func (l *Logged) Differs() bool {
 	})
 }
 
-// misses reports whether the log's own times attain less than a share. l may be nil.
-func (l *Logged) misses(share float64) bool {
-	return l != nil && l.Attainment != nil && l.Attainment.Measured < share-shareRounding
+// fallsShortOf reports whether the log's own times attain less than a share. l may be nil.
+func (l *Logged) fallsShortOf(minAttainment float64) bool {
+	return l != nil && l.Attainment != nil && l.Attainment.Measured < minAttainment-attainmentTolerance
 }
 
-// facts returns the rows of the summary s. They name E2E only in place of TPOT.
-func (l *Logged) facts(s *Summary, verbose bool) [][2]string {
+// tableRows returns the rows of the summary s. They name E2E only in place of TPOT.
+func (l *Logged) tableRows(s *Summary, verbose bool) [][2]string {
 	if l == nil {
 		return nil
 	}
@@ -72,19 +72,19 @@ func (l *Logged) facts(s *Summary, verbose bool) [][2]string {
 	}
 	opening := "measured:"
 	if p := l.Attainment; p != nil && p.Class != "" {
-		opening = p.text(s.LowestAttainment()) + "; in all classes,"
+		opening = p.format(s.LowestAttainment()) + "; in all classes,"
 	} else if p != nil {
-		opening = p.text(s.Measured.Attainment()) + ","
+		opening = p.format(s.Measured.Attainment()) + ","
 	}
-	facts := [][2]string{{"your log", opening + " median " + strings.Join(measured, " and ")}}
+	rows := [][2]string{{"your log", opening + " median " + strings.Join(measured, " and ")}}
 	if verbose {
-		facts = append(facts, [2]string{"", "Simulated, they have a median " + strings.Join(simulated, " and ") + "."}, [2]string{"", l.Advice})
+		rows = append(rows, [2]string{"", "Simulated, they have a median " + strings.Join(simulated, " and ") + "."}, [2]string{"", l.Advice})
 	}
-	return facts
+	return rows
 }
 
-// text formats the measured attainment, and the simulated one unless the headline has it.
-func (p *AttainmentPair) text(headline float64) string {
+// format formats the measured attainment, and the simulated one unless the headline has it.
+func (p *AttainmentPair) format(headline float64) string {
 	text := "SLO attainment " + human.Attainment(p.Measured) + human.InClass(p.Class)
 	if p.Partial {
 		text += " on the limits that it measured"

@@ -11,10 +11,10 @@ type Loss struct {
 	AtMs     float64 // time of the first loss
 	Instance int32   // instance of the first loss
 
-	open       bool  // no token has come since the last loss
-	admissions int32 // at the last retry
-	sinceMs    float64
-	handoff    *Handoff // the hand-off that led to the first token
+	awaitsToken       bool  // no token has come since the last loss
+	admissionsAtRetry int32 // at the last retry
+	sinceMs           float64
+	handoff           *Handoff // the hand-off that led to the first token
 }
 
 // Lose records that the request's instance died at atMs. It resolves the delivered tokens to times,
@@ -24,45 +24,45 @@ func (r *Row) Lose(instance int32, atMs float64, resumes bool, log *PassLog, gap
 	if resumes {
 		status = Completed
 	}
-	var few [2]tokenRun
-	runs := few[:0]
-	for _, n := range r.runs {
-		n.each(func(n tokenRun) { runs = append(runs, n) })
+	var buf [2]tokenRun
+	runs := buf[:0]
+	for _, run := range r.earlierRuns {
+		run.eachPlainRun(func(run tokenRun) { runs = append(runs, run) })
 	}
-	runs = append(runs, r.run)
-	r.runs, r.run = nil, tokenRun{}
-	for _, n := range runs {
-		n = log.seen(n, atMs)
-		if n.n > 0 {
-			r.Tokens(n.from, n.n)
+	runs = append(runs, r.lastRun)
+	r.earlierRuns, r.lastRun = nil, tokenRun{}
+	for _, run := range runs {
+		run = log.truncateRun(run, atMs)
+		if run.numTokens > 0 {
+			r.Tokens(run.firstPass, run.numTokens)
 		}
 	}
-	r.settleAll(status, atMs, log, gaps, keepTokens)
+	r.resolveAllRuns(status, atMs, log, gaps, keepTokens)
 	if r.Loss == nil {
 		r.Loss = &Loss{AtMs: atMs, Instance: instance}
 	}
-	if l := r.Loss; !l.open {
-		l.open, l.sinceMs = true, atMs
+	if l := r.Loss; !l.awaitsToken {
+		l.awaitsToken, l.sinceMs = true, atMs
 	}
 	if r.OutputTokens > 0 && r.Loss.handoff == nil {
 		r.Loss.handoff = r.Handoff
 	}
 	if r.Admissions == 0 {
-		r.Tiers.unknown()
+		r.Tiers.setUnknown()
 	}
 }
 
 // LoseParts counts the time after a loss as recomputation. Before the first token, all time since
 // the first admission is lost.
 func (r *Row) LoseParts(at Mark) {
-	if r.Parts.phase == unmeasured {
+	if r.Parts.phase == phaseUnmeasured {
 		return
 	}
 	if r.OutputTokens == 0 {
 		r.Parts, at = Parts{}, Mark{AtNs: Nanoseconds(r.AdmitMs)}
 	}
-	if r.Parts.phase == decoding && r.Parts.since.AtNs > at.AtNs { // already counted up to the end of a lost pass
-		r.Parts.recompute = max(0, r.Parts.recompute-(r.Parts.since.AtNs-at.AtNs))
+	if r.Parts.phase == phaseDecode && r.Parts.phaseStart.AtNs > at.AtNs { // already counted up to the end of a lost pass
+		r.Parts.recomputeNs = max(0, r.Parts.recomputeNs-(r.Parts.phaseStart.AtNs-at.AtNs))
 	}
 	r.Parts.Preempt(at)
 }
@@ -70,8 +70,8 @@ func (r *Row) LoseParts(at Mark) {
 // Retry records that a lost request is placed again.
 func (r *Row) Retry() {
 	r.Loss.Retries++
-	if r.Admissions > r.Loss.admissions { // a request that only waited has lost no computation
-		r.Loss.admissions = r.Admissions
+	if r.Admissions > r.Loss.admissionsAtRetry { // a request that only waited has lost no computation
+		r.Loss.admissionsAtRetry = r.Admissions
 		r.Loss.Tokens += int64(r.InputTokens + r.OutputTokens)
 	}
 	r.Instance, r.Rank = -1, 0
@@ -90,10 +90,10 @@ func (r *Row) Resumed() bool {
 	return r.Loss.Retries > 1 || r.Loss.Retries == 1 && !stranded
 }
 
-// close ends the current interval of lost time.
-func (l *Loss) close(atMs float64) {
-	if l != nil && l.open {
-		l.Ms, l.open = l.Ms+(atMs-l.sinceMs), false
+// endInterval ends the current interval of lost time.
+func (l *Loss) endInterval(atMs float64) {
+	if l != nil && l.awaitsToken {
+		l.Ms, l.awaitsToken = l.Ms+(atMs-l.sinceMs), false
 	}
 }
 
@@ -104,19 +104,19 @@ func (r *Row) restoreHandoff() {
 	}
 }
 
-// seen truncates a run to the passes that end by atMs and discards the gaps of later passes.
-func (l *PassLog) seen(r tokenRun, atMs float64) tokenRun {
-	for ; r.n > 0 && l.End(r.from+int(r.n)-1) > atMs; r.n-- {
-		if r.n > 1 {
-			l.uncount(tokenRun{from: r.from + int(r.n) - 2, n: 2})
+// truncateRun truncates a run to the passes that end by atMs and discards the gaps of later passes.
+func (l *PassLog) truncateRun(run tokenRun, atMs float64) tokenRun {
+	for ; run.numTokens > 0 && l.End(run.firstPass+int(run.numTokens)-1) > atMs; run.numTokens-- {
+		if run.numTokens > 1 {
+			l.removeContinued(tokenRun{firstPass: run.firstPass + int(run.numTokens) - 2, numTokens: 2})
 		}
 	}
-	return r
+	return run
 }
 
 // Delay adds ms to the end times of pass first and all later passes.
 func (l *PassLog) Delay(first int, ms float64) {
-	for i := first - l.base; i < l.n-l.base; i++ {
-		l.chunks[i/logChunkLen].ends[i%logChunkLen] += ms
+	for i := first - l.basePass; i < l.numPasses-l.basePass; i++ {
+		l.chunks[i/logChunkLen].endsMs[i%logChunkLen] += ms
 	}
 }

@@ -22,13 +22,13 @@ type Measurement struct {
 }
 
 // MarshalJSON implements [json.Marshaler].
-func (m *Measurement) MarshalJSON() ([]byte, error) { return writeFields(m.fields()) }
+func (m *Measurement) MarshalJSON() ([]byte, error) { return marshalFields(m.fields()) }
 
 // UnmarshalJSON implements [json.Unmarshaler].
-func (m *Measurement) UnmarshalJSON(b []byte) error { return readFields(b, m.fields()) }
+func (m *Measurement) UnmarshalJSON(b []byte) error { return unmarshalFields(b, m.fields()) }
 
-func (m *Measurement) fields() []field {
-	return []field{{"windowed", &m.Windowed}, {"start_ms", &m.StartMs}, {"end_ms", &m.EndMs},
+func (m *Measurement) fields() []jsonField {
+	return []jsonField{{"windowed", &m.Windowed}, {"start_ms", &m.StartMs}, {"end_ms", &m.EndMs},
 		{"calls", &m.Calls}, {"lost", &m.Lost}, {"clipped", &m.Clipped}, {"good", &m.Good}}
 }
 
@@ -64,39 +64,39 @@ func (a *Accounting) WholeRun(good int64, durationMs float64, timed bool) Measur
 
 // neverSent counts the unreleased calls that the user did not leave out on purpose. over is set if
 // the measurement ended as planned, so that later calls were not due.
-func (a *Accounting) neverSent(over bool) int64 {
+func (a *Accounting) neverSent(endedAsPlanned bool) int64 {
 	reasons := a.Reasons[notReleased]
 	n := a.NotReleased - reasons[Limit] - reasons[BeforeSnapshot]
-	if over {
+	if endedAsPlanned {
 		n -= reasons[TimeCap]
 	}
 	return n
 }
 
-// measuring is the part of a [Tally] that a window limits.
-type measuring struct {
+// windowTally is the part of a [Tally] that a window limits.
+type windowTally struct {
 	Measurement
-	window *interval // nil: the whole run
+	window *measureWindow // nil: the whole run
 
 	// Rows and gaps wait here until the start of the window is known.
-	rows []Row
-	gaps []bucketGaps
+	pendingRows []Row
+	pendingGaps []bucketGaps
 
-	timed *Profile // nil unless the run has a fixed duration
+	profile *Profile // nil unless the run has a fixed duration
 
 	// Whether these calls are lost depends on the completed ones.
-	earlyMs   []float64 // arrivals of calls that were lost in the warm-up
-	cutOffMs  []float64 // how long calls had been open at the planned end
-	oldestMs  float64   // first arrival of a call that completed after the warm-up
-	longestMs float64   // the longest E2E latency of completed calls
+	lostWarmUpArrivalsMs []float64 // arrivals of calls that were lost in the warm-up
+	cutOffAgesMs         []float64 // how long calls had been open at the planned end
+	oldestArrivalMs      float64   // first arrival of a call that completed after the warm-up
+	maxE2EMs             float64   // the longest E2E latency of completed calls
 
-	unsent int64 // calls that were due but never released; known at the end
+	unsentCalls int64 // calls that were due but never released; known at the end
 
-	inputTokens, outputTokens int64 // tokens of completed calls
-	cachedFirst, cachedMax    int64
-	good, goodTokens          int64 // with clipped calls
+	inputTokens, outputTokens   int64 // tokens of completed calls
+	cachedFirst, cachedMax      int64
+	goodputCalls, goodputTokens int64 // with clipped calls
 
-	produced production // only with a window
+	producedTokens windowTokens // only with a window
 }
 
 type bucketGaps struct {
@@ -104,201 +104,201 @@ type bucketGaps struct {
 	Gaps
 }
 
-func (m *measuring) waits() bool { return m.window != nil && !m.window.started() }
+func (t *windowTally) awaitsWindowStart() bool { return t.window != nil && !t.window.isStartFinal() }
 
-func (m *measuring) contains(atMs float64) bool { return m.window == nil || m.window.contains(atMs) }
+func (t *windowTally) contains(atMs float64) bool { return t.window == nil || t.window.contains(atMs) }
 
-// warmingUp reports whether an event precedes the window.
-func (m *measuring) warmingUp(atMs float64) bool { return m.window != nil && m.window.precedes(atMs) }
+// inWarmUp reports whether an event precedes the window.
+func (t *windowTally) inWarmUp(atMs float64) bool { return t.window != nil && t.window.inWarmUp(atMs) }
 
-// measure adds a row to the figures of the window, or keeps it until that is possible.
-func (t *Tally) measure(r *Row) error {
-	m := &t.measured
+// measureRow adds a row to the figures of the window, or keeps it until that is possible.
+func (t *Tally) measureRow(r *Row) error {
+	m := &t.inWindow
 	if tasks := t.setup.Tasks; tasks != nil {
-		m.timed = tasks.summary.Profile
+		m.profile = tasks.summary.Profile
 	}
-	if m.waits() {
-		kept := *r
+	if m.awaitsWindowStart() {
+		rowCopy := *r
 		if r.Handoff != nil {
-			kept.Handoff = new(*r.Handoff)
+			rowCopy.Handoff = new(*r.Handoff)
 		}
-		m.rows = append(m.rows, kept)
+		m.pendingRows = append(m.pendingRows, rowCopy)
 		return nil
 	}
-	return cmp.Or(t.catchUp(), t.sample(r))
+	return cmp.Or(t.measurePending(), t.sampleRow(r))
 }
 
 // measureGaps does the same for the gaps of an instance, and empties g.
 func (t *Tally) measureGaps(bucket int32, g *Gaps) error {
-	m := &t.measured
-	if !m.waits() {
-		return g.moveTo(t.groups[bucket].gaps, m.window)
+	m := &t.inWindow
+	if !m.awaitsWindowStart() {
+		return g.moveTo(t.buckets[bucket].gaps, m.window)
 	}
-	copied := Gaps{values: slices.Clone(g.values), endsMs: slices.Clone(g.endsMs), runs: slices.Clone(g.runs)}
-	m.gaps = append(m.gaps, bucketGaps{bucket, copied})
+	copied := Gaps{gapsMs: slices.Clone(g.gapsMs), endsMs: slices.Clone(g.endsMs), weightRuns: slices.Clone(g.weightRuns)}
+	m.pendingGaps = append(m.pendingGaps, bucketGaps{bucket, copied})
 	g.Discard()
 	return nil
 }
 
-// catchUp measures the rows and gaps that have waited for the start of the window.
-func (t *Tally) catchUp() (err error) {
-	m := &t.measured
-	for i := range m.rows {
-		err = cmp.Or(err, t.sample(&m.rows[i]))
+// measurePending measures the rows and gaps that have waited for the start of the window.
+func (t *Tally) measurePending() (err error) {
+	m := &t.inWindow
+	for i := range m.pendingRows {
+		err = cmp.Or(err, t.sampleRow(&m.pendingRows[i]))
 	}
-	for _, g := range m.gaps {
-		err = cmp.Or(err, g.moveTo(t.groups[g.bucket].gaps, m.window))
+	for _, g := range m.pendingGaps {
+		err = cmp.Or(err, g.moveTo(t.buckets[g.bucket].gaps, m.window))
 	}
-	m.rows, m.gaps = nil, nil
+	m.pendingRows, m.pendingGaps = nil, nil
 	return err
 }
 
-// sample counts a row. The times to its first tokens count if the first token falls inside the
+// sampleRow counts a row. The times to its first tokens count if the first token falls inside the
 // window, and everything else if its end does.
-func (t *Tally) sample(r *Row) error {
-	m := &t.measured
-	c := t.classOf(r)
-	t.opening.see(r)
-	if m.window != nil && (r.Status == Completed || m.isCutOff(r)) {
-		m.produced.add(r, m.window)
+func (t *Tally) sampleRow(r *Row) error {
+	inWindow := &t.inWindow
+	class := t.classOf(r)
+	t.commonStart.observe(r)
+	if inWindow.window != nil && (r.Status == Completed || inWindow.isCutOff(r)) {
+		inWindow.producedTokens.add(r, inWindow.window)
 	}
 	if r.Status != Completed {
-		lost := m.Lost
-		m.lose(r)
-		if m.Lost > lost {
+		lostBefore := inWindow.Lost
+		inWindow.countIncomplete(r)
+		if inWindow.Lost > lostBefore {
 			t.quarters.add(r.ArrivalMs, false)
 		}
-		if c != nil {
-			c.timed = m.timed
-			c.lose(r)
+		if class != nil {
+			class.profile = inWindow.profile
+			class.countIncomplete(r)
 		}
 		return nil
 	}
-	m.longestMs = max(m.longestMs, r.EndMs-r.ArrivalMs)
-	if !m.warmingUp(r.EndMs) {
-		m.oldestMs = min(m.oldestMs, r.ArrivalMs)
+	inWindow.maxE2EMs = max(inWindow.maxE2EMs, r.EndMs-r.ArrivalMs)
+	if !inWindow.inWarmUp(r.EndMs) {
+		inWindow.oldestArrivalMs = min(inWindow.oldestArrivalMs, r.ArrivalMs)
 	}
-	if t.setup.SLA.leavesWaitOpen(r.Class) {
-		t.waits.add(r, m.contains(r.EndMs))
+	if t.setup.SLA.allowsAnyWait(r.Class) {
+		t.waits.add(r, inWindow.contains(r.EndMs))
 	}
-	samples, g := samplesOf(r), t.groups[r.Bucket]
-	if !m.contains(r.FirstMs) {
-		samples[ttft], samples[ttst] = math.NaN(), math.NaN()
-	} else if err := t.sampleHandoff(g, r); err != nil {
+	samples, bucket := samplesOf(r), t.buckets[r.Bucket]
+	if !inWindow.contains(r.FirstMs) {
+		samples[ttftMetric], samples[ttstMetric] = math.NaN(), math.NaN()
+	} else if err := t.sampleHandoff(bucket, r); err != nil {
 		return err
 	}
-	if m.contains(r.EndMs) {
-		good := m.Good
-		m.complete(r, t.setup.SLA)
-		t.opening.count(r, m.Good > good)
-		t.quarters.add(r.ArrivalMs, m.Good > good)
-		if c != nil {
-			c.complete(r, t.setup.SLA)
+	if inWindow.contains(r.EndMs) {
+		goodBefore := inWindow.Good
+		inWindow.countCompleted(r, t.setup.SLA)
+		t.commonStart.countCall(r, inWindow.Good > goodBefore)
+		t.quarters.add(r.ArrivalMs, inWindow.Good > goodBefore)
+		if class != nil {
+			class.countCompleted(r, t.setup.SLA)
 		}
 	} else {
-		samples[tpot], samples[e2e] = math.NaN(), math.NaN()
+		samples[tpotMetric], samples[e2eMetric] = math.NaN(), math.NaN()
 	}
-	for k, v := range samples {
+	for metric, v := range samples {
 		if !math.IsNaN(v) {
-			t.sums[k] += v
+			t.latencySums[metric] += v
 		}
 	}
-	if c != nil {
-		return cmp.Or(c.samples.sample(-1, samples), g.sample(r.Instance, samples))
+	if class != nil {
+		return cmp.Or(class.samples.addSamples(-1, samples), bucket.addSamples(r.Instance, samples))
 	}
-	return g.sample(r.Instance, samples)
+	return bucket.addSamples(r.Instance, samples)
 }
 
-// lose counts a call that did not complete.
-func (m *measuring) lose(r *Row) {
+// countIncomplete counts a call that did not complete.
+func (t *windowTally) countIncomplete(r *Row) {
 	switch {
-	case m.window != nil && r.ArrivalMs > m.window.endMs():
-	case m.warmingUp(r.EndMs):
-		m.earlyMs = append(m.earlyMs, r.ArrivalMs)
-	case m.isCutOff(r):
-		m.cutOffMs = append(m.cutOffMs, r.EndMs-r.ArrivalMs)
+	case t.window != nil && r.ArrivalMs > t.window.endMs():
+	case t.inWarmUp(r.EndMs):
+		t.lostWarmUpArrivalsMs = append(t.lostWarmUpArrivalsMs, r.ArrivalMs)
+	case t.isCutOff(r):
+		t.cutOffAgesMs = append(t.cutOffAgesMs, r.EndMs-r.ArrivalMs)
 	default:
-		m.Lost++
+		t.Lost++
 	}
 }
 
 // isCutOff reports whether a call was still open at the planned end of the run.
-func (m *measuring) isCutOff(r *Row) bool {
+func (t *windowTally) isCutOff(r *Row) bool {
 	if r.Reason != TimeCap {
 		return false
 	}
-	pastCutOff := m.timed != nil && r.EndMs >= m.timed.CutOffMs
-	pastWindow := m.window != nil && r.EndMs >= m.window.endMs()
+	pastCutOff := t.profile != nil && r.EndMs >= t.profile.CutOffMs
+	pastWindow := t.window != nil && r.EndMs >= t.window.endMs()
 	return pastCutOff || pastWindow
 }
 
-// complete counts a call that completed inside the window.
-func (m *measuring) complete(r *Row, sla *SLA) {
-	m.Calls++
-	m.inputTokens += int64(r.InputTokens)
-	m.outputTokens += int64(r.OutputTokens)
-	m.cachedFirst += int64(r.CachedTokens)
-	m.cachedMax += int64(r.CachedMax)
+// countCompleted counts a call that completed inside the window.
+func (t *windowTally) countCompleted(r *Row, sla *SLA) {
+	t.Calls++
+	t.inputTokens += int64(r.InputTokens)
+	t.outputTokens += int64(r.OutputTokens)
+	t.cachedFirst += int64(r.CachedTokens)
+	t.cachedMax += int64(r.CachedMax)
 	clipped := r.Reason == ContextClipped
 	if clipped {
-		m.Clipped++
+		t.Clipped++
 	}
 	if sla == nil {
 		return
 	}
 	bounds := sla.For(r.Class)
-	if m.warmingUp(r.FirstMs) {
+	if t.inWarmUp(r.FirstMs) {
 		bounds.TTFTMs = nil
 	}
 	if bounds == (SLA{}) || bounds.Good(r) {
-		m.good++
-		m.goodTokens += int64(r.OutputTokens)
+		t.goodputCalls++
+		t.goodputTokens += int64(r.OutputTokens)
 		if !clipped {
-			m.Good++
+			t.Good++
 		}
 	}
 }
 
-// until returns the end of the window in a run whose last event of some kind was at lastMs.
-func (m *measuring) until(lastMs float64) float64 {
-	if m.window == nil {
+// windowEndMs returns the end of the window in a run whose last event of some kind was at lastMs.
+func (t *windowTally) windowEndMs(lastMs float64) float64 {
+	if t.window == nil {
 		return lastMs
 	}
-	return max(m.StartMs, min(m.window.endMs(), m.timed.lastedMs(lastMs)))
+	return max(t.StartMs, min(t.window.endMs(), t.profile.loadEndMs(lastMs)))
 }
 
-// measurement completes the measurement of a summary that has its accounting and duration.
-func (t *Tally) measurement(s *Summary) Measurement {
-	m := &t.measured
-	over := m.timed != nil
+// finishMeasurement completes the measurement of a summary that has its accounting and duration.
+func (t *Tally) finishMeasurement(s *Summary) Measurement {
+	m := &t.inWindow
+	endedAsPlanned := m.profile != nil
 	if m.window != nil {
 		m.Windowed, m.StartMs = true, min(m.window.startMs, t.elapsedMs)
-		over = over || m.window.endMs() <= t.elapsedMs
+		endedAsPlanned = endedAsPlanned || m.window.endMs() <= t.elapsedMs
 	}
-	m.EndMs = m.until(s.DurationMs)
-	m.unsent = s.Accounting.neverSent(over)
-	return m.settle(m, t.setup.SLA)
+	m.EndMs = m.windowEndMs(s.DurationMs)
+	m.unsentCalls = s.Accounting.neverSent(endedAsPlanned)
+	return m.finish(m, t.setup.SLA)
 }
 
-// settle counts the calls whose loss depends on the completed calls of the whole run.
-func (m *measuring) settle(whole *measuring, sla *SLA) Measurement {
-	m.Windowed = whole.Windowed
-	m.StartMs = whole.StartMs
-	m.EndMs = whole.EndMs
-	m.Lost += m.unsent
-	for _, ms := range m.cutOffMs {
-		if ms > whole.longestMs {
-			m.Lost++
+// finish counts the calls whose loss depends on the completed calls of the whole run.
+func (t *windowTally) finish(overall *windowTally, sla *SLA) Measurement {
+	t.Windowed = overall.Windowed
+	t.StartMs = overall.StartMs
+	t.EndMs = overall.EndMs
+	t.Lost += t.unsentCalls
+	for _, ms := range t.cutOffAgesMs {
+		if ms > overall.maxE2EMs {
+			t.Lost++
 		}
 	}
-	for _, ms := range m.earlyMs {
-		if ms >= whole.oldestMs {
-			m.Lost++
+	for _, ms := range t.lostWarmUpArrivalsMs {
+		if ms >= overall.oldestArrivalMs {
+			t.Lost++
 		}
 	}
-	m.Calls += m.Lost
+	t.Calls += t.Lost
 	if sla == nil {
-		m.Good = -1
+		t.Good = -1
 	}
-	return m.Measurement
+	return t.Measurement
 }

@@ -10,10 +10,10 @@ type Moments struct {
 }
 
 // Add adds a sample.
-func (m *Moments) Add(v float64) { *m = m.with(v) }
+func (m *Moments) Add(v float64) { *m = m.withSample(v) }
 
-// with returns m with one more sample.
-func (m Moments) with(v float64) Moments {
+// withSample returns m with one more sample.
+func (m Moments) withSample(v float64) Moments {
 	m.N++
 	d := v - m.Mean
 	m.Mean += d / float64(m.N)
@@ -27,9 +27,9 @@ func (m *Moments) Merge(o Moments) {
 		return
 	}
 	n := m.N + o.N
-	d, share := o.Mean-m.Mean, float64(o.N)/float64(n)
-	m.Mean += float64(d * share)
-	m.M2 += o.M2 + float64(float64(d*d)*float64(m.N)*share)
+	delta, fraction := o.Mean-m.Mean, float64(o.N)/float64(n)
+	m.Mean += float64(delta * fraction)
+	m.M2 += o.M2 + float64(float64(delta*delta)*float64(m.N)*fraction)
 	m.N = n
 }
 
@@ -41,17 +41,17 @@ func (m *Moments) Std() float64 {
 // fixedSum adds numbers that are not negative in fixed point, so that their order does not matter.
 // It is exact for sums below 2^53 of up to 2^37 terms, each rounded to 2^-26.
 type fixedSum struct {
-	whole    float64
+	integer  float64
 	fraction int64
 }
 
 const fixedOne = 1 << 26
 
 func (s *fixedSum) add(v float64, times int64) {
-	whole := math.Trunc(v)
-	halves := int64((v - whole) * (2 * fixedOne))
-	s.whole += float64(whole * float64(times))
+	integer := math.Trunc(v)
+	halves := int64((v - integer) * (2 * fixedOne))
+	s.integer += float64(integer * float64(times))
 	s.fraction += ((halves + 1) >> 1) * times // rounds as math.Round does, but faster
 }
 
-func (s *fixedSum) value() float64 { return s.whole + float64(float64(s.fraction)/fixedOne) }
+func (s *fixedSum) value() float64 { return s.integer + float64(float64(s.fraction)/fixedOne) }

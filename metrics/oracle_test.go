@@ -100,12 +100,12 @@ func (c *reference) passes(l *Ledger, g *Gaps) {
 	for i, o := range c.rows {
 		for k, at := range o.TokenMs {
 			p, _ := slices.BinarySearch(ends, at)
-			if last := len(runs[i]) - 1; k > 0 && runs[i][last].from+int(runs[i][last].n) == p {
-				runs[i][last].n++
+			if last := len(runs[i]) - 1; k > 0 && runs[i][last].firstPass+int(runs[i][last].numTokens) == p {
+				runs[i][last].numTokens++
 				continued[p]++
 				continue
 			}
-			runs[i] = append(runs[i], tokenRun{from: p, n: 1})
+			runs[i] = append(runs[i], tokenRun{firstPass: p, numTokens: 1})
 		}
 	}
 	var log PassLog
@@ -115,10 +115,10 @@ func (c *reference) passes(l *Ledger, g *Gaps) {
 	for i, o := range c.rows {
 		r := l.Row(int32(i))
 		if len(runs[i]) > 0 {
-			r.First(runs[i][0].from, &log)
+			r.First(runs[i][0].firstPass, &log)
 		}
 		for _, n := range runs[i] {
-			r.Tokens(n.from, n.n)
+			r.Tokens(n.firstPass, n.numTokens)
 		}
 		status, reason := o.end()
 		r.End(status, reason, o.EndMs, &log, g, l.KeepTokens)

@@ -12,7 +12,7 @@ import (
 // A stretch of arrivals is overloaded if most of its requests or prompt tokens wait long for a scheduler:
 // the queue stands, where that of a burst drains.
 const (
-	stretchMs = 10_000
+	segmentMs = 10_000
 	// A client sees no admission, and its wait for the first token includes the prefill.
 	longTTFTMs = 10_000
 )
@@ -24,24 +24,24 @@ const (
 	LeastDelayed = 20
 )
 
-// period is a time of arrivals.
-type period struct {
-	fromMs, toMs          float64
-	requests, delayed     int64
-	tokens, delayedTokens int64   // uncached prompt tokens
-	longestMs             float64 // wait
+// arrivalPeriod is a time of arrivals.
+type arrivalPeriod struct {
+	fromMs, toMs              float64
+	requests, delayedRequests int64
+	tokens, delayedTokens     int64   // uncached prompt tokens
+	maxWaitMs                 float64 // wait
 }
 
-func (p *period) extend(by period) {
+func (p *arrivalPeriod) extend(next arrivalPeriod) {
 	if p.requests == 0 {
-		p.fromMs = by.fromMs
+		p.fromMs = next.fromMs
 	}
-	p.toMs = by.toMs
-	p.requests = p.requests + by.requests
-	p.delayed = p.delayed + by.delayed
-	p.tokens += by.tokens
-	p.delayedTokens += by.delayedTokens
-	p.longestMs = max(p.longestMs, by.longestMs)
+	p.toMs = next.toMs
+	p.requests = p.requests + next.requests
+	p.delayedRequests = p.delayedRequests + next.delayedRequests
+	p.tokens += next.tokens
+	p.delayedTokens += next.delayedTokens
+	p.maxWaitMs = max(p.maxWaitMs, next.maxWaitMs)
 }
 
 // Period is the time of arrivals in which a bucket delayed the most requests: `worst_period` in summary.json.
@@ -58,8 +58,8 @@ func (p *Period) isBatchOf(requests int64) bool {
 	return p.FromMs == p.ToMs && 10*p.Requests >= 9*requests
 }
 
-// when formats the period: in seconds, or in hours and minutes after the first hour.
-func (p *Period) when() string {
+// format formats the period: in seconds, or in hours and minutes after the first hour.
+func (p *Period) format() string {
 	const hourMs = 3_600_000
 	from, to := human.Short(p.FromMs/1000)+" s", human.Short(p.ToMs/1000)+" s"
 	if p.FromMs >= hourMs {
@@ -76,73 +76,73 @@ func (p *Period) when() string {
 	return text
 }
 
-// overload finds the periods of overload among requests that come in order of arrival.
-type overload struct {
-	stretch, open period // the latest arrivals, and the overloaded stretches just before them
-	worst         period // with the most delayed requests
-	periods       int
-	delayed       int64 // in all periods
+// overloadDetector finds the periods of overload among requests that come in order of arrival.
+type overloadDetector struct {
+	segment, current arrivalPeriod // the latest arrivals, and the overloaded stretches just before them
+	worst            arrivalPeriod // with the most delayed requests
+	numPeriods       int
+	delayedRequests  int64 // in all periods
 }
 
 // add records a request that was not refused.
-func (o *overload) add(r *Row) {
-	if o.stretch.requests > 0 && r.ArrivalMs >= o.stretch.fromMs+stretchMs {
-		o.endStretch()
+func (o *overloadDetector) add(r *Row) {
+	if o.segment.requests > 0 && r.ArrivalMs >= o.segment.fromMs+segmentMs {
+		o.endSegment()
 	}
-	ms, long := r.waitMs()
-	one := period{fromMs: r.ArrivalMs, toMs: r.ArrivalMs, requests: 1, longestMs: ms}
+	waitMs, isLong := r.waitMs()
+	arrival := arrivalPeriod{fromMs: r.ArrivalMs, toMs: r.ArrivalMs, requests: 1, maxWaitMs: waitMs}
 	if !math.IsNaN(r.AdmitMs) { // to a client, a long prefill looks like a wait
-		one.tokens = int64(r.uncachedTokens())
+		arrival.tokens = int64(r.uncachedTokens())
 	}
-	if long {
-		one.delayed = 1
-		one.delayedTokens = one.tokens
+	if isLong {
+		arrival.delayedRequests = 1
+		arrival.delayedTokens = arrival.tokens
 	}
-	o.stretch.extend(one)
+	o.segment.extend(arrival)
 }
 
 // waitMs returns the time for which a request waited to be served, and whether that is long.
-func (r *Row) waitMs() (ms float64, long bool) {
-	until := func(atMs float64) float64 {
+func (r *Row) waitMs() (ms float64, isLong bool) {
+	orEnd := func(atMs float64) float64 {
 		return optional.IfNaN(atMs, r.EndMs)
 	}
 	switch h := r.Handoff; {
 	case math.IsNaN(r.AdmitMs) && r.Status == Completed && math.IsNaN(r.FirstMs): // not streamed
 		return 0, false
 	case math.IsNaN(r.AdmitMs):
-		ms = until(r.FirstMs) - r.ArrivalMs
+		ms = orEnd(r.FirstMs) - r.ArrivalMs
 		return ms, ms > longTTFTMs
 	case h != nil && !math.IsNaN(h.HeldMs):
-		ms = until(h.DecodeAdmitMs) - h.HeldMs
+		ms = orEnd(h.DecodeAdmitMs) - h.HeldMs
 	}
 	ms += r.AdmitMs - r.ArrivalMs
 	return ms, ms > LongWaitMs
 }
 
-func (o *overload) endStretch() {
-	if 2*o.stretch.delayed > o.stretch.requests || 2*o.stretch.delayedTokens > o.stretch.tokens {
-		o.open.extend(o.stretch)
+func (o *overloadDetector) endSegment() {
+	if 2*o.segment.delayedRequests > o.segment.requests || 2*o.segment.delayedTokens > o.segment.tokens {
+		o.current.extend(o.segment)
 	} else {
 		o.endPeriod()
 	}
-	o.stretch = period{}
+	o.segment = arrivalPeriod{}
 }
 
-func (o *overload) endPeriod() {
-	if o.open.delayed >= LeastDelayed {
-		o.periods, o.delayed = o.periods+1, o.delayed+o.open.delayed
-		if o.open.delayed > o.worst.delayed {
-			o.worst = o.open
+func (o *overloadDetector) endPeriod() {
+	if o.current.delayedRequests >= LeastDelayed {
+		o.numPeriods, o.delayedRequests = o.numPeriods+1, o.delayedRequests+o.current.delayedRequests
+		if o.current.delayedRequests > o.worst.delayedRequests {
+			o.worst = o.current
 		}
 	}
-	o.open = period{}
+	o.current = arrivalPeriod{}
 }
 
-// countsAmong reports whether the periods delay enough of so many requests.
-func (o *overload) countsAmong(requests int64) bool {
-	delayed := o.delayed
-	if o.open.delayed >= LeastDelayed {
-		delayed += o.open.delayed
+// isSignificant reports whether the periods delay enough of so many requests.
+func (o *overloadDetector) isSignificant(requests int64) bool {
+	delayed := o.delayedRequests
+	if o.current.delayedRequests >= LeastDelayed {
+		delayed += o.current.delayedRequests
 	}
 	return delayed > 0 && 100*delayed >= requests
 }
@@ -150,21 +150,21 @@ func (o *overload) countsAmong(requests int64) bool {
 // Overloads reports whether the periods of overload in the tally would also count in a longer run with the
 // same buckets, if it had no others. Once it holds, no further row undoes it.
 func (t *Tally) Overloads(longer *Summary) bool {
-	for i, g := range t.groups {
-		if g.overload.countsAmong(longer.PerBucket[i].Requests) {
+	for i, g := range t.buckets {
+		if g.overload.isSignificant(longer.PerBucket[i].Requests) {
 			return true
 		}
 	}
 	return false
 }
 
-// worstAmong returns the worst period of a bucket with so many requests, or nil if its periods do not count.
-func (o *overload) worstAmong(requests int64) *Period {
-	o.endStretch()
+// worstPeriod returns the worst period of a bucket with so many requests, or nil if its periods do not count.
+func (o *overloadDetector) worstPeriod(requests int64) *Period {
+	o.endSegment()
 	o.endPeriod()
 	w := &o.worst
-	p := &Period{FromMs: w.fromMs, ToMs: w.toMs, Requests: w.requests, LongestWaitMs: w.longestMs, Periods: o.periods}
-	if o.periods > 0 && (p.isBatchOf(requests) || o.countsAmong(requests)) {
+	p := &Period{FromMs: w.fromMs, ToMs: w.toMs, Requests: w.requests, LongestWaitMs: w.maxWaitMs, Periods: o.numPeriods}
+	if o.numPeriods > 0 && (p.isBatchOf(requests) || o.isSignificant(requests)) {
 		return p
 	}
 	return nil

@@ -3,7 +3,7 @@ package metrics
 import "testing"
 
 func TestAPartOverloadsALongerRunFromOnePercentOfItsBucket(t *testing.T) {
-	part := &Tally{groups: []*group{{}, {overload: overload{periods: 1, delayed: 30}}}}
+	part := &Tally{buckets: []*groupTally{{}, {overload: overloadDetector{numPeriods: 1, delayedRequests: 30}}}}
 	for requests, want := range map[int64]bool{3000: true, 3001: false} {
 		longer := &Summary{PerBucket: make([]BucketSummary, 2)}
 		longer.PerBucket[1].Requests = requests
@@ -15,8 +15,8 @@ func TestAPartOverloadsALongerRunFromOnePercentOfItsBucket(t *testing.T) {
 
 func TestAPeriodThatHasNotEndedCountsFromTwentyDelayedRequests(t *testing.T) {
 	for delayed, want := range map[int64]bool{19: false, 20: true} {
-		o := overload{open: period{delayed: delayed}}
-		if got := o.countsAmong(100); got != want {
+		o := overloadDetector{current: arrivalPeriod{delayedRequests: delayed}}
+		if got := o.isSignificant(100); got != want {
 			t.Errorf("%d delayed: %v", delayed, got)
 		}
 	}

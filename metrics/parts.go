@@ -6,21 +6,21 @@ import "math"
 // each change of phase. Times are rounded to whole nanoseconds first, so the parts are
 // integer differences and never exceed the latency that they split.
 type Parts struct {
-	ownPrefill, othersPrefill, decode, recompute int64
+	ownPrefillNs, othersPrefillNs, decodeNs, recomputeNs int64
 
-	since    Mark  // start of the decoding or recomputing phase
-	computed int32 // peak tokens in the KV cache
-	phase    phase
+	phaseStart     Mark  // start of the decoding or recomputing phase
+	computedTokens int32 // peak tokens in the KV cache
+	phase          requestPhase
 }
 
-type phase uint8
+type requestPhase uint8
 
 const (
-	unmeasured phase = iota
-	prefilling
-	decoding
-	recomputing
-	closed
+	phaseUnmeasured requestPhase = iota
+	phasePrefill
+	phaseDecode
+	phaseRecompute
+	phaseCompleted
 )
 
 // Mark is a point on an instance's timeline.
@@ -36,67 +36,67 @@ func Nanoseconds(ms float64) int64 { return int64(math.Round(ms * 1e6)) }
 // Admit records an admission. A request that another instance has prefilled starts to decode.
 func (p *Parts) Admit(at Mark) {
 	switch p.phase {
-	case unmeasured:
-		p.phase = prefilling
-	case decoding:
-		p.since = at
+	case phaseUnmeasured:
+		p.phase = phasePrefill
+	case phaseDecode:
+		p.phaseStart = at
 	}
 }
 
 // Prefilling reports whether the request's next chunk counts as its own prefill.
-func (p *Parts) Prefilling() bool { return p.phase == prefilling }
+func (p *Parts) Prefilling() bool { return p.phase == phasePrefill }
 
 // Prefill adds a pass that computes a chunk of the prompt.
 func (p *Parts) Prefill(ownNs, othersNs int64) {
-	p.ownPrefill += ownNs
-	p.othersPrefill += othersNs
+	p.ownPrefillNs += ownNs
+	p.othersPrefillNs += othersNs
 }
 
 // Computed records that the KV cache holds n tokens of the request at the end of a pass, and
 // whether the pass yields an output token.
 func (p *Parts) Computed(end Mark, n int32, yields bool) {
-	if p.phase == recomputing && (yields || n >= p.computed) {
-		p.change(prefilling, end)
+	if p.phase == phaseRecompute && (yields || n >= p.computedTokens) {
+		p.enterPhase(phasePrefill, end)
 	}
-	if p.phase != prefilling {
+	if p.phase != phasePrefill {
 		return
 	}
-	p.computed = n
+	p.computedTokens = n
 	if yields {
-		p.computed = math.MaxInt32
-		p.change(decoding, end)
+		p.computedTokens = math.MaxInt32
+		p.enterPhase(phaseDecode, end)
 	}
 }
 
 // Preempt records that the request has lost its KV blocks.
-func (p *Parts) Preempt(at Mark) { p.change(recomputing, at) }
+func (p *Parts) Preempt(at Mark) { p.enterPhase(phaseRecompute, at) }
 
 // Complete records the end of the request's last pass.
 func (p *Parts) Complete(at Mark) {
-	if p.phase != unmeasured {
-		p.change(closed, at)
+	if p.phase != phaseUnmeasured {
+		p.enterPhase(phaseCompleted, at)
 	}
 }
 
-// change accounts for the current phase and starts the next one.
-func (p *Parts) change(next phase, at Mark) {
-	span := max(0, at.AtNs-p.since.AtNs)
+// enterPhase accounts for the current phase and starts the next one.
+func (p *Parts) enterPhase(next requestPhase, at Mark) {
+	spanNs := max(0, at.AtNs-p.phaseStart.AtNs)
 	switch p.phase {
-	case decoding:
-		others := min(max(0, at.PrefillNs-p.since.PrefillNs), span)
-		p.othersPrefill += others
-		p.decode += span - others
-	case recomputing:
-		p.recompute += span
+	case phaseDecode:
+		othersNs := min(max(0, at.PrefillNs-p.phaseStart.PrefillNs), spanNs)
+		p.othersPrefillNs += othersNs
+		p.decodeNs += spanNs - othersNs
+	case phaseRecompute:
+		p.recomputeNs += spanNs
 	}
-	p.phase, p.since = next, at
+	p.phase, p.phaseStart = next, at
 }
 
 // Ms returns the parts in milliseconds. They are NaN unless the request completed on an
 // instance that measured them.
 func (p *Parts) Ms() (ownPrefill, othersPrefill, decode, recompute float64) {
-	if p.phase != closed {
+	if p.phase != phaseCompleted {
 		return math.NaN(), math.NaN(), math.NaN(), math.NaN()
 	}
-	return float64(p.ownPrefill) / 1e6, float64(p.othersPrefill) / 1e6, float64(p.decode) / 1e6, float64(p.recompute) / 1e6
+	return float64(p.ownPrefillNs) / 1e6, float64(p.othersPrefillNs) / 1e6, float64(p.decodeNs) / 1e6, float64(p.recomputeNs) / 1e6
 }

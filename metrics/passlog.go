@@ -5,83 +5,83 @@ package metrics
 // adjacent end times, weighted by these counts. Passes are folded into a distribution once no open
 // request refers to them.
 type PassLog struct {
-	chunks []*logChunk // chunks[0] starts at pass base
-	base   int
-	n      int     // passes logged
-	before float64 // end of pass base-1
-	spare  []*logChunk
+	chunks       []*logChunk // chunks[0] starts at pass base
+	basePass     int
+	numPasses    int     // passes logged
+	lastFoldedMs float64 // end of pass base-1
+	freeChunks   []*logChunk
 }
 
 const (
-	logChunkLen = 1024
-	spareChunks = 16 // maximum chunks kept for reuse
+	logChunkLen   = 1024
+	maxFreeChunks = 16 // maximum chunks kept for reuse
 )
 
 type logChunk struct {
-	ends      [logChunkLen]float64
-	continued [logChunkLen]int32
-	pins      int // open requests whose first token lies here
+	endsMs       [logChunkLen]float64
+	numContinued [logChunkLen]int32
+	pins         int // open requests whose first token lies here
 }
 
 // Len returns the number of passes logged.
-func (l *PassLog) Len() int { return l.n }
+func (l *PassLog) Len() int { return l.numPasses }
 
 // Append logs the next pass.
 func (l *PassLog) Append(endMs float64, continued int32) {
-	i := l.n - l.base
+	i := l.numPasses - l.basePass
 	if i == len(l.chunks)*logChunkLen {
 		l.grow()
 	}
 	c := l.chunks[i/logChunkLen]
-	c.ends[i%logChunkLen] = endMs
-	c.continued[i%logChunkLen] = continued
-	l.n++
+	c.endsMs[i%logChunkLen] = endMs
+	c.numContinued[i%logChunkLen] = continued
+	l.numPasses++
 }
 
 // Extend logs passes that all continue the same number of tokens.
 func (l *PassLog) Extend(ends []float64, continued int32) {
 	for len(ends) > 0 {
-		i := l.n - l.base
+		i := l.numPasses - l.basePass
 		if i == len(l.chunks)*logChunkLen {
 			l.grow()
 		}
-		c, at := l.chunks[i/logChunkLen], i%logChunkLen
-		k := copy(c.ends[at:], ends)
-		counts := c.continued[at : at+k]
+		c, offset := l.chunks[i/logChunkLen], i%logChunkLen
+		numCopied := copy(c.endsMs[offset:], ends)
+		counts := c.numContinued[offset : offset+numCopied]
 		for j := range counts {
 			counts[j] = continued
 		}
-		l.n += k
-		ends = ends[k:]
+		l.numPasses += numCopied
+		ends = ends[numCopied:]
 	}
 }
 
 // End returns when a pass ended. It must not have been folded.
 func (l *PassLog) End(pass int) float64 {
-	i := pass - l.base
+	i := pass - l.basePass
 	if i < 0 {
 		if i == -1 {
-			return l.before
+			return l.lastFoldedMs
 		}
 		panic("metrics: pass was already folded")
 	}
-	return l.chunks[i/logChunkLen].ends[i%logChunkLen]
+	return l.chunks[i/logChunkLen].endsMs[i%logChunkLen]
 }
 
 // Pin keeps a pass, and all after it, until Unpin.
-func (l *PassLog) Pin(pass int) { l.chunks[(pass-l.base)/logChunkLen].pins++ }
+func (l *PassLog) Pin(pass int) { l.chunks[(pass-l.basePass)/logChunkLen].pins++ }
 
 // Unpin releases a pass.
-func (l *PassLog) Unpin(pass int) { l.chunks[(pass-l.base)/logChunkLen].pins-- }
+func (l *PassLog) Unpin(pass int) { l.chunks[(pass-l.basePass)/logChunkLen].pins-- }
 
 // Discard removes one continued token of a pass.
-func (l *PassLog) Discard(pass int) { l.uncount(tokenRun{from: pass - 1, n: 2}) }
+func (l *PassLog) Discard(pass int) { l.removeContinued(tokenRun{firstPass: pass - 1, numTokens: 2}) }
 
-// uncount removes the continued tokens of a run.
-func (l *PassLog) uncount(r tokenRun) {
-	for p := r.from + 1; p < r.from+int(r.n); p++ {
-		i := p - l.base
-		l.chunks[i/logChunkLen].continued[i%logChunkLen]--
+// removeContinued removes the continued tokens of a run.
+func (l *PassLog) removeContinued(run tokenRun) {
+	for p := run.firstPass + 1; p < run.firstPass+int(run.numTokens); p++ {
+		i := p - l.basePass
+		l.chunks[i/logChunkLen].numContinued[i%logChunkLen]--
 	}
 }
 
@@ -90,29 +90,29 @@ func (l *PassLog) uncount(r tokenRun) {
 func (l *PassLog) Fold(g *Gaps, all bool) {
 	for len(l.chunks) > 0 {
 		c := l.chunks[0]
-		n := min(logChunkLen, l.n-l.base)
+		n := min(logChunkLen, l.numPasses-l.basePass)
 		if !all && (c.pins > 0 || len(l.chunks) <= 2) {
 			return
 		}
 		if g != nil {
-			g.addPasses(l.before, c.ends[:n], c.continued[:n])
+			g.addPasses(l.lastFoldedMs, c.endsMs[:n], c.numContinued[:n])
 		}
-		l.before = c.ends[n-1]
-		l.base += n
+		l.lastFoldedMs = c.endsMs[n-1]
+		l.basePass += n
 		l.chunks = append(l.chunks[:0], l.chunks[1:]...)
-		if len(l.spare) < spareChunks {
-			l.spare = append(l.spare, c)
+		if len(l.freeChunks) < maxFreeChunks {
+			l.freeChunks = append(l.freeChunks, c)
 		}
 	}
 }
 
 // grow adds a chunk.
 func (l *PassLog) grow() {
-	n := len(l.spare)
+	n := len(l.freeChunks)
 	if n == 0 {
 		l.chunks = append(l.chunks, new(logChunk))
 		return
 	}
-	l.chunks = append(l.chunks, l.spare[n-1])
-	l.spare = l.spare[:n-1]
+	l.chunks = append(l.chunks, l.freeChunks[n-1])
+	l.freeChunks = l.freeChunks[:n-1]
 }

@@ -93,11 +93,11 @@ func TestSpeculationAndWaitingRanksAreSummed(t *testing.T) {
 	r := finished(0, 1000)
 	r.Bursts = &Bursts{Verifications: 4, Drafted: 12, Accepted: 6}
 	s := summaryOf(t, Setup{}, []Use{{Ranks: 4, BusyMs: 2000, RankWaitMs: 2000}, {Instance: 1, Ranks: 1, BusyMs: 999}}, r, r)
-	expect.Same(t, "facts", listed(engineFacts(s)), "speculation: mean acceptance length 2.500; 12 of 24 draft tokens accepted|"+
+	expect.Same(t, "facts", listed(engineRows(s)), "speculation: mean acceptance length 2.500; 12 of 24 draft tokens accepted|"+
 		"DP ranks: waited 2.000 s for the slowest one, 25.0 % of their time in steps|")
 	for code, want := range map[string]string{"assumed_acceptance": "is assumed", "acceptance_missing": "is assumed where none was recorded"} {
 		s.Findings = Findings{{Code: code}}
-		expect.Same(t, code, engineFacts(s)[0][1], "mean acceptance length 2.500; the acceptance rate "+want)
+		expect.Same(t, code, engineRows(s)[0][1], "mean acceptance length 2.500; the acceptance rate "+want)
 	}
 }
 

@@ -10,8 +10,8 @@ import (
 // The judged requests are counted in quarters of an hour from the first arrival. Shorter windows would
 // warn of sound fleets on the public traces.
 const (
-	quarterMs       = 15 * 60_000
-	quarterRequests = 100 // a window with fewer does not count
+	quarterMs          = 15 * 60_000
+	minQuarterRequests = 100 // a window with fewer does not count
 )
 
 // Quarter is a quarter of an hour of arrivals: `worst_quarter` in summary.json.
@@ -22,25 +22,25 @@ type Quarter struct {
 	Attainment float64 `json:"attainment"`
 }
 
-// quarters finds the worst quarter of an hour among requests that come in order of arrival.
-type quarters struct {
-	firstMs        float64
-	begun          int     // windows with a request
-	number         float64 // index of the open window
+// quarterTracker finds the worst quarter of an hour among requests that come in order of arrival.
+type quarterTracker struct {
+	firstArrivalMs float64
+	numWindows     int     // windows with a request
+	windowIndex    float64 // index of the open window
 	requests, good int64   // in the open window
 	worst          *Quarter
 }
 
 // add counts a request that was judged.
-func (q *quarters) add(arrivalMs float64, good bool) {
-	if q.begun == 0 {
-		q.firstMs = arrivalMs
-		q.begun = 1
+func (q *quarterTracker) add(arrivalMs float64, good bool) {
+	if q.numWindows == 0 {
+		q.firstArrivalMs = arrivalMs
+		q.numWindows = 1
 	}
-	if number := math.Floor((arrivalMs - q.firstMs) / quarterMs); number > q.number {
+	if index := math.Floor((arrivalMs - q.firstArrivalMs) / quarterMs); index > q.windowIndex {
 		q.endWindow()
-		q.number = number
-		q.begun++
+		q.windowIndex = index
+		q.numWindows++
 	}
 	q.requests++
 	if good {
@@ -48,28 +48,28 @@ func (q *quarters) add(arrivalMs float64, good bool) {
 	}
 }
 
-func (q *quarters) endWindow() {
-	share := ratio(float64(q.good), float64(q.requests))
-	if q.requests >= quarterRequests && (q.worst == nil || share < q.worst.Attainment) {
-		q.worst = &Quarter{StartMs: q.firstMs + float64(q.number*quarterMs), LengthMs: quarterMs, Requests: q.requests, Attainment: share}
+func (q *quarterTracker) endWindow() {
+	attainment := ratio(float64(q.good), float64(q.requests))
+	if q.requests >= minQuarterRequests && (q.worst == nil || attainment < q.worst.Attainment) {
+		q.worst = &Quarter{StartMs: q.firstArrivalMs + float64(q.windowIndex*quarterMs), LengthMs: quarterMs, Requests: q.requests, Attainment: attainment}
 	}
 	q.requests = 0
 	q.good = 0
 }
 
-// describe gives a summary with a target its worst quarter of an hour, if it has several, and a finding if the
-// mean hides it. Nobody takes a run below leastMean for a sound one. A closed loop has no peaks, so if its last
+// addToSummary gives a summary with a target its worst quarter of an hour, if it has several, and a finding if the
+// mean hides it. Nobody takes a run below minMean for a sound one. A closed loop has no peaks, so if its last
 // requests fare worst, the fleet may be falling behind for good.
-func (q *quarters) describe(s *Summary, closedLoop bool) {
-	const leastMean, leastDip, rounding = 0.8, 0.1, 1e-12
+func (q *quarterTracker) addToSummary(s *Summary, closedLoop bool) {
+	const minMean, minDip, rounding = 0.8, 0.1, 1e-12
 	q.endWindow()
-	if s.Goodput == nil || q.begun < 2 || q.worst == nil {
+	if s.Goodput == nil || q.numWindows < 2 || q.worst == nil {
 		return
 	}
 	s.WorstQuarter = q.worst
 	mean := s.Measured.Attainment()
-	isLast := q.worst.StartMs > q.firstMs+float64((q.number-0.5)*quarterMs)
-	switch hidden := mean >= leastMean && mean-q.worst.Attainment >= leastDip-rounding; {
+	isLast := q.worst.StartMs > q.firstArrivalMs+float64((q.windowIndex-0.5)*quarterMs)
+	switch hidden := mean >= minMean && mean-q.worst.Attainment >= minDip-rounding; {
 	case hidden && closedLoop && isLast:
 		s.Findings.Add("peak_missed", "The last %s requests have an SLO attainment of only %s, against %s in the whole run, so this load may not be sustainable: %s.",
 			human.Count(float64(q.worst.Requests)), human.Attainment(q.worst.Attainment), human.Attainment(mean),
@@ -85,7 +85,7 @@ func (q *quarters) describe(s *Summary, closedLoop bool) {
 // LowestAttainment returns the attainment that the target is held against: that of the run, or of its
 // lowest class if classes have their own bounds. It is NaN without a target.
 func (s *Summary) LowestAttainment() float64 {
-	if c := s.lowestClass(); c != nil && s.judgesClasses() {
+	if c := s.lowestClass(); c != nil && s.hasClassSLOs() {
 		return min(s.Attainment(), c.Measured.Attainment())
 	}
 	return s.Attainment()

@@ -64,7 +64,7 @@ func TestOverloadThatTheTargetAllowsIsANote(t *testing.T) {
 		if c.peak {
 			s.Findings.Add("peak_missed", "It dipped.")
 		}
-		s.describeStrain()
+		s.updateOverloadFindings()
 		if got := s.Findings[len(s.Findings)-1].Weight; got != c.want {
 			t.Errorf("%s: %s, want %s", name, got, c.want)
 		}

@@ -24,13 +24,13 @@ type PoolSummary struct {
 }
 
 // MarshalJSON implements [json.Marshaler].
-func (s *PoolSummary) MarshalJSON() ([]byte, error) { return writeFields(s.fields()) }
+func (s *PoolSummary) MarshalJSON() ([]byte, error) { return marshalFields(s.fields()) }
 
 // UnmarshalJSON implements [json.Unmarshaler].
-func (s *PoolSummary) UnmarshalJSON(b []byte) error { return readFields(b, s.fields()) }
+func (s *PoolSummary) UnmarshalJSON(b []byte) error { return unmarshalFields(b, s.fields()) }
 
-func (s *PoolSummary) fields() []field {
-	fields := []field{
+func (s *PoolSummary) fields() []jsonField {
+	fields := []jsonField{
 		{"bucket", &s.Bucket}, {"pool", &s.Pool}, {"instances", &s.Instances}, {"requests", &s.Requests},
 		{"preemptions", &s.Preemptions}, {"passes", &s.Passes}, {"busy_ms", &s.BusyMs}, {"busy_share", &s.BusyShare},
 		{"gpu_hours", &s.GPUHours},
@@ -38,13 +38,13 @@ func (s *PoolSummary) fields() []field {
 	return append(append(fields, s.Queue.fields("queue", "_ms")...), s.Service.fields("service", "_ms")...)
 }
 
-// samples are the values of one metric.
-type samples struct {
+// sampleSet are the values of one metric.
+type sampleSet struct {
 	column *column.Column
 	sum    float64
 }
 
-func (s *samples) add(v float64, spill *column.Spill) error {
+func (s *sampleSet) add(v float64, spill *column.Spill) error {
 	if s.column == nil {
 		s.column = column.New(spill)
 	}
@@ -52,30 +52,30 @@ func (s *samples) add(v float64, spill *column.Spill) error {
 	return s.column.Add(v)
 }
 
-func (s *samples) describe() (Distribution, error) {
+func (s *sampleSet) distribution() (Distribution, error) {
 	if s.column == nil {
-		return describe(0, nil)
+		return distributionOf(0, nil)
 	}
-	return describe(s.sum, []*column.Column{s.column})
+	return distributionOf(s.sum, []*column.Column{s.column})
 }
 
-// pairTally accumulates the hand-offs of one bucket.
-type pairTally struct {
-	prefills       []counts                // by prefill instance
-	queue, service [DecodePool + 1]samples // by pool
+// handoffTally accumulates the hand-offs of one bucket.
+type handoffTally struct {
+	prefillCounts  []instanceCounts          // by prefill instance
+	queue, service [DecodePool + 1]sampleSet // by pool
 }
 
 // countHandoff counts a row that went through a pair.
-func (g *group) countHandoff(r *Row) {
+func (g *groupTally) countHandoff(r *Row) {
 	h := r.Handoff
 	if h.PrefillInstance < 0 {
 		return
 	}
-	c := countsOf(&g.pair.prefills, h.PrefillInstance)
+	c := countsAt(&g.handoffs.prefillCounts, h.PrefillInstance)
 	c.requests++
 	c.preemptions += int64(h.PrefillPreemptions)
-	g.of(r.Instance).preemptions -= int64(h.PrefillPreemptions)
-	g.unplaced.preemptions += int64(h.PrefillPreemptions) // they stay in the bucket's total
+	g.countsFor(r.Instance).preemptions -= int64(h.PrefillPreemptions)
+	g.unplacedCounts.preemptions += int64(h.PrefillPreemptions) // they stay in the bucket's total
 	if r.Status == Completed {
 		c.completed++
 		c.inputTokens += int64(r.InputTokens)
@@ -83,59 +83,59 @@ func (g *group) countHandoff(r *Row) {
 }
 
 // sampleHandoff keeps the times of a completed row, if it went through a pair.
-func (t *Tally) sampleHandoff(g *group, r *Row) error {
-	h, pair := r.Handoff, &g.pair
+func (t *Tally) sampleHandoff(g *groupTally, r *Row) error {
+	h, handoffs := r.Handoff, &g.handoffs
 	if h == nil || h.PrefillInstance < 0 {
 		return nil
 	}
-	c, parts := countsOf(&pair.prefills, h.PrefillInstance), r.TTFTParts()
+	c, parts := countsAt(&handoffs.prefillCounts, h.PrefillInstance), r.TTFTParts()
 	if ttft := r.TTFTMs(); !math.IsNaN(ttft) {
-		c.ttfts++
-		c.ttftSum += ttft
-		t.handoffs++
-		for i, sum := range t.ttftParts.list() {
-			*sum += *parts.list()[i]
+		c.numTTFTs++
+		c.ttftSumMs += ttft
+		t.numHandoffs++
+		for i, sum := range t.ttftParts.pointers() {
+			*sum += *parts.pointers()[i]
 		}
 	}
 	return cmp.Or(
-		pair.queue[PrefillPool].add(parts.Queue, t.spill), pair.service[PrefillPool].add(parts.Prefill, t.spill),
-		pair.queue[DecodePool].add(parts.DecodeQueue, t.spill), pair.service[DecodePool].add(r.EndMs-h.DecodeAdmitMs, t.spill))
+		handoffs.queue[PrefillPool].add(parts.Queue, t.spill), handoffs.service[PrefillPool].add(parts.Prefill, t.spill),
+		handoffs.queue[DecodePool].add(parts.DecodeQueue, t.spill), handoffs.service[DecodePool].add(r.EndMs-h.DecodeAdmitMs, t.spill))
 }
 
-// pools aggregates instance metrics into prefill and decode pool metrics.
-func (t *Tally) pools(s *Summary, uses []Use) (err error) {
+// fillPools aggregates instance metrics into prefill and decode pool metrics.
+func (t *Tally) fillPools(s *Summary, uses []Use) (err error) {
 	absentMs := 0.0
-	for i, u := range uses {
-		if u.Pool == Aggregated {
+	for i, use := range uses {
+		if use.Pool == Aggregated {
 			continue
 		}
-		in := &s.PerInstance[i]
-		if i == 0 || uses[i-1].Bucket != u.Bucket || uses[i-1].Pool != u.Pool {
-			p, pair := PoolSummary{Bucket: in.Bucket, Pool: in.Pool}, &t.groups[u.Bucket].pair
-			p.Queue, err = pair.queue[u.Pool].describe()
+		instance := &s.PerInstance[i]
+		if i == 0 || uses[i-1].Bucket != use.Bucket || uses[i-1].Pool != use.Pool {
+			pool, handoffs := PoolSummary{Bucket: instance.Bucket, Pool: instance.Pool}, &t.buckets[use.Bucket].handoffs
+			pool.Queue, err = handoffs.queue[use.Pool].distribution()
 			if err != nil {
 				return err
 			}
-			p.Service, err = pair.service[u.Pool].describe()
+			pool.Service, err = handoffs.service[use.Pool].distribution()
 			if err != nil {
 				return err
 			}
-			s.PerPool, absentMs = append(s.PerPool, p), 0
+			s.PerPool, absentMs = append(s.PerPool, pool), 0
 		}
-		p := &s.PerPool[len(s.PerPool)-1]
-		p.Instances++
-		absentMs += u.AbsentMs(s.DurationMs)
-		p.Requests += in.Requests
-		p.Preemptions += in.Preemptions
-		p.Passes += u.Passes
-		p.BusyMs += u.BusyMs
-		p.GPUHours += u.GPUSeconds / 3600
-		p.BusyShare = ratio(p.BusyMs, float64(float64(p.Instances)*s.DurationMs)-absentMs)
+		pool := &s.PerPool[len(s.PerPool)-1]
+		pool.Instances++
+		absentMs += use.AbsentMs(s.DurationMs)
+		pool.Requests += instance.Requests
+		pool.Preemptions += instance.Preemptions
+		pool.Passes += use.Passes
+		pool.BusyMs += use.BusyMs
+		pool.GPUHours += use.GPUSeconds / 3600
+		pool.BusyShare = ratio(pool.BusyMs, float64(float64(pool.Instances)*s.DurationMs)-absentMs)
 	}
-	if t.handoffs > 0 {
+	if t.numHandoffs > 0 {
 		s.MeanTTFTParts = new(t.ttftParts)
-		for _, part := range s.MeanTTFTParts.list() {
-			*part /= float64(t.handoffs)
+		for _, part := range s.MeanTTFTParts.pointers() {
+			*part /= float64(t.numHandoffs)
 		}
 	}
 	return nil
@@ -153,7 +153,7 @@ func poolTable(s *Summary, width int) []string {
 		if len(s.PerBucket) > 1 {
 			name = p.Bucket + " " + name
 		}
-		t.Add(name, p.Instances, p.Requests, percentage(p.BusyShare)+" %", figure(p.Queue.P99)+" ms", figure(p.GPUHours))
+		t.Add(name, p.Instances, p.Requests, formatPercent(p.BusyShare)+" %", formatNumber(p.Queue.P99)+" ms", formatNumber(p.GPUHours))
 	}
 	return t.Lines(width)
 }

@@ -70,9 +70,9 @@ func (p *Profile) End(status Status, atMs float64) {
 	}
 }
 
-// lastedMs returns until when a run whose last event was at lastMs had its load. Users who all pause at
+// loadEndMs returns until when a run whose last event was at lastMs had its load. Users who all pause at
 // the end still count. p may be nil.
-func (p *Profile) lastedMs(lastMs float64) float64 {
+func (p *Profile) loadEndMs(lastMs float64) float64 {
 	const roundingMs = 1e-3 // the window ends at the cut-off, by another sum
 	if p == nil || !p.Reached {
 		return lastMs
@@ -80,12 +80,12 @@ func (p *Profile) lastedMs(lastMs float64) float64 {
 	return max(lastMs, p.CutOffMs+roundingMs)
 }
 
-// line formats the profile for the printed summary.
-func (p *Profile) line() string {
-	text := fmt.Sprintf("%s s, %s of the trace: %s sent, %d completed (%s/s), %d cancelled", figure((p.CutOffMs-p.StartMs)/1000),
-		human.Plural(p.Rounds, "round"), human.Plural(int(p.Sent), "call"), p.Completed, figure(p.CallsPerS), p.Cancelled)
+// format formats the profile for the printed summary.
+func (p *Profile) format() string {
+	text := fmt.Sprintf("%s s, %s of the trace: %s sent, %d completed (%s/s), %d cancelled", formatNumber((p.CutOffMs-p.StartMs)/1000),
+		human.Plural(p.Rounds, "round"), human.Plural(int(p.Sent), "call"), p.Completed, formatNumber(p.CallsPerS), p.Cancelled)
 	if p.OvertimeMs > 0 {
-		text += "; " + figure(p.OvertimeMs/1000) + " s were added for tasks to end"
+		text += "; " + formatNumber(p.OvertimeMs/1000) + " s were added for tasks to end"
 	}
 	if n := p.TaskShifts.Count + p.GlobalShifts.Count; n > 0 {
 		text += "; the limit on think times shortened " + human.Plural(int(n), "pause")

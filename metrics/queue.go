@@ -28,23 +28,23 @@ func (s *Summary) SetLoad(l *Load) {
 	if s.Queue == nil && l != nil && l.SlotWaitMs > 0 {
 		s.countSlotWait()
 	}
-	s.openWaitMs = 0
-	s.describeStrain()
+	s.unboundedWaitMs = 0
+	s.updateOverloadFindings()
 }
 
 // countSlotWait applies the rule of a [Queue] to arrivals that wait for a slot, since no SLO limits that wait.
 func (s *Summary) countSlotWait() {
-	w := waits{calls: 1, waitMs: s.Load.SlotWaitMs + s.openWaitMs, e2eMs: s.Load.SlotWaitMs + s.Latencies.E2E.Mean}
+	w := waitSums{calls: 1, waitMs: s.Load.SlotWaitMs + s.unboundedWaitMs, e2eMs: s.Load.SlotWaitMs + s.Latencies.E2E.Mean}
 	if !s.Load.SingleCalls && s.Tasks != nil && s.Tasks.Makespan.N > 0 { // a task keeps its slot between its calls
 		w.e2eMs = s.Load.SlotWaitMs + s.Tasks.Makespan.Mean
 	}
-	s.Queue = w.queue()
+	s.Queue = w.standingQueue()
 	s.queuesForSlots = s.Queue != nil
 }
 
-// leavesWaitOpen reports whether a request would meet its SLO after any wait. s may be nil. A class without
+// allowsAnyWait reports whether a request would meet its SLO after any wait. s may be nil. A class without
 // any bound, beside others that have one, is meant to wait.
-func (s *SLA) leavesWaitOpen(class string) bool {
+func (s *SLA) allowsAnyWait(class string) bool {
 	if s == nil {
 		return true
 	}
@@ -52,35 +52,35 @@ func (s *SLA) leavesWaitOpen(class string) bool {
 	return b.ITLMs != nil && b.TTFTMs == nil && b.E2EMs == nil && !s.BoundsTasks()
 }
 
-// waits sums the times of the completed requests whose SLO leaves their wait open.
-type waits struct {
+// waitSums sums the times of the completed requests whose SLO leaves their wait open.
+type waitSums struct {
 	calls, waitMs, e2eMs float64
 
 	// A client sees no admission, so its wait is the TTFT less a prefill at the best speed that it has seen.
-	leastTTFTMs, leastTokenMs float64
+	minTTFTMs, minMsPerToken float64
 }
 
-func newWaits() waits { return waits{leastTTFTMs: math.Inf(1), leastTokenMs: math.Inf(1)} }
+func newWaitSums() waitSums { return waitSums{minTTFTMs: math.Inf(1), minMsPerToken: math.Inf(1)} }
 
 // add sees a completed request, and counts it if it is measured.
-func (w *waits) add(r *Row, measured bool) {
+func (w *waitSums) add(r *Row, measured bool) {
 	ms, _ := r.waitMs()
 	if math.IsNaN(r.AdmitMs) && ms > 0 {
 		tokens := float64(max(1, r.uncachedTokens()))
-		w.leastTTFTMs = min(w.leastTTFTMs, ms)
-		w.leastTokenMs = min(w.leastTokenMs, ms/tokens)
-		ms -= max(w.leastTTFTMs, float64(w.leastTokenMs*tokens))
+		w.minTTFTMs = min(w.minTTFTMs, ms)
+		w.minMsPerToken = min(w.minMsPerToken, ms/tokens)
+		ms -= max(w.minTTFTMs, float64(w.minMsPerToken*tokens))
 	}
 	if measured {
 		w.calls++
-		w.waitMs += ms - r.frontMs()
+		w.waitMs += ms - r.frontendMs()
 		w.e2eMs += r.EndMs - r.ArrivalMs
 	}
 }
 
-// frontMs returns the time that routing, tokenizing and a request's own images took, without any queue. It is 0
+// frontendMs returns the time that routing, tokenizing and a request's own images took, without any queue. It is 0
 // if that is unknown, as to a client or after a crash.
-func (r *Row) frontMs() float64 {
+func (r *Row) frontendMs() float64 {
 	if math.IsNaN(r.QueueMs()) || r.Loss != nil {
 		return 0
 	}
@@ -94,8 +94,8 @@ func (r *Row) frontMs() float64 {
 	return max(0, ms)
 }
 
-// queue returns nil unless the mean wait exceeds the mean time of service.
-func (w *waits) queue() *Queue {
+// standingQueue returns nil unless the mean wait exceeds the mean time of service.
+func (w *waitSums) standingQueue() *Queue {
 	serviceMs := w.e2eMs - w.waitMs
 	if w.waitMs > serviceMs {
 		return &Queue{WaitMs: w.waitMs / w.calls, ServiceMs: serviceMs / w.calls}

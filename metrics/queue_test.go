@@ -25,13 +25,13 @@ func TestAQueueStandsIfTheMeanWaitExceedsTheService(t *testing.T) {
 		"a client's prefills": {rows: []*Row{served(unseen, 900, 910, 9000), served(unseen, 5000, 5010, 50_000)}},
 		"a client's wait":     {[]*Row{served(unseen, 100, 200, 1000), served(unseen, 900, 1000, 2000)}, Queue{350, 250}},
 	} {
-		w := newWaits()
+		w := newWaitSums()
 		w.add(served(9000, 9010, 9100, 1), false)
 		for _, r := range c.rows {
 			w.add(r, true)
 		}
 		var got Queue
-		if q := w.queue(); q != nil {
+		if q := w.standingQueue(); q != nil {
 			got = *q
 		}
 		if got != c.want {
@@ -52,7 +52,7 @@ func TestOnlyAnSLOOnTPOTAloneOrNoneLeavesTheWaitOpen(t *testing.T) {
 		{&SLA{ITLMs: ms, E2EMs: ms}, "", false}, {&SLA{ITLMs: ms, Slowdown: ms}, "", false},
 		{&SLA{Classes: classes}, "chat", false}, {&SLA{Classes: classes}, "code", true}, {&SLA{Classes: classes}, "batch", false},
 	} {
-		if got := c.sla.leavesWaitOpen(c.class); got != c.want {
+		if got := c.sla.allowsAnyWait(c.class); got != c.want {
 			t.Errorf("case %d: %v", i, got)
 		}
 	}
@@ -88,7 +88,7 @@ func TestTheWaitForASlotCountsAsAQueue(t *testing.T) {
 		{slotMs: 101, want: &Queue{WaitMs: 101, ServiceMs: 100}},
 		{slotMs: 50, openMs: 30, want: &Queue{WaitMs: 80, ServiceMs: 70}},
 	} {
-		s := &Summary{openWaitMs: c.openMs}
+		s := &Summary{unboundedWaitMs: c.openMs}
 		s.Latencies.E2E.Mean = 100
 		s.SetLoad(&Load{Concurrency: new(2), Rate: new(1.0), SpanS: 9, SlotWaitMs: c.slotMs})
 		expect.Equal(t, "queue", s.Queue, c.want)

@@ -6,9 +6,9 @@ import (
 
 // Queues finds the standing queues in the windows of a run, from its rows alone. The zero value is ready to use.
 type Queues struct {
-	open, all []waits   // by window: the requests whose SLO leaves their wait open, and all requests
-	backlogs  []backlog // by bucket
-	grows     *bool     // nil until it is needed
+	unboundedWaits, allWaits []waitSums       // by window: the requests whose SLO leaves their wait open, and all requests
+	backlogs                 []backlogTracker // by bucket
+	isSaturated              *bool            // nil until it is needed
 }
 
 // Add counts a request that has ended in a window. Requests must come in order of arrival.
@@ -17,39 +17,39 @@ func (q *Queues) Add(window int, r *Row, sla *SLA) {
 		return
 	}
 	for len(q.backlogs) <= int(r.Bucket) {
-		q.backlogs = append(q.backlogs, backlog{})
+		q.backlogs = append(q.backlogs, backlogTracker{})
 	}
 	q.backlogs[r.Bucket].add(r)
-	q.grows = nil
-	for len(q.all) <= window {
-		q.all = append(q.all, newWaits())
-		q.open = append(q.open, newWaits())
+	q.isSaturated = nil
+	for len(q.allWaits) <= window {
+		q.allWaits = append(q.allWaits, newWaitSums())
+		q.unboundedWaits = append(q.unboundedWaits, newWaitSums())
 	}
 	if r.Status == Completed {
-		q.all[window].add(r, true)
-		q.open[window].add(r, sla.leavesWaitOpen(r.Class))
+		q.allWaits[window].add(r, true)
+		q.unboundedWaits[window].add(r, sla.allowsAnyWait(r.Class))
 	}
 }
 
 // Stands reports whether a window has a [Queue]. In a saturated run all waits count, because they would outgrow any SLO.
 func (q *Queues) Stands(window int) bool {
-	if window >= len(q.all) {
+	if window >= len(q.allWaits) {
 		return false
 	}
-	if q.grows == nil {
-		q.grows = new(slices.ContainsFunc(q.backlogs, func(b backlog) bool { return new(b.judge()).holds() }))
+	if q.isSaturated == nil {
+		q.isSaturated = new(slices.ContainsFunc(q.backlogs, func(b backlogTracker) bool { return new(b.saturation()).isSaturated() }))
 	}
-	return q.open[window].queue() != nil || *q.grows && q.all[window].queue() != nil
+	return q.unboundedWaits[window].standingQueue() != nil || *q.isSaturated && q.allWaits[window].standingQueue() != nil
 }
 
 // Restate gives a stored summary the [Queue] of window 0, whose requests were held against another SLO than its own.
 func (q *Queues) Restate(s *Summary) {
-	if q.open == nil {
+	if q.unboundedWaits == nil {
 		return
 	}
-	s.restated = true
+	s.isQueueRestated = true
 	s.queuesForSlots = false
-	s.Queue = q.open[0].queue()
-	s.openWaitMs = q.open[0].waitMs / max(1, q.all[0].calls)
+	s.Queue = q.unboundedWaits[0].standingQueue()
+	s.unboundedWaitMs = q.unboundedWaits[0].waitMs / max(1, q.allWaits[0].calls)
 	s.SetLoad(s.Load)
 }

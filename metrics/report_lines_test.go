@@ -28,7 +28,7 @@ func told(found Findings) (text string) {
 
 func TestFiguresHaveFourDigits(t *testing.T) {
 	for v, want := range map[float64]string{9.5: "9.500", 10: "10.00", 100: "100.0", -999: "-999.0", 1000: "1000", 999_999_999: "999999999", 1e9: "1.000e+09"} {
-		expect.Same(t, v, figure(v), want)
+		expect.Same(t, v, formatNumber(v), want)
 	}
 }
 
@@ -53,8 +53,8 @@ func TestALoadIsDescribedAsItWasAskedFor(t *testing.T) {
 		l.Scale, l.Speedup = 1, 1
 		expect.Same(t, "load", l.String(), want)
 	}
-	expect.Same(t, "scaled", (&Load{Scale: 2, Speedup: 3}).asked(), "2 times the traffic at 3 times the recorded speed")
-	expect.Same(t, "scaled users", (&Load{Scale: 2, Speedup: 1, Users: new(8)}).asked(), "8 users (scaled by 2)")
+	expect.Same(t, "scaled", (&Load{Scale: 2, Speedup: 3}).formatRequested(), "2 times the traffic at 3 times the recorded speed")
+	expect.Same(t, "scaled users", (&Load{Scale: 2, Speedup: 1, Users: new(8)}).formatRequested(), "8 users (scaled by 2)")
 	expect.Same(t, "as recorded", (&Load{Scale: 1, Speedup: 1}).String(), "")
 }
 
@@ -73,13 +73,13 @@ func TestALogDiffersFromItsSimulationBeyondATenth(t *testing.T) {
 	}
 	s := &Summary{Measured: Measurement{Calls: 10, Good: 9}}
 	l := &Logged{TTFT: &MedianPair{200, 300}, E2E: &MedianPair{400, 500}}
-	expect.Same(t, "plain", listed(l.facts(s, false)), "your log: measured: median TTFT 200 ms and E2E 400 ms|")
+	expect.Same(t, "plain", listed(l.tableRows(s, false)), "your log: measured: median TTFT 200 ms and E2E 400 ms|")
 	l.TPOT = &MedianPair{600, 700}
 	l.Advice = "Fit it."
 	l.Attainment = &AttainmentPair{Measured: 0.5, Simulated: 0.9}
-	expect.Says(t, "as the headline", listed(l.facts(s, false)), `SLO attainment 50.0 %, median TTFT 200 ms and TPOT 600 ms|`)
+	expect.Says(t, "as the headline", listed(l.tableRows(s, false)), `SLO attainment 50.0 %, median TTFT 200 ms and TPOT 600 ms|`)
 	l.Attainment = &AttainmentPair{Measured: 0.5, Simulated: 0.8, Partial: true, Class: "chat"}
-	expect.Says(t, "verbose", listed(l.facts(s, true)), "chat on the limits that it measured (simulated: 80.0 %); in all classes*TTFT of 300 ms and TPOT of 700 ms.|: Fit it.|")
+	expect.Says(t, "verbose", listed(l.tableRows(s, true)), "chat on the limits that it measured (simulated: 80.0 %); in all classes*TTFT of 300 ms and TPOT of 700 ms.|: Fit it.|")
 }
 
 func TestTheFleetsChangesAndCostAreListed(t *testing.T) {
@@ -91,18 +91,18 @@ func TestTheFleetsChangesAndCostAreListed(t *testing.T) {
 		"2 crashes: 3 requests computed again (40 tokens), 1 request failed, p99 TTFT 9.000 ms in the minute after, 2.000 ms before": {
 			Crashes: 2, Resumed: 3, RecomputedTokens: 40, Failed: 1, P99TTFTAfterMs: new(9.0), P99TTFTBeforeMs: new(2.0)},
 	} {
-		expect.Same(t, "faults", listed(fleetFacts(&Summary{Faults: &f})), "faults: "+want+"|")
+		expect.Same(t, "faults", listed(fleetRows(&Summary{Faults: &f})), "faults: "+want+"|")
 	}
 	s := &Scaling{FleetUse: FleetUse{Min: 2, Max: 2, Mean: 2.5, Cost: Cost{GPUHours: 3}}}
-	expect.Same(t, "fixed", listed(fleetFacts(&Summary{Scaling: s})), "")
+	expect.Same(t, "fixed", listed(fleetRows(&Summary{Scaling: s})), "")
 	s.Max = 3
-	expect.Same(t, "scaled", listed(fleetFacts(&Summary{Scaling: s})), "scaling: 2 to 3 instances, 2.5 on average|")
-	expect.Same(t, "no tokens", s.cost(), "3.000 GPU-hours")
+	expect.Same(t, "scaled", listed(fleetRows(&Summary{Scaling: s})), "scaling: 2 to 3 instances, 2.5 on average|")
+	expect.Same(t, "no tokens", s.formatCost(), "3.000 GPU-hours")
 	s.PerMillionOutputTokens = &Cost{GPUHours: 4}
-	expect.Same(t, "no price", s.cost(), "3.000 GPU-hours; 4.000 GPU-hours per million output tokens")
+	expect.Same(t, "no price", s.formatCost(), "3.000 GPU-hours; 4.000 GPU-hours per million output tokens")
 	s.USD = new(6.0)
 	s.PerMillionOutputTokens.USD = new(8.0)
-	expect.Same(t, "priced", s.cost(), "3.000 GPU-hours, $6.000; $8.000 per million output tokens")
+	expect.Same(t, "priced", s.formatCost(), "3.000 GPU-hours, $6.000; $8.000 per million output tokens")
 	expect.Same(t, "paid", PoolSize{Ready: 1, Starting: 2, Draining: 4, Failed: 8}.Paid(), 15)
 	for want, u := range map[float64]Use{0: {GoneMs: 5}, 10: {FromMs: 20}, 2: {FromMs: 2, Gone: true, GoneMs: 15}, 5: {FromMs: 2, Gone: true, GoneMs: 7}} {
 		expect.Near(t, u, u.AbsentMs(10), want)
@@ -116,7 +116,7 @@ func TestTiersAndStoresAreSummedOverTheBuckets(t *testing.T) {
 	expect.Says(t, "nothing loaded", tierLine([]BucketSummary{{L0Blocks: 4, MissBlocks: 2}}, false, false), "")
 	expect.Says(t, "an idle tier", tierLine([]BucketSummary{{L0Blocks: 2, MissBlocks: 2}}, true, false), "50 % of the prompt blocks were computed")
 	expect.Says(t, "only stale blocks", tierLine([]BucketSummary{{MissBlocks: 2, RemoteStaleBlocks: 1}}, false, false), "1 were evicted")
-	expect.Same(t, "shares", strings.Fields(view{Summary: &Summary{PerBucket: []BucketSummary{one, one}}}.bucketShares(80)[1]), "[a 20.0 40.0 10.0 30.0 25.0 75.0]")
+	expect.Same(t, "shares", strings.Fields(summaryView{Summary: &Summary{PerBucket: []BucketSummary{one, one}}}.bucketPercentTable(80)[1]), "[a 20.0 40.0 10.0 30.0 25.0 75.0]")
 
 	one.Storage = &StorageSummary{Stores: 1, GiB: 8, UsedGiB: 2, WrittenGiB: 1, ReadGiB: 3}
 	const msPerGiB = float64(1<<30) / 1e6 // at 1 GB/s
@@ -139,9 +139,9 @@ func TestABriefScreenShowsARowOnlyIfItIsNews(t *testing.T) {
 	labels := func(brief bool, change func(*Summary)) string {
 		s := &Summary{Load: &Load{Scale: 1, Speedup: 1, SingleCalls: true}, Measured: Measurement{Calls: 1}, DurationMs: 2000}
 		change(s)
-		v := view{s, brief}
+		v := summaryView{s, brief}
 		var names []string
-		for _, f := range slices.Concat(v.setup(), v.facts(), v.taskFacts()) {
+		for _, f := range slices.Concat(v.setupRows(), v.resultRows(), v.taskRows()) {
 			if f[1] != "" {
 				names = append(names, f[0])
 			}
@@ -176,8 +176,8 @@ func TestABriefScreenShowsARowOnlyIfItIsNews(t *testing.T) {
 		}
 	}
 	s := &Summary{FirstReuse: 0.25, ReuseRatio: 0.5, Measured: Measurement{Windowed: true, StartMs: 2000, EndMs: 5000}}
-	expect.Says(t, "reuse", listed(view{Summary: s}.facts()), "25.0 % of input tokens, 50.0 % with admissions")
-	expect.Says(t, "window", listed(view{Summary: s}.setup()), "from 2.000 to 5.000 s")
+	expect.Says(t, "reuse", listed(summaryView{Summary: s}.resultRows()), "25.0 % of input tokens, 50.0 % with admissions")
+	expect.Says(t, "window", listed(summaryView{Summary: s}.setupRows()), "from 2.000 to 5.000 s")
 }
 
 func TestTheHeadlineIsTheLowestAttainmentThatDecides(t *testing.T) {

@@ -37,9 +37,9 @@ type Use struct {
 
 // Summary finishes the tally and collects any remaining gaps. All rows must have been added.
 func (t *Tally) Summary(run Run) (*Summary, error) {
-	if w := t.measured.window; w != nil && t.err == nil {
-		w.known(math.Inf(1))
-		t.err = t.catchUp()
+	if w := t.inWindow.window; w != nil && t.err == nil {
+		w.resolveStart(math.Inf(1))
+		t.err = t.measurePending()
 	}
 	for _, u := range run.Uses {
 		if u.Gaps != nil {
@@ -50,40 +50,40 @@ func (t *Tally) Summary(run Run) (*Summary, error) {
 		return nil, t.err
 	}
 	s := &Summary{
-		LatencyModel: run.LatencyModel,
-		Engine:       run.Engine,
-		PrefillFleet: run.PrefillFleet,
-		DecodeFleet:  run.DecodeFleet,
-		Preemptions:  t.preemptions,
-		Queue:        t.waits.queue(),
-		openWaitMs:   t.waits.waitMs / max(1, float64(t.measured.Calls)),
-		PerBucket:    []BucketSummary{},
-		PerInstance:  []InstanceSummary{},
+		LatencyModel:    run.LatencyModel,
+		Engine:          run.Engine,
+		PrefillFleet:    run.PrefillFleet,
+		DecodeFleet:     run.DecodeFleet,
+		Preemptions:     t.preemptions,
+		Queue:           t.waits.standingQueue(),
+		unboundedWaitMs: t.waits.waitMs / max(1, float64(t.inWindow.Calls)),
+		PerBucket:       []BucketSummary{},
+		PerInstance:     []InstanceSummary{},
 	}
-	if err := t.close(&s.Accounting, run); err != nil {
+	if err := t.finishAccounting(&s.Accounting, run); err != nil {
 		return nil, err
 	}
-	t.throughput(s)
-	t.engines(s, run.Uses)
-	if err := t.parts(s, run.Uses); err != nil {
+	t.fillThroughput(s)
+	t.fillEngineMetrics(s, run.Uses)
+	if err := t.fillBreakdowns(s, run.Uses); err != nil {
 		return nil, err
 	}
-	t.findings(s, run.Uses)
-	err := cmp.Or(t.perClass(s), t.latencies(s, run.Uses))
-	s.describeStrain()
+	t.addFindings(s, run.Uses)
+	err := cmp.Or(t.fillClasses(s), t.fillLatencies(s, run.Uses))
+	s.updateOverloadFindings()
 	if err == nil {
-		s.Elapsed, err = t.elapsed(s)
+		s.Elapsed, err = t.elapsedMetrics(s)
 	}
 	return s, err
 }
 
-// close completes the accounting.
-func (t *Tally) close(a *Accounting, run Run) error {
-	*a = t.all
+// finishAccounting completes the accounting.
+func (t *Tally) finishAccounting(a *Accounting, run Run) error {
+	*a = t.accounting
 	a.InTrace = run.InTrace
 	for why, n := range run.NotReleased {
 		if _, ok := Code(why); !ok {
-			return fmt.Errorf("requests were not released for the reason %q, which is none of %q", why, reasons)
+			return fmt.Errorf("requests were not released for the reason %q, which is none of %q", why, allReasons)
 		}
 		a.NotReleased += n
 		a.countReason(notReleased, why, n)
@@ -94,10 +94,10 @@ func (t *Tally) close(a *Accounting, run Run) error {
 	return nil
 }
 
-// throughput fills in the totals and rates of completed requests.
-func (t *Tally) throughput(s *Summary) {
-	for _, g := range t.groups {
-		c := g.total()
+// fillThroughput fills in the totals and rates of completed requests.
+func (t *Tally) fillThroughput(s *Summary) {
+	for _, g := range t.buckets {
+		c := g.totalCounts()
 		s.InputTokens += c.inputTokens
 		s.OutputTokens += c.outputTokens
 	}
@@ -105,17 +105,17 @@ func (t *Tally) throughput(s *Summary) {
 	if s.Accounting.Completed == 0 {
 		s.DurationMs = math.NaN()
 	}
-	s.Measured = t.measurement(s)
-	m := &t.measured
+	s.Measured = t.finishMeasurement(s)
+	m := &t.inWindow
 	perSecond := func(n int64) float64 { return ratio(float64(n), (m.EndMs-m.StartMs)/1000) }
 	s.RequestRate = perSecond(m.Calls - m.Lost)
 	s.InputRate, s.OutputRate, s.TotalRate = m.tokenRates(s.DurationMs)
 	s.ReuseRatio = ratio(float64(m.cachedMax), float64(m.inputTokens))
 	s.FirstReuse = ratio(float64(m.cachedFirst), float64(m.inputTokens))
 	if t.setup.SLA != nil {
-		s.Goodput = &Goodput{*t.setup.SLA, t.good, perSecond(m.good), perSecond(m.goodTokens)}
+		s.Goodput = &Goodput{*t.setup.SLA, t.numGood, perSecond(m.goodputCalls), perSecond(m.goodputTokens)}
 		if m.Windowed && m.outputTokens > 0 { // only the calls that have ended can be judged, and stand for all
-			s.Goodput.OutputRate = s.OutputRate * (float64(m.goodTokens) / float64(m.outputTokens))
+			s.Goodput.OutputRate = s.OutputRate * (float64(m.goodputTokens) / float64(m.outputTokens))
 		}
 	}
 }
@@ -128,118 +128,118 @@ func ratio(a, b float64) float64 {
 	return a / b
 }
 
-// latencies fills in the distributions over all buckets.
-func (t *Tally) latencies(s *Summary, uses []Use) (err error) {
-	if len(t.groups) == 1 {
+// fillLatencies fills in the distributions over all buckets.
+func (t *Tally) fillLatencies(s *Summary, uses []Use) (err error) {
+	if len(t.buckets) == 1 {
 		s.Latencies = s.PerBucket[0].Latencies
 		return nil
 	}
-	s.Latencies, err = t.describe(t.groups, t.sums, momentsOf(uses, func(Use) bool { return true }))
+	s.Latencies, err = t.latenciesOf(t.buckets, t.latencySums, instanceGapMoments(uses, func(Use) bool { return true }))
 	return err
 }
 
-// describe describes the samples of some groups. gaps are the moments of the whole run.
-func (t *Tally) describe(groups []*group, sums [figures]float64, gaps gapMoments) (l Latencies, err error) {
-	into := [figures]*Distribution{ttft: &l.TTFT, ttst: &l.TTST, tpot: &l.TPOT, e2e: &l.E2E}
+// latenciesOf describes the samples of some groups. gaps are the moments of the whole run.
+func (t *Tally) latenciesOf(groups []*groupTally, sums [numRequestMetrics]float64, gaps gapMoments) (latencies Latencies, err error) {
+	distributions := [numRequestMetrics]*Distribution{ttftMetric: &latencies.TTFT, ttstMetric: &latencies.TTST, tpotMetric: &latencies.TPOT, e2eMetric: &latencies.E2E}
 	columns := make([]*column.Column, len(groups))
-	for m, d := range into {
+	for metric, d := range distributions {
 		for i, g := range groups {
-			columns[i] = g.columns[m]
+			columns[i] = g.columns[metric]
 		}
-		*d, err = describe(sums[m], columns)
+		*d, err = distributionOf(sums[metric], columns)
 		if err != nil {
-			return l, err
+			return latencies, err
 		}
 	}
 	for i, g := range groups {
 		columns[i] = g.gaps
 	}
-	if t.measured.window != nil {
-		gaps, err = momentsIn(columns)
+	if t.inWindow.window != nil {
+		gaps, err = columnGapMoments(columns)
 		if err != nil {
-			return l, err
+			return latencies, err
 		}
 	}
-	l.ITL, l.Rate, err = describeGaps(gaps, columns)
-	return l, err
+	latencies.ITL, latencies.Rate, err = gapDistributions(gaps, columns)
+	return latencies, err
 }
 
-// momentsOf merges the gaps of some instances, in order.
-func momentsOf(uses []Use, which func(Use) bool) (m gapMoments) {
+// instanceGapMoments merges the gaps of some instances, in order.
+func instanceGapMoments(uses []Use, include func(Use) bool) (m gapMoments) {
 	for _, u := range uses {
-		if u.Gaps != nil && which(u) {
+		if u.Gaps != nil && include(u) {
 			m.merge(gapMoments{u.Gaps.Moments(), u.Gaps.Rates()})
 		}
 	}
 	return m
 }
 
-// parts fills in the per-bucket and per-instance figures, and the totals derived from them.
-func (t *Tally) parts(s *Summary, uses []Use) error {
-	var saturated []Saturation
-	for i, g := range t.groups {
-		b, err := t.bucket(i, g, uses, s.DurationMs)
+// fillBreakdowns fills in the per-bucket and per-instance figures, and the totals derived from them.
+func (t *Tally) fillBreakdowns(s *Summary, uses []Use) error {
+	var saturations []Saturation
+	for i, g := range t.buckets {
+		b, err := t.summarizeBucket(i, g, uses, s.DurationMs)
 		if err != nil {
 			return err
 		}
 		s.PerBucket = append(s.PerBucket, b)
-		saturated = append(saturated, b.Saturation)
+		saturations = append(saturations, b.Saturation)
 	}
-	s.Saturation = worst(t.setup.Buckets, saturated)
-	placed := int64(0)
-	for _, u := range uses {
-		c, pool := t.groups[u.Bucket].of(u.Instance), ""
-		if u.Pool != Aggregated {
-			pool = u.Pool.String()
+	s.Saturation = worstSaturation(t.setup.Buckets, saturations)
+	numPlaced := int64(0)
+	for _, use := range uses {
+		counts, pool := t.buckets[use.Bucket].countsFor(use.Instance), ""
+		if use.Pool != Aggregated {
+			pool = use.Pool.String()
 		}
-		if u.Pool == PrefillPool {
-			c = countsOf(&t.groups[u.Bucket].pair.prefills, u.Instance)
+		if use.Pool == PrefillPool {
+			counts = countsAt(&t.buckets[use.Bucket].handoffs.prefillCounts, use.Instance)
 		} else {
-			placed += c.requests
+			numPlaced += counts.requests
 		}
 		s.PerInstance = append(s.PerInstance, InstanceSummary{
-			Bucket: t.setup.Buckets[u.Bucket], Instance: int(u.Instance), Pool: pool,
-			Requests: c.requests, Completed: c.completed,
-			InputTokens: c.inputTokens, OutputTokens: c.outputTokens,
-			Preemptions: c.preemptions, MeanTTFTMs: ratio(c.ttftSum, float64(c.ttfts)),
-			Passes: u.Passes, BusyMs: u.BusyMs, BusyShare: ratio(u.BusyMs, s.DurationMs-u.AbsentMs(s.DurationMs)),
+			Bucket: t.setup.Buckets[use.Bucket], Instance: int(use.Instance), Pool: pool,
+			Requests: counts.requests, Completed: counts.completed,
+			InputTokens: counts.inputTokens, OutputTokens: counts.outputTokens,
+			Preemptions: counts.preemptions, MeanTTFTMs: ratio(counts.ttftSumMs, float64(counts.numTTFTs)),
+			Passes: use.Passes, BusyMs: use.BusyMs, BusyShare: ratio(use.BusyMs, s.DurationMs-use.AbsentMs(s.DurationMs)),
 		})
 	}
-	if placed != t.placed {
-		return fmt.Errorf("%d requests were sent to instances, %d of them to those that the run lists", t.placed, placed)
+	if numPlaced != t.numPlaced {
+		return fmt.Errorf("%d requests were sent to instances, %d of them to those that the run lists", t.numPlaced, numPlaced)
 	}
-	return t.pools(s, uses)
+	return t.fillPools(s, uses)
 }
 
-// bucket computes the metrics of one bucket.
-func (t *Tally) bucket(i int, g *group, uses []Use, durationMs float64) (b BucketSummary, err error) {
-	c := g.total()
-	b = BucketSummary{
+// summarizeBucket computes the metrics of one bucket.
+func (t *Tally) summarizeBucket(i int, g *groupTally, uses []Use, durationMs float64) (summary BucketSummary, err error) {
+	counts := g.totalCounts()
+	summary = BucketSummary{
 		Bucket: i, Name: t.setup.Buckets[i],
-		Requests: c.requests, Completed: c.completed, Rejected: c.rejected,
-		InputTokens: c.inputTokens, OutputTokens: c.outputTokens, Preemptions: c.preemptions,
-		MissBlocks: g.tiers.miss, RemoteStaleBlocks: g.tiers.stale, LoadWaitMs: g.tiers.loadWaitMs,
-		LengthMatchRate: ratio(float64(g.atHome), float64(g.homes)),
-		Saturation:      undetermined("closed loop: arrivals wait for completions"),
+		Requests: counts.requests, Completed: counts.completed, Rejected: counts.rejected,
+		InputTokens: counts.inputTokens, OutputTokens: counts.outputTokens, Preemptions: counts.preemptions,
+		MissBlocks: g.tiers.missBlocks, RemoteStaleBlocks: g.tiers.staleBlocks, LoadWaitMs: g.tiers.loadWaitMs,
+		LengthMatchRate: ratio(float64(g.numAtHome), float64(g.numWithHome)),
+		Saturation:      unknownSaturation("closed loop: arrivals wait for completions"),
 	}
 	for source := range tier.Count {
-		*b.from(source) = g.tiers.found[source]
+		*summary.blocksFrom(source) = g.tiers.hitBlocks[source]
 	}
 	if !t.setup.ClosedLoop {
-		b.Saturation = g.queue.judge()
-		b.WorstPeriod = g.overload.worstAmong(b.Requests)
+		summary.Saturation = g.backlog.saturation()
+		summary.WorstPeriod = g.overload.worstPeriod(summary.Requests)
 	}
 	absentMs := 0.0
-	mine := func(u Use) bool { return int(u.Bucket) == i }
+	inBucket := func(u Use) bool { return int(u.Bucket) == i }
 	for _, u := range uses {
-		if mine(u) {
-			b.Instances++
+		if inBucket(u) {
+			summary.Instances++
 			absentMs += u.AbsentMs(durationMs)
-			b.Passes += u.Passes
-			b.BusyMs += u.BusyMs
+			summary.Passes += u.Passes
+			summary.BusyMs += u.BusyMs
 		}
 	}
-	b.Utilisation = ratio(b.BusyMs, float64(float64(b.Instances)*durationMs)-absentMs)
-	b.Latencies, err = t.describe([]*group{g}, g.sums, momentsOf(uses, mine))
-	return b, err
+	summary.Utilisation = ratio(summary.BusyMs, float64(float64(summary.Instances)*durationMs)-absentMs)
+	summary.Latencies, err = t.latenciesOf([]*groupTally{g}, g.sums, instanceGapMoments(uses, inBucket))
+	return summary, err
 }

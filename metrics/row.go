@@ -49,8 +49,8 @@ type Row struct {
 	LastMs    float64 // last output token
 	EndMs     float64
 
-	run   tokenRun // the last run of tokens; n is 0 if there is none
-	first int      // pass of the first token
+	lastRun   tokenRun // the last run of tokens; n is 0 if there is none
+	firstPass int      // pass of the first token
 
 	InputTokens     int32
 	OutputTokens    int32 // received
@@ -63,11 +63,11 @@ type Row struct {
 	// Bucket and Instance are the routing target, or -1. Rank is the attention data-parallel rank.
 	Bucket, Instance, Rank int32
 
-	Status Status
-	pinned bool // first is pinned in the log
+	Status  Status
+	pinsLog bool // first is pinned in the log
 
-	Reason string     // why it failed or was truncated: a [Reason], with an optional detail
-	runs   []tokenRun // runs of tokens before the last one
+	Reason      string     // why it failed or was truncated: a [Reason], with an optional detail
+	earlierRuns []tokenRun // runs of tokens before the last one
 	// TokenMs are the times of all output tokens if the ledger keeps them.
 	TokenMs []float64
 	// Tiers counts the prompt's blocks by source.
@@ -120,29 +120,29 @@ const (
 
 // tokenRun is n tokens from consecutive passes of the request's instance, one per pass.
 type tokenRun struct {
-	from int
-	n    int32
+	firstPass int
+	numTokens int32
 	// stride, if above 1, makes it stand for n runs of one token, so many passes apart. A row's last
 	// run has none.
 	stride int32
 }
 
-// each visits the plain runs that r stands for.
-func (r tokenRun) each(visit func(tokenRun)) {
+// eachPlainRun visits the plain runs that r stands for.
+func (r tokenRun) eachPlainRun(visit func(tokenRun)) {
 	if r.stride <= 1 {
 		visit(r)
 		return
 	}
-	for i := range int(r.n) {
-		visit(tokenRun{from: r.from + i*int(r.stride), n: 1})
+	for i := range int(r.numTokens) {
+		visit(tokenRun{firstPass: r.firstPass + i*int(r.stride), numTokens: 1})
 	}
 }
 
 // lastPass returns the pass of the last token.
-func (r tokenRun) lastPass() int { return r.from + int(r.n-1)*int(max(1, r.stride)) }
+func (r tokenRun) lastPass() int { return r.firstPass + int(r.numTokens-1)*int(max(1, r.stride)) }
 
-// fits reports whether r can be a part of a run with a stride.
-func (r tokenRun) fits(stride int32) bool { return r.n == 1 || r.stride == stride }
+// fitsStride reports whether r can be a part of a run with a stride.
+func (r tokenRun) fitsStride(stride int32) bool { return r.numTokens == 1 || r.stride == stride }
 
 // reset initializes r for a new request.
 func (r *Row) reset(l Label, arrivalMs float64, input, requested int32) {
@@ -153,7 +153,7 @@ func (r *Row) reset(l Label, arrivalMs float64, input, requested int32) {
 		InputTokens: input, RequestedTokens: requested,
 		Tiers: Tiers{PredictedPrefix: -1, Miss: -1},
 	}
-	r.Tiers.unknown()
+	r.Tiers.setUnknown()
 }
 
 // Admit records an admission with the number of tokens that came from a cache.
@@ -168,37 +168,37 @@ func (r *Row) Admit(atMs float64, cached int32) {
 
 // Tokens records n output tokens, one per pass, starting at pass from of the instance's log.
 func (r *Row) Tokens(from int, n int32) {
-	if r.run.n > 0 {
-		r.addRun(r.run)
+	if r.lastRun.numTokens > 0 {
+		r.addRun(r.lastRun)
 	}
-	r.run = tokenRun{from: from, n: n}
+	r.lastRun = tokenRun{firstPass: from, numTokens: n}
 }
 
 // addRun appends a run, or joins it to the one before if it keeps that stride, as in a pipeline.
 func (r *Row) addRun(next tokenRun) {
-	const apart = 2 // the runs of the first two tokens are resolved token by token
-	if len(r.runs) > apart {
-		last := &r.runs[len(r.runs)-1]
-		if stride := int32(next.from - last.lastPass()); stride > 1 && last.fits(stride) && next.fits(stride) {
+	const unmergedRuns = 2 // the runs of the first two tokens are resolved token by token
+	if len(r.earlierRuns) > unmergedRuns {
+		last := &r.earlierRuns[len(r.earlierRuns)-1]
+		if stride := int32(next.firstPass - last.lastPass()); stride > 1 && last.fitsStride(stride) && next.fitsStride(stride) {
 			last.stride = stride
-			last.n += next.n
+			last.numTokens += next.numTokens
 			return
 		}
 	}
-	r.runs = append(r.runs, next)
+	r.earlierRuns = append(r.earlierRuns, next)
 }
 
-// Runs visits the unresolved runs of output tokens in order. A run is n tokens, one per pass,
+// Runs visits the unresolved runs of output tokens in order. A run is run tokens, one per pass,
 // starting at pass from.
 func (r *Row) Runs(visit func(from int, n int32)) {
 	if r.Bursts != nil {
 		visit = r.Bursts.interleave(visit)
 	}
-	for _, n := range r.runs {
-		n.each(func(n tokenRun) { visit(n.from, n.n) })
+	for _, run := range r.earlierRuns {
+		run.eachPlainRun(func(run tokenRun) { visit(run.firstPass, run.numTokens) })
 	}
-	if r.run.n > 0 {
-		visit(r.run.from, r.run.n)
+	if r.lastRun.numTokens > 0 {
+		visit(r.lastRun.firstPass, r.lastRun.numTokens)
 	}
 }
 

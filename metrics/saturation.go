@@ -21,24 +21,24 @@ type Saturation struct {
 	Growth float64 // share of the later arrivals, or of their tokens, by which the queue grew; NaN if State is nil
 }
 
-// backlog tracks the queue length of a group of requests over time. A request leaves the queue with
+// backlogTracker tracks the queue length of a group of requests over time. A request leaves the queue with
 // its first token or its end. Arrivals and departures go into two histograms over the time since
 // the first arrival, whose bins start at 1/128 ms and grow to 1/128 of that time.
-type backlog struct {
-	first, last                float64 // arrival times
-	requests, prompts, outputs flow
+type backlogTracker struct {
+	firstArrivalMs, lastArrivalMs float64 // arrival times
+	requests, prompts, outputs    queueFlow
 }
 
-// flow holds what entered and left the queue, in requests or in tokens.
-type flow struct {
-	arrived, left []int64
-	squares       float64 // sum of the squared sizes
+// queueFlow holds what entered and left the queue, in requests or in tokens.
+type queueFlow struct {
+	arrivals, departures []int64
+	sumSquares           float64 // sum of the squared sizes
 }
 
-func (f *flow) add(in, out int, size int32) {
-	count(&f.arrived, in, size)
-	count(&f.left, out, size)
-	f.squares += float64(float64(size) * float64(size))
+func (f *queueFlow) add(arrivalBin, departureBin int, size int32) {
+	addToBin(&f.arrivals, arrivalBin, size)
+	addToBin(&f.departures, departureBin, size)
+	f.sumSquares += float64(float64(size) * float64(size))
 }
 
 const (
@@ -47,110 +47,110 @@ const (
 )
 
 // add records a request that was not refused.
-func (b *backlog) add(r *Row) {
-	if b.requests.arrived == nil {
-		b.first = r.ArrivalMs
+func (b *backlogTracker) add(r *Row) {
+	if b.requests.arrivals == nil {
+		b.firstArrivalMs = r.ArrivalMs
 	}
-	b.last = r.ArrivalMs
-	leaves := r.FirstMs
-	if r.OutputTokens == 0 || math.IsNaN(leaves) { // a non-streamed response has no token times
-		leaves = r.EndMs
+	b.lastArrivalMs = r.ArrivalMs
+	departureMs := r.FirstMs
+	if r.OutputTokens == 0 || math.IsNaN(departureMs) { // a non-streamed response has no token times
+		departureMs = r.EndMs
 	}
-	in := b.bin(r.ArrivalMs)
-	out := b.bin(leaves)
-	b.requests.add(in, out, 1)
-	b.prompts.add(in, out, r.uncachedTokens())
-	b.outputs.add(in, out, cmp.Or(r.OutputTokens, r.RequestedTokens))
+	arrivalBin := b.binIndex(r.ArrivalMs)
+	departureBin := b.binIndex(departureMs)
+	b.requests.add(arrivalBin, departureBin, 1)
+	b.prompts.add(arrivalBin, departureBin, r.uncachedTokens())
+	b.outputs.add(arrivalBin, departureBin, cmp.Or(r.OutputTokens, r.RequestedTokens))
 }
 
 func (r *Row) uncachedTokens() int32 { return r.InputTokens - max(0, r.CachedTokens) }
 
-// bin returns the bin of a time: the leading bits of 1 + the ms since the first arrival.
-func (b *backlog) bin(atMs float64) int {
-	const drop = 52 - 7
-	return int(math.Float64bits(1+max(0, atMs-b.first))>>drop - math.Float64bits(1)>>drop)
+// binIndex returns the bin of a time: the leading bits of 1 + the ms since the first arrival.
+func (b *backlogTracker) binIndex(atMs float64) int {
+	const droppedBits = 52 - 7
+	return int(math.Float64bits(1+max(0, atMs-b.firstArrivalMs))>>droppedBits - math.Float64bits(1)>>droppedBits)
 }
 
-// count adds n to bin i.
-func count(bins *[]int64, i int, n int32) {
+// addToBin adds n to bin i.
+func addToBin(bins *[]int64, i int, n int32) {
 	if i >= len(*bins) {
 		*bins = append(*bins, make([]int64, i+1-len(*bins))...)
 	}
 	(*bins)[i] += int64(n)
 }
 
-// judge applies the SaturationRule. At equilibrium the quarters differ only by chance, and a
+// saturation applies the SaturationRule. At equilibrium the quarters differ only by chance, and a
 // draining burst makes them shrink. Steady overload grows the queue by a constant share of the
 // arrivals. A random walk of n arrivals and n departures ends about √(2n) from its start, so small
 // growth proves nothing. Tokens count too, because a scheduler that serves short or cached requests
 // first leaves all the excess work in a few large ones.
-func (b *backlog) judge() Saturation {
+func (b *backlogTracker) saturation() Saturation {
 	requests := b.trend(&b.requests)
-	total := requests.total
+	total := requests.totalArrivals
 	switch {
 	case total < saturationMinRequests:
-		return undetermined(fmt.Sprintf("too few requests to tell growth from chance: %d of %d needed", total, saturationMinRequests))
-	case b.bin(b.last) < saturationSamples:
-		return undetermined("all requests arrive at once")
+		return unknownSaturation(fmt.Sprintf("too few requests to tell growth from chance: %d of %d needed", total, saturationMinRequests))
+	case b.binIndex(b.lastArrivalMs) < saturationSamples:
+		return unknownSaturation("all requests arrive at once")
 	}
 	s := Saturation{
-		State:  new(requests.exceeds(requests.later)),
+		State:  new(requests.growsBeyondChance(requests.laterArrivals)),
 		Reason: fmt.Sprintf("the queue was %.1f, %.1f and %.1f requests long in the last three quarters", requests.second, requests.third, requests.fourth),
 		Growth: requests.growth(),
 	}
-	if *s.State || !requests.rises() || requests.later == 0 {
+	if *s.State || !requests.rises() || requests.laterArrivals == 0 {
 		return s
 	}
-	for _, f := range []*flow{&b.prompts, &b.outputs} {
-		if tokens := b.trend(f); tokens.exceeds(requests.later * f.squares / float64(total)) {
+	for _, f := range []*queueFlow{&b.prompts, &b.outputs} {
+		if tokens := b.trend(f); tokens.growsBeyondChance(requests.laterArrivals * f.sumSquares / float64(total)) {
 			return Saturation{State: new(true), Reason: s.Reason, Growth: tokens.growth()}
 		}
 	}
 	return s
 }
 
-// trend is the course of a queue, in the unit of its flow.
-type trend struct {
+// queueTrend is the course of a queue, in the unit of its flow.
+type queueTrend struct {
 	second, third, fourth float64 // mean length in each quarter
-	later                 float64 // arrivals between the middles of the second and the fourth quarter
-	total                 int64   // all arrivals
+	laterArrivals         float64 // arrivals between the middles of the second and the fourth quarter
+	totalArrivals         int64   // all arrivals
 }
 
-func (b *backlog) trend(f *flow) trend {
+func (b *backlogTracker) trend(f *queueFlow) queueTrend {
 	const q = saturationSamples / 4
-	queue, arrived := b.sample(f)
-	return trend{
+	queue, arrived := b.sampleQueue(f)
+	return queueTrend{
 		second: mean(queue[q+1 : 2*q+1]), third: mean(queue[2*q+1 : 3*q+1]), fourth: mean(queue[3*q+1:]),
-		later: float64(arrived[3*q+q/2] - arrived[q+q/2]), total: arrived[saturationSamples],
+		laterArrivals: float64(arrived[3*q+q/2] - arrived[q+q/2]), totalArrivals: arrived[saturationSamples],
 	}
 }
 
-func (t trend) rises() bool     { return t.second < t.third && t.third < t.fourth }
-func (t trend) growth() float64 { return (t.fourth - t.second) / max(1, t.later) }
+func (t queueTrend) rises() bool     { return t.second < t.third && t.third < t.fourth }
+func (t queueTrend) growth() float64 { return (t.fourth - t.second) / max(1, t.laterArrivals) }
 
-// exceeds reports whether the queue grows beyond chance, given the variance of the later arrivals.
-func (t trend) exceeds(variance float64) bool {
-	return t.rises() && t.fourth-t.second >= max(0.05*t.later, 2*math.Sqrt(variance))
+// growsBeyondChance reports whether the queue grows beyond chance, given the variance of the later arrivals.
+func (t queueTrend) growsBeyondChance(variance float64) bool {
+	return t.rises() && t.fourth-t.second >= max(0.05*t.laterArrivals, 2*math.Sqrt(variance))
 }
 
-// sample returns the length of the queue and the amount that has arrived at each of
+// sampleQueue returns the length of the queue and the amount that has arrived at each of
 // saturationSamples equal steps from the first arrival to the last.
-func (b *backlog) sample(f *flow) (queue, arrived [saturationSamples + 1]int64) {
+func (b *backlogTracker) sampleQueue(f *queueFlow) (queue, arrived [saturationSamples + 1]int64) {
 	var in, out int64
-	next := 0
+	nextBin := 0
 	for k := range queue {
-		at := b.first + float64((b.last-b.first)*float64(k)/saturationSamples)
-		for end := b.bin(at); next <= end; next++ {
-			in += at64(f.arrived, next)
-			out += at64(f.left, next)
+		atMs := b.firstArrivalMs + float64((b.lastArrivalMs-b.firstArrivalMs)*float64(k)/saturationSamples)
+		for lastBin := b.binIndex(atMs); nextBin <= lastBin; nextBin++ {
+			in += binOrZero(f.arrivals, nextBin)
+			out += binOrZero(f.departures, nextBin)
 		}
 		queue[k], arrived[k] = in-out, in
 	}
 	return queue, arrived
 }
 
-// at64 returns bin i, or 0 if i is out of range.
-func at64(bins []int64, i int) int64 {
+// binOrZero returns bin i, or 0 if i is out of range.
+func binOrZero(bins []int64, i int) int64 {
 	if i < len(bins) {
 		return bins[i]
 	}
@@ -161,27 +161,27 @@ func mean(lengths []int64) float64 {
 	return float64(float64(lists.Sum(lengths)) / float64(len(lengths)))
 }
 
-// undetermined returns an undetermined state with its reason.
-func undetermined(why string) Saturation { return Saturation{Reason: why, Growth: math.NaN()} }
+// unknownSaturation returns an undetermined state with its reason.
+func unknownSaturation(why string) Saturation { return Saturation{Reason: why, Growth: math.NaN()} }
 
-// worst combines the states of a fleet's parts. One saturated part saturates the fleet. Among equal
+// worstSaturation combines the states of a fleet's parts. One saturated part saturates the fleet. Among equal
 // states, the one with the most growth is reported.
-func worst(names []string, parts []Saturation) Saturation {
+func worstSaturation(names []string, parts []Saturation) Saturation {
 	if len(parts) == 1 {
 		return parts[0]
 	}
-	all := undetermined("nothing can be said about any bucket")
+	worst := unknownSaturation("nothing can be said about any bucket")
 	for i, p := range parts {
-		if p.rank() > all.rank() || p.rank() == all.rank() && p.Growth > all.Growth {
-			all = p
-			all.Reason = "bucket " + names[i] + ": " + p.Reason
+		if p.severity() > worst.severity() || p.severity() == worst.severity() && p.Growth > worst.Growth {
+			worst = p
+			worst.Reason = "bucket " + names[i] + ": " + p.Reason
 		}
 	}
-	return all
+	return worst
 }
 
-// rank orders states: unknown, no, yes.
-func (s *Saturation) rank() int {
+// severity orders states: unknown, no, yes.
+func (s *Saturation) severity() int {
 	switch {
 	case s.State == nil:
 		return 0

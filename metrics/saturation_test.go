@@ -124,8 +124,8 @@ func TestServingSmallRequestsFirstHidesNoOverload(t *testing.T) {
 		"short outputs":  {Row{InputTokens: 100, OutputTokens: 10}, Row{InputTokens: 100, OutputTokens: 800}},
 	} {
 		for _, load := range []float64{0.9, 1.2} {
-			var b backlog
-			var o overload
+			var b backlogTracker
+			var o overloadDetector
 			freeMs := 0.0
 			for i, at := range poisson(rand.New(rand.NewPCG(1, 0)), 10_000, 0.01, 0) {
 				r := sizes.small
@@ -142,12 +142,12 @@ func TestServingSmallRequestsFirstHidesNoOverload(t *testing.T) {
 				b.add(&r)
 				o.add(&r)
 			}
-			if s := b.judge(); *s.State != (load > 1) {
+			if s := b.saturation(); *s.State != (load > 1) {
 				t.Errorf("%s at a load of %v: saturated is %v: %s", name, load, *s.State, s.Reason)
 			}
 			o.endPeriod()
-			if sizes.large.OutputTokens == 0 && (o.periods > 0) != (load > 1) {
-				t.Errorf("%s at a load of %v: %d periods of overload", name, load, o.periods)
+			if sizes.large.OutputTokens == 0 && (o.numPeriods > 0) != (load > 1) {
+				t.Errorf("%s at a load of %v: %d periods of overload", name, load, o.numPeriods)
 			}
 		}
 	}

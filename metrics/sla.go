@@ -55,10 +55,10 @@ func (s *SLA) Share() float64 {
 
 // For returns the bounds for the requests of a class: its own, or else the common ones.
 func (s *SLA) For(class string) SLA {
-	own := s.OwnTargets()
-	for i := range own {
-		if own[i].Name == class {
-			return own[i].bounds()
+	classes := s.OwnTargets()
+	for i := range classes {
+		if classes[i].Name == class {
+			return classes[i].bounds()
 		}
 	}
 	return SLA{TTFTMs: s.TTFTMs, ITLMs: s.ITLMs, E2EMs: s.E2EMs}
@@ -66,39 +66,39 @@ func (s *SLA) For(class string) SLA {
 
 // Validate reports every invalid setting as a [setting.Error].
 func (s *SLA) Validate() error {
-	var p setting.Problems
-	s.checkBounds(&p, "", "itl_ms")
-	invalid.CheckFraction(&p, s.Share() > 0 && s.Share() <= 1, "attain", s.Share(), "above 0 and at most 1")
-	own := s.OwnTargets()
-	for i, c := range own {
-		at, bounds := fmt.Sprintf("classes.%d", i), c.bounds()
-		bounds.checkBounds(&p, at+".", "tpot_ms")
+	var problems setting.Problems
+	s.checkBounds(&problems, "", "itl_ms")
+	invalid.CheckFraction(&problems, s.Share() > 0 && s.Share() <= 1, "attain", s.Share(), "above 0 and at most 1")
+	classes := s.OwnTargets()
+	for i, c := range classes {
+		key, bounds := fmt.Sprintf("classes.%d", i), c.bounds()
+		bounds.checkBounds(&problems, key+".", "tpot_ms")
 		if bounds == (SLA{}) {
 			noLimit := usererr.New("%s sets no latency limit", usererr.This).Remedy("Give the class ttft_ms, tpot_ms or e2e_ms, or remove it.")
-			p.Add(invalid.Setting(at, "no SLO", noLimit))
+			problems.Add(invalid.Setting(key, "no SLO", noLimit))
 		}
 
-		first := slices.IndexFunc(own, func(o ClassSLA) bool { return o.Name == c.Name })
-		p.Check(c.Name != "", at+".name", c.Name, "the name of a class")
+		first := slices.IndexFunc(classes, func(o ClassSLA) bool { return o.Name == c.Name })
+		problems.Check(c.Name != "", key+".name", c.Name, "the name of a class")
 		if c.Name != "" && first != i {
 			repeated := usererr.New("%s repeats the class %q", usererr.This, c.Name).Remedy("Put all limits of a class into one entry.")
-			p.Add(invalid.Setting(at+".name", c.Name, repeated))
+			problems.Add(invalid.Setting(key+".name", c.Name, repeated))
 		}
 	}
 	if ms := s.MakespanMs; ms != nil {
-		p.Check(*ms > 0 && *ms <= math.MaxFloat64, "makespan_ms", *ms, "a finite time above 0 ms")
+		problems.Check(*ms > 0 && *ms <= math.MaxFloat64, "makespan_ms", *ms, "a finite time above 0 ms")
 	}
 	if x := s.Slowdown; x != nil {
-		p.Check(*x >= 1 && *x <= math.MaxFloat64, "slowdown", *x, "a finite slowdown of at least 1 (1.5 is half as long again)")
+		problems.Check(*x >= 1 && *x <= math.MaxFloat64, "slowdown", *x, "a finite slowdown of at least 1 (1.5 is half as long again)")
 	}
-	if len(own) == 0 && s.For("") == (SLA{}) && !s.BoundsTasks() {
-		p.Add(invalid.Setting("sla", "no SLO", s.missingLimit()))
+	if len(classes) == 0 && s.For("") == (SLA{}) && !s.BoundsTasks() {
+		problems.Add(invalid.Setting("sla", "no SLO", s.missingLimitError()))
 	}
-	return p.Err()
+	return problems.Err()
 }
 
-// missingLimit is the message for an SLO that limits nothing.
-func (s *SLA) missingLimit() *usererr.Error {
+// missingLimitError is the message for an SLO that limits nothing.
+func (s *SLA) missingLimitError() *usererr.Error {
 	if s.Attain != nil {
 		return usererr.Needs(usererr.Key("sla.attain"), "an SLO").Remedy(example.AddSLO)
 	}

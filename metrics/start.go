@@ -18,56 +18,56 @@ type Start struct {
 	Attainment *float64 `json:"attainment_after"`
 }
 
-// opening follows the start of a run in its rows, which come in order of arrival.
-type opening struct {
-	atMs, untilMs float64
-	together      int // calls that arrived at atMs
-	calls, missed int64
-	endMs         float64 // the latest end of these calls
+// startTracker follows the start of a run in its rows, which come in order of arrival.
+type startTracker struct {
+	firstArrivalMs, untilMs float64
+	simultaneousCalls       int // calls that arrived at firstArrivalMs
+	calls, missedCalls      int64
+	endMs                   float64 // the latest end of these calls
 }
 
-// see lets a row extend the start.
-func (o *opening) see(r *Row) {
+// observe lets a row extend the start.
+func (t *startTracker) observe(r *Row) {
 	const togetherMs = 5 // a live client needs a moment for its first calls
-	if o.together == 0 {
-		o.atMs = r.ArrivalMs
+	if t.simultaneousCalls == 0 {
+		t.firstArrivalMs = r.ArrivalMs
 	}
-	if r.ArrivalMs > o.atMs+togetherMs {
+	if r.ArrivalMs > t.firstArrivalMs+togetherMs {
 		return
 	}
-	o.together++
+	t.simultaneousCalls++
 	servedMs := optional.IfNaN(r.FirstMs, r.EndMs)
-	o.untilMs = max(o.untilMs, servedMs)
+	t.untilMs = max(t.untilMs, servedMs)
 }
 
-// count records a measured call that has completed.
-func (o *opening) count(r *Row, good bool) {
-	if r.ArrivalMs >= o.untilMs {
+// countCall records a measured call that has completed.
+func (t *startTracker) countCall(r *Row, good bool) {
+	if r.ArrivalMs >= t.untilMs {
 		return
 	}
-	o.calls++
-	o.endMs = max(o.endMs, r.EndMs)
+	t.calls++
+	t.endMs = max(t.endMs, r.EndMs)
 	if !good {
-		o.missed++
+		t.missedCalls++
 	}
 }
 
 // DescribeStart adds the common start of a closed loop to a summary that has its Load, and a finding
 // if the SLA is missed because of it.
 func (t *Tally) DescribeStart(s *Summary) {
-	o, m := &t.opening, &s.Measured
-	if s.Load == nil || s.Load.PeakTasks == nil || t.setup.SLA == nil || o.together < 2 || o.calls == 0 {
+	tracker, m := &t.commonStart, &s.Measured
+	if s.Load == nil || s.Load.PeakTasks == nil || t.setup.SLA == nil || tracker.simultaneousCalls < 2 || tracker.calls == 0 {
 		return
 	}
-	start := &Start{UntilS: o.endMs / 1000, Calls: o.calls, Missed: o.missed}
+	start := &Start{UntilS: tracker.endMs / 1000, Calls: tracker.calls, Missed: tracker.missedCalls}
 	missed := m.Calls - m.Good
-	if later := m.Calls - o.calls; later > 0 {
-		start.Attainment = new(float64(later-(missed-o.missed)) / float64(later))
+	if laterCalls := m.Calls - tracker.calls; laterCalls > 0 {
+		start.Attainment = new(float64(laterCalls-(missed-tracker.missedCalls)) / float64(laterCalls))
 	}
 	s.Load.Start = start
-	share := t.setup.SLA.Share()
-	passesWithout := start.Attainment != nil && *start.Attainment >= share
-	if m.Attainment() < share && (passesWithout || 2*o.missed >= missed) {
+	minAttainment := t.setup.SLA.Share()
+	passesWithout := start.Attainment != nil && *start.Attainment >= minAttainment
+	if m.Attainment() < minAttainment && (passesWithout || 2*tracker.missedCalls >= missed) {
 		s.Findings.Join(start.Finding())
 	}
 }
@@ -78,9 +78,9 @@ func (s *Start) Finding() Finding {
 	if s.Attainment != nil {
 		later = "the later requests have an SLO attainment of " + human.Percent(math.Floor(1000**s.Attainment)/1000)
 	}
-	var found Findings
-	found.Add("common_start", "All clients started at once on empty caches, and %d of the %s in that first burst missed the SLO, while %s: %s.",
+	var findings Findings
+	findings.Add("common_start", "All clients started at once on empty caches, and %d of the %s in that first burst missed the SLO, while %s: %s.",
 		s.Missed, human.Plural(s.Calls, "request"), later,
 		advice.On("arrival.users", "--users N avoids the burst, and --set metrics.warm_up.seconds=%.0f leaves it out (on a real server, --window-after %.0[1]fs)", math.Ceil(s.UntilS)))
-	return found[0]
+	return findings[0]
 }

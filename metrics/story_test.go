@@ -82,7 +82,7 @@ func (s *story) command(t *testing.T, d *datadriven.TestData) string {
 	// counted.
 	case "fold":
 		s.log.Fold(&s.gaps, d.HasArg("all"))
-		return fmt.Sprintf("log %d..%d, %d gaps of %v ms on average\n", s.log.base, s.log.n, s.gaps.Moments().N, s.gaps.Moments().Mean)
+		return fmt.Sprintf("log %d..%d, %d gaps of %v ms on average\n", s.log.basePass, s.log.numPasses, s.gaps.Moments().N, s.gaps.Moments().Mean)
 
 	// hand-out
 	// Prints the rows that come out, and those that are open.

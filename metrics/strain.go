@@ -22,14 +22,14 @@ const (
 
 // Strain returns the heaviest strain of any part of the fleet.
 func (s *Summary) Strain() Strain {
-	if s.Saturation.holds() || s.failsByQueue() {
+	if s.Saturation.isSaturated() || s.failsByQueue() {
 		return FellBehind
 	}
 	strain := KeptUp
 	switch {
-	case s.Queue != nil, len(s.olderPeriods) > 0 && s.Load.IsJob():
+	case s.Queue != nil, len(s.legacyPeriods) > 0 && s.Load.IsJob():
 		strain = Batched
-	case len(s.olderPeriods) > 0:
+	case len(s.legacyPeriods) > 0:
 		strain = Peaked
 	}
 	for i := range s.PerBucket {
@@ -47,11 +47,11 @@ func (s *Summary) Strain() Strain {
 // Overloaded reports whether the fleet cannot keep up: its queue grows or stands, or its rate is not sustainable.
 func (s *Summary) Overloaded() bool { return s.Strain() == FellBehind }
 
-func (s *Saturation) holds() bool { return optional.Or(s.State, false) }
+func (s *Saturation) isSaturated() bool { return optional.Or(s.State, false) }
 
 // failsByQueue reports whether a standing queue counts. A job without an SLO is judged by its end alone.
 func (s *Summary) failsByQueue() bool {
-	hasSLO := s.Goodput != nil || s.restated
+	hasSLO := s.Goodput != nil || s.isQueueRestated
 	return s.Queue != nil && (hasSLO || !s.Load.IsJob())
 }
 
@@ -59,66 +59,66 @@ func (s *Summary) failsByQueue() bool {
 // clause that can follow "because", and growth is as in [Saturation].
 func (s *Summary) SetSaturated(reason string, growth float64) {
 	s.Saturation = Saturation{State: new(true), Reason: reason, Growth: growth}
-	s.olderPeriods = nil
-	s.describeStrain()
+	s.legacyPeriods = nil
+	s.updateOverloadFindings()
 }
 
 func isOverload(f Finding) bool { return f.Code == "overload" }
 
-// describeStrain is the only writer of the finding overload. Whatever changes a fact of [Summary.Strain] calls it
+// updateOverloadFindings is the only writer of the finding overload. Whatever changes a fact of [Summary.Strain] calls it
 // last. The finding keeps its place among the others.
-func (s *Summary) describeStrain() {
-	found := s.describeBuckets()
+func (s *Summary) updateOverloadFindings() {
+	findings := s.bucketOverloadFindings()
 	if s.failsByQueue() {
-		found.Add("overload", "%s", s.describeQueue())
+		findings.Add("overload", "%s", s.describeQueue())
 	}
-	if s.allowsItsPeaks() {
-		for i, f := range found {
-			found[i] = f.AtMost(Note)
+	if s.toleratesPeaks() {
+		for i, f := range findings {
+			findings[i] = f.AtMost(Note)
 		}
 	}
-	at := slices.IndexFunc(s.Findings, isOverload)
-	if at < 0 {
-		at = len(s.Findings)
+	index := slices.IndexFunc(s.Findings, isOverload)
+	if index < 0 {
+		index = len(s.Findings)
 	}
-	s.Findings = slices.Concat(s.Findings[:at], found, slices.DeleteFunc(slices.Clone(s.Findings[at:]), isOverload))
+	s.Findings = slices.Concat(s.Findings[:index], findings, slices.DeleteFunc(slices.Clone(s.Findings[index:]), isOverload))
 }
 
-// allowsItsPeaks reports whether the run keeps up and reaches its target, and no quarter of an hour is far worse.
-func (s *Summary) allowsItsPeaks() bool {
-	reached := s.Goodput != nil && s.LowestAttainment() >= s.Goodput.SLA.Share()-shareRounding
+// toleratesPeaks reports whether the run keeps up and reaches its target, and no quarter of an hour is far worse.
+func (s *Summary) toleratesPeaks() bool {
+	reached := s.Goodput != nil && s.LowestAttainment() >= s.Goodput.SLA.Share()-attainmentTolerance
 	return reached && !s.Overloaded() && !s.Findings.Has("peak_missed")
 }
 
-// describeBuckets describes the worst period or the growing queue of each bucket.
-func (s *Summary) describeBuckets() (found Findings) {
-	if len(s.olderPeriods) > 0 {
-		return slices.Clone(s.olderPeriods)
+// bucketOverloadFindings describes the worst period or the growing queue of each bucket.
+func (s *Summary) bucketOverloadFindings() (findings Findings) {
+	if len(s.legacyPeriods) > 0 {
+		return slices.Clone(s.legacyPeriods)
 	}
-	showsGrowth := slices.ContainsFunc(s.PerBucket, func(b BucketSummary) bool { return b.Saturation.holds() })
-	if s.Saturation.holds() && !showsGrowth { // by SetSaturated, which says more than any period
-		found.Add("overload", "A longer run would be slower, because %s: add instances or lower the load.", s.Saturation.Reason)
-		return found
+	showsGrowth := slices.ContainsFunc(s.PerBucket, func(b BucketSummary) bool { return b.Saturation.isSaturated() })
+	if s.Saturation.isSaturated() && !showsGrowth { // by SetSaturated, which says more than any period
+		findings.Add("overload", "A longer run would be slower, because %s: add instances or lower the load.", s.Saturation.Reason)
+		return findings
 	}
 	for i := range s.PerBucket {
 		b := &s.PerBucket[i]
-		where := s.within(b.Name, "")
+		where := s.locationPhrase(b.Name, "")
 		remedy := "add instances or lower the load"
-		if b.lopsided {
+		if b.isImbalanced {
 			remedy = "try another router before you add instances, because this one left some underused"
 		}
 		switch p := b.WorstPeriod; {
 		case p != nil && p.isBatchOf(b.Requests):
-			found.Add("overload", "%d requests%s arrived at once and waited up to %s for their turn: judge a batch job by the time at which it ends.",
+			findings.Add("overload", "%d requests%s arrived at once and waited up to %s for their turn: judge a batch job by the time at which it ends.",
 				p.Requests, where, human.Duration(p.LongestWaitMs))
 		case p != nil:
-			found.Add("overload", "The load%s exceeded the capacity %s, when %d requests arrived and waited up to %s: %s.",
-				where, p.when(), p.Requests, human.Duration(p.LongestWaitMs), remedy)
-		case b.Saturation.holds():
-			found.Add("overload", "The load%s exceeds the capacity, and a longer run would be slower still (%s): %s.", where, b.Saturation.Reason, remedy)
+			findings.Add("overload", "The load%s exceeded the capacity %s, when %d requests arrived and waited up to %s: %s.",
+				where, p.format(), p.Requests, human.Duration(p.LongestWaitMs), remedy)
+		case b.Saturation.isSaturated():
+			findings.Add("overload", "The load%s exceeds the capacity, and a longer run would be slower still (%s): %s.", where, b.Saturation.Reason, remedy)
 		}
 	}
-	return found
+	return findings
 }
 
 func (s *Summary) describeQueue() string {
@@ -129,15 +129,15 @@ func (s *Summary) describeQueue() string {
 		human.Duration(s.Queue.WaitMs), *s.Load.Concurrency, human.Duration(s.Queue.ServiceMs))
 }
 
-// interpretOlderStrain completes a summary of version 0.9.0 or older, which tells of its periods only in findings. The
+// upgradeLegacyStrain completes a summary of version 0.9.0 or older, which tells of its periods only in findings. The
 // finding on a standing queue came last, and only under an SLO or with a wait for slots.
-func (s *Summary) interpretOlderStrain() {
-	s.olderPeriods = lists.Filter(s.Findings, isOverload)
+func (s *Summary) upgradeLegacyStrain() {
+	s.legacyPeriods = lists.Filter(s.Findings, isOverload)
 	waitsForSlots := s.Load != nil && s.Load.SlotWaitMs > 0
-	toldOfQueue := s.Queue != nil && (s.Goodput != nil || waitsForSlots)
-	if n := len(s.olderPeriods); n > 0 && toldOfQueue {
-		s.olderPeriods = s.olderPeriods[:n-1]
+	hasQueueFinding := s.Queue != nil && (s.Goodput != nil || waitsForSlots)
+	if n := len(s.legacyPeriods); n > 0 && hasQueueFinding {
+		s.legacyPeriods = s.legacyPeriods[:n-1]
 		return
 	}
-	s.describeStrain()
+	s.updateOverloadFindings()
 }

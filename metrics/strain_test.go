@@ -105,7 +105,7 @@ func TestAnotherSLOChangesTheQueueAndLeavesThePeak(t *testing.T) {
 		s := calmSummary()
 		s.Goodput = &Goodput{SLA: SLA{ITLMs: new(50.0)}}
 		s.Queue = &Queue{WaitMs: 3000, ServiceMs: 1000}
-		s.PerBucket[0].lopsided = true
+		s.PerBucket[0].isImbalanced = true
 		strained()["from 0 to 9 s"].change(s)
 		s = stored(t, s, older)
 		expect.Says(t, older, told(s.Findings), "from 0 to 9 s*another router*requests wait")

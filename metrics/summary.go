@@ -64,11 +64,11 @@ type Summary struct {
 	// KnowsPrefixes reports that the trace says which prompts share a prefix. It is false in a summary that was read.
 	KnowsPrefixes bool
 
-	openWaitMs float64 // the mean wait in the servers that the SLO does not limit, until [Summary.SetLoad]
+	unboundedWaitMs float64 // the mean wait in the servers that the SLO does not limit, until [Summary.SetLoad]
 
-	queuesForSlots bool     // the Queue is that of arrivals which wait for a slot
-	restated       bool     // the Queue is that under another SLO, by [Queues.Restate]
-	olderPeriods   Findings // in place of the worst periods, which older versions did not store
+	queuesForSlots  bool     // the Queue is that of arrivals which wait for a slot
+	isQueueRestated bool     // the Queue is that under another SLO, by [Queues.Restate]
+	legacyPeriods   Findings // in place of the worst periods, which older versions did not store
 }
 
 // Accounting counts every request of the trace by outcome:
@@ -132,7 +132,7 @@ type BucketSummary struct {
 	Saturation      Saturation
 	WorstPeriod     *Period // nil unless requests queued for long; also in a closed loop and in summaries of older versions
 
-	lopsided bool // its router left some instances underused
+	isImbalanced bool // its router left some instances underused
 }
 
 // InstanceSummary holds the metrics of one instance.
@@ -155,7 +155,7 @@ type InstanceSummary struct {
 func (s *Summary) SetTasks(tasks *TaskSummary) {
 	s.Tasks = tasks
 	s.Findings.Join(tasks.findings...)
-	s.describeStrain()
+	s.updateOverloadFindings()
 }
 
 // GPUHours returns the fleet's total allocated GPU time.

@@ -11,8 +11,8 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/screen"
 )
 
-// bucketLatencies renders a row for each of several buckets, and one for the requests that reached none.
-func bucketLatencies(s *Summary, width int) []string {
+// bucketLatencyTable renders a row for each of several buckets, and one for the requests that reached none.
+func bucketLatencyTable(s *Summary, width int) []string {
 	if len(s.PerBucket) < 2 {
 		return nil
 	}
@@ -21,7 +21,7 @@ func bucketLatencies(s *Summary, width int) []string {
 		b := &s.PerBucket[i]
 		l := &b.Latencies
 		t.Add(b.Name, b.Requests, b.Completed,
-			figure(l.TTFT.Mean), figure(l.TTFT.P99), figure(l.TPOT.Mean), figure(l.E2E.Mean), figure(l.E2E.P99))
+			formatNumber(l.TTFT.Mean), formatNumber(l.TTFT.P99), formatNumber(l.TPOT.Mean), formatNumber(l.E2E.Mean), formatNumber(l.E2E.P99))
 	}
 	if n := s.Accounting.Reasons[Rejected.String()][NoBucket]; n > 0 {
 		t.Add("(no bucket)", n, 0, "–", "–", "–", "–", "–")
@@ -29,39 +29,39 @@ func bucketLatencies(s *Summary, width int) []string {
 	return t.Lines(width)
 }
 
-// bucketShares renders each bucket's cache sources, length match rate and utilisation.
-func (v view) bucketShares(width int) []string {
+// bucketPercentTable renders each bucket's cache sources, length match rate and utilisation.
+func (v summaryView) bucketPercentTable(width int) []string {
 	buckets := v.PerBucket
 	if len(buckets) < 2 || v.brief {
 		return nil
 	}
-	heads := []string{"bucket (%)"}
+	header := []string{"bucket (%)"}
 	for _, source := range shownTiers(buckets) {
-		heads = append(heads, source.String())
+		header = append(header, source.String())
 	}
-	t := screen.NewTable(append(heads, "miss", "length match", "utilisation")...)
+	t := screen.NewTable(append(header, "miss", "length match", "utilisation")...)
 	for i := range buckets {
 		b := &buckets[i]
-		all, row := b.blocks(), []any{b.Name}
+		totalBlocks, row := b.totalBlocks(), []any{b.Name}
 		for _, source := range shownTiers(buckets) {
-			row = append(row, percentage(ratio(*b.from(source), all)))
+			row = append(row, formatPercent(ratio(*b.blocksFrom(source), totalBlocks)))
 		}
-		t.Add(append(row, percentage(ratio(b.MissBlocks, all)), percentage(b.LengthMatchRate), percentage(b.Utilisation))...)
+		t.Add(append(row, formatPercent(ratio(b.MissBlocks, totalBlocks)), formatPercent(b.LengthMatchRate), formatPercent(b.Utilisation))...)
 	}
 	return t.Lines(width)
 }
 
-// blocks returns the full blocks of the prompts of all admitted requests.
-func (b *BucketSummary) blocks() float64 {
-	all := b.MissBlocks
+// totalBlocks returns the full blocks of the prompts of all admitted requests.
+func (b *BucketSummary) totalBlocks() float64 {
+	total := b.MissBlocks
 	for source := range tier.Count {
-		all += *b.from(source)
+		total += *b.blocksFrom(source)
 	}
-	return all
+	return total
 }
 
-// tiered reports whether some pool is known to have a lower cache tier.
-func (s *Summary) tiered() bool {
+// hasCacheTiers reports whether some pool is known to have a lower cache tier.
+func (s *Summary) hasCacheTiers() bool {
 	return slices.ContainsFunc(s.Deployments, func(d Deployment) bool { return d.Tiered })
 }
 
@@ -71,35 +71,35 @@ func tierLine(buckets []BucketSummary, tiered, brief bool) string {
 	var sum BucketSummary
 	for i := range buckets {
 		b := &buckets[i]
-		if math.IsNaN(b.blocks()) { // no request was admitted
+		if math.IsNaN(b.totalBlocks()) { // no request was admitted
 			continue
 		}
 		sum.Requests += b.Requests
 		for source := range tier.Count {
-			*sum.from(source) += *b.from(source)
+			*sum.blocksFrom(source) += *b.blocksFrom(source)
 		}
 		sum.MissBlocks += b.MissBlocks
 		sum.RemoteStaleBlocks += b.RemoteStaleBlocks
 		sum.LoadWaitMs += b.LoadWaitMs
 	}
-	all := sum.blocks()
-	fetched := all-sum.L0Blocks-sum.MissBlocks+sum.RemoteStaleBlocks > 0
-	if all == 0 || !fetched && !tiered {
+	totalBlocks := sum.totalBlocks()
+	fetched := totalBlocks-sum.L0Blocks-sum.MissBlocks+sum.RemoteStaleBlocks > 0
+	if totalBlocks == 0 || !fetched && !tiered {
 		return ""
 	}
-	var shares []string
+	var hitRates []string
 	for _, source := range shownTiers(buckets) {
-		shares = append(shares, source.String()+" "+human.Percent(*sum.from(source)/all))
+		hitRates = append(hitRates, source.String()+" "+human.Percent(*sum.blocksFrom(source)/totalBlocks))
 	}
-	line := "hit rates: " + strings.Join(shares, ", ")
+	line := "hit rates: " + strings.Join(hitRates, ", ")
 	if brief {
 		return line
 	}
-	line += fmt.Sprintf("; %s of the prompt blocks were computed; %.0f were evicted before they could be fetched", human.Percent(sum.MissBlocks/all), sum.RemoteStaleBlocks)
+	line += fmt.Sprintf("; %s of the prompt blocks were computed; %.0f were evicted before they could be fetched", human.Percent(sum.MissBlocks/totalBlocks), sum.RemoteStaleBlocks)
 	if sum.LoadWaitMs == 0 { // the loads were part of the passes
 		return line
 	}
-	return line + fmt.Sprintf("; loads took %s ms per request", figure(sum.LoadWaitMs/float64(sum.Requests)))
+	return line + fmt.Sprintf("; loads took %s ms per request", formatNumber(sum.LoadWaitMs/float64(sum.Requests)))
 }
 
 // storeLine describes the shared stores of all buckets, or returns "" if there are none.
@@ -117,7 +117,7 @@ func storeLine(buckets []BucketSummary, durationMs float64, brief bool) string {
 	if sum.Stores == 0 {
 		return ""
 	}
-	line := fmt.Sprintf("%s of %s GiB used", figure(sum.UsedGiB), figure(sum.GiB))
+	line := fmt.Sprintf("%s of %s GiB used", formatNumber(sum.UsedGiB), formatNumber(sum.GiB))
 	if sum.Stores > 1 {
 		line += fmt.Sprintf(" in %d stores", sum.Stores)
 	}
@@ -127,6 +127,6 @@ func storeLine(buckets []BucketSummary, durationMs float64, brief bool) string {
 	if len(buckets) > 1 {
 		line += " (each bucket has its own store, and no fetch crosses a border)"
 	}
-	rate := func(gib float64) string { return figure(ratio(gib*(1<<30)/1e6, durationMs)) }
-	return line + fmt.Sprintf("; %s GiB written, %s GiB read, or %s and %s GB/s on average", figure(sum.WrittenGiB), figure(sum.ReadGiB), rate(sum.WrittenGiB), rate(sum.ReadGiB))
+	gbPerS := func(gib float64) string { return formatNumber(ratio(gib*(1<<30)/1e6, durationMs)) }
+	return line + fmt.Sprintf("; %s GiB written, %s GiB read, or %s and %s GB/s on average", formatNumber(sum.WrittenGiB), formatNumber(sum.ReadGiB), gbPerS(sum.WrittenGiB), gbPerS(sum.ReadGiB))
 }

@@ -38,7 +38,7 @@ func TestTables(t *testing.T) {
 			LatencyModel: "polynomial (speedup 1)",
 			Accounting: Accounting{InTrace: 12031, Offered: 12031, Completed: 11967, Rejected: 64,
 				Reasons: map[string]map[Reason]int64{"rejected": {NoBucket: 63, EmptyPrompt: 1}}},
-			Latencies: Latencies{undefined(), undefined(), undefined(), undefined(), undefined(), undefined()},
+			Latencies: Latencies{emptyDistribution(), emptyDistribution(), emptyDistribution(), emptyDistribution(), emptyDistribution(), emptyDistribution()},
 			PerBucket: []BucketSummary{
 				{
 					Name: "short", Requests: 12345678, Completed: 123456789, Rejected: 12345678,
@@ -52,7 +52,7 @@ func TestTables(t *testing.T) {
 					MissBlocks: 1000, LengthMatchRate: 0.75, Utilisation: 0.5,
 				},
 				{
-					Name: "nobody", Latencies: Latencies{undefined(), undefined(), undefined(), undefined(), undefined(), undefined()},
+					Name: "nobody", Latencies: Latencies{emptyDistribution(), emptyDistribution(), emptyDistribution(), emptyDistribution(), emptyDistribution(), emptyDistribution()},
 					L0Blocks: math.NaN(), L1Blocks: math.NaN(), RemoteBlocks: math.NaN(), MissBlocks: math.NaN(), RemoteStaleBlocks: math.NaN(), LoadWaitMs: math.NaN(),
 					LengthMatchRate: math.NaN(),
 				},
@@ -61,7 +61,7 @@ func TestTables(t *testing.T) {
 		},
 		"overload": {
 			Saturation: Saturation{State: &yes, Growth: 0.2345, Reason: "bucket a-bucket-with-quite-a-long-name: the queue was 100.1, 2000.2 and 40000.3 requests long in the last three quarters"},
-			Latencies:  Latencies{undefined(), undefined(), undefined(), undefined(), undefined(), undefined()},
+			Latencies:  Latencies{emptyDistribution(), emptyDistribution(), emptyDistribution(), emptyDistribution(), emptyDistribution(), emptyDistribution()},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -23,41 +23,41 @@ type Setup struct {
 // Tally builds a [Summary] from ended rows and gaps. One goroutine feeds it, with rows in arrival
 // order; batching does not affect the result. After an error, every call returns that error.
 type Tally struct {
-	setup  Setup
-	spill  *column.Spill
-	groups []*group // by bucket
-	sums   [figures]float64
-	all    Accounting
+	setup       Setup
+	spill       *column.Spill
+	buckets     []*groupTally // by bucket
+	latencySums [numRequestMetrics]float64
+	accounting  Accounting
 
-	measured measuring
-	opening  opening
-	quarters quarters
-	waits    waits
-	classes  map[string]*class // nil without classes
+	inWindow    windowTally
+	commonStart startTracker
+	quarters    quarterTracker
+	waits       waitSums
+	classes     map[string]*classTally // nil without classes
 
-	placed      int64 // rows with an instance
+	numPlaced   int64 // rows with an instance
 	preemptions int64
-	good        int64   // within the SLA, in the whole run
+	numGood     int64   // within the SLA, in the whole run
 	lastEndMs   float64 // the latest end of completed requests
 	elapsedMs   float64 // last end of a request that was not rejected
 	speculation Speculation
 	ttftParts   TTFTParts // summed over handoffs
-	handoffs    int64
+	numHandoffs int64
 	err         error
 }
 
 // NewTally starts a tally, which must be closed.
 func NewTally(s Setup) *Tally {
-	t := &Tally{setup: s, spill: column.NewSpill(s.TempDir), waits: newWaits()}
-	t.all.Reasons = map[string]map[Reason]int64{}
-	t.measured.oldestMs = math.Inf(1)
-	if s.Tasks != nil && s.Tasks.window.limited {
-		t.measured.window = &s.Tasks.window
+	t := &Tally{setup: s, spill: column.NewSpill(s.TempDir), waits: newWaitSums()}
+	t.accounting.Reasons = map[string]map[Reason]int64{}
+	t.inWindow.oldestArrivalMs = math.Inf(1)
+	if s.Tasks != nil && s.Tasks.window.isLimited {
+		t.inWindow.window = &s.Tasks.window
 	}
 	for range s.Buckets {
-		t.groups = append(t.groups, newGroup(t.spill))
+		t.buckets = append(t.buckets, newGroupTally(t.spill))
 	}
-	t.startClasses()
+	t.initClasses()
 	return t
 }
 
@@ -75,26 +75,26 @@ func (t *Tally) Add(r *Row) error {
 }
 
 func (t *Tally) add(r *Row) error {
-	if err := t.check(r); err != nil {
+	if err := t.validateRow(r); err != nil {
 		return err
 	}
-	t.account(r)
+	t.countOutcome(r)
 	if c := t.classOf(r); c != nil {
-		c.count(r)
+		c.countRow(r)
 	}
 	if r.Bucket >= 0 {
-		t.count(r)
+		t.countInBucket(r)
 	}
-	return t.measure(r)
+	return t.measureRow(r)
 }
 
-// count adds a row that reached a bucket to the counts of the whole run.
-func (t *Tally) count(r *Row) {
+// countInBucket adds a row that reached a bucket to the counts of the whole run.
+func (t *Tally) countInBucket(r *Row) {
 	if r.Instance >= 0 {
-		t.placed++
+		t.numPlaced++
 	}
-	g := t.groups[r.Bucket]
-	g.count(r)
+	g := t.buckets[r.Bucket]
+	g.countRow(r)
 	if r.Bursts != nil {
 		t.speculation.add(r.Bursts)
 	}
@@ -104,7 +104,7 @@ func (t *Tally) count(r *Row) {
 	if r.Status == Completed {
 		t.lastEndMs = max(t.lastEndMs, r.EndMs)
 		if t.setup.SLA != nil && t.setup.SLA.Good(r) {
-			t.good++
+			t.numGood++
 		}
 	}
 }
@@ -118,39 +118,39 @@ func (t *Tally) Take(bucket int32, g *Gaps) error {
 	return t.err
 }
 
-// check validates a row.
-func (t *Tally) check(r *Row) error {
+// validateRow validates a row.
+func (t *Tally) validateRow(r *Row) error {
 	switch code, known := Code(r.Reason); {
 	case r.Status == Open:
 		return fmt.Errorf("it has not ended")
 	case r.Reason != "" && !known:
-		return fmt.Errorf("its reason %q is none of %q", code, reasons)
+		return fmt.Errorf("its reason %q is none of %q", code, allReasons)
 	case r.Reason == "" && r.Status != Completed:
 		return fmt.Errorf("it is %s without a reason", r.Status)
-	case int(r.Bucket) >= len(t.groups):
-		return fmt.Errorf("bucket %d: there are %d", r.Bucket, len(t.groups))
+	case int(r.Bucket) >= len(t.buckets):
+		return fmt.Errorf("bucket %d: there are %d", r.Bucket, len(t.buckets))
 	case (r.Bucket < 0 || r.Instance < 0) && r.Status == Completed:
 		return fmt.Errorf("it completed without a bucket or instance")
 	}
 	return nil
 }
 
-// account counts a row's outcome.
-func (t *Tally) account(r *Row) {
+// countOutcome counts a row's outcome.
+func (t *Tally) countOutcome(r *Row) {
 	t.preemptions += int64(r.Preemptions)
-	t.all.Offered++
+	t.accounting.Offered++
 	if r.Status != Rejected && r.EndMs > t.elapsedMs {
 		t.elapsedMs = r.EndMs
 	}
-	*t.all.of(r.Status)++
+	*t.accounting.counterFor(r.Status)++
 	if r.Reason != "" {
 		code, _ := Code(r.Reason)
-		t.all.countReason(r.Status.String(), code, 1)
+		t.accounting.countReason(r.Status.String(), code, 1)
 	}
 }
 
-// of returns the counter of a status.
-func (a *Accounting) of(s Status) *int64 {
+// counterFor returns the counter of a status.
+func (a *Accounting) counterFor(s Status) *int64 {
 	switch s {
 	case Completed:
 		return &a.Completed
@@ -165,9 +165,9 @@ func (a *Accounting) of(s Status) *int64 {
 }
 
 // countReason adds n requests to the count of an outcome and reason.
-func (a *Accounting) countReason(kind string, why Reason, n int64) {
-	if a.Reasons[kind] == nil {
-		a.Reasons[kind] = map[Reason]int64{}
+func (a *Accounting) countReason(outcome string, reason Reason, n int64) {
+	if a.Reasons[outcome] == nil {
+		a.Reasons[outcome] = map[Reason]int64{}
 	}
-	a.Reasons[kind][why] += n
+	a.Reasons[outcome][reason] += n
 }

@@ -39,27 +39,27 @@ type OpenTask struct {
 	Task
 	Tools []Span // the driver appends each tool as soon as its duration is known
 
-	calls     []Span
-	pending   int // released calls whose rows have not been added
-	completed int
-	lost      bool // a call was rejected, failed or was cancelled
-	clipped   bool // an answer was cut short at the context length
-	closed    bool // the driver releases no further call
+	callSpans      []Span
+	pendingCalls   int // released calls whose rows have not been added
+	completedCalls int
+	hasLostCall    bool // a call was rejected, failed or was cancelled
+	hasClippedCall bool // an answer was cut short at the context length
+	isClosed       bool // the driver releases no further call
 }
 
-// add counts the row of a call.
-func (t *OpenTask) add(r *Row, modelMs float64) {
-	t.pending--
-	t.calls = append(t.calls, Span{r.ArrivalMs, r.EndMs - r.ArrivalMs})
+// addCall counts the row of a call.
+func (t *OpenTask) addCall(r *Row, modelMs float64) {
+	t.pendingCalls--
+	t.callSpans = append(t.callSpans, Span{r.ArrivalMs, r.EndMs - r.ArrivalMs})
 	t.EndMs = max(t.EndMs, r.EndMs)
 	t.ModelMs += modelMs
 	t.InputTokens += int64(r.InputTokens)
 	t.OutputTokens += int64(r.OutputTokens)
 	if r.Status == Completed {
-		t.completed++
+		t.completedCalls++
 	}
-	t.lost = t.lost || r.Status != Completed && r.Status != Unfinished
-	t.clipped = t.clipped || r.Reason == ContextClipped
+	t.hasLostCall = t.hasLostCall || r.Status != Completed && r.Status != Unfinished
+	t.hasClippedCall = t.hasClippedCall || r.Reason == ContextClipped
 	if r.Status != Rejected && r.Admissions == 0 {
 		t.CachedTokens = -1
 	} else if t.CachedTokens >= 0 {
@@ -67,12 +67,12 @@ func (t *OpenTask) add(r *Row, modelMs float64) {
 	}
 }
 
-// conclude sets the status and splits the makespan.
-func (t *OpenTask) conclude() {
+// finish sets the status and splits the makespan.
+func (t *OpenTask) finish() {
 	switch {
-	case t.lost:
+	case t.hasLostCall:
 		t.Status = Failed
-	case t.closed && t.completed == t.Calls:
+	case t.isClosed && t.completedCalls == t.Calls:
 		t.Status = Completed
 	default:
 		t.Status = Unfinished
@@ -80,15 +80,15 @@ func (t *OpenTask) conclude() {
 	for _, tool := range t.Tools {
 		t.ToolMs += tool.Ms
 	}
-	t.InModelMs = covered(t.calls, t.EndMs)
-	busyMs := covered(append(t.calls, t.Tools...), t.EndMs)
+	t.InModelMs = unionMs(t.callSpans, t.EndMs)
+	busyMs := unionMs(append(t.callSpans, t.Tools...), t.EndMs)
 	t.InToolsMs = remainder(busyMs, t.InModelMs)
 	t.WaitingMs = remainder(t.MakespanMs(), busyMs)
-	t.calls, t.Tools = nil, nil
+	t.callSpans, t.Tools = nil, nil
 }
 
-// covered returns the length of the union of spans up to untilMs. It sorts them.
-func covered(spans []Span, untilMs float64) (ms float64) {
+// unionMs returns the length of the union of spans up to untilMs. It sorts them.
+func unionMs(spans []Span, untilMs float64) (ms float64) {
 	slices.SortStableFunc(spans, func(a, b Span) int { return cmp.Compare(a.StartMs, b.StartMs) })
 	reachedMs := math.Inf(-1)
 	for _, s := range spans {
@@ -101,11 +101,11 @@ func covered(spans []Span, untilMs float64) (ms float64) {
 	return ms
 }
 
-// remainder returns wholeMs − partMs, or 0 if the difference is rounding noise.
-func remainder(wholeMs, partMs float64) float64 {
+// remainder returns totalMs − partMs, or 0 if the difference is rounding noise.
+func remainder(totalMs, partMs float64) float64 {
 	const noiseMs = 1e-6
-	if wholeMs-partMs < noiseMs {
+	if totalMs-partMs < noiseMs {
 		return 0
 	}
-	return wholeMs - partMs
+	return totalMs - partMs
 }

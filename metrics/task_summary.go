@@ -36,10 +36,10 @@ type TaskSummary struct {
 	Profile  *Profile // nil unless the run had a fixed duration
 	Warnings []string // the texts of the findings that [Summary.SetTasks] adds
 
-	findings Findings
-	ended    int64 // tasks of a population that ended inside the window, also failed and resumed ones
+	findings   Findings
+	endedTasks int64 // tasks of a population that ended inside the window, also failed and resumed ones
 	// The calls of the tasks that Targets counts, and of those that missed a bound.
-	judgedCalls, missedCalls int
+	sloTaskCalls, missedTaskCalls int
 }
 
 // TurnReuse is the cache reuse of the calls in a range of session turns.
@@ -54,7 +54,7 @@ type TurnReuse struct {
 // firstTurns holds the first turn of each TurnReuse range.
 var firstTurns = []int32{0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 20, 50}
 
-func turnGroups() []TurnReuse {
+func newTurnGroups() []TurnReuse {
 	groups := make([]TurnReuse, len(firstTurns))
 	for i, first := range firstTurns {
 		groups[i].Turns = fmt.Sprint(first)
@@ -69,21 +69,21 @@ func turnGroups() []TurnReuse {
 
 func (s *TaskSummary) countCall(c *callResult) {
 	s.Calls++
-	s.OutputTokens += int64(c.output)
-	if c.cached < 0 {
+	s.OutputTokens += int64(c.outputTokens)
+	if c.cachedTokens < 0 {
 		return
 	}
 	next, _ := slices.BinarySearch(firstTurns, c.turn+1)
 	g := &s.Reuse[max(0, next-1)]
 	g.Calls++
-	g.InputTokens += int64(c.input)
-	g.CachedTokens += int64(c.cached)
+	g.InputTokens += int64(c.inputTokens)
+	g.CachedTokens += int64(c.cachedTokens)
 }
 
 func (s *TaskSummary) countTask(t *Task) {
 	s.Released++
 	if t.Measured && s.users() > 0 {
-		s.ended++
+		s.endedTasks++
 	}
 	switch t.Status {
 	case Completed:
@@ -109,75 +109,75 @@ func (s *TaskSummary) users() int {
 // TaskTimeMs returns the mean time of a population's tasks by Little's law: the users divided by the rate
 // at which tasks end. It is NaN for other loads, if no task ended, and in a summary that was read.
 func (s *TaskSummary) TaskTimeMs() float64 {
-	return ratio(float64(s.users())*(s.EndMs-s.StartMs), float64(s.ended))
+	return ratio(float64(s.users())*(s.EndMs-s.StartMs), float64(s.endedTasks))
 }
 
-// ofPopulation corrects the figures that count only the tasks which began and ended in the run. If those
+// adjustForPopulation corrects the figures that count only the tasks which began and ended in the run. If those
 // are clearly shorter than the task time, their distributions would mislead, and are left out.
-func (s *TaskSummary) ofPopulation() {
+func (s *TaskSummary) adjustForPopulation() {
 	const tolerance = 1.25
 	s.PerUser = s.PerHour / float64(s.users())
 	if s.Targets == nil && s.TaskTimeMs() > tolerance*s.Makespan.Mean {
 		for _, d := range []*Distribution{&s.Makespan, &s.InModel, &s.InTools, &s.Waiting} {
-			*d = undefined()
+			*d = emptyDistribution()
 		}
 	}
 }
 
-// fewTasks is the task count below which a part of a run is too small a sample.
-const fewTasks = 20
+// minSampleTasks is the task count below which a part of a run is too small a sample.
+const minSampleTasks = 20
 
 // finish derives rates and findings. wantedMs is the configured length of the window, and derived
 // is [Tasks].DerivedWindow.
 func (s *TaskSummary) finish(gpus, wantedMs float64, derived bool) {
 	const msPerHour = 3.6e6
-	ms := s.EndMs - s.StartMs
-	s.PerHour = ratio(float64(s.Measured)*msPerHour, ms)
+	windowMs := s.EndMs - s.StartMs
+	s.PerHour = ratio(float64(s.Measured)*msPerHour, windowMs)
 	s.PerGPU = ratio(s.PerHour, gpus)
 	s.PerUser = ratio(msPerHour, s.Makespan.Mean)
 	if s.users() > 0 {
-		s.ofPopulation()
+		s.adjustForPopulation()
 	}
-	s.OutputRate = ratio(float64(s.OutputTokens)*1000, ms)
+	s.OutputRate = ratio(float64(s.OutputTokens)*1000, windowMs)
 	s.Interactivity = ratio(1000, s.PerToken.P90)
 	s.Reuse = slices.DeleteFunc(slices.Clone(s.Reuse), func(g TurnReuse) bool { return g.InputTokens == 0 })
 	for i, g := range s.Reuse {
 		s.Reuse[i].Ratio = float64(g.CachedTokens) / float64(g.InputTokens)
 	}
-	s.findings, s.Warnings = s.examine(wantedMs, derived), []string{}
+	s.findings, s.Warnings = s.windowFindings(wantedMs, derived), []string{}
 	for _, f := range s.findings {
 		s.Warnings = append(s.Warnings, f.Text)
 	}
 }
 
-// examine returns the findings about the window.
-func (s *TaskSummary) examine(wantedMs float64, derived bool) (f Findings) {
+// windowFindings returns the findings about the window.
+func (s *TaskSummary) windowFindings(wantedMs float64, derived bool) (findings Findings) {
 	const nearlyAll = 0.99 // share of the window, since the last arrival comes a little before its end
-	s.Targets.examine(&f)
-	f.Join(s.hiddenMisses()...)
-	ms := s.EndMs - s.StartMs
-	isShort := !math.IsInf(wantedMs, 1) && ms < nearlyAll*wantedMs
+	s.Targets.addFindings(&findings)
+	findings.Join(s.longTaskFindings()...)
+	windowMs := s.EndMs - s.StartMs
+	isShort := !math.IsInf(wantedMs, 1) && windowMs < nearlyAll*wantedMs
 	switch {
-	case s.Windowed && ms == 0:
-		f.Add("empty_window", "The run ended during the warm-up, after %s, so nothing was measured; shorten the warm-up or use a longer trace.", human.Duration(s.EndMs))
-		return f
+	case s.Windowed && windowMs == 0:
+		findings.Add("empty_window", "The run ended during the warm-up, after %s, so nothing was measured; shorten the warm-up or use a longer trace.", human.Duration(s.EndMs))
+		return findings
 	case isShort && derived:
-		f.Add("short_window", "The run was cut short after %s of measurement, so the figures include the falling load at its end; %s.", human.Duration(ms), advice.On("", "raise --limit, or leave it out"))
+		findings.Add("short_window", "The run was cut short after %s of measurement, so the figures include the falling load at its end; %s.", human.Duration(windowMs), advice.On("", "raise --limit, or leave it out"))
 	case isShort:
-		f.Add("short_window", "The run ended %s into a window of %s, so the figures include the falling load at its end; %s.",
-			human.Duration(ms), human.Duration(wantedMs), advice.On("metrics.window_s", "shorten the window, raise a --limit or use a longer trace"))
+		findings.Add("short_window", "The run ended %s into a window of %s, so the figures include the falling load at its end; %s.",
+			human.Duration(windowMs), human.Duration(wantedMs), advice.On("metrics.window_s", "shorten the window, raise a --limit or use a longer trace"))
 	}
 	if p := s.Profile; p != nil && p.Unsettled != nil && *p.Unsettled > 0 {
-		f.Add("drain_timeout", "The drain timed out with %s still in the service, which can slow a later run; allow a longer drain.", human.Plural(*p.Unsettled, "request"))
+		findings.Add("drain_timeout", "The drain timed out with %s still in the service, which can slow a later run; allow a longer drain.", human.Plural(*p.Unsettled, "request"))
 	}
-	if s.Windowed && s.Measured < fewTasks {
-		f.Add("few_tasks", "The measurement window holds %s, fewer than %d, so its figures are a small sample; measure for longer.",
-			human.Plural(s.Measured, "completed "+human.Task(s.Calls == s.Measured)), fewTasks)
+	if s.Windowed && s.Measured < minSampleTasks {
+		findings.Add("few_tasks", "The measurement window holds %s, fewer than %d, so its figures are a small sample; measure for longer.",
+			human.Plural(s.Measured, "completed "+human.Task(s.Calls == s.Measured)), minSampleTasks)
 	}
-	return f
+	return findings
 }
 
-func (s *TaskSummary) distributions() [taskFigures]namedDistribution {
+func (s *TaskSummary) distributions() [numSummaryMetrics]namedDistribution {
 	return [...]namedDistribution{
 		callTTFT:     {"ttft", "_ms", &s.TTFT},
 		callTPOT:     {"tpot", "_ms", &s.TPOT},
@@ -192,13 +192,13 @@ func (s *TaskSummary) distributions() [taskFigures]namedDistribution {
 }
 
 // MarshalJSON implements [json.Marshaler].
-func (s *TaskSummary) MarshalJSON() ([]byte, error) { return writeFields(s.fields()) }
+func (s *TaskSummary) MarshalJSON() ([]byte, error) { return marshalFields(s.fields()) }
 
 // UnmarshalJSON implements [json.Unmarshaler].
-func (s *TaskSummary) UnmarshalJSON(b []byte) error { return readFields(b, s.fields()) }
+func (s *TaskSummary) UnmarshalJSON(b []byte) error { return unmarshalFields(b, s.fields()) }
 
-func (s *TaskSummary) fields() []field {
-	fields := []field{
+func (s *TaskSummary) fields() []jsonField {
+	fields := []jsonField{
 		{"released", &s.Released}, {"completed", &s.Completed}, {"failed", &s.Failed}, {"unfinished", &s.Unfinished},
 		{"windowed", &s.Windowed}, {"window_start_ms", &s.StartMs}, {"window_end_ms", &s.EndMs},
 		{"measured_tasks", &s.Measured}, {"measured_calls", &s.Calls}, {"output_tokens", &s.OutputTokens},
@@ -208,7 +208,7 @@ func (s *TaskSummary) fields() []field {
 	for _, d := range s.distributions() {
 		fields = append(fields, d.fields(d.key, d.unit)...)
 	}
-	return append(fields, field{"targets", ifSet{&s.Targets}}, field{"reuse_by_turn", &s.Reuse}, field{"profile", ifSet{&s.Profile}}, field{"warnings", &s.Warnings})
+	return append(fields, jsonField{"targets", omitIfZero{&s.Targets}}, jsonField{"reuse_by_turn", &s.Reuse}, jsonField{"profile", omitIfZero{&s.Profile}}, jsonField{"warnings", &s.Warnings})
 }
 
 // rateBasis names the source of a rate of tasks that is not the count of the window.
@@ -220,47 +220,47 @@ func (s *TaskSummary) rateBasis() string {
 	return ""
 }
 
-// facts returns the rows of the printed summary. l may be nil.
-func (s *TaskSummary) facts(l *Load, brief bool) (facts [][2]string) {
-	add := func(when bool, name, format string, values ...float64) {
+// tableRows returns the rows of the printed summary. load may be nil.
+func (s *TaskSummary) tableRows(load *Load, brief bool) (rows [][2]string) {
+	addIf := func(when bool, name, format string, values ...float64) {
 		texts := make([]any, len(values))
 		for i, v := range values {
-			texts[i] = figure(v)
+			texts[i] = formatNumber(v)
 		}
 		if when {
-			facts = append(facts, [2]string{name, fmt.Sprintf(format, texts...)})
+			rows = append(rows, [2]string{name, fmt.Sprintf(format, texts...)})
 		}
 	}
 	allEnded := s.Failed == 0 && (s.Unfinished == 0 || s.users() > 0) // the end of a run finds every user in a task
-	add(!brief || !allEnded, "tasks", fmt.Sprintf("%d started: %d completed, %d failed, %d unfinished", s.Released, s.Completed, s.Failed, s.Unfinished))
+	addIf(!brief || !allEnded, "tasks", fmt.Sprintf("%d started: %d completed, %d failed, %d unfinished", s.Released, s.Completed, s.Failed, s.Unfinished))
 	label := "task time"
 	meanS := s.Makespan.Mean / 1000
-	if l != nil && l.TaskS != nil { // it also counts the tasks that the run's start and end cut
+	if load != nil && load.TaskS != nil { // it also counts the tasks that the run's start and end cut
 		label = "whole tasks"
-		meanS = *l.TaskS
-		add(!brief, "task time", "mean %s s", meanS)
+		meanS = *load.TaskS
+		addIf(!brief, "task time", "mean %s s", meanS)
 	}
 	if brief {
-		add(meanS > 0, "task time", "mean %s s, including tools and think times; %s tasks/hour", meanS, s.PerHour)
-		return facts
+		addIf(meanS > 0, "task time", "mean %s s, including tools and think times; %s tasks/hour", meanS, s.PerHour)
+		return rows
 	}
 	if s.Profile != nil {
-		facts = append(facts, [2]string{"profile", s.Profile.line()})
+		rows = append(rows, [2]string{"profile", s.Profile.format()})
 	}
-	add(s.Windowed, "window", "%s to %s s: "+human.Plural(int(s.Measured), "task")+", "+human.Plural(int(s.Calls), "call")+
+	addIf(s.Windowed, "window", "%s to %s s: "+human.Plural(int(s.Measured), "task")+", "+human.Plural(int(s.Calls), "call")+
 		", %s output tokens/s; p90 TTFT %s ms, TPOT %s ms, E2E %s ms", s.StartMs/1000, s.EndMs/1000, s.OutputRate, s.TTFT.P90, s.TPOT.P90, s.E2E.P90)
-	add(s.Makespan.N > 0, label, "mean %s s (model %s, tools %s, waiting %s), p90 %s s",
+	addIf(s.Makespan.N > 0, label, "mean %s s (model %s, tools %s, waiting %s), p90 %s s",
 		s.Makespan.Mean/1000, s.InModel.Mean/1000, s.InTools.Mean/1000, s.Waiting.Mean/1000, s.Makespan.P90/1000)
-	add(s.Measured > 0, "tasks/hour", "%s"+s.rateBasis()+"; %s per user, %s per GPU; E2E interactivity %s tokens/s", s.PerHour, s.PerUser, s.PerGPU, s.Interactivity)
+	addIf(s.Measured > 0, "tasks/hour", "%s"+s.rateBasis()+"; %s per user, %s per GPU; E2E interactivity %s tokens/s", s.PerHour, s.PerUser, s.PerGPU, s.Interactivity)
 	// A profile cuts long pauses, which would count as moves.
-	add(s.Moved.N > 0 && s.Profile == nil, "calls moved", "against the recording: min %s, p50 %s, p95 %s, p99 %s, max %s ms",
+	addIf(s.Moved.N > 0 && s.Profile == nil, "calls moved", "against the recording: min %s, p50 %s, p95 %s, p99 %s, max %s ms",
 		s.Moved.Min, s.Moved.Median, s.Moved.P95, s.Moved.P99, s.Moved.Max)
 	if len(s.Reuse) > 1 {
 		turns := make([]string, len(s.Reuse))
 		for i, g := range s.Reuse {
 			turns[i] = fmt.Sprintf("%s: %.0f %%", g.Turns, 100*g.Ratio)
 		}
-		facts = append(facts, [2]string{"turn reuse", "turn " + strings.Join(turns, ", ")})
+		rows = append(rows, [2]string{"turn reuse", "turn " + strings.Join(turns, ", ")})
 	}
-	return facts
+	return rows
 }

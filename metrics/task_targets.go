@@ -22,21 +22,21 @@ type TaskTargets struct {
 func (t *TaskTargets) Attainment() float64 { return ratio(float64(t.Good), float64(t.Tasks)) }
 
 // MarshalJSON implements [json.Marshaler].
-func (t *TaskTargets) MarshalJSON() ([]byte, error) { return writeFields(t.fields()) }
+func (t *TaskTargets) MarshalJSON() ([]byte, error) { return marshalFields(t.fields()) }
 
 // UnmarshalJSON implements [json.Unmarshaler].
-func (t *TaskTargets) UnmarshalJSON(b []byte) error { return readFields(b, t.fields()) }
+func (t *TaskTargets) UnmarshalJSON(b []byte) error { return unmarshalFields(b, t.fields()) }
 
-func (t *TaskTargets) fields() []field {
-	return append([]field{{"tasks", &t.Tasks}, {"good", &t.Good}, {"lost", &t.Lost}, {"unfinished", &t.Unfinished},
+func (t *TaskTargets) fields() []jsonField {
+	return append([]jsonField{{"tasks", &t.Tasks}, {"good", &t.Good}, {"lost", &t.Lost}, {"unfinished", &t.Unfinished},
 		{"attainment", new(t.Attainment())}}, t.Slowdown.fields("slowdown", "")...)
 }
 
 // BoundsTasks reports whether there is a bound for tasks. s may be nil.
 func (s *SLA) BoundsTasks() bool { return s != nil && (s.MakespanMs != nil || s.Slowdown != nil) }
 
-// taskBounds formats the bounds for tasks.
-func (s *SLA) taskBounds() string {
+// formatTaskBounds formats the bounds for tasks.
+func (s *SLA) formatTaskBounds() string {
 	var bounds []string
 	if s.MakespanMs != nil {
 		bounds = append(bounds, "task time ≤ "+human.Bound(*s.MakespanMs))
@@ -66,11 +66,11 @@ func (t *Tasks) startsInside(task *Task) bool {
 	return !task.Resumed && task.StartMs >= t.window.startMs && task.StartMs < t.window.endMs()
 }
 
-// judge counts a task that started inside the window.
-func (t *Tasks) judge(task *OpenTask) {
+// countAgainstSLO counts a task that started inside the window.
+func (t *Tasks) countAgainstSLO(task *OpenTask) {
 	targets, good := t.summary.Targets, false
 	switch {
-	case task.Status == Failed || task.clipped:
+	case task.Status == Failed || task.hasClippedCall:
 		targets.Lost++
 	case task.Status == Unfinished:
 		targets.Unfinished++
@@ -78,11 +78,11 @@ func (t *Tasks) judge(task *OpenTask) {
 		good = t.withinBounds(&task.Task)
 	}
 	targets.Tasks++
-	t.summary.judgedCalls += task.Calls
+	t.summary.sloTaskCalls += task.Calls
 	if good {
 		targets.Good++
 	} else {
-		t.summary.missedCalls += task.Calls
+		t.summary.missedTaskCalls += task.Calls
 	}
 	if t.OnJudged != nil {
 		t.OnJudged(task.StartMs, good)
@@ -101,32 +101,32 @@ func (t *Tasks) withinBounds(task *Task) bool {
 	if aloneMs := t.aloneMs(task.ID); aloneMs != 0 { // a task without calls may take no time
 		slowdown = ms / aloneMs
 	}
-	t.sample(taskSlowdown, slowdown)
+	t.addSamples(taskSlowdown, slowdown)
 	return good && slowdown*(1-rounding) <= *t.sla.Slowdown
 }
 
-// examine adds the findings about tasks that could not be judged.
-func (t *TaskTargets) examine(found *Findings) {
+// addFindings adds the findings about tasks that could not be judged.
+func (t *TaskTargets) addFindings(findings *Findings) {
 	switch {
 	case t == nil:
 	case t.Tasks == 0:
-		found.Add("no_task_judged", "No task started inside the window, so the SLO for tasks is not met: measure for longer.")
+		findings.Add("no_task_judged", "No task started inside the window, so the SLO for tasks is not met: measure for longer.")
 	case t.Unfinished > 0:
-		found.Add("tasks_cut_off", "The run ended before %d of the %s that started inside the window, and they count as misses: let it run without a limit on calls or time.",
+		findings.Add("tasks_cut_off", "The run ended before %d of the %s that started inside the window, and they count as misses: let it run without a limit on calls or time.",
 			t.Unfinished, human.Plural(t.Tasks, "task"))
 	}
 }
 
-// hiddenMisses warns if the few tasks that miss their bounds make most of the calls, as the workers of a batch
+// longTaskFindings warns if the few tasks that miss their bounds make most of the calls, as the workers of a batch
 // job do beside chat.
-func (s *TaskSummary) hiddenMisses() (found Findings) {
+func (s *TaskSummary) longTaskFindings() (findings Findings) {
 	const fewMisses = 0.1
 	targets := s.Targets
-	if targets != nil && targets.Attainment() >= 1-fewMisses && 2*s.missedCalls > s.judgedCalls {
-		found.Add("long_tasks", "The SLO for tasks is missed by only %s, but these make %s of the calls: %s.",
-			human.Plural(targets.Tasks-targets.Good, "task"), human.Percent(float64(s.missedCalls)/float64(s.judgedCalls)), advice.On("sla.attain", "if they must end in time, raise --attain to 100 %%, or read their times in tasks.csv (--out)"))
+	if targets != nil && targets.Attainment() >= 1-fewMisses && 2*s.missedTaskCalls > s.sloTaskCalls {
+		findings.Add("long_tasks", "The SLO for tasks is missed by only %s, but these make %s of the calls: %s.",
+			human.Plural(targets.Tasks-targets.Good, "task"), human.Percent(float64(s.missedTaskCalls)/float64(s.sloTaskCalls)), advice.On("sla.attain", "if they must end in time, raise --attain to 100 %%, or read their times in tasks.csv (--out)"))
 	}
-	return found
+	return findings
 }
 
 // taskTargets returns the result for the bounds for tasks, or nil.

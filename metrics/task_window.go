@@ -24,94 +24,96 @@ type WarmUp struct {
 
 // Validate reports every invalid setting as a [setting.Error].
 func (w Window) Validate() error {
-	const longest = 1e12
-	var p setting.Problems
-	if s := w.Seconds; s != nil {
-		p.Check(*s > 0 && *s <= longest, "window_s", *s, "above 0 and at most 1,000,000,000,000 seconds")
+	const maxSeconds = 1e12
+	var problems setting.Problems
+	if seconds := w.Seconds; seconds != nil {
+		problems.Check(*seconds > 0 && *seconds <= maxSeconds, "window_s", *seconds, "above 0 and at most 1,000,000,000,000 seconds")
 	}
 	if w.WarmUp == nil {
-		return p.Err()
+		return problems.Err()
 	}
-	n, s := w.WarmUp.Tasks, w.WarmUp.Seconds
-	if n == nil && s == nil {
+	tasks, seconds := w.WarmUp.Tasks, w.WarmUp.Seconds
+	if tasks == nil && seconds == nil {
 		needs := usererr.Needs(usererr.This, "a number of tasks or of seconds").
 			Remedy("Add one, such as %s, or remove the section.", usererr.Sibling("warm_up.tasks").To(100))
-		p.Add(invalid.Setting("warm_up", "empty", needs))
+		problems.Add(invalid.Setting("warm_up", "empty", needs))
 	}
-	if n != nil {
-		p.Check(*n >= 0, "warm_up.tasks", *n, "at least 0 tasks")
+	if tasks != nil {
+		problems.Check(*tasks >= 0, "warm_up.tasks", *tasks, "at least 0 tasks")
 	}
-	if s != nil {
-		p.Check(*s >= 0 && *s <= longest, "warm_up.seconds", *s, "from 0 to 1,000,000,000,000 seconds")
+	if seconds != nil {
+		problems.Check(*seconds >= 0 && *seconds <= maxSeconds, "warm_up.seconds", *seconds, "from 0 to 1,000,000,000,000 seconds")
 	}
-	if s != nil && n != nil {
+	if seconds != nil && tasks != nil {
 		conflict := usererr.Conflict(usererr.This, usererr.Sibling("warm_up.tasks")).Because("both end the warm-up").
 			Remedy("Remove one of them.")
-		p.Add(invalid.Setting("warm_up.seconds", *s, conflict))
+		problems.Add(invalid.Setting("warm_up.seconds", *seconds, conflict))
 	}
-	return p.Err()
+	return problems.Err()
 }
 
-// interval is a window on the clock of a run.
-type interval struct {
-	startMs, lengthMs float64
-	exclusive         bool // an end at exactly startMs belongs to the warm-up
-	limited           bool // it is not the whole run
-	priming, primed   bool // a snapshot has sent priming calls; they have ended
+// measureWindow is a window on the clock of a run.
+type measureWindow struct {
+	startMs, lengthMs        float64
+	excludesStart            bool // an end at exactly startMs belongs to the warm-up
+	isLimited                bool // it is not the whole run
+	hasPriming, primingEnded bool // a snapshot has sent priming calls; they have ended
 
 	// While awaited > 0, the start is unknown: it is the end of the awaited-th task. Ends arrive out
 	// of order, but once that many are known, their maximum is an upper bound.
-	awaited int
-	endsMs  []float64
-	boundMs float64
+	awaitedTasks int
+	taskEndsMs   []float64
+	maxStartMs   float64
 }
 
-func newInterval(w Window) interval {
-	v := interval{lengthMs: math.Inf(1), boundMs: math.Inf(1), limited: w != Window{}}
+func newMeasureWindow(w Window) measureWindow {
+	window := measureWindow{lengthMs: math.Inf(1), maxStartMs: math.Inf(1), isLimited: w != Window{}}
 	if w.Seconds != nil {
-		v.lengthMs = *w.Seconds * 1000
+		window.lengthMs = *w.Seconds * 1000
 	}
-	if u := w.WarmUp; u != nil && u.Tasks != nil {
-		v.awaited = *u.Tasks
-	} else if u != nil {
-		v.startMs = *u.Seconds * 1000
+	if warmUp := w.WarmUp; warmUp != nil && warmUp.Tasks != nil {
+		window.awaitedTasks = *warmUp.Tasks
+	} else if warmUp != nil {
+		window.startMs = *warmUp.Seconds * 1000
 	}
-	v.exclusive = v.awaited > 0 || v.startMs > 0
-	return v
+	window.excludesStart = window.awaitedTasks > 0 || window.startMs > 0
+	return window
 }
 
-// ended records the end of a task.
-func (v *interval) ended(atMs float64) {
-	if v.awaited == 0 {
+// addTaskEnd records the end of a task.
+func (w *measureWindow) addTaskEnd(atMs float64) {
+	if w.awaitedTasks == 0 {
 		return
 	}
-	v.endsMs = append(v.endsMs, atMs)
-	if len(v.endsMs) == v.awaited {
-		v.boundMs = slices.Max(v.endsMs)
+	w.taskEndsMs = append(w.taskEndsMs, atMs)
+	if len(w.taskEndsMs) == w.awaitedTasks {
+		w.maxStartMs = slices.Max(w.taskEndsMs)
 	}
 }
 
-// known reports whether the start is known, given all ends before nowMs. With too few tasks at the
+// resolveStart reports whether the start is known, given all ends before nowMs. With too few tasks at the
 // end of the run (+Inf), the window never starts.
-func (v *interval) known(nowMs float64) bool {
-	v.primed = v.primed || math.IsInf(nowMs, 1)
+func (w *measureWindow) resolveStart(nowMs float64) bool {
+	w.primingEnded = w.primingEnded || math.IsInf(nowMs, 1)
 	switch {
-	case v.awaited == 0:
-	case v.boundMs < nowMs:
-		slices.Sort(v.endsMs)
-		v.startMs, v.awaited = v.endsMs[v.awaited-1], 0
+	case w.awaitedTasks == 0:
+	case w.maxStartMs < nowMs:
+		slices.Sort(w.taskEndsMs)
+		w.startMs, w.awaitedTasks = w.taskEndsMs[w.awaitedTasks-1], 0
 	case math.IsInf(nowMs, 1):
-		v.startMs, v.awaited = nowMs, 0
+		w.startMs, w.awaitedTasks = nowMs, 0
 	}
-	return v.awaited == 0
+	return w.awaitedTasks == 0
 }
 
-// started reports whether the start has become known and will not move any more.
-func (v *interval) started() bool { return v.awaited == 0 && (v.primed || !v.priming) }
+// isStartFinal reports whether the start has become known and will not move any more.
+func (w *measureWindow) isStartFinal() bool {
+	return w.awaitedTasks == 0 && (w.primingEnded || !w.hasPriming)
+}
 
-func (v *interval) endMs() float64 { return v.startMs + v.lengthMs }
+func (w *measureWindow) endMs() float64 { return w.startMs + w.lengthMs }
 
-// precedes reports whether atMs belongs to the warm-up.
-func (v *interval) precedes(atMs float64) bool { return v.exclusive && atMs <= v.startMs }
+// inWarmUp reports whether atMs belongs to the warm-up.
+func (w *measureWindow) inWarmUp(atMs float64) bool { return w.excludesStart && atMs <= w.startMs }
 
-func (v *interval) contains(atMs float64) bool { return !v.precedes(atMs) && atMs <= v.endMs() }
+func (w *measureWindow) contains(atMs float64) bool { return !w.inWarmUp(atMs) && atMs <= w.endMs() }

@@ -23,19 +23,19 @@ type Tasks struct {
 	sla     *SLA // nil without bounds for tasks
 	aloneMs func(task string) float64
 
-	window interval
-	write  func(*Task) error
+	window    measureWindow
+	writeTask func(*Task) error
 
-	open  []*OpenTask  // in order of release
-	sent  []sentCall   // calls without a row yet, in order of release
-	early []callResult // calls that ended before the start of the window was known
+	openTasks      []*OpenTask  // in order of release
+	sentCalls      []sentCall   // calls without a row yet, in order of release
+	pendingResults []callResult // calls that ended before the start of the window was known
 
-	spill   *column.Spill
-	samples [taskSamples]*column.Column
-	sums    [taskSamples]float64
-	summary TaskSummary
-	lastMs  float64
-	err     error
+	spill     *column.Spill
+	samples   [numSampledMetrics]*column.Column
+	sums      [numSampledMetrics]float64
+	summary   TaskSummary
+	lastEndMs float64
+	err       error
 }
 
 // sentCall is a released call. task is nil for a call that primes the cache.
@@ -46,9 +46,9 @@ type sentCall struct {
 
 // callResult holds a completed call's contribution to the task metrics.
 type callResult struct {
-	firstMs, endMs              float64
-	figures                     [callFigures]float64
-	turn, input, output, cached int32 // cached is -1 if unknown
+	firstMs, endMs                                float64
+	metrics                                       [numCallMetrics]float64
+	turn, inputTokens, outputTokens, cachedTokens int32 // cached is -1 if unknown
 }
 
 // Metrics with a distribution: per call, then per task.
@@ -63,19 +63,19 @@ const (
 	taskInTools
 	taskWaiting
 	taskSlowdown
-	taskSamples
-	callFigures = taskMakespan
-	taskFigures = taskSlowdown // those that every summary has
+	numSampledMetrics
+	numCallMetrics    = taskMakespan
+	numSummaryMetrics = taskSlowdown // those that every summary has
 )
 
 // NewTasks returns a Tasks for a valid window. If write is not nil, it receives every task in
 // release order.
 func NewTasks(w Window, write func(*Task) error) *Tasks {
-	t := &Tasks{window: newInterval(w), write: write, spill: column.NewSpill("")}
+	t := &Tasks{window: newMeasureWindow(w), writeTask: write, spill: column.NewSpill("")}
 	for i := range t.samples {
 		t.samples[i] = column.New(t.spill)
 	}
-	t.summary.Windowed, t.summary.Reuse = t.window.limited, turnGroups()
+	t.summary.Windowed, t.summary.Reuse = t.window.isLimited, newTurnGroups()
 	return t
 }
 
@@ -85,7 +85,7 @@ func (t *Tasks) Close() error { return t.spill.Close() }
 // Begin moves time 0 of the window to atMs. It is called before the first Release.
 func (t *Tasks) Begin(atMs float64) {
 	t.window.startMs += atMs
-	t.window.primed, t.window.exclusive = true, t.window.exclusive || t.window.limited
+	t.window.primingEnded, t.window.excludesStart = true, t.window.excludesStart || t.window.isLimited
 	t.summary.Windowed = true
 	if t.OnBegin != nil {
 		t.OnBegin(atMs)
@@ -98,40 +98,40 @@ func (t *Tasks) SetProfile(p *Profile) { t.summary.Profile, t.summary.Windowed =
 // Release opens a task.
 func (t *Tasks) Release(id string, calls int, atMs float64) *OpenTask {
 	task := &OpenTask{Task: Task{ID: id, Calls: calls, StartMs: atMs, EndMs: atMs}}
-	t.open = append(t.open, task)
+	t.openTasks = append(t.openTasks, task)
 	return task
 }
 
 // Send records a released call. movedMs is how much later in its task it starts than in the
 // recording, NaN if unknown. A call without a task is not counted.
 func (t *Tasks) Send(task *OpenTask, movedMs float64) {
-	t.sent = append(t.sent, sentCall{task, movedMs})
+	t.sentCalls = append(t.sentCalls, sentCall{task, movedMs})
 	if task != nil {
-		task.pending++
+		task.pendingCalls++
 	} else {
-		t.window.priming = true
+		t.window.hasPriming = true
 	}
 }
 
 // Sent returns the Send arguments of the i-th call that has no row yet.
 func (t *Tasks) Sent(i int) (task *OpenTask, movedMs float64) {
-	return t.sent[i].task, t.sent[i].movedMs
+	return t.sentCalls[i].task, t.sentCalls[i].movedMs
 }
 
 // End records that a task sends no further call, and ends at atMs or with its last call.
 func (t *Tasks) End(task *OpenTask, atMs float64) {
-	task.closed, task.EndMs = true, max(task.EndMs, atMs)
+	task.isClosed, task.EndMs = true, max(task.EndMs, atMs)
 	if t.OnEnd != nil {
 		t.OnEnd(task)
 	}
-	t.concludeIfOver(task)
+	t.finishIfOver(task)
 }
 
-func (t *Tasks) concludeIfOver(task *OpenTask) {
-	if task.closed && task.pending == 0 {
-		task.conclude()
+func (t *Tasks) finishIfOver(task *OpenTask) {
+	if task.isClosed && task.pendingCalls == 0 {
+		task.finish()
 		if task.Status != Unfinished {
-			t.window.ended(task.EndMs)
+			t.window.addTaskEnd(task.EndMs)
 		}
 	}
 }
@@ -139,55 +139,55 @@ func (t *Tasks) concludeIfOver(task *OpenTask) {
 // Add takes the ended row of the oldest call that has none yet. modelMs is the time that
 // the model worked on it, without queueing.
 func (t *Tasks) Add(r *Row, modelMs float64) error {
-	if len(t.sent) == 0 {
+	if len(t.sentCalls) == 0 {
 		return errors.New("request " + r.Request + " belongs to no released task")
 	}
-	c := t.sent[0]
-	t.sent = t.sent[1:]
+	c := t.sentCalls[0]
+	t.sentCalls = t.sentCalls[1:]
 	if c.task == nil {
 		return t.err
 	}
-	c.task.add(r, modelMs)
-	t.concludeIfOver(c.task)
+	c.task.addCall(r, modelMs)
+	t.finishIfOver(c.task)
 	if r.Status == Completed {
-		t.early = append(t.early, resultOf(r, c.movedMs))
+		t.pendingResults = append(t.pendingResults, newCallResult(r, c.movedMs))
 	}
-	t.count(r.ArrivalMs) // rows come in order of arrival, so all earlier ends are known
+	t.countEnded(r.ArrivalMs) // rows come in order of arrival, so all earlier ends are known
 	return t.err
 }
 
-func resultOf(r *Row, movedMs float64) callResult {
-	c := callResult{firstMs: r.FirstMs, endMs: r.EndMs, turn: r.Turn, input: r.InputTokens, output: r.OutputTokens, cached: r.CachedTokens}
-	c.figures = [...]float64{
+func newCallResult(r *Row, movedMs float64) callResult {
+	c := callResult{firstMs: r.FirstMs, endMs: r.EndMs, turn: r.Turn, inputTokens: r.InputTokens, outputTokens: r.OutputTokens, cachedTokens: r.CachedTokens}
+	c.metrics = [...]float64{
 		callTTFT: r.TTFTMs(), callTPOT: r.TPOTMs(), callE2E: r.E2EMs(),
 		callPerToken: ratio(r.E2EMs(), float64(r.OutputTokens)), callMoved: movedMs,
 	}
 	if r.Admissions == 0 {
-		c.cached = -1
+		c.cachedTokens = -1
 	}
 	return c
 }
 
-// count adds the ended calls and tasks to the summary, once the window is known.
-func (t *Tasks) count(nowMs float64) {
-	if !t.window.known(nowMs) {
+// countEnded adds the ended calls and tasks to the summary, once the window is known.
+func (t *Tasks) countEnded(nowMs float64) {
+	if !t.window.resolveStart(nowMs) {
 		return
 	}
-	for i := range t.early {
-		c := &t.early[i]
+	for i := range t.pendingResults {
+		c := &t.pendingResults[i]
 		if t.window.contains(c.firstMs) {
-			t.sample(callTTFT, c.figures[callTTFT])
+			t.addSamples(callTTFT, c.metrics[callTTFT])
 		}
 		if t.window.contains(c.endMs) {
 			t.summary.countCall(c)
-			t.sample(callTPOT, c.figures[callTPOT:]...)
+			t.addSamples(callTPOT, c.metrics[callTPOT:]...)
 		}
 	}
-	t.early = t.early[:0]
-	for ; len(t.open) > 0 && t.open[0].Status != Open; t.open = t.open[1:] {
-		task := &t.open[0].Task
+	t.pendingResults = t.pendingResults[:0]
+	for ; len(t.openTasks) > 0 && t.openTasks[0].Status != Open; t.openTasks = t.openTasks[1:] {
+		task := &t.openTasks[0].Task
 		task.Measured = task.Status != Unfinished && t.window.contains(task.EndMs)
-		t.lastMs = max(t.lastMs, task.EndMs)
+		t.lastEndMs = max(t.lastEndMs, task.EndMs)
 		t.summary.countTask(task)
 		sampled := task.Measured && !task.Resumed
 		if t.sla != nil { // all that start inside run to their end, so the long ones have their share
@@ -195,19 +195,19 @@ func (t *Tasks) count(nowMs float64) {
 			task.Measured = sampled
 		}
 		if sampled && t.sla != nil {
-			t.judge(t.open[0])
+			t.countAgainstSLO(t.openTasks[0])
 		}
 		if sampled && task.Status == Completed {
-			t.sample(taskMakespan, task.MakespanMs(), task.InModelMs, task.InToolsMs, task.WaitingMs)
+			t.addSamples(taskMakespan, task.MakespanMs(), task.InModelMs, task.InToolsMs, task.WaitingMs)
 		}
-		if t.write != nil {
-			t.err = cmp.Or(t.err, t.write(task))
+		if t.writeTask != nil {
+			t.err = cmp.Or(t.err, t.writeTask(task))
 		}
 	}
 }
 
-// sample adds values to consecutive metrics, starting at first. It skips NaN.
-func (t *Tasks) sample(first int, values ...float64) {
+// addSamples adds values to consecutive metrics, starting at first. It skips NaN.
+func (t *Tasks) addSamples(first int, values ...float64) {
 	for i, v := range values {
 		if !math.IsNaN(v) && t.err == nil {
 			t.sums[first+i] += v
@@ -219,22 +219,22 @@ func (t *Tasks) sample(first int, values ...float64) {
 // Summary returns the final summary. All rows must have been added. gpus is the mean number of GPUs
 // of the service, 0 if unknown.
 func (t *Tasks) Summary(gpus float64) (*TaskSummary, error) {
-	for _, task := range t.open {
+	for _, task := range t.openTasks {
 		if task.Status == Open {
-			task.conclude()
+			task.finish()
 		}
 	}
-	t.count(math.Inf(1))
+	t.countEnded(math.Inf(1))
 	s := t.summary
 	for i, d := range s.distributions() {
 		if t.err == nil {
-			*d.Distribution, t.err = describe(t.sums[i], t.samples[i:i+1])
+			*d.Distribution, t.err = distributionOf(t.sums[i], t.samples[i:i+1])
 		}
 	}
 	if s.Targets != nil && t.err == nil {
-		s.Targets.Slowdown, t.err = describe(t.sums[taskSlowdown], t.samples[taskSlowdown:])
+		s.Targets.Slowdown, t.err = distributionOf(t.sums[taskSlowdown], t.samples[taskSlowdown:])
 	}
-	lastMs := s.Profile.lastedMs(t.lastMs)
+	lastMs := s.Profile.loadEndMs(t.lastEndMs)
 	s.StartMs = min(t.window.startMs, lastMs)
 	s.EndMs = min(s.StartMs+t.window.lengthMs, lastMs)
 	s.finish(gpus, t.window.lengthMs, t.DerivedWindow)

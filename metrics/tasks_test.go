@@ -29,7 +29,7 @@ func TestAMakespanIsSplitIntoModelToolsAndWaiting(t *testing.T) {
 	expect.NoError(t, err)
 	expect.Same(t, "task", written, []Task{{ID: "a", Calls: 3, Status: Completed, StartMs: 1000, EndMs: 9000, ModelMs: 300, ToolMs: 2000,
 		InModelMs: 4000, InToolsMs: 1500, WaitingMs: 2500, InputTokens: 24, OutputTokens: 3, CachedTokens: 6, Measured: true}})
-	expect.Same(t, "lines", listed(s.facts(nil, false)), "tasks: 1 started: 1 completed, 0 failed, 0 unfinished|"+
+	expect.Same(t, "lines", listed(s.tableRows(nil, false)), "tasks: 1 started: 1 completed, 0 failed, 0 unfinished|"+
 		"task time: mean 8.000 s (model 4.000, tools 1.500, waiting 2.500), p90 8.000 s|"+
 		"tasks/hour: 400.0; 450.0 per user, 100.0 per GPU; E2E interactivity 0.500 tokens/s|"+
 		"calls moved: against the recording: min 7.000, p50 7.000, p95 7.000, p99 7.000, max 7.000 ms|"+
@@ -47,10 +47,10 @@ func TestATaskFailsWithAnyCallAndIsUnfinishedUntilAllComplete(t *testing.T) {
 		{Completed, 1, true, "completed 4"}, {Completed, 0, true, "completed -1"}, {Completed, 1, false, "unfinished 4"},
 		{Unfinished, 1, true, "unfinished 4"}, {Rejected, 0, true, "failed 4"}, {Cancelled, 1, false, "failed 4"},
 	} {
-		task := OpenTask{Task: Task{Calls: 2}, closed: c.closed}
-		task.add(&Row{Status: c.second, Admissions: c.admissions}, 0)
-		task.add(&Row{Status: Completed, Admissions: 1, CachedTokens: 4}, 0)
-		task.conclude()
+		task := OpenTask{Task: Task{Calls: 2}, isClosed: c.closed}
+		task.addCall(&Row{Status: c.second, Admissions: c.admissions}, 0)
+		task.addCall(&Row{Status: Completed, Admissions: 1, CachedTokens: 4}, 0)
+		task.finish()
 		expect.Same(t, c, fmt.Sprint(task.Status, task.CachedTokens), c.want)
 		var s TaskSummary
 		s.countTask(&task.Task)
@@ -59,25 +59,25 @@ func TestATaskFailsWithAnyCallAndIsUnfinishedUntilAllComplete(t *testing.T) {
 }
 
 func TestAWarmUpOfTasksEndsWithTheLastOfThemInTime(t *testing.T) {
-	v := newInterval(Window{WarmUp: &WarmUp{Tasks: new(2)}, Seconds: new(1.0)})
-	v.ended(900)
-	expect.Same(t, "one end", v.known(1000), false)
-	v.ended(300)
-	expect.Same(t, "an earlier end may still come", v.known(900), false)
-	v.ended(500)
-	expect.Same(t, "known", v.known(901), true)
+	v := newMeasureWindow(Window{WarmUp: &WarmUp{Tasks: new(2)}, Seconds: new(1.0)})
+	v.addTaskEnd(900)
+	expect.Same(t, "one end", v.resolveStart(1000), false)
+	v.addTaskEnd(300)
+	expect.Same(t, "an earlier end may still come", v.resolveStart(900), false)
+	v.addTaskEnd(500)
+	expect.Same(t, "known", v.resolveStart(901), true)
 	for ms, want := range map[float64]bool{500: false, 501: true, 1500: true, 1501: false} {
 		expect.Same(t, ms, v.contains(ms), want)
 	}
-	whole := newInterval(Window{Seconds: new(1.0)})
+	whole := newMeasureWindow(Window{Seconds: new(1.0)})
 	expect.Same(t, "without a warm-up", whole.contains(0), true)
 
 	tasks := NewTasks(Window{WarmUp: &WarmUp{Seconds: new(2.0)}}, nil)
 	defer tasks.Close()
 	tasks.Send(nil, 0)
-	expect.Same(t, "while the cache is primed", tasks.window.started(), false)
+	expect.Same(t, "while the cache is primed", tasks.window.isStartFinal(), false)
 	tasks.Begin(300)
-	expect.Same(t, "after that", fmt.Sprint(tasks.window.started(), tasks.window.startMs), "true 2300")
+	expect.Same(t, "after that", fmt.Sprint(tasks.window.isStartFinal(), tasks.window.startMs), "true 2300")
 }
 
 func TestAWindowNeedsOneWarmUpAndALength(t *testing.T) {
@@ -129,7 +129,7 @@ func TestAWindowThatIsShortOrThinIsNamed(t *testing.T) {
 		{1000, 1000, 20, false, 1, "drain_timeout"},
 	} {
 		s := TaskSummary{Windowed: true, StartMs: 500, EndMs: 500 + c.ms, Measured: c.tasks, Profile: &Profile{Unsettled: &c.unsettled}}
-		expect.Says(t, c, told(s.examine(c.wantedMs, c.derived)), c.want)
+		expect.Says(t, c, told(s.windowFindings(c.wantedMs, c.derived)), c.want)
 	}
 }
 
@@ -139,8 +139,8 @@ func TestAFewMissedTasksWithMostOfTheCallsAreNamed(t *testing.T) {
 		missed int
 		want   string
 	}{{18, 60, "only 2 tasks*60 % of the calls"}, {18, 50, ""}, {17, 60, ""}} {
-		s := TaskSummary{Targets: &TaskTargets{Tasks: 20, Good: c.good}, judgedCalls: 100, missedCalls: c.missed}
-		expect.Says(t, c, told(s.hiddenMisses()), c.want)
+		s := TaskSummary{Targets: &TaskTargets{Tasks: 20, Good: c.good}, sloTaskCalls: 100, missedTaskCalls: c.missed}
+		expect.Says(t, c, told(s.longTaskFindings()), c.want)
 	}
 }
 
@@ -154,12 +154,12 @@ func TestAProfileCountsACallAsCancelledUntilItEnds(t *testing.T) {
 	p.End(Failed, 8000)
 	p.End(Unfinished, 9000)
 	const line = "8.000 s, 2 rounds of the trace: 4 calls sent, 2 completed (0.500/s), 1 cancelled"
-	expect.Same(t, "line", p.line(), line)
+	expect.Same(t, "line", p.format(), line)
 	expect.Same(t, "unsent", p.Unsent, 1)
 	p.OvertimeMs, p.TaskShifts.Count, p.GlobalShifts.Count = 2000, 1, 2
-	expect.Same(t, "line", p.line(), line+"; 2.000 s were added for tasks to end; the limit on think times shortened 3 pauses")
-	expect.Near(t, "not reached", p.lastedMs(5000), 5000)
+	expect.Same(t, "line", p.format(), line+"; 2.000 s were added for tasks to end; the limit on think times shortened 3 pauses")
+	expect.Near(t, "not reached", p.loadEndMs(5000), 5000)
 	p.Reached = true
-	expect.Near(t, "reached", p.lastedMs(5000), 9000.001)
-	expect.Near(t, "drained", p.lastedMs(9500), 9500)
+	expect.Near(t, "reached", p.loadEndMs(5000), 9000.001)
+	expect.Near(t, "drained", p.loadEndMs(9500), 9500)
 }

@@ -28,8 +28,8 @@ func (t *Tiers) From(source tier.Tier) *int32 {
 	return [tier.Count]*int32{tier.Device: &t.L0, tier.Host: &t.L1, tier.Store: &t.Storage, tier.Remote: &t.Remote}[source]
 }
 
-// from returns the field that sums the blocks from a tier.
-func (b *BucketSummary) from(source tier.Tier) *float64 {
+// blocksFrom returns the field that sums the blocks from a tier.
+func (b *BucketSummary) blocksFrom(source tier.Tier) *float64 {
 	return [tier.Count]*float64{
 		tier.Device: &b.L0Blocks, tier.Host: &b.L1Blocks,
 		tier.Store: &b.StorageBlocks, tier.Remote: &b.RemoteBlocks,
@@ -44,8 +44,8 @@ func (t *Tiers) Found() (blocks int32) {
 	return blocks
 }
 
-// unknown marks the counts of all tiers as unknown.
-func (t *Tiers) unknown() {
+// setUnknown marks the counts of all tiers as unknown.
+func (t *Tiers) setUnknown() {
 	for source := range tier.Count {
 		*t.From(source) = -1
 	}

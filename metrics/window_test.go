@@ -27,12 +27,12 @@ func TestACallIsLostByWhenItArrivedAndEnded(t *testing.T) {
 		{2600, 3000, TimeCap, 0, 0}, {2599, 3000, TimeCap, 0, 1}, {2900, 2999, TimeCap, 0, 1},
 		{1900, 2000, TimeCap, 2000, 0}, {1900, 1999, TimeCap, 2000, 1},
 	} {
-		m := measuring{window: new(newInterval(Window{&WarmUp{Seconds: new(1.0)}, new(2.0)})), oldestMs: 500, longestMs: 400}
+		m := windowTally{window: new(newMeasureWindow(Window{&WarmUp{Seconds: new(1.0)}, new(2.0)})), oldestArrivalMs: 500, maxE2EMs: 400}
 		if c.cutOffMs > 0 {
-			m.timed = &Profile{CutOffMs: c.cutOffMs}
+			m.profile = &Profile{CutOffMs: c.cutOffMs}
 		}
-		m.lose(&Row{ArrivalMs: c.arrivalMs, EndMs: c.endMs, Reason: c.reason})
-		expect.Same(t, c, m.settle(&m, nil).Lost, c.lost)
+		m.countIncomplete(&Row{ArrivalMs: c.arrivalMs, EndMs: c.endMs, Reason: c.reason})
+		expect.Same(t, c, m.finish(&m, nil).Lost, c.lost)
 	}
 }
 
@@ -65,32 +65,32 @@ func TestATaskMeetsItsBoundsUpToRounding(t *testing.T) {
 		tasks.Judge(sla, func(string) float64 { return 250 })
 		tasks.OnJudged = func(_ float64, good bool) { judged = append(judged, good) }
 		for i, ms := range []float64{1000, 1000 + 1e-7, 1000 + 5e-6} {
-			tasks.judge(&OpenTask{Task: Task{Status: Completed, EndMs: ms, Calls: 1 << i}})
+			tasks.countAgainstSLO(&OpenTask{Task: Task{Status: Completed, EndMs: ms, Calls: 1 << i}})
 		}
-		expect.Same(t, sla, fmt.Sprint(judged, tasks.summary.judgedCalls, tasks.summary.missedCalls), "[true true false] 7 4")
+		expect.Same(t, sla, fmt.Sprint(judged, tasks.summary.sloTaskCalls, tasks.summary.missedTaskCalls), "[true true false] 7 4")
 	}
 	var found Findings
-	(&TaskTargets{Tasks: 1}).examine(&found)
-	new(TaskTargets).examine(&found)
+	(&TaskTargets{Tasks: 1}).addFindings(&found)
+	new(TaskTargets).addFindings(&found)
 	expect.Same(t, "findings", fmt.Sprint(len(found), found.Has("no_task_judged")), "1 true")
 }
 
 func TestTheLinesOnTasksGiveSecondsAndOnlyWhatWasMeasured(t *testing.T) {
 	s := &TaskSummary{Windowed: true, StartMs: 2000, EndMs: 5000, Moved: Distribution{N: 1}, Reuse: []TurnReuse{{}}, Profile: &Profile{}}
 	var labels []string
-	for _, f := range s.facts(nil, false) {
+	for _, f := range s.tableRows(nil, false) {
 		labels = append(labels, f[0])
 	}
 	expect.Same(t, "labels", labels, "[tasks profile window]")
-	expect.Says(t, "window", listed(s.facts(nil, false)), "2.000 to 5.000 s")
-	expect.Same(t, "nothing moved", len(new(TaskSummary).facts(nil, false)), 1)
+	expect.Says(t, "window", listed(s.tableRows(nil, false)), "2.000 to 5.000 s")
+	expect.Same(t, "nothing moved", len(new(TaskSummary).tableRows(nil, false)), 1)
 }
 
 func TestReuseIsGroupedByTurnWhereItIsKnown(t *testing.T) {
-	s := TaskSummary{Reuse: turnGroups(), EndMs: 1}
+	s := TaskSummary{Reuse: newTurnGroups(), EndMs: 1}
 	for _, turn := range []int32{8, 9, 10, 19, 20, 49, 50} {
-		s.countCall(&callResult{turn: turn, input: 10, cached: 5})
-		s.countCall(&callResult{turn: turn, input: 10, cached: -1})
+		s.countCall(&callResult{turn: turn, inputTokens: 10, cachedTokens: 5})
+		s.countCall(&callResult{turn: turn, inputTokens: 10, cachedTokens: -1})
 	}
 	s.finish(1, math.Inf(1), false)
 	expect.Same(t, "groups", s.Reuse, []TurnReuse{{"8", 1, 10, 5, 0.5}, {"9", 1, 10, 5, 0.5}, {"10-19", 2, 20, 10, 0.5}, {"20-49", 2, 20, 10, 0.5}, {"50+", 1, 10, 5, 0.5}})
@@ -98,11 +98,11 @@ func TestReuseIsGroupedByTurnWhereItIsKnown(t *testing.T) {
 
 func TestAssumedTrafficNamesItsImagesTurnsAndDrawnLengths(t *testing.T) {
 	a := &Assumed{Input: 100, Output: 10, Images: 2, ImageTokens: 600, Cached: 0.5, FromTurns: true, InputRange: [2]int{5, 900}, OutputRange: [2]int{1, 70}}
-	expect.Same(t, "means", a.means(),
+	expect.Same(t, "means", a.formatMeans(),
 		"100 tokens in, 10 out, plus 2 images of 300 tokens, 50 % cached from each conversation's earlier turns; sampled: 5 to 900 in, 1 to 70 out")
 	for _, l := range []*Load{{Scale: 2, Speedup: 1}, {Scale: 1, Speedup: 2}} {
 		l.IdleCapS, l.WindowS, l.WarmUpS, l.Level = new(1.0), new(1.0), new(1.0), 1
-		expect.Same(t, "without users", l.String(), l.asked()+": 0 tasks started at once; not reached")
+		expect.Same(t, "without users", l.String(), l.formatRequested()+": 0 tasks started at once; not reached")
 	}
 }
 
@@ -116,7 +116,7 @@ func TestRatesCoverTheElapsedTimeIfRequestsHung(t *testing.T) {
 		"8.000 requests/s*over 1.000 s|goodput: 4.000 requests/s, 40.00 output tok/s|": {},
 		"2.000 requests/s*over 4.000 s|goodput: 1.000 requests/s, 10.00 output tok/s|": {Failed: 1, Unfinished: 1},
 	} {
-		facts := view{Summary: summary(a)}.rateFacts()
+		facts := summaryView{Summary: summary(a)}.rateRows()
 		expect.Says(t, "lines", listed(facts), want)
 		expect.Same(t, "none is lost", len(facts), 2)
 	}

@@ -12,44 +12,44 @@ import (
 	"github.com/reprise-sim/reprise/record/internal/journal"
 )
 
-// backlog keeps pending lookups of token ids in the journal's blob file until their turn comes. A lookup contains the
+// lookupBacklog keeps pending lookups of token ids in the journal's blob file until their turn comes. A lookup contains the
 // text of its call, so it is encrypted if it holds a secret or the recording is redacted. Only this process has the
 // key.
-type backlog struct {
-	r      *Recorder
-	cipher cipher.AEAD
+type lookupBacklog struct {
+	recorder *Recorder
+	cipher   cipher.AEAD
 }
 
-func newBacklog(r *Recorder) backlog {
+func newLookupBacklog(r *Recorder) lookupBacklog {
 	key := make([]byte, 32)
 	_, _ = rand.Read(key)                         // it never fails
 	block, _ := aes.NewCipher(key)                // the key has a valid length
 	gcm, _ := cipher.NewGCMWithRandomNonce(block) // the block is AES
-	return backlog{r, gcm}
+	return lookupBacklog{r, gcm}
 }
 
 // put writes a lookup. It returns nil if that fails.
-func (b backlog) put(l *lookup) *journal.Waiting {
-	text, err := json.Marshal(l)
+func (b lookupBacklog) put(lookup *idLookup) *journal.Waiting {
+	text, err := json.Marshal(lookup)
 	if err != nil { // the request is not JSON, so it has no ids
 		return nil
 	}
-	w := &journal.Waiting{Seq: l.Seq, Encrypted: b.r.opts.Redact || b.r.journal.Reveals(l.Body) || b.r.journal.Reveals(text)}
-	if w.Encrypted {
+	waiting := &journal.Waiting{Seq: lookup.Seq, Encrypted: b.recorder.opts.Redact || b.recorder.journal.Reveals(lookup.Body) || b.recorder.journal.Reveals(text)}
+	if waiting.Encrypted {
 		text = b.cipher.Seal(nil, nil, text, nil)
 	}
 	var ok bool
-	w.Offset, ok = b.r.journal.Blob(text)
-	w.Size, w.Checksum = int32(len(text)), linelog.Checksum(text)
-	if !ok || !b.r.append(&journal.Entry{Waiting: w}) {
+	waiting.Offset, ok = b.recorder.journal.Blob(text)
+	waiting.Size, waiting.Checksum = int32(len(text)), linelog.Checksum(text)
+	if !ok || !b.recorder.appendEntry(&journal.Entry{Waiting: waiting}) {
 		return nil
 	}
-	return w
+	return waiting
 }
 
 // get reads a lookup back.
-func (b backlog) get(w *journal.Waiting) (*lookup, error) {
-	f, err := os.Open(journal.BlobPath(b.r.opts.Journal))
+func (b lookupBacklog) get(w *journal.Waiting) (*idLookup, error) {
+	f, err := os.Open(journal.BlobPath(b.recorder.opts.Journal))
 	if err != nil {
 		return nil, err
 	}
@@ -64,6 +64,6 @@ func (b backlog) get(w *journal.Waiting) (*lookup, error) {
 			return nil, err
 		}
 	}
-	l := new(lookup)
-	return l, json.Unmarshal(text, l)
+	lookup := new(idLookup)
+	return lookup, json.Unmarshal(text, lookup)
 }

@@ -6,8 +6,8 @@ import (
 	"github.com/reprise-sim/reprise/sse"
 )
 
-// buffers holds the buffers for copying responses.
-var buffers bufferPool
+// copyBuffers holds the buffers for copying responses.
+var copyBuffers bufferPool
 
 // bufferPool implements [net/http/httputil.BufferPool].
 type bufferPool struct{ pool sync.Pool }
@@ -23,5 +23,5 @@ func (p *bufferPool) Get() []byte {
 
 func (p *bufferPool) Put(b []byte) { p.pool.Put((*[bufferSize]byte)(b)) }
 
-// parsers pools SSE parsers, whose buffers grow large with long prompts.
-var parsers = sync.Pool{New: func() any { return new(sse.Parser) }}
+// sseParsers pools SSE parsers, whose buffers grow large with long prompts.
+var sseParsers = sync.Pool{New: func() any { return new(sse.Parser) }}

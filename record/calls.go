@@ -16,8 +16,8 @@ import (
 // CallsSuffix is appended to a trace's file name to name its call log.
 const CallsSuffix = ".calls.jsonl"
 
-// callsHead is the first line of the call log. That file accompanies a trace, and has a line for every recorded call.
-type callsHead struct {
+// callLogHeader is the first line of the call log. That file accompanies a trace, and has a line for every recorded call.
+type callLogHeader struct {
 	Schema     string         `json:"schema"`
 	Version    int            `json:"version"`
 	Upstream   string         `json:"upstream,omitempty"`
@@ -64,34 +64,34 @@ type CallRow struct {
 	Exchange json.RawMessage `json:"exchange,omitempty"`
 }
 
-// writeCalls writes the call log. It calls written after each row.
-func writeCalls(path string, j *journal.Journal, g *graph.Recording, r *Result, written func()) error {
+// writeCallLog writes the call log. It calls written after each row.
+func writeCallLog(path string, j *journal.Journal, recording *graph.Recording, result *Result, onRow func()) error {
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
 		return err
 	}
 	var text bytes.Buffer
-	out, e := bufio.NewWriterSize(f, 1<<16), json.NewEncoder(&text)
-	e.SetEscapeHTML(false)
+	out, encoder := bufio.NewWriterSize(f, 1<<16), json.NewEncoder(&text)
+	encoder.SetEscapeHTML(false)
 	start := &j.Start
-	sealer := checksum.Writer{Rows: len(g.Calls)} // lets a reader detect that the log was cut or altered
+	checksummer := checksum.Writer{Rows: len(recording.Calls)} // lets a reader detect that the log was cut or altered
 	loader := j.NewLoader()
-	err = e.Encode(callsHead{
+	err = encoder.Encode(callLogHeader{
 		Schema: "reprise.calls", Version: 1, Upstream: start.Upstream, Started: start.Started, Redacted: start.Redacted,
-		Complete: len(r.Incomplete) == 0, Incomplete: r.Incomplete, LeftOut: r.LeftOut, Unrecorded: g.Unrecorded,
-		Notes: r.Notes, Rows: sealer.Rows,
-		TasksLeftOut: g.TasksLeftOut,
+		Complete: len(result.Incomplete) == 0, Incomplete: result.Incomplete, LeftOut: result.LeftOut, Unrecorded: recording.Unrecorded,
+		Notes: result.Notes, Rows: checksummer.Rows,
+		TasksLeftOut: recording.TasksLeftOut,
 	})
 	if err == nil {
-		_, err = out.Write(sealer.Line(text.Bytes()))
+		_, err = out.Write(checksummer.Line(text.Bytes()))
 	}
 	var line []byte
-	for i := 0; err == nil && i < len(g.Calls); i++ {
-		c := g.Calls[i]
+	for i := 0; err == nil && i < len(recording.Calls); i++ {
+		c := recording.Calls[i]
 		var tape json.RawMessage
 		c.Call, tape = loader.Whole(c.Call)
 		text.Reset()
-		err = errors.Join(loader.Err(), e.Encode(rowOf(&c)))
+		err = errors.Join(loader.Err(), encoder.Encode(rowOf(&c)))
 		if err != nil {
 			break
 		}
@@ -101,8 +101,8 @@ func writeCalls(path string, j *journal.Journal, g *graph.Recording, r *Result, 
 			line = append(line[:len(line)-len("}\n")], `,"exchange":`...)
 			line = append(cassette.Append(line, c.Call, tape), "}\n"...)
 		}
-		_, err = out.Write(sealer.Line(line))
-		written()
+		_, err = out.Write(checksummer.Line(line))
+		onRow()
 	}
 	if err == nil {
 		err = out.Flush()

@@ -14,48 +14,48 @@ import (
 	"github.com/klauspost/compress/zstd"
 )
 
-// codingOf returns the Content-Encoding, or "" for identity.
-func codingOf(h http.Header) string {
-	coding := strings.ToLower(h.Get("Content-Encoding"))
-	if coding == "identity" {
+// contentEncoding returns the Content-Encoding, or "" for identity.
+func contentEncoding(h http.Header) string {
+	encoding := strings.ToLower(h.Get("Content-Encoding"))
+	if encoding == "identity" {
 		return ""
 	}
-	return coding
+	return encoding
 }
 
 var errTooLarge = errors.New("the decoded body is too large")
 
-// decoded decompresses body. It returns errTooLarge if the result exceeds limit bytes.
-func decoded(body []byte, coding string, limit int) ([]byte, error) {
-	var r io.Reader = bytes.NewReader(body)
-	switch coding {
+// decompress decompresses body. It returns errTooLarge if the result exceeds limit bytes.
+func decompress(body []byte, encoding string, limit int) ([]byte, error) {
+	var reader io.Reader = bytes.NewReader(body)
+	switch encoding {
 	case "":
 		return body, nil
 	case "gzip", "x-gzip":
-		z, err := gzip.NewReader(r)
+		z, err := gzip.NewReader(reader)
 		if err != nil {
 			return nil, err
 		}
-		r = z
+		reader = z
 	case "deflate":
-		z, err := zlib.NewReader(r)
+		z, err := zlib.NewReader(reader)
 		if err != nil {
 			return nil, err
 		}
-		r = z
+		reader = z
 	case "br":
-		r = brotli.NewReader(r)
+		reader = brotli.NewReader(reader)
 	case "zstd":
-		z, err := zstd.NewReader(r, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(uint64(max(limit, DefaultMaxCallBytes))))
+		z, err := zstd.NewReader(reader, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(uint64(max(limit, DefaultMaxCallBytes))))
 		if err != nil {
 			return nil, err
 		}
 		defer z.Close()
-		r = z
+		reader = z
 	default:
-		return nil, fmt.Errorf("its encoding must be gzip, deflate, br or zstd, but is %s", coding)
+		return nil, fmt.Errorf("its encoding must be gzip, deflate, br or zstd, but is %s", encoding)
 	}
-	text, err := io.ReadAll(io.LimitReader(r, int64(limit)+1))
+	text, err := io.ReadAll(io.LimitReader(reader, int64(limit)+1))
 	if err == nil && len(text) > limit {
 		err = errTooLarge
 	}

@@ -20,36 +20,36 @@ import (
 // chose for one token position, in all layers; a hole is a position whose experts are unknown. Each call stores only
 // the rows that it does not inherit from the call that it extends.
 type expertWriter struct {
-	blobPath string
-	blobs    *os.File                  // the journal's blob file; nil if no response had ids
-	tables   tables                    // the files in which the vLLM plug-in saves expert ids
-	nodes    map[string]*trace.Experts // where the ids of each node are
-	failed   []error                   // one for each node whose ids are unusable
-	bySeq    map[int64]*graph.Call
-	// known maps each call to the length of its prefix that has expert ids in the trace, including
+	blobPath      string
+	blobs         *os.File                  // the journal's blob file; nil if no response had ids
+	routeTables   routeTableReader          // the files in which the vLLM plug-in saves expert ids
+	expertsByNode map[string]*trace.Experts // where the ids of each node are
+	nodeErrors    []error                   // one for each node whose ids are unusable
+	callsBySeq    map[int64]*graph.Call
+	// expertPrefixBySeq maps each call to the length of its prefix that has expert ids in the trace, including
 	// inherited ones.
-	known map[int64]int32
-	out   *experts.Writer
-	// impossible counts the rows that stay unknown because they named an expert twice.
-	impossible int
+	expertPrefixBySeq map[int64]int32
+	out               *experts.Writer
+	// numImpossibleRows counts the rows that stay unknown because they named an expert twice.
+	numImpossibleRows int
 }
 
 // write writes each call's expert ids beside the trace at tracePath, if there are any, and adds the
 // outcome to result.
-func (r *expertWriter) write(g *graph.Recording, tracePath string, result *Result) (err error) {
-	returned := slices.ContainsFunc(g.Calls, func(c graph.Call) bool { return c.Experts != nil })
-	if !returned && r.tables.dir == "" {
+func (r *expertWriter) write(recording *graph.Recording, tracePath string, result *Result) (err error) {
+	hasResponseExperts := slices.ContainsFunc(recording.Calls, func(c graph.Call) bool { return c.Experts != nil })
+	if !hasResponseExperts && r.routeTables.dir == "" {
 		return nil
 	}
-	r.nodes = map[string]*trace.Experts{}
-	r.bySeq = map[int64]*graph.Call{}
-	r.known = map[int64]int32{}
-	byID := map[string]*graph.Call{}
-	for i := range g.Calls {
-		c := &g.Calls[i]
-		r.bySeq[c.Seq], byID[c.Node] = c, c
+	r.expertsByNode = map[string]*trace.Experts{}
+	r.callsBySeq = map[int64]*graph.Call{}
+	r.expertPrefixBySeq = map[int64]int32{}
+	callsByNode := map[string]*graph.Call{}
+	for i := range recording.Calls {
+		c := &recording.Calls[i]
+		r.callsBySeq[c.Seq], callsByNode[c.Node] = c, c
 	}
-	if returned {
+	if hasResponseExperts {
 		r.blobs, err = os.Open(r.blobPath)
 		if err != nil {
 			return err
@@ -60,142 +60,142 @@ func (r *expertWriter) write(g *graph.Recording, tracePath string, result *Resul
 	if err != nil {
 		return err
 	}
-	for t := range g.Tasks {
+	for t := range recording.Tasks {
 		for i := range t.Nodes {
 			if n := &t.Nodes[i]; n.Kind == trace.LLM {
-				r.add(n, byID[n.ID])
+				r.addCall(n, callsByNode[n.ID])
 			}
 		}
 	}
-	r.account(result)
-	if len(r.nodes) == 0 {
+	r.addToResult(result)
+	if len(r.expertsByNode) == 0 {
 		return r.out.Abort()
 	}
 	return r.out.Close()
 }
 
-// account adds the numbers of calls with and without expert ids to a result.
-func (r *expertWriter) account(result *Result) {
-	result.Experts, result.tables = len(r.nodes), r.tables.read
-	if r.tables.missed > 0 && (len(r.tables.read) > 0 || r.tables.hurried) {
-		result.Partial += r.tables.missed
-		result.Incomplete = append(result.Incomplete, fmt.Sprintf("the expert ids of %s did not arrive in --routes-dir in time", human.Plural(r.tables.missed, "call")))
-	} else if r.tables.missed > 0 {
+// addToResult adds the numbers of calls with and without expert ids to a result.
+func (r *expertWriter) addToResult(result *Result) {
+	result.Experts, result.routeTablePaths = len(r.expertsByNode), r.routeTables.usedPaths
+	if r.routeTables.numMissing > 0 && (len(r.routeTables.usedPaths) > 0 || r.routeTables.waitCancelled) {
+		result.Partial += r.routeTables.numMissing
+		result.Incomplete = append(result.Incomplete, fmt.Sprintf("the expert ids of %s did not arrive in --routes-dir in time", human.Plural(r.routeTables.numMissing, "call")))
+	} else if r.routeTables.numMissing > 0 {
 		result.Notes = append(result.Notes, "--routes-dir has no expert ids of these calls: start the server with REPRISE_RECORD_ROUTES=all")
 	}
-	result.ImpossibleExperts = r.impossible
-	if r.impossible > 0 {
-		result.Notes = append(result.Notes, "the experts of "+human.Plural(r.impossible, "token")+" are recorded as unknown: the server named one expert twice, which no router does")
+	result.ImpossibleExperts = r.numImpossibleRows
+	if r.numImpossibleRows > 0 {
+		result.Notes = append(result.Notes, "the experts of "+human.Plural(r.numImpossibleRows, "token")+" are recorded as unknown: the server named one expert twice, which no router does")
 	}
-	if len(r.failed) > 0 {
-		result.Partial += len(r.failed)
-		firstFailure := usererr.Of(r.failed[0]).Statement()
+	if len(r.nodeErrors) > 0 {
+		result.Partial += len(r.nodeErrors)
+		firstFailure := usererr.Of(r.nodeErrors[0]).Statement()
 		result.Incomplete = append(result.Incomplete,
-			fmt.Sprintf("the expert ids of %s are left out (first: %s)", human.Plural(len(r.failed), "call"), firstFailure))
+			fmt.Sprintf("the expert ids of %s are left out (first: %s)", human.Plural(len(r.nodeErrors), "call"), firstFailure))
 	}
 }
 
-// add writes the rows that a call does not inherit. Unusable rows are skipped.
-func (r *expertWriter) add(n *trace.Node, c *graph.Call) {
-	from := min(r.known[c.Extends], n.Keep) // the prompt starts with Keep tokens of the call Extends
-	r.known[c.Seq] = from
-	own, err := r.rows(c, int(from), experts.Positions(n))
-	hasIDs := own != nil && (from > 0 || own.Known() > 0)
+// addCall writes the rows that a call does not inherit. Unusable rows are skipped.
+func (r *expertWriter) addCall(node *trace.Node, c *graph.Call) {
+	from := min(r.expertPrefixBySeq[c.Extends], node.Keep) // the prompt starts with Keep tokens of the call Extends
+	r.expertPrefixBySeq[c.Seq] = from
+	newRows, err := r.knownRows(c, int(from), experts.Positions(node))
+	hasIDs := newRows != nil && (from > 0 || newRows.Known() > 0)
 	if hasIDs {
-		err = r.out.Add(n.ID, own)
+		err = r.out.Add(node.ID, newRows)
 	}
 	if err != nil {
-		r.failed = append(r.failed, fmt.Errorf("%s: %w", n.ID, err))
+		r.nodeErrors = append(r.nodeErrors, fmt.Errorf("%s: %w", node.ID, err))
 		return
 	}
-	if own == nil {
-		if c.Outcome == journal.Done && r.tables.dir != "" {
-			r.tables.missed++
+	if newRows == nil {
+		if c.Outcome == journal.Done && r.routeTables.dir != "" {
+			r.routeTables.numMissing++
 		}
 		return
 	}
-	dropped := r.tables.impossible[c.Response]
+	dropped := r.routeTables.impossibleByResponse[c.Response]
 	if c.Experts != nil {
 		dropped = int(c.Experts.Impossible)
 	}
-	r.impossible += min(dropped, own.Rows-own.Known()) // earlier calls may have supplied the others
+	r.numImpossibleRows += min(dropped, newRows.Rows-newRows.Known()) // earlier calls may have supplied the others
 	if !hasIDs {
 		return
 	}
-	holes := own.Holes(from)
-	r.nodes[n.ID] = &trace.Experts{Key: n.ID, From: from, Holes: holes}
-	r.known[c.Seq] += int32(own.Rows)
+	holes := newRows.Holes(from)
+	r.expertsByNode[node.ID] = &trace.Experts{Key: node.ID, From: from, Holes: holes}
+	r.expertPrefixBySeq[c.Seq] += int32(newRows.Rows)
 	if len(holes) > 0 {
-		r.known[c.Seq] = holes[0][0]
+		r.expertPrefixBySeq[c.Seq] = holes[0][0]
 	}
 }
 
-// rows returns the known expert ids of a call's positions [from, to), or nil. A server reports no experts for cached
+// knownRows returns the known expert ids of a call's positions [from, to), or nil. A server reports no experts for cached
 // tokens, so holes are filled from the earlier call with the same prefix (IDs.Base), then from that call's base, and so
 // on.
-func (r *expertWriter) rows(c *graph.Call, from, to int) (*experts.Table, error) {
-	own, first, err := r.own(c)
-	if own == nil || err != nil {
+func (r *expertWriter) knownRows(c *graph.Call, from, to int) (*experts.Table, error) {
+	reported, firstPos, err := r.reportedRows(c)
+	if reported == nil || err != nil {
 		return nil, err
 	}
-	to = min(to, first+own.Rows)
-	all := experts.NewTable(max(0, to-from), own.Layers, own.TopK)
-	for range r.bySeq { // bounded, in case a damaged journal has a cycle
-		if err := all.Fill(own, first-from, to-from); err != nil {
+	to = min(to, firstPos+reported.Rows)
+	merged := experts.NewTable(max(0, to-from), reported.Layers, reported.TopK)
+	for range r.callsBySeq { // bounded, in case a damaged journal has a cycle
+		if err := merged.Fill(reported, firstPos-from, to-from); err != nil {
 			return nil, err
 		}
 		if c.IDs == nil {
 			break
 		}
 		to = min(to, int(c.IDs.Keep))
-		c = r.bySeq[c.IDs.Base]
-		if c == nil || to <= from || all.Slice(0, to-from).Known() == to-from {
+		c = r.callsBySeq[c.IDs.Base]
+		if c == nil || to <= from || merged.Slice(0, to-from).Known() == to-from {
 			break
 		}
-		own, first, err = r.own(c)
+		reported, firstPos, err = r.reportedRows(c)
 		if err != nil {
 			return nil, err
 		}
-		if own == nil {
-			own = experts.NewTable(0, all.Layers, all.TopK)
+		if reported == nil {
+			reported = experts.NewTable(0, merged.Layers, merged.TopK)
 		}
 	}
-	return all, nil
+	return merged, nil
 }
 
-// own returns the rows that the server gave for a call itself, or nil, and the position of the first row. The rows come
+// reportedRows returns the rows that the server gave for a call itself, or nil, and the position of the first row. The rows come
 // from the call's response, or else from the plug-in's files.
-func (r *expertWriter) own(c *graph.Call) (own *experts.Table, first int, err error) {
+func (r *expertWriter) reportedRows(c *graph.Call) (rows *experts.Table, firstPos int, err error) {
 	if c.Experts == nil {
-		own, err = r.tables.of(c.Response)
-		return own, 0, err
+		rows, err = r.routeTables.awaitTable(c.Response)
+		return rows, 0, err
 	}
-	own, err = r.returned(c.Experts)
-	return own, int(c.Experts.From), err
+	rows, err = r.readBlobRows(c.Experts)
+	return rows, int(c.Experts.From), err
 }
 
-// returned reads rows from the journal's blob file.
-func (r *expertWriter) returned(e *journal.Experts) (*experts.Table, error) {
+// readBlobRows reads rows from the journal's blob file.
+func (r *expertWriter) readBlobRows(stored *journal.Experts) (*experts.Table, error) {
 	info, err := r.blobs.Stat()
 	if err != nil {
 		return nil, err
 	}
-	size, rowLen := info.Size(), int64(e.Layers)*int64(e.TopK)
+	size, rowLen := info.Size(), int64(stored.Layers)*int64(stored.TopK)
 	// The sizes come from the journal, which may be damaged, so they are checked before anything is allocated.
-	hasShape := e.From >= 0 && e.Rows >= 0 && rowLen > 0 && rowLen <= size
-	if !hasShape || e.Offset < 0 || int64(e.Rows) > (size-e.Offset)/2/rowLen { // an id takes 2 bytes
+	hasShape := stored.From >= 0 && stored.Rows >= 0 && rowLen > 0 && rowLen <= size
+	if !hasShape || stored.Offset < 0 || int64(stored.Rows) > (size-stored.Offset)/2/rowLen { // an id takes 2 bytes
 		return nil, errors.New("they are not in the file beside the journal")
 	}
-	packed := make([]byte, 2*int64(e.Rows)*rowLen)
-	if _, err := r.blobs.ReadAt(packed, e.Offset); err != nil {
+	packed := make([]byte, 2*int64(stored.Rows)*rowLen)
+	if _, err := r.blobs.ReadAt(packed, stored.Offset); err != nil {
 		return nil, err
 	}
-	if e.Checksum != 0 && e.Checksum != linelog.Checksum(packed) {
+	if stored.Checksum != 0 && stored.Checksum != linelog.Checksum(packed) {
 		return nil, errors.New("the file beside the journal is damaged")
 	}
-	t := &experts.Table{Rows: int(e.Rows), Layers: int(e.Layers), TopK: int(e.TopK), IDs: make([]uint16, len(packed)/2)}
-	for i := range t.IDs {
-		t.IDs[i] = binary.LittleEndian.Uint16(packed[2*i:])
+	table := &experts.Table{Rows: int(stored.Rows), Layers: int(stored.Layers), TopK: int(stored.TopK), IDs: make([]uint16, len(packed)/2)}
+	for i := range table.IDs {
+		table.IDs[i] = binary.LittleEndian.Uint16(packed[2*i:])
 	}
-	return t, nil
+	return table, nil
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// hangUp starts a stream and disconnects after its first tokens.
+// cancelTraffic starts a stream and disconnects after its first tokens.
 func hangUp(t *testing.T, s *session) {
 	t.Helper()
 	ctx, leave := context.WithCancel(t.Context())

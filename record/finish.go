@@ -28,7 +28,7 @@ type Result struct {
 	Failure             string   // reason of the first call left out as failed
 	Incomplete          []string // what is missing, one line each
 	Notes               []string
-	tables              []string // the server's route tables that were copied into the trace
+	routeTablePaths     []string // the server's route tables that were copied into the trace
 	// Lost counts journal entries that could not be written, Damaged lines that could not be read.
 	Lost, Damaged int
 	// Missing counts the answered calls that are not in the trace, and Partial the calls in it whose
@@ -61,31 +61,31 @@ func FinishContext(ctx context.Context, journalPath, path, routesDir string) (*R
 
 // Discard removes a finished journal and the server's route tables for it, once the trace is on disk.
 func Discard(journalPath string, r *Result) error {
-	for _, suffix := range append(companions(), "") {
+	for _, suffix := range append(sidecarSuffixes(), "") {
 		if f, err := os.OpenFile(r.Path+suffix, os.O_WRONLY, 0); err == nil {
 			if err := errors.Join(f.Sync(), f.Close()); err != nil {
 				return err
 			}
 		}
 	}
-	for _, path := range r.tables {
+	for _, path := range r.routeTablePaths {
 		_ = os.Remove(path) // the server owns the folder and may deny this
 	}
 	return errors.Join(os.Remove(journalPath), os.Remove(journal.BlobPath(journalPath)))
 }
 
-// companions returns the suffixes of the files that accompany a trace.
-func companions() []string { return append(experts.Suffixes(), CallsSuffix) }
+// sidecarSuffixes returns the suffixes of the files that accompany a trace.
+func sidecarSuffixes() []string { return append(experts.Suffixes(), CallsSuffix) }
 
-func severalAnswers(calls int) string {
+func multipleChoicesNote(calls int) string {
 	if calls == 1 {
 		return "1 call asked for several outputs: the trace has the first"
 	}
 	return fmt.Sprintf("%d calls asked for several outputs: the trace has the first of each", calls)
 }
 
-// failure returns the reason why a call failed.
-func failure(c *journal.Call) string {
+// failureReason returns the reason why a call failed.
+func failureReason(c *journal.Call) string {
 	if c.Status >= http.StatusBadRequest {
 		return fmt.Sprint("status ", c.Status)
 	}
@@ -93,48 +93,48 @@ func failure(c *journal.Call) string {
 }
 
 // summarize counts the contents of a recording.
-func summarize(g *graph.Recording) *Result {
-	r := &Result{
-		Tasks: g.Size.Tasks, Calls: g.Size.Calls, Tools: g.Size.Tools, WithIDs: g.Size.WithIDs,
-		LeftOut: map[string]int{}, Incomplete: g.Incomplete(), Notes: slices.Clone(g.Notes),
-		Lost: g.Lost, Damaged: len(g.Damage.Lines), Missing: g.Missing(), PlayOnly: g.PlayOnly,
-		Partial: g.Unsettled, Waiting: len(g.Waiting),
+func summarize(recording *graph.Recording) *Result {
+	result := &Result{
+		Tasks: recording.Size.Tasks, Calls: recording.Size.Calls, Tools: recording.Size.Tools, WithIDs: recording.Size.WithIDs,
+		LeftOut: map[string]int{}, Incomplete: recording.Incomplete(), Notes: slices.Clone(recording.Notes),
+		Lost: recording.Lost, Damaged: len(recording.Damage.Lines), Missing: recording.Missing(), PlayOnly: recording.PlayOnly,
+		Partial: recording.Unsettled, Waiting: len(recording.Waiting),
 	}
-	several := 0
-	corrected := 0
-	unchecked := 0
-	for i := range g.Calls {
-		c := &g.Calls[i]
+	numMultiChoice := 0
+	numCorrected := 0
+	numUnchecked := 0
+	for i := range recording.Calls {
+		c := &recording.Calls[i]
 		if c.Corrected {
-			corrected++
+			numCorrected++
 		}
 		if c.Unchecked && c.LeftOut == "" {
-			unchecked++
+			numUnchecked++
 		}
 		if c.LeftOut != "" {
-			r.LeftOut[c.LeftOut]++
-			if c.LeftOut == journal.Failed && r.Failure == "" {
-				r.Failure = failure(c.Call)
+			result.LeftOut[c.LeftOut]++
+			if c.LeftOut == journal.Failed && result.Failure == "" {
+				result.Failure = failureReason(c.Call)
 			}
 		} else if c.Choices > 1 {
-			several++
+			numMultiChoice++
 		}
 	}
-	if g.Doubt != "" {
-		r.Notes = append(r.Notes, "the tasks are in doubt: "+tasks.Doubt(g.Doubt))
+	if recording.Doubt != "" {
+		result.Notes = append(result.Notes, "the tasks are in doubt: "+tasks.Doubt(recording.Doubt))
 	}
-	if several > 0 {
-		r.Notes = append(r.Notes, severalAnswers(several))
+	if numMultiChoice > 0 {
+		result.Notes = append(result.Notes, multipleChoicesNote(numMultiChoice))
 	}
-	if corrected > 0 {
-		r.Notes = append(r.Notes, human.Plural(corrected, "call")+" reported input tokens without the cached ones: the trace adds them to the prompt")
+	if numCorrected > 0 {
+		result.Notes = append(result.Notes, human.Plural(numCorrected, "call")+" reported input tokens without the cached ones: the trace adds them to the prompt")
 	}
-	if unchecked > 0 {
-		r.Incomplete = append(r.Incomplete, "the outputs of "+human.Plural(unchecked, "call")+
+	if numUnchecked > 0 {
+		result.Incomplete = append(result.Incomplete, "the outputs of "+human.Plural(numUnchecked, "call")+
 			" may lack tokens: LiteLLM drops those without text from a stream, and only stream_options.include_usage would show it")
 	}
-	if len(g.Calls) == 0 && g.Lost == 0 {
-		r.Notes = append(r.Notes, fmt.Sprintf("no calls came (other requests: %d): point the agent's base URL at the recorder", g.Unrecorded))
+	if len(recording.Calls) == 0 && recording.Lost == 0 {
+		result.Notes = append(result.Notes, fmt.Sprintf("no calls came (other requests: %d): point the agent's base URL at the recorder", recording.Unrecorded))
 	}
-	return r
+	return result
 }

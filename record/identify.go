@@ -35,43 +35,43 @@ var sessionHeaders = []struct {
 	{"Session-Id", nil},
 }
 
-// identify reads a call's identity and attempt number from its headers and path.
-func identify(h http.Header, pathSession string) (who journal.Who, attempt int32) {
-	who = journal.Who{
+// parseIdentity reads a call's identity and attempt number from its headers and path.
+func parseIdentity(h http.Header, pathSession string) (identity journal.Who, attempt int32) {
+	identity = journal.Who{
 		Task: h.Get(headerTask), Parent: h.Get(headerParent), Call: h.Get(headerCall),
-		After: list(h.Values(headerAfter)),
+		After: splitHeaderList(h.Values(headerAfter)),
 	}
 	switch name := h.Get(headerSession); {
 	case name != "":
-		who.Session, who.From = name, headerSession
+		identity.Session, identity.From = name, headerSession
 	case pathSession != "":
-		who.Session, who.From = pathSession, "path"
+		identity.Session, identity.From = pathSession, "path"
 	default:
-		for _, named := range sessionHeaders {
-			if s := h.Get(named.session); s != "" {
-				who.Session = s
-				who.From = named.session
-				who.Parent = cmp.Or(who.Parent, first(h, named.parents...))
+		for _, headers := range sessionHeaders {
+			if s := h.Get(headers.session); s != "" {
+				identity.Session = s
+				identity.From = headers.session
+				identity.Parent = cmp.Or(identity.Parent, firstHeader(h, headers.parents...))
 				break
 			}
 		}
 	}
-	for _, name := range []*string{&who.Task, &who.Session, &who.Parent, &who.Call} {
-		*name = readable(*name)
+	for _, name := range []*string{&identity.Task, &identity.Session, &identity.Parent, &identity.Call} {
+		*name = decodeHeaderValue(*name)
 	}
-	for i := range who.After {
-		who.After[i] = readable(who.After[i])
+	for i := range identity.After {
+		identity.After[i] = decodeHeaderValue(identity.After[i])
 	}
-	n, err := strconv.ParseInt(first(h, headerAttempt, "X-Stainless-Retry-Count"), 10, 31)
+	n, err := strconv.ParseInt(firstHeader(h, headerAttempt, "X-Stainless-Retry-Count"), 10, 31)
 	if err != nil || n < 0 {
-		return who, 0
+		return identity, 0
 	}
-	return who, int32(n)
+	return identity, int32(n)
 }
 
-// readable decodes a header value as UTF-8, which most clients send, or else as the historical ISO
+// decodeHeaderValue decodes a header value as UTF-8, which most clients send, or else as the historical ISO
 // 8859-1. Unlike replacement characters, this keeps invalid values distinct.
-func readable(value string) string {
+func decodeHeaderValue(value string) string {
 	if utf8.ValidString(value) {
 		return value
 	}
@@ -82,8 +82,8 @@ func readable(value string) string {
 	return string(text)
 }
 
-// first returns the first non-empty value of the named headers.
-func first(h http.Header, names ...string) string {
+// firstHeader returns the first non-empty value of the named headers.
+func firstHeader(h http.Header, names ...string) string {
 	for _, name := range names {
 		if v := h.Get(name); v != "" {
 			return v
@@ -92,8 +92,8 @@ func first(h http.Header, names ...string) string {
 	return ""
 }
 
-// list splits comma-separated header values.
-func list(values []string) (names []string) {
+// splitHeaderList splits comma-separated header values.
+func splitHeaderList(values []string) (names []string) {
 	for _, v := range values {
 		for name := range strings.SplitSeq(v, ",") {
 			name = strings.TrimSpace(name)

@@ -20,24 +20,24 @@ type promptImages struct {
 // idRun is a range of a prompt in which one id repeats.
 type idRun struct{ from, to int }
 
-// mark returns a copy of a prompt in which different images have different ids, and the number of its placeholders.
+// embedDigests returns a copy of a prompt in which different images have different ids, and the number of its placeholders.
 // Normally each image has one run of placeholders. If the numbers of runs and images differ, as when images are cut
 // into tiles, the first run gets one digest of all images. Without any run, the start of the prompt gets that digest.
-func (p promptImages) mark(prompt []uint32) (marked []uint32, placeholders int32) {
+func (p promptImages) embedDigests(prompt []uint32) (marked []uint32, numPlaceholders int32) {
 	if len(p.Digests) == 0 || len(prompt) == 0 {
 		return prompt, 0
 	}
-	runs := p.placeholders(prompt)
+	runs := p.placeholderRuns(prompt)
 	for _, r := range runs {
-		placeholders += int32(r.to - r.from)
+		numPlaceholders += int32(r.to - r.from)
 	}
 	digests := p.Digests
 	if len(runs) != len(digests) {
-		var all token.Key
+		var combined token.Key
 		for _, digest := range digests {
-			all = token.Chain(all, digest)
+			combined = token.Chain(combined, digest)
 		}
-		digests = []uint64{uint64(all)}
+		digests = []uint64{uint64(combined)}
 		runs = append(runs, idRun{0, len(prompt)})
 	}
 	marked = slices.Clone(prompt)
@@ -46,14 +46,14 @@ func (p promptImages) mark(prompt []uint32) (marked []uint32, placeholders int32
 			marked[runs[i].from+k] = uint32(byte(digest >> (8 * k)))
 		}
 	}
-	return marked, placeholders
+	return marked, numPlaceholders
 }
 
-// placeholders returns the runs of the placeholder id. That id depends on the model, so it is guessed: it is the id
+// placeholderRuns returns the runs of the placeholder id. That id depends on the model, so it is guessed: it is the id
 // whose runs add up to the reported image tokens, or else the id with the longest run.
-func (p promptImages) placeholders(prompt []uint32) []idRun {
-	const shortest = 4 // tokens; shorter runs are ignored
-	runs, tokens := map[uint32][]idRun{}, map[uint32]int{}
+func (p promptImages) placeholderRuns(prompt []uint32) []idRun {
+	const minRunTokens = 4 // tokens; shorter runs are ignored
+	runsByID, tokensByID := map[uint32][]idRun{}, map[uint32]int{}
 	var order []uint32 // of the ids that have runs
 	var longest idRun
 	for r := (idRun{}); r.to < len(prompt); r.from = r.to {
@@ -61,18 +61,18 @@ func (p promptImages) placeholders(prompt []uint32) []idRun {
 		for r.to < len(prompt) && prompt[r.to] == id {
 			r.to++
 		}
-		if r.to-r.from < shortest {
+		if r.to-r.from < minRunTokens {
 			continue
 		}
 		order = append(order, id)
-		runs[id] = append(runs[id], r)
-		tokens[id] += r.to - r.from
+		runsByID[id] = append(runsByID[id], r)
+		tokensByID[id] += r.to - r.from
 		if r.to-r.from > longest.to-longest.from {
 			longest = r
 		}
 	}
-	if i := slices.IndexFunc(order, func(id uint32) bool { return tokens[id] == int(p.Tokens) }); i >= 0 {
-		return runs[order[i]]
+	if i := slices.IndexFunc(order, func(id uint32) bool { return tokensByID[id] == int(p.Tokens) }); i >= 0 {
+		return runsByID[order[i]]
 	}
-	return runs[prompt[longest.from]]
+	return runsByID[prompt[longest.from]]
 }

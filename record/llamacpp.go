@@ -14,46 +14,46 @@ import (
 // llamaLookup finds a call's ids on llama.cpp, whose /apply-template turns a conversation into text and
 // whose /tokenize takes only text (see its server's README).
 type llamaLookup struct {
-	server *tokenizers
-	call   *lookup
+	tokenizers *tokenizers
+	lookup     *idLookup
 }
 
-// prompt returns the ids of the prompt, or nil.
-func (l llamaLookup) prompt() []uint32 {
-	request := wire.TokenizePrompt(l.call.API, l.call.Body, false)
+// promptIDs returns the ids of the prompt, or nil.
+func (l llamaLookup) promptIDs() []uint32 {
+	request := wire.TokenizePrompt(l.lookup.API, l.lookup.Body, false)
 	switch {
 	case request == nil:
 		return nil
-	case l.call.API == wire.Completions:
+	case l.lookup.API == wire.Completions:
 		return l.tokenize(gjson.GetBytes(request, "prompt").Str, true)
-	case l.call.API == wire.Chat: // any of its fields may reach the template
-		request = l.call.Body
+	case l.lookup.API == wire.Chat: // any of its fields may reach the template
+		request = l.lookup.Body
 	}
 	return l.tokenize(l.render(request), true)
 }
 
-// output returns the ids of a complete response if they match the server's count, or nil.
-func (l llamaLookup) output() []uint32 {
-	c := l.call
-	if c.OutputTokens < 0 {
+// outputIDs returns the ids of a complete response if they match the server's count, or nil.
+func (l llamaLookup) outputIDs() []uint32 {
+	lookup := l.lookup
+	if lookup.OutputTokens < 0 {
 		return nil
 	}
-	if c.API == wire.Completions {
-		return l.closed(c.Text, l.endOfText())
+	if lookup.API == wire.Completions {
+		return l.tokenizeWithEnd(lookup.Text, l.endOfText())
 	}
-	end := l.endOfTurn()
-	if ids := l.closed(c.Text, end); ids != nil || end == "" {
+	endToken := l.endOfTurn()
+	if ids := l.tokenizeWithEnd(lookup.Text, endToken); ids != nil || endToken == "" {
 		return ids
 	}
 	// The text alone does not match, as with tool calls or reasoning. Render the conversation with the response, and
 	// cut out what lies between the prompt and the end token.
-	prompt := l.render(wire.TokenizePrompt(c.API, c.Body, false))
-	for _, reply := range c.Replies {
-		whole := wire.TokenizeWhole(c.API, c.Body, reply, false)
-		for _, request := range [][]byte{wire.WithToolResult(whole), whole} {
-			text, continues := strings.CutPrefix(l.render(request), prompt)
-			text, _, _ = strings.Cut(text, end)
-			if ids := l.closed(text, end); continues && ids != nil {
+	prompt := l.render(wire.TokenizePrompt(lookup.API, lookup.Body, false))
+	for _, reply := range lookup.Replies {
+		withReply := wire.TokenizeWhole(lookup.API, lookup.Body, reply, false)
+		for _, request := range [][]byte{wire.WithToolResult(withReply), withReply} {
+			text, extendsPrompt := strings.CutPrefix(l.render(request), prompt)
+			text, _, _ = strings.Cut(text, endToken)
+			if ids := l.tokenizeWithEnd(text, endToken); extendsPrompt && ids != nil {
 				return ids
 			}
 		}
@@ -61,18 +61,18 @@ func (l llamaLookup) output() []uint32 {
 	return nil
 }
 
-// closed returns the ids of an output's text, followed by the end token if the model generated one. It returns nil
+// tokenizeWithEnd returns the ids of an output's text, followed by the end token if the model generated one. It returns nil
 // unless their number matches the server's count.
-func (l llamaLookup) closed(text, end string) []uint32 {
-	c := l.call
-	mayBeCut := c.AtLimit || c.API == wire.Responses // that API does not report an end at the token limit
-	if ids := l.continuation(text); mayBeCut && agrees(ids, c.OutputTokens) {
+func (l llamaLookup) tokenizeWithEnd(text, endToken string) []uint32 {
+	lookup := l.lookup
+	mayBeCut := lookup.AtLimit || lookup.API == wire.Responses // that API does not report an end at the token limit
+	if ids := l.tokenizeContinuation(text); mayBeCut && matchesCount(ids, lookup.OutputTokens) {
 		return ids
 	}
-	if c.AtLimit || end == "" || l.mayEndInStopWord(end) {
+	if lookup.AtLimit || endToken == "" || l.mayEndInStopWord(endToken) {
 		return nil
 	}
-	if ids := l.continuation(text + end); agrees(ids, c.OutputTokens) {
+	if ids := l.tokenizeContinuation(text + endToken); matchesCount(ids, lookup.OutputTokens) {
 		return ids
 	}
 	return nil
@@ -80,24 +80,26 @@ func (l llamaLookup) closed(text, end string) []uint32 {
 
 // mayEndInStopWord reports whether the request has a stop word of one token. Such a token is counted but missing from
 // the text, just like the end token, so the output's last id would be unknown.
-func (l llamaLookup) mayEndInStopWord(end string) bool {
-	words := gjson.GetBytes(l.call.Body, "[stop,stop_sequences]|@flatten").Array()
-	return slices.ContainsFunc(words, func(word gjson.Result) bool { return word.Str != end && len(l.continuation(word.Str)) == 1 })
+func (l llamaLookup) mayEndInStopWord(endToken string) bool {
+	words := gjson.GetBytes(l.lookup.Body, "[stop,stop_sequences]|@flatten").Array()
+	return slices.ContainsFunc(words, func(word gjson.Result) bool {
+		return word.Str != endToken && len(l.tokenizeContinuation(word.Str)) == 1
+	})
 }
 
 // endOfText returns the model's EOS token if only an end token can have stopped a completion, or "". A model may have
 // several end tokens, and the response does not say which came. Any will do, since the last token never enters the
 // model.
 func (l llamaLookup) endOfText() string {
-	if l.call.AtLimit || len(gjson.GetBytes(l.call.Body, "stop").Array()) > 0 {
+	if l.lookup.AtLimit || len(gjson.GetBytes(l.lookup.Body, "stop").Array()) > 0 {
 		return ""
 	}
-	if known, ok := l.server.eos.Load(l.call.Model); ok {
-		return known.(string)
+	if cached, ok := l.tokenizers.eosByModel.Load(l.lookup.Model); ok {
+		return cached.(string)
 	}
-	eos := gjson.GetBytes(l.server.send(l.call, http.MethodGet, "/props", nil), "eos_token").Str
+	eos := gjson.GetBytes(l.tokenizers.send(l.lookup, http.MethodGet, "/props", nil), "eos_token").Str
 	if eos != "" {
-		l.server.eos.Store(l.call.Model, eos)
+		l.tokenizers.eosByModel.Store(l.lookup.Model, eos)
 	}
 	return eos
 }
@@ -106,10 +108,10 @@ func (l llamaLookup) endOfText() string {
 // and takes the first token after the response. That token is special if it differs with parse_special turned off.
 func (l llamaLookup) endOfTurn() string {
 	const turns = `[{"role":"user","content":"a"},{"role":"assistant","content":"REPLY"},{"role":"user","content":"b"}]`
-	_, after, _ := strings.Cut(l.ask(templatePath, map[string]any{"messages": json.RawMessage(turns)}).Get("prompt").Str, "REPLY")
+	_, after, _ := strings.Cut(l.postJSON(templatePath, map[string]any{"messages": json.RawMessage(turns)}).Get("prompt").Str, "REPLY")
 	firstPiece := func(special bool) string {
 		request := map[string]any{"content": strings.TrimSpace(after), "with_pieces": true, "parse_special": special}
-		return l.ask(tokenizePath, request).Get("tokens.0.piece").Str
+		return l.postJSON(tokenizePath, request).Get("tokens.0.piece").Str
 	}
 	if end := firstPiece(true); end != firstPiece(false) {
 		return end
@@ -117,9 +119,9 @@ func (l llamaLookup) endOfTurn() string {
 	return ""
 }
 
-// continuation tokenizes a text that follows a prompt. A SentencePiece vocabulary would put a space before the text. To
+// tokenizeContinuation tokenizes a text that follows a prompt. A SentencePiece vocabulary would put a space before the text. To
 // avoid that, the text is tokenized behind a control character, which merges with nothing and is then cut off.
-func (l llamaLookup) continuation(text string) []uint32 {
+func (l llamaLookup) tokenizeContinuation(text string) []uint32 {
 	const guard = "\x01"
 	before := l.tokenize(guard, false)
 	if addsSpace := len(before) > 1; !addsSpace {
@@ -133,16 +135,16 @@ func (l llamaLookup) tokenize(text string, addSpecial bool) []uint32 {
 	if text == "" {
 		return nil
 	}
-	return wire.Tokens([]byte(l.ask(tokenizePath, map[string]any{"content": text, "add_special": addSpecial}).Raw))
+	return wire.Tokens([]byte(l.postJSON(tokenizePath, map[string]any{"content": text, "add_special": addSpecial}).Raw))
 }
 
 // render returns the text of a chat request, or "".
 func (l llamaLookup) render(request []byte) string {
-	return gjson.GetBytes(l.server.post(l.call, templatePath, request), "prompt").Str
+	return gjson.GetBytes(l.tokenizers.post(l.lookup, templatePath, request), "prompt").Str
 }
 
-func (l llamaLookup) ask(path string, request map[string]any) gjson.Result {
-	request["model"] = l.call.Model
+func (l llamaLookup) postJSON(path string, request map[string]any) gjson.Result {
+	request["model"] = l.lookup.Model
 	body, _ := json.Marshal(request) // its members are valid
-	return gjson.ParseBytes(l.server.post(l.call, path, body))
+	return gjson.ParseBytes(l.tokenizers.post(l.lookup, path, body))
 }

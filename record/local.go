@@ -6,9 +6,9 @@ import (
 	"github.com/reprise-sim/reprise/tokenize"
 )
 
-// localTokens serves a /tokenize request with the local tokenizer. It returns nil if it cannot.
-func localTokens(m *tokenize.Model, body []byte) []uint32 {
-	q := struct {
+// tokenizeLocally serves a /tokenize request with the local tokenizer. It returns nil if it cannot.
+func tokenizeLocally(model *tokenize.Model, body []byte) []uint32 {
+	request := struct {
 		Prompt    *string         `json:"prompt"`
 		Messages  json.RawMessage `json:"messages"`
 		Tools     json.RawMessage `json:"tools"`
@@ -18,16 +18,16 @@ func localTokens(m *tokenize.Model, body []byte) []uint32 {
 		Generate  *bool           `json:"add_generation_prompt"`
 		Continue  bool            `json:"continue_final_message"`
 	}{}
-	const most = 8 << 20 // bytes, about two million tokens
-	if len(body) > most || json.Unmarshal(body, &q) != nil || q.Template != "" || q.Continue {
+	const maxBodyBytes = 8 << 20 // bytes, about two million tokens
+	if len(body) > maxBodyBytes || json.Unmarshal(body, &request) != nil || request.Template != "" || request.Continue {
 		return nil
 	}
 	var ids []uint32
 	var err error
-	if q.Prompt != nil {
-		ids, err = m.Encode(*q.Prompt, q.Special == nil || *q.Special)
+	if request.Prompt != nil {
+		ids, err = model.Encode(*request.Prompt, request.Special == nil || *request.Special)
 	} else {
-		ids, err = m.Chat(q.Messages, q.Tools, q.Arguments, q.Generate == nil || *q.Generate)
+		ids, err = model.Chat(request.Messages, request.Tools, request.Arguments, request.Generate == nil || *request.Generate)
 	}
 	if err != nil {
 		return nil

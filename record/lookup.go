@@ -9,9 +9,9 @@ import (
 	"github.com/reprise-sim/reprise/record/internal/wire"
 )
 
-// lookup holds what is needed to find a finished call's token ids, if its response had none. The server's /tokenize or
+// idLookup holds what is needed to find a finished call's token ids, if its response had none. The server's /tokenize or
 // the local tokenizer then supplies them. A lookup can wait in the journal, as JSON.
-type lookup struct {
+type idLookup struct {
 	Seq   int64           `json:"seq"`
 	API   wire.API        `json:"api"`
 	Path  string          `json:"path"`
@@ -33,43 +33,43 @@ type lookup struct {
 	// succeeds.
 	Vital bool `json:"vital,omitempty"`
 
-	header http.Header // the client's credentials
+	credentials http.Header // the client's credentials
 }
 
-// newLookup describes a call that has the journal entry e and the ids found.
-func newLookup(c *call, e *journal.Call, found ids) *lookup {
-	a := c.reply
-	l := &lookup{
-		Seq: c.seq, API: c.api, Path: c.path, Model: c.request.Model, Body: c.body, AtLimit: a.AtLimit(),
-		PromptTokens: a.PromptTokens, OutputTokens: a.OutputTokens,
-		Prompt: found.input, Images: found.images, header: credentials(c.header),
-		Vital: found.lacksLength(e.Input, e.Output),
+// newIDLookup describes a call that has the journal entry entry and the ids found.
+func newIDLookup(c *call, entry *journal.Call, ids tokenIDs) *idLookup {
+	reply := c.reply
+	lookup := &idLookup{
+		Seq: c.seq, API: c.api, Path: c.path, Model: c.request.Model, Body: c.body, AtLimit: reply.AtLimit(),
+		PromptTokens: reply.PromptTokens, OutputTokens: reply.OutputTokens,
+		Prompt: ids.input, Images: ids.images, credentials: credentialHeaders(c.header),
+		Vital: ids.lacksLength(entry.Input, entry.Output),
 	}
-	if e.IDs != nil {
-		l.Known = *e.IDs
+	if entry.IDs != nil {
+		lookup.Known = *entry.IDs
 	}
-	if !a.Ended || c.request.Choices != 1 {
-		l.OutputTokens = -1 // the count is partial or covers several choices
+	if !reply.Ended || c.request.Choices != 1 {
+		lookup.OutputTokens = -1 // the count is partial or covers several choices
 	}
-	if a.Ended {
-		l.Replies = []json.RawMessage{a.TrimmedMessage()}
-		if l.OutputTokens >= 0 { // some servers keep the newline before a tool call in the text
-			l.Replies = append(l.Replies, a.ChatMessage())
+	if reply.Ended {
+		lookup.Replies = []json.RawMessage{reply.TrimmedMessage()}
+		if lookup.OutputTokens >= 0 { // some servers keep the newline before a tool call in the text
+			lookup.Replies = append(lookup.Replies, reply.ChatMessage())
 		}
 		// In a plain answer all white space is the model's own, so try the untrimmed text first. The count would not
 		// reveal a wrong choice, because a word may be one token with or without a space.
-		if len(a.Tools) == 0 && !a.Reasoned() {
-			slices.Reverse(l.Replies)
+		if len(reply.Tools) == 0 && !reply.Reasoned() {
+			slices.Reverse(lookup.Replies)
 		}
 	}
-	if len(a.Tools) == 0 {
-		l.Text = a.Text()
+	if len(reply.Tools) == 0 {
+		lookup.Text = reply.Text()
 	}
-	return l
+	return lookup
 }
 
-// size estimates a lookup's memory in bytes.
-func (l *lookup) size() int {
+// sizeBytes estimates a lookup's memory in bytes.
+func (l *idLookup) sizeBytes() int {
 	n := len(l.Body) + len(l.Text) + len(l.Known.Own) + len(l.Known.Output) + 4*len(l.Prompt)
 	for _, r := range l.Replies {
 		n += len(r)
@@ -77,15 +77,15 @@ func (l *lookup) size() int {
 	return n
 }
 
-// credentials returns the headers that hold credentials, or nil.
-func credentials(all http.Header) (h http.Header) {
-	for name, values := range all {
+// credentialHeaders returns the headers that hold credentials, or nil.
+func credentialHeaders(header http.Header) (credentials http.Header) {
+	for name, values := range header {
 		if isSecret(name) {
-			if h == nil {
-				h = http.Header{}
+			if credentials == nil {
+				credentials = http.Header{}
 			}
-			h[name] = values
+			credentials[name] = values
 		}
 	}
-	return h
+	return credentials
 }

@@ -18,38 +18,38 @@ const (
 	DefaultMaxCallBytes = 16 << 20
 	// Memory budgets, as multiples of that limit: for calls in flight, and for calls waiting for
 	// their token ids.
-	inFlightShare, queuedShare = 16, 8
-	// Journaling copies a call several times, so calls above largeCall bytes are written one at a time. A response with
+	inFlightBudgetFactor, queuedBudgetFactor = 16, 8
+	// Journaling copies a call several times, so calls above largeCallBytes bytes are written one at a time. A response with
 	// a single chunk of that size gets no tape, which is its verbatim copy for playback.
-	largeCall = 4 << 20
+	largeCallBytes = 4 << 20
 )
 
-// budget is a number of bytes that concurrent calls share.
-type budget struct{ left atomic.Int64 }
+// byteBudget is a number of bytes that concurrent calls share.
+type byteBudget struct{ available atomic.Int64 }
 
-// take reserves n bytes and reports whether they were available. A negative n releases bytes.
-func (b *budget) take(n int) bool {
-	if b.left.Add(-int64(n)) < 0 && n > 0 {
-		b.left.Add(int64(n))
+// reserve reserves n bytes and reports whether they were available. A negative n releases bytes.
+func (b *byteBudget) reserve(n int) bool {
+	if b.available.Add(-int64(n)) < 0 && n > 0 {
+		b.available.Add(int64(n))
 		return false
 	}
 	return true
 }
 
-// hold changes a reservation for one body to size bytes and reports whether that is allowed.
-func (r *Recorder) hold(held *int, size int) bool {
-	if size > r.opts.MaxCallBytes || !r.memory.take(size-*held) {
+// resizeReservation changes a reservation for one body to size bytes and reports whether that is allowed.
+func (r *Recorder) resizeReservation(reservedBytes *int, size int) bool {
+	if size > r.opts.MaxCallBytes || !r.memoryBudget.reserve(size-*reservedBytes) {
 		return false
 	}
-	*held = size
+	*reservedBytes = size
 	return true
 }
 
 // readBody reads the body of a request, and reserves its size in held. If the body is too large, the result is nil, and
 // req.Body can still be read from its start.
-func (r *Recorder) readBody(req *http.Request, held *int) (body []byte, err error) {
+func (r *Recorder) readBody(req *http.Request, reservedBytes *int) (body []byte, err error) {
 	if size := req.ContentLength; size >= 0 {
-		if !r.hold(held, int(min(size, math.MaxInt32))) {
+		if !r.resizeReservation(reservedBytes, int(min(size, math.MaxInt32))) {
 			return nil, nil
 		}
 		body = make([]byte, size)
@@ -57,7 +57,7 @@ func (r *Recorder) readBody(req *http.Request, held *int) (body []byte, err erro
 		return body, err
 	}
 	var pieces net.Buffers
-	for r.hold(held, *held+bufferSize) {
+	for r.resizeReservation(reservedBytes, *reservedBytes+bufferSize) {
 		piece, err := io.ReadAll(io.LimitReader(req.Body, bufferSize))
 		pieces = append(pieces, piece)
 		if len(piece) < bufferSize {
@@ -73,14 +73,14 @@ type readCloser struct {
 	io.Closer
 }
 
-// giveUp stops inspecting a call that is too large and frees its response buffers.
-func (c *call) giveUp() {
-	c.tooBig = true
+// markTooLarge stops inspecting a call that is too large and frees its response buffers.
+func (c *call) markTooLarge() {
+	c.tooLarge = true
 	c.bufferedBody = nil
 	c.tape = journal.Tape{}
 	c.reply = wire.NewReply(c.api)
-	if c.events != nil {
-		*c.events = sse.Parser{}
+	if c.eventParser != nil {
+		*c.eventParser = sse.Parser{}
 	}
-	c.r.hold(&c.held, 0)
+	c.recorder.resizeReservation(&c.reservedBytes, 0)
 }

@@ -57,18 +57,18 @@ type Options struct {
 
 // Validate returns an error for the first invalid option.
 func (o *Options) Validate() error {
-	shown := human.URL(fmt.Sprint(o.Upstream))
+	displayURL := human.URL(fmt.Sprint(o.Upstream))
 	isHTTP := o.Upstream != nil && (o.Upstream.Scheme == "http" || o.Upstream.Scheme == "https")
 	switch {
 	case !isHTTP || o.Upstream.Host == "":
-		return usererr.Invalid("--upstream", shown, "a URL such as http://localhost:8000")
+		return usererr.Invalid("--upstream", displayURL, "a URL such as http://localhost:8000")
 	case strings.HasSuffix(o.Upstream.Host, ":"):
-		return usererr.New("--upstream has no port after the colon in %s", shown).Remedy("Add the port, as in http://localhost:8000")
+		return usererr.New("--upstream has no port after the colon in %s", displayURL).Remedy("Add the port, as in http://localhost:8000")
 	case o.Upstream.RawQuery != "" || o.Upstream.Fragment != "":
-		return usererr.Invalid("--upstream", shown, "a URL without a query or a fragment").
+		return usererr.Invalid("--upstream", displayURL, "a URL without a query or a fragment").
 			Remedy("Remove everything from the ? or #. Each request supplies its own query.")
 	case strings.HasSuffix(strings.TrimRight(o.Upstream.Path, "/"), "/v1"):
-		return usererr.Invalid("--upstream", shown, "a URL without /v1, which is in the path of each request")
+		return usererr.Invalid("--upstream", displayURL, "a URL without /v1, which is in the path of each request")
 	case o.Journal == "":
 		return usererr.Missing("file for the journal")
 	case !slices.Contains([]string{"", AskAuto, AskAlways, AskNever}, o.Ask):

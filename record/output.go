@@ -34,95 +34,95 @@ type Output struct {
 	Progress func(share float64)
 }
 
-// indexShare is roughly the share of the work that indexing the journal takes.
-const indexShare = 0.25
+// indexingFraction is roughly the share of the work that indexing the journal takes.
+const indexingFraction = 0.25
 
 // Finish is like [FinishContext]. Its memory use grows with the number of calls, not with their size.
 func (o Output) Finish(ctx context.Context, journalPath string) (*Result, error) {
-	j, err := journal.Open(journalPath, func(share float64) { o.report(indexShare * share) })
+	j, err := journal.Open(journalPath, func(fraction float64) { o.reportProgress(indexingFraction * fraction) })
 	if err != nil {
 		return nil, err
 	}
 	defer j.Close()
 	j.Start.PauseTool = cmp.Or(o.PauseTool, j.Start.PauseTool)
-	return o.write(j, graph.Build(j), Format, &expertWriter{
-		blobPath: journal.BlobPath(journalPath),
-		tables:   tables{dir: o.RoutesDir, began: time.Now(), cancel: ctx.Done(), impossible: map[string]int{}},
+	return o.writeRecording(j, graph.Build(j), Format, &expertWriter{
+		blobPath:    journal.BlobPath(journalPath),
+		routeTables: routeTableReader{dir: o.RoutesDir, waitStart: time.Now(), cancel: ctx.Done(), impossibleByResponse: map[string]int{}},
 	})
 }
 
-func (o Output) report(share float64) {
+func (o Output) reportProgress(fraction float64) {
 	if o.Progress != nil {
-		o.Progress(share)
+		o.Progress(fraction)
 	}
 }
 
-// write writes a recording's trace, call log and expert ids as drafts, and publishes them once all are whole.
-func (o Output) write(j *journal.Journal, g *graph.Recording, format string, routes *expertWriter) (*Result, error) {
+// writeRecording writes a recording's trace, call log and expert ids as drafts, and publishes them once all are whole.
+func (o Output) writeRecording(j *journal.Journal, recording *graph.Recording, format string, expertsOut *expertWriter) (*Result, error) {
 	files, err := atomicfile.New(o.Path)
 	if err != nil {
-		return nil, notWritten{err}
+		return nil, notWrittenError{err}
 	}
 	defer files.Discard()
 	if o.Begun != nil {
 		o.Begun(files.Discard)
 	}
-	r := summarize(g)
-	err = routes.write(g, files.Path(), r)
+	result := summarize(recording)
+	err = expertsOut.write(recording, files.Path(), result)
 	if err == nil {
-		err = o.writeBoth(files.Path(), j, g, r, format, routes)
+		err = o.writeTraceAndLog(files.Path(), j, recording, result, format, expertsOut)
 	}
 	if err == nil {
-		r.Path = o.place(r)
-		err = files.Publish(r.Path, companions()...)
+		result.Path = o.finalPath(result)
+		err = files.Publish(result.Path, sidecarSuffixes()...)
 	}
 	if err != nil {
-		return nil, notWritten{files.Explain(err)}
+		return nil, notWrittenError{files.Explain(err)}
 	}
-	return r, nil
+	return result, nil
 }
 
-// notWritten makes an error match [ErrNotWritten] without changing its message.
-type notWritten struct{ error }
+// notWrittenError makes an error match [ErrNotWritten] without changing its message.
+type notWrittenError struct{ error }
 
-func (e notWritten) Unwrap() []error { return []error{e.error, ErrNotWritten} }
+func (e notWrittenError) Unwrap() []error { return []error{e.error, ErrNotWritten} }
 
-// writeBoth writes the trace and the call log side by side.
-func (o Output) writeBoth(path string, j *journal.Journal, g *graph.Recording, r *Result, format string, routes *expertWriter) error {
-	var rows atomic.Int64
-	written := func() {
-		o.report(indexShare + float64((1-indexShare)*float64(rows.Add(1)))/float64(g.Size.Nodes+len(g.Calls)))
+// writeTraceAndLog writes the trace and the call log side by side.
+func (o Output) writeTraceAndLog(path string, j *journal.Journal, recording *graph.Recording, result *Result, format string, expertsOut *expertWriter) error {
+	var rowsWritten atomic.Int64
+	onRow := func() {
+		o.reportProgress(indexingFraction + float64((1-indexingFraction)*float64(rowsWritten.Add(1)))/float64(recording.Size.Nodes+len(recording.Calls)))
 	}
-	logged := make(chan error)
-	go func() { logged <- writeCalls(path+CallsSuffix, j, g, r, written) }()
+	logErr := make(chan error)
+	go func() { logErr <- writeCallLog(path+CallsSuffix, j, recording, result, onRow) }()
 	date, _, _ := strings.Cut(j.Start.Started, "T")
-	h := trace.Header{
-		Model: g.Model, Tokenizer: j.Start.Tokenizer, Template: j.Start.Template, Server: j.Server, Drafts: g.Drafts, Date: date,
+	header := trace.Header{
+		Model: recording.Model, Tokenizer: j.Start.Tokenizer, Template: j.Start.Template, Server: j.Server, Drafts: recording.Drafts, Date: date,
 		Source:     trace.Origin{Format: format, Digest: j.Digest},
-		Incomplete: strings.Join(r.Incomplete, "; "), Doubt: g.Doubt, Prioritized: j.Prioritized(),
+		Incomplete: strings.Join(result.Incomplete, "; "), Doubt: recording.Doubt, Prioritized: j.Prioritized(),
 	}
-	if g.BlockSize > 0 {
-		h.BlockSize = g.BlockSize
-		h.IDs = trace.IDsGlobal
-		h.IDsCover = trace.CoverFull
+	if recording.BlockSize > 0 {
+		header.BlockSize = recording.BlockSize
+		header.IDs = trace.IDsGlobal
+		header.IDsCover = trace.CoverFull
 	}
-	err := writeTrace(path, g, h, func(n *trace.Node) {
-		n.Details.Experts = routes.nodes[n.ID]
-		written()
+	err := writeTrace(path, recording, header, func(n *trace.Node) {
+		n.Details.Experts = expertsOut.expertsByNode[n.ID]
+		onRow()
 	})
-	return cmp.Or(err, <-logged)
+	return cmp.Or(err, <-logErr)
 }
 
 // writeTrace writes the tasks in the native format, readable only by the owner. It passes each node
 // to complete first.
-func writeTrace(path string, g *graph.Recording, h trace.Header, complete func(*trace.Node)) error {
-	w, err := trace.CreateRecording(path, h, g.Size.Nodes)
+func writeTrace(path string, recording *graph.Recording, h trace.Header, prepareNode func(*trace.Node)) error {
+	w, err := trace.CreateRecording(path, h, recording.Size.Nodes)
 	if err != nil {
 		return err
 	}
-	for t := range g.Tasks {
+	for t := range recording.Tasks {
 		err := w.WriteFilled(&t.Task, func(i int, n *trace.Node) error {
-			complete(n)
+			prepareNode(n)
 			return t.Fill(i, n)
 		})
 		if err != nil {
@@ -135,8 +135,8 @@ func writeTrace(path string, g *graph.Recording, h trace.Header, complete func(*
 	return os.Chmod(path, 0o600)
 }
 
-// place returns the path that a recording gets: see [Output.Protect].
-func (o Output) place(r *Result) string {
+// finalPath returns the path that a recording gets: see [Output.Protect].
+func (o Output) finalPath(r *Result) string {
 	if _, err := os.Stat(o.Path); !o.Protect || err != nil {
 		return o.Path
 	}

@@ -33,9 +33,9 @@ type Player struct {
 	// Log, if set, receives a line for each request without a recorded response, and for each tolerated difference.
 	Log func(line string)
 
-	cassette                *cassette.Cassette
-	notes                   []string
-	played, missed, inexact atomic.Int64
+	cassette                         *cassette.Cassette
+	notes                            []string
+	numPlayed, numMissed, numInexact atomic.Int64
 }
 
 // NewPlayer loads the recording at path, using its call log if that has the responses.
@@ -75,61 +75,61 @@ func (p *Player) Rebuilt() bool { return p.cassette.FromTrace }
 
 // Counts returns the numbers of recorded responses, played responses and unmatched requests.
 func (p *Player) Counts() (answers, played, missed int) {
-	return p.cassette.Len(), int(p.played.Load()), int(p.missed.Load())
+	return p.cassette.Len(), int(p.numPlayed.Load()), int(p.numMissed.Load())
 }
 
 // FirstUnplayed returns the name of the earliest recorded call that has not been played, or "".
 func (p *Player) FirstUnplayed() string { return p.cassette.FirstUnplayed() }
 
 // Tolerated returns the number of played responses whose requests differed from the recorded ones.
-func (p *Player) Tolerated() int { return int(p.inexact.Load()) }
+func (p *Player) Tolerated() int { return int(p.numInexact.Load()) }
 
 // ServeHTTP implements [http.Handler].
 func (p *Player) ServeHTTP(w http.ResponseWriter, req *http.Request) {
-	who, _ := identify(req.Header, takeSession(req.URL))
+	identity, _ := parseIdentity(req.Header, stripPathSession(req.URL))
 	switch api, path := wire.Of(req.Method, req.URL.Path), req.URL.Path; {
 	case api != "":
-		p.call(w, req, api, who.Session)
-	case path == ownPaths+"marks":
+		p.serveCall(w, req, api, identity.Session)
+	case path == controlPathPrefix+"marks":
 		w.WriteHeader(http.StatusNoContent)
-	case path == ownPaths+"status" || path == "/health":
+	case path == controlPathPrefix+"status" || path == "/health":
 		answers, played, missed := p.Counts()
-		reply(w, http.StatusOK, map[string]int{"answers": answers, "played": played, "missed": missed})
+		writeJSON(w, http.StatusOK, map[string]int{"answers": answers, "played": played, "missed": missed})
 	case strings.HasSuffix(path, "/models"):
 		var models []map[string]string
 		for _, name := range p.cassette.Models() {
 			models = append(models, map[string]string{"id": name, "object": "model"})
 		}
-		reply(w, http.StatusOK, map[string]any{"object": "list", "data": models})
+		writeJSON(w, http.StatusOK, map[string]any{"object": "list", "data": models})
 	default:
-		p.refuse(w, http.StatusNotFound, fmt.Errorf("%s %s cannot be answered, because a recording has only calls to models", req.Method, path))
+		p.writeError(w, http.StatusNotFound, fmt.Errorf("%s %s cannot be answered, because a recording has only calls to models", req.Method, path))
 	}
 }
 
-// call answers an inference request with its recorded response, or with an error that says why there is none.
-func (p *Player) call(w http.ResponseWriter, req *http.Request, api wire.API, session string) {
-	began := time.Now()
-	a, err := p.find(req, api, session)
+// serveCall answers an inference request with its recorded response, or with an error that says why there is none.
+func (p *Player) serveCall(w http.ResponseWriter, req *http.Request, api wire.API, session string) {
+	start := time.Now()
+	match, err := p.takeResponse(req, api, session)
 	if err != nil {
-		p.missed.Add(1)
-		p.refuse(w, http.StatusBadRequest, err)
+		p.numMissed.Add(1)
+		p.writeError(w, http.StatusBadRequest, err)
 		return
 	}
-	p.played.Add(1)
-	if a.Inexact {
-		p.inexact.Add(1)
+	p.numPlayed.Add(1)
+	if match.Inexact {
+		p.numInexact.Add(1)
 	}
-	for _, line := range a.Differences {
+	for _, line := range match.Differences {
 		p.log(line)
 	}
-	keepOrder(req.Context(), a)
-	w.Header().Set("Content-Type", a.Tape.Type)
-	setRetry(w.Header(), a.Tape.Retry)
-	w.WriteHeader(a.Status)
-	for ms, piece := range a.Tape.All {
+	awaitOverlappingCalls(req.Context(), match)
+	w.Header().Set("Content-Type", match.Tape.Type)
+	setRetryHeaders(w.Header(), match.Tape.Retry)
+	w.WriteHeader(match.Status)
+	for ms, piece := range match.Tape.All {
 		if p.Pauses {
 			select {
-			case <-time.After(time.Duration((ms-a.StartMs)*1e6) - time.Since(began)):
+			case <-time.After(time.Duration((ms-match.StartMs)*1e6) - time.Since(start)):
 			case <-req.Context().Done():
 			}
 		}
@@ -139,14 +139,14 @@ func (p *Player) call(w http.ResponseWriter, req *http.Request, api wire.API, se
 	}
 }
 
-// keepOrder holds a response back until the agent has sent the calls that overlapped with it in the recording, but no
+// awaitOverlappingCalls holds a response back until the agent has sent the calls that overlapped with it in the recording, but no
 // longer than the recorded call took. An agent's next request depends on the order in which its sub-agents end.
-func keepOrder(ctx context.Context, m *cassette.Match) {
+func awaitOverlappingCalls(ctx context.Context, m *cassette.Match) {
 	ctx, cancel := context.WithTimeout(ctx, time.Duration((m.EndMs-m.StartMs)*1e6))
 	defer cancel()
-	for _, asked := range m.Beside {
+	for _, played := range m.Beside {
 		select {
-		case <-asked:
+		case <-played:
 		case <-ctx.Done():
 		}
 	}
@@ -158,26 +158,26 @@ func (p *Player) log(line string) {
 	}
 }
 
-// find takes the recorded response to a request. The request's secrets are masked first, as they were in the recording.
-func (p *Player) find(req *http.Request, api wire.API, session string) (*cassette.Match, error) {
-	const most = inFlightShare * DefaultMaxCallBytes
-	body, err := io.ReadAll(http.MaxBytesReader(nil, req.Body, most))
+// takeResponse takes the recorded response to a request. The request's secrets are masked first, as they were in the recording.
+func (p *Player) takeResponse(req *http.Request, api wire.API, session string) (*cassette.Match, error) {
+	const maxBodyBytes = inFlightBudgetFactor * DefaultMaxCallBytes
+	body, err := io.ReadAll(http.MaxBytesReader(nil, req.Body, maxBodyBytes))
 	if err == nil {
-		body, err = decoded(body, codingOf(req.Header), most)
+		body, err = decompress(body, contentEncoding(req.Header), maxBodyBytes)
 	}
 	if err != nil {
 		return nil, err
 	}
-	q := wire.ParseRequest(api, journal.Mask(body, secretsOf(req)), 0)
-	if q.Broken {
+	request := wire.ParseRequest(api, journal.Mask(body, requestSecrets(req)), 0)
+	if request.Broken {
 		return nil, errors.New("the request is not a JSON object")
 	}
-	return p.cassette.Take(q, cmp.Or(session, q.Session), p.Tolerant, time.Now())
+	return p.cassette.Take(request, cmp.Or(session, request.Session), p.Tolerant, time.Now())
 }
 
-// refuse sends an error that the OpenAI and Anthropic clients display and do not retry.
-func (p *Player) refuse(w http.ResponseWriter, status int, why error) {
-	p.log(why.Error())
-	reply(w, status, map[string]any{"type": "error", "error": map[string]string{
-		"type": "invalid_request_error", "code": "not_in_recording", "message": "reprise record play: " + why.Error()}})
+// writeError sends an error that the OpenAI and Anthropic clients display and do not retry.
+func (p *Player) writeError(w http.ResponseWriter, status int, err error) {
+	p.log(err.Error())
+	writeJSON(w, status, map[string]any{"type": "error", "error": map[string]string{
+		"type": "invalid_request_error", "code": "not_in_recording", "message": "reprise record play: " + err.Error()}})
 }

@@ -25,33 +25,33 @@ import (
 // It owns the journal, the memory budget of the calls in flight, and the background lookups of token ids. A failure to
 // record, such as a full disk or a panic, is logged and counted, and the traffic passes as before.
 type Recorder struct {
-	opts              Options
-	proxy             *httputil.ReverseProxy
-	journal           *journal.Writer
-	began             time.Time
-	salt              uint64 // for digests; never written to disk
-	cacheSalts        tasks.SaltAliases
-	seq               atomic.Int64
-	ctx               context.Context // for the recorder's own requests to the server
-	stop              context.CancelFunc
-	server            *description  // which fields and endpoints for token ids the server has
-	ids               *resolver     // looks up the token ids that responses lack
-	deltas            *deltaEncoder // reduces a call to what the journal does not have yet
-	mu                sync.Mutex    // guards counts
-	counts            Counts
-	calls             sync.WaitGroup                  // in flight
-	memory            budget                          // shared by the calls in flight
-	accepts           sync.Map                        // by ask: whether the server accepts those fields for token ids
-	speaks            atomic.Pointer[dialect.Dialect] // the kind of server, once its responses reveal it; else nil
-	topK              atomic.Int64                    // experts per token, once inferred
-	survey            *survey                         // reads the server's configuration for the trace's header
-	drafts            draftCounts
-	traffic           context.Context // hangUp cancels it, to end the calls in flight
-	hangUp            context.CancelFunc
-	large             sync.Mutex // held while a large call is written
-	lossLogged        sync.Once
-	loggedLossReasons sync.Map  // the reasons for which a lost call has been logged
-	dropLogged        sync.Once // logs once that a gateway drops ids
+	opts                Options
+	proxy               *httputil.ReverseProxy
+	journal             *journal.Writer
+	startTime           time.Time
+	salt                uint64 // for digests; never written to disk
+	cacheSalts          tasks.SaltAliases
+	seq                 atomic.Int64
+	backgroundCtx       context.Context // for the recorder's own requests to the server
+	cancelBackground    context.CancelFunc
+	capabilities        *capabilityCache // which fields and endpoints for token ids the server has
+	idResolver          *idResolver      // looks up the token ids that responses lack
+	deltas              *deltaEncoder    // reduces a call to what the journal does not have yet
+	mu                  sync.Mutex       // guards counts
+	counts              Counts
+	callsInFlight       sync.WaitGroup                  // in flight
+	memoryBudget        byteBudget                      // shared by the calls in flight
+	acceptedByFieldSet  sync.Map                        // by ask: whether the server accepts those fields for token ids
+	serverDialect       atomic.Pointer[dialect.Dialect] // the kind of server, once its responses reveal it; else nil
+	inferredTopK        atomic.Int64                    // experts per token, once inferred
+	serverSurvey        *serverSurvey                   // reads the server's configuration for the trace's header
+	draftCounts         draftCounts
+	trafficCtx          context.Context // cancelTraffic cancels it, to end the calls in flight
+	cancelTraffic       context.CancelFunc
+	largeCallMu         sync.Mutex // held while a large call is written
+	logWriteFailureOnce sync.Once
+	loggedLossReasons   sync.Map  // the reasons for which a lost call has been logged
+	logDroppedIDsOnce   sync.Once // logs once that a gateway drops ids
 }
 
 // Counts summarizes the traffic so far.
@@ -77,7 +77,7 @@ func New(o Options) (*Recorder, error) {
 		return nil, err
 	}
 	start := &journal.Start{
-		Upstream: public(o.Upstream), Started: time.Now().UTC().Format(time.RFC3339),
+		Upstream: redactedURL(o.Upstream), Started: time.Now().UTC().Format(time.RFC3339),
 		Redacted: o.Redact, PauseTool: o.PauseTool,
 	}
 	if o.Tokenizer != nil {
@@ -87,11 +87,11 @@ func New(o Options) (*Recorder, error) {
 	if err != nil {
 		return nil, err
 	}
-	w.Hide(secretsIn(o.Upstream)...)
+	w.Hide(urlSecrets(o.Upstream)...)
 	r := newRecorder(o, w)
-	r.survey = newSurvey(r)
+	r.serverSurvey = newServerSurvey(r)
 	if r.opts.Ask != AskNever {
-		r.server.read(r.ctx, startWait)
+		r.capabilities.get(r.backgroundCtx, maxStartupWait)
 	}
 	r.proxy = r.newProxy()
 	return r, nil
@@ -104,20 +104,20 @@ func newRecorder(o Options, w *journal.Writer) *Recorder {
 	}
 	o.Ask, o.MaxCallBytes = cmp.Or(o.Ask, AskAuto), cmp.Or(o.MaxCallBytes, DefaultMaxCallBytes)
 	if o.Transport == nil {
-		o.Transport = transport()
+		o.Transport = newTransport()
 	}
-	r := &Recorder{opts: o, journal: w, began: time.Now(), salt: random(), deltas: newDeltaEncoder(filepath.Dir(o.Journal), o.Redact)}
-	r.ctx, r.stop = context.WithCancel(context.Background())
-	r.traffic, r.hangUp = context.WithCancel(r.ctx)
-	r.memory.left.Store(inFlightShare * int64(o.MaxCallBytes))
-	r.server = &description{r: r}
-	r.ids = newResolver(r)
+	r := &Recorder{opts: o, journal: w, startTime: time.Now(), salt: randomUint64(), deltas: newDeltaEncoder(filepath.Dir(o.Journal), o.Redact)}
+	r.backgroundCtx, r.cancelBackground = context.WithCancel(context.Background())
+	r.trafficCtx, r.cancelTraffic = context.WithCancel(r.backgroundCtx)
+	r.memoryBudget.available.Store(inFlightBudgetFactor * int64(o.MaxCallBytes))
+	r.capabilities = &capabilityCache{recorder: r}
+	r.idResolver = newIDResolver(r)
 	return r
 }
 
-// transport returns a transparent transport: it leaves compression alone, ignores proxy settings
+// newTransport returns a transparent transport: it leaves compression alone, ignores proxy settings
 // and keeps enough idle connections for many streams.
-func transport() http.RoundTripper {
+func newTransport() http.RoundTripper {
 	t := http.DefaultTransport.(*http.Transport).Clone()
 	t.Proxy = nil
 	t.DisableCompression = true
@@ -128,8 +128,8 @@ func transport() http.RoundTripper {
 	return keepalive.Transport{Transport: t}
 }
 
-// public formats a URL for files, without the parts that may hold credentials: user, password and query.
-func public(u *url.URL) string {
+// redactedURL formats a URL for files, without the parts that may hold credentials: user, password and query.
+func redactedURL(u *url.URL) string {
 	v := *u
 	v.User = nil
 	v.RawQuery = ""
@@ -137,16 +137,16 @@ func public(u *url.URL) string {
 	return v.String()
 }
 
-// random returns a cryptographically random number.
-func random() uint64 {
+// randomUint64 returns a cryptographically random number.
+func randomUint64() uint64 {
 	var b [8]byte
 	_, _ = rand.Read(b[:]) // it never fails
 	return binary.LittleEndian.Uint64(b[:])
 }
 
-// now returns the ms since the recording began, rounded to microseconds.
-func (r *Recorder) now() float64 {
-	return math.Round(float64(time.Since(r.began))/float64(time.Microsecond)) / 1000
+// nowMs returns the ms since the recording began, rounded to microseconds.
+func (r *Recorder) nowMs() float64 {
+	return math.Round(float64(time.Since(r.startTime))/float64(time.Microsecond)) / 1000
 }
 
 // Counts returns the current counts.
@@ -156,32 +156,32 @@ func (r *Recorder) Counts() Counts {
 	c := r.counts
 	lost := r.journal.Lost()
 	c.Lost, c.LostCalls = lost.Entries, lost.Calls
-	c.Unresolved = r.ids.pending()
+	c.Unresolved = r.idResolver.pendingCount()
 	return c
 }
 
-// count updates the counts under the lock.
-func (r *Recorder) count(change func(c *Counts)) {
+// updateCounts updates the counts under the lock.
+func (r *Recorder) updateCounts(change func(c *Counts)) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	change(&r.counts)
 }
 
-// append writes an entry and reports whether it succeeded. It logs the first failure.
-func (r *Recorder) append(e *journal.Entry) bool {
+// appendEntry writes an entry and reports whether it succeeded. It logs the first failure.
+func (r *Recorder) appendEntry(e *journal.Entry) bool {
 	if r.journal.Append(e) {
 		return true
 	}
 	if lost := r.journal.Lost(); lost.Entries > 0 {
-		r.lossLogged.Do(func() { r.opts.Log("the recording is incomplete from now on; traffic passes as before: " + lost.Why) })
+		r.logWriteFailureOnce.Do(func() { r.opts.Log("the recording is incomplete from now on; traffic passes as before: " + lost.Why) })
 	}
 	return false
 }
 
-// lose logs the first call that is lost for a reason, while the user can still start again.
-func (r *Recorder) lose(why string) {
-	if _, told := r.loggedLossReasons.LoadOrStore(why, true); !told {
-		r.opts.Log("the trace will lack a call, and every later one like it: " + why)
+// logLostCall logs the first call that is lost for a reason, while the user can still start again.
+func (r *Recorder) logLostCall(reason string) {
+	if _, alreadyLogged := r.loggedLossReasons.LoadOrStore(reason, true); !alreadyLogged {
+		r.opts.Log("the trace will lack a call, and every later one like it: " + reason)
 	}
 }
 
@@ -199,15 +199,15 @@ func (r *Recorder) guard(work func()) (ok bool) {
 // EndCalls waits for the calls in flight until ctx ends, then cancels them and takes up to a second
 // more to record them. The HTTP server must have stopped accepting requests.
 func (r *Recorder) EndCalls(ctx context.Context) {
-	if r.traffic.Err() != nil {
+	if r.trafficCtx.Err() != nil {
 		return
 	}
-	await(ctx, &r.calls)
-	r.hangUp()
-	last, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
+	awaitGroup(ctx, &r.callsInFlight)
+	r.cancelTraffic()
+	graceCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
 	defer cancel()
-	await(last, &r.calls)
-	await(last, &r.survey.running)
+	awaitGroup(graceCtx, &r.callsInFlight)
+	awaitGroup(graceCtx, &r.serverSurvey.fetches)
 }
 
 // Close ends the recording. After [Recorder.EndCalls], it waits for missing token ids until ctx ends, or for a second
@@ -215,19 +215,19 @@ func (r *Recorder) EndCalls(ctx context.Context) {
 func (r *Recorder) Close(ctx context.Context) error {
 	r.EndCalls(ctx)
 	if ctx.Err() != nil {
-		last, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
+		graceCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
 		defer cancel()
-		ctx = last
+		ctx = graceCtx
 	}
 	accepted := r.acceptedDrafts(ctx)
-	r.ids.close(ctx)
+	r.idResolver.close(ctx)
 	r.deltas.close()
-	r.append(&journal.Entry{End: &journal.End{Ms: r.now(), Unrecorded: r.Counts().PassedOn, Hurried: ctx.Err() != nil, Drafts: accepted}})
+	r.appendEntry(&journal.Entry{End: &journal.End{Ms: r.nowMs(), Unrecorded: r.Counts().PassedOn, Hurried: ctx.Err() != nil, Drafts: accepted}})
 	return r.journal.Close()
 }
 
-// await waits for a group, or until ctx ends.
-func await(ctx context.Context, group *sync.WaitGroup) {
+// awaitGroup waits for a group, or until ctx ends.
+func awaitGroup(ctx context.Context, group *sync.WaitGroup) {
 	idle := make(chan struct{})
 	go func() {
 		group.Wait()

@@ -11,210 +11,210 @@ import (
 )
 
 const (
-	residentLookups = 64 // calls that wait for ids in memory; further ones wait in the journal
+	maxResidentLookups = 64 // calls that wait for ids in memory; further ones wait in the journal
 	// Concurrent requests to the server, during the recording and after it.
 	resolverWorkers, closingWorkers = 2, 8
 )
 
-// resolver finds token ids in the background for calls whose responses had none. It owns the queue of lookups and their
+// idResolver finds token ids in the background for calls whose responses had none. It owns the queue of lookups and their
 // workers. To bound memory, further lookups are "parked" in the journal's blob file, where [LookUp] also finds them
 // after the recorder has ended. A lookup is vital if the trace cannot have the call without it.
-type resolver struct {
-	r       *Recorder
-	tokens  *tokenizers
-	backlog backlog
-	workers sync.WaitGroup
+type idResolver struct {
+	recorder   *Recorder
+	tokenizers *tokenizers
+	backlog    lookupBacklog
+	workers    sync.WaitGroup
 
-	mu       sync.Mutex
-	wake     sync.Cond
-	queue    []turn
-	failed   []turn // vital lookups to try once more at the end
-	open     int    // lookups in the queue or under way
-	resident int    // lookups in memory
-	memory   int    // the bytes of those lookups
-	closed   bool   // no more calls are accepted
+	mu            sync.Mutex
+	wake          sync.Cond
+	queue         []queuedLookup
+	finalRetries  []queuedLookup // vital lookups to try once more at the end
+	numPending    int            // lookups in the queue or under way
+	numResident   int            // lookups in memory
+	residentBytes int            // the bytes of those lookups
+	closed        bool           // no more calls are accepted
 }
 
-// turn is a lookup in the queue: in memory or in the journal.
-type turn struct {
-	lookup *lookup
-	parked *journal.Waiting
-	header http.Header // never written to disk
+// queuedLookup is a lookup in the queue: in memory or in the journal.
+type queuedLookup struct {
+	lookup      *idLookup
+	parked      *journal.Waiting
+	credentials http.Header // never written to disk
 }
 
-func newResolver(r *Recorder) *resolver {
-	s := &resolver{r: r, tokens: &tokenizers{r: r}, backlog: newBacklog(r)}
+func newIDResolver(r *Recorder) *idResolver {
+	s := &idResolver{recorder: r, tokenizers: &tokenizers{recorder: r}, backlog: newLookupBacklog(r)}
 	s.wake.L = &s.mu
 	for range resolverWorkers {
-		s.workers.Go(s.work)
+		s.workers.Go(s.runWorker)
 	}
 	return s
 }
 
-func (s *resolver) pending() int {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.open
+func (r *idResolver) pendingCount() int {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.numPending
 }
 
-// resolve queues a lookup. If no tokenizer is available, it drops the lookup, or parks a vital one for a later attempt.
-func (s *resolver) resolve(l *lookup) {
-	t, possible := turn{lookup: l, header: l.header}, s.tokens.any()
-	if !possible && !l.Vital {
+// enqueue queues a lookup. If no tokenizer is available, it drops the lookup, or parks a vital one for a later attempt.
+func (r *idResolver) enqueue(lookup *idLookup) {
+	queued, hasTokenizer := queuedLookup{lookup: lookup, credentials: lookup.credentials}, r.tokenizers.anyAvailable()
+	if !hasTokenizer && !lookup.Vital {
 		return
 	}
-	if !possible {
-		s.r.lose(uncounted)
+	if !hasTokenizer {
+		r.recorder.logLostCall(noTokenCountsReason)
 	}
-	if !possible || !s.reserve(l) {
-		t.lookup, t.parked = nil, s.backlog.put(l)
+	if !hasTokenizer || !r.reserveMemory(lookup) {
+		queued.lookup, queued.parked = nil, r.backlog.put(lookup)
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
+	r.mu.Lock()
+	defer r.mu.Unlock()
 	switch {
-	case t.lookup == nil && t.parked == nil: // parking failed, and the journal counts the loss
-	case possible:
-		s.queue, s.open = append(s.queue, t), s.open+1
-		s.wake.Signal()
+	case queued.lookup == nil && queued.parked == nil: // parking failed, and the journal counts the loss
+	case hasTokenizer:
+		r.queue, r.numPending = append(r.queue, queued), r.numPending+1
+		r.wake.Signal()
 	default:
-		s.failed = append(s.failed, t)
+		r.finalRetries = append(r.finalRetries, queued)
 	}
 }
 
-// reserve reports whether a lookup may wait in memory, and counts it if so.
-func (s *resolver) reserve(l *lookup) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	isFull := s.resident == residentLookups || s.memory+l.size() > queuedShare*s.r.opts.MaxCallBytes
-	if s.closed || isFull {
+// reserveMemory reports whether a lookup may wait in memory, and counts it if so.
+func (r *idResolver) reserveMemory(lookup *idLookup) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	isFull := r.numResident == maxResidentLookups || r.residentBytes+lookup.sizeBytes() > queuedBudgetFactor*r.recorder.opts.MaxCallBytes
+	if r.closed || isFull {
 		return false
 	}
-	s.resident, s.memory = s.resident+1, s.memory+l.size()
+	r.numResident, r.residentBytes = r.numResident+1, r.residentBytes+lookup.sizeBytes()
 	return true
 }
 
-// next waits for a turn. ok is false once the resolver is closed and its queue is empty.
-func (s *resolver) next() (t turn, ok bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for len(s.queue) == 0 && !s.closed {
-		s.wake.Wait()
+// dequeue waits for a turn. ok is false once the resolver is closed and its queue is empty.
+func (r *idResolver) dequeue() (queued queuedLookup, ok bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for len(r.queue) == 0 && !r.closed {
+		r.wake.Wait()
 	}
-	if len(s.queue) == 0 {
-		return t, false
+	if len(r.queue) == 0 {
+		return queued, false
 	}
-	t, s.queue[0] = s.queue[0], turn{}
-	s.queue = s.queue[1:]
-	return t, true
+	queued, r.queue[0] = r.queue[0], queuedLookup{}
+	r.queue = r.queue[1:]
+	return queued, true
 }
 
-// work runs lookups until the resolver is closed. A lookup that fails to settle its call is parked for another attempt.
-func (s *resolver) work() {
-	for t, ok := s.next(); ok; t, ok = s.next() {
+// runWorker runs lookups until the resolver is closed. A lookup that fails to settle its call is parked for another attempt.
+func (r *idResolver) runWorker() {
+	for queued, ok := r.dequeue(); ok; queued, ok = r.dequeue() {
 		settled := false
-		if s.r.ctx.Err() == nil {
-			s.r.guard(func() { settled = s.take(t) })
+		if r.recorder.backgroundCtx.Err() == nil {
+			r.recorder.guard(func() { settled = r.runLookup(queued) })
 		}
-		if !settled && t.parked == nil {
-			t.parked = s.backlog.put(t.lookup)
+		if !settled && queued.parked == nil {
+			queued.parked = r.backlog.put(queued.lookup)
 		}
-		s.mu.Lock()
-		if t.lookup != nil {
-			s.resident, s.memory = s.resident-1, s.memory-t.lookup.size()
+		r.mu.Lock()
+		if queued.lookup != nil {
+			r.numResident, r.residentBytes = r.numResident-1, r.residentBytes-queued.lookup.sizeBytes()
 		}
-		if !settled && t.parked != nil {
-			s.failed = append(s.failed, turn{parked: t.parked, header: t.header})
+		if !settled && queued.parked != nil {
+			r.finalRetries = append(r.finalRetries, queuedLookup{parked: queued.parked, credentials: queued.credentials})
 		}
-		s.open--
-		s.mu.Unlock()
+		r.numPending--
+		r.mu.Unlock()
 	}
 }
 
 // close works off the queue until ctx ends. What is left then stays in the journal, for [LookUp].
-func (s *resolver) close(ctx context.Context) {
-	s.mu.Lock()
-	if s.tokens.any() {
-		s.queue, s.open = append(s.queue, s.failed...), s.open+len(s.failed)
+func (r *idResolver) close(ctx context.Context) {
+	r.mu.Lock()
+	if r.tokenizers.anyAvailable() {
+		r.queue, r.numPending = append(r.queue, r.finalRetries...), r.numPending+len(r.finalRetries)
 	}
-	s.closed, s.failed = true, nil
-	s.wake.Broadcast()
-	s.mu.Unlock()
+	r.closed, r.finalRetries = true, nil
+	r.wake.Broadcast()
+	r.mu.Unlock()
 	for range closingWorkers - resolverWorkers {
-		s.workers.Go(s.work)
+		r.workers.Go(r.runWorker)
 	}
-	await(ctx, &s.workers)
-	s.r.stop()
-	s.workers.Wait()
+	awaitGroup(ctx, &r.workers)
+	r.recorder.cancelBackground()
+	r.workers.Wait()
 }
 
-// take looks up a call's missing ids and writes them to the journal. It reports whether the call is settled, which
+// runLookup looks up a call's missing ids and writes them to the journal. It reports whether the call is settled, which
 // means that it needs no further attempt. A call stays unsettled if a length is still unknown or the lookup was
 // cancelled.
-func (s *resolver) take(t turn) (settled bool) {
-	l := t.lookup
-	if l == nil {
+func (r *idResolver) runLookup(queued queuedLookup) (settled bool) {
+	lookup := queued.lookup
+	if lookup == nil {
 		var err error
-		l, err = s.backlog.get(t.parked)
+		lookup, err = r.backlog.get(queued.parked)
 		if err != nil {
-			s.r.opts.Log("the token ids of a call cannot be looked up: " + err.Error())
+			r.recorder.opts.Log("the token ids of a call cannot be looked up: " + err.Error())
 			return false
 		}
-		l.header = t.header
+		lookup.credentials = queued.credentials
 	}
-	found, fresh := s.find(l)
-	if !found.whole() && s.r.ctx.Err() != nil {
+	ids, hasNewIDs := r.findIDs(lookup)
+	if !ids.isComplete() && r.recorder.backgroundCtx.Err() != nil {
 		return false
 	}
-	if l.Vital && found.lacksLength(l.PromptTokens, l.OutputTokens) {
-		s.tellLoss()
+	if lookup.Vital && ids.lacksLength(lookup.PromptTokens, lookup.OutputTokens) {
+		r.logLoss()
 		return false
 	}
-	if !fresh && t.parked == nil { // a parked lookup needs a line even without new ids, to mark it as settled
+	if !hasNewIDs && queued.parked == nil { // a parked lookup needs a line even without new ids, to mark it as settled
 		return true
 	}
-	k, coded := s.r.deltas, l.Known
+	deltas, encoded := r.recorder.deltas, lookup.Known
 	// A prompt that the journal has already keeps its encoding, because later calls may be stored relative to it.
-	if l.Known.InputFrom == "" && found.inputFrom != "" {
-		coded = *k.ids(&found)
+	if lookup.Known.InputFrom == "" && ids.inputFrom != "" {
+		encoded = *deltas.encodeIDs(&ids)
 	}
-	coded.Seq = l.Seq
-	coded.OutputFrom = found.outputFrom
-	coded.Output = journal.Pack(found.output)
-	if s.r.append(&journal.Entry{IDs: &coded}) && fresh && found.inputFrom != "" {
-		k.learnIDs(l.Seq, &found)
+	encoded.Seq = lookup.Seq
+	encoded.OutputFrom = ids.outputFrom
+	encoded.Output = journal.Pack(ids.output)
+	if r.recorder.appendEntry(&journal.Entry{IDs: &encoded}) && hasNewIDs && ids.inputFrom != "" {
+		deltas.indexIDs(lookup.Seq, &ids)
 	}
 	return true
 }
 
-// tellLoss logs that a lookup left a call without its lengths, but only while traffic passes. Later the [Result] says
+// logLoss logs that a lookup left a call without its lengths, but only while traffic passes. Later the [Result] says
 // so.
-func (s *resolver) tellLoss() {
-	if s.r.traffic.Err() == nil && s.r.proxy != nil {
-		s.r.lose(uncounted)
+func (r *idResolver) logLoss() {
+	if r.recorder.trafficCtx.Err() == nil && r.recorder.proxy != nil {
+		r.recorder.logLostCall(noTokenCountsReason)
 	}
 }
 
-// find returns a call's ids, and whether any of them are new.
-func (s *resolver) find(l *lookup) (found ids, fresh bool) {
-	found = ids{
-		input: l.Prompt, output: journal.Unpack(l.Known.Output),
-		inputFrom: l.Known.InputFrom, outputFrom: l.Known.OutputFrom, images: l.Images,
+// findIDs returns a call's ids, and whether any of them are new.
+func (r *idResolver) findIDs(lookup *idLookup) (ids tokenIDs, hasNewIDs bool) {
+	ids = tokenIDs{
+		input: lookup.Prompt, output: journal.Unpack(lookup.Known.Output),
+		inputFrom: lookup.Known.InputFrom, outputFrom: lookup.Known.OutputFrom, images: lookup.Images,
 	}
-	if found.inputFrom == "" {
-		if prompt, from := s.tokens.prompt(l); agrees(prompt, l.PromptTokens) {
-			found.input = prompt
-			found.inputFrom = from
-			fresh = true
+	if ids.inputFrom == "" {
+		if prompt, from := r.tokenizers.promptIDs(lookup); matchesCount(prompt, lookup.PromptTokens) {
+			ids.input = prompt
+			ids.inputFrom = from
+			hasNewIDs = true
 		}
 	}
-	if found.outputFrom == "" {
-		if output, from := s.tokens.output(l, found.input); output != nil {
-			found.output = output
-			found.outputFrom = from
-			fresh = true
+	if ids.outputFrom == "" {
+		if output, from := r.tokenizers.outputIDs(lookup, ids.input); output != nil {
+			ids.output = output
+			ids.outputFrom = from
+			hasNewIDs = true
 		}
 	}
-	return found, fresh
+	return ids, hasNewIDs
 }
 
 // LookUp finds the ids of the calls that wait in the journal of an ended recording, and adds them to
@@ -236,14 +236,14 @@ func LookUp(ctx context.Context, o Options, header http.Header) error {
 	}
 	r := newRecorder(o, w)
 	defer r.deltas.close()
-	r.ids.mu.Lock()
-	for _, one := range waiting {
-		r.ids.failed = append(r.ids.failed, turn{parked: one, header: header})
+	r.idResolver.mu.Lock()
+	for _, parked := range waiting {
+		r.idResolver.finalRetries = append(r.idResolver.finalRetries, queuedLookup{parked: parked, credentials: header})
 	}
-	r.ids.mu.Unlock()
-	r.ids.close(ctx)
+	r.idResolver.mu.Unlock()
+	r.idResolver.close(ctx)
 	if err := w.Close(); err != nil {
-		return notWritten{fmt.Errorf("%s: %w", o.Journal, err)}
+		return notWrittenError{fmt.Errorf("%s: %w", o.Journal, err)}
 	}
 	return nil
 }

@@ -22,20 +22,20 @@ import (
 // wrapResponse records the status and headers, and returns a body that is parsed as it is read.
 func (c *call) wrapResponse(resp *http.Response) io.ReadCloser {
 	c.status = resp.StatusCode
-	c.pending, c.events = buffers.Get()[:0], parsers.Get().(*sse.Parser)
-	c.stream = isStream(resp)
-	c.lossy = c.stream && resp.Header.Get(dialect.LossyHeader) != "" // LiteLLM drops the chunks without text
-	c.coding = codingOf(resp.Header)
+	c.pendingChunk, c.eventParser = copyBuffers.Get()[:0], sseParsers.Get().(*sse.Parser)
+	c.isStream = isStream(resp)
+	c.gatewayDropsChunks = c.isStream && resp.Header.Get(dialect.LossyHeader) != "" // LiteLLM drops the chunks without text
+	c.encoding = contentEncoding(resp.Header)
 	c.tape.Type = resp.Header.Get("Content-Type")
-	c.tape.Retry = retryOf(resp)
-	if !c.stream && resp.ContentLength > int64(c.r.opts.MaxCallBytes) {
-		c.giveUp()
+	c.tape.Retry = parseRetryHeaders(resp)
+	if !c.isStream && resp.ContentLength > int64(c.recorder.opts.MaxCallBytes) {
+		c.markTooLarge()
 	}
-	body := &tappedBody{body: resp.Body, call: c, ctx: resp.Request.Context(), left: resp.ContentLength}
+	body := &tappedBody{body: resp.Body, call: c, ctx: resp.Request.Context(), remainingBytes: resp.ContentLength}
 	// SGLang returns ids in an extra event. If only the recorder asked for them, the client must not see that event.
-	c.hides = c.stream && c.coding == "" && resp.ContentLength < 0 && c.added.causesEvent()
-	if c.hides {
-		return readCloser{&eventFilter{in: bufio.NewReader(body), removes: c.isExtension}, body}
+	c.hidesIDEvent = c.isStream && c.encoding == "" && resp.ContentLength < 0 && c.addedFields.causesIDEvent()
+	if c.hidesIDEvent {
+		return readCloser{&eventFilter{in: bufio.NewReader(body), shouldRemove: c.isIDEvent}, body}
 	}
 	return body
 }
@@ -46,10 +46,10 @@ func isStream(resp *http.Response) bool {
 
 // tappedBody is a response body that the recorder inspects on its way to the client.
 type tappedBody struct {
-	body io.ReadCloser
-	call *call
-	ctx  context.Context
-	left int64 // remaining Content-Length; negative if unknown
+	body           io.ReadCloser
+	call           *call
+	ctx            context.Context
+	remainingBytes int64 // remaining Content-Length; negative if unknown
 }
 
 // Read forwards the next chunk and parses the previous one, which the client already has, so parsing delays no chunk.
@@ -59,11 +59,11 @@ func (w *tappedBody) Read(p []byte) (int, error) {
 	c.parsePending()
 	n, err := w.body.Read(p)
 	if n > 0 {
-		c.atMs = c.r.now()
-		c.pending = append(c.pending[:0], p[:n]...)
+		c.pendingChunkMs = c.recorder.nowMs()
+		c.pendingChunk = append(c.pendingChunk[:0], p[:n]...)
 	}
-	w.left -= int64(n)
-	if w.left == 0 && err == nil {
+	w.remainingBytes -= int64(n)
+	if w.remainingBytes == 0 && err == nil {
 		err = io.EOF
 	}
 	if err == nil {
@@ -72,9 +72,9 @@ func (w *tappedBody) Read(p []byte) (int, error) {
 	c.parsePending()
 	switch {
 	case errors.Is(err, io.EOF):
-		c.done = true
+		c.reachedEOF = true
 	case w.ctx.Err() == nil:
-		c.broken = "broken_off"
+		c.abortReason = "broken_off"
 	}
 	c.finish()
 	return n, err
@@ -82,83 +82,83 @@ func (w *tappedBody) Read(p []byte) (int, error) {
 
 func (w *tappedBody) Close() error { return w.body.Close() }
 
-// release frees the response buffers once the call has ended.
-func (c *call) release() {
-	if c.events != nil {
-		c.events.Reset()
-		parsers.Put(c.events)
-		buffers.Put(c.pending[:bufferSize])
+// releaseBuffers frees the response buffers once the call has ended.
+func (c *call) releaseBuffers() {
+	if c.eventParser != nil {
+		c.eventParser.Reset()
+		sseParsers.Put(c.eventParser)
+		copyBuffers.Put(c.pendingChunk[:bufferSize])
 	}
-	c.events = nil
-	c.pending = nil
+	c.eventParser = nil
+	c.pendingChunk = nil
 	c.bufferedBody = nil
 	c.tape = journal.Tape{}
-	c.r.memory.take(-c.held - max(0, c.inflated))
+	c.recorder.memoryBudget.reserve(-c.reservedBytes - max(0, c.inflatedBytes))
 }
 
 // parsePending parses the most recently forwarded bytes.
 func (c *call) parsePending() {
-	if len(c.pending) == 0 {
+	if len(c.pendingChunk) == 0 {
 		return
 	}
-	c.lastMs = c.atMs
-	c.guard(func() { c.consume(c.pending) })
-	c.pending = c.pending[:0]
+	c.lastByteMs = c.pendingChunkMs
+	c.guard(func() { c.consumeChunk(c.pendingChunk) })
+	c.pendingChunk = c.pendingChunk[:0]
 }
 
-// consume parses or buffers part of the response.
-func (c *call) consume(piece []byte) {
-	size := c.held + len(piece)
+// consumeChunk parses or buffers part of the response.
+func (c *call) consumeChunk(chunk []byte) {
+	size := c.reservedBytes + len(chunk)
 	switch {
-	case c.tooBig:
+	case c.tooLarge:
 		return
-	case c.stream && c.coding == "":
-		c.events.Write(piece, c.event)
-		size = c.events.Buffered() + c.reply.Size() + c.tape.Size()
-		if size > c.r.opts.MaxCallBytes { // a long stream's tape far exceeds its text, so drop only the tape
+	case c.isStream && c.encoding == "":
+		c.eventParser.Write(chunk, c.handleEvent)
+		size = c.eventParser.Buffered() + c.reply.Size() + c.tape.Size()
+		if size > c.recorder.opts.MaxCallBytes { // a long stream's tape far exceeds its text, so drop only the tape
 			size -= c.tape.Size()
-			c.untaped, c.tape = true, journal.Tape{}
+			c.tapeDropped, c.tape = true, journal.Tape{}
 		}
 	default:
-		c.bufferedBody = append(c.bufferedBody, bytes.Clone(piece))
+		c.bufferedBody = append(c.bufferedBody, bytes.Clone(chunk))
 	}
-	if !c.r.hold(&c.held, size) {
-		c.giveUp()
+	if !c.recorder.resizeReservation(&c.reservedBytes, size) {
+		c.markTooLarge()
 	}
 }
 
-// event handles a stream event.
-func (c *call) event(name, data []byte) {
-	c.reply.Event(data, c.lastMs)
-	if c.hides && c.isExtension(data) {
+// handleEvent handles a stream event.
+func (c *call) handleEvent(name, data []byte) {
+	c.reply.Event(data, c.lastByteMs)
+	if c.hidesIDEvent && c.isIDEvent(data) {
 		return
 	}
 	if data, ok := c.forTape(data); ok {
-		c.tape.Add(c.lastMs, cassette.Event(name, data))
+		c.tape.Add(c.lastByteMs, cassette.Event(name, data))
 	}
 }
 
 // forTape returns data as it is stored on the tape, the response's copy for playback. ok is false if there is no tape.
-func (c *call) forTape(data []byte) (kept []byte, ok bool) {
-	if c.untaped || c.r.opts.Redact {
+func (c *call) forTape(data []byte) (trimmed []byte, ok bool) {
+	if c.tapeDropped || c.recorder.opts.Redact {
 		return nil, false
 	}
-	kept = c.trimmed(data)
-	if len(kept) > largeCall {
-		c.untaped, c.tape = true, journal.Tape{}
+	trimmed = c.withoutLongIDLists(data)
+	if len(trimmed) > largeCallBytes {
+		c.tapeDropped, c.tape = true, journal.Tape{}
 	}
-	return kept, !c.untaped
+	return trimmed, !c.tapeDropped
 }
 
-// trimmed replaces long lists of token and expert ids with null if the recorder added fields to ask for them. Such
+// withoutLongIDLists replaces long lists of token and expert ids with null if the recorder added fields to ask for them. Such
 // lists would repeat the whole context in every call's tape.
-func (c *call) trimmed(data []byte) []byte {
-	const long = 16 << 10
+func (c *call) withoutLongIDLists(data []byte) []byte {
+	const minListBytes = 16 << 10
 	for _, path := range []string{"prompt_token_ids", "choices.0.prompt_token_ids", "choices.0.routed_experts", dialect.Extension} {
-		if len(data) < long || c.added == nil {
+		if len(data) < minListBytes || c.addedFields == nil {
 			break
 		}
-		if v := gjson.GetBytes(data, path); len(v.Raw) >= long && v.Index > 0 {
+		if v := gjson.GetBytes(data, path); len(v.Raw) >= minListBytes && v.Index > 0 {
 			data = slices.Concat(data[:v.Index], []byte("null"), data[v.Index+len(v.Raw):])
 		}
 	}
@@ -168,30 +168,30 @@ func (c *call) trimmed(data []byte) []byte {
 // parseBuffered parses a non-streaming or compressed response once it is complete. All chunks of a
 // compressed stream get its end time.
 func (c *call) parseBuffered() {
-	if c.inflated < 0 { // the decompressed request was too large
-		c.giveUp()
+	if c.inflatedBytes < 0 { // the decompressed request was too large
+		c.markTooLarge()
 	}
 	if len(c.bufferedBody) > 0 {
-		text, err := decoded(bytes.Join(c.bufferedBody, nil), c.coding, c.r.opts.MaxCallBytes)
+		text, err := decompress(bytes.Join(c.bufferedBody, nil), c.encoding, c.recorder.opts.MaxCallBytes)
 		c.bufferedBody = nil
 		switch {
 		case errors.Is(err, errTooLarge):
-			c.giveUp()
+			c.markTooLarge()
 		case err != nil:
 			c.reply.Fail(journal.Unreadable, "the response cannot be decoded: "+err.Error())
-		case c.stream:
-			c.events.Write(text, c.event)
+		case c.isStream:
+			c.eventParser.Write(text, c.handleEvent)
 		default:
-			c.reply.Whole(text, c.lastMs)
+			c.reply.Whole(text, c.lastByteMs)
 			if text, ok := c.forTape(text); ok {
-				c.tape.Add(c.lastMs, text)
+				c.tape.Add(c.lastByteMs, text)
 			}
 		}
 	}
-	if c.stream && c.done {
-		c.events.Flush(func(name, data []byte) {
+	if c.isStream && c.reachedEOF {
+		c.eventParser.Flush(func(name, data []byte) {
 			if string(data) == "[DONE]" || json.Valid(data) { // else it was cut off
-				c.event(name, data)
+				c.handleEvent(name, data)
 			}
 		})
 	}

@@ -12,8 +12,8 @@ import (
 // shouldRetryHeader overrides the status in OpenAI's client, when that decides whether to try again.
 const shouldRetryHeader = "X-Should-Retry"
 
-// retryOf reads the advice on retries from an error. It keeps no header's text, which could hold a secret.
-func retryOf(resp *http.Response) (r journal.Retry) {
+// parseRetryHeaders reads the advice on retries from an error. It keeps no header's text, which could hold a secret.
+func parseRetryHeaders(resp *http.Response) (r journal.Retry) {
 	if resp.StatusCode < http.StatusBadRequest {
 		return r
 	}
@@ -24,8 +24,8 @@ func retryOf(resp *http.Response) (r journal.Retry) {
 	return r
 }
 
-// setRetry repeats recorded advice, so that a client waits as it did for the real server.
-func setRetry(h http.Header, r journal.Retry) {
+// setRetryHeaders repeats recorded advice, so that a client waits as it did for the real server.
+func setRetryHeaders(h http.Header, r journal.Retry) {
 	if r.AfterMs > 0 {
 		h.Set("Retry-After", strconv.FormatInt((r.AfterMs+999)/1000, 10))
 		h.Set("Retry-After-Ms", strconv.FormatInt(r.AfterMs, 10))

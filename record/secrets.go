@@ -21,9 +21,9 @@ func isSecret(name string) bool {
 	return name == "key" || slices.ContainsFunc(secretNames, func(part string) bool { return strings.Contains(name, part) })
 }
 
-// secretsOf returns the credentials in a request. They never reach the disk, even if a response or
+// requestSecrets returns the credentials in a request. They never reach the disk, even if a response or
 // message repeats them.
-func secretsOf(req *http.Request) (secrets []string) {
+func requestSecrets(req *http.Request) (secrets []string) {
 	for name, values := range req.Header {
 		if !isSecret(name) {
 			continue
@@ -49,22 +49,22 @@ func secretsOf(req *http.Request) (secrets []string) {
 	return secrets
 }
 
-// authorize adds basic auth from the server's URL, unless the request has its own Authorization.
-func authorize(h http.Header, server *url.URL) {
+// addBasicAuth adds basic auth from the server's URL, unless the request has its own Authorization.
+func addBasicAuth(h http.Header, server *url.URL) {
 	if server.User != nil && h.Get("Authorization") == "" {
-		h.Set("Authorization", "Basic "+basic(server.User))
+		h.Set("Authorization", "Basic "+encodeBasicAuth(server.User))
 	}
 }
 
-// basic encodes credentials for basic auth.
-func basic(u *url.Userinfo) string {
+// encodeBasicAuth encodes credentials for basic auth.
+func encodeBasicAuth(u *url.Userinfo) string {
 	password, _ := u.Password()
 	return base64.StdEncoding.EncodeToString([]byte(u.Username() + ":" + password))
 }
 
-// secretsIn returns the credential in the server's URL: the password, or the user name if there is
+// urlSecrets returns the credential in the server's URL: the password, or the user name if there is
 // no password.
-func secretsIn(server *url.URL) []string {
+func urlSecrets(server *url.URL) []string {
 	if server.User == nil {
 		return nil
 	}
@@ -72,5 +72,5 @@ func secretsIn(server *url.URL) []string {
 	if !ok {
 		password = server.User.Username()
 	}
-	return []string{password, basic(server.User)}
+	return []string{password, encodeBasicAuth(server.User)}
 }

@@ -14,23 +14,23 @@ import (
 	"github.com/reprise-sim/reprise/record/internal/wire"
 )
 
-// ownPaths is the prefix of the recorder's own endpoints, which are not forwarded.
-const ownPaths = "/reprise/v1/"
+// controlPathPrefix is the prefix of the recorder's own endpoints, which are not forwarded.
+const controlPathPrefix = "/reprise/v1/"
 
 // callKey is the context key for a request's call.
 type callKey struct{}
 
-// callOf returns the call in ctx, or nil.
-func callOf(ctx context.Context) *call {
+// callFromContext returns the call in ctx, or nil.
+func callFromContext(ctx context.Context) *call {
 	c, _ := ctx.Value(callKey{}).(*call)
 	return c
 }
 
 // ServeHTTP forwards a request, and records it if it is an inference call.
 func (r *Recorder) ServeHTTP(w http.ResponseWriter, req *http.Request) {
-	session := takeSession(req.URL)
-	if path, ok := strings.CutPrefix(req.URL.Path, ownPaths); ok {
-		r.serveOwn(w, req, path)
+	session := stripPathSession(req.URL)
+	if path, ok := strings.CutPrefix(req.URL.Path, controlPathPrefix); ok {
+		r.serveControl(w, req, path)
 		return
 	}
 	// Keep net/http from adding headers that the upstream did not send.
@@ -40,50 +40,50 @@ func (r *Recorder) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 		api = wire.Completions // for the journal, which counts the call as lost
 	}
 	if api == "" {
-		r.forward(w, req)
+		r.forwardUnrecorded(w, req)
 		return
 	}
-	held := 0
-	defer r.hold(&held, 0)
-	body, err := r.readBody(req, &held)
+	reservedBytes := 0
+	defer r.resizeReservation(&reservedBytes, 0)
+	body, err := r.readBody(req, &reservedBytes)
 	if err != nil {
 		http.Error(w, "the request cannot be read: "+err.Error(), http.StatusBadRequest)
 		return
 	}
-	c := r.begin(api, req, body, session)
+	c := r.beginCall(api, req, body, session)
 	// The proxy panics to abort a response, and the call must still end.
 	defer c.end()
 	if body == nil { // too large to record, so it is streamed through
 		_ = http.NewResponseController(w).EnableFullDuplex() // as in forward
 	} else {
-		setBody(req, c.requestIDs(req, body))
+		setBody(req, c.addIDFields(req, body))
 	}
 	ctx, cancel := context.WithCancel(context.WithValue(req.Context(), callKey{}, c))
 	defer cancel()
-	defer context.AfterFunc(r.traffic, cancel)()
+	defer context.AfterFunc(r.trafficCtx, cancel)()
 	r.proxy.ServeHTTP(w, req.WithContext(ctx))
 }
 
-// forward proxies a request without recording it.
-func (r *Recorder) forward(w http.ResponseWriter, req *http.Request) {
-	r.count(func(c *Counts) { c.PassedOn++ })
+// forwardUnrecorded proxies a request without recording it.
+func (r *Recorder) forwardUnrecorded(w http.ResponseWriter, req *http.Request) {
+	r.updateCounts(func(c *Counts) { c.PassedOn++ })
 	// The upstream may respond before it has read the whole request. Without full duplex, net/http
 	// would then discard the rest of the body.
 	_ = http.NewResponseController(w).EnableFullDuplex() // HTTP/2 is always full duplex
 	r.proxy.ServeHTTP(w, req)
 }
 
-// takeSession strips and returns the session in a path /s/<session>/v1/…, which lets any client
+// stripPathSession strips and returns the session in a path /s/<session>/v1/…, which lets any client
 // name one in its base URL. The rest of the path keeps its encoding.
-func takeSession(u *url.URL) (session string) {
+func stripPathSession(u *url.URL) (session string) {
 	after, ok := strings.CutPrefix(u.EscapedPath(), "/s/")
 	if !ok {
 		return ""
 	}
 	session, rest, ok := strings.Cut(after, "/")
 	name, err := url.PathUnescape(session)
-	path, broken := url.PathUnescape(rest)
-	if !ok || name == "" || err != nil || broken != nil {
+	path, pathErr := url.PathUnescape(rest)
+	if !ok || name == "" || err != nil || pathErr != nil {
 		return ""
 	}
 	u.Path, u.RawPath = "/"+path, "/"+rest
@@ -116,29 +116,29 @@ func (r *Recorder) newProxy() *httputil.ReverseProxy {
 		Rewrite: func(p *httputil.ProxyRequest) {
 			p.SetURL(r.opts.Upstream)
 			restoreForwarded(p.Out, p.In)
-			authorize(p.Out.Header, r.opts.Upstream)
-			if c := callOf(p.Out.Context()); c != nil {
-				c.sent()
+			addBasicAuth(p.Out.Header, r.opts.Upstream)
+			if c := callFromContext(p.Out.Context()); c != nil {
+				c.markSent()
 			}
 		},
 		FlushInterval: -1,
-		Transport:     fallback{r.opts.Transport},
-		BufferPool:    &buffers,
+		Transport:     fallbackTransport{r.opts.Transport},
+		BufferPool:    &copyBuffers,
 		ErrorLog:      log.New(io.Discard, "", 0), // aborted responses are in the journal
 		ModifyResponse: func(resp *http.Response) error {
-			if c := callOf(resp.Request.Context()); c != nil {
+			if c := callFromContext(resp.Request.Context()); c != nil {
 				resp.Body = c.wrapResponse(resp)
 			}
 			return nil
 		},
 		ErrorHandler: func(w http.ResponseWriter, req *http.Request, err error) {
-			if c := callOf(req.Context()); c != nil {
-				c.unreachable(err)
+			if c := callFromContext(req.Context()); c != nil {
+				c.markUnreachable(err)
 			}
 			if !errors.Is(err, context.Canceled) {
 				r.opts.Log("no response from the server: " + err.Error())
 			}
-			reply(w, http.StatusBadGateway, map[string]any{"error": map[string]any{
+			writeJSON(w, http.StatusBadGateway, map[string]any{"error": map[string]any{
 				"message": "reprise record: no response from the server: " + err.Error(), "code": http.StatusBadGateway}})
 		},
 	}

@@ -8,53 +8,53 @@ import (
 )
 
 const (
-	// After sourceFailures consecutive failures, a source is skipped for sourcePause.
-	sourceFailures = 3
-	sourcePause    = time.Minute
+	// After maxEndpointFailures consecutive failures, a source is skipped for endpointRetryDelay.
+	maxEndpointFailures = 3
+	endpointRetryDelay  = time.Minute
 )
 
-// source is a circuit breaker for a server endpoint that returns token ids.
-type source struct {
-	mu       sync.Mutex
-	disabled bool      // missing or forbidden
-	failed   int       // consecutive failures
-	retryAt  time.Time // earliest next attempt
-	reported bool      // a refusal has been reported
+// circuitBreaker is a circuit breaker for a server endpoint that returns token ids.
+type circuitBreaker struct {
+	mu                  sync.Mutex
+	disabled            bool      // missing or forbidden
+	consecutiveFailures int       // consecutive failures
+	retryAt             time.Time // earliest next attempt
+	warningReported     bool      // a refusal has been reported
 }
 
 // available reports whether the endpoint may be called.
-func (s *source) available(now time.Time) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return !s.disabled && !now.Before(s.retryAt)
+func (b *circuitBreaker) available(now time.Time) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return !b.disabled && !now.Before(b.retryAt)
 }
 
 // observe records a response status, or 0 for no response. It returns the reason the first time
 // that the source is disabled.
-func (s *source) observe(status int, now time.Time) (refusal string) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+func (b *circuitBreaker) observe(status int, now time.Time) (warning string) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
 	switch {
 	case status == http.StatusNotFound || status == http.StatusMethodNotAllowed || status == http.StatusNotImplemented:
-		s.disabled, refusal = true, "is not there"
+		b.disabled, warning = true, "is not there"
 	case status == http.StatusNoContent:
-		refusal = "returns no ids"
+		warning = "returns no ids"
 	case status == http.StatusUnauthorized || status == http.StatusForbidden:
-		s.disabled, refusal = true, fmt.Sprintf("denies access (status %d)", status)
+		b.disabled, warning = true, fmt.Sprintf("denies access (status %d)", status)
 	case status == 0 || status == http.StatusTooManyRequests || status >= http.StatusInternalServerError:
-		s.failed++
-		if s.failed >= sourceFailures {
-			s.retryAt, refusal = now.Add(sourcePause), fmt.Sprintf("fails (status %d) and is retried once a minute", status)
+		b.consecutiveFailures++
+		if b.consecutiveFailures >= maxEndpointFailures {
+			b.retryAt, warning = now.Add(endpointRetryDelay), fmt.Sprintf("fails (status %d) and is retried once a minute", status)
 			if status == 0 {
-				refusal = "does not answer and is retried once a minute"
+				warning = "does not answer and is retried once a minute"
 			}
 		}
 	default: // includes errors specific to this request
-		s.failed, s.retryAt = 0, time.Time{}
+		b.consecutiveFailures, b.retryAt = 0, time.Time{}
 	}
-	if refusal == "" || s.reported {
+	if warning == "" || b.warningReported {
 		return ""
 	}
-	s.reported = true
-	return refusal
+	b.warningReported = true
+	return warning
 }

@@ -7,7 +7,7 @@ import (
 
 // A temporarily failing source is retried later, but not for every call.
 func TestASourceThatFailedIsAskedAgainLater(t *testing.T) {
-	var s source
+	var s circuitBreaker
 	now := time.Now()
 	for i, step := range []struct {
 		later   time.Duration
@@ -23,9 +23,9 @@ func TestASourceThatFailedIsAskedAgainLater(t *testing.T) {
 		{0, true, 503, false},
 		{0, true, 503, false},
 		{0, true, 503, true},
-		{sourcePause - 1, false, 503, false}, // a request that was already running
-		{sourcePause - 1, false, 0, false},
-		{sourcePause, true, 503, false}, // already reported
+		{endpointRetryDelay - 1, false, 503, false}, // a request that was already running
+		{endpointRetryDelay - 1, false, 0, false},
+		{endpointRetryDelay, true, 503, false}, // already reported
 		{1, false, 200, false},
 		{0, true, 403, false},
 		{time.Hour, false, 200, false},

@@ -31,10 +31,10 @@ func FromSpans(files []string, path string, redact bool) (*Result, error) {
 
 // FromSpans is like the function [FromSpans].
 func (o Output) FromSpans(files []string, redact bool) (*Result, error) {
-	var all otlp.Telemetry
+	var telemetry otlp.Telemetry
 	sum := sha256.New()
 	for _, name := range files {
-		err := readSpans(&all, name, sum)
+		err := readSpans(&telemetry, name, sum)
 		if errors.As(err, new(*fs.PathError)) { // it names the file
 			return nil, err
 		}
@@ -42,38 +42,38 @@ func (o Output) FromSpans(files []string, redact bool) (*Result, error) {
 			return nil, usererr.Of(err).At(name)
 		}
 	}
-	j := otlp.Journal(&all, redact)
+	j := otlp.Journal(&telemetry, redact)
 	if !slices.ContainsFunc(j.Entries, func(e journal.Entry) bool { return e.Call != nil }) {
-		return nil, usererr.New("no span describes a call to a model, among %s", human.Plural(len(all.Spans), "span")).
+		return nil, usererr.New("no span describes a call to a model, among %s", human.Plural(len(telemetry.Spans), "span")).
 			At(strings.Join(files, ", ")).
 			Remedy("Export spans whose gen_ai.operation.name is chat, text_completion or generate_content.").
 			Remedy("If this is a chat log or a request log, use reprise trace convert instead.")
 	}
-	g := graph.Build(j)
-	if g.Size.Tasks == 0 {
+	recording := graph.Build(j)
+	if recording.Size.Tasks == 0 {
 		return nil, usererr.New("no successful inference has token counts").At(strings.Join(files, ", ")).
 			Remedy("Export spans with gen_ai.usage.input_tokens and gen_ai.usage.output_tokens.")
 	}
 	j.Digest = "sha256:" + hex.EncodeToString(sum.Sum(nil))
-	result, err := o.write(j, g, SpansFormat, &expertWriter{})
+	result, err := o.writeRecording(j, recording, SpansFormat, &expertWriter{})
 	if err != nil {
 		return nil, err
 	}
-	if others := j.Entries[len(j.Entries)-1].End.Unrecorded; others > 0 {
-		result.Notes = append(result.Notes, fmt.Sprintf("%d spans are about something else", others))
+	if numUnrelated := j.Entries[len(j.Entries)-1].End.Unrecorded; numUnrelated > 0 {
+		result.Notes = append(result.Notes, fmt.Sprintf("%d spans are about something else", numUnrelated))
 	}
 	return result, nil
 }
 
 // readSpans reads a span file and copies its bytes to sum.
-func readSpans(into *otlp.Telemetry, name string, sum io.Writer) error {
+func readSpans(telemetry *otlp.Telemetry, name string, sum io.Writer) error {
 	if name == "-" {
-		return into.Read(io.TeeReader(os.Stdin, sum))
+		return telemetry.Read(io.TeeReader(os.Stdin, sum))
 	}
 	f, err := os.Open(name)
 	if err != nil {
 		return err
 	}
 	defer f.Close()
-	return into.Read(io.TeeReader(f, sum))
+	return telemetry.Read(io.TeeReader(f, sum))
 }

@@ -9,43 +9,43 @@ import (
 	"github.com/reprise-sim/reprise/record/internal/journal"
 )
 
-// survey fetches the server's engine and configuration in the background.
-type survey struct {
-	r       *Recorder
-	running sync.WaitGroup
-	down    atomic.Bool // the server was not up at the start
+// serverSurvey fetches the server's engine and configuration in the background.
+type serverSurvey struct {
+	recorder      *Recorder
+	fetches       sync.WaitGroup
+	serverWasDown atomic.Bool // the server was not up at the start
 }
 
-func newSurvey(r *Recorder) *survey {
-	s := &survey{r: r}
+func newServerSurvey(r *Recorder) *serverSurvey {
+	s := &serverSurvey{recorder: r}
 	if r.opts.DescribeServer {
-		s.running.Go(func() { s.down.Store(!s.fetch()) })
+		s.fetches.Go(func() { s.serverWasDown.Store(!s.fetch()) })
 	}
 	return s
 }
 
-// serverIsUp retries the survey if the server started after the recorder.
-func (s *survey) serverIsUp() {
-	if s.down.Swap(false) {
-		s.running.Go(func() { s.fetch() })
+// retryIfWasDown retries the survey if the server started after the recorder.
+func (s *serverSurvey) retryIfWasDown() {
+	if s.serverWasDown.Swap(false) {
+		s.fetches.Go(func() { s.fetch() })
 	}
 }
 
 // fetch reads the server's pages and reports whether it was up. It writes to the journal after each
 // page, since the next may be slow.
-func (s *survey) fetch() bool {
+func (s *serverSurvey) fetch() bool {
 	var info serverinfo.Info
 	for i, page := range serverinfo.Pages {
-		text, status, err := s.r.get(page)
+		text, status, err := s.recorder.getPage(page)
 		if err != nil || status == http.StatusServiceUnavailable {
 			return false
 		}
 		info.Read(page, text)
 		if page == "/metrics" {
-			s.r.drafts.start(text)
+			s.recorder.draftCounts.setBaseline(text)
 		}
 		if text != nil || i == 0 {
-			s.r.append(&journal.Entry{Server: info.Server()})
+			s.recorder.appendEntry(&journal.Entry{Server: info.Server()})
 		}
 	}
 	return true

@@ -20,127 +20,131 @@ type requestKind struct {
 	stream bool
 }
 
-// fields returns the request fields that make a server return ids and experts for this kind.
-func (k requestKind) fields(d *dialect.Dialect) []string { return d.Ask(k.api == wire.Chat, k.stream) }
+// idFields returns the request fields that make a server return ids and experts for this kind.
+func (k requestKind) idFields(d *dialect.Dialect) []string {
+	return d.Ask(k.api == wire.Chat, k.stream)
+}
 
-// widest returns the longest list of fields of any known server that includes the common field, return_token_ids. The
+// longestIDFields returns the longest list of fields of any known server that includes the common field, return_token_ids. The
 // recorder sends these while the server is unknown, so that the first calls get their expert ids too.
-func (k requestKind) widest() (most []string) {
+func (k requestKind) longestIDFields() (longest []string) {
 	for _, d := range dialect.All {
-		if fields := k.fields(d); len(fields) > len(most) && slices.Contains(fields, dialect.ReturnTokenIDs) {
-			most = fields
+		if fields := k.idFields(d); len(fields) > len(longest) && slices.Contains(fields, dialect.ReturnTokenIDs) {
+			longest = fields
 		}
 	}
-	return most
+	return longest
 }
 
-// ask is a set of request fields that make a server return token ids and experts, for one kind of request. The recorder
+// idFieldSet is a set of request fields that make a server return token ids and experts, for one kind of request. The recorder
 // remembers for each ask whether the server accepts it.
-type ask struct {
+type idFieldSet struct {
 	requestKind
-	names string
+	joinedNames string
 }
 
-// addition records the fields that were added to a request, and keeps the original body.
-type addition struct {
-	ask
-	fields   []string
-	original []byte
-	proven   bool // the server has accepted the fields for this kind
+// addedFields records the fields that were added to a request, and keeps the original body.
+type addedFields struct {
+	idFieldSet
+	names          []string
+	originalBody   []byte
+	acceptedBefore bool // the server has accepted the fields for this kind
 }
 
-// requestIDs adds the fields that ask for token ids and experts to a request body, if the server
+// addIDFields adds the fields that ask for token ids and experts to a request body, if the server
 // supports them. This is the only change that the recorder makes to a request.
-func (c *call) requestIDs(req *http.Request, body []byte) []byte {
-	r := c.r
+func (c *call) addIDFields(req *http.Request, body []byte) []byte {
+	r := c.recorder
 	isOpaque := req.Header.Get("Content-Encoding") != "" || wire.Unsupported(req.Method, req.URL.Path)
 	if isOpaque || r.opts.Ask == AskNever {
 		return body
 	}
 	kind := requestKind{c.api, gjson.GetBytes(body, "stream").Bool()}
-	can := r.server.read(req.Context(), callWait) // what the server's OpenAPI document lists
-	if can.asks[kind] == nil && !can.pending && r.opts.Ask == AskAuto {
+	caps := r.capabilities.get(req.Context(), maxCallWait) // what the server's OpenAPI document lists
+	if caps.idFieldsByKind[kind] == nil && !caps.isLoading && r.opts.Ask == AskAuto {
 		return body
 	}
-	likely, speaks := can.asks[kind], r.speaks.Load() // speaks is the kind of server, if a response has shown it
-	if likely == nil && speaks == nil {
-		likely = kind.widest()
+	likelyFields, serverDialect := caps.idFieldsByKind[kind], r.serverDialect.Load() // speaks is the kind of server, if a response has shown it
+	if likelyFields == nil && serverDialect == nil {
+		likelyFields = kind.longestIDFields()
 	}
 	// Take the first set of fields that the server has not refused, from the most to the least specific.
-	for _, fields := range [][]string{likely, kind.fields(cmp.Or(speaks, dialect.OpenAI)), kind.fields(dialect.OpenAI)} {
-		one := ask{kind, strings.Join(fields, ", ")}
-		accepted, tried := r.accepts.Load(one)
-		wasRefused := tried && !accepted.(bool) || slices.Contains(c.refused, one)
-		if fields == nil || wasRefused {
+	for _, fields := range [][]string{likelyFields, kind.idFields(cmp.Or(serverDialect, dialect.OpenAI)), kind.idFields(dialect.OpenAI)} {
+		fieldSet := idFieldSet{kind, strings.Join(fields, ", ")}
+		accepted, tried := r.acceptedByFieldSet.Load(fieldSet)
+		wasRejected := tried && !accepted.(bool) || slices.Contains(c.rejectedFieldSets, fieldSet)
+		if fields == nil || wasRejected {
 			continue
 		}
-		asked, added := withFields(body, fields)
+		newBody, added := withFields(body, fields)
 		if added != nil {
-			c.added = &addition{one, added, body, tried}
+			c.addedFields = &addedFields{fieldSet, added, body, tried}
 		}
-		return asked
+		return newBody
 	}
 	return body
 }
 
 // withFields sets fields to true at the start of a JSON object, except those that the client has set.
-func withFields(body []byte, fields []string) (asked []byte, added []string) {
+func withFields(body []byte, fields []string) (newBody []byte, added []string) {
 	const spaces = " \t\r\n"
-	open := len(body) - len(bytes.TrimLeft(body, spaces))
-	if !bytes.HasPrefix(body[open:], []byte("{")) {
+	braceIndex := len(body) - len(bytes.TrimLeft(body, spaces))
+	if !bytes.HasPrefix(body[braceIndex:], []byte("{")) {
 		return body, nil
 	}
 	var members []string
 	for _, field := range fields {
-		if !has(body, field) {
+		if !bodyHasField(body, field) {
 			added, members = append(added, field), append(members, `"`+field+`":true`)
 		}
 	}
 	if added == nil {
 		return body, nil
 	}
-	if !bytes.HasPrefix(bytes.TrimLeft(body[open+1:], spaces), []byte("}")) {
+	if !bytes.HasPrefix(bytes.TrimLeft(body[braceIndex+1:], spaces), []byte("}")) {
 		members = append(members, "") // for a comma before the client's first member
 	}
-	return slices.Concat(body[:open+1], []byte(strings.Join(members, ",")), body[open+1:]), added
+	return slices.Concat(body[:braceIndex+1], []byte(strings.Join(members, ",")), body[braceIndex+1:]), added
 }
 
-// has reports whether a request sets a field.
-func has(body []byte, field string) bool {
+// bodyHasField reports whether a request sets a field.
+func bodyHasField(body []byte, field string) bool {
 	return bytes.Contains(body, []byte(`"`+field+`"`)) && gjson.GetBytes(body, field).Exists()
 }
 
-// causesEvent reports whether the added fields, and none of the client's own, make SGLang end a stream with an extra
+// causesIDEvent reports whether the added fields, and none of the client's own, make SGLang end a stream with an extra
 // event for its member [dialect.Extension].
-func (a *addition) causesEvent() bool {
+func (a *addedFields) causesIDEvent() bool {
 	if a == nil {
 		return false
 	}
-	wasAdded := func(field string) bool { return slices.Contains(a.fields, field) }
-	clientAsked := func(field string) bool { return has(a.original, field) && gjson.GetBytes(a.original, field).Bool() }
+	wasAdded := func(field string) bool { return slices.Contains(a.names, field) }
+	clientAsked := func(field string) bool {
+		return bodyHasField(a.originalBody, field) && gjson.GetBytes(a.originalBody, field).Bool()
+	}
 	return slices.ContainsFunc(dialect.ExtensionFields, wasAdded) && !slices.ContainsFunc(dialect.ExtensionFields, clientAsked)
 }
 
-// isExtension reports whether text starts that extra event, which has [dialect.Extension] and no choices. Behind
-// LiteLLM (c.lossy), any event without choices and without usage is taken for what remains of it.
-func (c *call) isExtension(text []byte) bool {
+// isIDEvent reports whether text starts that extra event, which has [dialect.Extension] and no choices. Behind
+// LiteLLM (c.gatewayDropsChunks), any event without choices and without usage is taken for what remains of it.
+func (c *call) isIDEvent(text []byte) bool {
 	text = text[:min(len(text), 1<<10)]
-	holds := func(member string) bool { return bytes.Contains(text, []byte(`"`+member+`":{`)) }
+	hasMember := func(member string) bool { return bytes.Contains(text, []byte(`"`+member+`":{`)) }
 	if !bytes.Contains(text, []byte(`"choices":[]`)) {
 		return false
 	}
-	return holds(dialect.Extension) || c.lossy && !holds("usage")
+	return hasMember(dialect.Extension) || c.gatewayDropsChunks && !hasMember("usage")
 }
 
 // eventFilter removes from a stream the event that only the recorder asked for. That event has no choices, and a client
 // that expects a choice in every event would fail.
 type eventFilter struct {
-	in       *bufio.Reader
-	removes  func(line []byte) bool
-	line     []byte // not yet returned
-	err      error
-	inside   bool // the last read ended inside a long line
-	dropping bool // lines are dropped, up to the empty line that ends the event
+	in           *bufio.Reader
+	shouldRemove func(line []byte) bool
+	line         []byte // not yet returned
+	err          error
+	inLongLine   bool // the last read ended inside a long line
+	dropping     bool // lines are dropped, up to the empty line that ends the event
 }
 
 // Read returns the whole lines that have arrived, and waits only if there are none.
@@ -150,7 +154,7 @@ func (f *eventFilter) Read(p []byte) (n int, err error) {
 			if buffered, _ := f.in.Peek(f.in.Buffered()); f.err != nil || n > 0 && !bytes.ContainsRune(buffered, '\n') {
 				break
 			}
-			f.next()
+			f.readLine()
 		}
 		copied := copy(p[n:], f.line)
 		n, f.line = n+copied, f.line[copied:]
@@ -161,18 +165,18 @@ func (f *eventFilter) Read(p []byte) (n int, err error) {
 	return n, f.err
 }
 
-// next reads a line, or a piece of a long one.
-func (f *eventFilter) next() {
+// readLine reads a line, or a piece of a long one.
+func (f *eventFilter) readLine() {
 	line, err := f.in.ReadSlice('\n')
-	starts := !f.inside
-	f.inside = err == bufio.ErrBufferFull
-	if !f.inside {
+	atLineStart := !f.inLongLine
+	f.inLongLine = err == bufio.ErrBufferFull
+	if !f.inLongLine {
 		f.err = err
 	}
 	switch {
 	case f.dropping:
-		f.dropping = !starts || len(bytes.TrimSpace(line)) > 0
-	case starts && f.removes(line):
+		f.dropping = !atLineStart || len(bytes.TrimSpace(line)) > 0
+	case atLineStart && f.shouldRemove(line):
 		f.dropping = true
 	default:
 		f.line = line

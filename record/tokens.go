@@ -30,87 +30,89 @@ const (
 // tokenizers finds the token ids of a finished call whose response had none, with the server's endpoints or the local
 // tokenizer. Tokenizing a text need not give the ids that the model saw, so they must match the server's counts.
 type tokenizers struct {
-	r       *Recorder
-	sources sync.Map // server endpoints, by path
-	endings sync.Map // tokens that the template appends to a response, by model
-	eos     sync.Map // the text of llama.cpp's EOS token, by model
+	recorder       *Recorder
+	breakersByPath sync.Map // server endpoints, by path
+	suffixByModel  sync.Map // tokens that the template appends to a response, by model
+	eosByModel     sync.Map // the text of llama.cpp's EOS token, by model
 }
 
-// any reports whether any tokenizer is available.
-func (t *tokenizers) any() bool {
-	return !t.lacks(tokenizePath) || t.r.opts.Tokenizer != nil
+// anyAvailable reports whether any tokenizer is available.
+func (t *tokenizers) anyAvailable() bool {
+	return !t.isUnavailable(tokenizePath) || t.recorder.opts.Tokenizer != nil
 }
 
-// lacks reports whether a server endpoint is unavailable or disabled.
-func (t *tokenizers) lacks(path string) bool {
-	return t.r.opts.IDs == IDsLocal || !t.source(path).available(time.Now())
+// isUnavailable reports whether a server endpoint is unavailable or disabled.
+func (t *tokenizers) isUnavailable(path string) bool {
+	return t.recorder.opts.IDs == IDsLocal || !t.breakerFor(path).available(time.Now())
 }
 
-func (t *tokenizers) source(path string) *source {
-	s, _ := t.sources.LoadOrStore(path, &source{})
-	return s.(*source)
+func (t *tokenizers) breakerFor(path string) *circuitBreaker {
+	breaker, _ := t.breakersByPath.LoadOrStore(path, &circuitBreaker{})
+	return breaker.(*circuitBreaker)
 }
 
-// agrees reports whether ids is non-empty and matches the server's count, if there is one.
-func agrees(ids []uint32, count int32) bool {
+// matchesCount reports whether ids is non-empty and matches the server's count, if there is one.
+func matchesCount(ids []uint32, count int32) bool {
 	return len(ids) > 0 && (count < 0 || len(ids) == int(count))
 }
 
-// prompt finds a prompt's ids by rendering the original request, or else by tokenizing its chat form.
-func (t *tokenizers) prompt(c *lookup) (ids []uint32, from string) {
-	if t.r.opts.IDs != IDsLocal && t.r.server.read(t.r.ctx, describeTimeout).renders[c.API] {
-		if ids := t.fromServer(c, c.Path+renderPath, c.Body); ids != nil {
+// promptIDs finds a prompt's ids by rendering the original request, or else by tokenizing its chat form.
+func (t *tokenizers) promptIDs(lookup *idLookup) (ids []uint32, from string) {
+	if t.recorder.opts.IDs != IDsLocal && t.recorder.capabilities.get(t.recorder.backgroundCtx, fetchTimeout).canRender[lookup.API] {
+		if ids := t.tokenizeOnServer(lookup, lookup.Path+renderPath, lookup.Body); ids != nil {
 			return ids, journal.FromRender
 		}
 	}
-	if t.asksLlamaCpp() {
-		if ids := (llamaLookup{t, c}).prompt(); agrees(ids, c.PromptTokens) {
+	if t.isLlamaCpp() {
+		if ids := (llamaLookup{t, lookup}).promptIDs(); matchesCount(ids, lookup.PromptTokens) {
 			return ids, journal.FromTokenize
 		}
 	}
-	return t.conversation(c, func(systemFirst bool) []byte { return wire.TokenizePrompt(c.API, c.Body, systemFirst) })
+	return t.tokenizeConversation(lookup, func(systemFirst bool) []byte { return wire.TokenizePrompt(lookup.API, lookup.Body, systemFirst) })
 }
 
-// asksLlamaCpp reports whether the server's tokenizer is llama.cpp's.
-func (t *tokenizers) asksLlamaCpp() bool { return t.r.speaks.Load() == dialect.LlamaCpp }
+// isLlamaCpp reports whether the server's tokenizer is llama.cpp's.
+func (t *tokenizers) isLlamaCpp() bool { return t.recorder.serverDialect.Load() == dialect.LlamaCpp }
 
-// conversation tokenizes a conversation. If that fails for Anthropic's API, it retries with the
+// tokenizeConversation tokenizes a conversation. If that fails for Anthropic's API, it retries with the
 // system messages first, which some templates require.
-func (t *tokenizers) conversation(c *lookup, request func(systemFirst bool) []byte) (ids []uint32, from string) {
-	body := request(false)
-	ids, from = t.tokens(c, body)
-	if ids != nil || c.API != wire.Messages {
+func (t *tokenizers) tokenizeConversation(lookup *idLookup, buildRequest func(systemFirst bool) []byte) (ids []uint32, from string) {
+	body := buildRequest(false)
+	ids, from = t.tokenize(lookup, body)
+	if ids != nil || lookup.API != wire.Messages {
 		return ids, from
 	}
-	if other := request(true); !bytes.Equal(other, body) {
-		return t.tokens(c, other)
+	if reordered := buildRequest(true); !bytes.Equal(reordered, body) {
+		return t.tokenize(lookup, reordered)
 	}
 	return nil, ""
 }
 
-// output finds a response's ids, which must match the server's count if there is one. It first tokenizes the whole
+// outputIDs finds a response's ids, which must match the server's count if there is one. It first tokenizes the whole
 // conversation with the response and cuts the response out, which includes the end token. Failing that, it tokenizes
 // the response's text alone.
-func (t *tokenizers) output(c *lookup, prompt []uint32) (ids []uint32, from string) {
-	if t.asksLlamaCpp() {
-		if ids := (llamaLookup{t, c}).output(); ids != nil {
+func (t *tokenizers) outputIDs(lookup *idLookup, prompt []uint32) (ids []uint32, from string) {
+	if t.isLlamaCpp() {
+		if ids := (llamaLookup{t, lookup}).outputIDs(); ids != nil {
 			return ids, journal.FromTokenize
 		}
 	}
-	for _, message := range c.Replies {
+	for _, message := range lookup.Replies {
 		if prompt == nil {
 			break
 		}
-		whole, from := t.conversation(c, func(systemFirst bool) []byte { return wire.TokenizeWhole(c.API, c.Body, message, systemFirst) })
-		if ids := extractOutput(whole, prompt, t.ending(c), c.AtLimit); agrees(ids, c.OutputTokens) {
+		conversation, from := t.tokenizeConversation(lookup, func(systemFirst bool) []byte {
+			return wire.TokenizeWhole(lookup.API, lookup.Body, message, systemFirst)
+		})
+		if ids := extractOutput(conversation, prompt, t.templateSuffix(lookup), lookup.AtLimit); matchesCount(ids, lookup.OutputTokens) {
 			return ids, from
 		}
 	}
-	if c.Text == "" {
+	if lookup.Text == "" {
 		return nil, ""
 	}
-	if text, from := t.tokens(c, wire.TokenizeText(c.Model, c.Text)); agrees(text, c.OutputTokens) {
-		return text, from
+	if textIDs, from := t.tokenize(lookup, wire.TokenizeText(lookup.Model, lookup.Text)); matchesCount(textIDs, lookup.OutputTokens) {
+		return textIDs, from
 	}
 	return nil, ""
 }
@@ -118,115 +120,115 @@ func (t *tokenizers) output(c *lookup, prompt []uint32) (ids []uint32, from stri
 // extractOutput cuts the response out of whole, which is the prompt, the response and the ending that the chat template
 // appends. The ending's first token is the end token, which the model generated unless it hit its token limit. The
 // result is nil unless whole starts with prompt.
-func extractOutput(whole, prompt, ending []uint32, atLimit bool) []uint32 {
-	end := len(whole) - len(ending)
+func extractOutput(conversation, prompt, suffix []uint32, atLimit bool) []uint32 {
+	end := len(conversation) - len(suffix)
 	if !atLimit {
-		end += min(1, len(ending))
+		end += min(1, len(suffix))
 	}
-	if end < len(prompt) || !slices.Equal(whole[:len(prompt)], prompt) {
+	if end < len(prompt) || !slices.Equal(conversation[:len(prompt)], prompt) {
 		return nil
 	}
-	return whole[len(prompt):end]
+	return conversation[len(prompt):end]
 }
 
-// ending returns the tokens that a model's template appends to a response: the common suffix of two
+// templateSuffix returns the tokens that a model's template appends to a response: the common suffix of two
 // conversations with different responses.
-func (t *tokenizers) ending(c *lookup) []uint32 {
-	model := c.Model
-	if known, ok := t.endings.Load(model); ok {
-		return known.([]uint32)
+func (t *tokenizers) templateSuffix(lookup *idLookup) []uint32 {
+	model := lookup.Model
+	if cached, ok := t.suffixByModel.Load(model); ok {
+		return cached.([]uint32)
 	}
-	one, _ := t.tokens(c, wire.TokenizeAnswer(model, "b"))
-	other, _ := t.tokens(c, wire.TokenizeAnswer(model, "7"))
+	first, _ := t.tokenize(lookup, wire.TokenizeAnswer(model, "b"))
+	second, _ := t.tokenize(lookup, wire.TokenizeAnswer(model, "7"))
 	n := 0
-	for n < min(len(one), len(other)) && one[len(one)-1-n] == other[len(other)-1-n] {
+	for n < min(len(first), len(second)) && first[len(first)-1-n] == second[len(second)-1-n] {
 		n++
 	}
-	ending := one[len(one)-n:]
-	if one != nil && other != nil {
-		t.endings.Store(model, ending)
+	suffix := first[len(first)-n:]
+	if first != nil && second != nil {
+		t.suffixByModel.Store(model, suffix)
 	}
-	return ending
+	return suffix
 }
 
-// tokens tries the server's /tokenize, then the local tokenizer, and returns the source used.
-func (t *tokenizers) tokens(c *lookup, body []byte) (ids []uint32, from string) {
+// tokenize tries the server's /tokenize, then the local tokenizer, and returns the source used.
+func (t *tokenizers) tokenize(lookup *idLookup, body []byte) (ids []uint32, from string) {
 	if body == nil {
 		return nil, ""
 	}
-	if ids := t.fromServer(c, tokenizePath, body); ids != nil {
+	if ids := t.tokenizeOnServer(lookup, tokenizePath, body); ids != nil {
 		return ids, journal.FromTokenize
 	}
-	if m := t.r.opts.Tokenizer; m != nil {
-		return localTokens(m, body), journal.FromLocal
+	if m := t.recorder.opts.Tokenizer; m != nil {
+		return tokenizeLocally(m, body), journal.FromLocal
 	}
 	return nil, ""
 }
 
-// fromServer requests ids in vLLM's way. It returns nil on failure.
-func (t *tokenizers) fromServer(c *lookup, path string, body []byte) []uint32 {
-	if t.asksLlamaCpp() {
+// tokenizeOnServer requests ids in vLLM's way. It returns nil on failure.
+func (t *tokenizers) tokenizeOnServer(lookup *idLookup, path string, body []byte) []uint32 {
+	if t.isLlamaCpp() {
 		return nil
 	}
-	ids := wire.Tokens(t.post(c, path, body))
+	ids := wire.Tokens(t.post(lookup, path, body))
 	if ids != nil && len(ids) == 0 { // the server reads other fields, and finds nothing to tokenize
-		t.observe(path, http.StatusNoContent)
+		t.observeStatus(path, http.StatusNoContent)
 		return nil
 	}
 	return ids
 }
 
 // post sends a lookup, unless it has no body.
-func (t *tokenizers) post(c *lookup, path string, body []byte) []byte {
+func (t *tokenizers) post(lookup *idLookup, path string, body []byte) []byte {
 	if body == nil {
 		return nil
 	}
-	return t.send(c, http.MethodPost, path, body)
+	return t.send(lookup, http.MethodPost, path, body)
 }
 
 // send sends a lookup with the client's credentials, and returns the response or nil.
-func (t *tokenizers) send(c *lookup, method, path string, body []byte) []byte {
-	if t.lacks(path) {
+func (t *tokenizers) send(lookup *idLookup, method, path string, body []byte) []byte {
+	if t.isUnavailable(path) {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(t.r.ctx, tokenizeTimeout)
+	ctx, cancel := context.WithTimeout(t.recorder.backgroundCtx, tokenizeTimeout)
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, method, t.r.upstream(path).String(), bytes.NewReader(body))
+	req, err := http.NewRequestWithContext(ctx, method, t.recorder.upstreamURL(path).String(), bytes.NewReader(body))
 	if err != nil {
 		return nil
 	}
-	maps.Copy(req.Header, c.header)
-	authorize(req.Header, t.r.opts.Upstream)
+	maps.Copy(req.Header, lookup.credentials)
+	addBasicAuth(req.Header, t.recorder.opts.Upstream)
 	req.Header.Set("Content-Type", "application/json")
-	resp, err := t.r.opts.Transport.RoundTrip(req)
+	resp, err := t.recorder.opts.Transport.RoundTrip(req)
 	if err != nil {
-		if t.r.ctx.Err() == nil {
-			t.observe(path, 0)
+		if t.recorder.backgroundCtx.Err() == nil {
+			t.observeStatus(path, 0)
 		}
 		return nil
 	}
 	defer resp.Body.Close()
-	t.observe(path, resp.StatusCode)
+	t.observeStatus(path, resp.StatusCode)
 	if resp.StatusCode != http.StatusOK {
 		return nil
 	}
-	answer, err := io.ReadAll(io.LimitReader(resp.Body, int64(t.r.opts.MaxCallBytes)))
+	respBody, err := io.ReadAll(io.LimitReader(resp.Body, int64(t.recorder.opts.MaxCallBytes)))
 	if err != nil {
 		return nil
 	}
-	return answer
+	return respBody
 }
 
-// observe records a status, and logs once if /tokenize gives no ids. A failing render path is not
+// observeStatus records a status, and logs once if /tokenize gives no ids. A failing render path is not
 // logged, since /tokenize replaces it.
-func (t *tokenizers) observe(path string, status int) {
-	refusal := t.source(path).observe(status, time.Now())
-	if refusal == "" || path != tokenizePath && path != templatePath {
+func (t *tokenizers) observeStatus(path string, status int) {
+	warning := t.breakerFor(path).observe(status, time.Now())
+	if warning == "" || path != tokenizePath && path != templatePath {
 		return
 	}
-	instead := "calls whose responses have no token ids keep their lengths only, if they have counts (--tokenizer gives them ids)"
-	if t.r.opts.Tokenizer != nil {
-		instead = "missing token ids come from the local tokenizer"
+	consequence := "calls whose responses have no token ids keep their lengths only, if they have counts (--tokenizer gives them ids)"
+	if t.recorder.opts.Tokenizer != nil {
+		consequence = "missing token ids come from the local tokenizer"
 	}
-	t.r.opts.Log(fmt.Sprintf("the server's %s %s: %s", path, refusal, instead))
+	t.recorder.opts.Log(fmt.Sprintf("the server's %s %s: %s", path, warning, consequence))
 }

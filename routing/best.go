@@ -12,11 +12,11 @@ type Best struct {
 	view      View
 	loadAlpha float64
 
-	found   bool
-	target  int
-	score   float64
-	load    float64 // the load of target, if hasLoad
-	hasLoad bool
+	hasTarget bool
+	target    int
+	score     float64
+	load      float64 // the load of target, if hasLoad
+	hasLoad   bool
 }
 
 // NewBest returns a Best for the targets of a view; loadAlpha is the weight of a request in [Load].
@@ -25,8 +25,8 @@ func NewBest(v View, loadAlpha float64) Best { return Best{view: v, loadAlpha: l
 // Offer submits a target with its score, which must not be NaN.
 func (b *Best) Offer(target int, score float64) {
 	switch {
-	case !b.found || score < b.score:
-		b.found = true
+	case !b.hasTarget || score < b.score:
+		b.hasTarget = true
 		b.target = target
 		b.score = score
 		b.hasLoad = false
@@ -44,7 +44,7 @@ func (b *Best) Offer(target int, score float64) {
 
 // Choice routes r to the best target. It returns an error if none was offered.
 func (b *Best) Choice(r *Request, reason string) (Choice, error) {
-	if !b.found {
+	if !b.hasTarget {
 		return Choice{}, noTargetError(r)
 	}
 	return Choice{Row: r.Row, Target: int32(b.target), Reason: reason}, nil

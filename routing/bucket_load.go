@@ -21,8 +21,8 @@ func (s GlobalSettings) loadRule() loadRule {
 func capacityLoad(v BucketView) float64 {
 	c := v.Counts()
 	running := c.Active - c.QueueSum
-	showsSizes := running > 0 && c.BlocksUsed > 0 && c.BlocksTotal > 0
-	if !showsSizes { // the mean size of a request is unknown
+	hasMeanSize := running > 0 && c.BlocksUsed > 0 && c.BlocksTotal > 0
+	if !hasMeanSize { // the mean size of a request is unknown
 		return BucketLoad(v)
 	}
 	fitInCache := float64(running) * float64(c.BlocksTotal) / float64(c.BlocksUsed)

@@ -17,7 +17,7 @@ func (*BucketRoundRobin) Needs() Needs { return 0 }
 
 // RouteBucket implements [GlobalRouter].
 func (p *BucketRoundRobin) RouteBucket(_ *Request, buckets []BucketView) (BucketChoice, error) {
-	at := p.next % int32(len(buckets))
-	p.next = at + 1
-	return BucketChoice{at, "next_in_turn"}, nil
+	id := p.next % int32(len(buckets))
+	p.next = id + 1
+	return BucketChoice{id, "next_in_turn"}, nil
 }

@@ -93,12 +93,12 @@ func log2(x float64) float64 {
 func (p BucketScore) route(r *Request, buckets []BucketView, penalty func(int32, *Bucket) float64, load loadRule) BucketChoice {
 	var best scoredBucket
 	for i, v := range buckets {
-		b := p.weigh(r, v, penalty(r.InputTokens, v.Bucket()), load(v))
+		b := p.scoreBucket(r, v, penalty(r.InputTokens, v.Bucket()), load(v))
 		if r.Decision != nil {
 			r.Decision.Buckets[b.id].LengthPenalty = b.penalty
 		}
 		r.Decision.ScoreBucket(v.Bucket().ID, b.score)
-		if i == 0 || b.before(best) {
+		if i == 0 || b.ranksBefore(best) {
 			best = b
 		}
 	}
@@ -111,22 +111,22 @@ type scoredBucket struct {
 	id                   int32
 }
 
-// weigh scores a bucket. A term with weight 0 is left out, because an infinite load times 0 is NaN, and because Needs
+// scoreBucket scores a bucket. A term with weight 0 is left out, because an infinite load times 0 is NaN, and because Needs
 // declares the prefixes that the miss reads only if Cache is above 0.
-func (p BucketScore) weigh(r *Request, v BucketView, penalty, load float64) scoredBucket {
-	w := scoredBucket{penalty: penalty, load: load, id: v.Bucket().ID}
-	w.score = float64(p.Length * w.penalty)
+func (p BucketScore) scoreBucket(r *Request, v BucketView, penalty, load float64) scoredBucket {
+	scored := scoredBucket{penalty: penalty, load: load, id: v.Bucket().ID}
+	scored.score = float64(p.Length * scored.penalty)
 	if p.Load > 0 {
-		w.score += float64(p.Load * w.load)
+		scored.score += float64(p.Load * scored.load)
 	}
 	if p.Cache > 0 {
-		w.score += float64(p.Cache * BucketMiss(r.InputTokens, v))
+		scored.score += float64(p.Cache * BucketMiss(r.InputTokens, v))
 	}
-	return w
+	return scored
 }
 
-// before reports whether w ranks ahead of o.
-func (w scoredBucket) before(o scoredBucket) bool {
+// ranksBefore reports whether w ranks ahead of o.
+func (w scoredBucket) ranksBefore(o scoredBucket) bool {
 	switch {
 	case w.score != o.score:
 		return w.score < o.score

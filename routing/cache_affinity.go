@@ -28,9 +28,9 @@ func init() {
 //	limit 8.25: the 8 is below it, two candidates; queues 9 and 9: mean 2.25, limit
 //	8.5, four candidates.
 type CacheAffinity struct {
-	k, fanOut int
-	score     CacheScore
-	order     rendezvous
+	prefixBlocks, fanOut int
+	score                CacheScore
+	order                rendezvousRanking
 }
 
 // NewCacheAffinity returns a router that hashes the first k blocks and starts with fanOut
@@ -39,34 +39,34 @@ func NewCacheAffinity(k, fanOut int, score CacheScore) *CacheAffinity {
 	if fanOut == 0 {
 		fanOut = 2
 	}
-	return &CacheAffinity{k: k, fanOut: fanOut, score: score}
+	return &CacheAffinity{prefixBlocks: k, fanOut: fanOut, score: score}
 }
 
 // RouteInstance implements [LocalRouter].
 func (p *CacheAffinity) RouteInstance(r *Request, v View, nowMs float64) (Choice, error) {
-	keys := v.Keys(p.k)
+	keys := v.Keys(p.prefixBlocks)
 	if len(keys) == 0 {
-		return p.anywhere(r, v, nowMs)
+		return p.routeAmongAll(r, v, nowMs)
 	}
-	owners := p.owners(v, p.order.of(v, prefixKey(keys)))
+	owners := p.owners(v, p.order.rankTargets(v, prefixKey(keys)))
 	if len(owners) == 0 {
 		return Choice{}, noTargetError(r)
 	}
 	r.Decision.Consider(owners)
 	c := Choice{Row: r.Row, Reason: "lowest_score_of_affine"}
-	lowest := 0.0
-	for at, i := range owners {
-		score := p.score.score(r, v, int(i))
-		r.Decision.Score(int(i), score)
-		if at == 0 || score < lowest {
-			c.Target, lowest = i, score
+	minScore := 0.0
+	for i, target := range owners {
+		score := p.score.score(r, v, int(target))
+		r.Decision.Score(int(target), score)
+		if i == 0 || score < minScore {
+			c.Target, minScore = target, score
 		}
 	}
 	return c, nil
 }
 
-// anywhere scores all instances.
-func (p *CacheAffinity) anywhere(r *Request, v View, nowMs float64) (Choice, error) {
+// routeAmongAll scores all instances.
+func (p *CacheAffinity) routeAmongAll(r *Request, v View, nowMs float64) (Choice, error) {
 	c, err := p.score.RouteInstance(r, v, nowMs)
 	c.Reason = noFullBlock
 	r.Decision.ConsiderAll()
@@ -83,14 +83,14 @@ func (p *CacheAffinity) owners(v View, ranked []int32) []int32 {
 	mean := float64(queued) / float64(len(ranked))
 	limit := float64(2*mean) + 4
 	n := min(p.fanOut, len(ranked))
-	for from := 0; n < len(ranked) && congested(v, ranked[from:n], limit); {
+	for from := 0; n < len(ranked) && allCongested(v, ranked[from:n], limit); {
 		from, n = n, min(2*n, len(ranked))
 	}
 	return ranked[:n]
 }
 
-// congested reports whether all targets have longer queues than limit.
-func congested(v View, targets []int32, limit float64) bool {
+// allCongested reports whether all targets have longer queues than limit.
+func allCongested(v View, targets []int32, limit float64) bool {
 	for _, i := range targets {
 		if float64(v.Load(int(i)).Waiting) <= limit {
 			return false

@@ -13,8 +13,8 @@ func init() {
 		Mode: "cache_aware",
 		Doc:  "the default of the vLLM and SGLang gateways: where the prompt's prefix was sent before, unless the load is imbalanced",
 		Keys: []string{"gateway", "cache_threshold", "balance_abs_threshold", "balance_rel_threshold", "eviction_interval_secs", "max_tree_size"},
-		New: func(s Settings, draws *arrival.Rand) Placement {
-			return Immediate(newCacheAware(s.CacheAwareSettings, drawing(draws)), Views|Keys)
+		New: func(s Settings, rng *arrival.Rand) Placement {
+			return Immediate(newCacheAware(s.CacheAwareSettings, randomPicker(rng)), Views|Keys)
 		},
 	})
 }
@@ -30,15 +30,15 @@ func init() {
 //     takes the least loaded target if the holder is far above the mean.
 type cacheAware struct {
 	CacheAwareSettings
-	draw  func(targets []int32) int32
-	index *dispatched
+	pickRandom func(targets []int32) int32
+	index      *promptIndex
 
-	treeTokens int     // tokens that stay in the tree after an eviction
-	intervalMs float64 // between evictions
-	evictions  float64 // intervals that had passed at the last eviction
+	maxTreeTokens      int     // tokens that stay in the tree after an eviction
+	evictionIntervalMs float64 // between evictions
+	lastEvictionTick   float64 // intervals that had passed at the last eviction
 
 	// Scratch: the least loaded targets, the holders, and the least loaded among the holders.
-	least, holders, among tied
+	lightest, holders, lightestHolders minTargets
 }
 
 // Characters per token in the gateways' trees. vllm-router writes a token id as 8 characters. The others
@@ -48,51 +48,51 @@ const (
 	textTokenChars    = 4
 )
 
-func newCacheAware(s CacheAwareSettings, draw func([]int32) int32) *cacheAware {
+func newCacheAware(s CacheAwareSettings, pickRandom func([]int32) int32) *cacheAware {
 	s.Gateway = cmp.Or(s.Gateway, VLLMRouter)
-	seconds := 60.0 // the gateways' defaults of eviction_interval_secs and max_tree_size
-	size := 1 << 26
-	chars := textTokenChars
+	intervalSeconds := 60.0 // the gateways' defaults of eviction_interval_secs and max_tree_size
+	treeChars := 1 << 26
+	charsPerToken := textTokenChars
 	if s.Gateway == VLLMRouter {
-		seconds = 120
-		size = 1 << 25
-		chars = encodedTokenChars
+		intervalSeconds = 120
+		treeChars = 1 << 25
+		charsPerToken = encodedTokenChars
 	}
 	return &cacheAware{
 		// The tree matches single tokens. Under smg, all targets share one size limit.
-		CacheAwareSettings: s, draw: draw, index: newDispatched(1, s.Gateway == SMG),
-		treeTokens: *cmp.Or(s.MaxTreeSize, &size) / chars, intervalMs: *cmp.Or(s.EvictionIntervalSecs, &seconds) * 1000,
+		CacheAwareSettings: s, pickRandom: pickRandom, index: newPromptIndex(1, s.Gateway == SMG),
+		maxTreeTokens: *cmp.Or(s.MaxTreeSize, &treeChars) / charsPerToken, evictionIntervalMs: *cmp.Or(s.EvictionIntervalSecs, &intervalSeconds) * 1000,
 	}
 }
 
 // Worker implements [Follower].
-func (p *cacheAware) Worker(c Change) { p.index.forget(c) }
+func (p *cacheAware) Worker(c Change) { p.index.dropRemovedWorker(c) }
 
 // RouteInstance implements [LocalRouter].
 func (p *cacheAware) RouteInstance(r *Request, v View, nowMs float64) (Choice, error) {
-	p.evict(nowMs)
+	p.evictIfDue(nowMs)
 	p.index.match(r.Prompt, math.MaxInt, v.Len())
-	p.least.reset()
+	p.lightest.reset()
 	p.holders.reset()
-	most := 0.0
-	sum := 0.0
-	n := 0.0
+	maxLoad := 0.0
+	loadSum := 0.0
+	numTargets := 0.0
 	for i := range Candidates(v) {
 		load := openRequests(v, i)
-		most = max(most, load)
-		sum = sum + load
-		n = n + 1
-		p.least.offer(i, load)
-		p.holders.offer(i, -p.index.share(i)) // negated, because the lowest offer wins
-		r.Decision.Observe(i, Observed{Match: p.index.share(i)})
+		maxLoad = max(maxLoad, load)
+		loadSum = loadSum + load
+		numTargets = numTargets + 1
+		p.lightest.offer(i, load)
+		p.holders.offer(i, -p.index.matchFraction(i)) // negated, because the lowest offer wins
+		r.Decision.Observe(i, Observed{Match: p.index.matchFraction(i)})
 	}
-	if n == 0 {
+	if numTargets == 0 {
 		return Choice{}, noTargetError(r)
 	}
 	c := Choice{Row: r.Row}
-	fewest := p.least.value
-	bestMatch := -p.holders.value
-	imbalanced := most-fewest > float64(p.BalanceAbsThreshold) && most > p.BalanceRelThreshold*fewest
+	minLoad := p.lightest.minValue
+	bestMatch := -p.holders.minValue
+	imbalanced := maxLoad-minLoad > float64(p.BalanceAbsThreshold) && maxLoad > p.BalanceRelThreshold*minLoad
 	switch {
 	case p.Gateway != SMG && imbalanced:
 		c.Target, c.Reason = p.leastLoaded(), "load_imbalance"
@@ -103,7 +103,7 @@ func (p *cacheAware) RouteInstance(r *Request, v View, nowMs float64) (Choice, e
 		r.Decision.Consider(p.holders.targets)
 	default:
 		c.Target, c.Reason = p.leastLoadedHolder(v), "prefix_hit"
-		if p.Gateway == SMG && p.spills(openRequests(v, int(c.Target)), sum/n) {
+		if p.Gateway == SMG && p.isOverloaded(openRequests(v, int(c.Target)), loadSum/numTargets) {
 			c.Target, c.Reason = p.leastLoaded(), "holder_overloaded"
 		} else {
 			r.Decision.Consider(p.holders.targets)
@@ -119,45 +119,45 @@ func openRequests(v View, target int) float64 {
 	return float64(l.Waiting + l.Running)
 }
 
-func (p *cacheAware) leastLoaded() int32 { return p.breakTie(p.least.targets) }
+func (p *cacheAware) leastLoaded() int32 { return p.breakTie(p.lightest.targets) }
 
 // breakTie picks one of equally loaded targets. smg draws one; the other gateways take the first, by Rust's min_by_key.
 func (p *cacheAware) breakTie(targets []int32) int32 {
 	if p.Gateway == SMG {
-		return p.draw(targets)
+		return p.pickRandom(targets)
 	}
 	return targets[0]
 }
 
 // firstHolder returns the holder that sglang-router's tree names for a node: the one that created it.
 func (p *cacheAware) firstHolder() int32 {
-	reach := p.index.reach
-	return slices.MinFunc(p.holders.targets, func(a, b int32) int { return cmp.Compare(reach[a].since, reach[b].since) })
+	matches := p.index.matchByTarget
+	return slices.MinFunc(p.holders.targets, func(a, b int32) int { return cmp.Compare(matches[a].firstPrompt, matches[b].firstPrompt) })
 }
 
 func (p *cacheAware) leastLoadedHolder(v View) int32 {
-	p.among.reset()
+	p.lightestHolders.reset()
 	for _, i := range p.holders.targets {
-		p.among.offer(int(i), openRequests(v, int(i)))
+		p.lightestHolders.offer(int(i), openRequests(v, int(i)))
 	}
-	return p.breakTie(p.among.targets)
+	return p.breakTie(p.lightestHolders.targets)
 }
 
-// spills reports whether smg passes over a holder with that load. The load must exceed the mean both by the relative
+// isOverloaded reports whether smg passes over a holder with that load. The load must exceed the mean both by the relative
 // threshold and by a margin: 2√mean rounded up, but at least 4, and at most the absolute threshold.
-func (p *cacheAware) spills(load, mean float64) bool {
+func (p *cacheAware) isOverloaded(load, mean float64) bool {
 	margin := min(float64(p.BalanceAbsThreshold), max(4, math.Ceil(2*math.Sqrt(mean))))
 	return load > p.BalanceRelThreshold*mean && load > mean+margin
 }
 
-// evict trims the tree if an interval has ended. The gateways trim on a timer. Trimming at the next request gives the
+// evictIfDue trims the tree if an interval has ended. The gateways trim on a timer. Trimming at the next request gives the
 // same result, because only requests add to the tree.
-func (p *cacheAware) evict(nowMs float64) {
-	if p.intervalMs == 0 || math.Floor(nowMs/p.intervalMs) <= p.evictions {
+func (p *cacheAware) evictIfDue(nowMs float64) {
+	if p.evictionIntervalMs == 0 || math.Floor(nowMs/p.evictionIntervalMs) <= p.lastEvictionTick {
 		return
 	}
-	p.evictions = math.Floor(nowMs / p.intervalMs)
-	for _, list := range p.index.lists {
-		p.index.trim(list, p.treeTokens)
+	p.lastEvictionTick = math.Floor(nowMs / p.evictionIntervalMs)
+	for _, list := range p.index.lruLists {
+		p.index.trim(list, p.maxTreeTokens)
 	}
 }

@@ -25,16 +25,16 @@ func init() {
 type CacheLoad struct {
 	LoadAlpha float64 // weight of a request in load(i)
 
-	order byLoad
+	order loadRanking
 }
 
 // RouteInstance implements [LocalRouter].
 func (p *CacheLoad) RouteInstance(r *Request, v View, _ float64) (Choice, error) {
-	ranked := p.order.of(v, p.LoadAlpha)
-	idle := ranked[:min(max(2, (len(ranked)+3)/4), len(ranked))]
-	r.Decision.Consider(idle)
+	ranked := p.order.rankTargets(v, p.LoadAlpha)
+	leastLoaded := ranked[:min(max(2, (len(ranked)+3)/4), len(ranked))]
+	r.Decision.Consider(leastLoaded)
 	best, prefix := NewBest(v, p.LoadAlpha), v.Prefix()
-	for _, i := range idle {
+	for _, i := range leastLoaded {
 		best.Offer(int(i), -float64(prefix[i])) // negated, because the lowest offer wins
 	}
 	return best.Choice(r, "longest_prefix_of_least_loaded")

@@ -43,8 +43,8 @@ func (p *CacheScore) RouteInstance(r *Request, v View, _ float64) (Choice, error
 // score returns score(i) of a target.
 func (p *CacheScore) score(r *Request, v View, target int) float64 {
 	miss := 1.0
-	if full := r.InputTokens / int32(v.BlockSize()); full > 0 {
-		miss = float64(full-v.Prefix()[target]) / float64(full)
+	if fullBlocks := r.InputTokens / int32(v.BlockSize()); fullBlocks > 0 {
+		miss = float64(fullBlocks-v.Prefix()[target]) / float64(fullBlocks)
 	}
 	return float64(p.Alpha*Load(v.Load(target), p.LoadAlpha)) + float64(p.Beta*miss)
 }

@@ -63,7 +63,7 @@ type Decision struct {
 	// Priority is the one that a policy program gave. Smaller is more urgent, whatever the engine.
 	Priority *int32 `json:"priority,omitempty"`
 
-	unseen unseen // the candidates that are still to be read; see [Decision.SeeLater]
+	deferred deferredView // the candidates that are still to be read; see [Decision.SeeLater]
 }
 
 // Clone returns a copy that stays valid when the record is reused.
@@ -160,7 +160,7 @@ func (d *Decision) ChooseBucket(c BucketChoice, home int32) {
 			d.LengthBucketMatch = ptr(home == c.Bucket)
 		}
 	}
-	d.cutBuckets(c.Bucket)
+	d.truncateBuckets(c.Bucket)
 }
 
 // SeeInstances records the inputs of the local router; loadAlpha is its load_alpha.
@@ -170,21 +170,21 @@ func (d *Decision) SeeInstances(v View, loadAlpha float64) {
 	}
 	prefix := v.Prefix()
 	for i := range Candidates(v) {
-		d.Instances = append(d.Instances, seeInstance(v, i, prefix[i], loadAlpha))
+		d.Instances = append(d.Instances, newInstanceCandidate(v, i, prefix[i], loadAlpha))
 	}
 }
 
 // Score records the score of a target.
 func (d *Decision) Score(target int, score float64) {
 	if d != nil {
-		d.instance(target).Score = ptr(score)
+		d.ensureInstance(target).Score = ptr(score)
 	}
 }
 
 // Probe records how many leading prompt blocks a probe found on a target.
 func (d *Decision) Probe(target int, blocks int32) {
 	if d != nil {
-		d.instance(target).Probed = ptr(blocks)
+		d.ensureInstance(target).Probed = ptr(blocks)
 	}
 }
 
@@ -200,7 +200,7 @@ func (d *Decision) ConsiderAll() {
 	if d == nil {
 		return
 	}
-	d.seeAll()
+	d.readDeferred()
 	for i := range d.Instances {
 		d.Considered = append(d.Considered, d.Instances[i].ID)
 	}
@@ -214,16 +214,16 @@ func (d *Decision) ChooseInstance(c Choice, bestAvailable int32) {
 	}
 	if c.Rejected {
 		d.LocalReason = ptr(c.Reason)
-		d.cutInstances(-1)
+		d.truncateInstances(-1)
 		return
 	}
 	d.ChosenInstance = ptr(c.Target)
 	d.LocalReason = ptr(c.Reason)
 	d.ProbeMs = c.DelayMs
-	if chosen := d.instance(int(c.Target)); chosen.Terms == nil { // else the KV router has recorded the regret
+	if chosen := d.ensureInstance(int(c.Target)); chosen.Terms == nil { // else the KV router has recorded the regret
 		d.Overlaps(chosen.Prefix, bestAvailable)
 	}
-	d.cutInstances(c.Target)
+	d.truncateInstances(c.Target)
 }
 
 // ptr returns a pointer to a copy of v. Taking a parameter's address in the caller would allocate
@@ -231,56 +231,56 @@ func (d *Decision) ChooseInstance(c Choice, bestAvailable int32) {
 func ptr[T any](v T) *T { return &v }
 
 const (
-	maxCandidates  = 64 // up to this many, all are kept
-	bestCandidates = 16 // otherwise, this many of the best
+	maxLoggedCandidates = 64 // up to this many, all are kept
+	numBestCandidates   = 16 // otherwise, this many of the best
 )
 
-// cutBuckets trims a long list to the chosen bucket and the best by score, penalty and id.
-func (d *Decision) cutBuckets(chosen int32) {
-	if len(d.Buckets) <= maxCandidates {
+// truncateBuckets trims a long list to the chosen bucket and the best by score, penalty and id.
+func (d *Decision) truncateBuckets(chosen int32) {
+	if len(d.Buckets) <= maxLoggedCandidates {
 		return
 	}
 	d.BucketsTotal = len(d.Buckets)
-	d.Buckets = cut(d.Buckets,
+	d.Buckets = keepBest(d.Buckets,
 		func(b *BucketCandidate) bool { return b.ID == chosen },
 		func(a, b *BucketCandidate) int {
 			return cmp.Or(compareScores(a.Score, b.Score), cmp.Compare(a.LengthPenalty, b.LengthPenalty), cmp.Compare(a.ID, b.ID))
 		})
 }
 
-// cutInstances trims a long list to the chosen instance and the best by score, the policy's order,
+// truncateInstances trims a long list to the chosen instance and the best by score, the policy's order,
 // load and id.
-func (d *Decision) cutInstances(chosen int32) {
-	if d.InstancesTotal == 0 && len(d.Instances) <= maxCandidates { // with a total, Seen has left some out
+func (d *Decision) truncateInstances(chosen int32) {
+	if d.InstancesTotal == 0 && len(d.Instances) <= maxLoggedCandidates { // with a total, Seen has left some out
 		return
 	}
 	d.InstancesTotal = max(d.InstancesTotal, len(d.Instances))
-	turn := map[int32]int{}
-	for at, id := range d.Considered {
-		turn[id] = at - len(d.Considered) // negative, so they sort before the others
+	policyOrder := map[int32]int{}
+	for i, id := range d.Considered {
+		policyOrder[id] = i - len(d.Considered) // negative, so they sort before the others
 	}
-	d.Instances = cut(d.Instances,
+	d.Instances = keepBest(d.Instances,
 		func(i *InstanceCandidate) bool { return i.ID == chosen },
 		func(a, b *InstanceCandidate) int {
-			return cmp.Or(compareScores(a.Score, b.Score), compareObserved(a.Observed, b.Observed), cmp.Compare(turn[a.ID], turn[b.ID]),
+			return cmp.Or(compareScores(a.Score, b.Score), compareObserved(a.Observed, b.Observed), cmp.Compare(policyOrder[a.ID], policyOrder[b.ID]),
 				cmp.Compare(a.Load, b.Load), cmp.Compare(a.ID, b.ID))
 		})
-	d.Considered = d.Considered[:min(len(d.Considered), bestCandidates)]
+	d.Considered = d.Considered[:min(len(d.Considered), numBestCandidates)]
 }
 
-// cut keeps the chosen candidate and the bestCandidates best ones, in their original order. It overwrites list.
-func cut[C any](list []C, chosen func(*C) bool, better func(a, b *C) int) []C {
-	keep := make([]int, 0, bestCandidates+1) // indexes into list, best first
+// keepBest keeps the chosen candidate and the numBestCandidates best ones, in their original order. It overwrites list.
+func keepBest[C any](list []C, isChosen func(*C) bool, compare func(a, b *C) int) []C {
+	keep := make([]int, 0, numBestCandidates+1) // indexes into list, best first
 	for i := range list {
-		at := len(keep)
-		for at > 0 && better(&list[i], &list[keep[at-1]]) < 0 {
-			at--
+		pos := len(keep)
+		for pos > 0 && compare(&list[i], &list[keep[pos-1]]) < 0 {
+			pos--
 		}
-		keep = slices.Insert(keep, at, i)
-		keep = keep[:min(len(keep), bestCandidates)]
+		keep = slices.Insert(keep, pos, i)
+		keep = keep[:min(len(keep), numBestCandidates)]
 	}
 	for i := range list {
-		if chosen(&list[i]) && !slices.Contains(keep, i) {
+		if isChosen(&list[i]) && !slices.Contains(keep, i) {
 			keep = append(keep, i)
 		}
 	}

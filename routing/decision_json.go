@@ -10,180 +10,180 @@ import (
 // non-finite numbers are null, nil lists are [], and fields that an Outside decision lacks are
 // null.
 func (d *Decision) AppendJSON(b []byte) []byte {
-	j := object{append(b, '{'), d.Outside}
-	j.number("time_ms", d.TimeMs)
-	j.text("request_id", d.RequestID)
-	j.text("session_id", d.SessionID)
-	j.integer("input_length", int64(d.InputLength))
-	j.text("global_mode", d.GlobalMode)
-	j.text("local_mode", d.LocalMode)
-	j.optionalInteger("chosen_bucket", d.ChosenBucket)
-	j.optionalText("chosen_bucket_name", d.ChosenBucketName)
-	j.optionalInteger("chosen_instance", d.ChosenInstance)
-	list(&j, "bucket_candidates", d.Buckets, (*BucketCandidate).appendTo)
-	j.total("bucket_candidates_total", d.BucketsTotal)
-	list(&j, "instance_candidates", d.Instances, (*InstanceCandidate).appendTo)
-	j.total("candidates_total", d.InstancesTotal)
-	j.text("global_reason", d.GlobalReason)
-	j.optionalText("local_reason", d.LocalReason)
-	j.optionalBool("length_bucket_match", d.LengthBucketMatch)
-	j.number("probe_ms", d.ProbeMs)
-	j.amount("view_age_ms", d.ViewAgeMs)
-	j.serverCount("best_available_prefix_blocks", int64(d.BestAvailable))
-	j.optionalInteger("regret_blocks", d.Regret)
+	j := jsonWriter{append(b, '{'), d.Outside}
+	j.writeFloat("time_ms", d.TimeMs)
+	j.writeString("request_id", d.RequestID)
+	j.writeString("session_id", d.SessionID)
+	j.writeInt("input_length", int64(d.InputLength))
+	j.writeString("global_mode", d.GlobalMode)
+	j.writeString("local_mode", d.LocalMode)
+	j.writeIntOrNull("chosen_bucket", d.ChosenBucket)
+	j.writeStringOrNull("chosen_bucket_name", d.ChosenBucketName)
+	j.writeIntOrNull("chosen_instance", d.ChosenInstance)
+	writeArray(&j, "bucket_candidates", d.Buckets, (*BucketCandidate).appendTo)
+	j.writeNonZeroInt("bucket_candidates_total", d.BucketsTotal)
+	writeArray(&j, "instance_candidates", d.Instances, (*InstanceCandidate).appendTo)
+	j.writeNonZeroInt("candidates_total", d.InstancesTotal)
+	j.writeString("global_reason", d.GlobalReason)
+	j.writeStringOrNull("local_reason", d.LocalReason)
+	j.writeBoolOrNull("length_bucket_match", d.LengthBucketMatch)
+	j.writeFloat("probe_ms", d.ProbeMs)
+	j.writeNonZeroFloat("view_age_ms", d.ViewAgeMs)
+	j.writeServerCount("best_available_prefix_blocks", int64(d.BestAvailable))
+	j.writeIntOrNull("regret_blocks", d.Regret)
 	if len(d.Considered) > 0 {
-		list(&j, "considered", d.Considered, func(id *int32, j *object) { j.b = strconv.AppendInt(j.b, int64(*id), 10) })
+		writeArray(&j, "considered", d.Considered, func(id *int32, j *jsonWriter) { j.buf = strconv.AppendInt(j.buf, int64(*id), 10) })
 	}
 	d.appendOptional(&j)
-	return append(j.b, '}')
+	return append(j.buf, '}')
 }
 
-func (c *BucketCandidate) appendTo(j *object) {
-	j.b = append(j.b, '{')
-	j.integer("bucket_id", int64(c.ID))
-	j.text("name", c.Name)
-	j.integer("input_length_min", int64(c.Min))
-	j.optionalInteger("input_length_max", c.Max)
-	j.integer("num_instances", int64(c.Instances))
-	j.serverCount("queue_len_sum", int64(c.QueueSum))
-	j.serverCount("queue_len_max", int64(c.QueueMax))
-	j.serverCount("kv_blocks_used_sum", c.BlocksUsed)
-	j.serverCount("kv_blocks_total_sum", c.BlocksTotal)
-	j.integer("active_requests", int64(c.Active))
-	j.serverCount("predicted_prefix_blocks", int64(c.PredictedPrefix))
-	j.optionalNumber("estimated_drain_ms", c.DrainMs)
-	j.number("length_penalty", c.LengthPenalty)
-	j.number("load", c.Load)
-	j.number("miss", c.Miss)
-	j.optionalNumber("score", c.Score)
-	j.b = append(j.b, '}')
+func (c *BucketCandidate) appendTo(j *jsonWriter) {
+	j.buf = append(j.buf, '{')
+	j.writeInt("bucket_id", int64(c.ID))
+	j.writeString("name", c.Name)
+	j.writeInt("input_length_min", int64(c.Min))
+	j.writeIntOrNull("input_length_max", c.Max)
+	j.writeInt("num_instances", int64(c.Instances))
+	j.writeServerCount("queue_len_sum", int64(c.QueueSum))
+	j.writeServerCount("queue_len_max", int64(c.QueueMax))
+	j.writeServerCount("kv_blocks_used_sum", c.BlocksUsed)
+	j.writeServerCount("kv_blocks_total_sum", c.BlocksTotal)
+	j.writeInt("active_requests", int64(c.Active))
+	j.writeServerCount("predicted_prefix_blocks", int64(c.PredictedPrefix))
+	j.writeFloatOrNull("estimated_drain_ms", c.DrainMs)
+	j.writeFloat("length_penalty", c.LengthPenalty)
+	j.writeFloat("load", c.Load)
+	j.writeFloat("miss", c.Miss)
+	j.writeFloatOrNull("score", c.Score)
+	j.buf = append(j.buf, '}')
 }
 
-func (c *InstanceCandidate) appendTo(j *object) {
-	j.b = append(j.b, '{')
-	j.integer("id", int64(c.ID))
-	j.serverCount("queue_len", int64(c.Queue))
-	j.integer("running", int64(c.Running))
-	j.serverCount("kv_blocks_used", int64(c.BlocksUsed))
-	j.number("load", c.Load)
-	j.serverCount("prefix_blocks", int64(c.Prefix))
-	j.optionalNumber("score", c.Score)
-	j.optionalInteger("probed", c.Probed)
+func (c *InstanceCandidate) appendTo(j *jsonWriter) {
+	j.buf = append(j.buf, '{')
+	j.writeInt("id", int64(c.ID))
+	j.writeServerCount("queue_len", int64(c.Queue))
+	j.writeInt("running", int64(c.Running))
+	j.writeServerCount("kv_blocks_used", int64(c.BlocksUsed))
+	j.writeFloat("load", c.Load)
+	j.writeServerCount("prefix_blocks", int64(c.Prefix))
+	j.writeFloatOrNull("score", c.Score)
+	j.writeIntOrNull("probed", c.Probed)
 	if c.Terms != nil {
-		j.key("terms")
+		j.writeKey("terms")
 		c.Terms.appendTo(j)
 	}
 	if c.Observed != nil {
-		j.key("observed")
+		j.writeKey("observed")
 		c.Observed.appendTo(j)
 	}
-	j.b = append(j.b, '}')
+	j.buf = append(j.buf, '}')
 }
 
-// object is a JSON object being encoded.
-type object struct {
-	b       []byte
-	outside bool // a decision among real servers, whose counts are unknown
+// jsonWriter is a JSON object being encoded.
+type jsonWriter struct {
+	buf    []byte
+	isLive bool // a decision among real servers, whose counts are unknown
 }
 
-// comma separates an element from the one before it.
-func (j *object) comma() {
-	if last := j.b[len(j.b)-1]; last != '{' && last != '[' {
-		j.b = append(j.b, ',')
+// writeComma separates an element from the one before it.
+func (j *jsonWriter) writeComma() {
+	if last := j.buf[len(j.buf)-1]; last != '{' && last != '[' {
+		j.buf = append(j.buf, ',')
 	}
 }
 
-// key begins a field; keys need no escaping.
-func (j *object) key(name string) {
-	j.comma()
-	j.b = append(append(append(j.b, '"'), name...), `":`...)
+// writeKey begins a field; keys need no escaping.
+func (j *jsonWriter) writeKey(name string) {
+	j.writeComma()
+	j.buf = append(append(append(j.buf, '"'), name...), `":`...)
 }
 
-func (j *object) null(key string) {
-	j.key(key)
-	j.b = append(j.b, "null"...)
+func (j *jsonWriter) writeNull(key string) {
+	j.writeKey(key)
+	j.buf = append(j.buf, "null"...)
 }
 
-func (j *object) integer(key string, v int64) {
-	j.key(key)
-	j.b = strconv.AppendInt(j.b, v, 10)
+func (j *jsonWriter) writeInt(key string, v int64) {
+	j.writeKey(key)
+	j.buf = strconv.AppendInt(j.buf, v, 10)
 }
 
-// serverCount writes a count that only a server knows, or null in a decision among real servers.
-func (j *object) serverCount(key string, v int64) {
-	if j.outside {
-		j.null(key)
+// writeServerCount writes a count that only a server knows, or null in a decision among real servers.
+func (j *jsonWriter) writeServerCount(key string, v int64) {
+	if j.isLive {
+		j.writeNull(key)
 		return
 	}
-	j.integer(key, v)
+	j.writeInt(key, v)
 }
 
-func (j *object) optionalInteger(key string, v *int32) {
+func (j *jsonWriter) writeIntOrNull(key string, v *int32) {
 	if v == nil {
-		j.null(key)
+		j.writeNull(key)
 		return
 	}
-	j.integer(key, int64(*v))
+	j.writeInt(key, int64(*v))
 }
 
-// total writes a count unless it is 0.
-func (j *object) total(key string, v int) {
+// writeNonZeroInt writes a count unless it is 0.
+func (j *jsonWriter) writeNonZeroInt(key string, v int) {
 	if v != 0 {
-		j.integer(key, int64(v))
+		j.writeInt(key, int64(v))
 	}
 }
 
-// amount writes a number unless it is 0.
-func (j *object) amount(key string, v float64) {
+// writeNonZeroFloat writes a number unless it is 0.
+func (j *jsonWriter) writeNonZeroFloat(key string, v float64) {
 	if v != 0 {
-		j.number(key, v)
+		j.writeFloat(key, v)
 	}
 }
 
-// number writes the shortest decimal that round-trips to v, with an exponent where [json.Marshal]
+// writeFloat writes the shortest decimal that round-trips to v, with an exponent where [json.Marshal]
 // has one.
-func (j *object) number(key string, v float64) {
+func (j *jsonWriter) writeFloat(key string, v float64) {
 	abs := math.Abs(v)
 	switch {
 	case math.IsNaN(v) || math.IsInf(v, 0):
-		j.null(key)
+		j.writeNull(key)
 	case abs != 0 && (abs < 1e-6 || abs >= 1e21):
-		j.key(key)
+		j.writeKey(key)
 		text, _ := json.Marshal(v)
-		j.b = append(j.b, text...)
+		j.buf = append(j.buf, text...)
 	default:
-		j.key(key)
-		j.b = strconv.AppendFloat(j.b, v, 'f', -1, 64)
+		j.writeKey(key)
+		j.buf = strconv.AppendFloat(j.buf, v, 'f', -1, 64)
 	}
 }
 
-func (j *object) optionalNumber(key string, v *float64) {
+func (j *jsonWriter) writeFloatOrNull(key string, v *float64) {
 	if v == nil {
-		j.null(key)
+		j.writeNull(key)
 		return
 	}
-	j.number(key, *v)
+	j.writeFloat(key, *v)
 }
 
-func (j *object) optionalBool(key string, v *bool) {
+func (j *jsonWriter) writeBoolOrNull(key string, v *bool) {
 	if v == nil {
-		j.null(key)
+		j.writeNull(key)
 		return
 	}
-	j.key(key)
-	j.b = strconv.AppendBool(j.b, *v)
+	j.writeKey(key)
+	j.buf = strconv.AppendBool(j.buf, *v)
 }
 
-func (j *object) text(key, v string) {
-	j.key(key)
+func (j *jsonWriter) writeString(key, v string) {
+	j.writeKey(key)
 	for i := range len(v) {
 		if mayNeedEscape(v[i]) {
 			text, _ := json.Marshal(v) // marshalling a string cannot fail
-			j.b = append(j.b, text...)
+			j.buf = append(j.buf, text...)
 			return
 		}
 	}
-	j.b = append(append(append(j.b, '"'), v...), '"')
+	j.buf = append(append(append(j.buf, '"'), v...), '"')
 }
 
 // mayNeedEscape reports whether [json.Marshal] may escape or replace a byte of a string.
@@ -191,21 +191,21 @@ func mayNeedEscape(c byte) bool {
 	return c < ' ' || c > '~' || c == '"' || c == '\\' || c == '<' || c == '>' || c == '&'
 }
 
-func (j *object) optionalText(key string, v *string) {
+func (j *jsonWriter) writeStringOrNull(key string, v *string) {
 	if v == nil {
-		j.null(key)
+		j.writeNull(key)
 		return
 	}
-	j.text(key, *v)
+	j.writeString(key, *v)
 }
 
-// list writes an array.
-func list[E any](j *object, key string, elements []E, appendTo func(*E, *object)) {
-	j.key(key)
-	j.b = append(j.b, '[')
+// writeArray writes an array.
+func writeArray[E any](j *jsonWriter, key string, elements []E, appendTo func(*E, *jsonWriter)) {
+	j.writeKey(key)
+	j.buf = append(j.buf, '[')
 	for i := range elements {
-		j.comma()
+		j.writeComma()
 		appendTo(&elements[i], j)
 	}
-	j.b = append(j.b, ']')
+	j.buf = append(j.buf, ']')
 }

@@ -28,7 +28,7 @@ type Wait struct {
 // Weigh records the cost of a target and its terms.
 func (d *Decision) Weigh(target int, cost float64, t Terms) {
 	if d != nil {
-		c := d.instance(target)
+		c := d.ensureInstance(target)
 		c.Score, c.Terms = ptr(cost), ptr(t)
 	}
 }
@@ -48,53 +48,53 @@ func (d *Decision) Classify(class string) {
 	}
 }
 
-// instance returns the record of a target. It adds a record if the target has not been read yet (see
+// ensureInstance returns the record of a target. It adds a record if the target has not been read yet (see
 // [Decision.SeeLater]), or became ready while the request was queued.
-func (d *Decision) instance(target int) *InstanceCandidate {
-	if len(d.Instances) > maxCandidates { // the router names many, so read them all at once
-		d.seeAll()
+func (d *Decision) ensureInstance(target int) *InstanceCandidate {
+	if len(d.Instances) > maxLoggedCandidates { // the router names many, so read them all at once
+		d.readDeferred()
 	}
-	at, ok := slices.BinarySearchFunc(d.Instances, target, func(c InstanceCandidate, id int) int { return int(c.ID) - id })
+	i, ok := slices.BinarySearchFunc(d.Instances, target, func(c InstanceCandidate, id int) int { return int(c.ID) - id })
 	if !ok {
 		c := InstanceCandidate{ID: int32(target)}
-		if v := d.unseen.view; v != nil {
-			c = seeInstance(v, target, v.Prefix()[target], d.unseen.loadAlpha)
+		if v := d.deferred.view; v != nil {
+			c = newInstanceCandidate(v, target, v.Prefix()[target], d.deferred.loadAlpha)
 		}
-		d.Instances = slices.Insert(d.Instances, at, c)
+		d.Instances = slices.Insert(d.Instances, i, c)
 	}
-	return &d.Instances[at]
+	return &d.Instances[i]
 }
 
-func (t *Terms) appendTo(j *object) {
-	j.b = append(j.b, '{')
-	j.integer("overlap_blocks", int64(t.Overlap))
-	j.integer("active_prefill_tokens", t.PrefillTokens)
-	j.number("prefill_blocks", t.PrefillBlocks)
-	j.number("credit_blocks", t.Credit)
-	j.integer("decode_blocks", t.DecodeBlocks)
-	j.integer("active_requests", int64(t.Requests))
-	j.total("host_overlap_blocks", int(t.HostOverlap))
-	j.b = append(j.b, '}')
+func (t *Terms) appendTo(j *jsonWriter) {
+	j.buf = append(j.buf, '{')
+	j.writeInt("overlap_blocks", int64(t.Overlap))
+	j.writeInt("active_prefill_tokens", t.PrefillTokens)
+	j.writeFloat("prefill_blocks", t.PrefillBlocks)
+	j.writeFloat("credit_blocks", t.Credit)
+	j.writeInt("decode_blocks", t.DecodeBlocks)
+	j.writeInt("active_requests", int64(t.Requests))
+	j.writeNonZeroInt("host_overlap_blocks", int(t.HostOverlap))
+	j.buf = append(j.buf, '}')
 }
 
 // appendOptional writes the fields that exist only with prefill/decode pools, data-parallel ranks, router queues or
 // policy programs.
-func (d *Decision) appendOptional(j *object) {
+func (d *Decision) appendOptional(j *jsonWriter) {
 	if d.Pool != "" {
-		j.text("pool", d.Pool)
+		j.writeString("pool", d.Pool)
 	}
-	j.total("ranks", d.Ranks)
+	j.writeNonZeroInt("ranks", d.Ranks)
 	if d.Class != "" {
-		j.text("class", d.Class)
+		j.writeString("class", d.Class)
 	}
 	if d.Queue != nil {
-		j.key("queue")
-		j.b = append(j.b, '{')
-		j.number("entered_ms", d.Queue.EnteredMs)
-		j.number("released_ms", d.Queue.ReleasedMs)
-		j.b = append(j.b, '}')
+		j.writeKey("queue")
+		j.buf = append(j.buf, '{')
+		j.writeFloat("entered_ms", d.Queue.EnteredMs)
+		j.writeFloat("released_ms", d.Queue.ReleasedMs)
+		j.buf = append(j.buf, '}')
 	}
 	if d.Priority != nil {
-		j.integer("priority", int64(*d.Priority))
+		j.writeInt("priority", int64(*d.Priority))
 	}
 }

@@ -13,8 +13,8 @@ type Weighed interface {
 	Lightest(n int) []int32
 }
 
-// unseen holds the view of a large pool whose candidates a decision has not read yet.
-type unseen struct {
+// deferredView holds the view of a large pool whose candidates a decision has not read yet.
+type deferredView struct {
 	view      Weighed
 	loadAlpha float64
 }
@@ -23,50 +23,50 @@ type unseen struct {
 // candidates that the log may keep are read: the least loaded ones, and those that the router names.
 func (d *Decision) SeeLater(v Weighed, loadAlpha float64) {
 	ready, listed := v.Ready()
-	if !listed || len(ready) <= maxCandidates {
+	if !listed || len(ready) <= maxLoggedCandidates {
 		d.SeeInstances(v, loadAlpha)
 		return
 	}
-	d.unseen = unseen{v, loadAlpha}
+	d.deferred = deferredView{v, loadAlpha}
 }
 
 // Seen ends [Decision.SeeLater], given the placement's answer. It does nothing on a nil Decision.
 func (d *Decision) Seen(c Choice, queued bool) {
-	if d == nil || d.unseen.view == nil {
+	if d == nil || d.deferred.view == nil {
 		return
 	}
-	v := d.unseen.view
+	v := d.deferred.view
 	ready, _ := v.Ready()
 	if queued { // the router may choose any candidate later, when the view has changed
-		d.seeAll()
+		d.readDeferred()
 		return
 	}
-	for _, targets := range [...][]int32{v.Lightest(bestCandidates), d.Considered, {c.Target}} {
+	for _, targets := range [...][]int32{v.Lightest(numBestCandidates), d.Considered, {c.Target}} {
 		for _, target := range targets {
 			if _, ok := slices.BinarySearch(ready, target); ok {
-				d.instance(int(target)) // reads it into the record
+				d.ensureInstance(int(target)) // reads it into the record
 			}
 		}
 	}
-	d.unseen, d.InstancesTotal = unseen{}, len(ready)
+	d.deferred, d.InstancesTotal = deferredView{}, len(ready)
 }
 
-// seeAll reads the candidates that are still unseen, and keeps what the router has recorded.
-func (d *Decision) seeAll() {
-	u := d.unseen
-	if u.view == nil {
+// readDeferred reads the candidates that are still unseen, and keeps what the router has recorded.
+func (d *Decision) readDeferred() {
+	deferred := d.deferred
+	if deferred.view == nil {
 		return
 	}
-	named := slices.Clone(d.Instances)
-	d.unseen, d.Instances = unseen{}, d.Instances[:0]
-	d.SeeInstances(u.view, u.loadAlpha)
-	for _, c := range named {
-		*d.instance(int(c.ID)) = c
+	recorded := slices.Clone(d.Instances)
+	d.deferred, d.Instances = deferredView{}, d.Instances[:0]
+	d.SeeInstances(deferred.view, deferred.loadAlpha)
+	for _, c := range recorded {
+		*d.ensureInstance(int(c.ID)) = c
 	}
 }
 
-// seeInstance returns the record of a target with the given prefix.
-func seeInstance(v View, target int, prefix int32, loadAlpha float64) InstanceCandidate {
+// newInstanceCandidate returns the record of a target with the given prefix.
+func newInstanceCandidate(v View, target int, prefix int32, loadAlpha float64) InstanceCandidate {
 	l := v.Load(target)
 	return InstanceCandidate{
 		ID: int32(target), Queue: int32(l.Waiting), Running: int32(l.Running), BlocksUsed: int32(l.BlocksUsed),

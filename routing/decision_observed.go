@@ -14,7 +14,7 @@ type Observed struct {
 // Observe records what the router knew of a target.
 func (d *Decision) Observe(target int, o Observed) {
 	if d != nil {
-		d.instance(target).Observed = ptr(o)
+		d.ensureInstance(target).Observed = ptr(o)
 	}
 }
 
@@ -26,12 +26,12 @@ func compareObserved(a, b *Observed) int {
 	return cmp.Or(cmp.Compare(b.Score, a.Score), cmp.Compare(a.Tokens, b.Tokens), cmp.Compare(b.Match, a.Match))
 }
 
-func (o *Observed) appendTo(j *object) {
-	j.b = append(j.b, '{')
-	j.number("match", o.Match)
-	j.total("waiting", int(o.Waiting))
-	j.amount("kv_usage", o.KVUsage)
-	j.total("tokens", int(o.Tokens))
-	j.amount("score", o.Score)
-	j.b = append(j.b, '}')
+func (o *Observed) appendTo(j *jsonWriter) {
+	j.buf = append(j.buf, '{')
+	j.writeFloat("match", o.Match)
+	j.writeNonZeroInt("waiting", int(o.Waiting))
+	j.writeNonZeroFloat("kv_usage", o.KVUsage)
+	j.writeNonZeroInt("tokens", int(o.Tokens))
+	j.writeNonZeroFloat("score", o.Score)
+	j.buf = append(j.buf, '}')
 }

@@ -19,7 +19,7 @@ func TestTheIndexIsAnLRUOfBlocks(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		const targets = 3
 		unit, together := rapid.IntRange(1, 3).Draw(t, "unit"), rapid.Bool().Draw(t, "together")
-		x, lists := newDispatched(unit, together), make([][]entry, targets)
+		x, lists := newPromptIndex(unit, together), make([][]entry, targets)
 		for range 40 {
 			ids, most := rapid.SliceOfN(rapid.Uint32Range(0, 1), 0, 9).Draw(t, "prompt"), rapid.IntRange(5, 12).Draw(t, "most")
 			var blocks []string
@@ -33,8 +33,8 @@ func TestTheIndexIsAnLRUOfBlocks(t *testing.T) {
 				for held < len(blocks) && slices.Contains(all, entry{i, blocks[held]}) {
 					held++
 				}
-				if x.reach[i].tokens != held*unit {
-					t.Fatalf("target %d holds %d tokens of %v, want %d", i, x.reach[i].tokens, ids, held*unit)
+				if x.matchByTarget[i].tokens != held*unit {
+					t.Fatalf("target %d holds %d tokens of %v, want %d", i, x.matchByTarget[i].tokens, ids, held*unit)
 				}
 			}
 			target := rapid.Int32Range(0, targets-1).Draw(t, "target")
@@ -47,14 +47,14 @@ func TestTheIndexIsAnLRUOfBlocks(t *testing.T) {
 				*list = append(slices.DeleteFunc(*list, func(e entry) bool { return e == entry{target, b} }), entry{target, b})
 			}
 			if keep := rapid.IntRange(0, 30).Draw(t, "keep"); keep > 0 {
-				x.trim(x.list(target), keep*unit)
+				x.trim(x.lruListFor(target), keep*unit)
 				*list = (*list)[max(0, len(*list)-keep):]
 			} else {
-				x.forget(Change{State: Removed, Targets: []int32{target}})
+				x.dropRemovedWorker(Change{State: Removed, Targets: []int32{target}})
 				*list = slices.DeleteFunc(*list, func(e entry) bool { return e.target == target })
 			}
 		}
-		x.forget(Change{State: Removed, Targets: []int32{0, 1, 2}})
+		x.dropRemovedWorker(Change{State: Removed, Targets: []int32{0, 1, 2}})
 		if len(x.children) > 0 {
 			t.Fatalf("%d segments without a holder", len(x.children))
 		}

@@ -36,9 +36,9 @@ type EstimatedTTFT struct {
 
 // RouteInstance implements [LocalRouter].
 func (p EstimatedTTFT) RouteInstance(r *Request, v View, _ float64) (Choice, error) {
-	best, own := NewBest(v, p.LoadAlpha), lastPrice{}
+	best, cache := NewBest(v, p.LoadAlpha), prefillTimeCache{}
 	for i := range Candidates(v) {
-		ms, err := estimate(r, v, i, &own)
+		ms, err := estimateTTFTMs(r, v, i, &cache)
 		if err != nil {
 			return Choice{}, err
 		}
@@ -48,32 +48,32 @@ func (p EstimatedTTFT) RouteInstance(r *Request, v View, _ float64) (Choice, err
 	return best.Choice(r, "lowest_estimate")
 }
 
-// lastPrice caches the prefill time of the tokens that the previous target lacked. Most targets lack the same number.
-type lastPrice struct {
+// prefillTimeCache caches the prefill time of the tokens that the previous target lacked. Most targets lack the same number.
+type prefillTimeCache struct {
 	tokens int64
 	ms     float64
 	ok     bool
 }
 
-// estimate returns the estimated TTFT on a target, in ms.
-func estimate(r *Request, v View, target int, own *lastPrice) (float64, error) {
-	held := v.Prefix()[target]
-	var fetched int32
+// estimateTTFTMs returns the estimated TTFT on a target, in ms.
+func estimateTTFTMs(r *Request, v View, target int, cache *prefillTimeCache) (float64, error) {
+	cachedBlocks := v.Prefix()[target]
+	var fetchedBlocks int32
 	var fetchMs float64
 	if v.Remote() {
-		fetched = max(v.Predicted()-held, 0)
-		if fetched > 0 {
-			fetchMs = v.RemoteMs(fetched)
+		fetchedBlocks = max(v.Predicted()-cachedBlocks, 0)
+		if fetchedBlocks > 0 {
+			fetchMs = v.RemoteMs(fetchedBlocks)
 		}
 	}
-	missing := int64(r.InputTokens) - int64(held+fetched)*int64(v.BlockSize())
+	missingTokens := int64(r.InputTokens) - int64(cachedBlocks+fetchedBlocks)*int64(v.BlockSize())
 	aheadMs, ok := v.PrefillMs(int64(v.Load(target).PrefillTokens))
-	if missing != own.tokens || !own.ok {
-		own.tokens = missing
-		own.ms, own.ok = v.PrefillMs(missing)
+	if missingTokens != cache.tokens || !cache.ok {
+		cache.tokens = missingTokens
+		cache.ms, cache.ok = v.PrefillMs(missingTokens)
 	}
-	if !ok || !own.ok {
+	if !ok || !cache.ok {
 		return 0, fmt.Errorf("request %d: estimated_ttft needs a latency model that prices prefills", r.Row)
 	}
-	return aheadMs + fetchMs + own.ms, nil
+	return aheadMs + fetchMs + cache.ms, nil
 }

@@ -27,5 +27,5 @@ type LeastLoaded struct {
 
 // RouteInstance implements [LocalRouter].
 func (p LeastLoaded) RouteInstance(r *Request, v View, _ float64) (Choice, error) {
-	return lowest(r, v, Order{LoadAlpha: p.LoadAlpha}, "fewest_requests")
+	return chooseLowest(r, v, Order{LoadAlpha: p.LoadAlpha}, "fewest_requests")
 }

@@ -24,5 +24,5 @@ type LeastTokens struct {
 
 // RouteInstance implements [LocalRouter].
 func (p LeastTokens) RouteInstance(r *Request, v View, _ float64) (Choice, error) {
-	return lowest(r, v, Order{LoadAlpha: p.LoadAlpha, PrefillTokens: true}, "fewest_tokens")
+	return chooseLowest(r, v, Order{LoadAlpha: p.LoadAlpha, PrefillTokens: true}, "fewest_tokens")
 }

@@ -17,18 +17,18 @@ func init() {
 			"affinity_threshold", "max_ttft_penalty_ms", "peak_prefill_throughput", "max_prefix_tokens_to_match", "lru_capacity_per_server",
 			"queue_depth_threshold", "kv_cache_util_threshold",
 		},
-		New: func(s Settings, draws *arrival.Rand) Placement {
-			return newLLMD(s.LLMDSettings, drawing(draws))
+		New: func(s Settings, rng *arrival.Rand) Placement {
+			return newLLMD(s.LLMDSettings, randomPicker(rng))
 		},
 	})
 }
 
-func newLLMD(s LLMDSettings, draw func([]int32) int32) Placement {
-	common := picker{LLMDSettings: s, draw: draw}
+func newLLMD(s LLMDSettings, pickRandom func([]int32) int32) Placement {
+	common := endpointPicker{LLMDSettings: s, pickRandom: pickRandom}
 	if s.Profile != OptimizedBaseline {
-		return Immediate(&defaultProfile{picker: common}, Keys|Gauges)
+		return Immediate(&defaultProfile{endpointPicker: common}, Keys|Gauges)
 	}
-	p := &baselineProfile{picker: common, open: map[int32]prefill{}}
+	p := &baselineProfile{endpointPicker: common, openByRow: map[int32]openRequest{}}
 	p.Placement = Immediate(p, Keys|FirstToken|Ends|Lazily)
 	return p
 }
@@ -40,36 +40,36 @@ const (
 	maxScoredTokens    = 4194304 // queueThresholdTokens
 )
 
-// picker is what llm-d's profiles share: an LRU index of the blocks sent to each target, the saturation filter, and the
+// endpointPicker is what llm-d's profiles share: an LRU index of the blocks sent to each target, the saturation filter, and the
 // choice of the best score. llm-d breaks ties by the order of a Go map, which a random draw stands for here.
-type picker struct {
+type endpointPicker struct {
 	LLMDSettings
-	draw  func(targets []int32) int32
-	index *dispatched
-	best  tied
+	pickRandom func(targets []int32) int32
+	index      *promptIndex
+	best       minTargets
 
-	scrapes         []scrape // by target
-	filteredTargets []int32  // the targets that the filters have left
+	gauges          []scrapedGauges // by target
+	filteredTargets []int32         // the targets that the filters have left
 }
 
 // Worker implements [Follower].
-func (p *picker) Worker(c Change) {
+func (p *endpointPicker) Worker(c Change) {
 	if p.index != nil {
-		p.index.forget(c)
+		p.index.dropRemovedWorker(c)
 	}
 }
 
-// match begins a decision: it looks the prompt up in the index, which is built once a view gives the block size.
-func (p *picker) match(r *Request, v View) {
+// matchPrompt begins a decision: it looks the prompt up in the index, which is built once a view gives the block size.
+func (p *endpointPicker) matchPrompt(r *Request, v View) {
 	if p.index == nil {
-		p.index = newDispatched(max(v.BlockSize(), minIndexBlock), false)
+		p.index = newPromptIndex(max(v.BlockSize(), minIndexBlock), false)
 	}
 	p.index.match(r.Prompt, p.MaxPrefixTokensToMatch, v.Len())
 	p.best.reset()
 }
 
 // keepAll makes all candidates eligible, as they are before any filter.
-func (p *picker) keepAll(v View) {
+func (p *endpointPicker) keepAll(v View) {
 	p.filteredTargets = p.filteredTargets[:0]
 	for i := range Candidates(v) {
 		p.filteredTargets = append(p.filteredTargets, int32(i))
@@ -78,15 +78,15 @@ func (p *picker) keepAll(v View) {
 
 // pick sends the request to a target with the best score, and adds the prompt to that target's index. By default the
 // index has as many entries as the target's KV cache has blocks, even if a KV block is smaller than an entry.
-func (p *picker) pick(r *Request, v View, reason string) (Choice, error) {
+func (p *endpointPicker) pick(r *Request, v View, reason string) (Choice, error) {
 	if len(p.best.targets) == 0 {
 		return Choice{}, noTargetError(r)
 	}
-	target := p.draw(p.best.targets)
+	target := p.pickRandom(p.best.targets)
 	blocks := cmp.Or(v.Load(int(target)).BlocksTotal, defaultIndexBlocks)
 	p.index.add(target)
 	entries := min(*cmp.Or(p.LRUCapacityPerServer, &blocks), math.MaxInt32)
-	p.index.trim(p.index.list(target), entries*p.index.unit)
+	p.index.trim(p.index.lruListFor(target), entries*p.index.unitTokens)
 	return Choice{Row: r.Row, Target: target, Reason: reason}, nil
 }
 
@@ -96,37 +96,37 @@ func (p *picker) pick(r *Request, v View, reason string) (Choice, error) {
 //	queue = (most waiting − waiting) ÷ (most − fewest); 1 if all are equal
 //
 // Only the targets that pass the saturation filter are scored.
-type defaultProfile struct{ picker }
+type defaultProfile struct{ endpointPicker }
 
 // RouteInstance implements [LocalRouter].
 func (p *defaultProfile) RouteInstance(r *Request, v View, nowMs float64) (Choice, error) {
-	p.match(r, v)
-	p.scrape(v, nowMs)
+	p.matchPrompt(r, v)
+	p.refreshGauges(v, nowMs)
 	p.keepAll(v)
-	candidates := len(p.filteredTargets)
-	p.dropSaturated(func(i int32) int { return p.scrapes[i].waiting })
-	if r.Decision != nil && len(p.filteredTargets) < candidates { // log the dropped targets too, which get no score below
+	numUnfiltered := len(p.filteredTargets)
+	p.dropSaturated(func(i int32) int { return p.gauges[i].waiting })
+	if r.Decision != nil && len(p.filteredTargets) < numUnfiltered { // log the dropped targets too, which get no score below
 		r.Decision.Consider(p.filteredTargets)
 		for i := range Candidates(v) {
-			r.Decision.Observe(i, Observed{Match: p.index.share(i), Waiting: int32(p.scrapes[i].waiting), KVUsage: p.scrapes[i].usage})
+			r.Decision.Observe(i, Observed{Match: p.index.matchFraction(i), Waiting: int32(p.gauges[i].waiting), KVUsage: p.gauges[i].kvUsage})
 		}
 	}
-	fewest, most := math.MaxInt, 0
+	minWaiting, maxWaiting := math.MaxInt, 0
 	for _, i := range p.filteredTargets {
-		fewest = min(fewest, p.scrapes[i].waiting)
-		most = max(most, p.scrapes[i].waiting)
+		minWaiting = min(minWaiting, p.gauges[i].waiting)
+		maxWaiting = max(maxWaiting, p.gauges[i].waiting)
 	}
 	for _, target := range p.filteredTargets {
 		i := int(target)
-		s := &p.scrapes[i]
-		queue := 1.0
-		match := p.index.share(i)
-		if most > fewest {
-			queue = float64(most-s.waiting) / float64(most-fewest)
+		gauges := &p.gauges[i]
+		queueScore := 1.0
+		match := p.index.matchFraction(i)
+		if maxWaiting > minWaiting {
+			queueScore = float64(maxWaiting-gauges.waiting) / float64(maxWaiting-minWaiting)
 		}
-		score := float64(p.QueueWeight*queue) + float64(p.KVWeight*(1-s.usage)) + float64(p.PrefixWeight*match)
+		score := float64(p.QueueWeight*queueScore) + float64(p.KVWeight*(1-gauges.kvUsage)) + float64(p.PrefixWeight*match)
 		p.best.offer(i, -score) // negated, because the lowest offer wins
-		r.Decision.Observe(i, Observed{Match: match, Waiting: int32(s.waiting), KVUsage: s.usage, Score: score})
+		r.Decision.Observe(i, Observed{Match: match, Waiting: int32(gauges.waiting), KVUsage: gauges.kvUsage, Score: score})
 	}
 	return p.pick(r, v, "highest_score")
 }
@@ -141,70 +141,70 @@ func (p *defaultProfile) RouteInstance(r *Request, v View, nowMs float64) (Choic
 //  3. Pick the fewest tokens, counting this request's.
 type baselineProfile struct {
 	Placement // adapts this type's RouteInstance
-	picker
-	tokens   []int64           // by target
-	inFlight []int             // requests, by target
-	open     map[int32]prefill // by row
+	endpointPicker
+	prefillTokens []int64               // by target
+	inFlight      []int                 // requests, by target
+	openByRow     map[int32]openRequest // by row
 }
 
-// prefill is what one request adds to its target's tokens.
-type prefill struct {
+// openRequest is what one request adds to its target's tokens.
+type openRequest struct {
 	target int32
 	tokens int64
 }
 
 // RouteInstance implements [LocalRouter].
 func (p *baselineProfile) RouteInstance(r *Request, v View, nowMs float64) (Choice, error) {
-	p.match(r, v)
-	p.tokens = append(p.tokens, make([]int64, v.Len()-len(p.tokens))...)
+	p.matchPrompt(r, v)
+	p.prefillTokens = append(p.prefillTokens, make([]int64, v.Len()-len(p.prefillTokens))...)
 	p.inFlight = append(p.inFlight, make([]int, v.Len()-len(p.inFlight))...)
-	reason := p.filter(v)
-	_, gauged := v.(Gauged) // a live replay has no gauges
-	if gauged {
-		p.scrape(v, nowMs)
-		p.dropSaturated(p.waiting)
+	reason := p.filterByAffinity(v)
+	_, hasGauges := v.(Gauged) // a live replay has no gauges
+	if hasGauges {
+		p.refreshGauges(v, nowMs)
+		p.dropSaturated(p.queueDepth)
 	}
 	for i := range Candidates(v) {
-		seen := Observed{Match: p.index.share(i), Tokens: p.tokens[i] + p.unmatched(r, i)}
-		if gauged {
-			seen.Waiting = int32(p.waiting(int32(i)))
-			seen.KVUsage = p.scrapes[i].usage
+		observed := Observed{Match: p.index.matchFraction(i), Tokens: p.prefillTokens[i] + p.unmatchedTokens(r, i)}
+		if hasGauges {
+			observed.Waiting = int32(p.queueDepth(int32(i)))
+			observed.KVUsage = p.gauges[i].kvUsage
 		}
-		r.Decision.Observe(i, seen)
+		r.Decision.Observe(i, observed)
 	}
 	r.Decision.Consider(p.filteredTargets)
 	for _, i := range p.filteredTargets {
-		p.best.offer(int(i), float64(min(p.tokens[i]+p.unmatched(r, int(i)), maxScoredTokens)))
+		p.best.offer(int(i), float64(min(p.prefillTokens[i]+p.unmatchedTokens(r, int(i)), maxScoredTokens)))
 	}
 	c, err := p.pick(r, v, reason)
 	if err == nil {
-		own := prefill{c.Target, p.unmatched(r, int(c.Target))}
-		p.open[r.Row] = own
-		p.tokens[c.Target] += own.tokens
+		req := openRequest{c.Target, p.unmatchedTokens(r, int(c.Target))}
+		p.openByRow[r.Row] = req
+		p.prefillTokens[c.Target] += req.tokens
 		p.inFlight[c.Target]++
 	}
 	return c, err
 }
 
-// waiting returns a target's queue length: the scraped one or, if more, the requests in flight that were not running at
+// queueDepth returns a target's queue length: the scraped one or, if more, the requests in flight that were not running at
 // the scrape (Detector.queueDepth).
-func (p *baselineProfile) waiting(target int32) int {
-	s := &p.scrapes[target]
+func (p *baselineProfile) queueDepth(target int32) int {
+	s := &p.gauges[target]
 	return max(s.waiting, p.inFlight[target]-s.running)
 }
 
-// unmatched returns the tokens of the request beyond a target's match. A partial block counts in full.
-func (p *baselineProfile) unmatched(r *Request, target int) int64 {
-	return int64(max(int(r.InputTokens), p.index.length) - p.index.reach[target].tokens)
+// unmatchedTokens returns the tokens of the request beyond a target's match. A partial block counts in full.
+func (p *baselineProfile) unmatchedTokens(r *Request, target int) int64 {
+	return int64(max(int(r.InputTokens), p.index.promptTokens) - p.index.matchByTarget[target].tokens)
 }
 
-// filter applies the prefix cache affinity filter (step 1). It sets p.kept, and returns the reason for the log.
-func (p *baselineProfile) filter(v View) (reason string) {
+// filterByAffinity applies the prefix cache affinity filter (step 1). It sets p.kept, and returns the reason for the log.
+func (p *baselineProfile) filterByAffinity(v View) (reason string) {
 	p.filteredTargets = p.filteredTargets[:0]
 	stickyMs, otherMs := math.Inf(1), math.Inf(1) // the shortest wait with and without affinity
 	for i := range Candidates(v) {
-		waitMs := float64(float64(p.tokens[i]) / p.PeakPrefillThroughput * 1000)
-		if p.AffinityThreshold > 0 && p.index.share(i) >= p.AffinityThreshold {
+		waitMs := float64(float64(p.prefillTokens[i]) / p.PeakPrefillThroughput * 1000)
+		if p.AffinityThreshold > 0 && p.index.matchFraction(i) >= p.AffinityThreshold {
 			p.filteredTargets = append(p.filteredTargets, int32(i))
 			stickyMs = min(stickyMs, waitMs)
 		} else {
@@ -225,16 +225,16 @@ func (p *baselineProfile) filter(v View) (reason string) {
 
 // Tell implements [Placement]. A request's tokens count until its first token, and it is in flight until its end.
 func (p *baselineProfile) Tell(n Notice, _ float64, released []Choice) []Choice {
-	own, ok := p.open[n.Row]
+	req, ok := p.openByRow[n.Row]
 	if !ok || n.Kind == engine.Admitted {
 		return released
 	}
-	p.tokens[own.target] -= own.tokens
+	p.prefillTokens[req.target] -= req.tokens
 	if n.Kind == engine.First {
-		p.open[n.Row] = prefill{target: own.target} // the request stays in flight, without tokens
+		p.openByRow[n.Row] = openRequest{target: req.target} // the request stays in flight, without tokens
 	} else {
-		p.inFlight[own.target]--
-		delete(p.open, n.Row)
+		p.inFlight[req.target]--
+		delete(p.openByRow, n.Row)
 	}
 	return released
 }

@@ -7,8 +7,8 @@ func init() {
 		Mode: "power_of_two",
 		Doc:  "the less loaded of two random instances",
 		Keys: []string{"load_alpha"},
-		New: func(s Settings, draws *arrival.Rand) Placement {
-			return Immediate(&PowerOfTwo{s.LoadAlpha, draws}, Views)
+		New: func(s Settings, rng *arrival.Rand) Placement {
+			return Immediate(&PowerOfTwo{s.LoadAlpha, rng}, Views)
 		},
 	})
 }
@@ -28,17 +28,17 @@ type PowerOfTwo struct {
 // RouteInstance implements [LocalRouter].
 func (p *PowerOfTwo) RouteInstance(r *Request, v View, _ float64) (Choice, error) {
 	pair := make([]int32, 0, 2)
-	switch n := count(v); n {
+	switch n := numCandidates(v); n {
 	case 0:
 		return Choice{}, noTargetError(r)
 	case 1:
-		pair = append(pair, int32(nth(v, 0)))
+		pair = append(pair, int32(nthCandidate(v, 0)))
 	default:
 		a, b := p.Draws.Below(n), p.Draws.Below(n-1)
 		if b >= a {
 			b++
 		}
-		pair = append(pair, int32(nth(v, min(a, b))), int32(nth(v, max(a, b))))
+		pair = append(pair, int32(nthCandidate(v, min(a, b))), int32(nthCandidate(v, max(a, b))))
 	}
 	r.Decision.Consider(pair)
 	best := NewBest(v, p.LoadAlpha)

@@ -27,7 +27,7 @@ type PrefixAffinity struct {
 	K         int     // leading prompt blocks to hash, at least 1
 	LoadAlpha float64 // weight of a request in load(i)
 
-	order rendezvous
+	order rendezvousRanking
 }
 
 // RouteInstance implements [LocalRouter].
@@ -40,7 +40,7 @@ func (p *PrefixAffinity) RouteInstance(r *Request, v View, _ float64) (Choice, e
 		}
 		return best.Choice(r, noFullBlock)
 	}
-	ranked := p.order.of(v, prefixKey(keys))
+	ranked := p.order.rankTargets(v, prefixKey(keys))
 	if len(ranked) == 0 {
 		return Choice{}, noTargetError(r)
 	}

@@ -6,8 +6,8 @@ func init() {
 	Register(LocalPolicy{
 		Mode: "random",
 		Doc:  "any instance, by a seeded draw",
-		New: func(_ Settings, draws *arrival.Rand) Placement {
-			return Immediate(&Random{draws}, 0)
+		New: func(_ Settings, rng *arrival.Rand) Placement {
+			return Immediate(&Random{rng}, 0)
 		},
 	})
 }
@@ -19,24 +19,24 @@ type Random struct{ Draws *arrival.Rand }
 
 // RouteInstance implements [LocalRouter].
 func (p *Random) RouteInstance(r *Request, v View, _ float64) (Choice, error) {
-	n := count(v)
+	n := numCandidates(v)
 	if n == 0 {
 		return Choice{}, noTargetError(r)
 	}
-	target := nth(v, p.Draws.Below(n))
+	target := nthCandidate(v, p.Draws.Below(n))
 	return Choice{Row: r.Row, Target: int32(target), Reason: "drawn"}, nil
 }
 
-// count returns the number of targets that take requests.
-func count(v View) (n uint64) {
+// numCandidates returns the number of targets that take requests.
+func numCandidates(v View) (n uint64) {
 	for range Candidates(v) {
 		n++
 	}
 	return n
 }
 
-// nth returns the k-th ready target, counting from 0.
-func nth(v View, k uint64) int {
+// nthCandidate returns the k-th ready target, counting from 0.
+func nthCandidate(v View, k uint64) int {
 	for i := range Candidates(v) {
 		if k == 0 {
 			return i

@@ -8,33 +8,33 @@ import (
 // ranking orders targets by a key, smallest first, then by id. Its storage is
 // reused from decision to decision.
 type ranking[K cmp.Ordered] struct {
-	places []place[K]
-	ids    []int32
+	entries []rankedTarget[K]
+	ids     []int32
 }
 
-type place[K cmp.Ordered] struct {
+type rankedTarget[K cmp.Ordered] struct {
 	key K
 	id  int32
 }
 
-// of ranks the targets that take requests. The result is valid until the next call.
-func (o *ranking[K]) of(v View, key func(target int) K) []int32 {
-	o.places, o.ids = o.places[:0], o.ids[:0]
+// rankTargets ranks the targets that take requests. The result is valid until the next call.
+func (o *ranking[K]) rankTargets(v View, key func(target int) K) []int32 {
+	o.entries, o.ids = o.entries[:0], o.ids[:0]
 	for i := range Candidates(v) {
-		o.places = append(o.places, place[K]{key(i), int32(i)})
+		o.entries = append(o.entries, rankedTarget[K]{key(i), int32(i)})
 	}
-	slices.SortFunc(o.places, func(a, b place[K]) int {
+	slices.SortFunc(o.entries, func(a, b rankedTarget[K]) int {
 		return cmp.Or(cmp.Compare(a.key, b.key), cmp.Compare(a.id, b.id))
 	})
-	for _, p := range o.places {
+	for _, p := range o.entries {
 		o.ids = append(o.ids, p.id)
 	}
 	return o.ids
 }
 
-// byLoad ranks targets by load.
-type byLoad struct{ ranking[float64] }
+// loadRanking ranks targets by load.
+type loadRanking struct{ ranking[float64] }
 
-func (o *byLoad) of(v View, alpha float64) []int32 {
-	return o.ranking.of(v, func(i int) float64 { return Load(v.Load(i), alpha) })
+func (r *loadRanking) rankTargets(v View, alpha float64) []int32 {
+	return r.ranking.rankTargets(v, func(i int) float64 { return Load(v.Load(i), alpha) })
 }

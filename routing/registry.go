@@ -25,36 +25,36 @@ type Policy[New any] struct {
 
 // LocalPolicy chooses the target inside a bucket. New builds a placement from valid settings. The
 // placement owns the random stream and must not draw before the first placement.
-type LocalPolicy = Policy[func(s Settings, draws *arrival.Rand) Placement]
+type LocalPolicy = Policy[func(s Settings, rng *arrival.Rand) Placement]
 
 // GlobalPolicy chooses the bucket. New builds a router from valid settings.
 type GlobalPolicy = Policy[func(s GlobalSettings) GlobalRouter]
 
 // Register adds a local policy. It must be called before any run, usually from an init function.
-func Register(p LocalPolicy) { locals.add(p) }
+func Register(p LocalPolicy) { localRegistry.add(p) }
 
 // RegisterGlobal adds a global policy. It is called from init functions.
-func RegisterGlobal(p GlobalPolicy) { globals.add(p) }
+func RegisterGlobal(p GlobalPolicy) { globalRegistry.add(p) }
 
 // Policies lists the local policies by name.
-func Policies() []LocalPolicy { return locals.listed() }
+func Policies() []LocalPolicy { return localRegistry.listPolicies() }
 
 // GlobalPolicies lists the global policies by name.
-func GlobalPolicies() []GlobalPolicy { return globals.listed() }
+func GlobalPolicies() []GlobalPolicy { return globalRegistry.listPolicies() }
 
 // New builds one bucket's placement from valid settings. Every bucket gets its own copy of the same
 // random stream, derived from seed.
 func New(s Settings, seed uint64) Placement {
-	return newLocal(locals.mustFind(s.Mode), s, Draws(seed))
+	return newLocal(localRegistry.mustFind(s.Mode), s, Draws(seed))
 }
 
-func newLocal(p *LocalPolicy, s Settings, draws *arrival.Rand) Placement {
+func newLocal(p *LocalPolicy, s Settings, rng *arrival.Rand) Placement {
 	s.Parameters = parameter.Fill(p.Parameters, s.Parameters)
-	return p.New(s, draws)
+	return p.New(s, rng)
 }
 
 // NewGlobal builds the global router from valid settings.
-func NewGlobal(s GlobalSettings) GlobalRouter { return newGlobal(globals.mustFind(s.Mode), s) }
+func NewGlobal(s GlobalSettings) GlobalRouter { return newGlobal(globalRegistry.mustFind(s.Mode), s) }
 
 func newGlobal(p *GlobalPolicy, s GlobalSettings) GlobalRouter {
 	s.Parameters = parameter.Fill(p.Parameters, s.Parameters)
@@ -62,8 +62,8 @@ func newGlobal(p *GlobalPolicy, s GlobalSettings) GlobalRouter {
 }
 
 var (
-	locals  registry[func(Settings, *arrival.Rand) Placement]
-	globals registry[func(GlobalSettings) GlobalRouter]
+	localRegistry  registry[func(Settings, *arrival.Rand) Placement]
+	globalRegistry registry[func(GlobalSettings) GlobalRouter]
 )
 
 // registry holds policies by name.
@@ -78,8 +78,8 @@ func (g *registry[New]) add(p Policy[New]) {
 	slices.SortFunc(*g, func(a, b Policy[New]) int { return cmp.Compare(a.Mode, b.Mode) })
 }
 
-// listed returns all policies but [Program].
-func (g registry[New]) listed() []Policy[New] {
+// listPolicies returns all policies but [Program].
+func (g registry[New]) listPolicies() []Policy[New] {
 	return slices.DeleteFunc(slices.Clone(g), func(p Policy[New]) bool { return p.Mode == Program })
 }
 
@@ -101,10 +101,10 @@ func (g registry[New]) mustFind(mode string) *Policy[New] {
 	return p
 }
 
-// check records a problem unless a policy has that name.
-func (g registry[New]) check(mode string, p *setting.Problems) {
+// checkMode records a problem unless a policy has that name.
+func (g registry[New]) checkMode(mode string, p *setting.Problems) {
 	var known []string
-	for _, listed := range g.listed() {
+	for _, listed := range g.listPolicies() {
 		known = append(known, listed.Mode)
 	}
 	if g.find(mode) == nil {
@@ -113,18 +113,18 @@ func (g registry[New]) check(mode string, p *setting.Problems) {
 	}
 }
 
-// without returns a message if the named policy needs something in missing, or nil. It lists the policies that do not.
-func (g registry[New]) without(mode string, missing Needs, needs func(*Policy[New]) Needs) *usererr.Error {
-	lacks := needs(g.mustFind(mode)) & missing
-	if lacks == 0 {
+// unmetNeedsError returns a message if the named policy needs something in missing, or nil. It lists the policies that do not.
+func (g registry[New]) unmetNeedsError(mode string, missing Needs, needs func(*Policy[New]) Needs) *usererr.Error {
+	unmet := needs(g.mustFind(mode)) & missing
+	if unmet == 0 {
 		return nil
 	}
 	var modes []string
-	for _, p := range g.listed() {
+	for _, p := range g.listPolicies() {
 		if needs(&p)&missing == 0 {
 			modes = append(modes, p.Mode)
 		}
 	}
-	return usererr.Needs(usererr.Words("%s %s", usererr.This, mode), lacks.describe(missing)+", which this run lacks").
+	return usererr.Needs(usererr.Words("%s %s", usererr.This, mode), unmet.describe(missing)+", which this run lacks").
 		Remedy("Use %s.", usererr.Or(modes))
 }

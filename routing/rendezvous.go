@@ -11,17 +11,17 @@ import (
 // rendezvousSeed seeds all affinity hashes.
 const rendezvousSeed = 1337
 
-// rendezvous ranks targets for a key by descending weight; the first is the owner. Adding or
+// rendezvousRanking ranks targets for a key by descending weight; the first is the owner. Adding or
 // removing a target never moves a key between the other targets.
 //
 //	weight(key, target) = XXH3-64 (seed 1337) of (key, target), 8 bytes little-endian each
-type rendezvous struct{ ranking[uint64] }
+type rendezvousRanking struct{ ranking[uint64] }
 
-func (o *rendezvous) of(v View, key uint64) []int32 {
-	return o.ranking.of(v, func(i int) uint64 { return ^weight(key, i) }) // inverted, so that the largest sorts first
+func (r *rendezvousRanking) rankTargets(v View, key uint64) []int32 {
+	return r.ranking.rankTargets(v, func(i int) uint64 { return ^rendezvousWeight(key, i) }) // inverted, so that the largest sorts first
 }
 
-func weight(key uint64, target int) uint64 {
+func rendezvousWeight(key uint64, target int) uint64 {
 	var b [16]byte
 	binary.LittleEndian.PutUint64(b[:8], key)
 	binary.LittleEndian.PutUint64(b[8:], uint64(target))

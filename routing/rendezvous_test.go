@@ -24,19 +24,19 @@ func TestKeysAndWeightsOfAffinity(t *testing.T) {
 		t.Errorf("key of the first 8 blocks: %d", prefix)
 	}
 	for i, want := range []uint64{1736069748007249376, 9031321966588189004, 8471700042147592815, 8432170024343799253} {
-		if got := weight(prefix, i); got != want {
+		if got := rendezvousWeight(prefix, i); got != want {
 			t.Errorf("weight of instance %d: %d, want %d", i, got, want)
 		}
 	}
 	if got := sessionKey("request_1"); got != 3737892425282972779 {
 		t.Errorf("key of the session: %d", got)
 	}
-	var order rendezvous
+	var order rendezvousRanking
 	four := open(4)
-	if got := order.of(four, prefix); !slices.Equal(got, []int32{1, 2, 3, 0}) {
+	if got := order.rankTargets(four, prefix); !slices.Equal(got, []int32{1, 2, 3, 0}) {
 		t.Errorf("ranking for the prefix: %v", got)
 	}
-	if got := order.of(four, sessionKey("request_1")); !slices.Equal(got, []int32{1, 0, 2, 3}) {
+	if got := order.rankTargets(four, sessionKey("request_1")); !slices.Equal(got, []int32{1, 0, 2, 3}) {
 		t.Errorf("ranking for the session: %v", got)
 	}
 }

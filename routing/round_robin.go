@@ -13,7 +13,7 @@ func init() {
 		Doc:  "the next instance in turn, and the next DP rank in it",
 		New: func(s Settings, _ *arrival.Rand) Placement {
 			rr := NewRoundRobin()
-			rr.flat = s.paired // in a prefill or decode pool
+			rr.ranksFirst = s.inPDPair // in a prefill or decode pool
 			return Immediate(rr, 0)
 		},
 	})
@@ -25,61 +25,61 @@ func init() {
 // The cursor is the position after the last used worker, not a request count, so the cycle
 // continues from there when workers join or leave. A failed decision does not move it.
 type RoundRobin struct {
-	workers []worker
-	cursor  int
-	drained map[int32]int // rank cursors of draining workers
-	// flat makes the cursor visit all ranks of a worker before the next worker, as in the prefill and decode pools of
+	workers          []worker
+	cursor           int
+	savedRankCursors map[int32]int // rank cursors of draining workers
+	// ranksFirst makes the cursor visit all ranks of a worker before the next worker, as in the prefill and decode pools of
 	// AISimulate 0.13. Otherwise each request goes to the next worker, and to that worker's next rank.
-	flat bool
+	ranksFirst bool
 }
 
 // worker is an instance that takes requests.
 type worker struct {
-	id      int32
-	targets []int32
-	rank    int // rank cursor
+	id         int32
+	targets    []int32
+	rankCursor int // rank cursor
 }
 
 // NewRoundRobin returns a round robin over no workers.
-func NewRoundRobin() *RoundRobin { return &RoundRobin{drained: map[int32]int{}} }
+func NewRoundRobin() *RoundRobin { return &RoundRobin{savedRankCursors: map[int32]int{}} }
 
 // RouteInstance implements [LocalRouter].
 func (rr *RoundRobin) RouteInstance(r *Request, _ View, _ float64) (Choice, error) {
 	if len(rr.workers) == 0 {
 		return Choice{}, noTargetError(r)
 	}
-	if ranks := len(rr.workers[0].targets); rr.flat && r.Rank < 0 {
-		at := rr.cursor % (len(rr.workers) * ranks)
-		rr.cursor = at + 1
-		return Choice{Row: r.Row, Target: rr.workers[at/ranks].targets[at%ranks], Reason: "next_in_turn"}, nil
+	if ranks := len(rr.workers[0].targets); rr.ranksFirst && r.Rank < 0 {
+		pos := rr.cursor % (len(rr.workers) * ranks)
+		rr.cursor = pos + 1
+		return Choice{Row: r.Row, Target: rr.workers[pos/ranks].targets[pos%ranks], Reason: "next_in_turn"}, nil
 	}
-	at := rr.cursor % len(rr.workers)
-	w := &rr.workers[at]
-	rank := w.rank % len(w.targets)
+	i := rr.cursor % len(rr.workers)
+	w := &rr.workers[i]
+	rank := w.rankCursor % len(w.targets)
 	if r.Rank >= 0 { // the request asks for a rank, so the rank cursor stays
 		rank = int(r.Rank)
 		if rank >= len(w.targets) {
 			return Choice{}, noSuchRankError(r, len(w.targets))
 		}
 	} else {
-		w.rank = rank + 1
+		w.rankCursor = rank + 1
 	}
-	rr.cursor = at + 1
+	rr.cursor = i + 1
 	return Choice{Row: r.Row, Target: w.targets[rank], Reason: "next_in_turn"}, nil
 }
 
 // Worker implements [Follower].
 func (rr *RoundRobin) Worker(c Change) {
-	at, found := slices.BinarySearchFunc(rr.workers, c.Worker, func(w worker, id int32) int { return cmp.Compare(w.id, id) })
+	i, found := slices.BinarySearchFunc(rr.workers, c.Worker, func(w worker, id int32) int { return cmp.Compare(w.id, id) })
 	switch {
 	case c.State == Ready && !found:
-		rr.workers = slices.Insert(rr.workers, at, worker{c.Worker, slices.Clone(c.Targets), rr.drained[c.Worker]})
-		delete(rr.drained, c.Worker)
+		rr.workers = slices.Insert(rr.workers, i, worker{c.Worker, slices.Clone(c.Targets), rr.savedRankCursors[c.Worker]})
+		delete(rr.savedRankCursors, c.Worker)
 	case c.State != Ready && found:
-		rr.drained[c.Worker] = rr.workers[at].rank
-		rr.workers = slices.Delete(rr.workers, at, at+1)
+		rr.savedRankCursors[c.Worker] = rr.workers[i].rankCursor
+		rr.workers = slices.Delete(rr.workers, i, i+1)
 	}
 	if c.State == Removed {
-		delete(rr.drained, c.Worker)
+		delete(rr.savedRankCursors, c.Worker)
 	}
 }

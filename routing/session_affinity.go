@@ -20,11 +20,11 @@ func init() {
 //
 // The key and id are hashed as 8 little-endian bytes each. When an instance leaves, only its own
 // sessions move. The policy ignores load, so long sessions can pile up.
-type SessionAffinity struct{ order rendezvous }
+type SessionAffinity struct{ order rendezvousRanking }
 
 // RouteInstance implements [LocalRouter].
 func (p *SessionAffinity) RouteInstance(r *Request, v View, _ float64) (Choice, error) {
-	ranked := p.order.of(v, sessionKey(r.Session))
+	ranked := p.order.rankTargets(v, sessionKey(r.Session))
 	if len(ranked) == 0 {
 		return Choice{}, noTargetError(r)
 	}

@@ -36,7 +36,7 @@ type Settings struct {
 	// as that policy's own Parameters.
 	Parameters any `yaml:"-" json:"-"`
 
-	paired bool // the pool belongs to a prefill/decode pair
+	inPDPair bool // the pool belongs to a prefill/decode pair
 }
 
 // Defaults returns the default settings.
@@ -51,7 +51,7 @@ func Defaults() Settings {
 // Validate reports every invalid setting as a [setting.Error].
 func (s Settings) Validate() error {
 	var p setting.Problems
-	locals.check(s.Mode, &p)
+	localRegistry.checkMode(s.Mode, &p)
 	checkNotNegative(&p, "load_alpha", s.LoadAlpha)
 	checkNotNegative(&p, "score_alpha", s.ScoreAlpha)
 	checkNotNegative(&p, "score_beta", s.ScoreBeta)
@@ -59,10 +59,10 @@ func (s Settings) Validate() error {
 	p.Check(s.AffinityFanOut >= 0, "affinity_fan_out", s.AffinityFanOut, "at least 0 instances")
 	checkNotNegative(&p, "precise_probe_latency_us", s.PreciseProbeLatencyUs)
 	p.Check(s.PreciseProbeTopK >= 1, "precise_probe_topk", s.PreciseProbeTopK, "at least 1 instance")
-	const most = 1 << 16
-	invalid.CheckRange(&p, "instances_per_server", s.InstancesPerServer, 0, most)
-	invalid.CheckRange(&p, "api_server_count", s.APIServerCount, 0, most)
-	s.check(&p)
+	const maxCount = 1 << 16
+	invalid.CheckRange(&p, "instances_per_server", s.InstancesPerServer, 0, maxCount)
+	invalid.CheckRange(&p, "api_server_count", s.APIServerCount, 0, maxCount)
+	s.checkKV(&p)
 	s.checkCacheAware(&p)
 	s.checkLLMD(&p, s.Mode == "llm_d")
 	return p.Err()
@@ -72,20 +72,20 @@ func (s Settings) Validate() error {
 // [Prices]. The error lists the modes that would work. The settings must be valid.
 func (s Settings) Without(missing Needs) error {
 	needs := func(p *LocalPolicy) Needs { return newLocal(p, s, nil).Needs() }
-	message := locals.without(s.Mode, missing, needs)
+	message := localRegistry.unmetNeedsError(s.Mode, missing, needs)
 	if message == nil {
 		return nil
 	}
 
 	s.Profile = OptimizedBaseline // try again with the profile of llm_d that needs no gauges
-	if needs(locals.mustFind(s.Mode))&missing == 0 {
+	if needs(localRegistry.mustFind(s.Mode))&missing == 0 {
 		message = message.Remedy("To keep this router, add %s.", usererr.Sibling("profile").To(OptimizedBaseline))
 	}
 	return invalid.Setting("mode", s.Mode, message)
 }
 
-// profileOf maps each key of llm_d that only one profile reads to that profile.
-var profileOf = map[string]string{
+// profileByKey maps each key of llm_d that only one profile reads to that profile.
+var profileByKey = map[string]string{
 	"queue_scorer_weight": DefaultProfile, "kv_cache_utilization_scorer_weight": DefaultProfile,
 	"prefix_cache_scorer_weight": DefaultProfile,
 	"affinity_threshold":         OptimizedBaseline, "max_ttft_penalty_ms": OptimizedBaseline, "peak_prefill_throughput": OptimizedBaseline,
@@ -93,9 +93,9 @@ var profileOf = map[string]string{
 
 // Unread says why the router does not read a key, or returns "" if it does. The settings must be valid.
 func (s Settings) Unread(key string) string {
-	switch profile := profileOf[key]; {
+	switch profile := profileByKey[key]; {
 	case key == "mode":
-	case !slices.Contains(locals.mustFind(s.Mode).Keys, key):
+	case !slices.Contains(localRegistry.mustFind(s.Mode).Keys, key):
 		return "the router " + s.Mode + " does not read it"
 	case s.Mode == "llm_d" && profile != "" && profile != cmp.Or(s.Profile, DefaultProfile):
 		return "only the profile " + profile + " reads it"
@@ -132,7 +132,7 @@ func GlobalDefaults() GlobalSettings {
 // Validate reports every invalid setting as a [setting.Error].
 func (s GlobalSettings) Validate() error {
 	var p setting.Problems
-	globals.check(s.Mode, &p)
+	globalRegistry.checkMode(s.Mode, &p)
 	checkNotNegative(&p, "length_penalty_weight", s.LengthPenaltyWeight)
 	checkNotNegative(&p, "load_weight", s.LoadWeight)
 	checkNotNegative(&p, "cache_weight", s.CacheWeight)
@@ -152,13 +152,13 @@ func (s GlobalSettings) Validate() error {
 // Without is [Settings.Without] for the global router.
 func (s GlobalSettings) Without(missing Needs) error {
 	needs := func(p *GlobalPolicy) Needs { return newGlobal(p, s).Needs() }
-	message := globals.without(s.Mode, missing, needs)
+	message := globalRegistry.unmetNeedsError(s.Mode, missing, needs)
 	if message == nil {
 		return nil
 	}
 
 	s.CacheWeight = 0 // try again without the term of bucket_score that reads prefixes
-	if needs(globals.mustFind(s.Mode))&missing == 0 {
+	if needs(globalRegistry.mustFind(s.Mode))&missing == 0 {
 		message = message.Remedy("To keep this router, add %s.", usererr.Sibling("cache_weight").To(0))
 	}
 	return invalid.Setting("mode", s.Mode, message)

@@ -63,7 +63,7 @@ func llmdDefaults() LLMDSettings {
 
 func (s CacheAwareSettings) checkCacheAware(p *setting.Problems) {
 	checkChoice(p, "gateway", s.Gateway, VLLMRouter, SGLangRouter, SMG)
-	checkShare(p, "cache_threshold", s.CacheThreshold)
+	checkFraction(p, "cache_threshold", s.CacheThreshold)
 	p.Check(s.BalanceAbsThreshold >= 0, "balance_abs_threshold", s.BalanceAbsThreshold, "at least 0 requests")
 	checkWeight(p, "balance_rel_threshold", s.BalanceRelThreshold)
 	if s.EvictionIntervalSecs != nil {
@@ -76,25 +76,25 @@ func (s CacheAwareSettings) checkCacheAware(p *setting.Problems) {
 
 // checkLLMD validates the keys of llm_d. used says that the mode is llm_d. Other modes accept zero values, because
 // settings that were stored before these keys existed have them.
-func (s LLMDSettings) checkLLMD(p *setting.Problems, used bool) {
+func (s LLMDSettings) checkLLMD(p *setting.Problems, isSelected bool) {
 	checkChoice(p, "profile", s.Profile, DefaultProfile, OptimizedBaseline)
 	checkWeight(p, "queue_scorer_weight", s.QueueWeight)
 	checkWeight(p, "kv_cache_utilization_scorer_weight", s.KVWeight)
 	checkWeight(p, "prefix_cache_scorer_weight", s.PrefixWeight)
 	checkNotNegative(p, "refresh_metrics_interval_ms", s.RefreshMetricsIntervalMs)
-	checkShare(p, "affinity_threshold", s.AffinityThreshold)
+	checkFraction(p, "affinity_threshold", s.AffinityThreshold)
 	checkNotNegative(p, "max_ttft_penalty_ms", s.MaxTTFTPenaltyMs)
 	p.Check(s.QueueDepthThreshold >= 0, "queue_depth_threshold", s.QueueDepthThreshold, "at least 0 requests")
-	checkShare(p, "kv_cache_util_threshold", s.KVCacheUtilThreshold)
+	checkFraction(p, "kv_cache_util_threshold", s.KVCacheUtilThreshold)
 	rate, tokens := s.PeakPrefillThroughput, s.MaxPrefixTokensToMatch
 	validRate := rate > 0 && rate <= math.MaxFloat64
-	p.Check(validRate || rate == 0 && !used, "peak_prefill_throughput", rate, "a finite number above 0")
-	p.Check(tokens >= 1 || tokens == 0 && !used, "max_prefix_tokens_to_match", tokens, "at least 1 token")
+	p.Check(validRate || rate == 0 && !isSelected, "peak_prefill_throughput", rate, "a finite number above 0")
+	p.Check(tokens >= 1 || tokens == 0 && !isSelected, "max_prefix_tokens_to_match", tokens, "at least 1 token")
 	if n := s.LRUCapacityPerServer; n != nil {
 		p.Check(*n >= 1 && *n <= math.MaxInt32, "lru_capacity_per_server", *n, "from 1 to 2,147,483,647 blocks")
 	}
 }
 
-func checkShare(p *setting.Problems, field string, v float64) {
+func checkFraction(p *setting.Problems, field string, v float64) {
 	invalid.CheckFraction(p, v >= 0 && v <= 1, field, v, "from 0 to 1")
 }

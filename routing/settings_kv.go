@@ -68,7 +68,7 @@ func (s KVSettings) Classes() []Class {
 // ForPrefill derives the router of a prefill pool: kv_router counts no decode blocks.
 func (s Settings) ForPrefill() Settings {
 	s.TrackActiveBlocks = false
-	s.paired = true
+	s.inPDPair = true
 	return s
 }
 
@@ -80,14 +80,14 @@ func (s Settings) ForDecode() Settings {
 	s.TrackPrefillTokens = false
 	s.PrefillLoadModel = "none"
 	s.HostCacheHitWeight = 0
-	s.paired = true
+	s.inPDPair = true
 	return s
 }
 
-func (s KVSettings) check(p *setting.Problems) {
+func (s KVSettings) checkKV(p *setting.Problems) {
 	checkWeight(p, "overlap_score_credit", s.OverlapScoreCredit)
 	checkWeight(p, "overlap_score_credit_decay", s.OverlapScoreCreditDecay)
-	checkShare(p, "host_cache_hit_weight", s.HostCacheHitWeight)
+	checkFraction(p, "host_cache_hit_weight", s.HostCacheHitWeight)
 	checkWeight(p, "prefill_load_scale", s.PrefillLoadScale)
 	checkWeight(p, "decode_active_request_weight", s.DecodeActiveRequestWeight)
 	checkWeight(p, "temperature", s.Temperature)
@@ -99,38 +99,38 @@ func (s KVSettings) check(p *setting.Problems) {
 		checkNotNegative(p, "queue_threshold", *s.QueueThreshold)
 	}
 	for i, c := range s.Classes() {
-		at := fmt.Sprintf("policy_classes.%d.", i)
+		keyPrefix := fmt.Sprintf("policy_classes.%d.", i)
 		first := slices.IndexFunc(s.Classes(), func(o Class) bool { return o.Name == c.Name })
 		if first != i {
 			duplicate := usererr.New("%s is %q, but policy_classes[%d] already has that name", usererr.This, c.Name, first).
 				Remedy("Rename or remove one of them.")
-			p.Add(invalid.Setting(at+"name", strconv.Quote(c.Name), duplicate))
+			p.Add(invalid.Setting(keyPrefix+"name", strconv.Quote(c.Name), duplicate))
 		}
-		c.check(p, at)
+		c.check(p, keyPrefix)
 	}
 }
 
 var queuePolicies = []string{"fcfs", "lcfs", "wspt"}
 
-func (c *Class) check(p *setting.Problems, at string) {
+func (c *Class) check(p *setting.Problems, keyPrefix string) {
 	if c.Name == "" {
 		missing := usererr.Missing(usererr.This).Remedy("Set it to a class of the trace, or to %q.", DefaultClass)
-		p.Add(invalid.Setting(at+"name", "missing", missing))
+		p.Add(invalid.Setting(keyPrefix+"name", "missing", missing))
 	}
-	checkChoice(p, at+"queue_policy", c.QueuePolicy, queuePolicies...)
+	checkChoice(p, keyPrefix+"queue_policy", c.QueuePolicy, queuePolicies...)
 	if c.BusyFraction != nil {
-		checkNotNegative(p, at+"prefill_busy_threshold_frac", *c.BusyFraction)
+		checkNotNegative(p, keyPrefix+"prefill_busy_threshold_frac", *c.BusyFraction)
 	}
-	count := func(key string, n *int, least int) {
+	checkCount := func(key string, n *int, minValue int) {
 		if n != nil {
-			invalid.CheckRange(p, at+key, *n, least, math.MaxInt32)
+			invalid.CheckRange(p, keyPrefix+key, *n, minValue, math.MaxInt32)
 		}
 	}
-	count("quantum", c.Quantum, 1)
-	count("prefill_busy_threshold", c.BusyTokens, 0)
-	count("request_queue_limit_per_worker", c.RequestLimit, 0)
-	count("raw_isl_token_queue_limit_per_worker", c.TokenLimit, 0)
-	count("cached_token_queue_limit_per_worker", c.CachedTokenLimit, 0)
+	checkCount("quantum", c.Quantum, 1)
+	checkCount("prefill_busy_threshold", c.BusyTokens, 0)
+	checkCount("request_queue_limit_per_worker", c.RequestLimit, 0)
+	checkCount("raw_isl_token_queue_limit_per_worker", c.TokenLimit, 0)
+	checkCount("cached_token_queue_limit_per_worker", c.CachedTokenLimit, 0)
 }
 
 // checkWeight bounds a factor of the cost, so that costs stay finite.

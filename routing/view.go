@@ -24,7 +24,7 @@ type View interface {
 	BlockSize() int
 	// Keys returns the keys of the prompt's first full blocks, up to the given number. If the content
 	// is unknown, they follow from the request's ID, so that no other prompt has them. Without an ID there are none.
-	Keys(most int) []token.Key
+	Keys(maxBlocks int) []token.Key
 	// Prefix returns prefix(i) for each target: the leading prompt blocks that the meta store lists
 	// for it, at most [MaxPrefix], or 0 if the content is unknown.
 	Prefix() []int32
@@ -85,8 +85,8 @@ type Ordered interface {
 	Lowest(Order) (target int, ok bool)
 }
 
-// lowest returns the first candidate in an order.
-func lowest(r *Request, v View, order Order, reason string) (Choice, error) {
+// chooseLowest returns the first candidate in an order.
+func chooseLowest(r *Request, v View, order Order, reason string) (Choice, error) {
 	if o, ok := v.(Ordered); ok {
 		if target, found := o.Lowest(order); found {
 			return Choice{Row: r.Row, Target: int32(target), Reason: reason}, nil
@@ -104,19 +104,19 @@ func lowest(r *Request, v View, order Order, reason string) (Choice, error) {
 func Candidates(v View) iter.Seq[int] {
 	return func(yield func(int) bool) {
 		var ready []int32
-		s, listed := v.(Sparse)
-		if listed {
-			ready, listed = s.Ready()
+		s, hasList := v.(Sparse)
+		if hasList {
+			ready, hasList = s.Ready()
 		}
 		n := len(ready)
-		if !listed {
+		if !hasList {
 			n = v.Len()
 		}
 		for i := range n {
-			if listed {
+			if hasList {
 				i = int(ready[i])
 			}
-			if (listed || !v.Draining(i)) && !yield(i) {
+			if (hasList || !v.Draining(i)) && !yield(i) {
 				return
 			}
 		}

@@ -18,10 +18,10 @@ func init() {
 		Mode: VLLMDP,
 		Doc:  "any server, and in it the data-parallel rank that vLLM's own balancer picks",
 		Keys: []string{"instances_per_server", "api_server_count"},
-		New: func(s Settings, draws *arrival.Rand) Placement {
+		New: func(s Settings, rng *arrival.Rand) Placement {
 			b := &rankBalancer{
-				perServer: int32(s.InstancesPerServer), clients: s.APIServerCount, draws: draws,
-				servers: map[int32]*dpServer{}, open: map[int32]*int{},
+				instancesPerServer: int32(s.InstancesPerServer), numClients: s.APIServerCount, rng: rng,
+				servers: map[int32]*dpServer{}, counterByRow: map[int32]*int{},
 			}
 			b.Placement = Immediate(b, Gauges|Ends|Lazily)
 			return b
@@ -40,14 +40,14 @@ func init() {
 // interval. Until the next report, an API server assumes that the others send as it does: each request that it sends to
 // a rank adds the number of API servers to waiting. Ties go to the first rank from a start that rotates.
 type rankBalancer struct {
-	Placement       // adapts this type's RouteInstance
-	perServer int32 // instances of one server
-	clients   int   // API servers of one server; 0: one for each rank
-	draws     *arrival.Rand
+	Placement                // adapts this type's RouteInstance
+	instancesPerServer int32 // instances of one server
+	numClients         int   // API servers of one server; 0: one for each rank
+	rng                *arrival.Rand
 
-	servers map[int32]*dpServer
-	ready   []*dpServer    // those with a rank, by id
-	open    map[int32]*int // by row: the dpClient.open that counts the request
+	servers      map[int32]*dpServer
+	readyServers []*dpServer    // those with a rank, by id
+	counterByRow map[int32]*int // by row: the dpClient.numOpen that counts the request
 }
 
 // statsIntervalMs is min_stats_update_interval_ms of vLLM's DPCoordinator.
@@ -55,75 +55,75 @@ const statsIntervalMs = 100
 
 // dpServer is one vllm serve.
 type dpServer struct {
-	ranks    []*dpRank   // those that take requests, by target
-	starts   map[int]int // by API server, where its next scan begins
-	reported float64     // the interval of the last report
+	ranks              []*dpRank   // those that take requests, by target
+	scanStarts         map[int]int // by API server, where its next scan begins
+	lastReportInterval float64     // the interval of the last report
 }
 
 // dpRank is a rank, with its load at the last report.
 type dpRank struct {
 	target           int32
 	waiting, running int
-	usage            float64
+	kvUsage          float64
 	clients          []dpClient // by API server
 }
 
 // dpClient counts an API server's requests to a rank: those still open, and those sent since the last report.
-type dpClient struct{ open, sinceReport int }
+type dpClient struct{ numOpen, sentSinceReport int }
 
 // Worker implements [Follower].
 func (b *rankBalancer) Worker(c Change) {
-	if b.perServer == 0 { // by default an instance with several ranks is a server, and otherwise all form one
-		b.perServer = math.MaxInt32
+	if b.instancesPerServer == 0 { // by default an instance with several ranks is a server, and otherwise all form one
+		b.instancesPerServer = math.MaxInt32
 		if len(c.Targets) > 1 {
-			b.perServer = 1
+			b.instancesPerServer = 1
 		}
 	}
-	id := c.Worker / b.perServer
-	s := cmp.Or(b.servers[id], &dpServer{starts: map[int]int{}})
-	b.servers[id] = s
-	s.reported = math.Inf(-1) // the next request reads the loads again
+	id := c.Worker / b.instancesPerServer
+	server := cmp.Or(b.servers[id], &dpServer{scanStarts: map[int]int{}})
+	b.servers[id] = server
+	server.lastReportInterval = math.Inf(-1) // the next request reads the loads again
 	for _, target := range c.Targets {
-		at, found := slices.BinarySearchFunc(s.ranks, target, func(r *dpRank, t int32) int { return cmp.Compare(r.target, t) })
+		i, found := slices.BinarySearchFunc(server.ranks, target, func(r *dpRank, t int32) int { return cmp.Compare(r.target, t) })
 		switch {
 		case c.State == Ready && !found:
-			s.ranks = slices.Insert(s.ranks, at, &dpRank{target: target})
+			server.ranks = slices.Insert(server.ranks, i, &dpRank{target: target})
 		case c.State != Ready && found:
-			s.ranks = slices.Delete(s.ranks, at, at+1)
+			server.ranks = slices.Delete(server.ranks, i, i+1)
 		}
 	}
-	if len(s.ranks) == 0 {
+	if len(server.ranks) == 0 {
 		delete(b.servers, id)
 	}
-	b.ready = nil // the next request lists them again
+	b.readyServers = nil // the next request lists them again
 }
 
 // RouteInstance implements [LocalRouter].
 func (b *rankBalancer) RouteInstance(r *Request, v View, nowMs float64) (Choice, error) {
-	if b.ready == nil {
+	if b.readyServers == nil {
 		for _, id := range slices.Sorted(maps.Keys(b.servers)) {
-			b.ready = append(b.ready, b.servers[id])
+			b.readyServers = append(b.readyServers, b.servers[id])
 		}
 	}
-	if len(b.ready) == 0 {
+	if len(b.readyServers) == 0 {
 		return Choice{}, noTargetError(r)
 	}
-	s := b.ready[b.draws.Below(uint64(len(b.ready)))]
-	if int(r.Rank) >= len(s.ranks) {
-		return Choice{}, noSuchRankError(r, len(s.ranks))
+	server := b.readyServers[b.rng.Below(uint64(len(b.readyServers)))]
+	if int(r.Rank) >= len(server.ranks) {
+		return Choice{}, noSuchRankError(r, len(server.ranks))
 	}
-	clients := cmp.Or(b.clients, len(s.ranks))
-	client := int(b.draws.Below(uint64(clients)))
-	s.report(v, nowMs, clients)
+	numClients := cmp.Or(b.numClients, len(server.ranks))
+	client := int(b.rng.Below(uint64(numClients)))
+	server.refreshLoads(v, nowMs, numClients)
 	var rank *dpRank
 	if r.Rank >= 0 {
-		rank = s.ranks[r.Rank]
+		rank = server.ranks[r.Rank]
 	} else {
-		rank = s.balance(client, clients, r.Decision)
+		rank = server.pickRank(client, numClients, r.Decision)
 	}
 	b.release(r.Row) // a retry after a fault must not count twice
-	rank.clients[client].open++
-	b.open[r.Row] = &rank.clients[client].open
+	rank.clients[client].numOpen++
+	b.counterByRow[r.Row] = &rank.clients[client].numOpen
 	return Choice{Row: r.Row, Target: rank.target, Reason: "lowest_rank_score"}, nil
 }
 
@@ -137,52 +137,52 @@ func (b *rankBalancer) Tell(n Notice, _ float64, released []Choice) []Choice {
 
 // release stops counting a request as open at the API server that sent it.
 func (b *rankBalancer) release(row int32) {
-	if count := b.open[row]; count != nil {
+	if count := b.counterByRow[row]; count != nil {
 		*count--
-		delete(b.open, row)
+		delete(b.counterByRow, row)
 	}
 }
 
-// report reads the ranks' loads, unless it has done so in this interval.
-func (s *dpServer) report(v View, nowMs float64, clients int) {
+// refreshLoads reads the ranks' loads, unless it has done so in this interval.
+func (s *dpServer) refreshLoads(v View, nowMs float64, numClients int) {
 	interval := math.Floor(nowMs / statsIntervalMs)
-	if interval == s.reported {
+	if interval == s.lastReportInterval {
 		return
 	}
-	s.reported = interval
+	s.lastReportInterval = interval
 	for _, r := range s.ranks {
 		l := Reported(v, int(r.target))
 		r.waiting = l.Waiting
 		r.running = l.Running
-		r.usage = Load(l, 0)
-		if len(r.clients) < clients { // the server is new, or has grown
-			r.clients = make([]dpClient, clients)
+		r.kvUsage = Load(l, 0)
+		if len(r.clients) < numClients { // the server is new, or has grown
+			r.clients = make([]dpClient, numClients)
 		}
 		for i := range r.clients {
-			r.clients[i].sinceReport = 0
+			r.clients[i].sentSinceReport = 0
 		}
 	}
 }
 
-// balance returns the rank that an API server picks.
-func (s *dpServer) balance(client, clients int, d *Decision) (best *dpRank) {
-	start, scanned := s.starts[client]
+// pickRank returns the rank that an API server picks.
+func (s *dpServer) pickRank(client, numClients int, d *Decision) (best *dpRank) {
+	start, scanned := s.scanStarts[client]
 	if !scanned { // the API servers' first scans start at evenly spaced ranks
-		start = len(s.ranks) * client / clients
+		start = len(s.ranks) * client / numClients
 	}
-	s.starts[client] = (start + 1) % len(s.ranks)
-	lowest := math.Inf(1)
+	s.scanStarts[client] = (start + 1) % len(s.ranks)
+	minScore := math.Inf(1)
 	for i := range s.ranks {
 		r := s.ranks[(start+i)%len(s.ranks)]
-		own := r.clients[client]
-		waiting := r.waiting + clients*own.sinceReport
-		score := float64(max(clients*own.open, waiting+r.running)) + float64(float64(6*waiting)*max(0, r.usage-0.5))
+		counts := r.clients[client]
+		waiting := r.waiting + numClients*counts.sentSinceReport
+		score := float64(max(numClients*counts.numOpen, waiting+r.running)) + float64(float64(6*waiting)*max(0, r.kvUsage-0.5))
 		d.Score(int(r.target), score)
-		if score < lowest {
+		if score < minScore {
 			best = r
-			lowest = score
+			minScore = score
 		}
 	}
-	best.clients[client].sinceReport++
+	best.clients[client].sentSinceReport++
 	return best
 }

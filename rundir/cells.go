@@ -9,29 +9,29 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// optional is an integer for which -1 means undefined.
-type optional int32
+// optionalInt is an integer for which -1 means undefined.
+type optionalInt int32
 
-// cells builds CSV lines. Floats use the shortest text that round-trips; undefined values are empty.
-type cells struct {
-	text     []byte
-	last     float64 // last float written on this line
-	from, to int     // its range in text; from is -1 if there is none
+// csvBuilder builds CSV lines. Floats use the shortest text that round-trips; undefined values are empty.
+type csvBuilder struct {
+	text               []byte
+	lastFloat          float64 // last float written on this line
+	lastStart, lastEnd int     // its range in text; from is -1 if there is none
 }
 
-// append appends the cell of a field and a comma.
-func (c *cells) append(field any) {
+// appendCell appends the cell of a field and a comma.
+func (c *csvBuilder) appendCell(field any) {
 	switch v := field.(type) {
 	case *float64:
-		c.float(*v)
+		c.appendFloat(*v)
 	case *int32:
 		c.text = appendInt(c.text, int64(*v))
-	case *optional:
+	case *optionalInt:
 		if *v >= 0 {
 			c.text = appendInt(c.text, int64(*v))
 		}
 	case *string:
-		c.string(table.EscapeFormula(*v))
+		c.appendString(table.EscapeFormula(*v))
 	case *metrics.Status:
 		c.text = append(c.text, v.String()...)
 	case *metrics.Pool:
@@ -47,27 +47,27 @@ func (c *cells) append(field any) {
 // matchNames are the cells of metrics.Match.
 var matchNames = [...]string{metrics.NoHome: "", metrics.Matched: "true", metrics.Strayed: "false"}
 
-// begin starts a line.
-func (c *cells) begin() { c.from = -1 }
+// beginLine starts a line.
+func (c *csvBuilder) beginLine() { c.lastStart = -1 }
 
-// end replaces the trailing comma with a newline.
-func (c *cells) end() { c.text[len(c.text)-1] = '\n' }
+// endLine replaces the trailing comma with a newline.
+func (c *csvBuilder) endLine() { c.text[len(c.text)-1] = '\n' }
 
-// float appends a number. Adjacent values are often equal (submit = arrival, end = last token), so it
+// appendFloat appends a number. Adjacent values are often equal (submit = arrival, end = last token), so it
 // reuses the previous text when it can.
-func (c *cells) float(v float64) {
+func (c *csvBuilder) appendFloat(v float64) {
 	switch {
-	case c.from >= 0 && v == c.last && v != 0:
-		from := len(c.text)
-		c.text = append(c.text, c.text[c.from:c.to]...)
-		c.from, c.to = from, len(c.text)
+	case c.lastStart >= 0 && v == c.lastFloat && v != 0:
+		start := len(c.text)
+		c.text = append(c.text, c.text[c.lastStart:c.lastEnd]...)
+		c.lastStart, c.lastEnd = start, len(c.text)
 		return
 	case math.IsNaN(v) || math.IsInf(v, 0):
 		return
 	}
-	c.last, c.from = v, len(c.text)
+	c.lastFloat, c.lastStart = v, len(c.text)
 	c.text = appendFloat(c.text, v)
-	c.to = len(c.text)
+	c.lastEnd = len(c.text)
 }
 
 // needsQuotes is several times faster than [strings.ContainsAny] on short texts.
@@ -80,8 +80,8 @@ func needsQuotes(s string) bool {
 	return false
 }
 
-// string appends text, quoted if necessary (RFC 4180).
-func (c *cells) string(s string) {
+// appendString appends text, quoted if necessary (RFC 4180).
+func (c *csvBuilder) appendString(s string) {
 	if !needsQuotes(s) {
 		c.text = append(c.text, s...)
 		return

@@ -272,7 +272,7 @@ func FuzzReadRequests(f *testing.F) {
 			first = appendRecord(first, r)
 		}
 		// A second round trip changes nothing.
-		in, err = NewRequestReader(io.MultiReader(strings.NewReader(header(columns)), bytes.NewReader(first)), "again", routing.Buckets)
+		in, err = NewRequestReader(io.MultiReader(strings.NewReader(headerLine(commonColumns)), bytes.NewReader(first)), "again", routing.Buckets)
 		must(t, err)
 		for i := range records {
 			var r Record
@@ -285,8 +285,8 @@ func FuzzReadRequests(f *testing.F) {
 }
 
 func appendRecord(text []byte, r Record) []byte {
-	c := cells{text: text}
-	r.appendTo(&c, columns)
+	c := csvBuilder{text: text}
+	r.appendTo(&c, commonColumns)
 	return c.text
 }
 

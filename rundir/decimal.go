@@ -31,7 +31,7 @@ func appendInt(b []byte, i int64) []byte {
 		return strconv.AppendInt(b, i, 10)
 	}
 	digits := eightDigits(uint64(i))
-	return appendLast(b, digits, 8-bits.TrailingZeros64(digits)/8)
+	return appendLastDigits(b, digits, 8-bits.TrailingZeros64(digits)/8)
 }
 
 var powersOfTen = [...]uint64{1, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9, 1e10, 1e11, 1e12, 1e13, 1e14, 1e15, 1e16, 1e17, 1e18}
@@ -44,21 +44,21 @@ var powersOfTen = [...]uint64{1, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9, 1e
 // nearest integer is the shortest (Giulietti, "The Schubfach way to render doubles", 2020).
 func appendFraction(b []byte, v float64) []byte {
 	raw := math.Float64bits(v)
-	mantissa, point := raw&(1<<52-1)|1<<52, 1075-raw>>52 // v = mantissa / 2^point
-	one := uint64(1) << point
-	digits := int(point*78913>>18) + 1 // log10(2) is 78913 / 2^18
+	mantissa, fractionBits := raw&(1<<52-1)|1<<52, 1075-raw>>52 // v = mantissa / 2^point
+	one := uint64(1) << fractionBits
+	digits := int(fractionBits*78913>>18) + 1 // log10(2) is 78913 / 2^18
 	scale := powersOfTen[digits]
 	hi, lo := bits.Mul64(mantissa&(one-1), scale)
-	n, rest := hi<<(64-point)|lo>>point, lo&(one-1)
-	switch above := n%10<<point + rest; {
-	case 2*above < scale:
+	n, remainder := hi<<(64-fractionBits)|lo>>fractionBits, lo&(one-1)
+	switch aboveMultiple := n%10<<fractionBits + remainder; {
+	case 2*aboveMultiple < scale:
 		n, digits = n/10, digits-1
-	case 2*(10*one-above) < scale:
+	case 2*(10*one-aboveMultiple) < scale:
 		n, digits = n/10+1, digits-1
-	case 2*rest > one || 2*rest == one && n%2 == 1:
+	case 2*remainder > one || 2*remainder == one && n%2 == 1:
 		n++
 	}
-	b = appendDigits(append(appendInt(b, int64(mantissa>>point)), '.'), n, digits)
+	b = appendDigits(append(appendInt(b, int64(mantissa>>fractionBits)), '.'), n, digits)
 	for b[len(b)-1] == '0' {
 		b = b[:len(b)-1]
 	}
@@ -72,7 +72,7 @@ func appendDigits(b []byte, n uint64, digits int) []byte {
 		n = n % 1e8
 		digits = 8
 	}
-	return appendLast(b, eightDigits(n), digits)
+	return appendLastDigits(b, eightDigits(n), digits)
 }
 
 // eightDigits returns the digits of n < 1e8 as bytes, the first one lowest. It halves all parts of the
@@ -85,7 +85,7 @@ func eightDigits(n uint64) uint64 {
 	return high | (parts-10*high)<<8
 }
 
-// appendLast appends the last n of eight digits.
-func appendLast(b []byte, digits uint64, n int) []byte {
+// appendLastDigits appends the last n of eight digits.
+func appendLastDigits(b []byte, digits uint64, n int) []byte {
 	return binary.LittleEndian.AppendUint64(b, (digits|0x30303030_30303030)>>uint(64-8*n))[:len(b)+n]
 }

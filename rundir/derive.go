@@ -17,18 +17,18 @@ func (d *Draft) Derive(name, source string, convert func(dst io.Writer, src io.R
 	if i < 0 {
 		return nil
 	}
-	from := d.files[i]
-	to, err := d.File(name)
+	sourceFile := d.files[i]
+	derivedFile, err := d.File(name)
 	if err != nil {
 		return err
 	}
-	d.flush = append(d.flush, func() {
-		from.fail(from.buffer.Flush())
-		src, err := os.Open(from.temporary)
-		to.fail(err)
+	d.flushFuncs = append(d.flushFuncs, func() {
+		sourceFile.recordError(sourceFile.buffer.Flush())
+		src, err := os.Open(sourceFile.tempPath)
+		derivedFile.recordError(err)
 		if err == nil {
 			defer src.Close()
-			to.fail(convert(to, src))
+			derivedFile.recordError(convert(derivedFile, src))
 		}
 	})
 	return nil

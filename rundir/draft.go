@@ -24,37 +24,37 @@ var ErrHoldsRun = errors.New("already holds a run")
 // Draft is the folder of a run in progress. Close gives all files their final names, and Abort
 // removes them. One goroutine writes; any goroutine may call Abort.
 type Draft struct {
-	dir  string
-	made []string      // folders created, innermost first
-	old  []os.FileInfo // files of an earlier run to be replaced
-	// protects is set if those have a result that only a finished run may replace.
-	protects bool
+	dir         string
+	createdDirs []string      // folders created, innermost first
+	oldFiles    []os.FileInfo // files of an earlier run to be replaced
+	// protectsOldRun is set if those have a result that only a finished run may replace.
+	protectsOldRun bool
 
-	mu     sync.Mutex
-	files  []*File
-	flush  []func() // run by Close to write pending output
-	closed bool
+	mu         sync.Mutex
+	files      []*File
+	flushFuncs []func() // run by Close to write pending output
+	closed     bool
 }
 
 // Create starts a draft in dir, creating the folder if needed. It refuses a non-empty folder unless
 // overwrite is set and the folder holds only run files. The old run stays until the new one is
 // complete, and for good if that is interrupted or has no request: see [Draft.Dir].
 func Create(dir string, overwrite bool) (*Draft, error) {
-	d, err := create(dir, overwrite)
+	d, err := newDraft(dir, overwrite)
 	if err == nil {
-		d.protects = holdsRequests(dir)
+		d.protectsOldRun = holdsRequests(dir)
 	}
 	return d, err
 }
 
 // Redo starts a draft that supersedes an earlier attempt at the same run, however it ends.
-func Redo(dir string) (*Draft, error) { return create(dir, true) }
+func Redo(dir string) (*Draft, error) { return newDraft(dir, true) }
 
 // Dir returns the folder of the run. After Close, it is one [Beside] the folder passed to [Create] if
 // the run was not allowed to replace the result there.
 func (d *Draft) Dir() string { return d.dir }
 
-func create(dir string, overwrite bool) (*Draft, error) {
+func newDraft(dir string, overwrite bool) (*Draft, error) {
 	d := &Draft{dir: dir}
 	entries, err := Entries(dir)
 	switch {
@@ -71,7 +71,7 @@ func create(dir string, overwrite bool) (*Draft, error) {
 	for _, e := range entries {
 		present = append(present, e.Name())
 		if isPrediction(e) {
-			if _, err := create(filepath.Join(dir, e.Name()), true); err != nil {
+			if _, err := newDraft(filepath.Join(dir, e.Name()), true); err != nil {
 				return nil, err
 			}
 			continue
@@ -80,17 +80,17 @@ func create(dir string, overwrite bool) (*Draft, error) {
 			foreign = append(foreign, e.Name())
 		}
 		if info, err := e.Info(); err == nil { // otherwise it was just deleted
-			d.old = append(d.old, info)
+			d.oldFiles = append(d.oldFiles, info)
 		}
 	}
 	switch {
 	case len(foreign) > 0:
-		return nil, usererr.New("the folder %s holds files that are not part of a run (%s)", dir, list(foreign)).
+		return nil, usererr.New("the folder %s holds files that are not part of a run (%s)", dir, abbreviateNames(foreign)).
 			Remedy("Choose a new folder, an empty one, or the folder of a run.")
 	case slices.Contains(present, InfoFile) && !overwrite:
 		return nil, usererr.New("the folder %s %w", dir, ErrHoldsRun)
 	case len(present) > 0 && !overwrite: // the files may all be hidden
-		return nil, usererr.New("the folder %s %w, which is unfinished (%s)", dir, ErrHoldsRun, list(present))
+		return nil, usererr.New("the folder %s %w, which is unfinished (%s)", dir, ErrHoldsRun, abbreviateNames(present))
 	}
 	return d, nil
 }
@@ -98,16 +98,16 @@ func create(dir string, overwrite bool) (*Draft, error) {
 // makeFolders creates the folder and its missing parents.
 func (d *Draft) makeFolders() error {
 	var missing []string
-	for at := filepath.Clean(d.dir); ; at = filepath.Dir(at) {
-		if _, err := os.Stat(at); !errors.Is(err, os.ErrNotExist) {
+	for dir := filepath.Clean(d.dir); ; dir = filepath.Dir(dir) {
+		if _, err := os.Stat(dir); !errors.Is(err, os.ErrNotExist) {
 			break
 		}
-		missing = append(missing, at)
+		missing = append(missing, dir)
 	}
 	for i := len(missing) - 1; i >= 0; i-- {
 		err := os.Mkdir(missing[i], 0o777)
 		if err == nil {
-			d.made = slices.Insert(d.made, 0, missing[i])
+			d.createdDirs = slices.Insert(d.createdDirs, 0, missing[i])
 			continue
 		}
 		if !errors.Is(err, os.ErrExist) {
@@ -124,15 +124,15 @@ func (d *Draft) makeFolders() error {
 // removeFolders removes the folders that the draft created, stopping at the first that is not
 // empty.
 func (d *Draft) removeFolders() {
-	for _, dir := range d.made {
+	for _, dir := range d.createdDirs {
 		if os.Remove(dir) != nil {
 			return
 		}
 	}
 }
 
-// list formats at most three names for a message.
-func list(names []string) string {
+// abbreviateNames formats at most three names for a message.
+func abbreviateNames(names []string) string {
 	if more := len(names) - 3; more > 0 {
 		return fmt.Sprintf("%s and %d more", strings.Join(names[:3], ", "), more)
 	}
@@ -163,7 +163,7 @@ func (d *Draft) File(name string) (*File, error) {
 func (d *Draft) Close(info *Info, s *metrics.Summary) error {
 	info.Schema, info.Version = InfoSchema, InfoVersion
 	err := errors.Join(d.writeJSON(SummaryFile, s), d.writeJSON(InfoFile, info))
-	for _, flush := range d.flush {
+	for _, flush := range d.flushFuncs {
 		flush()
 	}
 	d.mu.Lock()
@@ -178,13 +178,13 @@ func (d *Draft) Close(info *Info, s *metrics.Summary) error {
 	if err == nil {
 		err = d.checkUnchanged()
 	}
-	if err == nil && d.protects {
-		err = d.publishBeside(finished(info, &s.Accounting))
+	if err == nil && d.protectsOldRun {
+		err = d.publishBeside(isFinished(info, &s.Accounting))
 	} else if err == nil {
 		err = d.publish()
 	}
 	if err != nil {
-		return errors.Join(err, d.remove())
+		return errors.Join(err, d.removeTemporaries())
 	}
 	return nil
 }
@@ -200,7 +200,7 @@ func (d *Draft) Abort() error {
 	for _, f := range d.files {
 		f.file.Close()
 	}
-	return d.remove()
+	return d.removeTemporaries()
 }
 
 // writeJSON writes a small file at once.
@@ -226,8 +226,8 @@ func (d *Draft) checkUnchanged() error {
 	}
 	for _, e := range slices.DeleteFunc(entries, isPrediction) {
 		info, err := e.Info()
-		known := func(old os.FileInfo) bool { return os.SameFile(old, info) }
-		if err == nil && !isTemporary(e.Name()) && e.Name() != JournalFile && !slices.ContainsFunc(d.old, known) {
+		isSameFile := func(old os.FileInfo) bool { return os.SameFile(old, info) }
+		if err == nil && !isTemporary(e.Name()) && e.Name() != JournalFile && !slices.ContainsFunc(d.oldFiles, isSameFile) {
 			return usererr.New("another run has written %s into the folder %s meanwhile", e.Name(), d.dir).
 				Remedy("Give each run its own folder.")
 		}
@@ -238,15 +238,15 @@ func (d *Draft) checkUnchanged() error {
 // publish renames the files into place. The old run.json is removed first and the new one renamed
 // last, so its presence marks a complete run.
 func (d *Draft) publish() error {
-	info := filepath.Join(d.dir, InfoFile)
-	if err := os.Remove(info); err != nil && !errors.Is(err, os.ErrNotExist) {
+	infoPath := filepath.Join(d.dir, InfoFile)
+	if err := os.Remove(infoPath); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
 	written := map[string]bool{InfoFile: true}
-	var last *File
+	var infoFile *File
 	for _, f := range d.files {
-		if f.path == info {
-			last = f
+		if f.path == infoPath {
+			infoFile = f
 			continue
 		}
 		if err := f.rename(); err != nil {
@@ -254,14 +254,14 @@ func (d *Draft) publish() error {
 		}
 		written[filepath.Base(f.path)] = true
 	}
-	for _, old := range d.old {
+	for _, old := range d.oldFiles {
 		if !written[old.Name()] {
 			if err := os.Remove(filepath.Join(d.dir, old.Name())); err != nil {
 				return err
 			}
 		}
 	}
-	return last.rename()
+	return infoFile.rename()
 }
 
 // publishBeside completes the run beside the earlier one, which it then replaces if it is finished.
@@ -272,8 +272,8 @@ func (d *Draft) publishBeside(finished bool) error {
 		return err
 	}
 	d.dir = beside
-	d.old = nil
-	d.made = []string{beside}
+	d.oldFiles = nil
+	d.createdDirs = []string{beside}
 	for _, f := range d.files {
 		f.path = filepath.Join(beside, filepath.Base(f.path))
 	}
@@ -284,12 +284,12 @@ func (d *Draft) publishBeside(finished bool) error {
 	return Replace(dir, beside)
 }
 
-// remove removes temporary files, and the folders that were made for them.
-func (d *Draft) remove() error {
+// removeTemporaries removes temporary files, and the folders that were made for them.
+func (d *Draft) removeTemporaries() error {
 	var err error
 	for _, f := range d.files {
-		if f.temporary != "" {
-			err = errors.Join(err, os.Remove(f.temporary))
+		if f.tempPath != "" {
+			err = errors.Join(err, os.Remove(f.tempPath))
 		}
 	}
 	d.removeFolders()

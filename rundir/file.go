@@ -14,11 +14,11 @@ import (
 // File is a file of a [Draft]. It is buffered; its first error is sticky and names the file. Only
 // one goroutine may write.
 type File struct {
-	path      string // final path
-	temporary string // current path; "" after the rename
-	file      *os.File
-	buffer    *bufio.Writer
-	err       error
+	path     string // final path
+	tempPath string // current path; "" after the rename
+	file     *os.File
+	buffer   *bufio.Writer
+	err      error
 }
 
 // newFile creates a file in dir under a temporary name.
@@ -32,7 +32,7 @@ func newFile(dir, name string) (*File, error) {
 		case err != nil:
 			return nil, err
 		}
-		f := &File{path: filepath.Join(dir, name), temporary: temporary, file: file}
+		f := &File{path: filepath.Join(dir, name), tempPath: temporary, file: file}
 		f.buffer = bufio.NewWriterSize(file, 1<<16)
 		return f, nil
 	}
@@ -44,33 +44,33 @@ func (f *File) Write(p []byte) (int, error) {
 		return 0, f.err
 	}
 	n, err := f.buffer.Write(p)
-	f.fail(err)
+	f.recordError(err)
 	return n, f.err
 }
 
-// fail keeps the first error.
-func (f *File) fail(err error) {
+// recordError keeps the first error.
+func (f *File) recordError(err error) {
 	if err == nil || f.err != nil {
 		return
 	}
-	if in, ok := errors.AsType[*fs.PathError](err); ok { // drop the temporary name
-		err = in.Err
+	if pathErr, ok := errors.AsType[*fs.PathError](err); ok { // drop the temporary name
+		err = pathErr.Err
 	}
 	f.err = usererr.New("%s cannot be written: %w", f.path, err)
 }
 
 // close completes the file under its temporary name.
 func (f *File) close() error {
-	f.fail(f.buffer.Flush())
-	f.fail(f.file.Close())
+	f.recordError(f.buffer.Flush())
+	f.recordError(f.file.Close())
 	return f.err
 }
 
 // rename moves the file to its final path.
 func (f *File) rename() error {
-	if err := os.Rename(f.temporary, f.path); err != nil {
+	if err := os.Rename(f.tempPath, f.path); err != nil {
 		return err
 	}
-	f.temporary = ""
+	f.tempPath = ""
 	return nil
 }

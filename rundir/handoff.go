@@ -4,13 +4,13 @@ import "github.com/reprise-sim/reprise/metrics"
 
 // handoffColumns are written if the service has prefill and decode pools.
 var handoffColumns = []column{
-	{"prefill_instance", func(r *Record) any { return (*optional)(&r.handoff().PrefillInstance) }},
-	{"prefill_rank", func(r *Record) any { return (*optional)(&r.handoff().PrefillRank) }},
-	{"held_ms", func(r *Record) any { return &r.handoff().HeldMs }},
-	{"reserved_ms", func(r *Record) any { return &r.handoff().ReservedMs }},
-	{"activated_ms", func(r *Record) any { return &r.handoff().ActivatedMs }},
-	{"released_ms", func(r *Record) any { return &r.handoff().ReleasedMs }},
-	{"decode_admit_ms", func(r *Record) any { return &r.handoff().DecodeAdmitMs }},
+	{"prefill_instance", func(r *Record) any { return (*optionalInt)(&r.ensureHandoff().PrefillInstance) }},
+	{"prefill_rank", func(r *Record) any { return (*optionalInt)(&r.ensureHandoff().PrefillRank) }},
+	{"held_ms", func(r *Record) any { return &r.ensureHandoff().HeldMs }},
+	{"reserved_ms", func(r *Record) any { return &r.ensureHandoff().ReservedMs }},
+	{"activated_ms", func(r *Record) any { return &r.ensureHandoff().ActivatedMs }},
+	{"released_ms", func(r *Record) any { return &r.ensureHandoff().ReleasedMs }},
+	{"decode_admit_ms", func(r *Record) any { return &r.ensureHandoff().DecodeAdmitMs }},
 	{"reserve_ms", func(r *Record) any { return new(r.ttftParts().Reserve) }},
 	{"transfer_ms", func(r *Record) any { return new(r.ttftParts().Transfer) }},
 	{"decode_queue_ms", func(r *Record) any { return new(r.ttftParts().DecodeQueue) }},
@@ -19,19 +19,19 @@ var handoffColumns = []column{
 
 // speculationColumns are written if an engine speculates.
 var speculationColumns = []column{
-	{"verifications", func(r *Record) any { return &r.bursts().Verifications }},
-	{"drafted_tokens", func(r *Record) any { return &r.bursts().Drafted }},
-	{"accepted_tokens", func(r *Record) any { return &r.bursts().Accepted }},
+	{"verifications", func(r *Record) any { return &r.ensureBursts().Verifications }},
+	{"drafted_tokens", func(r *Record) any { return &r.ensureBursts().Drafted }},
+	{"accepted_tokens", func(r *Record) any { return &r.ensureBursts().Accepted }},
 }
 
-func (r *Record) handoff() *metrics.Handoff {
+func (r *Record) ensureHandoff() *metrics.Handoff {
 	if r.Handoff == nil {
 		r.Handoff = metrics.NewHandoff()
 	}
 	return r.Handoff
 }
 
-func (r *Record) bursts() *metrics.Bursts {
+func (r *Record) ensureBursts() *metrics.Bursts {
 	if r.Bursts == nil {
 		r.Bursts = new(metrics.Bursts)
 	}
@@ -41,6 +41,6 @@ func (r *Record) bursts() *metrics.Bursts {
 // ttftParts derives the TTFT breakdown from the milestones. Readers validate these cells and discard
 // them.
 func (r *Record) ttftParts() metrics.TTFTParts {
-	r.handoff()
+	r.ensureHandoff()
 	return r.TTFTParts()
 }

@@ -9,46 +9,46 @@ import (
 // MarshalJSON writes a line of per_request.csv as an object, its columns in order;
 // an empty cell is null.
 func (r *Record) MarshalJSON() ([]byte, error) {
-	whole := *r
-	whole.complete()
-	all := columns
-	if whole.Split.Present {
-		all = slices.Concat(all, partColumns)
+	record := *r
+	record.fillDerived()
+	columns := commonColumns
+	if record.Split.Present {
+		columns = slices.Concat(columns, partColumns)
 	}
-	if whole.Handoff != nil {
-		all = slices.Concat(all, handoffColumns)
+	if record.Handoff != nil {
+		columns = slices.Concat(columns, handoffColumns)
 	}
-	if whole.Loss != nil || whole.RouterQueueMs > 0 {
-		all = slices.Concat(all, fleetColumns, faultColumns)
+	if record.Loss != nil || record.RouterQueueMs > 0 {
+		columns = slices.Concat(columns, fleetColumns, faultColumns)
 	}
-	if whole.Tiers.ReloadWaitMs > 0 {
-		all = slices.Concat(all, tierColumns)
+	if record.Tiers.ReloadWaitMs > 0 {
+		columns = slices.Concat(columns, tierColumns)
 	}
-	if whole.Tiers.Storage > 0 || whole.Tiers.PrefetchMs > 0 {
-		all = slices.Concat(all, storeColumns)
+	if record.Tiers.Storage > 0 || record.Tiers.PrefetchMs > 0 {
+		columns = slices.Concat(columns, storeColumns)
 	}
-	if whole.Images != nil {
-		all = slices.Concat(all, imageColumns)
+	if record.Images != nil {
+		columns = slices.Concat(columns, imageColumns)
 	}
-	if whole.Live != nil {
-		all = slices.Concat(columns, liveColumns)
+	if record.Live != nil {
+		columns = slices.Concat(commonColumns, liveColumns)
 	}
 	text := []byte{'{'}
-	for i := range all {
+	for i := range columns {
 		if i > 0 {
 			text = append(text, ',')
 		}
-		text = append(appendJSONString(text, all[i].name), ':')
-		text = appendJSONCell(text, all[i].value(&whole))
+		text = append(appendJSONString(text, columns[i].name), ':')
+		text = appendJSONCell(text, columns[i].fieldPointer(&record))
 	}
 	return append(text, '}'), nil
 }
 
 // appendJSONCell appends a cell as JSON. Numbers and booleans are formatted as in CSV.
 func appendJSONCell(text []byte, field any) []byte {
-	var c cells
-	c.begin()
-	c.append(field)
+	var c csvBuilder
+	c.beginLine()
+	c.appendCell(field)
 	cell := c.text[:len(c.text)-1] // without the comma
 	switch v := field.(type) {
 	case *metrics.Status:

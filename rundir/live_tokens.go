@@ -22,14 +22,14 @@ func (d *Draft) LiveTokens() (*LiveTokens, error) {
 		return nil, err
 	}
 	w := &LiveTokens{orderedWriter[CallTokens]{file: f, format: appendCallTokens}}
-	d.flush = append(d.flush, w.lines.flush)
+	d.flushFuncs = append(d.flushFuncs, w.lines.flush)
 	return w, nil
 }
 
 // Add writes the line of an ended call. The caller must not modify its lists afterwards. It returns
 // the file's first error.
 func (w *LiveTokens) Add(t CallTokens) error {
-	*w.lines.next() = t
+	*w.lines.nextSlot() = t
 	return w.lines.file.err
 }
 

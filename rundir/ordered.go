@@ -2,20 +2,20 @@ package rundir
 
 import "slices"
 
-// chunkLen is the number of items formatted together, and inFlight the maximum number of chunks
+// chunkLen is the number of items formatted together, and maxPendingChunks the maximum number of chunks
 // being formatted.
 const (
-	chunkLen = 128
-	inFlight = 4
+	chunkLen         = 128
+	maxPendingChunks = 4
 )
 
 // orderedWriter formats items concurrently and writes them in their original order.
 type orderedWriter[T any] struct {
-	file    *File
-	format  func(text []byte, item *T) []byte
-	filling *chunk[T]
-	pending []*chunk[T] // oldest first
-	spare   []*chunk[T]
+	file          *File
+	format        func(text []byte, item *T) []byte
+	currentChunk  *chunk[T]
+	pendingChunks []*chunk[T] // oldest first
+	freeChunks    []*chunk[T]
 }
 
 // chunk holds a batch of items and, once done is signalled, their text.
@@ -25,26 +25,26 @@ type chunk[T any] struct {
 	done  chan struct{}
 }
 
-// next returns the slot for the next item.
-func (o *orderedWriter[T]) next() *T {
-	if o.filling != nil && len(o.filling.items) == chunkLen {
-		o.launch()
-		o.filling = nil
+// nextSlot returns the slot for the next item.
+func (o *orderedWriter[T]) nextSlot() *T {
+	if o.currentChunk != nil && len(o.currentChunk.items) == chunkLen {
+		o.startFormatting()
+		o.currentChunk = nil
 	}
-	if o.filling == nil {
-		o.filling = o.chunk()
+	if o.currentChunk == nil {
+		o.currentChunk = o.emptyChunk()
 	}
-	c := o.filling
+	c := o.currentChunk
 	c.items = c.items[:len(c.items)+1]
 	return &c.items[len(c.items)-1]
 }
 
-// launch starts formatting the current chunk.
-func (o *orderedWriter[T]) launch() {
-	if len(o.pending) == inFlight {
+// startFormatting starts formatting the current chunk.
+func (o *orderedWriter[T]) startFormatting() {
+	if len(o.pendingChunks) == maxPendingChunks {
 		o.writeOldest()
 	}
-	c := o.filling
+	c := o.currentChunk
 	go func() {
 		c.text = c.text[:0]
 		for i := range c.items {
@@ -55,36 +55,36 @@ func (o *orderedWriter[T]) launch() {
 		}
 		c.done <- struct{}{}
 	}()
-	o.pending = append(o.pending, c)
+	o.pendingChunks = append(o.pendingChunks, c)
 }
 
 // writeOldest waits for the oldest chunk and writes its text.
 func (o *orderedWriter[T]) writeOldest() {
-	c := o.pending[0]
-	o.pending = append(o.pending[:0], o.pending[1:]...)
+	c := o.pendingChunks[0]
+	o.pendingChunks = append(o.pendingChunks[:0], o.pendingChunks[1:]...)
 	<-c.done
 	o.file.Write(c.text)
 	clear(c.items)
 	c.items = c.items[:0]
-	o.spare = append(o.spare, c)
+	o.freeChunks = append(o.freeChunks, c)
 }
 
 // flush writes all pending items.
 func (o *orderedWriter[T]) flush() {
-	if o.filling != nil {
-		o.launch()
-		o.filling = nil
+	if o.currentChunk != nil {
+		o.startFormatting()
+		o.currentChunk = nil
 	}
-	for len(o.pending) > 0 {
+	for len(o.pendingChunks) > 0 {
 		o.writeOldest()
 	}
 }
 
-// chunk returns an empty chunk, reusing a spare if possible.
-func (o *orderedWriter[T]) chunk() *chunk[T] {
-	if n := len(o.spare); n > 0 {
-		c := o.spare[n-1]
-		o.spare = o.spare[:n-1]
+// emptyChunk returns an empty chunk, reusing a spare if possible.
+func (o *orderedWriter[T]) emptyChunk() *chunk[T] {
+	if n := len(o.freeChunks); n > 0 {
+		c := o.freeChunks[n-1]
+		o.freeChunks = o.freeChunks[:n-1]
 		return c
 	}
 	return &chunk[T]{items: make([]T, 0, chunkLen), done: make(chan struct{}, 1)}

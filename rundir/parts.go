@@ -26,8 +26,8 @@ var storeColumns = []column{
 	{"prefetch_ms", func(r *Record) any { return &r.Tiers.PrefetchMs }},
 }
 
-// split fills in the part columns from the row.
-func (r *Record) split() {
+// fillParts fills in the part columns from the row.
+func (r *Record) fillParts() {
 	s := &r.Split
 	s.Present = true
 	s.OwnPrefillMs, s.OthersPrefillMs, s.DecodeMs, s.RecomputeMs = r.Parts.Ms()

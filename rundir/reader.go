@@ -31,47 +31,47 @@ func (e *CellError) Message() *usererr.Error {
 
 // RequestReader reads the lines of per_request.csv.
 type RequestReader struct {
-	csv     *table.Resaved
-	name    string
-	buckets []string
-	columns []*column // in file order; nil for an unknown column
-	live    bool      // the file has live columns
-	parts   bool      // the file has the [RequestParts] columns
-	close   func() error
-	loss    metrics.Loss   // scratch
-	images  metrics.Images // likewise
+	csv            *table.Resaved
+	fileName       string
+	buckets        []string
+	columns        []*column // in file order; nil for an unknown column
+	hasLiveColumns bool      // the file has live columns
+	hasPartColumns bool      // the file has the [RequestParts] columns
+	close          func() error
+	scratchLoss    metrics.Loss   // scratch
+	scratchImages  metrics.Images // likewise
 }
 
 // NewRequestReader starts reading. name appears in errors, and buckets lists the bucket names by
 // id. Columns are found by name. Unknown columns are ignored, and those of live runs are optional.
 func NewRequestReader(r io.Reader, name string, buckets []string) (*RequestReader, error) {
-	t, err := table.OpenResaved(name, r, columns[0].name)
+	csv, err := table.OpenResaved(name, r, commonColumns[0].name)
 	if err != nil {
 		return nil, err
 	}
-	in := &RequestReader{csv: t, name: name, buckets: buckets, close: func() error { return nil }}
-	in.columns = make([]*column, len(t.Names))
-	for i := range columns {
-		at := t.Column(columns[i].name)
-		if at < 0 {
-			return nil, table.MissingColumn(columns[i].name).At(name + ":1")
+	in := &RequestReader{csv: csv, fileName: name, buckets: buckets, close: func() error { return nil }}
+	in.columns = make([]*column, len(csv.Names))
+	for i := range commonColumns {
+		index := csv.Column(commonColumns[i].name)
+		if index < 0 {
+			return nil, table.MissingColumn(commonColumns[i].name).At(name + ":1")
 		}
-		in.columns[at] = &columns[i]
+		in.columns[index] = &commonColumns[i]
 	}
 	for i := range liveColumns {
-		if at := t.Column(liveColumns[i].name); at >= 0 {
-			in.columns[at], in.live = &liveColumns[i], true
+		if index := csv.Column(liveColumns[i].name); index >= 0 {
+			in.columns[index], in.hasLiveColumns = &liveColumns[i], true
 		}
 	}
 	for i := range partColumns {
-		if at := t.Column(partColumns[i].name); at >= 0 {
-			in.columns[at], in.parts = &partColumns[i], true
+		if index := csv.Column(partColumns[i].name); index >= 0 {
+			in.columns[index], in.hasPartColumns = &partColumns[i], true
 		}
 	}
 	for _, c := range slices.Concat(handoffColumns, speculationColumns, fleetColumns, faultColumns,
 		tierColumns, storeColumns, imageColumns, classColumns) {
-		if at := t.Column(c.name); at >= 0 {
-			in.columns[at] = &c
+		if index := csv.Column(c.name); index >= 0 {
+			in.columns[index] = &c
 		}
 	}
 	return in, nil
@@ -86,17 +86,17 @@ func (in *RequestReader) Next(r *Record) error {
 	if err != nil {
 		return err
 	}
-	*r = Record{Split: RequestParts{Present: in.parts}}
-	in.loss, r.Loss = noLoss, &in.loss
-	r.Images = &in.images
-	if in.live {
+	*r = Record{Split: RequestParts{Present: in.hasPartColumns}}
+	in.scratchLoss, r.Loss = noLoss, &in.scratchLoss
+	r.Images = &in.scratchImages
+	if in.hasLiveColumns {
 		r.Live = new(LiveCall)
 	}
 	for i, c := range in.columns {
 		if c == nil {
 			continue
 		}
-		if want := parse(in.csv.Header, cells[i], c.value(r)); want != "" {
+		if want := parseCell(in.csv.Header, cells[i], c.fieldPointer(r)); want != "" {
 			return in.cellError(i, c.name, cells[i], want)
 		}
 		if c.name == "bucket" {
@@ -106,8 +106,8 @@ func (in *RequestReader) Next(r *Record) error {
 			}
 		}
 	}
-	r.keepLoss()
-	r.keepImages()
+	r.detachLoss()
+	r.detachImages()
 	if h := r.Handoff; h != nil && h.PrefillInstance < 0 && r.CachedTokens >= 0 { // admitted in a bucket without a pair
 		r.Handoff = nil
 	}
@@ -121,17 +121,17 @@ func (in *RequestReader) Next(r *Record) error {
 
 // cellError returns the error for cell i of the current line.
 func (in *RequestReader) cellError(i int, field, value, want string) error {
-	return &CellError{in.name, in.csv.LineOf(i), field, value, want}
+	return &CellError{in.fileName, in.csv.LineOf(i), field, value, want}
 }
 
-// parse sets a field from its cell. For an invalid cell it returns what was expected.
-func parse(h *table.Header, cell string, field any) (want string) {
+// parseCell sets a field from its cell. For an invalid cell it returns what was expected.
+func parseCell(h *table.Header, cell string, field any) (want string) {
 	switch v := field.(type) {
 	case *float64:
 		return parseFloat(h, cell, v)
 	case *int32:
 		return parseInt(h, cell, v)
-	case *optional:
+	case *optionalInt:
 		*v = -1
 		if cell == "" {
 			return ""

@@ -25,12 +25,12 @@ type Record struct {
 
 // column pairs a column name with an accessor for its field.
 type column struct {
-	name  string
-	value func(*Record) any
+	name         string
+	fieldPointer func(*Record) any
 }
 
-// columns are the columns that every run has, in order.
-var columns = slices.Concat([]column{
+// commonColumns are the columns that every run has, in order.
+var commonColumns = slices.Concat([]column{
 	{"request_id", func(r *Record) any { return &r.Request }},
 	{"task_id", func(r *Record) any { return &r.Task }},
 	{"session_id", func(r *Record) any { return &r.Session }},
@@ -39,8 +39,8 @@ var columns = slices.Concat([]column{
 	{"status", func(r *Record) any { return &r.Status }},
 	{"reason", func(r *Record) any { return &r.Reason }},
 	{"bucket", func(r *Record) any { return &r.BucketName }},
-	{"instance", func(r *Record) any { return (*optional)(&r.Instance) }},
-	{"rank", func(r *Record) any { return (*optional)(&r.Rank) }},
+	{"instance", func(r *Record) any { return (*optionalInt)(&r.Instance) }},
+	{"rank", func(r *Record) any { return (*optionalInt)(&r.Rank) }},
 	{"arrival_ms", func(r *Record) any { return &r.ArrivalMs }},
 	{"submit_ms", func(r *Record) any { return &r.SubmitMs }},
 	{"first_admit_ms", func(r *Record) any { return &r.AdmitMs }},
@@ -51,9 +51,9 @@ var columns = slices.Concat([]column{
 	{"input_tokens", func(r *Record) any { return &r.InputTokens }},
 	{"output_tokens", func(r *Record) any { return &r.OutputTokens }},
 	{"requested_output_tokens", func(r *Record) any { return &r.RequestedTokens }},
-	{"cached_tokens", func(r *Record) any { return (*optional)(&r.CachedTokens) }},
-	{"cached_tokens_max", func(r *Record) any { return (*optional)(&r.CachedMax) }},
-	{"preemptions", func(r *Record) any { return (*optional)(&r.Preemptions) }},
+	{"cached_tokens", func(r *Record) any { return (*optionalInt)(&r.CachedTokens) }},
+	{"cached_tokens_max", func(r *Record) any { return (*optionalInt)(&r.CachedMax) }},
+	{"preemptions", func(r *Record) any { return (*optionalInt)(&r.Preemptions) }},
 	{"queue_ms", func(r *Record) any { return &r.QueueMs }},
 	{"prefill_ms", func(r *Record) any { return &r.PrefillMs }},
 	{"ttft_ms", func(r *Record) any { return &r.TTFTMs }},
@@ -62,26 +62,26 @@ var columns = slices.Concat([]column{
 	{"bucket_policy", func(r *Record) any { return &r.BucketPolicy }},
 	{"local_policy", func(r *Record) any { return &r.LocalPolicy }},
 	{"length_bucket_match", func(r *Record) any { return &r.Tiers.LengthMatch }},
-	{"bucket_predicted_prefix", func(r *Record) any { return (*optional)(&r.Tiers.PredictedPrefix) }},
-}, foundColumns(), []column{
-	{"miss_blocks", func(r *Record) any { return (*optional)(&r.Tiers.Miss) }},
-	{"remote_stale_blocks", func(r *Record) any { return (*optional)(&r.Tiers.RemoteStale) }},
+	{"bucket_predicted_prefix", func(r *Record) any { return (*optionalInt)(&r.Tiers.PredictedPrefix) }},
+}, tierHitColumns(), []column{
+	{"miss_blocks", func(r *Record) any { return (*optionalInt)(&r.Tiers.Miss) }},
+	{"remote_stale_blocks", func(r *Record) any { return (*optionalInt)(&r.Tiers.RemoteStale) }},
 	{"load_wait_ms", func(r *Record) any { return &r.Tiers.LoadWaitMs }},
 })
 
-// foundColumns returns a column for the blocks from each cache tier that every run names.
-func foundColumns() (list []column) {
+// tierHitColumns returns a column for the blocks from each cache tier that every run names.
+func tierHitColumns() (columns []column) {
 	for _, source := range tier.Shown(false) {
-		list = append(list, column{source.Key(), func(r *Record) any { return (*optional)(r.Tiers.From(source)) }})
+		columns = append(columns, column{source.Key(), func(r *Record) any { return (*optionalInt)(r.Tiers.From(source)) }})
 	}
-	return list
+	return columns
 }
 
 // classColumns come last in a run with classes.
 var classColumns = []column{{"class", func(r *Record) any { return &r.Class }}}
 
-// header returns the CSV header line.
-func header(columns []column) string {
+// headerLine returns the CSV header line.
+func headerLine(columns []column) string {
 	names := make([]string, len(columns))
 	for i, c := range columns {
 		names[i] = c.name
@@ -89,9 +89,9 @@ func header(columns []column) string {
 	return strings.Join(names, ",") + "\n"
 }
 
-// complete computes the derived columns, and blanks those that are undefined without an instance or
+// fillDerived computes the derived columns, and blanks those that are undefined without an instance or
 // admission.
-func (r *Record) complete() {
+func (r *Record) fillDerived() {
 	r.QueueMs, r.PrefillMs = r.Row.QueueMs(), r.Row.PrefillMs()
 	r.TTFTMs = r.Row.TTFTMs()
 	r.TPOTMs = r.Row.TPOTMs()
@@ -105,11 +105,11 @@ func (r *Record) complete() {
 }
 
 // appendTo appends the record's line.
-func (r *Record) appendTo(c *cells, columns []column) {
-	r.complete()
-	c.begin()
+func (r *Record) appendTo(c *csvBuilder, columns []column) {
+	r.fillDerived()
+	c.beginLine()
 	for i := range columns {
-		c.append(columns[i].value(r))
+		c.appendCell(columns[i].fieldPointer(r))
 	}
-	c.end()
+	c.endLine()
 }

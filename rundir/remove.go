@@ -8,12 +8,12 @@ import (
 
 // Remove deletes a run and its folder. It refuses a folder that holds other files.
 func Remove(dir string) error {
-	d, err := create(dir, true)
+	d, err := newDraft(dir, true)
 	if err != nil {
 		return err
 	}
 	names := []string{InfoFile} // removed first, because it marks a complete run
-	for _, f := range d.old {
+	for _, f := range d.oldFiles {
 		names = append(names, f.Name())
 	}
 	for _, name := range names {

@@ -20,7 +20,7 @@ import (
 
 var (
 	repetitionName = regexp.MustCompile(`^repetition-[1-9][0-9]*$`)
-	besideName     = regexp.MustCompile(`^unfinished(-[0-9]+)?$`)
+	unfinishedName = regexp.MustCompile(`^unfinished(-[0-9]+)?$`)
 )
 
 // RepetitionDir returns the folder of a repetition, counted from 1.
@@ -40,7 +40,7 @@ func isPrediction(e fs.DirEntry) bool { return e.IsDir() && e.Name() == Predicti
 // Entries lists a folder of results, without a run that [Beside] had to put inside it.
 func Entries(dir string) ([]fs.DirEntry, error) {
 	entries, err := os.ReadDir(dir)
-	return slices.DeleteFunc(entries, func(e fs.DirEntry) bool { return e.IsDir() && besideName.MatchString(e.Name()) }), err
+	return slices.DeleteFunc(entries, func(e fs.DirEntry) bool { return e.IsDir() && unfinishedName.MatchString(e.Name()) }), err
 }
 
 // withRepetitions returns dir and the folders of its repetitions.
@@ -74,9 +74,9 @@ func Written(dir string) time.Time { return lastWritten(dir, InfoFile, JournalFi
 // HasJournal reports whether a run or one of its repetitions has a journal.
 func HasJournal(dir string) bool { return !lastWritten(dir, JournalFile).IsZero() }
 
-// finished reports whether a run may replace a result. A server has no trace and always ends by a
+// isFinished reports whether a run may replace a result. A server has no trace and always ends by a
 // signal, so it is finished unless that cut off a request.
-func finished(info *Info, a *metrics.Accounting) bool {
+func isFinished(info *Info, a *metrics.Accounting) bool {
 	isIdleServer := len(info.Traces) == 0 && a.Unfinished == 0
 	return a.Offered > 0 && (!info.Interrupted || isIdleServer)
 }
@@ -91,8 +91,8 @@ func holdsRequests(dir string) bool {
 	return err == nil && readJSON(filepath.Join(dir, SummaryFile), &summary) == nil && summary.Accounting.Offered > 0
 }
 
-// places returns where the nth unfinished run of dir may be: beside dir, or inside.
-func places(dir string, n int) (beside, inside string) {
+// unfinishedPaths returns where the nth unfinished run of dir may be: beside dir, or inside.
+func unfinishedPaths(dir string, n int) (beside, inside string) {
 	named := filepath.Clean(dir)
 	if base := filepath.Base(named); base == "." || base == ".." {
 		named, _ = filepath.Abs(named) // if this fails, so does the rename
@@ -113,7 +113,7 @@ func Beside(dir string) (string, error) {
 		return "", err
 	}
 	for n := 1; ; n++ {
-		beside, inside := places(dir, n)
+		beside, inside := unfinishedPaths(dir, n)
 		if exists(beside) {
 			continue
 		}
@@ -130,39 +130,39 @@ func Beside(dir string) (string, error) {
 }
 
 // Later returns the folder [Beside] dir with the latest run, if that is later than the one in dir.
-func Later(dir string) (found string) {
-	last := Written(dir)
-	for n, free := 1, 0; free < 10; n++ { // users may have removed some
-		beside, inside := places(dir, n)
-		free++
+func Later(dir string) (latestDir string) {
+	latestTime := Written(dir)
+	for n, numUnused := 1, 0; numUnused < 10; n++ { // users may have removed some
+		beside, inside := unfinishedPaths(dir, n)
+		numUnused++
 		for _, other := range []string{beside, inside} {
-			at := Written(other)
-			if !at.IsZero() {
-				free = 0
+			writtenAt := Written(other)
+			if !writtenAt.IsZero() {
+				numUnused = 0
 			}
-			if at.After(last) {
-				found, last = other, at
+			if writtenAt.After(latestTime) {
+				latestDir, latestTime = other, writtenAt
 			}
 		}
 	}
-	return found
+	return latestDir
 }
 
 // Replace moves the finished run or repetitions in from, a folder [Beside] dir, into dir, and deletes
 // those that were there. Where files can have two names, from stays whole until dir is.
 func Replace(dir, from string) error {
-	err := empty(dir)
+	err := removeRunFiles(dir)
 	if err == nil {
-		err = link(dir, from)
+		err = linkRunFiles(dir, from)
 	}
 	if err != nil {
 		return usererr.Of(err).Remedy("Take the new run from %s.", from)
 	}
-	return errors.Join(empty(from), os.Remove(from))
+	return errors.Join(removeRunFiles(from), os.Remove(from))
 }
 
-// empty deletes the files of a run and of its repetitions.
-func empty(dir string) error {
+// removeRunFiles deletes the files of a run and of its repetitions.
+func removeRunFiles(dir string) error {
 	for _, dir := range withRepetitions(dir) { // first, because it marks a complete run
 		if err := os.Remove(filepath.Join(dir, InfoFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
@@ -179,8 +179,8 @@ func empty(dir string) error {
 	return err
 }
 
-// link gives the files in from a name in dir, run.json last.
-func link(dir, from string) error {
+// linkRunFiles gives the files in from a name in dir, run.json last.
+func linkRunFiles(dir, from string) error {
 	entries, err := os.ReadDir(from)
 	if i := slices.IndexFunc(entries, func(e fs.DirEntry) bool { return e.Name() == InfoFile }); i >= 0 {
 		entries[i], entries[len(entries)-1] = entries[len(entries)-1], entries[i]
@@ -190,7 +190,7 @@ func link(dir, from string) error {
 		switch {
 		case err != nil:
 		case e.IsDir():
-			err = errors.Join(os.Mkdir(target, 0o777), link(target, source))
+			err = errors.Join(os.Mkdir(target, 0o777), linkRunFiles(target, source))
 		case os.Link(source, target) != nil:
 			err = os.Rename(source, target)
 		}

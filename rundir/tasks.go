@@ -24,16 +24,16 @@ func appendTask(text []byte, t *metrics.Task) []byte {
 	if cached < 0 {
 		cached = math.NaN()
 	}
-	c := cells{text: text}
-	c.begin()
+	c := csvBuilder{text: text}
+	c.beginLine()
 	for _, field := range [...]any{
 		&t.ID, new(int32(t.Calls)), new(strconv.FormatBool(t.Status == metrics.Completed)),
 		&t.StartMs, &t.EndMs, new(t.MakespanMs()), &t.ModelMs, &t.ToolMs, new(t.ModelMs + t.ToolMs),
 		new(float64(t.InputTokens)), new(float64(t.OutputTokens)), &cached, &t.InModelMs, &t.InToolsMs, &t.WaitingMs,
 		&t.Status, new(strconv.FormatBool(t.Measured)), new(strconv.FormatBool(t.Resumed)), new(int32(t.ToolCalls)),
 	} {
-		c.append(field)
+		c.appendCell(field)
 	}
-	c.end()
+	c.endLine()
 	return c.text
 }

@@ -22,18 +22,18 @@ import (
 
 // TraceOf describes a trace for run.json. Several files count as one trace.
 func TraceOf(t trace.Trace) Trace {
-	r := t.Report()
-	info := Trace{Format: t.Header().Format, Digest: Digest(t), Rows: int64(r.Rows), Used: int64(r.Rows)}
+	report := t.Report()
+	info := Trace{Format: t.Header().Format, Digest: Digest(t), Rows: int64(report.Rows), Used: int64(report.Rows)}
 	info.Recording = tasks.IsRecording(t.Header())
 	if info.Recording {
-		info.RecordedHitRatio = r.RecordedHitRatio()
+		info.RecordedHitRatio = report.RecordedHitRatio()
 	}
-	info.OtherChoices = r.OtherChoices
-	info.OtherChoiceShare = float64(r.OtherChoiceTokens) / float64(max(1, r.OutputTokens))
-	info.Reading = r.Summary
-	info.Shape, info.Content = r.Fingerprints()
+	info.OtherChoices = report.OtherChoices
+	info.OtherChoiceShare = float64(report.OtherChoiceTokens) / float64(max(1, report.OutputTokens))
+	info.Reading = report.Summary
+	info.Shape, info.Content = report.Fingerprints()
 	var names, partitions []string
-	for _, f := range r.Files {
+	for _, f := range report.Files {
 		names = append(names, filepath.Base(f.Path))
 		partitions = append(partitions, f.Partition)
 	}
@@ -41,7 +41,7 @@ func TraceOf(t trace.Trace) Trace {
 		info.Partitions = partitions
 	}
 	info.Path = cmp.Or(strings.Join(names, ", "), strings.TrimSpace(info.Format+" traffic"))
-	for _, l := range r.LeftOut {
+	for _, l := range report.LeftOut {
 		if info.LeftOut == nil {
 			info.LeftOut = map[string]int64{}
 		}
@@ -71,30 +71,30 @@ func Digest(t trace.Trace) string {
 // ClassesOf returns the value of [metrics.Setup].Classes for a trace. It refuses too many classes, and
 // a target for a class that the trace lacks. sla may be nil.
 func ClassesOf(t trace.Trace, sla *metrics.SLA) (map[string]int, error) {
-	r := t.Report()
-	if len(r.Classes) > trace.MaxClasses {
+	report := t.Report()
+	if len(report.Classes) > trace.MaxClasses {
 		return nil, usererr.New("the trace has more than %d classes", trace.MaxClasses).
 			Remedy("Use fewer different values in its field class, policy_class or slo_class.")
 	}
-	var p setting.Problems
+	var problems setting.Problems
 	for i, c := range sla.OwnTargets() {
-		if r.Classes[c.Name] <= 0 {
-			p.Add(invalid.Setting(fmt.Sprintf("sla.classes.%d.name", i), c.Name, unknownClass(c.Name, r)))
+		if report.Classes[c.Name] <= 0 {
+			problems.Add(invalid.Setting(fmt.Sprintf("sla.classes.%d.name", i), c.Name, unknownClassError(c.Name, report)))
 		}
 	}
-	if len(r.Classes) == 0 {
-		return nil, p.Err()
+	if len(report.Classes) == 0 {
+		return nil, problems.Err()
 	}
-	classes := map[string]int{"": r.Calls}
-	for name, calls := range r.Classes {
+	classes := map[string]int{"": report.Calls}
+	for name, calls := range report.Classes {
 		classes[name] = calls
 		classes[""] = max(0, classes[""]-calls)
 	}
-	return classes, p.Err()
+	return classes, problems.Err()
 }
 
-// unknownClass words an SLO for a class that no request has.
-func unknownClass(name string, r *trace.Report) *usererr.Error {
+// unknownClassError words an SLO for a class that no request has.
+func unknownClassError(name string, r *trace.Report) *usererr.Error {
 	if len(r.Classes) == 0 {
 		return usererr.New("%s names the class %q, but the trace has no classes", usererr.This, name).
 			Remedy("Name the column of the request log that holds them with --class-column NAME, or remove the class.")
@@ -107,44 +107,44 @@ func unknownClass(name string, r *trace.Report) *usererr.Error {
 	return usererr.Unknown(usererr.This, "class", name, classes)
 }
 
-// notRequests are the reasons for leaving out a row that loses no request.
-var notRequests = []string{"a row of totals", "child", "no requests", trace.OtherModel, trace.NoCall, tasks.NeverBegun}
+// nonRequestReasons are the reasons for leaving out a row that loses no request.
+var nonRequestReasons = []string{"a row of totals", "child", "no requests", trace.OtherModel, trace.NoCall, tasks.NeverBegun}
 
 // TraceFindings returns the rows that a trace's reader left out, and what it had to assume. timed says
 // whether the run starts tasks at their recorded times.
-func TraceFindings(t trace.Trace, timed bool) (found metrics.Findings) {
-	r := t.Report()
-	leftOut := 0
-	for _, l := range r.LeftOut {
-		if !slices.Contains(notRequests, l.Reason) && l.Reason != tasks.ClientError {
-			leftOut += l.Rows
+func TraceFindings(t trace.Trace, timed bool) (findings metrics.Findings) {
+	report := t.Report()
+	numLostRequests := 0
+	for _, leftOut := range report.LeftOut {
+		if !slices.Contains(nonRequestReasons, leftOut.Reason) && leftOut.Reason != tasks.ClientError {
+			numLostRequests += leftOut.Rows
 		}
 	}
-	weight := metrics.WeightOfShare(leftOut, r.Rows) // many small reasons add up
-	for _, l := range r.LeftOut {
-		if l.Reason == trace.Duplicate || l.Reason == trace.ResponseCache || l.Reason == trace.WarmUp || l.Reason == trace.SumOfRows {
-			found.AddAtMost(weight, "not_requests", "%d of the trace's %s are no load on the servers (%s) and are left out: %s.", l.Rows, human.Plural(r.Rows, "row"), l.Reason,
+	weight := metrics.WeightOfShare(numLostRequests, report.Rows) // many small reasons add up
+	for _, leftOut := range report.LeftOut {
+		if leftOut.Reason == trace.Duplicate || leftOut.Reason == trace.ResponseCache || leftOut.Reason == trace.WarmUp || leftOut.Reason == trace.SumOfRows {
+			findings.AddAtMost(weight, "not_requests", "%d of the trace's %s are no load on the servers (%s) and are left out: %s.", leftOut.Rows, human.Plural(report.Rows, "row"), leftOut.Reason,
 				advice.On("trace.rows", "--rows plain keeps them"))
-		} else if l.Reason == tasks.ClientError {
-			found.AddAtMost(metrics.Note, "rows_left_out", "%d of the trace's %s are left out (%s), and count neither as load nor as misses.", l.Rows, human.Plural(r.Rows, "row"), l.Reason)
-		} else if l.Reason == tasks.FailedRequest {
-			found.AddAtMost(weight, "rows_left_out", "%d of the trace's %s are left out (%s), so the run lacks their load, and only the log's own attainment counts them as misses: if timeouts cut them, give them their real lengths.", l.Rows, human.Plural(r.Rows, "row"), l.Reason)
-		} else if !slices.Contains(notRequests, l.Reason) {
-			found.AddAtMost(weight, "rows_left_out", "%d of the trace's %s are left out (%s), so the load is lower than the file's: fix or remove them.", l.Rows, human.Plural(r.Rows, "row"), l.Reason)
+		} else if leftOut.Reason == tasks.ClientError {
+			findings.AddAtMost(metrics.Note, "rows_left_out", "%d of the trace's %s are left out (%s), and count neither as load nor as misses.", leftOut.Rows, human.Plural(report.Rows, "row"), leftOut.Reason)
+		} else if leftOut.Reason == tasks.FailedRequest {
+			findings.AddAtMost(weight, "rows_left_out", "%d of the trace's %s are left out (%s), so the run lacks their load, and only the log's own attainment counts them as misses: if timeouts cut them, give them their real lengths.", leftOut.Rows, human.Plural(report.Rows, "row"), leftOut.Reason)
+		} else if !slices.Contains(nonRequestReasons, leftOut.Reason) {
+			findings.AddAtMost(weight, "rows_left_out", "%d of the trace's %s are left out (%s), so the load is lower than the file's: fix or remove them.", leftOut.Rows, human.Plural(report.Rows, "row"), leftOut.Reason)
 		}
 	}
-	for _, note := range r.AllNotes() {
+	for _, note := range report.AllNotes() {
 		if note.Code == tasks.Refuted {
-			found.Add("not_confirmed", "%s", note.Text)
+			findings.Add("not_confirmed", "%s", note.Text)
 		} else if !note.Minor && (timed || !note.OnArrivals) {
 			weight := metrics.Caution
 			if note.Rows != nil {
-				weight = metrics.WeightOfShare(*note.Rows, max(r.Rows, r.Calls))
+				weight = metrics.WeightOfShare(*note.Rows, max(report.Rows, report.Calls))
 			}
-			found.Join(readingFinding(r, note).AtMost(weight))
+			findings.Join(readingFinding(report, note).AtMost(weight))
 		}
 	}
-	return found
+	return findings
 }
 
 // readingFinding returns the finding that a reader's note becomes, with the name of the assumption that it states, if any.

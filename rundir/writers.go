@@ -27,52 +27,52 @@ type Requests struct {
 }
 
 // Requests starts per_request.csv.
-func (d *Draft) Requests(r Routing) (*Requests, error) {
-	all := slices.Clip(columns)
-	if r.Parts {
-		all = append(all, partColumns...)
+func (d *Draft) Requests(routing Routing) (*Requests, error) {
+	columns := slices.Clip(commonColumns)
+	if routing.Parts {
+		columns = append(columns, partColumns...)
 	}
-	if r.Handoffs {
-		all = append(all, handoffColumns...)
+	if routing.Handoffs {
+		columns = append(columns, handoffColumns...)
 	}
-	if r.Speculation {
-		all = append(all, speculationColumns...)
+	if routing.Speculation {
+		columns = append(columns, speculationColumns...)
 	}
-	if r.Fleet {
-		all = append(all, fleetColumns...)
+	if routing.Fleet {
+		columns = append(columns, fleetColumns...)
 	}
-	if r.Faults {
-		all = append(all, faultColumns...)
+	if routing.Faults {
+		columns = append(columns, faultColumns...)
 	}
-	if r.Tiers {
-		all = append(all, tierColumns...)
+	if routing.Tiers {
+		columns = append(columns, tierColumns...)
 	}
-	if r.Store {
-		all = append(all, storeColumns...)
+	if routing.Store {
+		columns = append(columns, storeColumns...)
 	}
-	if r.Images {
-		all = append(all, imageColumns...)
+	if routing.Images {
+		columns = append(columns, imageColumns...)
 	}
-	return d.requests(r, all)
+	return d.startRequests(routing, columns)
 }
 
-// requests starts per_request.csv with the given columns.
-func (d *Draft) requests(r Routing, columns []column) (*Requests, error) {
-	if r.Classes {
+// startRequests starts per_request.csv with the given columns.
+func (d *Draft) startRequests(routing Routing, columns []column) (*Requests, error) {
+	if routing.Classes {
 		columns = slices.Concat(columns, classColumns)
 	}
 	f, err := d.File(RequestsFile)
 	if err != nil {
 		return nil, err
 	}
-	f.Write([]byte(header(columns)))
-	w := &Requests{routing: r}
+	f.Write([]byte(headerLine(columns)))
+	w := &Requests{routing: routing}
 	w.lines = orderedWriter[Record]{file: f, format: func(text []byte, r *Record) []byte {
-		c := cells{text: text}
+		c := csvBuilder{text: text}
 		r.appendTo(&c, columns)
 		return c.text
 	}}
-	d.flush = append(d.flush, w.lines.flush)
+	d.flushFuncs = append(d.flushFuncs, w.lines.flush)
 	return w, nil
 }
 
@@ -82,17 +82,17 @@ func (w *Requests) Add(r *metrics.Row) error { return w.add(r, nil) }
 
 // add writes the line of a row; live is nil in a simulation.
 func (w *Requests) add(r *metrics.Row, live *LiveCall) error {
-	record := w.lines.next()
+	record := w.lines.nextSlot()
 	record.Row, record.Live = *r, live
 	if w.routing.Parts && live == nil {
-		record.split()
+		record.fillParts()
 	}
 	record.BucketPolicy = w.routing.BucketPolicy
 	if r.Bucket >= 0 {
 		record.BucketName = w.routing.Buckets[r.Bucket]
 		record.LocalPolicy = w.routing.LocalPolicy
-		if own := w.routing.LocalPolicies; own != nil {
-			record.LocalPolicy = own[r.Bucket]
+		if policies := w.routing.LocalPolicies; policies != nil {
+			record.LocalPolicy = policies[r.Bucket]
 		}
 	}
 	return w.lines.file.err
@@ -113,14 +113,14 @@ func (d *Draft) Tokens() (*Tokens, error) {
 		return nil, err
 	}
 	w := &Tokens{orderedWriter[tokenTimes]{file: f, format: appendTokens}}
-	d.flush = append(d.flush, w.lines.flush)
+	d.flushFuncs = append(d.flushFuncs, w.lines.flush)
 	return w, nil
 }
 
 // Add writes the line of an ended row. The caller must not modify its token times afterwards. It
 // returns the file's first error.
 func (w *Tokens) Add(r *metrics.Row) error {
-	*w.lines.next() = tokenTimes{r.Request, r.TokenMs}
+	*w.lines.nextSlot() = tokenTimes{r.Request, r.TokenMs}
 	return w.lines.file.err
 }
 
@@ -148,14 +148,14 @@ func NewLines[T any](d *Draft, name string, format func(text []byte, item *T) []
 		return nil, err
 	}
 	w := &Lines[T]{orderedWriter[T]{file: f, format: format}}
-	d.flush = append(d.flush, w.lines.flush)
+	d.flushFuncs = append(d.flushFuncs, w.lines.flush)
 	return w, nil
 }
 
 // Add writes the line of an item, which the caller must not modify afterwards. It returns the
 // file's first error, perhaps from an earlier line.
 func (w *Lines[T]) Add(item T) error {
-	*w.lines.next() = item
+	*w.lines.nextSlot() = item
 	return w.lines.file.err
 }
 
@@ -163,7 +163,7 @@ func (w *Lines[T]) Add(item T) error {
 type Samples struct {
 	file    *File
 	buckets []string
-	line    cells
+	line    csvBuilder
 }
 
 // Samples starts instances.csv.
@@ -180,12 +180,12 @@ func (d *Draft) Samples(buckets []string) (*Samples, error) {
 func (w *Samples) Add(s metrics.Sample) error {
 	c := &w.line
 	c.text = c.text[:0]
-	c.begin()
-	for _, field := range [...]any{&s.TimeMs, &w.buckets[s.Bucket], &s.Instance, (*optional)(&s.Queue), (*optional)(&s.Running),
-		(*optional)(&s.KVUsed), (*optional)(&s.KVTotal), (*optional)(&s.L1Used), &s.BusyFraction, &s.Pool, &s.State} {
-		c.append(field)
+	c.beginLine()
+	for _, field := range [...]any{&s.TimeMs, &w.buckets[s.Bucket], &s.Instance, (*optionalInt)(&s.Queue), (*optionalInt)(&s.Running),
+		(*optionalInt)(&s.KVUsed), (*optionalInt)(&s.KVTotal), (*optionalInt)(&s.L1Used), &s.BusyFraction, &s.Pool, &s.State} {
+		c.appendCell(field)
 	}
-	c.end()
+	c.endLine()
 	_, err := w.file.Write(c.text)
 	return err
 }

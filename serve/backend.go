@@ -17,9 +17,9 @@ var ErrStopped = errors.New("the simulated cluster has stopped")
 
 // Listener observes all calls. Its methods run in the goroutine of [Backend.Run].
 type Listener interface {
-	// Tokens reports the times of a call's new tokens. lastMs is the time of the previous token, or
+	// Tokens reports the times of a call's new tokens. lastTokenMs is the time of the previous token, or
 	// NaN if there is none.
-	Tokens(row *metrics.Row, tokenMs []float64, lastMs float64)
+	Tokens(row *metrics.Row, tokenMs []float64, lastTokenMs float64)
 	// Ended reports the end of a call and its finish reason. It must not retain row.
 	Ended(row *metrics.Row, finish string)
 	// Settled is called once all events up to the current time have been reported.
@@ -29,14 +29,14 @@ type Listener interface {
 // Backend runs a simulation against the wall clock. The goroutine that calls Run owns the
 // simulation. The other methods are safe for concurrent use while it runs.
 type Backend struct {
-	stepper  *simulate.Stepper
-	clock    clock
-	commands chan func() error // executed by Run at the current simulated time
-	stopped  chan struct{}
-	tickets  map[int32]*Ticket
-	listener interface {
+	stepper      *simulate.Stepper
+	clock        simClock
+	commands     chan func() error // executed by Run at the current simulated time
+	stopped      chan struct{}
+	ticketsByRow map[int32]*Ticket
+	listener     interface {
 		Listener
-		preempted(r *metrics.Row, times int32)
+		countPreemptions(r *metrics.Row, count int32)
 	}
 }
 
@@ -44,7 +44,7 @@ type Backend struct {
 // 0 never waits. stepper builds the stepper around the given callback.
 func NewBackend(speed float64, stepper func(notify func(simulate.News)) *simulate.Stepper) *Backend {
 	b := &Backend{
-		clock: clock{speed: speed}, tickets: map[int32]*Ticket{}, listener: nopListener{},
+		clock: simClock{speed: speed}, ticketsByRow: map[int32]*Ticket{}, listener: nopListener{},
 		commands: make(chan func() error), stopped: make(chan struct{}),
 	}
 	b.stepper = stepper(b.dispatch)
@@ -54,29 +54,29 @@ func NewBackend(speed float64, stepper func(notify func(simulate.News)) *simulat
 type nopListener struct{}
 
 func (nopListener) Tokens(*metrics.Row, []float64, float64) {}
-func (nopListener) preempted(*metrics.Row, int32)           {}
+func (nopListener) countPreemptions(*metrics.Row, int32)    {}
 func (nopListener) Settled()                                {}
 func (nopListener) Ended(*metrics.Row, string)              {}
 
 // Run serves until ctx is cancelled or the simulation fails. Open calls then end as unfinished.
 func (b *Backend) Run(ctx context.Context) (simulate.End, error) {
-	b.clock.began = time.Now()
+	b.clock.startTime = time.Now()
 	err := b.loop(ctx)
 	close(b.stopped)
-	end, also := b.stepper.Close(workload.Interrupted)
-	for _, t := range b.tickets {
-		t.stop()
+	end, closeErr := b.stepper.Close(workload.Interrupted)
+	for _, t := range b.ticketsByRow {
+		t.markUnfinished()
 	}
-	return end, errors.Join(err, also)
+	return end, errors.Join(err, closeErr)
 }
 
 func (b *Backend) loop(ctx context.Context) error {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {
-		next := b.stepper.NextMs()
+		nextMs := b.stepper.NextMs()
 		var due <-chan time.Time
-		if wait := b.clock.wait(next); wait >= 0 {
+		if wait := b.clock.timeUntil(nextMs); wait >= 0 {
 			timer.Reset(wait)
 			due = timer.C
 		}
@@ -85,10 +85,10 @@ func (b *Backend) loop(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		case command = <-b.commands:
-			next = b.stepper.NowMs()
+			nextMs = b.stepper.NowMs()
 		case <-due:
 		}
-		if err := b.step(b.clock.nowMs(next), command); err != nil {
+		if err := b.step(b.clock.nowMs(nextMs), command); err != nil {
 			return err
 		}
 	}
@@ -112,15 +112,15 @@ func (b *Backend) step(nowMs float64, command func() error) error {
 	if err := b.stepper.Decide(); err != nil {
 		return err
 	}
-	for _, t := range b.tickets {
+	for _, t := range b.ticketsByRow {
 		b.reportPreemptions(t)
 	}
 	b.listener.Settled()
 	return nil
 }
 
-// do executes f in the goroutine of Run and waits for it.
-func (b *Backend) do(f func() error) error {
+// runInLoop executes f in the goroutine of Run and waits for it.
+func (b *Backend) runInLoop(f func() error) error {
 	done := make(chan struct{})
 	command := func() error {
 		defer close(done)
@@ -148,14 +148,14 @@ type Offer struct {
 // Submit submits the calls of one client. They arrive now, in order. offers must not be empty.
 func (b *Backend) Submit(offers ...Offer) (Tickets, error) {
 	tickets := newTickets(offers)
-	return tickets, b.do(func() error {
+	return tickets, b.runInLoop(func() error {
 		for i, o := range offers {
 			row, err := b.stepper.Submit(o.Offer)
 			if err != nil {
 				return err
 			}
 			tickets[i].row = row
-			b.tickets[row] = tickets[i]
+			b.ticketsByRow[row] = tickets[i]
 		}
 		return nil
 	})
@@ -163,9 +163,9 @@ func (b *Backend) Submit(offers ...Offer) (Tickets, error) {
 
 // Cancel cancels any of the calls that are still open, as when a client disconnects.
 func (b *Backend) Cancel(tickets Tickets) {
-	b.do(func() error { // fails only after a stop, which ends all calls
+	b.runInLoop(func() error { // fails only after a stop, which ends all calls
 		for _, t := range tickets {
-			delete(b.tickets, t.row)
+			delete(b.ticketsByRow, t.row)
 			if err := b.stepper.Cancel(t.row); err != nil {
 				return err
 			}
@@ -177,7 +177,7 @@ func (b *Backend) Cancel(tickets Tickets) {
 // Open returns the number of requests that have not ended; 0 once the backend has stopped.
 func (b *Backend) Open() int {
 	var n atomic.Int64
-	_ = b.do(func() error {
+	_ = b.runInLoop(func() error {
 		n.Store(int64(b.stepper.Open()))
 		return nil
 	})
@@ -186,7 +186,7 @@ func (b *Backend) Open() int {
 
 // Look calls visit for each instance at the current simulated time.
 func (b *Backend) Look(visit func(in *cluster.Instance, nowMs float64)) error {
-	return b.do(func() error {
+	return b.runInLoop(func() error {
 		for _, in := range b.stepper.Instances() {
 			visit(in, b.stepper.NowMs())
 		}
@@ -196,27 +196,27 @@ func (b *Backend) Look(visit func(in *cluster.Instance, nowMs float64)) error {
 
 // dispatch forwards a call's progress to its ticket and to the listener.
 func (b *Backend) dispatch(n simulate.News) {
-	t, ok := b.tickets[n.Row]
+	t, ok := b.ticketsByRow[n.Row]
 	if !ok {
 		return
 	}
 	if len(n.TokenMs) > 0 {
-		b.listener.Tokens(n.State, n.TokenMs, t.lastMs)
-		t.lastMs = n.TokenMs[len(n.TokenMs)-1]
+		b.listener.Tokens(n.State, n.TokenMs, t.lastTokenMs)
+		t.lastTokenMs = n.TokenMs[len(n.TokenMs)-1]
 	}
-	t.known = n.State
+	t.latestRow = n.State
 	b.reportPreemptions(t)
 	t.update(&n)
 	if n.State.Status != metrics.Open {
-		b.listener.Ended(n.State, t.finish)
-		delete(b.tickets, n.Row)
+		b.listener.Ended(n.State, t.finishReason)
+		delete(b.ticketsByRow, n.Row)
 	}
 }
 
 // reportPreemptions reports a call's new preemptions to the listener.
 func (b *Backend) reportPreemptions(t *Ticket) {
-	if r := t.known; r != nil && r.Preemptions > t.preemptions {
-		b.listener.preempted(r, r.Preemptions-t.preemptions)
-		t.preemptions = r.Preemptions
+	if r := t.latestRow; r != nil && r.Preemptions > t.reportedPreemptions {
+		b.listener.countPreemptions(r, r.Preemptions-t.reportedPreemptions)
+		t.reportedPreemptions = r.Preemptions
 	}
 }

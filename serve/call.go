@@ -17,22 +17,22 @@ import (
 
 // call is one choice of a request, in a form that is common to all APIs.
 type call struct {
-	envelope
-	class          string // traffic class
-	id             string // the request id
-	created        int64  // Unix time, s
-	name           string // the call's name in the cluster
-	choice         int    // index in the response
-	variant        int    // index among the choices for the same prompt
-	prompt, output []uint32
-	images         []promptImage
-	cacheable      int32    // prompt tokens in full blocks
-	finish         string   // finish reason
-	stopped        *stopped // nil if no stop condition matched
-	tokenized      bool     // the prompt came as token ids
-	returnIDs      bool
-	keepSpecial    bool           // include special tokens in the text
-	logprobs       *logprobWriter // nil unless requested
+	requestEnvelope
+	class           string // traffic class
+	id              string // the request id
+	createdUnix     int64  // Unix time, s
+	name            string // the call's name in the cluster
+	choiceIndex     int    // index in the response
+	sampleIndex     int    // index among the choices for the same prompt
+	prompt, output  []uint32
+	images          []promptImage
+	cacheableTokens int32      // prompt tokens in full blocks
+	finishReason    string     // finish reason
+	stopMatch       *stopMatch // nil if no stop condition matched
+	isPretokenized  bool       // the prompt came as token ids
+	returnIDs       bool
+	keepSpecial     bool           // include special tokens in the text
+	logprobs        *logprobWriter // nil unless requested
 }
 
 // defaultMaxTokens is vLLM's default max_tokens outside the chat endpoints.
@@ -41,102 +41,102 @@ const defaultMaxTokens = 16
 // maxChoices bounds the work of one request. vLLM allows more (16,384 per prompt).
 const maxChoices = 1024
 
-// choices expands c into n calls per prompt, in prompt order. open is set for chats, which generate
+// expandChoices expands c into numChoices calls per prompt, in prompt order. open is set for chats, which generate
 // until the model stops unless max_tokens is given.
-func (s *Server) choices(c *call, prompts [][]uint32, q *sampling, force *forcing, open bool) ([]*call, *apiError) {
-	n := q.choices()
+func (s *Server) expandChoices(c *call, prompts [][]uint32, params *samplingParams, plugin *pluginArgs, isChat bool) ([]*call, *apiError) {
+	numChoices := params.numChoices()
 	switch {
-	case n < 1:
-		return nil, refuse("n", "n must be at least 1, got %d.", n)
-	case n > maxChoices/len(prompts):
-		return nil, refuse("n", "A request may have at most %d choices in all, but this one has %s with n=%d.",
-			maxChoices, human.Plural(len(prompts), "prompt"), n)
+	case numChoices < 1:
+		return nil, badRequest("n", "n must be at least 1, got %d.", numChoices)
+	case numChoices > maxChoices/len(prompts):
+		return nil, badRequest("n", "A request may have at most %d choices in all, but this one has %s with n=%d.",
+			maxChoices, human.Plural(len(prompts), "prompt"), numChoices)
 	}
-	if f := s.check(q); f != nil {
-		return nil, f
+	if apiErr := s.validateSampling(params); apiErr != nil {
+		return nil, apiErr
 	}
-	c.returnIDs, c.keepSpecial = bool(q.ReturnIDs), q.SkipSpecial != nil && !bool(*q.SkipSpecial)
+	c.returnIDs, c.keepSpecial = bool(params.ReturnIDs), params.SkipSpecial != nil && !bool(*params.SkipSpecial)
 	var calls []*call
 	for _, prompt := range prompts {
-		if f := s.checkPrompt(prompt); f != nil {
-			return nil, f
+		if apiErr := s.checkPrompt(prompt); apiErr != nil {
+			return nil, apiErr
 		}
-		for variant := range n {
-			one := *c
-			one.prompt = prompt
-			one.choice = len(calls)
-			one.variant = variant
-			one.name = c.id
+		for sampleIndex := range numChoices {
+			choice := *c
+			choice.prompt = prompt
+			choice.choiceIndex = len(calls)
+			choice.sampleIndex = sampleIndex
+			choice.name = c.id
 			if b := s.options.BlockSize; s.options.Caching && b > 0 {
-				one.cacheable = int32(len(prompt) / b * b)
+				choice.cacheableTokens = int32(len(prompt) / b * b)
 			}
-			if len(prompts)*n > 1 {
-				one.name = fmt.Sprintf("%s-%d", c.id, one.choice)
+			if len(prompts)*numChoices > 1 {
+				choice.name = fmt.Sprintf("%s-%d", c.id, choice.choiceIndex)
 			}
-			var f *apiError
-			one.logprobs, f = s.parseLogprobs(q, open)
-			if f == nil {
-				f = s.plan(&one, q, force, open)
+			var apiErr *apiError
+			choice.logprobs, apiErr = s.parseLogprobs(params, isChat)
+			if apiErr == nil {
+				apiErr = s.planOutput(&choice, params, plugin, isChat)
 			}
-			if f != nil {
-				return nil, f
+			if apiErr != nil {
+				return nil, apiErr
 			}
-			calls = append(calls, &one)
+			calls = append(calls, &choice)
 		}
 	}
 	return calls, nil
 }
 
-// plan sets the output tokens and finish reason of c.
-func (s *Server) plan(c *call, q *sampling, force *forcing, open bool) *apiError {
-	room := s.options.ContextTokens - len(c.prompt)
-	n, finish := defaultMaxTokens, "length"
+// planOutput sets the output tokens and finish reason of c.
+func (s *Server) planOutput(c *call, params *samplingParams, plugin *pluginArgs, isChat bool) *apiError {
+	contextLeft := s.options.ContextTokens - len(c.prompt)
+	numTokens, finishReason := defaultMaxTokens, "length"
 	switch {
-	case q.MaxTokens != nil:
-		n = int(*q.MaxTokens)
-	case open:
-		n, finish = max(s.options.OutputTokens, int(q.MinTokens)), "stop"
+	case params.MaxTokens != nil:
+		numTokens = int(*params.MaxTokens)
+	case isChat:
+		numTokens, finishReason = max(s.options.OutputTokens, int(params.MinTokens)), "stop"
 	}
-	if n >= room {
-		n, finish = room, "length"
+	if numTokens >= contextLeft {
+		numTokens, finishReason = contextLeft, "length"
 	}
-	forced, f := s.forcedNatively(q, len(c.prompt))
-	if f == nil && forced == nil {
-		forced, f = s.forcedByPlugin(force, q, len(c.prompt), n)
+	forced, apiErr := s.forcedNatively(params, len(c.prompt))
+	if apiErr == nil && forced == nil {
+		forced, apiErr = s.forcedByPlugin(plugin, params, len(c.prompt), numTokens)
 	}
 	switch {
-	case f != nil:
-		return f
+	case apiErr != nil:
+		return apiErr
 	case forced != nil:
-		c.output, c.finish = forced, "length"
+		c.output, c.finishReason = forced, "length"
 	default:
-		c.output, c.finish = syntheticOutput(c.prompt, n, s.words, s.options.Seed+uint64(c.variant)), finish
-		s.applyStops(c, q)
+		c.output, c.finishReason = syntheticOutput(c.prompt, numTokens, s.outputVocab, s.options.Seed+uint64(c.sampleIndex)), finishReason
+		s.applyStops(c, params)
 	}
 	return nil
 }
 
 // dropLargeLimit ignores a max_tokens above the configured output length. The newer APIs expect a
 // limit in every request, and agents send the largest one allowed.
-func (s *Server) dropLargeLimit(q *sampling) {
-	if q.MaxTokens != nil && int(*q.MaxTokens) > s.options.OutputTokens && q.Xargs.Tokens == nil {
-		q.MaxTokens = nil
+func (s *Server) dropLargeLimit(params *samplingParams) {
+	if params.MaxTokens != nil && int(*params.MaxTokens) > s.options.OutputTokens && params.Xargs.Tokens == nil {
+		params.MaxTokens = nil
 	}
 }
 
 // checkPrompt validates the length and token ids of a prompt.
 func (s *Server) checkPrompt(ids []uint32) *apiError {
 	if len(ids) == 0 {
-		return refuse("prompt", "The decoder prompt cannot be empty")
+		return badRequest("prompt", "The decoder prompt cannot be empty")
 	}
 	for _, id := range ids {
 		if s.outOfVocabulary(int64(id)) {
-			return refuse("prompt", "Token id %d is out of vocabulary", id)
+			return badRequest("prompt", "Token id %d is out of vocabulary", id)
 		}
 	}
-	if most := s.options.ContextTokens; len(ids) >= most {
-		return refuse("input_tokens", "This model's maximum context length is %d tokens. However, your request has %d input tokens. "+
-			"Please reduce the length of the input messages.", most, len(ids))
+	if maxModelLen := s.options.ContextTokens; len(ids) >= maxModelLen {
+		return badRequest("input_tokens", "This model's maximum context length is %d tokens. However, your request has %d input tokens. "+
+			"Please reduce the length of the input messages.", maxModelLen, len(ids))
 	}
 	return nil
 }
@@ -151,20 +151,20 @@ const (
 // classHeader names the traffic class of a request.
 const classHeader = "X-Request-Class"
 
-// initCall validates the envelope and sets the id, session and priority of c. q enables the extra
+// initCall validates the envelope and sets the id, session and priority of c. params enables the extra
 // checks of vLLM's OpenAI-compatible endpoints, and is nil for other endpoints.
-func (s *Server) initCall(c *call, r *http.Request, prefix string, q *sampling) *apiError {
-	most := s.options.ContextTokens
+func (s *Server) initCall(c *call, r *http.Request, idPrefix string, params *samplingParams) *apiError {
+	maxModelLen := s.options.ContextTokens
 	switch {
 	case c.Model != "" && c.Model != s.options.Model:
 		return unknownModel(c.Model)
 	case c.StreamInterval != nil && *c.StreamInterval < 1:
-		return malformed("stream_interval", "%s", invalidValue("stream_interval", *c.StreamInterval, "at least 1"))
-	case q != nil && c.StreamOptions != nil && !bool(c.Stream):
-		return refuse("stream_options", "Stream options can only be defined when `stream=True`.")
-	case q != nil && q.MaxTokens != nil && int(*q.MaxTokens) > most:
-		name := cmp.Or(q.limit, "max_tokens")
-		return refuse(name, "%s=%d cannot be greater than max_model_len=%d. Please request fewer output tokens.", name, *q.MaxTokens, most)
+		return schemaError("stream_interval", "%s", invalidValue("stream_interval", *c.StreamInterval, "at least 1"))
+	case params != nil && c.StreamOptions != nil && !bool(c.Stream):
+		return badRequest("stream_options", "Stream options can only be defined when `stream=True`.")
+	case params != nil && params.MaxTokens != nil && int(*params.MaxTokens) > maxModelLen:
+		name := cmp.Or(params.maxTokensField, "max_tokens")
+		return badRequest(name, "%s=%d cannot be greater than max_model_len=%d. Please request fewer output tokens.", name, *params.MaxTokens, maxModelLen)
 	}
 	if id := r.Header.Get(requestHeader); id != "" {
 		c.RequestID = id
@@ -176,21 +176,21 @@ func (s *Server) initCall(c *call, r *http.Request, prefix string, q *sampling) 
 		c.SessionID = r.Header.Get(sessionHeader)
 	}
 	if n, err := strconv.Atoi(r.Header.Get(priorityHeader)); err == nil {
-		c.Priority = new(integer(n))
+		c.Priority = new(lenientInt(n))
 	}
 	c.class = strings.ToValidUTF8(r.Header.Get(classHeader), "\uFFFD")
-	c.id = prefix + c.RequestID
-	c.created = s.options.Now().Unix()
+	c.id = idPrefix + c.RequestID
+	c.createdUnix = s.options.Now().Unix()
 	return nil
 }
 
-// offer converts c for the simulator.
-func (c *call) offer() *simulate.Offer {
+// toOffer converts c for the simulator.
+func (c *call) toOffer() *simulate.Offer {
 	return &simulate.Offer{
 		Images: int32(len(c.images)), ImageTokens: c.imageTokens(),
 		Label: metrics.Label{Request: c.name, Task: c.id, Session: c.SessionID, Class: c.class}, Class: c.class,
-		Prompt: token.IDs(salted(c.prompt, c.CacheSalt)), Output: token.IDs(salted(c.output, c.CacheSalt)),
+		Prompt: token.IDs(saltedIDs(c.prompt, c.CacheSalt)), Output: token.IDs(saltedIDs(c.output, c.CacheSalt)),
 		MaxTokens: int32(len(c.output)), Priority: int32(max(math.MinInt32, min(math.MaxInt32, optional.Or(c.Priority, 0)))),
-		NoPriority: c.Priority == nil, Tokenized: c.tokenized,
+		NoPriority: c.Priority == nil, Tokenized: c.isPretokenized,
 	}
 }

@@ -4,41 +4,41 @@ import "net/http"
 
 // chatRequest is the body of /v1/chat/completions.
 type chatRequest struct {
-	envelope
-	sampling
+	requestEnvelope
+	samplingParams
 	conversation
-	truncation
-	MaxCompletionTokens *integer `json:"max_completion_tokens"`
+	truncationParams
+	MaxCompletionTokens *lenientInt `json:"max_completion_tokens"`
 }
 
-func (s *Server) chat(c *call, r *http.Request, body []byte) ([]*call, dialect, *apiError) {
-	var q chatRequest
-	images, f := s.parseWithImages(body, "messages", &q)
+func (s *Server) parseChat(c *call, r *http.Request, body []byte) ([]*call, responseFormat, *apiError) {
+	var req chatRequest
+	images, apiErr := s.parseWithImages(body, "messages", &req)
 	c.images = images
-	c.envelope = q.envelope
-	if q.MaxCompletionTokens != nil {
-		q.MaxTokens = q.MaxCompletionTokens
+	c.requestEnvelope = req.requestEnvelope
+	if req.MaxCompletionTokens != nil {
+		req.MaxTokens = req.MaxCompletionTokens
 	}
-	if f == nil {
-		f = s.initCall(c, r, "chatcmpl-", &q.sampling)
+	if apiErr == nil {
+		apiErr = s.initCall(c, r, "chatcmpl-", &req.samplingParams)
 	}
-	if f != nil {
-		return nil, nil, f
+	if apiErr != nil {
+		return nil, nil, apiErr
 	}
-	calls, f := s.chatCalls(c, &q.conversation, &q.truncation, &q.sampling)
-	return calls, chatDialect{model: s.options.Model}, f
+	calls, apiErr := s.chatCalls(c, &req.conversation, &req.truncationParams, &req.samplingParams)
+	return calls, chatFormat{model: s.options.Model}, apiErr
 }
 
 // chatCompletion is a response or chunk of /v1/chat/completions. Prompt ids are at the top level.
 type chatCompletion struct {
-	ID        string       `json:"id"`
-	Object    string       `json:"object"`
-	Created   int64        `json:"created"`
-	Model     string       `json:"model"`
-	Choices   []chatChoice `json:"choices"`
-	Usage     *usage       `json:"usage,omitempty"`
-	Metrics   *times       `json:"metrics,omitempty"`
-	PromptIDs []uint32     `json:"prompt_token_ids,omitempty"`
+	ID        string          `json:"id"`
+	Object    string          `json:"object"`
+	Created   int64           `json:"created"`
+	Model     string          `json:"model"`
+	Choices   []chatChoice    `json:"choices"`
+	Usage     *tokenUsage     `json:"usage,omitempty"`
+	Metrics   *requestMetrics `json:"metrics,omitempty"`
+	PromptIDs []uint32        `json:"prompt_token_ids,omitempty"`
 }
 
 type chatChoice struct {
@@ -56,61 +56,61 @@ type chatMessage struct {
 	Content *string `json:"content,omitempty"`
 }
 
-type chatDialect struct {
-	openAI
+type chatFormat struct {
+	openAIFormat
 	model string
 }
 
-func (d chatDialect) frame(c *call, object string, choices ...chatChoice) *chatCompletion {
-	return &chatCompletion{ID: c.id, Object: object, Created: c.created, Model: d.model, Choices: choices}
+func (f chatFormat) newCompletion(c *call, object string, choices ...chatChoice) *chatCompletion {
+	return &chatCompletion{ID: c.id, Object: object, Created: c.createdUnix, Model: f.model, Choices: choices}
 }
 
 const chatChunk = "chat.completion.chunk"
 
-// begin sends the role. The first choice also carries the prompt ids.
-func (d chatDialect) begin(c *call) any {
-	nothing := ""
-	f := d.frame(c, chatChunk, chatChoice{Index: c.choice, Delta: &chatMessage{"assistant", &nothing}})
-	f.Usage = c.partialUsage(0)
-	if c.returnIDs && c.choice == 0 {
-		f.PromptIDs = c.prompt
+// beginChoice sends the role. The first choice also carries the prompt ids.
+func (f chatFormat) beginChoice(c *call) any {
+	empty := ""
+	resp := f.newCompletion(c, chatChunk, chatChoice{Index: c.choiceIndex, Delta: &chatMessage{"assistant", &empty}})
+	resp.Usage = c.partialUsage(0)
+	if c.returnIDs && c.choiceIndex == 0 {
+		resp.PromptIDs = c.prompt
 	}
-	return f
+	return resp
 }
 
-func (d chatDialect) chunk(c *call, p *piece) any {
+func (f chatFormat) chunk(c *call, p *outputPiece) any {
 	choice := chatChoice{
-		Index: c.choice, Delta: &chatMessage{Content: &p.text},
-		FinishReason: p.finish, StopReason: c.stopReason(p), Logprobs: c.logprobs.chat(p.ids),
+		Index: c.choiceIndex, Delta: &chatMessage{Content: &p.text},
+		FinishReason: p.finishReason, StopReason: c.stopReason(p), Logprobs: c.logprobs.forChat(p.ids),
 	}
 	if c.returnIDs {
 		choice.TokenIDs = p.ids
 	}
-	f := d.frame(c, chatChunk, choice)
-	f.Usage = c.partialUsage(p.upTo)
-	return f
+	resp := f.newCompletion(c, chatChunk, choice)
+	resp.Usage = c.partialUsage(p.tokensSoFar)
+	return resp
 }
 
-func (d chatDialect) finalUsage(calls []*call, states []State) any {
-	f := d.frame(calls[0], chatChunk)
-	f.Choices = []chatChoice{} // not null
-	f.Usage, f.Metrics = usageOf(calls, states), timesOf(states)
-	return f
+func (f chatFormat) finalUsage(calls []*call, states []State) any {
+	resp := f.newCompletion(calls[0], chatChunk)
+	resp.Choices = []chatChoice{} // not null
+	resp.Usage, resp.Metrics = usageOf(calls, states), requestMetricsOf(states)
+	return resp
 }
 
-func (d chatDialect) whole(calls []*call, pieces []piece, states []State) any {
-	f := d.finalUsage(calls, states).(*chatCompletion)
-	f.Object = "chat.completion"
+func (f chatFormat) fullResponse(calls []*call, pieces []outputPiece, states []State) any {
+	resp := f.finalUsage(calls, states).(*chatCompletion)
+	resp.Object = "chat.completion"
 	for i, c := range calls {
 		p := &pieces[i]
 		choice := chatChoice{
-			Index: c.choice, Message: &chatMessage{"assistant", &p.text},
-			FinishReason: p.finish, StopReason: c.stopReason(p), Logprobs: c.logprobs.chat(p.ids),
+			Index: c.choiceIndex, Message: &chatMessage{"assistant", &p.text},
+			FinishReason: p.finishReason, StopReason: c.stopReason(p), Logprobs: c.logprobs.forChat(p.ids),
 		}
 		if c.returnIDs {
-			choice.TokenIDs, f.PromptIDs = p.ids, c.prompt
+			choice.TokenIDs, resp.PromptIDs = p.ids, c.prompt
 		}
-		f.Choices = append(f.Choices, choice)
+		resp.Choices = append(resp.Choices, choice)
 	}
-	return f
+	return resp
 }

@@ -5,22 +5,22 @@ import (
 	"time"
 )
 
-// clock maps the wall clock to the time of the simulation, in ms.
-type clock struct {
-	began time.Time
-	speed float64 // ratio of simulated to wall time; 0: never wait
+// simClock maps the wall clock to the time of the simulation, in ms.
+type simClock struct {
+	startTime time.Time
+	speed     float64 // ratio of simulated to wall time; 0: never wait
 }
 
 // nowMs returns the current simulated time, but at least atMs.
-func (c *clock) nowMs(atMs float64) float64 {
+func (c *simClock) nowMs(atMs float64) float64 {
 	if c.speed == 0 {
 		return atMs
 	}
-	return max(atMs, float64(time.Since(c.began))/1e6*c.speed)
+	return max(atMs, float64(time.Since(c.startTime))/1e6*c.speed)
 }
 
-// wait returns the wall time until nextMs. A negative result means forever.
-func (c *clock) wait(nextMs float64) time.Duration {
+// timeUntil returns the wall time until nextMs. A negative result means forever.
+func (c *simClock) timeUntil(nextMs float64) time.Duration {
 	switch {
 	case math.IsInf(nextMs, 1):
 		return -1
@@ -31,5 +31,5 @@ func (c *clock) wait(nextMs float64) time.Duration {
 	if ns > math.MaxInt64/2 {
 		return -1
 	}
-	return max(0, time.Until(c.began.Add(time.Duration(ns))))
+	return max(0, time.Until(c.startTime.Add(time.Duration(ns))))
 }

@@ -10,20 +10,20 @@ import (
 
 // completionRequest is the body of /v1/completions.
 type completionRequest struct {
-	envelope
-	sampling
-	truncation
-	Prompt  prompts         `json:"prompt"`
+	requestEnvelope
+	samplingParams
+	truncationParams
+	Prompt  promptList      `json:"prompt"`
 	Special *lenientBool    `json:"add_special_tokens"`
 	Echo    lenientBool     `json:"echo"`
 	Suffix  json.RawMessage `json:"suffix"`
 }
 
-// prompts is one prompt or a list of prompts, either all text or all token ids.
-type prompts []prompt
+// promptList is one prompt or a list of prompts, either all text or all token ids.
+type promptList []promptInput
 
 // UnmarshalJSON implements [json.Unmarshaler].
-func (p *prompts) UnmarshalJSON(raw []byte) error {
+func (p *promptList) UnmarshalJSON(raw []byte) error {
 	var texts []string
 	var lists []tokenIDs
 	var err error
@@ -41,46 +41,46 @@ func (p *prompts) UnmarshalJSON(raw []byte) error {
 		err = lists[0].UnmarshalJSON(raw)
 	}
 	if err != nil {
-		return malformed("prompt", "prompt must be a string, a list of token ids, or a list of one of these.")
+		return schemaError("prompt", "prompt must be a string, a list of token ids, or a list of one of these.")
 	}
 	for i := range texts {
-		*p = append(*p, prompt{text: &texts[i]})
+		*p = append(*p, promptInput{text: &texts[i]})
 	}
 	for _, ids := range lists {
-		*p = append(*p, prompt{ids: ids})
+		*p = append(*p, promptInput{ids: ids})
 	}
 	return nil
 }
 
-// prompt is text or token ids.
-type prompt struct {
+// promptInput is text or token ids.
+type promptInput struct {
 	text *string
 	ids  tokenIDs
 }
 
-// encodeAll tokenizes all prompts.
-func (s *Server) encodeAll(p prompts, special *lenientBool) (all [][]uint32, f *apiError) {
+// encodePrompts tokenizes all prompts.
+func (s *Server) encodePrompts(p promptList, special *lenientBool) (encoded [][]uint32, apiErr *apiError) {
 	if len(p) == 0 {
-		return nil, refuse("prompt", "prompt is required")
+		return nil, badRequest("prompt", "prompt is required")
 	}
 	for i := range p {
-		ids, f := s.encode(&p[i], special)
-		if f != nil {
-			return nil, f
+		ids, apiErr := s.encodePrompt(&p[i], special)
+		if apiErr != nil {
+			return nil, apiErr
 		}
-		all = append(all, ids)
+		encoded = append(encoded, ids)
 	}
-	return all, nil
+	return encoded, nil
 }
 
-// encode tokenizes a prompt. special is add_special_tokens, which defaults to true.
-func (s *Server) encode(p *prompt, special *lenientBool) ([]uint32, *apiError) {
+// encodePrompt tokenizes a prompt. special is add_special_tokens, which defaults to true.
+func (s *Server) encodePrompt(p *promptInput, special *lenientBool) ([]uint32, *apiError) {
 	if p.text == nil {
 		return s.checkIDs(p.ids)
 	}
 	ids, err := s.options.Tokenizer.Encode(*p.text, special == nil || bool(*special))
 	if err != nil {
-		return nil, refuse("prompt", "The prompt cannot be tokenized: %s", usererr.Of(err).OneLine())
+		return nil, badRequest("prompt", "The prompt cannot be tokenized: %s", usererr.Of(err).OneLine())
 	}
 	return ids, nil
 }
@@ -89,51 +89,51 @@ func (s *Server) encode(p *prompt, special *lenientBool) ([]uint32, *apiError) {
 func (s *Server) checkIDs(ids tokenIDs) ([]uint32, *apiError) {
 	for _, id := range ids {
 		if s.outOfVocabulary(id) {
-			return nil, refuse("prompt", "Token id %d is out of vocabulary", id)
+			return nil, badRequest("prompt", "Token id %d is out of vocabulary", id)
 		}
 	}
-	return narrow(ids), nil
+	return toUint32s(ids), nil
 }
 
-func (s *Server) completions(c *call, r *http.Request, body []byte) ([]*call, dialect, *apiError) {
-	var q completionRequest
-	f := parse(body, &q)
-	c.envelope = q.envelope
-	if f == nil {
-		f = s.initCall(c, r, "cmpl-", &q.sampling)
+func (s *Server) parseCompletions(c *call, r *http.Request, body []byte) ([]*call, responseFormat, *apiError) {
+	var req completionRequest
+	apiErr := parseBody(body, &req)
+	c.requestEnvelope = req.requestEnvelope
+	if apiErr == nil {
+		apiErr = s.initCall(c, r, "cmpl-", &req.samplingParams)
 	}
 	switch {
-	case f != nil:
-		return nil, nil, f
-	case bool(q.Echo):
-		return nil, nil, refuse("echo", "echo is not supported")
-	case isSet(q.Suffix):
-		return nil, nil, refuse("suffix", "suffix is not supported")
+	case apiErr != nil:
+		return nil, nil, apiErr
+	case bool(req.Echo):
+		return nil, nil, badRequest("echo", "echo is not supported")
+	case isSet(req.Suffix):
+		return nil, nil, badRequest("suffix", "suffix is not supported")
 	}
-	prompts, f := s.encodeAll(q.Prompt, q.Special)
-	if f != nil {
-		return nil, nil, f
+	prompts, apiErr := s.encodePrompts(req.Prompt, req.Special)
+	if apiErr != nil {
+		return nil, nil, apiErr
 	}
 	for i := range prompts {
-		prompts[i], f = s.truncate(prompts[i], &q.truncation)
-		if f != nil {
-			return nil, nil, f
+		prompts[i], apiErr = s.truncatePrompt(prompts[i], &req.truncationParams)
+		if apiErr != nil {
+			return nil, nil, apiErr
 		}
 	}
-	c.tokenized = q.Prompt[0].text == nil
-	calls, f := s.choices(c, prompts, &q.sampling, &q.Xargs, false)
-	return calls, completionDialect{model: s.options.Model}, f
+	c.isPretokenized = req.Prompt[0].text == nil
+	calls, apiErr := s.expandChoices(c, prompts, &req.samplingParams, &req.Xargs, false)
+	return calls, completionFormat{model: s.options.Model}, apiErr
 }
 
-// completion is a response or chunk of /v1/completions.
-type completion struct {
+// completionResponse is a response or chunk of /v1/completions.
+type completionResponse struct {
 	ID      string             `json:"id"`
 	Object  string             `json:"object"`
 	Created int64              `json:"created"`
 	Model   string             `json:"model"`
 	Choices []completionChoice `json:"choices"`
-	Usage   *usage             `json:"usage,omitempty"`
-	Metrics *times             `json:"metrics,omitempty"`
+	Usage   *tokenUsage        `json:"usage,omitempty"`
+	Metrics *requestMetrics    `json:"metrics,omitempty"`
 }
 
 type completionChoice struct {
@@ -146,48 +146,48 @@ type completionChoice struct {
 	TokenIDs     []uint32            `json:"token_ids,omitempty"`
 }
 
-type completionDialect struct {
-	openAI
+type completionFormat struct {
+	openAIFormat
 	model string
 }
 
-func (d completionDialect) frame(c *call, choices ...completionChoice) *completion {
-	return &completion{ID: c.id, Object: "text_completion", Created: c.created, Model: d.model, Choices: choices}
+func (f completionFormat) newCompletion(c *call, choices ...completionChoice) *completionResponse {
+	return &completionResponse{ID: c.id, Object: "text_completion", Created: c.createdUnix, Model: f.model, Choices: choices}
 }
 
-func (completionDialect) begin(*call) any { return nil }
+func (completionFormat) beginChoice(*call) any { return nil }
 
-func (d completionDialect) chunk(c *call, p *piece) any {
-	f := d.frame(c, d.choice(c, p))
-	f.Usage = c.partialUsage(p.upTo)
-	return f
+func (f completionFormat) chunk(c *call, p *outputPiece) any {
+	resp := f.newCompletion(c, f.choice(c, p))
+	resp.Usage = c.partialUsage(p.tokensSoFar)
+	return resp
 }
 
-func (completionDialect) choice(c *call, p *piece) completionChoice {
+func (completionFormat) choice(c *call, p *outputPiece) completionChoice {
 	choice := completionChoice{
-		Index: c.choice, Text: p.text,
-		FinishReason: p.finish, StopReason: c.stopReason(p), Logprobs: c.logprobs.completion(p.ids),
+		Index: c.choiceIndex, Text: p.text,
+		FinishReason: p.finishReason, StopReason: c.stopReason(p), Logprobs: c.logprobs.forCompletion(p.ids),
 	}
 	if c.returnIDs {
 		choice.TokenIDs = p.ids
-		if p.first {
+		if p.isFirst {
 			choice.PromptIDs = c.prompt
 		}
 	}
 	return choice
 }
 
-func (d completionDialect) finalUsage(calls []*call, states []State) any {
-	f := d.frame(calls[0])
-	f.Choices = []completionChoice{} // not null
-	f.Usage, f.Metrics = usageOf(calls, states), timesOf(states)
-	return f
+func (f completionFormat) finalUsage(calls []*call, states []State) any {
+	resp := f.newCompletion(calls[0])
+	resp.Choices = []completionChoice{} // not null
+	resp.Usage, resp.Metrics = usageOf(calls, states), requestMetricsOf(states)
+	return resp
 }
 
-func (d completionDialect) whole(calls []*call, pieces []piece, states []State) any {
-	f := d.finalUsage(calls, states).(*completion)
+func (f completionFormat) fullResponse(calls []*call, pieces []outputPiece, states []State) any {
+	resp := f.finalUsage(calls, states).(*completionResponse)
 	for i, c := range calls {
-		f.Choices = append(f.Choices, d.choice(c, &pieces[i]))
+		resp.Choices = append(resp.Choices, f.choice(c, &pieces[i]))
 	}
-	return f
+	return resp
 }

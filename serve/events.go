@@ -6,59 +6,59 @@ import (
 	"net/http"
 )
 
-// events writes server-sent events.
-type events struct {
+// sseWriter writes server-sent events.
+type sseWriter struct {
 	w     http.ResponseWriter
 	flush func()
 }
 
-// series is a list of events that are flushed together.
-type series []any
+// eventSeries is a list of events that are flushed together.
+type eventSeries []any
 
-// named is implemented by events that have an "event:" line.
-type named interface{ event() string }
+// namedEvent is implemented by events that have an "event:" line.
+type namedEvent interface{ eventName() string }
 
-// done is the non-JSON [DONE] event that ends streams in OpenAI's older APIs.
-type done struct{}
+// doneEvent is the non-JSON [DONE] event that ends streams in OpenAI's older APIs.
+type doneEvent struct{}
 
-// newEvents begins a stream.
-func newEvents(w http.ResponseWriter) *events {
+// newSSEWriter begins a stream.
+func newSSEWriter(w http.ResponseWriter) *sseWriter {
 	h := w.Header()
 	h.Set("Content-Type", "text/event-stream; charset=utf-8")
 	h.Set("Cache-Control", "no-cache")
 	h.Set("X-Accel-Buffering", "no")
 	control := http.NewResponseController(w)
-	return &events{w, func() { control.Flush() }} // fails only if the client disconnected
+	return &sseWriter{w, func() { control.Flush() }} // fails only if the client disconnected
 }
 
 // send writes and flushes an event or a series. It ignores nil.
-func (e *events) send(v any) {
+func (s *sseWriter) send(v any) {
 	switch v := v.(type) {
 	case nil:
 		return
-	case series:
-		for _, one := range v {
-			e.write(one)
+	case eventSeries:
+		for _, event := range v {
+			s.write(event)
 		}
 	default:
-		e.write(v)
+		s.write(v)
 	}
-	e.flush()
+	s.flush()
 }
 
-func (e *events) write(v any) {
-	if n, ok := v.(named); ok {
-		fmt.Fprintf(e.w, "event: %s\n", n.event())
+func (s *sseWriter) write(v any) {
+	if n, ok := v.(namedEvent); ok {
+		fmt.Fprintf(s.w, "event: %s\n", n.eventName())
 	}
 	text := []byte("[DONE]")
-	if _, end := v.(done); !end {
-		text = marshal(v)
+	if _, isDone := v.(doneEvent); !isDone {
+		text = mustMarshal(v)
 	}
-	fmt.Fprintf(e.w, "data: %s\n\n", text)
+	fmt.Fprintf(s.w, "data: %s\n\n", text)
 }
 
-// marshal encodes a response or event as JSON.
-func marshal(v any) []byte {
+// mustMarshal encodes a response or event as JSON.
+func mustMarshal(v any) []byte {
 	text, err := json.Marshal(v)
 	if err != nil {
 		panic(err) // unreachable: v holds only strings and finite numbers
@@ -66,10 +66,12 @@ func marshal(v any) []byte {
 	return text
 }
 
-// openAI holds the dialect methods shared by OpenAI's older APIs and vLLM's generate API.
-type openAI struct{}
+// openAIFormat holds the dialect methods shared by OpenAI's older APIs and vLLM's generate API.
+type openAIFormat struct{}
 
-func (openAI) errorBody(f *apiError) any     { return map[string]*apiError{"error": f} }
-func (a openAI) streamError(f *apiError) any { return series{a.errorBody(f), done{}} }
-func (openAI) open(*call) any                { return nil }
-func (openAI) end() any                      { return done{} }
+func (openAIFormat) errorBody(apiErr *apiError) any { return map[string]*apiError{"error": apiErr} }
+func (a openAIFormat) streamError(apiErr *apiError) any {
+	return eventSeries{a.errorBody(apiErr), doneEvent{}}
+}
+func (openAIFormat) openStream(*call) any { return nil }
+func (openAIFormat) endStream() any       { return doneEvent{} }

@@ -16,30 +16,30 @@ type apiError struct {
 	Param   *string `json:"param"`
 	Code    int     `json:"code"`
 
-	// late is set if vLLM detects the error after starting a stream, and so sends it as an event.
-	late bool
+	// sentAsEvent is set if vLLM detects the error after starting a stream, and so sends it as an event.
+	sentAsEvent bool
 }
 
-func (f *apiError) Error() string { return f.Message }
+func (e *apiError) Error() string { return e.Message }
 
-// refuse returns a 400 error for a field, or for the whole request if param is "".
-func refuse(param, format string, args ...any) *apiError {
-	f := &apiError{Message: fmt.Sprintf(format, args...), Type: "BadRequestError", Code: http.StatusBadRequest}
+// badRequest returns a 400 error for a field, or for the whole request if param is "".
+func badRequest(param, format string, args ...any) *apiError {
+	apiErr := &apiError{Message: fmt.Sprintf(format, args...), Type: "BadRequestError", Code: http.StatusBadRequest}
 	if param != "" {
-		f.Param = &param
+		apiErr.Param = &param
 	}
-	return f
+	return apiErr
 }
 
-// malformed returns a schema validation error. vLLM reports these before any other.
-func malformed(field, format string, args ...any) *apiError {
-	f := refuse("", format, args...)
-	f.Type = "Bad Request"
+// schemaError returns a schema validation error. vLLM reports these before any other.
+func schemaError(field, format string, args ...any) *apiError {
+	apiErr := badRequest("", format, args...)
+	apiErr.Type = "Bad Request"
 	if field != "" {
 		field = "body." + field
-		f.Param = &field
+		apiErr.Param = &field
 	}
-	return f
+	return apiErr
 }
 
 // invalidValue says on one line that a field has an invalid value.
@@ -47,10 +47,10 @@ func invalidValue(field string, value any, valid string) string {
 	return usererr.Invalid(field, value, valid).OneLine()
 }
 
-// later sets f.late and returns f.
-func (f *apiError) later() *apiError {
-	f.late = true
-	return f
+// asStreamEvent sets e.sentAsEvent and returns e.
+func (e *apiError) asStreamEvent() *apiError {
+	e.sentAsEvent = true
+	return e
 }
 
 // unknownModel returns the 404 error for a model that is not served.
@@ -61,11 +61,11 @@ func unknownModel(name string) *apiError {
 
 // outOfService returns the 503 error of a stopped cluster.
 func outOfService() *apiError {
-	return &apiError{Message: ErrStopped.Error(), Type: "ServiceUnavailableError", Code: http.StatusServiceUnavailable, late: true}
+	return &apiError{Message: ErrStopped.Error(), Type: "ServiceUnavailableError", Code: http.StatusServiceUnavailable, sentAsEvent: true}
 }
 
-// failureOf returns the error of a failed call, or nil if it is running or completed.
-func failureOf(s *State) *apiError {
+// callError returns the error of a failed call, or nil if it is running or completed.
+func callError(s *State) *apiError {
 	switch s.Status {
 	case metrics.Open, metrics.Completed:
 		return nil
@@ -73,21 +73,21 @@ func failureOf(s *State) *apiError {
 		return outOfService()
 	case metrics.Rejected:
 		if s.Reason == metrics.QueueFull { // the client may try again
-			f := outOfService()
-			f.Message = "The router's queue is full: " + s.Reason
-			return f
+			apiErr := outOfService()
+			apiErr.Message = "The router's queue is full: " + s.Reason
+			return apiErr
 		}
-		return refuse("", "The simulated cluster cannot serve the request: %s", s.Reason).later()
+		return badRequest("", "The simulated cluster cannot serve the request: %s", s.Reason).asStreamEvent()
 	}
 	return &apiError{
 		Message: human.Join(": ", fmt.Sprintf("The request %v", s.Status), s.Reason),
-		Type:    "InternalServerError", Code: http.StatusInternalServerError, late: true,
+		Type:    "InternalServerError", Code: http.StatusInternalServerError, sentAsEvent: true,
 	}
 }
 
-// write sends f as a non-streaming response.
-func (f *apiError) write(w http.ResponseWriter, m errorFormat) {
+// write sends e as a non-streaming response.
+func (e *apiError) write(w http.ResponseWriter, format errorFormat) {
 	w.Header().Set("Content-Type", "application/json")
-	w.WriteHeader(f.Code)
-	w.Write(marshal(m.errorBody(f)))
+	w.WriteHeader(e.Code)
+	w.Write(mustMarshal(format.errorBody(e)))
 }

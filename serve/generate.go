@@ -4,93 +4,93 @@ import "net/http"
 
 // generateRequest is the body of /inference/v1/generate (vLLM 0.32).
 type generateRequest struct {
-	envelope
-	TokenIDs   tokenIDs    `json:"token_ids"`
-	Sampling   *sampling   `json:"sampling_params"`
-	ReturnIDs  lenientBool `json:"return_token_ids"`
-	OutputMode string      `json:"output_mode"`
+	requestEnvelope
+	TokenIDs   tokenIDs        `json:"token_ids"`
+	Sampling   *samplingParams `json:"sampling_params"`
+	ReturnIDs  lenientBool     `json:"return_token_ids"`
+	OutputMode string          `json:"output_mode"`
 }
 
-func (s *Server) generate(c *call, r *http.Request, body []byte) ([]*call, dialect, *apiError) {
-	var q generateRequest
-	f := parse(body, &q)
-	c.envelope = q.envelope
-	if f == nil {
-		f = s.initCall(c, r, "generate-tokens-", nil)
+func (s *Server) parseGenerate(c *call, r *http.Request, body []byte) ([]*call, responseFormat, *apiError) {
+	var req generateRequest
+	apiErr := parseBody(body, &req)
+	c.requestEnvelope = req.requestEnvelope
+	if apiErr == nil {
+		apiErr = s.initCall(c, r, "generate-tokens-", nil)
 	}
 	switch {
-	case f != nil:
-		return nil, nil, f
-	case q.Sampling == nil:
-		return nil, nil, malformed("sampling_params", "sampling_params is required")
-	case q.OutputMode != "" && q.OutputMode != "tokens":
-		return nil, nil, refuse("output_mode", "%s", invalidValue("output_mode", q.OutputMode, "tokens"))
+	case apiErr != nil:
+		return nil, nil, apiErr
+	case req.Sampling == nil:
+		return nil, nil, schemaError("sampling_params", "sampling_params is required")
+	case req.OutputMode != "" && req.OutputMode != "tokens":
+		return nil, nil, badRequest("output_mode", "%s", invalidValue("output_mode", req.OutputMode, "tokens"))
 	}
-	q.Sampling.ReturnIDs, c.tokenized = q.ReturnIDs, true
+	req.Sampling.ReturnIDs, c.isPretokenized = req.ReturnIDs, true
 	var calls []*call
-	prompt, f := s.checkIDs(q.TokenIDs)
-	if f == nil {
-		calls, f = s.choices(c, [][]uint32{prompt}, q.Sampling, &q.Sampling.ExtraArgs, false)
+	prompt, apiErr := s.checkIDs(req.TokenIDs)
+	if apiErr == nil {
+		calls, apiErr = s.expandChoices(c, [][]uint32{prompt}, req.Sampling, &req.Sampling.ExtraArgs, false)
 	}
-	if f != nil {
-		return nil, nil, f.later() // in vLLM only the engine validates these
+	if apiErr != nil {
+		return nil, nil, apiErr.asStreamEvent() // in vLLM only the engine validates these
 	}
-	return calls, generateDialect{model: s.options.Model}, nil
+	return calls, generateFormat{model: s.options.Model}, nil
 }
 
-// generated is a response or chunk of /inference/v1/generate. Chunks omit model and created.
-type generated struct {
-	RequestID string            `json:"request_id"`
-	Model     string            `json:"model,omitempty"`
-	Created   int64             `json:"created,omitempty"`
-	Choices   []generatedChoice `json:"choices"`
-	PromptIDs []uint32          `json:"prompt_token_ids,omitempty"`
-	Usage     *usage            `json:"usage,omitempty"`
-	Metrics   *times            `json:"metrics,omitempty"`
+// generateResponse is a response or chunk of /inference/v1/generate. Chunks omit model and created.
+type generateResponse struct {
+	RequestID string           `json:"request_id"`
+	Model     string           `json:"model,omitempty"`
+	Created   int64            `json:"created,omitempty"`
+	Choices   []generateChoice `json:"choices"`
+	PromptIDs []uint32         `json:"prompt_token_ids,omitempty"`
+	Usage     *tokenUsage      `json:"usage,omitempty"`
+	Metrics   *requestMetrics  `json:"metrics,omitempty"`
 }
 
-type generatedChoice struct {
-	Index        int                `json:"index"`
-	Logprobs     *generatedLogprobs `json:"logprobs"`
-	FinishReason *string            `json:"finish_reason"`
-	StopReason   any                `json:"stop_reason"`
-	TokenIDs     []uint32           `json:"token_ids"`
+type generateChoice struct {
+	Index        int               `json:"index"`
+	Logprobs     *generateLogprobs `json:"logprobs"`
+	FinishReason *string           `json:"finish_reason"`
+	StopReason   any               `json:"stop_reason"`
+	TokenIDs     []uint32          `json:"token_ids"`
 }
 
-type generateDialect struct {
-	openAI
+type generateFormat struct {
+	openAIFormat
 	model string
 }
 
-func (generateDialect) begin(*call) any { return nil }
+func (generateFormat) beginChoice(*call) any { return nil }
 
-func (d generateDialect) chunk(c *call, p *piece) any {
-	f := &generated{RequestID: c.id, Choices: []generatedChoice{d.choice(c, p)}, Usage: c.partialUsage(p.upTo)}
-	if c.returnIDs && p.first {
-		f.PromptIDs = c.prompt
+func (f generateFormat) chunk(c *call, p *outputPiece) any {
+	resp := &generateResponse{RequestID: c.id, Choices: []generateChoice{f.choice(c, p)}, Usage: c.partialUsage(p.tokensSoFar)}
+	if c.returnIDs && p.isFirst {
+		resp.PromptIDs = c.prompt
 	}
-	return f
+	return resp
 }
 
-func (generateDialect) choice(c *call, p *piece) generatedChoice {
-	return generatedChoice{
-		Index: c.choice, FinishReason: p.finish, StopReason: c.stopReason(p),
-		TokenIDs: p.ids, Logprobs: c.logprobs.generated(p.ids),
+func (generateFormat) choice(c *call, p *outputPiece) generateChoice {
+	return generateChoice{
+		Index: c.choiceIndex, FinishReason: p.finishReason, StopReason: c.stopReason(p),
+		TokenIDs: p.ids, Logprobs: c.logprobs.forGenerate(p.ids),
 	}
 }
 
-func (generateDialect) finalUsage(calls []*call, states []State) any {
-	return &generated{RequestID: calls[0].id, Choices: []generatedChoice{}, Usage: usageOf(calls, states), Metrics: timesOf(states)}
+func (generateFormat) finalUsage(calls []*call, states []State) any {
+	return &generateResponse{RequestID: calls[0].id, Choices: []generateChoice{}, Usage: usageOf(calls, states), Metrics: requestMetricsOf(states)}
 }
 
-func (d generateDialect) whole(calls []*call, pieces []piece, states []State) any {
-	f := d.finalUsage(calls, states).(*generated)
-	f.Model, f.Created = d.model, calls[0].created
+func (f generateFormat) fullResponse(calls []*call, pieces []outputPiece, states []State) any {
+	resp := f.finalUsage(calls, states).(*generateResponse)
+	resp.Model, resp.Created = f.model, calls[0].createdUnix
 	for i, c := range calls {
-		f.Choices = append(f.Choices, d.choice(c, &pieces[i]))
+		resp.Choices = append(resp.Choices, f.choice(c, &pieces[i]))
 	}
 	if calls[0].returnIDs {
-		f.PromptIDs = calls[0].prompt
+		resp.PromptIDs = calls[0].prompt
 	}
-	return f
+	return resp
 }

@@ -24,8 +24,8 @@ import (
 // promptImage is an image of a request. Equal images get equal tokens, so the prefix cache tells them apart as it does
 // on a real server.
 type promptImage struct {
-	digest uint64
-	tokens int
+	digest    uint64
+	numTokens int
 }
 
 // placeholder is the text that stands for the image in the chat template.
@@ -49,63 +49,63 @@ func imageParts(list gjson.Result, depth int) (parts []gjson.Result) {
 	return parts
 }
 
-// parseWithImages is [parse] with a placeholder for each image among the messages in a field. It fetches no URL.
+// parseWithImages is [parseBody] with a placeholder for each image among the messages in a field. It fetches no URL.
 func (s *Server) parseWithImages(body []byte, field string, into any) (images []promptImage, _ *apiError) {
 	if s.options.ImageTokens == nil || !bytes.Contains(body, []byte("image")) || !json.Valid(body) {
-		return nil, parse(body, into)
+		return nil, parseBody(body, into)
 	}
-	var text []byte
-	copied := 0
+	var rewritten []byte
+	copiedBytes := 0
 	for _, part := range imageParts(gjson.GetBytes(body, field), 3) {
 		_, data, _ := strings.Cut(cmp.Or(part.Get("image_url.url").Str, part.Get("image_url").Str), ";base64,")
 		data = cmp.Or(data, part.Get("source.data").Str)
 		header, _, err := image.DecodeConfig(base64.NewDecoder(base64.StdEncoding, strings.NewReader(data)))
 		if err != nil || min(header.Width, header.Height) < 1 || max(header.Width, header.Height) > imagesize.LongestSide {
-			return nil, refuse(field, "Image %d of %s must be a PNG, JPEG or GIF in base64, with sides of at most %s pixels.",
+			return nil, badRequest(field, "Image %d of %s must be a PNG, JPEG or GIF in base64, with sides of at most %s pixels.",
 				len(images)+1, field, human.Count(imagesize.LongestSide))
 		}
-		m := promptImage{digest: xxh3.HashString(data), tokens: s.options.ImageTokens(header.Width, header.Height)}
-		images = append(images, m)
+		img := promptImage{digest: xxh3.HashString(data), numTokens: s.options.ImageTokens(header.Width, header.Height)}
+		images = append(images, img)
 		if len(images) > imagesize.MostImages {
-			return nil, refuse(field, "%s may hold at most %s images.", field, human.Count(imagesize.MostImages))
+			return nil, badRequest(field, "%s may hold at most %s images.", field, human.Count(imagesize.MostImages))
 		}
-		text = fmt.Appendf(text, `%s{"type":"text","text":%q}`, body[copied:part.Index], m.placeholder())
-		copied = part.Index + len(part.Raw)
+		rewritten = fmt.Appendf(rewritten, `%s{"type":"text","text":%q}`, body[copiedBytes:part.Index], img.placeholder())
+		copiedBytes = part.Index + len(part.Raw)
 	}
-	return images, parse(append(text, body[copied:]...), into)
+	return images, parseBody(append(rewritten, body[copiedBytes:]...), into)
 }
 
-// withImages replaces the tokens of each placeholder in a prompt by those of its image.
-func (s *Server) withImages(prompt []uint32, images []promptImage) (ids []uint32, _ *apiError) {
+// expandImages replaces the tokens of each placeholder in a prompt by those of its image.
+func (s *Server) expandImages(prompt []uint32, images []promptImage) (ids []uint32, _ *apiError) {
 	if len(images) == 0 {
 		return prompt, nil
 	}
 	var text []byte
-	ends := make([]int, len(prompt)) // of each token in the text
+	tokenEnds := make([]int, len(prompt)) // of each token in the text
 	for i, id := range prompt {
 		text = s.options.Tokenizer.AppendPiece(text, id)
-		ends[i] = len(text)
+		tokenEnds[i] = len(text)
 	}
-	var copied, searched int // in tokens, and in bytes
-	for i, m := range images {
-		at := bytes.Index(text[searched:], []byte(m.placeholder()))
-		if at < 0 {
-			return nil, refuse("messages", "Image %d has no place in the chat template. Put images into the user's messages.", i+1)
+	var copiedTokens, searchedBytes int // in tokens, and in bytes
+	for i, img := range images {
+		offset := bytes.Index(text[searchedBytes:], []byte(img.placeholder()))
+		if offset < 0 {
+			return nil, badRequest("messages", "Image %d has no place in the chat template. Put images into the user's messages.", i+1)
 		}
-		first := max(copied, sort.SearchInts(ends, searched+at+1))
-		ids = append(ids, prompt[copied:first]...)
-		ids = append(ids, syntheticOutput(nil, m.tokens, s.words, m.digest)...)
-		searched += at + len(m.placeholder())
-		copied = sort.SearchInts(ends, searched) + 1
+		firstToken := max(copiedTokens, sort.SearchInts(tokenEnds, searchedBytes+offset+1))
+		ids = append(ids, prompt[copiedTokens:firstToken]...)
+		ids = append(ids, syntheticOutput(nil, img.numTokens, s.outputVocab, img.digest)...)
+		searchedBytes += offset + len(img.placeholder())
+		copiedTokens = sort.SearchInts(tokenEnds, searchedBytes) + 1
 	}
-	return append(ids, prompt[copied:]...), nil
+	return append(ids, prompt[copiedTokens:]...), nil
 }
 
 // imageTokens counts the tokens of the prompt that stand for images.
 func (c *call) imageTokens() int32 {
 	tokens := 0
-	for _, m := range c.images {
-		tokens += m.tokens
+	for _, img := range c.images {
+		tokens += img.numTokens
 	}
 	return int32(min(tokens, len(c.prompt))) // it may be truncated
 }

@@ -9,100 +9,100 @@ import (
 	"github.com/reprise-sim/reprise/token"
 )
 
-// blocks maps the engine's block words (local hashes) back to token ids. It covers the blocks of
+// blockRegistry maps the engine's block words (local hashes) back to token ids. It covers the blocks of
 // open calls and the blocks that instances cache.
-type blocks struct {
-	size int
-	// namers compute block words, one per pool. Under EAGLE a word also covers the next token.
-	namers []namer
+type blockRegistry struct {
+	blockSize int
+	// hashers compute block words, one per pool. Under EAGLE a word also covers the next token.
+	hashers []blockHasher
 
-	mu    sync.Mutex
-	known map[uint64]*knownBlock // by word
-	held  map[holding]bool
+	mu           sync.Mutex
+	blocksByHash map[uint64]*registeredBlock // by word
+	isCached     map[cachedBlockID]bool
 }
 
-type namer func(dst []uint64, seq *token.Seq, size int) []uint64
+type blockHasher func(dst []uint64, seq *token.Seq, size int) []uint64
 
-// knownBlock holds the tokens of a block and a reference count.
-type knownBlock struct {
-	ids  []uint32
-	salt salt
-	uses int
+// registeredBlock holds the tokens of a block and a reference count.
+type registeredBlock struct {
+	ids      []uint32
+	salt     cacheSalt
+	refCount int
 }
 
-// holding identifies a cached block by instance and prefix key.
-type holding struct {
+// cachedBlockID identifies a cached block by instance and prefix key.
+type cachedBlockID struct {
 	instance int
 	key      token.Key
 }
 
-func newBlocks(size int) *blocks {
+func newBlockRegistry(size int) *blockRegistry {
 	plain := func(dst []uint64, seq *token.Seq, size int) []uint64 { return seq.Words(dst, size) }
-	return &blocks{size: size, namers: []namer{plain}, known: map[uint64]*knownBlock{}, held: map[holding]bool{}}
+	return &blockRegistry{blockSize: size, hashers: []blockHasher{plain}, blocksByHash: map[uint64]*registeredBlock{}, isCached: map[cachedBlockID]bool{}}
 }
 
-// setNamers takes the namer of each pool from its first instance.
-func (b *blocks) setNamers(instances []*cluster.Instance) {
-	b.namers = nil
+// setHashers takes the namer of each pool from its first instance.
+func (b *blockRegistry) setHashers(instances []*cluster.Instance) {
+	b.hashers = nil
 	for i, in := range instances {
 		if i == 0 || in.Pool() != instances[i-1].Pool() || in.Bucket() != instances[i-1].Bucket() {
-			b.namers = append(b.namers, in.Words)
+			b.hashers = append(b.hashers, in.Words)
 		}
 	}
 }
 
-// open registers the blocks of a call. forget releases them; cached blocks stay registered.
-func (b *blocks) open(c *call) (forget func()) {
+// registerCall registers the blocks of a call. forget releases them; cached blocks stay registered.
+func (b *blockRegistry) registerCall(c *call) (unregister func()) {
 	ids := slices.Concat(c.prompt, c.output)
-	seq, lists := token.IDs(salted(ids, c.CacheSalt)), make([][]uint64, len(b.namers))
-	for i, words := range b.namers {
-		lists[i] = words(nil, seq, b.size)
+	seq, hashesByPool := token.IDs(saltedIDs(ids, c.CacheSalt)), make([][]uint64, len(b.hashers))
+	for i, hasher := range b.hashers {
+		hashesByPool[i] = hasher(nil, seq, b.blockSize)
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	for _, words := range lists {
-		for i, w := range words {
-			if b.known[w] == nil {
-				b.known[w] = &knownBlock{ids: ids[i*b.size : (i+1)*b.size], salt: c.CacheSalt}
+	for _, hashes := range hashesByPool {
+		for i, hash := range hashes {
+			if b.blocksByHash[hash] == nil {
+				b.blocksByHash[hash] = &registeredBlock{ids: ids[i*b.blockSize : (i+1)*b.blockSize], salt: c.CacheSalt}
 			}
-			b.known[w].uses++
+			b.blocksByHash[hash].refCount++
 		}
 	}
 	return func() {
 		b.mu.Lock()
 		defer b.mu.Unlock()
-		for _, w := range slices.Concat(lists...) {
-			b.release(w)
+		for _, hash := range slices.Concat(hashesByPool...) {
+			b.release(hash)
 		}
 	}
 }
 
 // release drops one reference to a block.
-func (b *blocks) release(word uint64) {
-	if k := b.known[word]; k != nil {
-		k.uses--
-		if k.uses == 0 {
-			delete(b.known, word)
+func (b *blockRegistry) release(hash uint64) {
+	if block := b.blocksByHash[hash]; block != nil {
+		block.refCount--
+		if block.refCount == 0 {
+			delete(b.blocksByHash, hash)
 		}
 	}
 }
 
-// stored and removed are vLLM's BlockStored and BlockRemoved events, without LoRA.
+// blockStoredEvent and removed are vLLM's BlockStored and BlockRemoved events, without LoRA.
 type (
-	stored struct {
-		Type      string   `msgpack:"type"`
-		Hashes    []uint64 `msgpack:"block_hashes"`
-		Parent    *uint64  `msgpack:"parent_block_hash"` // nil at the start of a prompt
-		IDs       []uint32 `msgpack:"token_ids"`
-		BlockSize int      `msgpack:"block_size"`
-		LoRA      *int     `msgpack:"lora_id"`
-		Medium    string   `msgpack:"medium"`
-		LoRAName  *string  `msgpack:"lora_name"`
-		Extra     [][]salt `msgpack:"extra_keys"` // extra hash keys of each block
-		Group     int      `msgpack:"group_idx"`
-		Attention string   `msgpack:"kv_cache_spec_kind"`
+	blockStoredEvent struct {
+		Type      string        `msgpack:"type"`
+		Hashes    []uint64      `msgpack:"block_hashes"`
+		Parent    *uint64       `msgpack:"parent_block_hash"` // nil at the start of a prompt
+		IDs       []uint32      `msgpack:"token_ids"`
+		BlockSize int           `msgpack:"block_size"`
+		LoRA      *int          `msgpack:"lora_id"`
+		Medium    string        `msgpack:"medium"`
+		LoRAName  *string       `msgpack:"lora_name"`
+		Extra     [][]cacheSalt `msgpack:"extra_keys"` // extra hash keys of each block
+		Group     int           `msgpack:"group_idx"`
+		Attention string        `msgpack:"kv_cache_spec_kind"`
 	}
-	removed struct {
+	blockRemovedEvent struct {
 		Type   string   `msgpack:"type"`
 		Hashes []uint64 `msgpack:"block_hashes"`
 		Medium string   `msgpack:"medium"`
@@ -110,69 +110,69 @@ type (
 	}
 )
 
-// event converts a block event for subscribers. It returns nil if there is nothing to publish.
-func (b *blocks) event(instance int, e *engine.BlockEvent) any {
-	if e.Kind == engine.Used {
+// convertEvent converts a block event for subscribers. It returns nil if there is nothing to publish.
+func (b *blockRegistry) convertEvent(instance int, event *engine.BlockEvent) any {
+	if event.Kind == engine.Used {
 		return nil
 	}
-	keys := keysOf(e.Words[:e.To])
-	hashes := make([]uint64, 0, e.To-e.From)
-	for _, k := range keys[e.From:] {
+	keys := prefixKeys(event.Words[:event.To])
+	hashes := make([]uint64, 0, event.To-event.From)
+	for _, k := range keys[event.From:] {
 		hashes = append(hashes, uint64(k))
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if e.Kind == engine.Evicted {
-		for i := e.From; i < e.To; i++ {
-			b.evict(holding{instance, keys[i]}, e.Words[i])
+	if event.Kind == engine.Evicted {
+		for i := event.From; i < event.To; i++ {
+			b.markEvicted(cachedBlockID{instance, keys[i]}, event.Words[i])
 		}
-		return &removed{Type: "BlockRemoved", Hashes: hashes, Medium: "GPU"}
+		return &blockRemovedEvent{Type: "BlockRemoved", Hashes: hashes, Medium: "GPU"}
 	}
-	s := &stored{Type: "BlockStored", Hashes: hashes, IDs: []uint32{}, BlockSize: b.size, Medium: "GPU", Attention: "full_attention"}
-	if e.From > 0 {
-		parent := uint64(keys[e.From-1])
-		s.Parent = &parent
+	stored := &blockStoredEvent{Type: "BlockStored", Hashes: hashes, IDs: []uint32{}, BlockSize: b.blockSize, Medium: "GPU", Attention: "full_attention"}
+	if event.From > 0 {
+		parent := uint64(keys[event.From-1])
+		stored.Parent = &parent
 	}
-	for i := e.From; i < e.To; i++ {
-		var extra []salt
-		if k := b.hold(holding{instance, keys[i]}, e.Words[i]); k != nil {
-			s.IDs = append(s.IDs, k.ids...)
-			if i == 0 && k.salt != "" {
-				extra = []salt{k.salt}
+	for i := event.From; i < event.To; i++ {
+		var extra []cacheSalt
+		if block := b.markCached(cachedBlockID{instance, keys[i]}, event.Words[i]); block != nil {
+			stored.IDs = append(stored.IDs, block.ids...)
+			if i == 0 && block.salt != "" {
+				extra = []cacheSalt{block.salt}
 			}
 		}
-		s.Extra = append(s.Extra, extra)
+		stored.Extra = append(stored.Extra, extra)
 	}
-	return s
+	return stored
 }
 
-// hold records that an instance caches a block, and returns the block if it is registered.
-func (b *blocks) hold(at holding, word uint64) *knownBlock {
-	k := b.known[word]
-	if k != nil && !b.held[at] {
-		b.held[at] = true
-		k.uses++
+// markCached records that an instance caches a block, and returns the block if it is registered.
+func (b *blockRegistry) markCached(id cachedBlockID, hash uint64) *registeredBlock {
+	block := b.blocksByHash[hash]
+	if block != nil && !b.isCached[id] {
+		b.isCached[id] = true
+		block.refCount++
 	}
-	return k
+	return block
 }
 
-// evict undoes hold.
-func (b *blocks) evict(at holding, word uint64) {
-	if b.held[at] {
-		delete(b.held, at)
-		b.release(word)
+// markEvicted undoes hold.
+func (b *blockRegistry) markEvicted(id cachedBlockID, hash uint64) {
+	if b.isCached[id] {
+		delete(b.isCached, id)
+		b.release(hash)
 	}
 }
 
-// keysOf chains block words into prefix keys. With explicit token ids, the words are the blocks'
+// prefixKeys chains block words into prefix keys. With explicit token ids, the words are the blocks'
 // local hashes (see [token.Seq.Words]).
-func keysOf(words []uint64) []token.Key {
-	keys := make([]token.Key, len(words))
-	for i, w := range words {
+func prefixKeys(blockHashes []uint64) []token.Key {
+	keys := make([]token.Key, len(blockHashes))
+	for i, hash := range blockHashes {
 		if i == 0 {
-			keys[i] = token.Key(w)
+			keys[i] = token.Key(hash)
 		} else {
-			keys[i] = token.Chain(keys[i-1], w)
+			keys[i] = token.Chain(keys[i-1], hash)
 		}
 	}
 	return keys

@@ -25,27 +25,27 @@ import (
 // Only the goroutine that owns the cluster may call Tell. A slow subscriber loses messages, and can
 // detect that from the sequence numbers.
 type KVEvents struct {
-	blocks  *blocks
-	sockets []*socket // by instance and rank
-	first   []int     // index of the first socket of each instance
-	replays []net.Addr
+	blocks         *blockRegistry
+	publishers     []*kvPublisher // by instance and rank
+	firstPublisher []int          // index of the first socket of each instance
+	replayAddrs    []net.Addr
 }
 
-// socket publishes the events of one rank.
-type socket struct {
-	addr        net.Addr
-	topic       []byte
-	mu          sync.Mutex // guards subscribers
-	subscribers map[*subscriber]bool
-	dropped     atomic.Int64 // messages that a subscriber had no room for
-	next        uint64
-	backlog     *backlog // nil if event replay is off
+// kvPublisher publishes the events of one rank.
+type kvPublisher struct {
+	addr         net.Addr
+	topic        []byte
+	mu           sync.Mutex // guards subscribers
+	subscribers  map[*subscriber]bool
+	numDropped   atomic.Int64 // messages that a subscriber had no room for
+	nextSequence uint64
+	backlog      *replayBacklog // nil if event replay is off
 }
 
 // kvMessage is a payload with its sequence number.
 type kvMessage struct {
-	number  uint64
-	payload []byte
+	sequence uint64
+	payload  []byte
 }
 
 // InstanceInTopic is the placeholder for the instance number in a topic.
@@ -60,28 +60,28 @@ func NewKVEvents(ctx context.Context, endpoint, topic string, n, blockSize int) 
 
 // NewRankKVEvents is [NewKVEvents] for instances with the given numbers of data-parallel ranks.
 func NewRankKVEvents(ctx context.Context, endpoint, topic string, ranks []int, blockSize int) (*KVEvents, error) {
-	host, port, err := hostPort(endpoint)
+	host, port, err := parseEndpoint(endpoint)
 	if err != nil {
 		return nil, err
 	}
-	k := &KVEvents{blocks: newBlocks(blockSize)}
+	k := &KVEvents{blocks: newBlockRegistry(blockSize)}
 	for i, n := range ranks {
-		k.first = append(k.first, len(k.sockets))
+		k.firstPublisher = append(k.firstPublisher, len(k.publishers))
 		for range n {
-			s := &socket{subscribers: map[*subscriber]bool{}}
-			s.topic = []byte(strings.ReplaceAll(topic, InstanceInTopic, strconv.Itoa(i)))
-			s.addr, err = listenZMQ(ctx, address(host, port, len(k.sockets)), zmq4.Pub, s.serve)
+			pub := &kvPublisher{subscribers: map[*subscriber]bool{}}
+			pub.topic = []byte(strings.ReplaceAll(topic, InstanceInTopic, strconv.Itoa(i)))
+			pub.addr, err = listenZMQ(ctx, listenAddress(host, port, len(k.publishers)), zmq4.Pub, pub.serveSubscriber)
 			if err != nil {
 				return nil, fmt.Errorf("instance %d: %w", i, err)
 			}
-			k.sockets = append(k.sockets, s)
+			k.publishers = append(k.publishers, pub)
 		}
 	}
 	return k, nil
 }
 
-// hostPort parses an endpoint such as tcp://127.0.0.1:5557.
-func hostPort(endpoint string) (host string, port int, err error) {
+// parseEndpoint parses an endpoint such as tcp://127.0.0.1:5557.
+func parseEndpoint(endpoint string) (host string, port int, err error) {
 	rest, isTCP := strings.CutPrefix(endpoint, "tcp://")
 	host, text, err := net.SplitHostPort(rest)
 	if err != nil || !isTCP {
@@ -97,8 +97,8 @@ func hostPort(endpoint string) (host string, port int, err error) {
 	return host, port, nil
 }
 
-// address returns the listen address of socket i. Ports are consecutive unless port is 0.
-func address(host string, port, i int) string {
+// listenAddress returns the listen address of socket i. Ports are consecutive unless port is 0.
+func listenAddress(host string, port, i int) string {
 	if port != 0 {
 		port += i
 	}
@@ -107,17 +107,17 @@ func address(host string, port, i int) string {
 
 // Addresses returns the publisher addresses.
 func (k *KVEvents) Addresses() []net.Addr {
-	var list []net.Addr
-	for _, s := range k.sockets {
-		list = append(list, s.addr)
+	var addrs []net.Addr
+	for _, pub := range k.publishers {
+		addrs = append(addrs, pub.addr)
 	}
-	return list
+	return addrs
 }
 
 // Tell publishes a block event of instance i.
 func (k *KVEvents) Tell(i int, change *engine.BlockEvent, atMs float64) {
-	i = k.first[i] + int(change.Rank)
-	event := k.blocks.event(i, change)
+	i = k.firstPublisher[i] + int(change.Rank)
+	event := k.blocks.convertEvent(i, change)
 	if event == nil {
 		return
 	}
@@ -127,11 +127,11 @@ func (k *KVEvents) Tell(i int, change *engine.BlockEvent, atMs float64) {
 	if err := e.Encode([]any{atMs / 1000, []any{event}, change.Rank}); err != nil {
 		panic(err) // unreachable: only numbers and strings
 	}
-	s := k.sockets[i]
-	n := kvMessage{s.next, payload.Bytes()}
-	if s.backlog != nil {
-		s.backlog.add(n)
+	pub := k.publishers[i]
+	msg := kvMessage{pub.nextSequence, payload.Bytes()}
+	if pub.backlog != nil {
+		pub.backlog.add(msg)
 	}
-	s.publish(n)
-	s.next++
+	pub.publish(msg)
+	pub.nextSequence++
 }

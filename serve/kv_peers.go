@@ -17,28 +17,28 @@ import (
 
 // listenZMQ accepts ZMTP peers until ctx ends and serves each one.
 func listenZMQ(ctx context.Context, address string, kind zmq4.SocketType, serve func(*zmq4.Conn)) (net.Addr, error) {
-	l, err := net.Listen("tcp", address)
+	listener, err := net.Listen("tcp", address)
 	if err != nil {
 		return nil, err
 	}
-	context.AfterFunc(ctx, func() { l.Close() })
+	context.AfterFunc(ctx, func() { listener.Close() })
 	go func() {
 		for ctx.Err() == nil {
-			c, err := l.Accept()
+			conn, err := listener.Accept()
 			if err != nil {
 				time.Sleep(10 * time.Millisecond) // closed, or out of file descriptors for now
 				continue
 			}
 			go func() {
-				defer c.Close()
-				defer context.AfterFunc(ctx, func() { c.Close() })()
-				if peer, err := zmq4.Open(c, null.Security(), kind, nil, true, nil); err == nil {
+				defer conn.Close()
+				defer context.AfterFunc(ctx, func() { conn.Close() })()
+				if peer, err := zmq4.Open(conn, null.Security(), kind, nil, true, nil); err == nil {
 					serve(peer)
 				}
 			}()
 		}
 	}()
-	return l.Addr(), nil
+	return listener.Addr(), nil
 }
 
 // High-water marks per subscriber. Further messages are dropped, as in libzmq.
@@ -49,61 +49,61 @@ const (
 
 // subscriber is the send queue of one peer.
 type subscriber struct {
-	queue         chan kvMessage
-	bytes         atomic.Int64
-	subscriptions atomic.Int64 // subscriptions that match the topic
+	queue            chan kvMessage
+	queuedBytes      atomic.Int64
+	numSubscriptions atomic.Int64 // subscriptions that match the topic
 }
 
 // publish queues a message for every subscriber that has room for it.
-func (s *socket) publish(n kvMessage) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for to := range s.subscribers {
+func (p *kvPublisher) publish(msg kvMessage) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for sub := range p.subscribers {
 		switch {
-		case to.subscriptions.Load() == 0:
-		case len(to.queue) < cap(to.queue) && to.bytes.Load() < maxQueuedBytes:
-			to.bytes.Add(int64(len(n.payload)))
-			to.queue <- n
+		case sub.numSubscriptions.Load() == 0:
+		case len(sub.queue) < cap(sub.queue) && sub.queuedBytes.Load() < maxQueuedBytes:
+			sub.queuedBytes.Add(int64(len(msg.payload)))
+			sub.queue <- msg
 		default:
-			s.dropped.Add(1)
+			p.numDropped.Add(1)
 		}
 	}
 }
 
 // Dropped returns the number of messages that slow subscribers have missed.
 func (k *KVEvents) Dropped() (n int) {
-	for _, s := range k.sockets {
-		n += int(s.dropped.Load())
+	for _, pub := range k.publishers {
+		n += int(pub.numDropped.Load())
 	}
 	return n
 }
 
-// serve tracks a peer's subscriptions until it disconnects. In ZMTP 3.0 a subscription is the byte
+// serveSubscriber tracks a peer's subscriptions until it disconnects. In ZMTP 3.0 a subscription is the byte
 // 1 (or 0 to cancel) followed by a topic prefix.
-func (s *socket) serve(peer *zmq4.Conn) {
-	to := &subscriber{queue: make(chan kvMessage, maxQueuedEvents)}
-	s.mu.Lock()
-	s.subscribers[to] = true
-	s.mu.Unlock()
+func (p *kvPublisher) serveSubscriber(peer *zmq4.Conn) {
+	sub := &subscriber{queue: make(chan kvMessage, maxQueuedEvents)}
+	p.mu.Lock()
+	p.subscribers[sub] = true
+	p.mu.Unlock()
 	go func() {
-		for n := range to.queue {
-			to.bytes.Add(-int64(len(n.payload)))
-			if peer.SendMsg(zmq4.NewMsgFrom(n.frames(s.topic)...)) != nil {
+		for msg := range sub.queue {
+			sub.queuedBytes.Add(-int64(len(msg.payload)))
+			if peer.SendMsg(zmq4.NewMsgFrom(msg.frames(p.topic)...)) != nil {
 				return
 			}
 		}
 	}()
 	for m, err := peer.RecvMsg(); err == nil; m, err = peer.RecvMsg() {
-		if f := m.Bytes(); m.Type == zmq4.UsrMsg && len(f) > 0 && f[0] <= 1 && bytes.HasPrefix(s.topic, f[1:]) {
-			to.subscriptions.Store(max(0, to.subscriptions.Load()+2*int64(f[0])-1))
+		if frame := m.Bytes(); m.Type == zmq4.UsrMsg && len(frame) > 0 && frame[0] <= 1 && bytes.HasPrefix(p.topic, frame[1:]) {
+			sub.numSubscriptions.Store(max(0, sub.numSubscriptions.Load()+2*int64(frame[0])-1))
 		}
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	delete(s.subscribers, to)
-	close(to.queue)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	delete(p.subscribers, sub)
+	close(sub.queue)
 }
 
 func (n kvMessage) frames(topic []byte) [][]byte {
-	return [][]byte{topic, binary.BigEndian.AppendUint64(nil, n.number), n.payload}
+	return [][]byte{topic, binary.BigEndian.AppendUint64(nil, n.sequence), n.payload}
 }

@@ -15,7 +15,7 @@ func TestAStalledSubscriberLosesOnlyItsOwnMessages(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := k.sockets[0]
+	s := k.publishers[0]
 	var healthy *zmq4.Conn // the second; the first never reads
 	for range 2 {
 		c, err := net.Dial("tcp", s.addr.String())
@@ -32,7 +32,7 @@ func TestAStalledSubscriberLosesOnlyItsOwnMessages(t *testing.T) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		for to := range s.subscribers {
-			subscribed, queued = subscribed+to.subscriptions.Load(), queued+to.bytes.Load()
+			subscribed, queued = subscribed+to.numSubscriptions.Load(), queued+to.queuedBytes.Load()
 		}
 		return subscribed, queued
 	}

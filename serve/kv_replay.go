@@ -16,26 +16,26 @@ import (
 // backlogLength is the number of messages kept for replay: vLLM's buffer_steps.
 const backlogLength = 10_000
 
-// backlog holds a socket's recent messages, oldest first.
-type backlog struct {
+// replayBacklog holds a socket's recent messages, oldest first.
+type replayBacklog struct {
 	mu    sync.Mutex
 	queue []kvMessage
 }
 
-func (b *backlog) add(n kvMessage) {
+func (b *replayBacklog) add(msg kvMessage) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if len(b.queue) == 2*backlogLength { // the older half has expired
 		b.queue = append([]kvMessage(nil), b.queue[backlogLength:]...)
 	}
-	b.queue = append(b.queue, n)
+	b.queue = append(b.queue, msg)
 }
 
 // since returns the retained messages with a sequence number of at least number.
-func (b *backlog) since(number uint64) (found []kvMessage) {
+func (b *replayBacklog) since(start uint64) (messages []kvMessage) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return lists.Filter(b.queue[max(0, len(b.queue)-backlogLength):], func(n kvMessage) bool { return n.number >= number })
+	return lists.Filter(b.queue[max(0, len(b.queue)-backlogLength):], func(msg kvMessage) bool { return msg.sequence >= start })
 }
 
 // Replay lets subscribers fetch missed messages, like vLLM 0.32's replay_endpoint. It opens one
@@ -43,36 +43,36 @@ func (b *backlog) since(number uint64) (found []kvMessage) {
 // sequence number (8 bytes, big-endian). Each reply is an empty frame, topic, number and payload;
 // the last has number -1 and no content. Call Replay before the first event.
 func (k *KVEvents) Replay(ctx context.Context, endpoint string) error {
-	host, port, err := hostPort(endpoint)
+	host, port, err := parseEndpoint(endpoint)
 	if err != nil {
 		return err
 	}
-	for i, s := range k.sockets {
-		s.backlog = &backlog{}
-		addr, err := listenZMQ(ctx, address(host, port, i), zmq4.Router, s.serveReplay)
+	for i, pub := range k.publishers {
+		pub.backlog = &replayBacklog{}
+		addr, err := listenZMQ(ctx, listenAddress(host, port, i), zmq4.Router, pub.serveReplay)
 		if err != nil {
 			return fmt.Errorf("instance %d: %w", i, err)
 		}
-		k.replays = append(k.replays, addr)
+		k.replayAddrs = append(k.replayAddrs, addr)
 	}
 	return nil
 }
 
 // ReplayAddresses returns the addresses of the replay sockets.
-func (k *KVEvents) ReplayAddresses() []net.Addr { return k.replays }
+func (k *KVEvents) ReplayAddresses() []net.Addr { return k.replayAddrs }
 
 // serveReplay handles a peer's replay requests until it disconnects.
-func (s *socket) serveReplay(peer *zmq4.Conn) {
-	answer := func(topic []byte, n kvMessage) {
-		_ = peer.SendMsg(zmq4.NewMsgFrom(append([][]byte{nil}, n.frames(topic)...)...)) // the next read fails too
+func (p *kvPublisher) serveReplay(peer *zmq4.Conn) {
+	reply := func(topic []byte, msg kvMessage) {
+		_ = peer.SendMsg(zmq4.NewMsgFrom(append([][]byte{nil}, msg.frames(topic)...)...)) // the next read fails too
 	}
 	for m, err := peer.RecvMsg(); err == nil; m, err = peer.RecvMsg() {
 		if len(m.Frames) != 2 || len(m.Frames[1]) != 8 {
 			continue // vLLM also ignores malformed requests
 		}
-		for _, n := range s.backlog.since(binary.BigEndian.Uint64(m.Frames[1])) {
-			answer(s.topic, n)
+		for _, msg := range p.backlog.since(binary.BigEndian.Uint64(m.Frames[1])) {
+			reply(p.topic, msg)
 		}
-		answer(nil, kvMessage{number: math.MaxUint64})
+		reply(nil, kvMessage{sequence: math.MaxUint64})
 	}
 }

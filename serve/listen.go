@@ -17,29 +17,29 @@ func Listen(l net.Listener, s *Server, b *Backend, closing, now context.Context)
 	running, halt := context.WithCancel(context.Background())
 	defer halt()
 	var end simulate.End
-	var failed error
+	var backendErr error
 	var backend sync.WaitGroup
-	backend.Go(func() { end, failed = b.Run(running) })
+	backend.Go(func() { end, backendErr = b.Run(running) })
 
 	web := &http.Server{Handler: s, ReadHeaderTimeout: time.Minute}
 	served := make(chan error, 1)
 	go func() { served <- web.Serve(l) }()
-	var broken error
+	var serveErr error
 	select {
-	case broken = <-served:
+	case serveErr = <-served:
 	case <-closing.Done():
 		web.Shutdown(now) // if now is cancelled, halt ends the open requests
 	case <-b.stopped:
 	}
 	halt()
 	backend.Wait()
-	late, cancel := context.WithTimeout(context.Background(), time.Second) // let handlers send their errors
+	grace, cancel := context.WithTimeout(context.Background(), time.Second) // let handlers send their errors
 	defer cancel()
-	if web.Shutdown(late) != nil {
+	if web.Shutdown(grace) != nil {
 		web.Close()
 	}
-	if errors.Is(broken, http.ErrServerClosed) {
-		broken = nil
+	if errors.Is(serveErr, http.ErrServerClosed) {
+		serveErr = nil
 	}
-	return end, errors.Join(failed, broken)
+	return end, errors.Join(backendErr, serveErr)
 }

@@ -8,48 +8,48 @@ import (
 
 // messagesRequest is the body of Anthropic's /v1/messages.
 type messagesRequest struct {
-	envelope
+	requestEnvelope
 	translate.Messages
-	MaxTokens   *integer `json:"max_tokens"`
-	Stop        stops    `json:"stop_sequences"`
-	Temperature *number  `json:"temperature"`
-	TopP        *number  `json:"top_p"`
-	TopK        *number  `json:"top_k"`
-	Xargs       forcing  `json:"vllm_xargs"`
+	MaxTokens   *lenientInt   `json:"max_tokens"`
+	Stop        stopStrings   `json:"stop_sequences"`
+	Temperature *lenientFloat `json:"temperature"`
+	TopP        *lenientFloat `json:"top_p"`
+	TopK        *lenientFloat `json:"top_k"`
+	Xargs       pluginArgs    `json:"vllm_xargs"`
 }
 
-// sampling returns the fields shared with other APIs.
-func (q *messagesRequest) sampling() *sampling {
-	return &sampling{
+// samplingParams returns the fields shared with other APIs.
+func (q *messagesRequest) samplingParams() *samplingParams {
+	return &samplingParams{
 		MaxTokens: q.MaxTokens, Stop: q.Stop,
 		logitParams: logitParams{Temperature: q.Temperature, TopP: q.TopP, TopK: q.TopK}, Xargs: q.Xargs,
 	}
 }
 
-func (s *Server) messages(c *call, r *http.Request, body []byte) ([]*call, dialect, *apiError) {
-	var q messagesRequest
-	images, f := s.parseWithImages(body, "messages", &q)
+func (s *Server) parseMessages(c *call, r *http.Request, body []byte) ([]*call, responseFormat, *apiError) {
+	var req messagesRequest
+	images, apiErr := s.parseWithImages(body, "messages", &req)
 	c.images = images
-	c.envelope = q.envelope
+	c.requestEnvelope = req.requestEnvelope
 	c.StreamOptions = nil // this API has none
-	p := q.sampling()
-	if f == nil {
-		f = s.initCall(c, r, "chatcmpl-", p)
+	params := req.samplingParams()
+	if apiErr == nil {
+		apiErr = s.initCall(c, r, "chatcmpl-", params)
 	}
-	if f == nil && q.MaxTokens == nil {
-		f = malformed("max_tokens", "max_tokens is required")
+	if apiErr == nil && req.MaxTokens == nil {
+		apiErr = schemaError("max_tokens", "max_tokens is required")
 	}
-	if f != nil {
-		return nil, nil, f
+	if apiErr != nil {
+		return nil, nil, apiErr
 	}
 	c.StreamOptions = &streamOptions{IncludeUsage: true}
-	s.dropLargeLimit(p)
-	conv, f := translated(q.Chat(s.systemFirst()))
-	if f != nil {
-		return nil, nil, f
+	s.dropLargeLimit(params)
+	conv, apiErr := toConversation(req.Chat(s.needsSystemFirst()))
+	if apiErr != nil {
+		return nil, nil, apiErr
 	}
-	calls, f := s.chatCalls(c, conv, &truncation{}, p)
-	return calls, &messagesDialect{model: s.options.Model}, f
+	calls, apiErr := s.chatCalls(c, conv, &truncationParams{}, params)
+	return calls, &messagesFormat{model: s.options.Model}, apiErr
 }
 
 // countRequest is the body of /v1/messages/count_tokens.
@@ -59,24 +59,24 @@ type countRequest struct {
 }
 
 func (s *Server) countTokens(body []byte) (any, *apiError) {
-	var q countRequest
-	images, f := s.parseWithImages(body, "messages", &q)
-	if f == nil && q.Model != "" && q.Model != s.options.Model {
-		f = unknownModel(q.Model)
+	var req countRequest
+	images, apiErr := s.parseWithImages(body, "messages", &req)
+	if apiErr == nil && req.Model != "" && req.Model != s.options.Model {
+		apiErr = unknownModel(req.Model)
 	}
-	if f != nil {
-		return nil, f
+	if apiErr != nil {
+		return nil, apiErr
 	}
-	conv, f := translated(q.Chat(s.systemFirst()))
-	if f != nil {
-		return nil, f
+	conv, apiErr := toConversation(req.Chat(s.needsSystemFirst()))
+	if apiErr != nil {
+		return nil, apiErr
 	}
-	ids, f := s.chatPrompt(conv, images)
-	return map[string]any{"input_tokens": len(ids), "context_management": map[string]int{"original_input_tokens": len(ids)}}, f
+	ids, apiErr := s.chatPrompt(conv, images)
+	return map[string]any{"input_tokens": len(ids), "context_management": map[string]int{"original_input_tokens": len(ids)}}, apiErr
 }
 
-// message is a response of /v1/messages.
-type message struct {
+// messagesResponse is a response of /v1/messages.
+type messagesResponse struct {
 	ID      string         `json:"id"`
 	Type    string         `json:"type"`
 	Role    string         `json:"role"`
@@ -108,87 +108,87 @@ type messageUsage struct {
 
 // messageEvent is a stream event of /v1/messages.
 type messageEvent struct {
-	Type    string        `json:"type"`
-	Message *message      `json:"message,omitempty"`
-	Index   *int          `json:"index,omitempty"`
-	Block   *messageBlock `json:"content_block,omitempty"`
-	Delta   any           `json:"delta,omitempty"`
-	Usage   *messageUsage `json:"usage,omitempty"`
+	Type    string            `json:"type"`
+	Message *messagesResponse `json:"message,omitempty"`
+	Index   *int              `json:"index,omitempty"`
+	Block   *messageBlock     `json:"content_block,omitempty"`
+	Delta   any               `json:"delta,omitempty"`
+	Usage   *messageUsage     `json:"usage,omitempty"`
 }
 
-func (e messageEvent) event() string { return e.Type }
+func (e messageEvent) eventName() string { return e.Type }
 
-// anthropic is the [errorFormat] of Anthropic's API.
-type anthropic struct{}
+// anthropicErrors is the [errorFormat] of Anthropic's API.
+type anthropicErrors struct{}
 
-// messageFailure is an error response, or the final event of a failed stream. vLLM gives less
+// messageError is an error response, or the final event of a failed stream. vLLM gives less
 // detail for some failures and omits the envelope for others.
-type messageFailure struct {
+type messageError struct {
 	Type  string    `json:"type"`
 	Error *apiError `json:"error"`
 }
 
-func (messageFailure) event() string { return "error" }
+func (messageError) eventName() string { return "error" }
 
-func (anthropic) errorBody(f *apiError) any { return messageFailure{"error", f} }
+func (anthropicErrors) errorBody(apiErr *apiError) any { return messageError{"error", apiErr} }
 
-func (a anthropic) streamError(f *apiError) any { return a.errorBody(f) }
+func (a anthropicErrors) streamError(apiErr *apiError) any { return a.errorBody(apiErr) }
 
-// messagesDialect formats one response and tracks whether its text block has started.
-type messagesDialect struct {
-	anthropic
-	model   string
-	writing bool
+// messagesFormat formats one response and tracks whether its text block has started.
+type messagesFormat struct {
+	anthropicErrors
+	model       string
+	textStarted bool
 }
 
-func (*messagesDialect) open(*call) any { return nil }
+func (*messagesFormat) openStream(*call) any { return nil }
 
-func (d *messagesDialect) begin(c *call) any {
-	m := d.message(c)
+func (f *messagesFormat) beginChoice(c *call) any {
+	m := f.newMessage(c)
 	m.Usage.Input = len(c.prompt)
 	return messageEvent{Type: "message_start", Message: m}
 }
 
-func (d *messagesDialect) message(c *call) *message {
-	return &message{ID: c.id, Type: "message", Role: "assistant", Content: []messageBlock{}, Model: d.model}
+func (f *messagesFormat) newMessage(c *call) *messagesResponse {
+	return &messagesResponse{ID: c.id, Type: "message", Role: "assistant", Content: []messageBlock{}, Model: f.model}
 }
 
-func (d *messagesDialect) chunk(_ *call, p *piece) any {
+func (f *messagesFormat) chunk(_ *call, p *outputPiece) any {
 	if p.text == "" {
 		return nil
 	}
-	var s series
-	if !d.writing {
-		d.writing = true
-		s = series{messageEvent{Type: "content_block_start", Index: new(0), Block: &messageBlock{Type: "text"}}}
+	var s eventSeries
+	if !f.textStarted {
+		f.textStarted = true
+		s = eventSeries{messageEvent{Type: "content_block_start", Index: new(0), Block: &messageBlock{Type: "text"}}}
 	}
 	return append(s, messageEvent{Type: "content_block_delta", Index: new(0), Delta: messageBlock{"text_delta", p.text}})
 }
 
-func (d *messagesDialect) finalUsage(calls []*call, states []State) any {
-	var s series
-	if d.writing {
-		s = series{messageEvent{Type: "content_block_stop", Index: new(0)}}
+func (f *messagesFormat) finalUsage(calls []*call, states []State) any {
+	var s eventSeries
+	if f.textStarted {
+		s = eventSeries{messageEvent{Type: "content_block_stop", Index: new(0)}}
 	}
-	return append(s, messageEvent{Type: "message_delta", Delta: endOf(calls[0]), Usage: messageUsageOf(calls, states)})
+	return append(s, messageEvent{Type: "message_delta", Delta: messageEndOf(calls[0]), Usage: messageUsageOf(calls, states)})
 }
 
-func (*messagesDialect) end() any { return messageEvent{Type: "message_stop"} }
+func (*messagesFormat) endStream() any { return messageEvent{Type: "message_stop"} }
 
-func (d *messagesDialect) whole(calls []*call, pieces []piece, states []State) any {
-	m := d.message(calls[0])
+func (f *messagesFormat) fullResponse(calls []*call, pieces []outputPiece, states []State) any {
+	m := f.newMessage(calls[0])
 	m.Content = append(m.Content, messageBlock{"text", pieces[0].text})
-	m.messageEnd, m.Usage = endOf(calls[0]), *messageUsageOf(calls, states)
+	m.messageEnd, m.Usage = messageEndOf(calls[0]), *messageUsageOf(calls, states)
 	return m
 }
 
-// endOf returns the stop reason of c.
-func endOf(c *call) messageEnd {
-	if c.finish == "length" {
+// messageEndOf returns the stop reason of c.
+func messageEndOf(c *call) messageEnd {
+	if c.finishReason == "length" {
 		return messageEnd{Reason: new("max_tokens")}
 	}
-	if c.stopped != nil {
-		if text, ok := c.stopped.reason.(string); ok {
+	if c.stopMatch != nil {
+		if text, ok := c.stopMatch.reason.(string); ok {
 			return messageEnd{new("stop_sequence"), &text}
 		}
 	}

@@ -8,25 +8,25 @@ import (
 )
 
 // syntheticOutput draws n tokens from words, deterministically for a prompt and seed.
-func syntheticOutput(prompt []uint32, n int, words []uint32, seed uint64) []uint32 {
+func syntheticOutput(prompt []uint32, n int, vocab []uint32, seed uint64) []uint32 {
 	r := rand.New(rand.NewPCG(seed, xxh3.HashSeed(bytesOf(prompt), seed)))
 	ids := make([]uint32, n)
 	for i := range ids {
-		ids[i] = words[r.IntN(len(words))]
+		ids[i] = vocab[r.IntN(len(vocab))]
 	}
 	return ids
 }
 
-// salted remaps token ids by the cache salt, so that requests with different salts share no blocks.
+// saltedIDs remaps token ids by the cache salt, so that requests with different salts share no blocks.
 // Only the cache sees the result.
-func salted(ids []uint32, with salt) []uint32 {
-	if with == "" {
+func saltedIDs(ids []uint32, salt cacheSalt) []uint32 {
+	if salt == "" {
 		return ids
 	}
-	name := uint32(xxh3.HashString(string(with)))
+	mask := uint32(xxh3.HashString(string(salt)))
 	out := make([]uint32, len(ids))
 	for i, id := range ids {
-		out[i] = id ^ name
+		out[i] = id ^ mask
 	}
 	return out
 }

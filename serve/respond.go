@@ -9,54 +9,54 @@ import (
 // errorFormat formats the errors of one API.
 type errorFormat interface {
 	// errorBody returns the body of an error response.
-	errorBody(f *apiError) any
+	errorBody(apiErr *apiError) any
 	// streamError returns the events that end a failed stream.
-	streamError(f *apiError) any
+	streamError(apiErr *apiError) any
 }
 
-// dialect formats the responses of one endpoint. Its streaming methods return an event, a [series]
+// responseFormat formats the responses of one endpoint. Its streaming methods return an event, a [eventSeries]
 // of events, or nil to send nothing.
-type dialect interface {
+type responseFormat interface {
 	errorFormat
-	// open is sent as soon as the stream starts.
-	open(c *call) any
-	// begin is sent for each choice just before the first token.
-	begin(c *call) any
+	// openStream is sent as soon as the stream starts.
+	openStream(c *call) any
+	// beginChoice is sent for each choice just before the first token.
+	beginChoice(c *call) any
 	// chunk carries new tokens of one choice. Its last chunk includes the finish reason.
-	chunk(c *call, p *piece) any
+	chunk(c *call, p *outputPiece) any
 	// finalUsage is sent after the last token.
 	finalUsage(calls []*call, states []State) any
-	// end terminates the stream.
-	end() any
-	// whole returns a non-streaming response.
-	whole(calls []*call, pieces []piece, states []State) any
+	// endStream terminates the stream.
+	endStream() any
+	// fullResponse returns a non-streaming response.
+	fullResponse(calls []*call, pieces []outputPiece, states []State) any
 }
 
-// piece is a run of output tokens.
-type piece struct {
-	ids    []uint32
-	upTo   int // output tokens so far, including this piece
-	text   string
-	first  bool
-	finish *string // finish reason; set on the last piece
+// outputPiece is a run of output tokens.
+type outputPiece struct {
+	ids          []uint32
+	tokensSoFar  int // output tokens so far, including this piece
+	text         string
+	isFirst      bool
+	finishReason *string // finish reason; set on the last piece
 }
 
-// serve submits the calls of a request and writes the response.
-func (s *Server) serve(w http.ResponseWriter, r *http.Request, calls []*call, d dialect) {
+// serveCalls submits the calls of a request and writes the response.
+func (s *Server) serveCalls(w http.ResponseWriter, r *http.Request, calls []*call, format responseFormat) {
 	offers := make([]Offer, len(calls))
 	for i, c := range calls {
 		if e := s.options.Events; e != nil {
-			defer e.blocks.open(c)()
+			defer e.blocks.registerCall(c)()
 		}
-		offers[i] = Offer{c.offer(), c.finish}
+		offers[i] = Offer{c.toOffer(), c.finishReason}
 	}
 	tickets, err := s.backend.Submit(offers...)
 	if err != nil {
-		outOfService().write(w, d)
+		outOfService().write(w, format)
 		return
 	}
 	if bool(calls[0].Stream) {
-		s.stream(w, r, calls, d, tickets)
+		s.streamResponse(w, r, calls, format, tickets)
 		return
 	}
 	states, err := tickets.End(r.Context())
@@ -64,111 +64,111 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request, calls []*call, d 
 		s.backend.Cancel(tickets)
 		return
 	}
-	pieces := make([]piece, len(calls))
+	pieces := make([]outputPiece, len(calls))
 	for i, c := range calls {
-		if f := failureOf(&states[i]); f != nil {
+		if apiErr := callError(&states[i]); apiErr != nil {
 			s.backend.Cancel(tickets)
-			f.write(w, d)
+			apiErr.write(w, format)
 			return
 		}
-		ids, text := c.output[:states[i].Tokens], s.decoder(c)
-		pieces[i] = piece{ids: ids, text: text.next(ids) + text.flush(), first: true, finish: &c.finish}
+		ids, detok := c.output[:states[i].Tokens], s.newDetokenizer(c)
+		pieces[i] = outputPiece{ids: ids, text: detok.decodeNext(ids) + detok.flush(), isFirst: true, finishReason: &c.finishReason}
 	}
-	send(w, d.whole(calls, pieces, states))
+	sendJSON(w, format.fullResponse(calls, pieces, states))
 }
 
-// stream writes the tokens of all choices as they are generated. Tokens that accumulate while the
+// streamResponse writes the tokens of all choices as they are generated. Tokens that accumulate while the
 // client is not reading share a chunk.
-func (s *Server) stream(w http.ResponseWriter, r *http.Request, calls []*call, d dialect, tickets Tickets) {
-	x := &stream{events: newEvents(w), dialect: d, calls: calls}
+func (s *Server) streamResponse(w http.ResponseWriter, r *http.Request, calls []*call, format responseFormat, tickets Tickets) {
+	stream := &responseStream{sseWriter: newSSEWriter(w), responseFormat: format, calls: calls}
 	for _, c := range calls {
-		x.texts = append(x.texts, s.decoder(c))
+		stream.detokenizers = append(stream.detokenizers, s.newDetokenizer(c))
 	}
-	x.states = make([]State, len(calls))
-	x.flush() // send the headers before the first token
-	x.send(d.open(calls[0]))
-	for x.ended < len(calls) {
+	stream.sentStates = make([]State, len(calls))
+	stream.flush() // send the headers before the first token
+	stream.send(format.openStream(calls[0]))
+	for stream.numCompleted < len(calls) {
 		if err := tickets.Wait(r.Context()); err != nil {
 			s.backend.Cancel(tickets)
 			return
 		}
 		for i, t := range tickets {
-			if f := x.advance(i, t.State()); f != nil {
+			if apiErr := stream.sendNewTokens(i, t.State()); apiErr != nil {
 				s.backend.Cancel(tickets)
-				x.send(d.streamError(f))
+				stream.send(format.streamError(apiErr))
 				return
 			}
 		}
 	}
 	if o := calls[0].StreamOptions; o != nil && bool(o.IncludeUsage) {
-		x.send(d.finalUsage(calls, x.states))
+		stream.send(format.finalUsage(calls, stream.sentStates))
 	}
-	x.send(d.end())
+	stream.send(format.endStream())
 }
 
-// stream is the state of a streaming response.
-type stream struct {
-	*events
-	dialect
-	calls  []*call
-	texts  []*decoder
-	states []State // as last sent to the client
-	begun  bool
-	ended  int // choices that are complete
+// responseStream is the state of a streaming response.
+type responseStream struct {
+	*sseWriter
+	responseFormat
+	calls        []*call
+	detokenizers []*detokenizer
+	sentStates   []State // as last sent to the client
+	hasBegun     bool
+	numCompleted int // choices that are complete
 }
 
-// advance sends the new tokens of choice i. It returns an error if the call has failed.
-func (x *stream) advance(i int, now State) *apiError {
-	sent, c := x.states[i], x.calls[i]
+// sendNewTokens sends the new tokens of choice i. It returns an error if the call has failed.
+func (s *responseStream) sendNewTokens(i int, current State) *apiError {
+	sent, c := s.sentStates[i], s.calls[i]
 	if sent.Status != metrics.Open {
 		return nil
 	}
-	f := failureOf(&now)
-	if now.Status != metrics.Completed && now.Tokens < sent.Tokens+c.chunkTokens(sent.Tokens) {
-		return f
+	apiErr := callError(&current)
+	if current.Status != metrics.Completed && current.Tokens < sent.Tokens+c.minChunkTokens(sent.Tokens) {
+		return apiErr
 	}
-	if !x.begun {
-		x.begun = true
-		for _, c := range x.calls {
-			x.send(x.begin(c))
+	if !s.hasBegun {
+		s.hasBegun = true
+		for _, c := range s.calls {
+			s.send(s.beginChoice(c))
 		}
 	}
-	p := piece{ids: c.output[sent.Tokens:now.Tokens], upTo: now.Tokens, first: sent.Tokens == 0}
-	p.text = x.texts[i].next(p.ids)
-	x.states[i] = now
-	if now.Status == metrics.Completed {
-		p.text += x.texts[i].flush()
-		p.finish = &c.finish
-		x.ended++
+	p := outputPiece{ids: c.output[sent.Tokens:current.Tokens], tokensSoFar: current.Tokens, isFirst: sent.Tokens == 0}
+	p.text = s.detokenizers[i].decodeNext(p.ids)
+	s.sentStates[i] = current
+	if current.Status == metrics.Completed {
+		p.text += s.detokenizers[i].flush()
+		p.finishReason = &c.finishReason
+		s.numCompleted++
 	}
-	x.send(x.chunk(c, &p))
-	return f
+	s.send(s.chunk(c, &p))
+	return apiErr
 }
 
-// chunkTokens returns the minimum size of the next chunk. The first and last chunks may be smaller
+// minChunkTokens returns the minimum size of the next chunk. The first and last chunks may be smaller
 // than stream_interval.
-func (c *call) chunkTokens(sent int) int {
+func (c *call) minChunkTokens(sent int) int {
 	if sent == 0 || c.StreamInterval == nil {
 		return 1
 	}
 	return int(*c.StreamInterval)
 }
 
-// decoder returns an incremental detokenizer for c.
-func (s *Server) decoder(c *call) *decoder {
-	d := &decoder{tokenizer: s.options.Tokenizer, keepSpecial: c.keepSpecial, left: -1}
-	if c.stopped != nil {
-		d.left = c.stopped.textBytes
+// newDetokenizer returns an incremental detokenizer for c.
+func (s *Server) newDetokenizer(c *call) *detokenizer {
+	d := &detokenizer{tokenizer: s.options.Tokenizer, keepSpecial: c.keepSpecial, bytesLeft: -1}
+	if c.stopMatch != nil {
+		d.bytesLeft = c.stopMatch.textBytes
 	}
 	return d
 }
 
-// reject responds to an invalid request. Errors that vLLM detects after it has started a stream are
+// rejectRequest responds to an invalid request. Errors that vLLM detects after it has started a stream are
 // sent as events.
-func reject(w http.ResponseWriter, f *apiError, m errorFormat, stream bool) {
-	if f.late && stream {
-		newEvents(w).send(m.streamError(f))
+func rejectRequest(w http.ResponseWriter, apiErr *apiError, format errorFormat, stream bool) {
+	if apiErr.sentAsEvent && stream {
+		newSSEWriter(w).send(format.streamError(apiErr))
 		return
 	}
-	f.write(w, m)
+	apiErr.write(w, format)
 }

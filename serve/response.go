@@ -2,31 +2,31 @@ package serve
 
 import "encoding/json"
 
-// response is a partial or complete response of /v1/responses.
-type response struct {
+// responseObject is a partial or complete response of /v1/responses.
+type responseObject struct {
 	ID      string `json:"id"`
 	Object  string `json:"object"`
 	Created int64  `json:"created_at"`
 	Model   string `json:"model"`
 	Status  string `json:"status"`
 	// Incomplete gives the reason if Status is "incomplete".
-	Incomplete *incomplete    `json:"incomplete_details"`
-	Output     []responseItem `json:"output"`
-	Usage      *responseUsage `json:"usage"`
-	Metrics    *times         `json:"metrics,omitempty"`
-	Background bool           `json:"background"`
-	Previous   *string        `json:"previous_response_id"`
-	echoed
+	Incomplete *incompleteDetails `json:"incomplete_details"`
+	Output     []responseItem     `json:"output"`
+	Usage      *responseUsage     `json:"usage"`
+	Metrics    *requestMetrics    `json:"metrics,omitempty"`
+	Background bool               `json:"background"`
+	Previous   *string            `json:"previous_response_id"`
+	echoedFields
 	InputMessages  []rawMessage `json:"input_messages"`
 	OutputMessages []rawMessage `json:"output_messages"`
 }
 
-type incomplete struct {
+type incompleteDetails struct {
 	Reason string `json:"reason"`
 }
 
-// echoed holds the request fields that a response repeats.
-type echoed struct {
+// echoedFields holds the request fields that a response repeats.
+type echoedFields struct {
 	Instructions json.RawMessage `json:"instructions"`
 	Metadata     json.RawMessage `json:"metadata"`
 	Tools        json.RawMessage `json:"tools"`
@@ -47,16 +47,16 @@ type echoed struct {
 }
 
 // parseEchoed extracts them from a validated request. room is the maximum output length.
-func parseEchoed(body []byte, room int) echoed {
-	r := echoed{Parallel: true, MaxTokens: room, Temperature: 1, TopP: 1, Tier: "auto", Truncation: "disabled"}
-	json.Unmarshal(body, &r) // nulls and quoted numbers keep their defaults
-	r.MaxTokens = min(r.MaxTokens, room)
-	if !isSet(r.Tools) || string(r.Tools) == "[]" {
-		r.Tools, r.ToolChoice = json.RawMessage("[]"), json.RawMessage(`"none"`)
-	} else if !isSet(r.ToolChoice) {
-		r.ToolChoice = json.RawMessage(`"auto"`)
+func parseEchoed(body []byte, maxOutputTokens int) echoedFields {
+	fields := echoedFields{Parallel: true, MaxTokens: maxOutputTokens, Temperature: 1, TopP: 1, Tier: "auto", Truncation: "disabled"}
+	json.Unmarshal(body, &fields) // nulls and quoted numbers keep their defaults
+	fields.MaxTokens = min(fields.MaxTokens, maxOutputTokens)
+	if !isSet(fields.Tools) || string(fields.Tools) == "[]" {
+		fields.Tools, fields.ToolChoice = json.RawMessage("[]"), json.RawMessage(`"none"`)
+	} else if !isSet(fields.ToolChoice) {
+		fields.ToolChoice = json.RawMessage(`"auto"`)
 	}
-	return r
+	return fields
 }
 
 // responseItem is an output item, which is always a message.

@@ -10,21 +10,21 @@ import (
 
 // responsesRequest is the body of /v1/responses.
 type responsesRequest struct {
-	envelope
+	requestEnvelope
 	translate.Responses
 	logitParams
 	ToolChoice   json.RawMessage `json:"tool_choice"`
-	MaxTokens    *integer        `json:"max_output_tokens"`
+	MaxTokens    *lenientInt     `json:"max_output_tokens"`
 	TopLogprobs  json.RawMessage `json:"top_logprobs"`
 	Include      []string        `json:"include"`
 	ShowMessages lenientBool     `json:"enable_response_messages"` // includes token ids
 	Truncation   string          `json:"truncation"`
 	SkipSpecial  *lenientBool    `json:"skip_special_tokens"`
-	Stop         stops           `json:"stop"`
+	Stop         stopStrings     `json:"stop"`
 	IncludeStop  lenientBool     `json:"include_stop_str_in_output"`
 	StopTokenIDs tokenIDs        `json:"stop_token_ids"`
 	Structured   json.RawMessage `json:"structured_outputs"`
-	Xargs        forcing         `json:"vllm_xargs"`
+	Xargs        pluginArgs      `json:"vllm_xargs"`
 
 	// These fields need server-side state.
 	Background   lenientBool     `json:"background"`
@@ -34,73 +34,73 @@ type responsesRequest struct {
 	History      json.RawMessage `json:"previous_input_messages"`
 }
 
-// sampling returns the fields shared with other APIs.
-func (q *responsesRequest) sampling() *sampling {
-	p := &sampling{
-		MaxTokens: q.MaxTokens, limit: "max_output_tokens", Xargs: q.Xargs, Structured: q.Structured, ReturnIDs: q.ShowMessages,
+// samplingParams returns the fields shared with other APIs.
+func (q *responsesRequest) samplingParams() *samplingParams {
+	params := &samplingParams{
+		MaxTokens: q.MaxTokens, maxTokensField: "max_output_tokens", Xargs: q.Xargs, Structured: q.Structured, ReturnIDs: q.ShowMessages,
 		SkipSpecial: q.SkipSpecial, Stop: q.Stop, IncludeStop: q.IncludeStop, StopTokenIDs: q.StopTokenIDs,
 		logitParams: q.logitParams,
 	}
 	if slices.Contains(q.Include, "message.output_text.logprobs") {
-		p.Logprobs, p.TopLogprobs = json.RawMessage("true"), q.TopLogprobs
+		params.Logprobs, params.TopLogprobs = json.RawMessage("true"), q.TopLogprobs
 	}
-	return p
+	return params
 }
 
-func (s *Server) responses(c *call, r *http.Request, body []byte) ([]*call, dialect, *apiError) {
-	var q responsesRequest
-	images, f := s.parseWithImages(body, "input", &q)
+func (s *Server) parseResponses(c *call, r *http.Request, body []byte) ([]*call, responseFormat, *apiError) {
+	var req responsesRequest
+	images, apiErr := s.parseWithImages(body, "input", &req)
 	c.images = images
-	c.envelope = q.envelope
+	c.requestEnvelope = req.requestEnvelope
 	c.StreamOptions = nil // this API's options differ
-	p := q.sampling()
-	if f == nil {
-		f = s.initCall(c, r, "resp_", p)
+	params := req.samplingParams()
+	if apiErr == nil {
+		apiErr = s.initCall(c, r, "resp_", params)
 	}
-	if f == nil {
-		f = q.check()
+	if apiErr == nil {
+		apiErr = req.validate()
 	}
-	if f != nil {
-		return nil, nil, f
+	if apiErr != nil {
+		return nil, nil, apiErr
 	}
-	conv, f := translated(q.Chat())
-	if f != nil {
-		return nil, nil, f
+	conv, apiErr := toConversation(req.Chat())
+	if apiErr != nil {
+		return nil, nil, apiErr
 	}
 	c.StreamOptions = &streamOptions{IncludeUsage: true}
-	trunc := &truncation{}
-	if q.Truncation == "auto" {
-		trunc.Truncate = new(integer(-1))
+	trunc := &truncationParams{}
+	if req.Truncation == "auto" {
+		trunc.Truncate = new(lenientInt(-1))
 	}
-	s.dropLargeLimit(p)
-	calls, f := s.chatCalls(c, conv, trunc, p)
-	if f != nil {
-		return nil, nil, f
+	s.dropLargeLimit(params)
+	calls, apiErr := s.chatCalls(c, conv, trunc, params)
+	if apiErr != nil {
+		return nil, nil, apiErr
 	}
-	room := s.options.ContextTokens - len(calls[0].prompt)
-	return calls, &responsesDialect{model: s.options.Model, tokenizer: s.options.Tokenizer, echoed: parseEchoed(body, room)}, nil
+	contextLeft := s.options.ContextTokens - len(calls[0].prompt)
+	return calls, &responsesFormat{model: s.options.Model, tokenizer: s.options.Tokenizer, echoedFields: parseEchoed(body, contextLeft)}, nil
 }
 
-// check rejects unsupported features, mainly those that need server-side state.
-func (q *responsesRequest) check() *apiError {
+// validate rejects unsupported features, mainly those that need server-side state.
+func (q *responsesRequest) validate() *apiError {
 	choice := string(q.ToolChoice)
 	switch {
 	case q.Input == nil:
-		return malformed("input", "input is required")
+		return schemaError("input", "input is required")
 	case len(q.Tools) == 0 && isSet(q.ToolChoice) && choice != `"auto"` && choice != `"none"`:
-		return refuse("tool_choice", "tool_choice %s needs tools. Add them, or remove tool_choice.", choice)
+		return badRequest("tool_choice", "tool_choice %s needs tools. Add them, or remove tool_choice.", choice)
 	case bool(q.Background):
-		return refuse("background", "background is not supported, because responses are not stored here.")
+		return badRequest("background", "background is not supported, because responses are not stored here.")
 	case q.Previous != "":
-		f := refuse("response_id", "Response with id '%s' not found: responses are not stored here.", q.Previous)
-		f.Type, f.Code = "invalid_request_error", http.StatusNotFound
-		return f
+		apiErr := badRequest("response_id", "Response with id '%s' not found: responses are not stored here.", q.Previous)
+		apiErr.Type, apiErr.Code = "invalid_request_error", http.StatusNotFound
+		return apiErr
 	case isSet(q.Conversation):
-		return refuse("conversation", "conversation is not supported, because conversations are not stored here. Send all of it in input.")
+		return badRequest("conversation", "conversation is not supported, because conversations are not stored here. Send all of it in input.")
 	case isSet(q.Prompt):
-		return refuse("prompt", "prompt template is not supported")
+		return badRequest("prompt", "prompt template is not supported")
 	case isSet(q.History):
-		return refuse("previous_input_messages", "previous_input_messages is not supported")
+		return badRequest("previous_input_messages", "previous_input_messages is not supported")
 	}
 	return nil
 }

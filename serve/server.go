@@ -45,19 +45,19 @@ type Options struct {
 type Server struct {
 	backend      *Backend
 	options      Options
-	words        []uint32             // vocabulary of synthetic output
-	distribution func() *distribution // probabilities of the words
-	// systemFirst reports whether the chat template requires system messages to come first.
-	systemFirst func() bool
-	mux         *http.ServeMux
-	calls       atomic.Int64
+	outputVocab  []uint32                  // vocabulary of synthetic output
+	distribution func() *tokenDistribution // probabilities of the words
+	// needsSystemFirst reports whether the chat template requires system messages to come first.
+	needsSystemFirst func() bool
+	mux              *http.ServeMux
+	lastRequestID    atomic.Int64
 }
 
 // NewServer returns a server and registers it as the listener of b. Call it once per backend,
 // before [Backend.Run].
 func NewServer(b *Backend, o Options) *Server {
 	if o.Events != nil {
-		o.Events.blocks.setNamers(b.stepper.Instances())
+		o.Events.blocks.setHashers(b.stepper.Instances())
 	}
 	if o.Tokenizer == nil {
 		o.Tokenizer = Bytes{}
@@ -68,47 +68,47 @@ func NewServer(b *Backend, o Options) *Server {
 	if o.Now == nil {
 		o.Now = time.Now
 	}
-	s := &Server{backend: b, options: o, words: o.Tokenizer.Words(), mux: http.NewServeMux()}
-	s.distribution = sync.OnceValue(func() *distribution { return newDistribution(s.words) })
-	s.systemFirst = systemFirst(o.Tokenizer)
-	m := newMeters(b, &o)
-	b.listener = m
-	s.mux.HandleFunc("POST /v1/completions", s.generation(openAI{}, s.completions))
-	s.mux.HandleFunc("POST /v1/chat/completions", s.generation(openAI{}, s.chat))
-	s.mux.HandleFunc("POST /inference/v1/generate", s.generation(openAI{}, s.generate))
-	s.mux.HandleFunc("POST /v1/responses", s.generation(responsesErrors{}, s.responses))
-	s.mux.HandleFunc("POST /v1/messages", s.generation(anthropic{}, s.messages))
-	s.mux.HandleFunc("POST /v1/messages/count_tokens", jsonHandler(anthropic{}, s.countTokens))
-	s.mux.HandleFunc("POST /tokenize", jsonHandler(openAI{}, s.tokenize))
-	s.mux.HandleFunc("POST /detokenize", jsonHandler(openAI{}, s.detokenize))
-	s.mux.HandleFunc("GET /v1/models", s.models)
-	s.mux.HandleFunc("GET /version", s.version)
-	s.mux.HandleFunc("GET /health", s.health)
-	s.mux.HandleFunc("GET /openapi.json", s.openAPI)
-	s.mux.Handle("GET /metrics", m.handler())
+	s := &Server{backend: b, options: o, outputVocab: o.Tokenizer.Words(), mux: http.NewServeMux()}
+	s.distribution = sync.OnceValue(func() *tokenDistribution { return newDistribution(s.outputVocab) })
+	s.needsSystemFirst = probeSystemFirst(o.Tokenizer)
+	exporter := newMetricsExporter(b, &o)
+	b.listener = exporter
+	s.mux.HandleFunc("POST /v1/completions", s.generationHandler(openAIFormat{}, s.parseCompletions))
+	s.mux.HandleFunc("POST /v1/chat/completions", s.generationHandler(openAIFormat{}, s.parseChat))
+	s.mux.HandleFunc("POST /inference/v1/generate", s.generationHandler(openAIFormat{}, s.parseGenerate))
+	s.mux.HandleFunc("POST /v1/responses", s.generationHandler(responsesErrors{}, s.parseResponses))
+	s.mux.HandleFunc("POST /v1/messages", s.generationHandler(anthropicErrors{}, s.parseMessages))
+	s.mux.HandleFunc("POST /v1/messages/count_tokens", jsonHandler(anthropicErrors{}, s.countTokens))
+	s.mux.HandleFunc("POST /tokenize", jsonHandler(openAIFormat{}, s.tokenize))
+	s.mux.HandleFunc("POST /detokenize", jsonHandler(openAIFormat{}, s.detokenize))
+	s.mux.HandleFunc("GET /v1/models", s.handleModels)
+	s.mux.HandleFunc("GET /version", s.handleVersion)
+	s.mux.HandleFunc("GET /health", s.handleHealth)
+	s.mux.HandleFunc("GET /openapi.json", s.handleOpenAPI)
+	s.mux.Handle("GET /metrics", exporter.handler())
 	return s
 }
 
 // ServeHTTP implements [http.Handler].
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if _, pattern := s.mux.Handler(r); pattern == "" {
-		w = &detail{w}
+		w = &muxErrorWriter{w}
 	}
 	s.mux.ServeHTTP(w, r)
 }
 
-// detail rewrites the mux's 404 and 405 responses to vLLM's JSON format.
-type detail struct{ http.ResponseWriter }
+// muxErrorWriter rewrites the mux's 404 and 405 responses to vLLM's JSON format.
+type muxErrorWriter struct{ http.ResponseWriter }
 
 // WriteHeader implements [http.ResponseWriter].
-func (d *detail) WriteHeader(code int) {
-	d.Header().Set("Content-Type", "application/json")
-	d.ResponseWriter.WriteHeader(code)
-	fmt.Fprintf(d.ResponseWriter, `{"detail":%q}`, http.StatusText(code))
+func (w *muxErrorWriter) WriteHeader(code int) {
+	w.Header().Set("Content-Type", "application/json")
+	w.ResponseWriter.WriteHeader(code)
+	fmt.Fprintf(w.ResponseWriter, `{"detail":%q}`, http.StatusText(code))
 }
 
 // Write discards the mux's plain-text body.
-func (d *detail) Write(p []byte) (int, error) { return len(p), nil }
+func (w *muxErrorWriter) Write(p []byte) (int, error) { return len(p), nil }
 
 // nextID generates an id for a request that has none.
-func (s *Server) nextID() string { return strconv.FormatInt(s.calls.Add(1), 10) }
+func (s *Server) nextID() string { return strconv.FormatInt(s.lastRequestID.Add(1), 10) }

@@ -11,12 +11,12 @@ import (
 
 // Ticket tracks a submitted call.
 type Ticket struct {
-	row         int32
-	finish      string
-	lastMs      float64       // time of the last token, or NaN; owned by Run
-	wake        chan struct{} // signals a change; shared by a client's tickets
-	known       *metrics.Row  // nil until the first update; owned by Run
-	preemptions int32         // already reported to the listener
+	row                 int32
+	finishReason        string
+	lastTokenMs         float64       // time of the last token, or NaN; owned by Run
+	wake                chan struct{} // signals a change; shared by a client's tickets
+	latestRow           *metrics.Row  // nil until the first update; owned by Run
+	reportedPreemptions int32         // already reported to the listener
 
 	mu    sync.Mutex
 	state State
@@ -37,12 +37,12 @@ type Times struct{ QueueMs, PrefillMs, DecodeMs, MeanITLMs float64 }
 // Tickets holds the calls of one client. Only one goroutine may wait on them.
 type Tickets []*Ticket
 
-func newTickets(offers []Offer) (list Tickets) {
+func newTickets(offers []Offer) (tickets Tickets) {
 	wake := make(chan struct{}, 1)
 	for _, o := range offers {
-		list = append(list, &Ticket{finish: o.Finish, lastMs: math.NaN(), wake: wake})
+		tickets = append(tickets, &Ticket{finishReason: o.Finish, lastTokenMs: math.NaN(), wake: wake})
 	}
-	return list
+	return tickets
 }
 
 // State returns the current state of the call.
@@ -66,15 +66,15 @@ func (list Tickets) Wait(ctx context.Context) error {
 func (list Tickets) End(ctx context.Context) ([]State, error) {
 	states := make([]State, len(list))
 	for {
-		open := false
+		anyOpen := false
 		for i, t := range list {
 			states[i] = t.State()
-			open = open || states[i].Status == metrics.Open
-			if failureOf(&states[i]) != nil {
+			anyOpen = anyOpen || states[i].Status == metrics.Open
+			if callError(&states[i]) != nil {
 				return states, nil
 			}
 		}
-		if !open {
+		if !anyOpen {
 			return states, nil
 		}
 		if err := list.Wait(ctx); err != nil {
@@ -85,7 +85,7 @@ func (list Tickets) End(ctx context.Context) ([]State, error) {
 
 // update applies progress from the simulation.
 func (t *Ticket) update(n *simulate.News) {
-	t.change(func(s *State) {
+	t.changeState(func(s *State) {
 		s.Tokens += len(n.TokenMs)
 		s.Cached = n.State.CachedTokens
 		s.Status = n.State.Status
@@ -97,12 +97,12 @@ func (t *Ticket) update(n *simulate.News) {
 	})
 }
 
-// stop marks the call as unfinished when the cluster stops.
-func (t *Ticket) stop() {
-	t.change(func(s *State) { s.Status, s.Reason = metrics.Unfinished, metrics.Interrupted })
+// markUnfinished marks the call as unfinished when the cluster stops.
+func (t *Ticket) markUnfinished() {
+	t.changeState(func(s *State) { s.Status, s.Reason = metrics.Unfinished, metrics.Interrupted })
 }
 
-func (t *Ticket) change(f func(s *State)) {
+func (t *Ticket) changeState(f func(s *State)) {
 	t.mu.Lock()
 	f(&t.state)
 	t.mu.Unlock()

@@ -54,7 +54,7 @@ func (Bytes) AppendPiece(dst []byte, id uint32) []byte {
 // Chat implements [Tokenizer]. It writes the tools, then for each message a <|role|> line and a
 // line with the content and tool calls.
 func (b Bytes) Chat(messages, tools, _ json.RawMessage, generate bool) ([]uint32, error) {
-	var list []struct {
+	var parsed []struct {
 		Role      string
 		Content   string
 		ToolCalls json.RawMessage `json:"tool_calls"`
@@ -63,14 +63,14 @@ func (b Bytes) Chat(messages, tools, _ json.RawMessage, generate bool) ([]uint32
 	if err != nil {
 		return nil, err
 	}
-	if err := json.Unmarshal(messages, &list); err != nil {
+	if err := json.Unmarshal(messages, &parsed); err != nil {
 		return nil, err
 	}
 	text := ""
 	if tools != nil {
 		text = "<|tools|>\n" + string(tools) + "\n"
 	}
-	for _, m := range list {
+	for _, m := range parsed {
 		text += "<|" + m.Role + "|>\n" + m.Content
 		if isSet(m.ToolCalls) {
 			text += string(m.ToolCalls)
@@ -97,55 +97,55 @@ func (Bytes) Words() (ids []uint32) {
 	return ids
 }
 
-// decode returns the text of ids, including special tokens. It replaces invalid UTF-8.
-func decode(t Tokenizer, ids []uint32) string {
-	d := decoder{tokenizer: t, keepSpecial: true, left: -1}
-	return d.next(ids) + d.flush()
+// decodeTokens returns the text of ids, including special tokens. It replaces invalid UTF-8.
+func decodeTokens(t Tokenizer, ids []uint32) string {
+	d := detokenizer{tokenizer: t, keepSpecial: true, bytesLeft: -1}
+	return d.decodeNext(ids) + d.flush()
 }
 
-// decoder is an incremental detokenizer. It buffers incomplete UTF-8 sequences.
-type decoder struct {
-	tokenizer   Tokenizer
-	keepSpecial bool // include special tokens
-	held        []byte
-	left        int // remaining bytes to emit; negative: unlimited
+// detokenizer is an incremental detokenizer. It buffers incomplete UTF-8 sequences.
+type detokenizer struct {
+	tokenizer    Tokenizer
+	keepSpecial  bool // include special tokens
+	pendingBytes []byte
+	bytesLeft    int // remaining bytes to emit; negative: unlimited
 }
 
-func (d *decoder) next(ids []uint32) string {
+func (d *detokenizer) decodeNext(ids []uint32) string {
 	for _, id := range ids {
 		if d.keepSpecial || !d.tokenizer.Special(id) {
-			d.held = d.tokenizer.AppendPiece(d.held, id)
+			d.pendingBytes = d.tokenizer.AppendPiece(d.pendingBytes, id)
 		}
 	}
-	whole := len(d.held)
-	for back := 1; back < utf8.UTFMax && back <= len(d.held); back++ {
-		if tail := d.held[len(d.held)-back:]; utf8.RuneStart(tail[0]) {
+	completeBytes := len(d.pendingBytes)
+	for back := 1; back < utf8.UTFMax && back <= len(d.pendingBytes); back++ {
+		if tail := d.pendingBytes[len(d.pendingBytes)-back:]; utf8.RuneStart(tail[0]) {
 			if !utf8.FullRune(tail) {
-				whole -= back
+				completeBytes -= back
 			}
 			break
 		}
 	}
-	text := validUTF8(d.held[:whole])
-	d.held = append(d.held[:0], d.held[whole:]...)
-	return d.limit(text)
+	text := validUTF8(d.pendingBytes[:completeBytes])
+	d.pendingBytes = append(d.pendingBytes[:0], d.pendingBytes[completeBytes:]...)
+	return d.applyLimit(text)
 }
 
-// limit truncates text to the remaining bytes.
-func (d *decoder) limit(text string) string {
-	if d.left < 0 {
+// applyLimit truncates text to the remaining bytes.
+func (d *detokenizer) applyLimit(text string) string {
+	if d.bytesLeft < 0 {
 		return text
 	}
-	text = text[:min(len(text), d.left)]
-	d.left -= len(text)
+	text = text[:min(len(text), d.bytesLeft)]
+	d.bytesLeft -= len(text)
 	return text
 }
 
 // flush returns the buffered text.
-func (d *decoder) flush() string {
-	text := validUTF8(d.held)
-	d.held = d.held[:0]
-	return d.limit(text)
+func (d *detokenizer) flush() string {
+	text := validUTF8(d.pendingBytes)
+	d.pendingBytes = d.pendingBytes[:0]
+	return d.applyLimit(text)
 }
 
 // validUTF8 replaces each invalid byte with U+FFFD.

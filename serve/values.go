@@ -12,47 +12,47 @@ import (
 // These types coerce values as vLLM does: numbers may be quoted, integers may have a decimal point,
 // and booleans may be words or numbers.
 type (
-	integer     int
-	number      float64
-	lenientBool bool
+	lenientInt   int
+	lenientFloat float64
+	lenientBool  bool
 )
 
 // UnmarshalJSON implements [json.Unmarshaler].
-func (n *number) UnmarshalJSON(raw []byte) error {
+func (f *lenientFloat) UnmarshalJSON(raw []byte) error {
 	if string(raw) == "null" {
 		return nil
 	}
 	v, err := strconv.ParseFloat(strings.Trim(string(raw), `"`), 64)
 	if err != nil || math.IsNaN(v) || math.IsInf(v, 0) {
-		return typeError(raw, *n)
+		return typeError(raw, *f)
 	}
-	*n = number(v)
+	*f = lenientFloat(v)
 	return nil
 }
 
 // UnmarshalJSON implements [json.Unmarshaler].
-func (i *integer) UnmarshalJSON(raw []byte) error {
-	var n number
+func (i *lenientInt) UnmarshalJSON(raw []byte) error {
+	var n lenientFloat
 	if string(raw) == "null" {
 		return nil
 	}
-	if n.UnmarshalJSON(raw) != nil || n != number(int64(n)) {
+	if n.UnmarshalJSON(raw) != nil || n != lenientFloat(int64(n)) {
 		return typeError(raw, *i)
 	}
-	*i = integer(n)
+	*i = lenientInt(n)
 	return nil
 }
 
 // UnmarshalJSON implements [json.Unmarshaler].
-func (t *lenientBool) UnmarshalJSON(raw []byte) error {
+func (b *lenientBool) UnmarshalJSON(raw []byte) error {
 	switch strings.ToLower(strings.Trim(string(raw), `"`)) {
 	case "null":
 	case "true", "1", "yes", "on", "y", "t":
-		*t = true
+		*b = true
 	case "false", "0", "no", "off", "n", "f":
-		*t = false
+		*b = false
 	default:
-		return typeError(raw, *t)
+		return typeError(raw, *b)
 	}
 	return nil
 }
@@ -86,7 +86,7 @@ func (l *tokenIDs) UnmarshalJSON(raw []byte) error {
 	return nil
 }
 
-// typeError reports that raw does not have the type of kind. [parse] adds the field name.
+// typeError reports that raw does not have the type of kind. [parseBody] adds the field name.
 func typeError(raw []byte, kind any) error {
 	return &json.UnmarshalTypeError{Value: "value " + string(raw[:min(len(raw), 20)]), Type: reflect.TypeOf(kind)}
 }

@@ -65,17 +65,17 @@ func (p *Problems) Err() error { return errors.Join(p.errs...) }
 
 // All lists the setting errors in err.
 func All(err error) []*Error {
-	var one *Error
-	if many, ok := err.(interface{ Unwrap() []error }); ok {
+	var settingErr *Error
+	if joined, ok := err.(interface{ Unwrap() []error }); ok {
 		var out []*Error
-		for _, e := range many.Unwrap() {
+		for _, e := range joined.Unwrap() {
 			out = append(out, All(e)...)
 		}
 		return out
 	}
-	if errors.As(err, &one) {
-		c := *one
-		return []*Error{&c}
+	if errors.As(err, &settingErr) {
+		clone := *settingErr
+		return []*Error{&clone}
 	}
 	return nil
 }

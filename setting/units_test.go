@@ -29,7 +29,7 @@ func FuzzUnit(f *testing.F) {
 	f.Add("200Gbit/s")
 	f.Add(".5 TiB")
 	f.Fuzz(func(t *testing.T, text string) {
-		for suffix, u := range units {
+		for suffix, u := range unitsBySuffix {
 			if v, ok := u.Parse(text); ok && !(v >= 0) {
 				t.Errorf("%s: %q: %v", suffix, text, v)
 			}

@@ -14,72 +14,72 @@ import (
 // NoInstance ends a run whose requests wait for an instance that will not come.
 const NoInstance = workload.Reason(metrics.NoInstance)
 
-// act runs the fleet's due timers after the service has settled.
-func (l *Loop) act(t float64) error {
+// runFleetTimers runs the fleet's due timers after the service has settled.
+func (l *Loop) runFleetTimers(t float64) error {
 	if l.fleet == nil {
 		return nil
 	}
 	return l.fleet.Act(t)
 }
 
-// withFleet returns the time of the next event, given t, the next event of the driver and the service.
+// nextWithFleet returns the time of the next event, given t, the next event of the driver and the service.
 //
 // If the current instant is over, the fleet first removes the instances that have drained, or runs a scaling tick that
 // is due by untilMs. Either may change t. The result again then tells the caller to recompute t and call once more.
-func (l *Loop) withFleet(t, untilMs float64) (next float64, again bool, err error) {
+func (l *Loop) nextWithFleet(t, untilMs float64) (next float64, again bool, err error) {
 	f := l.fleet
 	if f == nil || t <= l.nowMs {
 		return t, false, nil
 	}
-	before := f.Version()
-	if err := f.Reap(l.nowMs); err != nil || f.Version() != before { // the version grows with every change to an instance
+	prevVersion := f.Version()
+	if err := f.Reap(l.nowMs); err != nil || f.Version() != prevVersion { // the version grows with every change to an instance
 		return t, true, err
 	}
 	next = max(l.nowMs, min(t, f.NextMs()))
 	// Fleet events alone do not keep a run alive. A Stepper, which has no driver, may always get more requests.
 	workloadOver := math.IsInf(t, 1) && l.Driver != nil
-	switch tick := f.TickMs(); {
+	switch tickMs := f.TickMs(); {
 	case next > l.nowMs && workloadOver && !f.Pending(): // no waiting request needs the fleet's later events
 		return t, false, nil
-	case tick < next && tick <= untilMs: // a scaling tick comes before all other events
-		return t, true, l.tick(tick)
+	case tickMs < next && tickMs <= untilMs: // a scaling tick comes before all other events
+		return t, true, l.runScalingTick(tickMs)
 	default:
-		return min(next, tick), false, nil
+		return min(next, tickMs), false, nil
 	}
 }
 
-// tick takes the samples up to t and runs the scaling policies. A tick that changes nothing does not move the clock.
-func (l *Loop) tick(t float64) error {
-	if err := l.samples(t); err != nil {
+// runScalingTick takes the samples up to t and runs the scaling policies. A tick that changes nothing does not move the clock.
+func (l *Loop) runScalingTick(t float64) error {
+	if err := l.takeSamples(t); err != nil {
 		return err
 	}
-	before := l.fleet.Version()
+	prevVersion := l.fleet.Version()
 	err := l.fleet.Tick(t)
-	if err != nil || l.fleet.Version() != before {
+	if err != nil || l.fleet.Version() != prevVersion {
 		l.nowMs = t
 		return cmp.Or(err, l.fleet.Reap(t))
 	}
 	return nil
 }
 
-// outcome returns the end reason of a run that has no events left.
-func (l *Loop) outcome() (workload.Reason, error) {
+// endReason returns the end reason of a run that has no events left.
+func (l *Loop) endReason() (workload.Reason, error) {
 	if l.fleet != nil && l.fleet.Stranded() {
-		return NoInstance, l.samples(l.nowMs)
+		return NoInstance, l.takeSamples(l.nowMs)
 	}
 	return "", l.checkDrained()
 }
 
-// observe passes a sample on, unless its instance is gone.
-func (l *Loop) observe(in *cluster.Instance, s metrics.Sample) error {
+// emitSample passes a sample on, unless its instance is gone.
+func (l *Loop) emitSample(in *cluster.Instance, s metrics.Sample) error {
 	if in.State() == fleet.Gone {
 		return nil
 	}
 	return l.Observer.Sample(s)
 }
 
-// fleetMs returns the time of the fleet's next event, or +Inf.
-func (l *Loop) fleetMs() float64 {
+// nextFleetMs returns the time of the fleet's next event, or +Inf.
+func (l *Loop) nextFleetMs() float64 {
 	if l.fleet == nil {
 		return math.Inf(1)
 	}
@@ -88,46 +88,46 @@ func (l *Loop) fleetMs() float64 {
 
 // runFleetAt runs the fleet's events at t in a run that places calls in advance. All earlier calls must
 // have been placed. It returns false if the run ends before t.
-func (a *advance) runFleetAt(t float64) (bool, error) {
+func (a *aheadRunner) runFleetAt(t float64) (bool, error) {
 	l := a.loop
-	acts := l.fleet.NextMs() <= t // otherwise only a tick is due, which need not move the clock
-	if err := a.approach(t); err != nil {
+	fleetActs := l.fleet.NextMs() <= t // otherwise only a tick is due, which need not move the clock
+	if err := a.advanceIfNeeded(t); err != nil {
 		return false, err
 	}
-	if alive, err := l.alive(t, (*cluster.Instance).AdvanceTo); err != nil || !alive {
+	if alive, err := l.hasWorkAt(t, (*cluster.Instance).AdvanceTo); err != nil || !alive {
 		return false, err
 	}
 	if err := a.flushSamples(math.Nextafter(t, -1)); err != nil {
 		return false, err
 	}
-	defer func() { a.samplers.restart(len(l.Service.Instances()), l.sample) }() // the instances may change
-	if acts {
+	defer func() { a.samples.restart(len(l.Service.Instances()), l.nextSample) }() // the instances may change
+	if fleetActs {
 		l.nowMs = t
 	}
-	if err := l.rounds(t); err != nil || l.fleet.TickMs() > t {
+	if err := l.runFleetRounds(t); err != nil || l.fleet.TickMs() > t {
 		return true, err
 	}
 	// A scaling tick is due. It must see the end of the instant, and its orders may be due at once, so rounds run
 	// again.
-	if alive, err := l.alive(t, (*cluster.Instance).Finish); err != nil || !alive {
+	if alive, err := l.hasWorkAt(t, (*cluster.Instance).Finish); err != nil || !alive {
 		return false, err
 	}
-	if err := l.tick(t); err != nil {
+	if err := l.runScalingTick(t); err != nil {
 		return false, err
 	}
-	return true, l.rounds(t)
+	return true, l.runFleetRounds(t)
 }
 
-// approach advances all instances to t if a sample or a scaling tick reads them by then, or if they lag by more than a
+// advanceIfNeeded advances all instances to t if a sample or a scaling tick reads them by then, or if they lag by more than a
 // window. Otherwise they go on lagging, and the fleet advances only the instances that it changes.
-func (a *advance) approach(t float64) error {
+func (a *aheadRunner) advanceIfNeeded(t float64) error {
 	l := a.loop
 	nobodyReads := !l.sampleDue(math.Nextafter(t, -1)) && l.fleet.TickMs() > t
 	if nobodyReads && t-a.nowMs <= a.windowMs {
 		return nil
 	}
-	for a.nowMs < t && l.busy() {
-		if err := a.window(min(a.nowMs+a.windowMs, t)); err != nil {
+	for a.nowMs < t && l.anyInstanceBusy() {
+		if err := a.runWindow(min(a.nowMs+a.windowMs, t)); err != nil {
 			return err
 		}
 	}
@@ -135,8 +135,8 @@ func (a *advance) approach(t float64) error {
 	return nil
 }
 
-// rounds runs the fleet's timers and places the calls of the instant t, until the fleet has nothing more to do at t.
-func (l *Loop) rounds(t float64) error {
+// runFleetRounds runs the fleet's timers and places the calls of the instant t, until the fleet has nothing more to do at t.
+func (l *Loop) runFleetRounds(t float64) error {
 	for {
 		if err := l.fleet.Act(t); err != nil {
 			return err
@@ -153,14 +153,14 @@ func (l *Loop) rounds(t float64) error {
 	}
 }
 
-// alive reports whether the run has work left at t. If no call is still to arrive, it uses bring to advance the
+// hasWorkAt reports whether the run has work left at t. If no call is still to arrive, it uses bring to advance the
 // instances to t, until it finds one that is not idle.
-func (l *Loop) alive(t float64, bring func(*cluster.Instance, float64) error) (bool, error) {
+func (l *Loop) hasWorkAt(t float64, advance func(*cluster.Instance, float64) error) (bool, error) {
 	if !math.IsInf(l.Driver.Next(), 1) {
 		return true, nil
 	}
 	for _, in := range l.Service.Instances() {
-		err := bring(in, t)
+		err := advance(in, t)
 		l.nowMs = max(l.nowMs, in.NowMs())
 		if err != nil || !in.Idle() {
 			return true, err
@@ -188,11 +188,11 @@ func (s *Stepper) Fail(f fleet.Fault) error {
 	return s.withTime(s.loop.fleet.Fail(f, s.loop.nowMs))
 }
 
-// next runs the fleet's ticks up to untilMs and returns the time of the next event.
-func (s *Stepper) next(untilMs float64) (float64, error) {
+// nextEventMs runs the fleet's ticks up to untilMs and returns the time of the next event.
+func (s *Stepper) nextEventMs(untilMs float64) (float64, error) {
 	l := &s.loop
 	for {
-		t, again, err := l.withFleet(max(l.nowMs, l.Service.NextMs()), untilMs)
+		t, again, err := l.nextWithFleet(max(l.nowMs, l.Service.NextMs()), untilMs)
 		if err != nil || !again {
 			return t, s.withTime(err)
 		}
@@ -201,11 +201,11 @@ func (s *Stepper) next(untilMs float64) (float64, error) {
 
 // syncFleet forgets the stepper's indexes into the list of instances after the fleet has changed.
 func (s *Stepper) syncFleet() {
-	if f := s.loop.fleet; f != nil && f.Version() != s.version {
-		s.version = f.Version()
-		s.seen = make([]passCursor, len(s.Instances()))
-		for i := range s.open {
-			s.open[i].at = -1
+	if f := s.loop.fleet; f != nil && f.Version() != s.fleetVersion {
+		s.fleetVersion = f.Version()
+		s.passCursors = make([]passCursor, len(s.Instances()))
+		for i := range s.openOffers {
+			s.openOffers[i].instanceIndex = -1
 		}
 	}
 }

@@ -9,8 +9,8 @@ import (
 // service until DrainEndMs to drop them. A call that the service still works on at that time is unsettled; see
 // [metrics.Profile].Unsettled.
 
-// profile returns the report of the run's load profile, or nil if it has none. A [Stepper] has no driver.
-func (l *Loop) profile() *metrics.Profile {
+// loadProfile returns the report of the run's load profile, or nil if it has none. A [Stepper] has no driver.
+func (l *Loop) loadProfile() *metrics.Profile {
 	if l.Driver == nil {
 		return nil
 	}

@@ -44,26 +44,26 @@ type News struct {
 //
 // It is not safe for concurrent use.
 type Stepper struct {
-	loop    Loop
-	onNews  func(News)
-	open    []offered             // in order of rows
-	seen    []passCursor          // by instance
-	runs    map[int32]cluster.Run // scratch: by row, the tokens that are not in the row yet
-	ms      []float64             // scratch: the times of an offer's new tokens
-	version int                   // the fleet's version for which the indexes of instances are valid
+	loop         Loop
+	onNews       func(News)
+	openOffers   []openOffer           // in order of rows
+	passCursors  []passCursor          // by instance
+	openRuns     map[int32]cluster.Run // scratch: by row, the tokens that are not in the row yet
+	tokenMs      []float64             // scratch: the times of an offer's new tokens
+	fleetVersion int                   // the fleet's version for which the indexes of instances are valid
 }
 
-// offered is an offer that has not ended.
-type offered struct {
-	row      int32
-	reported int // tokens reported so far
-	at       int // index of its instance; -1: none yet
+// openOffer is an offer that has not ended.
+type openOffer struct {
+	row            int32
+	reportedTokens int // tokens reported so far
+	instanceIndex  int // index of its instance; -1: none yet
 }
 
 // passCursor tracks which passes of an instance have been reported.
 type passCursor struct {
-	passes int  // completed at the last report
-	moved  bool // more have completed since
+	numPasses    int  // completed at the last report
+	hasNewPasses bool // more have completed since
 }
 
 // NewStepper returns a stepper at time 0 over idle instances. The ledger must keep token times.
@@ -75,9 +75,9 @@ func NewStepper(s cluster.Service, l *metrics.Ledger, observer Observer, sampleM
 	}
 	s.Relax(false)
 	loop := Loop{Service: s, Ledger: l, Observer: observer, SampleMs: sampleMs, CapMs: math.Inf(1), fleet: cluster.FleetOf(s)}
-	loop.listen()
+	loop.stopAfterEachPass()
 	return &Stepper{
-		loop: loop, onNews: onNews, runs: map[int32]cluster.Run{}, seen: make([]passCursor, len(s.Instances())),
+		loop: loop, onNews: onNews, openRuns: map[int32]cluster.Run{}, passCursors: make([]passCursor, len(s.Instances())),
 	}
 }
 
@@ -85,14 +85,14 @@ func NewStepper(s cluster.Service, l *metrics.Ledger, observer Observer, sampleM
 func (s *Stepper) NowMs() float64 { return s.loop.nowMs }
 
 // NextMs returns the time of the next event, or +Inf. Call it after Decide.
-func (s *Stepper) NextMs() float64 { return min(s.loop.Service.NextMs(), s.loop.fleetMs()) }
+func (s *Stepper) NextMs() float64 { return min(s.loop.Service.NextMs(), s.loop.nextFleetMs()) }
 
 // Advance runs all instants before toMs and completes the passes that end at toMs.
 func (s *Stepper) Advance(toMs float64) error {
 	l := &s.loop
 	rounds := 0
 	for {
-		t, err := s.next(math.Nextafter(toMs, -1)) // scaling ticks strictly before toMs
+		t, err := s.nextEventMs(math.Nextafter(toMs, -1)) // scaling ticks strictly before toMs
 		if err != nil {
 			return err
 		}
@@ -113,7 +113,7 @@ func (s *Stepper) Advance(toMs float64) error {
 	if err := s.settle(toMs, 0); err != nil {
 		return err
 	}
-	return s.report()
+	return s.reportNews()
 }
 
 // Decide runs the schedulers at the current time.
@@ -123,12 +123,12 @@ func (s *Stepper) Decide() error {
 		if err := s.withTime(l.Service.Start(l.nowMs)); err != nil {
 			return err
 		}
-		t, err := s.next(l.nowMs)
+		t, err := s.nextEventMs(l.nowMs)
 		if err != nil {
 			return err
 		}
 		if t > l.nowMs {
-			return s.report()
+			return s.reportNews()
 		}
 		if err := s.settle(l.nowMs, rounds); err != nil {
 			return err
@@ -143,15 +143,15 @@ func (s *Stepper) settle(t float64, rounds int) error {
 		return fmt.Errorf("at %v ms: %w", t, noProgressError(rounds))
 	}
 	if t > l.nowMs {
-		if err := l.samples(math.Nextafter(t, math.Inf(-1))); err != nil {
+		if err := l.takeSamples(math.Nextafter(t, math.Inf(-1))); err != nil {
 			return err
 		}
 		l.nowMs = t
 	}
-	if err := l.Service.Settle(t, s.ended); err != nil {
+	if err := l.Service.Settle(t, s.reportEnd); err != nil {
 		return s.withTime(err)
 	}
-	return s.withTime(l.act(t))
+	return s.withTime(l.runFleetTimers(t))
 }
 
 // withTime adds the simulated time to an error.
@@ -166,31 +166,31 @@ func (s *Stepper) withTime(err error) error {
 // [News].
 func (s *Stepper) Submit(o *Offer) (row int32, err error) {
 	l := &s.loop
-	input := int32(o.Prompt.Len())
-	row = l.Ledger.Open(o.Label, l.nowMs, input, o.MaxTokens)
-	s.open = append(s.open, offered{row: row, at: -1})
-	l.routed = routing.Request{
-		Row: row, ID: o.Label.Request, InputTokens: input, Prompt: o.Prompt, Rank: -1,
+	inputTokens := int32(o.Prompt.Len())
+	row = l.Ledger.Open(o.Label, l.nowMs, inputTokens, o.MaxTokens)
+	s.openOffers = append(s.openOffers, openOffer{row: row, instanceIndex: -1})
+	l.routingRequest = routing.Request{
+		Row: row, ID: o.Label.Request, InputTokens: inputTokens, Prompt: o.Prompt, Rank: -1,
 		Priority: o.Priority, StrictPriority: o.StrictPriority, Class: o.Class,
 		Session: cmp.Or(o.Label.Session, o.Label.Request),
 		Task:    cmp.Or(o.Label.Session, o.Label.Request), LastOfTask: o.Label.Session == "", // sessions stand for tasks
 	}
-	l.request = engine.Request{
+	l.engineRequest = engine.Request{
 		Row: row, ID: o.Label.Request, Prompt: o.Prompt, Output: o.Output, Tokenized: o.Tokenized,
-		InputTokens: input, MaxTokens: o.MaxTokens, Images: o.Images, ImageTokens: o.ImageTokens,
+		InputTokens: inputTokens, MaxTokens: o.MaxTokens, Images: o.Images, ImageTokens: o.ImageTokens,
 		Priority: o.Priority, NoPriority: o.NoPriority, Arrival: float64(row),
 	}
-	return row, s.withTime(l.Service.Place(&l.routed, &l.request, l.nowMs))
+	return row, s.withTime(l.Service.Place(&l.routingRequest, &l.engineRequest, l.nowMs))
 }
 
 // Cancel ends an offer as if its client had disconnected; no more [News] follows for it. It does
 // nothing if the offer has already ended.
 func (s *Stepper) Cancel(row int32) error {
-	i, ok := s.find(row)
+	i, ok := s.findOffer(row)
 	if !ok {
 		return nil
 	}
-	s.open = slices.Delete(s.open, i, i+1)
+	s.openOffers = slices.Delete(s.openOffers, i, i+1)
 	if !s.loop.Ledger.IsOpen(row) { // it has failed in this instant
 		return nil
 	}
@@ -198,7 +198,7 @@ func (s *Stepper) Cancel(row int32) error {
 }
 
 // Open returns the number of open offers.
-func (s *Stepper) Open() int { return len(s.open) }
+func (s *Stepper) Open() int { return len(s.openOffers) }
 
 // Instances returns all instances, for inspection at NowMs.
 func (s *Stepper) Instances() []*cluster.Instance { return s.loop.Service.Instances() }
@@ -206,62 +206,62 @@ func (s *Stepper) Instances() []*cluster.Instance { return s.loop.Service.Instan
 // Close ends the run. Open offers end as unfinished with the given reason.
 func (s *Stepper) Close(reason workload.Reason) (End, error) {
 	end := End{ClockMs: s.loop.nowMs}
-	if len(s.open) == 0 {
+	if len(s.openOffers) == 0 {
 		return end, s.loop.close("")
 	}
 	end.Reason = reason
-	s.open = nil
+	s.openOffers = nil
 	return end, s.loop.abandon(reason, s.loop.nowMs)
 }
 
-func (s *Stepper) find(row int32) (i int, ok bool) {
-	return slices.BinarySearchFunc(s.open, row, func(o offered, row int32) int { return cmp.Compare(o.row, row) })
+func (s *Stepper) findOffer(row int32) (i int, ok bool) {
+	return slices.BinarySearchFunc(s.openOffers, row, func(o openOffer, row int32) int { return cmp.Compare(o.row, row) })
 }
 
-// ended reports the end of an offer with its remaining tokens.
-func (s *Stepper) ended(e cluster.Ended) {
-	i, ok := s.find(e.Row)
+// reportEnd reports the end of an offer with its remaining tokens.
+func (s *Stepper) reportEnd(e cluster.Ended) {
+	i, ok := s.findOffer(e.Row)
 	if !ok { // cancelled
 		return
 	}
-	told := s.open[i].reported
-	s.open = slices.Delete(s.open, i, i+1)
+	numReported := s.openOffers[i].reportedTokens
+	s.openOffers = slices.Delete(s.openOffers, i, i+1)
 	row := s.loop.Ledger.Row(e.Row)
-	s.onNews(News{Row: e.Row, TokenMs: row.TokenMs[told:], State: row})
+	s.onNews(News{Row: e.Row, TokenMs: row.TokenMs[numReported:], State: row})
 }
 
-// report reports new tokens to onNews, and ended rows to the observer.
-func (s *Stepper) report() error {
+// reportNews reports new tokens to onNews, and ended rows to the observer.
+func (s *Stepper) reportNews() error {
 	s.syncFleet()
-	clear(s.runs)
+	clear(s.openRuns)
 	instances := s.Instances()
 	for i, in := range instances {
-		at := &s.seen[i]
-		at.moved = in.Complete() > at.passes
-		if at.moved {
-			at.passes = in.Complete()
-			in.OpenRuns(s.runs)
+		cursor := &s.passCursors[i]
+		cursor.hasNewPasses = in.Complete() > cursor.numPasses
+		if cursor.hasNewPasses {
+			cursor.numPasses = in.Complete()
+			in.OpenRuns(s.openRuns)
 		}
 	}
-	for i := range s.open {
-		o := &s.open[i]
-		if o.at < 0 {
-			o.at = s.loop.position(s.loop.Ledger.Row(o.row))
+	for i := range s.openOffers {
+		o := &s.openOffers[i]
+		if o.instanceIndex < 0 {
+			o.instanceIndex = s.loop.instanceIndex(s.loop.Ledger.Row(o.row))
 		}
-		if o.at < 0 || !s.seen[o.at].moved {
+		if o.instanceIndex < 0 || !s.passCursors[o.instanceIndex].hasNewPasses {
 			continue
 		}
-		s.ms = instances[o.at].TokenMs(s.ms[:0], o.row, s.runs[o.row], o.reported)
-		if len(s.ms) > 0 {
-			o.reported += len(s.ms)
-			s.onNews(News{Row: o.row, TokenMs: s.ms, State: s.loop.Ledger.Row(o.row)})
+		s.tokenMs = instances[o.instanceIndex].TokenMs(s.tokenMs[:0], o.row, s.openRuns[o.row], o.reportedTokens)
+		if len(s.tokenMs) > 0 {
+			o.reportedTokens += len(s.tokenMs)
+			s.onNews(News{Row: o.row, TokenMs: s.tokenMs, State: s.loop.Ledger.Row(o.row)})
 		}
 	}
 	return s.loop.flush(false)
 }
 
-// position returns the index of a request's instance, or -1 if it has none.
-func (l *Loop) position(row *metrics.Row) int {
+// instanceIndex returns the index of a request's instance, or -1 if it has none.
+func (l *Loop) instanceIndex(row *metrics.Row) int {
 	instances := l.Service.Instances() // by (bucket, pool, instance)
 	i, ok := slices.BinarySearchFunc(instances, row, func(in *cluster.Instance, r *metrics.Row) int {
 		return cmp.Or(cmp.Compare(in.Bucket(), r.Bucket), cmp.Compare(in.Pool(), r.Pool()), cmp.Compare(in.ID(), r.Instance))

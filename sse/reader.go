@@ -12,11 +12,11 @@ var ErrTooLong = errors.New("an event of the stream is too long")
 // Reader reads a stream one event at a time. It delivers an unterminated event at EOF, because some
 // servers omit the final empty line.
 type Reader struct {
-	in     io.Reader
-	buffer []byte
-	rest   []byte // read and not yet parsed
-	err    error  // read error, returned once rest is parsed
-	parser Parser
+	in       io.Reader
+	buffer   []byte
+	unparsed []byte // read and not yet parsed
+	err      error  // read error, returned once rest is parsed
+	parser   Parser
 }
 
 // NewReader reads events of at most limit bytes.
@@ -27,14 +27,14 @@ func NewReader(in io.Reader, limit int) *Reader {
 // Next returns the data of the next event, or io.EOF. The data is valid until the next call.
 func (r *Reader) Next() ([]byte, error) {
 	for {
-		rest, complete := r.parser.consume(r.rest)
-		r.rest = rest
+		rest, complete := r.parser.consume(r.unparsed)
+		r.unparsed = rest
 		switch {
-		case r.parser.toolong:
+		case r.parser.tooLong:
 			return nil, fmt.Errorf("%w: more than %d bytes", ErrTooLong, r.parser.maxSize())
 		case complete:
 			return r.parser.data, nil
-		case r.err == io.EOF && r.parser.end() && !r.parser.toolong:
+		case r.err == io.EOF && r.parser.endStream() && !r.parser.tooLong:
 			return r.parser.data, nil
 		case r.err != nil:
 			return nil, r.err
@@ -49,7 +49,7 @@ func (r *Reader) Next() ([]byte, error) {
 func (r *Reader) fill() error {
 	for range 100 { // give up on a reader that makes no progress
 		n, err := r.in.Read(r.buffer)
-		r.rest, r.err = r.buffer[:n], err
+		r.unparsed, r.err = r.buffer[:n], err
 		if n > 0 || err != nil {
 			return nil
 		}

@@ -10,69 +10,69 @@ import (
 
 // taskBuilder turns plans into tasks by assigning block ids.
 type taskBuilder struct {
-	spec   Spec
-	unique uint64 // next unused block id
+	spec        Spec
+	nextBlockID uint64 // next unused block id
 }
 
-// task builds the task for a plan. Calls are named <task>/<turn>; a task of several calls is a
+// buildTask builds the task for a plan. Calls are named <task>/<turn>; a task of several calls is a
 // session with its name.
-func (a *taskBuilder) task(id string, p *plan) *trace.Task {
-	t := &trace.Task{ID: id, ReleaseMs: p.releaseMs, Nodes: make([]trace.Node, len(p.turns))}
-	for i, turn := range p.turns {
-		n := &t.Nodes[i]
-		*n = trace.Node{
+func (a *taskBuilder) buildTask(id string, plan *taskPlan) *trace.Task {
+	task := &trace.Task{ID: id, ReleaseMs: plan.releaseMs, Nodes: make([]trace.Node, len(plan.turns))}
+	for i, turn := range plan.turns {
+		node := &task.Nodes[i]
+		*node = trace.Node{
 			ID:           id + "/" + strconv.Itoa(i),
 			Kind:         trace.LLM,
 			Turn:         int32(i),
-			OutputTokens: turn.output,
+			OutputTokens: turn.outputTokens,
 			Extends:      -1,
 		}
-		if len(p.turns) > 1 {
-			n.Session = id
+		if len(plan.turns) > 1 {
+			node.Session = id
 		}
 		if i == 0 {
-			n.Input = a.firstPrompt(turn.input, p.group)
+			node.Input = a.firstPrompt(turn.inputTokens, plan.group)
 		} else {
-			n.After = []trace.Edge{{From: int32(i - 1), Trigger: trace.Completion, DelayMs: turn.thinkMs}}
-			n.Extends = int32(i - 1)
-			n.Input, n.Keep = a.nextPrompt(&t.Nodes[i-1], turn.input+a.spec.imageTokens())
+			node.After = []trace.Edge{{From: int32(i - 1), Trigger: trace.Completion, DelayMs: turn.thinkMs}}
+			node.Extends = int32(i - 1)
+			node.Input, node.Keep = a.nextPrompt(&task.Nodes[i-1], turn.inputTokens+a.spec.imageTokens())
 		}
-		n.InputTokens = int32(n.Input.Len())
+		node.InputTokens = int32(node.Input.Len())
 		if a.spec.Images > 0 {
-			n.Details = &trace.Details{Images: int32((i + 1) * a.spec.Images), ImageTokens: int32(i+1) * a.spec.imageTokens()}
+			node.Details = &trace.Details{Images: int32((i + 1) * a.spec.Images), ImageTokens: int32(i+1) * a.spec.imageTokens()}
 		}
 		if a.spec.KeepOutput {
-			n.Output = token.Stream(token.Identity(n.ID), int(turn.output))
+			node.Output = token.Stream(token.Identity(node.ID), int(turn.outputTokens))
 		}
 	}
-	return t
+	return task
 }
 
 // firstPrompt builds a task's first prompt: the system prefix, then input tokens whose leading blocks
 // are shared with the group. A partial last block is never shared, so later turns stay unique to
 // the task.
 func (a *taskBuilder) firstPrompt(input int32, group uint64) *token.Seq {
-	size := int32(a.spec.BlockSize)
-	system := int32(a.spec.SystemPrefixTokens)
-	shared := a.spec.groupBlocks(input)
+	blockSize := int32(a.spec.BlockSize)
+	systemTokens := int32(a.spec.SystemPrefixTokens)
+	sharedBlocks := a.spec.groupBlocks(input)
 	input += a.spec.imageTokens()
-	own := blocks(input, size)
+	inputBlocks := numBlocks(input, blockSize)
 
-	ids := make([]uint64, 0, system/size+own)
-	for b := range system / size {
+	ids := make([]uint64, 0, systemTokens/blockSize+inputBlocks)
+	for b := range systemTokens / blockSize {
 		ids = append(ids, systemID(b))
 	}
-	for b := range shared {
+	for b := range sharedBlocks {
 		ids = append(ids, groupID(group, b))
 	}
-	ids = a.fresh(ids, own-shared)
-	return token.Blocks(ids, int(size), int(system+input), 0)
+	ids = a.appendNewIDs(ids, inputBlocks-sharedBlocks)
+	return token.Blocks(ids, int(blockSize), int(systemTokens+input), 0)
 }
 
 // groupBlocks returns how many leading blocks of a first input its group shares.
 func (s *Spec) groupBlocks(input int32) int32 {
 	size := int32(s.BlockSize)
-	return min(int32(math.Round(float64(blocks(input, size))*s.SharedPrefixRatio)), input/size)
+	return min(int32(math.Round(float64(numBlocks(input, size))*s.SharedPrefixRatio)), input/size)
 }
 
 // nextPrompt builds the prompt of a later turn by adding input tokens to the previous context. It
@@ -80,30 +80,30 @@ func (s *Spec) groupBlocks(input int32) int32 {
 //
 // If outputs are not kept, every prompt is a plain list of block ids, and a partial block keeps its
 // id as it fills. Otherwise new blocks start where the output ends.
-func (a *taskBuilder) nextPrompt(before *trace.Node, input int32) (prompt *token.Seq, keep int32) {
-	size := int32(a.spec.BlockSize)
+func (a *taskBuilder) nextPrompt(prev *trace.Node, input int32) (prompt *token.Seq, keep int32) {
+	blockSize := int32(a.spec.BlockSize)
 	if a.spec.KeepOutput {
-		keep = before.InputTokens + before.OutputTokens
-		context := before.Input.Extend(int(before.InputTokens), before.Output)
-		ids := a.fresh(nil, blocks(input, size))
-		return context.Extend(int(keep), token.Blocks(ids, int(size), int(input), 0)), keep
+		keep = prev.InputTokens + prev.OutputTokens
+		context := prev.Input.Extend(int(prev.InputTokens), prev.Output)
+		ids := a.appendNewIDs(nil, numBlocks(input, blockSize))
+		return context.Extend(int(keep), token.Blocks(ids, int(blockSize), int(input), 0)), keep
 	}
 	var ids []uint64
-	cut := before.InputTokens % size
-	if cut > 0 {
-		last := before.Input.Leaf().BlockIDs
-		ids = append(ids, last[len(last)-1])
+	partialTokens := prev.InputTokens % blockSize
+	if partialTokens > 0 {
+		prevIDs := prev.Input.Leaf().BlockIDs
+		ids = append(ids, prevIDs[len(prevIDs)-1])
 	}
-	keep = before.InputTokens - cut
-	ids = a.fresh(ids, blocks(cut+input, size)-int32(len(ids)))
-	return before.Input.Extend(int(keep), token.Blocks(ids, int(size), int(cut+input), 0)), keep
+	keep = prev.InputTokens - partialTokens
+	ids = a.appendNewIDs(ids, numBlocks(partialTokens+input, blockSize)-int32(len(ids)))
+	return prev.Input.Extend(int(keep), token.Blocks(ids, int(blockSize), int(partialTokens+input), 0)), keep
 }
 
-// fresh appends n unused ids.
-func (a *taskBuilder) fresh(ids []uint64, n int32) []uint64 {
+// appendNewIDs appends n unused ids.
+func (a *taskBuilder) appendNewIDs(ids []uint64, n int32) []uint64 {
 	for range n {
-		ids = append(ids, a.unique)
-		a.unique++
+		ids = append(ids, a.nextBlockID)
+		a.nextBlockID++
 	}
 	return ids
 }

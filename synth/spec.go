@@ -46,8 +46,8 @@ type Spec struct {
 // rate of one per second.
 func Defaults() Spec { return Spec{Tasks: 100, Seed: 42, BlockSize: 64} }
 
-// resolved returns s with default policies filled in. TurnInput may stay nil.
-func (s Spec) resolved() Spec {
+// withDefaults returns s with default policies filled in. TurnInput may stay nil.
+func (s Spec) withDefaults() Spec {
 	if s.Arrival == nil {
 		rate := 1.0
 		s.Arrival = &arrival.ProcessSettings{Process: "poisson", Rate: &rate}
@@ -72,51 +72,51 @@ func orFixed(d *arrival.DistributionSettings, v float64) *arrival.DistributionSe
 
 // Validate reports every invalid setting as a [setting.Error].
 func (s Spec) Validate() error {
-	_, err := s.resolved().policies()
+	_, err := s.withDefaults().buildDistributions()
 	return err
 }
 
-// policies are the process and distributions that a spec selects.
-type policies struct {
+// distributions are the process and distributions that a spec selects.
+type distributions struct {
 	arrival                                arrival.Process
 	input, turnInput, output, turns, think arrival.Distribution
 }
 
-// policies checks a resolved spec and makes its policies.
-func (s Spec) policies() (policies, error) {
-	var p setting.Problems
-	p.Check(s.Tasks >= 1 && s.Tasks <= math.MaxInt32, "tasks", s.Tasks, "from 1 to 2,147,483,647")
-	p.Check(s.BlockSize >= 1 && s.BlockSize <= maxBlock, "block_size", s.BlockSize, "from 1 to "+human.Count(maxBlock))
-	s.checkPrefixes(&p)
-	invalid.CheckRange(&p, "images", s.Images, 0, imagesize.MostImages)
+// buildDistributions checks a resolved spec and makes its policies.
+func (s Spec) buildDistributions() (distributions, error) {
+	var problems setting.Problems
+	problems.Check(s.Tasks >= 1 && s.Tasks <= math.MaxInt32, "tasks", s.Tasks, "from 1 to 2,147,483,647")
+	problems.Check(s.BlockSize >= 1 && s.BlockSize <= maxBlockSize, "block_size", s.BlockSize, "from 1 to "+human.Count(maxBlockSize))
+	s.checkPrefixes(&problems)
+	invalid.CheckRange(&problems, "images", s.Images, 0, imagesize.MostImages)
 	if s.Images > 0 && s.TokensPerImage == 0 {
-		p.Add(neededBy("images", "tokens_per_image", s.TokensPerImage, 1000))
+		problems.Add(neededByError("images", "tokens_per_image", s.TokensPerImage, 1000))
 	} else {
 		hasSize := s.TokensPerImage >= min(1, s.Images) && s.TokensPerImage <= imagesize.MostTokens
-		p.Check(hasSize, "tokens_per_image", s.TokensPerImage, "from 1 to "+human.Count(imagesize.MostTokens))
+		problems.Check(hasSize, "tokens_per_image", s.TokensPerImage, "from 1 to "+human.Count(imagesize.MostTokens))
 	}
 	if s.Images <= 0 && s.TokensPerImage != 0 {
-		p.Add(neededBy("tokens_per_image", "images", s.Images, 1))
+		problems.Add(neededByError("tokens_per_image", "images", s.Images, 1))
 	}
 
-	var made policies
+	var dists distributions
 	var err error
-	made.arrival, err = arrival.NewProcess(*s.Arrival)
-	p.Under("arrival", err)
+	dists.arrival, err = arrival.NewProcess(*s.Arrival)
+	problems.Under("arrival", err)
 	distribution := func(key string, d *arrival.DistributionSettings) arrival.Distribution {
-		policy, err := arrival.NewDistribution(*d)
-		p.Under(key, err)
-		return policy
+		dist, err := arrival.NewDistribution(*d)
+		problems.Under(key, err)
+		return dist
 	}
-	made.input = distribution("input", s.Input)
-	made.turnInput = made.input
+	dists.input = distribution("input", s.Input)
+	dists.turnInput = dists.input
 	if s.TurnInput != nil {
-		made.turnInput = distribution("turn_input", s.TurnInput)
+		dists.turnInput = distribution("turn_input", s.TurnInput)
 	}
-	made.output = distribution("output", s.Output)
-	made.turns = distribution("turns", s.Turns)
-	made.think = distribution("think", s.Think)
-	return made, p.Err()
+	dists.output = distribution("output", s.Output)
+	dists.turns = distribution("turns", s.Turns)
+	dists.think = distribution("think", s.Think)
+	return dists, problems.Err()
 }
 
 // checkPrefixes validates the shared prefix settings.
@@ -127,15 +127,15 @@ func (s Spec) checkPrefixes(p *setting.Problems) {
 	p.Check(s.SharedPrefixRatio >= 0 && s.SharedPrefixRatio <= 1, "shared_prefix_ratio", s.SharedPrefixRatio, "a number from 0 to 1")
 
 	if s.SharedPrefixRatio != 0 && s.PrefixGroups <= 0 {
-		p.Add(neededBy("shared_prefix_ratio", "prefix_groups", s.PrefixGroups, 1))
+		p.Add(neededByError("shared_prefix_ratio", "prefix_groups", s.PrefixGroups, 1))
 	}
 	if s.PrefixGroups != 0 && s.SharedPrefixRatio <= 0 {
-		p.Add(neededBy("prefix_groups", "shared_prefix_ratio", s.SharedPrefixRatio, 0.5))
+		p.Add(neededByError("prefix_groups", "shared_prefix_ratio", s.SharedPrefixRatio, 0.5))
 	}
 }
 
-// neededBy returns the error for a field that must be above 0 because another is set.
-func neededBy(other usererr.Sibling, field string, value, example any) error {
+// neededByError returns the error for a field that must be above 0 because another is set.
+func neededByError(other usererr.Sibling, field string, value, example any) error {
 	message := usererr.Needs(other, usererr.Words("%s above 0", usererr.This)).
 		Remedy("Add %s, for example, or remove %s.", usererr.This.To(example), other)
 	return invalid.Setting(field, value, message)

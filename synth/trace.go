@@ -15,16 +15,16 @@ const Format = "synthetic"
 
 // Trace is a synthetic trace. It implements [trace.Trace].
 type Trace struct {
-	spec     Spec
-	policies policies
-	header   trace.Header
-	report   trace.Report
+	spec   Spec
+	dists  distributions
+	header trace.Header
+	report trace.Report
 }
 
 // New checks the spec and draws all tasks once to count them.
 func New(s Spec) (*Trace, error) {
-	s = s.resolved()
-	p, err := s.policies()
+	s = s.withDefaults()
+	dists, err := s.buildDistributions()
 	if err != nil {
 		return nil, err
 	}
@@ -32,7 +32,7 @@ func New(s Spec) (*Trace, error) {
 	if err != nil {
 		return nil, fmt.Errorf("digest of the spec: %w", err)
 	}
-	t := &Trace{spec: s, policies: p}
+	t := &Trace{spec: s, dists: dists}
 	t.header = trace.Header{
 		Format:    Format,
 		Depth:     trace.Blocks,
@@ -40,37 +40,37 @@ func New(s Spec) (*Trace, error) {
 		IDs:       "global",
 		Source:    trace.Origin{Format: Format, Digest: fmt.Sprintf("sha256:%x", sha256.Sum256(canonical))},
 	}
-	if err := t.count(); err != nil {
+	if err := t.fillReport(); err != nil {
 		return nil, err
 	}
 	return t, nil
 }
 
-// count fills the report.
-func (t *Trace) count() error {
-	policies := t.policies
-	draws := policies.watchAll(&t.spec)
-	d, r := newPlanner(t.spec, policies), &t.report
-	var p plan
+// fillReport fills the report.
+func (t *Trace) fillReport() error {
+	dists := t.dists
+	trackers := dists.trackClipping(&t.spec)
+	sampler, report := newTaskSampler(t.spec, dists), &t.report
+	var plan taskPlan
 	var firstTokens, sharedTokens int64
 	for i := range t.spec.Tasks {
-		d.next(&p)
-		if err := p.check(&t.spec); err != nil {
+		sampler.sampleTask(&plan)
+		if err := plan.validate(&t.spec); err != nil {
 			return fmt.Errorf("task %d: %w", i, err)
 		}
-		r.Calls += len(p.turns)
-		r.LastMs = p.releaseMs
-		firstTokens += int64(p.turns[0].input)
-		sharedTokens += int64(t.spec.groupBlocks(p.turns[0].input)) * int64(t.spec.BlockSize)
-		for _, turn := range p.turns {
-			r.InputTokens += turn.prompt
-			r.OutputTokens += int64(turn.output)
+		report.Calls += len(plan.turns)
+		report.LastMs = plan.releaseMs
+		firstTokens += int64(plan.turns[0].inputTokens)
+		sharedTokens += int64(t.spec.groupBlocks(plan.turns[0].inputTokens)) * int64(t.spec.BlockSize)
+		for _, turn := range plan.turns {
+			report.InputTokens += turn.promptTokens
+			report.OutputTokens += int64(turn.outputTokens)
 		}
 	}
-	r.Tasks, r.Rows = t.spec.Tasks, r.Calls
-	r.ImageCalls = r.Calls * min(1, t.spec.Images)
-	r.Notes = remarks(&t.spec, draws, float64(sharedTokens)/float64(firstTokens))
-	r.Independent = r.Calls == r.Tasks
+	report.Tasks, report.Rows = t.spec.Tasks, report.Calls
+	report.ImageCalls = report.Calls * min(1, t.spec.Images)
+	report.Notes = deviationNotes(&t.spec, trackers, float64(sharedTokens)/float64(firstTokens))
+	report.Independent = report.Calls == report.Tasks
 	t.header.Extended = t.report.Calls > t.report.Tasks
 	return nil
 }
@@ -83,29 +83,29 @@ func (t *Trace) Report() *trace.Report { return &t.report }
 
 // Tasks implements [trace.Trace].
 func (t *Trace) Tasks() (trace.Source, error) {
-	return &source{
-		planner:     newPlanner(t.spec, t.policies),
-		left:        t.spec.Tasks,
-		taskBuilder: taskBuilder{spec: t.spec, unique: 1},
+	return &taskSource{
+		sampler:     newTaskSampler(t.spec, t.dists),
+		tasksLeft:   t.spec.Tasks,
+		taskBuilder: taskBuilder{spec: t.spec, nextBlockID: 1},
 	}, nil
 }
 
-// source generates tasks on demand.
-type source struct {
-	planner     *planner
-	plan        plan
+// taskSource generates tasks on demand.
+type taskSource struct {
+	sampler     *taskSampler
+	plan        taskPlan
 	taskBuilder taskBuilder
-	left        int
+	tasksLeft   int
 }
 
-func (s *source) Next() (*trace.Task, error) {
-	if s.left == 0 {
+func (s *taskSource) Next() (*trace.Task, error) {
+	if s.tasksLeft == 0 {
 		return nil, io.EOF
 	}
-	s.left--
-	s.planner.next(&s.plan)
-	id := "t" + strconv.Itoa(s.taskBuilder.spec.Tasks-s.left-1)
-	return s.taskBuilder.task(id, &s.plan), nil
+	s.tasksLeft--
+	s.sampler.sampleTask(&s.plan)
+	id := "t" + strconv.Itoa(s.taskBuilder.spec.Tasks-s.tasksLeft-1)
+	return s.taskBuilder.buildTask(id, &s.plan), nil
 }
 
-func (s *source) Close() error { return nil }
+func (s *taskSource) Close() error { return nil }

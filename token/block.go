@@ -26,17 +26,17 @@ func (s *Seq) Keys(dst []Key, blockSize int) []Key {
 }
 
 // FirstKeys is like [Seq.Keys] but stops after the given number of blocks.
-func (s *Seq) FirstKeys(dst []Key, blockSize, most int) []Key {
+func (s *Seq) FirstKeys(dst []Key, blockSize, maxBlocks int) []Key {
 	first := len(dst)
-	s.blocks(blockSize, most, func(b *block, repeat int) {
-		local := b.local()
+	s.forEachBlock(blockSize, maxBlocks, func(b *block, repeat int) {
+		local := b.localHash()
 		for range repeat {
 			if len(dst) == first {
 				dst = append(dst, Key(local))
 			} else {
 				dst = append(dst, Chain(dst[len(dst)-1], local))
 			}
-			local = b.next(local)
+			local = b.nextLocalHash(local)
 		}
 	})
 	return dst
@@ -50,33 +50,33 @@ func (s *Seq) Words(dst []uint64, blockSize int) []uint64 { return s.WordsWith(n
 
 // WordsWith is like [Seq.Words] but reuses c, if not nil, to avoid allocations.
 func (s *Seq) WordsWith(c *Scratch, dst []uint64, blockSize int) []uint64 {
-	if ids, each, ok := s.evenBlocks(blockSize); ok {
+	if ids, blocksPerID, ok := s.alignedBlockIDs(blockSize); ok {
 		n := s.Len() / blockSize
 		dst = slices.Grow(dst, n)[:len(dst)+n]
-		for left := dst[len(dst)-n:]; len(left) > 0; ids = ids[1:] {
-			same, id := left[:min(each, len(left))], ids[0]
-			for i := range same {
-				same[i] = id
+		for unfilled := dst[len(dst)-n:]; len(unfilled) > 0; ids = ids[1:] {
+			run, id := unfilled[:min(blocksPerID, len(unfilled))], ids[0]
+			for i := range run {
+				run[i] = id
 			}
-			left = left[len(same):]
+			unfilled = unfilled[len(run):]
 		}
 		return dst
 	}
-	return c.name(s, dst, blockSize, false)
+	return c.appendHashes(s, dst, blockSize, false)
 }
 
-// evenBlocks returns the trace's block ids if each covers a whole number of blocks. This is the
+// alignedBlockIDs returns the trace's block ids if each covers a whole number of blocks. This is the
 // common case and needs no splitting.
-func (s *Seq) evenBlocks(blockSize int) (ids []uint64, each int, ok bool) {
+func (s *Seq) alignedBlockIDs(blockSize int) (ids []uint64, each int, ok bool) {
 	if s == nil || s.parent != nil || s.leaf.BlockIDs == nil || s.leaf.Scope != 0 || s.leaf.BlockSize%blockSize != 0 {
 		return nil, 0, false
 	}
 	return s.leaf.BlockIDs, s.leaf.BlockSize / blockSize, true
 }
 
-// run is a token range within one block: n copies of trace block id's token, n tokens of a stream
+// tokenRun is a token range within one block: n copies of trace block id's token, n tokens of a stream
 // starting at pos, or explicit token ids.
-type run struct {
+type tokenRun struct {
 	kind      runKind
 	scope, id uint64
 	pos, n    int
@@ -86,25 +86,25 @@ type run struct {
 type runKind uint8
 
 const (
-	constant runKind = iota // n times the same token
-	stream                  // tokens pos, pos+1, … of one stream
-	explicit                // token ids
+	constantRun runKind = iota // n times the same token
+	streamRun                  // tokens pos, pos+1, … of one stream
+	explicitRun                // token ids
 )
 
 // block collects the runs of one block.
 type block struct {
-	runs []run
-	fill int
-	buf  []byte
+	runs      []tokenRun
+	numTokens int
+	buf       []byte
 }
 
 // add appends r, merging it with an equal neighbour.
-func (b *block) add(r run) {
-	b.fill += r.n
+func (b *block) add(r tokenRun) {
+	b.numTokens += r.n
 	if n := len(b.runs); n > 0 {
 		if last := &b.runs[n-1]; last.kind == r.kind && last.scope == r.scope && last.id == r.id {
 			switch {
-			case r.kind == constant, r.kind == stream && last.pos+last.n == r.pos:
+			case r.kind == constantRun, r.kind == streamRun && last.pos+last.n == r.pos:
 				last.n += r.n
 				return
 			}
@@ -113,14 +113,14 @@ func (b *block) add(r run) {
 	b.runs = append(b.runs, r)
 }
 
-// local returns the block's local hash. It encodes explicit ids as 4 bytes each, a constant run as
+// localHash returns the block's local hash. It encodes explicit ids as 4 bytes each, a constant run as
 // (id: 8 bytes, count: 4 bytes), a stream as (maker: 8, position: 4, count: 4), all little-endian;
 // a scope precedes its run as 8 bytes.
-func (b *block) local() uint64 {
+func (b *block) localHash() uint64 {
 	buf := b.buf[:0]
 	for i := range b.runs {
 		r := &b.runs[i]
-		if r.kind == explicit {
+		if r.kind == explicitRun {
 			for _, t := range r.tokens {
 				buf = binary.LittleEndian.AppendUint32(buf, t)
 			}
@@ -130,7 +130,7 @@ func (b *block) local() uint64 {
 			buf = binary.LittleEndian.AppendUint64(buf, r.scope)
 		}
 		buf = binary.LittleEndian.AppendUint64(buf, r.id)
-		if r.kind == stream {
+		if r.kind == streamRun {
 			buf = binary.LittleEndian.AppendUint32(buf, uint32(r.pos))
 		}
 		buf = binary.LittleEndian.AppendUint32(buf, uint32(r.n))
@@ -139,152 +139,152 @@ func (b *block) local() uint64 {
 	return xxh3.HashSeed(buf, hashSeed)
 }
 
-// word returns the block's content word.
-func (b *block) word() uint64 {
+// contentHash returns the block's content word.
+func (b *block) contentHash() uint64 {
 	if len(b.runs) == 1 {
 		switch r := &b.runs[0]; {
-		case r.kind == constant:
-			return constantWord(r.scope, r.id)
-		case r.kind == stream:
-			return mix(r.id + mix(uint64(r.pos)))
+		case r.kind == constantRun:
+			return constantHash(r.scope, r.id)
+		case r.kind == streamRun:
+			return mix64(r.id + mix64(uint64(r.pos)))
 		}
 	}
-	return b.local()
+	return b.localHash()
 }
 
-// sharedWord returns the word that a block at a position shares with the other blocks of its run.
-func (b *block) sharedWord(position int) uint64 {
-	if r := &b.runs[0]; len(b.runs) == 1 && r.kind == stream {
-		return mix(r.id + mix(uint64(r.pos-position)))
+// runHash returns the word that a block at a position shares with the other blocks of its run.
+func (b *block) runHash(position int) uint64 {
+	if r := &b.runs[0]; len(b.runs) == 1 && r.kind == streamRun {
+		return mix64(r.id + mix64(uint64(r.pos-position)))
 	}
-	return b.word()
+	return b.contentHash()
 }
 
-// next advances to the next block of the same run. Only a stream changes from block to block.
-func (b *block) next(same uint64) uint64 {
-	if r := &b.runs[0]; r.kind == stream {
+// nextLocalHash advances to the next block of the same run. Only a stream changes from block to block.
+func (b *block) nextLocalHash(prevHash uint64) uint64 {
+	if r := &b.runs[0]; r.kind == streamRun {
 		r.pos += r.n
-		return b.local()
+		return b.localHash()
 	}
-	return same
+	return prevHash
 }
 
-func (b *block) nextWord(same uint64) uint64 {
-	if r := &b.runs[0]; r.kind == stream {
+func (b *block) nextContentHash(prevHash uint64) uint64 {
+	if r := &b.runs[0]; r.kind == streamRun {
 		r.pos += r.n
-		return b.word()
+		return b.contentHash()
 	}
-	return same
+	return prevHash
 }
 
-// mix is the finaliser of SplitMix64: a bijection that spreads every bit.
-func mix(z uint64) uint64 {
+// mix64 is the finaliser of SplitMix64: a bijection that spreads every bit.
+func mix64(z uint64) uint64 {
 	z += 0x9E3779B97F4A7C15
 	z = (z ^ z>>30) * 0xBF58476D1CE4E5B9
 	z = (z ^ z>>27) * 0x94D049BB133111EB
 	return z ^ z>>31
 }
 
-// blocks calls visit for each full block of s, in order, and stops after most blocks. Consecutive
+// forEachBlock calls visit for each full block of s, in order, and stops after most blocks. Consecutive
 // blocks inside one run take a single call, with their number in repeat.
-func (s *Seq) blocks(size, most int, visit func(b *block, repeat int)) {
-	w := walker{visit: visit}
-	w.walk(s, size, 0, min(most, s.Len()/max(size, 1))*size)
+func (s *Seq) forEachBlock(blockSize, maxBlocks int, visit func(b *block, repeat int)) {
+	w := blockWalker{visit: visit}
+	w.walk(s, blockSize, 0, min(maxBlocks, s.Len()/max(blockSize, 1))*blockSize)
 }
 
 // walk feeds the full blocks among tokens [from, to) of s. from is the start of a block.
-func (w *walker) walk(s *Seq, size, from, to int) {
-	if size <= 0 {
+func (w *blockWalker) walk(s *Seq, blockSize, from, to int) {
+	if blockSize <= 0 {
 		panic("token: block size must be above 0")
 	}
-	var stack [8]part
-	w.size, to = size, to-to%size
+	var stack [8]leafPart
+	w.blockSize, to = blockSize, to-to%blockSize
 	if from >= to {
 		return
 	}
-	s, _ = s.holder(to - 1) // later turns add nothing
+	s, _ = s.ancestorHolding(to - 1) // later turns add nothing
 	for _, p := range s.partsFrom(stack[:0], from) {
-		w.part(p.leaf, max(from-p.start, 0), min(p.n, to-p.start))
+		w.feedLeaf(p.leaf, max(from-p.start, 0), min(p.numTokens, to-p.start))
 	}
 }
 
-// walker cuts runs into blocks.
-type walker struct {
-	size  int
-	visit func(*block, int)
-	b     block
-	namer *Scratch // if set, it takes the whole blocks of trace blocks instead of visit
+// blockWalker cuts runs into blocks.
+type blockWalker struct {
+	blockSize  int
+	visit      func(*block, int)
+	block      block
+	fastHasher *Scratch // if set, it takes the whole blocks of trace blocks instead of visit
 }
 
-// part feeds tokens [from, to) of a leaf.
-func (w *walker) part(l *Leaf, from, to int) {
+// feedLeaf feeds tokens [from, to) of a leaf.
+func (w *blockWalker) feedLeaf(l *Leaf, from, to int) {
 	switch {
 	case from >= to:
 	case l.BlockIDs != nil:
-		if w.namer != nil {
-			begin := min(to, from+(w.size-w.b.fill)%w.size)
-			w.traceBlocks(l, from, begin)
-			from = w.namer.nameWhole(l, begin, to)
+		if w.fastHasher != nil {
+			begin := min(to, from+(w.blockSize-w.block.numTokens)%w.blockSize)
+			w.feedTraceBlocks(l, from, begin)
+			from = w.fastHasher.hashFullBlocks(l, begin, to)
 		}
-		w.traceBlocks(l, from, to)
+		w.feedTraceBlocks(l, from, to)
 	case l.Tokens != nil:
-		w.explicit(l.Tokens[from:to])
+		w.feedTokens(l.Tokens[from:to])
 	default:
-		w.run(run{kind: stream, id: l.Stream, pos: l.Offset + from, n: to - from})
+		w.feedRun(tokenRun{kind: streamRun, id: l.Stream, pos: l.Offset + from, n: to - from})
 	}
 }
 
-// traceBlocks feeds tokens [from, to) of a leaf with block ids.
-func (w *walker) traceBlocks(l *Leaf, from, to int) {
+// feedTraceBlocks feeds tokens [from, to) of a leaf with block ids.
+func (w *blockWalker) feedTraceBlocks(l *Leaf, from, to int) {
 	for i := from / l.BlockSize; from < to; i++ {
 		end := min(to, (i+1)*l.BlockSize)
-		w.run(run{kind: constant, scope: l.Scope, id: l.BlockIDs[i], n: end - from})
+		w.feedRun(tokenRun{kind: constantRun, scope: l.Scope, id: l.BlockIDs[i], n: end - from})
 		from = end
 	}
 }
 
-// run feeds a constant run or a stream.
-func (w *walker) run(r run) {
+// feedRun feeds a constant run or a stream.
+func (w *blockWalker) feedRun(r tokenRun) {
 	for r.n > 0 {
-		if w.b.fill == 0 && r.n >= w.size {
-			k := r.n / w.size
-			one := r
-			one.n = w.size
-			w.b.runs = append(w.b.runs[:0], one)
-			w.visit(&w.b, k)
-			w.b.runs = w.b.runs[:0]
-			r.n -= k * w.size
-			if r.kind == stream {
-				r.pos += k * w.size
+		if w.block.numTokens == 0 && r.n >= w.blockSize {
+			numBlocks := r.n / w.blockSize
+			firstBlock := r
+			firstBlock.n = w.blockSize
+			w.block.runs = append(w.block.runs[:0], firstBlock)
+			w.visit(&w.block, numBlocks)
+			w.block.runs = w.block.runs[:0]
+			r.n -= numBlocks * w.blockSize
+			if r.kind == streamRun {
+				r.pos += numBlocks * w.blockSize
 			}
 			continue
 		}
 		piece := r
-		piece.n = min(r.n, w.size-w.b.fill)
-		w.b.add(piece)
+		piece.n = min(r.n, w.blockSize-w.block.numTokens)
+		w.block.add(piece)
 		r.n -= piece.n
-		if r.kind == stream {
+		if r.kind == streamRun {
 			r.pos += piece.n
 		}
-		w.flush()
+		w.flushIfFull()
 	}
 }
 
-// explicit feeds token ids.
-func (w *walker) explicit(ids []uint32) {
+// feedTokens feeds token ids.
+func (w *blockWalker) feedTokens(ids []uint32) {
 	for len(ids) > 0 {
-		n := min(len(ids), w.size-w.b.fill)
-		w.b.add(run{kind: explicit, n: n, tokens: ids[:n]})
+		n := min(len(ids), w.blockSize-w.block.numTokens)
+		w.block.add(tokenRun{kind: explicitRun, n: n, tokens: ids[:n]})
 		ids = ids[n:]
-		w.flush()
+		w.flushIfFull()
 	}
 }
 
-// flush visits the block if it is full.
-func (w *walker) flush() {
-	if w.b.fill == w.size {
-		w.visit(&w.b, 1)
-		w.b.runs = w.b.runs[:0]
-		w.b.fill = 0
+// flushIfFull visits the block if it is full.
+func (w *blockWalker) flushIfFull() {
+	if w.block.numTokens == w.blockSize {
+		w.visit(&w.block, 1)
+		w.block.runs = w.block.runs[:0]
+		w.block.numTokens = 0
 	}
 }

@@ -5,51 +5,51 @@ package token
 func (s *Seq) LookaheadWords(dst []uint64, blockSize int) []uint64 {
 	block := len(dst)
 	dst = s.Words(dst, blockSize)
-	var stack [8]part
-	at := blockSize // position of the next lookahead token in the current part
+	var stack [8]leafPart
+	pos := blockSize // position of the next lookahead token in the current part
 	for _, p := range s.parts(stack[:0]) {
 		if p.leaf.BlockIDs != nil {
-			n := p.leaf.mixTraceTokens(dst[block:], at, p.n, blockSize)
+			n := p.leaf.mixTraceTokens(dst[block:], pos, p.numTokens, blockSize)
 			block += n
-			at += n * blockSize
+			pos += n * blockSize
 		}
-		for ; at < p.n; at += blockSize {
-			dst[block] = mix(dst[block] + p.leaf.token(at))
+		for ; pos < p.numTokens; pos += blockSize {
+			dst[block] = mix64(dst[block] + p.leaf.tokenHash(pos))
 			block++
 		}
-		at -= p.n
+		pos -= p.numTokens
 	}
 	return dst[:block]
 }
 
-// token identifies the token at a position.
-func (l *Leaf) token(at int) uint64 {
+// tokenHash identifies the token at a position.
+func (l *Leaf) tokenHash(pos int) uint64 {
 	switch {
 	case l.BlockIDs != nil:
-		return mix(l.Scope + mix(l.BlockIDs[at/l.BlockSize]))
+		return mix64(l.Scope + mix64(l.BlockIDs[pos/l.BlockSize]))
 	case l.Tokens != nil:
-		return mix(^uint64(l.Tokens[at]))
+		return mix64(^uint64(l.Tokens[pos]))
 	}
-	return mix(mix(l.Stream) ^ uint64(l.Offset+at+1)<<32)
+	return mix64(mix64(l.Stream) ^ uint64(l.Offset+pos+1)<<32)
 }
 
 // mixTraceTokens mixes the tokens of a leaf with block ids at positions at, at + step and so on, up to end,
 // into successive words. It returns their number. The tokens of a trace block are equal, as are most of the
 // words before them.
-func (l *Leaf) mixTraceTokens(words []uint64, at, end, step int) (n int) {
-	for i := at / l.BlockSize; at < end; i++ {
+func (l *Leaf) mixTraceTokens(hashes []uint64, pos, end, step int) (n int) {
+	for i := pos / l.BlockSize; pos < end; i++ {
 		stop := min(end, (i+1)*l.BlockSize)
-		if at >= stop {
+		if pos >= stop {
 			continue
 		}
-		next, word := mix(l.Scope+mix(l.BlockIDs[i])), words[n]
-		mixed := mix(word + next)
-		for ; at < stop; at += step {
-			if words[n] != word {
-				word = words[n]
-				mixed = mix(word + next)
+		tokenHash, blockHash := mix64(l.Scope+mix64(l.BlockIDs[i])), hashes[n]
+		mixed := mix64(blockHash + tokenHash)
+		for ; pos < stop; pos += step {
+			if hashes[n] != blockHash {
+				blockHash = hashes[n]
+				mixed = mix64(blockHash + tokenHash)
 			}
-			words[n] = mixed
+			hashes[n] = mixed
 			n++
 		}
 	}

@@ -10,23 +10,23 @@ type Packed []uint64
 
 // Pack returns the packed words of the full blocks of s, in the storage of dst. c may be nil.
 func (s *Seq) Pack(c *Scratch, dst Packed, blockSize int) Packed {
-	if ids, each, ok := s.evenBlocks(blockSize); ok {
+	if ids, blocksPerID, ok := s.alignedBlockIDs(blockSize); ok {
 		dst = dst[:0]
-		for at, all := 0, s.Len()/blockSize; at < all; at += each {
-			dst, ids = dst.extend(min(each, all-at), ids[0]), ids[1:]
+		for block, numBlocks := 0, s.Len()/blockSize; block < numBlocks; block += blocksPerID {
+			dst, ids = dst.appendRun(min(blocksPerID, numBlocks-block), ids[0]), ids[1:]
 		}
 		return dst
 	}
-	return c.name(s, dst[:0], blockSize, true)
+	return c.appendHashes(s, dst[:0], blockSize, true)
 }
 
-// extend appends n blocks that have one word.
-func (p Packed) extend(n int, word uint64) Packed {
-	if last := len(p) - 2; last >= 0 && p[last+1] == word {
+// appendRun appends n blocks that have one word.
+func (p Packed) appendRun(n int, hash uint64) Packed {
+	if last := len(p) - 2; last >= 0 && p[last+1] == hash {
 		p[last] += uint64(n)
 		return p
 	}
-	return append(p, uint64(p.Len()+n), word)
+	return append(p, uint64(p.Len()+n), hash)
 }
 
 // Len returns the number of blocks.
@@ -37,8 +37,8 @@ func (p Packed) Len() int {
 	return int(p[len(p)-2])
 }
 
-// run returns the index of the pair that holds a block.
-func (p Packed) run(block int) int {
+// pairIndex returns the index of the pair that holds a block.
+func (p Packed) pairIndex(block int) int {
 	lo, hi := 0, len(p)/2
 	for lo < hi {
 		if mid := (lo + hi) / 2; int(p[2*mid]) <= block {
@@ -51,16 +51,16 @@ func (p Packed) run(block int) int {
 }
 
 // At returns the word of a block.
-func (p Packed) At(block int) uint64 { return p[p.run(block)+1] }
+func (p Packed) At(block int) uint64 { return p[p.pairIndex(block)+1] }
 
 // Runs returns the part of p that describes blocks [from, to), which must not be empty. They keep
 // their positions.
-func (p Packed) Runs(from, to int) Packed { return p[p.run(from) : p.run(to-1)+2] }
+func (p Packed) Runs(from, to int) Packed { return p[p.pairIndex(from) : p.pairIndex(to-1)+2] }
 
 // Mismatch returns the first block in [from, limit) at which p and o differ, or limit. Both must
 // describe all those blocks.
 func (p Packed) Mismatch(o Packed, from, limit int) int {
-	for i, j := p.run(from), o.run(from); from < limit && p[i+1] == o[j+1]; i, j = i+2, j+2 {
+	for i, j := p.pairIndex(from), o.pairIndex(from); from < limit && p[i+1] == o[j+1]; i, j = i+2, j+2 {
 		from = int(min(p[i], o[j]))
 		if p[i] != o[j] { // adjacent runs have different words
 			break

@@ -6,39 +6,39 @@ import "math"
 // block or stream, not per token. Past its end, the sequence continues indefinitely with tokens
 // unique to its owner.
 type Runs struct {
-	seq *Seq
-	own Leaf
+	seq         *Seq
+	ownerStream Leaf
 }
 
-// span is the part of a sequence that one leaf describes: tokens [start, end).
-type span struct {
+// leafSpan is the part of a sequence that one leaf describes: tokens [start, end).
+type leafSpan struct {
 	start, end int
 	leaf       *Leaf
 }
 
 // Set makes r the tokens of s, followed by the stream of the given owner.
-func (r *Runs) Set(s *Seq, owner uint64) { r.seq, r.own = s, Leaf{Stream: owner} }
+func (r *Runs) Set(s *Seq, owner uint64) { r.seq, r.ownerStream = s, Leaf{Stream: owner} }
 
 // spanAt finds the span that holds a position.
-func (r *Runs) spanAt(pos int) span {
+func (r *Runs) spanAt(pos int) leafSpan {
 	if n := r.seq.Len(); pos >= n {
-		return span{n, math.MaxInt, &r.own}
+		return leafSpan{n, math.MaxInt, &r.ownerStream}
 	}
-	s, end := r.seq.holder(pos)
-	return span{s.keep, end, &s.leaf}
+	s, end := r.seq.ancestorHolding(pos)
+	return leafSpan{s.keep, end, &s.leaf}
 }
 
-// run returns an identifier for the token at pos and the end of the run that shares it. Two
+// runAt returns an identifier for the token at pos and the end of the run that shares it. Two
 // sequences agree at a position if the identifiers are equal, up to 64-bit hash collisions.
-func (s *span) run(pos int) (name uint64, end int) {
+func (s *leafSpan) runAt(pos int) (id uint64, end int) {
 	switch l := s.leaf; {
 	case l.BlockIDs != nil:
 		i := (pos - s.start) / l.BlockSize
-		return mix(l.Scope + mix(l.BlockIDs[i])), min(s.end, s.start+(i+1)*l.BlockSize)
+		return mix64(l.Scope + mix64(l.BlockIDs[i])), min(s.end, s.start+(i+1)*l.BlockSize)
 	case l.Tokens != nil:
-		return mix(uint64(l.Tokens[pos-s.start])), pos + 1
+		return mix64(uint64(l.Tokens[pos-s.start])), pos + 1
 	default:
-		return mix(mix(l.Stream) ^ mix(^uint64(s.start-l.Offset))), s.end
+		return mix64(mix64(l.Stream) ^ mix64(^uint64(s.start-l.Offset))), s.end
 	}
 }
 
@@ -48,7 +48,7 @@ func (r *Runs) Mismatch(o *Runs, from, limit int) int {
 		a, b := r.spanAt(pos), o.spanAt(pos)
 		end := min(a.end, b.end, limit)
 		if a.leaf == b.leaf && end < limit { // turns of one session
-			pos = max(end, inherited(r.seq, o.seq))
+			pos = max(end, inheritedPrefixLen(r.seq, o.seq))
 			continue
 		}
 		pos = a.mismatch(&b, pos, end)
@@ -59,7 +59,7 @@ func (r *Runs) Mismatch(o *Runs, from, limit int) int {
 	return limit
 }
 
-func (s *span) mismatch(o *span, pos, end int) int {
+func (s *leafSpan) mismatch(o *leafSpan, pos, end int) int {
 	if s.leaf == o.leaf && s.start == o.start {
 		return end
 	}
@@ -69,15 +69,15 @@ func (s *span) mismatch(o *span, pos, end int) int {
 		}
 		return pos
 	}
-	alike := s.start == o.start && s.leaf.BlockSize == o.leaf.BlockSize && s.leaf.Scope == o.leaf.Scope
-	if a, b := s.leaf.BlockIDs, o.leaf.BlockIDs; alike && a != nil && b != nil { // equal ids need no hashing
+	sameLayout := s.start == o.start && s.leaf.BlockSize == o.leaf.BlockSize && s.leaf.Scope == o.leaf.Scope
+	if a, b := s.leaf.BlockIDs, o.leaf.BlockIDs; sameLayout && a != nil && b != nil { // equal ids need no hashing
 		for i := (pos - s.start) / s.leaf.BlockSize; pos < end && a[i] == b[i]; i++ {
 			pos = s.start + (i+1)*s.leaf.BlockSize
 		}
 	}
 	for pos < end {
-		a, endA := s.run(pos)
-		b, endB := o.run(pos)
+		a, endA := s.runAt(pos)
+		b, endB := o.runAt(pos)
 		if a != b {
 			return pos
 		}
@@ -92,9 +92,9 @@ func (s *span) mismatch(o *span, pos, end int) int {
 func (r *Runs) Hash(from, to int) (h uint64) {
 	for pos := from; pos < to; {
 		s := r.spanAt(pos)
-		name, end := s.run(pos)
+		id, end := s.runAt(pos)
 		end = min(end, to)
-		h += name * (mix(uint64(end)) - mix(uint64(pos)))
+		h += id * (mix64(uint64(end)) - mix64(uint64(pos)))
 		pos = end
 	}
 	return h

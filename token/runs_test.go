@@ -87,16 +87,16 @@ func TestSessionsCompareAsTheirPlainWordsDo(t *testing.T) {
 // walkedWords returns the words of s, and those with the token after each block, by cutting all of it
 // into runs.
 func walkedWords(s *Seq, size int) (words, lookahead []uint64, packed Packed) {
-	s.blocks(size, s.Len(), func(b *block, repeat int) {
-		packed = packed.extend(repeat, b.sharedWord(len(words)*size))
-		for word := b.word(); repeat > 0; repeat-- {
+	s.forEachBlock(size, s.Len(), func(b *block, repeat int) {
+		packed = packed.appendRun(repeat, b.runHash(len(words)*size))
+		for word := b.contentHash(); repeat > 0; repeat-- {
 			words = append(words, word)
-			word = b.nextWord(word)
+			word = b.nextContentHash(word)
 		}
 	})
 	for i := 0; (i+1)*size < s.Len(); i++ {
-		holder, _ := s.holder((i + 1) * size)
-		lookahead = append(lookahead, mix(words[i]+holder.leaf.token((i+1)*size-holder.keep)))
+		holder, _ := s.ancestorHolding((i + 1) * size)
+		lookahead = append(lookahead, mix64(words[i]+holder.leaf.tokenHash((i+1)*size-holder.keep)))
 	}
 	return words, lookahead, packed
 }

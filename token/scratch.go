@@ -5,139 +5,139 @@ import "slices"
 // Scratch is working memory for [Seq.WordsWith] and [Seq.Pack]. It remembers the words of long
 // sessions, so that a turn costs its new parts and one copy. It must not be copied after use.
 type Scratch struct {
-	walker
-	words  []uint64
-	packed bool
-	known  map[*Seq][]uint64 // by milestone: words of leading blocks, at least of those that it keeps
-	older  map[*Seq][]uint64 // what was known before the last few turns; the sessions that have ended stay here
-	turns  int               // since known was begun
+	blockWalker
+	hashes          []uint64
+	packed          bool
+	recentHashes    map[*Seq][]uint64 // by milestone: words of leading blocks, at least of those that it keeps
+	olderHashes     map[*Seq][]uint64 // what was known before the last few turns; the sessions that have ended stay here
+	generationTurns int               // since known was begun
 }
 
 const (
 	// A sequence whose depth is a multiple of milestone stands for the turns that follow it.
-	milestone = 16
-	// maxKnown bounds the sessions that a Scratch remembers.
-	maxKnown = 1024
+	milestoneInterval = 16
+	// maxSessions bounds the sessions that a Scratch remembers.
+	maxSessions = 1024
 	// A session is forgotten after one or two generations of so many turns, in which it had none.
-	generation = 2 * maxKnown
+	turnsPerGeneration = 2 * maxSessions
 )
 
-// name appends the words of s to dst, which must be empty if they are packed.
-func (c *Scratch) name(s *Seq, dst []uint64, size int, packed bool) []uint64 {
-	remembers := c != nil && s != nil && s.depth >= milestone
+// appendHashes appends the words of s to dst, which must be empty if they are packed.
+func (c *Scratch) appendHashes(s *Seq, dst []uint64, blockSize int, packed bool) []uint64 {
+	usesCache := c != nil && s != nil && s.depth >= milestoneInterval
 	if c == nil {
 		c = new(Scratch)
 	}
 	if c.visit == nil {
-		c.visit = c.add
-		c.namer = c
+		c.visit = c.addBlocks
+		c.fastHasher = c
 	}
-	if size != c.size || packed != c.packed || len(c.known) > maxKnown {
-		c.known = nil
-		c.older = nil
+	if blockSize != c.blockSize || packed != c.packed || len(c.recentHashes) > maxSessions {
+		c.recentHashes = nil
+		c.olderHashes = nil
 	}
-	if c.turns == generation {
-		c.older = c.known
-		c.known = nil
-		c.turns = 0
+	if c.generationTurns == turnsPerGeneration {
+		c.olderHashes = c.recentHashes
+		c.recentHashes = nil
+		c.generationTurns = 0
 	}
 	c.packed = packed
-	if !remembers {
-		c.words = dst
+	if !usesCache {
+		c.hashes = dst
 		if !packed {
-			c.words = slices.Grow(dst, s.Len()/max(size, 1))
+			c.hashes = slices.Grow(dst, s.Len()/max(blockSize, 1))
 		}
-		c.nameFrom(s, size, 0)
-		return c.words
+		c.hashFrom(s, blockSize, 0)
+		return c.hashes
 	}
-	newest := s.ancestor(s.depth - s.depth%milestone)
-	c.nameFrom(s, size, c.recall(newest, size))
-	if c.known == nil {
-		c.known = map[*Seq][]uint64{}
+	milestone := s.ancestor(s.depth - s.depth%milestoneInterval)
+	c.hashFrom(s, blockSize, c.restoreHashes(milestone, blockSize))
+	if c.recentHashes == nil {
+		c.recentHashes = map[*Seq][]uint64{}
 	}
-	c.known[newest] = c.words
-	c.turns++
-	return append(dst, c.words...)
+	c.recentHashes[milestone] = c.hashes
+	c.generationTurns++
+	return append(dst, c.hashes...)
 }
 
-// leafWords holds the words of the blocks that end in the leaf of a sequence.
-type leafWords struct {
-	size  int
-	words []uint64
+// leafHashes holds the words of the blocks that end in the leaf of a sequence.
+type leafHashes struct {
+	blockSize int
+	hashes    []uint64
 }
 
-// nameFrom adds the words of s from a token on, with which a block begins. Blocks that span several trace blocks
+// hashFrom adds the words of s from a token on, with which a block begins. Blocks that span several trace blocks
 // must be hashed, so each turn of a session keeps the words of its own.
-func (c *Scratch) nameFrom(s *Seq, size, from int) {
+func (c *Scratch) hashFrom(s *Seq, blockSize, from int) {
 	isTurn := s != nil && s.depth > 1 // a single call has a prompt and an output
-	if c.packed || !isTurn || !s.ancestor(0).leaf.isFinerThan(size) {
-		c.walk(s, size, from, s.Len())
+	if c.packed || !isTurn || !s.ancestor(0).leaf.isFinerThan(blockSize) {
+		c.walk(s, blockSize, from, s.Len())
 		return
 	}
-	c.size = size
-	first := from / size
-	end := s.Len() / size
-	at := len(c.words) - first // where block 0 would be
-	words := slices.Grow(c.words, end-first)[:at+end]
+	c.blockSize = blockSize
+	first := from / blockSize
+	end := s.Len() / blockSize
+	offset := len(c.hashes) - first // where block 0 would be
+	hashes := slices.Grow(c.hashes, end-first)[:offset+end]
 	for ; end > first; s = s.parent {
-		kept := s.keep / size
-		if start := max(first, kept); start < end {
-			copy(words[at+start:at+end], c.ownWords(s)[start-kept:])
+		parentBlocks := s.keep / blockSize
+		if start := max(first, parentBlocks); start < end {
+			copy(hashes[offset+start:offset+end], c.hashLeaf(s)[start-parentBlocks:])
 			end = start
 		}
 	}
-	c.words = words
+	c.hashes = hashes
 }
 
 func (l *Leaf) isFinerThan(size int) bool { return l.BlockIDs != nil && l.BlockSize < size }
 
-// ownWords returns the [leafWords] of s. It may replace c.words.
-func (c *Scratch) ownWords(s *Seq) []uint64 {
-	if own, ok := s.hashed.Load().(*leafWords); ok && own.size == c.size {
-		return own.words
+// hashLeaf returns the [leafHashes] of s. It may replace c.hashes.
+func (c *Scratch) hashLeaf(s *Seq) []uint64 {
+	if cached, ok := s.cachedHashes.Load().(*leafHashes); ok && cached.blockSize == c.blockSize {
+		return cached.hashes
 	}
-	kept := s.keep / c.size
-	c.words = make([]uint64, 0, s.Len()/c.size-kept)
-	c.walk(s, c.size, kept*c.size, s.Len())
-	s.hashed.Store(&leafWords{c.size, c.words})
-	return c.words
+	parentBlocks := s.keep / c.blockSize
+	c.hashes = make([]uint64, 0, s.Len()/c.blockSize-parentBlocks)
+	c.walk(s, c.blockSize, parentBlocks*c.blockSize, s.Len())
+	s.cachedHashes.Store(&leafHashes{c.blockSize, c.hashes})
+	return c.hashes
 }
 
-// recall starts c.words with what is known of a milestone or an earlier one, and returns how many
+// restoreHashes starts c.hashes with what is known of a milestone or an earlier one, and returns how many
 // tokens that covers. Whatever extends a sequence begins with the tokens that it keeps.
-func (c *Scratch) recall(m *Seq, size int) (tokens int) {
-	c.words = nil
-	for ; m.depth > 0; m = m.ancestor(m.depth - milestone) {
-		words, blocks := c.known[m], m.keep/size
-		if words == nil {
-			words = c.older[m]
+func (c *Scratch) restoreHashes(milestone *Seq, blockSize int) (tokens int) {
+	c.hashes = nil
+	for ; milestone.depth > 0; milestone = milestone.ancestor(milestone.depth - milestoneInterval) {
+		hashes, blocks := c.recentHashes[milestone], milestone.keep/blockSize
+		if hashes == nil {
+			hashes = c.olderHashes[milestone]
 		}
-		if words == nil || blocks == 0 {
+		if hashes == nil || blocks == 0 {
 			continue
 		}
-		delete(c.known, m)
-		delete(c.older, m)
+		delete(c.recentHashes, milestone)
+		delete(c.olderHashes, milestone)
 		if c.packed {
-			c.words = Packed(words).Runs(0, blocks)
-			c.words[len(c.words)-2] = uint64(blocks)
+			c.hashes = Packed(hashes).Runs(0, blocks)
+			c.hashes[len(c.hashes)-2] = uint64(blocks)
 		} else {
-			c.words = words[:blocks]
+			c.hashes = hashes[:blocks]
 		}
-		return blocks * size
+		return blocks * blockSize
 	}
 	return 0
 }
 
-func (c *Scratch) add(b *block, repeat int) {
+func (c *Scratch) addBlocks(b *block, repeat int) {
 	if c.packed {
-		p := Packed(c.words)
-		c.words = p.extend(repeat, b.sharedWord(p.Len()*c.size))
+		p := Packed(c.hashes)
+		c.hashes = p.appendRun(repeat, b.runHash(p.Len()*c.blockSize))
 		return
 	}
-	words, w := c.words, b.word()
+	hashes, hash := c.hashes, b.contentHash()
 	for range repeat {
-		words = append(words, w)
-		w = b.nextWord(w)
+		hashes = append(hashes, hash)
+		hash = b.nextContentHash(hash)
 	}
-	c.words = words
+	c.hashes = hashes
 }

@@ -22,12 +22,12 @@ type Seq struct {
 	// jump is an ancestor, chosen so that any ancestor is found in a logarithmic number of steps (Myers,
 	// "An applicative random-access stack", 1983). It is nil without a parent.
 	jump *Seq
-	// hashed holds the *leafWords that were last asked for. Runs side by side may share a sequence.
-	hashed atomic.Value
+	// cachedHashes holds the *leafHashes that were last asked for. Runs side by side may share a sequence.
+	cachedHashes atomic.Value
 }
 
-// then returns the sequence that has a leaf after the first keep tokens of s.
-func (s *Seq) then(keep int, l Leaf) *Seq {
+// withLeaf returns the sequence that has a leaf after the first keep tokens of s.
+func (s *Seq) withLeaf(keep int, l Leaf) *Seq {
 	next := &Seq{parent: s, keep: keep, leaf: l, jump: s}
 	if s == nil {
 		return next
@@ -51,9 +51,9 @@ func (s *Seq) ancestor(depth int) *Seq {
 	return s
 }
 
-// holder returns the ancestor of s, or s itself, whose leaf has the token at a position, and where
+// ancestorHolding returns the ancestor of s, or s itself, whose leaf has the token at a position, and where
 // its tokens end in s.
-func (s *Seq) holder(position int) (_ *Seq, end int) {
+func (s *Seq) ancestorHolding(position int) (_ *Seq, end int) {
 	for end = s.Len(); s.keep > position; {
 		if s.jump.keep > position {
 			s = s.jump
@@ -64,8 +64,8 @@ func (s *Seq) holder(position int) (_ *Seq, end int) {
 	return s, end
 }
 
-// inherited returns how many leading tokens two sequences have from the same ancestors.
-func inherited(a, b *Seq) int {
+// inheritedPrefixLen returns how many leading tokens two sequences have from the same ancestors.
+func inheritedPrefixLen(a, b *Seq) int {
 	if a.depth > b.depth {
 		a, b = b, a
 	}
@@ -148,13 +148,13 @@ func (s *Seq) Extend(keep int, tail *Seq) *Seq {
 	if s == nil {
 		keep = 0
 	}
-	var stack [8]part
+	var stack [8]leafPart
 	parts := tail.parts(stack[:0])
 	if len(parts) == 0 {
-		return s.then(keep, Leaf{})
+		return s.withLeaf(keep, Leaf{})
 	}
 	for _, p := range parts {
-		s = s.then(keep, p.leaf.cut(p.n))
+		s = s.withLeaf(keep, p.leaf.firstTokens(p.numTokens))
 		keep = s.Len()
 	}
 	return s
@@ -175,8 +175,8 @@ func (s *Seq) Parent() (*Seq, int) { return s.parent, s.keep }
 // Leaf returns the part that s adds to its parent. Its slices must not be modified.
 func (s *Seq) Leaf() Leaf { return s.leaf }
 
-// cut returns the first n tokens of l.
-func (l *Leaf) cut(n int) Leaf {
+// firstTokens returns the first n tokens of l.
+func (l *Leaf) firstTokens(n int) Leaf {
 	c := *l
 	c.Length = n
 	switch {
@@ -188,22 +188,22 @@ func (l *Leaf) cut(n int) Leaf {
 	return c
 }
 
-// part is the first n tokens of a leaf, as used by a sequence.
-type part struct {
-	leaf  *Leaf
-	n     int
-	start int // in the sequence
+// leafPart is the first n tokens of a leaf, as used by a sequence.
+type leafPart struct {
+	leaf      *Leaf
+	numTokens int
+	start     int // in the sequence
 }
 
 // parts lists the parts of s in order, reusing buf.
-func (s *Seq) parts(buf []part) []part { return s.partsFrom(buf, 0) }
+func (s *Seq) parts(buf []leafPart) []leafPart { return s.partsFrom(buf, 0) }
 
 // partsFrom lists the parts that end after a position.
-func (s *Seq) partsFrom(buf []part, position int) []part {
+func (s *Seq) partsFrom(buf []leafPart, position int) []leafPart {
 	n := s.Len()
 	for p := s; p != nil && n > position; p = p.parent {
-		if own := n - p.keep; own > 0 {
-			buf = append(buf, part{&p.leaf, own, p.keep})
+		if leafTokens := n - p.keep; leafTokens > 0 {
+			buf = append(buf, leafPart{&p.leaf, leafTokens, p.keep})
 			n = p.keep
 		}
 	}

@@ -7,80 +7,80 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// nameWhole adds the words of the whole blocks among tokens [from, to) of a leaf with block ids, and
-// returns where the last one ends. A block must begin at from. The words are those of [block.word], but
+// hashFullBlocks adds the words of the whole blocks among tokens [from, to) of a leaf with block ids, and
+// returns where the last one ends. A block must begin at from. The words are those of [block.contentHash], but
 // the tokens are not cut into runs first.
-func (c *Scratch) nameWhole(l *Leaf, from, to int) int {
-	size, each := c.size, l.BlockSize/c.size
+func (c *Scratch) hashFullBlocks(l *Leaf, from, to int) int {
+	blockSize, blocksPerID := c.blockSize, l.BlockSize/c.blockSize
 	ids := l.BlockIDs[from/l.BlockSize:]
-	left := l.BlockSize - from%l.BlockSize // tokens of ids[0] that have no word yet
-	if aligned := left == l.BlockSize && each*size == l.BlockSize; aligned && !c.packed {
+	tokensLeft := l.BlockSize - from%l.BlockSize // tokens of ids[0] that have no word yet
+	if aligned := tokensLeft == l.BlockSize && blocksPerID*blockSize == l.BlockSize; aligned && !c.packed {
 		n := (to - from) / l.BlockSize
-		c.words = appendEach(c.words, l.Scope, ids[:n], each)
+		c.hashes = appendAlignedHashes(c.hashes, l.Scope, ids[:n], blocksPerID)
 		ids = ids[n:]
 		from += n * l.BlockSize
 	}
-	for to-from >= size {
-		if left == 0 {
+	for to-from >= blockSize {
+		if tokensLeft == 0 {
 			ids = ids[1:]
-			left = l.BlockSize
+			tokensLeft = l.BlockSize
 		}
-		if left < size {
-			var word uint64
-			word, ids, left = c.joinedWord(l, ids, left)
-			c.repeat(word, 1)
-			from += size
+		if tokensLeft < blockSize {
+			var hash uint64
+			hash, ids, tokensLeft = c.straddlingHash(l, ids, tokensLeft)
+			c.addRepeated(hash, 1)
+			from += blockSize
 			continue
 		}
-		n := each
-		if tokens := min(left, to-from); tokens < l.BlockSize {
-			n = tokens / size
+		n := blocksPerID
+		if tokens := min(tokensLeft, to-from); tokens < l.BlockSize {
+			n = tokens / blockSize
 		}
-		c.repeat(constantWord(l.Scope, ids[0]), n)
-		from += n * size
-		left -= n * size
+		c.addRepeated(constantHash(l.Scope, ids[0]), n)
+		from += n * blockSize
+		tokensLeft -= n * blockSize
 	}
 	return from
 }
 
-// appendEach appends the words of whole trace blocks, each of which holds so many blocks.
-func appendEach(words []uint64, scope uint64, ids []uint64, each int) []uint64 {
-	at := len(words)
-	words = slices.Grow(words, len(ids)*each)[:at+len(ids)*each]
+// appendAlignedHashes appends the words of whole trace blocks, each of which holds so many blocks.
+func appendAlignedHashes(hashes []uint64, scope uint64, ids []uint64, blocksPerID int) []uint64 {
+	offset := len(hashes)
+	hashes = slices.Grow(hashes, len(ids)*blocksPerID)[:offset+len(ids)*blocksPerID]
 	for _, id := range ids {
-		word, same := constantWord(scope, id), words[at:at+each]
-		for i := range same {
-			same[i] = word
+		hash, run := constantHash(scope, id), hashes[offset:offset+blocksPerID]
+		for i := range run {
+			run[i] = hash
 		}
-		at += each
+		offset += blocksPerID
 	}
-	return words
+	return hashes
 }
 
-// joinedWord returns the word of a block that begins with the last tokens of trace block ids[0] and goes
+// straddlingHash returns the word of a block that begins with the last tokens of trace block ids[0] and goes
 // on in later ones. It also returns the ids from the last one that it used, and the tokens left of that.
-func (c *Scratch) joinedWord(l *Leaf, ids []uint64, tokens int) (word uint64, rest []uint64, left int) {
-	buf := c.b.buf[:0]
+func (c *Scratch) straddlingHash(l *Leaf, ids []uint64, tokens int) (hash uint64, rest []uint64, tokensLeft int) {
+	buf := c.block.buf[:0]
 	id := ids[0]
-	n := tokens
-	for missing := c.size - tokens; missing > 0; missing -= l.BlockSize {
+	runLen := tokens
+	for missing := c.blockSize - tokens; missing > 0; missing -= l.BlockSize {
 		ids = ids[1:]
 		if ids[0] != id {
-			buf = appendConstant(buf, l.Scope, id, n)
+			buf = appendConstant(buf, l.Scope, id, runLen)
 			id = ids[0]
-			n = 0
+			runLen = 0
 		}
-		n += min(missing, l.BlockSize)
-		left = l.BlockSize - missing
+		runLen += min(missing, l.BlockSize)
+		tokensLeft = l.BlockSize - missing
 	}
-	if n == c.size {
-		return constantWord(l.Scope, id), ids, left
+	if runLen == c.blockSize {
+		return constantHash(l.Scope, id), ids, tokensLeft
 	}
-	c.b.buf = appendConstant(buf, l.Scope, id, n)
-	return xxh3.HashSeed(c.b.buf, hashSeed), ids, left
+	c.block.buf = appendConstant(buf, l.Scope, id, runLen)
+	return xxh3.HashSeed(c.block.buf, hashSeed), ids, tokensLeft
 }
 
-// appendConstant encodes n tokens of a trace block for [block.local].
+// appendConstant encodes n tokens of a trace block for [block.localHash].
 func appendConstant(buf []byte, scope, id uint64, n int) []byte {
 	if scope != 0 {
 		buf = binary.LittleEndian.AppendUint64(buf, scope)
@@ -88,23 +88,23 @@ func appendConstant(buf []byte, scope, id uint64, n int) []byte {
 	return binary.LittleEndian.AppendUint32(binary.LittleEndian.AppendUint64(buf, id), uint32(n))
 }
 
-// constantWord returns the word of a block that lies within one trace block.
-func constantWord(scope, id uint64) uint64 {
+// constantHash returns the word of a block that lies within one trace block.
+func constantHash(scope, id uint64) uint64 {
 	if scope == 0 {
 		return id
 	}
-	return mix(scope + mix(id))
+	return mix64(scope + mix64(id))
 }
 
-// repeat adds n blocks that have one word.
-func (c *Scratch) repeat(word uint64, n int) {
+// addRepeated adds n blocks that have one word.
+func (c *Scratch) addRepeated(hash uint64, n int) {
 	if c.packed {
-		c.words = Packed(c.words).extend(n, word)
+		c.hashes = Packed(c.hashes).appendRun(n, hash)
 		return
 	}
-	words := c.words
+	hashes := c.hashes
 	for range n {
-		words = append(words, word)
+		hashes = append(hashes, hash)
 	}
-	c.words = words
+	c.hashes = hashes
 }

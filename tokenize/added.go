@@ -7,59 +7,59 @@ import (
 	"unicode/utf8"
 )
 
-// finder indexes added tokens by first byte, longest first.
-type finder [256][]*added
+// addedTokenIndex indexes added tokens by first byte, longest first.
+type addedTokenIndex [256][]*addedToken
 
-func (f *finder) add(a *added) {
-	group := &f[a.Content[0]]
-	at, _ := slices.BinarySearchFunc(*group, a, func(x, y *added) int { return len(y.Content) - len(x.Content) })
-	*group = slices.Insert(*group, at, a)
+func (t *addedTokenIndex) add(token *addedToken) {
+	group := &t[token.Content[0]]
+	i, _ := slices.BinarySearchFunc(*group, token, func(x, y *addedToken) int { return len(y.Content) - len(x.Content) })
+	*group = slices.Insert(*group, i, token)
 }
 
 // segment is an added token or the text between two of them.
 type segment struct {
 	text  string
-	token *added // nil for plain text
+	token *addedToken // nil for plain text
 }
 
 // split splits text at its added tokens, preferring the longest match. It honours their lstrip,
 // rstrip and single_word flags.
-func (f *finder) split(text string) (list []segment) {
-	begun := 0 // start of the text not yet in list
-	for at := 0; at < len(text); {
-		a := f.at(text[at:])
-		if a == nil {
-			at++
+func (t *addedTokenIndex) split(text string) (segments []segment) {
+	plainStart := 0 // start of the text not yet in list
+	for pos := 0; pos < len(text); {
+		token := t.matchPrefix(text[pos:])
+		if token == nil {
+			pos++
 			continue
 		}
-		from, to := at, at+len(a.Content)
-		at = to
-		if a.SingleWord && (endsInWord(text[:from]) || beginsWithWord(text[to:])) {
+		from, to := pos, pos+len(token.Content)
+		pos = to
+		if token.SingleWord && (endsInWord(text[:from]) || beginsWithWord(text[to:])) {
 			continue
 		}
-		if a.LStrip {
-			from = max(begun, len(strings.TrimRightFunc(text[:from], unicode.IsSpace)))
+		if token.LStrip {
+			from = max(plainStart, len(strings.TrimRightFunc(text[:from], unicode.IsSpace)))
 		}
-		if a.RStrip {
+		if token.RStrip {
 			to = len(text) - len(strings.TrimLeftFunc(text[to:], unicode.IsSpace))
 		}
-		if begun < from {
-			list = append(list, segment{text: text[begun:from]})
+		if plainStart < from {
+			segments = append(segments, segment{text: text[plainStart:from]})
 		}
-		list = append(list, segment{text[from:to], a})
-		begun = to
+		segments = append(segments, segment{text[from:to], token})
+		plainStart = to
 	}
-	if begun < len(text) {
-		list = append(list, segment{text: text[begun:]})
+	if plainStart < len(text) {
+		segments = append(segments, segment{text: text[plainStart:]})
 	}
-	return list
+	return segments
 }
 
-// at returns the added token at the start of text, or nil.
-func (f *finder) at(text string) *added {
-	for _, a := range f[text[0]] {
-		if strings.HasPrefix(text, a.Content) {
-			return a
+// matchPrefix returns the added token at the start of text, or nil.
+func (t *addedTokenIndex) matchPrefix(text string) *addedToken {
+	for _, token := range t[text[0]] {
+		if strings.HasPrefix(text, token.Content) {
+			return token
 		}
 	}
 	return nil

@@ -72,12 +72,12 @@ func (m *Model) readNamedTokens(config []byte) {
 		return // unreachable: the caller has parsed config
 	}
 	for _, name := range []string{"bos_token", "eos_token", "pad_token", "unk_token"} {
-		var word string
+		var token string
 		var object struct {
 			Content string `json:"content"`
 		}
-		if json.Unmarshal(members[name], &word) == nil {
-			m.namedTokens[name] = word
+		if json.Unmarshal(members[name], &token) == nil {
+			m.namedTokens[name] = token
 		} else if json.Unmarshal(members[name], &object) == nil {
 			m.namedTokens[name] = object.Content
 		}
@@ -109,11 +109,11 @@ func (m *Model) render(values map[string]jinja.Value, messages, tools, arguments
 		return "", ErrNoTemplate
 	}
 	values["add_generation_prompt"] = jinja.NewBool(generate)
-	for name, word := range m.namedTokens {
-		values[name] = jinja.NewString(word)
+	for name, token := range m.namedTokens {
+		values[name] = jinja.NewString(token)
 	}
 	if len(arguments) > 0 {
-		v, err := ordered(arguments)
+		v, err := parseOrdered(arguments)
 		if err != nil {
 			return "", err
 		}
@@ -125,12 +125,12 @@ func (m *Model) render(values map[string]jinja.Value, messages, tools, arguments
 		}
 	}
 	var err error
-	values["messages"], err = ordered(messages)
+	values["messages"], err = parseOrdered(messages)
 	if err != nil {
 		return "", fmt.Errorf("messages: %w", err)
 	}
 	if len(tools) > 0 {
-		values["tools"], err = ordered(tools)
+		values["tools"], err = parseOrdered(tools)
 		if err != nil {
 			return "", fmt.Errorf("tools: %w", err)
 		}
@@ -138,17 +138,17 @@ func (m *Model) render(values map[string]jinja.Value, messages, tools, arguments
 	return m.template.Render(values)
 }
 
-// ordered parses JSON into a template value, preserving key order.
-func ordered(text json.RawMessage) (jinja.Value, error) {
+// parseOrdered parses JSON into a template value, preserving key order.
+func parseOrdered(text json.RawMessage) (jinja.Value, error) {
 	if !json.Valid(text) { // this also bounds the depth
 		return jinja.None(), json.Unmarshal(text, new(any))
 	}
 	d := json.NewDecoder(bytes.NewReader(text))
 	d.UseNumber()
-	return orderedNext(d)
+	return decodeOrdered(d)
 }
 
-func orderedNext(d *json.Decoder) (jinja.Value, error) {
+func decodeOrdered(d *json.Decoder) (jinja.Value, error) {
 	t, err := d.Token()
 	if err != nil {
 		return jinja.None(), err
@@ -156,9 +156,9 @@ func orderedNext(d *json.Decoder) (jinja.Value, error) {
 	switch v := t.(type) {
 	case json.Delim:
 		if v == '[' {
-			return orderedList(d)
+			return decodeList(d)
 		}
-		return orderedDict(d)
+		return decodeDict(d)
 	case json.Number:
 		if i, err := v.Int64(); err == nil {
 			return jinja.NewInt(i), nil
@@ -173,10 +173,10 @@ func orderedNext(d *json.Decoder) (jinja.Value, error) {
 	return jinja.None(), nil
 }
 
-func orderedList(d *json.Decoder) (jinja.Value, error) {
+func decodeList(d *json.Decoder) (jinja.Value, error) {
 	var items []jinja.Value
 	for d.More() {
-		v, err := orderedNext(d)
+		v, err := decodeOrdered(d)
 		if err != nil {
 			return v, err
 		}
@@ -186,7 +186,7 @@ func orderedList(d *json.Decoder) (jinja.Value, error) {
 	return jinja.NewList(items), err
 }
 
-func orderedDict(d *json.Decoder) (jinja.Value, error) {
+func decodeDict(d *json.Decoder) (jinja.Value, error) {
 	dict := jinja.NewDict()
 	inner := dict.AsDict()
 	for d.More() {
@@ -194,7 +194,7 @@ func orderedDict(d *json.Decoder) (jinja.Value, error) {
 		if err != nil {
 			return dict, err
 		}
-		v, err := orderedNext(d)
+		v, err := decodeOrdered(d)
 		if err != nil {
 			return dict, err
 		}

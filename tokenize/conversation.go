@@ -31,7 +31,7 @@ type toolCall struct {
 	Type string `json:"type"`
 }
 
-type tool struct {
+type toolDefinition struct {
 	Type     string `json:"type"`
 	Function struct {
 		Name        string          `json:"name"`
@@ -49,8 +49,8 @@ type contentPart struct {
 
 // templateFeatures describes the inputs that a chat template accepts.
 type templateFeatures struct {
-	parts     bool // content as a list of parts
-	developer bool // the developer role
+	acceptsParts     bool // content as a list of parts
+	acceptsDeveloper bool // the developer role
 }
 
 // Normalize converts messages and tools as vLLM does for a template that accepts only string
@@ -62,10 +62,10 @@ func Normalize(messages, tools json.RawMessage) (m, t json.RawMessage, err error
 
 func (t templateFeatures) normalize(messages, tools json.RawMessage) (json.RawMessage, json.RawMessage, error) {
 	var list []message
-	if err := read(messages, &list); err != nil {
+	if err := decodeClientJSON(messages, &list); err != nil {
 		return nil, nil, fmt.Errorf("messages: %w", err)
 	}
-	list, err := t.messages(list)
+	list, err := t.normalizeMessages(list)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -73,17 +73,17 @@ func (t templateFeatures) normalize(messages, tools json.RawMessage) (json.RawMe
 	if err != nil {
 		return nil, nil, err
 	}
-	return marshal(list), tools, nil
+	return mustMarshal(list), tools, nil
 }
 
-func (t templateFeatures) messages(list []message) ([]message, error) {
-	merge := !t.developer && slices.ContainsFunc(list, func(m message) bool { return m.Role == "developer" })
+func (t templateFeatures) normalizeMessages(list []message) ([]message, error) {
+	mergeSystem := !t.acceptsDeveloper && slices.ContainsFunc(list, func(m message) bool { return m.Role == "developer" })
 	for i := range list {
-		if err := list[i].normalize(t.parts && !(merge && list[i].isSystem())); err != nil {
+		if err := list[i].normalize(t.acceptsParts && !(mergeSystem && list[i].isSystem())); err != nil {
 			return nil, fmt.Errorf("messages: %w", err)
 		}
 	}
-	if merge {
+	if mergeSystem {
 		list = withSystemFirst(list)
 	}
 	return list, nil
@@ -93,33 +93,33 @@ func normalizeTools(tools json.RawMessage) (json.RawMessage, error) {
 	if len(tools) == 0 || string(tools) == "null" {
 		return nil, nil
 	}
-	var known []tool
-	if err := read(tools, &known); err != nil {
+	var definitions []toolDefinition
+	if err := decodeClientJSON(tools, &definitions); err != nil {
 		return nil, fmt.Errorf("tools: %w", err)
 	}
-	for i := range known {
-		if known[i].Function.Name == "" {
+	for i := range definitions {
+		if definitions[i].Function.Name == "" {
 			return nil, fmt.Errorf("tools[%d] has no function.name", i)
 		}
-		known[i].Type = "function"
+		definitions[i].Type = "function"
 	}
-	return marshal(known), nil
+	return mustMarshal(definitions), nil
 }
 
-// read decodes client JSON, with errors that do not mention Go types.
-func read(text json.RawMessage, into any) error {
-	var wrong *json.UnmarshalTypeError
+// decodeClientJSON decodes client JSON, with errors that do not mention Go types.
+func decodeClientJSON(text json.RawMessage, into any) error {
+	var typeErr *json.UnmarshalTypeError
 	switch err := jsonfield.Unmarshal(text, into); {
-	case errors.As(err, &wrong) && wrong.Field != "":
-		return fmt.Errorf("%s cannot be a JSON %s in the chat API", wrong.Field, wrong.Value)
-	case errors.As(err, &wrong):
+	case errors.As(err, &typeErr) && typeErr.Field != "":
+		return fmt.Errorf("%s cannot be a JSON %s in the chat API", typeErr.Field, typeErr.Value)
+	case errors.As(err, &typeErr):
 		return errors.New("the value must be a list of objects")
 	default:
 		return err
 	}
 }
 
-func marshal(v any) json.RawMessage {
+func mustMarshal(v any) json.RawMessage {
 	text, err := json.Marshal(v)
 	if err != nil {
 		panic(err) // unreachable: v holds only strings and valid JSON
@@ -128,11 +128,11 @@ func marshal(v any) json.RawMessage {
 }
 
 // normalize prepares m for a template. parts is set if the template accepts lists of parts.
-func (m *message) normalize(parts bool) error {
+func (m *message) normalize(keepParts bool) error {
 	if m.Role == "" {
 		return errors.New("a message has no role")
 	}
-	if err := m.readContent(parts && m.Role != "tool"); err != nil {
+	if err := m.readContent(keepParts && m.Role != "tool"); err != nil {
 		return err
 	}
 	if m.Role != "tool" {
@@ -146,16 +146,16 @@ func (m *message) normalize(parts bool) error {
 	}
 	for i := range m.ToolCalls {
 		c := &m.ToolCalls[i]
-		c.Function.Arguments, c.Type = object(c.Function.Arguments), "function"
+		c.Function.Arguments, c.Type = argumentsObject(c.Function.Arguments), "function"
 	}
 	return nil
 }
 
 // readContent converts the content to a string. If parts is set, a list stays a list.
-func (m *message) readContent(parts bool) error {
+func (m *message) readContent(keepParts bool) error {
 	var text string
 	if len(m.Content) == 0 || json.Unmarshal(m.Content, &text) == nil {
-		m.Content = marshal(m.stripBillingHeader(text))
+		m.Content = mustMarshal(m.stripBillingHeader(text))
 		return nil
 	}
 	var list []contentPart
@@ -169,8 +169,8 @@ func (m *message) readContent(parts bool) error {
 		}
 		texts[i] = m.stripBillingHeader(p.Text)
 	}
-	if !parts {
-		m.Content = marshal(strings.Join(texts, "\n"))
+	if !keepParts {
+		m.Content = mustMarshal(strings.Join(texts, "\n"))
 	}
 	return nil
 }
@@ -183,8 +183,8 @@ func (m *message) stripBillingHeader(text string) string {
 	return text
 }
 
-// object parses a tool's JSON arguments. Anything but an object becomes an empty object.
-func object(arguments json.RawMessage) json.RawMessage {
+// argumentsObject parses a tool's JSON arguments. Anything but an object becomes an empty object.
+func argumentsObject(arguments json.RawMessage) json.RawMessage {
 	var text string
 	if json.Unmarshal(arguments, &text) == nil {
 		arguments = json.RawMessage(text)
@@ -201,7 +201,7 @@ func (m *message) isSystem() bool { return m.Role == "system" || m.Role == "deve
 
 // withSystemFirst merges the text of system and developer messages into a leading system message.
 func withSystemFirst(list []message) []message {
-	var said []string
+	var systemTexts []string
 	var others []message
 	for _, m := range list {
 		var text string
@@ -209,8 +209,8 @@ func withSystemFirst(list []message) []message {
 		case !m.isSystem():
 			others = append(others, m)
 		case json.Unmarshal(m.Content, &text) == nil && text != "":
-			said = append(said, text)
+			systemTexts = append(systemTexts, text)
 		}
 	}
-	return append([]message{{Role: "system", Content: marshal(strings.Join(said, "\n\n"))}}, others...)
+	return append([]message{{Role: "system", Content: mustMarshal(strings.Join(systemTexts, "\n\n"))}}, others...)
 }

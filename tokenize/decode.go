@@ -2,43 +2,43 @@ package tokenize
 
 import "slices"
 
-// piece is the decoded form of a token.
-type piece struct {
+// tokenPiece is the decoded form of a token.
+type tokenPiece struct {
 	bytes   string
 	special bool
 }
 
-// letters maps bytes to the printable characters used in a vocabulary (GPT-2's bytes_to_unicode).
+// byteToUnicode maps bytes to the printable characters used in a vocabulary (GPT-2's bytes_to_unicode).
 // Printable Latin-1 maps to itself, and the other bytes to U+0100 and up.
-var letters = func() (letters [256]string) {
+var byteToUnicode = func() (table [256]string) {
 	next := rune(256)
 	for b := range rune(256) {
 		switch {
 		case b >= '!' && b <= '~', b >= '¡' && b <= '¬', b >= '®' && b <= 'ÿ':
-			letters[b] = string(b)
+			table[b] = string(b)
 		default:
-			letters[b] = string(next)
+			table[b] = string(next)
 			next++
 		}
 	}
-	return letters
+	return table
 }()
 
-// bytesOfLetters is the inverse of letters.
-var bytesOfLetters = func() map[rune]byte {
-	back := make(map[rune]byte, len(letters))
-	for b, l := range letters {
-		back[[]rune(l)[0]] = byte(b)
+// unicodeToByte is the inverse of letters.
+var unicodeToByte = func() map[rune]byte {
+	inverse := make(map[rune]byte, len(byteToUnicode))
+	for b, character := range byteToUnicode {
+		inverse[[]rune(character)[0]] = byte(b)
 	}
-	return back
+	return inverse
 }()
 
-// decodeLetters converts a vocabulary entry to bytes. An entry with other characters can never
+// decodeByteLevel converts a vocabulary entry to bytes. An entry with other characters can never
 // match text, and is returned unchanged with ok false.
-func decodeLetters(word string) (text string, ok bool) {
+func decodeByteLevel(word string) (text string, ok bool) {
 	bytes := make([]byte, 0, len(word))
 	for _, r := range word {
-		b, ok := bytesOfLetters[r]
+		b, ok := unicodeToByte[r]
 		if !ok {
 			return word, false
 		}
@@ -69,7 +69,7 @@ const maxWords = 4096
 // them decodes and encodes back to the same ids. If the vocabulary lacks such words, it returns the
 // ids that round-trip individually, possibly none.
 func (m *Model) Words() []uint32 {
-	if ids := m.roundTripIDs(plainWord); len(ids) > 1 {
+	if ids := m.roundTripIDs(isPlainWord); len(ids) > 1 {
 		return ids
 	}
 	return m.roundTripIDs(func(text string) bool { return text != "" })
@@ -81,7 +81,7 @@ func (m *Model) roundTripIDs(wanted func(text string) bool) (ids []uint32) {
 		if p.special || !wanted(p.bytes) {
 			continue
 		}
-		if back, err := m.EncodeContinuation(p.bytes); err != nil || !slices.Equal(back, []uint32{uint32(id)}) {
+		if encoded, err := m.EncodeContinuation(p.bytes); err != nil || !slices.Equal(encoded, []uint32{uint32(id)}) {
 			continue
 		}
 		ids = append(ids, uint32(id))
@@ -92,9 +92,9 @@ func (m *Model) roundTripIDs(wanted func(text string) bool) (ids []uint32) {
 	return ids
 }
 
-// plainWord reports whether text is a space followed by lower-case letters. Every pre-tokenizer
+// isPlainWord reports whether text is a space followed by lower-case letters. Every pre-tokenizer
 // splits between such words.
-func plainWord(text string) bool {
+func isPlainWord(text string) bool {
 	if len(text) < 2 || text[0] != ' ' {
 		return false
 	}

@@ -11,8 +11,8 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
-// maxWord bounds the bytes of a word that is merged into tokens.
-const maxWord = 1 << 20
+// maxWordBytes bounds the bytes of a word that is merged into tokens.
+const maxWordBytes = 1 << 20
 
 // Encode tokenizes text. If special is set, it adds the post-processor's tokens, such as BOS. Bytes
 // without a token are dropped, as in Hugging Face's tokenizers.
@@ -20,11 +20,11 @@ func (m *Model) Encode(text string, special bool) (ids []uint32, err error) {
 	if !special {
 		return m.appendIDs(nil, text, atStart)
 	}
-	ids, err = m.appendIDs(slices.Clone(m.before), text, atStart)
+	ids, err = m.appendIDs(slices.Clone(m.prefixIDs), text, atStart)
 	if err != nil {
 		return nil, err
 	}
-	return append(ids, m.after...), nil
+	return append(ids, m.suffixIDs...), nil
 }
 
 // EncodeContinuation tokenizes text that follows other text, as an output does. Unlike [Model.Encode], it
@@ -33,20 +33,20 @@ func (m *Model) EncodeContinuation(text string) ([]uint32, error) {
 	return m.appendIDs(nil, text, afterText)
 }
 
-func (m *Model) appendIDs(ids []uint32, text string, at place) ([]uint32, error) {
-	e := encoder{Model: m, word: word{merges: m.merges}, ids: ids}
-	for _, s := range m.literal.split(text) {
+func (m *Model) appendIDs(ids []uint32, text string, position textPosition) ([]uint32, error) {
+	e := encoder{Model: m, merger: wordMerger{merges: m.merges}, ids: ids}
+	for _, s := range m.rawAddedTokens.split(text) {
 		segments := []segment{s}
 		if s.token == nil {
-			segments = m.normal.split(m.normalized(s.text, at))
+			segments = m.normalizedAddedTokens.split(m.normalize(s.text, position))
 		}
 		for _, s := range segments {
 			if s.token != nil {
 				e.ids = append(e.ids, s.token.ID)
-			} else if err := e.plain(m.metaspace.mark(s.text, at), m.splits); err != nil {
+			} else if err := e.encodePlain(m.metaspace.markSpaces(s.text, position), m.splitRules); err != nil {
 				return nil, err
 			}
-			at = afterToken
+			position = afterToken
 		}
 	}
 	return e.ids, nil
@@ -55,72 +55,72 @@ func (m *Model) appendIDs(ids []uint32, text string, at place) ([]uint32, error)
 // encoder gathers the ids of a text.
 type encoder struct {
 	*Model
-	word word
-	ids  []uint32
+	merger wordMerger
+	ids    []uint32
 }
 
-// plain encodes text that has no added tokens, applying each split in turn.
-func (e *encoder) plain(text string, splits []split) error {
+// encodePlain encodes text that has no added tokens, applying each split in turn.
+func (e *encoder) encodePlain(text string, splits []splitRule) error {
 	if len(splits) == 0 {
-		return e.add(text)
+		return e.encodeWord(text)
 	}
-	var failed error
-	at := 0 // runes consumed
-	cut := func(end int, keep bool) {
-		n := 0
-		for ; at < end; at++ {
-			_, size := utf8.DecodeRuneInString(text[n:])
-			n += size
+	var firstErr error
+	runesConsumed := 0 // runes consumed
+	consume := func(end int, keep bool) {
+		numBytes := 0
+		for ; runesConsumed < end; runesConsumed++ {
+			_, size := utf8.DecodeRuneInString(text[numBytes:])
+			numBytes += size
 		}
-		if keep && n > 0 && failed == nil {
-			failed = e.plain(text[:n], splits[1:])
+		if keep && numBytes > 0 && firstErr == nil {
+			firstErr = e.encodePlain(text[:numBytes], splits[1:])
 		}
-		text = text[n:]
+		text = text[numBytes:]
 	}
 	// A list of all matches would take a hundred times the memory of the text.
 	runes := []rune(text)
 	err := splits[0].FindRunesMatches(runes, 0, func(m regexp2.MatchView) bool {
 		start, length, _ := m.GroupRange(0)
-		cut(start, !splits[0].only)
-		cut(start+length, true)
-		return failed == nil
+		consume(start, !splits[0].dropsGaps)
+		consume(start+length, true)
+		return firstErr == nil
 	})
-	cut(len(runes), err == nil && !splits[0].only)
-	return errors.Join(err, failed)
+	consume(len(runes), err == nil && !splits[0].dropsGaps)
+	return errors.Join(err, firstErr)
 }
 
-// add encodes one pre-tokenized word.
-func (e *encoder) add(text string) error {
-	if id, ok := e.entire[text]; ok {
+// encodeWord encodes one pre-tokenized word.
+func (e *encoder) encodeWord(text string) error {
+	if id, ok := e.idByWholeWord[text]; ok {
 		e.ids = append(e.ids, id)
 		return nil
 	}
-	for len(text) > maxWord {
+	for len(text) > maxWordBytes {
 		end := e.lastBoundary(text)
 		if end == 0 {
-			return fmt.Errorf("a word of %d bytes exceeds the limit of %s", len(text), human.Count(maxWord))
+			return fmt.Errorf("a word of %d bytes exceeds the limit of %s", len(text), human.Count(maxWordBytes))
 		}
-		e.merge(text[:end])
+		e.applyBPE(text[:end])
 		text = text[end:]
 	}
-	e.merge(text)
+	e.applyBPE(text)
 	return nil
 }
 
-// merge appends the tokens that BPE makes of a text.
-func (e *encoder) merge(text string) {
-	if e.characters != nil {
+// applyBPE appends the tokens that BPE makes of a text.
+func (e *encoder) applyBPE(text string) {
+	if e.idByCharacter != nil {
 		e.addCharacters(text)
 	} else {
 		e.addBytes(text)
 	}
-	e.ids = e.word.flush(e.ids)
+	e.ids = e.merger.flush(e.ids)
 }
 
 func (e *encoder) addBytes(text string) {
 	for i := range len(text) {
-		if id := e.bytes[text[i]]; id >= 0 {
-			e.word.add(uint32(id))
+		if id := e.idByByte[text[i]]; id >= 0 {
+			e.merger.add(uint32(id))
 		}
 	}
 }

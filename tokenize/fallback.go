@@ -18,31 +18,31 @@ const spaceMark = "▁"
 
 // readCharacters loads a vocabulary with byte fallback.
 func (m *Model) readCharacters(vocab map[string]uint32) error {
-	m.characters = map[string]uint32{}
-	m.neighbours = map[[2]rune]bool{}
+	m.idByCharacter = map[string]uint32{}
+	m.adjacentRunes = map[[2]rune]bool{}
 	for word, id := range vocab {
 		runes := []rune(word)
 		for i := 1; i < len(runes); i++ {
-			m.neighbours[[2]rune{runes[i-1], runes[i]}] = true
+			m.adjacentRunes[[2]rune{runes[i-1], runes[i]}] = true
 		}
 		m.pieces[id].bytes = strings.ReplaceAll(word, spaceMark, " ")
 		if utf8.RuneCountInString(word) == 1 {
-			m.characters[word] = id
+			m.idByCharacter[word] = id
 		}
-		if m.entire != nil {
-			m.entire[word] = id
+		if m.idByWholeWord != nil {
+			m.idByWholeWord[word] = id
 		}
 	}
-	for b := range m.bytes {
+	for b := range m.idByByte {
 		name, text := fmt.Sprintf("<0x%02X>", b), string([]byte{byte(b)})
 		id, known := vocab[name]
 		if !known { // Gemma has the tab as a character only
-			id, known = m.characters[text]
+			id, known = m.idByCharacter[text]
 		}
 		if !known {
 			return usererr.New("byte_fallback needs a token for each byte, but the model lacks %s", name)
 		}
-		m.bytes[b] = int32(id)
+		m.idByByte[b] = int32(id)
 		m.pieces[id].bytes = text
 	}
 	return nil
@@ -52,9 +52,9 @@ func (m *Model) readCharacters(vocab map[string]uint32) error {
 func (e *encoder) addCharacters(text string) {
 	for text != "" {
 		_, size := utf8.DecodeRuneInString(text)
-		id, known := e.characters[text[:size]]
+		id, known := e.idByCharacter[text[:size]]
 		if known {
-			e.word.add(id)
+			e.merger.add(id)
 		} else {
 			e.addBytes(text[:size])
 		}
@@ -62,41 +62,41 @@ func (e *encoder) addCharacters(text string) {
 	}
 }
 
-// lastBoundary returns the last position within the first maxWord bytes of a longer text that no token can span,
+// lastBoundary returns the last position within the first maxWordBytes bytes of a longer text that no token can span,
 // or 0. These tokenizers need not split a text into words, but both sides of such a position merge independently.
 func (m *Model) lastBoundary(text string) int {
-	for at := maxWord; at > 0; at-- {
-		left, leftSize := utf8.DecodeLastRuneInString(text[:at])
-		right, rightSize := utf8.DecodeRuneInString(text[at:])
-		_, knowsLeft := m.characters[text[at-leftSize:at]]
-		_, knowsRight := m.characters[text[at:at+rightSize]]
-		if knowsLeft && knowsRight && !m.neighbours[[2]rune{left, right}] {
-			return at
+	for pos := maxWordBytes; pos > 0; pos-- {
+		left, leftSize := utf8.DecodeLastRuneInString(text[:pos])
+		right, rightSize := utf8.DecodeRuneInString(text[pos:])
+		_, knowsLeft := m.idByCharacter[text[pos-leftSize:pos]]
+		_, knowsRight := m.idByCharacter[text[pos:pos+rightSize]]
+		if knowsLeft && knowsRight && !m.adjacentRunes[[2]rune{left, right}] {
+			return pos
 		}
 	}
 	return 0
 }
 
-// place says what comes before a text. Some tokenizers begin a text with a space that it does not have.
-type place int
+// textPosition says what comes before a text. Some tokenizers begin a text with a space that it does not have.
+type textPosition int
 
 const (
-	atStart    place = iota
-	afterToken       // an added one
+	atStart    textPosition = iota
+	afterToken              // an added one
 	afterText
 )
 
 // metaspace is the pre-tokenizer that writes spaces as marks. The zero value does nothing.
 type metaspace struct {
-	on     bool
-	scheme string // where it puts a mark first: always, first or never
+	enabled       bool
+	prependScheme string // where it puts a mark first: always, first or never
 }
 
 // readMetaspace reads that pre-tokenizer, and returns the expression for its words, if it cuts any.
 func (m *Model) readMetaspace(p part) (pattern string) {
 	m.metaspace = metaspace{true, cmp.Or(p.PrependScheme, "always")}
 	if p.AddPrefixSpace != nil && !*p.AddPrefixSpace { // older files
-		m.metaspace.scheme = "never"
+		m.metaspace.prependScheme = "never"
 	}
 	if p.Split != nil && !*p.Split {
 		return ""
@@ -104,12 +104,12 @@ func (m *Model) readMetaspace(p part) (pattern string) {
 	return spaceMark + "[^" + spaceMark + "]*"
 }
 
-func (s metaspace) mark(text string, at place) string {
-	if !s.on {
+func (s metaspace) markSpaces(text string, position textPosition) string {
+	if !s.enabled {
 		return text
 	}
 	text = strings.ReplaceAll(text, " ", spaceMark)
-	prepends := s.scheme == "always" && at != afterText || s.scheme == "first" && at == atStart
+	prepends := s.prependScheme == "always" && position != afterText || s.prependScheme == "first" && position == atStart
 	if prepends && !strings.HasPrefix(text, spaceMark) {
 		return spaceMark + text
 	}

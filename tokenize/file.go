@@ -8,9 +8,9 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
-// file is the supported subset of tokenizer.json.
-type file struct {
-	Added         []added         `json:"added_tokens"`
+// tokenizerFile is the supported subset of tokenizer.json.
+type tokenizerFile struct {
+	Added         []addedToken    `json:"added_tokens"`
 	Normalizer    json.RawMessage `json:"normalizer"`
 	PreTokenizer  json.RawMessage `json:"pre_tokenizer"`
 	PostProcessor json.RawMessage `json:"post_processor"`
@@ -27,25 +27,25 @@ type file struct {
 	} `json:"model"`
 }
 
-// size returns the largest id plus one.
-func (f *file) size() (n int) {
+// vocabSize returns the largest id plus one.
+func (f *tokenizerFile) vocabSize() (n int) {
 	for _, id := range f.Model.Vocab {
 		n = max(n, int(id)+1)
 	}
-	for _, a := range f.Added {
-		n = max(n, int(a.ID)+1)
+	for _, token := range f.Added {
+		n = max(n, int(token.ID)+1)
 	}
 	return n
 }
 
 // mergesCharacters reports whether the tokenizer starts from characters and falls back to bytes.
-func (f *file) mergesCharacters() bool {
-	list, _ := parts(f.PreTokenizer) // the error comes when they are read
+func (f *tokenizerFile) mergesCharacters() bool {
+	list, _ := parseComponents(f.PreTokenizer) // the error comes when they are read
 	return f.Model.ByteFallback && !slices.ContainsFunc(list, func(p part) bool { return p.Type == "ByteLevel" })
 }
 
-// added is an entry of added_tokens, which is matched before BPE.
-type added struct {
+// addedToken is an entry of added_tokens, which is matched before BPE.
+type addedToken struct {
 	ID         uint32 `json:"id"`
 	Content    string `json:"content"`
 	SingleWord bool   `json:"single_word"`
@@ -105,8 +105,8 @@ type part struct {
 	Processors    []json.RawMessage `json:"processors"`
 }
 
-// parts parses a component and flattens nested Sequences.
-func parts(text json.RawMessage) (list []part, err error) {
+// parseComponents parses a component and flattens nested Sequences.
+func parseComponents(text json.RawMessage) (list []part, err error) {
 	if len(text) == 0 || string(text) == "null" {
 		return nil, nil
 	}
@@ -118,7 +118,7 @@ func parts(text json.RawMessage) (list []part, err error) {
 		return []part{p}, nil
 	}
 	for _, inner := range append(append(p.Normalizers, p.PreTokenizers...), p.Processors...) {
-		more, err := parts(inner)
+		more, err := parseComponents(inner)
 		if err != nil {
 			return nil, err
 		}

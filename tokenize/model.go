@@ -21,19 +21,19 @@ import (
 type Model struct {
 	digest, templateDigest string
 
-	pieces      []piece    // by id
-	bytes       [256]int32 // ids of single bytes, -1: none
-	merges      map[pair]product
-	entire      map[string]uint32 // whole words that bypass BPE (ignore_merges)
-	characters  map[string]uint32 // ids of single characters; nil in a byte-level BPE
-	neighbours  map[[2]rune]bool  // characters that are adjacent in some token; nil in a byte-level BPE
-	normalizers []part
-	metaspace   metaspace
-	splits      []split
-	literal     finder // added tokens matched before normalization
-	normal      finder // added tokens matched after normalization
-	before      []uint32
-	after       []uint32
+	pieces                []tokenPiece // by id
+	idByByte              [256]int32   // ids of single bytes, -1: none
+	merges                map[tokenPair]mergeResult
+	idByWholeWord         map[string]uint32 // whole words that bypass BPE (ignore_merges)
+	idByCharacter         map[string]uint32 // ids of single characters; nil in a byte-level BPE
+	adjacentRunes         map[[2]rune]bool  // characters that are adjacent in some token; nil in a byte-level BPE
+	normalizers           []part
+	metaspace             metaspace
+	splitRules            []splitRule
+	rawAddedTokens        addedTokenIndex // added tokens matched before normalization
+	normalizedAddedTokens addedTokenIndex // added tokens matched after normalization
+	prefixIDs             []uint32
+	suffixIDs             []uint32
 
 	template    *template.Template
 	features    templateFeatures
@@ -55,7 +55,7 @@ func OpenWithTemplate(dir, source string) (*Model, error) {
 	if err != nil {
 		return nil, err
 	}
-	m, err := parse(text)
+	m, err := parseTokenizer(text)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
@@ -76,15 +76,15 @@ func digest(text []byte) string {
 	return "sha256:" + hex.EncodeToString(sum[:])
 }
 
-// normalized applies the normalizers.
-func (m *Model) normalized(text string, at place) string {
+// normalize applies the normalizers.
+func (m *Model) normalize(text string, position textPosition) string {
 	for _, p := range m.normalizers {
 		switch {
 		case p.Type == "NFC":
 			text = norm.NFC.String(text)
 		case p.Type == "Replace":
 			text = strings.ReplaceAll(text, " ", spaceMark)
-		case p.Type == "Prepend" && at != afterText:
+		case p.Type == "Prepend" && position != afterText:
 			text = p.Prepend + text
 		}
 	}

@@ -15,9 +15,9 @@ import (
 // maxIDs bounds the vocabulary size. Current models stay below 300,000.
 const maxIDs = 1 << 24
 
-// parse reads a tokenizer.json.
-func parse(text []byte) (*Model, error) {
-	var f file
+// parseTokenizer reads a tokenizer.json.
+func parseTokenizer(text []byte) (*Model, error) {
+	var f tokenizerFile
 	if err := jsonfield.UnmarshalText(text, &f); err != nil {
 		return nil, err
 	}
@@ -28,74 +28,74 @@ func parse(text []byte) (*Model, error) {
 	if err := m.readNormalizer(f.Normalizer); err != nil {
 		return nil, err
 	}
-	return m, errors.Join(m.readAdded(f.Added), m.readSplits(f.PreTokenizer), m.readProcessor(f.PostProcessor))
+	return m, errors.Join(m.readAddedTokens(f.Added), m.readPreTokenizer(f.PreTokenizer), m.readPostProcessor(f.PostProcessor))
 }
 
 // readVocabulary loads the vocabulary and the merges.
-func (m *Model) readVocabulary(f *file) error {
-	b := &f.Model
-	old := b.Type == "" && len(b.Merges) > 0 // GPT-2's file does not name its type
-	isBPE := b.Type == "BPE" || old
+func (m *Model) readVocabulary(f *tokenizerFile) error {
+	bpe := &f.Model
+	isUntyped := bpe.Type == "" && len(bpe.Merges) > 0 // GPT-2's file does not name its type
+	isBPE := bpe.Type == "BPE" || isUntyped
 	if !isBPE {
-		return usererr.Invalid("model.type", b.Type, "BPE, the only supported kind of tokenizer")
+		return usererr.Invalid("model.type", bpe.Type, "BPE, the only supported kind of tokenizer")
 	}
-	if b.Prefix != "" || b.Suffix != "" || b.Dropout != 0 {
+	if bpe.Prefix != "" || bpe.Suffix != "" || bpe.Dropout != 0 {
 		return usererr.New("the model has a subword prefix, a word suffix or dropout, and only BPE without them is supported")
 	}
-	n := f.size()
-	if n > maxIDs {
-		return usererr.Invalid("the model's largest token id", n-1, "less than "+human.Count(maxIDs))
+	vocabSize := f.vocabSize()
+	if vocabSize > maxIDs {
+		return usererr.Invalid("the model's largest token id", vocabSize-1, "less than "+human.Count(maxIDs))
 	}
-	m.pieces = make([]piece, n)
-	if b.IgnoreMerges {
-		m.entire = make(map[string]uint32, len(b.Vocab))
+	m.pieces = make([]tokenPiece, vocabSize)
+	if bpe.IgnoreMerges {
+		m.idByWholeWord = make(map[string]uint32, len(bpe.Vocab))
 	}
 	if f.mergesCharacters() {
-		return errors.Join(m.readCharacters(b.Vocab), m.readMerges(b.Merges, b.Vocab))
+		return errors.Join(m.readCharacters(bpe.Vocab), m.readMerges(bpe.Merges, bpe.Vocab))
 	}
-	for word, id := range b.Vocab {
-		text, ok := decodeLetters(word)
+	for word, id := range bpe.Vocab {
+		text, ok := decodeByteLevel(word)
 		m.pieces[id].bytes = text
-		if ok && b.IgnoreMerges {
-			m.entire[text] = id
+		if ok && bpe.IgnoreMerges {
+			m.idByWholeWord[text] = id
 		}
 	}
-	for i, letter := range letters {
-		id, ok := b.Vocab[letter]
+	for i, letter := range byteToUnicode {
+		id, ok := bpe.Vocab[letter]
 		switch {
 		case ok:
-			m.bytes[i] = int32(id)
-		case b.Unknown != "":
-			return usererr.New("the model uses the unk_token %q for byte %d, which is not supported", b.Unknown, i).
+			m.idByByte[i] = int32(id)
+		case bpe.Unknown != "":
+			return usererr.New("the model uses the unk_token %q for byte %d, which is not supported", bpe.Unknown, i).
 				Remedy("Use a tokenizer with a token for each byte, or without an unk_token.")
 		default:
-			m.bytes[i] = -1
+			m.idByByte[i] = -1
 		}
 	}
-	return m.readMerges(b.Merges, b.Vocab)
+	return m.readMerges(bpe.Merges, bpe.Vocab)
 }
 
 // readMerges ranks the merges in list order.
 func (m *Model) readMerges(list []mergeRule, vocab map[string]uint32) error {
-	m.merges = make(map[pair]product, len(list))
-	for rank, words := range list {
-		left, known := vocab[words[0]]
-		right, also := vocab[words[1]]
-		both, too := vocab[words[0]+words[1]]
-		if !known || !also || !too {
-			return usererr.New("merges joins %q and %q, but the vocabulary lacks one of them or their concatenation", words[0], words[1])
+	m.merges = make(map[tokenPair]mergeResult, len(list))
+	for rank, rule := range list {
+		left, hasLeft := vocab[rule[0]]
+		right, hasRight := vocab[rule[1]]
+		merged, hasMerged := vocab[rule[0]+rule[1]]
+		if !hasLeft || !hasRight || !hasMerged {
+			return usererr.New("merges joins %q and %q, but the vocabulary lacks one of them or their concatenation", rule[0], rule[1])
 		}
-		m.merges[pair{left, right}] = product{uint32(rank), both}
+		m.merges[tokenPair{left, right}] = mergeResult{uint32(rank), merged}
 	}
 	return nil
 }
 
 func (m *Model) readNormalizer(text json.RawMessage) error {
-	list, err := parts(text)
+	list, err := parseComponents(text)
 	for _, p := range list {
 		replacesSpaces := p.Type == "Replace" && p.Pattern["String"] == " " && p.Content == spaceMark
 		marksSpaces := p.Type == "Prepend" || replacesSpaces
-		if p.Type != "NFC" && (m.characters == nil || !marksSpaces) {
+		if p.Type != "NFC" && (m.idByCharacter == nil || !marksSpaces) {
 			return usererr.New("the normalizer %s is not supported", p.Type).
 				Remedy("Use a tokenizer with NFC or none. With byte_fallback, Prepend and Replace of a space by %s work too.", spaceMark)
 		}
@@ -104,62 +104,62 @@ func (m *Model) readNormalizer(text json.RawMessage) error {
 	return err
 }
 
-// readAdded indexes the added tokens, normalizing those that are matched after normalization.
-func (m *Model) readAdded(list []added) error {
+// readAddedTokens indexes the added tokens, normalizing those that are matched after normalization.
+func (m *Model) readAddedTokens(list []addedToken) error {
 	for i := range list {
-		a := &list[i]
-		if a.Content == "" {
-			return usererr.New("token %d of added_tokens has no content", a.ID)
+		token := &list[i]
+		if token.Content == "" {
+			return usererr.New("token %d of added_tokens has no content", token.ID)
 		}
-		m.pieces[a.ID] = piece{a.Content, a.Special}
-		if m.characters != nil {
-			m.pieces[a.ID].bytes = strings.ReplaceAll(a.Content, spaceMark, " ")
+		m.pieces[token.ID] = tokenPiece{token.Content, token.Special}
+		if m.idByCharacter != nil {
+			m.pieces[token.ID].bytes = strings.ReplaceAll(token.Content, spaceMark, " ")
 		}
-		if a.Normalized {
-			a.Content = m.normalized(a.Content, atStart)
-			m.normal.add(a)
+		if token.Normalized {
+			token.Content = m.normalize(token.Content, atStart)
+			m.normalizedAddedTokens.add(token)
 		} else {
-			m.literal.add(a)
+			m.rawAddedTokens.add(token)
 		}
 	}
 	return nil
 }
 
-// split cuts a text into the matches of an expression and, unless only is set, the gaps between
+// splitRule cuts a text into the matches of an expression and, unless only is set, the gaps between
 // them.
-type split struct {
+type splitRule struct {
 	*regexp2.Regexp
-	only bool
+	dropsGaps bool
 }
 
 // byteLevelSplit is how GPT-2 cuts text into words (Hugging Face tokenizers,
 // pre_tokenizers/byte_level.rs).
 const byteLevelSplit = `'s|'t|'re|'ve|'m|'ll|'d| ?\p{L}+| ?\p{N}+| ?[^\s\p{L}\p{N}]+|\s+(?!\S)|\s+`
 
-func (m *Model) readSplits(text json.RawMessage) error {
-	list, err := parts(text)
+func (m *Model) readPreTokenizer(text json.RawMessage) error {
+	preTokenizers, err := parseComponents(text)
 	if err != nil {
 		return err
 	}
-	bytes := false
-	keepsSpaces := m.normalized(" ", afterText) == " "
-	for i, p := range list {
-		pattern, only := "", false
+	hasByteLevel := false
+	keepsSpaces := m.normalize(" ", afterText) == " "
+	for i, p := range preTokenizers {
+		pattern, dropsGaps := "", false
 		switch {
-		case bytes:
+		case hasByteLevel:
 			return usererr.New("the pre_tokenizer %s is not supported after ByteLevel", p.Type)
-		case p.Type == "Metaspace" && m.characters != nil && i == 0 && p.Replacement == spaceMark:
+		case p.Type == "Metaspace" && m.idByCharacter != nil && i == 0 && p.Replacement == spaceMark:
 			pattern = m.readMetaspace(p)
 		case p.Type == "Split" && p.Pattern["String"] == " " && !p.Invert && !keepsSpaces: // Gemma 3 splits at spaces that are gone
 		case p.Type == "ByteLevel" && (p.AddPrefixSpace == nil || !*p.AddPrefixSpace):
-			bytes = true
+			hasByteLevel = true
 			if p.UseRegex == nil || *p.UseRegex {
 				pattern = byteLevelSplit
 			}
 		case p.Type == "Split" && p.Behavior == "Isolated" && p.Pattern["Regex"] != "":
 			pattern = p.Pattern["Regex"]
 		case p.Type == "Split" && p.Behavior == "Removed" && p.Invert && p.Pattern["Regex"] != "":
-			pattern, only = p.Pattern["Regex"], true
+			pattern, dropsGaps = p.Pattern["Regex"], true
 		case p.Type == "Digits" && p.Individual:
 			pattern = `\p{N}`
 		case p.Type == "Digits":
@@ -177,17 +177,17 @@ func (m *Model) readSplits(text json.RawMessage) error {
 		if err != nil {
 			return usererr.New("the pattern of the pre_tokenizer cannot be compiled: %w", err)
 		}
-		m.splits = append(m.splits, split{re, only})
+		m.splitRules = append(m.splitRules, splitRule{re, dropsGaps})
 	}
-	if !bytes && m.characters == nil {
+	if !hasByteLevel && m.idByCharacter == nil {
 		return usererr.Needs("a model without byte_fallback", "the pre_tokenizer ByteLevel")
 	}
 	return nil
 }
 
-// readProcessor loads the tokens that the post-processor adds before and after a text.
-func (m *Model) readProcessor(text json.RawMessage) error {
-	list, err := parts(text)
+// readPostProcessor loads the tokens that the post-processor adds before and after a text.
+func (m *Model) readPostProcessor(text json.RawMessage) error {
+	list, err := parseComponents(text)
 	if err != nil {
 		return err
 	}
@@ -195,10 +195,10 @@ func (m *Model) readProcessor(text json.RawMessage) error {
 		switch p.Type {
 		case "ByteLevel":
 		case "TemplateProcessing":
-			ids := &m.before
+			ids := &m.prefixIDs
 			for _, piece := range p.Single {
 				if piece.Special == nil {
-					ids = &m.after
+					ids = &m.suffixIDs
 					continue
 				}
 				*ids = append(*ids, p.SpecialTokens[piece.Special.ID].IDs...)

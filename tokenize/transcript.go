@@ -23,8 +23,8 @@ type Transcript struct {
 	endsTurns   bool // the template writes an end-of-turn marker
 }
 
-// question is the dummy user message before a reply that is rendered on its own.
-const question = `{"role":"user","content":"?"}`
+// dummyUserMessage is the dummy user message before a reply that is rendered on its own.
+const dummyUserMessage = `{"role":"user","content":"?"}`
 
 // Transcript probes the chat template and returns a Transcript. Templates that print the date use now.
 func (m *Model) Transcript(now time.Time) *Transcript {
@@ -48,12 +48,12 @@ func ToolsText(tools json.RawMessage) (string, error) {
 		return "", err
 	}
 	var list []json.RawMessage
-	if err := read(tools, &list); err != nil {
+	if err := decodeClientJSON(tools, &list); err != nil {
 		return "", err
 	}
 	var text strings.Builder
-	for _, one := range list {
-		v, err := ordered(one)
+	for _, tool := range list {
+		v, err := parseOrdered(tool)
 		if err != nil {
 			return "", err
 		}
@@ -71,28 +71,28 @@ func (t *Transcript) Prompt(messages, tools json.RawMessage) (string, error) {
 // end-of-turn marker. It renders the message on its own, because some templates drop reasoning once
 // another message follows.
 func (t *Transcript) Output(reply, tools json.RawMessage) (string, error) {
-	prompt, err := t.Prompt([]byte("["+question+"]"), tools)
+	prompt, err := t.Prompt([]byte("["+dummyUserMessage+"]"), tools)
 	if err != nil {
 		return "", err
 	}
-	whole, err := t.render([]byte("["+question+","+string(reply)+"]"), tools, false)
-	text := whole[sharedText(prompt, whole):]
+	conversation, err := t.render([]byte("["+dummyUserMessage+","+string(reply)+"]"), tools, false)
+	text := conversation[promptPrefixLen(prompt, conversation):]
 	if t.endsTurns { // space after the marker belongs to the next prompt
 		text = strings.TrimRightFunc(text, unicode.IsSpace)
 	}
 	return text, err
 }
 
-// sharedText returns the length of the prompt's prefix in whole. It is less than len(prompt) if the
+// promptPrefixLen returns the length of the prompt's prefix in whole. It is less than len(prompt) if the
 // prompt opens a tag that finished replies lack, such as DeepSeek-R1's <think>.
-func sharedText(prompt, whole string) (n int) {
-	for n < min(len(prompt), len(whole)) && prompt[n] == whole[n] {
+func promptPrefixLen(prompt, conversation string) (n int) {
+	for n < min(len(prompt), len(conversation)) && prompt[n] == conversation[n] {
 		n++
 	}
 	if open := strings.LastIndexByte(prompt[:n], '<'); n < len(prompt) && open >= 0 && !strings.ContainsAny(prompt[open:n], "> \n") {
 		return open // never inside a marker
 	}
-	for n > 0 && n < len(whole) && !utf8.RuneStart(whole[n]) {
+	for n > 0 && n < len(conversation) && !utf8.RuneStart(conversation[n]) {
 		n--
 	}
 	return n
@@ -105,12 +105,12 @@ type thinkingMessage struct {
 }
 
 func (t *Transcript) render(messages, tools json.RawMessage, generate bool) (string, error) {
-	var given []thinkingMessage
-	if err := read(messages, &given); err != nil {
+	var withThinking []thinkingMessage
+	if err := decodeClientJSON(messages, &withThinking); err != nil {
 		return "", fmt.Errorf("messages: %w", err)
 	}
-	list := make([]message, len(given))
-	for i, m := range given {
+	list := make([]message, len(withThinking))
+	for i, m := range withThinking {
 		list[i] = m.message
 		list[i].Reasoning = cmp.Or(m.Reasoning, m.Thoughts, m.Thinking)
 		if t.callsAsText && len(m.ToolCalls) > 0 {
@@ -119,24 +119,24 @@ func (t *Transcript) render(messages, tools json.RawMessage, generate bool) (str
 			}
 		}
 	}
-	list, err := t.model.features.messages(list)
+	list, err := t.model.features.normalizeMessages(list)
 	if err != nil {
 		return "", err
 	}
-	given = given[:0]
+	withThinking = withThinking[:0]
 	for _, m := range list {
-		given = append(given, thinkingMessage{m, m.Reasoning})
+		withThinking = append(withThinking, thinkingMessage{m, m.Reasoning})
 	}
 	tools, err = normalizeTools(tools)
 	if err != nil {
 		return "", err
 	}
-	values := map[string]jinja.Value{"strftime_now": jinja.NewCallable("strftime_now", t.date)}
-	return t.model.render(values, marshal(given), tools, nil, generate)
+	values := map[string]jinja.Value{"strftime_now": jinja.NewCallable("strftime_now", t.strftimeNow)}
+	return t.model.render(values, mustMarshal(withThinking), tools, nil, generate)
 }
 
-// date implements strftime_now of transformers' chat templates.
-func (t *Transcript) date(args []jinja.Value, _ map[string]jinja.Value) (jinja.Value, error) {
+// strftimeNow implements strftime_now of transformers' chat templates.
+func (t *Transcript) strftimeNow(args []jinja.Value, _ map[string]jinja.Value) (jinja.Value, error) {
 	if len(args) != 1 {
 		return jinja.None(), fmt.Errorf("strftime_now takes one format, but got %d arguments", len(args))
 	}
@@ -160,7 +160,7 @@ func (m *message) inlineCalls() error {
 		return err
 	}
 	for _, c := range m.ToolCalls {
-		call, err := ordered(fmt.Appendf(nil, `{"name":%s,"arguments":%s}`, marshal(c.Function.Name), object(c.Function.Arguments)))
+		call, err := parseOrdered(fmt.Appendf(nil, `{"name":%s,"arguments":%s}`, mustMarshal(c.Function.Name), argumentsObject(c.Function.Arguments)))
 		if err != nil {
 			return err
 		}
@@ -169,7 +169,7 @@ func (m *message) inlineCalls() error {
 		}
 		text += "<tool_call>\n" + template.JSON(call, nil) + "\n</tool_call>"
 	}
-	m.Content, m.ToolCalls = marshal(text), nil
+	m.Content, m.ToolCalls = mustMarshal(text), nil
 	return nil
 }
 
@@ -179,29 +179,29 @@ type Memo map[string][]uint32
 // EncodeAgain returns a memoised [Model.Encode] with special unset. Across the prompts of one
 // conversation, it tokenizes each message once.
 func (m *Model) EncodeAgain(text string, memo Memo) (ids []uint32, err error) {
-	for i, s := range m.literal.split(text) {
+	for i, s := range m.rawAddedTokens.split(text) {
 		if s.token != nil {
 			ids = append(ids, s.token.ID)
 			continue
 		}
-		if i == 0 && m.metaspace.scheme == "first" { // the same text has other ids after a token
+		if i == 0 && m.metaspace.prependScheme == "first" { // the same text has other ids after a token
 			ids, err = m.Encode(s.text, false)
 			if err != nil {
 				return nil, err
 			}
 			continue
 		}
-		own, known := memo[s.text]
-		if !known {
-			own, err = m.appendIDs(nil, s.text, afterToken)
+		segmentIDs, cached := memo[s.text]
+		if !cached {
+			segmentIDs, err = m.appendIDs(nil, s.text, afterToken)
 			if err != nil {
 				return nil, err
 			}
 			if len(s.text) < len(text) { // text without special tokens has no reusable segments
-				memo[strings.Clone(s.text)] = own
+				memo[strings.Clone(s.text)] = segmentIDs
 			}
 		}
-		ids = append(ids, own...)
+		ids = append(ids, segmentIDs...)
 	}
 	return ids, nil
 }

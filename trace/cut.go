@@ -41,9 +41,9 @@ func HeadRows(head []byte) iter.Seq[[]byte] {
 func (t *rowTrace[R]) chooseCut(in *Input) error {
 	head, err := in.Head()
 	if c, ok := t.format.(Cutter); ok {
-		in.cut = linefile.Cut(c.Cut(head))
+		in.rowCut = linefile.Cut(c.Cut(head))
 	} else {
-		in.cut = linefile.CutOf(head)
+		in.rowCut = linefile.CutOf(head)
 	}
 	return err
 }

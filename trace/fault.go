@@ -17,7 +17,7 @@ type Fault struct {
 	Value string // the value found
 	Want  string // the expected value
 
-	wording *usererr.Error // nil for an invalid value
+	customMessage *usererr.Error // nil for an invalid value
 }
 
 func (f *Fault) Error() string { return f.Message().Error() }
@@ -26,13 +26,13 @@ func (f *Fault) Error() string { return f.Message().Error() }
 // It serves the built-in readers.
 func (f *Fault) Worded(message *usererr.Error) *Fault {
 	worded := *f
-	worded.wording = message
+	worded.customMessage = message
 	return &worded
 }
 
 // Message returns the fault as a statement and its remedies.
 func (f *Fault) Message() *usererr.Error {
-	message := f.wording
+	message := f.customMessage
 	switch {
 	case message != nil:
 	case f.Value == "" || f.Value == `""`:
@@ -108,11 +108,11 @@ var ErrNoRequests = errors.New("no requests")
 // The line is not counted.
 var ErrNoRow = errors.New("not a row")
 
-// leaveOut carries the reason for skipping a row.
-type leaveOut struct{ reason string }
+// leaveOutError carries the reason for skipping a row.
+type leaveOutError struct{ reason string }
 
-func (l *leaveOut) Error() string { return "left out: " + l.reason }
+func (l *leaveOutError) Error() string { return "left out: " + l.reason }
 
 // LeaveOut returns an error that [RowReader.Parse] can use to skip a row. The report counts skipped
 // rows by reason.
-func LeaveOut(reason string) error { return &leaveOut{reason} }
+func LeaveOut(reason string) error { return &leaveOutError{reason} }

@@ -24,17 +24,17 @@ func (r *Report) Fingerprints() (shape, content string) {
 }
 
 func (f *fingerprints) add(t *Task) {
-	shape := runningHash(xxh3.HashString(t.ID)).time(t.ReleaseMs)
+	shape := runningHash(xxh3.HashString(t.ID)).mixTime(t.ReleaseMs)
 	content := shape
 	for i := range t.Nodes {
 		n := &t.Nodes[i]
-		shape = shape.text(n.ID).with(uint64(n.Kind)).pair(n.InputTokens, n.OutputTokens).time(n.NotBeforeMs).time(n.DurationMs)
+		shape = shape.mixString(n.ID).mix(uint64(n.Kind)).mixPair(n.InputTokens, n.OutputTokens).mixTime(n.NotBeforeMs).mixTime(n.DurationMs)
 		for _, e := range n.After {
-			shape = shape.pair(e.From, e.AtOutput).with(uint64(e.Trigger)).time(e.DelayMs)
+			shape = shape.mixPair(e.From, e.AtOutput).mix(uint64(e.Trigger)).mixTime(e.DelayMs)
 		}
-		content = content.text(n.Session).text(n.Name).pair(n.Extends, n.Keep).tokens(n.Input, int(n.Keep)).tokens(n.Output, 0)
+		content = content.mixString(n.Session).mixString(n.Name).mixPair(n.Extends, n.Keep).mixTokens(n.Input, int(n.Keep)).mixTokens(n.Output, 0)
 		if n.Details != nil {
-			content = content.details(n.Details)
+			content = content.mixDetails(n.Details)
 		}
 	}
 	f.shape += uint64(shape)
@@ -45,60 +45,60 @@ func (f *fingerprints) add(t *Task) {
 // priority hashes like one without details.
 type runningHash uint64
 
-func (h runningHash) with(v uint64) runningHash {
+func (h runningHash) mix(v uint64) runningHash {
 	const odd = 0x9e3779b97f4a7c15 // 2⁶⁴ ÷ the golden ratio
 	return runningHash(bits.RotateLeft64((uint64(h)^v)*odd, 29) + 1)
 }
 
-func (h runningHash) pair(a, b int32) runningHash {
-	return h.with(uint64(uint32(a))<<32 | uint64(uint32(b)))
+func (h runningHash) mixPair(a, b int32) runningHash {
+	return h.mix(uint64(uint32(a))<<32 | uint64(uint32(b)))
 }
 
-func (h runningHash) time(ms float64) runningHash {
+func (h runningHash) mixTime(ms float64) runningHash {
 	if math.IsNaN(ms) { // its bits differ between CPUs
 		ms = -1
 	}
-	return h.with(math.Float64bits(ms))
+	return h.mix(math.Float64bits(ms))
 }
 
-func (h runningHash) text(s string) runningHash {
+func (h runningHash) mixString(s string) runningHash {
 	if s == "" {
 		return h
 	}
-	return h.with(xxh3.HashString(s))
+	return h.mix(xxh3.HashString(s))
 }
 
-// tokens adds the leaves of a sequence that reach beyond its first tokens, which an earlier node has.
-func (h runningHash) tokens(s *token.Seq, inherited int) runningHash {
+// mixTokens adds the leaves of a sequence that reach beyond its first tokens, which an earlier node has.
+func (h runningHash) mixTokens(s *token.Seq, inherited int) runningHash {
 	for ; s.Len() > inherited; s, _ = s.Parent() {
 		leaf := s.Leaf()
-		h = h.pair(int32(s.Len()), int32(leaf.BlockSize)).with(leaf.Scope).with(leaf.Stream)
+		h = h.mixPair(int32(s.Len()), int32(leaf.BlockSize)).mix(leaf.Scope).mix(leaf.Stream)
 		for _, id := range leaf.BlockIDs {
-			h = h.with(id)
+			h = h.mix(id)
 		}
 		for _, id := range leaf.Tokens {
-			h = h.with(uint64(id))
+			h = h.mix(uint64(id))
 		}
 	}
 	return h
 }
 
-func (h runningHash) details(d *Details) runningHash {
-	h = h.text(d.Class).text(d.Model)
+func (h runningHash) mixDetails(d *Details) runningHash {
+	h = h.mixString(d.Class).mixString(d.Model)
 	if d.Sampling != nil {
-		h = h.with(xxh3.Hash(d.Sampling))
+		h = h.mix(xxh3.Hash(d.Sampling))
 	}
 	for _, n := range d.Accepted {
-		h = h.pair(0, n)
+		h = h.mixPair(0, n)
 	}
 	if d.Images > 0 || d.ImageTokens > 0 {
-		h = h.pair(d.Images, d.ImageTokens)
+		h = h.mixPair(d.Images, d.ImageTokens)
 	}
 	if d.DPRank != nil {
-		h = h.pair(1, *d.DPRank)
+		h = h.mixPair(1, *d.DPRank)
 	}
 	if d.Recorded != nil {
-		h = h.time(d.Recorded.StartMs)
+		h = h.mixTime(d.Recorded.StartMs)
 	}
 	return h
 }

@@ -11,18 +11,18 @@ import (
 // idSet detects duplicate node ids by their 64-bit hash. It stores nothing while all ids derive
 // from line numbers.
 type idSet struct {
-	seen map[uint64]location // nil until a node has an explicit id
-	last []Place             // the last row of each file
+	firstUses map[uint64]compactPlace // nil until a node has an explicit id
+	lastRows  []Place                 // the last row of each file
 }
 
-// location is a compact row location.
-type location struct{ file, line int32 }
+// compactPlace is a compact row location.
+type compactPlace struct{ file, line int32 }
 
-// unique adds the node ids of a task and refuses duplicates. places locates the task's rows.
-func (s *idSet) unique(l *Label, places []position, t *Task) error {
-	if s.seen == nil {
+// addUnique adds the node ids of a task and refuses duplicates. places locates the task's rows.
+func (s *idSet) addUnique(l *Label, places []rowPosition, t *Task) error {
+	if s.firstUses == nil {
 		if l.Task != "" || l.Named {
-			s.begin()
+			s.startStoring()
 		} else {
 			s.trackLast(places[0].Place)
 			return nil
@@ -30,22 +30,22 @@ func (s *idSet) unique(l *Label, places []position, t *Task) error {
 	}
 	for i := range t.Nodes {
 		n := &t.Nodes[i]
-		at := placeOf(n, places)
-		id := token.Identity(n.ID)
-		if w, ok := s.seen[id]; ok {
-			firstUse := fmt.Sprintf("line %d", w.line)
-			if int(w.file) != at.File.number {
-				firstUse += fmt.Sprintf(" of file %d", w.file+1)
+		place := placeOf(n, places)
+		idHash := token.Identity(n.ID)
+		if earlier, ok := s.firstUses[idHash]; ok {
+			firstUse := fmt.Sprintf("line %d", earlier.line)
+			if int(earlier.file) != place.File.fileIndex {
+				firstUse += fmt.Sprintf(" of file %d", earlier.file+1)
 			}
-			return at.Fault("id", strconv.Quote(n.ID), "a unique id").Worded(jsonrow.RepeatedID(n.ID, firstUse))
+			return place.Fault("id", strconv.Quote(n.ID), "a unique id").Worded(jsonrow.RepeatedID(n.ID, firstUse))
 		}
-		s.seen[id] = location{int32(at.File.number), at.Line}
+		s.firstUses[idHash] = compactPlace{int32(place.File.fileIndex), place.Line}
 	}
 	return nil
 }
 
 // placeOf returns the location of a node's row.
-func placeOf(n *Node, places []position) Place {
+func placeOf(n *Node, places []rowPosition) Place {
 	first, last := places[0].File, places[len(places)-1].File
 	if first != last {
 		for _, p := range places {
@@ -59,20 +59,20 @@ func placeOf(n *Node, places []position) Place {
 
 // trackLast records the last row so far whose id derives from its line number.
 func (s *idSet) trackLast(p Place) {
-	for len(s.last) <= p.File.number {
-		s.last = append(s.last, Place{File: p.File})
+	for len(s.lastRows) <= p.File.fileIndex {
+		s.lastRows = append(s.lastRows, Place{File: p.File})
 	}
-	s.last[p.File.number] = p
+	s.lastRows[p.File.fileIndex] = p
 }
 
-// begin starts storing ids, including those of the rows already read.
-func (s *idSet) begin() {
-	s.seen = map[uint64]location{}
+// startStoring starts storing ids, including those of the rows already read.
+func (s *idSet) startStoring() {
+	s.firstUses = map[uint64]compactPlace{}
 	var name []byte
-	for _, last := range s.last {
+	for _, last := range s.lastRows {
 		for p := (Place{last.File, 1}); p.Line <= last.Line; p.Line++ {
 			name = p.AppendNodeID(name[:0])
-			s.seen[token.Identity(string(name))] = location{int32(p.File.number), p.Line}
+			s.firstUses[token.Identity(string(name))] = compactPlace{int32(p.File.fileIndex), p.Line}
 		}
 	}
 }

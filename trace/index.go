@@ -8,8 +8,8 @@ import (
 	"github.com/reprise-sim/reprise/token"
 )
 
-// index locates the rows of each task.
-type index struct {
+// taskIndex locates the rows of each task.
+type taskIndex struct {
 	rows  []rowRef  // grouped by task, each task in file order
 	tasks []taskRef // in release order
 }
@@ -22,104 +22,104 @@ type rowRef struct {
 
 // taskRef locates the rows of one task in the index.
 type taskRef struct {
-	release float64
-	from, n int32
+	releaseMs         float64
+	firstRow, numRows int32
 }
 
 // buildIndex groups the rows by task, in the order of the tasks' first rows.
-func (t *rowTrace[R]) buildIndex() (*index, error) {
-	a := indexBuilder{number: map[uint64]int32{}}
+func (t *rowTrace[R]) buildIndex() (*taskIndex, error) {
+	builder := indexBuilder{taskByIDHash: map[uint64]int32{}}
 	reader := t.format.NewReader()
 	for _, in := range t.inputs {
 		if err := in.file.Unpack(); err != nil {
 			return nil, err
 		}
-		w, err := newWalk(in, reader, streaming{}, true, nil)
+		walker, err := newFileWalker(in, reader, rereadObserver{}, true, nil)
 		if err != nil {
 			return nil, err
 		}
 		for err == nil {
-			var g *group[R]
-			g, err = w.read()
+			var g *rowGroup[R]
+			g, err = walker.nextGroup()
 			if err == nil {
-				a.add(&g.label, g.places)
+				builder.add(&g.label, g.places)
 			}
 		}
-		w.close()
+		walker.close()
 		if err != io.EOF {
 			return nil, err
 		}
 	}
-	return a.index(), nil
+	return builder.build(), nil
 }
 
 // indexBuilder collects rows by task.
 type indexBuilder struct {
-	number map[uint64]int32 // task number by hashed id
-	rows   []rowRef
-	task   []int32 // task number of each row
-	count  []int32 // row count of each task
+	taskByIDHash map[uint64]int32 // task number by hashed id
+	rows         []rowRef
+	taskOfRow    []int32 // task number of each row
+	rowsPerTask  []int32 // row count of each task
 }
 
 // add records consecutive rows of one task.
-func (a *indexBuilder) add(l *Label, places []position) {
-	n, known := int32(len(a.count)), false
+func (a *indexBuilder) add(l *Label, places []rowPosition) {
+	taskNum, known := int32(len(a.rowsPerTask)), false
 	if l.Task != "" {
 		id := token.Identity(l.Task)
-		n, known = a.number[id]
+		taskNum, known = a.taskByIDHash[id]
 		if !known {
-			n = int32(len(a.count))
-			a.number[id] = n
+			taskNum = int32(len(a.rowsPerTask))
+			a.taskByIDHash[id] = taskNum
 		}
 	}
 	if !known {
-		a.count = append(a.count, 0)
+		a.rowsPerTask = append(a.rowsPerTask, 0)
 	}
-	a.count[n] += int32(len(places))
+	a.rowsPerTask[taskNum] += int32(len(places))
 	for _, p := range places {
-		a.rows = append(a.rows, rowRef{p.offset, p.Line, int32(p.File.number)})
-		a.task = append(a.task, n)
+		a.rows = append(a.rows, rowRef{p.offset, p.Line, int32(p.File.fileIndex)})
+		a.taskOfRow = append(a.taskOfRow, taskNum)
 	}
 }
 
-// index makes the rows of each task contiguous.
-func (a *indexBuilder) index() *index {
-	x := &index{rows: make([]rowRef, len(a.rows)), tasks: make([]taskRef, len(a.count))}
-	from := int32(0)
-	for i, n := range a.count {
-		x.tasks[i].from = from
-		from += n
+// build makes the rows of each task contiguous.
+func (a *indexBuilder) build() *taskIndex {
+	index := &taskIndex{rows: make([]rowRef, len(a.rows)), tasks: make([]taskRef, len(a.rowsPerTask))}
+	firstRow := int32(0)
+	for i, n := range a.rowsPerTask {
+		index.tasks[i].firstRow = firstRow
+		firstRow += n
 	}
 	for i, row := range a.rows {
-		t := &x.tasks[a.task[i]]
-		x.rows[t.from+t.n] = row
-		t.n++
+		t := &index.tasks[a.taskOfRow[i]]
+		index.rows[t.firstRow+t.numRows] = row
+		t.numRows++
 	}
-	return x
+	return index
 }
 
-// assemble builds each task once, to validate it and learn its release time, and then sorts the index.
+// validateAndSortTasks builds each task once, to validate it and learn its release time, and then sorts the index.
 // named is true if some node has an explicit id.
-func (t *rowTrace[R]) assemble(named bool) (*tally[R], error) {
-	s := newIndexed(t, true)
-	y := newTally(s.reader)
-	if named {
-		y.ids.begin()
+func (t *rowTrace[R]) validateAndSortTasks(hasExplicitIDs bool) (*taskCounter[R], error) {
+	stream := newIndexedStream(t, true)
+	counter := newTaskCounter(stream.reader)
+	if hasExplicitIDs {
+		counter.ids.startStoring()
 	}
 	var task Task
 	for i := range t.index.tasks {
 		task = Task{}
-		g, err := s.load(i)
+		g, err := stream.loadRows(i)
 		if err != nil {
 			return nil, err
 		}
-		if y.add(&task, s.reader.Build(g.rows, &task, s.slab), g) {
-			t.index.tasks[i].release = releaseKey(task.ReleaseMs)
+		if counter.checkAndCount(&task, stream.reader.Build(g.rows, &task, stream.slab), g) {
+			t.index.tasks[i].releaseMs = releaseKey(task.ReleaseMs)
 		}
 	}
-	if err := y.faults.orNil(); err != nil {
+	if err := counter.taskFaults.orNil(); err != nil {
 		return nil, err
 	}
-	slices.SortStableFunc(t.index.tasks, func(a, b taskRef) int { return cmp.Compare(a.release, b.release) })
-	return y, nil
+	slices.SortStableFunc(t.index.tasks, func(a, b taskRef) int { return cmp.Compare(a.releaseMs, b.releaseMs) })
+	return counter, nil
 }

@@ -17,25 +17,25 @@ import (
 // Input is an open file that has not been validated yet. Compression (gzip, zstd) is detected by
 // content. The file stays open while the Input or its trace is in use.
 type Input struct {
-	file    *linefile.File
-	number  int    // 0-based position among the trace's files
-	digest  string // "sha256:…", set by validation
-	scope   uint64 // hash of the digest
-	first   int64  // offset of the first row after the header
-	cut     linefile.Cut
-	seal    *checksum.Check // nil if the format has none; filled by validation
-	firstMs float64         // earliest task release, set by validation
+	file       *linefile.File
+	fileIndex  int    // 0-based position among the trace's files
+	digest     string // "sha256:…", set by validation
+	scope      uint64 // hash of the digest
+	dataOffset int64  // offset of the first row after the header
+	rowCut     linefile.Cut
+	checksum   *checksum.Check // nil if the format has none; filled by validation
+	firstMs    float64         // earliest task release, set by validation
 
 	// Several readers look at the head in turn. A weak pointer keeps a corpus from holding
 	// the heads of all its files.
-	headMu sync.Mutex
-	head   weak.Pointer[head]
+	headMu     sync.Mutex
+	cachedHead weak.Pointer[fileHead]
 }
 
-// head is the result of [Input.HeadAt].
-type head struct {
-	text    []byte
-	skipped int32
+// fileHead is the result of [Input.HeadAt].
+type fileHead struct {
+	text         []byte
+	skippedLines int32
 }
 
 // OpenInput opens a file. "-" is standard input.
@@ -88,12 +88,12 @@ func (in *Input) Head() ([]byte, error) {
 func (in *Input) HeadAt() (text []byte, skipped int32, err error) {
 	in.headMu.Lock()
 	defer in.headMu.Unlock()
-	if h := in.head.Value(); h != nil {
-		return h.text, h.skipped, nil
+	if h := in.cachedHead.Value(); h != nil {
+		return h.text, h.skippedLines, nil
 	}
 	text, skipped, err = in.readHead()
 	if err == nil {
-		in.head = weak.Make(&head{text, skipped})
+		in.cachedHead = weak.Make(&fileHead{text, skipped})
 	}
 	return text, skipped, err
 }

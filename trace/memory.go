@@ -9,7 +9,7 @@ import (
 // InMemory reads all tasks of a trace, so that further passes read no file. Goroutines may share the
 // result.
 func InMemory(t Trace) (Trace, error) {
-	m := &memory{header: t.Header()}
+	m := &memoryTrace{header: t.Header()}
 	err := Each(t, func(task *Task) error {
 		m.tasks = append(m.tasks, task)
 		return nil
@@ -24,7 +24,7 @@ func InMemory(t Trace) (Trace, error) {
 // Of returns a trace in memory that holds the given tasks. They must be valid and in the order of a
 // [Source], and the caller must not modify them.
 func Of(h Header, tasks ...*Task) Trace {
-	m := &memory{header: h, tasks: tasks, report: Report{Tasks: len(tasks), Independent: true}}
+	m := &memoryTrace{header: h, tasks: tasks, report: Report{Tasks: len(tasks), Independent: true}}
 	r := &m.report
 	for i, t := range tasks {
 		if math.IsNaN(t.ReleaseMs) {
@@ -48,26 +48,26 @@ func Of(h Header, tasks ...*Task) Trace {
 	return m
 }
 
-// memory is a trace whose tasks are held in memory.
-type memory struct {
+// memoryTrace is a trace whose tasks are held in memory.
+type memoryTrace struct {
 	header Header
 	report Report
 	tasks  []*Task
 }
 
-func (m *memory) Header() Header         { return m.report.complete(m.header) }
-func (m *memory) Report() *Report        { return &m.report }
-func (m *memory) Tasks() (Source, error) { return &memorySource{m.tasks}, nil }
+func (m *memoryTrace) Header() Header         { return m.report.completeHeader(m.header) }
+func (m *memoryTrace) Report() *Report        { return &m.report }
+func (m *memoryTrace) Tasks() (Source, error) { return &memorySource{m.tasks}, nil }
 
 // memorySource yields copies, because the caller owns each task.
-type memorySource struct{ left []*Task }
+type memorySource struct{ remaining []*Task }
 
 func (s *memorySource) Next() (*Task, error) {
-	if len(s.left) == 0 {
+	if len(s.remaining) == 0 {
 		return nil, io.EOF
 	}
-	t := s.left[0]
-	s.left = s.left[1:]
+	t := s.remaining[0]
+	s.remaining = s.remaining[1:]
 	return t.Clone(), nil
 }
 

@@ -5,43 +5,43 @@ import (
 	"io"
 )
 
-// merge interleaves the tasks of several files by time, breaking ties by file order. A file has a
+// mergedStream interleaves the tasks of several files by time, breaking ties by file order. A file has a
 // reader only from its first task to its last, so a corpus with one conversation per file needs memory
 // for one conversation.
-type merge struct {
-	open  func(*Input) (stream, error)
-	parts []part
-	text  int // bytes of rows read
+type mergedStream struct {
+	open     func(*Input) (taskStream, error)
+	files    []mergeFile
+	numBytes int // bytes of rows read
 }
 
-// part is one file of a merge and its next task.
-type part struct {
+// mergeFile is one file of a merge and its next task.
+type mergeFile struct {
 	input  *Input
-	stream stream  // nil before the first task
-	dueMs  float64 // release of the task if it is ready, else a lower bound
+	stream taskStream // nil before the first task
+	dueMs  float64    // release of the task if it is ready, else a lower bound
 	task   Task
 	ready  bool
 }
 
-func (m *merge) next(t *Task) error {
-	for len(m.parts) > 0 {
-		first := 0
-		for i := range m.parts {
-			if m.parts[i].dueMs < m.parts[first].dueMs {
-				first = i
+func (m *mergedStream) next(t *Task) error {
+	for len(m.files) > 0 {
+		earliest := 0
+		for i := range m.files {
+			if m.files[i].dueMs < m.files[earliest].dueMs {
+				earliest = i
 			}
 		}
-		p := &m.parts[first]
-		if p.ready {
-			*t = p.task
-			p.task = Task{}
-			p.ready = false
+		file := &m.files[earliest]
+		if file.ready {
+			*t = file.task
+			file.task = Task{}
+			file.ready = false
 			return nil
 		}
-		err := m.read(p)
+		err := m.readAhead(file)
 		if err == io.EOF {
-			err = p.stream.close()
-			m.parts = append(m.parts[:first], m.parts[first+1:]...)
+			err = file.stream.close()
+			m.files = append(m.files[:earliest], m.files[earliest+1:]...)
 		}
 		if err != nil {
 			return err
@@ -50,26 +50,26 @@ func (m *merge) next(t *Task) error {
 	return io.EOF
 }
 
-// read reads the next task of a part.
-func (m *merge) read(p *part) (err error) {
-	if p.stream == nil {
-		p.stream, err = m.open(p.input)
+// readAhead reads the next task of a part.
+func (m *mergedStream) readAhead(file *mergeFile) (err error) {
+	if file.stream == nil {
+		file.stream, err = m.open(file.input)
 		if err != nil {
 			return err
 		}
 	}
-	before := p.stream.consumed()
-	err = p.stream.next(&p.task)
-	m.text += p.stream.consumed() - before
-	p.dueMs, p.ready = releaseKey(p.task.ReleaseMs), err == nil
+	before := file.stream.bytesRead()
+	err = file.stream.next(&file.task)
+	m.numBytes += file.stream.bytesRead() - before
+	file.dueMs, file.ready = releaseKey(file.task.ReleaseMs), err == nil
 	return err
 }
 
-func (m *merge) consumed() int { return m.text }
+func (m *mergedStream) bytesRead() int { return m.numBytes }
 
-func (m *merge) close() (err error) {
-	for i := range m.parts {
-		if s := m.parts[i].stream; s != nil {
+func (m *mergedStream) close() (err error) {
+	for i := range m.files {
+		if s := m.files[i].stream; s != nil {
 			err = errors.Join(err, s.close())
 		}
 	}

@@ -316,8 +316,8 @@ type Report struct {
 	Measured int
 	// ImageCalls counts the calls that have images.
 	ImageCalls int `json:",omitempty"`
-	// unprioritized counts the calls without a priority, and prioritized those with one other than 0.
-	unprioritized, prioritized int
+	// callsWithoutPriority counts the calls without a priority, and prioritized those with one other than 0.
+	callsWithoutPriority, callsWithPriority int
 	// cachedTokens of reportedTokens were cache hits, in the prompts whose hits the server reported.
 	cachedTokens, reportedTokens int64
 	// GapsMs holds the recorded times between two tokens of all calls, if the format has them.
@@ -364,19 +364,19 @@ func (r *Report) countClasses(t *Task) {
 	}
 }
 
-// complete returns a header with what only the counted calls tell.
-func (r *Report) complete(h Header) Header {
-	onlySomeLack := 0 < r.unprioritized && r.unprioritized < r.Calls
-	h.Prioritized = h.Prioritized || r.prioritized > 0 || onlySomeLack
+// completeHeader returns a header with what only the counted calls tell.
+func (r *Report) completeHeader(h Header) Header {
+	onlySomeLack := 0 < r.callsWithoutPriority && r.callsWithoutPriority < r.Calls
+	h.Prioritized = h.Prioritized || r.callsWithPriority > 0 || onlySomeLack
 	return h
 }
 
 // countDetails adds a call to the counts of priorities, ImageCalls and Measured.
 func (r *Report) countDetails(n *Node) {
 	if n.NoPriority {
-		r.unprioritized++
+		r.callsWithoutPriority++
 	} else if n.Priority != 0 {
-		r.prioritized++
+		r.callsWithPriority++
 	}
 	if n.HasImages() {
 		r.ImageCalls++
@@ -384,11 +384,11 @@ func (r *Report) countDetails(n *Node) {
 	if n.Details == nil || n.Details.Recorded == nil {
 		return
 	}
-	if at := n.Details.Recorded; at.FirstTokenMs > at.StartMs || at.EndMs > at.StartMs {
+	if recorded := n.Details.Recorded; recorded.FirstTokenMs > recorded.StartMs || recorded.EndMs > recorded.StartMs {
 		r.Measured++
 	}
-	if at := n.Details.Recorded; at.CachedTokens > 0 || at.CacheMiss {
-		r.cachedTokens += int64(at.CachedTokens)
+	if recorded := n.Details.Recorded; recorded.CachedTokens > 0 || recorded.CacheMiss {
+		r.cachedTokens += int64(recorded.CachedTokens)
 		r.reportedTokens += int64(n.InputTokens)
 	}
 }

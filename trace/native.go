@@ -44,9 +44,9 @@ func SniffNative(head []byte) bool {
 	for first := range HeadRows(head) {
 		var s jsonrow.Scanner
 		s.Reset(first)
-		m := jsonrow.Members{Names: []string{"schema"}}
+		fields := jsonrow.Members{Names: []string{"schema"}}
 		s.Open()
-		return s.Member(&m) && string(s.Text("")) == nativeSchema
+		return s.Member(&fields) && string(s.Text("")) == nativeSchema
 	}
 	return false
 }
@@ -57,19 +57,19 @@ type nativeFormat struct{ nativeFiles }
 func (f *nativeFormat) Name() string { return Native }
 
 func (f *nativeFormat) NewReader() RowReader[nativeRow] {
-	return &nativeReader{format: f, rowOf: map[string]int32{}, turns: map[string]int32{}}
+	return &nativeReader{format: f, rowByID: map[string]int32{}, turnsBySession: map[string]int32{}}
 }
 
 // Begin reads the header of a file.
-func (f *nativeFormat) Begin(first []byte, at Place) (bool, error) {
+func (f *nativeFormat) Begin(first []byte, place Place) (bool, error) {
 	var s jsonrow.Scanner
 	s.Reset(first)
 	h, rows := readHeader(&s)
-	at.File.seal = &checksum.Check{Rows: rows}
+	place.File.checksum = &checksum.Check{Rows: rows}
 	if fault := s.Fault(); fault != nil {
-		return false, &Refusal{Faults: []*Fault{at.Fault(fault.Field, fault.Value, fault.Want).Worded(fault.Wording())}}
+		return false, &Refusal{Faults: []*Fault{place.Fault(fault.Field, fault.Value, fault.Want).Worded(fault.Wording())}}
 	}
-	return true, f.add(at, &h)
+	return true, f.addHeader(place, &h)
 }
 
 var headerFields = []string{"schema", "version", "block_size", "ids", "ids_cover", "model", "tokenizer", "template", "source", "server", "drafts", "date", "incomplete", "doubt", "text_only", "rows"}
@@ -77,9 +77,9 @@ var headerFields = []string{"schema", "version", "block_size", "ids", "ids_cover
 // readHeader returns a header and the number of rows that it states, or 0.
 func readHeader(s *jsonrow.Scanner) (h Header, rows int) {
 	h.Format = Native
-	m := jsonrow.Members{Names: headerFields}
-	for s.Open(); s.Member(&m); {
-		switch m.Name {
+	fields := jsonrow.Members{Names: headerFields}
+	for s.Open(); s.Member(&fields); {
+		switch fields.Name {
 		case "schema":
 			if name := s.Text(nativeSchema); string(name) != nativeSchema {
 				s.Fail("", jsonrow.Excerpt(name), nativeSchema)
@@ -119,10 +119,10 @@ func readHeader(s *jsonrow.Scanner) (h Header, rows int) {
 		}
 	}
 	s.Close()
-	if !m.Has("schema") {
+	if !fields.Has("schema") {
 		s.Missing("schema", nativeSchema)
 	}
-	if !m.Has("version") {
+	if !fields.Has("version") {
 		s.Missing("version", fmt.Sprint(nativeVersion))
 	}
 	return h, rows
@@ -130,9 +130,9 @@ func readHeader(s *jsonrow.Scanner) (h Header, rows int) {
 
 // readOrigin parses the header's "source" field.
 func readOrigin(s *jsonrow.Scanner) (o Origin) {
-	m := jsonrow.Members{Names: []string{"format", "digest"}}
-	for s.Open(); s.Member(&m); {
-		switch m.Name {
+	fields := jsonrow.Members{Names: []string{"format", "digest"}}
+	for s.Open(); s.Member(&fields); {
+		switch fields.Name {
 		case "format":
 			o.Format = string(s.Text(wantText))
 		case "digest":

@@ -17,23 +17,23 @@ func (r *Report) noteLeftOutCalls(in *Input) {
 		return
 	}
 	defer file.Close()
-	var head struct {
+	var header struct {
 		Calls map[string]int `json:"left_out"`
 		Tasks *int           `json:"tasks_left_out"`
 	}
-	if json.NewDecoder(file).Decode(&head) != nil || len(head.Calls) == 0 {
+	if json.NewDecoder(file).Decode(&header) != nil || len(header.Calls) == 0 {
 		return
 	}
 	calls, reasons := 0, ""
-	for _, why := range slices.Sorted(maps.Keys(head.Calls)) {
-		calls += head.Calls[why]
-		reasons = human.Join(", ", reasons, fmt.Sprint(head.Calls[why], " ", why))
+	for _, why := range slices.Sorted(maps.Keys(header.Calls)) {
+		calls += header.Calls[why]
+		reasons = human.Join(", ", reasons, fmt.Sprint(header.Calls[why], " ", why))
 	}
 	effect := "their time counts in their tasks, but not in the latency of a request"
-	if head.Tasks == nil {
+	if header.Tasks == nil {
 		effect = "this older recording also lacks their time at the start and the end of a task, so record again"
-	} else if *head.Tasks > 0 {
-		effect = "no figure covers the " + human.Plural(*head.Tasks, "task") + " that had no other call"
+	} else if *header.Tasks > 0 {
+		effect = "no figure covers the " + human.Plural(*header.Tasks, "task") + " that had no other call"
 	}
 	r.NoteOnRows(calls, fmt.Sprintf("the recorder left out %s (%s); %s", human.Plural(calls, "call"), reasons, effect))
 }

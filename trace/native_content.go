@@ -6,12 +6,12 @@ import (
 	"github.com/reprise-sim/reprise/trace/internal/jsonrow"
 )
 
-// content is the parsed input or output of a row.
-type content struct {
-	kind   Depth
-	length int32
-	ids    []uint64
-	tokens []uint32
+// rowContent is the parsed input or output of a row.
+type rowContent struct {
+	depth    Depth
+	length   int32
+	blockIDs []uint64
+	tokens   []uint32
 }
 
 var (
@@ -19,109 +19,109 @@ var (
 	outputFields = []string{"tokens", "length", "finish", "hash_ids"}
 )
 
-// input parses a call's "input" field.
-func (r *nativeReader) input(w *nativeRow, slab *Slab) {
-	s, c := &r.scan, &w.input
-	m := jsonrow.Members{Names: inputFields}
-	for s.Open(); s.Member(&m); {
-		switch m.Name {
+// parseInput parses a call's "input" field.
+func (r *nativeReader) parseInput(row *nativeRow, slab *Slab) {
+	s, c := &r.scanner, &row.input
+	fields := jsonrow.Members{Names: inputFields}
+	for s.Open(); s.Member(&fields); {
+		switch fields.Name {
 		case "extends":
-			w.extends = r.name(slab)
+			row.extendsID = r.parseID(slab)
 		case "keep":
-			w.node.Keep = s.Count(wantCount)
+			row.node.Keep = s.Count(wantCount)
 		default:
-			r.content(m.Name, c, slab)
+			r.parseContent(fields.Name, c, slab)
 		}
 	}
 	switch {
-	case m.Has("tokens") && m.Has("hash_ids"):
-		s.Refuse("hash_ids", "both tokens and hash_ids", "one of the two", idsBesideTokens())
-	case m.Has("hash_ids") && !m.Has("length"):
+	case fields.Has("tokens") && fields.Has("hash_ids"):
+		s.Refuse("hash_ids", "both tokens and hash_ids", "one of the two", idsAndTokensError())
+	case fields.Has("hash_ids") && !fields.Has("length"):
 		s.Missing("length", "the number of tokens that hash_ids stand for")
-	case m.Has("keep") && !m.Has("extends"):
+	case fields.Has("keep") && !fields.Has("extends"):
 		s.Missing("extends", "the node whose tokens are kept")
 	}
-	r.resolveLength(c, &m, m.Has("extends"))
-	r.checkBlockCount(w)
+	r.resolveLength(c, &fields, fields.Has("extends"))
+	r.checkBlockCount(row)
 }
 
-// output parses a call's "output" field.
-func (r *nativeReader) output(w *nativeRow, slab *Slab) {
-	s := &r.scan
-	m := jsonrow.Members{Names: outputFields}
-	for s.Open(); s.Member(&m); {
-		if m.Name != "finish" {
-			r.content(m.Name, &w.output, slab)
+// parseOutput parses a call's "output" field.
+func (r *nativeReader) parseOutput(row *nativeRow, slab *Slab) {
+	s := &r.scanner
+	fields := jsonrow.Members{Names: outputFields}
+	for s.Open(); s.Member(&fields); {
+		if fields.Name != "finish" {
+			r.parseContent(fields.Name, &row.output, slab)
 			continue
 		}
-		if w.node.Details == nil {
-			w.node.Details = slab.Details()
+		if row.node.Details == nil {
+			row.node.Details = slab.Details()
 		}
-		w.node.Details.Finish = slab.Text(s.Text(wantText))
+		row.node.Details.Finish = slab.Text(s.Text(wantText))
 	}
-	if m.Has("hash_ids") && (len(w.output.ids) != 1 || m.Has("tokens")) {
-		numIDs := human.Plural(len(w.output.ids), "id")
+	if fields.Has("hash_ids") && (len(row.output.blockIDs) != 1 || fields.Has("tokens")) {
+		numIDs := human.Plural(len(row.output.blockIDs), "id")
 		message := usererr.New("%s has %s, but needs one for the whole output", usererr.This, numIDs)
-		if m.Has("tokens") {
-			message = idsBesideTokens()
+		if fields.Has("tokens") {
+			message = idsAndTokensError()
 		}
 		s.Refuse("hash_ids", numIDs, "one id for the whole output, and no tokens", message)
 	}
-	r.resolveLength(&w.output, &m, false)
+	r.resolveLength(&row.output, &fields, false)
 }
 
-// content parses the "tokens", "hash_ids" or "length" field.
-func (r *nativeReader) content(name string, c *content, slab *Slab) {
+// parseContent parses the "tokens", "hash_ids" or "length" field.
+func (r *nativeReader) parseContent(name string, c *rowContent, slab *Slab) {
 	switch name {
 	case "tokens":
-		r.tokens = r.scan.Uint32s(r.tokens[:0], wantTokenID)
-		c.tokens, c.kind = slab.Tokens(r.tokens), Tokens
+		r.tokenBuf = r.scanner.Uint32s(r.tokenBuf[:0], wantTokenID)
+		c.tokens, c.depth = slab.Tokens(r.tokenBuf), Tokens
 	case "hash_ids":
-		r.ids = r.scan.Uint64s(r.ids[:0], wantBlockID)
-		c.ids, c.kind = slab.IDs(r.ids), Blocks
+		r.blockIDBuf = r.scanner.Uint64s(r.blockIDBuf[:0], wantBlockID)
+		c.blockIDs, c.depth = slab.IDs(r.blockIDBuf), Blocks
 	case "length":
-		c.length = r.scan.Count(wantCount)
+		c.length = r.scanner.Count(wantCount)
 	}
 }
 
 // resolveLength derives the content's length, or checks it if the row states one.
-func (r *nativeReader) resolveLength(c *content, m *jsonrow.Members, optional bool) {
-	switch listed := len(c.tokens); {
-	case c.kind != Tokens:
-		if !optional && !m.Has("length") {
-			r.scan.Missing("length", "the number of tokens, unless tokens lists their ids")
+func (r *nativeReader) resolveLength(c *rowContent, fields *jsonrow.Members, optional bool) {
+	switch numListed := len(c.tokens); {
+	case c.depth != Tokens:
+		if !optional && !fields.Has("length") {
+			r.scanner.Missing("length", "the number of tokens, unless tokens lists their ids")
 		}
-	case m.Has("length") && int(c.length) != listed:
-		message := jsonrow.WrongLength(listed, "id", int(c.length), "as length says")
-		r.scan.Refuse("tokens", human.Plural(listed, "id"), human.Plural(c.length, "id"), message)
+	case fields.Has("length") && int(c.length) != numListed:
+		message := jsonrow.WrongLength(numListed, "id", int(c.length), "as length says")
+		r.scanner.Refuse("tokens", human.Plural(numListed, "id"), human.Plural(c.length, "id"), message)
 	default:
-		c.length = int32(listed)
+		c.length = int32(numListed)
 	}
 }
 
 // checkBlockCount checks that there is one block id per block.
-func (r *nativeReader) checkBlockCount(w *nativeRow) {
-	if w.input.kind != Blocks || r.scan.Fault() != nil {
+func (r *nativeReader) checkBlockCount(row *nativeRow) {
+	if row.input.depth != Blocks || r.scanner.Fault() != nil {
 		return
 	}
-	h := r.format.heads[w.at.File]
-	size := int64(h.BlockSize)
-	if size == 0 {
+	h := r.format.headerByFile[row.place.File]
+	blockSize := int64(h.BlockSize)
+	if blockSize == 0 {
 		message := usererr.Needs(usererr.This, "a block_size in the header")
-		r.scan.Refuse("hash_ids", human.Plural(len(w.input.ids), "id"), "none without a block size", message)
+		r.scanner.Refuse("hash_ids", human.Plural(len(row.input.blockIDs), "id"), "none without a block size", message)
 		return
 	}
-	blocks, which := (int64(w.input.length)+size-1)/size, "started"
+	wantBlocks, coverage := (int64(row.input.length)+blockSize-1)/blockSize, "started"
 	if h.IDsCover == CoverFull {
-		blocks, which = int64(w.input.length)/size, "full"
+		wantBlocks, coverage = int64(row.input.length)/blockSize, "full"
 	}
-	if int64(len(w.input.ids)) != blocks {
-		message := jsonrow.WrongBlockCount(len(w.input.ids), w.input.length, blocks, which, size)
-		r.scan.Refuse("hash_ids", human.Plural(len(w.input.ids), "id"), human.Plural(blocks, "id"), message)
+	if int64(len(row.input.blockIDs)) != wantBlocks {
+		message := jsonrow.WrongBlockCount(len(row.input.blockIDs), row.input.length, wantBlocks, coverage, blockSize)
+		r.scanner.Refuse("hash_ids", human.Plural(len(row.input.blockIDs), "id"), human.Plural(wantBlocks, "id"), message)
 	}
 }
 
-// idsBesideTokens words content that is given in both ways.
-func idsBesideTokens() *usererr.Error {
+// idsAndTokensError words content that is given in both ways.
+func idsAndTokensError() *usererr.Error {
 	return usererr.Conflict(usererr.This, "tokens").Remedy("Remove either hash_ids or tokens.")
 }

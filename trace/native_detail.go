@@ -15,9 +15,9 @@ var (
 	recordedFields = []string{"start_ms", "first_token_ms", "end_ms", "ids", "instance", "cached_tokens", "output_tokens"}
 )
 
-// detail parses a field of Details.
-func (r *nativeReader) detail(name string, d *Details, slab *Slab) {
-	s := &r.scan
+// parseDetail parses a field of Details.
+func (r *nativeReader) parseDetail(name string, d *Details, slab *Slab) {
+	s := &r.scanner
 	switch name {
 	case "model":
 		d.Model = slab.Text(s.Text(wantText))
@@ -34,67 +34,67 @@ func (r *nativeReader) detail(name string, d *Details, slab *Slab) {
 	case "class":
 		d.Class = slab.Text(s.Text(wantText))
 	case "accepted":
-		r.counts = r.counts[:0]
+		r.countBuf = r.countBuf[:0]
 		for s.OpenArray("an array in []"); s.More(); {
-			r.counts = append(r.counts, s.Count(wantCount))
+			r.countBuf = append(r.countBuf, s.Count(wantCount))
 		}
-		d.Accepted = slab.Counts(r.counts)
+		d.Accepted = slab.Counts(r.countBuf)
 	case "experts":
-		d.Experts = r.experts(slab)
+		d.Experts = r.parseExperts(slab)
 	case "sampling":
-		d.Sampling = r.raw(slab)
+		d.Sampling = r.readRaw(slab)
 	case "messages":
-		d.Messages = r.messages(slab)
+		d.Messages = r.parseMessages(slab)
 	case "args":
-		d.Args = r.raw(slab)
+		d.Args = r.readRaw(slab)
 	case "result":
-		d.Result = r.raw(slab)
+		d.Result = r.readRaw(slab)
 	case "recorded":
-		d.Recorded = r.recorded(slab)
+		d.Recorded = r.parseRecorded(slab)
 	}
 }
 
-// raw reads a JSON value verbatim.
-func (r *nativeReader) raw(slab *Slab) json.RawMessage { return slab.Bytes(r.scan.Raw()) }
+// readRaw reads a JSON value verbatim.
+func (r *nativeReader) readRaw(slab *Slab) json.RawMessage { return slab.Bytes(r.scanner.Raw()) }
 
-// messages reads a conversation. It may name the call that it continues.
-func (r *nativeReader) messages(slab *Slab) json.RawMessage {
-	raw := r.scan.Raw()
-	if r.prefix != "" {
+// parseMessages reads a conversation. It may name the call that it continues.
+func (r *nativeReader) parseMessages(slab *Slab) json.RawMessage {
+	raw := r.scanner.Raw()
+	if r.idPrefix != "" {
 		if e := gjson.GetBytes(raw, "extends"); e.Type == gjson.String && e.Str != "" {
-			name := e.Index + len(`"`)
-			r.text = append(append(append(r.text[:0], raw[:name]...), r.prefix...), raw[name:]...)
-			raw = r.text
+			idOffset := e.Index + len(`"`)
+			r.textBuf = append(append(append(r.textBuf[:0], raw[:idOffset]...), r.idPrefix...), raw[idOffset:]...)
+			raw = r.textBuf
 		}
 	}
 	return slab.Bytes(raw)
 }
 
-// experts parses the "experts" field.
-func (r *nativeReader) experts(slab *Slab) *Experts {
-	s, e := &r.scan, &Experts{}
-	m := jsonrow.Members{Names: expertFields}
-	for s.Open(); s.Member(&m); {
-		switch m.Name {
+// parseExperts parses the "experts" field.
+func (r *nativeReader) parseExperts(slab *Slab) *Experts {
+	s, e := &r.scanner, &Experts{}
+	fields := jsonrow.Members{Names: expertFields}
+	for s.Open(); s.Member(&fields); {
+		switch fields.Name {
 		case "key":
-			e.Key = r.name(slab)
+			e.Key = r.parseID(slab)
 		case "from":
 			e.From = s.Count(wantCount)
 		case "holes":
 			for s.OpenArray("an array in []"); s.More(); {
-				e.Holes = append(e.Holes, r.hole())
+				e.Holes = append(e.Holes, r.parseHole())
 			}
 		}
 	}
-	if !m.Has("key") {
+	if !fields.Has("key") {
 		s.Missing("key", wantName)
 	}
 	return e
 }
 
-// hole reads one range of positions.
-func (r *nativeReader) hole() (h [2]int32) {
-	s, n := &r.scan, 0
+// parseHole reads one range of positions.
+func (r *nativeReader) parseHole() (h [2]int32) {
+	s, n := &r.scanner, 0
 	for s.OpenArray("a list of pairs [first, last+1]"); s.More(); n++ {
 		p := s.Count(wantCount)
 		if n < len(h) {
@@ -107,13 +107,13 @@ func (r *nativeReader) hole() (h [2]int32) {
 	return h
 }
 
-// recorded parses the "recorded" field.
-func (r *nativeReader) recorded(slab *Slab) *Recorded {
-	s, rec := &r.scan, slab.Recorded()
+// parseRecorded parses the "recorded" field.
+func (r *nativeReader) parseRecorded(slab *Slab) *Recorded {
+	s, rec := &r.scanner, slab.Recorded()
 	*rec = Recorded{StartMs: math.NaN(), FirstTokenMs: math.NaN(), EndMs: math.NaN()}
-	m := jsonrow.Members{Names: recordedFields}
-	for s.Open(); s.Member(&m); {
-		switch m.Name {
+	fields := jsonrow.Members{Names: recordedFields}
+	for s.Open(); s.Member(&fields); {
+		switch fields.Name {
 		case "start_ms":
 			rec.StartMs = s.Time(wantMs)
 		case "first_token_ms":

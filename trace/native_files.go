@@ -9,67 +9,67 @@ import (
 
 // nativeFiles holds the header of each file and the merged header.
 type nativeFiles struct {
-	heads  map[*Input]*Header
-	files  []*Input // files with a header, in order
-	shared Header   // fields common to all headers
-	// prefixes maps a source's digest to its id prefix. Two recordings may both have a task "s1",
+	headerByFile map[*Input]*Header
+	files        []*Input // files with a header, in order
+	mergedHeader Header   // fields common to all headers
+	// prefixByDigest maps a source's digest to its id prefix. Two recordings may both have a task "s1",
 	// whereas the parts of one recording share their sessions.
-	prefixes map[string]string
-	missing  []string // distinct values of Header.Incomplete
+	prefixByDigest map[string]string
+	knownGaps      []string // distinct values of Header.Incomplete
 }
 
 func newNativeFiles() nativeFiles {
-	return nativeFiles{heads: map[*Input]*Header{}, prefixes: map[string]string{}}
+	return nativeFiles{headerByFile: map[*Input]*Header{}, prefixByDigest: map[string]string{}}
 }
 
-// add merges the next file's header. It fails if the header conflicts with an earlier one.
-func (f *nativeFiles) add(at Place, h *Header) error {
+// addHeader merges the next file's header. It fails if the header conflicts with an earlier one.
+func (f *nativeFiles) addHeader(place Place, h *Header) error {
 	for _, other := range f.files {
-		if field, found, want := firstConflict(h, f.heads[other]); field != "" {
-			return &Refusal{Faults: []*Fault{at.Fault(field, found, fmt.Sprintf("%s as in %s", want, other.Name()))}}
+		if field, actual, want := firstConflict(h, f.headerByFile[other]); field != "" {
+			return &Refusal{Faults: []*Fault{place.Fault(field, actual, fmt.Sprintf("%s as in %s", want, other.Name()))}}
 		}
 	}
 	if len(f.files) == 0 {
-		f.shared = *h
+		f.mergedHeader = *h
 	}
-	f.heads[at.File], f.files = h, append(f.files, at.File)
+	f.headerByFile[place.File], f.files = h, append(f.files, place.File)
 	for _, s := range []struct {
-		all *string
-		own string
-	}{{&f.shared.Model, h.Model}, {&f.shared.Tokenizer, h.Tokenizer}, {&f.shared.Template, h.Template}} {
-		if *s.all != s.own {
-			*s.all = ""
+		merged *string
+		inFile string
+	}{{&f.mergedHeader.Model, h.Model}, {&f.mergedHeader.Tokenizer, h.Tokenizer}, {&f.mergedHeader.Template, h.Template}} {
+		if *s.merged != s.inFile {
+			*s.merged = ""
 		}
 	}
-	if !slices.Equal(f.shared.Server.encoded(), h.Server.encoded()) {
-		f.shared.Server = nil
+	if !slices.Equal(f.mergedHeader.Server.toJSON(), h.Server.toJSON()) {
+		f.mergedHeader.Server = nil
 	}
-	if !slices.Equal(f.shared.Drafts.encoded(), h.Drafts.encoded()) {
-		f.shared.Drafts = nil
+	if !slices.Equal(f.mergedHeader.Drafts.toJSON(), h.Drafts.toJSON()) {
+		f.mergedHeader.Drafts = nil
 	}
-	if source := h.Source.Digest; f.prefixes[source] == "" {
-		f.prefixes[source] = fmt.Sprintf("file%d:", at.File.number+1)
+	if source := h.Source.Digest; f.prefixByDigest[source] == "" {
+		f.prefixByDigest[source] = fmt.Sprintf("file%d:", place.File.fileIndex+1)
 	}
-	if h.Incomplete != "" && !slices.Contains(f.missing, h.Incomplete) {
-		f.missing = append(f.missing, h.Incomplete)
+	if h.Incomplete != "" && !slices.Contains(f.knownGaps, h.Incomplete) {
+		f.knownGaps = append(f.knownGaps, h.Incomplete)
 	}
-	f.shared.Doubt = cmp.Or(f.shared.Doubt, h.Doubt)
-	f.shared.Incomplete = strings.Join(f.missing, "; ")
+	f.mergedHeader.Doubt = cmp.Or(f.mergedHeader.Doubt, h.Doubt)
+	f.mergedHeader.Incomplete = strings.Join(f.knownGaps, "; ")
 	return nil
 }
 
-// prefix returns a file's id prefix: empty if all files have one source, and otherwise derived from
+// idPrefix returns a file's id prefix: empty if all files have one source, and otherwise derived from
 // the number of the source's first file.
-func (f *nativeFiles) prefix(in *Input) string {
-	if len(f.prefixes) < 2 {
+func (f *nativeFiles) idPrefix(in *Input) string {
+	if len(f.prefixByDigest) < 2 {
 		return ""
 	}
-	return f.prefixes[f.heads[in].Source.Digest]
+	return f.prefixByDigest[f.headerByFile[in].Source.Digest]
 }
 
 // firstConflict returns the first field in which two headers conflict, or "". An unknown tokenizer
 // conflicts with nothing, and models may differ.
-func firstConflict(h, other *Header) (field, found, want string) {
+func firstConflict(h, other *Header) (field, actual, want string) {
 	for _, c := range []struct {
 		field       string
 		found, want any

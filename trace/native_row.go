@@ -10,18 +10,18 @@ import (
 
 // nativeRow is one parsed line of the native format.
 type nativeRow struct {
-	at   Place
-	task string
-	node Node // without edges and other references to nodes
+	place  Place
+	taskID string
+	node   Node // without edges and other references to nodes
 	// startMs is the earliest start from the trace's origin, NaN if there is none.
 	startMs float64
-	// after holds the node's edges with From unresolved, and sources their source ids.
-	after   []Edge
-	sources []string
-	extends string
-	input   content
-	output  content
-	named   struct{ session, turn bool } // set explicitly in the row
+	// edges holds the node's edges with From unresolved, and sources their source ids.
+	edges     []Edge
+	sourceIDs []string
+	extendsID string
+	input     rowContent
+	output    rowContent
+	explicit  struct{ session, turn bool } // set explicitly in the row
 }
 
 var (
@@ -32,49 +32,49 @@ var (
 )
 
 // Parse reads one line.
-func (r *nativeReader) Parse(line []byte, at Place, w *nativeRow, slab *Slab) error {
-	r.scan.Reset(line)
-	r.prefix = r.format.prefix(at.File)
-	w.at, w.startMs = at, Untimed()
-	w.node.Line, w.node.Extends = at.Line, -1
-	m := jsonrow.Members{Names: nodeFields}
-	for r.scan.Open(); r.scan.Member(&m); {
-		r.member(m.Name, w, slab)
+func (r *nativeReader) Parse(line []byte, place Place, row *nativeRow, slab *Slab) error {
+	r.scanner.Reset(line)
+	r.idPrefix = r.format.idPrefix(place.File)
+	row.place, row.startMs = place, Untimed()
+	row.node.Line, row.node.Extends = place.Line, -1
+	fields := jsonrow.Members{Names: nodeFields}
+	for r.scanner.Open(); r.scanner.Member(&fields); {
+		r.parseField(fields.Name, row, slab)
 	}
-	r.scan.Close()
-	if w.node.NoPriority && m.Has("priority") {
+	r.scanner.Close()
+	if row.node.NoPriority && fields.Has("priority") {
 		message := usererr.Conflict(usererr.This, "priority").Remedy("Remove either no_priority or priority.")
-		r.scan.Refuse("no_priority", "true", "false, or no field priority", message)
+		r.scanner.Refuse("no_priority", "true", "false, or no field priority", message)
 	}
-	r.complete(&m, w, slab)
-	if f := r.scan.Fault(); f != nil {
-		return at.Fault(f.Field, f.Value, f.Want).Worded(f.Wording())
+	r.completeRow(&fields, row, slab)
+	if f := r.scanner.Fault(); f != nil {
+		return place.Fault(f.Field, f.Value, f.Want).Worded(f.Wording())
 	}
 	return nil
 }
 
-// member reads one field of a node.
-func (r *nativeReader) member(name string, w *nativeRow, slab *Slab) {
-	s, n := &r.scan, &w.node
+// parseField reads one field of a node.
+func (r *nativeReader) parseField(name string, row *nativeRow, slab *Slab) {
+	s, n := &r.scanner, &row.node
 	switch name {
 	case "id":
-		n.ID = r.name(slab)
+		n.ID = r.parseID(slab)
 	case "task":
-		w.task = r.name(slab)
+		row.taskID = r.parseID(slab)
 	case "session":
-		n.Session, w.named.session = r.prefixed(s.Name(wantText), slab), true
+		n.Session, row.explicit.session = r.withIDPrefix(s.Name(wantText), slab), true
 	case "kind":
-		n.Kind = Kind(r.enum(kindNames[:]))
+		n.Kind = Kind(r.parseEnum(kindNames[:]))
 	case "turn":
-		n.Turn, w.named.turn = s.Count(wantCount), true
+		n.Turn, row.explicit.turn = s.Count(wantCount), true
 	case "after":
-		r.after(w, slab)
+		r.parseEdges(row, slab)
 	case "not_before_ms":
-		w.startMs = s.Time(wantMs)
+		row.startMs = s.Time(wantMs)
 	case "input":
-		r.input(w, slab)
+		r.parseInput(row, slab)
 	case "output":
-		r.output(w, slab)
+		r.parseOutput(row, slab)
 	case "priority":
 		n.Priority = int32(s.Int(math.MinInt32, math.MaxInt32, wantInt32))
 	case "no_priority":
@@ -87,54 +87,54 @@ func (r *nativeReader) member(name string, w *nativeRow, slab *Slab) {
 		if n.Details == nil {
 			n.Details = slab.Details()
 		}
-		r.detail(name, n.Details, slab)
+		r.parseDetail(name, n.Details, slab)
 	}
 }
 
-// name reads an id, which must not be empty.
-func (r *nativeReader) name(slab *Slab) string {
-	text := r.scan.Name(wantName)
+// parseID reads an id, which must not be empty.
+func (r *nativeReader) parseID(slab *Slab) string {
+	text := r.scanner.Name(wantName)
 	if len(text) == 0 {
-		r.scan.Fail("", `""`, wantName)
+		r.scanner.Fail("", `""`, wantName)
 	}
-	return r.prefixed(text, slab)
+	return r.withIDPrefix(text, slab)
 }
 
-// prefixed adds the file's prefix to a non-empty id.
-func (r *nativeReader) prefixed(name []byte, slab *Slab) string {
-	if r.prefix != "" && len(name) > 0 {
-		r.text = append(append(r.text[:0], r.prefix...), name...)
-		name = r.text
+// withIDPrefix adds the file's prefix to a non-empty id.
+func (r *nativeReader) withIDPrefix(name []byte, slab *Slab) string {
+	if r.idPrefix != "" && len(name) > 0 {
+		r.textBuf = append(append(r.textBuf[:0], r.idPrefix...), name...)
+		name = r.textBuf
 	}
 	return slab.Text(name)
 }
 
-// enum parses a string that must be one of known, and returns its index.
-func (r *nativeReader) enum(known []string) int {
-	text := r.scan.Text("a word in quotes")
+// parseEnum parses a string that must be one of known, and returns its index.
+func (r *nativeReader) parseEnum(known []string) int {
+	text := r.scanner.Text("a word in quotes")
 	for i, k := range known {
 		if string(text) == k {
 			return i
 		}
 	}
-	r.scan.Fail("", jsonrow.Excerpt(text), usererr.Or(known))
+	r.scanner.Fail("", jsonrow.Excerpt(text), usererr.Or(known))
 	return 0
 }
 
-// after parses a node's dependencies.
-func (r *nativeReader) after(w *nativeRow, slab *Slab) {
-	s := &r.scan
-	r.edges, r.sources = r.edges[:0], r.sources[:0]
+// parseEdges parses a node's dependencies.
+func (r *nativeReader) parseEdges(row *nativeRow, slab *Slab) {
+	s := &r.scanner
+	r.edgeBuf, r.sourceBuf = r.edgeBuf[:0], r.sourceBuf[:0]
 	for s.OpenArray("an array in []"); s.More(); {
 		var e Edge
 		var source string
-		m := jsonrow.Members{Names: edgeFields}
-		for s.Open(); s.Member(&m); {
-			switch m.Name {
+		fields := jsonrow.Members{Names: edgeFields}
+		for s.Open(); s.Member(&fields); {
+			switch fields.Name {
 			case "id":
-				source = r.name(slab)
+				source = r.parseID(slab)
 			case "trigger":
-				e.Trigger = Trigger(r.enum(triggerNames[:]))
+				e.Trigger = Trigger(r.parseEnum(triggerNames[:]))
 			case "at_output":
 				e.AtOutput = int32(s.Int(1, math.MaxInt32, "an output position of 1 or more"))
 			case "delay_ms":
@@ -143,69 +143,69 @@ func (r *nativeReader) after(w *nativeRow, slab *Slab) {
 				e.Inferred = s.Bool(wantBool)
 			}
 		}
-		if !m.Has("id") {
+		if !fields.Has("id") {
 			s.Missing("id", "the node to wait for")
 		}
-		if m.Has("at_output") != (e.Trigger == Output) {
+		if fields.Has("at_output") != (e.Trigger == Output) {
 			message := usererr.Needs("the trigger output", usererr.This)
-			if m.Has("at_output") {
+			if fields.Has("at_output") {
 				message = usererr.New("%s is %d, but applies only if the trigger is output", usererr.This, e.AtOutput)
 			}
 			s.Refuse("at_output", fmt.Sprint(e.AtOutput), "at_output if and only if the trigger is output", message)
 		}
-		r.edges = append(r.edges, e)
-		r.sources = append(r.sources, source)
+		r.edgeBuf = append(r.edgeBuf, e)
+		r.sourceBuf = append(r.sourceBuf, source)
 	}
-	w.after = slab.Edges(len(r.edges))
-	copy(w.after, r.edges)
-	w.sources = slab.sources.take(len(r.sources), nodeChunk, slab.recycle)
-	copy(w.sources, r.sources)
+	row.edges = slab.Edges(len(r.edgeBuf))
+	copy(row.edges, r.edgeBuf)
+	row.sourceIDs = slab.sourceIDs.alloc(len(r.sourceBuf), nodeChunk, slab.recycle)
+	copy(row.sourceIDs, r.sourceBuf)
 }
 
-// complete checks the fields that the node's kind requires, and fills in defaults.
-func (r *nativeReader) complete(m *jsonrow.Members, w *nativeRow, slab *Slab) {
-	s := &r.scan
-	need := func(name, want string) {
-		if !m.Has(name) {
+// completeRow checks the fields that the node's kind requires, and fills in defaults.
+func (r *nativeReader) completeRow(fields *jsonrow.Members, row *nativeRow, slab *Slab) {
+	s := &r.scanner
+	require := func(name, want string) {
+		if !fields.Has(name) {
 			s.Missing(name, want)
 		}
 	}
-	only := func(kind string, names ...string) {
+	allowOnlyFor := func(kind string, names ...string) {
 		for _, name := range names {
-			if m.Has(name) {
-				message := usererr.New("%s applies only to a node of kind %s, but the kind is %v", usererr.This, kind, w.node.Kind)
-				s.Refuse(name, "it on a node of kind "+w.node.Kind.String(), "it on a node of kind "+kind, message)
+			if fields.Has(name) {
+				message := usererr.New("%s applies only to a node of kind %s, but the kind is %v", usererr.This, kind, row.node.Kind)
+				s.Refuse(name, "it on a node of kind "+row.node.Kind.String(), "it on a node of kind "+kind, message)
 			}
 		}
 	}
-	need("id", wantName)
-	need("kind", "llm, tool or think")
-	if w.node.Kind == LLM {
-		r.model(w, slab)
-		need("input", `an object such as {"length": 1000}`)
-		need("output", `an object such as {"length": 200}`)
-		only("tool or think", "duration_ms")
+	require("id", wantName)
+	require("kind", "llm, tool or think")
+	if row.node.Kind == LLM {
+		r.setModel(row, slab)
+		require("input", `an object such as {"length": 1000}`)
+		require("output", `an object such as {"length": 200}`)
+		allowOnlyFor("tool or think", "duration_ms")
 	} else {
-		need("duration_ms", wantMs)
-		only("llm", "input", "output", "sampling", "accepted", "experts", "messages", "images", "image_tokens")
+		require("duration_ms", wantMs)
+		allowOnlyFor("llm", "input", "output", "sampling", "accepted", "experts", "messages", "images", "image_tokens")
 	}
-	if !m.Has("task") {
-		w.task = w.node.ID
-	} else if !w.named.session {
-		w.node.Session = w.task
+	if !fields.Has("task") {
+		row.taskID = row.node.ID
+	} else if !row.explicit.session {
+		row.node.Session = row.taskID
 	}
 }
 
-// model sets a call's model if the files name different models. Otherwise the header names it.
-func (r *nativeReader) model(w *nativeRow, slab *Slab) {
-	model := r.format.heads[w.at.File].Model
-	if model == r.format.shared.Model {
+// setModel sets a call's model if the files name different models. Otherwise the header names it.
+func (r *nativeReader) setModel(row *nativeRow, slab *Slab) {
+	model := r.format.headerByFile[row.place.File].Model
+	if model == r.format.mergedHeader.Model {
 		return
 	}
-	if w.node.Details == nil {
-		w.node.Details = slab.Details()
+	if row.node.Details == nil {
+		row.node.Details = slab.Details()
 	}
-	if w.node.Details.Model == "" {
-		w.node.Details.Model = model
+	if row.node.Details.Model == "" {
+		row.node.Details.Model = model
 	}
 }

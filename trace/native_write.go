@@ -15,14 +15,14 @@ import (
 // Writer writes the native format. Its output reads back to the same tasks, and rewriting those
 // gives the same bytes.
 type Writer struct {
-	header Header
-	out    io.Writer
-	close  func() error
-	abort  func() error
-	line   jsonrow.Line
-	seal   checksum.Writer
-	turns  map[string]int32  // calls of the task so far, by session
-	scopes map[string]uint64 // first source scope of block ids, by session ("" for the file)
+	header         Header
+	out            io.Writer
+	close          func() error
+	abort          func() error
+	line           jsonrow.Line
+	checksum       checksum.Writer
+	turnsBySession map[string]int32  // calls of the task so far, by session
+	scopeBySession map[string]uint64 // first source scope of block ids, by session ("" for the file)
 }
 
 // Create starts a file in the native format: plain or, if the name ends in .gz or .zst, compressed.
@@ -41,8 +41,8 @@ func create(open func(string) (*linefile.Output, error), path string, h Header, 
 		return nil, err
 	}
 	w := newWriter(h, f, f.Close, f.Abort)
-	w.seal.Rows = nodes
-	if err := w.begin(); err != nil {
+	w.checksum.Rows = nodes
+	if err := w.writeHeader(); err != nil {
 		return nil, errors.Join(err, f.Abort())
 	}
 	return w, nil
@@ -51,15 +51,15 @@ func create(open func(string) (*linefile.Output, error), path string, h Header, 
 // NewWriter writes the native format to w.
 func NewWriter(w io.Writer, h Header) (*Writer, error) {
 	b := bufio.NewWriterSize(w, 1<<16)
-	n := newWriter(h, b, b.Flush, func() error { return nil })
-	if err := n.begin(); err != nil {
+	writer := newWriter(h, b, b.Flush, func() error { return nil })
+	if err := writer.writeHeader(); err != nil {
 		return nil, err
 	}
-	return n, nil
+	return writer, nil
 }
 
 func newWriter(h Header, out io.Writer, close, abort func() error) *Writer {
-	return &Writer{header: h, out: out, close: close, abort: abort, turns: map[string]int32{}, scopes: map[string]uint64{}}
+	return &Writer{header: h, out: out, close: close, abort: abort, turnsBySession: map[string]int32{}, scopeBySession: map[string]uint64{}}
 }
 
 // Close completes the trace.
@@ -68,8 +68,8 @@ func (w *Writer) Close() error { return w.close() }
 // Abort discards the file.
 func (w *Writer) Abort() error { return w.abort() }
 
-// begin writes the header line.
-func (w *Writer) begin() error {
+// writeHeader writes the header line.
+func (w *Writer) writeHeader() error {
 	h := &w.header
 	w.line.Begin()
 	w.line.Text("schema", nativeSchema)
@@ -87,17 +87,17 @@ func (w *Writer) begin() error {
 		w.line.Shut('}')
 	}
 	w.line.Optional("date", h.Date)
-	w.line.Raw("server", h.Server.encoded())
-	w.line.Raw("drafts", h.Drafts.encoded())
+	w.line.Raw("server", h.Server.toJSON())
+	w.line.Raw("drafts", h.Drafts.toJSON())
 	w.line.Optional("incomplete", h.Incomplete)
 	w.line.Optional("doubt", h.Doubt)
 	if h.TextOnly {
 		w.line.True("text_only")
 	}
-	w.line.Count("rows", int64(w.seal.Rows))
+	w.line.Count("rows", int64(w.checksum.Rows))
 	text, err := w.line.End()
 	if err == nil {
-		_, err = w.out.Write(w.seal.Line(text))
+		_, err = w.out.Write(w.checksum.Line(text))
 	}
 	return err
 }
@@ -108,10 +108,10 @@ func (w *Writer) Write(t *Task) error { return w.WriteFilled(t, nil) }
 // WriteFilled is like [Writer.Write] for a task that is too large to hold with its content. Unless it
 // is nil, fill completes a copy of each node just before that is written.
 func (w *Writer) WriteFilled(t *Task, fill func(i int, n *Node) error) error {
-	clear(w.turns)
+	clear(w.turnsBySession)
 	for i := range t.Nodes {
 		n := &t.Nodes[i]
-		if !ordered(n, int32(i)) {
+		if !refersOnlyBackward(n, int32(i)) {
 			return fmt.Errorf("node %s refers to a node that does not come before it", n.ID)
 		}
 		if fill != nil {
@@ -121,20 +121,20 @@ func (w *Writer) WriteFilled(t *Task, fill func(i int, n *Node) error) error {
 			}
 		}
 		w.line.Begin()
-		w.node(t, n)
+		w.writeNode(t, n)
 		text, err := w.line.End()
 		if err != nil {
 			return fmt.Errorf("node %s: %w", n.ID, err)
 		}
-		if _, err := w.out.Write(w.seal.Line(text)); err != nil {
+		if _, err := w.out.Write(w.checksum.Line(text)); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// ordered reports whether node i refers only to nodes before it.
-func ordered(n *Node, i int32) bool {
+// refersOnlyBackward reports whether node i refers only to nodes before it.
+func refersOnlyBackward(n *Node, i int32) bool {
 	for _, e := range n.After {
 		if e.From < 0 || e.From >= i {
 			return false
@@ -143,72 +143,72 @@ func ordered(n *Node, i int32) bool {
 	return n.Extends >= -1 && n.Extends < i
 }
 
-// node writes the fields of a node.
-func (w *Writer) node(t *Task, n *Node) {
-	d := n.Details
-	if d == nil {
-		d = &Details{}
+// writeNode writes the fields of a node.
+func (w *Writer) writeNode(t *Task, n *Node) {
+	details := n.Details
+	if details == nil {
+		details = &Details{}
 	}
 	w.line.Text("id", n.ID)
-	session := ""
+	defaultSession := ""
 	if t.ID != n.ID {
 		w.line.Text("task", t.ID)
-		session = t.ID
+		defaultSession = t.ID
 	}
-	if n.Session != session {
+	if n.Session != defaultSession {
 		w.line.Text("session", n.Session)
 	}
 	w.line.Text("kind", n.Kind.String())
-	w.line.Optional("model", d.Model)
-	w.line.Count("attempt", int64(d.Attempt))
-	w.turn(n)
-	w.after(t, n)
-	w.start(t, n)
+	w.line.Optional("model", details.Model)
+	w.line.Count("attempt", int64(details.Attempt))
+	w.writeTurn(n)
+	w.writeEdges(t, n)
+	w.writeNotBefore(t, n)
 	if n.Kind == LLM {
-		w.input(t, n)
-		w.output(n, d.Finish)
+		w.writeInput(t, n)
+		w.writeOutput(n, details.Finish)
 		images, imageTokens := n.Images()
 		w.line.Count("images", int64(images))
 		w.line.Count("image_tokens", int64(imageTokens))
 	}
-	w.line.Raw("sampling", d.Sampling)
+	w.line.Raw("sampling", details.Sampling)
 	w.line.Count("priority", int64(n.Priority))
 	if n.NoPriority && w.header.Prioritized { // an absent priority means 0
 		w.line.True("no_priority")
 	}
-	w.line.Count("strict_priority", int64(d.StrictPriority))
-	w.line.Optional("class", d.Class)
-	if d.DPRank != nil {
-		w.line.Int("dp_rank", int64(*d.DPRank))
+	w.line.Count("strict_priority", int64(details.StrictPriority))
+	w.line.Optional("class", details.Class)
+	if details.DPRank != nil {
+		w.line.Int("dp_rank", int64(*details.DPRank))
 	}
-	if d.Accepted != nil {
-		jsonrow.List(&w.line, "accepted", d.Accepted)
+	if details.Accepted != nil {
+		jsonrow.List(&w.line, "accepted", details.Accepted)
 	}
-	w.experts(d.Experts)
+	w.writeExperts(details.Experts)
 	w.line.Optional("name", n.Name)
 	if n.Kind != LLM {
 		w.line.Time("duration_ms", n.DurationMs)
 	}
-	w.line.Raw("args", d.Args)
-	w.line.Raw("result", d.Result)
-	w.line.Raw("messages", d.Messages)
-	w.recorded(d.Recorded)
+	w.line.Raw("args", details.Args)
+	w.line.Raw("result", details.Result)
+	w.line.Raw("messages", details.Messages)
+	w.writeRecorded(details.Recorded)
 }
 
-// turn writes a call's turn number, unless the reader can derive it from the call's position.
-func (w *Writer) turn(n *Node) {
-	turn := int32(0)
+// writeTurn writes a call's turn number, unless the reader can derive it from the call's position.
+func (w *Writer) writeTurn(n *Node) {
+	defaultTurn := int32(0)
 	if n.Kind == LLM && n.Session != "" {
-		turn = w.turns[n.Session]
-		w.turns[n.Session]++
+		defaultTurn = w.turnsBySession[n.Session]
+		w.turnsBySession[n.Session]++
 	}
-	if n.Turn != turn {
+	if n.Turn != defaultTurn {
 		w.line.Int("turn", int64(n.Turn))
 	}
 }
 
-// after writes a node's dependencies.
-func (w *Writer) after(t *Task, n *Node) {
+// writeEdges writes a node's dependencies.
+func (w *Writer) writeEdges(t *Task, n *Node) {
 	if len(n.After) == 0 {
 		return
 	}
@@ -232,9 +232,9 @@ func (w *Writer) after(t *Task, n *Node) {
 	w.line.Shut(']')
 }
 
-// start writes a node's earliest start, relative to the trace's origin. Root nodes always have one in
+// writeNotBefore writes a node's earliest start, relative to the trace's origin. Root nodes always have one in
 // a timed task, because they define its release.
-func (w *Writer) start(t *Task, n *Node) {
+func (w *Writer) writeNotBefore(t *Task, n *Node) {
 	switch untimed := math.IsNaN(t.ReleaseMs); {
 	case untimed && n.NotBeforeMs > 0:
 		w.line.Refuse("not_before_ms cannot be written, because the task has no release time")
@@ -243,7 +243,7 @@ func (w *Writer) start(t *Task, n *Node) {
 	}
 }
 
-func (w *Writer) experts(e *Experts) {
+func (w *Writer) writeExperts(e *Experts) {
 	if e == nil {
 		return
 	}
@@ -260,7 +260,7 @@ func (w *Writer) experts(e *Experts) {
 	w.line.Shut('}')
 }
 
-func (w *Writer) recorded(r *Recorded) {
+func (w *Writer) writeRecorded(r *Recorded) {
 	if r == nil || math.IsNaN(r.StartMs) && math.IsNaN(r.FirstTokenMs) && math.IsNaN(r.EndMs) && r.IDs == "" {
 		return
 	}

@@ -40,7 +40,7 @@ func (r *Report) AddNote(n Note) {
 }
 
 // AllNotes returns the notes in their order, also those that were written to the report's fields directly.
-func (r *Report) AllNotes() (all []Note) {
+func (r *Report) AllNotes() (notes []Note) {
 	for _, text := range r.Notes {
 		n := Note{
 			Text:       text,
@@ -52,7 +52,7 @@ func (r *Report) AllNotes() (all []Note) {
 		if rows, isCounted := r.Concerned[text]; isCounted {
 			n.Rows = &rows
 		}
-		all = append(all, n)
+		notes = append(notes, n)
 	}
-	return all
+	return notes
 }

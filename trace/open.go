@@ -23,7 +23,7 @@ type rowTrace[R any] struct {
 	inputs []*Input
 	header Header
 	report Report
-	index  *index // nil if the files can be streamed sequentially
+	index  *taskIndex // nil if the files can be streamed sequentially
 }
 
 // OpenRows validates all rows of the inputs and returns their trace. It returns a [*Refusal] for
@@ -35,31 +35,31 @@ type rowTrace[R any] struct {
 func OpenRows[R any](inputs []*Input, format RowFormat[R]) (Trace, error) {
 	t := &rowTrace[R]{format: format, inputs: inputs}
 	for i, in := range inputs {
-		in.number = i
-		if err := t.begin(in); err != nil {
+		in.fileIndex = i
+		if err := t.readFileHeader(in); err != nil {
 			return nil, err
 		}
 	}
-	s, err := t.validate()
+	pass, err := t.validate()
 	if err != nil {
 		return nil, err
 	}
-	built := s.tally
-	if s.disordered() {
+	counter := pass.taskCounter
+	if pass.needsIndex() {
 		t.index, err = t.buildIndex()
 		if err != nil {
 			return nil, err
 		}
-		built, err = t.assemble(s.ids.seen != nil)
+		counter, err = t.validateAndSortTasks(pass.ids.firstUses != nil)
 		if err != nil {
 			return nil, err
 		}
 	}
-	return t, t.describe(s, built)
+	return t, t.fillHeaderAndReport(pass, counter)
 }
 
-// begin reads the header of a file.
-func (t *rowTrace[R]) begin(in *Input) error {
+// readFileHeader reads the header of a file.
+func (t *rowTrace[R]) readFileHeader(in *Input) error {
 	if err := t.chooseCut(in); err != nil {
 		return err
 	}
@@ -68,8 +68,8 @@ func (t *rowTrace[R]) begin(in *Input) error {
 		return err
 	}
 	defer r.Close()
-	in.first = 0
-	lines := linefile.NewRows(r, in.cut)
+	in.dataOffset = 0
+	lines := linefile.NewRows(r, in.rowCut)
 	defer lines.Release()
 	line, err := lines.Next()
 	if err == io.EOF {
@@ -78,25 +78,25 @@ func (t *rowTrace[R]) begin(in *Input) error {
 	if err != nil {
 		return fmt.Errorf("%v: %w", Place{in, lines.Number()}, err)
 	}
-	header, err := t.format.Begin(line.Text, Place{in, line.Number})
-	if header {
-		in.first = line.Offset + 1
+	isHeader, err := t.format.Begin(line.Text, Place{in, line.Number})
+	if isHeader {
+		in.dataOffset = line.Offset + 1
 	}
 	return err
 }
 
-// describe fills in header and report.
-func (t *rowTrace[R]) describe(s *validation[R], built *tally[R]) error {
+// fillHeaderAndReport fills in header and report.
+func (t *rowTrace[R]) fillHeaderAndReport(pass *validationPass[R], counter *taskCounter[R]) error {
 	t.header = Header{Format: t.format.Name(), Source: Origin{Format: t.format.Name(), Digest: t.digest()}}
-	t.report = built.report
-	slices.SortFunc(s.leftOut, func(a, b LeftOut) int { return strings.Compare(a.Reason, b.Reason) })
-	t.report.Rows = s.rows
-	t.report.LeftOut = s.leftOut
-	t.report.OutOfOrder = s.outOfOrder
+	t.report = counter.report
+	slices.SortFunc(pass.leftOut, func(a, b LeftOut) int { return strings.Compare(a.Reason, b.Reason) })
+	t.report.Rows = pass.numRows
+	t.report.LeftOut = pass.leftOut
+	t.report.OutOfOrder = pass.outOfOrder
 	for _, in := range t.inputs {
 		t.report.Files = append(t.report.Files, File{Path: in.Path(), Digest: in.digest, Bytes: in.file.Size()})
 	}
-	return built.reader.Describe(&t.header, &t.report)
+	return counter.reader.Describe(&t.header, &t.report)
 }
 
 // digest returns the digest of the trace's only file, or else a hash of all file digests, one per line.
@@ -113,8 +113,8 @@ func (t *rowTrace[R]) digest() string {
 
 func digestText(sum hash.Hash) string { return "sha256:" + hex.EncodeToString(sum.Sum(nil)) }
 
-// names lists the inputs for messages.
-func (t *rowTrace[R]) names() string {
+// inputNames lists the inputs for messages.
+func (t *rowTrace[R]) inputNames() string {
 	names := make([]string, len(t.inputs))
 	for i, in := range t.inputs {
 		names[i] = in.Name()
@@ -122,45 +122,45 @@ func (t *rowTrace[R]) names() string {
 	return strings.Join(names, ", ")
 }
 
-func (t *rowTrace[R]) Header() Header  { return t.Report().complete(t.header) }
+func (t *rowTrace[R]) Header() Header  { return t.Report().completeHeader(t.header) }
 func (t *rowTrace[R]) Report() *Report { return &t.report }
 
-// tally counts the tasks that a reader builds.
-type tally[R any] struct {
-	reader RowReader[R]
-	report Report
-	ids    idSet
-	faults Refusal
+// taskCounter counts the tasks that a reader builds.
+type taskCounter[R any] struct {
+	reader     RowReader[R]
+	report     Report
+	ids        idSet
+	taskFaults Refusal
 }
 
-func newTally[R any](reader RowReader[R]) *tally[R] {
-	return &tally[R]{reader: reader, report: Report{Independent: true}}
+func newTaskCounter[R any](reader RowReader[R]) *taskCounter[R] {
+	return &taskCounter[R]{reader: reader, report: Report{Independent: true}}
 }
 
-// add counts the task built from g. It returns false if building failed with err or an id is
+// checkAndCount counts the task built from g. It returns false if building failed with err or an id is
 // duplicated.
-func (y *tally[R]) add(t *Task, err error, g *group[R]) bool {
+func (c *taskCounter[R]) checkAndCount(t *Task, err error, g *rowGroup[R]) bool {
 	if err == nil {
 		err = checkLengths(t, g.places)
 	}
 	if err == nil {
-		err = y.ids.unique(&g.label, g.places, t)
+		err = c.ids.addUnique(&g.label, g.places, t)
 	}
 	if err != nil {
-		y.faults.add(asFault(err, g.places[0].Place))
+		c.taskFaults.add(asFault(err, g.places[0].Place))
 		return false
 	}
-	y.count(t)
+	c.countTask(t)
 	for i := range t.Nodes {
-		if d := t.Nodes[i].Details; d != nil && d.DPRank != nil && *d.DPRank > y.report.MaxDPRank {
-			y.report.MaxDPRank, y.report.MaxDPRankAt = *d.DPRank, placeOf(&t.Nodes[i], g.places).String()
+		if d := t.Nodes[i].Details; d != nil && d.DPRank != nil && *d.DPRank > c.report.MaxDPRank {
+			c.report.MaxDPRank, c.report.MaxDPRankAt = *d.DPRank, placeOf(&t.Nodes[i], g.places).String()
 		}
 	}
 	return true
 }
 
 // checkLengths refuses a call that no model can have served. Runs take memory by the token.
-func checkLengths(t *Task, places []position) error {
+func checkLengths(t *Task, places []rowPosition) error {
 	for i := range t.Nodes {
 		switch n := &t.Nodes[i]; {
 		case n.InputTokens > jsonrow.MaxTokens:
@@ -172,34 +172,34 @@ func checkLengths(t *Task, places []position) error {
 	return nil
 }
 
-// noteSeveralAnswers notes the calls of a task whose parameter n asked for more answers than the one that they hold.
-func (r *Report) noteSeveralAnswers(t *Task) {
+// noteExtraChoices notes the calls of a task whose parameter n asked for more answers than the one that they hold.
+func (r *Report) noteExtraChoices(t *Task) {
 	for i := range t.Nodes {
 		n := &t.Nodes[i]
 		if n.Details == nil || n.Details.Sampling == nil {
 			continue
 		}
-		others := int64(min(gjson.GetBytes(n.Details.Sampling, "n").Num, math.MaxInt16)) - 1
-		if others <= 0 {
+		extraChoices := int64(min(gjson.GetBytes(n.Details.Sampling, "n").Num, math.MaxInt16)) - 1
+		if extraChoices <= 0 {
 			continue
 		}
-		tokens := others * int64(n.OutputTokens)
+		tokens := extraChoices * int64(n.OutputTokens)
 		if recorded := n.Details.Recorded; recorded != nil && recorded.AllOutputTokens > n.OutputTokens {
 			tokens = int64(recorded.AllOutputTokens - n.OutputTokens)
 		}
-		r.OtherChoices += others
+		r.OtherChoices += extraChoices
 		r.OtherChoiceTokens += tokens
 		r.NoteOnRows(1, "some calls asked for several outputs (n), but only the first of each is replayed, so their real cost is higher")
 	}
 }
 
-// count adds a task to the report.
-func (y *tally[R]) count(t *Task) {
-	r := &y.report
+// countTask adds a task to the report.
+func (c *taskCounter[R]) countTask(t *Task) {
+	r := &c.report
 	r.Tasks++
 	r.fingerprints.add(t)
 	r.countClasses(t)
-	r.noteSeveralAnswers(t)
+	r.noteExtraChoices(t)
 	if math.IsNaN(t.ReleaseMs) {
 		r.Untimed++
 	} else {
@@ -223,7 +223,7 @@ func (y *tally[R]) count(t *Task) {
 }
 
 // tooManyTokens refuses the length of an input or an output.
-func tooManyTokens(at Place, part string, numTokens int32) *Fault {
+func tooManyTokens(place Place, part string, numTokens int32) *Fault {
 	message := usererr.Invalid("the "+part, numTokens, jsonrow.WantFewerTokens)
-	return at.Fault(part+" tokens", fmt.Sprint(numTokens), jsonrow.WantFewerTokens).Worded(message)
+	return place.Fault(part+" tokens", fmt.Sprint(numTokens), jsonrow.WantFewerTokens).Worded(message)
 }

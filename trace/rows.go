@@ -16,7 +16,7 @@ type RowFormat[R any] interface {
 	Name() string
 	// Begin receives the first line of each file before any row is read. It reports whether that
 	// line is a header.
-	Begin(first []byte, at Place) (header bool, err error)
+	Begin(first []byte, place Place) (header bool, err error)
 	// NewReader starts a pass over rows.
 	NewReader() RowReader[R]
 }
@@ -25,7 +25,7 @@ type RowFormat[R any] interface {
 type RowReader[R any] interface {
 	// Parse reads a row into *row, which starts zeroed. It must copy anything it keeps of line to
 	// the slab. It returns nil, a *[Fault], or [LeaveOut].
-	Parse(line []byte, at Place, row *R, slab *Slab) error
+	Parse(line []byte, place Place, row *R, slab *Slab) error
 	// Label returns a row's task and time.
 	Label(row *R) Label
 	// Build assembles a task from its rows, given in file order. It returns a *[Fault] if they do
@@ -66,9 +66,9 @@ func (p Place) AppendNodeID(dst []byte) []byte { return p.AppendTaskID(dst) }
 // CurrentID translates the id that older runs gave an unnamed request, "line:11"
 // for line 12, to "request_12". It returns any other id unchanged.
 func CurrentID(id string) string {
-	file, digits, old := strings.Cut(id, "line:")
+	file, digits, isOld := strings.Cut(id, "line:")
 	namesFile := strings.HasPrefix(file, "file") && strings.HasSuffix(file, ":")
-	if !old || file != "" && !namesFile {
+	if !isOld || file != "" && !namesFile {
 		return id
 	}
 	line, err := strconv.ParseUint(digits, 10, 31)
@@ -85,10 +85,10 @@ func (p Place) AppendTaskID(dst []byte) []byte {
 }
 
 func (p Place) appendFile(dst []byte) []byte {
-	if p.File.number == 0 {
+	if p.File.fileIndex == 0 {
 		return dst
 	}
-	dst = strconv.AppendInt(append(dst, "file"...), int64(p.File.number)+1, 10)
+	dst = strconv.AppendInt(append(dst, "file"...), int64(p.File.fileIndex)+1, 10)
 	return append(dst, ':')
 }
 

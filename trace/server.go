@@ -46,8 +46,8 @@ func readDrafts(s *jsonrow.Scanner) (d *Drafts) {
 	return d
 }
 
-// encoded returns d as JSON, or nil if d is nil.
-func (d *Drafts) encoded() json.RawMessage {
+// toJSON returns d as JSON, or nil if d is nil.
+func (d *Drafts) toJSON() json.RawMessage {
 	if d == nil {
 		return nil
 	}
@@ -63,8 +63,8 @@ func readServer(s *jsonrow.Scanner) (server *Server) {
 	return server
 }
 
-// encoded returns s as JSON, or nil if s is nil.
-func (s *Server) encoded() json.RawMessage {
+// toJSON returns s as JSON, or nil if s is nil.
+func (s *Server) toJSON() json.RawMessage {
 	if s == nil {
 		return nil
 	}

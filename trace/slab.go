@@ -9,18 +9,18 @@ import (
 // Slab is an arena allocator for readers: a few hundred rows share one allocation and are freed
 // together. The validation pass reuses the same memory for every task.
 type Slab struct {
-	nodes    arena[Node]
-	edges    arena[Edge]
-	sources  arena[string]
-	details  arena[Details]
-	recorded arena[Recorded]
-	ids      arena[uint64]
-	tokens   arena[uint32]
-	counts   arena[int32]
-	bytes    arena[byte]
-	seqs     arena[token.Seq]
-	text     *strings.Builder // current chunk for strings
-	recycle  bool
+	nodes     arena[Node]
+	edges     arena[Edge]
+	sourceIDs arena[string]
+	details   arena[Details]
+	recorded  arena[Recorded]
+	ids       arena[uint64]
+	tokens    arena[uint32]
+	counts    arena[int32]
+	bytes     arena[byte]
+	seqs      arena[token.Seq]
+	text      *strings.Builder // current chunk for strings
+	recycle   bool
 }
 
 // Chunk sizes, in elements.
@@ -36,7 +36,7 @@ func newSlab(recycle bool) *Slab { return &Slab{recycle: recycle} }
 func (s *Slab) reset() {
 	s.nodes.used = 0
 	s.edges.used = 0
-	s.sources.used = 0
+	s.sourceIDs.used = 0
 	s.details.used = 0
 	s.recorded.used = 0
 	s.ids.used = 0
@@ -48,7 +48,7 @@ func (s *Slab) reset() {
 
 // Nodes allocates n nodes that extend no other node.
 func (s *Slab) Nodes(n int) []Node {
-	nodes := s.nodes.take(n, nodeChunk, s.recycle)
+	nodes := s.nodes.alloc(n, nodeChunk, s.recycle)
 	for i := range nodes {
 		nodes[i].Extends = -1
 	}
@@ -56,13 +56,13 @@ func (s *Slab) Nodes(n int) []Node {
 }
 
 // Edges allocates n edges.
-func (s *Slab) Edges(n int) []Edge { return s.edges.take(n, nodeChunk, s.recycle) }
+func (s *Slab) Edges(n int) []Edge { return s.edges.alloc(n, nodeChunk, s.recycle) }
 
 // Details allocates the details of one node.
-func (s *Slab) Details() *Details { return &s.details.take(1, nodeChunk, s.recycle)[0] }
+func (s *Slab) Details() *Details { return &s.details.alloc(1, nodeChunk, s.recycle)[0] }
 
 // Recorded allocates the recorded times of one node.
-func (s *Slab) Recorded() *Recorded { return &s.recorded.take(1, nodeChunk, s.recycle)[0] }
+func (s *Slab) Recorded() *Recorded { return &s.recorded.alloc(1, nodeChunk, s.recycle)[0] }
 
 // IDs returns a copy of block ids.
 func (s *Slab) IDs(ids []uint64) []uint64 {
@@ -101,9 +101,9 @@ func (s *Slab) Text(b []byte) string {
 
 // Seq returns a copy of q that shares q's parent.
 func (s *Slab) Seq(q *token.Seq) *token.Seq {
-	kept := &s.seqs.take(1, nodeChunk, s.recycle)[0]
-	*kept = *q
-	return kept
+	clone := &s.seqs.alloc(1, nodeChunk, s.recycle)[0]
+	*clone = *q
+	return clone
 }
 
 // arena allocates elements from a chunk.
@@ -112,24 +112,24 @@ type arena[T any] struct {
 	used  int
 }
 
-// take allocates n zeroed elements from chunks of the given size. Large requests get their own
+// alloc allocates n zeroed elements from chunks of the given size. Large requests get their own
 // allocation.
-func (a *arena[T]) take(n, size int, recycle bool) []T {
+func (a *arena[T]) alloc(n, chunkSize int, recycle bool) []T {
 	if a.used+n > len(a.chunk) {
 		switch {
 		case recycle:
-			size = max(n, size, 2*len(a.chunk))
-		case n > size/2:
+			chunkSize = max(n, chunkSize, 2*len(a.chunk))
+		case n > chunkSize/2:
 			return make([]T, n)
 		}
-		a.chunk, a.used = make([]T, size), 0
+		a.chunk, a.used = make([]T, chunkSize), 0
 	}
-	got := a.chunk[a.used : a.used+n : a.used+n]
+	elems := a.chunk[a.used : a.used+n : a.used+n]
 	a.used += n
 	if recycle {
-		clear(got)
+		clear(elems)
 	}
-	return got
+	return elems
 }
 
 // copy returns a non-nil copy of src.
@@ -137,7 +137,7 @@ func (a *arena[T]) copy(src []T, recycle bool) []T {
 	if len(src) == 0 {
 		return []T{}
 	}
-	got := a.take(len(src), dataChunk, recycle)
-	copy(got, src)
-	return got
+	dst := a.alloc(len(src), dataChunk, recycle)
+	copy(dst, src)
+	return dst
 }

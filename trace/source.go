@@ -7,44 +7,44 @@ import (
 
 // Limits on the batches that the parser goroutine sends to the consumer.
 const (
-	batchTasks = 256
-	batchBytes = 1 << 18
-	batchAhead = 2 // channel capacity
+	maxBatchTasks   = 256
+	maxBatchBytes   = 1 << 18
+	maxBatchesAhead = 2 // channel capacity
 )
 
-// batch holds consecutive tasks and the error that followed them, if any.
-type batch struct {
+// taskBatch holds consecutive tasks and the error that followed them, if any.
+type taskBatch struct {
 	tasks []Task
 	err   error
 }
 
 // Tasks starts a fresh pass over all tasks.
 func (t *rowTrace[R]) Tasks() (Source, error) {
-	s, err := t.stream()
+	s, err := t.newStream()
 	if err != nil {
 		return nil, err
 	}
-	a := &prefetcher{batches: make(chan *batch, batchAhead), stop: make(chan struct{})}
-	a.parsing.Go(func() { a.parse(s) })
-	return a, nil
+	source := &prefetcher{batches: make(chan *taskBatch, maxBatchesAhead), stop: make(chan struct{})}
+	source.parsing.Go(func() { source.parse(s) })
+	return source, nil
 }
 
 // prefetcher is a Source that parses ahead in a separate goroutine.
 type prefetcher struct {
-	batches chan *batch
-	stop    chan struct{}
-	close   sync.Once
-	parsing sync.WaitGroup
-	batch   *batch
-	next    int // index into batch.tasks
+	batches   chan *taskBatch
+	stop      chan struct{}
+	closeOnce sync.Once
+	parsing   sync.WaitGroup
+	batch     *taskBatch
+	next      int // index into taskBatch.tasks
 }
 
 // parse fills batches until the stream ends or the source is closed.
-func (a *prefetcher) parse(s stream) {
+func (a *prefetcher) parse(s taskStream) {
 	defer s.close()
 	for {
-		b := &batch{tasks: make([]Task, 0, batchTasks)}
-		for from := s.consumed(); len(b.tasks) < batchTasks && s.consumed()-from < batchBytes; {
+		b := &taskBatch{tasks: make([]Task, 0, maxBatchTasks)}
+		for startBytes := s.bytesRead(); len(b.tasks) < maxBatchTasks && s.bytesRead()-startBytes < maxBatchBytes; {
 			n := len(b.tasks)
 			b.tasks = b.tasks[:n+1]
 			b.err = s.next(&b.tasks[n])
@@ -86,7 +86,7 @@ func (a *prefetcher) Next() (*Task, error) {
 
 // Close ends the pass and waits for the parser goroutine to exit.
 func (a *prefetcher) Close() error {
-	a.close.Do(func() { close(a.stop) })
+	a.closeOnce.Do(func() { close(a.stop) })
 	a.parsing.Wait()
 	return nil
 }

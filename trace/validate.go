@@ -11,62 +11,62 @@ import (
 	"github.com/reprise-sim/reprise/token"
 )
 
-// validation is the first pass over a trace. It reads every row once, sequentially.
-type validation[R any] struct {
-	*tally[R]
-	rows       int // rows read
+// validationPass is the first pass over a trace. It reads every row once, sequentially.
+type validationPass[R any] struct {
+	*taskCounter[R]
+	numRows    int // rows read
 	leftOut    []LeftOut
 	outOfOrder int
-	refused    Refusal
+	rowFaults  Refusal
 	task       Task // most recently built
 
-	tasks     map[uint64]struct{} // hashed ids of the tasks seen
+	seenTasks map[uint64]struct{} // hashed ids of the tasks seen
 	scattered bool                // some task's rows are not contiguous
 	unsorted  bool                // tasks are not in release order
 }
 
 // validate checks all rows.
-func (t *rowTrace[R]) validate() (*validation[R], error) {
-	s := &validation[R]{tally: newTally(t.format.NewReader()), tasks: map[uint64]struct{}{}}
+func (t *rowTrace[R]) validate() (*validationPass[R], error) {
+	pass := &validationPass[R]{taskCounter: newTaskCounter(t.format.NewReader()), seenTasks: map[uint64]struct{}{}}
 	for _, in := range t.inputs {
-		if err := s.file(in); err != nil {
+		if err := pass.validateFile(in); err != nil {
 			return nil, err
 		}
 	}
-	if err := s.refused.orNil(); err != nil {
+	if err := pass.rowFaults.orNil(); err != nil {
 		return nil, err
 	}
-	if s.rows == 0 {
-		return nil, usererr.New("the trace has %w", ErrNoRequests).At(t.names()).
+	if pass.numRows == 0 {
+		return nil, usererr.New("the trace has %w", ErrNoRequests).At(t.inputNames()).
 			Remedy("Name a file that has a row for each request, or check the export that wrote this one.")
 	}
-	if s.scattered { // the tasks built so far are fragments
-		return s, nil
+	if pass.scattered { // the tasks built so far are fragments
+		return pass, nil
 	}
-	if err := s.faults.orNil(); err != nil {
+	if err := pass.taskFaults.orNil(); err != nil {
 		return nil, err
 	}
-	if s.report.Tasks == 0 {
-		return nil, allLeftOut(s.leftOut).At(t.names())
+	if pass.report.Tasks == 0 {
+		return nil, allLeftOutError(pass.leftOut).At(t.inputNames())
 	}
-	return s, nil
+	return pass, nil
 }
 
-// disordered reports whether tasks need grouping or sorting.
-func (s *validation[R]) disordered() bool { return s.scattered || s.unsorted }
+// needsIndex reports whether tasks need grouping or sorting.
+func (p *validationPass[R]) needsIndex() bool { return p.scattered || p.unsorted }
 
-// file checks the rows of one file.
-func (s *validation[R]) file(in *Input) error {
+// validateFile checks the rows of one file.
+func (p *validationPass[R]) validateFile(in *Input) error {
 	sum := sha256.New()
-	w, err := newWalk(in, s.reader, s, true, sum)
+	walker, err := newFileWalker(in, p.reader, p, true, sum)
 	if err != nil {
 		return err
 	}
-	defer w.close()
-	w.seal, in.firstMs = in.seal, math.Inf(1)
-	lastMs, lastRelease := math.Inf(-1), math.Inf(-1)
+	defer walker.close()
+	walker.checksum, in.firstMs = in.checksum, math.Inf(1)
+	lastRowMs, lastReleaseMs := math.Inf(-1), math.Inf(-1)
 	for {
-		g, err := w.read()
+		g, err := walker.nextGroup()
 		if err == io.EOF {
 			in.setDigest(digestText(sum))
 			return nil
@@ -74,62 +74,62 @@ func (s *validation[R]) file(in *Input) error {
 		if err != nil {
 			return err
 		}
-		s.rows += len(g.rows)
+		p.numRows += len(g.rows)
 		if ms := g.label.TimeMs; !math.IsNaN(ms) {
-			if ms < lastMs {
-				s.outOfOrder++
+			if ms < lastRowMs {
+				p.outOfOrder++
 			}
-			lastMs = ms
+			lastRowMs = ms
 		}
-		s.startTask(&g.label)
-		if release, ok := s.check(w); ok {
-			s.unsorted = s.unsorted || release < lastRelease
-			lastRelease, in.firstMs = release, min(in.firstMs, release)
+		p.startTask(&g.label)
+		if releaseMs, ok := p.validateTask(walker); ok {
+			p.unsorted = p.unsorted || releaseMs < lastReleaseMs
+			lastReleaseMs, in.firstMs = releaseMs, min(in.firstMs, releaseMs)
 		}
 	}
 }
 
 // startTask records the start of a group, and detects scattered tasks.
-func (s *validation[R]) startTask(l *Label) {
+func (p *validationPass[R]) startTask(l *Label) {
 	if l.Task == "" {
 		return
 	}
 	id := token.Identity(l.Task)
-	if _, ok := s.tasks[id]; ok {
-		s.scattered = true
+	if _, ok := p.seenTasks[id]; ok {
+		p.scattered = true
 	}
-	s.tasks[id] = struct{}{}
+	p.seenTasks[id] = struct{}{}
 }
 
-// check builds the task of the group that w has read.
-func (s *validation[R]) check(w *walk[R]) (release float64, ok bool) {
-	s.task = Task{}
-	if !s.add(&s.task, w.build(&s.task), &w.group) {
+// validateTask builds the task of the group that w has read.
+func (p *validationPass[R]) validateTask(w *fileWalker[R]) (releaseMs float64, ok bool) {
+	p.task = Task{}
+	if !p.checkAndCount(&p.task, w.buildTask(&p.task), &w.group) {
 		return 0, false
 	}
-	return releaseKey(s.task.ReleaseMs), true
+	return releaseKey(p.task.ReleaseMs), true
 }
 
-func (s *validation[R]) bad(f *Fault) error {
-	s.rows++
-	s.refused.add(f)
+func (p *validationPass[R]) onBadRow(f *Fault) error {
+	p.numRows++
+	p.rowFaults.add(f)
 	return nil
 }
 
-func (s *validation[R]) skipped(reason string) error {
-	s.rows++
-	for i := range s.leftOut {
-		if s.leftOut[i].Reason == reason {
-			s.leftOut[i].Rows++
+func (p *validationPass[R]) onSkippedRow(reason string) error {
+	p.numRows++
+	for i := range p.leftOut {
+		if p.leftOut[i].Reason == reason {
+			p.leftOut[i].Rows++
 			return nil
 		}
 	}
-	s.leftOut = append(s.leftOut, LeftOut{reason, 1})
+	p.leftOut = append(p.leftOut, LeftOut{reason, 1})
 	return nil
 }
 
-// allLeftOut is the error for a trace whose rows were all left out.
-func allLeftOut(leftOut []LeftOut) *usererr.Error {
+// allLeftOutError is the error for a trace whose rows were all left out.
+func allLeftOutError(leftOut []LeftOut) *usererr.Error {
 	var reasons []string
 	for _, l := range leftOut {
 		reasons = append(reasons, human.Plural(l.Rows, "row")+": "+l.Reason)

@@ -9,52 +9,52 @@ import (
 	"github.com/reprise-sim/reprise/trace/internal/linefile"
 )
 
-// group holds consecutive rows of one file that belong to one task.
-type group[R any] struct {
+// rowGroup holds consecutive rows of one file that belong to one task.
+type rowGroup[R any] struct {
 	label  Label
 	rows   []R
-	places []position
+	places []rowPosition
 }
 
-// position is a row's location and byte offset.
-type position struct {
+// rowPosition is a row's location and byte offset.
+type rowPosition struct {
 	Place
 	offset int64
 }
 
-// observer is notified of rows that belong to no group. An error from it ends the walk.
-type observer interface {
-	bad(f *Fault) error
-	skipped(reason string) error
+// rowObserver is notified of rows that belong to no group. An error from it ends the walk.
+type rowObserver interface {
+	onBadRow(f *Fault) error
+	onSkippedRow(reason string) error
 }
 
-// walk reads one file sequentially, group by group.
-type walk[R any] struct {
+// fileWalker reads one file sequentially, group by group.
+type fileWalker[R any] struct {
 	input  *Input
 	reader RowReader[R]
-	observer
+	rowObserver
 	lines linefile.Rows
 	file  io.Closer
-	group group[R]
+	group rowGroup[R]
 	// The rows read so far and their places. They form the current group, plus the first row of the
 	// next group if ahead is set.
-	rows   []R
-	places []position
-	label  Label // label of the last row read
-	ahead  bool
-	slabs  [2]*Slab        // for this group and the next; identical unless recycling
-	text   int             // bytes of rows read
-	seal   *checksum.Check // receives every line; nil except in validation
+	rows         []R
+	places       []rowPosition
+	lastLabel    Label // label of the last row read
+	hasLookahead bool
+	slabs        [2]*Slab        // for this group and the next; identical unless recycling
+	numBytes     int             // bytes of rows read
+	checksum     *checksum.Check // receives every line; nil except in validation
 }
 
-// newWalk starts at the first row of in. If recycle is set, a group is valid only until the next read.
+// newFileWalker starts at the first row of in. If recycle is set, a group is valid only until the next read.
 // If sum is not nil, it receives the file's bytes.
-func newWalk[R any](in *Input, reader RowReader[R], o observer, recycle bool, sum hash.Hash) (*walk[R], error) {
+func newFileWalker[R any](in *Input, reader RowReader[R], o rowObserver, recycle bool, sum hash.Hash) (*fileWalker[R], error) {
 	r, err := in.file.Read(sum)
 	if err != nil {
 		return nil, err
 	}
-	w := &walk[R]{input: in, reader: reader, observer: o, lines: linefile.NewRows(r, in.cut), file: r}
+	w := &fileWalker[R]{input: in, reader: reader, rowObserver: o, lines: linefile.NewRows(r, in.rowCut), file: r}
 	w.slabs[0] = newSlab(recycle)
 	w.slabs[1] = w.slabs[0]
 	if recycle {
@@ -63,37 +63,37 @@ func newWalk[R any](in *Input, reader RowReader[R], o observer, recycle bool, su
 	return w, nil
 }
 
-// read returns the next group, or io.EOF.
-func (w *walk[R]) read() (*group[R], error) {
+// nextGroup returns the next group, or io.EOF.
+func (w *fileWalker[R]) nextGroup() (*rowGroup[R], error) {
 	w.releaseGroup()
-	if !w.ahead {
-		if err := w.parse(); err != nil {
+	if !w.hasLookahead {
+		if err := w.parseNextRow(); err != nil {
 			return nil, err
 		}
 	}
-	w.ahead = false
-	g, n := &w.group, 1
-	for g.label = w.label; g.label.Task != ""; n++ {
-		err := w.parse()
+	w.hasLookahead = false
+	g, numRows := &w.group, 1
+	for g.label = w.lastLabel; g.label.Task != ""; numRows++ {
+		err := w.parseNextRow()
 		if err == io.EOF {
 			break
 		}
 		if err != nil {
 			return nil, err
 		}
-		if w.label.Task != g.label.Task {
-			w.ahead = true
+		if w.lastLabel.Task != g.label.Task {
+			w.hasLookahead = true
 			break
 		}
 	}
-	g.rows, g.places = w.rows[:n], w.places[:n]
+	g.rows, g.places = w.rows[:numRows], w.places[:numRows]
 	return g, nil
 }
 
 // releaseGroup releases the previous group. The memory of a read-ahead row stays valid until its own group
 // is released.
-func (w *walk[R]) releaseGroup() {
-	if last := len(w.rows) - 1; w.ahead {
+func (w *fileWalker[R]) releaseGroup() {
+	if last := len(w.rows) - 1; w.hasLookahead {
 		w.rows[0], w.places[0] = w.rows[last], w.places[last]
 		w.rows, w.places = w.rows[:1], w.places[:1]
 	} else {
@@ -105,10 +105,10 @@ func (w *walk[R]) releaseGroup() {
 	}
 }
 
-// parse appends the next usable row.
-func (w *walk[R]) parse() error {
-	var none R
-	w.rows = append(w.rows, none)
+// parseNextRow appends the next usable row.
+func (w *fileWalker[R]) parseNextRow() error {
+	var zero R
+	w.rows = append(w.rows, zero)
 	row := &w.rows[len(w.rows)-1]
 	for {
 		line, err := w.lines.Next()
@@ -119,55 +119,55 @@ func (w *walk[R]) parse() error {
 			}
 			return err
 		}
-		if w.seal != nil {
-			w.seal.Add(line.Text)
+		if w.checksum != nil {
+			w.checksum.Add(line.Text)
 		}
-		if line.Offset < w.input.first {
+		if line.Offset < w.input.dataOffset {
 			continue
 		}
-		w.text += len(line.Text)
-		at := Place{w.input, line.Number}
-		err = w.reader.Parse(line.Text, at, row, w.slabs[0])
+		w.numBytes += len(line.Text)
+		place := Place{w.input, line.Number}
+		err = w.reader.Parse(line.Text, place, row, w.slabs[0])
 		if err == nil {
-			w.places = append(w.places, position{at, line.Offset})
-			w.label = w.reader.Label(row)
+			w.places = append(w.places, rowPosition{place, line.Offset})
+			w.lastLabel = w.reader.Label(row)
 			return nil
 		}
-		*row = none
-		err = w.observe(err)
+		*row = zero
+		err = w.reportUnusedRow(err)
 		if err != nil {
 			return err
 		}
 	}
 }
 
-// observe reports an unused row to the observer.
-func (w *walk[R]) observe(err error) error {
+// reportUnusedRow reports an unused row to the observer.
+func (w *fileWalker[R]) reportUnusedRow(err error) error {
 	if err == ErrNoRow {
 		return nil
 	}
 	switch err := err.(type) {
 	case *Fault:
-		return w.bad(err)
+		return w.onBadRow(err)
 	case *Refusal: // a row that holds many requests
 		for _, f := range err.Faults {
-			if err := w.bad(f); err != nil {
+			if err := w.onBadRow(f); err != nil {
 				return err
 			}
 		}
 		return nil
-	case *leaveOut:
-		return w.skipped(err.reason)
+	case *leaveOutError:
+		return w.onSkippedRow(err.reason)
 	}
 	return err
 }
 
-// build assembles the task of the current group.
-func (w *walk[R]) build(t *Task) error {
+// buildTask assembles the task of the current group.
+func (w *fileWalker[R]) buildTask(t *Task) error {
 	return w.reader.Build(w.group.rows, t, w.slabs[0])
 }
 
-func (w *walk[R]) close() error {
+func (w *fileWalker[R]) close() error {
 	w.lines.Release()
 	return w.file.Close()
 }

@@ -33,38 +33,38 @@ func (d *Driver) Counts() Counts { return d.counts }
 // NotReleased counts the unreleased calls by reason. Once a run has drained or stopped, these and the
 // offered calls add up to InTrace.
 func (d *Driver) NotReleased() map[Reason]int64 {
-	left := map[Reason]int64{}
+	byReason := map[Reason]int64{}
 	if d.counts.Skipped > 0 {
-		left[PredecessorFailed] = int64(d.counts.Skipped)
+		byReason[PredecessorFailed] = int64(d.counts.Skipped)
 	}
 	if d.callsBeforeResume > 0 {
-		left[metrics.BeforeSnapshot] = int64(d.callsBeforeResume)
+		byReason[metrics.BeforeSnapshot] = int64(d.callsBeforeResume)
 	}
-	reason := cmp.Or(d.stopped, d.startsEnded)
+	reason := cmp.Or(d.stopReason, d.noStartsReason)
 	if rest := d.counts.InTrace - d.counts.Offered - d.counts.Skipped - d.callsBeforeResume; rest > 0 && reason != "" {
-		left[reason] += int64(rest)
+		byReason[reason] += int64(rest)
 	}
-	return left
+	return byReason
 }
 
 // Stop ends the release of calls. The remaining ones are counted under the reason of the
 // first stop. Calls in flight still end with [Driver.Done].
 func (d *Driver) Stop(why Reason) {
-	if d.halted() {
+	if d.isHalted() {
 		return
 	}
-	if d.awaits() { // a profile was waiting for its last tasks ([FinishTasks]), and waits no longer
+	if d.awaitsTasks() { // a profile was waiting for its last tasks ([FinishTasks]), and waits no longer
 		d.endOvertime()
 	}
-	d.stopped = why
+	d.stopReason = why
 	d.nextTask = nil
 	d.queue = nil
-	d.waiting = 0
+	d.numWaiting = 0
 }
 
 // enforceLimit stops the driver at the request limit.
 func (d *Driver) enforceLimit() {
-	if d.counts.Offered >= d.limit {
+	if d.counts.Offered >= d.maxCalls {
 		d.Stop(Limit)
 	}
 }

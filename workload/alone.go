@@ -21,9 +21,9 @@ func (m Makespans) Of(task string) float64 {
 	return math.NaN()
 }
 
-// alone measures each task's makespan, its time from start to end, in a run of one task at a time. That is the baseline
+// makespanRecorder measures each task's makespan, its time from start to end, in a run of one task at a time. That is the baseline
 // of a task's slowdown under load.
-type alone struct {
+type makespanRecorder struct {
 	makespans Makespans
 	capMs     float64 // the limit on a pause in the run under load, with which this run is compared
 
@@ -38,43 +38,43 @@ const livePauseS = 1.0
 // and pauses last as long as under s. The driver stores the time of each task that does not fail in makespans. If the
 // option follows [LateFeedback], long pauses are added to the makespan instead of being waited for.
 func Alone(s Settings, makespans Makespans) (Settings, Option) {
-	one := Defaults()
-	one.Mode = ModeConcurrency
-	one.Concurrency = new(1)
-	one.Tools = s.Tools
-	one.Think = s.Think
-	one.GraphRules = s.GraphRules
+	serial := Defaults()
+	serial.Mode = ModeConcurrency
+	serial.Concurrency = new(1)
+	serial.Tools = s.Tools
+	serial.Think = s.Think
+	serial.GraphRules = s.GraphRules
 	capS := s.idleCaps().TaskS
-	return one, func(d *Driver) {
-		d.alone = &alone{makespans: makespans, capMs: capMs(capS)}
+	return serial, func(d *Driver) {
+		d.makespanRecorder = &makespanRecorder{makespans: makespans, capMs: capMs(capS)}
 		d.speedup = s.Speedup
-		d.caps = &IdleCaps{TaskS: capS}
-		if d.lateFeedback && d.alone.capMs > livePauseS*1000 {
-			d.caps.TaskS = new(livePauseS)
+		d.idleCaps = &IdleCaps{TaskS: capS}
+		if d.lateFeedback && d.makespanRecorder.capMs > livePauseS*1000 {
+			d.idleCaps.TaskS = new(livePauseS)
 		}
 	}
 }
 
-// begin records the start of a task. Like the other methods, it does nothing on a nil receiver, which is what an
+// recordStart records the start of a task. Like the other methods, it does nothing on a nil receiver, which is what an
 // ordinary run has.
-func (a *alone) begin(atMs float64) {
-	if a != nil {
-		a.startMs = atMs
-		a.skippedMs = 0
+func (r *makespanRecorder) recordStart(atMs float64) {
+	if r != nil {
+		r.startMs = atMs
+		r.skippedMs = 0
 	}
 }
 
-// skip records that a gap was cut out of a pause that began at sinceMs. Only the part of the gap that the run under
-// load would have waited for, which ends a.capMs into the pause, counts in the makespan.
-func (a *alone) skip(sinceMs float64, g gap) {
-	if a != nil {
-		a.skippedMs += min(g.toMs, sinceMs+a.capMs) - g.fromMs
+// recordSkip records that a gap was cut out of a pause that began at sinceMs. Only the part of the gap that the run under
+// load would have waited for, which ends r.capMs into the pause, counts in the makespan.
+func (r *makespanRecorder) recordSkip(sinceMs float64, g idleGap) {
+	if r != nil {
+		r.skippedMs += min(g.toMs, sinceMs+r.capMs) - g.fromMs
 	}
 }
 
-// end records the makespan of a task that is over, unless it failed.
-func (a *alone) end(p *taskRun) {
-	if a != nil && !p.failed {
-		a.makespans[strings.Clone(p.task.ID)] = p.endMs - a.startMs + a.skippedMs
+// recordEnd records the makespan of a task that is over, unless it failed.
+func (r *makespanRecorder) recordEnd(run *taskRun) {
+	if r != nil && !run.hasFailed {
+		r.makespans[strings.Clone(run.task.ID)] = run.endMs - r.startMs + r.skippedMs
 	}
 }

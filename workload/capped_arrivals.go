@@ -11,55 +11,55 @@ import (
 // and a slot is free. Latencies are measured from that start and so omit the wait for the slot, which is why this type
 // counts that wait.
 type cappedArrivals struct {
-	*slots
-	times *timetable
+	*slotPool
+	arrivals *timetable
 
-	started, held int     // tasks that have started, and how many of them had to wait for a slot
-	waitMs        float64 // total wait of all held tasks
+	startedTasks, delayedTasks int     // tasks that have started, and how many of them had to wait for a slot
+	totalWaitMs                float64 // total wait of all held tasks
 }
 
-func (c *cappedArrivals) setNext(t *trace.Task) error { return c.times.setNext(t) }
+func (c *cappedArrivals) setNext(t *trace.Task) error { return c.arrivals.setNext(t) }
 
 func (c *cappedArrivals) nextStartMs(nowMs float64) float64 {
-	return max(c.times.nextStartMs(nowMs), c.slots.nextStartMs(nowMs))
+	return max(c.arrivals.nextStartMs(nowMs), c.slotPool.nextStartMs(nowMs))
 }
 
-func (c *cappedArrivals) earliest(nowMs float64) float64 {
-	return max(c.times.earliest(nowMs), c.slots.earliest(nowMs))
+func (c *cappedArrivals) earliestStartMs(nowMs float64) float64 {
+	return max(c.arrivals.earliestStartMs(nowMs), c.slotPool.earliestStartMs(nowMs))
 }
 
-func (c *cappedArrivals) predictStart(t *trace.Task, offset int) float64 {
-	return max(c.times.predictStart(t, offset), c.slots.predictStart(t, offset))
+func (c *cappedArrivals) predictStartMs(t *trace.Task, offset int) float64 {
+	return max(c.arrivals.predictStartMs(t, offset), c.slotPool.predictStartMs(t, offset))
 }
 
 func (c *cappedArrivals) taskStarts() {
-	c.started++
-	if waitMs := c.opensMs() - c.times.nextStartMs(0); waitMs > 0 { // the slot became free after the task arrived
-		c.held++
-		c.waitMs += waitMs
+	c.startedTasks++
+	if waitMs := c.nextFreeMs() - c.arrivals.nextStartMs(0); waitMs > 0 { // the slot became free after the task arrived
+		c.delayedTasks++
+		c.totalWaitMs += waitMs
 	}
-	c.slots.taskStarts()
+	c.slotPool.taskStarts()
 }
 
 func (c *cappedArrivals) arrivalMs(dueMs, _ float64) float64 { return dueMs }
 
-// slots returns the slots of mode concurrency, or nil.
-func (d *Driver) slots() *slots {
-	switch g := d.starts.(type) {
-	case *slots:
-		return g
+// slotPool returns the slots of mode concurrency, or nil.
+func (d *Driver) slotPool() *slotPool {
+	switch policy := d.startPolicy.(type) {
+	case *slotPool:
+		return policy
 	case *cappedArrivals:
-		return g.slots
+		return policy.slotPool
 	}
 	return nil
 }
 
 // Findings reports a concurrency cap that held back at least one task in a hundred.
-func (d *Driver) Findings() (f metrics.Findings) {
-	if c, ok := d.starts.(*cappedArrivals); ok && c.held > 0 && 100*c.held >= c.started {
-		f.Add("concurrency_cap", "The concurrency limit of %d held back %s of the arrivals for %s on average, which no latency includes: %s.",
-			c.used+c.unused, human.Percent(float64(c.held)/float64(c.started)), human.Duration(c.waitMs/float64(c.held)),
+func (d *Driver) Findings() (findings metrics.Findings) {
+	if c, ok := d.startPolicy.(*cappedArrivals); ok && c.delayedTasks > 0 && 100*c.delayedTasks >= c.startedTasks {
+		findings.Add("concurrency_cap", "The concurrency limit of %d held back %s of the arrivals for %s on average, which no latency includes: %s.",
+			c.numUsed+c.numUnused, human.Percent(float64(c.delayedTasks)/float64(c.startedTasks)), human.Duration(c.totalWaitMs/float64(c.delayedTasks)),
 			advice.On("arrival.concurrency", "raise --concurrency to offer the whole rate"))
 	}
-	return f
+	return findings
 }

@@ -17,37 +17,37 @@ func Certain(t trace.Trace, s Settings, l Limits) (func(id string) bool, error) 
 		return func(string) bool { return true }, nil
 	}
 	const fastMs, slowMs = 0.01, 3600e3
-	fast, errFast := releasedAt(fastMs, t, s, l.Requests)
-	slow, errSlow := releasedAt(slowMs, t, s, l.Requests)
+	fast, errFast := releasedCallIDs(fastMs, t, s, l.Requests)
+	slow, errSlow := releasedCallIDs(slowMs, t, s, l.Requests)
 	return func(id string) bool { return fast[id] && slow[id] }, errors.Join(errFast, errSlow)
 }
 
-// releasedAt plays the trace against an imaginary server on which every call takes callMs, and returns the ids of the
+// releasedCallIDs plays the trace against an imaginary server on which every call takes callMs, and returns the ids of the
 // calls that are released within the limit.
-func releasedAt(callMs float64, t trace.Trace, s Settings, limit *int) (map[string]bool, error) {
+func releasedCallIDs(callMs float64, t trace.Trace, s Settings, limit *int) (map[string]bool, error) {
 	d, err := New(t, s, Limits{Requests: limit})
 	if err != nil {
 		return nil, err
 	}
-	type running struct {
+	type runningCall struct {
 		row, tokens int32
 		endMs       float64
 	}
-	var open []running // sorted by end time
+	var inFlight []runningCall // sorted by end time
 	released := map[string]bool{}
 	for sent := 0; sent < *limit && d.Err() == nil; {
-		now := d.Next()
-		if len(open) > 0 && open[0].endMs <= now {
-			now = open[0].endMs
-			d.Done(open[0].row, Outcome{Status: metrics.Completed, OutputTokens: open[0].tokens}, now)
-			open = open[1:]
-		} else if math.IsInf(now, 1) {
+		nowMs := d.Next()
+		if len(inFlight) > 0 && inFlight[0].endMs <= nowMs {
+			nowMs = inFlight[0].endMs
+			d.Done(inFlight[0].row, Outcome{Status: metrics.Completed, OutputTokens: inFlight[0].tokens}, nowMs)
+			inFlight = inFlight[1:]
+		} else if math.IsInf(nowMs, 1) {
 			break
 		}
-		for _, c := range d.Release(now, nil) {
+		for _, c := range d.Release(nowMs, nil) {
 			n := &c.Task.Nodes[c.Node]
 			released[strings.Clone(n.ID)] = true
-			open = append(open, running{c.Row, n.OutputTokens, now + callMs})
+			inFlight = append(inFlight, runningCall{c.Row, n.OutputTokens, nowMs + callMs})
 			sent++
 		}
 	}

@@ -22,10 +22,10 @@ func Check(t trace.Trace, s Settings) error {
 	case r.Calls > math.MaxInt32:
 		return usererr.New("the trace has %s calls, but a run takes at most 2,147,483,647", human.Count(float64(r.Calls))).
 			Remedy("Cut out a part of it with reprise trace slice.")
-	case s.Mode == ModeTrace && r.Untimed > 0 && (r.Tasks > 1 || s.scale() != 1): // a single task starts at once
-		return refuseUntimed(t)
-	case s.Mode == ModeTrace && s.span(r) > trace.MaxMs:
-		return arrivesTooLateError("arrival.speedup", s.Speedup, s.span(r))
+	case s.Mode == ModeTrace && r.Untimed > 0 && (r.Tasks > 1 || s.scaleFactor() != 1): // a single task starts at once
+		return untimedError(t)
+	case s.Mode == ModeTrace && s.lastArrivalMs(r) > trace.MaxMs:
+		return arrivesTooLateError("arrival.speedup", s.Speedup, s.lastArrivalMs(r))
 	case s.Mode == ModeTrace && s.Turns == TurnsRecorded:
 		return checkRecordedStarts(t)
 	case s.Speedup < 1, strings.Contains(s.Tools+s.Think, ":"): // these may lengthen pauses; ":" is in scaled:X and fixed:MS
@@ -34,15 +34,15 @@ func Check(t trace.Trace, s Settings) error {
 	return nil
 }
 
-// arrivesTooLateError blames the setting that delays the last task to lastMs, beyond the longest run.
+// arrivesTooLateError blames the setting that delays the last task to lastStartMs, beyond the longest run.
 func arrivesTooLateError(field string, value, lastMs float64) error {
 	tooLate := usererr.New("%s is %v, so the last task would arrive at %v ms, beyond the limit of %g ms",
 		usererr.This, value, lastMs, float64(trace.MaxMs))
 	return invalid.Setting(field, value, tooLate.Remedy("Raise %s.", usererr.This))
 }
 
-// refuseUntimed returns an error that names the first untimed task.
-func refuseUntimed(t trace.Trace) error {
+// untimedError returns an error that names the first untimed task.
+func untimedError(t trace.Trace) error {
 	r := t.Report()
 	return trace.Each(t, func(task *trace.Task) error {
 		if !math.IsNaN(task.ReleaseMs) {
@@ -70,8 +70,8 @@ func refuseUntimed(t trace.Trace) error {
 	})
 }
 
-// span returns the run time at which the last task arrives in mode trace.
-func (s *Settings) span(r *trace.Report) float64 {
+// lastArrivalMs returns the run time at which the last task arrives in mode trace.
+func (s *Settings) lastArrivalMs(r *trace.Report) float64 {
 	if s.Origin == OriginFirst {
 		return (r.LastMs - r.FirstMs) / s.Speedup
 	}
@@ -91,24 +91,24 @@ func checkPauses(t trace.Trace, s Settings) error {
 // checkRecordedStarts reads a trace and refuses calls without a recorded start.
 func checkRecordedStarts(t trace.Trace) error {
 	var first trace.Node
-	lacking := 0
+	numMissing := 0
 	err := trace.Each(t, func(task *trace.Task) error {
 		for i := range task.Nodes {
 			if lacksRecordedStart(&task.Nodes[i]) {
-				if lacking == 0 {
+				if numMissing == 0 {
 					first = task.Nodes[i]
 				}
-				lacking++
+				numMissing++
 			}
 		}
 		return nil
 	})
-	if lacking == 0 || err != nil {
+	if numMissing == 0 || err != nil {
 		return err
 	}
 
 	missing := usererr.New("%s recorded needs each later call's recorded.start_ms, but the trace lacks it for %s (the first is %q, line %d)",
-		usererr.This, human.Plural(lacking, "call"), first.ID, first.Line).
+		usererr.This, human.Plural(numMissing, "call"), first.ID, first.Line).
 		Remedy("Remove %s, so that each call starts after those that it depends on.", usererr.This)
 	return invalid.Setting("arrival.turns", TurnsRecorded, missing)
 }
@@ -118,7 +118,7 @@ func lacksRecordedStart(n *trace.Node) bool {
 	if n.Kind != trace.LLM || len(n.After) == 0 {
 		return false
 	}
-	return !finite(recordedStart(n))
+	return !isFinite(recordedStart(n))
 }
 
 // CheckTask verifies that a task can run to completion. The driver checks every task.
@@ -167,10 +167,10 @@ func orderError(t *trace.Task, i, from int32) error {
 type dependencyPath []string
 
 func (w dependencyPath) String() string {
-	const most = 8
+	const maxShown = 8
 	text := ""
 	for i, id := range w {
-		if i == most && len(w) > most+1 {
+		if i == maxShown && len(w) > maxShown+1 {
 			return text + " waits for … waits for " + w[len(w)-1]
 		}
 		text += " waits for " + id
@@ -197,7 +197,7 @@ func findPath(t *trace.Task, from, goal int32, seen []bool) dependencyPath {
 
 func checkPause(n *trace.Node, field string, ms, speedup float64) error {
 	switch {
-	case !(ms >= 0 && finite(ms)):
+	case !(ms >= 0 && isFinite(ms)):
 		return usererr.Invalid(fmt.Sprintf("line %d: %s of node %q", n.Line, field, n.ID), ms, "a finite number of at least 0")
 	case ms/speedup > trace.MaxMs:
 		return usererr.New("line %d: %s of node %q is %v, which at a speedup of %v exceeds the limit of %g ms",
@@ -206,4 +206,4 @@ func checkPause(n *trace.Node, field string, ms, speedup float64) error {
 	return nil
 }
 
-func finite(x float64) bool { return math.Abs(x) <= math.MaxFloat64 }
+func isFinite(x float64) bool { return math.Abs(x) <= math.MaxFloat64 }

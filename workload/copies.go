@@ -10,27 +10,27 @@ import (
 // CopyFindings returns the warnings for a run that repeats or multiplies the tasks of t. The warnings say where copies
 // of a task may behave differently from more real users, above all in the prefixes that they share. Guessed tasks
 // get a warning under any load that gives them new start times, since that separates the parts of a job.
-func CopyFindings(t trace.Trace, s Settings) (found metrics.Findings, err error) {
+func CopyFindings(t trace.Trace, s Settings) (findings metrics.Findings, err error) {
 	repeats := s.Users != nil || s.Profile != nil
-	scalesUp := s.scale() > 1 && (s.Mode == ModeTrace || s.Capped())
+	scalesUp := s.scaleFactor() > 1 && (s.Mode == ModeTrace || s.Capped())
 	makesCopies := repeats || scalesUp
 	movesTasks := s.Mode == ModeConcurrency || s.DrawnArrivals() != nil
 	if why := t.Header().Doubt; why != "" && (makesCopies || movesTasks) {
-		found.Add("tasks_in_doubt", "The recorder had to guess the tasks: %s.", tasks.Doubt(why))
+		findings.Add("tasks_in_doubt", "The recorder had to guess the tasks: %s.", tasks.Doubt(why))
 	}
 	if !makesCopies {
-		return found, nil
+		return findings, nil
 	}
 
 	hidden, err := transform.HidesPreambles(t) // a preamble is the system prompt with the tool definitions
 	if hidden {
-		found.Add("copies_share_nothing", "The copies of a task share no prefix, because Reprise cannot tell from this trace which part is the system prompt and the tool definitions, "+
+		findings.Add("copies_share_nothing", "The copies of a task share no prefix, because Reprise cannot tell from this trace which part is the system prompt and the tool definitions, "+
 			"so real users may need fewer GPUs: use a trace with the text of its messages, or with several sessions whose ids can be compared.")
 	}
 	if hidden || err != nil {
-		return found, err
+		return findings, err
 	}
-	return found, addReuseFinding(t, s, &found)
+	return findings, addReuseFinding(t, s, &findings)
 }
 
 // maxComparedCalls is the size above which a trace is not read a second time to measure the cache reuse of its copies.
@@ -39,7 +39,7 @@ const maxComparedCalls = 2000
 
 // addReuseFinding warns if copies hit the prefix cache far more than their originals: the copies compute less than half
 // as many prompt tokens, and the saving is at least a tenth of all prompt tokens.
-func addReuseFinding(t trace.Trace, s Settings, found *metrics.Findings) (err error) {
+func addReuseFinding(t trace.Trace, s Settings, findings *metrics.Findings) (err error) {
 	if t.Report().Calls > maxComparedCalls && t.Header().Source.Format != "record" {
 		return nil
 	}
@@ -49,18 +49,18 @@ func addReuseFinding(t trace.Trace, s Settings, found *metrics.Findings) (err er
 			return err
 		}
 	}
-	c, err := transform.CompareCopies(t, s.Users == nil && s.Profile == nil)
+	rates, err := transform.CompareCopies(t, s.Users == nil && s.Profile == nil)
 	// These are prefix cache hit rates, so 1 − rate is the share of the prompt tokens that is computed. Explained is
 	// the gain from preambles that several users had, which more real users would get too.
-	expected := c.Recorded + c.Explained
-	isFarMore := c.Copied-expected >= 0.1 && 1-c.Copied < (1-expected)/2
+	expected := rates.Recorded + rates.Explained
+	isFarMore := rates.Copied-expected >= 0.1 && 1-rates.Copied < (1-expected)/2
 	if err != nil || !isFarMore {
 		return err
 	}
 	why := "a prefix that any two tasks share is given to all copies: name the parts of one job as one task, or record more users"
-	if c.HasOneUser {
+	if rates.HasOneUser {
 		why = "it has one task, whose system prompt and tool definitions are taken to be the same for all users: record a second user"
 	}
-	found.Add("copies_share_more", "The copies of the trace allow a prefix cache hit rate of %.0f %% and the trace itself %.0f %%, so real users may need many more GPUs, because %s.", 100*c.Copied, 100*c.Recorded, why)
+	findings.Add("copies_share_more", "The copies of the trace allow a prefix cache hit rate of %.0f %% and the trace itself %.0f %%, so real users may need many more GPUs, because %s.", 100*rates.Copied, 100*rates.Recorded, why)
 	return nil
 }

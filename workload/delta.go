@@ -7,22 +7,22 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// accumulates reports whether each prompt of the trace only adds to the context that the run has really produced so
+// hasDeltaPrompts reports whether each prompt of the trace only adds to the context that the run has really produced so
 // far, so that a short output shortens the next prompt. AISimulate 0.13 defines its mooncake-delta format this way.
-func accumulates(h trace.Header) bool {
+func hasDeltaPrompts(h trace.Header) bool {
 	const format = "mooncake-delta"
 	return h.Format == format || h.Source.Format == format
 }
 
-// accumulate rebuilds the next turn's prompt from the actual input of call i and the tokens that the call emitted. Both
+// rebuildNextPrompt rebuilds the next turn's prompt from the actual input of call i and the tokens that the call emitted. Both
 // can be shorter than planned after a rejected call or a clipped output.
-func (p *taskRun) accumulate(i, emitted int32) {
+func (p *taskRun) rebuildNextPrompt(i, emitted int32) {
 	// The task is copied at its first short output. Until then, its prompts are right as they were read.
-	if p.planned == nil {
+	if p.originalTask == nil {
 		if emitted >= p.task.Nodes[i].OutputTokens {
 			return
 		}
-		p.planned = p.task
+		p.originalTask = p.task
 		p.task = p.task.Clone()
 	}
 	call := &p.task.Nodes[i]
@@ -34,7 +34,7 @@ func (p *taskRun) accumulate(i, emitted int32) {
 	next := &later[k]
 	// The next prompt starts with Keep tokens of the context of the call that it Extends: that call's prompt, and then
 	// some of its output. Only such a prompt is rebuilt, from the shorter context and its own added tokens.
-	keptOutput := next.Keep - p.planned.Nodes[i].InputTokens
+	keptOutput := next.Keep - p.originalTask.Nodes[i].InputTokens
 	if next.Extends != i || keptOutput < 0 {
 		return
 	}

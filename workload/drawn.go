@@ -26,36 +26,36 @@ func (s Settings) Capped() bool {
 	return (s.Mode == ModeConcurrency || s.MaxInFlight != nil) && s.DrawnArrivals() != nil
 }
 
-// checkDrawn checks the process and refuses settings that need recorded times.
-func (s Settings) checkDrawn(p *setting.Problems) {
+// checkSampledArrivals checks the process and refuses settings that need recorded times.
+func (s Settings) checkSampledArrivals(problems *setting.Problems) {
 	process := s.DrawnArrivals()
 	if process == nil || s.Users != nil { // checkUsers refuses a process beside users
 		return
 	}
-	p.Add(process.Validate())
+	problems.Add(process.Validate())
 
 	if s.Capped() && s.SnapshotSeed != nil {
-		p.Add(invalid.Setting("snapshot_seed", "set", s.needsClosedLoop()))
+		problems.Add(invalid.Setting("snapshot_seed", "set", s.needsClosedLoopError()))
 	}
 	if s.Capped() && s.IdleCaps != nil && s.IdleCaps.GlobalS != nil {
-		p.Add(invalid.Setting("idle_caps.global_s", "set", s.needsClosedLoop()))
+		problems.Add(invalid.Setting("idle_caps.global_s", "set", s.needsClosedLoopError()))
 	}
 
 	const reason = "sampled arrivals replace the recorded times"
 	if s.Speedup != 1 {
-		conflict := usererr.Conflict(usererr.This, s.drawnArrivalsKey()).Because(reason).Remedy("Remove %s.", usererr.This)
+		conflict := usererr.Conflict(usererr.This, s.sampledArrivalsKey()).Because(reason).Remedy("Remove %s.", usererr.This)
 		if s.Rate != nil {
 			conflict = conflict.Remedy("For another load, change %s.", usererr.Sibling("rate"))
 		}
-		p.Add(invalid.Setting("speedup", s.Speedup, conflict))
+		problems.Add(invalid.Setting("speedup", s.Speedup, conflict))
 	}
 	if s.Turns == TurnsRecorded {
-		p.Add(invalid.Setting("turns", s.Turns, valueConflictWith(s.Turns, s.drawnArrivalsKey(), reason)))
+		problems.Add(invalid.Setting("turns", s.Turns, valueConflictWith(s.Turns, s.sampledArrivalsKey(), reason)))
 	}
 }
 
-// drawnArrivalsKey returns the setting by which the user asked for sampled arrivals.
-func (s Settings) drawnArrivalsKey() usererr.Sibling {
+// sampledArrivalsKey returns the setting by which the user asked for sampled arrivals.
+func (s Settings) sampledArrivalsKey() usererr.Sibling {
 	switch {
 	case s.Rate != nil:
 		return "rate"
@@ -77,11 +77,11 @@ func Drawn(t trace.Trace, s *arrival.ProcessSettings, seed int64) (trace.Trace, 
 	if err != nil {
 		return nil, err
 	}
-	d := &drawn{Trace: t, report: *t.Report(), process: process, seed: uint64(seed)}
+	d := &sampledTrace{Trace: t, report: *t.Report(), process: process, seed: uint64(seed)}
 	d.report.Untimed = 0
 	d.report.FirstMs = 0
 	d.report.LastMs = 0
-	times := d.times()
+	times := d.arrivalTimes()
 	for range d.report.Tasks {
 		d.report.LastMs = times.Next()
 	}
@@ -91,80 +91,80 @@ func Drawn(t trace.Trace, s *arrival.ProcessSettings, seed int64) (trace.Trace, 
 	return d, nil
 }
 
-// drawn is a trace whose tasks arrive at sampled times. Every pass over it gets the same times.
-type drawn struct {
+// sampledTrace is a trace whose tasks arrive at sampled times. Every pass over it gets the same times.
+type sampledTrace struct {
 	trace.Trace
 	report  trace.Report
 	process arrival.Process
 	seed    uint64
 }
 
-// times restarts the arrival sequence. The stream's name is part of the seed, so renaming it changes all times.
-func (d *drawn) times() *arrival.Times {
-	return arrival.NewTimes(d.process, arrival.NewRand(d.seed, "live.arrival"))
+// arrivalTimes restarts the arrival sequence. The stream's name is part of the seed, so renaming it changes all times.
+func (s *sampledTrace) arrivalTimes() *arrival.Times {
+	return arrival.NewTimes(s.process, arrival.NewRand(s.seed, "live.arrival"))
 }
 
-func (d *drawn) Report() *trace.Report { return &d.report }
+func (s *sampledTrace) Report() *trace.Report { return &s.report }
 
-func (d *drawn) Tasks() (trace.Source, error) {
-	source, err := d.Trace.Tasks()
+func (s *sampledTrace) Tasks() (trace.Source, error) {
+	source, err := s.Trace.Tasks()
 	if err != nil {
 		return nil, err
 	}
-	times := d.times()
-	return movedSource{source, func(float64) float64 { return times.Next() }}, nil
+	times := s.arrivalTimes()
+	return retimedSource{source, func(float64) float64 { return times.Next() }}, nil
 }
 
 // Hastened returns t with its tasks arriving at factor times their rate. Pauses within a task keep
 // their length.
 func Hastened(t trace.Trace, factor float64) trace.Trace {
-	h := &hastened{Trace: t, report: *t.Report(), factor: factor}
+	h := &hastenedTrace{Trace: t, report: *t.Report(), factor: factor}
 	h.report.FirstMs = h.report.FirstMs / factor
 	h.report.LastMs = h.report.LastMs / factor
 	return h
 }
 
-// hastened is a trace whose arrival times are divided by a factor.
-type hastened struct {
+// hastenedTrace is a trace whose arrival times are divided by a factor.
+type hastenedTrace struct {
 	trace.Trace
 	report trace.Report
 	factor float64
 }
 
-func (h *hastened) Report() *trace.Report { return &h.report }
+func (h *hastenedTrace) Report() *trace.Report { return &h.report }
 
-func (h *hastened) Tasks() (trace.Source, error) {
+func (h *hastenedTrace) Tasks() (trace.Source, error) {
 	source, err := h.Trace.Tasks()
 	if err != nil {
 		return nil, err
 	}
-	return movedSource{source, func(ms float64) float64 { return ms / h.factor }}, nil
+	return retimedSource{source, func(ms float64) float64 { return ms / h.factor }}, nil
 }
 
-// movedSource gives the tasks of a source other arrival times. It calls arrival once for each task, in order.
-type movedSource struct {
+// retimedSource gives the tasks of a source other arrival times. It calls arrival once for each task, in order.
+type retimedSource struct {
 	trace.Source
-	arrival func(recordedMs float64) float64
+	newArrivalMs func(recordedMs float64) float64
 }
 
 // Next moves a task, with the recorded times of its nodes, to its new arrival.
-func (s movedSource) Next() (*trace.Task, error) {
+func (s retimedSource) Next() (*trace.Task, error) {
 	t, err := s.Source.Next()
 	if err != nil {
 		return nil, err
 	}
-	ms := s.arrival(t.ReleaseMs)
-	shift := ms - t.ReleaseMs
-	t.ReleaseMs = ms
+	arrivalMs := s.newArrivalMs(t.ReleaseMs)
+	shiftMs := arrivalMs - t.ReleaseMs
+	t.ReleaseMs = arrivalMs
 	for i := range t.Nodes {
-		if n := &t.Nodes[i]; n.Details != nil && n.Details.Recorded != nil && !math.IsNaN(shift) {
-			d := *n.Details
-			r := *n.Details.Recorded
-			r.StartMs = r.StartMs + shift
-			r.FirstTokenMs = r.FirstTokenMs + shift
-			r.EndMs = r.EndMs + shift
-			n.Details = &d
-			d.Recorded = &r
+		if n := &t.Nodes[i]; n.Details != nil && n.Details.Recorded != nil && !math.IsNaN(shiftMs) {
+			details := *n.Details
+			recorded := *n.Details.Recorded
+			recorded.StartMs = recorded.StartMs + shiftMs
+			recorded.FirstTokenMs = recorded.FirstTokenMs + shiftMs
+			recorded.EndMs = recorded.EndMs + shiftMs
+			n.Details = &details
+			details.Recorded = &recorded
 		}
 	}
 	return t, nil

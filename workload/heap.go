@@ -2,17 +2,17 @@ package workload
 
 import "slices"
 
-// heap is a binary min-heap of calls by due time. It is not generic, so that the compiler inlines the comparisons,
+// callHeap is a binary min-heap of calls by due time. It is not generic, so that the compiler inlines the comparisons,
 // which dominate the driver's cost per call.
-type heap []queuedCall
+type callHeap []queuedCall
 
-func (h *heap) push(x queuedCall) {
+func (h *callHeap) push(x queuedCall) {
 	*h = append(*h, x)
 	h.siftUp(len(*h)-1, x)
 }
 
 // siftUp inserts x at the hole i and moves it up to its place.
-func (h heap) siftUp(i int, x queuedCall) {
+func (h callHeap) siftUp(i int, x queuedCall) {
 	for ; i > 0 && x.before(&h[(i-1)/2]); i = (i - 1) / 2 {
 		h[i] = h[(i-1)/2]
 	}
@@ -21,7 +21,7 @@ func (h heap) siftUp(i int, x queuedCall) {
 
 // pop removes and returns the smallest element; there must be one. The hole at the root first sinks to a leaf, which
 // takes one comparison per level instead of two. The last element then fills the hole and moves up.
-func (h *heap) pop() queuedCall {
+func (h *callHeap) pop() queuedCall {
 	s := *h
 	hole := 0
 	top := s[0]
@@ -41,26 +41,26 @@ func (h *heap) pop() queuedCall {
 
 // bringForward makes the queued calls of an idle task due earlier, by removing a gap from their times. Such calls were
 // usually pushed last and are due late, so they lie near the end of the heap, where the search begins.
-func (h heap) bringForward(p *taskRun, g gap) {
-	var found []int
-	for i := len(h) - 1; len(found) < max(1, p.queued); i-- { // a task in its last pause has one uncounted entry
-		if h[i].run == p {
-			found = append(found, i)
+func (h callHeap) bringForward(run *taskRun, g idleGap) {
+	var indexes []int
+	for i := len(h) - 1; len(indexes) < max(1, run.numQueued); i-- { // a task in its last pause has one uncounted entry
+		if h[i].run == run {
+			indexes = append(indexes, i)
 		}
 	}
-	for _, i := range slices.Backward(found) { // lowest index first, as sifting moves only elements before i
+	for _, i := range slices.Backward(indexes) { // lowest index first, as sifting moves only elements before i
 		x := h[i]
-		x.atMs = g.moved(x.atMs)
+		x.atMs = g.shiftedMs(x.atMs)
 		h.siftUp(i, x)
 	}
 }
 
 // removeAll removes the elements for which gone is true.
-func (h *heap) removeAll(gone func(queuedCall) bool) {
+func (h *callHeap) removeAll(shouldRemove func(queuedCall) bool) {
 	s := *h
 	*h = s[:0]
 	for _, x := range s {
-		if !gone(x) {
+		if !shouldRemove(x) {
 			h.push(x)
 		}
 	}

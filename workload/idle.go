@@ -35,11 +35,11 @@ func capMs(seconds *float64) float64 {
 	return float64(*seconds * 1000)
 }
 
-// gap is a time interval removed from a task's schedule.
-type gap struct{ fromMs, toMs float64 }
+// idleGap is a time interval removed from a task's schedule.
+type idleGap struct{ fromMs, toMs float64 }
 
-// moved returns the time that ms maps to once the gap is removed.
-func (g gap) moved(ms float64) float64 {
+// shiftedMs returns the time that ms maps to once the gap is removed.
+func (g idleGap) shiftedMs(ms float64) float64 {
 	if ms <= g.fromMs {
 		return ms
 	}
@@ -48,34 +48,34 @@ func (g gap) moved(ms float64) float64 {
 
 // capTaskIdle applies the cap for tasks to a task run that has had no call in flight since sinceMs: whatever the task
 // does next is moved to at most one cap after that time.
-func (d *Driver) capTaskIdle(p *taskRun, sinceMs float64) {
-	if d.caps == nil || d.halted() || p.running > 0 {
+func (d *Driver) capTaskIdle(run *taskRun, sinceMs float64) {
+	if d.idleCaps == nil || d.isHalted() || run.numRunning > 0 {
 		return
 	}
 	// Only tools or waits are left. Their end is queued like a call, so that both caps can move it.
-	if p.finished() && p.endMs > sinceMs {
-		d.queue.push(queuedCall{atMs: p.endMs, order: p.order, run: p, node: none})
-		p.unreleased++
-		d.waiting++
+	if run.isFinished() && run.endMs > sinceMs {
+		d.queue.push(queuedCall{atMs: run.endMs, taskPosition: run.position, run: run, node: none})
+		run.unreleasedNodes++
+		d.numWaiting++
 	}
-	sinceMs = max(sinceMs, p.busyMs) // a task that was resumed inside a call is idle only after that call
-	g := gap{sinceMs + capMs(d.caps.TaskS), p.nextMs()}
-	if g.toMs > g.fromMs && !p.finished() {
-		d.countShift(g, p)
-		d.alone.skip(sinceMs, g)
-		d.queue.bringForward(p, g)
-		p.removeGap(g)
+	sinceMs = max(sinceMs, run.busyUntilMs) // a task that was resumed inside a call is idle only after that call
+	g := idleGap{sinceMs + capMs(d.idleCaps.TaskS), run.nextDueMs()}
+	if g.toMs > g.fromMs && !run.isFinished() {
+		d.countShift(g, run)
+		d.makespanRecorder.recordSkip(sinceMs, g)
+		d.queue.bringForward(run, g)
+		run.removeGap(g)
 	}
 }
 
-// nextMs returns when the first queued node of a task run is due, or else when the task ends.
-func (p *taskRun) nextMs() float64 {
-	if p.queued == 0 {
+// nextDueMs returns when the first queued node of a task run is due, or else when the task ends.
+func (p *taskRun) nextDueMs() float64 {
+	if p.numQueued == 0 {
 		return p.endMs
 	}
 	ms := math.Inf(1)
 	for i := range p.nodes {
-		if n := &p.nodes[i]; n.queued {
+		if n := &p.nodes[i]; n.isQueued {
 			ms = min(ms, n.readyMs)
 		}
 	}
@@ -85,10 +85,10 @@ func (p *taskRun) nextMs() float64 {
 // capGlobalIdle applies the global cap: while nothing is in flight, it moves all tasks forward so that the first queued
 // call is due at most one cap after the last call ended. It reports whether it moved them.
 func (d *Driver) capGlobalIdle() bool {
-	if d.caps == nil || d.running > 0 || len(d.queue) == 0 {
+	if d.idleCaps == nil || d.numRunning > 0 || len(d.queue) == 0 {
 		return false
 	}
-	g := gap{max(d.nowMs, d.idleMs+capMs(d.caps.GlobalS)), d.queueMs()}
+	g := idleGap{max(d.nowMs, d.lastCallEndMs+capMs(d.idleCaps.GlobalS)), d.firstDueMs()}
 	if g.toMs <= g.fromMs || d.nextStartMs(d.nowMs) <= g.fromMs { // a queued call or a new task comes within the cap
 		return false
 	}
@@ -97,33 +97,33 @@ func (d *Driver) capGlobalIdle() bool {
 }
 
 // removeGapFromAll removes a gap from all tasks.
-func (d *Driver) removeGapFromAll(g gap) {
+func (d *Driver) removeGapFromAll(g idleGap) {
 	d.countShift(g, nil)
 	queued := d.queue
-	moved := map[*taskRun]bool{}
+	movedRuns := map[*taskRun]bool{}
 	d.queue = d.queue[:0]
 	for _, q := range queued {
-		q.atMs = g.moved(q.atMs)
-		moved[q.run] = true
+		q.atMs = g.shiftedMs(q.atMs)
+		movedRuns[q.run] = true
 		d.queue.push(q)
 	}
-	for p := range moved {
-		p.removeGap(g)
+	for run := range movedRuns {
+		run.removeGap(g)
 	}
 }
 
 // removeGap moves the times of the task's nodes, tools and end. The caller moves its entries in the queue.
-func (p *taskRun) removeGap(g gap) {
-	p.endMs = g.moved(p.endMs)
+func (p *taskRun) removeGap(g idleGap) {
+	p.endMs = g.shiftedMs(p.endMs)
 	for i := range p.nodes {
-		p.nodes[i].readyMs = g.moved(p.nodes[i].readyMs)
+		p.nodes[i].readyMs = g.shiftedMs(p.nodes[i].readyMs)
 	}
 	if p.result == nil {
 		return
 	}
 	for i, s := range p.result.Tools {
 		if endMs := s.StartMs + s.Ms; endMs > g.fromMs {
-			p.result.Tools[i] = metrics.Span{StartMs: g.moved(s.StartMs), Ms: g.moved(endMs) - g.moved(s.StartMs)}
+			p.result.Tools[i] = metrics.Span{StartMs: g.shiftedMs(s.StartMs), Ms: g.shiftedMs(endMs) - g.shiftedMs(s.StartMs)}
 		}
 	}
 }

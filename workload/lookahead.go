@@ -11,56 +11,56 @@ import (
 // peekSource is a trace.Source with look-ahead.
 type peekSource struct {
 	trace.Source
-	buffered  []*trace.Task // read ahead and not yet taken
-	end       error         // error or io.EOF after the buffered tasks; nil until reached
-	announced int           // number of buffered tasks already announced
+	bufferedTasks []*trace.Task // read ahead and not yet taken
+	endErr        error         // error or io.EOF after the buffered tasks; nil until reached
+	numAnnounced  int           // number of buffered tasks already announced
 }
 
 // Next implements [trace.Source].
 func (e *peekSource) Next() (*trace.Task, error) {
-	if len(e.buffered) == 0 && e.end == nil {
+	if len(e.bufferedTasks) == 0 && e.endErr == nil {
 		return e.Source.Next()
 	}
 	t := e.peek(0)
 	if t == nil {
-		return nil, e.end
+		return nil, e.endErr
 	}
-	e.buffered[0] = nil
-	e.buffered = e.buffered[1:]
-	e.announced = max(0, e.announced-1)
+	e.bufferedTasks[0] = nil
+	e.bufferedTasks = e.bufferedTasks[1:]
+	e.numAnnounced = max(0, e.numAnnounced-1)
 	return t, nil
 }
 
 // peek returns the task i positions ahead, or nil.
 func (e *peekSource) peek(i int) *trace.Task {
-	for len(e.buffered) <= i && e.end == nil {
+	for len(e.bufferedTasks) <= i && e.endErr == nil {
 		t, err := e.Source.Next()
 		if err != nil {
-			e.end = err
+			e.endErr = err
 			return nil
 		}
-		e.buffered = append(e.buffered, t)
+		e.bufferedTasks = append(e.bufferedTasks, t)
 	}
-	if i >= len(e.buffered) {
+	if i >= len(e.bufferedTasks) {
 		return nil
 	}
-	return e.buffered[i]
+	return e.bufferedTasks[i]
 }
 
 // LookAhead announces ([Announce]) the first calls of all tasks that are certain to start by untilMs, and keeps these
 // tasks in memory. Without a call of LookAhead, only the next task is announced. The result is the start of the first
 // task after untilMs, or +Inf if that is unknown.
 func (d *Driver) LookAhead(untilMs float64) (nextMs float64) {
-	if d.announce == nil || d.halted() || d.nextTask == nil {
+	if d.announce == nil || d.isHalted() || d.nextTask == nil {
 		return math.Inf(1)
 	}
 	// Count one call for d.nextTask and for each announced task, and stop where the request limit would.
-	for s := d.source; d.counts.Offered+s.announced+1 < d.limit; s.announced++ {
-		t := s.peek(s.announced)
+	for s := d.source; d.counts.Offered+s.numAnnounced+1 < d.maxCalls; s.numAnnounced++ {
+		t := s.peek(s.numAnnounced)
 		if t == nil {
 			break
 		}
-		startMs := d.starts.predictStart(t, s.announced+1)
+		startMs := d.startPolicy.predictStartMs(t, s.numAnnounced+1)
 		if startMs > untilMs {
 			return startMs
 		}
@@ -82,9 +82,9 @@ func (d *Driver) announceStart(t *trace.Task, startMs float64) {
 // id.
 func (e *peekSource) sortTasks() {
 	// Each peek buffers one more task.
-	for e.peek(len(e.buffered)) != nil {
+	for e.peek(len(e.bufferedTasks)) != nil {
 	}
-	slices.SortStableFunc(e.buffered, byOrdinal)
+	slices.SortStableFunc(e.bufferedTasks, byOrdinal)
 }
 
 func byOrdinal(a, b *trace.Task) int {

@@ -16,35 +16,35 @@ import (
 
 // taskFlow holds two counts of the tasks of a window, which agree in a steady state.
 type taskFlow struct {
-	ended  float64 // tasks that ended
-	served float64 // completed calls ÷ the mean calls of a task
-	chance float64 // the standard deviation of their difference, roughly
+	endedTasks     float64 // tasks that ended
+	tasksFromCalls float64 // completed calls ÷ the mean calls of a task
+	stdDev         float64 // the standard deviation of their difference, roughly
 }
 
 // flowOf counts the tasks of a window in both ways.
 func (c *cappedTimelines) flowOf(t *metrics.TaskSummary) taskFlow {
-	f := taskFlow{ended: float64(t.Measured), served: float64(t.Calls) / c.taskCalls.Mean}
+	f := taskFlow{endedTasks: float64(t.Measured), tasksFromCalls: float64(t.Calls) / c.callsPerTask.Mean}
 	// Chance has two parts: the Poisson noise of a count, and the luck of drawing long or short tasks. The second is
 	// bounded, because a whole round of the trace has exactly the mean length. It is largest for half a round, whose
 	// calls vary as much as those of N ÷ 4 independent tasks, where the trace has N.
-	drawn := min(max(f.ended, f.served), float64(len(c.each))/4)
-	spread := c.taskCalls.Std() / c.taskCalls.Mean
-	f.chance = math.Sqrt(f.served + float64(drawn*spread*spread))
+	sampleSize := min(max(f.endedTasks, f.tasksFromCalls), float64(len(c.byTask))/4)
+	spread := c.callsPerTask.Std() / c.callsPerTask.Mean
+	f.stdDev = math.Sqrt(f.tasksFromCalls + float64(sampleSize*spread*spread))
 	return f
 }
 
 // differs reports whether the two counts differ both by more than a factor and by more than a number of standard
 // deviations.
 func (f taskFlow) differs(factor, deviations float64) bool {
-	more := max(f.ended, f.served)
-	fewer := min(f.ended, f.served)
-	return more > factor*fewer && more-fewer > deviations*f.chance
+	more := max(f.endedTasks, f.tasksFromCalls)
+	fewer := min(f.endedTasks, f.tasksFromCalls)
+	return more > factor*fewer && more-fewer > deviations*f.stdDev
 }
 
 // correctForMix derives a population's rate of tasks from its calls if the mix of tasks was still moving, and
-// overwrites the rates in t and the task time in l. No law corrects the latencies, so it returns a finding if the mix
+// overwrites the rates in t and the task time in load. No law corrects the latencies, so it returns a finding if the mix
 // moved fast.
-func (c *cappedTimelines) correctForMix(l *metrics.Load, t *metrics.TaskSummary) (found metrics.Findings) {
+func (c *cappedTimelines) correctForMix(load *metrics.Load, t *metrics.TaskSummary) (findings metrics.Findings) {
 	const (
 		slowPace           = 1.5 // task time ÷ the recorded one
 		moving, movingFast = 1.1, 1.5
@@ -53,26 +53,26 @@ func (c *cappedTimelines) correctForMix(l *metrics.Load, t *metrics.TaskSummary)
 	if t.Measured == 0 || t.Calls == 0 || t.Failed > 0 { // a task that fails may not make all its calls
 		return nil
 	}
-	f := c.flowOf(t)
+	flow := c.flowOf(t)
 	// userMs ÷ a count of tasks is the mean task time (Little's law). The larger count gives the shorter time, so
 	// isSlowed holds only if both counts show a slowdown.
-	userMs := float64(*l.Users) * (t.EndMs - t.StartMs)
-	isSlowed := userMs/max(f.ended, f.served) > slowPace*c.ms/float64(len(c.each))
-	if !isSlowed || !f.differs(moving, likely) {
+	userMs := float64(*load.Users) * (t.EndMs - t.StartMs)
+	isSlowed := userMs/max(flow.endedTasks, flow.tasksFromCalls) > slowPace*c.totalMs/float64(len(c.byTask))
+	if !isSlowed || !flow.differs(moving, likely) {
 		return nil
 	}
 	for _, rate := range []*float64{&t.PerHour, &t.PerUser, &t.PerGPU} {
-		*rate *= f.served / f.ended
+		*rate *= flow.tasksFromCalls / flow.endedTasks
 	}
-	l.TaskS = new(seconds(userMs / f.served))
-	if f.differs(movingFast, certain) {
+	load.TaskS = new(roundedSeconds(userMs / flow.tasksFromCalls))
+	if flow.differs(movingFast, certain) {
 		const hourS = 3600
 		// Advise a warm-up, in whole hours, that outlasts both this run and the longest task at the measured pace.
-		longestS := float64(c.mostCalls) * userMs / float64(t.Calls) / 1000
+		longestS := float64(c.maxTaskCalls) * userMs / float64(t.Calls) / 1000
 		warmUpS := float64(hourS * math.Ceil(max(longestS, t.EndMs/1000)/hourS))
-		found.Add("not_steady", "The mix of tasks was still changing, as %s ended while the fleet served enough calls for %.0f, so latencies and throughput will change too: %s.",
-			human.Plural(t.Measured, "task"), f.served,
+		findings.Add("not_steady", "The mix of tasks was still changing, as %s ended while the fleet served enough calls for %.0f, so latencies and throughput will change too: %s.",
+			human.Plural(t.Measured, "task"), flow.tasksFromCalls,
 			advice.On("metrics.window_s", "run for longer than the longest task, with metrics.warm_up.seconds=%.0f and metrics.window_s=%.0f", warmUpS, 2*warmUpS))
 	}
-	return found
+	return findings
 }

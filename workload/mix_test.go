@@ -23,9 +23,9 @@ func TestWhileTheMixMovesTasksAreCountedByTheirCalls(t *testing.T) {
 		"at the recorded pace": {130, 1000, 0, 3600, "130 false"},
 		"tasks fail":           {50, 1000, 50, 60, "50 false"},
 	} {
-		all := cappedTimelines{each: make([]*cappedTimeline, 2), ms: 2000 * c.recordedS, mostCalls: 18}
-		all.taskCalls.Add(2)
-		all.taskCalls.Add(18)
+		all := cappedTimelines{byTask: make([]*cappedTimeline, 2), totalMs: 2000 * c.recordedS, maxTaskCalls: 18}
+		all.callsPerTask.Add(2)
+		all.callsPerTask.Add(18)
 		s := metrics.TaskSummary{EndMs: 3.6e6, Measured: c.ended, Calls: c.calls, Failed: c.failed, PerHour: float64(c.ended)}
 		l := metrics.Load{Users: new(100), TaskS: new(100 * 3600 / s.PerHour)}
 		found := all.correctForMix(&l, &s)

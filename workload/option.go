@@ -15,10 +15,10 @@ func Seed(seed uint64) Option { return func(d *Driver) { d.seed = seed } }
 // RunTools hands the selected tools and waits to the loop, which runs them and reports
 // their end with [Driver.Done]. Their recorded durations are ignored, and [Counts] does
 // not include them. It has no effect with turns: recorded.
-func RunTools(which func(*trace.Node) bool) Option {
+func RunTools(selects func(*trace.Node) bool) Option {
 	return func(d *Driver) {
 		if d.recordedTurns == nil {
-			d.runsTool = which
+			d.runsTool = selects
 			d.independent = false
 		}
 	}
@@ -31,7 +31,7 @@ func LateFeedback() Option {
 	return func(d *Driver) {
 		d.lateFeedback = true
 		d.keepsWorkers = true
-		if s := d.slots(); s != nil {
+		if s := d.slotPool(); s != nil {
 			s.lateFeedback = true
 		}
 	}
@@ -45,8 +45,8 @@ func RecordedWorkers() Option { return func(d *Driver) { d.keepsWorkers = true }
 // It has no effect in mode trace.
 func RampSlots(overMs float64) Option {
 	return func(d *Driver) {
-		if s := d.slots(); s != nil {
-			s.everyMs = overMs / float64(s.unused)
+		if s := d.slotPool(); s != nil {
+			s.rampIntervalMs = overMs / float64(s.numUnused)
 		}
 	}
 }

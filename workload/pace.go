@@ -19,59 +19,59 @@ const (
 	PaceDrawn    = "drawn"    // sampled from the recorded durations of the same name
 )
 
-// pace sets the durations of one kind of node.
-type pace struct {
-	kind string
-	x    float64 // the factor of scaled, or the ms of fixed
+// durationRule sets the durations of one kind of node.
+type durationRule struct {
+	kind       string
+	factorOrMs float64 // the factor of scaled, or the ms of fixed
 	// Recorded durations, sorted so that the order of the trace does not matter.
-	byName map[string][]float64
+	durationsByName map[string][]float64
 }
 
-// parsePace parses a setting; "" means recorded.
-func parsePace(text string) (p pace, ok bool) {
-	kind, number, has := strings.Cut(text, ":")
+// parseDurationRule parses a setting; "" means recorded.
+func parseDurationRule(text string) (p durationRule, ok bool) {
+	kind, number, hasNumber := strings.Cut(text, ":")
 	switch kind {
 	case "":
-		return pace{kind: PaceRecorded}, !has
+		return durationRule{kind: PaceRecorded}, !hasNumber
 	case PaceRecorded, PaceNone, PaceDrawn:
-		return pace{kind: kind}, !has
+		return durationRule{kind: kind}, !hasNumber
 	case PaceScaled, PaceFixed:
 		x, err := strconv.ParseFloat(strings.TrimSpace(number), 64)
-		return pace{kind: kind, x: x}, err == nil && x >= 0 && finite(x)
+		return durationRule{kind: kind, factorOrMs: x}, err == nil && x >= 0 && isFinite(x)
 	}
 	return p, false
 }
 
-// collect reads the recorded durations of a kind of node.
-func (p *pace) collect(t trace.Trace, kind trace.Kind) error {
-	p.byName = map[string][]float64{}
+// collectDurations reads the recorded durations of a kind of node.
+func (r *durationRule) collectDurations(t trace.Trace, kind trace.Kind) error {
+	r.durationsByName = map[string][]float64{}
 	err := trace.Each(t, func(task *trace.Task) error {
 		for i := range task.Nodes {
 			if n := &task.Nodes[i]; n.Kind == kind {
-				p.byName[n.Name] = append(p.byName[n.Name], n.DurationMs)
+				r.durationsByName[n.Name] = append(r.durationsByName[n.Name], n.DurationMs)
 			}
 		}
 		return nil
 	})
-	for _, own := range p.byName {
-		slices.Sort(own)
+	for _, durations := range r.durationsByName {
+		slices.Sort(durations)
 	}
 	return err
 }
 
-// ms returns the duration of a node. A draw depends on the seed, the task and the node alone, so every
+// durationMs returns the duration of a node. A draw depends on the seed, the task and the node alone, so every
 // system under test sees the same durations.
-func (p *pace) ms(task string, n *trace.Node, seed uint64) float64 {
-	switch p.kind {
+func (r *durationRule) durationMs(task string, n *trace.Node, seed uint64) float64 {
+	switch r.kind {
 	case PaceNone:
 		return 0
 	case PaceScaled:
-		return n.DurationMs * p.x
+		return n.DurationMs * r.factorOrMs
 	case PaceFixed:
-		return p.x
+		return r.factorOrMs
 	case PaceDrawn:
-		pool := p.byName[n.Name]
-		return pool[arrival.NewRand(seed, "workload.pace\x00"+task+"\x00"+n.ID).Below(uint64(len(pool)))]
+		durations := r.durationsByName[n.Name]
+		return durations[arrival.NewRand(seed, "workload.pace\x00"+task+"\x00"+n.ID).Below(uint64(len(durations)))]
 	}
 	return n.DurationMs
 }
@@ -79,31 +79,31 @@ func (p *pace) ms(task string, n *trace.Node, seed uint64) float64 {
 // Paced returns t with tool and wait durations set according to s, which must be valid. [New] applies
 // it automatically.
 func Paced(t trace.Trace, s Settings, seed uint64) (trace.Trace, error) {
-	var paces [trace.Think + 1]pace // by kind of node
-	changes := false
+	var rules [trace.Think + 1]durationRule // by kind of node
+	changesDurations := false
 	for kind, text := range [...]string{trace.Tool: s.Tools, trace.Think: s.Think} {
-		p, _ := parsePace(text)
-		if p.kind == PaceDrawn {
-			if err := p.collect(t, trace.Kind(kind)); err != nil {
+		rule, _ := parseDurationRule(text)
+		if rule.kind == PaceDrawn {
+			if err := rule.collectDurations(t, trace.Kind(kind)); err != nil {
 				return nil, err
 			}
 		}
-		paces[kind] = p
-		changes = changes || p.kind != PaceRecorded
+		rules[kind] = rule
+		changesDurations = changesDurations || rule.kind != PaceRecorded
 	}
-	if !changes {
+	if !changesDurations {
 		return t, nil
 	}
 	return &tasks.Derived{Head: t.Header(), Counts: *t.Report(), Open: func() (trace.Source, error) {
 		source, err := t.Tasks()
-		return &pacedSource{source, paces[:], seed}, err
+		return &pacedSource{source, rules[:], seed}, err
 	}}, nil
 }
 
 // pacedSource gives the tools and waits of a source the durations of their paces.
 type pacedSource struct {
 	trace.Source
-	paces []pace // by kind of node
+	rules []durationRule // by kind of node
 	seed  uint64
 }
 
@@ -117,7 +117,7 @@ func (s *pacedSource) Next() (*trace.Task, error) {
 	t.Nodes = slices.Clone(t.Nodes)
 	for i := range t.Nodes {
 		n := &t.Nodes[i]
-		n.DurationMs = s.paces[n.Kind].ms(t.ID, n, s.seed)
+		n.DurationMs = s.rules[n.Kind].durationMs(t.ID, n, s.seed)
 	}
 	return t, nil
 }

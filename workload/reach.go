@@ -19,37 +19,37 @@ func (s Settings) startsInOrder() bool {
 // marks their reachable nodes. This is exact for single calls and for one conversation. Where the
 // server's speed decides the order, it includes every candidate.
 func EachInReach(t trace.Trace, s Settings, l Limits, visit func(task *trace.Task, reached []bool) error) error {
-	left := math.MaxInt // calls that the limit may still allow when the task starts
+	callsLeft := math.MaxInt // calls that the limit may still allow when the task starts
 	if l.Requests != nil && s.startsInOrder() {
-		left = *l.Requests
+		callsLeft = *l.Requests
 	}
 	var reached []bool
 	var depth []int // calls on the longest path to each node, itself included
 	err := trace.Each(t, func(task *trace.Task) error {
-		if left <= 0 {
+		if callsLeft <= 0 {
 			return errOutOfReach
 		}
 		reached = reached[:0]
 		depth = depth[:0]
-		immediate := 0 // calls that start with the task, so before all later tasks
+		immediateCalls := 0 // calls that start with the task, so before all later tasks
 		for i := range task.Nodes {
 			n := &task.Nodes[i]
-			before := 0
+			callsBefore := 0
 			for _, e := range n.After {
 				if e.From >= 0 && int(e.From) < i {
-					before = max(before, depth[e.From])
+					callsBefore = max(callsBefore, depth[e.From])
 				}
 			}
-			reached = append(reached, before < left) // the calls that must precede this node leave room for one more
-			depth = append(depth, before)
+			reached = append(reached, callsBefore < callsLeft) // the calls that must precede this node leave room for one more
+			depth = append(depth, callsBefore)
 			if n.Kind == trace.LLM {
 				depth[i]++
 				if len(n.After) == 0 && n.NotBeforeMs == 0 {
-					immediate++
+					immediateCalls++
 				}
 			}
 		}
-		left -= immediate
+		callsLeft -= immediateCalls
 		return visit(task, reached)
 	})
 	if errors.Is(err, errOutOfReach) {

@@ -18,46 +18,46 @@ func recordedStart(n *trace.Node) float64 {
 // recordedRelease returns a task's release on the recording's clock. It prefers the first node's start, because sampled
 // arrivals ([Drawn]) overwrite ReleaseMs.
 func recordedRelease(t *trace.Task) float64 {
-	if len(t.Nodes) > 0 && finite(recordedStart(&t.Nodes[0])) {
+	if len(t.Nodes) > 0 && isFinite(recordedStart(&t.Nodes[0])) {
 		return recordedStart(&t.Nodes[0]) - t.Nodes[0].NotBeforeMs
 	}
 	return t.ReleaseMs
 }
 
-// timeline holds the recorded span of each node, relative to the task's release.
-type timeline []metrics.Span
+// taskTimeline holds the recorded span of each node, relative to the task's release.
+type taskTimeline []metrics.Span
 
 // newTimeline returns the recorded timeline of a task. Where the recording lacks times, a node without a start follows
 // its dependencies at once, and a call without an end takes no time.
-func newTimeline(t *trace.Task) timeline {
-	line := make(timeline, len(t.Nodes))
+func newTimeline(t *trace.Task) taskTimeline {
+	timeline := make(taskTimeline, len(t.Nodes))
 	releaseMs := recordedRelease(t)
 	for i := range t.Nodes {
 		n := &t.Nodes[i]
-		s := &line[i]
+		s := &timeline[i]
 		if n.Kind != trace.LLM {
 			s.Ms = n.DurationMs
 		}
 		s.StartMs = recordedStart(n) - releaseMs
-		if finite(s.StartMs) {
+		if isFinite(s.StartMs) {
 			if r := n.Details.Recorded; n.Kind == trace.LLM && r.EndMs > r.StartMs {
 				s.Ms = r.EndMs - r.StartMs
 			}
 			for _, e := range n.After {
-				s.StartMs = max(s.StartMs, line[e.From].StartMs)
+				s.StartMs = max(s.StartMs, timeline[e.From].StartMs)
 			}
 			continue
 		}
 		s.StartMs = n.NotBeforeMs
 		for _, e := range n.After {
-			s.StartMs = max(s.StartMs, line.firedMs(e))
+			s.StartMs = max(s.StartMs, timeline.firedMs(e))
 		}
 	}
-	return line
+	return timeline
 }
 
 // firedMs returns when an edge was satisfied, including its delay.
-func (l timeline) firedMs(e trace.Edge) float64 {
+func (l taskTimeline) firedMs(e trace.Edge) float64 {
 	if e.Trigger == trace.Dispatch { // the edge waits only for the start of its source
 		return l[e.From].StartMs + e.DelayMs
 	}

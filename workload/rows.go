@@ -6,19 +6,19 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// rows holds the calls in flight in a ring over the row numbers [first, next). Calls end
+// inFlightCalls holds the calls in flight in a ring over the row numbers [first, next). Calls end
 // roughly in order, so the ring stays short.
-type rows struct {
-	ring        []sentCall // length is a power of two; row r is at r & (len-1)
-	first, next int32
+type inFlightCalls struct {
+	ring              []sentCall // length is a power of two; row r is at r & (len-1)
+	firstRow, nextRow int32
 }
 
 // sentCall is a call that has been released and has not ended.
 type sentCall struct {
-	run            *taskRun // nil if nothing depends on the call
-	sentMs, taskMs float64  // when the call and its task started
-	node           int32
-	open           bool
+	run                 *taskRun // nil if nothing depends on the call
+	sentMs, taskStartMs float64  // when the call and its task started
+	node                int32
+	isInFlight          bool
 }
 
 // isTool reports whether this is a tool that the loop runs.
@@ -27,39 +27,39 @@ func (f *sentCall) isTool() bool {
 }
 
 // add opens the next row.
-func (r *rows) add(f sentCall) int32 {
-	if int(r.next-r.first) == len(r.ring) {
-		r.grow()
+func (c *inFlightCalls) add(call sentCall) int32 {
+	if int(c.nextRow-c.firstRow) == len(c.ring) {
+		c.grow()
 	}
-	row := r.next
-	r.next++
-	f.open = true
-	*r.at(row) = f
+	row := c.nextRow
+	c.nextRow++
+	call.isInFlight = true
+	*c.entry(row) = call
 	return row
 }
 
 // get returns the call of a row. It panics if the row is not in flight.
-func (r *rows) get(row int32) *sentCall {
-	if row < r.first || row >= r.next || !r.at(row).open {
+func (c *inFlightCalls) get(row int32) *sentCall {
+	if row < c.firstRow || row >= c.nextRow || !c.entry(row).isInFlight {
 		panic(fmt.Sprintf("workload: row %d is not in flight", row))
 	}
-	return r.at(row)
+	return c.entry(row)
 }
 
 // remove closes a row in flight.
-func (r *rows) remove(row int32) {
-	*r.get(row) = sentCall{}
-	for r.first < r.next && !r.at(r.first).open {
-		r.first++
+func (c *inFlightCalls) remove(row int32) {
+	*c.get(row) = sentCall{}
+	for c.firstRow < c.nextRow && !c.entry(c.firstRow).isInFlight {
+		c.firstRow++
 	}
 }
 
-func (r *rows) at(row int32) *sentCall { return &r.ring[int(row)&(len(r.ring)-1)] }
+func (c *inFlightCalls) entry(row int32) *sentCall { return &c.ring[int(row)&(len(c.ring)-1)] }
 
-func (r *rows) grow() {
-	old := *r
-	r.ring = make([]sentCall, max(64, 2*len(old.ring)))
-	for row := old.first; row < old.next; row++ {
-		*r.at(row) = *old.at(row)
+func (c *inFlightCalls) grow() {
+	old := *c
+	c.ring = make([]sentCall, max(64, 2*len(old.ring)))
+	for row := old.firstRow; row < old.nextRow; row++ {
+		*c.entry(row) = *old.entry(row)
 	}
 }

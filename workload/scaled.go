@@ -16,8 +16,8 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// scale returns the factor on the load.
-func (s Settings) scale() float64 { return *cmp.Or(s.Scale, new(1.0)) }
+// scaleFactor returns the factor on the load.
+func (s Settings) scaleFactor() float64 { return *cmp.Or(s.Scale, new(1.0)) }
 
 // scaleSlots multiplies a number of slots by the scale, and rounds up.
 func (s Settings) scaleSlots(slots int) int {
@@ -40,22 +40,22 @@ const (
 // loop gets t itself, because the driver multiplies its slots instead.
 func Scaled(t trace.Trace, s Settings, l Limits, seed int64) (trace.Trace, error) {
 	closedLoop := s.Users != nil || s.Mode == ModeConcurrency && !s.Capped()
-	if s.scale() == 1 || closedLoop {
+	if s.scaleFactor() == 1 || closedLoop {
 		return t, nil
 	}
 	if err := Check(t, s); err != nil {
 		return nil, err
 	}
-	if d, ok := t.(*drawn); ok && !math.IsInf(d.process.Rate(), 1) { // a burst has no rate to multiply
-		return d.scaled(s.scale(), l)
+	if d, ok := t.(*sampledTrace); ok && !math.IsInf(d.process.Rate(), 1) { // a burst has no rate to multiply
+		return d.withScale(s.scaleFactor(), l)
 	}
-	pool, err := loadForCopies(t, s.scale(), l)
+	pool, err := loadForCopies(t, s.scaleFactor(), l)
 	if err != nil {
 		return nil, err
 	}
-	scaled, err := pool.Scale(s.scale(), uint64(seed), 0)
+	scaled, err := pool.Scale(s.scaleFactor(), uint64(seed), 0)
 	if err != nil {
-		return nil, blameScale(err)
+		return nil, scaleSettingError(err)
 	}
 	open := func() (trace.Source, error) { return scaled.Source(), nil }
 	return &tasks.Derived{Head: t.Header(), Counts: scaled.Report(t.Report()), Open: open}, nil
@@ -70,60 +70,60 @@ func loadForCopies(t trace.Trace, factor float64, l Limits) (*transform.Pool, er
 	return pool, checkScale(pool, t.Report(), factor, l)
 }
 
-// blameScale names the key of a wrong factor.
-func blameScale(err error) error {
-	if wrong, ok := errors.AsType[*transform.FactorError](err); ok {
-		return &setting.Error{Field: "arrival.scale", Value: wrong.Factor, Want: wrong.Want}
+// scaleSettingError names the key of a wrong factor.
+func scaleSettingError(err error) error {
+	if factorErr, ok := errors.AsType[*transform.FactorError](err); ok {
+		return &setting.Error{Field: "arrival.scale", Value: factorErr.Factor, Want: factorErr.Want}
 	}
 	return err
 }
 
-// scaled copies the tasks first, and then draws the arrivals of them all at a multiple of the rate.
-func (d *drawn) scaled(factor float64, l Limits) (trace.Trace, error) {
+// withScale copies the tasks first, and then draws the arrivals of them all at a multiple of the rate.
+func (s *sampledTrace) withScale(factor float64, l Limits) (trace.Trace, error) {
 	// Interleave orders the copies, and needs evenly spaced tasks for that. The real times are drawn below.
-	evenly, _ := transform.Variant(d.Trace, "evenly spaced", func(t trace.Trace) (trace.Trace, error) { // it cannot fail
-		return &drawn{Trace: t, report: *t.Report(), process: arrival.Constant{PerSecond: 1}}, nil
+	evenlySpaced, _ := transform.Variant(s.Trace, "evenly spaced", func(t trace.Trace) (trace.Trace, error) { // it cannot fail
+		return &sampledTrace{Trace: t, report: *t.Report(), process: arrival.Constant{PerSecond: 1}}, nil
 	})
-	pool, err := loadForCopies(evenly, factor, l)
+	pool, err := loadForCopies(evenlySpaced, factor, l)
 	if err != nil {
 		return nil, err
 	}
-	recorded := d.Trace.Report()
-	copies, err := pool.Interleave(factor, d.seed, recorded.LastMs > recorded.FirstMs)
+	recorded := s.Trace.Report()
+	copies, err := pool.Interleave(factor, s.seed, recorded.LastMs > recorded.FirstMs)
 	if err != nil {
-		return nil, blameScale(err)
+		return nil, scaleSettingError(err)
 	}
-	gapMs := d.gaps()
+	gapMs := s.gapFunc()
 	// times restarts the arrivals of all copies, for each pass over the result.
-	times := func() *arrival.Times {
-		if cycle, ok := d.process.(arrival.Diurnal); ok { // its gaps depend on the time of day
+	newTimes := func() *arrival.Times {
+		if cycle, ok := s.process.(arrival.Diurnal); ok { // its gaps depend on the time of day
 			cycle.PerSecond *= factor
-			return (&drawn{process: cycle, seed: d.seed}).times()
+			return (&sampledTrace{process: cycle, seed: s.seed}).arrivalTimes()
 		}
-		origin := copies.Origins() // yields the original task and the copy number of each arrival
-		origin()                   // the first task has no gap before it
+		nextOrigin := copies.Origins() // yields the original task and the copy number of each arrival
+		nextOrigin()                   // the first task has no gap before it
 		return arrival.NewTimes(arrival.ProcessFunc(func(_ int64, previousMs float64, _ *arrival.Rand) float64 {
-			return previousMs + float64(gapMs(origin())/factor)
+			return previousMs + float64(gapMs(nextOrigin())/factor)
 		}), nil)
 	}
-	report := copies.Report(&d.report)
+	report := copies.Report(&s.report)
 	report.FirstMs = 0
-	all := times()
+	arrivals := newTimes()
 	for range report.Tasks {
-		report.LastMs = all.Next()
+		report.LastMs = arrivals.Next()
 	}
-	return &tasks.Derived{Head: d.Header(), Counts: report, Open: func() (trace.Source, error) {
-		own := times()
-		return movedSource{copies.Source(), func(float64) float64 { return own.Next() }}, nil
+	return &tasks.Derived{Head: s.Header(), Counts: report, Open: func() (trace.Source, error) {
+		passTimes := newTimes()
+		return retimedSource{copies.Source(), func(float64) float64 { return passTimes.Next() }}, nil
 	}}, nil
 }
 
-// gaps returns a function that gives the time between a copy of a task and the arrival before it, at the unscaled rate.
+// gapFunc returns a function that gives the time between a copy of a task and the arrival before it, at the unscaled rate.
 // Copy number 0 is the original. A copy gets the same gap at any scale, and the originals keep the gaps of the unscaled
 // run, so that a slightly larger scale has the same bursts.
-func (d *drawn) gaps() func(task, number int) float64 {
-	originalMs := make([]float64, d.report.Tasks)
-	times := d.times()
+func (s *sampledTrace) gapFunc() func(task, number int) float64 {
+	originalMs := make([]float64, s.report.Tasks)
+	times := s.arrivalTimes()
 	previousMs := 0.0
 	for i := range originalMs {
 		ms := times.Next()
@@ -134,23 +134,23 @@ func (d *drawn) gaps() func(task, number int) float64 {
 		if number == 0 && task > 0 {
 			return originalMs[task]
 		}
-		seed := token.Chain(token.Chain(token.Key(d.seed), uint64(number)), uint64(task))
-		return d.process.Next(1, 0, arrival.NewRand(uint64(seed), "scale.gap"))
+		seed := token.Chain(token.Chain(token.Key(s.seed), uint64(number)), uint64(task))
+		return s.process.Next(1, 0, arrival.NewRand(uint64(seed), "scale.gap"))
 	}
 }
 
 // checkScale refuses a factor whose copies may not fit in memory.
 func checkScale(pool *transform.Pool, r *trace.Report, factor float64, l Limits) error {
-	most := max(1, maxCopyBytes/(pool.CopyBytes()+float64(waitingCallBytes*float64(r.Tasks))))
-	started := factor // copies of the trace that can start; each task uses up at least one request of the limit
+	maxFactor := max(1, maxCopyBytes/(pool.CopyBytes()+float64(waitingCallBytes*float64(r.Tasks))))
+	startedCopies := factor // copies of the trace that can start; each task uses up at least one request of the limit
 	if l.Requests != nil {
-		started = min(started, float64(*l.Requests)/float64(max(1, r.Tasks)))
+		startedCopies = min(startedCopies, float64(*l.Requests)/float64(max(1, r.Tasks)))
 	}
-	if started <= most {
+	if startedCopies <= maxFactor {
 		return nil
 	}
 
-	tooLarge := usererr.Invalid(usererr.This, factor, "at most "+human.Count(math.Floor(most))+" for this trace").
+	tooLarge := usererr.Invalid(usererr.This, factor, "at most "+human.Count(math.Floor(maxFactor))+" for this trace").
 		Remedy("Lower it, or use a shorter trace. A fleet that falls behind holds every copy in memory, and the limit is %g GB.",
 			maxCopyBytes/1e9)
 	return invalid.Setting("arrival.scale", factor, tooLarge)

@@ -24,7 +24,7 @@ const warmUpCalls = 10
 // takeSnapshot cuts the first task of each slot and starts the priming calls.
 func (d *Driver) takeSnapshot(slots int, seed uint64) error {
 	for slot := 0; slot < slots && d.source.peek(slot) != nil; slot++ {
-		t := d.source.buffered[slot]
+		t := d.source.bufferedTasks[slot]
 		if err := checkTask(t, 1); err != nil {
 			return fmt.Errorf("trace: %w", err)
 		}
@@ -32,12 +32,12 @@ func (d *Driver) takeSnapshot(slots int, seed uint64) error {
 		if t.Calls() == 0 {
 			continue
 		}
-		line := newTimeline(t)
-		cutMs := line.snapshotMs(t, arrival.NewRand(seed, "workload.snapshot\x00"+t.ID).Float64())
-		if rest := line.resume(t, cutMs); rest.Calls() < t.Calls() {
-			d.resume(slot, rest, resumePoint{recordedMs: recordedRelease(t) + cutMs})
+		timeline := newTimeline(t)
+		cutMs := timeline.snapshotMs(t, arrival.NewRand(seed, "workload.snapshot\x00"+t.ID).Float64())
+		if rest := timeline.remainingTask(t, cutMs); rest.Calls() < t.Calls() {
+			d.resumeTask(slot, rest, resumePoint{recordedMs: recordedRelease(t) + cutMs})
 		}
-		d.prime(slot, primingTask(t, line.primingNodes(t, cutMs)))
+		d.startPriming(slot, primingTask(t, timeline.primingNodes(t, cutMs)))
 	}
 	return nil
 }
@@ -48,25 +48,25 @@ type resumePoint struct {
 	busyMs     float64 // how much longer the calls that are in flight at that point would have run
 }
 
-// resume replaces the first task of a slot by its rest.
-func (d *Driver) resume(slot int, rest *trace.Task, at resumePoint) {
+// resumeTask replaces the first task of a slot by its rest.
+func (d *Driver) resumeTask(slot int, rest *trace.Task, point resumePoint) {
 	if d.resumePoints == nil {
 		d.resumePoints = map[*trace.Task]resumePoint{}
 	}
-	d.callsBeforeResume += d.source.buffered[slot].Calls() - rest.Calls()
-	d.source.buffered[slot] = rest
-	d.resumePoints[rest] = at
+	d.callsBeforeResume += d.source.bufferedTasks[slot].Calls() - rest.Calls()
+	d.source.bufferedTasks[slot] = rest
+	d.resumePoints[rest] = point
 }
 
-// prime starts the priming calls of a slot.
-func (d *Driver) prime(slot int, priming *trace.Task) {
+// startPriming starts the priming calls of a slot.
+func (d *Driver) startPriming(slot int, priming *trace.Task) {
 	d.counts.InTrace += len(priming.Nodes)
 	d.primingSlots++
-	d.begin(priming, int64(slot), 0)
+	d.startTaskRun(priming, int64(slot), 0)
 }
 
 // snapshotMs maps u in [0, 1) to a time 25 to 75 % of the way from a task's first call start to its last.
-func (l timeline) snapshotMs(t *trace.Task, u float64) float64 {
+func (l taskTimeline) snapshotMs(t *trace.Task, u float64) float64 {
 	first := math.Inf(1)
 	last := math.Inf(-1)
 	for i, s := range l {
@@ -78,10 +78,10 @@ func (l timeline) snapshotMs(t *trace.Task, u float64) float64 {
 	return first + float64((0.25+float64(0.5*u))*(last-first))
 }
 
-// resume returns the rest of a task from cutMs on. Nodes keep their indexes, so that edges stay valid. A node that had
+// remainingTask returns the rest of a task from cutMs on. Nodes keep their indexes, so that edges stay valid. A node that had
 // started before the cut lasts for its remaining time, and is not sent: a call becomes a wait. An edge from such a node
 // is replaced by an earliest start (NotBeforeMs) of the dependent node.
-func (l timeline) resume(t *trace.Task, cutMs float64) *trace.Task {
+func (l taskTimeline) remainingTask(t *trace.Task, cutMs float64) *trace.Task {
 	rest := new(*t)
 	rest.Nodes = slices.Clone(t.Nodes)
 	for i := range rest.Nodes {
@@ -108,22 +108,22 @@ func (l timeline) resume(t *trace.Task, cutMs float64) *trace.Task {
 
 // openSessions finds the sessions that have calls both before and after the cut. It returns the last call before the
 // cut of each, in the order of the sessions' names.
-func (l timeline) openSessions(t *trace.Task, cutMs float64) (nodes []int) {
-	last := map[string]int{}
+func (l taskTimeline) openSessions(t *trace.Task, cutMs float64) (nodes []int) {
+	lastBeforeCut := map[string]int{}
 	continues := map[string]bool{}
 	for i := range t.Nodes {
 		n := &t.Nodes[i]
-		switch before, has := last[n.Session]; {
+		switch prev, hasPrev := lastBeforeCut[n.Session]; {
 		case n.Kind != trace.LLM:
 		case l[i].StartMs >= cutMs:
 			continues[n.Session] = true
-		case !has || l[i].StartMs >= l[before].StartMs:
-			last[n.Session] = i
+		case !hasPrev || l[i].StartMs >= l[prev].StartMs:
+			lastBeforeCut[n.Session] = i
 		}
 	}
-	for _, session := range slices.Sorted(maps.Keys(last)) {
+	for _, session := range slices.Sorted(maps.Keys(lastBeforeCut)) {
 		if continues[session] {
-			nodes = append(nodes, last[session])
+			nodes = append(nodes, lastBeforeCut[session])
 		}
 	}
 	return nodes
@@ -131,7 +131,7 @@ func (l timeline) openSessions(t *trace.Task, cutMs float64) (nodes []int) {
 
 // primingNodes lists the nodes whose prompts prime the cache for a snapshot: those of the open sessions, and
 // then warmUpCalls repetitions. Without such a session, the first call after the cut is repeated.
-func (l timeline) primingNodes(t *trace.Task, cutMs float64) []int {
+func (l taskTimeline) primingNodes(t *trace.Task, cutMs float64) []int {
 	nodes := l.openSessions(t, cutMs)
 	if nodes == nil {
 		return slices.Repeat([]int{l.firstCall(t, cutMs)}, warmUpCalls)
@@ -143,7 +143,7 @@ func (l timeline) primingNodes(t *trace.Task, cutMs float64) []int {
 }
 
 // firstCall returns the first call from the cut on.
-func (l timeline) firstCall(t *trace.Task, cutMs float64) int {
+func (l taskTimeline) firstCall(t *trace.Task, cutMs float64) int {
 	first := none
 	for i, s := range l {
 		isLaterCall := t.Nodes[i].Kind == trace.LLM && s.StartMs >= cutMs
@@ -159,14 +159,14 @@ func (l timeline) firstCall(t *trace.Task, cutMs float64) int {
 func primingTask(t *trace.Task, nodes []int) *trace.Task {
 	priming := &trace.Task{ID: t.ID}
 	for k, i := range nodes {
-		from := &t.Nodes[i]
+		original := &t.Nodes[i]
 		n := trace.Node{
-			ID: fmt.Sprintf("%s%s%d", from.ID, tasks.PrimeMark, k), Session: from.Session, Turn: from.Turn, Line: from.Line,
-			Input: from.Input, InputTokens: from.InputTokens, OutputTokens: 1,
-			Priority: from.Priority, NoPriority: from.NoPriority, Extends: none,
+			ID: fmt.Sprintf("%s%s%d", original.ID, tasks.PrimeMark, k), Session: original.Session, Turn: original.Turn, Line: original.Line,
+			Input: original.Input, InputTokens: original.InputTokens, OutputTokens: 1,
+			Priority: original.Priority, NoPriority: original.NoPriority, Extends: none,
 		}
-		if from.Output.Len() > 0 {
-			n.Output = from.Output.Extend(1, nil)
+		if original.Output.Len() > 0 {
+			n.Output = original.Output.Extend(1, nil)
 		}
 		if k > 0 {
 			n.After = []trace.Edge{{From: int32(k - 1)}}
@@ -178,26 +178,26 @@ func primingTask(t *trace.Task, nodes []int) *trace.Task {
 
 // checkPrimed fails a snapshot if a priming call was lost, because the cache would be cold. Two losses are harmless: a
 // rejected prompt would not have been in the cache anyway, and a run with users has a warm-up that fills the cache.
-func (d *Driver) checkPrimed(f sentCall, status metrics.Status) {
-	hasWarmUp := d.profile != nil && d.profile.users != nil
+func (d *Driver) checkPrimed(call sentCall, status metrics.Status) {
+	hasWarmUp := d.profile != nil && d.profile.population != nil
 	harmless := status == metrics.Completed || status == metrics.Rejected || hasWarmUp
-	if d.primingSlots > 0 && !harmless && !d.halted() {
-		d.err = usererr.New("the snapshot's cache is not filled, because the priming call %s ended as %v", f.run.task.Nodes[f.node].ID, status).
+	if d.primingSlots > 0 && !harmless && !d.isHalted() {
+		d.err = usererr.New("the snapshot's cache is not filled, because the priming call %s ended as %v", call.run.task.Nodes[call.node].ID, status).
 			Remedy("Remove --snapshot-seed (arrival.snapshot_seed) to start with an empty cache.")
 	}
 }
 
-// primed records that a slot's priming calls have ended, and lets the tasks start once that holds for every slot.
-func (d *Driver) primed() {
+// finishPriming records that a slot's priming calls have ended, and lets the tasks start once that holds for every slot.
+func (d *Driver) finishPriming() {
 	d.primingSlots--
 	if d.primingSlots > 0 {
 		return
 	}
-	d.starts.(*slots).fromMs = d.nowMs
+	d.startPolicy.(*slotPool).firstOpenMs = d.nowMs
 	if d.profile != nil {
-		d.profile.begin(d.nowMs)
+		d.profile.startAt(d.nowMs)
 	}
-	if d.tasks != nil {
-		d.tasks.Begin(d.nowMs)
+	if d.taskResults != nil {
+		d.taskResults.Begin(d.nowMs)
 	}
 }

@@ -8,18 +8,18 @@ import (
 )
 
 // startPolicy decides when the next task starts. Tasks start in trace order. A [timetable] is an open
-// loop, [slots] are a closed loop, and [cappedArrivals] combines them.
+// loop, [slotPool] are a closed loop, and [cappedArrivals] combines them.
 type startPolicy interface {
 	// setNext sets the next task.
 	setNext(t *trace.Task) error
 	// nextStartMs returns when the next task may start. The result is at most nowMs if it may start
 	// now, and +Inf if another task must end first.
 	nextStartMs(nowMs float64) float64
-	// earliest returns a lower bound on that start, assuming that tasks with an unknown end finish now.
-	earliest(nowMs float64) float64
-	// predictStart returns the start of t, which is offset positions after the next task. It returns
+	// earliestStartMs returns a lower bound on that start, assuming that tasks with an unknown end finish now.
+	earliestStartMs(nowMs float64) float64
+	// predictStartMs returns the start of t, which is offset positions after the next task. It returns
 	// +Inf if a running task must end first.
-	predictStart(t *trace.Task, offset int) float64
+	predictStartMs(t *trace.Task, offset int) float64
 	// taskStarts records that the next task starts.
 	taskStarts()
 	// taskEnds records that a task ends at atMs, which may be in the future.
@@ -44,14 +44,14 @@ func newTimetable(speedup float64, origin string) *timetable {
 	return tt
 }
 
-// at converts a recorded time to run time. It is a single expression, so that other programs can
+// toRunMs converts a recorded time to run time. It is a single expression, so that other programs can
 // reproduce it bit for bit.
-func (tt *timetable) at(recordedMs float64) float64 {
+func (tt *timetable) toRunMs(recordedMs float64) float64 {
 	return (recordedMs - tt.originMs) / tt.speedup
 }
 
 func (tt *timetable) setNext(t *trace.Task) error {
-	if !(t.ReleaseMs >= tt.releaseMs && finite(t.ReleaseMs)) {
+	if !(t.ReleaseMs >= tt.releaseMs && isFinite(t.ReleaseMs)) {
 		return usererr.New("tasks must come in order of time, but task %q is released at %v ms and not at a finite time from %v ms on",
 			t.ID, t.ReleaseMs, tt.releaseMs)
 	}
@@ -62,77 +62,79 @@ func (tt *timetable) setNext(t *trace.Task) error {
 	return nil
 }
 
-func (tt *timetable) nextStartMs(float64) float64    { return tt.at(tt.releaseMs) }
-func (tt *timetable) earliest(nowMs float64) float64 { return tt.nextStartMs(nowMs) }
-func (tt *timetable) predictStart(t *trace.Task, _ int) float64 {
-	return tt.at(t.ReleaseMs)
+func (tt *timetable) nextStartMs(float64) float64           { return tt.toRunMs(tt.releaseMs) }
+func (tt *timetable) earliestStartMs(nowMs float64) float64 { return tt.nextStartMs(nowMs) }
+func (tt *timetable) predictStartMs(t *trace.Task, _ int) float64 {
+	return tt.toRunMs(t.ReleaseMs)
 }
 func (tt *timetable) taskStarts()                        {}
 func (tt *timetable) taskEnds(float64)                   {}
 func (tt *timetable) arrivalMs(dueMs, _ float64) float64 { return dueMs }
 
-// slots runs a fixed number of concurrent tasks and ignores recorded times. unused + used is that number. A used slot
+// slotPool runs a fixed number of concurrent tasks and ignores recorded times. unused + used is that number. A used slot
 // enters freeMs once the end of its task is known, and leaves it when the next task starts there.
-type slots struct {
-	unused       int     // slots that never had a task
-	used         int     // slots that had one
-	fromMs       float64 // when the first slot opens
-	everyMs      float64 // interval between slot openings ([RampSlots]); 0 opens all at once
-	lateFeedback bool    // live replay: a task is due when its slot became free, even if that is in the past
-	freeMs       heap    // known times at which used slots become free
+type slotPool struct {
+	numUnused      int      // slots that never had a task
+	numUsed        int      // slots that had one
+	firstOpenMs    float64  // when the first slot opens
+	rampIntervalMs float64  // interval between slot openings ([RampSlots]); 0 opens all at once
+	lateFeedback   bool     // live replay: a task is due when its slot became free, even if that is in the past
+	freeMs         callHeap // known times at which used slots become free
 }
 
-func (s *slots) setNext(*trace.Task) error { return nil }
+func (s *slotPool) setNext(*trace.Task) error { return nil }
 
-func (s *slots) nextStartMs(nowMs float64) float64 {
+func (s *slotPool) nextStartMs(nowMs float64) float64 {
 	if s.lateFeedback {
-		return s.opensMs()
+		return s.nextFreeMs()
 	}
-	return max(nowMs, s.opensMs())
+	return max(nowMs, s.nextFreeMs())
 }
 
-// opensMs returns when the slot of the next task became or becomes free, +Inf if that is unknown.
-func (s *slots) opensMs() float64 {
+// nextFreeMs returns when the slot of the next task became or becomes free, +Inf if that is unknown.
+func (s *slotPool) nextFreeMs() float64 {
 	switch {
 	case s.takesUnused():
-		return s.nextMs()
+		return s.nextUnusedMs()
 	case len(s.freeMs) > 0:
 		return s.freeMs[0].atMs
 	}
 	return math.Inf(1)
 }
 
-func (s *slots) earliest(nowMs float64) float64 {
-	opens := s.nextStartMs(nowMs)
-	if s.used > len(s.freeMs) { // some task has no known end, and might end right now
-		return min(nowMs, opens)
+func (s *slotPool) earliestStartMs(nowMs float64) float64 {
+	startMs := s.nextStartMs(nowMs)
+	if s.numUsed > len(s.freeMs) { // some task has no known end, and might end right now
+		return min(nowMs, startMs)
 	}
-	return opens
+	return startMs
 }
 
-func (s *slots) predictStart(_ *trace.Task, offset int) float64 {
-	if offset >= s.unused { // only the opening of an unused slot is known in advance
+func (s *slotPool) predictStartMs(_ *trace.Task, offset int) float64 {
+	if offset >= s.numUnused { // only the opening of an unused slot is known in advance
 		return math.Inf(1)
 	}
-	return s.fromMs + float64(float64(s.used+offset)*s.everyMs)
+	return s.firstOpenMs + float64(float64(s.numUsed+offset)*s.rampIntervalMs)
 }
 
 // takesUnused reports whether an unused slot opens no later than a used one becomes free.
-func (s *slots) takesUnused() bool {
-	return s.unused > 0 && (len(s.freeMs) == 0 || s.nextMs() <= s.freeMs[0].atMs)
+func (s *slotPool) takesUnused() bool {
+	return s.numUnused > 0 && (len(s.freeMs) == 0 || s.nextUnusedMs() <= s.freeMs[0].atMs)
 }
 
-// nextMs returns when the next unused slot opens.
-func (s *slots) nextMs() float64 { return s.fromMs + float64(float64(s.used)*s.everyMs) }
+// nextUnusedMs returns when the next unused slot opens.
+func (s *slotPool) nextUnusedMs() float64 {
+	return s.firstOpenMs + float64(float64(s.numUsed)*s.rampIntervalMs)
+}
 
-func (s *slots) taskStarts() {
+func (s *slotPool) taskStarts() {
 	if s.takesUnused() {
-		s.unused--
-		s.used++
+		s.numUnused--
+		s.numUsed++
 		return
 	}
 	s.freeMs.pop()
 }
 
-func (s *slots) taskEnds(atMs float64)              { s.freeMs.push(queuedCall{atMs: atMs}) }
-func (s *slots) arrivalMs(_, nowMs float64) float64 { return nowMs }
+func (s *slotPool) taskEnds(atMs float64)              { s.freeMs.push(queuedCall{atMs: atMs}) }
+func (s *slotPool) arrivalMs(_, nowMs float64) float64 { return nowMs }

@@ -21,33 +21,33 @@ import (
 
 // The window of a population lasts for windowCalls calls at the recorded pace, within these limits.
 const (
-	shortestWindowS = 1800
-	longestWindowS  = 7200
-	windowCalls     = 5000
+	minWindowS  = 1800
+	maxWindowS  = 7200
+	windowCalls = 5000
 )
 
-// warmUpShare is the largest share of an explicitly set duration that the default warm-up may take.
-const warmUpShare = 0.25
+// maxWarmUpFraction is the largest share of an explicitly set duration that the default warm-up may take.
+const maxWarmUpFraction = 0.25
 
 // checkUsers checks the settings of a population.
-func (s Settings) checkUsers(p *setting.Problems) {
+func (s Settings) checkUsers(problems *setting.Problems) {
 	const reason = "both set the load"
-	p.Check(*s.Users >= 1, "users", *s.Users, "at least 1")
+	problems.Check(*s.Users >= 1, "users", *s.Users, "at least 1")
 	if s.Concurrency != nil {
-		p.Add(invalid.Setting("concurrency", *s.Concurrency, conflictWith("users", reason)))
+		problems.Add(invalid.Setting("concurrency", *s.Concurrency, conflictWith("users", reason)))
 	}
 	if s.MaxInFlight != nil {
-		p.Add(invalid.Setting("max_in_flight", *s.MaxInFlight, conflictWith("users", reason)))
+		problems.Add(invalid.Setting("max_in_flight", *s.MaxInFlight, conflictWith("users", reason)))
 	}
 	if s.SnapshotSeed != nil {
-		p.Add(invalid.Setting("snapshot_seed", *s.SnapshotSeed, conflictWithStartOfUsers()))
+		problems.Add(invalid.Setting("snapshot_seed", *s.SnapshotSeed, conflictWithStartOfUsers()))
 	}
 	if s.Rate != nil {
-		p.Add(invalid.Setting("rate", *s.Rate, conflictWith("users", reason)))
+		problems.Add(invalid.Setting("rate", *s.Rate, conflictWith("users", reason)))
 	} else if process := s.DrawnArrivals(); process != nil {
-		conflict := usererr.Conflict(s.drawnArrivalsKey(), usererr.Sibling("users")).Because("both set when requests arrive").
+		conflict := usererr.Conflict(s.sampledArrivalsKey(), usererr.Sibling("users")).Because("both set when requests arrive").
 			Remedy("Remove one of them.")
-		p.Add(invalid.Setting("process", process.Process, conflict))
+		problems.Add(invalid.Setting("process", process.Process, conflict))
 	}
 }
 
@@ -75,13 +75,13 @@ func Steady(t trace.Trace, s *Settings, w *metrics.Window, seed uint64) (trace.T
 	if err := checkRepeatable(t, *s.Users); err != nil {
 		return nil, err
 	}
-	all, err := s.timelinesOf(t, seed)
+	timelines, err := s.timelinesOf(t, seed)
 	if err != nil {
 		return nil, err
 	}
 	profile := *cmp.Or(s.Profile, &Profile{})
 	s.Profile = &profile
-	return t, s.schedule(all, w)
+	return t, s.fillSchedule(timelines, w)
 }
 
 // timelinesOf returns the timelines of the tasks that the users repeat.
@@ -90,11 +90,11 @@ func (s Settings) timelinesOf(t trace.Trace, seed uint64) (*cappedTimelines, err
 	if err != nil {
 		return nil, err
 	}
-	all, err := newCappedTimelines(paced, capMs(s.idleCaps().TaskS))
+	timelines, err := newCappedTimelines(paced, capMs(s.idleCaps().TaskS))
 	if err != nil {
 		return nil, fmt.Errorf("trace: %w", err)
 	}
-	return all, nil
+	return timelines, nil
 }
 
 // checkRepeatable refuses a log of unrelated calls (Independent), which does not show what one user does. Reprise's own
@@ -113,11 +113,11 @@ func checkRepeatable(t trace.Trace, users int) error {
 	return invalid.Setting("arrival.users", users, noSessions)
 }
 
-// schedule fills in the warm-up, the window and the duration of s.Profile.
-func (s *Settings) schedule(all *cappedTimelines, w *metrics.Window) error {
+// fillSchedule fills in the warm-up, the window and the duration of s.Profile.
+func (s *Settings) fillSchedule(timelines *cappedTimelines, w *metrics.Window) error {
 	durationS := s.Profile.DurationS
 	if w.WarmUp == nil {
-		w.WarmUp = &metrics.WarmUp{Seconds: new(s.warmUpS(all, w.Seconds))}
+		w.WarmUp = &metrics.WarmUp{Seconds: new(s.defaultWarmUpS(timelines, w.Seconds))}
 	}
 	warmUpS := w.WarmUp.Seconds
 	switch {
@@ -129,8 +129,8 @@ func (s *Settings) schedule(all *cappedTimelines, w *metrics.Window) error {
 		return invalid.Setting("metrics.warm_up.tasks", *w.WarmUp.Tasks, endless)
 	case warmUpS == nil: // a warm-up in tasks, within a set duration, leaves nothing to derive
 	case durationS == nil:
-		callsS := math.Ceil(windowCalls * all.callEveryMs() / 1000 / float64(s.slots()))
-		w.Seconds = cmp.Or(w.Seconds, new(min(max(shortestWindowS, callsS), longestWindowS)))
+		callsS := math.Ceil(windowCalls * timelines.callIntervalMs() / 1000 / float64(s.numSlots()))
+		w.Seconds = cmp.Or(w.Seconds, new(min(max(minWindowS, callsS), maxWindowS)))
 		s.Profile.DurationS = new(*warmUpS + *w.Seconds)
 	case *warmUpS >= *durationS:
 		tooShort := usererr.Invalid(usererr.This, usererr.Words("%v s", *durationS), fmt.Sprintf("longer than the warm-up of %v s", *warmUpS)).
@@ -142,16 +142,16 @@ func (s *Settings) schedule(all *cappedTimelines, w *metrics.Window) error {
 	return nil
 }
 
-// warmUpS returns the default warm-up of a population. It lasts as long as the idle cap, the limit on a pause, so that
+// defaultWarmUpS returns the default warm-up of a population. It lasts as long as the idle cap, the limit on a pause, so that
 // every user has sent a call by its end. A cap above the default counts only as far as the trace has such long pauses.
 // If the run's duration is set, the warm-up shrinks to leave room for the window.
-func (s *Settings) warmUpS(all *cappedTimelines, windowS *float64) float64 {
-	seconds := min(*s.idleCaps().TaskS, max(defaultTaskIdleS, math.Ceil(all.pauseMs/1000)))
+func (s *Settings) defaultWarmUpS(timelines *cappedTimelines, windowS *float64) float64 {
+	seconds := min(*s.idleCaps().TaskS, max(defaultTaskIdleS, math.Ceil(timelines.maxPauseMs/1000)))
 	switch durationS := s.Profile.DurationS; {
 	case durationS == nil:
 		return seconds
 	case windowS == nil:
-		return min(seconds, *durationS*warmUpShare)
+		return min(seconds, *durationS*maxWarmUpFraction)
 	default:
 		return min(seconds, max(0, *durationS-*windowS))
 	}
@@ -161,48 +161,48 @@ func (s *Settings) warmUpS(all *cappedTimelines, windowS *float64) float64 {
 // calls, whichever is longer, but no more than the idle cap or its default.
 func (c *cappedTimelines) settlingMs(caps *IdleCaps) float64 {
 	const settlingCalls = 3 // calls per user
-	return min(capMs(caps.TaskS), defaultTaskIdleS*1000, max(c.pauseMs, settlingCalls*c.callEveryMs()))
+	return min(capMs(caps.TaskS), defaultTaskIdleS*1000, max(c.maxPauseMs, settlingCalls*c.callIntervalMs()))
 }
 
 // Settling returns the warm-up below which a run of [Settings].Users is not steady, and the duration
 // that allows it, in seconds. t and s are those that [Steady] has prepared.
 func Settling(t trace.Trace, s Settings, seed uint64) (warmUpS, durationS float64, err error) {
-	all, err := s.timelinesOf(t, seed)
+	timelines, err := s.timelinesOf(t, seed)
 	if err != nil {
 		return 0, 0, err
 	}
-	warmUpS = seconds(all.settlingMs(s.idleCaps()))
-	return warmUpS, math.Ceil(warmUpS / warmUpShare), nil
+	warmUpS = roundedSeconds(timelines.settlingMs(s.idleCaps()))
+	return warmUpS, math.Ceil(warmUpS / maxWarmUpFraction), nil
 }
 
-// judgeUsers completes the load of a population, and returns the findings that say why the run was not steady, if any.
-func (m *meter) judgeUsers(l *metrics.Load, s *metrics.Summary) (found metrics.Findings) {
+// checkPopulation completes the load of a population, and returns the findings that say why the run was not steady, if any.
+func (m *loadMeter) checkPopulation(load *metrics.Load, summary *metrics.Summary) (findings metrics.Findings) {
 	d := m.driver
 	p := d.profile
-	all := d.profile.users.timelines
-	if ms := s.Tasks.TaskTimeMs(); ms > 0 {
-		l.TaskS = new(seconds(ms))
+	timelines := d.profile.population.timelines
+	if ms := summary.Tasks.TaskTimeMs(); ms > 0 {
+		load.TaskS = new(roundedSeconds(ms))
 	}
-	if all.pauseMs == 0 && all.calls > 0 {
-		s.Findings.Add("no_pauses", "The trace has no think times, so each user sends the next request as soon as one ends, %s.",
+	if timelines.maxPauseMs == 0 && timelines.totalCalls > 0 {
+		summary.Findings.Add("no_pauses", "The trace has no think times, so each user sends the next request as soon as one ends, %s.",
 			advice.On("", "as with --concurrency: to simulate people, use a trace with think times"))
 	}
-	s.Findings.Join(m.judgeLockStep(s)...)
-	if d.primingSlots > 0 || l.WindowS == nil || *l.WindowS == 0 {
-		l.Level = 0
+	summary.Findings.Join(m.checkLockStep(summary)...)
+	if d.primingSlots > 0 || load.WindowS == nil || *load.WindowS == 0 {
+		load.Level = 0
 	}
-	neededMs := all.settlingMs(d.caps)
+	neededMs := timelines.settlingMs(d.idleCaps)
 	endedEarly := d.nowMs < p.CutOffMs-p.OvertimeMs // something stopped the run before its planned duration
 	switch {
-	case l.Level == 0, endedEarly && *l.WindowS*1000 < neededMs/warmUpShare:
-		found.Add("load_not_reached", "The run ended before the %s had been measured in their steady state: %s.",
+	case load.Level == 0, endedEarly && *load.WindowS*1000 < neededMs/maxWarmUpFraction:
+		findings.Add("load_not_reached", "The run ended before the %s had been measured in their steady state: %s.",
 			human.Plural(p.Users, "user"), m.advise(m.fillAdvice(p.Users)))
-	case *l.WarmUpS < seconds(neededMs):
-		found.Add("not_steady", "The warm-up of %s is shorter than the %s that this traffic needs to fill queues and caches, so an overloaded fleet may seem to meet the SLO: %s.",
-			human.Duration(*l.WarmUpS*1000), human.Duration(neededMs),
-			advice.On("metrics.warm_up.seconds", "allow that warm-up, as a --duration of %s does", human.Duration(neededMs/warmUpShare)))
+	case *load.WarmUpS < roundedSeconds(neededMs):
+		findings.Add("not_steady", "The warm-up of %s is shorter than the %s that this traffic needs to fill queues and caches, so an overloaded fleet may seem to meet the SLO: %s.",
+			human.Duration(*load.WarmUpS*1000), human.Duration(neededMs),
+			advice.On("metrics.warm_up.seconds", "allow that warm-up, as a --duration of %s does", human.Duration(neededMs/maxWarmUpFraction)))
 	default:
-		return all.correctForMix(l, s.Tasks)
+		return timelines.correctForMix(load, summary.Tasks)
 	}
-	return found
+	return findings
 }

@@ -11,11 +11,11 @@ import (
 )
 
 func TestAClosedLoopIsSteadyFromFourMeasuredRequestsForEachClient(t *testing.T) {
-	m := meter{driver: &Driver{trace: trace.Of(trace.Header{})}}
+	m := loadMeter{driver: &Driver{trace: trace.Of(trace.Header{})}}
 	load := &metrics.Load{Concurrency: new(10), WarmUpS: new(1.0), Level: 1}
 	for calls, want := range map[int64]bool{39: true, 40: false} {
 		s := &metrics.Summary{Measured: metrics.Measurement{Calls: calls, EndMs: 1}}
-		expect.Equal(t, calls, m.judgeDrain(load, s).Has("not_steady"), want)
+		expect.Equal(t, calls, m.checkDrain(load, s).Has("not_steady"), want)
 	}
 }
 

@@ -13,49 +13,49 @@ import (
 // A task run is finished when it has no call to release and none in flight. It holds its slot until endMs,
 // which a trailing tool may extend.
 type taskRun struct {
-	task     *trace.Task
-	planned  *trace.Task // the task as read, once delta.go has shortened its prompts; otherwise nil
-	startMs  float64
-	order    int64   // position of the task in the trace
-	speedup  float64 // divides pauses
-	queue    *heap
-	runsTool func(*trace.Node) bool // which tools the loop runs; nil: none
+	task         *trace.Task
+	originalTask *trace.Task // the task as read, once delta.go has shortened its prompts; otherwise nil
+	startMs      float64
+	position     int64   // position of the task in the trace
+	speedup      float64 // divides pauses
+	queue        *callHeap
+	runsTool     func(*trace.Node) bool // which tools the loop runs; nil: none
 	// announce, if set, is called for each queued call.
-	announce func(t *trace.Task, node int32, dueMs float64)
-	byID     bool // release simultaneous calls in id order
+	announce   func(t *trace.Task, node int32, dueMs float64)
+	ordersByID bool // release simultaneous calls in id order
 
-	result     *metrics.OpenTask // nil: not reported
-	recordedMs float64           // the start of the task run, on the clock of the recording
+	result          *metrics.OpenTask // nil: not reported
+	recordedStartMs float64           // the start of the task run, on the clock of the recording
 
-	resumed bool    // the task starts in its middle, under a snapshot or a population
-	busyMs  float64 // when the call inside which the task was resumed would end; no idle cap applies before
-	awaited bool    // the profile lasts until this task has ended, see [FinishTasks]
+	isResumed   bool    // the task starts in its middle, under a snapshot or a population
+	busyUntilMs float64 // when the call inside which the task was resumed would end; no idle cap applies before
+	isAwaited   bool    // the profile lasts until this task has ended, see [FinishTasks]
 
 	nodes []nodeState // parallel to task.Nodes
 	edges []outEdge
 
-	unreleased int     // calls, and tools that the loop runs, that are not yet released
-	calls      int     // unreleased calls only
-	queued     int     // unreleased nodes in the queue
-	running    int     // in flight
-	endMs      float64 // the latest end of a node that is known so far
-	failed     bool
+	unreleasedNodes int     // calls, and tools that the loop runs, that are not yet released
+	unreleasedCalls int     // unreleased calls only
+	numQueued       int     // unreleased nodes in the queue
+	numRunning      int     // in flight
+	endMs           float64 // the latest end of a node that is known so far
+	hasFailed       bool
 }
 
 // nodeState holds the open dependencies of a node and its outgoing edges.
 type nodeState struct {
-	readyMs float64 // earliest start known so far
-	missing int     // incoming edges that have not fired
-	out     int     // first outgoing edge, or none
-	queued  bool
+	readyMs      float64 // earliest start known so far
+	pendingEdges int     // incoming edges that have not fired
+	firstOutEdge int     // first outgoing edge, or none
+	isQueued     bool
 }
 
 // outEdge is an edge, seen from its source. The edges of one source form a linked list through next.
 type outEdge struct {
 	*trace.Edge
-	to    int // dependent node
-	next  int // next edge from the same source, or none
-	fired bool
+	to       int // dependent node
+	next     int // next edge from the same source, or none
+	hasFired bool
 }
 
 // none stands for no node or edge, where an index is expected.
@@ -64,11 +64,11 @@ const none = -1
 // queuedCall is a call whose dependencies are met. The queue is ordered by (time, line, task, node).
 // line is set only with turns: recorded, where simultaneous calls keep their file order.
 type queuedCall struct {
-	atMs  float64
-	line  int32
-	order int64
-	run   *taskRun
-	node  int32 // none: the end of the task run
+	atMs         float64
+	line         int32
+	taskPosition int64
+	run          *taskRun
+	node         int32 // none: the end of the task run
 }
 
 func (d *queuedCall) before(o *queuedCall) bool {
@@ -78,12 +78,12 @@ func (d *queuedCall) before(o *queuedCall) bool {
 // winsTie orders two calls that are due at the same time, so that every run releases them alike.
 func (d *queuedCall) winsTie(o *queuedCall) bool {
 	switch {
-	case d.run != nil && d.run.byID && d.id() != o.id():
+	case d.run != nil && d.run.ordersByID && d.id() != o.id():
 		return d.id() < o.id()
 	case d.line != o.line:
 		return d.line < o.line
-	case d.order != o.order:
-		return d.order < o.order
+	case d.taskPosition != o.taskPosition:
+		return d.taskPosition < o.taskPosition
 	}
 	return d.node < o.node
 }
@@ -95,25 +95,25 @@ func (d *queuedCall) id() string {
 	return d.run.task.Nodes[d.node].ID
 }
 
-// progress says how far a node has come: sent (0), k output tokens generated (k), or ended.
-type progress int32
+// nodeProgress says how far a node has come: sent (0), k output tokens generated (k), or ended.
+type nodeProgress int32
 
 const (
-	sent  progress = 0
-	ended progress = math.MaxInt32
+	progressSent  nodeProgress = 0
+	progressEnded nodeProgress = math.MaxInt32
 )
 
-// fires reports whether an outgoing edge has fired at progress m. An edge waits for its source to be sent (Dispatch),
+// fires reports whether an outgoing edge has fired at progress p. An edge waits for its source to be sent (Dispatch),
 // to reach an output token (Output), or to end. The end of a call fires all its Output edges, even if the output was
 // shorter than planned.
-func (m progress) fires(e *trace.Edge) bool {
+func (p nodeProgress) fires(e *trace.Edge) bool {
 	switch e.Trigger {
 	case trace.Dispatch:
-		return m >= sent
+		return p >= progressSent
 	case trace.Output:
-		return m >= progress(e.AtOutput)
+		return p >= nodeProgress(e.AtOutput)
 	}
-	return m == ended
+	return p == progressEnded
 }
 
 // isSingleCall reports whether a task is one call without a delay. Such a task needs no taskRun.
@@ -126,19 +126,19 @@ func isSingleCall(t *trace.Task) bool {
 }
 
 // newTaskRun returns the initial state of a task that starts at startMs.
-func newTaskRun(t *trace.Task, order int64, startMs, speedup float64, queue *heap, runs func(*trace.Node) bool) *taskRun {
-	p := &taskRun{
-		task: t, order: order, speedup: speedup, queue: queue, runsTool: runs,
-		nodes: make([]nodeState, len(t.Nodes)), calls: t.Calls(), endMs: startMs,
+func newTaskRun(t *trace.Task, position int64, startMs, speedup float64, queue *callHeap, runsTool func(*trace.Node) bool) *taskRun {
+	run := &taskRun{
+		task: t, position: position, speedup: speedup, queue: queue, runsTool: runsTool,
+		nodes: make([]nodeState, len(t.Nodes)), unreleasedCalls: t.Calls(), endMs: startMs,
 	}
 	for i := range t.Nodes {
 		n := &t.Nodes[i]
-		if p.runsInLoop(n) {
-			p.unreleased++
+		if run.runsInLoop(n) {
+			run.unreleasedNodes++
 		}
-		p.nodes[i] = nodeState{readyMs: startMs + n.NotBeforeMs/speedup, missing: len(n.After), out: none}
+		run.nodes[i] = nodeState{readyMs: startMs + n.NotBeforeMs/speedup, pendingEdges: len(n.After), firstOutEdge: none}
 	}
-	return p
+	return run
 }
 
 // runsInLoop reports whether the driver hands a node to the loop. That loop is the event loop that owns the driver. Any
@@ -152,7 +152,7 @@ func (p *taskRun) start() {
 	p.linkEdges()
 	for i := range p.task.Nodes {
 		if len(p.task.Nodes[i].After) == 0 {
-			p.ready(i)
+			p.scheduleNode(i)
 		}
 	}
 }
@@ -165,9 +165,9 @@ func (p *taskRun) startRecorded(tt *timetable) {
 		switch n := &p.task.Nodes[i]; {
 		case n.Kind != trace.LLM:
 		case len(n.After) > 0:
-			p.push(queuedCall{atMs: max(startMs, tt.at(n.Details.Recorded.StartMs)), line: n.Line, node: int32(i)})
+			p.enqueueCall(queuedCall{atMs: max(startMs, tt.toRunMs(n.Details.Recorded.StartMs)), line: n.Line, node: int32(i)})
 		default:
-			p.push(queuedCall{atMs: p.nodes[i].readyMs, line: n.Line, node: int32(i)})
+			p.enqueueCall(queuedCall{atMs: p.nodes[i].readyMs, line: n.Line, node: int32(i)})
 		}
 	}
 }
@@ -176,117 +176,117 @@ func (p *taskRun) startRecorded(tt *timetable) {
 func (p *taskRun) linkEdges() {
 	count := 0
 	for i := range p.nodes {
-		count += p.nodes[i].missing
+		count += p.nodes[i].pendingEdges
 	}
 	p.edges = make([]outEdge, 0, count)
 	for i := len(p.nodes) - 1; i >= 0; i-- {
 		for k := range p.task.Nodes[i].After {
 			e := &p.task.Nodes[i].After[k]
 			from := &p.nodes[e.From]
-			p.edges = append(p.edges, outEdge{Edge: e, to: i, next: from.out})
-			from.out = len(p.edges) - 1
+			p.edges = append(p.edges, outEdge{Edge: e, to: i, next: from.firstOutEdge})
+			from.firstOutEdge = len(p.edges) - 1
 		}
 	}
 }
 
-// ready is called when all edges into a node have fired. It queues a node that the loop runs. Any other node has a
+// scheduleNode is called when all edges into a node have fired. It queues a node that the loop runs. Any other node has a
 // known duration, so its edges fire right away, with times that may lie in the future.
-func (p *taskRun) ready(i int) {
-	at := p.nodes[i].readyMs
+func (p *taskRun) scheduleNode(i int) {
+	startMs := p.nodes[i].readyMs
 	n := &p.task.Nodes[i]
 	if p.runsInLoop(n) {
-		p.push(queuedCall{atMs: at, node: int32(i)})
+		p.enqueueCall(queuedCall{atMs: startMs, node: int32(i)})
 		return
 	}
-	end := at + n.DurationMs/p.speedup
-	p.endMs = max(p.endMs, end)
-	p.reportTool(i, at, n.DurationMs/p.speedup)
-	p.reach(i, sent, at)
-	p.reach(i, ended, end)
+	endMs := startMs + n.DurationMs/p.speedup
+	p.endMs = max(p.endMs, endMs)
+	p.reportTool(i, startMs, n.DurationMs/p.speedup)
+	p.fireEdges(i, progressSent, startMs)
+	p.fireEdges(i, progressEnded, endMs)
 }
 
-func (p *taskRun) push(d queuedCall) {
-	d.order = p.order
-	d.run = p
-	p.queue.push(d)
-	p.queued++
-	p.nodes[d.node].queued = true
+func (p *taskRun) enqueueCall(call queuedCall) {
+	call.taskPosition = p.position
+	call.run = p
+	p.queue.push(call)
+	p.numQueued++
+	p.nodes[call.node].isQueued = true
 	if p.announce != nil {
-		p.announce(p.task, d.node, d.atMs)
+		p.announce(p.task, call.node, call.atMs)
 	}
 }
 
-// reach records that node i reached m at atMs, and fires the satisfied edges.
-func (p *taskRun) reach(i int, m progress, atMs float64) {
-	for k := p.nodes[i].out; k != none; k = p.edges[k].next {
+// fireEdges records that node i reached progress at atMs, and fires the satisfied edges.
+func (p *taskRun) fireEdges(i int, progress nodeProgress, atMs float64) {
+	for k := p.nodes[i].firstOutEdge; k != none; k = p.edges[k].next {
 		e := &p.edges[k]
-		if e.fired || !m.fires(e.Edge) {
+		if e.hasFired || !progress.fires(e.Edge) {
 			continue
 		}
-		e.fired = true
+		e.hasFired = true
 		to := &p.nodes[e.to]
 		to.readyMs = max(to.readyMs, atMs+e.DelayMs/p.speedup)
-		to.missing--
-		if to.missing == 0 {
-			p.ready(e.to)
+		to.pendingEdges--
+		if to.pendingEdges == 0 {
+			p.scheduleNode(e.to)
 		}
 	}
 }
 
-// release records that a queued call has been sent at atMs.
-func (p *taskRun) release(i int32, atMs float64) {
-	p.queued--
-	p.nodes[i].queued = false
-	p.unreleased--
-	p.running++
+// recordSend records that a queued call has been sent at atMs.
+func (p *taskRun) recordSend(i int32, atMs float64) {
+	p.numQueued--
+	p.nodes[i].isQueued = false
+	p.unreleasedNodes--
+	p.numRunning++
 	if p.task.Nodes[i].Kind == trace.LLM {
-		p.calls--
+		p.unreleasedCalls--
 	}
-	p.reach(int(i), sent, atMs)
+	p.fireEdges(int(i), progressSent, atMs)
 }
 
-// end records that a call in flight has ended.
-func (p *taskRun) end(i int32, atMs float64) {
-	p.running--
+// recordEnd records that a call in flight has ended.
+func (p *taskRun) recordEnd(i int32, atMs float64) {
+	p.numRunning--
 	p.endMs = max(p.endMs, atMs)
 	p.reportTool(int(i), p.nodes[i].readyMs, atMs-p.nodes[i].readyMs)
-	if !p.failed {
-		p.reach(int(i), ended, atMs)
+	if !p.hasFailed {
+		p.fireEdges(int(i), progressEnded, atMs)
 	}
 }
 
-// fail records a failed call at atMs and drops the rest of the task. jobs counts the dropped calls and
+// recordFailure records a failed call at atMs and drops the rest of the task. jobs counts the dropped calls and
 // executed tools; calls counts only the calls.
-func (p *taskRun) fail(atMs float64) (jobs, calls int) {
-	p.running--
+func (p *taskRun) recordFailure(atMs float64) (nodes, calls int) {
+	p.numRunning--
 	p.endMs = atMs
-	p.failed = true
-	if p.queued > 0 {
-		p.queue.removeAll(func(d queuedCall) bool { return d.run == p })
-		p.queued = 0
+	p.hasFailed = true
+	if p.numQueued > 0 {
+		p.queue.removeAll(func(call queuedCall) bool { return call.run == p })
+		p.numQueued = 0
 	}
-	jobs = p.unreleased
-	p.unreleased = 0
-	calls = p.calls
-	p.calls = 0
-	return jobs, calls
+	nodes = p.unreleasedNodes
+	p.unreleasedNodes = 0
+	calls = p.unreleasedCalls
+	p.unreleasedCalls = 0
+	return nodes, calls
 }
 
-// finished reports whether the task run has no pending or running nodes. endMs may still be in the future.
-func (p *taskRun) finished() bool { return p.unreleased == 0 && p.running == 0 }
+// isFinished reports whether the task run has no pending or running nodes. endMs may still be in the future.
+func (p *taskRun) isFinished() bool { return p.unreleasedNodes == 0 && p.numRunning == 0 }
 
 // awaitedOutput returns the smallest output position of a call that another node waits for, or 0.
 func (p *taskRun) awaitedOutput(i int32) int32 {
-	var at int32
-	if p.failed {
+	var minTokens int32
+	if p.hasFailed {
 		return 0
 	}
-	for k := p.nodes[i].out; k != none; k = p.edges[k].next {
+	for k := p.nodes[i].firstOutEdge; k != none; k = p.edges[k].next {
 		e := &p.edges[k]
-		awaitsOutput := e.Trigger == trace.Output && !e.fired
-		if awaitsOutput && (at == 0 || e.AtOutput < at) {
-			at = e.AtOutput
+		awaitsOutput := e.Trigger == trace.Output && !e.hasFired
+		if awaitsOutput && (minTokens == 0 || e.AtOutput < minTokens) {
+			minTokens = e.AtOutput
 		}
 	}
-	return at
+	return minTokens
 }

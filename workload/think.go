@@ -12,19 +12,19 @@ import (
 // thinkSpread gives each copy of a task its own think times. Exact copies would keep a common beat, and send
 // their calls in waves that independent people do not make.
 type thinkSpread struct {
-	share float64 // a think time varies by up to this share of its length
-	capMs float64 // the idle cap: the limit on a pause
-	seed  uint64
+	fraction float64 // a think time varies by up to this share of its length
+	capMs    float64 // the idle cap: the limit on a pause
+	seed     uint64
 
-	delaysHoldTools bool // the delays of the trace's edges include tool times, so they are not varied
+	delaysIncludeTools bool // the delays of the trace's edges include tool times, so they are not varied
 }
 
 // newThinkSpread returns the spread of a pool's tasks. It is zero if none has a think time that varies.
-func (d *Driver) newThinkSpread(share float64, pool *transform.Pool) thinkSpread {
-	s := thinkSpread{share: share, capMs: capMs(d.caps.TaskS), seed: d.seed}
-	s.delaysHoldTools = d.trace.Header().Source.Format == "agentic-mooncake"
-	for i := 0; share > 0 && i < pool.Len(); i++ {
-		if s.vary(pool.Repeated(i)) {
+func (d *Driver) newThinkSpread(fraction float64, pool *transform.Pool) thinkSpread {
+	s := thinkSpread{fraction: fraction, capMs: capMs(d.idleCaps.TaskS), seed: d.seed}
+	s.delaysIncludeTools = d.trace.Header().Source.Format == "agentic-mooncake"
+	for i := 0; fraction > 0 && i < pool.Len(); i++ {
+		if s.varyTask(pool.Repeated(i)) {
 			return s
 		}
 	}
@@ -35,7 +35,7 @@ func (d *Driver) newThinkSpread(share float64, pool *transform.Pool) thinkSpread
 func (s thinkSpread) thinkMs(from, to *trace.Node, e trace.Edge) float64 {
 	joinsTurns := from.Kind == trace.LLM && to.Kind == trace.LLM && from.Session == to.Session
 	switch {
-	case !joinsTurns || s.delaysHoldTools:
+	case !joinsTurns || s.delaysIncludeTools:
 		return 0
 	case e.Trigger == trace.Completion:
 		return e.DelayMs
@@ -45,24 +45,24 @@ func (s thinkSpread) thinkMs(from, to *trace.Node, e trace.Edge) float64 {
 	return 0
 }
 
-// reachMs returns by how much a think time may grow or shrink. The varied time stays within the idle cap, because the
+// maxChangeMs returns by how much a think time may grow or shrink. The varied time stays within the idle cap, because the
 // cap would cut the long draws and so lower the mean.
-func (s thinkSpread) reachMs(thinkMs float64) float64 {
-	return max(0, min(s.share*thinkMs, s.capMs-thinkMs))
+func (s thinkSpread) maxChangeMs(thinkMs float64) float64 {
+	return max(0, min(s.fraction*thinkMs, s.capMs-thinkMs))
 }
 
-// vary draws the think times of a copy, and reports whether it has any that vary. The nodes of t are changed in place,
+// varyTask draws the think times of a copy, and reports whether it has any that vary. The nodes of t are changed in place,
 // so t must own them. Their edges may be shared, and are copied. A draw depends only on the seed and the copy, so every
 // fleet gets the same think times.
-func (s thinkSpread) vary(t *trace.Task) (varies bool) {
-	if s.share == 0 {
+func (s thinkSpread) varyTask(t *trace.Task) (varies bool) {
+	if s.fraction == 0 {
 		return false
 	}
 	r := arrival.NewRand(s.seed, "workload.think\x00"+t.ID)
 	changeMs := func(thinkMs float64) float64 {
-		reachMs := s.reachMs(thinkMs)
-		varies = varies || reachMs > 0
-		return float64(reachMs * (float64(2*r.Float64()) - 1))
+		maxChangeMs := s.maxChangeMs(thinkMs)
+		varies = varies || maxChangeMs > 0
+		return float64(maxChangeMs * (float64(2*r.Float64()) - 1))
 	}
 	edges := make([]trace.Edge, 0, len(t.Nodes))
 	for i := range t.Nodes {
@@ -85,22 +85,22 @@ func (s thinkSpread) vary(t *trace.Task) (varies bool) {
 // not count as a slowdown.
 func (d *Driver) Unloaded(alone Makespans) func(task string) float64 {
 	p := d.profile
-	if p == nil || p.think.share == 0 {
+	if p == nil || p.thinkSpread.fraction == 0 {
 		return alone.Of
 	}
-	positions := make(map[string]int, p.pool.Len())
-	for i := range p.pool.Len() {
-		positions[p.pool.Repeated(i).ID] = i
+	positions := make(map[string]int, p.taskPool.Len())
+	for i := range p.taskPool.Len() {
+		positions[p.taskPool.Repeated(i).ID] = i
 	}
 	return func(task string) float64 {
 		i, isOriginal := positions[task]
 		if mark := strings.LastIndex(task, tasks.RoundMark); !isOriginal && mark >= 0 {
 			i = positions[task[:mark]] // a copy has its original's name, with the round as a suffix
 		}
-		t := p.pool.Repeated(i)
+		t := p.taskPool.Repeated(i)
 		t.ID = task
-		p.think.vary(t)
+		p.thinkSpread.varyTask(t)
 		// Add by how much the drawn think times make this copy longer than its original.
-		return alone.Of(task) + newCappedTimeline(t, p.think.capMs).ms - p.users.timelines.each[i].ms
+		return alone.Of(task) + newCappedTimeline(t, p.thinkSpread.capMs).durationMs - p.population.timelines.byTask[i].durationMs
 	}
 }

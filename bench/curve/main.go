@@ -24,49 +24,49 @@ import (
 )
 
 var (
-	program  = flag.String("reprise", filepath.Join("bin", "reprise"), "the program")
-	parallel = flag.Int("parallel", 2, "servers at a time")
-	each     = flag.Int("each", 0, "published: the most servers of a publisher; 0: all")
-	write    = flag.String("write", "", "published: write the figures to `FILE`, as for accuracy/fitted.csv")
-	keep     = flag.String("keep", "", "keep the files in `DIR`; planted does not measure a server again whose fit is there")
-	asked    = flag.Int("questions", 2, "planted: questions for each server, at most 4")
-	seed     = flag.Uint64("seed", 1, "planted: the seed of the errors")
+	program            = flag.String("reprise", filepath.Join("bin", "reprise"), "the program")
+	parallel           = flag.Int("parallel", 2, "servers at a time")
+	maxPerPublisher    = flag.Int("each", 0, "published: the most servers of a publisher; 0: all")
+	csvPath            = flag.String("write", "", "published: write the figures to `FILE`, as for accuracy/fitted.csv")
+	keepDir            = flag.String("keep", "", "keep the files in `DIR`; planted does not measure a server again whose fit is there")
+	questionsPerServer = flag.Int("questions", 2, "planted: questions for each server, at most 4")
+	seed               = flag.Uint64("seed", 1, "planted: the seed of the errors")
 )
 
 func main() {
 	log.SetFlags(0)
 	flag.Parse()
-	measure := map[string]func(dir string) bool{"published": published, "planted": planted}[flag.Arg(0)]
+	measure := map[string]func(dir string) bool{"published": checkPublished, "planted": checkPlanted}[flag.Arg(0)]
 	if measure == nil || flag.NArg() != 1 {
 		log.Fatal("usage: curve [flags] published|planted")
 	}
 	*program = must(filepath.Abs(*program))
-	dir := *keep
+	dir := *keepDir
 	if dir == "" {
 		dir = must(os.MkdirTemp("", "curve"))
 	}
 	met := measure(dir)
-	if *keep == "" {
-		check(os.RemoveAll(dir))
+	if *keepDir == "" {
+		exitOnError(os.RemoveAll(dir))
 	}
 	if !met {
 		os.Exit(1)
 	}
 }
 
-func check(err error) {
+func exitOnError(err error) {
 	if err != nil {
 		log.Fatal(err)
 	}
 }
 
 func must[T any](v T, err error) T {
-	check(err)
+	exitOnError(err)
 	return v
 }
 
-// reprise runs the program in a folder, and returns its output. An error holds its messages.
-func reprise(dir string, args ...string) ([]byte, error) {
+// runReprise runs the program in a folder, and returns its output. An error holds its messages.
+func runReprise(dir string, args ...string) ([]byte, error) {
 	var messages bytes.Buffer
 	cmd := exec.Command(*program, args...)
 	cmd.Dir, cmd.Stderr = dir, &messages
@@ -77,10 +77,10 @@ func reprise(dir string, args ...string) ([]byte, error) {
 	return out, err
 }
 
-// folder makes a folder in another.
-func folder(dir string, name any) string {
+// makeSubdir makes a folder in another.
+func makeSubdir(dir string, name any) string {
 	dir = filepath.Join(dir, fmt.Sprint(name))
-	check(os.MkdirAll(dir, 0o777))
+	exitOnError(os.MkdirAll(dir, 0o777))
 	return dir
 }
 
@@ -98,20 +98,20 @@ func inParallel(n int, do func(i int)) {
 	running.Wait()
 }
 
-// weighted is a relative error with its weight.
-type weighted struct{ err, weight float64 }
+// weightedError is a relative error with its weight.
+type weightedError struct{ err, weight float64 }
 
-// quantile returns a quantile of the absolute errors in percent.
-func quantile(all []weighted, q float64) float64 {
-	all = slices.SortedFunc(slices.Values(all), func(a, b weighted) int { return cmp.Compare(math.Abs(a.err), math.Abs(b.err)) })
+// errorQuantile returns a quantile of the absolute errors in percent.
+func errorQuantile(samples []weightedError, q float64) float64 {
+	samples = slices.SortedFunc(slices.Values(samples), func(a, b weightedError) int { return cmp.Compare(math.Abs(a.err), math.Abs(b.err)) })
 	total, below := 0.0, 0.0
-	for _, one := range all {
-		total += one.weight
+	for _, sample := range samples {
+		total += sample.weight
 	}
-	for _, one := range all {
-		below += one.weight
+	for _, sample := range samples {
+		below += sample.weight
 		if below >= q*total-1e-9 {
-			return 100 * math.Abs(one.err)
+			return 100 * math.Abs(sample.err)
 		}
 	}
 	return math.NaN()

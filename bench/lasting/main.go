@@ -29,10 +29,10 @@ var (
 )
 
 const (
-	questions  = 40
-	mostMisses = 1
-	longer     = 10
-	otherSeed  = 1000 // added to that of the question
+	numQuestions   = 40
+	maxMisses      = 1
+	durationFactor = 10
+	seedOffset     = 1000 // added to that of the question
 
 	attainmentTolerance = 0.03
 	throughputTolerance = 0.08
@@ -40,62 +40,62 @@ const (
 
 func main() {
 	flag.Parse()
-	var asked, misses int
-	for number := range questions {
+	var numAsked, numMisses int
+	for number := range numQuestions {
 		if *only != "" && !slices.Contains(strings.Split(*only, ","), strconv.Itoa(number)) {
 			continue
 		}
-		q := draw(*seed, number)
+		q := sampleQuestion(*seed, number)
 		check := q.checkClosedLoop
-		if q.goal > 0 {
+		if q.attainmentGoal > 0 {
 			check = q.checkRate
 		}
 		text, holds := check(number)
-		asked++
+		numAsked++
 		verdict := "holds"
 		if !holds {
 			verdict = "MISSES"
-			misses++
+			numMisses++
 		}
 		fmt.Printf("%2d %-6s %s: %s\n", number, verdict, text, strings.Join(q.flags, " "))
 	}
-	fmt.Printf("%d of %d answers miss\n", misses, asked)
-	if misses > mostMisses || asked == 0 {
+	fmt.Printf("%d of %d answers miss\n", numMisses, numAsked)
+	if numMisses > maxMisses || numAsked == 0 {
 		os.Exit(1)
 	}
 }
 
 func (q question) checkRate(seed int) (text string, holds bool) {
-	found := q.run(seed, "--vary", "rate=max")
-	rate := found.Get("knees.0.meets")
+	result := q.runSweep(seed, "--vary", "rate=max")
+	rate := result.Get("knees.0.meets")
 	if rate.Type != gjson.Number {
 		return "no rate", false
 	}
 	longestMs := 0.0
-	for _, row := range found.Get("rows").Array() {
+	for _, row := range result.Get("rows").Array() {
 		if row.Get(`arrival\.rate`).Num == rate.Num {
 			longestMs = max(longestMs, row.Get(summarykey.DurationMs).Num)
 		}
 	}
 	attained := q.runLonger(seed, longestMs, "--rate", rate.Raw).Get(summarykey.Attainment).Num
-	return fmt.Sprintf("%v requests/s attain %.1f %%", rate.Num, 100*attained), attained >= q.goal-attainmentTolerance
+	return fmt.Sprintf("%v requests/s attain %.1f %%", rate.Num, 100*attained), attained >= q.attainmentGoal-attainmentTolerance
 }
 
 func (q question) checkClosedLoop(seed int) (text string, holds bool) {
-	short := q.run(seed).Get("rows.0")
-	said := short.Get(summarykey.OutputThroughput).Num
-	lasting := q.runLonger(seed, short.Get(summarykey.DurationMs).Num).Get(summarykey.OutputThroughput).Num
-	off := said/lasting - 1
-	return fmt.Sprintf("%.0f tok/s for %.0f (%+.1f %%)", said, lasting, 100*off), math.Abs(off) <= throughputTolerance
+	short := q.runSweep(seed).Get("rows.0")
+	shortThroughput := short.Get(summarykey.OutputThroughput).Num
+	longThroughput := q.runLonger(seed, short.Get(summarykey.DurationMs).Num).Get(summarykey.OutputThroughput).Num
+	relErr := shortThroughput/longThroughput - 1
+	return fmt.Sprintf("%.0f tok/s for %.0f (%+.1f %%)", shortThroughput, longThroughput, 100*relErr), math.Abs(relErr) <= throughputTolerance
 }
 
 // runLonger returns the row of the run that judges an answer from a run of some duration.
 func (q question) runLonger(seed int, durationMs float64, flags ...string) gjson.Result {
-	return q.run(seed+otherSeed, append(flags, "--set", fmt.Sprintf("metrics.window_s=%.0f", longer*durationMs/1000))...).Get("rows.0")
+	return q.runSweep(seed+seedOffset, append(flags, "--set", fmt.Sprintf("metrics.window_s=%.0f", durationFactor*durationMs/1000))...).Get("rows.0")
 }
 
-// run returns the result of a sweep. Unlike simulate, that makes no second run for the error ranges.
-func (q question) run(seed int, flags ...string) gjson.Result {
+// runSweep returns the result of a sweep. Unlike simulate, that makes no second run for the error ranges.
+func (q question) runSweep(seed int, flags ...string) gjson.Result {
 	cmd := exec.Command(*program, slices.Concat([]string{"sweep", "--json", "--quiet", "--vary", fmt.Sprint("seed=", seed)}, q.flags, flags)...)
 	var messages strings.Builder
 	cmd.Stderr = &messages

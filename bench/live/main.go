@@ -24,22 +24,22 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// load is what the client has to bear: tasks that wait, call, wait, call, …
-type load struct {
-	tasks, calls   int           // calls of each task
-	tokens, prompt int           // output and prompt tokens of each call
-	gap            time.Duration // between tokens
-	wait           time.Duration // mean tool time; each is between 0.5 and 1.5 times as long
+// clientLoad is what the client has to bear: tasks that wait, call, wait, call, …
+type clientLoad struct {
+	numTasks, callsPerTask     int           // calls of each task
+	outputTokens, promptTokens int           // output and prompt tokens of each call
+	tokenGap                   time.Duration // between tokens
+	meanToolTime               time.Duration // mean tool time; each is between 0.5 and 1.5 times as long
 }
 
 func main() {
-	var l load
-	flag.IntVar(&l.tasks, "tasks", 2200, "tasks in flight")
-	flag.IntVar(&l.calls, "calls", 2, "calls of each")
-	flag.IntVar(&l.tokens, "tokens", 20, "output tokens of each call")
-	flag.IntVar(&l.prompt, "prompt", 500, "prompt tokens of each call")
-	flag.DurationVar(&l.gap, "gap", 50*time.Millisecond, "time between tokens")
-	flag.DurationVar(&l.wait, "wait", 10*time.Second, "mean time of a tool")
+	var l clientLoad
+	flag.IntVar(&l.numTasks, "tasks", 2200, "tasks in flight")
+	flag.IntVar(&l.callsPerTask, "calls", 2, "calls of each")
+	flag.IntVar(&l.outputTokens, "tokens", 20, "output tokens of each call")
+	flag.IntVar(&l.promptTokens, "prompt", 500, "prompt tokens of each call")
+	flag.DurationVar(&l.tokenGap, "gap", 50*time.Millisecond, "time between tokens")
+	flag.DurationVar(&l.meanToolTime, "wait", 10*time.Second, "mean time of a tool")
 	out := flag.String("out", filepath.Join("bench", "out"), "folder for the program and the trace")
 	flag.Parse()
 	if err := bench(l, *out); err != nil {
@@ -50,7 +50,7 @@ func main() {
 
 // bench runs the program on calls of one token and on the whole load, and prints what a
 // call and what a chunk cost.
-func bench(l load, out string) error {
+func bench(l clientLoad, out string) error {
 	if err := os.MkdirAll(out, 0o755); err != nil {
 		return err
 	}
@@ -61,59 +61,59 @@ func bench(l load, out string) error {
 		return fmt.Errorf("building the program: %w", err)
 	}
 	short := l
-	short.tokens = 1
-	calls, err := short.run(binary, out)
+	short.outputTokens = 1
+	shortRun, err := short.run(binary, out)
 	if err != nil {
 		return err
 	}
-	all, err := l.run(binary, out)
+	fullRun, err := l.run(binary, out)
 	if err != nil {
 		return err
 	}
-	return l.report(all, calls)
+	return l.report(fullRun, shortRun)
 }
 
-// cost is what a run said and took.
-type cost struct {
-	text      []byte // the output of --json
+// runResult is what a run said and took.
+type runResult struct {
+	stdout    []byte // the output of --json
 	wall, cpu time.Duration
 }
 
 // run runs the program on the load once.
-func (l load) run(binary, out string) (cost, error) {
+func (l clientLoad) run(binary, out string) (runResult, error) {
 	path := filepath.Join(out, "live.jsonl")
-	if err := l.write(path); err != nil {
-		return cost{}, err
+	if err := l.writeTrace(path); err != nil {
+		return runResult{}, err
 	}
-	url, stop, err := livetest.Start(livetest.New(livetest.Options{Plugin: true, PerOutput: l.gap}))
+	url, stop, err := livetest.Start(livetest.New(livetest.Options{Plugin: true, PerOutput: l.tokenGap}))
 	if err != nil {
-		return cost{}, err
+		return runResult{}, err
 	}
 	defer stop()
 	run := exec.Command(binary, "replay", path, "--target", url, "--json", "-q", "--scrape", "0", "--out", filepath.Join(out, "live"), "--overwrite")
 	run.Stderr = os.Stderr
 	began := time.Now()
 	text, err := run.Output()
-	return cost{text, time.Since(began), run.ProcessState.UserTime() + run.ProcessState.SystemTime()}, err
+	return runResult{text, time.Since(began), run.ProcessState.UserTime() + run.ProcessState.SystemTime()}, err
 }
 
-// write writes the trace: every task arrives at 0.
-func (l load) write(path string) error {
+// writeTrace writes the trace: every task arrives at 0.
+func (l clientLoad) writeTrace(path string) error {
 	w, err := trace.Create(path, trace.Header{Depth: trace.Tokens, IDs: trace.IDsGlobal, Model: "tiny"})
 	if err != nil {
 		return err
 	}
 	waits := arrival.NewRand(1, "bench.live")
-	for i := range l.tasks {
-		if err := w.Write(l.task(i, waits)); err != nil {
+	for i := range l.numTasks {
+		if err := w.Write(l.newTask(i, waits)); err != nil {
 			return errors.Join(err, w.Abort())
 		}
 	}
 	return w.Close()
 }
 
-// task is a task of waits and calls.
-func (l load) task(i int, waits *arrival.Rand) *trace.Task {
+// newTask is a task of waits and calls.
+func (l clientLoad) newTask(i int, waits *arrival.Rand) *trace.Task {
 	t := &trace.Task{ID: fmt.Sprintf("t%d", i)}
 	ids := func(n, from int) []uint32 {
 		list := make([]uint32, n)
@@ -122,16 +122,16 @@ func (l load) task(i int, waits *arrival.Rand) *trace.Task {
 		}
 		return list
 	}
-	for k := range l.calls {
+	for k := range l.callsPerTask {
 		tool := trace.Node{ID: fmt.Sprintf("t%d/tool%d", i, k), Kind: trace.Tool, Name: "wait", Extends: -1,
-			DurationMs: float64(l.wait.Milliseconds()) * (0.5 + waits.Float64())}
+			DurationMs: float64(l.meanToolTime.Milliseconds()) * (0.5 + waits.Float64())}
 		if k > 0 {
 			tool.After = []trace.Edge{{From: int32(2*k - 1)}}
 		}
 		call := trace.Node{ID: fmt.Sprintf("t%d/%d", i, k), Kind: trace.LLM, Extends: -1, Turn: int32(k),
 			After:       []trace.Edge{{From: int32(2 * k)}},
-			InputTokens: int32(l.prompt), Input: token.IDs(ids(l.prompt, k)),
-			OutputTokens: int32(l.tokens), Output: token.IDs(ids(l.tokens, 3*k))}
+			InputTokens: int32(l.promptTokens), Input: token.IDs(ids(l.promptTokens, k)),
+			OutputTokens: int32(l.outputTokens), Output: token.IDs(ids(l.outputTokens, 3*k))}
 		t.Nodes = append(t.Nodes, tool, call)
 	}
 	return t
@@ -139,7 +139,7 @@ func (l load) task(i int, waits *arrival.Rand) *trace.Task {
 
 // report prints the lag and the cost of a chunk and of a call, short being the same calls
 // with one token each.
-func (l load) report(all, short cost) error {
+func (l clientLoad) report(full, short runResult) error {
 	var result struct {
 		Faithful    bool
 		Repetitions []struct {
@@ -151,20 +151,20 @@ func (l load) report(all, short cost) error {
 			}
 		}
 	}
-	if err := json.Unmarshal(all.text, &result); err != nil {
+	if err := json.Unmarshal(full.stdout, &result); err != nil {
 		return err
 	}
 	if !result.Faithful || len(result.Repetitions) != 1 {
 		return errors.New("the run was not faithful: what it cost says nothing")
 	}
 	lag := result.Repetitions[0].Lag
-	calls := float64(l.tasks * l.calls)
-	chunks := calls * float64(l.tokens)
-	fmt.Printf("%d tasks, %.0f calls, %.0f chunks in %.1f s: %.0f chunks/s\n", l.tasks, calls, chunks, all.wall.Seconds(), chunks/all.wall.Seconds())
+	calls := float64(l.numTasks * l.callsPerTask)
+	chunks := calls * float64(l.outputTokens)
+	fmt.Printf("%d tasks, %.0f calls, %.0f chunks in %.1f s: %.0f chunks/s\n", l.numTasks, calls, chunks, full.wall.Seconds(), chunks/full.wall.Seconds())
 	fmt.Printf("lag of sending: p50 %.2f, p90 %.2f, p99 %.2f, max %.2f ms\n", lag.P50, lag.P90, lag.P99, lag.Max)
-	chunk := (all.cpu - short.cpu).Seconds() / (chunks - calls)
-	whole := all.cpu.Seconds() / chunks
+	marginalChunkS := (full.cpu - short.cpu).Seconds() / (chunks - calls)
+	meanChunkS := full.cpu.Seconds() / chunks
 	fmt.Printf("client: %.1f s of CPU, %.1f %% of a core for 1,000 chunks/s: %.0f µs a chunk (%.1f %%), %.2f ms a call with all that belongs to it\n",
-		all.cpu.Seconds(), 100*1000*whole, 1e6*chunk, 100*1000*chunk, 1e3*(short.cpu.Seconds()/calls-chunk))
+		full.cpu.Seconds(), 100*1000*meanChunkS, 1e6*marginalChunkS, 100*1000*marginalChunkS, 1e3*(short.cpu.Seconds()/calls-marginalChunkS))
 	return nil
 }

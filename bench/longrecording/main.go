@@ -61,7 +61,7 @@ func measure(calls int) error {
 	}
 	defer os.RemoveAll(dir)
 	path := filepath.Join(dir, "journal")
-	if err := cost(fmt.Sprint(calls, " calls: recording"), os.Args[0], "-journal", path, fmt.Sprint(calls)); err != nil {
+	if err := measureCommand(fmt.Sprint(calls, " calls: recording"), os.Args[0], "-journal", path, fmt.Sprint(calls)); err != nil {
 		return err
 	}
 	info, err := os.Stat(path)
@@ -71,30 +71,30 @@ func measure(calls int) error {
 	fmt.Printf("  journal: %d MB\n", info.Size()/1e6)
 	for _, p := range []string{*program, *before} {
 		if p != "" {
-			err = errors.Join(err, cost("  trace by "+p, p, "record", "finish", path, "--out", filepath.Join(dir, "t.jsonl.zst"), "--overwrite", "-q"))
+			err = errors.Join(err, measureCommand("  trace by "+p, p, "record", "finish", path, "--out", filepath.Join(dir, "t.jsonl.zst"), "--overwrite", "-q"))
 		}
 	}
 	return err
 }
 
-// cost runs a command and prints what it used.
-func cost(what, name string, args ...string) error {
+// measureCommand runs a command and prints what it used.
+func measureCommand(label, name string, args ...string) error {
 	cmd, began := exec.Command(name, args...), time.Now()
 	cmd.Env, cmd.Stderr = append(os.Environ(), "GOGC=50"), os.Stderr // as reprise record sets it
 	if err := cmd.Run(); err != nil {
 		return err
 	}
 	s := cmd.ProcessState
-	fmt.Printf("%s: %d MiB, %.1f s of CPU, %.1f s\n", what, s.SysUsage().(*syscall.Rusage).Maxrss>>10, (s.UserTime() + s.SystemTime()).Seconds(), time.Since(began).Seconds())
+	fmt.Printf("%s: %d MiB, %.1f s of CPU, %.1f s\n", label, s.SysUsage().(*syscall.Rusage).Maxrss>>10, (s.UserTime() + s.SystemTime()).Seconds(), time.Since(began).Seconds())
 	return nil
 }
 
-// server answers with a stream that repeats the latest prompt's ids, as vLLM does.
-type server struct{ prompt []byte }
+// fakeUpstream answers with a stream that repeats the latest prompt's ids, as vLLM does.
+type fakeUpstream struct{ prompt []byte }
 
-func (s *server) RoundTrip(req *http.Request) (*http.Response, error) {
+func (u *fakeUpstream) RoundTrip(req *http.Request) (*http.Response, error) {
 	var body bytes.Buffer
-	fmt.Fprintf(&body, `data: {"choices":[{"text":"","prompt_token_ids":%s}]}`+"\n\n", s.prompt)
+	fmt.Fprintf(&body, `data: {"choices":[{"text":"","prompt_token_ids":%s}]}`+"\n\n", u.prompt)
 	for id := range outputTokens {
 		fmt.Fprintf(&body, `data: {"choices":[{"text":"x","token_ids":[%d]}]}`+"\n\n", id)
 	}
@@ -106,22 +106,22 @@ func (s *server) RoundTrip(req *http.Request) (*http.Response, error) {
 }
 
 func recordCalls(calls int) error {
-	s, random := &server{}, rand.New(rand.NewPCG(1, 2))
-	r, err := record.New(record.Options{Upstream: &url.URL{Scheme: "http", Host: "server"}, Journal: *journal, Ask: record.AskNever, Transport: s})
+	upstream, random := &fakeUpstream{}, rand.New(rand.NewPCG(1, 2))
+	recorder, err := record.New(record.Options{Upstream: &url.URL{Scheme: "http", Host: "server"}, Journal: *journal, Ask: record.AskNever, Transport: upstream})
 	if err != nil {
 		return err
 	}
 	for range calls {
-		s.prompt = append(s.prompt[:0], '[')
+		upstream.prompt = append(upstream.prompt[:0], '[')
 		for range promptTokens {
-			s.prompt = append(strconv.AppendInt(s.prompt, random.Int64N(vocabulary), 10), ',')
+			upstream.prompt = append(strconv.AppendInt(upstream.prompt, random.Int64N(vocabulary), 10), ',')
 		}
-		s.prompt[len(s.prompt)-1] = ']'
-		body := fmt.Appendf(nil, `{"model":"m","stream":true,"return_token_ids":true,"prompt":%s}`, s.prompt)
-		r.ServeHTTP(httptest.NewRecorder(), httptest.NewRequest(http.MethodPost, "/v1/completions", bytes.NewReader(body)))
+		upstream.prompt[len(upstream.prompt)-1] = ']'
+		body := fmt.Appendf(nil, `{"model":"m","stream":true,"return_token_ids":true,"prompt":%s}`, upstream.prompt)
+		recorder.ServeHTTP(httptest.NewRecorder(), httptest.NewRequest(http.MethodPost, "/v1/completions", bytes.NewReader(body)))
 	}
-	if n := r.Counts(); n.WithIDs != calls || n.Lost > 0 {
+	if n := recorder.Counts(); n.WithIDs != calls || n.Lost > 0 {
 		return fmt.Errorf("%+v", n)
 	}
-	return r.Close(context.Background())
+	return recorder.Close(context.Background())
 }

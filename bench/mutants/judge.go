@@ -22,64 +22,64 @@ const (
 	invalid   verdict = "invalid"   // does not compile
 )
 
-// A judge runs the quick tests of a mutant's package.
-type judge struct {
-	scratch   string
-	baselines map[string]*baseline // by the package's folder
+// mutantTester runs the quick tests of a mutant's package.
+type mutantTester struct {
+	scratchDir string
+	baselines  map[string]*baselineRun // by the package's folder
 }
 
-// A baseline is what the tests of an unchanged package do.
-type baseline struct {
-	untested  bool
-	cpu, wall time.Duration
-	idle      map[string][]block // the code that no test runs, by the file's name
+// baselineRun is what the tests of an unchanged package do.
+type baselineRun struct {
+	hasNoTests      bool
+	cpu, wall       time.Duration
+	uncoveredByFile map[string][]coverageBlock // the code that no test runs, by the file's name
 }
 
-// A block is a range of lines and columns in a coverage profile.
-type block struct{ line, column, endLine, endColumn int }
+// coverageBlock is a range of lines and columns in a coverage profile.
+type coverageBlock struct{ line, column, endLine, endColumn int }
 
-func (b *baseline) reaches(at token.Position) bool {
-	for _, k := range b.idle[filepath.Base(at.Filename)] {
-		begun := at.Line > k.line || at.Line == k.line && at.Column >= k.column
-		ended := at.Line > k.endLine || at.Line == k.endLine && at.Column >= k.endColumn
+func (b *baselineRun) reaches(pos token.Position) bool {
+	for _, block := range b.uncoveredByFile[filepath.Base(pos.Filename)] {
+		begun := pos.Line > block.line || pos.Line == block.line && pos.Column >= block.column
+		ended := pos.Line > block.endLine || pos.Line == block.endLine && pos.Column >= block.endColumn
 		if begun && !ended {
 			return false
 		}
 	}
-	return !b.untested
+	return !b.hasNoTests
 }
 
-func (j *judge) try(m mutant) (verdict, error) {
-	folder := filepath.Dir(m.at.Filename)
-	overlay, err := j.overlay(m)
+func (t *mutantTester) testMutant(m mutant) (verdict, error) {
+	folder := filepath.Dir(m.pos.Filename)
+	overlay, err := t.writeOverlay(m)
 	if err != nil {
 		return "", err
 	}
-	base, err := j.baseline(folder)
+	base, err := t.baseline(folder)
 	if err != nil {
 		return "", err
 	}
-	if !base.reaches(m.at) {
+	if !base.reaches(m.pos) {
 		// Only the compiler's verdict counts, so it need not optimize.
 		if _, err := goTool(folder, "build", overlay, "-gcflags=-N -l", "-o", os.DevNull); err != nil {
 			return invalid, nil
 		}
 		return unreached, nil
 	}
-	if _, err := j.compileTests(folder, overlay); err != nil {
+	if _, err := t.compileTests(folder, overlay); err != nil {
 		return invalid, nil
 	}
 	// A busy machine must not catch a mutant, so an endless loop is known by its CPU time.
-	err = j.tests(folder, 3*base.cpu+3*time.Second, 10*base.wall+2*time.Minute).Run()
+	err = t.testCommand(folder, 3*base.cpu+3*time.Second, 10*base.wall+2*time.Minute).Run()
 	if _, failed := errors.AsType[*exec.ExitError](err); failed {
 		return caught, nil
 	}
 	return missed, err
 }
 
-// overlay writes the mutated file, and returns the flag that puts it in the place of the original.
-func (j *judge) overlay(m mutant) (string, error) {
-	original, err := filepath.Abs(m.at.Filename)
+// writeOverlay writes the mutated file, and returns the flag that puts it in the place of the original.
+func (t *mutantTester) writeOverlay(m mutant) (string, error) {
+	original, err := filepath.Abs(m.pos.Filename)
 	if err != nil {
 		return "", err
 	}
@@ -87,67 +87,67 @@ func (j *judge) overlay(m mutant) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	mutated := filepath.Join(j.scratch, "mutant.go")
-	list := filepath.Join(j.scratch, "overlay.json")
+	mutated := filepath.Join(t.scratchDir, "mutant.go")
+	overlayFile := filepath.Join(t.scratchDir, "overlay.json")
 	text, err := json.Marshal(map[string]map[string]string{"Replace": {original: mutated}})
-	return "-overlay=" + list, errors.Join(err, os.WriteFile(mutated, m.apply(source), 0o644), os.WriteFile(list, text, 0o644))
+	return "-overlay=" + overlayFile, errors.Join(err, os.WriteFile(mutated, m.apply(source), 0o644), os.WriteFile(overlayFile, text, 0o644))
 }
 
 // baseline runs the tests of the unchanged package once. They must pass.
-func (j *judge) baseline(folder string) (*baseline, error) {
-	if b := j.baselines[folder]; b != nil {
+func (t *mutantTester) baseline(folder string) (*baselineRun, error) {
+	if b := t.baselines[folder]; b != nil {
 		return b, nil
 	}
 	files, _ := filepath.Glob(filepath.Join(folder, "*_test.go"))
-	b := &baseline{untested: len(files) == 0}
-	j.baselines[folder] = b
-	if b.untested {
-		return b, nil
+	base := &baselineRun{hasNoTests: len(files) == 0}
+	t.baselines[folder] = base
+	if base.hasNoTests {
+		return base, nil
 	}
-	if out, err := j.compileTests(folder, "-cover"); err != nil {
+	if out, err := t.compileTests(folder, "-cover"); err != nil {
 		return nil, fmt.Errorf("%s: %w\n%s", folder, err, out)
 	}
-	profile := filepath.Join(j.scratch, "cover.out")
-	tests := j.tests(folder, 10*time.Minute, time.Hour, "-test.coverprofile="+profile)
+	profile := filepath.Join(t.scratchDir, "cover.out")
+	tests := t.testCommand(folder, 10*time.Minute, time.Hour, "-test.coverprofile="+profile)
 	began := time.Now()
 	out, err := tests.CombinedOutput()
 	if err != nil {
 		return nil, fmt.Errorf("%s: the tests fail without a mutation: %w\n%s", folder, err, out)
 	}
-	b.wall = time.Since(began)
-	b.cpu = tests.ProcessState.UserTime() + tests.ProcessState.SystemTime()
+	base.wall = time.Since(began)
+	base.cpu = tests.ProcessState.UserTime() + tests.ProcessState.SystemTime()
 	_, coverage, _ := bytes.Cut(out, []byte("coverage: "))
-	fmt.Printf("%-9s %s in %.1f s, and run %s\n", "tests of", folder, b.cpu.Seconds(), bytes.TrimSpace(coverage))
-	b.idle, err = idleBlocks(profile)
-	return b, err
+	fmt.Printf("%-9s %s in %.1f s, and run %s\n", "tests of", folder, base.cpu.Seconds(), bytes.TrimSpace(coverage))
+	base.uncoveredByFile, err = uncoveredBlocks(profile)
+	return base, err
 }
 
-// idleBlocks reads the blocks with a count of 0 from a coverage profile.
-func idleBlocks(profile string) (map[string][]block, error) {
+// uncoveredBlocks reads the blocks with a count of 0 from a coverage profile.
+func uncoveredBlocks(profile string) (map[string][]coverageBlock, error) {
 	text, err := os.ReadFile(profile)
-	idle := map[string][]block{}
+	uncovered := map[string][]coverageBlock{}
 	for line := range strings.Lines(string(text)) {
 		file, rest, _ := strings.Cut(filepath.Base(line), ":")
-		var k block
+		var block coverageBlock
 		var statements, count int
-		_, malformed := fmt.Sscanf(rest, "%d.%d,%d.%d %d %d", &k.line, &k.column, &k.endLine, &k.endColumn, &statements, &count)
-		if malformed == nil && count == 0 {
-			idle[file] = append(idle[file], k)
+		_, scanErr := fmt.Sscanf(rest, "%d.%d,%d.%d %d %d", &block.line, &block.column, &block.endLine, &block.endColumn, &statements, &count)
+		if scanErr == nil && count == 0 {
+			uncovered[file] = append(uncovered[file], block)
 		}
 	}
-	return idle, err
+	return uncovered, err
 }
 
-func (j *judge) program() string { return filepath.Join(j.scratch, "mutant.test") }
+func (t *mutantTester) testBinary() string { return filepath.Join(t.scratchDir, "mutant.test") }
 
-func (j *judge) compileTests(folder, flag string) ([]byte, error) {
-	return goTool(folder, "test", "-c", "-vet=off", "-ldflags=-s -w", "-o", j.program(), flag)
+func (t *mutantTester) compileTests(folder, flag string) ([]byte, error) {
+	return goTool(folder, "test", "-c", "-vet=off", "-ldflags=-s -w", "-o", t.testBinary(), flag)
 }
 
-// tests returns the command that runs the compiled tests, with at most 3 GiB of memory.
-func (j *judge) tests(folder string, cpu, wall time.Duration, flags ...string) *exec.Cmd {
+// testCommand returns the command that runs the compiled tests, with at most 3 GiB of memory.
+func (t *mutantTester) testCommand(folder string, cpu, wall time.Duration, flags ...string) *exec.Cmd {
 	limits := fmt.Sprintf(`ulimit -t %.0f; ulimit -d 3145728; exec "$@"`, cpu.Seconds())
-	args := []string{"-c", limits, "sh", j.program(), "-test.short", "-test.failfast", "-test.timeout=" + wall.String(), "-test.paniconexit0"}
+	args := []string{"-c", limits, "sh", t.testBinary(), "-test.short", "-test.failfast", "-test.timeout=" + wall.String(), "-test.paniconexit0"}
 	cmd := exec.Command("sh", append(args, flags...)...)
 	cmd.Dir = folder
 	// Otherwise rapid would save the failing case among the package's files, and shrink it for long.

@@ -30,22 +30,22 @@ func main() {
 	}
 }
 
-// A tally counts the mutants of a folder. Unreached ones are in code that no test runs.
-type tally struct{ mutants, caught, unreached int }
+// verdictCounts counts the mutants of a folder. Unreached ones are in code that no test runs.
+type verdictCounts struct{ mutants, caught, unreached int }
 
-func (t *tally) count(v verdict) {
-	t.mutants++
+func (c *verdictCounts) add(v verdict) {
+	c.mutants++
 	switch v {
 	case caught:
-		t.caught++
+		c.caught++
 	case unreached:
-		t.unreached++
+		c.unreached++
 	}
 }
 
-func (t tally) print(name string) {
-	share := 100 * float64(t.caught) / float64(t.mutants)
-	fmt.Printf("%-28s %7d %7d %9d %5.0f %%\n", name, t.mutants, t.caught, t.unreached, share)
+func (c verdictCounts) print(name string) {
+	caughtPercent := 100 * float64(c.caught) / float64(c.mutants)
+	fmt.Printf("%-28s %7d %7d %9d %5.0f %%\n", name, c.mutants, c.caught, c.unreached, caughtPercent)
 }
 
 func run(folders []string, n int, seed uint64) error {
@@ -54,51 +54,51 @@ func run(folders []string, n int, seed uint64) error {
 		return err
 	}
 	defer os.RemoveAll(scratch)
-	j := judge{scratch: scratch, baselines: map[string]*baseline{}}
+	tester := mutantTester{scratchDir: scratch, baselines: map[string]*baselineRun{}}
 
-	decks := make([][]mutant, len(folders))
+	queues := make([][]mutant, len(folders))
 	for i, folder := range folders {
-		decks[i], err = shuffled(filepath.Clean(folder), seed)
+		queues[i], err = shuffledMutants(filepath.Clean(folder), seed)
 		if err != nil {
 			return err
 		}
 	}
 	// The folders take turns, so that a run which is stopped early is an equal sample too.
-	tallies := make([]tally, len(folders))
-	var all tally
-	for all.mutants < n {
-		i := all.mutants % len(folders)
-		if len(decks[i]) == 0 {
-			return fmt.Errorf("%s has only %d mutants", folders[i], tallies[i].mutants)
+	counts := make([]verdictCounts, len(folders))
+	var total verdictCounts
+	for total.mutants < n {
+		i := total.mutants % len(folders)
+		if len(queues[i]) == 0 {
+			return fmt.Errorf("%s has only %d mutants", folders[i], counts[i].mutants)
 		}
-		m := decks[i][0]
-		decks[i] = decks[i][1:]
-		v, err := j.try(m)
+		m := queues[i][0]
+		queues[i] = queues[i][1:]
+		v, err := tester.testMutant(m)
 		if err != nil {
 			return err
 		}
 		if v != invalid {
 			fmt.Printf("%-9s %s\n", v, m)
-			tallies[i].count(v)
-			all.count(v)
+			counts[i].add(v)
+			total.add(v)
 		}
 	}
 
 	fmt.Printf("\n%-28s %7s %7s %9s %7s\n", "folder", "mutants", "caught", "unreached", "share")
 	for i, folder := range folders {
-		tallies[i].print(folder)
+		counts[i].print(folder)
 	}
-	all.print("all")
+	total.print("all")
 	return nil
 }
 
-// shuffled returns the mutants of a folder in an order that does not depend on the other folders.
-func shuffled(folder string, seed uint64) ([]mutant, error) {
-	deck, err := mutantsBelow(folder)
-	name := fnv.New64a()
-	name.Write([]byte(folder))
-	rand.New(rand.NewPCG(seed, name.Sum64())).Shuffle(len(deck), func(a, b int) {
-		deck[a], deck[b] = deck[b], deck[a]
+// shuffledMutants returns the mutants of a folder in an order that does not depend on the other folders.
+func shuffledMutants(folder string, seed uint64) ([]mutant, error) {
+	mutants, err := mutantsBelow(folder)
+	folderHash := fnv.New64a()
+	folderHash.Write([]byte(folder))
+	rand.New(rand.NewPCG(seed, folderHash.Sum64())).Shuffle(len(mutants), func(a, b int) {
+		mutants[a], mutants[b] = mutants[b], mutants[a]
 	})
-	return deck, err
+	return mutants, err
 }

@@ -16,14 +16,14 @@ import (
 
 // A mutant replaces the text old by new at one place of a file.
 type mutant struct {
-	at       token.Position
+	pos      token.Position
 	old, new string
 }
 
-func (m mutant) String() string { return fmt.Sprintf("%s: %s for %s", m.at, m.new, m.old) }
+func (m mutant) String() string { return fmt.Sprintf("%s: %s for %s", m.pos, m.new, m.old) }
 
 func (m mutant) apply(source []byte) []byte {
-	return slices.Concat(source[:m.at.Offset], []byte(m.new), source[m.at.Offset+len(m.old):])
+	return slices.Concat(source[:m.pos.Offset], []byte(m.new), source[m.pos.Offset+len(m.old):])
 }
 
 // replacements gives what an operator, a function or a unit is replaced by. An order is both
@@ -38,12 +38,12 @@ var replacements = map[string][]string{
 	"Minute": {"Second"}, "Hour": {"Minute"},
 }
 
-// units are the numbers that convert between units. Each is replaced by its tenfold.
-var units = []float64{1e-9, 1e-6, 1e-3, 60, 100, 1e3, 1024, 3600, 1e6, 1e9, 1e12}
+// unitFactors are the numbers that convert between units. Each is replaced by its tenfold.
+var unitFactors = []float64{1e-9, 1e-6, 1e-3, 60, 100, 1e3, 1024, 3600, 1e6, 1e9, 1e12}
 
 // mutantsBelow lists the mutants of the packages in and below a folder.
 func mutantsBelow(folder string) ([]mutant, error) {
-	var all []mutant
+	var mutants []mutant
 	err := filepath.WalkDir(folder, func(path string, entry fs.DirEntry, err error) error {
 		if err != nil {
 			return err
@@ -61,11 +61,11 @@ func mutantsBelow(folder string) ([]mutant, error) {
 		if err != nil {
 			return err
 		}
-		found, err := mutantsOf(path, source)
-		all = append(all, found...)
+		fileMutants, err := mutantsOf(path, source)
+		mutants = append(mutants, fileMutants...)
 		return err
 	})
-	return all, err
+	return mutants, err
 }
 
 func mutantsOf(path string, source []byte) ([]mutant, error) {
@@ -74,13 +74,13 @@ func mutantsOf(path string, source []byte) ([]mutant, error) {
 	if err != nil {
 		return nil, err
 	}
-	var found []mutant
-	add := func(at token.Pos, old string, news ...string) {
-		for _, text := range news {
-			found = append(found, mutant{files.Position(at), old, text})
+	var mutants []mutant
+	add := func(pos token.Pos, old string, newTexts ...string) {
+		for _, text := range newTexts {
+			mutants = append(mutants, mutant{files.Position(pos), old, text})
 		}
 	}
-	replace := func(at token.Pos, old string) { add(at, old, replacements[old]...) }
+	replace := func(pos token.Pos, old string) { add(pos, old, replacements[old]...) }
 	for node := range ast.Preorder(file) {
 		switch n := node.(type) {
 		case *ast.BinaryExpr:
@@ -111,10 +111,10 @@ func mutantsOf(path string, source []byte) ([]mutant, error) {
 				replace(n.Sel.Pos(), n.Sel.Name)
 			}
 		case *ast.BasicLit:
-			if value, err := strconv.ParseFloat(n.Value, 64); err == nil && slices.Contains(units, value) {
+			if value, err := strconv.ParseFloat(n.Value, 64); err == nil && slices.Contains(unitFactors, value) {
 				add(n.Pos(), n.Value, "(10*"+n.Value+")")
 			}
 		}
 	}
-	return found, nil
+	return mutants, nil
 }

@@ -24,19 +24,19 @@ import (
 )
 
 //go:embed corpus.csv
-var corpus string
+var corpusCSV string
 
-// asked is a row of corpus.csv. Costs are GPUs.
-type asked struct {
+// corpusQuestion is a row of corpus.csv. Costs are GPUs.
+type corpusQuestion struct {
 	name string
 	// pattern is plain, mixed (every tenth prompt is ten times as long), chat (sessions) or daily (a load with a peak).
 	pattern                    string
 	calls, rate, input, output float64
 	attain                     float64
 	maxGPUs                    int
-	set                        []string
-	cheapest                   float64 // the answer of an exhaustive search
-	found                      float64 // the most that the search's answer may cost
+	settings                   []string
+	cheapestCost               float64 // the answer of an exhaustive search
+	maxAnswerCost              float64 // the most that the search's answer may cost
 }
 
 // shorthands are the words of the column "set" that stand for assignments.
@@ -47,28 +47,28 @@ var shorthands = map[string]string{
 	"one-budget": "engine.max_num_batched_tokens=8192",
 }
 
-func readCorpus() (list []asked) {
-	for _, row := range must(csv.NewReader(strings.NewReader(corpus)).ReadAll())[1:] {
+func readCorpus() (list []corpusQuestion) {
+	for _, row := range must(csv.NewReader(strings.NewReader(corpusCSV)).ReadAll())[1:] {
 		number := func(column int) float64 { return must(strconv.ParseFloat(row[column], 64)) }
-		q := asked{name: row[0], pattern: row[1], calls: number(2), rate: number(3), input: number(4), output: number(5),
-			attain: number(10), maxGPUs: int(number(11)), cheapest: number(13), found: number(14)}
-		q.set = []string{"latency.gpu=" + row[6], "latency.model_name=" + row[7], "sla.ttft_ms=" + row[8], "sla.tpot_ms=" + row[9]}
+		q := corpusQuestion{name: row[0], pattern: row[1], calls: number(2), rate: number(3), input: number(4), output: number(5),
+			attain: number(10), maxGPUs: int(number(11)), cheapestCost: number(13), maxAnswerCost: number(14)}
+		q.settings = []string{"latency.gpu=" + row[6], "latency.model_name=" + row[7], "sla.ttft_ms=" + row[8], "sla.tpot_ms=" + row[9]}
 		for word := range strings.FieldsSeq(row[12]) {
-			q.set = append(q.set, cmp.Or(shorthands[word], word))
+			q.settings = append(q.settings, cmp.Or(shorthands[word], word))
 		}
 		list = append(list, q)
 	}
 	return list
 }
 
-// write draws the question's log into a folder, and returns its path. Arrivals are Poisson, and lengths lognormal.
-func (q *asked) write(dir string) string {
+// writeLog draws the question's log into a folder, and returns its path. Arrivals are Poisson, and lengths lognormal.
+func (q *corpusQuestion) writeLog(dir string) string {
 	const turns, sigma = 4, 0.5
 	type row struct{ ms, session, prompt, cached, answer int }
 	var rows []row
-	r := rand.New(rand.NewPCG(uint64(q.calls), uint64(q.input)))
+	random := rand.New(rand.NewPCG(uint64(q.calls), uint64(q.input)))
 	length := func(median float64) int {
-		return 2 + int(median*math.Exp(sigma*min(2, r.NormFloat64())))
+		return 2 + int(median*math.Exp(sigma*min(2, random.NormFloat64())))
 	}
 	for session, atS := 0, 0.0; len(rows) < int(q.calls); session++ {
 		rate := q.rate
@@ -76,20 +76,20 @@ func (q *asked) write(dir string) string {
 		calls := 1
 		switch q.pattern {
 		case "mixed":
-			input *= float64(1 + 9*space.OneIf(r.IntN(10) == 0))
+			input *= float64(1 + 9*space.OneIf(random.IntN(10) == 0))
 		case "chat":
 			rate /= turns
 			calls = turns
 		case "daily":
 			rate *= 1 - float64(0.6*math.Cos(2*math.Pi*float64(session)/q.calls))
 		}
-		atS += r.ExpFloat64() / rate
+		atS += random.ExpFloat64() / rate
 		context, turnS := 0, atS
 		for range calls {
 			c := row{int(1000 * turnS), session, context + length(input), context / 16 * 16, length(q.output)}
 			rows = append(rows, c)
 			context = c.prompt + c.answer
-			turnS += 10 + float64(5*r.ExpFloat64())
+			turnS += 10 + float64(5*random.ExpFloat64())
 		}
 	}
 	slices.SortStableFunc(rows, func(a, b row) int { return cmp.Compare(a.ms, b.ms) })
@@ -108,19 +108,19 @@ func (q *asked) write(dir string) string {
 	return must(path, os.WriteFile(path, []byte(strings.Join(lines, "\n")+"\n"), 0o666))
 }
 
-// list returns the space of the question on its log.
-func (q *asked) list(log string) *space.Space {
-	base := must(config.LoadBase(config.Sources{Trace: []string{log}, Set: q.set}))
-	lab := &sweep.TrialBuilder{Runner: trial.NewRunner(0, nil), Target: study.Target{Attain: q.attain}, Excerpts: true}
-	scope := must(space.NewScope(must(lab, lab.Open(base, nil)), space.Constraints{Base: base, MaxGPUs: q.maxGPUs}))
+// searchSpace returns the space of the question on its log.
+func (q *corpusQuestion) searchSpace(log string) *space.Space {
+	base := must(config.LoadBase(config.Sources{Trace: []string{log}, Set: q.settings}))
+	builder := &sweep.TrialBuilder{Runner: trial.NewRunner(0, nil), Target: study.Target{Attain: q.attain}, Excerpts: true}
+	scope := must(space.NewScope(must(builder, builder.Open(base, nil)), space.Constraints{Base: base, MaxGPUs: q.maxGPUs}))
 	return must(scope.List(context.Background(), nil))
 }
 
 // costBy returns the cost of the fleet that a program recommends without a proof.
-func (q *asked) costBy(program, log string) float64 {
+func (q *corpusQuestion) costBy(program, log string) float64 {
 	args := []string{"recommend", log, "--json", "--quiet", "--max-trials", "0", "--attain", fmt.Sprint(q.attain), "--max-gpus", fmt.Sprint(q.maxGPUs)}
-	for _, assignment := range q.set {
+	for _, assignment := range q.settings {
 		args = append(args, "--set", assignment)
 	}
-	return cmp.Or(new(usage).run(program, args...).Get("best.gpus").Num, math.Inf(1))
+	return cmp.Or(new(resourceUsage).run(program, args...).Get("best.gpus").Num, math.Inf(1))
 }

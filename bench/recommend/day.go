@@ -46,31 +46,31 @@ func writeDay(dir string, calls int) string {
 }
 
 // checkDay reports whether each search stays within 2 GiB and keeps pace.
-func checkDay() (within bool) {
+func checkDay() (withinLimits bool) {
 	const (
-		chat    = "--model llama-3.1-70b --gpu h100-sxm --slo ttft<=2s,tpot<=40ms"
-		mostKiB = 2 << 20
+		chat   = "--model llama-3.1-70b --gpu h100-sxm --slo ttft<=2s,tpot<=40ms"
+		maxKiB = 2 << 20
 	)
 	dir, err := os.MkdirTemp("", "recommend")
 	if err != nil {
 		log.Fatal(err)
 	}
 	defer os.RemoveAll(dir)
-	within = true
+	withinLimits = true
 	for _, q := range []struct{ name, traffic, flags string }{
 		{"day", writeDay(dir, 100_000), chat},
 		{"million", writeDay(dir, 1_000_000), chat},
-		{"agents", *weka, "--users 200 --model kimi-k2.5 --gpu b200-sxm --price 5 --slo ttft<=5s,tpot<=50ms"},
+		{"agents", *wekaDir, "--users 200 --model kimi-k2.5 --gpu b200-sxm --price 5 --slo ttft<=5s,tpot<=50ms"},
 	} {
 		if !isChosen(q.name) || q.traffic == "" {
 			continue
 		}
 		args := append(strings.Fields("recommend --json --quiet --jobs 1 --attain 95% "+q.flags), q.traffic)
-		var now usage
-		a := now.run(*program, args...)
-		fmt.Printf("%-10s %v GPUs, headroom %v; %v\n", q.name, a.Get("best.gpus"), a.Get("headroom"), now)
-		isFast := keepsPace(q.name, args, now)
-		within = within && isFast && now.peakKiB <= mostKiB
+		var usage resourceUsage
+		answer := usage.run(*program, args...)
+		fmt.Printf("%-10s %v GPUs, headroom %v; %v\n", q.name, answer.Get("best.gpus"), answer.Get("headroom"), usage)
+		isFast := keepsPace(q.name, args, usage)
+		withinLimits = withinLimits && isFast && usage.peakKiB <= maxKiB
 	}
-	return within
+	return withinLimits
 }

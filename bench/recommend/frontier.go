@@ -14,7 +14,7 @@ func timeFrontier() {
 	if !isChosen(name) {
 		return
 	}
-	var u usage
-	a := u.run(*program, "recommend", *azure, "--model", "deepseek-v3", "--gpu", "gb200", "--frontier", "--json", "--quiet", "--jobs", "1")
-	fmt.Printf("%-10s %s: %d points; %d trials; %v\n", name, filepath.Base(*program), a.Get("frontier.#").Int(), a.Get("search.trials").Int(), u)
+	var usage resourceUsage
+	answer := usage.run(*program, "recommend", *azureTrace, "--model", "deepseek-v3", "--gpu", "gb200", "--frontier", "--json", "--quiet", "--jobs", "1")
+	fmt.Printf("%-10s %s: %d points; %d trials; %v\n", name, filepath.Base(*program), answer.Get("frontier.#").Int(), answer.Get("search.trials").Int(), usage)
 }

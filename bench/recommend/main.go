@@ -36,41 +36,41 @@ import (
 )
 
 var (
-	program  = flag.String("reprise", filepath.Join("bin", "reprise"), "the program")
-	trace    = flag.String("trace", "", "Mooncake's conversation trace")
-	azure    = flag.String("azure", "", "Azure's conversation trace of 2023")
-	against  = flag.String("against", "", "with -azure, -day or -corpus: an earlier program")
-	weka     = flag.String("weka", "", "with -day: the folder of Weka's agent traces")
-	day      = flag.Bool("day", false, "time searches on a day's log and for many agents")
-	thorough = flag.Bool("thorough", false, "with -azure: also check that --thorough finds no cheaper fleet")
-	only     = flag.String("only", "", "with -azure, -day or -corpus: the names of some questions, separated by commas")
+	program        = flag.String("reprise", filepath.Join("bin", "reprise"), "the program")
+	mooncakeTrace  = flag.String("trace", "", "Mooncake's conversation trace")
+	azureTrace     = flag.String("azure", "", "Azure's conversation trace of 2023")
+	earlierProgram = flag.String("against", "", "with -azure, -day or -corpus: an earlier program")
+	wekaDir        = flag.String("weka", "", "with -day: the folder of Weka's agent traces")
+	dayMode        = flag.Bool("day", false, "time searches on a day's log and for many agents")
+	thorough       = flag.Bool("thorough", false, "with -azure: also check that --thorough finds no cheaper fleet")
+	onlyQuestions  = flag.String("only", "", "with -azure, -day or -corpus: the names of some questions, separated by commas")
 
-	judge      = flag.Bool("corpus", false, "judge the shortcuts of the search on a corpus of questions")
+	corpusMode = flag.Bool("corpus", false, "judge the shortcuts of the search on a corpus of questions")
 	exhaustive = flag.Bool("exhaustive", false, "with -corpus: find the cheapest fleets again, by trying every candidate")
-	trials     = flag.String("trials", "", "with -corpus: a folder that keeps the trials; empty it when the simulator changes")
+	trialDir   = flag.String("trials", "", "with -corpus: a folder that keeps the trials; empty it when the simulator changes")
 )
 
 const maxGPUs = 32
 
-var question = strings.Fields(`--model llama-3.1-70b --set latency.weights=fp8 --slo ttft<=10s,tpot<=100ms --attain 95% --json --quiet
+var questionFlags = strings.Fields(`--model llama-3.1-70b --set latency.weights=fp8 --slo ttft<=10s,tpot<=100ms --attain 95% --json --quiet
 	--price h100-sxm=2.50,h200-sxm=3.20 --vary latency.gpu=h100-sxm,h200-sxm
 	--vary engine.max_num_batched_tokens=8192,2048,512 --vary router=round_robin,least_tokens,kv_router`)
 
 func main() {
 	flag.Parse()
-	if *judge {
+	if *corpusMode {
 		if !checkCorpus() {
 			log.Fatal("an answer differs from that of the corpus, or a shortcut earns nothing")
 		}
 		return
 	}
-	if *day {
+	if *dayMode {
 		if !checkDay() {
 			log.Fatal("a limit is exceeded")
 		}
 		return
 	}
-	if *azure != "" {
+	if *azureTrace != "" {
 		isFast := timeQuestions()
 		timeFrontier()
 		if !isFast {
@@ -78,58 +78,58 @@ func main() {
 		}
 		return
 	}
-	var search, all usage
-	answer := search.ask("recommend", "--vary", "tp=2,4,8", "--max-gpus", fmt.Sprint(maxGPUs))
-	fmt.Printf("recommend:  $%v an hour, proven: %v; %v\n", answer.Get("best.usd_per_hour"), answer.Get("search.proven"), search)
+	var searchUsage, sweepUsage resourceUsage
+	answer := searchUsage.ask("recommend", "--vary", "tp=2,4,8", "--max-gpus", fmt.Sprint(maxGPUs))
+	fmt.Printf("recommend:  $%v an hour, proven: %v; %v\n", answer.Get("best.usd_per_hour"), answer.Get("search.proven"), searchUsage)
 	cheapest := math.Inf(1)
 	for _, tp := range []int{2, 4, 8} {
-		rows := all.ask("sweep", "--tp", fmt.Sprint(tp), "--vary", fmt.Sprint("instances=1..", maxGPUs/tp))
+		rows := sweepUsage.ask("sweep", "--tp", fmt.Sprint(tp), "--vary", fmt.Sprint("instances=1..", maxGPUs/tp))
 		for _, usd := range rows.Get("rows.#(meets==true)#.usd_per_hour").Array() {
 			cheapest = min(cheapest, usd.Num)
 		}
 	}
-	fmt.Printf("exhaustive: $%v an hour; %v\nratio of CPU times: %.2f\n", cheapest, all, search.cpu.Seconds()/all.cpu.Seconds())
+	fmt.Printf("exhaustive: $%v an hour; %v\nratio of CPU times: %.2f\n", cheapest, sweepUsage, searchUsage.cpu.Seconds()/sweepUsage.cpu.Seconds())
 	if cheapest != answer.Get("best.usd_per_hour").Num {
 		log.Fatal("the costs differ")
 	}
 }
 
-// usage sums what commands have used.
-type usage struct {
+// resourceUsage sums what commands have used.
+type resourceUsage struct {
 	wall, cpu time.Duration
 	peakKiB   int64
 }
 
-func (u usage) String() string {
+func (u resourceUsage) String() string {
 	return fmt.Sprintf("%.1f s, %.1f s of CPU, %d MiB", u.wall.Seconds(), u.cpu.Seconds(), u.peakKiB>>10)
 }
 
 // keepsPace reports whether a search, which has used now, is at most 15 % slower than with the earlier program, if
 // there is one. While it seems slower, both programs run again, since the speed of a machine varies.
-func keepsPace(name string, args []string, now usage) bool {
-	const slowestRatio, rounds = 1.15, 3
-	if *against == "" {
+func keepsPace(name string, args []string, current resourceUsage) bool {
+	const maxCPURatio, rounds = 1.15, 3
+	if *earlierProgram == "" {
 		return true
 	}
-	var before usage
+	var before resourceUsage
 	for round := 1; ; round++ {
-		gpus := before.run(*against, args...).Get("best.gpus").Int()
-		ratio := now.cpu.Seconds() / before.cpu.Seconds()
-		fmt.Printf("%-10s %s: %d GPUs; ratio of CPU times after round %d: %.2f\n", name, filepath.Base(*against), gpus, round, ratio)
-		if ratio <= slowestRatio || round == rounds {
-			return ratio <= slowestRatio
+		gpus := before.run(*earlierProgram, args...).Get("best.gpus").Int()
+		ratio := current.cpu.Seconds() / before.cpu.Seconds()
+		fmt.Printf("%-10s %s: %d GPUs; ratio of CPU times after round %d: %.2f\n", name, filepath.Base(*earlierProgram), gpus, round, ratio)
+		if ratio <= maxCPURatio || round == rounds {
+			return ratio <= maxCPURatio
 		}
-		now.run(*program, args...)
+		current.run(*program, args...)
 	}
 }
 
 // ask runs a command on the question.
-func (u *usage) ask(command string, args ...string) gjson.Result {
-	return u.run(*program, slices.Concat([]string{command, *trace}, args, question)...)
+func (u *resourceUsage) ask(command string, args ...string) gjson.Result {
+	return u.run(*program, slices.Concat([]string{command, *mooncakeTrace}, args, questionFlags)...)
 }
 
 // run runs a program and returns what it prints.
-func (u *usage) run(program string, args ...string) gjson.Result {
+func (u *resourceUsage) run(program string, args ...string) gjson.Result {
 	const noFleet = 3
 	cmd, began := exec.Command(program, args...), time.Now()
 	cmd.Stderr = log.Writer()

@@ -29,33 +29,33 @@ import (
 )
 
 const (
-	chunks = 20                     // chunks per stream
-	gap    = 200 * time.Millisecond // between them
+	chunksPerStream = 20                     // chunks per stream
+	chunkGap        = 200 * time.Millisecond // between them
 )
 
 var (
-	program = flag.String("program", "bin/reprise", "the program to measure")
-	began   = time.Now()
-	client  = &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 1000}}
-	prompt  = `{"model":"m","stream":true,"messages":[{"role":"user","content":"` + strings.Repeat("word ", 4000) + `"}]}`
+	program     = flag.String("program", "bin/reprise", "the program to measure")
+	startTime   = time.Now()
+	client      = &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 1000}}
+	requestBody = `{"model":"m","stream":true,"messages":[{"role":"user","content":"` + strings.Repeat("word ", 4000) + `"}]}`
 )
 
 func main() {
 	flag.Parse()
-	server := httptest.NewServer(http.HandlerFunc(answer))
+	server := httptest.NewServer(http.HandlerFunc(serveCompletion))
 	defer server.Close()
 	fmt.Println("streams: first chunk p50, later chunks p50 and p99 (ms), direct → recorded; recorder's CPU and peak memory")
 	for _, n := range []int{1, 50, 1000} {
-		direct, recorded := streams(server.URL, n), ""
-		cost := recording(server.URL, func(url string) { recorded = streams(url, n) })
+		direct, recorded := measureStreams(server.URL, n), ""
+		cost := measureRecorder(server.URL, func(url string) { recorded = measureStreams(url, n) })
 		fmt.Printf("%4d: %s → %s; %s\n", n, direct, recorded, cost)
 	}
 	for _, c := range []struct {
 		calls int
 		query string
 	}{{1, "mib=15"}, {4, "mib=15"}, {1, "mib=64"}, {4, "mib=64"}, {1, "mib=512&event"}} {
-		fmt.Printf("%d × %s: %s\n", c.calls, c.query, recording(server.URL, func(url string) {
-			together(c.calls, 0, func() { post(url, c.query, func(r io.Reader) { must(io.Copy(io.Discard, r)) }) })
+		fmt.Printf("%d × %s: %s\n", c.calls, c.query, measureRecorder(server.URL, func(url string) {
+			runStaggered(c.calls, 0, func() { post(url, c.query, func(r io.Reader) { must(io.Copy(io.Discard, r)) }) })
 		}))
 	}
 }
@@ -67,8 +67,8 @@ func must[T any](v T, err error) T {
 	return v
 }
 
-// answer streams chunks that carry the time of their sending, or one large text.
-func answer(w http.ResponseWriter, req *http.Request) {
+// serveCompletion streams chunks that carry the time of their sending, or one large text.
+func serveCompletion(w http.ResponseWriter, req *http.Request) {
 	io.Copy(io.Discard, req.Body)
 	mib, _ := strconv.Atoi(req.URL.Query().Get("mib"))
 	if mib == 0 || req.URL.Query().Has("event") {
@@ -85,39 +85,39 @@ func answer(w http.ResponseWriter, req *http.Request) {
 		}
 		io.WriteString(w, end)
 	default:
-		for i := range chunks {
-			fmt.Fprintf(w, `data: {"sent":%d,"choices":[{"delta":{"content":" word"},"token_ids":[%d]}]}`+"\n\n", time.Since(began), i)
+		for i := range chunksPerStream {
+			fmt.Fprintf(w, `data: {"sent":%d,"choices":[{"delta":{"content":" word"},"token_ids":[%d]}]}`+"\n\n", time.Since(startTime), i)
 			w.(http.Flusher).Flush()
-			time.Sleep(gap)
+			time.Sleep(chunkGap)
 		}
 		io.WriteString(w, `data: {"choices":[{"delta":{"content":"`+end+"\n\n")
 	}
 }
 
 func post(url, query string, read func(io.Reader)) {
-	resp := must(client.Post(url+"/v1/chat/completions?"+query, "application/json", strings.NewReader(prompt)))
+	resp := must(client.Post(url+"/v1/chat/completions?"+query, "application/json", strings.NewReader(requestBody)))
 	defer resp.Body.Close()
 	read(resp.Body)
 }
 
-// together runs n calls whose starts are spread over a time.
-func together(n int, over time.Duration, call func()) {
-	var all sync.WaitGroup
+// runStaggered runs n calls whose starts are spread over a time.
+func runStaggered(n int, period time.Duration, call func()) {
+	var wg sync.WaitGroup
 	for i := range n {
-		all.Go(func() {
-			time.Sleep(over * time.Duration(i) / time.Duration(n))
+		wg.Go(func() {
+			time.Sleep(period * time.Duration(i) / time.Duration(n))
 			call()
 		})
 	}
-	all.Wait()
+	wg.Wait()
 }
 
-// streams keeps n streams open and describes how late their chunks arrive.
-func streams(url string, n int) string {
+// measureStreams keeps n streams open and describes how late their chunks arrive.
+func measureStreams(url string, n int) string {
 	var mu sync.Mutex
-	var late [2][]time.Duration // first chunks from the request on, later ones from their sending
-	together(n, (chunks-1)*gap, func() {
-		from, kind := time.Since(began), 0
+	var delays [2][]time.Duration // first chunks from the request on, later ones from their sending
+	runStaggered(n, (chunksPerStream-1)*chunkGap, func() {
+		from, kind := time.Since(startTime), 0
 		post(url, "", func(r io.Reader) {
 			for lines := bufio.NewScanner(r); lines.Scan(); {
 				if sent := gjson.GetBytes(lines.Bytes(), "sent"); sent.Exists() {
@@ -125,29 +125,29 @@ func streams(url string, n int) string {
 						from = time.Duration(sent.Int())
 					}
 					mu.Lock()
-					late[kind], kind = append(late[kind], time.Since(began)-from), 1
+					delays[kind], kind = append(delays[kind], time.Since(startTime)-from), 1
 					mu.Unlock()
 				}
 			}
 		})
 	})
-	at := func(kind, percent int) float64 {
-		slices.Sort(late[kind])
-		return late[kind][len(late[kind])*percent/100].Seconds() * 1000
+	percentileMs := func(kind, percent int) float64 {
+		slices.Sort(delays[kind])
+		return delays[kind][len(delays[kind])*percent/100].Seconds() * 1000
 	}
-	return fmt.Sprintf("%.2f, %.2f, %.2f", at(0, 50), at(1, 50), at(1, 99))
+	return fmt.Sprintf("%.2f, %.2f, %.2f", percentileMs(0, 50), percentileMs(1, 50), percentileMs(1, 99))
 }
 
-// recording runs a load through a recorder and describes what the recorder used meanwhile.
-func recording(upstream string, load func(url string)) string {
+// measureRecorder runs a load through a recorder and describes what the recorder used meanwhile.
+func measureRecorder(upstream string, load func(url string)) string {
 	dir := must(os.MkdirTemp("", "recorder"))
 	defer os.RemoveAll(dir)
 	cmd := exec.Command(*program, "record", "--upstream", upstream, "--listen", "127.0.0.1:0", "--out", filepath.Join(dir, "t.jsonl"))
-	said := bufio.NewReader(must(cmd.StderrPipe()))
+	stderr := bufio.NewReader(must(cmd.StderrPipe()))
 	must(0, cmd.Start())
 	var address []string
 	for listens := regexp.MustCompile(`recording (\S+),`); address == nil; {
-		address = listens.FindStringSubmatch(must(said.ReadString('\n')))
+		address = listens.FindStringSubmatch(must(stderr.ReadString('\n')))
 	}
 	load(address[1])
 	status := must(os.ReadFile(fmt.Sprintf("/proc/%d/status", cmd.Process.Pid)))

@@ -36,7 +36,7 @@ func TestAPageYieldsOnlyTheProgramsCompleteCommands(t *testing.T) {
 		"    reprise simulate $UNSET\n    reprise simulate $(touch x)\n    touch x\nOr `reprise version`.\n"
 	var got []string
 	for _, c := range commandsOf(page) {
-		if c.skipped != "" {
+		if c.skipReason != "" {
 			c.args = []string{"skipped"}
 		}
 		got = append(got, strings.Join(c.args, "|"))
@@ -56,6 +56,6 @@ func TestAFoldersCommandRunsNoProgramAndStaysInside(t *testing.T) {
 }
 
 func TestScriptsAreSplitAsTestscriptDoes(t *testing.T) {
-	words := scriptWords("a 'it''s $V' --x=$V'<1' '' # comment\n", func(string) string { return "two words" })
+	words := splitScriptLine("a 'it''s $V' --x=$V'<1' '' # comment\n", func(string) string { return "two words" })
 	expect.Equal(t, "words", words, []string{"a", "it's $V", "--x=two words<1", ""})
 }

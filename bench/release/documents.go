@@ -12,13 +12,13 @@ import (
 	"time"
 )
 
-// keptLines is the number of lines of JSON Lines that are compared.
-const keptLines = 20
+// maxJSONLines is the number of lines of JSON Lines that are compared.
+const maxJSONLines = 20
 
 // fileTimes returns the time of the last change of each file in a folder.
 func fileTimes(dir string) map[string]time.Time {
 	times := map[string]time.Time{}
-	check(fs.WalkDir(os.DirFS(dir), ".", func(name string, entry fs.DirEntry, err error) error {
+	exitOnError(fs.WalkDir(os.DirFS(dir), ".", func(name string, entry fs.DirEntry, err error) error {
 		if err != nil || !entry.Type().IsRegular() {
 			return err
 		}
@@ -31,30 +31,30 @@ func fileTimes(dir string) map[string]time.Time {
 	return times
 }
 
-// documents returns a command's standard output and the files that it wrote, as JSON. A file of another format is null.
-func documents(dir string, old map[string]time.Time, stdout []byte) map[string]json.RawMessage {
-	found := map[string]json.RawMessage{}
+// collectDocuments returns a command's standard output and the files that it wrote, as JSON. A file of another format is null.
+func collectDocuments(dir string, oldTimes map[string]time.Time, stdout []byte) map[string]json.RawMessage {
+	docs := map[string]json.RawMessage{}
 	if doc := jsonOf(stdout); doc != nil {
-		found["stdout"] = doc
+		docs["stdout"] = doc
 	}
-	for name, changed := range fileTimes(dir) {
-		if changed.Equal(old[name]) {
+	for name, modTime := range fileTimes(dir) {
+		if modTime.Equal(oldTimes[name]) {
 			continue
 		}
 		data, err := os.ReadFile(filepath.Join(dir, name))
-		check(err)
-		found[name] = jsonOf(data)
+		exitOnError(err)
+		docs[name] = jsonOf(data)
 		if filepath.Ext(name) == ".csv" {
-			found[name] = columnsOf(data)
+			docs[name] = columnsOf(data)
 		}
 	}
-	return found
+	return docs
 }
 
 // jsonOf returns a JSON document, or the first lines of JSON Lines as a list. Of any other text it returns nil.
 func jsonOf(data []byte) json.RawMessage {
 	var values []json.RawMessage
-	for decoder := json.NewDecoder(bytes.NewReader(data)); len(values) < keptLines; {
+	for decoder := json.NewDecoder(bytes.NewReader(data)); len(values) < maxJSONLines; {
 		var value json.RawMessage
 		if decoder.Decode(&value) != nil || value[0] != '{' && value[0] != '[' {
 			break

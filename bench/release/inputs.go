@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	hardware = " --gpu h100-sxm --model llama-3.1-8b"
-	traffic  = " --input 1000 --output 100 --rate 2 --limit 100"
+	hardwareFlags = " --gpu h100-sxm --model llama-3.1-8b"
+	trafficFlags  = " --input 1000 --output 100 --rate 2 --limit 100"
 )
 
 // readers are the commands that read data files, by the files' names. The earlier build refuses those of another kind.
@@ -21,10 +21,10 @@ var readers = []struct {
 	names    *regexp.Regexp
 	commands []string
 }{
-	{regexp.MustCompile(`\.(csv|tsv|jsonl?|parquet|log|txt|prom)(\.gz|\.zst)?$`), []string{"trace info FILE --json", "simulate FILE --limit 300 --json" + hardware}},
-	{regexp.MustCompile(`\.(json|log|txt|prom)(\.gz|\.zst)?$`), []string{"explain FILE --gpu h100-sxm", "explain FILE" + hardware, "fit FILE --out fit.json" + hardware}},
-	{regexp.MustCompile(`\.(ya?ml|log|sh)$`), []string{"simulate --deployment FILE --gpu h100-sxm --json" + traffic, "recommend --deployment FILE --gpu h100-sxm"}},
-	{regexp.MustCompile(`\.ya?ml$`), []string{"simulate FILE --limit 300 --json", "simulate FILE --json" + traffic}},
+	{regexp.MustCompile(`\.(csv|tsv|jsonl?|parquet|log|txt|prom)(\.gz|\.zst)?$`), []string{"trace info FILE --json", "simulate FILE --limit 300 --json" + hardwareFlags}},
+	{regexp.MustCompile(`\.(json|log|txt|prom)(\.gz|\.zst)?$`), []string{"explain FILE --gpu h100-sxm", "explain FILE" + hardwareFlags, "fit FILE --out fit.json" + hardwareFlags}},
+	{regexp.MustCompile(`\.(ya?ml|log|sh)$`), []string{"simulate --deployment FILE --gpu h100-sxm --json" + trafficFlags, "recommend --deployment FILE --gpu h100-sxm"}},
+	{regexp.MustCompile(`\.ya?ml$`), []string{"simulate FILE --limit 300 --json", "simulate FILE --json" + trafficFlags}},
 	{regexp.MustCompile(`\.jsonl?$`), []string{"record otlp FILE --out spans.jsonl"}},
 	{regexp.MustCompile(`\.json$`), []string{"latency show --model FILE --gpu h100-sxm --json"}},
 }
@@ -32,32 +32,32 @@ var readers = []struct {
 // unsafeArgument matches a flag that runs a program, and a path that may lead out of the scratch folder.
 var unsafeArgument = regexp.MustCompile(`^--(policy|tool-command)(=|$)|(^|[=:,{] ?)[/~]|(^|[=/ ])\.\.(/|$)`)
 
-// inputs plays the pages and the data files of a folder. Their sessions have no PATH, and so no shell.
-func (r *runner) inputs(folder string) {
+// playInputs plays the pages and the data files of a folder. Their sessions have no PATH, and so no shell.
+func (r *runner) playInputs(folder string) {
 	folder, err := filepath.Abs(folder)
-	check(err)
-	copied := filepath.Join(r.scratch, "inputs")
-	check(os.RemoveAll(copied))
-	check(os.CopyFS(copied, os.DirFS(folder)))
+	exitOnError(err)
+	copied := filepath.Join(r.scratchDir, "inputs")
+	exitOnError(os.RemoveAll(copied))
+	exitOnError(os.CopyFS(copied, os.DirFS(folder)))
 	// A page may name the folder by a path from anywhere.
 	pathToFolder := regexp.MustCompile(`(?:[\w.-]*/)+` + regexp.QuoteMeta(filepath.Base(folder)) + `/`)
-	check(fs.WalkDir(os.DirFS(folder), ".", func(file string, entry fs.DirEntry, err error) error {
+	exitOnError(fs.WalkDir(os.DirFS(folder), ".", func(file string, entry fs.DirEntry, err error) error {
 		if err != nil || entry.IsDir() {
 			return err
 		}
 		name := filepath.Join(filepath.Base(folder), file)
 		data, err := os.ReadFile(filepath.Join(folder, file))
 		if filepath.Ext(file) != ".md" {
-			r.session("data files", name, func(s *session) { s.playFile(entry.Name(), data) })
+			r.withSession("data files", name, func(s *session) { s.playFile(entry.Name(), data) })
 			return err
 		}
-		r.session("pages of the folders", name, func(s *session) {
-			check(os.CopyFS(s.dir, os.DirFS(filepath.Join(folder, filepath.Dir(file)))))
-			check(os.Symlink(copied, filepath.Join(s.dir, ".inputs")))
-			s.run(s.limit, s.before, "init")
+		r.withSession("pages of the folders", name, func(s *session) {
+			exitOnError(os.CopyFS(s.dir, os.DirFS(filepath.Join(folder, filepath.Dir(file)))))
+			exitOnError(os.Symlink(copied, filepath.Join(s.dir, ".inputs")))
+			s.runProgram(s.timeLimit, s.oldProgram, "init")
 			for _, c := range commandsOf(pathToFolder.ReplaceAllString(string(data), ".inputs/")) {
-				if c.skipped == "" && slices.ContainsFunc(c.args, unsafeArgument.MatchString) {
-					c.skipped = "names a program to run, or a path outside the folders"
+				if c.skipReason == "" && slices.ContainsFunc(c.args, unsafeArgument.MatchString) {
+					c.skipReason = "names a program to run, or a path outside the folders"
 				}
 				s.play(c)
 			}
@@ -68,7 +68,7 @@ func (r *runner) inputs(folder string) {
 
 // playFile puts a data file to each command that may read it.
 func (s *session) playFile(name string, data []byte) {
-	check(os.WriteFile(filepath.Join(s.dir, name), data, 0o644))
+	exitOnError(os.WriteFile(filepath.Join(s.dir, name), data, 0o644))
 	isRead := false
 	for _, reader := range readers {
 		if !reader.names.MatchString(name) {
@@ -78,10 +78,10 @@ func (s *session) playFile(name string, data []byte) {
 		for _, line := range reader.commands {
 			args := strings.Fields(line)
 			args[slices.Index(args, "FILE")] = "./" + name
-			s.compare(args)
+			s.compareBuilds(args)
 		}
 	}
 	if !isRead {
-		s.skip(nil, "whole files of a kind that no command reads")
+		s.recordSkip(nil, "whole files of a kind that no command reads")
 	}
 }

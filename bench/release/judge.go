@@ -18,65 +18,65 @@ import (
 const tolerance = 0.15
 
 var (
-	// digest is the part of a file's name that differs between builds, as for a stored trial.
-	digest = regexp.MustCompile(`[0-9a-f]{16,}`)
-	// wallClock matches the figures that say how long the program itself took.
-	wallClock = regexp.MustCompile(`\.wall[._]`)
-	// labels are the keys that identify an entry of a list.
-	labels = []string{"code", "figure", "name", "label"}
+	// digestPattern is the part of a file's name that differs between builds, as for a stored trial.
+	digestPattern = regexp.MustCompile(`[0-9a-f]{16,}`)
+	// wallClockPattern matches the figures that say how long the program itself took.
+	wallClockPattern = regexp.MustCompile(`\.wall[._]`)
+	// labelKeys are the keys that identify an entry of a list.
+	labelKeys = []string{"code", "figure", "name", "label"}
 )
 
-// field is a key in all entries of a list and all files of a name, such as "mean" under "summary.json.per_bucket[]".
-type field struct{ parent, key string }
+// fieldPath is a key in all entries of a list and all files of a name, such as "mean" under "summary.json.per_bucket[]".
+type fieldPath struct{ parent, key string }
 
-func (f field) String() string { return strings.TrimPrefix(f.parent+"."+f.key, ".") }
+func (f fieldPath) String() string { return strings.TrimPrefix(f.parent+"."+f.key, ".") }
 
-// contents is what a build printed and wrote for one command.
-type contents struct {
-	types   map[field][]string // the Go types of each field's values, other than null
-	objects map[string]bool    // the parents that have been objects
-	values  map[string]any     // by exact path: each number, truth value and null, and the length of each list
+// outputIndex is what a build printed and wrote for one command.
+type outputIndex struct {
+	typesByField map[fieldPath][]string // the Go types of each field's values, other than null
+	isObject     map[string]bool        // the parents that have been objects
+	valuesByPath map[string]any         // by exact path: each number, truth value and null, and the length of each list
 }
 
-func contentsOf(documents map[string]json.RawMessage) contents {
-	c := contents{map[field][]string{}, map[string]bool{"": true}, map[string]any{}}
+func indexOutput(documents map[string]json.RawMessage) outputIndex {
+	c := outputIndex{map[fieldPath][]string{}, map[string]bool{"": true}, map[string]any{}}
 	for name, doc := range documents {
 		var value any
 		_ = json.Unmarshal(doc, &value) // a file that is not JSON stays null
-		c.add(name, field{key: digest.ReplaceAllString(path.Base(name), "*")}, value)
+		c.add(name, fieldPath{key: digestPattern.ReplaceAllString(path.Base(name), "*")}, value)
 	}
 	return c
 }
 
-func (c contents) add(exact string, f field, value any) {
-	types := c.types[f]
+func (o outputIndex) add(exactPath string, f fieldPath, value any) {
+	types := o.typesByField[f]
 	if name := fmt.Sprintf("%T", value); value != nil && !slices.Contains(types, name) {
 		types = append(types, name)
 	}
-	c.types[f] = types
+	o.typesByField[f] = types
 	switch v := value.(type) {
 	case string:
 	case map[string]any:
-		c.objects[f.String()] = true
-		c.values[exact] = "an object"
+		o.isObject[f.String()] = true
+		o.valuesByPath[exactPath] = "an object"
 		for key, inner := range v {
-			c.add(exact+"."+key, field{f.String(), key}, inner)
+			o.add(exactPath+"."+key, fieldPath{f.String(), key}, inner)
 		}
 	case []any:
-		c.values[exact] = float64(len(v))
+		o.valuesByPath[exactPath] = float64(len(v))
 		seen := map[string]int{}
 		for _, entry := range v {
 			label := labelOf(entry)
-			c.add(fmt.Sprintf("%s[%s%d]", exact, label, seen[label]), field{f.parent, f.key + "[]"}, entry)
+			o.add(fmt.Sprintf("%s[%s%d]", exactPath, label, seen[label]), fieldPath{f.parent, f.key + "[]"}, entry)
 			seen[label]++
 		}
 	default:
-		c.values[exact] = v
+		o.valuesByPath[exactPath] = v
 	}
 }
 
-func (c contents) hasNumbers() bool {
-	for _, value := range c.values {
+func (o outputIndex) hasNumbers() bool {
+	for _, value := range o.valuesByPath {
 		if _, ok := value.(float64); ok {
 			return true
 		}
@@ -87,7 +87,7 @@ func (c contents) hasNumbers() bool {
 // labelOf returns what pairs an entry of a list with that of the other build, or "" if only its place does.
 func labelOf(entry any) string {
 	object, _ := entry.(map[string]any)
-	for _, key := range labels {
+	for _, key := range labelKeys {
 		if label, ok := object[key].(string); ok {
 			return label + " "
 		}
@@ -97,11 +97,11 @@ func labelOf(entry any) string {
 
 // lostFields lists the outermost fields that are gone or have another type. A list that is empty or a field that is null
 // has lost none, but has moved.
-func lostFields(before, after contents) (lost []field) {
-	for f, types := range before.types {
-		now, exists := after.types[f]
-		isGone := !exists && after.objects[f.parent] && !strings.HasSuffix(f.key, "[]")
-		keepsType := len(types) == 0 || len(now) == 0 || slices.ContainsFunc(types, func(t string) bool { return slices.Contains(now, t) })
+func lostFields(before, after outputIndex) (lost []fieldPath) {
+	for f, types := range before.typesByField {
+		newTypes, exists := after.typesByField[f]
+		isGone := !exists && after.isObject[f.parent] && !strings.HasSuffix(f.key, "[]")
+		keepsType := len(types) == 0 || len(newTypes) == 0 || slices.ContainsFunc(types, func(t string) bool { return slices.Contains(newTypes, t) })
 		if isGone || !keepsType {
 			lost = append(lost, f)
 		}
@@ -109,14 +109,14 @@ func lostFields(before, after contents) (lost []field) {
 	return lost
 }
 
-// movedFigures describes the values that differ by more than the tolerance, the least nested first.
-func movedFigures(before, after contents) (moved []string) {
+// movedValues describes the values that differ by more than the tolerance, the least nested first.
+func movedValues(before, after outputIndex) (moved []string) {
 	depth := func(path string) int { return strings.Count(path, ".") + strings.Count(path, "[") }
-	paths := slices.SortedFunc(maps.Keys(before.values), func(a, b string) int { return cmp.Or(depth(a)-depth(b), cmp.Compare(a, b)) })
+	paths := slices.SortedFunc(maps.Keys(before.valuesByPath), func(a, b string) int { return cmp.Or(depth(a)-depth(b), cmp.Compare(a, b)) })
 	for _, path := range paths {
-		old := before.values[path]
-		if now, ok := after.values[path]; ok && hasMoved(old, now) && !wallClock.MatchString(path) {
-			moved = append(moved, fmt.Sprintf("%s: %s → %s", path, shown(old), shown(now)))
+		oldValue := before.valuesByPath[path]
+		if newValue, ok := after.valuesByPath[path]; ok && hasMoved(oldValue, newValue) && !wallClockPattern.MatchString(path) {
+			moved = append(moved, fmt.Sprintf("%s: %s → %s", path, formatValue(oldValue), formatValue(newValue)))
 		}
 	}
 	return moved
@@ -132,7 +132,7 @@ func hasMoved(before, after any) bool {
 	return before != after
 }
 
-func shown(value any) string {
+func formatValue(value any) string {
 	if x, ok := value.(float64); ok {
 		return fmt.Sprintf("%.5g", x)
 	}

@@ -29,7 +29,7 @@ func TestOnlyAMissingOrRetypedFieldIsLost(t *testing.T) {
 		{"{\"a\":1}\n{\"b\":1}\n", "{\"a\":1}\n{\"c\":1}\n", "stdout[].b"},
 	} {
 		var lost []string
-		for _, f := range lostFields(contentsOf(printed(c.before)), contentsOf(printed(c.after))) {
+		for _, f := range lostFields(indexOutput(printed(c.before)), indexOutput(printed(c.after))) {
 			lost = append(lost, f.String())
 		}
 		if got := strings.Join(lost, " "); got != c.want {
@@ -42,7 +42,7 @@ func TestFilesAndColumnsCanBeLostButNotDigests(t *testing.T) {
 	before := map[string]json.RawMessage{"run/launch.sh": nil, "run/rows.csv": columnsOf([]byte("a,b\n1,2\n")), "trials/0123456789abcdef.json": []byte(`{}`)}
 	after := map[string]json.RawMessage{"run/rows.csv": columnsOf([]byte("c,a\n")), "trials/fedcba9876543210.json": []byte(`{}`)}
 	var lost []string
-	for _, f := range lostFields(contentsOf(before), contentsOf(after)) {
+	for _, f := range lostFields(indexOutput(before), indexOutput(after)) {
 		lost = append(lost, f.String())
 	}
 	slices.Sort(lost)
@@ -59,7 +59,7 @@ func TestAFigureMovesByOverFifteenPercent(t *testing.T) {
 		{`{"wall":{"total_ms":1}}`, `{"wall":{"total_ms":9}}`, ""},
 		{`{"a":[1,2]}`, `{"a":[1]}`, "stdout.a: 2 → 1"},
 	} {
-		expect.Equal(t, c.after, strings.Join(movedFigures(contentsOf(printed(c.before)), contentsOf(printed(c.after))), "; "), c.want)
+		expect.Equal(t, c.after, strings.Join(movedValues(indexOutput(printed(c.before)), indexOutput(printed(c.after))), "; "), c.want)
 	}
 }
 
@@ -70,19 +70,19 @@ func TestCommandsAreGroupedByTheKeysThatMoved(t *testing.T) {
 
 func TestTheReportClaimsNothingAboutWhatDidNotRun(t *testing.T) {
 	var records, text bytes.Buffer
-	for _, c := range []record{
-		{Source: "s", Skipped: "a reason", After: outcome{Status: 1}},
+	for _, c := range []commandRecord{
+		{Source: "s", Skipped: "a reason", After: buildResult{Status: 1}},
 		{Source: "s"},
-		{Source: "s", Live: true, Before: outcome{Documents: printed(`{"a":1}`)}, After: outcome{Documents: printed(`{"a":2}`)}},
-		{Source: "s", Before: outcome{Documents: printed(`{"a":1}`)}, After: outcome{Status: refused}},
+		{Source: "s", Live: true, Before: buildResult{Documents: printed(`{"a":1}`)}, After: buildResult{Documents: printed(`{"a":2}`)}},
+		{Source: "s", Before: buildResult{Documents: printed(`{"a":1}`)}, After: buildResult{Status: statusBadInput}},
 	} {
 		expect.NoError(t, json.NewEncoder(&records).Encode(c))
 	}
 	r, err := readReport(&records, 1)
 	expect.NoError(t, err)
 	expect.Equal(t, "counts", r.counts, map[string]int{"s: not compared: a reason": 1, "s: compared by status alone": 2, "s: compared by status and fields": 1})
-	expect.Equal(t, "differences", []int{len(r.statuses), len(r.statuses["0 → 2"]), len(r.lost), len(r.moves)}, []int{1, 1, 0, 0})
-	expect.Equal(t, "breaks", r.breaks(), true)
+	expect.Equal(t, "differences", []int{len(r.statusChanges), len(r.statusChanges["0 → 2"]), len(r.lostFields), len(r.movesByGroup)}, []int{1, 1, 0, 0})
+	expect.Equal(t, "breaks", r.hasBreakingChanges(), true)
 	r.print(&text)
 	expect.Equal(t, "warns", strings.Contains(text.String(), "has not ended"), true)
 }

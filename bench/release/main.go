@@ -36,36 +36,36 @@ import (
 )
 
 var (
-	built   = flag.String("built", "", "a program that was built from COMMIT, which spares building it")
-	after   = flag.String("after", "", "the commit or program to check; default: this checkout")
-	only    = flag.String("only", "", "regular expression for the names of scripts, pages and files; default: all")
-	limit   = flag.Duration("limit", time.Minute, "time limit of a command; today's build gets three times as long")
-	out     = flag.String("out", filepath.Join("bench", "out"), "folder for the programs, and for their outputs in release.jsonl")
-	judge   = flag.Bool("judge", false, "run nothing, and report on the outputs in release.jsonl")
-	figures = flag.Int("figures", 4, "moved figures to show for each command")
+	prebuiltProgram = flag.String("built", "", "a program that was built from COMMIT, which spares building it")
+	after           = flag.String("after", "", "the commit or program to check; default: this checkout")
+	only            = flag.String("only", "", "regular expression for the names of scripts, pages and files; default: all")
+	limit           = flag.Duration("limit", time.Minute, "time limit of a command; today's build gets three times as long")
+	out             = flag.String("out", filepath.Join("bench", "out"), "folder for the programs, and for their outputs in release.jsonl")
+	reportOnly      = flag.Bool("judge", false, "run nothing, and report on the outputs in release.jsonl")
+	maxShownValues  = flag.Int("figures", 4, "moved figures to show for each command")
 )
 
 func main() {
 	flag.Parse()
-	kept := filepath.Join(*out, "release.jsonl")
-	if !*judge {
-		check(runAll(kept, flag.Args()))
+	recordsPath := filepath.Join(*out, "release.jsonl")
+	if !*reportOnly {
+		exitOnError(runAll(recordsPath, flag.Args()))
 	}
-	file, err := os.Open(kept)
-	check(err)
-	r, err := readReport(file, max(0, *figures))
-	check(err)
+	file, err := os.Open(recordsPath)
+	exitOnError(err)
+	r, err := readReport(file, max(0, *maxShownValues))
+	exitOnError(err)
 	r.print(os.Stdout)
-	if r.compared == 0 || !r.isWhole {
-		check(errors.New("the comparison is empty or incomplete"))
+	if r.numCompared == 0 || !r.isComplete {
+		exitOnError(errors.New("the comparison is empty or incomplete"))
 	}
-	if r.breaks() {
+	if r.hasBreakingChanges() {
 		os.Exit(3)
 	}
 }
 
-// check ends the program after an error of its own. What has run until then is kept.
-func check(err error) {
+// exitOnError ends the program after an error of its own. What has run until then is kept.
+func exitOnError(err error) {
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "release:", err)
 		os.Exit(1)
@@ -73,43 +73,43 @@ func check(err error) {
 }
 
 // runAll runs every command with both builds, and writes a record of each to the file kept.
-func runAll(kept string, args []string) error {
+func runAll(recordsPath string, args []string) error {
 	if len(args) == 0 {
 		return errors.New("want the earlier commit or program, and then any folders of inputs")
 	}
 	chosen, err := regexp.Compile(*only)
-	check(err)
+	exitOnError(err)
 	scratch, err := os.MkdirTemp("", "reprise-release-")
-	check(err)
+	exitOnError(err)
 	defer os.RemoveAll(scratch)
-	r := &runner{scratch: scratch, only: chosen, limit: *limit}
+	r := &runner{scratchDir: scratch, only: chosen, timeLimit: *limit}
 	earlier := args[0]
-	r.source, err = os.Getwd()
-	check(err)
+	r.sourceDir, err = os.Getwd()
+	exitOnError(err)
 	if !builds.IsFile(earlier) {
-		r.source = filepath.Join(scratch, "source")
-		check(os.Mkdir(r.source, 0o755))
-		_, err = builds.Extract(earlier, r.source)
-		check(err)
+		r.sourceDir = filepath.Join(scratch, "source")
+		exitOnError(os.Mkdir(r.sourceDir, 0o755))
+		_, err = builds.Extract(earlier, r.sourceDir)
+		exitOnError(err)
 	}
-	if *built != "" {
-		earlier = *built
+	if *prebuiltProgram != "" {
+		earlier = *prebuiltProgram
 	}
-	r.before, err = builds.Program(earlier, *out)
-	check(err)
-	r.after, err = builds.Program(*after, *out)
-	check(err)
+	r.oldProgram, err = builds.Program(earlier, *out)
+	exitOnError(err)
+	r.newProgram, err = builds.Program(*after, *out)
+	exitOnError(err)
 	for _, folder := range args[1:] {
 		_, err := os.ReadDir(folder)
-		check(err)
+		exitOnError(err)
 	}
-	file, err := os.Create(kept)
-	check(err)
+	file, err := os.Create(recordsPath)
+	exitOnError(err)
 	r.records = json.NewEncoder(file)
-	r.scripts()
-	r.manual()
+	r.playScripts()
+	r.playManual()
 	for _, folder := range args[1:] {
-		r.inputs(folder)
+		r.playInputs(folder)
 	}
-	return errors.Join(r.records.Encode(record{Last: true}), file.Close())
+	return errors.Join(r.records.Encode(commandRecord{Last: true}), file.Close())
 }

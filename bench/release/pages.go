@@ -19,22 +19,22 @@ var (
 	shellText = regexp.MustCompile("(?m)^[ \t]*(?:\\$ )?((?:reprise |\\$?[A-Z]\\w*=|\\$[A-Z]).*)|`((?:reprise |[A-Z]\\w*=)[^`\n]*)`")
 )
 
-// manual plays the sh blocks of each page as its test does: after "reprise init", and with a mock for the server.
-func (r *runner) manual() {
+// playManual plays the sh blocks of each page as its test does: after "reprise init", and with a mock for the server.
+func (r *runner) playManual() {
 	for _, name := range r.glob("README.md", "docs/*.md", "examples/README.md", "examples/*/README.md") {
-		r.session("manual", name, func(s *session) {
-			page, err := os.ReadFile(filepath.Join(r.source, name))
-			check(err)
+		r.withSession("manual", name, func(s *session) {
+			page, err := os.ReadFile(filepath.Join(r.sourceDir, name))
+			exitOnError(err)
 			var text string
 			for _, block := range shBlock.FindAllStringSubmatch(string(page), -1) {
 				text += block[1] + "\n"
 			}
-			s.own = slices.Clone(freePorts)
+			s.allowedAddresses = slices.Clone(freePorts)
 			server := s.startServer("plugin", "cached", "per_output=1ms")
 			text = strings.NewReplacer("go run ./cmd/reprise ", "reprise ", "http://localhost:8000", server).Replace(text)
 			s.env = append(s.env, "PATH="+os.Getenv("PATH"))
 			if !strings.Contains(text, "reprise init\n") {
-				s.run(s.limit, s.before, "init")
+				s.runProgram(s.timeLimit, s.oldProgram, "init")
 			}
 			for _, c := range commandsOf(text) {
 				s.play(c)
@@ -43,34 +43,34 @@ func (r *runner) manual() {
 	}
 }
 
-// command is a call of the program on a page.
-type command struct {
-	args    []string
-	skipped string
+// pageCommand is a call of the program on a page.
+type pageCommand struct {
+	args       []string
+	skipReason string
 }
 
-func (s *session) play(c command) {
-	if c.skipped != "" {
-		s.skip(c.args, c.skipped)
+func (s *session) play(c pageCommand) {
+	if c.skipReason != "" {
+		s.recordSkip(c.args, c.skipReason)
 		return
 	}
-	s.compare(c.args)
+	s.compareBuilds(c.args)
 }
 
 // commandsOf finds the program's calls in a page, and expands the variables that the page assigns. It executes nothing,
 // and drops redirections and the other commands of a pipeline.
-func commandsOf(page string) (commands []command) {
+func commandsOf(page string) (commands []pageCommand) {
 	var variables []string
 	for _, match := range shellText.FindAllStringSubmatch(strings.ReplaceAll(page, "\\\n", ""), -1) {
 		line := match[1] + match[2]
-		incomplete := func() {
+		skipIncomplete := func() {
 			if strings.Contains(line, "reprise ") {
-				commands = append(commands, command{[]string{line}, "is incomplete, or needs a shell"})
+				commands = append(commands, pageCommand{[]string{line}, "is incomplete, or needs a shell"})
 			}
 		}
 		file, err := syntax.NewParser().Parse(strings.NewReader(line), "")
 		if err != nil {
-			incomplete()
+			skipIncomplete()
 			continue
 		}
 		syntax.Walk(file, func(node syntax.Node) bool {
@@ -79,7 +79,7 @@ func commandsOf(page string) (commands []command) {
 				return true
 			}
 			config := &expand.Config{Env: expand.ListEnviron(variables...), NoUnset: true}
-			words, err := expand.Fields(config, call.Args...)
+			argv, err := expand.Fields(config, call.Args...)
 			switch {
 			case len(call.Args) == 0:
 				for _, a := range call.Assigns {
@@ -88,9 +88,9 @@ func commandsOf(page string) (commands []command) {
 					}
 				}
 			case err != nil || len(call.Assigns) > 0:
-				incomplete()
-			case len(words) > 0 && words[0] == "reprise":
-				commands = append(commands, command{args: words[1:]})
+				skipIncomplete()
+			case len(argv) > 0 && argv[0] == "reprise":
+				commands = append(commands, pageCommand{args: argv[1:]})
 			}
 			return false
 		})

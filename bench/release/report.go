@@ -11,64 +11,64 @@ import (
 	"strings"
 )
 
-// report gathers the differences of all commands.
-type report struct {
-	isWhole  bool
-	compared int
-	counts   map[string]int      // by source and fate
-	statuses map[string][]string // the commands of each change of status
-	lost     map[string][]string // the commands that lack each field
-	written  map[string]bool     // the fields that today's build wrote for any command
-	moves    map[string][]string // the commands of each group, with their moved figures
+// diffReport gathers the differences of all commands.
+type diffReport struct {
+	isComplete    bool
+	numCompared   int
+	counts        map[string]int      // by source and fate
+	statusChanges map[string][]string // the commands of each change of status
+	lostFields    map[string][]string // the commands that lack each field
+	writtenFields map[string]bool     // the fields that today's build wrote for any command
+	movesByGroup  map[string][]string // the commands of each group, with their moved figures
 }
 
 // readReport judges the records. It keeps some figures of each command to show.
-func readReport(records io.Reader, figures int) (*report, error) {
-	r := &report{counts: map[string]int{}, statuses: map[string][]string{}, lost: map[string][]string{}, written: map[string]bool{}, moves: map[string][]string{}}
+func readReport(records io.Reader, maxShown int) (*diffReport, error) {
+	r := &diffReport{counts: map[string]int{}, statusChanges: map[string][]string{}, lostFields: map[string][]string{}, writtenFields: map[string]bool{}, movesByGroup: map[string][]string{}}
 	for decoder := json.NewDecoder(records); ; {
-		var c record
-		switch err := decoder.Decode(&c); {
+		var record commandRecord
+		switch err := decoder.Decode(&record); {
 		case err == io.EOF || err == io.ErrUnexpectedEOF:
 			return r, nil
 		case err != nil:
 			return nil, err
-		case c.Last:
-			r.isWhole = true
-		case c.Skipped != "":
-			r.counts[c.Source+": not compared: "+c.Skipped]++
+		case record.Last:
+			r.isComplete = true
+		case record.Skipped != "":
+			r.counts[record.Source+": not compared: "+record.Skipped]++
 		default:
-			r.compared++
-			r.counts[c.Source+": compared "+r.add(c, figures)]++
+			r.numCompared++
+			r.counts[record.Source+": compared "+r.add(record, maxShown)]++
 		}
 	}
 }
 
 // add notes the differences of a command, and returns how far it was compared.
-func (r *report) add(c record, figures int) string {
-	title := c.Where + ": reprise " + strings.Join(c.Args, " ")
-	if c.Before.Status != c.After.Status {
-		change := strings.Replace(fmt.Sprintf("%d → %d", c.Before.Status, c.After.Status), fmt.Sprint(killed), "killed, as at the time limit", 1)
-		lines := append([]string{title}, lastMessage(c.After.Stderr)...)
-		r.statuses[change] = append(r.statuses[change], strings.Join(lines, "\n      "))
+func (r *diffReport) add(record commandRecord, maxShown int) string {
+	title := record.Where + ": reprise " + strings.Join(record.Args, " ")
+	if record.Before.Status != record.After.Status {
+		change := strings.Replace(fmt.Sprintf("%d → %d", record.Before.Status, record.After.Status), fmt.Sprint(statusKilled), "killed, as at the time limit", 1)
+		lines := append([]string{title}, lastMessage(record.After.Stderr)...)
+		r.statusChanges[change] = append(r.statusChanges[change], strings.Join(lines, "\n      "))
 	}
-	hasNoResult := c.After.Status == refused || c.After.Status == killed
-	if hasNoResult || len(c.Before.Documents) == 0 {
+	hasNoResult := record.After.Status == statusBadInput || record.After.Status == statusKilled
+	if hasNoResult || len(record.Before.Documents) == 0 {
 		return "by status alone"
 	}
-	before, after := contentsOf(c.Before.Documents), contentsOf(c.After.Documents)
-	for f := range after.types {
-		r.written[f.String()] = true
+	before, after := indexOutput(record.Before.Documents), indexOutput(record.After.Documents)
+	for f := range after.typesByField {
+		r.writtenFields[f.String()] = true
 	}
 	for _, f := range lostFields(before, after) {
-		r.lost[f.String()] = append(r.lost[f.String()], title)
+		r.lostFields[f.String()] = append(r.lostFields[f.String()], title)
 	}
-	if c.Live || !before.hasNumbers() {
+	if record.Live || !before.hasNumbers() {
 		return "by status and fields"
 	}
-	if moved := movedFigures(before, after); moved != nil {
-		lines := append([]string{fmt.Sprintf("%s (%d of %d)", title, len(moved), len(before.values))}, moved[:min(figures, len(moved))]...)
-		group := groupOf(c.Args, moved)
-		r.moves[group] = append(r.moves[group], strings.Join(lines, "\n      "))
+	if moved := movedValues(before, after); moved != nil {
+		lines := append([]string{fmt.Sprintf("%s (%d of %d)", title, len(moved), len(before.valuesByPath))}, moved[:min(maxShown, len(moved))]...)
+		group := groupOf(record.Args, moved)
+		r.movesByGroup[group] = append(r.movesByGroup[group], strings.Join(lines, "\n      "))
 	}
 	return "by status, fields and figures"
 }
@@ -85,7 +85,7 @@ func lastMessage(stderr string) []string {
 
 // groupOf names a command and the first keys that moved, so that commands with one cause tend to stand together.
 func groupOf(args, moved []string) string {
-	const most = 6
+	const maxKeys = 6
 	var keys []string
 	for _, move := range moved {
 		path := move[:strings.LastIndex(move, ": ")]
@@ -94,39 +94,41 @@ func groupOf(args, moved []string) string {
 			keys = append(keys, key)
 		}
 	}
-	if len(keys) > most {
-		keys = append(keys[:most], "and others")
+	if len(keys) > maxKeys {
+		keys = append(keys[:maxKeys], "and others")
 	}
 	name, _, _ := strings.Cut(strings.Join(args, " "), " ")
 	return name + ": " + strings.Join(keys, ", ")
 }
 
-func (r *report) breaks() bool { return len(r.statuses) > 0 || len(r.lost) > 0 }
+func (r *diffReport) hasBreakingChanges() bool {
+	return len(r.statusChanges) > 0 || len(r.lostFields) > 0
+}
 
-func (r *report) print(w io.Writer) {
+func (r *diffReport) print(w io.Writer) {
 	lost := map[string][]string{}
-	for name, commands := range r.lost {
-		if r.written[name] {
+	for name, commands := range r.lostFields {
+		if r.writtenFields[name] {
 			name += ", which other commands still write or whose type has changed"
 		}
 		lost[name] = commands
 	}
-	r.section(w, "Exit statuses that changed", r.statuses)
-	r.section(w, "Files, JSON fields and CSV columns that are gone", lost)
-	r.section(w, fmt.Sprintf("Figures and lengths of lists that moved by over %.0f %%", 100*tolerance), r.moves)
+	r.printSection(w, "Exit statuses that changed", r.statusChanges)
+	r.printSection(w, "Files, JSON fields and CSV columns that are gone", lost)
+	r.printSection(w, fmt.Sprintf("Figures and lengths of lists that moved by over %.0f %%", 100*tolerance), r.movesByGroup)
 	fmt.Fprintln(w, "Commands")
-	for _, fate := range slices.Sorted(maps.Keys(r.counts)) {
-		fmt.Fprintf(w, "%7d %s\n", r.counts[fate], fate)
+	for _, category := range slices.Sorted(maps.Keys(r.counts)) {
+		fmt.Fprintf(w, "%7d %s\n", r.counts[category], category)
 	}
-	if !r.isWhole {
+	if !r.isComplete {
 		fmt.Fprintln(w, "The comparison has not ended: an unknown number of commands did not run.")
 	}
 }
 
-func (r *report) section(w io.Writer, title string, groups map[string][]string) {
+func (r *diffReport) printSection(w io.Writer, title string, groups map[string][]string) {
 	fmt.Fprintln(w, title)
 	if len(groups) == 0 {
-		fmt.Fprintf(w, "  none in the %d commands that were compared, as far as the counts below say\n", r.compared)
+		fmt.Fprintf(w, "  none in the %d commands that were compared, as far as the counts below say\n", r.numCompared)
 	}
 	for _, name := range slices.Sorted(maps.Keys(groups)) {
 		fmt.Fprintf(w, "  %s (%d)\n    %s\n", name, len(groups[name]), strings.Join(groups[name], "\n    "))

@@ -20,25 +20,25 @@ import (
 
 // Statuses: that of bad input, and that of a process which was killed, as at its time limit.
 const (
-	refused = 2
-	killed  = -1
+	statusBadInput = 2
+	statusKilled   = -1
 )
 
 // longCPUS is the CPU time in seconds above which a command is not run in both of its forms.
 const longCPUS = 0.5
 
-// record is what became of one command.
-type record struct {
+// commandRecord is what became of one command.
+type commandRecord struct {
 	Last          bool   // it only marks the end of a whole comparison
 	Source, Where string // such as "scripts" and the script's name
 	Args          []string
 	Skipped       string // why the builds were not compared
 	Live          bool   // its figures were measured on a server
-	Before, After outcome
+	Before, After buildResult
 }
 
-// outcome is what one build made of a command.
-type outcome struct {
+// buildResult is what one build made of a command.
+type buildResult struct {
 	Status    int
 	CPUS      float64
 	Stderr    string
@@ -48,104 +48,104 @@ type outcome struct {
 
 // runner holds what all sessions share.
 type runner struct {
-	before, after   string // the programs
-	source, scratch string // the tree with the scripts and the manual, and the parent of all folders of work
-	only            *regexp.Regexp
-	limit           time.Duration
-	records         *json.Encoder
+	oldProgram, newProgram string // the programs
+	sourceDir, scratchDir  string // the tree with the scripts and the manual, and the parent of all folders of work
+	only                   *regexp.Regexp
+	timeLimit              time.Duration
+	records                *json.Encoder
 }
 
 // session is a folder in which commands run one after another.
 type session struct {
 	*runner
-	kind, name, dir string
-	env             []string
-	own             []string // the addresses that commands may name
-	stdin, stdout   []byte   // of the next command, and of the last one
-	stops           []func()
+	kind, name, dir  string
+	env              []string
+	allowedAddresses []string // the addresses that commands may name
+	stdin, stdout    []byte   // of the next command, and of the last one
+	stopFuncs        []func()
 }
 
-// session calls play with a new session, unless -only leaves it out.
-func (r *runner) session(kind, name string, play func(*session)) {
-	s := &session{runner: r, kind: kind, name: name, dir: filepath.Join(r.scratch, "work")}
+// withSession calls play with a new session, unless -only leaves it out.
+func (r *runner) withSession(kind, name string, play func(*session)) {
+	s := &session{runner: r, kind: kind, name: name, dir: filepath.Join(r.scratchDir, "work")}
 	if !r.only.MatchString(name) {
-		s.skip(nil, "whole scripts, pages or files that -only leaves out")
+		s.recordSkip(nil, "whole scripts, pages or files that -only leaves out")
 		return
 	}
 	fmt.Fprintln(os.Stderr, name)
 	// Confined, the program follows no URL that a file names.
-	s.env = []string{"WORK=" + s.dir, "HOME=/no-home", "TMPDIR=" + r.scratch, "HF_HUB_OFFLINE=1", input.Confine(r.scratch)}
-	check(os.Mkdir(s.dir, 0o755))
+	s.env = []string{"WORK=" + s.dir, "HOME=/no-home", "TMPDIR=" + r.scratchDir, "HF_HUB_OFFLINE=1", input.Confine(r.scratchDir)}
+	exitOnError(os.Mkdir(s.dir, 0o755))
 	play(s)
-	for _, stop := range s.stops {
+	for _, stop := range s.stopFuncs {
 		stop()
 	}
-	check(os.RemoveAll(s.dir))
+	exitOnError(os.RemoveAll(s.dir))
 }
 
-func (s *session) skip(args []string, why string) {
-	check(s.records.Encode(record{Source: s.kind, Where: s.name, Args: args, Skipped: why}))
+func (s *session) recordSkip(args []string, why string) {
+	exitOnError(s.records.Encode(commandRecord{Source: s.kind, Where: s.name, Args: args, Skipped: why}))
 }
 
-// compare runs a command with both builds. If it asks for no figures, it is first run with --json added.
-func (s *session) compare(args []string) {
+// compareBuilds runs a command with both builds. If it asks for no figures, it is first run with --json added.
+func (s *session) compareBuilds(args []string) {
 	defer func() { s.stdin = nil }()
 	s.stdout = nil
-	if namesOtherServer(args, s.own) {
-		s.skip(args, "names or starts a server")
+	if namesOtherServer(args, s.allowedAddresses) {
+		s.recordSkip(args, "names or starts a server")
 		return
 	}
-	start, left := s.dir+".start", s.dir+".left"
-	check(os.Rename(s.dir, start))
-	var withJSON record
+	startDir, resultDir := s.dir+".start", s.dir+".left"
+	exitOnError(os.Rename(s.dir, startDir))
+	var withJSON commandRecord
 	if !slices.Contains(args, "--json") && !slices.Contains(args, "--out") {
-		withJSON = s.runBoth(append(slices.Clone(args), "--json"), start, left)
+		withJSON = s.runBoth(append(slices.Clone(args), "--json"), startDir, resultDir)
 		withJSON.Source += ", with --json added"
 	}
-	hasFlag := withJSON.Args != nil && withJSON.Before.Status != refused
-	if hasFlag {
-		check(s.records.Encode(withJSON))
+	acceptsJSON := withJSON.Args != nil && withJSON.Before.Status != statusBadInput
+	if acceptsJSON {
+		exitOnError(s.records.Encode(withJSON))
 	}
-	if hasFlag && withJSON.Before.CPUS > longCPUS {
-		s.skip(args, "is long, and was run only with --json added")
+	if acceptsJSON && withJSON.Before.CPUS > longCPUS {
+		s.recordSkip(args, "is long, and was run only with --json added")
 	} else {
-		asWritten := s.runBoth(args, start, left)
+		asWritten := s.runBoth(args, startDir, resultDir)
 		s.stdout = asWritten.Before.stdout
-		check(s.records.Encode(asWritten))
+		exitOnError(s.records.Encode(asWritten))
 	}
-	check(os.RemoveAll(start))
-	check(os.RemoveAll(s.dir))
-	check(os.Rename(left, s.dir))
+	exitOnError(os.RemoveAll(startDir))
+	exitOnError(os.RemoveAll(s.dir))
+	exitOnError(os.Rename(resultDir, s.dir))
 }
 
 // runBoth runs each build in a copy of the folder start, under the same path. It moves the earlier build's copy to left.
-func (s *session) runBoth(args []string, start, left string) record {
-	r := record{Source: s.kind, Where: s.name, Args: args}
-	r.Live = slices.ContainsFunc(args, func(arg string) bool { return slices.Contains(s.own, valueOf(arg)) })
-	inCopy := func(program string, limit time.Duration) outcome {
-		check(os.RemoveAll(s.dir))
-		check(exec.Command("cp", "-pPR", start, s.dir).Run())
-		old := fileTimes(s.dir)
-		o := s.run(limit, program, args...)
-		o.Documents = documents(s.dir, old, o.stdout)
+func (s *session) runBoth(args []string, startDir, resultDir string) commandRecord {
+	r := commandRecord{Source: s.kind, Where: s.name, Args: args}
+	r.Live = slices.ContainsFunc(args, func(arg string) bool { return slices.Contains(s.allowedAddresses, flagValue(arg)) })
+	runInCopy := func(program string, limit time.Duration) buildResult {
+		exitOnError(os.RemoveAll(s.dir))
+		exitOnError(exec.Command("cp", "-pPR", startDir, s.dir).Run())
+		oldTimes := fileTimes(s.dir)
+		o := s.runProgram(limit, program, args...)
+		o.Documents = collectDocuments(s.dir, oldTimes, o.stdout)
 		return o
 	}
-	r.Before = inCopy(s.before, s.limit)
-	check(os.RemoveAll(left))
-	check(os.Rename(s.dir, left))
+	r.Before = runInCopy(s.oldProgram, s.timeLimit)
+	exitOnError(os.RemoveAll(resultDir))
+	exitOnError(os.Rename(s.dir, resultDir))
 	switch r.Before.Status {
-	case refused:
+	case statusBadInput:
 		r.Skipped = "the earlier build refuses it"
-	case killed:
+	case statusKilled:
 		r.Skipped = "the earlier build exceeds the time limit"
 	default:
-		r.After = inCopy(s.after, 3*s.limit)
+		r.After = runInCopy(s.newProgram, 3*s.timeLimit)
 	}
 	return r
 }
 
-// run runs a program in the session's folder.
-func (s *session) run(limit time.Duration, program string, args ...string) outcome {
+// runProgram runs a program in the session's folder.
+func (s *session) runProgram(limit time.Duration, program string, args ...string) buildResult {
 	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	defer cancel()
 	var stdout, stderr bytes.Buffer
@@ -157,9 +157,9 @@ func (s *session) run(limit time.Duration, program string, args ...string) outco
 	cmd.Stderr = &stderr
 	cmd.WaitDelay = time.Second
 	if err := cmd.Run(); cmd.ProcessState == nil {
-		check(fmt.Errorf("%s: %w", s.name, err))
+		exitOnError(fmt.Errorf("%s: %w", s.name, err))
 	}
 	state := cmd.ProcessState
 	cpu := state.UserTime() + state.SystemTime()
-	return outcome{Status: state.ExitCode(), CPUS: cpu.Seconds(), Stderr: strings.TrimSpace(stderr.String()), stdout: stdout.Bytes()}
+	return buildResult{Status: state.ExitCode(), CPUS: cpu.Seconds(), Stderr: strings.TrimSpace(stderr.String()), stdout: stdout.Bytes()}
 }

@@ -18,20 +18,20 @@ var (
 	scriptPrefix = regexp.MustCompile(`^(\[\S+\] )*(! )?(exec |exits \d+ )?`)
 	scriptWord   = regexp.MustCompile(`(?:'[^']*'|[^\s'])+`)
 	scriptPiece  = regexp.MustCompile(`(?:'[^']*')+|[^']+`)
-	// preparers are the commands with which scripts make their inputs. The other lines check results or wait.
-	preparers = []string{"awk", "chmod", "cp", "cut", "grep", "mkdir", "mv", "python3", "rm", "sed", "sh"}
+	// setupCommands are the commands with which scripts make their inputs. The other lines check results or wait.
+	setupCommands = []string{"awk", "chmod", "cp", "cut", "grep", "mkdir", "mv", "python3", "rm", "sed", "sh"}
 )
 
-// scripts plays the test scripts. It does not use testscript, which can neither limit one command's time nor run it twice.
-func (r *runner) scripts() {
+// playScripts plays the test scripts. It does not use testscript, which can neither limit one command's time nor run it twice.
+func (r *runner) playScripts() {
 	for _, name := range r.glob("cmd/cli/testdata/script/*.txtar") {
-		r.session("scripts", name, func(s *session) {
-			archive, err := txtar.ParseFile(filepath.Join(r.source, name))
-			check(err)
-			check(txtar.Write(archive, s.dir))
-			check(os.CopyFS(filepath.Join(s.dir, "examples"), os.DirFS(filepath.Join(r.source, "examples"))))
-			s.env = append(s.env, "PATH="+os.Getenv("PATH"), "PYTHONPATH="+filepath.Join(r.source, "python"), "PYTHONDONTWRITEBYTECODE=1")
-			s.own = slices.Clone(freePorts)
+		r.withSession("scripts", name, func(s *session) {
+			archive, err := txtar.ParseFile(filepath.Join(r.sourceDir, name))
+			exitOnError(err)
+			exitOnError(txtar.Write(archive, s.dir))
+			exitOnError(os.CopyFS(filepath.Join(s.dir, "examples"), os.DirFS(filepath.Join(r.sourceDir, "examples"))))
+			s.env = append(s.env, "PATH="+os.Getenv("PATH"), "PYTHONPATH="+filepath.Join(r.sourceDir, "python"), "PYTHONDONTWRITEBYTECODE=1")
+			s.allowedAddresses = slices.Clone(freePorts)
 			for line := range strings.Lines(string(archive.Comment)) {
 				s.playLine(line)
 			}
@@ -42,10 +42,10 @@ func (r *runner) scripts() {
 // glob lists the files of the source tree that match any pattern.
 func (r *runner) glob(patterns ...string) (names []string) {
 	for _, pattern := range patterns {
-		found, err := filepath.Glob(filepath.Join(r.source, pattern))
-		check(err)
-		for _, path := range found {
-			names = append(names, strings.TrimPrefix(path, r.source+"/"))
+		matches, err := filepath.Glob(filepath.Join(r.sourceDir, pattern))
+		exitOnError(err)
+		for _, path := range matches {
+			names = append(names, strings.TrimPrefix(path, r.sourceDir+"/"))
 		}
 	}
 	return names
@@ -54,7 +54,7 @@ func (r *runner) glob(patterns ...string) (names []string) {
 // playLine carries out a script's line. If a preparation fails, the earlier build refuses the command that needs it.
 func (s *session) playLine(line string) {
 	prefix := scriptPrefix.FindString(line)
-	words := scriptWords(line[len(prefix):], s.getenv)
+	words := splitScriptLine(line[len(prefix):], s.getenv)
 	if len(words) < 2 && !slices.Equal(words, []string{"reprise"}) {
 		return
 	}
@@ -62,11 +62,11 @@ func (s *session) playLine(line string) {
 	isProgram := strings.Contains(prefix, "exec ") || strings.Contains(prefix, "exits ")
 	switch {
 	case name == "reprise" && strings.HasSuffix(words[len(words)-1], "&"):
-		s.skip(args, "runs in the background")
+		s.recordSkip(args, "runs in the background")
 	case name == "reprise":
-		s.compare(args)
+		s.compareBuilds(args)
 	case isProgram && strings.Contains(line, "reprise "):
-		s.skip(words, "runs inside another program")
+		s.recordSkip(words, "runs inside another program")
 	case name == "env" && !isProgram:
 		s.env = append(s.env, args...)
 	case name == "server":
@@ -76,17 +76,17 @@ func (s *session) playLine(line string) {
 	case name == "cp" && args[0] == "stdout":
 		_ = os.WriteFile(filepath.Join(s.dir, args[1]), s.stdout, 0o644)
 	case name == "rm":
-		s.run(s.limit, name, append([]string{"-rf"}, args...)...)
+		s.runProgram(s.timeLimit, name, append([]string{"-rf"}, args...)...)
 	case name == "grep" && !isProgram: // a check
-	case slices.Contains(preparers, name):
+	case slices.Contains(setupCommands, name):
 		if _, err := exec.LookPath(name); err == nil {
-			s.stdout = s.run(s.limit, name, args...).stdout
+			s.stdout = s.runProgram(s.timeLimit, name, args...).stdout
 		}
 	}
 }
 
-// scriptWords splits a line as testscript does: variables are expanded outside single quotes, and split no word.
-func scriptWords(line string, getenv func(string) string) (words []string) {
+// splitScriptLine splits a line as testscript does: variables are expanded outside single quotes, and split no word.
+func splitScriptLine(line string, getenv func(string) string) (words []string) {
 	for _, word := range scriptWord.FindAllString(line, -1) {
 		if strings.HasPrefix(word, "#") {
 			break

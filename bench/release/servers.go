@@ -13,16 +13,16 @@ import (
 )
 
 var (
-	address     = regexp.MustCompile(`://|^(.*@)?(localhost|[\w-]+\.[\w.-]+|\[.*\]):\d{2,5}(/.*)?$`)
-	addressFlag = regexp.MustCompile(`^--(target|upstream|otlp|.*worker|.*listen|kv-events.*)(=|$)`)
+	addressPattern = regexp.MustCompile(`://|^(.*@)?(localhost|[\w-]+\.[\w.-]+|\[.*\]):\d{2,5}(/.*)?$`)
+	addressFlag    = regexp.MustCompile(`^--(target|upstream|otlp|.*worker|.*listen|kv-events.*)(=|$)`)
 	// serverCommands listen or send even if they are given no address.
 	serverCommands = []string{"replay", "record", "serve", "ui"}
 	// freePorts are the addresses on which the scripts and the manual may listen.
 	freePorts = []string{"127.0.0.1:0", "tcp://127.0.0.1:0"}
 )
 
-// valueOf returns the value of --flag=value, and any other argument as it is.
-func valueOf(arg string) string {
+// flagValue returns the value of --flag=value, and any other argument as it is.
+func flagValue(arg string) string {
 	if flag, value, ok := strings.Cut(arg, "="); ok && strings.HasPrefix(flag, "--") {
 		return value
 	}
@@ -30,22 +30,22 @@ func valueOf(arg string) string {
 }
 
 // namesOtherServer reports whether a command could use an address that is not among its own.
-func namesOtherServer(args, own []string) bool {
+func namesOtherServer(args, allowed []string) bool {
 	isReplay := slices.Contains(args, "replay")
-	namesOwn, awaitsAddress := false, false
+	namesAllowed, awaitsAddress := false, false
 	for _, arg := range args {
 		isFlag := addressFlag.MatchString(arg) || isReplay && strings.HasPrefix(arg, "--against")
-		value := valueOf(arg)
-		isAddress := awaitsAddress || isFlag && value != arg || address.MatchString(value)
-		if isAddress && !slices.Contains(own, value) {
+		value := flagValue(arg)
+		isAddress := awaitsAddress || isFlag && value != arg || addressPattern.MatchString(value)
+		if isAddress && !slices.Contains(allowed, value) {
 			return true
 		}
-		namesOwn = namesOwn || isAddress
+		namesAllowed = namesAllowed || isAddress
 		awaitsAddress = isFlag && value == arg
 	}
 	readsSpans := len(args) > 1 && args[0] == "record" && args[1] == "otlp"
 	needsServer := slices.ContainsFunc(args, func(arg string) bool { return slices.Contains(serverCommands, arg) })
-	return needsServer && !readsSpans && !namesOwn
+	return needsServer && !readsSpans && !namesAllowed
 }
 
 // startServer starts a mock with the words of a script's line "server NAME WORD...", and returns its URL.
@@ -67,8 +67,8 @@ func (s *session) startServer(words ...string) string {
 		}
 	}
 	url, stop, err := livetest.Start(livetest.New(o))
-	check(err)
-	s.own = append(s.own, url)
-	s.stops = append(s.stops, stop)
+	exitOnError(err)
+	s.allowedAddresses = append(s.allowedAddresses, url)
+	s.stopFuncs = append(s.stopFuncs, stop)
 	return url
 }

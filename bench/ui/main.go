@@ -26,22 +26,22 @@ import (
 )
 
 var (
-	program = flag.String("reprise", filepath.Join("bin", "reprise"), "the program")
-	times   = flag.Int("n", 5, "repetitions, of which the median counts")
+	program     = flag.String("reprise", filepath.Join("bin", "reprise"), "the program")
+	repetitions = flag.Int("n", 5, "repetitions, of which the median counts")
 )
 
 // The stages of an answer.
 const (
-	verdict = iota
-	firstPoints
-	knee
-	band
-	stages
+	stageVerdict = iota
+	stageFirstPoints
+	stageKnee
+	stageBand
+	numStages
 )
 
 var (
-	names  = [stages]string{"verdict", "first points", "knee", "band"}
-	limits = [stages]float64{0.25, 0.5, 2, 3.5}
+	stageNames   = [numStages]string{"verdict", "first points", "knee", "band"}
+	stageLimitsS = [numStages]float64{0.25, 0.5, 2, 3.5}
 )
 
 // setups change the example with which the page opens: 4 requests a second, of 1,000 tokens in and 200 out.
@@ -53,21 +53,21 @@ var setups = []struct{ name, form string }{
 
 func main() {
 	flag.Parse()
-	printRow("CPU seconds", names[:])
+	printRow("CPU seconds", stageNames[:])
 	var late []string
 	for _, s := range setups {
-		var seconds [stages][]float64
-		for range *times {
-			for stage, used := range answer(s.form) {
+		var seconds [numStages][]float64
+		for range *repetitions {
+			for stage, used := range timeAnswer(s.form) {
 				seconds[stage] = append(seconds[stage], used)
 			}
 		}
 		var cells []string
-		for stage, all := range seconds {
-			median := slices.Sorted(slices.Values(all))[len(all)/2]
+		for stage, samples := range seconds {
+			median := slices.Sorted(slices.Values(samples))[len(samples)/2]
 			cells = append(cells, fmt.Sprintf("%.2f", median))
-			if median > limits[stage] {
-				late = append(late, fmt.Sprintf("%s: %s: over %v s", s.name, names[stage], limits[stage]))
+			if median > stageLimitsS[stage] {
+				late = append(late, fmt.Sprintf("%s: %s: over %v s", s.name, stageNames[stage], stageLimitsS[stage]))
 			}
 		}
 		printRow(s.name, cells)
@@ -85,42 +85,42 @@ func printRow(name string, cells []string) {
 	fmt.Println()
 }
 
-// answer sends a form to a new page, whose cache is empty, and returns the CPU seconds until each stage.
-func answer(form string) [stages]float64 {
+// timeAnswer sends a form to a new page, whose cache is empty, and returns the CPU seconds until each stage.
+func timeAnswer(form string) [numStages]float64 {
 	ctx, stop := context.WithCancel(context.Background())
 	defer stop()
 	var w stopwatch
 	server, err := ui.Listen(ctx, ui.Options{Run: w.run})
-	check(err)
+	exitOnError(err)
 	defer server.Close()
 	go server.Serve(ctx)
 	address, token, _ := strings.Cut(server.Address(), "#")
 	request, err := http.NewRequest(http.MethodPost, address+"answer", strings.NewReader(form))
-	check(err)
+	exitOnError(err)
 	request.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 	request.Header.Set("X-Token", token)
-	w = stopwatch{began: spent(os.Getpid())}
+	w = stopwatch{startCPUS: cpuSeconds(os.Getpid())}
 	response, err := http.DefaultClient.Do(request)
-	check(err)
+	exitOnError(err)
 	defer response.Body.Close()
 	_, err = io.Copy(io.Discard, response.Body)
-	check(err)
-	w.at[band] = w.page() + w.child.Seconds()
-	if w.trials < 2 || w.at[knee] == 0 {
+	exitOnError(err)
+	w.cpuSByStage[stageBand] = w.pageCPUS() + w.commandCPU.Seconds()
+	if w.numTrials < 2 || w.cpuSByStage[stageKnee] == 0 {
 		log.Fatalf("%s: the page gave no whole answer", form)
 	}
-	return w.at
+	return w.cpuSByStage
 }
 
 // stopwatch runs the page's command, and notes the time when the page has drawn the event of a stage.
 type stopwatch struct {
-	began  float64
-	cmd    *exec.Cmd
-	stderr io.Writer // the page's
-	rest   []byte
-	trials int
-	child  time.Duration
-	at     [stages]float64
+	startCPUS   float64
+	cmd         *exec.Cmd
+	stderr      io.Writer // the page's
+	partialLine []byte
+	numTrials   int
+	commandCPU  time.Duration
+	cpuSByStage [numStages]float64
 }
 
 func (w *stopwatch) run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) error {
@@ -132,46 +132,46 @@ func (w *stopwatch) run(ctx context.Context, args []string, stdin io.Reader, std
 	if err := w.cmd.Run(); err != nil {
 		return err
 	}
-	w.child = w.cmd.ProcessState.UserTime() + w.cmd.ProcessState.SystemTime()
+	w.commandCPU = w.cmd.ProcessState.UserTime() + w.cmd.ProcessState.SystemTime()
 	return nil
 }
 
 func (w *stopwatch) Write(p []byte) (int, error) {
 	n, err := w.stderr.Write(p)
-	lines := bytes.Split(append(w.rest, p...), []byte("\n"))
-	w.rest = lines[len(lines)-1]
+	lines := bytes.Split(append(w.partialLine, p...), []byte("\n"))
+	w.partialLine = lines[len(lines)-1]
 	for _, line := range lines[:len(lines)-1] {
 		var e study.Event
 		if json.Unmarshal(line, &e) != nil {
 			continue
 		}
-		w.trials = e.Trials
-		reached := [...]bool{verdict: e.Trials >= 1, firstPoints: e.Trials >= 2, knee: e.Knee != nil}
-		for stage, is := range reached {
-			if is && w.at[stage] == 0 {
-				w.at[stage] = w.page() + spent(w.cmd.Process.Pid)
+		w.numTrials = e.Trials
+		reached := [...]bool{stageVerdict: e.Trials >= 1, stageFirstPoints: e.Trials >= 2, stageKnee: e.Knee != nil}
+		for stage, isReached := range reached {
+			if isReached && w.cpuSByStage[stage] == 0 {
+				w.cpuSByStage[stage] = w.pageCPUS() + cpuSeconds(w.cmd.Process.Pid)
 			}
 		}
 	}
 	return n, err
 }
 
-func (w *stopwatch) page() float64 { return spent(os.Getpid()) - w.began }
+func (w *stopwatch) pageCPUS() float64 { return cpuSeconds(os.Getpid()) - w.startCPUS }
 
-// spent returns the CPU seconds of a process: fields 14 and 15 of proc_pid_stat(5), in hundredths of a second.
-func spent(pid int) (seconds float64) {
+// cpuSeconds returns the CPU seconds of a process: fields 14 and 15 of proc_pid_stat(5), in hundredths of a second.
+func cpuSeconds(pid int) (seconds float64) {
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
-	check(err)
+	exitOnError(err)
 	fromThird := bytes.Fields(text[bytes.LastIndexByte(text, ')')+1:])
 	for _, field := range fromThird[11:13] {
 		ticks, err := strconv.Atoi(string(field))
-		check(err)
+		exitOnError(err)
 		seconds += float64(ticks) / 100
 	}
 	return seconds
 }
 
-func check(err error) {
+func exitOnError(err error) {
 	if err != nil {
 		log.Fatal(err)
 	}

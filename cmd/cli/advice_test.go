@@ -54,7 +54,7 @@ func mainWithAdvice() {
 	}
 	var stdout, stderr lockedText
 	code := run(args, os.Stdin, io.MultiWriter(os.Stdout, &stdout), io.MultiWriter(os.Stderr, &stderr))
-	isOperand := func(word string) bool { return exists(word) || slices.Contains(args[1:], word) }
+	isOperand := func(word string) bool { return pathExists(word) || slices.Contains(args[1:], word) }
 	for _, a := range adviceOn(stdout.String()+"\n"+stderr.String(), isOperand) {
 		if strings.HasPrefix(a.line, "reprise fit --target") {
 			a.shape = a.line
@@ -155,7 +155,7 @@ func serverFor(args []string) []string {
 	}
 	serve := []string{"serve", "--listen", "127.0.0.1:0", "--speed", "0"}
 	if args[0] == "replay" {
-		return append(serve, setupsOf(args[1:2])...)
+		return append(serve, setupFilesOf(args[1:2])...)
 	}
 	serve = append(serve, "--instances", "1")
 	if file := value("--config"); file != "" {

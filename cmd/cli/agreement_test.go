@@ -27,7 +27,7 @@ func answerTo(t *testing.T, parts ...string) (output string, passes bool) {
 	var stdout, stderr bytes.Buffer
 	line := strings.Join(parts, " ")
 	status := run(strings.Fields(line), strings.NewReader(""), &stdout, &stderr)
-	if status != 0 && status != regressed {
+	if status != 0 && status != exitRegression {
 		t.Fatalf("%s: status %d: %s", line, status, &stderr)
 	}
 	return strings.Join(strings.Fields(stdout.String()), " "), status == 0

@@ -25,18 +25,18 @@ import (
 // after it in the same flag.
 func addSLO(cmd *cobra.Command, sla **metrics.SLA) {
 	defer beginGroup(cmd, resultGroup)()
-	byClass := map[string][]string{}
+	targetsByClass := map[string][]string{}
 	cmd.Flags().Func("slo", "latency `SLO` for goodput, such as \"ttft<=800ms,tpot<=40ms\", \"batch:e2e<=10m\" for one class, or \"makespan<=20m\" and \"slowdown<=1.5\" for the time of whole tasks", func(list string) (err error) {
 		class := ""
 		for target := range strings.SplitSeq(list, ",") {
-			named, rest := gate.CutClass(target)
-			class = cmp.Or(named, class)
-			byClass[class] = append(byClass[class], rest)
+			namedClass, rest := gate.CutClass(target)
+			class = cmp.Or(namedClass, class)
+			targetsByClass[class] = append(targetsByClass[class], rest)
 			if gate.NamesITL(rest) {
 				_ = cmd.Flags().SetAnnotation("slo", itlAnnotation, []string{strings.TrimSpace(target)}) // the flag exists
 			}
 		}
-		*sla, err = slaOf(byClass)
+		*sla, err = parseSLOTargets(targetsByClass)
 		return err
 	})
 }
@@ -45,18 +45,18 @@ func addSLO(cmd *cobra.Command, sla **metrics.SLA) {
 const itlAnnotation = "itl"
 
 // sloFindings returns the caution that a target on ITL is one on TPOT.
-func sloFindings(flags *pflag.FlagSet) (found metrics.Findings) {
+func sloFindings(flags *pflag.FlagSet) (findings metrics.Findings) {
 	for _, target := range flags.Lookup("slo").Annotations[itlAnnotation] {
-		found.Add("itl_is_mean", "The SLO %s limits each request's mean gap between tokens, which is its TPOT, so single gaps may be far longer: write tpot for that, and check the gaps of a simulation or a replay with --fail-on 'p99_itl>…'.", target)
+		findings.Add("itl_is_mean", "The SLO %s limits each request's mean gap between tokens, which is its TPOT, so single gaps may be far longer: write tpot for that, and check the gaps of a simulation or a replay with --fail-on 'p99_itl>…'.", target)
 	}
-	return found
+	return findings
 }
 
-// slaOf parses the targets of each class, and under "" the common ones.
-func slaOf(byClass map[string][]string) (*metrics.SLA, error) {
+// parseSLOTargets parses the targets of each class, and under "" the common ones.
+func parseSLOTargets(targetsByClass map[string][]string) (*metrics.SLA, error) {
 	sla := &metrics.SLA{}
-	for _, class := range slices.Sorted(maps.Keys(byClass)) {
-		targets, err := gate.ParseSLO(strings.Join(byClass[class], ","))
+	for _, class := range slices.Sorted(maps.Keys(targetsByClass)) {
+		targets, err := gate.ParseSLO(strings.Join(targetsByClass[class], ","))
 		if err != nil {
 			return nil, err
 		}
@@ -99,14 +99,14 @@ func (f *failOn) add(cmd *cobra.Command) {
 func (f failOn) validate(sla *metrics.SLA) error {
 	for _, c := range f {
 		if c.NeedsSLO() && sla == nil {
-			return missingSLO(fmt.Sprint("--fail-on ", c))
+			return missingSLOError(fmt.Sprint("--fail-on ", c))
 		}
 	}
 	return nil
 }
 
-// missingSLO refuses a flag that has no meaning without an SLO.
-func missingSLO(flag string) error {
+// missingSLOError refuses a flag that has no meaning without an SLO.
+func missingSLOError(flag string) error {
 	return usererr.Needs(flag, "an SLO").Remedy(example.AddSLO)
 }
 
@@ -117,18 +117,18 @@ func (f failOn) check(s *metrics.Summary) error {
 	}
 	summary, err := json.Marshal(s)
 	if err != nil {
-		return fail(err)
+		return asRunFailure(err)
 	}
 	return f.checkJSON(summary)
 }
 
 // checkJSON is check for a summary.json.
 func (f failOn) checkJSON(summary []byte) (err error) {
-	for _, held := range gate.Check(f, summary) {
-		err = errors.Join(err, fmt.Errorf("--fail-on %w", held))
+	for _, violation := range gate.Check(f, summary) {
+		err = errors.Join(err, fmt.Errorf("--fail-on %w", violation))
 	}
 	if err != nil {
-		return &failure{regressed, err}
+		return &exitError{exitRegression, err}
 	}
 	return nil
 }
@@ -158,7 +158,7 @@ func (f failOn) checkSweep(s *study.Sweep) (err error) {
 	}
 
 	if err != nil {
-		return &failure{regressed, err}
+		return &exitError{exitRegression, err}
 	}
 	return nil
 }

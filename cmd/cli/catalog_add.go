@@ -26,10 +26,10 @@ import (
 	"github.com/reprise-sim/reprise/latency/predict"
 )
 
-var catalogName = regexp.MustCompile(`^[a-z0-9][a-z0-9._-]*$`)
+var validModelName = regexp.MustCompile(`^[a-z0-9][a-z0-9._-]*$`)
 
 func newCatalogAdd() *cobra.Command {
-	var name, to, family string
+	var name, catalogFile, family string
 	cmd := &cobra.Command{
 		Use:   "add ORG/NAME | CONFIG.json",
 		Short: "Add a language model from Hugging Face, or from its config.json",
@@ -47,42 +47,42 @@ parameters that are then printed with the model card. The families are:
 		Example: `  reprise catalog add examples/config.json --name my-model --to my-models.csv`,
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			m, err := modelToAdd(cmd.Context(), args[0], family)
+			model, err := modelToAdd(cmd.Context(), args[0], family)
 			if err != nil {
 				return err
 			}
-			m.Source = table.EscapeFormula(m.Source)
-			if name != "" || checkpoint.ID(m) == "" {
-				m.Name = strings.ToLower(cmp.Or(name, m.Name))
-				if !catalogName.MatchString(m.Name) {
-					return usererr.Invalid("the model's name", m.Name, "letters and digits, with dots, dashes or underscores between them").
+			model.Source = table.EscapeFormula(model.Source)
+			if name != "" || checkpoint.ID(model) == "" {
+				model.Name = strings.ToLower(cmp.Or(name, model.Name))
+				if !validModelName.MatchString(model.Name) {
+					return usererr.Invalid("the model's name", model.Name, "letters and digits, with dots, dashes or underscores between them").
 						Remedy("Choose a name such as --name my-model.")
 				}
 			}
-			to = cmp.Or(to, predict.ModelsFile())
-			if to == "" {
+			catalogFile = cmp.Or(catalogFile, predict.ModelsFile())
+			if catalogFile == "" {
 				return usererr.New("there is no configuration folder to keep the model in").
 					Remedy("Add --to FILE, or set REPRISE_MODELS to a file.")
 			}
-			if err := predict.AddModel(to, m); err != nil {
+			if err := predict.AddModel(catalogFile, model); err != nil {
 				return err
 			}
-			text := fmt.Sprintf("added %s to %s: %s\n", m.Name, to, aboutModel(m))
+			text := fmt.Sprintf("added %s to %s: %s\n", model.Name, catalogFile, describeModel(model))
 			if family != "" {
-				text += fmt.Sprintf("Read as %s, it has %.1f B parameters. If its model card says otherwise, the family is wrong: remove the rows again.\n", m.Type, float64(m.Total())/1e9)
+				text += fmt.Sprintf("Read as %s, it has %.1f B parameters. If its model card says otherwise, the family is wrong: remove the rows again.\n", model.Type, float64(model.Total())/1e9)
 			}
-			if checkpoint.LacksFormat(m) {
+			if checkpoint.LacksFormat(model) {
 				text += "Its name suggests quantized weights, but its files state none: if they are, set latency.weights.\n"
 			}
-			if m.Assumed != "" {
-				text += "The weights may be larger: " + m.Assumed + ".\n"
+			if model.Assumed != "" {
+				text += "The weights may be larger: " + model.Assumed + ".\n"
 			}
 			_, err = fmt.Fprint(cmd.OutOrStdout(), text)
-			return fail(err)
+			return asRunFailure(err)
 		},
 	}
 	cmd.Flags().StringVar(&name, "name", "", "model `NAME` (default: its id, folder or file)")
-	cmd.Flags().StringVar(&to, "to", "", "catalogue `FILE.csv` to extend (default: your own)")
+	cmd.Flags().StringVar(&catalogFile, "to", "", "catalogue `FILE.csv` to extend (default: your own)")
 	cmd.Flags().StringVar(&family, "family", "", "read it as this `FAMILY`, such as llama or mixtral (default: its model_type)")
 	return cmd
 }
@@ -98,8 +98,8 @@ func modelToAdd(ctx context.Context, source, family string) (*arch.Model, error)
 		}
 		return m, err
 	}
-	if why := modelname.NotCovered(id); why != "" {
-		return nil, usererr.New("%s cannot be added, because %s", id, why).
+	if reason := modelname.NotCovered(id); reason != "" {
+		return nil, usererr.New("%s cannot be added, because %s", id, reason).
 			Remedy("Give the Hugging Face id or the config.json of a model that generates text.")
 	}
 	files, err := hub.Download(ctx, id)
@@ -108,7 +108,7 @@ func modelToAdd(ctx context.Context, source, family string) (*arch.Model, error)
 	}
 	m, err := checkpoint.Read(id, family, files)
 	if errors.Is(err, hub.ErrUnavailable) {
-		return nil, fail(err)
+		return nil, asRunFailure(err)
 	}
 	return m, err
 }
@@ -122,18 +122,18 @@ func familyLines() string {
 	return strings.Join(lines, "\n")
 }
 
-// languageModels lists the built-in models, then the user's own.
-func languageModels() (list []entry) {
+// modelEntries lists the built-in models, then the user's own.
+func modelEntries() (list []catalogEntry) {
 	added, err := predict.AddedModels(predict.ModelsFile())
 	for _, m := range append(arch.All(), added...) {
-		list = append(list, entry{Name: m.Name, About: aboutModel(m), ModelFacts: modelFacts(m), cells: modelCells(m), known: func(name string) bool {
+		list = append(list, catalogEntry{Name: m.Name, About: describeModel(m), ModelFacts: modelFacts(m), cells: modelCells(m), hasAlias: func(name string) bool {
 			spelling, _ := arch.Match(name)
-			found, err := arch.Find(spelling)
-			return err == nil && found.Name == m.Name
+			match, err := arch.Find(spelling)
+			return err == nil && match.Name == m.Name
 		}})
 	}
 	if err != nil {
-		list = append(list, entry{Name: "(your own)", About: usererr.Of(err).OneLine()})
+		list = append(list, catalogEntry{Name: "(your own)", About: usererr.Of(err).OneLine()})
 	}
 	return list
 }
@@ -152,17 +152,17 @@ func modelFacts(m *arch.Model) *study.ModelFacts {
 // modelCells returns a model's row in the catalogue. The cache per token is in bf16.
 func modelCells(m *arch.Model) []string {
 	format := m.Weights[arch.Experts].Name
-	billions := func(n int64) string {
+	formatCount := func(n int64) string {
 		if n < 1e9 {
 			return human.Short(float64(n)/1e6) + "M"
 		}
 		return human.Short(float64(n)/1e9) + "B"
 	}
 	kibPerToken := m.KVBytesPerToken(precision.BF16) / 1024
-	return []string{billions(m.Total()), billions(m.Active()), fmt.Sprint(m.Depth()), fmt.Sprintf("%.4g", kibPerToken), format}
+	return []string{formatCount(m.Total()), formatCount(m.Active()), fmt.Sprint(m.Depth()), fmt.Sprintf("%.4g", kibPerToken), format}
 }
 
-func aboutModel(m *arch.Model) string {
+func describeModel(m *arch.Model) string {
 	return fmt.Sprintf("%d layers, %.4g B parameters, %.4g B active, %.4g KiB of bf16 cache per token, weights %s; source %s",
 		m.Depth(), float64(m.Total())/1e9, float64(m.Active())/1e9, m.KVBytesPerToken(precision.BF16)/1024, m.Weights, m.Source)
 }

@@ -84,38 +84,38 @@ func TestOnlyCatalogAddContactsTheHub(t *testing.T) {
 	requests := startHub(t)
 	const simulate = "simulate ../../examples/gateway.csv --limit 1 --gpu h100 --model "
 	dir := t.TempDir()
-	expectOfHub(t, simulate+"acme/opt", refused, "run: reprise catalog add acme/opt")
-	expectOfHub(t, simulate+"acme/Qwen3-8B --out "+dir+"/before", succeeded, "× Qwen3-8B on")
+	expectOfHub(t, simulate+"acme/opt", exitBadInput, "run: reprise catalog add acme/opt")
+	expectOfHub(t, simulate+"acme/Qwen3-8B --out "+dir+"/before", exitOK, "× Qwen3-8B on")
 	if n := requests.Load(); n > 0 {
 		t.Errorf("simulate sent %d requests", n)
 	}
-	expectOfHub(t, "catalog add acme/opt", succeeded, "weights fp8")
-	expectOfHub(t, "catalog add acme/opt", succeeded, "weights fp8")
-	expectOfHub(t, "catalog add acme/old --name mine", succeeded, "weights int4")
-	expectOfHub(t, "catalog add acme/renamed", succeeded, "weights bf16")
-	expectOfHub(t, simulate+"/models/opt", succeeded, "× acme/opt on")
+	expectOfHub(t, "catalog add acme/opt", exitOK, "weights fp8")
+	expectOfHub(t, "catalog add acme/opt", exitOK, "weights fp8")
+	expectOfHub(t, "catalog add acme/old --name mine", exitOK, "weights int4")
+	expectOfHub(t, "catalog add acme/renamed", exitOK, "weights bf16")
+	expectOfHub(t, simulate+"/models/opt", exitOK, "× acme/opt on")
 
 	// A download stands above the built-in model of its name, and no repeated run changes from one to the other.
-	expectOfHub(t, "catalog add acme/Qwen3-8B", succeeded, "2 layers")
-	expectOfHub(t, simulate+"acme/Qwen3-8B --out "+dir+"/after", succeeded, "× acme/Qwen3-8B on")
-	expectOfHub(t, "simulate "+dir+"/before", refused, "Add --model Qwen3-8B to repeat")
+	expectOfHub(t, "catalog add acme/Qwen3-8B", exitOK, "2 layers")
+	expectOfHub(t, simulate+"acme/Qwen3-8B --out "+dir+"/after", exitOK, "× acme/Qwen3-8B on")
+	expectOfHub(t, "simulate "+dir+"/before", exitBadInput, "Add --model Qwen3-8B to repeat")
 	t.Setenv("REPRISE_MODELS", filepath.Join(dir, "none.csv"))
-	expectOfHub(t, "simulate "+dir+"/after", refused, "needs the config.json of acme/Qwen3-8B")
+	expectOfHub(t, "simulate "+dir+"/after", exitBadInput, "needs the config.json of acme/Qwen3-8B")
 }
 
 func TestAFailedDownloadChangesNothing(t *testing.T) {
 	startHub(t)
-	expectOfHub(t, "catalog add acme/gated", refused, "Accept its terms")
-	expectOfHub(t, "catalog add acme/private", refused, "no such model")
-	expectOfHub(t, "catalog add acme/absent", refused, "does not exist")
-	expectOfHub(t, "catalog add acme/huge", refused, "more than 16 MiB")
-	expectOfHub(t, "catalog add acme/echo", refused, "catalog add acme/echo --family")
-	expectOfHub(t, "catalog add acme/cut", refused, "quantize_config.json")
-	expectOfHub(t, "catalog add acme/half", failed, "status 502")
+	expectOfHub(t, "catalog add acme/gated", exitBadInput, "Accept its terms")
+	expectOfHub(t, "catalog add acme/private", exitBadInput, "no such model")
+	expectOfHub(t, "catalog add acme/absent", exitBadInput, "does not exist")
+	expectOfHub(t, "catalog add acme/huge", exitBadInput, "more than 16 MiB")
+	expectOfHub(t, "catalog add acme/echo", exitBadInput, "catalog add acme/echo --family")
+	expectOfHub(t, "catalog add acme/cut", exitBadInput, "quantize_config.json")
+	expectOfHub(t, "catalog add acme/half", exitFailed, "status 502")
 	t.Setenv("HF_HUB_DOWNLOAD_TIMEOUT", "0.01")
-	expectOfHub(t, "catalog add acme/slow", failed, "timed out")
+	expectOfHub(t, "catalog add acme/slow", exitFailed, "timed out")
 	t.Setenv("HF_HUB_OFFLINE", "yes")
-	expectOfHub(t, "catalog add acme/opt", refused, "offline mode")
+	expectOfHub(t, "catalog add acme/opt", exitBadInput, "offline mode")
 	for _, dir := range []string{os.Getenv("HF_HOME"), filepath.Dir(os.Getenv("REPRISE_MODELS"))} {
 		if entries, _ := os.ReadDir(dir); len(entries) > 0 {
 			t.Errorf("%s holds %v", dir, entries)
@@ -138,9 +138,9 @@ func TestARejectedTokenIsNamedAndCanBeWithheld(t *testing.T) {
 	}))
 	defer mirror.Close()
 	t.Setenv("HF_ENDPOINT", mirror.URL)
-	expectOfHub(t, "catalog add acme/open", refused, "your token was rejected")
+	expectOfHub(t, "catalog add acme/open", exitBadInput, "your token was rejected")
 	t.Setenv("HF_HUB_DISABLE_IMPLICIT_TOKEN", "1")
-	expectOfHub(t, "catalog add acme/open", succeeded, "2 layers")
+	expectOfHub(t, "catalog add acme/open", exitOK, "2 layers")
 }
 
 func TestADownloadKeepsTheSizeOfTheCheckpoint(t *testing.T) {
@@ -149,7 +149,7 @@ func TestADownloadKeepsTheSizeOfTheCheckpoint(t *testing.T) {
 	if err := os.WriteFile(os.Getenv("REPRISE_MODELS"), []byte(row), 0o666); err != nil { // from before sizes were kept
 		t.Fatal(err)
 	}
-	expectOfHub(t, "catalog add acme/unsized", succeeded, "size is unknown")
-	expectOfHub(t, "catalog add acme/sized", succeeded, "added")
-	expectOfHub(t, "simulate ../../examples/gateway.csv --limit 1 --gpu h100 --model acme/sized --json", succeeded, `"weights": 20000000`)
+	expectOfHub(t, "catalog add acme/unsized", exitOK, "size is unknown")
+	expectOfHub(t, "catalog add acme/sized", exitOK, "added")
+	expectOfHub(t, "simulate ../../examples/gateway.csv --limit 1 --gpu h100 --model acme/sized --json", exitOK, `"weights": 20000000`)
 }

@@ -12,18 +12,18 @@ import (
 // changes.
 func checkoutCommit() string {
 	_, file, _, _ := runtime.Caller(0)
-	return commitAround(file)
+	return checkoutCommitOf(file)
 }
 
-// commitAround returns HEAD of the checkout that holds a file. With -trimpath the compiler records
+// checkoutCommitOf returns HEAD of the checkout that holds a file. With -trimpath the compiler records
 // no absolute path, and the result is "".
-func commitAround(file string) string {
+func checkoutCommitOf(file string) string {
 	if !filepath.IsAbs(file) {
 		return ""
 	}
 	for dir := filepath.Dir(file); dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
 		if git := gitDir(dir); git != "" {
-			return headOf(git)
+			return resolveGitHead(git)
 		}
 	}
 	return ""
@@ -39,27 +39,27 @@ func gitDir(dir string) string {
 		}
 		return path
 	}
-	named, ok := strings.CutPrefix(firstLine(path), "gitdir: ")
-	if ok && !filepath.IsAbs(named) {
-		named = filepath.Join(dir, named)
+	linkedDir, ok := strings.CutPrefix(firstLine(path), "gitdir: ")
+	if ok && !filepath.IsAbs(linkedDir) {
+		linkedDir = filepath.Join(dir, linkedDir)
 	}
-	return named
+	return linkedDir
 }
 
-// headOf resolves HEAD to a commit.
-func headOf(git string) string {
-	head := firstLine(filepath.Join(git, "HEAD"))
-	ref, symbolic := strings.CutPrefix(head, "ref: ")
-	if !symbolic {
+// resolveGitHead resolves HEAD to a commit.
+func resolveGitHead(dir string) string {
+	head := firstLine(filepath.Join(dir, "HEAD"))
+	ref, isSymbolic := strings.CutPrefix(head, "ref: ")
+	if !isSymbolic {
 		return head
 	}
-	if common := firstLine(filepath.Join(git, "commondir")); common != "" { // only a linked worktree has this file
-		git = filepath.Join(git, common)
+	if common := firstLine(filepath.Join(dir, "commondir")); common != "" { // only a linked worktree has this file
+		dir = filepath.Join(dir, common)
 	}
-	if commit := firstLine(filepath.Join(git, filepath.FromSlash(ref))); commit != "" {
+	if commit := firstLine(filepath.Join(dir, filepath.FromSlash(ref))); commit != "" {
 		return commit
 	}
-	packed, err := os.ReadFile(filepath.Join(git, "packed-refs"))
+	packed, err := os.ReadFile(filepath.Join(dir, "packed-refs"))
 	if err != nil {
 		return ""
 	}

@@ -25,22 +25,22 @@ func (f columnFlag) String() string {
 
 // Set reads THING=FIELD.
 func (f columnFlag) Set(text string) error {
-	thing, field, _ := strings.Cut(text, "=")
-	things := f.columns.Keys()
+	kind, field, _ := strings.Cut(text, "=")
+	kinds := f.columns.Keys()
 	if field == "" {
-		return usererr.Invalid(usererr.This, text, "THING=FIELD, such as input=usage.in").Remedy("For THING, use %s.", usererr.Or(things))
+		return usererr.Invalid(usererr.This, text, "THING=FIELD, such as input=usage.in").Remedy("For THING, use %s.", usererr.Or(kinds))
 	}
-	if !slices.Contains(things, thing) {
-		return usererr.Unknown(usererr.This, "kind of column", thing, nil).
-			Remedy("Before the =, use %s.", usererr.Or(things)).
+	if !slices.Contains(kinds, kind) {
+		return usererr.Unknown(usererr.This, "kind of column", kind, nil).
+			Remedy("Before the =, use %s.", usererr.Or(kinds)).
 			Remedy("After it, put the name that your log uses, as in --column input=usage.in.")
 	}
 
-	var given map[string]string
-	_ = json.Unmarshal([]byte(f.String()), &given) // nothing is given at first
-	if earlier := given[thing]; earlier != "" && earlier != field {
-		return usererr.New("%s names two fields for %s, %q and %q", usererr.This, thing, earlier, field).Remedy("Remove one of them.")
+	var fieldByKind map[string]string
+	_ = json.Unmarshal([]byte(f.String()), &fieldByKind) // nothing is given at first
+	if earlier := fieldByKind[kind]; earlier != "" && earlier != field {
+		return usererr.New("%s names two fields for %s, %q and %q", usererr.This, kind, earlier, field).Remedy("Remove one of them.")
 	}
-	one, _ := json.Marshal(map[string]string{thing: field})
-	return json.Unmarshal(one, f.columns)
+	update, _ := json.Marshal(map[string]string{kind: field})
+	return json.Unmarshal(update, f.columns)
 }

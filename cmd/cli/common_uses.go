@@ -10,9 +10,9 @@ import (
 
 // commonUse is what a command shows when it needs arguments and has none.
 type commonUse struct {
-	arguments string   // what the command needs, unless it says so itself
-	example   []string // commands to run in turn
-	occasion  string   // when the example runs, if the files of init are not enough
+	arguments    string   // what the command needs, unless it says so itself
+	example      []string // commands to run in turn
+	precondition string   // when the example runs, if the files of init are not enough
 
 	// The example replaces the error's remedies, unless they name other ways to use the command.
 	keepsRemedies bool
@@ -49,15 +49,15 @@ var commonUses = map[string]commonUse{
 
 	"replay": {example: []string{"reprise replay examples/agents.jsonl --target " + exampleURL}, takesMeans: true},
 	"replay finish": {
-		arguments: "the folder of a replay that was killed",
-		example:   []string{"reprise replay finish DIR"},
-		occasion:  "if that replay had --out DIR",
+		arguments:    "the folder of a replay that was killed",
+		example:      []string{"reprise replay finish DIR"},
+		precondition: "if that replay had --out DIR",
 	},
 	"record": {example: []string{"reprise record --upstream " + exampleURL + " --out agent.jsonl.zst"}},
 	"record finish": {
-		arguments: "the journal of a recording that was killed",
-		example:   []string{"reprise record finish FILE.journal --out FILE"},
-		occasion:  "if that recording had --out FILE",
+		arguments:    "the journal of a recording that was killed",
+		example:      []string{"reprise record finish FILE.journal --out FILE"},
+		precondition: "if that recording had --out FILE",
 	},
 	"record otlp": {
 		arguments: "a file of OpenTelemetry spans",
@@ -108,7 +108,7 @@ func (u commonUse) addTo(err error) error {
 		}
 	}
 
-	message = message.Remedy("For example, %s:", cmp.Or(u.occasion, `after "reprise init"`))
+	message = message.Remedy("For example, %s:", cmp.Or(u.precondition, `after "reprise init"`))
 	for _, command := range u.example {
 		message = message.Remedy("  %s", command)
 	}

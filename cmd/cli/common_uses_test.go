@@ -34,12 +34,12 @@ func TestACommandThatNeedsArgumentsShowsItsCommonestUse(t *testing.T) {
 			continue
 		}
 		code, message := runForError(name)
-		if code == succeeded {
+		if code == exitOK {
 			continue
 		}
 
 		numRefused++
-		expect.Equal(t, name, code, refused)
+		expect.Equal(t, name, code, exitBadInput)
 		if !strings.Contains(message, "\n    reprise "+name+" ") || strings.Contains(message, "more arguments") {
 			t.Errorf("%s does not show what it needs:\n%s", name, message)
 		}
@@ -79,7 +79,7 @@ func TestTheCommonestUsesRunAfterInit(t *testing.T) {
 	start("reprise init")
 	serverURL := start(exampleServer)
 	for _, use := range commonUses {
-		if use.occasion != "" {
+		if use.precondition != "" {
 			continue
 		}
 		for _, line := range use.example {

@@ -25,8 +25,8 @@ import (
 
 // verdictFlags are the flags that compare and report share.
 type verdictFlags struct {
-	primary            []string
-	show, failures, by string
+	primary                           []string
+	changeToDetect, failures, groupBy string
 }
 
 var failureModes = []string{string(compare.FailuresAuto), string(compare.FailuresInfinite), string(compare.FailuresIgnore)}
@@ -34,50 +34,50 @@ var failureModes = []string{string(compare.FailuresAuto), string(compare.Failure
 func (f *verdictFlags) add(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	f.addPrimary(cmd)
-	flags.StringVar(&f.show, "show", f.show, "report how many runs would detect a change of this `PERCENT`")
+	flags.StringVar(&f.changeToDetect, "show", f.changeToDetect, "report how many runs would detect a change of this `PERCENT`")
 	flags.StringVar(&f.failures, "failures", f.failures, "count failed, rejected and unfinished requests as infinitely slow, or ignore them: `auto|infinite|ignore`")
-	flags.StringVar(&f.by, "by", "", "add figures for groups of requests: `bucket|prompt-length[=LIMITS]`")
-	complete(cmd, "failures", oneOf(failureModes...))
-	complete(cmd, "by", oneOf("bucket", "prompt-length"))
+	flags.StringVar(&f.groupBy, "by", "", "add figures for groups of requests: `bucket|prompt-length[=LIMITS]`")
+	addCompletion(cmd, "failures", oneOf(failureModes...))
+	addCompletion(cmd, "by", oneOf("bucket", "prompt-length"))
 }
 
 // addPrimary adds --primary alone, and gives the other flags their defaults.
 func (f *verdictFlags) addPrimary(cmd *cobra.Command) {
-	f.show, f.failures = "3%", string(compare.FailuresAuto)
+	f.changeToDetect, f.failures = "3%", string(compare.FailuresAuto)
 	cmd.Flags().StringSliceVar(&f.primary, "primary", nil, "`FIGURES` that get a verdict in a comparison, such as p90_ttft,p99_e2e")
 }
 
-func (f *verdictFlags) options() (o compare.Options, err error) {
-	o.Failures = compare.Failures(f.failures)
+func (f *verdictFlags) compareOptions() (opts compare.Options, err error) {
+	opts.Failures = compare.Failures(f.failures)
 	if !slices.Contains(failureModes, f.failures) {
-		return o, usererr.Unknown("--failures", "mode", f.failures, failureModes)
+		return opts, usererr.Unknown("--failures", "mode", f.failures, failureModes)
 	}
-	o.Show, err = compare.ParsePercent(f.show)
-	if err != nil || o.Show < 0.001 {
-		return o, usererr.Invalid("--show", f.show, "a percentage of at least 0.1%, such as 3%")
+	opts.Show, err = compare.ParsePercent(f.changeToDetect)
+	if err != nil || opts.Show < 0.001 {
+		return opts, usererr.Invalid("--show", f.changeToDetect, "a percentage of at least 0.1%, such as 3%")
 	}
 	for _, name := range f.primary {
 		key, err := compare.Key(name)
 		if err != nil {
-			return o, blameFlag("--primary", err)
+			return opts, blameFlag("--primary", err)
 		}
-		o.Primary = append(o.Primary, key)
+		opts.Primary = append(opts.Primary, key)
 	}
-	if f.by != "" {
-		o.By, err = compare.ParseGrouping(f.by)
+	if f.groupBy != "" {
+		opts.By, err = compare.ParseGrouping(f.groupBy)
 		if err != nil {
-			return o, blameFlag("--by", err)
+			return opts, blameFlag("--by", err)
 		}
 	}
-	return o, nil
+	return opts, nil
 }
 
 // compareFlags are the flags of `reprise compare`.
 type compareFlags struct {
 	verdictFlags
-	gates                  []string
-	strict, all, variation bool
-	json, csv, md          bool
+	gates                      []string
+	strict, showAll, variation bool
+	json, csv, markdown        bool
 }
 
 // addGates adds --fail-on-regression.
@@ -85,20 +85,20 @@ func (f *compareFlags) addGates(cmd *cobra.Command) {
 	cmd.Flags().StringSliceVar(&f.gates, "fail-on-regression", nil, "exit with 3 on a regression above `FIGURE=PERCENT`, such as p90_ttft=5%, or if the new side does less of the work")
 }
 
-// gatedOptions returns the options with their gates.
-func (f *compareFlags) gatedOptions() (compare.Options, error) {
-	o, err := f.options()
+// optionsWithGates returns the options with their gates.
+func (f *compareFlags) optionsWithGates() (compare.Options, error) {
+	opts, err := f.compareOptions()
 	if err != nil {
-		return o, err
+		return opts, err
 	}
 	for _, text := range f.gates {
 		gate, err := compare.ParseGate(text)
 		if err != nil {
-			return o, blameFlag("--fail-on-regression", err)
+			return opts, blameFlag("--fail-on-regression", err)
 		}
-		o.Gates = append(o.Gates, gate)
+		opts.Gates = append(opts.Gates, gate)
 	}
-	return o, nil
+	return opts, nil
 }
 
 func newCompare() *cobra.Command {
@@ -133,11 +133,11 @@ Exit codes: 0 success, 2 bad command line or run, 3 regression found.`,
 	flags := cmd.Flags()
 	f.addGates(cmd)
 	flags.BoolVar(&f.strict, "strict", false, "refuse runs that did not do the same work")
-	flags.BoolVar(&f.all, "all", false, "print all figures with their definitions, the parts of E2E, and the requests that slowed most")
+	flags.BoolVar(&f.showAll, "all", false, "print all figures with their definitions, the parts of E2E, and the requests that slowed most")
 	flags.BoolVar(&f.variation, "variation", false, "compare run-to-run variation: FREE... -- REPLAYED...")
 	flags.BoolVar(&f.json, "json", false, "print JSON")
 	flags.BoolVar(&f.csv, "csv", false, "print CSV, one row per figure")
-	flags.BoolVar(&f.md, "md", false, "print Markdown")
+	flags.BoolVar(&f.markdown, "md", false, "print Markdown")
 	cmd.MarkFlagsMutuallyExclusive("json", "csv", "md")
 	for _, name := range []string{"fail-on-regression", "strict", "primary", "by"} {
 		cmd.MarkFlagsMutuallyExclusive("variation", name)
@@ -145,10 +145,10 @@ Exit codes: 0 success, 2 bad command line or run, 3 regression found.`,
 	return cmd
 }
 
-// groupsOf splits arguments at "--" into two groups, or else makes a group of each, and two of
+// parseRunGroups splits arguments at "--" into two groups, or else makes a group of each, and two of
 // a folder of replay --against. Unlike elsewhere, flags may follow the "--". It returns nil
 // if those flags ask for help.
-func groupsOf(cmd *cobra.Command, args []string) ([][]string, error) {
+func parseRunGroups(cmd *cobra.Command, args []string) ([][]string, error) {
 	dash, flags := cmd.ArgsLenAtDash(), cmd.Flags()
 	var groups [][]string
 	for _, path := range args {
@@ -181,35 +181,35 @@ func groupsOf(cmd *cobra.Command, args []string) ([][]string, error) {
 }
 
 func (f *compareFlags) run(cmd *cobra.Command, args []string) error {
-	_, stop := whilePreparing(cmd.Context())
+	_, stop := abortUntilWriting(cmd.Context())
 	defer stop()
-	paths, err := groupsOf(cmd, args)
+	paths, err := parseRunGroups(cmd, args)
 	switch {
 	case err != nil || paths == nil:
 		return err
 	case len(paths) == 1:
 		return usererr.New("compare needs two runs, but only %s was given", args[0]).
 			Remedy("Add the run to compare it with: reprise compare %s OTHER", shell.Quote(args[0]))
-	case len(paths) > 2 && !exists(paths[2][0]):
+	case len(paths) > 2 && !pathExists(paths[2][0]):
 		return usererr.New("%s does not exist", paths[2][0]).
 			Remedy("If it names the output, redirect what compare prints: > %s", shell.Quote(paths[2][0]))
 	case len(paths) > 2:
 		return usererr.New("compare cannot tell which of the %d runs are the base", len(paths)).
 			Remedy(`Put "--" between the two sides: reprise compare BASE... -- NEW...`)
 	case f.variation:
-		return f.vary(cmd.OutOrStdout(), cmd.ErrOrStderr(), paths)
+		return f.compareVariation(cmd.OutOrStdout(), cmd.ErrOrStderr(), paths)
 	}
-	o, err := f.gatedOptions()
+	opts, err := f.optionsWithGates()
 	if err != nil {
 		return err
 	}
-	return f.compare(cmd, paths, o, reports.Compared.Tables)
+	return f.compareSides(cmd, paths, opts, reports.Compared.Tables)
 }
 
-// compare compares two sides and prints the result, with layOut if it is text.
-func (f *compareFlags) compare(cmd *cobra.Command, paths [][]string, o compare.Options, layOut func(c reports.Compared, all bool) []page.Table) error {
+// compareSides compares two sides and prints the result, with layOut if it is text.
+func (f *compareFlags) compareSides(cmd *cobra.Command, paths [][]string, opts compare.Options, layOut func(c reports.Compared, showAll bool) []page.Table) error {
 	defer debug.SetGCPercent(debug.SetGCPercent(15)) // columns hold no pointers, so collecting often is cheap
-	logs := logruns.Set{Tool: tool()}
+	logs := logruns.Set{Tool: toolInfo()}
 	defer logs.Close()
 	sides, err := logs.Open(paths, compare.Columns)
 	if err != nil {
@@ -220,7 +220,7 @@ func (f *compareFlags) compare(cmd *cobra.Command, paths [][]string, o compare.O
 			remarkOnColumns(cmd, r.Name, r.NotRead())
 		}
 	}
-	compared, err := reports.Compare(sides[0], sides[1], o)
+	compared, err := reports.Compare(sides[0], sides[1], opts)
 	if err != nil {
 		return err
 	}
@@ -234,22 +234,22 @@ func (f *compareFlags) compare(cmd *cobra.Command, paths [][]string, o compare.O
 		if !r.SameWork && f.strict {
 			return usererr.New("--strict refuses these runs, because their %s", differs).Remedy("Remove --strict to compare them anyway.")
 		} else if !r.SameWork && f.csv {
-			remark(cmd.ErrOrStderr(), differs)
+			printRemark(cmd.ErrOrStderr(), differs)
 		}
 		if f.csv {
-			remark(cmd.ErrOrStderr(), r.Warnings...)
+			printRemark(cmd.ErrOrStderr(), r.Warnings...)
 		}
 	}
 	if f.csv {
 		err = reports.WriteComparisonCSV(cmd.OutOrStdout(), results...)
 	} else {
-		first := struct {
+		document := struct {
 			*compare.Result
 			Others []*compare.Result `json:"others,omitempty"`
 		}{results[0], results[1:]}
-		err = printResult(cmd.OutOrStdout(), f.json, f.md, first, layOut(compared, f.all)...)
+		err = printResult(cmd.OutOrStdout(), f.json, f.markdown, document, layOut(compared, f.showAll)...)
 	}
-	return cmp.Or(fail(err), f.gateError(results))
+	return cmp.Or(asRunFailure(err), f.gateError(results))
 }
 
 // gateError reports the gates that failed, or else those that could not be checked.
@@ -262,7 +262,7 @@ func (f *compareFlags) gateError(results []*compare.Result) error {
 		}
 		if len(r.Regressions) > 0 {
 			regressions = append(regressions, "regression: "+pair+strings.Join(r.Regressions, "; "))
-			isText := !f.json && !f.csv && !f.md
+			isText := !f.json && !f.csv && !f.markdown
 			if r.NoVerdict != "" && r.Load == "" && !isText { // the text output has just said it
 				regressions = append(regressions, "no verdict: "+pair+r.NoVerdict)
 			}
@@ -273,9 +273,9 @@ func (f *compareFlags) gateError(results []*compare.Result) error {
 	}
 	switch {
 	case regressions != nil:
-		return &failure{regressed, errors.New(strings.Join(regressions, "\n"))}
+		return &exitError{exitRegression, errors.New(strings.Join(regressions, "\n"))}
 	case unchecked != nil:
-		return &failure{refused, errors.New(strings.Join(unchecked, "\n"))}
+		return &exitError{exitBadInput, errors.New(strings.Join(unchecked, "\n"))}
 	}
 	return nil
 }
@@ -292,35 +292,35 @@ func printResult(w io.Writer, asJSON, asMarkdown bool, value any, tables ...page
 	return page.WriteText(w, tables, ok && term.IsTerminal(int(file.Fd())) && os.Getenv("NO_COLOR") == "")
 }
 
-func (f *compareFlags) vary(w, stderr io.Writer, paths [][]string) error {
+func (f *compareFlags) compareVariation(w, stderr io.Writer, paths [][]string) error {
 	var sides [2][]compare.Totals
 	for side := range sides {
 		for _, path := range paths[side] {
 			if logruns.IsCallLog(path, paths[side]) {
 				continue
 			}
-			totals, err := totalsOf(path)
+			totals, err := readTotals(path)
 			if err != nil {
 				return err
 			}
 			sides[side] = append(sides[side], totals...)
 		}
 	}
-	v, err := compare.Vary(sides[0], sides[1])
+	variation, err := compare.Vary(sides[0], sides[1])
 	if err != nil {
 		return err
 	}
-	for _, dir := range v.Interrupted {
-		remark(stderr, dir+" was interrupted, and is left out")
+	for _, dir := range variation.Interrupted {
+		printRemark(stderr, dir+" was interrupted, and is left out")
 	}
 	if f.csv {
-		return fail(reports.WriteVariationCSV(w, v))
+		return asRunFailure(reports.WriteVariationCSV(w, variation))
 	}
-	return fail(printResult(w, f.json, f.md, v, reports.Variation(v)))
+	return asRunFailure(printResult(w, f.json, f.markdown, variation, reports.Variation(variation)))
 }
 
-// totalsOf returns the totals of each repetition in a run folder, or of a recording.
-func totalsOf(path string) ([]compare.Totals, error) {
+// readTotals returns the totals of each repetition in a run folder, or of a recording.
+func readTotals(path string) ([]compare.Totals, error) {
 	dirs, err := runs.Find(path)
 	if err == nil {
 		totals := make([]compare.Totals, len(dirs))
@@ -329,7 +329,7 @@ func totalsOf(path string) ([]compare.Totals, error) {
 			return err
 		})
 	}
-	if info, problem := os.Stat(path); problem != nil || info.IsDir() {
+	if info, statErr := os.Stat(path); statErr != nil || info.IsDir() {
 		return nil, err
 	}
 	settings := config.Defaults().Trace

@@ -13,39 +13,39 @@ func oneOf(words ...string) cobra.CompletionFunc {
 	return cobra.FixedCompletions(words, cobra.ShellCompDirectiveNoFileComp)
 }
 
-// settings completes the keys of a settings struct and, after "=", their allowed values.
-func settings(defaults any) cobra.CompletionFunc {
+// keyCompletions completes the keys of a settings struct and, after "=", their allowed values.
+func keyCompletions(defaults any) cobra.CompletionFunc {
 	return func(_ *cobra.Command, _ []string, typed string) ([]string, cobra.ShellCompDirective) {
-		var offers []string
-		path, _, named := strings.Cut(typed, "=")
-		for _, k := range leaves(keys.Walk(defaults)) {
+		var completions []string
+		path, _, hasEquals := strings.Cut(typed, "=")
+		for _, k := range leafKeys(keys.Walk(defaults)) {
 			switch {
-			case named && path == k.Path:
+			case hasEquals && path == k.Path:
 				for _, word := range k.Enum {
-					offers = append(offers, path+"="+word)
+					completions = append(completions, path+"="+word)
 				}
-			case !named:
-				offers = append(offers, k.Path+"=\t"+k.Doc)
+			case !hasEquals:
+				completions = append(completions, k.Path+"=\t"+k.Doc)
 			}
 		}
-		return offers, cobra.ShellCompDirectiveNoFileComp | cobra.ShellCompDirectiveNoSpace
+		return completions, cobra.ShellCompDirectiveNoFileComp | cobra.ShellCompDirectiveNoSpace
 	}
 }
 
-// leaves lists the keys that are not sections.
-func leaves(all []keys.Key) (out []keys.Key) {
-	for _, k := range all {
+// leafKeys lists the keys that are not sections.
+func leafKeys(tree []keys.Key) (leaves []keys.Key) {
+	for _, k := range tree {
 		if k.Keys == nil {
-			out = append(out, k)
+			leaves = append(leaves, k)
 		}
-		out = append(out, leaves(k.Keys)...)
+		leaves = append(leaves, leafKeys(k.Keys)...)
 	}
-	return out
+	return leaves
 }
 
-// complete registers shell completion for a flag.
-func complete(cmd *cobra.Command, flag string, offers cobra.CompletionFunc) {
-	if err := cmd.RegisterFlagCompletionFunc(flag, offers); err != nil {
+// addCompletion registers shell completion for a flag.
+func addCompletion(cmd *cobra.Command, flag string, completions cobra.CompletionFunc) {
+	if err := cmd.RegisterFlagCompletionFunc(flag, completions); err != nil {
 		panic(err) // there is no such flag
 	}
 }

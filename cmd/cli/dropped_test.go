@@ -111,11 +111,11 @@ func (c *oneChange) judge(b base, change string, args []string) {
 	before, after := c.run(b.args()), c.run(args)
 	outcome := "silent"
 	switch {
-	case before.status != succeeded && before.status != regressed:
+	case before.status != exitOK && before.status != exitRegression:
 		c.Errorf("%s: status %d: %s", b.line, before.status, before.stderr)
-	case after.status == failed:
+	case after.status == exitFailed:
 		c.Errorf("%s, %s: it fails instead of being refused: %s", b.name, change, after.stderr)
-	case after.status == refused:
+	case after.status == exitBadInput:
 		outcome = "refused"
 	case after.status != before.status, after.figures() != before.figures(), after.files != before.files:
 		outcome = "used"
@@ -337,7 +337,7 @@ func newOneChange(t *testing.T) *oneChange {
 	c.write(files)
 	c.write(smallFiles)
 	for _, line := range preparations {
-		if e := c.run(strings.Fields(line)); e.status != succeeded {
+		if e := c.run(strings.Fields(line)); e.status != exitOK {
 			t.Fatalf("%s: %s", line, e.stderr)
 		}
 	}

@@ -29,7 +29,7 @@ func TestDroppingWorkNeverWins(t *testing.T) {
 	for i, shape := range []string{"--tasks 300 --rate 5", "--tasks 100 --turns 3 --rate 2"} {
 		args := append(strings.Fields("trace generate "+shape), "--out", traces[i],
 			"--set", "input={distribution: lognormal, mean: 300, std: 300, max: 4000}", "--set", "output={distribution: lognormal, mean: 30, std: 20, max: 200}")
-		if code, _, stderr := reprise(args...); code != succeeded {
+		if code, _, stderr := reprise(args...); code != exitOK {
 			t.Fatal(stderr)
 		}
 	}
@@ -65,7 +65,7 @@ func checkDropping(t *testing.T, random *rand.Rand, full, dropping []string) {
 	}
 	figure := pick(random, []string{"p50_ttft", "p90_ttft", "p99_tpot", "p90_e2e", "mean_e2e", "p99_itl", "output_throughput", "goodput", "attainment", "gpu_hours"})
 	code, result, _ := reprise("compare", base, new, "--json", "--fail-on-regression", figure+"=1000%")
-	if verdicts := result.Get("figures.#.verdict").Raw; code != regressed || strings.Contains(verdicts, "faster") || strings.Contains(verdicts, "higher") {
+	if verdicts := result.Get("figures.#.verdict").Raw; code != exitRegression || strings.Contains(verdicts, "faster") || strings.Contains(verdicts, "higher") {
 		t.Errorf("%s: exit code %d, verdicts %s", figure, code, verdicts)
 	}
 	_, result, _ = reprise("compare", new, base, "--json", "--primary", figure)
@@ -82,7 +82,7 @@ func checkDropping(t *testing.T, random *rand.Rand, full, dropping []string) {
 	}
 	code, _, stderr = reprise(append(dropping, "--fail-on", strings.Join(conditions[:4], ","))...)
 	_, _, more := reprise(append(dropping, "--fail-on", strings.Join(conditions[4:], ","))...)
-	if code != regressed || strings.Count(stderr+more, "--fail-on ") != len(conditions) {
+	if code != exitRegression || strings.Count(stderr+more, "--fail-on ") != len(conditions) {
 		t.Errorf("exit code %d, want all of %s to hold: %s%s", code, conditions, stderr, more)
 	}
 }

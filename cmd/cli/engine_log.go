@@ -23,7 +23,7 @@ func isEngineLog(path string) bool { return enginelog.KindOf(path) == enginelog.
 
 // checkLogIsAlone refuses any other input beside the engine's log that is among the arguments.
 func (f *fitFlags) checkLogIsAlone(args []string) error {
-	if f.logs != nil {
+	if f.passLogs != nil {
 		return usererr.Conflict("--pass-log", "an engine's log").Remedy("Remove one of them.")
 	}
 	if len(args) == 1 {
@@ -46,15 +46,15 @@ func (f *fitFlags) openEngineLog(cmd *cobra.Command, args []string) (log *engine
 	if err := f.checkLogIsAlone(args); err != nil {
 		return nil, nil, nil, err
 	}
-	base, _, err = f.describe(cmd, args)
+	base, _, err = f.loadServerConfig(cmd, args)
 	if err != nil {
 		return nil, nil, nil, err
 	}
-	unused = f.unused(cmd, base, measurement.Pace{})
+	unused = f.unusedKeyFindings(cmd, base, measurement.Pace{})
 	for _, key := range keys.Diff(new(config.Defaults()), base.Written()) {
 		within := func(section string) bool { return keys.Within(key, section) }
-		ofTraffic := slices.ContainsFunc([]string{"trace", "metrics", "seed", "cluster.router", "cluster.num_instances"}, within)
-		if ofTraffic && !slices.ContainsFunc(unusedByFit, within) && f.correction.typed(cmd, key) {
+		describesLoad := slices.ContainsFunc([]string{"trace", "metrics", "seed", "cluster.router", "cluster.num_instances"}, within)
+		if describesLoad && !slices.ContainsFunc(unusedByFit, within) && f.correction.isOnCommandLine(cmd, key) {
 			unused.Join(metrics.NoEffect(base.NameOf(key), "an engine's log shows the load of each server"))
 		}
 	}
@@ -77,11 +77,11 @@ func (f *explainFlags) explainEngineLog(cmd *cobra.Command, args []string) error
 		}
 	}
 
-	log, base, unused, err := f.servers.openEngineLog(cmd, args)
+	log, base, unused, err := f.fitFlags.openEngineLog(cmd, args)
 	if err != nil {
 		return err
 	}
-	if !slices.ContainsFunc(f.describing, cmd.Flags().Changed) {
+	if !slices.ContainsFunc(f.serverFlagNames, cmd.Flags().Changed) {
 		base = nil
 	}
 	ctx, stop := untilInterrupt(cmd)
@@ -94,7 +94,7 @@ func (f *explainFlags) explainEngineLog(cmd *cobra.Command, args []string) error
 		return err
 	}
 	verdict.Findings.Join(unused...)
-	return f.print(cmd, verdict)
+	return f.printExplanation(cmd, verdict)
 }
 
 func (f *fitFlags) runEngineLog(cmd *cobra.Command, args []string) error {
@@ -112,7 +112,7 @@ func (f *fitFlags) runEngineLog(cmd *cobra.Command, args []string) error {
 		return err
 	}
 	server.Findings.Join(unused...)
-	o, err := server.Fit()
+	outcome, err := server.Fit()
 	if err != nil {
 		return err
 	}
@@ -120,5 +120,5 @@ func (f *fitFlags) runEngineLog(cmd *cobra.Command, args []string) error {
 	table := page.Table{Head: page.Cells("of "+human.Plural(speed.Samples, "logging interval"), "measured", "predicted before")}
 	table.Add(page.Cells(speed.Name(), human.Duration(speed.TPOTMs), human.Duration(speed.TPOTMs/speed.Factor))...)
 	table.Note = "An engine's log has no TTFT, so the predicted TTFT stays as uncertain as before."
-	return f.conclude(cmd, o, table, health.LogTable(log, server), f.howToUse(o), closingTable(o))
+	return f.saveAndPrint(cmd, outcome, table, health.LogTable(log, server), f.usageNote(outcome), findingsTable(outcome))
 }

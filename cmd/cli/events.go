@@ -11,41 +11,41 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
-// events writes the progress of a study as lines of JSON. Its zero value writes nothing. Goroutines may share it.
-type events struct {
-	mu     sync.Mutex
-	to     io.Writer
-	trials int
+// eventStream writes the progress of a study as lines of JSON. Its zero value writes nothing. Goroutines may share it.
+type eventStream struct {
+	mu        sync.Mutex
+	out       io.Writer
+	numTrials int
 }
 
-func (e *events) add(cmd *cobra.Command) {
+func (e *eventStream) add(cmd *cobra.Command) {
 	cmd.Flags().Func("progress", "write each trial and each result so far to standard error, in this `FORMAT`: json", func(format string) error {
 		if format != "json" {
 			return usererr.Invalid(usererr.This, format, "json")
 		}
-		e.to = cmd.ErrOrStderr()
+		e.out = cmd.ErrOrStderr()
 		return nil
 	})
-	complete(cmd, "progress", oneOf("json"))
+	addCompletion(cmd, "progress", oneOf("json"))
 }
 
-// on reports whether --progress is given. The events then replace the bar and the remarks on progress.
-func (e *events) on() bool { return e.to != nil }
+// isEnabled reports whether --progress is given. The events then replace the bar and the remarks on progress.
+func (e *eventStream) isEnabled() bool { return e.out != nil }
 
-func (e *events) tell(event study.Event) {
-	if !e.on() {
+func (e *eventStream) emit(event study.Event) {
+	if !e.isEnabled() {
 		return
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if event.Event == study.EventTrial {
-		e.trials++
+		e.numTrials++
 	}
-	event.Trials = e.trials
-	_ = json.NewEncoder(e.to).Encode(event) // the result does not depend on it
+	event.Trials = e.numTrials
+	_ = json.NewEncoder(e.out).Encode(event) // the result does not depend on it
 }
 
-// ofFleet returns the function that tells of a fleet.
-func (e *events) ofFleet(kind string) func(*study.Fleet) {
-	return func(fleet *study.Fleet) { e.tell(study.Event{Event: kind, Fleet: fleet}) }
+// fleetEmitter returns the function that tells of a fleet.
+func (e *eventStream) fleetEmitter(kind string) func(*study.Fleet) {
+	return func(fleet *study.Fleet) { e.emit(study.Event{Event: kind, Fleet: fleet}) }
 }

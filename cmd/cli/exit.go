@@ -12,70 +12,70 @@ import (
 
 // Exit codes.
 const (
-	succeeded   = 0
-	failed      = 1   // the run failed
-	refused     = 2   // bad command line, configuration or trace
-	regressed   = 3   // a regression was found, or a condition of --fail-on holds
-	interrupted = 130 // as shells report a SIGINT
+	exitOK          = 0
+	exitFailed      = 1   // the run failed
+	exitBadInput    = 2   // bad command line, configuration or trace
+	exitRegression  = 3   // a regression was found, or a condition of --fail-on holds
+	exitInterrupted = 130 // as shells report a SIGINT
 )
 
-// failure is an error with its own exit code. Other errors count as bad input.
-type failure struct {
+// exitError is an error with its own exit code. Other errors count as bad input.
+type exitError struct {
 	code int
 	err  error
 }
 
-func (f *failure) Error() string { return f.err.Error() }
-func (f *failure) Unwrap() error { return f.err }
+func (e *exitError) Error() string { return e.err.Error() }
+func (e *exitError) Unwrap() error { return e.err }
 
-// fail marks an error as a failure of the run, as opposed to bad input.
-func fail(err error) error {
+// asRunFailure marks an error as a failure of the run, as opposed to bad input.
+func asRunFailure(err error) error {
 	if err == nil {
 		return nil
 	}
-	return &failure{failed, err}
+	return &exitError{exitFailed, err}
 }
 
-// noFile is the message for a command that was interrupted before it had a result.
-const noFile = "interrupted: no file was written"
+// noFileMessage is the message for a command that was interrupted before it had a result.
+const noFileMessage = "interrupted: no file was written"
 
-// notReplaced is the error of a command whose result went beside the one that it was to replace.
-func notReplaced(old, beside, why string) error {
-	return fail(usererr.New("%s is unchanged, because the new result %s", old, why).Remedy("Find the new result in %s.", beside))
+// notReplacedError is the error of a command whose result went beside the one that it was to replace.
+func notReplacedError(oldPath, newPath, reason string) error {
+	return asRunFailure(usererr.New("%s is unchanged, because the new result %s", oldPath, reason).Remedy("Find the new result in %s.", newPath))
 }
 
-// also adds a later error to the first. It is printed last, and sets the exit code only if it is alone.
-func also(first, later error) error {
+// appendError adds a later error to the first. It is printed last, and sets the exit code only if it is alone.
+func appendError(first, later error) error {
 	switch {
 	case first == nil || later == nil:
 		return cmp.Or(first, later)
 	case errors.Is(first, errInterrupted):
-		return &failure{interrupted, later}
+		return &exitError{exitInterrupted, later}
 	}
-	return &failure{report(first, io.Discard), errors.New(messageOf(first) + "\n" + messageOf(later))}
+	return &exitError{reportError(first, io.Discard), errors.New(messageOf(first) + "\n" + messageOf(later))}
 }
 
 // errInterrupted ends an interrupted command that has already printed its message.
-var errInterrupted = &failure{interrupted, errors.New("interrupted")}
+var errInterrupted = &exitError{exitInterrupted, errors.New("interrupted")}
 
-// report prints an error and returns the exit code.
-func report(err error, w io.Writer) int {
-	var f *failure
+// reportError prints an error and returns the exit code.
+func reportError(err error, w io.Writer) int {
+	var exitErr *exitError
 	switch {
 	case err == nil:
-		return succeeded
+		return exitOK
 	case errors.Is(err, errInterrupted):
-		return interrupted
+		return exitInterrupted
 	case errors.Is(err, context.Canceled):
-		remark(w, noFile)
-		return interrupted
-	case errors.As(err, &f):
+		printRemark(w, noFileMessage)
+		return exitInterrupted
+	case errors.As(err, &exitErr):
 		printError(w, err)
-		return f.code
+		return exitErr.code
 	case errors.As(err, new(logruns.TempError)):
 		printError(w, err)
-		return failed
+		return exitFailed
 	}
 	printError(w, err)
-	return refused
+	return exitBadInput
 }

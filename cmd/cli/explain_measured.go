@@ -23,35 +23,35 @@ func (f *explainFlags) explainSpeed(cmd *cobra.Command, args []string, flag stri
 			Remedy("Remove --trace.")
 	}
 	if f.options.Attain > 0 && f.options.Target == nil {
-		return missingSLO("--attain")
+		return missingSLOError("--attain")
 	}
 
-	paths, err := measurements(args)
+	paths, err := measurementPaths(args)
 	if err != nil {
 		return err
 	}
-	base, pace, err := f.servers.describe(cmd, paths)
+	base, pace, err := f.fitFlags.loadServerConfig(cmd, paths)
 	if err != nil {
 		return err
 	}
 	ctx, stop := untilInterrupt(cmd)
 	defer stop()
-	x, err := health.OfSpeed(ctx, base, paths, pace, f.options)
+	result, err := health.OfSpeed(ctx, base, paths, pace, f.options)
 	if ctx.Err() != nil {
 		return errInterrupted
 	}
 	if err != nil {
 		return err
 	}
-	x.Findings.Join(slices.Concat(f.servers.unused(cmd, base, pace), sloFindings(cmd.Flags()))...)
-	return f.print(cmd, x)
+	result.Findings.Join(slices.Concat(f.fitFlags.unusedKeyFindings(cmd, base, pace), sloFindings(cmd.Flags()))...)
+	return f.printExplanation(cmd, result)
 }
 
 // explainLog explains each load of a log or a result whose servers are not described.
 func (f *explainFlags) explainLog(ctx context.Context, cmd *cobra.Command, path string) error {
-	logs := logruns.Set{Tool: tool()}
+	logs := logruns.Set{Tool: toolInfo()}
 	defer logs.Close()
-	x, err := health.OfLog(&logs, path, f.options, func(dir string, o diagnose.Options) (*diagnose.Diagnosis, error) {
+	result, err := health.OfLog(&logs, path, f.options, func(dir string, o diagnose.Options) (*diagnose.Diagnosis, error) {
 		d, err := diagnoseRun(ctx, cmd, dir, o, f.quiet)
 		if err == nil {
 			d.Findings.Join(sloFindings(cmd.Flags())...)
@@ -64,12 +64,12 @@ func (f *explainFlags) explainLog(ctx context.Context, cmd *cobra.Command, path 
 	if ctx.Err() != nil {
 		return errInterrupted
 	}
-	return f.print(cmd, x)
+	return f.printExplanation(cmd, result)
 }
 
-func (f *explainFlags) print(cmd *cobra.Command, x explanation) error {
+func (f *explainFlags) printExplanation(cmd *cobra.Command, result explanation) error {
 	if f.json {
-		return fail(printJSON(cmd.OutOrStdout(), x))
+		return asRunFailure(printJSON(cmd.OutOrStdout(), result))
 	}
-	return fail(x.WriteText(cmd.OutOrStdout()))
+	return asRunFailure(result.WriteText(cmd.OutOrStdout()))
 }

@@ -55,65 +55,65 @@ func (w *watchedWriter) Write(p []byte) (int, error) {
 	return w.Writer.Write(p)
 }
 
-// failureOf describes the error that has ended a command with an exit code.
-func failureOf(err error, code int) study.Failure {
-	f := study.Failure{Schema: study.FailureSchema, Version: study.Version, ExitCode: code, Message: messageOf(withSize(err))}
-	f.Size = sizeIn(err)
+// describeFailure describes the error that has ended a command with an exit code.
+func describeFailure(err error, code int) study.Failure {
+	failure := study.Failure{Schema: study.FailureSchema, Version: study.Version, ExitCode: code, Message: messageOf(withModelSize(err))}
+	failure.Size = modelSizeIn(err)
 
-	f.Problems = problemsOf(err)
-	if f.Problems == nil {
-		f.Problems = make([]study.Problem, 1)
+	failure.Problems = problemsOf(err)
+	if failure.Problems == nil {
+		failure.Problems = make([]study.Problem, 1)
 	}
 	// Only a setting's problem stands without the places that its wrappers have added.
 	isOfSetting := errors.As(err, new(*keys.Problem)) || errors.As(err, new(*setting.Error))
-	if len(f.Problems) == 1 && !isOfSetting {
-		f.Problems[0].Text = err.Error()
+	if len(failure.Problems) == 1 && !isOfSetting {
+		failure.Problems[0].Text = err.Error()
 	}
-	for i := range f.Problems {
-		f.Problems[i].Text = publicText(f.Problems[i].Text, err)
-		f.Problems[i].Advice.Text = human.HideKeys(f.Problems[i].Advice.Text)
+	for i := range failure.Problems {
+		failure.Problems[i].Text = publicText(failure.Problems[i].Text, err)
+		failure.Problems[i].Advice.Text = human.HideKeys(failure.Problems[i].Advice.Text)
 	}
 
-	if short, ok := errors.AsType[*capacity.Shortage](err); ok {
-		f.Shortage = shortageOf(short)
-		if fleet, ok := errors.AsType[*fleetShortage](err); ok {
-			f.Shortage.Layout = mingpus.Layout(fleet.base, fleet.longestRequest)
-			f.Shortage.Starts = fleet.startingFits
+	if shortage, ok := errors.AsType[*capacity.Shortage](err); ok {
+		failure.Shortage = shortageOf(shortage)
+		if fleet, ok := errors.AsType[*fleetMemoryError](err); ok {
+			failure.Shortage.Layout = mingpus.Layout(fleet.base, fleet.longestRequest)
+			failure.Shortage.Starts = fleet.startingFits
 		}
 	}
-	return f
+	return failure
 }
 
-// fleetShortage is a lack of memory in the fleet of a configuration.
-type fleetShortage struct {
+// fleetMemoryError is a lack of memory in the fleet of a configuration.
+type fleetMemoryError struct {
 	error
 	base           *config.Base
 	longestRequest int
 	startingFits   []study.Fit
 }
 
-func (e *fleetShortage) Unwrap() error { return e.error }
+func (e *fleetMemoryError) Unwrap() error { return e.error }
 
 // withLayout lets the lack of memory of a sweep lead to a layout that starts, if only the load is varied.
-func withLayout(err error, lab *sweep.TrialBuilder, base *config.Base, grid sweep.Grid) error {
+func withLayout(err error, builder *sweep.TrialBuilder, base *config.Base, grid sweep.Grid) error {
 	variesFleet := slices.ContainsFunc(grid.Names(), func(name string) bool { return !keys.Within(name, "arrival") })
-	short, lacksMemory := errors.AsType[*capacity.Shortage](err)
+	shortage, lacksMemory := errors.AsType[*capacity.Shortage](err)
 	if variesFleet || !lacksMemory {
 		return err
 	}
 
-	startingFits := space.StartingFits(lab, base, grid, shortageOf(short).Fits)
-	return &fleetShortage{err, base, space.LongestCall(lab, base, grid), startingFits}
+	startingFits := space.StartingFits(builder, base, grid, shortageOf(shortage).Fits)
+	return &fleetMemoryError{err, base, space.LongestCall(builder, base, grid), startingFits}
 }
 
 // addRemedies says in a sweep what would help servers that do not start, or that reject requests.
-func addRemedies(s *study.Sweep, lab *sweep.TrialBuilder, base *config.Base, grid sweep.Grid) {
+func addRemedies(s *study.Sweep, builder *sweep.TrialBuilder, base *config.Base, grid sweep.Grid) {
 	if slo.OfFindings(s.Findings...).NoStart {
-		s.Repairs = space.Repairs(lab, base, grid)
+		s.Repairs = space.Repairs(builder, base, grid)
 	} else if !s.Findings.Has("rejected") {
 		return
 	}
-	s.LongestRequest = space.LongestCall(lab, base, grid)
+	s.LongestRequest = space.LongestCall(builder, base, grid)
 	if s.LongestRequest == 0 || len(s.Deployments) != 1 {
 		return
 	}
@@ -124,18 +124,18 @@ func addRemedies(s *study.Sweep, lab *sweep.TrialBuilder, base *config.Base, gri
 	}
 }
 
-// withSize adds a line with the size of the model to an error, if [sizeIn] finds one.
-func withSize(err error) error {
-	if size := sizeIn(err); size != nil {
+// withModelSize adds a line with the size of the model to an error, if [modelSizeIn] finds one.
+func withModelSize(err error) error {
+	if size := modelSizeIn(err); size != nil {
 		return usererr.Of(err).Remedy("%s.", size.Text)
 	}
 	return err
 }
 
-// sizeIn returns the size of the model whose hardware or checkpoint an error refuses, or nil.
-func sizeIn(err error) *study.ModelSize {
-	if refusal, ok := errors.AsType[*footprint.Refusal](err); ok {
-		return refusal.Size()
+// modelSizeIn returns the size of the model whose hardware or checkpoint an error refuses, or nil.
+func modelSizeIn(err error) *study.ModelSize {
+	if footprintErr, ok := errors.AsType[*footprint.Refusal](err); ok {
+		return footprintErr.Size()
 	}
 	return nil
 }
@@ -152,9 +152,9 @@ func problemsOf(err error) (problems []study.Problem) {
 		problems[0].Advice = e.message.Advice()
 		return problems
 	case *keys.Problem:
-		return []study.Problem{{Key: e.Key, Flag: flagAt(e.At), Text: e.Text, Advice: e.Message().Advice()}}
+		return []study.Problem{{Key: e.Key, Flag: flagInLocation(e.At), Text: e.Text, Advice: e.Message().Advice()}}
 	case *setting.Error:
-		problem := study.Problem{Flag: flagAt(e.Field), Text: e.Error(), Advice: e.Message().Advice()}
+		problem := study.Problem{Flag: flagInLocation(e.Field), Text: e.Error(), Advice: e.Message().Advice()}
 		if problem.Flag == "" {
 			problem.Key = e.Field
 		}
@@ -165,13 +165,13 @@ func problemsOf(err error) (problems []study.Problem) {
 		problems = append(problems, problemsOf(cause)...)
 	}
 	if worded, ok := err.(interface{ Message() *usererr.Error }); ok && worded.Message() != nil {
-		return problemsUnder(worded.Message(), problems)
+		return problemsOfMessage(worded.Message(), problems)
 	}
 	return problems
 }
 
-// problemsUnder gives the problems of a message's causes its remedies, unless the message is itself the problem.
-func problemsUnder(message *usererr.Error, causes []study.Problem) []study.Problem {
+// problemsOfMessage gives the problems of a message's causes its remedies, unless the message is itself the problem.
+func problemsOfMessage(message *usererr.Error, causes []study.Problem) []study.Problem {
 	flag := message.Flag()
 	cause := message.Unwrap()
 	blamesOwnFlag := flag != "" && (cause == nil || usererr.Of(cause).Flag() != flag)
@@ -192,12 +192,12 @@ func problemsUnder(message *usererr.Error, causes []study.Problem) []study.Probl
 	return causes
 }
 
-// flagAt returns the flag of a place such as "--vary rate=0", or "" for a place in a file.
-func flagAt(place string) string {
-	if !strings.HasPrefix(place, "--") {
+// flagInLocation returns the flag of a place such as "--vary rate=0", or "" for a place in a file.
+func flagInLocation(location string) string {
+	if !strings.HasPrefix(location, "--") {
 		return ""
 	}
-	return strings.TrimRight(strings.Fields(place)[0], ":,")
+	return strings.TrimRight(strings.Fields(location)[0], ":,")
 }
 
 func shortageOf(s *capacity.Shortage) *study.Shortage {

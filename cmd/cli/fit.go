@@ -28,16 +28,16 @@ import (
 
 // fitFlags are the flags of `reprise fit`.
 type fitFlags struct {
-	logs       []string
-	requests   bool
-	config     string
-	out        string
-	settings   latency.Settings
-	deployment latency.Deployment
-	json       bool
-	correction correctionFlags
-	target     string
-	whileBusy  bool
+	passLogs     []string
+	fitsRequests bool
+	configFile   string
+	outFile      string
+	settings     latency.Settings
+	deployment   latency.Deployment
+	json         bool
+	correction   correctionFlags
+	targetURL    string
+	whileBusy    bool
 }
 
 func newFit() *cobra.Command {
@@ -78,24 +78,24 @@ the deployment that you described, 130 interrupted.`,
   reprise simulate examples/hardware.yaml --set limits.requests=200 --set latency.request_us=12000 --out slow
   reprise simulate examples/hardware.yaml --set limits.requests=200 --set latency.request_us=12000 --set arrival.speedup=8 --out fast
   reprise fit --requests slow fast --gpu h100-sxm --model llama-3.1-8b --out requests.json`,
-		RunE: f.choose,
+		RunE: f.run,
 	}
 	flags := cmd.Flags()
-	flags.StringVar(&f.target, "target", "", "measure the server at `URL`")
+	flags.StringVar(&f.targetURL, "target", "", "measure the server at `URL`")
 	flags.BoolVar(&f.whileBusy, "while-busy", false, "with --target: measure even if the server is serving other requests, or does not report them")
-	flags.StringArrayVar(&f.logs, "pass-log", nil, "`FILE` that logs a server's forward passes; repeatable")
-	flags.BoolVar(&f.requests, "requests", false, "fit to request times instead of forward passes")
-	flags.StringVar(&f.out, "out", "", "write the model to `FILE`; with --target, "+defaultFitFile+" by default")
+	flags.StringArrayVar(&f.passLogs, "pass-log", nil, "`FILE` that logs a server's forward passes; repeatable")
+	flags.BoolVar(&f.fitsRequests, "requests", false, "fit to request times instead of forward passes")
+	flags.StringVar(&f.outFile, "out", "", "write the model to `FILE`; with --target, "+defaultFitFile+" by default")
 	flags.BoolVar(&f.json, "json", false, "print JSON")
-	f.addDescription(cmd)
+	f.addServerFlags(cmd)
 	return cmd
 }
 
-// addDescription adds the flags that describe measured servers, their load and their files.
-func (f *fitFlags) addDescription(cmd *cobra.Command) {
+// addServerFlags adds the flags that describe measured servers, their load and their files.
+func (f *fitFlags) addServerFlags(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	s := &f.settings
-	flags.StringVar(&f.config, "config", "", "configuration `FILE` of the servers (default: a simulation's own)")
+	flags.StringVar(&f.configFile, "config", "", "configuration `FILE` of the servers (default: a simulation's own)")
 	flags.StringVar(&s.GPU, "gpu", "", "`GPU` of the measured server, from the catalogue or a .csv file")
 	flags.StringVar(&s.ModelName, "model", "", "language `MODEL` that it served, from the catalogue or a config.json")
 	flags.StringVar(&s.Weights, "weights", "", "number `FORMATS` of the weights, such as fp8; default: the checkpoint's")
@@ -107,11 +107,11 @@ func (f *fitFlags) addDescription(cmd *cobra.Command) {
 	f.correction.add(cmd)
 }
 
-const nameMeasurement = "Name a benchmark's result, a log, or the folder of a run."
+const measurementRemedy = "Name a benchmark's result, a log, or the folder of a run."
 
-// choose runs the kind of fit that the arguments call for.
-func (f *fitFlags) choose(cmd *cobra.Command, args []string) error {
-	if err := checkFitOutput(f.out); err != nil {
+// run runs the kind of fit that the arguments call for.
+func (f *fitFlags) run(cmd *cobra.Command, args []string) error {
+	if err := checkFitOutput(f.outFile); err != nil {
 		return err
 	}
 	switch {
@@ -119,42 +119,42 @@ func (f *fitFlags) choose(cmd *cobra.Command, args []string) error {
 		return f.runTarget(cmd, args)
 	case f.whileBusy:
 		return usererr.Needs("--while-busy", "--target").Remedy("Add --target URL to measure a server, or remove --while-busy.")
-	case len(args) == 1 && len(f.logs) == 0 && livefit.IsFolder(args[0]):
-		return f.runKept(cmd, args[0])
+	case len(args) == 1 && len(f.passLogs) == 0 && livefit.IsFolder(args[0]):
+		return f.refitSavedRuns(cmd, args[0])
 	case slices.ContainsFunc(args, isEngineLog):
 		return f.runEngineLog(cmd, args)
-	case f.requests && len(f.logs) > 0:
+	case f.fitsRequests && len(f.passLogs) > 0:
 		return usererr.Conflict("--pass-log", "--requests").Because("a fit uses the times of either forward passes or requests").
 			Remedy("Remove one of them.")
-	case f.requests && len(args) == 0:
-		return usererr.Needs("--requests", "measured requests").Remedy(nameMeasurement)
-	case len(args) == 0 && len(f.logs) == 0:
+	case f.fitsRequests && len(args) == 0:
+		return usererr.Needs("--requests", "measured requests").Remedy(measurementRemedy)
+	case len(args) == 0 && len(f.passLogs) == 0:
 		return usererr.Needs("fit", "a measurement of your server").
-			Remedy(nameMeasurement).
+			Remedy(measurementRemedy).
 			Remedy("Or measure a running server with --target URL, or give its forward passes with --pass-log FILE.")
-	case f.requests, len(f.logs) == 0 && slices.ContainsFunc(args, holdsRequests):
+	case f.fitsRequests, len(f.passLogs) == 0 && slices.ContainsFunc(args, holdsRequests):
 		return f.runCorrection(cmd, args)
 	}
 
 	// A misspelt name says nothing of the kind of fit.
 	for _, path := range args {
-		if _, err := os.Stat(path); err != nil && len(f.logs) == 0 {
-			return usererr.Of(err).Remedy(nameMeasurement)
+		if _, err := os.Stat(path); err != nil && len(f.passLogs) == 0 {
+			return usererr.Of(err).Remedy(measurementRemedy)
 		}
 	}
-	if err := f.correction.refuseOwn(cmd); err != nil {
+	if err := f.correction.checkUnset(cmd); err != nil {
 		return err
 	}
 	if f.settings.GPU == "" {
-		remarkOnFlags(cmd, "without --gpu and --model a forward pass is linear in its token counts", "weights", "kv-cache-dtype", "engine", "tp", "dp", "ep")
+		remarkOnUnusedFlags(cmd, "without --gpu and --model a forward pass is linear in its token counts", "weights", "kv-cache-dtype", "engine", "tp", "dp", "ep")
 	}
-	return f.run(cmd.Context(), cmd.OutOrStdout(), args)
+	return f.runPassLogs(cmd.Context(), cmd.OutOrStdout(), args)
 }
 
-// run fits a model to pass logs.
-func (f *fitFlags) run(ctx context.Context, w io.Writer, runs []string) error {
-	if f.config != "" && len(runs) == 0 {
-		return usererr.Needs("--config "+f.config, "the run that it describes").Remedy("Name the run's folder, or remove --config.")
+// runPassLogs fits a model to pass logs.
+func (f *fitFlags) runPassLogs(ctx context.Context, w io.Writer, runs []string) error {
+	if f.configFile != "" && len(runs) == 0 {
+		return usererr.Needs("--config "+f.configFile, "the run that it describes").Remedy("Name the run's folder, or remove --config.")
 	}
 	switch s := f.settings; {
 	case s.GPU != "" && s.ModelName == "":
@@ -163,11 +163,11 @@ func (f *fitFlags) run(ctx context.Context, w io.Writer, runs []string) error {
 		return usererr.Needs("--model", "--gpu").Remedy("Add the measured GPU, such as --gpu %s, or remove --model.", example.GPU)
 	}
 
-	paths := f.logs
+	paths := f.passLogs
 	for _, run := range runs {
 		if info, err := os.Stat(run); err == nil && info.IsDir() {
 			run = filepath.Join(run, "passes.jsonl")
-			if f.logs != nil && !exists(run) {
+			if f.passLogs != nil && !pathExists(run) {
 				continue // a replay, whose passes the server logged
 			}
 			if _, err := os.Stat(run); errors.Is(err, os.ErrNotExist) {
@@ -179,7 +179,7 @@ func (f *fitFlags) run(ctx context.Context, w io.Writer, runs []string) error {
 		paths = append(paths, run)
 	}
 
-	log, digest, err := readLogs(paths)
+	log, digest, err := readPassLogs(paths)
 	if err != nil {
 		return err
 	}
@@ -196,68 +196,68 @@ func (f *fitFlags) run(ctx context.Context, w io.Writer, runs []string) error {
 	if predict.Hardware(f.settings) {
 		card.Settings, card.Deployment = &f.settings, &f.deployment
 	} else {
-		card.Hardware = fitting.Hardware(runs, f.config)
+		card.Hardware = fitting.Hardware(runs, f.configFile)
 	}
-	front, err := fitting.Front(ctx, card, runs, f.config)
+	frontEndSummary, err := fitting.Front(ctx, card, runs, f.configFile)
 	if err != nil {
 		return err
 	}
-	if err := f.write(card); err != nil {
-		return fail(err)
+	if err := f.saveCard(card); err != nil {
+		return asRunFailure(err)
 	}
 	if f.json {
-		return fail(printJSON(w, card))
+		return asRunFailure(printJSON(w, card))
 	}
-	return fail(printCard(w, card, front))
+	return asRunFailure(printCard(w, card, frontEndSummary))
 }
 
-// readLogs concatenates pass logs and returns their digest.
-func readLogs(paths []string) (log []fit.Logged, digest string, err error) {
+// readPassLogs concatenates pass logs and returns their digest.
+func readPassLogs(paths []string) (log []fit.Logged, digest string, err error) {
 	sum := sha256.New()
 	for _, path := range paths {
 		file, err := input.Stream(path)
 		if err != nil {
 			return nil, "", err
 		}
-		more, err := fit.ReadPassLog(path, io.TeeReader(file, sum))
+		passes, err := fit.ReadPassLog(path, io.TeeReader(file, sum))
 		file.Close()
 		if err != nil {
 			return nil, "", err
 		}
-		log = append(log, more...)
+		log = append(log, passes...)
 	}
 	return log, "sha256:" + hex.EncodeToString(sum.Sum(nil)), nil
 }
 
-// write saves the model to --out, if set.
-func (f *fitFlags) write(card *fit.Card) error {
-	if f.out == "" {
+// saveCard saves the model to --out, if set.
+func (f *fitFlags) saveCard(card *fit.Card) error {
+	if f.outFile == "" {
 		return nil
 	}
-	return atomicfile.WriteJSON(f.out, card)
+	return atomicfile.WriteJSON(f.outFile, card)
 }
 
 // printCard prints a fitted model's formula, errors and domain.
-func printCard(out io.Writer, c *fit.Card, front string) error {
+func printCard(out io.Writer, card *fit.Card, frontEndSummary string) error {
 	w := screen.Fit(out)
-	fmt.Fprintf(w, "%s: %s\n", c.Base, predict.Formula(c))
+	fmt.Fprintf(w, "%s: %s\n", card.Base, predict.Formula(card))
 	fmt.Fprintf(w, "fitted to %d forward passes; left out: %d of warm-up, %d stalled, %d empty, %d mistimed, %d of frequent kinds\n",
-		c.Passes, c.Dropped.WarmUp, c.Dropped.Stalled, c.Dropped.Empty, c.Dropped.Mistimed, c.Dropped.Crowded)
+		card.Passes, card.Dropped.WarmUp, card.Dropped.Stalled, card.Dropped.Empty, card.Dropped.Mistimed, card.Dropped.Crowded)
 	for _, e := range []struct {
 		name string
 		fit.Errors
-	}{{"held out", c.HeldOut.All}, {"  decodes", c.HeldOut.Decode}, {"  prompts", c.HeldOut.Prefill}, {"  mixed", c.HeldOut.Mixed}, {"in sample", c.InSample}} {
+	}{{"held out", card.HeldOut.All}, {"  decodes", card.HeldOut.Decode}, {"  prompts", card.HeldOut.Prefill}, {"  mixed", card.HeldOut.Mixed}, {"in sample", card.InSample}} {
 		if e.Count > 0 {
 			fmt.Fprintf(w, "%-10s %6d forward passes: mean error %.1f %%, median %.1f %%, P90 %.1f %%, P99 %.1f %%, bias %+.1f %%\n", e.name, e.Count, e.MAPE, e.Median, e.P90, e.P99, e.Bias)
 		}
 	}
-	fmt.Fprintf(w, "all forward passes together: %.3f of the logged time\n%s\n", c.Total, front)
+	fmt.Fprintf(w, "all forward passes together: %.3f of the logged time\n%s\n", card.Total, frontEndSummary)
 	_, err := fmt.Fprintf(w, "domain: %d to %d new tokens, %d to %d decodes, %d to %d tokens of context\n",
-		c.Domain.Tokens[0], c.Domain.Tokens[1], c.Domain.Decodes[0], c.Domain.Decodes[1], c.Domain.Context[0], c.Domain.Context[1])
+		card.Domain.Tokens[0], card.Domain.Tokens[1], card.Domain.Decodes[0], card.Domain.Decodes[1], card.Domain.Context[0], card.Domain.Context[1])
 	return err
 }
 
-func exists(path string) bool {
+func pathExists(path string) bool {
 	_, err := os.Stat(path)
 	return err == nil
 }

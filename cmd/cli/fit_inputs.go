@@ -24,14 +24,14 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-func isRun(path string) bool { return exists(filepath.Join(path, rundir.InfoFile)) }
+func isRun(path string) bool { return pathExists(filepath.Join(path, rundir.InfoFile)) }
 
 func isSimulation(path string) bool {
 	r, err := rundir.Open(path)
 	return err == nil && r.Info.Kind != rundir.KindLive
 }
 
-var passField = regexp.MustCompile(`(?i)\bt_(start|end)_ns|decode_reqs`)
+var passLogField = regexp.MustCompile(`(?i)\bt_(start|end)_ns|decode_reqs`)
 
 // holdsRequests reports whether an argument of fit is a request log or a benchmark's result, and no pass log.
 func holdsRequests(path string) bool {
@@ -44,11 +44,11 @@ func holdsRequests(path string) bool {
 		return false
 	}
 	head, _ := in.Head() // the reader of pass logs reports an error
-	return len(head) > 0 && !passField.Match(head)
+	return len(head) > 0 && !passLogField.Match(head)
 }
 
-// refuseURL returns an error if a measurement is given as a URL.
-func refuseURL(path string) error {
+// checkNotURL returns an error if a measurement is given as a URL.
+func checkNotURL(path string) error {
 	if !traffic.IsURL(path) {
 		return nil
 	}
@@ -57,63 +57,63 @@ func refuseURL(path string) error {
 		Remedy("To read the traffic from a Prometheus, give its URL to simulate, sweep or recommend.")
 }
 
-// measurements returns the files and runs that the arguments of fit --requests stand for. A folder of
+// measurementPaths returns the files and runs that the arguments of fit --requests stand for. A folder of
 // repetitions or of a live sweep stands for its runs.
-func measurements(args []string) (paths []string, err error) {
+func measurementPaths(args []string) (paths []string, err error) {
 	for _, path := range args {
-		if err := refuseURL(path); err != nil {
+		if err := checkNotURL(path); err != nil {
 			return nil, err
 		}
 		if _, err := os.Stat(path); err != nil && path != "-" {
-			return nil, usererr.Of(err).Remedy(nameMeasurement)
+			return nil, usererr.Of(err).Remedy(measurementRemedy)
 		}
-		found, err := runs.Find(path)
+		runPaths, err := runs.Find(path)
 		if err != nil && runs.Sides(path) != nil {
 			return nil, usererr.New("the folder %s holds two sides, whose servers differ", path).
 				Remedy("Name either %s.", usererr.Or(runs.Sides(path)))
 		}
 		if err != nil {
-			found = loadtest.RunsIn(path)
+			runPaths = loadtest.RunsIn(path)
 		}
-		if found == nil {
-			found = []string{path}
+		if runPaths == nil {
+			runPaths = []string{path}
 		}
-		paths = append(paths, found...)
+		paths = append(paths, runPaths...)
 	}
 	return paths, nil
 }
 
-// typed reports whether a flag or --set gave a key, and not a configuration file.
-func (f *correctionFlags) typed(cmd *cobra.Command, key string) bool {
+// isOnCommandLine reports whether a flag or --set gave a key, and not a configuration file.
+func (f *correctionFlags) isOnCommandLine(cmd *cobra.Command, key string) bool {
 	byFlag := func(k keyFlag) bool { return keys.Within(key, k.key) && cmd.Flags().Changed(k.name) }
 	bySet := func(assignment string) bool {
 		name, _, _ := strings.Cut(assignment, "=")
 		name = strings.TrimSpace(name)
 		return keys.Within(key, name) || keys.Within(name, key)
 	}
-	return slices.ContainsFunc(f.keys.all, byFlag) || slices.ContainsFunc(f.set, bySet)
+	return slices.ContainsFunc(f.keyFlags.shortFlags, byFlag) || slices.ContainsFunc(f.set, bySet)
 }
 
-// onlyTyped returns base without what a configuration file says in a section.
-func (f *correctionFlags) onlyTyped(cmd *cobra.Command, base *config.Base, section string) *config.Base {
+// withoutFileKeys returns base without what a configuration file says in a section.
+func (f *correctionFlags) withoutFileKeys(cmd *cobra.Command, base *config.Base, section string) *config.Base {
 	for _, leaf := range base.Leaves() {
-		if keys.Within(leaf.Path, section) && !f.typed(cmd, leaf.Path) {
+		if keys.Within(leaf.Path, section) && !f.isOnCommandLine(cmd, leaf.Path) {
 			base = base.Without(leaf.Path)
 		}
 	}
 	return base
 }
 
-// describe returns the configuration of the measured servers, and the load that the flags state.
+// loadServerConfig returns the configuration of the measured servers, and the load that the flags state.
 // Without --config, simulations describe their own servers. paths is nil for the runs of --target.
-func (f *fitFlags) describe(cmd *cobra.Command, paths []string) (base *config.Base, pace measurement.Pace, err error) {
+func (f *fitFlags) loadServerConfig(cmd *cobra.Command, paths []string) (base *config.Base, pace measurement.Pace, err error) {
 	flags := cmd.Flags()
 	sources := config.Sources{Traceless: true, Set: f.correction.set}
 	onlyRuns := !slices.ContainsFunc(paths, func(path string) bool { return !isRun(path) })
-	ownConfig := f.config == "" && onlyRuns && paths != nil && isSimulation(paths[0]) && !flags.Changed("server-command") && !flags.Changed("deployment")
-	if f.config != "" {
-		sources.File = setupsOf([]string{f.config})[0]
-	} else if ownConfig {
+	usesRunConfig := f.configFile == "" && onlyRuns && paths != nil && isSimulation(paths[0]) && !flags.Changed("server-command") && !flags.Changed("deployment")
+	if f.configFile != "" {
+		sources.File = setupFilesOf([]string{f.configFile})[0]
+	} else if usesRunConfig {
 		sources.File = filepath.Join(paths[0], rundir.InfoFile)
 	}
 	if preset := f.settings.Engine; flags.Changed("engine") {
@@ -129,7 +129,7 @@ func (f *fitFlags) describe(cmd *cobra.Command, paths []string) (base *config.Ba
 		pace.Rate = math.Inf(1)
 		rate.Changed = false // arrival.rate takes only finite numbers
 	}
-	if err := f.correction.keys.apply(flags, &sources); err != nil {
+	if err := f.correction.keyFlags.applyToSources(flags, &sources); err != nil {
 		return nil, pace, err
 	}
 	base, err = config.LoadBase(sources)
@@ -137,22 +137,22 @@ func (f *fitFlags) describe(cmd *cobra.Command, paths []string) (base *config.Ba
 		return nil, pace, err
 	}
 	if onlyRuns { // a file's settings are for the trace that was replayed, not for the runs' logs
-		base = f.correction.onlyTyped(cmd, base, "trace")
+		base = f.correction.withoutFileKeys(cmd, base, "trace")
 	}
 	if paths == nil { // a file's warm-up is that of other traffic
-		base = f.correction.onlyTyped(cmd, base, "metrics")
+		base = f.correction.withoutFileKeys(cmd, base, "metrics")
 	}
-	if ownConfig && flags.Changed("gpu") && flags.Changed("model") { // they replace the simulation's times
+	if usesRunConfig && flags.Changed("gpu") && flags.Changed("model") { // they replace the simulation's times
 		for _, key := range []string{"model", "path", "speedup", "decode_speedup", "request_us", "prompt_token_us", "prefill_ms", "decode_ms"} {
-			base = f.correction.onlyTyped(cmd, base, "latency."+key)
+			base = f.correction.withoutFileKeys(cmd, base, "latency."+key)
 		}
 	}
-	a := &base.Written().Arrival
-	if f.correction.typed(cmd, "arrival.rate") && a.Rate != nil {
-		pace.Rate = *a.Rate
+	arrival := &base.Written().Arrival
+	if f.correction.isOnCommandLine(cmd, "arrival.rate") && arrival.Rate != nil {
+		pace.Rate = *arrival.Rate
 	}
-	if f.correction.typed(cmd, "arrival.concurrency") && a.Concurrency != nil {
-		pace.Concurrency = *a.Concurrency
+	if f.correction.isOnCommandLine(cmd, "arrival.concurrency") && arrival.Concurrency != nil {
+		pace.Concurrency = *arrival.Concurrency
 	}
 	return base, pace, nil
 }
@@ -161,36 +161,36 @@ func (f *fitFlags) describe(cmd *cobra.Command, paths []string) (base *config.Ba
 var unusedByFit = []string{"arrival", "limits", "sla", "output", "cluster.faults", "cluster.usd_per_gpu_hour",
 	"trace.path", "trace.input", "trace.output", "trace.cached", "trace.spread", "trace.pause_s"}
 
-// unused names the keys that a correction does not read. Those of a configuration are expected there, and
+// unusedKeyFindings names the keys that a correction does not read. Those of a configuration are expected there, and
 // those of a run were given to that run.
-func (f *fitFlags) unused(cmd *cobra.Command, base *config.Base, pace measurement.Pace) (found metrics.Findings) {
-	const why = "a fit takes its load from the measurements and needs only the servers' settings"
-	var typed, configured []string
+func (f *fitFlags) unusedKeyFindings(cmd *cobra.Command, base *config.Base, pace measurement.Pace) (findings metrics.Findings) {
+	const reason = "a fit takes its load from the measurements and needs only the servers' settings"
+	var commandLineKeys, fileKeys []string
 	for _, key := range keys.Diff(new(config.Defaults()), base.Written()) {
-		ofPace := pace != (measurement.Pace{}) && slices.Contains([]string{"arrival.rate", "arrival.concurrency", "arrival.mode"}, key)
-		ofLengths := key == "trace.spread" && base.Written().Trace.Input == nil
+		setsPace := pace != (measurement.Pace{}) && slices.Contains([]string{"arrival.rate", "arrival.concurrency", "arrival.mode"}, key)
+		setsLengthSpread := key == "trace.spread" && base.Written().Trace.Input == nil
 		switch {
-		case ofPace, ofLengths, !slices.ContainsFunc(unusedByFit, func(section string) bool { return keys.Within(key, section) }):
-		case f.correction.typed(cmd, key):
-			typed = append(typed, key)
-		case f.config != "" && !isRun(f.config) && key != "trace.path" && base.Mentions(key):
-			configured = append(configured, key)
+		case setsPace, setsLengthSpread, !slices.ContainsFunc(unusedByFit, func(section string) bool { return keys.Within(key, section) }):
+		case f.correction.isOnCommandLine(cmd, key):
+			commandLineKeys = append(commandLineKeys, key)
+		case f.configFile != "" && !isRun(f.configFile) && key != "trace.path" && base.Mentions(key):
+			fileKeys = append(fileKeys, key)
 		}
 	}
-	found.Join(withoutEffect(asTyped(base, typed), why, metrics.Caution)...)
-	found.Join(withoutEffect(configured, why, metrics.Note)...)
-	return found
+	findings.Join(noEffectFinding(namesAsTyped(base, commandLineKeys), reason, metrics.Caution)...)
+	findings.Join(noEffectFinding(fileKeys, reason, metrics.Note)...)
+	return findings
 }
 
-// doubtInstances questions a configuration of a whole fleet for a replay that had one target, which is
+// instanceCountWarning questions a configuration of a whole fleet for a replay that had one target, which is
 // more often a trial on one server than a router.
-func (f *fitFlags) doubtInstances(cmd *cobra.Command, base *config.Base, path string) (found metrics.Findings) {
+func (f *fitFlags) instanceCountWarning(cmd *cobra.Command, base *config.Base, path string) (findings metrics.Findings) {
 	n := base.Written().Cluster.NumInstances
-	if f.config == "" || n == nil || *n == 1 || f.correction.typed(cmd, "cluster.num_instances") {
+	if f.configFile == "" || n == nil || *n == 1 || f.correction.isOnCommandLine(cmd, "cluster.num_instances") {
 		return nil
 	}
 	if r, err := rundir.Open(path); err == nil && r.Info.Live != nil && len(r.Info.Live.Targets) == 1 {
-		found.Add("description_in_doubt", "%s was sent to one address, but %s has %d instances: state --instances 1 for a single server, or %d for their router.", path, f.config, *n, *n)
+		findings.Add("description_in_doubt", "%s was sent to one address, but %s has %d instances: state --instances 1 for a single server, or %d for their router.", path, f.configFile, *n, *n)
 	}
-	return found
+	return findings
 }

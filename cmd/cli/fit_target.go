@@ -35,23 +35,23 @@ func (f *fitFlags) runTarget(cmd *cobra.Command, args []string) error {
 	var abort aborter
 	ctx, stop := onInterrupt(cmd.Context(), &abort)
 	defer stop()
-	key := strings.TrimSpace(os.Getenv(keyVariable))
-	o := livefit.Options{WhileBusy: f.whileBusy, Live: live.Options{Tool: tool(), Key: key, Begun: abort.arm}}
+	key := strings.TrimSpace(os.Getenv(apiKeyVariable))
+	o := livefit.Options{WhileBusy: f.whileBusy, Live: live.Options{Tool: toolInfo(), Key: key, Begun: abort.setCleanup}}
 	if err := f.checkTarget(cmd, args, o.Live.Key); err != nil {
 		return err
 	}
-	base, pace, err := f.describe(cmd, nil)
+	base, pace, err := f.loadServerConfig(cmd, nil)
 	if err != nil {
 		return err
 	}
-	server, err := livefit.Ask(ctx, f.target, &o.Live)
+	server, err := livefit.Ask(ctx, f.targetURL, &o.Live)
 	if err != nil {
-		return fail(err)
+		return asRunFailure(err)
 	}
-	if doubt := server.Unsimulated(); doubt != "" {
-		remark(cmd.ErrOrStderr(), doubt)
+	if warning := server.Unsimulated(); warning != "" {
+		printRemark(cmd.ErrOrStderr(), warning)
 	}
-	p, err := livefit.New(base, server, f.out+runsSuffix, pace.Concurrency)
+	probe, err := livefit.New(base, server, f.outFile+runsSuffix, pace.Concurrency)
 	if err != nil {
 		return err
 	}
@@ -61,16 +61,16 @@ func (f *fitFlags) runTarget(cmd *cobra.Command, args []string) error {
 		now.Calls++ // a full bar would end, and this one serves all loads
 		bar.update(now)
 	}
-	o.Say = func(line string) { remark(bar.beside(cmd.ErrOrStderr()), line) }
-	abort.left = "interrupted: the same command goes on with the finished loads in " + f.out + runsSuffix + ", if the server's token counter has not moved"
-	abort.running.Store(true)
-	err = fail(p.Measure(ctx, o))
+	o.Say = func(line string) { printRemark(bar.writerAbove(cmd.ErrOrStderr()), line) }
+	abort.runningMessage = "interrupted: the same command goes on with the finished loads in " + f.outFile + runsSuffix + ", if the server's token counter has not moved"
+	abort.isRunning.Store(true)
+	err = asRunFailure(probe.Measure(ctx, o))
 	bar.stop()
 	if err == nil {
-		err = f.fitProbe(ctx, cmd, p, base, pace)
+		err = f.fitProbe(ctx, cmd, probe, base, pace)
 	}
 	if err != nil && ctx.Err() != nil {
-		remark(cmd.ErrOrStderr(), abort.left)
+		printRemark(cmd.ErrOrStderr(), abort.runningMessage)
 		return errInterrupted
 	}
 	return err
@@ -87,28 +87,28 @@ func (f *fitFlags) checkTarget(cmd *cobra.Command, args []string, key string) er
 	case len(args) > 0:
 		return conflictWithTarget("the file " + args[0])
 	case !httpguts.ValidHeaderFieldValue(key):
-		return usererr.New("%s has a line break or another control character", keyVariable).Remedy("Set it to the key alone.")
-	case f.out == "" && exists(defaultFitFile):
+		return usererr.New("%s has a line break or another control character", apiKeyVariable).Remedy("Set it to the key alone.")
+	case f.outFile == "" && pathExists(defaultFitFile):
 		return usererr.New("the default output %s already exists", defaultFitFile).OfFlag("--out").
 			Remedy("Add --out %s to replace it, or choose another --out.", defaultFitFile)
 	}
-	f.out = cmp.Or(f.out, defaultFitFile)
-	if info, err := os.Stat(f.out); err == nil && !info.Mode().IsRegular() {
-		return usererr.Invalid("--out", f.out, "a regular file, beside which the runs are kept")
+	f.outFile = cmp.Or(f.outFile, defaultFitFile)
+	if info, err := os.Stat(f.outFile); err == nil && !info.Mode().IsRegular() {
+		return usererr.Invalid("--out", f.outFile, "a regular file, beside which the runs are kept")
 	}
-	f.target = dialect.Root(f.target)
+	f.targetURL = dialect.Root(f.targetURL)
 	s := live.Defaults()
-	s.Targets, s.Run = []string{f.target}, "fit"
-	return byFlag(cmd.Flags(), s.Validate())
+	s.Targets, s.Run = []string{f.targetURL}, "fit"
+	return withFlagNames(cmd.Flags(), s.Validate())
 }
 
 func conflictWithTarget(subject string) error {
 	return usererr.Conflict(subject, "--target").Because("a measurement sends loads of its own").Remedy("Remove one of them.")
 }
 
-// runKept fits the runs of an earlier measurement again.
-func (f *fitFlags) runKept(cmd *cobra.Command, dir string) error {
-	base, pace, err := f.describe(cmd, nil)
+// refitSavedRuns fits the runs of an earlier measurement again.
+func (f *fitFlags) refitSavedRuns(cmd *cobra.Command, dir string) error {
+	base, pace, err := f.loadServerConfig(cmd, nil)
 	if err != nil {
 		return err
 	}
@@ -123,38 +123,38 @@ func (f *fitFlags) runKept(cmd *cobra.Command, dir string) error {
 }
 
 // fitProbe fits a finished measurement, and prints its curve. base and pace are what the user gave.
-func (f *fitFlags) fitProbe(ctx context.Context, cmd *cobra.Command, p *livefit.Probe, base *config.Base, pace measurement.Pace) error {
-	correction, err := p.Prepare()
+func (f *fitFlags) fitProbe(ctx context.Context, cmd *cobra.Command, probe *livefit.Probe, base *config.Base, pace measurement.Pace) error {
+	correction, err := probe.Prepare()
 	if err != nil {
 		return err
 	}
-	correction.Findings.Join(f.unused(cmd, base, pace)...)
-	o, err := correction.Solve(ctx)
+	correction.Findings.Join(f.unusedKeyFindings(cmd, base, pace)...)
+	outcome, err := correction.Solve(ctx)
 	if err != nil {
 		return err
 	}
-	if f.json && p.BatchLimit() != "" {
-		remark(cmd.ErrOrStderr(), p.BatchLimit())
+	if f.json && probe.BatchLimit() != "" {
+		printRemark(cmd.ErrOrStderr(), probe.BatchLimit())
 	}
-	if o.Refusal != nil && f.target != "" {
-		o.Refusal = usererr.Of(o.Refusal).
-			Remedy("To fit the same runs again, give the folder %s in place of --target and --concurrency.", f.out+runsSuffix)
+	if outcome.Refusal != nil && f.targetURL != "" {
+		outcome.Refusal = usererr.Of(outcome.Refusal).
+			Remedy("To fit the same runs again, give the folder %s in place of --target and --concurrency.", f.outFile+runsSuffix)
 	}
-	if err := f.conclude(cmd, o, curveTable(p, o), page.Table{Findings: o.Findings}); err != nil || f.json || f.out == "" {
+	if err := f.saveAndPrint(cmd, outcome, curveTable(probe, outcome), page.Table{Findings: outcome.Findings}); err != nil || f.json || f.outFile == "" {
 		return err
 	}
-	next := "reprise recommend --fitted " + shell.Quote(f.out) + " --input 2000 --output 200 --rate 20 " + example.SLOFlag
+	next := "reprise recommend --fitted " + shell.Quote(f.outFile) + " --input 2000 --output 200 --rate 20 " + example.SLOFlag
 	_, err = fmt.Fprintf(cmd.OutOrStdout(), "\nNext, size a fleet with your own log, or with your lengths, rate and SLO:\n  %s\n", next)
-	return fail(err)
+	return asRunFailure(err)
 }
 
 // curveTable sets the measured medians of each load beside the predicted ones.
-func curveTable(probe *livefit.Probe, o *fitting.Outcome) page.Table {
-	t := page.Table{
+func curveTable(probe *livefit.Probe, outcome *fitting.Outcome) page.Table {
+	table := page.Table{
 		Title: "Medians as measured, and as predicted before and after the fit:",
 		Head:  page.Cells("load", "clients", "TPOT", "before", "after", "TTFT", "before", "after"),
 	}
-	for i, p := range slices.Concat(o.Card.Requests.Points, o.HeldOut) {
+	for i, p := range slices.Concat(outcome.Card.Requests.Points, outcome.HeldOut) {
 		row := []string{probe.Loads[i].Name, fmt.Sprint(probe.Loads[i].Clients)}
 		for _, ms := range []float64{
 			p.Measured.TPOTMs, p.Before.TPOTMs, p.Predicted.TPOTMs,
@@ -162,13 +162,13 @@ func curveTable(probe *livefit.Probe, o *fitting.Outcome) page.Table {
 		} {
 			row = append(row, human.Duration(ms))
 		}
-		t.Add(page.Cells(row...)...)
+		table.Add(page.Cells(row...)...)
 	}
-	if o.Refusal == nil {
-		check := o.HeldOut[0]
-		t.Note = fmt.Sprintf("The load \"check\" was held out of the fit: its TPOT is predicted %s off, and its TTFT %s.",
+	if outcome.Refusal == nil {
+		check := outcome.HeldOut[0]
+		table.Note = fmt.Sprintf("The load \"check\" was held out of the fit: its TPOT is predicted %s off, and its TTFT %s.",
 			human.Change(check.Predicted.TPOTMs/check.Measured.TPOTMs), human.Change(check.Predicted.TTFTMs/check.Measured.TTFTMs))
 	}
-	t.Note = strings.TrimSpace(probe.BatchLimit() + " " + t.Note)
-	return t
+	table.Note = strings.TrimSpace(probe.BatchLimit() + " " + table.Note)
+	return table
 }

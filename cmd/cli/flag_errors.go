@@ -26,13 +26,13 @@ func explainFlagError(cmd *cobra.Command, args []string, err error) error {
 		if argsErr := cmd.ValidateArgs(cmd.Flags().Args()); argsErr != nil && cmd.HasSubCommands() {
 			return argsErr
 		}
-		refusal := withOtherUnknownFlags(unknownFlag(cmd, e), cmd, args, e.GetSpecifiedName())
-		refusal = withValueRemedies(refusal, cmd, args)
-		return refusal.Remedy("For all flags, run: %s --help", cmd.CommandPath())
+		message := withOtherUnknownFlags(unknownFlagError(cmd, e), cmd, args, e.GetSpecifiedName())
+		message = withValueRemedies(message, cmd, args)
+		return message.Remedy("For all flags, run: %s --help", cmd.CommandPath())
 	case *pflag.ValueRequiredError:
-		return missingValue(e.GetFlag())
+		return missingValueError(e.GetFlag())
 	case *pflag.InvalidValueError:
-		return offerVary(cmd, e, invalidValue(e))
+		return offerVary(cmd, e, invalidValueError(e))
 	case *pflag.InvalidSyntaxError:
 		name, _, _ := strings.Cut(e.GetSpecifiedFlag(), "=") // the value may be a secret
 		return usererr.New("%q is not a valid flag", name).Remedy("Write a flag with two dashes, as --NAME VALUE or --NAME=VALUE.")
@@ -43,8 +43,8 @@ func explainFlagError(cmd *cobra.Command, args []string, err error) error {
 // letterWithValue matches a flag such as -kKEY, whose rest is no name of a flag and may be a secret.
 var letterWithValue = regexp.MustCompile(`^-[a-zA-Z].*[^a-z_-]...`)
 
-// unknownFlag names our counterpart of another tool's flag, a flag with a similar name, or else what the command takes.
-func unknownFlag(cmd *cobra.Command, e *pflag.NotExistError) *usererr.Error {
+// unknownFlagError names our counterpart of another tool's flag, a flag with a similar name, or else what the command takes.
+func unknownFlagError(cmd *cobra.Command, e *pflag.NotExistError) *usererr.Error {
 	dashes := "--"
 	name := e.GetSpecifiedName()
 	if letters := e.GetSpecifiedShortnames(); letters != "" {
@@ -64,27 +64,27 @@ func unknownFlag(cmd *cobra.Command, e *pflag.NotExistError) *usererr.Error {
 	if _, err := strconv.ParseFloat(typedFlag, 64); err == nil {
 		return usererr.New("%s was read as a flag, and no argument of %s can be negative", typedFlag, commandName(cmd))
 	}
-	if remedy := counterpartOf(cmd, name); remedy != "" && cmd.Flags().Lookup(name) == nil {
+	if remedy := foreignFlagRemedy(cmd, name); remedy != "" && cmd.Flags().Lookup(name) == nil {
 		return usererr.New("unknown flag %s", typedFlag).Remedy("%s", remedy)
 	}
 
-	if meant := meantFlag(cmd, name); meant != nil {
-		return usererr.New("unknown flag %s%s", typedFlag, didYouMean("--"+meant.Name)).Remedy("%s", strings.TrimSpace(helpLineOf(meant)))
+	if closest := closestFlag(cmd, name); closest != nil {
+		return usererr.New("unknown flag %s%s", typedFlag, didYouMean("--"+closest.Name)).Remedy("%s", strings.TrimSpace(helpLineOf(closest)))
 	}
 
 	if letterWithValue.MatchString(typedFlag) {
 		typedFlag = typedFlag[:2]
 		name = typedFlag[1:]
 	}
-	refusal := usererr.New("unknown flag %s", typedFlag)
+	message := usererr.New("unknown flag %s", typedFlag)
 	if owners := commandsWithFlag(cmd.Root(), name); owners != nil {
-		refusal = refusal.Remedy("It belongs to other commands, such as %s.", usererr.And(owners[:min(len(owners), maxOwners)]))
+		message = message.Remedy("It belongs to other commands, such as %s.", usererr.And(owners[:min(len(owners), maxOwners)]))
 	}
-	return refusal.Remedy("%s", cmp.Or(relatedFlagsRemedy(cmd, name), overviewRemedy(cmd)))
+	return message.Remedy("%s", cmp.Or(relatedFlagsRemedy(cmd, name), overviewRemedy(cmd)))
 }
 
-// meantFlag returns the flag that has this name as an alias, or a similar name, or else nil.
-func meantFlag(cmd *cobra.Command, name string) *pflag.Flag {
+// closestFlag returns the flag that has this name as an alias, or a similar name, or else nil.
+func closestFlag(cmd *cobra.Command, name string) *pflag.Flag {
 	if flag := cmd.Flags().Lookup(name); flag != nil {
 		return flag
 	}
@@ -125,7 +125,7 @@ func unknownFlagsIn(flags *pflag.FlagSet, args []string) (unknownFlags []string)
 }
 
 // withOtherUnknownFlags adds remedies for the unknown flags besides the first, at which the parser has stopped.
-func withOtherUnknownFlags(refusal *usererr.Error, cmd *cobra.Command, args []string, firstName string) *usererr.Error {
+func withOtherUnknownFlags(message *usererr.Error, cmd *cobra.Command, args []string, firstName string) *usererr.Error {
 	var unmatchedFlags []string
 	for _, typedFlag := range unknownFlagsIn(cmd.Flags(), args) {
 		name := strings.TrimLeft(typedFlag, "-")
@@ -134,21 +134,21 @@ func withOtherUnknownFlags(refusal *usererr.Error, cmd *cobra.Command, args []st
 		}
 
 		name = strings.ReplaceAll(name, "_", "-")
-		if remedy := counterpartOf(cmd, name); remedy != "" && cmd.Flags().Lookup(name) == nil {
-			refusal = refusal.Remedy("%s is unknown too. %s", typedFlag, remedy)
-		} else if meant := meantFlag(cmd, name); meant != nil {
-			refusal = refusal.Remedy("%s is unknown too%s%s", typedFlag, didYouMean("--"+meant.Name), helpLineOf(meant))
+		if remedy := foreignFlagRemedy(cmd, name); remedy != "" && cmd.Flags().Lookup(name) == nil {
+			message = message.Remedy("%s is unknown too. %s", typedFlag, remedy)
+		} else if closest := closestFlag(cmd, name); closest != nil {
+			message = message.Remedy("%s is unknown too%s%s", typedFlag, didYouMean("--"+closest.Name), helpLineOf(closest))
 		} else if remedy := relatedFlagsRemedy(cmd, name); remedy != "" {
-			refusal = refusal.Remedy("%s is unknown too. %s", typedFlag, remedy)
+			message = message.Remedy("%s is unknown too. %s", typedFlag, remedy)
 		} else {
 			unmatchedFlags = append(unmatchedFlags, typedFlag)
 		}
 	}
 
 	if unmatchedFlags == nil {
-		return refusal
+		return message
 	}
-	return refusal.Remedy("This command has no %s either.", usererr.Or(unmatchedFlags))
+	return message.Remedy("This command has no %s either.", usererr.Or(unmatchedFlags))
 }
 
 // helpLineOf returns a flag as its help shows it, on a line of its own below a remedy.
@@ -157,21 +157,21 @@ func helpLineOf(flag *pflag.Flag) string {
 	return "\n    " + strings.TrimSpace("--"+flag.Name+" "+placeholder) + "   " + usage
 }
 
-// missingValue refuses a flag that has no value, or an empty one.
-func missingValue(flag *pflag.Flag) error {
+// missingValueError refuses a flag that has no value, or an empty one.
+func missingValueError(flag *pflag.Flag) error {
 	return usererr.Needs("--"+flag.Name, "a value").Remedy("Write one after the flag:%s", helpLineOf(flag))
 }
 
-// invalidValue words the error of a flag's Set.
-func invalidValue(e *pflag.InvalidValueError) error {
+// invalidValueError words the error of a flag's Set.
+func invalidValueError(e *pflag.InvalidValueError) error {
 	flag := "--" + e.GetFlag().Name
 	switch cause := e.Unwrap().(type) {
 	case *strconv.NumError:
-		refusal := usererr.Invalid(flag, cause.Num, validValuesOf(cause))
+		message := usererr.Invalid(flag, cause.Num, validValuesOf(cause))
 		if cause.Func == "ParseBool" {
-			return refusal
+			return message
 		}
-		return numberhint.Add(refusal, flag, cause.Num)
+		return numberhint.Add(message, flag, cause.Num)
 	case *csv.ParseError:
 		return usererr.Invalid(flag, e.GetValue(), "a list with commas and without stray quotes")
 	}

@@ -26,7 +26,7 @@ var foreignFlags = []struct{ ours, theirs, remedy string }{
 	{"input", "dataset-name public-dataset", "Name the dataset's file, or describe random prompts: --input 1000 --output 200"},
 	{"target", "base-url url u host port server upstream", "Use --target URL, such as --target " + exampleURL},
 	{"target", "endpoint custom-endpoint endpoint-type", "Remove it: --target takes the server's URL, and Reprise chooses the endpoint."},
-	{"target", "api-key", "Put the key in the environment variable " + keyVariable + "."},
+	{"target", "api-key", "Put the key in the environment variable " + apiKeyVariable + "."},
 	{"no-stream", "backend", "Remove it: Reprise detects the engine behind --target. For a simulated engine, use --engine."},
 	{"no-stream", "streaming", "Remove it: responses are streamed, unless you add --no-stream."},
 	{"force", "ignore-eos", "Remove it, since --force auto is the default, or use --force length to force only the outputs' lengths."},
@@ -69,15 +69,15 @@ var foreignKeys = []struct{ assignment, theirs string }{
 	{"engine.KEY=VALUE", "extra-engine-args"},
 	{"cluster.router.KEY=VALUE", "router-config"},
 	{"cluster.scaling.policy=planner --set cluster.scaling.planner.KEY=VALUE", "planner-config"},
-	{routerEstimate, "aic-system aic-model-path aic-backend aic-tp-size"},
-	{lengthSpread, "random-range-ratio isl-stddev synthetic-input-tokens-stddev prompt-input-tokens-stddev"},
-	{lengthSpread, "osl-stddev output-tokens-stddev prompt-output-tokens-stddev"},
+	{routerEstimateHint, "aic-system aic-model-path aic-backend aic-tp-size"},
+	{lengthSpreadHint, "random-range-ratio isl-stddev synthetic-input-tokens-stddev prompt-input-tokens-stddev"},
+	{lengthSpreadHint, "osl-stddev output-tokens-stddev prompt-output-tokens-stddev"},
 }
 
-// routerEstimate stands for the flags --aic-*, which configure only the KV router's estimate of prefill times.
-const routerEstimate = "cluster.router.prefill_load_model=latency for the KV router's estimate; --gpu, --model, --engine and --tp describe the workers"
+// routerEstimateHint stands for the flags --aic-*, which configure only the KV router's estimate of prefill times.
+const routerEstimateHint = "cluster.router.prefill_load_model=latency for the KV router's estimate; --gpu, --model, --engine and --tp describe the workers"
 
-const lengthSpread = "trace.spread=CV, where CV is the lengths' standard deviation divided by their mean"
+const lengthSpreadHint = "trace.spread=CV, where CV is the lengths' standard deviation divided by their mean"
 
 // argumentFlags pairs a word in a command's usage line with the flags that users put before that argument.
 var argumentFlags = synonyms.Table{
@@ -88,8 +88,8 @@ var argumentFlags = synonyms.Table{
 	{Ours: "WORD", Theirs: "filter search name family model"},
 }
 
-// counterpartOf says how a command takes what the flag of another tool or command gives, or returns "".
-func counterpartOf(cmd *cobra.Command, name string) (remedy string) {
+// foreignFlagRemedy says how a command takes what the flag of another tool or command gives, or returns "".
+func foreignFlagRemedy(cmd *cobra.Command, name string) (remedy string) {
 	flags := cmd.Flags()
 	for _, row := range commandRemedies {
 		if row.command == commandName(cmd) && slices.Contains(strings.Fields(row.theirs), name) {

@@ -17,56 +17,56 @@ import (
 
 // takeGPUCount removes the counts from the GPUs of recommend, and makes them its --max-gpus. It returns that
 // limit, or 0 if neither flag gives one.
-func takeGPUCount(flags *pflag.FlagSet, gpus []string, most *int) (owned int, err error) {
+func takeGPUCount(flags *pflag.FlagSet, gpus []string, maxGPUsFlag *int) (gpuCount int, err error) {
 	for i, text := range gpus {
 		name, count := deploy.CutCount(text)
-		if i > 0 && count != owned {
+		if i > 0 && count != gpuCount {
 			return 0, usererr.New("--gpu must give every GPU the same count, but that of %s differs", text).OfFlag("--gpu").
 				Remedy("Use one count, which is the limit for all, or run the command once for each GPU.")
 		}
 		gpus[i] = name
-		owned = count
+		gpuCount = count
 	}
 	switch {
 	case !flags.Changed("max-gpus"):
-		*most = cmp.Or(owned, *most)
-		return owned, nil
-	case owned > 0 && *most > owned:
-		return 0, usererr.Invalid("--max-gpus", *most, fmt.Sprintf("at most the %s of --gpu", human.Plural(owned, "GPU")))
+		*maxGPUsFlag = cmp.Or(gpuCount, *maxGPUsFlag)
+		return gpuCount, nil
+	case gpuCount > 0 && *maxGPUsFlag > gpuCount:
+		return 0, usererr.Invalid("--max-gpus", *maxGPUsFlag, fmt.Sprintf("at most the %s of --gpu", human.Plural(gpuCount, "GPU")))
 	}
-	return *most, nil
+	return *maxGPUsFlag, nil
 }
 
-// completable is the refusal of a command that further flags would let run.
-type completable interface {
+// completableError is the refusal of a command that further flags would let run.
+type completableError interface {
 	error
 	Completions() []string
 }
 
 // offerCommands adds a command to copy for each completion of a refusal.
 func offerCommands(err error, args []string) error {
-	open, ok := errors.AsType[completable](err)
+	completable, ok := errors.AsType[completableError](err)
 	if !ok {
 		return err
 	}
-	if emptyGrid, ok := open.(*emptyGridError); ok {
+	if emptyGrid, ok := completable.(*emptyGridError); ok {
 		args = emptyGrid.withoutLoad(args)
 	}
 
-	maySeeSecret := regexp.MustCompile(`^--(server-command|policy|header|[\w-]*key)$`)
+	secretFlag := regexp.MustCompile(`^--(server-command|policy|header|[\w-]*key)$`)
 	command := "reprise"
 	for i, arg := range args {
-		switch flag, _, attached := strings.Cut(arg, "="); {
-		case i > 0 && maySeeSecret.MatchString(args[i-1]):
+		switch flag, _, hasValue := strings.Cut(arg, "="); {
+		case i > 0 && secretFlag.MatchString(args[i-1]):
 			arg = "…"
-		case attached && maySeeSecret.MatchString(flag):
+		case hasValue && secretFlag.MatchString(flag):
 			arg = flag + "=…"
 		}
 		command += " " + shell.Quote(arg)
 	}
 
 	message := usererr.Of(err)
-	for _, flags := range open.Completions() {
+	for _, flags := range completable.Completions() {
 		message = message.Remedy("  %s %s", command, flags)
 	}
 	return message

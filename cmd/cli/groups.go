@@ -16,7 +16,7 @@ import (
 // Headings of the groups of flags in a command's help.
 const (
 	mainGroup    = "Main flags"
-	ownGroup     = "Flags"
+	defaultGroup = "Flags"
 	systemGroup  = "Simulated system"
 	serverGroup  = "Servers and requests"
 	loadGroup    = "Load"
@@ -27,7 +27,7 @@ const (
 )
 
 // groupOrder is the order of the groups in the help.
-var groupOrder = []string{ownGroup, systemGroup, serverGroup, loadGroup, windowGroup, forcingGroup, resultGroup, readingGroup}
+var groupOrder = []string{defaultGroup, systemGroup, serverGroup, loadGroup, windowGroup, forcingGroup, resultGroup, readingGroup}
 
 // mainFlags lists the flags that a first use of a command needs. They open its help, in this order.
 var mainFlags = map[string][]string{
@@ -49,11 +49,11 @@ const groupAnnotation = "group"
 //
 //	defer beginGroup(cmd, loadGroup)()
 func beginGroup(cmd *cobra.Command, heading string) (end func()) {
-	earlier := map[string]bool{}
-	cmd.Flags().VisitAll(func(flag *pflag.Flag) { earlier[flag.Name] = true })
+	existedBefore := map[string]bool{}
+	cmd.Flags().VisitAll(func(flag *pflag.Flag) { existedBefore[flag.Name] = true })
 	return func() {
 		cmd.Flags().VisitAll(func(flag *pflag.Flag) {
-			if !earlier[flag.Name] && groupOf(flag) == ownGroup {
+			if !existedBefore[flag.Name] && groupOf(flag) == defaultGroup {
 				_ = cmd.Flags().SetAnnotation(flag.Name, groupAnnotation, []string{heading}) // the flag exists
 			}
 		})
@@ -61,32 +61,32 @@ func beginGroup(cmd *cobra.Command, heading string) (end func()) {
 }
 
 func groupOf(flag *pflag.Flag) string {
-	return cmp.Or(strings.Join(flag.Annotations[groupAnnotation], ""), ownGroup)
+	return cmp.Or(strings.Join(flag.Annotations[groupAnnotation], ""), defaultGroup)
 }
 
 // groupedFlags lists the flags of a command by group. A flag that is alone in its group stands with
 // the command's own.
 func groupedFlags(cmd *cobra.Command) string {
-	members := map[string][]*pflag.Flag{}
+	flagsByGroup := map[string][]*pflag.Flag{}
 	cmd.LocalFlags().VisitAll(func(flag *pflag.Flag) {
 		if !flag.Hidden && !slices.Contains(mainFlags[cmd.CommandPath()], flag.Name) {
-			members[groupOf(flag)] = append(members[groupOf(flag)], flag)
+			flagsByGroup[groupOf(flag)] = append(flagsByGroup[groupOf(flag)], flag)
 		}
 	})
 	for _, heading := range groupOrder[1:] {
-		if len(members[heading]) == 1 {
-			members[ownGroup] = append(members[ownGroup], members[heading]...)
-			delete(members, heading)
+		if len(flagsByGroup[heading]) == 1 {
+			flagsByGroup[defaultGroup] = append(flagsByGroup[defaultGroup], flagsByGroup[heading]...)
+			delete(flagsByGroup, heading)
 		}
 	}
 	for _, name := range mainFlags[cmd.CommandPath()] {
-		members[mainGroup] = append(members[mainGroup], cmd.Flags().Lookup(name))
+		flagsByGroup[mainGroup] = append(flagsByGroup[mainGroup], cmd.Flags().Lookup(name))
 	}
 	var sections []string
 	for _, heading := range append([]string{mainGroup}, groupOrder...) {
 		flags := pflag.NewFlagSet(heading, pflag.ContinueOnError)
 		flags.SortFlags = heading != mainGroup
-		for _, flag := range members[heading] {
+		for _, flag := range flagsByGroup[heading] {
 			flags.AddFlag(flag)
 		}
 		if flags.HasFlags() {
@@ -96,9 +96,9 @@ func groupedFlags(cmd *cobra.Command) string {
 	return strings.TrimSpace(strings.Join(sections, "\n"))
 }
 
-// showGroups makes the help of all commands list flags by group. It uses no template of cobra's, with
+// useGroupedHelp makes the help of all commands list flags by group. It uses no template of cobra's, with
 // which the linker would keep every exported method of the program: 6 MB of the binary and of its memory.
-func showGroups(root *cobra.Command) {
+func useGroupedHelp(root *cobra.Command) {
 	root.SetUsageFunc(func(cmd *cobra.Command) error {
 		_, err := fmt.Fprintln(cmd.OutOrStderr(), strings.Join(usageSections(cmd), "\n\n"))
 		return err

@@ -55,7 +55,7 @@ func TestHelpListsEveryFlagInItsGroup(t *testing.T) {
 			reads := same != nil && same.Usage == flag.Usage
 			switch heading := headings[flag.Name]; {
 			case flag.Hidden:
-			case heading == "", reads != (heading == readingGroup), heading == ownGroup && cmd.Name() == "replay":
+			case heading == "", reads != (heading == readingGroup), heading == defaultGroup && cmd.Name() == "replay":
 				t.Errorf("%s lists --%s under %q", cmd.CommandPath(), flag.Name, heading)
 			}
 		})

@@ -25,7 +25,7 @@ func addConfigHelp(root *cobra.Command) {
 				return err
 			}
 			_, err = fmt.Fprint(cmd.OutOrStdout(), text)
-			return fail(err)
+			return asRunFailure(err)
 		},
 	})
 }

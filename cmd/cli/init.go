@@ -15,7 +15,7 @@ import (
 )
 
 //go:embed starter
-var starter embed.FS
+var starterFS embed.FS
 
 // starterFiles are the configuration and the trace that init writes.
 var starterFiles = []string{"reprise.yaml", "requests.csv"}
@@ -43,11 +43,11 @@ Existing files are never replaced, and an existing folder "examples" is left as 
 			if err := writeStarter(dir, addExamples); err != nil {
 				return err
 			}
-			wrote := fmt.Sprintf("wrote %s, %s and %s/", yaml, csv, folder)
+			message := fmt.Sprintf("wrote %s, %s and %s/", yaml, csv, folder)
 			if !addExamples {
-				wrote = fmt.Sprintf("wrote %s and %s, but not the manual's examples, because %s exists", yaml, csv, folder)
+				message = fmt.Sprintf("wrote %s and %s, but not the manual's examples, because %s exists", yaml, csv, folder)
 			}
-			remark(cmd.ErrOrStderr(), wrote, "next: reprise simulate "+yaml)
+			printRemark(cmd.ErrOrStderr(), message, "next: reprise simulate "+yaml)
 			return nil
 		},
 	}
@@ -55,35 +55,35 @@ Existing files are never replaced, and an existing folder "examples" is left as 
 
 // writeStarter writes all files or none.
 func writeStarter(dir string, addExamples bool) (err error) {
-	var written []string
+	var paths []string
 	for _, name := range starterFiles {
 		path := filepath.Join(dir, name)
 		if _, err := os.Lstat(path); err == nil {
 			return usererr.New("the file %s already exists, and init never replaces a file", path).
 				Remedy("Name another folder: reprise init DIR")
 		}
-		written = append(written, path)
+		paths = append(paths, path)
 	}
 	if err := os.MkdirAll(dir, 0o777); err != nil {
 		return err
 	}
 	for i, name := range starterFiles {
-		text, readErr := starter.ReadFile("starter/" + name)
+		text, readErr := starterFS.ReadFile("starter/" + name)
 		if err == nil {
-			err = errors.Join(readErr, os.WriteFile(written[i], text, 0o666))
+			err = errors.Join(readErr, os.WriteFile(paths[i], text, 0o666))
 		}
 	}
 	if err == nil && addExamples {
 		folder := filepath.Join(dir, "examples")
-		written, err = append(written, folder), writeExamples(folder)
+		paths, err = append(paths, folder), writeExamples(folder)
 	}
 	if err == nil {
 		return nil
 	}
-	for _, path := range written {
+	for _, path := range paths {
 		_ = os.RemoveAll(path) // report the write error instead
 	}
-	return fail(err)
+	return asRunFailure(err)
 }
 
 // writeExamples writes the examples, and the helper that the example agent imports.

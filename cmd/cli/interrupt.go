@@ -23,15 +23,15 @@ func stopSignals() []os.Signal {
 // process, as does the first during preparation, when there are no results yet. stop removes the
 // handler.
 func onInterrupt(parent context.Context, a *aborter) (ctx context.Context, stop func()) {
-	return onSignals(parent, a, a.now)
+	return onSignals(parent, a, a.exitNow)
 }
 
-// whilePreparing exits on the first stop signal while there is nothing to clean up. Once writing
+// abortUntilWriting exits on the first stop signal while there is nothing to clean up. Once writing
 // has been called, a signal cancels the context that it returned instead. stop removes the handler.
-func whilePreparing(parent context.Context) (writing func() context.Context, stop func()) {
+func abortUntilWriting(parent context.Context) (beginWriting func() context.Context, stop func()) {
 	var a aborter
 	ctx, stop := onSignals(parent, &a, func() {})
-	return func() context.Context { a.running.Store(true); return ctx }, stop
+	return func() context.Context { a.isRunning.Store(true); return ctx }, stop
 }
 
 // onSignals returns a context that the first stop signal cancels. That signal aborts if a's run has
@@ -42,12 +42,12 @@ func onSignals(parent context.Context, a *aborter, second func()) (ctx context.C
 	signal.Notify(signals, stopSignals()...)
 	done := make(chan struct{})
 	first := func() {
-		if !a.running.Load() {
-			a.now()
+		if !a.isRunning.Load() {
+			a.exitNow()
 		}
 		cancel()
 	}
-	go watch(signals, done, first, second)
+	go watchSignals(signals, done, first, second)
 	return ctx, func() {
 		signal.Stop(signals)
 		close(done)
@@ -59,10 +59,10 @@ func onSignals(parent context.Context, a *aborter, second func()) (ctx context.C
 // program and a wrapper (timeout, uv run, npm), which forwards it.
 const signalDebounce = 200 * time.Millisecond
 
-// watch calls first on the first signal and second on the next.
-func watch(signals <-chan os.Signal, done <-chan struct{}, first, second func()) {
+// watchSignals calls first on the first signal and second on the next.
+func watchSignals(signals <-chan os.Signal, done <-chan struct{}, first, second func()) {
 	var last time.Time
-	for _, act := range []func(){first, second} {
+	for _, handle := range []func(){first, second} {
 		for distinct := false; !distinct; {
 			select {
 			case <-signals:
@@ -72,36 +72,36 @@ func watch(signals <-chan os.Signal, done <-chan struct{}, first, second func())
 			}
 		}
 		last = time.Now()
-		act()
+		handle()
 	}
 }
 
 // aborter deletes a run's files and exits the process.
 type aborter struct {
-	left    string // message about the files left behind, if any
-	earlier string // message about the files of an earlier command, while the run has not started
-	drop    atomic.Pointer[func() error]
-	running atomic.Bool // the run has started and can stop gracefully
+	runningMessage   string // message about the files left behind, if any
+	preparingMessage string // message about the files of an earlier command, while the run has not started
+	cleanup          atomic.Pointer[func() error]
+	isRunning        atomic.Bool // the run has started and can stop gracefully
 }
 
-// arm sets the function that deletes the files.
-func (a *aborter) arm(drop func() error) { a.drop.Store(&drop) }
+// setCleanup sets the function that deletes the files.
+func (a *aborter) setCleanup(cleanup func() error) { a.cleanup.Store(&cleanup) }
 
-// dropFiles deletes the files, or exits if that fails.
-func (a *aborter) dropFiles() {
-	if drop := a.drop.Load(); drop != nil {
-		if err := (*drop)(); err != nil {
-			os.Exit(report(fail(err), os.Stderr))
+// deleteFiles deletes the files, or exits if that fails.
+func (a *aborter) deleteFiles() {
+	if cleanup := a.cleanup.Load(); cleanup != nil {
+		if err := (*cleanup)(); err != nil {
+			os.Exit(reportError(asRunFailure(err), os.Stderr))
 		}
 	}
 }
 
-func (a *aborter) now() {
-	a.dropFiles()
-	left := cmp.Or(a.earlier, noFile)
-	if a.running.Load() {
-		left = cmp.Or(a.left, noFile)
+func (a *aborter) exitNow() {
+	a.deleteFiles()
+	message := cmp.Or(a.preparingMessage, noFileMessage)
+	if a.isRunning.Load() {
+		message = cmp.Or(a.runningMessage, noFileMessage)
 	}
-	remark(os.Stderr, left)
-	os.Exit(interrupted)
+	printRemark(os.Stderr, message)
+	os.Exit(exitInterrupted)
 }

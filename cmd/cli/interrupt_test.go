@@ -14,7 +14,7 @@ func TestRepeatedSignalsAreDebounced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		signals := make(chan os.Signal)
 		var got []string
-		go watch(signals, make(chan struct{}), func() { got = append(got, "first") }, func() { got = append(got, "again") })
+		go watchSignals(signals, make(chan struct{}), func() { got = append(got, "first") }, func() { got = append(got, "again") })
 		for _, c := range []struct {
 			after time.Duration
 			want  []string
@@ -32,19 +32,19 @@ func TestRepeatedSignalsAreDebounced(t *testing.T) {
 func TestWatchReturnsWhenDone(t *testing.T) {
 	done := make(chan struct{})
 	close(done)
-	watch(make(chan os.Signal), done, func() { t.Error("first") }, func() { t.Error("again") })
+	watchSignals(make(chan os.Signal), done, func() { t.Error("first") }, func() { t.Error("again") })
 }
 
 func TestAnEarlyInterruptionNamesTheTrialsOfAnEarlierRun(t *testing.T) {
 	var f studyFlags
-	f.out = t.TempDir()
-	if got := f.untouched(); got != "" {
+	f.outDir = t.TempDir()
+	if got := f.preparingMessage(); got != "" {
 		t.Errorf("an empty folder: %q", got)
 	}
-	if err := os.Mkdir(filepath.Join(f.out, "trials"), 0o777); err != nil {
+	if err := os.Mkdir(filepath.Join(f.outDir, "trials"), 0o777); err != nil {
 		t.Fatal(err)
 	}
-	if got := f.untouched(); !strings.Contains(got, f.out+" keeps") {
+	if got := f.preparingMessage(); !strings.Contains(got, f.outDir+" keeps") {
 		t.Errorf("a folder with trials: %q", got)
 	}
 }

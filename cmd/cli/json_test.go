@@ -157,7 +157,7 @@ func TestErrorsNameTheirKeyAndFlag(t *testing.T) {
 		{"trace validate missing.csv", "", " "},
 	} {
 		f, _, code := askJSON[study.Failure](t, c.line, c.stdin)
-		if f.Schema != study.FailureSchema || code != refused || f.ExitCode != code || len(f.Problems) != 1 {
+		if f.Schema != study.FailureSchema || code != exitBadInput || f.ExitCode != code || len(f.Problems) != 1 {
 			t.Fatalf("%s: exit code %d, %+v", c.line, code, f)
 		}
 		expect.Same(t, c.line, f.Problems[0].Key+" "+f.Problems[0].Flag, c.want)

@@ -25,7 +25,7 @@ var layoutFlagsByKey = map[string]string{
 }
 
 // withRemedies adds flags with which the server starts to an error that depends on the layout.
-func (f *showFlags) withRemedies(err error) error {
+func (f *latencyShowFlags) withRemedies(err error) error {
 	if !deploy.DependsOnLayout(err) {
 		return err
 	}
@@ -42,7 +42,7 @@ func (f *showFlags) withRemedies(err error) error {
 }
 
 // retry resolves the flags with new values for some keys.
-func (f *showFlags) retry(valuesByKey map[string]any) ([]deploy.RetriedPool, error) {
+func (f *latencyShowFlags) retry(valuesByKey map[string]any) ([]deploy.RetriedPool, error) {
 	changed := *f
 	takeValue(&changed.deployment.TensorParallel, valuesByKey[tunable.TensorParallel])
 	takeValue(&changed.deployment.DataParallel, valuesByKey[tunable.DataParallel])
@@ -69,7 +69,7 @@ func takeValue[T any](field *T, value any) {
 }
 
 // explainShortage words a lack of memory with its remedies, and adds those to the finding that reports it.
-func (f *showFlags) explainShortage(d *deploy.Deployment, startUp metrics.Findings) string {
+func (f *latencyShowFlags) explainShortage(d *deploy.Deployment, startUp metrics.Findings) string {
 	message := usererr.Of(f.withRemedies(d.Shortage))
 	for i, refusal := range d.Refusals() { // the findings begin with them
 		if refusal.Kind == deploy.NoMemory {

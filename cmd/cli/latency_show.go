@@ -26,21 +26,21 @@ import (
 	"github.com/reprise-sim/reprise/setting"
 )
 
-// showFlags are the flags of `reprise latency show`.
-type showFlags struct {
-	settings   latency.Settings
-	deployment latency.Deployment
-	memory     capacity.Settings
-	prompts    []string
-	decodes    []string
-	ranks      []string
-	drafts     uint8
-	unpadded   bool
-	json       bool
+// latencyShowFlags are the flags of `reprise latency show`.
+type latencyShowFlags struct {
+	settings    latency.Settings
+	deployment  latency.Deployment
+	memory      capacity.Settings
+	prompts     []string
+	decodes     []string
+	ranks       []string
+	draftTokens uint8
+	noPadding   bool
+	json        bool
 }
 
 func newLatencyShow() *cobra.Command {
-	f := showFlags{settings: latency.Defaults()}
+	f := latencyShowFlags{settings: latency.Defaults()}
 	f.settings.Model = "roofline"
 	cmd := &cobra.Command{
 		Use:   "show",
@@ -81,8 +81,8 @@ requests with CONTEXT tokens each. With several --decodes, or with neither flag,
 	flags.StringArrayVar(&f.prompts, "prefill", nil, "`N@BEFORE` adds N prompt tokens after BEFORE cached ones; repeatable")
 	flags.StringArrayVar(&f.decodes, "decodes", nil, "`N@CONTEXT` adds N decodes of CONTEXT tokens; repeat for more forward passes")
 	flags.StringArrayVar(&f.ranks, "rank", nil, "`WORK` of one DP rank: prefill=N@BEFORE,decodes=N@CONTEXT or idle; repeatable")
-	flags.BoolVar(&f.unpadded, "no-padding", false, "do not pad DP ranks to the largest one, even where the engine does")
-	flags.Uint8Var(&f.drafts, "drafts", 0, "speculative decoding: each decode verifies `N` draft tokens")
+	flags.BoolVar(&f.noPadding, "no-padding", false, "do not pad DP ranks to the largest one, even where the engine does")
+	flags.Uint8Var(&f.draftTokens, "drafts", 0, "speculative decoding: each decode verifies `N` draft tokens")
 	flags.StringVar(&f.deployment.Draft.Method, "draft-method", "ngram", "`METHOD` of --drafts: ngram, or eagle, mtp, dflash or dspark, which run a draft model")
 	cmd.MarkFlagsMutuallyExclusive("rank", "prefill")
 	cmd.MarkFlagsMutuallyExclusive("rank", "decodes")
@@ -90,24 +90,24 @@ requests with CONTEXT tokens each. With several --decodes, or with neither flag,
 	return cmd
 }
 
-// pass is a priced pass with its operators.
-type pass struct {
+// predictedPass is a priced pass with its operators.
+type predictedPass struct {
 	Name  string          `json:"name"`
 	Ms    float64         `json:"ms"`
 	Lines []roofline.Line `json:"lines,omitempty"`
-	Ranks []shownRank     `json:"ranks,omitempty"`
+	Ranks []stepRank      `json:"ranks,omitempty"`
 	sums  latency.Pass
 }
 
-// shown is the command's result.
-type shown struct {
+// latencyReport is the command's result.
+type latencyReport struct {
 	Model    string              `json:"model"`
 	Predicts string              `json:"predicts"`
 	Memory   *capacity.Breakdown `json:"memory"`
 	Problem  string              `json:"memory_problem,omitempty"`
 	Shortage *study.Shortage     `json:"shortage,omitempty"`
 	Findings metrics.Findings    `json:"findings"`
-	Passes   []pass              `json:"passes"`
+	Passes   []predictedPass     `json:"passes"`
 	Expected []string            `json:"expected,omitempty"`
 
 	blockSize int
@@ -116,8 +116,8 @@ type shown struct {
 // defaultPasses lists the passes shown by default.
 var defaultPasses = struct{ prompts, decodes []string }{[]string{"2048@0"}, []string{"1@2048", "32@2048", "256@2048"}}
 
-// check validates the flags.
-func (f *showFlags) check(set func(flag string) bool) error {
+// validate validates the flags.
+func (f *latencyShowFlags) validate(isSet func(flag string) bool) error {
 	for _, c := range []struct {
 		flag  string
 		value int
@@ -126,11 +126,11 @@ func (f *showFlags) check(set func(flag string) bool) error {
 		{"dp", f.deployment.DataParallel}, {"block-size", f.memory.BlockSize},
 		{"max-num-batched-tokens", f.memory.MaxTokens}, {"max-num-seqs", f.memory.MaxSeqs},
 	} {
-		if c.value < 1 && set(c.flag) {
+		if c.value < 1 && isSet(c.flag) {
 			return usererr.Invalid("--"+c.flag, c.value, "at least 1")
 		}
 	}
-	if u := f.memory.Utilization; !(u > 0 && u <= 1) && set("gpu-memory-utilization") {
+	if u := f.memory.Utilization; !(u > 0 && u <= 1) && isSet("gpu-memory-utilization") {
 		return usererr.Invalid("--gpu-memory-utilization", u, "a fraction above 0 and at most 1, such as 0.9")
 	}
 	if dp := f.deployment.DataParallel; len(f.ranks) > dp {
@@ -141,88 +141,88 @@ func (f *showFlags) check(set func(flag string) bool) error {
 	if m := f.deployment.Draft.Method; !slices.Contains(draftMethods, m) {
 		return usererr.Unknown("--draft-method", "method", m, draftMethods)
 	}
-	if set("draft-method") && f.drafts == 0 {
+	if isSet("draft-method") && f.draftTokens == 0 {
 		return usererr.Needs("--draft-method "+f.deployment.Draft.Method, "at least one draft token").
 			Remedy("Add their number, such as --drafts 2.")
 	}
-	name, owned := deploy.CutCount(f.settings.GPU)
-	if owned > 1 {
+	name, gpuCount := deploy.CutCount(f.settings.GPU)
+	if gpuCount > 1 {
 		return usererr.New("--gpu %s has a count, but latency show takes the layout of one instance", f.settings.GPU).
-			Remedy("Use a layout such as --gpu %q --tp %d.", name, owned)
+			Remedy("Use a layout such as --gpu %q --tp %d.", name, gpuCount)
 	}
 	f.settings.GPU = name
 	return f.settings.Validate()
 }
 
-func (f *showFlags) run(cmd *cobra.Command) error {
+func (f *latencyShowFlags) run(cmd *cobra.Command) error {
 	w := cmd.OutOrStdout()
 	if !cmd.Flags().Changed("dp") {
 		f.deployment.DataParallel = max(1, len(f.ranks))
 	}
 	f.deployment.Backend, _, _ = strings.Cut(cmp.Or(f.settings.Engine, "vllm"), "-")
-	f.deployment.Draft.Tokens = int(f.drafts)
-	if err := f.check(cmd.Flags().Changed); err != nil {
-		return f.refuse(cmd, err)
+	f.deployment.Draft.Tokens = int(f.draftTokens)
+	if err := f.validate(cmd.Flags().Changed); err != nil {
+		return f.explainError(cmd, err)
 	}
 	loader := new(predict.Loader)
 	setup, err := loader.Setup(f.settings, f.deployment)
 	if err != nil {
-		return f.refuse(cmd, err)
+		return f.explainError(cmd, err)
 	}
-	m, err := roofline.New(setup)
+	model, err := roofline.New(setup)
 	if err != nil {
 		return err
 	}
-	passes, err := f.passes(m)
+	passes, err := f.predictPasses(model)
 	if err != nil {
 		return err
 	}
-	s := shown{Model: m.Name(), Predicts: m.Predicts(), Passes: passes}
-	var longest int64
+	report := latencyReport{Model: model.Name(), Predicts: model.Predicts(), Passes: passes}
+	var longestContext int64
 	for _, p := range passes {
-		longest = max(longest, p.sums.DecodeLongest, (p.sums.PrefillBefore+p.sums.PrefillNew)/max(1, p.sums.PrefillSeqs))
+		longestContext = max(longestContext, p.sums.DecodeLongest, (p.sums.PrefillBefore+p.sums.PrefillNew)/max(1, p.sums.PrefillSeqs))
 	}
-	s.Expected = m.Expect(longest, 0, 0)
-	d, err := f.resolve(loader)
-	if settingErr, ok := errors.AsType[*setting.Error](err); ok { // unlike byFlag, this leaves the key for JSON
+	report.Expected = model.Expect(longestContext, 0, 0)
+	deployment, err := f.resolve(loader)
+	if settingErr, ok := errors.AsType[*setting.Error](err); ok { // unlike withFlagNames, this leaves the key for JSON
 		settingErr.Wording = settingErr.Message().Named(func(key string) usererr.Name { return nameByFlag(cmd.Flags(), key) })
 	}
 	if err != nil {
 		return err
 	}
-	s.Memory = d.Memory
-	s.blockSize = d.Engine.BlockSize
-	s.Findings = d.StartUp("")
-	if d.Shortage != nil {
-		s.Problem = f.explainShortage(&d, s.Findings)
+	report.Memory = deployment.Memory
+	report.blockSize = deployment.Engine.BlockSize
+	report.Findings = deployment.StartUp("")
+	if deployment.Shortage != nil {
+		report.Problem = f.explainShortage(&deployment, report.Findings)
 	}
-	if short, ok := errors.AsType[*capacity.Shortage](d.Shortage); ok {
-		s.Shortage = shortageOf(short)
+	if shortage, ok := errors.AsType[*capacity.Shortage](deployment.Shortage); ok {
+		report.Shortage = shortageOf(shortage)
 	}
 	if f.json {
-		return fail(printJSON(w, s))
+		return asRunFailure(printJSON(w, report))
 	}
-	return fail(f.print(w, &s))
+	return asRunFailure(f.print(w, &report))
 }
 
-// refuse names the flags at fault. If those are the GPU or the model, the error leads to the model's size.
-func (f *showFlags) refuse(cmd *cobra.Command, err error) error {
-	named := byFlag(cmd.Flags(), err)
+// explainError names the flags at fault. If those are the GPU or the model, the error leads to the model's size.
+func (f *latencyShowFlags) explainError(cmd *cobra.Command, err error) error {
+	named := withFlagNames(cmd.Flags(), err)
 	if !slices.ContainsFunc(setting.All(err), func(e *setting.Error) bool { return e.Field == "gpu" || e.Field == "model_name" }) {
 		return f.withRemedies(named)
 	}
 	return &footprint.Refusal{Cause: named, Question: footprint.Question{Latency: f.settings, GPUs: []string{f.settings.GPU}}}
 }
 
-// passes prices all prompts and decodes as one pass, or separately if --decodes is repeated.
-func (f *showFlags) passes(m *roofline.Model) ([]pass, error) {
+// predictPasses prices all prompts and decodes as one pass, or separately if --decodes is repeated.
+func (f *latencyShowFlags) predictPasses(model *roofline.Model) ([]predictedPass, error) {
 	if f.ranks != nil {
-		return f.step(m)
+		return f.predictStep(model)
 	}
 	if len(f.prompts)+len(f.decodes) == 0 {
 		f.prompts, f.decodes = defaultPasses.prompts, defaultPasses.decodes
 	}
-	var list []pass
+	var passes []predictedPass
 	for i, text := range slices.Concat(f.prompts, f.decodes) {
 		kind := "decodes"
 		if i < len(f.prompts) {
@@ -230,54 +230,54 @@ func (f *showFlags) passes(m *roofline.Model) ([]pass, error) {
 		}
 		switch {
 		case i == 0 || len(f.decodes) > 1:
-			list = append(list, pass{Name: kind + " " + text, sums: latency.Pass{Window: m.Window()}})
+			passes = append(passes, predictedPass{Name: kind + " " + text, sums: latency.Pass{Window: model.Window()}})
 		case kind == "prefill":
-			list[0].Name += ", " + text
+			passes[0].Name += ", " + text
 		default:
-			list[0].Name += " and decodes " + text
+			passes[0].Name += " and decodes " + text
 		}
-		p := &list[len(list)-1]
+		p := &passes[len(passes)-1]
 		if err := f.addChunks(&p.sums, kind, text); err != nil {
 			return nil, err
 		}
-		d, err := m.Cost(&p.sums)
+		duration, err := model.Cost(&p.sums)
 		if err != nil {
 			return nil, err
 		}
-		p.Ms, p.Lines = d.Ms(), m.Explain(&p.sums)
+		p.Ms, p.Lines = duration.Ms(), model.Explain(&p.sums)
 	}
-	return list, nil
+	return passes, nil
 }
 
 // resolve returns the deployment of the flags, with the server's defaults for unset ones. Its model
 // need not fit.
-func (f *showFlags) resolve(loader *predict.Loader) (deploy.Deployment, error) {
-	e := engine.Defaults()
-	e.TensorParallelSize = f.deployment.TensorParallel
-	e.DecodeContextParallelSize = &f.deployment.DecodeContextParallel
-	e.DPSize = f.deployment.DataParallel
+func (f *latencyShowFlags) resolve(loader *predict.Loader) (deploy.Deployment, error) {
+	engineCfg := engine.Defaults()
+	engineCfg.TensorParallelSize = f.deployment.TensorParallel
+	engineCfg.DecodeContextParallelSize = &f.deployment.DecodeContextParallel
+	engineCfg.DPSize = f.deployment.DataParallel
 	if f.deployment.Backend == "plain" { // no server, so no defaults by GPU
-		e.Rules = engine.Reference.Name
+		engineCfg.Rules = engine.Reference.Name
 	} else {
-		e.Backend = f.deployment.Backend
+		engineCfg.Backend = f.deployment.Backend
 	}
 	if d := f.deployment.Draft; d.Tokens > 0 {
-		e.Speculative = &engine.Speculative{Method: d.Method, NumTokens: d.Tokens}
+		engineCfg.Speculative = &engine.Speculative{Method: d.Method, NumTokens: d.Tokens}
 	}
-	m := &f.memory
-	e.GPUMemoryUtilization = cmp.Or(m.Utilization, e.GPUMemoryUtilization)
-	e.BlockSize = cmp.Or(m.BlockSize, e.BlockSize)
-	e.MaxNumSeqs = cmp.Or(m.MaxSeqs, e.MaxNumSeqs)
-	if e.Backend == "sglang" {
-		e.SGLang.ChunkedPrefillSize = cmp.Or(m.MaxTokens, e.SGLang.ChunkedPrefillSize)
+	memory := &f.memory
+	engineCfg.GPUMemoryUtilization = cmp.Or(memory.Utilization, engineCfg.GPUMemoryUtilization)
+	engineCfg.BlockSize = cmp.Or(memory.BlockSize, engineCfg.BlockSize)
+	engineCfg.MaxNumSeqs = cmp.Or(memory.MaxSeqs, engineCfg.MaxNumSeqs)
+	if engineCfg.Backend == "sglang" {
+		engineCfg.SGLang.ChunkedPrefillSize = cmp.Or(memory.MaxTokens, engineCfg.SGLang.ChunkedPrefillSize)
 	} else {
-		e.MaxNumBatchedTokens = cmp.Or(m.MaxTokens, e.MaxNumBatchedTokens)
+		engineCfg.MaxNumBatchedTokens = cmp.Or(memory.MaxTokens, engineCfg.MaxNumBatchedTokens)
 	}
-	set := map[string]bool{
-		"engine.gpu_memory_utilization": m.Utilization > 0, "engine.block_size": m.BlockSize > 0, "engine.max_num_seqs": m.MaxSeqs > 0,
-		"engine.max_num_batched_tokens": m.MaxTokens > 0, "engine.sglang.chunked_prefill_size": m.MaxTokens > 0,
+	isSetByKey := map[string]bool{
+		"engine.gpu_memory_utilization": memory.Utilization > 0, "engine.block_size": memory.BlockSize > 0, "engine.max_num_seqs": memory.MaxSeqs > 0,
+		"engine.max_num_batched_tokens": memory.MaxTokens > 0, "engine.sglang.chunked_prefill_size": memory.MaxTokens > 0,
 	}
-	d, _, err := deploy.Resolve(loader, e, f.settings, metrics.Aggregated, func(key string) bool { return set[key] })
+	d, _, err := deploy.Resolve(loader, engineCfg, f.settings, metrics.Aggregated, func(key string) bool { return isSetByKey[key] })
 	if d.Memory != nil {
 		return d, nil
 	}
@@ -286,9 +286,9 @@ func (f *showFlags) resolve(loader *predict.Loader) (deploy.Deployment, error) {
 
 // parseCounts parses N@M, where @M is optional.
 func parseCounts(flag, text string) (n, m int64, err error) {
-	first, second, both := strings.Cut(text, "@")
+	first, second, hasSecond := strings.Cut(text, "@")
 	n, err = strconv.ParseInt(first, 10, 32)
-	if err == nil && both {
+	if err == nil && hasSecond {
 		m, err = strconv.ParseInt(second, 10, 32)
 	}
 	if err != nil || n < 1 || m < 0 {
@@ -299,30 +299,30 @@ func parseCounts(flag, text string) (n, m int64, err error) {
 	return n, m, nil
 }
 
-func (f *showFlags) print(out io.Writer, s *shown) error {
+func (f *latencyShowFlags) print(out io.Writer, report *latencyReport) error {
 	w := screen.Fit(out)
 	width := screen.Within(w, screen.Standard)
-	for _, line := range s.Findings.Opening(width) {
+	for _, line := range report.Findings.Opening(width) {
 		fmt.Fprintln(w, line)
 	}
-	if err := printPasses(w, s.Passes); err != nil {
+	if err := printPasses(w, report.Passes); err != nil {
 		return err
 	}
-	lines := append([]string{"", s.Predicts}, s.Expected...)
-	if s.Problem == "" {
-		lines = append(lines, "memory: "+predict.Explain(s.Memory, s.blockSize))
+	lines := append([]string{"", report.Predicts}, report.Expected...)
+	if report.Problem == "" {
+		lines = append(lines, "memory: "+predict.Explain(report.Memory, report.blockSize))
 	}
-	_, err := fmt.Fprintln(w, strings.Join(append(lines, s.Findings.Closing(width, "--json")...), "\n"))
+	_, err := fmt.Fprintln(w, strings.Join(append(lines, report.Findings.Closing(width, "--json")...), "\n"))
 	return err
 }
 
 // printPasses prints a row for each of several forward passes, or for each operator of a single one.
-func printPasses(w io.Writer, passes []pass) error {
+func printPasses(w io.Writer, passes []predictedPass) error {
 	if len(passes) > 1 {
 		fmt.Fprintln(w, "Time of a forward pass (prefill TOKENS@CACHED, decodes REQUESTS@CONTEXT):")
 		t := screen.Table{Numbered: true}
 		for _, p := range passes {
-			t.Rows = append(t.Rows, wordCells(fmt.Sprintf("%.3f ms", p.Ms), p.Name))
+			t.Rows = append(t.Rows, textRow(fmt.Sprintf("%.3f ms", p.Ms), p.Name))
 		}
 		return t.Write(w)
 	}

@@ -11,8 +11,8 @@ import (
 	"github.com/reprise-sim/reprise/latency/roofline"
 )
 
-// shownRank is one rank of a step that `latency show` explains.
-type shownRank struct {
+// stepRank is one rank of a step that `latency show` explains.
+type stepRank struct {
 	Work    string `json:"work"`
 	Tokens  int64  `json:"tokens"`
 	Padded  int64  `json:"padded_tokens"`
@@ -20,7 +20,7 @@ type shownRank struct {
 }
 
 // addChunks parses N@M and adds it to p as prefill or decode work.
-func (f *showFlags) addChunks(p *latency.Pass, kind, text string) error {
+func (f *latencyShowFlags) addChunks(p *latency.Pass, kind, text string) error {
 	n, m, err := parseCounts("--"+kind, text)
 	if err != nil {
 		return err
@@ -31,20 +31,20 @@ func (f *showFlags) addChunks(p *latency.Pass, kind, text string) error {
 		return nil
 	}
 	for range n {
-		p.AddVerify(1+int64(f.drafts), m)
+		p.AddVerify(1+int64(f.draftTokens), m)
 	}
 	p.Sampled += n
 	return nil
 }
 
-// step prices the step that --rank describes. Ranks that are not described are idle.
-func (f *showFlags) step(m *roofline.Model) ([]pass, error) {
+// predictStep prices the step that --rank describes. Ranks that are not described are idle.
+func (f *latencyShowFlags) predictStep(model *roofline.Model) ([]predictedPass, error) {
 	ranks := make([]latency.Pass, f.deployment.DataParallel)
-	shown := pass{Name: fmt.Sprintf("step of %d DP ranks", len(ranks)), Ranks: make([]shownRank, len(ranks))}
-	var largest int64
+	step := predictedPass{Name: fmt.Sprintf("step of %d DP ranks", len(ranks)), Ranks: make([]stepRank, len(ranks))}
+	var maxTokens int64
 	for i := range ranks {
-		p, r := &ranks[i], &shown.Ranks[i]
-		p.Window, r.Work = m.Window(), "idle"
+		p, r := &ranks[i], &step.Ranks[i]
+		p.Window, r.Work = model.Window(), "idle"
 		if i >= len(f.ranks) || f.ranks[i] == "idle" {
 			continue
 		}
@@ -56,27 +56,27 @@ func (f *showFlags) step(m *roofline.Model) ([]pass, error) {
 			}
 		}
 		r.Work, r.Tokens = f.ranks[i], p.PrefillNew+p.DecodeNew
-		largest = max(largest, r.Tokens)
+		maxTokens = max(maxTokens, r.Tokens)
 	}
 	for i := range ranks {
-		if !f.unpadded {
-			ranks[i].Padded = largest
+		if !f.noPadding {
+			ranks[i].Padded = maxTokens
 		}
 	}
-	for i, tokens := range m.PaddedTokens(ranks) {
-		shown.Ranks[i].Padded = tokens
+	for i, tokens := range model.PaddedTokens(ranks) {
+		step.Ranks[i].Padded = tokens
 	}
-	d, err := m.Step(ranks)
-	slowest, lines := m.ExplainStep(ranks)
-	shown.Ms = d.Ms()
-	shown.Lines = lines
-	shown.Ranks[slowest].Slowest = true
-	shown.sums = ranks[slowest]
-	return []pass{shown}, err
+	duration, err := model.Step(ranks)
+	slowest, lines := model.ExplainStep(ranks)
+	step.Ms = duration.Ms()
+	step.Lines = lines
+	step.Ranks[slowest].Slowest = true
+	step.sums = ranks[slowest]
+	return []predictedPass{step}, err
 }
 
 // printRanks prints the ranks of a step; nothing for a single pass.
-func printRanks(w io.Writer, ranks []shownRank) error {
+func printRanks(w io.Writer, ranks []stepRank) error {
 	if ranks == nil {
 		return nil
 	}

@@ -14,22 +14,22 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
-// validateFlags are the flags of `reprise latency validate`.
-type validateFlags struct {
-	data        []string
-	tables      []string
-	recorded    []string
-	gpu, engine string
-	source      string
-	calibration string
-	groups      bool
-	each        bool
-	json        bool
-	quiet       bool
+// latencyValidateFlags are the flags of `reprise latency validate`.
+type latencyValidateFlags struct {
+	dataFiles    []string
+	tableFiles   []string
+	recordedDirs []string
+	gpu, engine  string
+	source       string
+	calibration  string
+	showGroups   bool
+	listEach     bool
+	json         bool
+	quiet        bool
 }
 
 func newLatencyValidate() *cobra.Command {
-	var f validateFlags
+	var f latencyValidateFlags
 	cmd := &cobra.Command{
 		Use:   "validate",
 		Short: "Compare the roofline with measurements",
@@ -46,15 +46,15 @@ built-in formulas. --recorded simulates a logged run with the tables beside it.`
 		RunE: func(cmd *cobra.Command, _ []string) error { return f.run(cmd) },
 	}
 	flags := cmd.Flags()
-	flags.StringArrayVar(&f.data, "data", nil, "`FILE.csv` of measured values, plain or gzip; repeatable")
-	flags.StringArrayVar(&f.tables, "tables", nil, "`FILE.csv` of measured kernels, plain or gzip; repeatable")
+	flags.StringArrayVar(&f.dataFiles, "data", nil, "`FILE.csv` of measured values, plain or gzip; repeatable")
+	flags.StringArrayVar(&f.tableFiles, "tables", nil, "`FILE.csv` of measured kernels, plain or gzip; repeatable")
 	flags.StringVar(&f.gpu, "gpu", "", "`GPU` that --tables measured")
 	flags.StringVar(&f.engine, "engine", "vllm", "`ENGINE` that --tables measured")
-	flags.StringArrayVar(&f.recorded, "recorded", nil, "`FOLDER` of a recorded run; repeatable")
+	flags.StringArrayVar(&f.recordedDirs, "recorded", nil, "`FOLDER` of a recorded run; repeatable")
 	flags.StringVar(&f.source, "source", "", "use only this `SOURCE`")
 	flags.StringVar(&f.calibration, "calibration", "auto", "corrections from measured runs: `auto|source|off`")
-	flags.BoolVar(&f.groups, "groups", false, "also group errors by engine, model and GPU")
-	flags.BoolVar(&f.each, "each", false, "list every value with its prediction and the settings of its run")
+	flags.BoolVar(&f.showGroups, "groups", false, "also group errors by engine, model and GPU")
+	flags.BoolVar(&f.listEach, "each", false, "list every value with its prediction and the settings of its run")
 	flags.BoolVar(&f.json, "json", false, "print JSON")
 	flags.BoolVarP(&f.quiet, "quiet", "q", false, "hide progress and remarks")
 	cmd.MarkFlagsMutuallyExclusive("data", "tables", "recorded")
@@ -63,32 +63,32 @@ built-in formulas. --recorded simulates a logged run with the tables beside it.`
 	return cmd
 }
 
-func (f *validateFlags) run(cmd *cobra.Command) error {
+func (f *latencyValidateFlags) run(cmd *cobra.Command) error {
 	if f.calibration != "auto" && f.calibration != "source" && f.calibration != "off" {
 		return usererr.Invalid("--calibration", f.calibration, "auto, source or off")
 	}
 	switch w := cmd.OutOrStdout(); {
-	case f.tables != nil:
-		return show(w, f.json, f.leaveOut, printTables)
+	case f.tableFiles != nil:
+		return computeAndPrint(w, f.json, f.leaveOneOutErrors, printTableErrors)
 	case f.gpu != "":
 		return usererr.Needs("--gpu", "--tables").Because("it names the GPU on which those kernels were measured").
 			Remedy("Add --tables FILE.csv, or remove --gpu.")
-	case f.recorded != nil:
-		return show(w, f.json, f.simulateRecorded, printRecorded)
+	case f.recordedDirs != nil:
+		return computeAndPrint(w, f.json, f.simulateRecorded, printRecorded)
 	}
-	return f.serving(cmd)
+	return f.validateServing(cmd)
 }
 
-// serving compares predictions with measured runs, passes and block counts.
-func (f *validateFlags) serving(cmd *cobra.Command) error {
-	cases, err := f.cases()
+// validateServing compares predictions with measured runs, passes and block counts.
+func (f *latencyValidateFlags) validateServing(cmd *cobra.Command) error {
+	cases, err := f.loadCases()
 	if err != nil {
 		return err
 	}
-	var nothing aborter
-	ctx, stop := onInterrupt(cmd.Context(), &nothing)
+	var abort aborter
+	ctx, stop := onInterrupt(cmd.Context(), &abort)
 	defer stop()
-	bar := newProgress(cmd.ErrOrStderr(), f.quiet)
+	bar := newProgressBar(cmd.ErrOrStderr(), f.quiet)
 	defer bar.stop()
 	options := accuracy.Options{Calibrated: f.calibration == "auto", Progress: bar.update}
 	if f.calibration == "source" {
@@ -99,20 +99,20 @@ func (f *validateFlags) serving(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
-	if f.each {
-		return show(cmd.OutOrStdout(), f.json, func() ([]comparedValue, error) { return compared(outcomes), nil }, printCompared)
+	if f.listEach {
+		return computeAndPrint(cmd.OutOrStdout(), f.json, func() ([]comparedValue, error) { return comparedValues(outcomes), nil }, printCompared)
 	}
 	report := accuracy.Summarize(outcomes)
 	if f.json {
-		return fail(printJSON(cmd.OutOrStdout(), report))
+		return asRunFailure(printJSON(cmd.OutOrStdout(), report))
 	}
-	return fail(f.print(screen.Fit(cmd.OutOrStdout()), report))
+	return asRunFailure(f.print(screen.Fit(cmd.OutOrStdout()), report))
 }
 
-// cases loads the measurements selected by --data and --source.
-func (f *validateFlags) cases() ([]*accuracy.Case, error) {
-	cases, err := accuracy.ReadFiles(f.data)
-	if f.data == nil {
+// loadCases loads the measurements selected by --data and --source.
+func (f *latencyValidateFlags) loadCases() ([]*accuracy.Case, error) {
+	cases, err := accuracy.ReadFiles(f.dataFiles)
+	if f.dataFiles == nil {
 		cases, err = accuracy.Bundled()
 	}
 	if err != nil {
@@ -136,28 +136,28 @@ func (f *validateFlags) cases() ([]*accuracy.Case, error) {
 	return chosen, nil
 }
 
-func (f *validateFlags) print(w io.Writer, r *accuracy.Report) error {
-	t := screen.NewTable("figures", "MAPE", "median", "P90", "bias", "<kind", "<trust", "<metric", "<source")
-	t.Numbered = true
-	line := func(g *accuracy.Group, more string) {
+func (f *latencyValidateFlags) print(w io.Writer, r *accuracy.Report) error {
+	table := screen.NewTable("figures", "MAPE", "median", "P90", "bias", "<kind", "<trust", "<metric", "<source")
+	table.Numbered = true
+	addRow := func(g *accuracy.Group, suffix string) {
 		kind := "dense"
 		if g.Experts {
 			kind = "experts"
 		}
 		e := &g.Errors
-		t.Addf("%d\t%.1f\t%.1f\t%.1f\t%+.1f\t%s\t%s\t%s\t%s%s", e.Count, e.MAPE, e.Median, e.P90, e.Bias, kind, g.Trust, g.Metric, g.Source, more)
+		table.Addf("%d\t%.1f\t%.1f\t%.1f\t%+.1f\t%s\t%s\t%s\t%s%s", e.Count, e.MAPE, e.Median, e.P90, e.Bias, kind, g.Trust, g.Metric, g.Source, suffix)
 	}
 	for i := range r.Totals {
-		line(&r.Totals[i], "")
+		addRow(&r.Totals[i], "")
 	}
-	if f.groups {
-		t.Add()
+	if f.showGroups {
+		table.Add()
 		for i := range r.Groups {
 			g := &r.Groups[i]
-			line(g, fmt.Sprintf(" %s %s %s", g.Engine, g.Model, g.GPU))
+			addRow(g, fmt.Sprintf(" %s %s %s", g.Engine, g.Model, g.GPU))
 		}
 	}
-	if err := t.Write(w); err != nil {
+	if err := table.Write(w); err != nil {
 		return err
 	}
 	for _, l := range r.LeftOut {
@@ -180,7 +180,7 @@ type comparedValue struct {
 	Settings  []string `json:"settings,omitempty"` // for --set
 }
 
-func compared(outcomes []accuracy.Outcome) []comparedValue {
+func comparedValues(outcomes []accuracy.Outcome) []comparedValue {
 	list := make([]comparedValue, len(outcomes))
 	for i := range outcomes {
 		o := &outcomes[i]

@@ -34,10 +34,10 @@ func run(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	root.SetIn(stdin)
 	root.SetOut(stdout)
 	root.SetErr(stderr)
-	var result *watchedWriter
+	var jsonOutput *watchedWriter
 	if asksForJSON(root, args) {
-		result = &watchedWriter{Writer: stdout}
-		root.SetOut(result)
+		jsonOutput = &watchedWriter{Writer: stdout}
+		root.SetOut(jsonOutput)
 	}
 
 	cmd, err := root.ExecuteContextC(context.Background())
@@ -50,9 +50,9 @@ func run(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	err = offerCommands(err, args)
 	err = explainUsage(root, args, err)
 
-	code := report(withSize(err), stderr)
-	if err != nil && result != nil && !result.written {
-		_ = printJSON(stdout, failureOf(err, code)) // standard error has told of it
+	code := reportError(withModelSize(err), stderr)
+	if err != nil && jsonOutput != nil && !jsonOutput.written {
+		_ = printJSON(stdout, describeFailure(err, code)) // standard error has told of it
 	}
 	return code
 }

@@ -65,7 +65,7 @@ func offerOtherSearch(err error, searchedKey string) error {
 
 // gridWithMax returns the axes of a sweep, in which --rate max stands for --vary rate=max.
 func (f *sweepFlags) gridWithMax(cmd *cobra.Command) (sweep.Grid, error) {
-	grid, err := f.grid(cmd)
+	grid, err := f.parseGrid(cmd)
 	if err != nil {
 		return nil, err
 	}
@@ -84,8 +84,8 @@ func (f *sweepFlags) gridWithMax(cmd *cobra.Command) (sweep.Grid, error) {
 var errNothingVaries = usererr.New("the sweep has nothing to vary").
 	Remedy("Add --vary KEY=A,B, such as --vary rate=1,2,4, or --space FILE.")
 
-// refuseEmptyGrid returns the error of a sweep without axes. With an SLO, it offers the search for the highest load.
-func (f *sweepFlags) refuseEmptyGrid(cmd *cobra.Command, args []string) error {
+// explainEmptyGrid returns the error of a sweep without axes. With an SLO, it offers the search for the highest load.
+func (f *sweepFlags) explainEmptyGrid(cmd *cobra.Command, args []string) error {
 	for _, key := range sweep.Searchable {
 		flag := cmd.Flags().Lookup(loadtest.Flag(key))
 		if flag != nil && strings.Contains(flag.Value.String(), ",") {
@@ -95,8 +95,8 @@ func (f *sweepFlags) refuseEmptyGrid(cmd *cobra.Command, args []string) error {
 	}
 
 	// A list in another flag was meant as an axis.
-	assignments := slices.Clone(inputsAt(cmd, "set"))
-	for _, k := range f.keys.all {
+	assignments := slices.Clone(flagValuesOrArgs(cmd, "set"))
+	for _, k := range f.keyFlags.shortFlags {
 		assignments = append(assignments, k.name+"="+cmd.Flags().Lookup(k.name).Value.String())
 	}
 	var axes []string
@@ -109,7 +109,7 @@ func (f *sweepFlags) refuseEmptyGrid(cmd *cobra.Command, args []string) error {
 		return withRemedy(errNothingVaries, "Only --vary takes several values, so use %s instead.", strings.Join(axes, " "))
 	}
 
-	base, err := f.base(cmd, args)
+	base, err := f.loadBase(cmd, args)
 	if err != nil || base.Written().SLA == nil {
 		return errNothingVaries.Remedy("Or find the highest load that meets an SLO: %s --rate max", example.SLOFlag)
 	}
@@ -129,7 +129,7 @@ func loadKeyOf(a *workload.Settings) string {
 	return sweep.Rate
 }
 
-// emptyGridError is the [completable] refusal of a sweep that has an SLO but no axis.
+// emptyGridError is the [completableError] refusal of a sweep that has an SLO but no axis.
 type emptyGridError struct{ loadFlag string }
 
 func (e *emptyGridError) Error() string { return e.Message().Error() }

@@ -12,8 +12,8 @@ import (
 
 // Of the memory that there is, the collector keeps the heap below one share, and live data may take another.
 const (
-	heapShare = 0.85
-	liveShare = 0.75
+	heapFraction     = 0.85
+	liveDataFraction = 0.75
 )
 
 // guardMemory ends the process with a refusal shortly before it would run out of memory. It is for the
@@ -23,8 +23,8 @@ func guardMemory(a *aborter) (stop func()) {
 	if limit.Bytes == 0 {
 		return func() {}
 	}
-	before := debug.SetMemoryLimit(-1)
-	debug.SetMemoryLimit(min(before, int64(heapShare*limit.Bytes)))
+	previousLimit := debug.SetMemoryLimit(-1)
+	debug.SetMemoryLimit(min(previousLimit, int64(heapFraction*limit.Bytes)))
 	done := make(chan struct{})
 	go func() {
 		live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
@@ -35,17 +35,17 @@ func guardMemory(a *aborter) (stop func()) {
 			case <-time.After(20 * time.Millisecond):
 			}
 			metrics.Read(live)
-			if float64(live[0].Value.Uint64()) > liveShare*limit.Bytes {
-				a.dropFiles()
+			if float64(live[0].Value.Uint64()) > liveDataFraction*limit.Bytes {
+				a.deleteFiles()
 				err := usererr.New("the load does not fit in memory, of which %v", limit).
 					Remedy("Lower the load, simulate a fleet that keeps up with it, or run fewer trials at once.").
 					Remedy("Or cut out the busiest part of the trace with reprise trace slice.")
-				os.Exit(report(err, os.Stderr))
+				os.Exit(reportError(err, os.Stderr))
 			}
 		}
 	}()
 	return func() {
 		close(done)
-		debug.SetMemoryLimit(before)
+		debug.SetMemoryLimit(previousLimit)
 	}
 }

@@ -32,12 +32,12 @@ type fileKind struct{ noun, flag string }
 const configFlag = "config"
 
 var (
-	composeKey    = regexp.MustCompile(`(?m)^services:`)
-	kubernetesKey = regexp.MustCompile(`(?m)^apiVersion:`)
-	topLevelKey   = regexp.MustCompile(`(?m)^([\w.-]+):`)
-	benchmarkSign = regexp.MustCompile(`Serving Benchmark Result|"(median_ttft_ms|aiperf_version|load_summary)"\s*:`)
-	requestsSign  = regexp.MustCompile(`(?i)\A[^#\n]*(input|prompt|context)_?(tokens|length).*,`)
-	serverLaunch  = regexp.MustCompile(`(vllm|sglang) serve|vllm\.entrypoints|sglang\.launch_server|trtllm-serve`)
+	composeKey       = regexp.MustCompile(`(?m)^services:`)
+	kubernetesKey    = regexp.MustCompile(`(?m)^apiVersion:`)
+	topLevelKey      = regexp.MustCompile(`(?m)^([\w.-]+):`)
+	benchmarkMarker  = regexp.MustCompile(`Serving Benchmark Result|"(median_ttft_ms|aiperf_version|load_summary)"\s*:`)
+	requestLogHeader = regexp.MustCompile(`(?i)\A[^#\n]*(input|prompt|context)_?(tokens|length).*,`)
+	serverLaunch     = regexp.MustCompile(`(vllm|sglang) serve|vllm\.entrypoints|sglang\.launch_server|trtllm-serve`)
 )
 
 // headOfFile returns the start of a file that the process may read. It leaves pipes unread.
@@ -48,7 +48,7 @@ func headOfFile(path string) []byte {
 	return input.Peek(path)
 }
 
-func holdsBenchmark(path string) bool { return benchmarkSign.Match(headOfFile(path)) }
+func holdsBenchmark(path string) bool { return benchmarkMarker.Match(headOfFile(path)) }
 
 // kindOfFile recognises the inputs that are no traces.
 func kindOfFile(path string) (kind fileKind, isKnown bool) {
@@ -94,19 +94,19 @@ func hasOnlyKeys(text []byte, knownKeys []keys.Key) bool {
 // explainMisplacedFile rewords the refusal of a file that belongs elsewhere on the command line. It only looks at files
 // after a refusal, so that its guesses never keep an input from being read.
 func explainMisplacedFile(cmd *cobra.Command, err error) error {
-	if report(err, io.Discard) != refused {
+	if reportError(err, io.Discard) != exitBadInput {
 		return err
 	}
 
 	for _, flag := range []string{"", "trace", "deployment", "server-command", "model", "fitted", "data", "spec", configFlag} {
-		for _, path := range inputsAt(cmd, flag) {
-			if flag != "server-command" && !mayConcern(err, path) { // no error quotes a command
+		for _, path := range flagValuesOrArgs(cmd, flag) {
+			if flag != "server-command" && !mayHaveCaused(err, path) { // no error quotes a command
 				continue
 			}
 
 			lacksTimes := errors.Is(err, measurement.ErrNoTimes) && strings.HasPrefix(err.Error(), path+":")
 			if lacksTimes && flag == "" && readsRuns(cmd) {
-				return simulateFirst(cmd, usererr.Of(err), "Or simulate it first", shell.Quote(path)+exampleHardware)
+				return suggestSimulating(cmd, usererr.Of(err), "Or simulate it first", shell.Quote(path)+exampleHardware)
 			}
 			if message := misplacedMeasurement(cmd, flag, path); message != nil {
 				return withMessage(err, message)
@@ -119,17 +119,17 @@ func explainMisplacedFile(cmd *cobra.Command, err error) error {
 	return err
 }
 
-// mayConcern reports whether an input may have caused an error. A folder has, if the error names a file in it.
+// mayHaveCaused reports whether an input may have caused an error. A folder has, if the error names a file in it.
 // A file may have, unless the error is only about some setting other than the model.
-func mayConcern(err error, path string) bool {
+func mayHaveCaused(err error, path string) bool {
 	if info, statErr := os.Stat(path); statErr == nil && info.IsDir() {
 		return strings.Contains(err.Error(), filepath.Clean(path)+string(filepath.Separator))
 	}
 	return strings.Contains(err.Error(), path) || problemsOf(err) == nil || soleProblem(err).Key == "latency.model_name"
 }
 
-// inputsAt returns the values of a flag. For "", it returns the arguments of a command that reads files.
-func inputsAt(cmd *cobra.Command, flagName string) []string {
+// flagValuesOrArgs returns the values of a flag. For "", it returns the arguments of a command that reads files.
+func flagValuesOrArgs(cmd *cobra.Command, flagName string) []string {
 	flags := cmd.Flags()
 	group, _, _ := strings.Cut(commandName(cmd), " ")
 	readsFiles := flags.Lookup("deployment") != nil || readsRuns(cmd) || group == "trace" || group == "record"
@@ -155,8 +155,8 @@ func misplacedInput(cmd *cobra.Command, flag, path string) *usererr.Error {
 	requests := filepath.Join(path, rundir.RequestsFile)
 	switch {
 	case isSweepFolder(path) && (takesOnlyTrace || (flag == "" && takesSetup)):
-		return refuseSweepFolder(path)
-	case isRun(path) && takesOnlyTrace && exists(requests) && cmd.Parent().Name() != "record":
+		return sweepFolderError(path)
+	case isRun(path) && takesOnlyTrace && pathExists(requests) && cmd.Parent().Name() != "record":
 		return usererr.New("%s holds the results of a run, and is not a trace", path).
 			Remedy("Give the trace of that run, or only the times and lengths of its requests: %s", shell.Quote(requests))
 	}
@@ -177,27 +177,27 @@ func misplacedInput(cmd *cobra.Command, flag, path string) *usererr.Error {
 		message = usererr.New("%s is %s, which reprise %s does not take as an argument", path, kind.noun, commandName(cmd))
 	}
 
-	words := "--" + rightFlag + " " + shell.Quote(path)
+	rightArgs := "--" + rightFlag + " " + shell.Quote(path)
 	needsOtherCommand := cmd.Flags().Lookup(rightFlag) == nil || (flag == "" && !takesRun)
 	lacksMeasurement := takesRun && !takesSetup && slices.Equal(cmd.Flags().Args(), []string{path})
 	switch {
 	case rightFlag == "" && takesSetup:
 		return message.Remedy("Give it as an argument, without --%s before it.", flag)
 	case kind.flag == "spec":
-		return message.Remedy("To write its trace, run: reprise trace generate %s --out trace.jsonl", words)
+		return message.Remedy("To write its trace, run: reprise trace generate %s --out trace.jsonl", rightArgs)
 	case needsOtherCommand && readsRuns(cmd) && kind.flag == configFlag:
-		return simulateFirst(cmd, message, "Simulate it first, with a TRACE unless it names its traffic", shell.Quote(path)+" TRACE")
+		return suggestSimulating(cmd, message, "Simulate it first, with a TRACE unless it names its traffic", shell.Quote(path)+" TRACE")
 	case needsOtherCommand && readsRuns(cmd):
-		return simulateFirst(cmd, message, "Simulate it first", "TRACE "+words)
+		return suggestSimulating(cmd, message, "Simulate it first", "TRACE "+rightArgs)
 	case needsOtherCommand && kind.flag == configFlag:
 		return message.Remedy("To run it, use: reprise simulate %s", shell.Quote(path))
 	case needsOtherCommand:
-		return message.Remedy("To use it in a simulation, give %s to reprise simulate.", words)
+		return message.Remedy("To use it in a simulation, give %s to reprise simulate.", rightArgs)
 	case lacksMeasurement:
-		return message.Remedy("Name a log with measured times or a benchmark's result, and add %s.", words).
+		return message.Remedy("Name a log with measured times or a benchmark's result, and add %s.", rightArgs).
 			Remedy("Without a measurement, use reprise simulate.")
 	}
-	return message.Remedy("Give it as %s instead.", words)
+	return message.Remedy("Give it as %s instead.", rightArgs)
 }
 
 // readsRuns reports whether a command shows the results of simulations.
@@ -205,8 +205,8 @@ func readsRuns(cmd *cobra.Command) bool {
 	return slices.Contains([]string{"compare", "explain", "report", "ui"}, commandName(cmd))
 }
 
-// simulateFirst adds the steps from the inputs of a simulation to a command that reads runs.
-func simulateFirst(cmd *cobra.Command, message *usererr.Error, leadIn, inputs string) *usererr.Error {
+// suggestSimulating adds the steps from the inputs of a simulation to a command that reads runs.
+func suggestSimulating(cmd *cobra.Command, message *usererr.Error, leadIn, inputs string) *usererr.Error {
 	message = message.Remedy("%s: reprise simulate %s --out DIR", leadIn, inputs)
 	if commandName(cmd) == "compare" {
 		return message.Remedy("With such a folder for each side, run: reprise compare DIR OTHER")
@@ -216,16 +216,16 @@ func simulateFirst(cmd *cobra.Command, message *usererr.Error, leadIn, inputs st
 
 // offerUpload says that the page itself takes more kinds of files than the command line of reprise ui.
 func offerUpload(cmd *cobra.Command, err error) error {
-	isRefusedFile := func(path string) bool {
+	isRejectedFile := func(path string) bool {
 		return headOfFile(path) != nil && strings.Contains(err.Error(), filepath.Base(path))
 	}
-	if commandName(cmd) != "ui" || report(err, io.Discard) != refused || !slices.ContainsFunc(cmd.Flags().Args(), isRefusedFile) {
+	if commandName(cmd) != "ui" || reportError(err, io.Discard) != exitBadInput || !slices.ContainsFunc(cmd.Flags().Args(), isRejectedFile) {
 		return err
 	}
 	return usererr.Of(err).Remedy("To explore a log or a deployment, start reprise ui without the file, and upload it on the page.")
 }
 
-func explainBenchmark(path string) string {
+func benchmarkRemedy(path string) string {
 	return "To compare it with the prediction for your GPU and model, run: reprise explain " + shell.Quote(path) + exampleHardware
 }
 
@@ -239,7 +239,7 @@ func misplacedMeasurement(cmd *cobra.Command, flag, path string) *usererr.Error 
 		return nil
 	}
 
-	refuse := func(noun string) *usererr.Error {
+	wrongKindError := func(noun string) *usererr.Error {
 		return usererr.New("%s is %s, which %s does not take", path, noun, place)
 	}
 	isTable := slices.Contains([]string{".csv", ".jsonl"}, filepath.Ext(path))
@@ -248,12 +248,12 @@ func misplacedMeasurement(cmd *cobra.Command, flag, path string) *usererr.Error 
 	case isOtherKind:
 		return nil
 	case holdsBenchmark(path) && flag == "fitted":
-		return refuse("a benchmark's result").
+		return wrongKindError("a benchmark's result").
 			Remedy("Make the file for --fitted from it: reprise fit %s%s --out fitted.json", shell.Quote(path), exampleHardware)
 	case holdsBenchmark(path):
-		return refuse("a benchmark's result").Remedy("%s", explainBenchmark(path))
-	case flag != "data" && isTable && requestsSign.Match(headOfFile(path)):
-		return refuse("a request log").
+		return wrongKindError("a benchmark's result").Remedy("%s", benchmarkRemedy(path))
+	case flag != "data" && isTable && requestLogHeader.Match(headOfFile(path)):
+		return wrongKindError("a request log").
 			Remedy("Remove it here. To run its requests, give it as an argument to reprise simulate or reprise replay.")
 	}
 	return nil
@@ -261,16 +261,16 @@ func misplacedMeasurement(cmd *cobra.Command, flag, path string) *usererr.Error 
 
 // explainForcedFormat says what --format does, if a trace fails under it from its first line on.
 func explainForcedFormat(cmd *cobra.Command, err error) error {
-	fault, _ := errors.AsType[*trace.Fault](err)
-	if refusal, ok := errors.AsType[*trace.Refusal](err); ok && len(refusal.Faults) > 0 {
-		fault = refusal.Faults[0]
+	parseErr, _ := errors.AsType[*trace.Fault](err)
+	if traceErr, ok := errors.AsType[*trace.Refusal](err); ok && len(traceErr.Faults) > 0 {
+		parseErr = traceErr.Faults[0]
 	}
-	if fault == nil || fault.Line > 1 || !cmd.Flags().Changed("format") || readsRuns(cmd) {
+	if parseErr == nil || parseErr.Line > 1 || !cmd.Flags().Changed("format") || readsRuns(cmd) {
 		return err
 	}
 
 	format := cmd.Flags().Lookup("format").Value.String()
-	if _, canWrite := writers()[format]; canWrite && lacksFlag(cmd, "to") {
+	if _, canWrite := writableFormats()[format]; canWrite && lacksFlag(cmd, "to") {
 		return usererr.Of(err).Remedy("--format describes the input. To choose the output's format, replace it by --to %s.", format)
 	}
 	return usererr.Of(err).Remedy("--format describes the input. If that is not %s, remove the flag to have the format detected.", format)

@@ -221,8 +221,8 @@ func TestAFlagOfTheWorkloadHasOneDefinition(t *testing.T) {
 	var shared cobra.Command
 	var workFlags runFlags
 	workFlags.addWorkload(&shared)
-	workFlags.keys.define(shared.Flags(), []keyFlag{seedFlag})
-	addSLO(&shared, &workFlags.keys.sla)
+	workFlags.keyFlags.defineFlags(shared.Flags(), []keyFlag{seedFlag})
+	addSLO(&shared, &workFlags.keyFlags.sla)
 
 	for _, name := range []string{"simulate", "replay", "sweep", "recommend", "fleet"} {
 		cmd, _, err := newRoot().Find([]string{name})

@@ -26,11 +26,11 @@ func withRemedy(err error, format string, args ...any) error {
 
 // withMessage is [withRemedy] for the statement too.
 func withMessage(err error, replacement *usererr.Error) error {
-	usual := usererr.Of(err)
-	message := usererr.New("%s", replacement.Statement()).OfFlag(usual.Flag())
+	original := usererr.Of(err)
+	message := usererr.New("%s", replacement.Statement()).OfFlag(original.Flag())
 	for _, remedy := range replacement.Remedies() {
-		if advised := usual.Advice(); advised.Text != "" {
-			message = message.Advise(advised.Key, "%s", remedy)
+		if advice := original.Advice(); advice.Text != "" {
+			message = message.Advise(advice.Key, "%s", remedy)
 		} else {
 			message = message.Remedy("%s", remedy)
 		}

@@ -59,7 +59,7 @@ func TestSystemErrorsAreRewordedByTheirType(t *testing.T) {
 		misspelt:                           "testdata/scirpt does not exist.\n  Did you mean testdata/script?",
 		beforeInit: "examples/gateway.csv cannot be opened, because its folder does not exist.\n" +
 			"  To write the examples into this folder, run: reprise init",
-		also(missing, folder):            "absent.csv does not exist.\ntestdata is a folder, but a file is needed.",
+		appendError(missing, folder):     "absent.csv does not exist.\ntestdata is a folder, but a file is needed.",
 		usererr.Of(busy).Remedy("Wait."): "the address " + address + " is already in use.\n  Wait.",
 		errors.New(missing.Error()):      missing.Error(),
 	} {
@@ -71,8 +71,8 @@ func TestAProblemKeepsItsFlagAndGainsOuterRemedies(t *testing.T) {
 	conflict := usererr.Conflict(usererr.This, usererr.Sibling("users")).
 		Remedy("Add %s %s.", usererr.Sibling("process").To("gamma"), usererr.Key("arrival.smoothness").To(2))
 	flags := newSimulate().Flags()
-	named := byFlag(flags, byFlag(flags, invalid.In("arrival", invalid.Setting("rate", 3, conflict))))
-	got := failureOf(usererr.Of(named).Advise("seed", "Or wait."), refused)
+	named := withFlagNames(flags, withFlagNames(flags, invalid.In("arrival", invalid.Setting("rate", 3, conflict))))
+	got := describeFailure(usererr.Of(named).Advise("seed", "Or wait."), exitBadInput)
 
 	const text = "--rate cannot be used with --users.\n  Add --arrival gamma --set arrival.smoothness=2.\n  Or wait."
 	expect.Equal(t, "message", got.Message, text)
@@ -103,7 +103,7 @@ func TestMistakesOfSyntaxAreSentences(t *testing.T) {
 		{"simulate --base-url x", "unknown flag --base-url.\n  Remove it, or follow this example: reprise simulate "},
 	} {
 		code, message := runForError(c.line)
-		if code != refused || !strings.HasPrefix(message, messagePrefix+c.beginning) {
+		if code != exitBadInput || !strings.HasPrefix(message, messagePrefix+c.beginning) {
 			t.Errorf("%s: exit %d with %q, want %q", c.line, code, message, c.beginning)
 		}
 	}

@@ -17,12 +17,12 @@ import (
 // inheritFromArguments applies the rule to the inputs on a command line.
 func inheritFromArguments(cmd *cobra.Command, args []string) {
 	traces, _ := cmd.Flags().GetStringArray("trace") // most commands have no such flag
-	inheritMode(slices.Concat(args, traces)...)
+	inheritPermissions(slices.Concat(args, traces)...)
 }
 
-// inheritMode denies the group, or others, access to all new files if they cannot read one of the
+// inheritPermissions denies the group, or others, access to all new files if they cannot read one of the
 // inputs. For a run folder it checks run.json.
-func inheritMode(inputs ...string) {
+func inheritPermissions(inputs ...string) {
 	for _, path := range inputs {
 		info, err := os.Stat(path)
 		if path == "-" {

@@ -15,6 +15,6 @@ func TestALaterAnswerSaysHowItDiffers(t *testing.T) {
 		{GPUs: 4}: " (preferred to the answer above, at the same cost)",
 		{GPUs: 3}: " (replaces the answer above)",
 	} {
-		expect.Same(t, before, answered(best, before), "answer: a fleet"+want)
+		expect.Same(t, before, answerLine(best, before), "answer: a fleet"+want)
 	}
 }

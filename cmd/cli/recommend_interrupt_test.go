@@ -27,7 +27,7 @@ func TestAnInterruptedRecommendationShowsItsBestFleet(t *testing.T) {
 	}
 	_ = cmd.Wait() // the exit code is checked below
 	shown := strings.Contains(screen.String(), "is not confirmed") && strings.Contains(screen.String(), "× qwen3-32b on h200-sxm")
-	if code := cmd.ProcessState.ExitCode(); code != interrupted || !shown {
+	if code := cmd.ProcessState.ExitCode(); code != exitInterrupted || !shown {
 		t.Errorf("exit %d:\n%s", code, &screen)
 	}
 }

@@ -22,41 +22,41 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-var modelUses = uses{sections: []string{"engine", "latency", "seed"}, why: "without traffic and --slo no fleet is sized"}
+var modelConfigUsage = configUsage{sections: []string{"engine", "latency", "seed"}, reason: "without traffic and --slo no fleet is sized"}
 
 // readBase reads the configuration of the question, and checks its GPUs.
 func (f *recommendFlags) readBase(cmd *cobra.Command, args []string) (err error) {
-	q := &f.question
-	onGPU := func(name string) []config.Short {
+	question := &f.question
+	assignGPU := func(name string) []config.Short {
 		return []config.Short{{Flag: "--gpu", Set: "latency.gpu=" + strconv.Quote(name)}}
 	}
-	first := firstGPU(slices.Concat(q.Axes, q.Also))
-	if q.GPUs != nil {
-		first = onGPU(q.GPUs[0])
+	gpuAssignment := firstGPU(slices.Concat(question.Axes, question.Also))
+	if question.GPUs != nil {
+		gpuAssignment = assignGPU(question.GPUs[0])
 	}
-	q.Base, err = f.base(cmd, args, first...)
+	question.Base, err = f.loadBase(cmd, args, gpuAssignment...)
 	if err != nil {
 		return err
 	}
 	// A server's command gives its model only to a configuration with a GPU. Files may be pipes, and are not read again.
-	if f.keys.command != "" && len(args) == 0 && q.Base.Written().Latency.GPU == "" && !q.Frontier && !mingpus.HasWork(q.Base) {
-		q.GPUs = mingpus.CommonGPUs
-		q.Base, err = f.base(cmd, args, onGPU(q.GPUs[0])...)
+	if f.keyFlags.serverCommand != "" && len(args) == 0 && question.Base.Written().Latency.GPU == "" && !question.Frontier && !mingpus.HasWork(question.Base) {
+		question.GPUs = mingpus.CommonGPUs
+		question.Base, err = f.loadBase(cmd, args, assignGPU(question.GPUs[0])...)
 		return err
 	}
-	for _, gpu := range q.GPUs {
-		if _, err := q.Base.Loader().GPU(gpu); err != nil {
-			return &footprint.Refusal{Cause: invalid.FileOfFlag("--gpu", gpu, err), Question: mingpus.SizeOf(q.Base)}
+	for _, gpu := range question.GPUs {
+		if _, err := question.Base.Loader().GPU(gpu); err != nil {
+			return &footprint.Refusal{Cause: invalid.FileOfFlag("--gpu", gpu, err), Question: mingpus.SizeOf(question.Base)}
 		}
 	}
 	return nil
 }
 
-// onOwnGPUs tells a refusal of all GPUs in the flags, since a configuration has only one type and no count.
-func (f *recommendFlags) onOwnGPUs(err error) error {
-	if refusal, ok := errors.AsType[*footprint.Refusal](err); ok && f.question.GPUs != nil {
-		refusal.GPUs = f.question.GPUs
-		refusal.Count = f.owned
+// withRequestedGPUs tells a refusal of all GPUs in the flags, since a configuration has only one type and no count.
+func (f *recommendFlags) withRequestedGPUs(err error) error {
+	if footprintErr, ok := errors.AsType[*footprint.Refusal](err); ok && f.question.GPUs != nil {
+		footprintErr.GPUs = f.question.GPUs
+		footprintErr.Count = f.gpuLimit
 	}
 	return err
 }
@@ -69,28 +69,28 @@ func (f *recommendFlags) sizeModel(ctx context.Context, cmd *cobra.Command) erro
 				Remedy("Remove --%s, or add both: %s %s", name, example.TrafficFlags, example.SLOFlag)
 		}
 	}
-	b := f.question.Base
+	base := f.question.Base
 	gpus := f.question.GPUs
-	switch configured := b.Written().Latency.GPU; {
+	switch configured := base.Written().Latency.GPU; {
 	case configured == "":
 		gpus = mingpus.CommonGPUs
 	case len(gpus) < 2:
 		gpus = []string{configured}
 	}
-	r, err := mingpus.Find(ctx, b, gpus, f.owned)
+	result, err := mingpus.Find(ctx, base, gpus, f.gpuLimit)
 	if err != nil {
 		return err
 	}
-	r.Findings.Join(slices.Concat(f.unused, modelUses.others(b.Without(tunable.Price)))...)
-	remarkOnFlags(cmd, modelUses.why, "price", "max-trials", "thorough", "model-error", "overwrite")
+	result.Findings.Join(slices.Concat(f.unusedKeyFindings, modelConfigUsage.unusedKeyFindings(base.Without(tunable.Price)))...)
+	remarkOnUnusedFlags(cmd, modelConfigUsage.reason, "price", "max-trials", "thorough", "model-error", "overwrite")
 	if out := cmd.OutOrStdout(); f.json {
-		err = printJSON(out, r)
+		err = printJSON(out, result)
 	} else {
-		_, err = fmt.Fprintln(out, strings.Join(mingpus.Lines(r, cmp.Or(screen.Width(out), screen.Standard)), "\n"))
-		remarkOnFindings(cmd, slices.Concat(r.Findings.Of(metrics.Void), r.Findings.Of(metrics.Caution)))
+		_, err = fmt.Fprintln(out, strings.Join(mingpus.Lines(result, cmp.Or(screen.Width(out), screen.Standard)), "\n"))
+		remarkOnFindings(cmd, slices.Concat(result.Findings.Of(metrics.Void), result.Findings.Of(metrics.Caution)))
 	}
-	if err == nil && !mingpus.Fits(r) {
-		return &failure{regressed, usererr.New("the server does not start on these GPUs")}
+	if err == nil && !mingpus.Fits(result) {
+		return &exitError{exitRegression, usererr.New("the server does not start on these GPUs")}
 	}
-	return fail(err)
+	return asRunFailure(err)
 }

@@ -29,24 +29,24 @@ import (
 
 // recordFlags are the flags of `reprise record`.
 type recordFlags struct {
-	upstream    string
-	listen      string
-	out         string
-	ask         string
-	ids         string
-	tokenizer   string
-	routesDir   string
-	pauseTool   string
-	maxCallMiB  int
-	topK        int
-	redact      bool
-	overwrite   bool
-	keepJournal bool
-	quiet       bool
+	upstream       string
+	listen         string
+	outFile        string
+	returnTokenIDs string
+	idSource       string
+	tokenizer      string
+	routesDir      string
+	pauseTool      string
+	maxCallMiB     int
+	topK           int
+	redact         bool
+	overwrite      bool
+	keepJournal    bool
+	quiet          bool
 }
 
-// collectEagerly keeps the heap close to the size of the buffered calls and of the index.
-func collectEagerly() {
+// lowerGCPercent keeps the heap close to the size of the buffered calls and of the index.
+func lowerGCPercent() {
 	if os.Getenv("GOGC") == "" {
 		debug.SetGCPercent(50)
 	}
@@ -77,9 +77,9 @@ Exit codes: 0 success, 1 the recording failed or lost calls, 2 bad command line.
 	flags := cmd.Flags()
 	flags.StringVar(&f.upstream, "upstream", "", "server `URL`")
 	flags.StringVar(&f.listen, "listen", "127.0.0.1:8080", "`ADDRESS` to listen on; port 0 picks a free one")
-	flags.StringVarP(&f.out, "out", "o", "", "`FILE` for the trace; .gz and .zst are compressed")
-	flags.StringVar(&f.ask, "return-token-ids", record.AskAuto, "ask the server for token ids: `auto|always|never`")
-	flags.StringVar(&f.ids, "ids", record.IDsAuto, "get missing ids from the server and then --tokenizer, only from --tokenizer, or not at all: `auto|local|answer`")
+	flags.StringVarP(&f.outFile, "out", "o", "", "`FILE` for the trace; .gz and .zst are compressed")
+	flags.StringVar(&f.returnTokenIDs, "return-token-ids", record.AskAuto, "ask the server for token ids: `auto|always|never`")
+	flags.StringVar(&f.idSource, "ids", record.IDsAuto, "get missing ids from the server and then --tokenizer, only from --tokenizer, or not at all: `auto|local|answer`")
 	flags.StringVar(&f.tokenizer, "tokenizer", "", "model `DIR` with tokenizer.json")
 	f.addConversion(cmd)
 	flags.IntVar(&f.topK, "experts-per-token", 0, "the model's top-k, for expert ids that come without a shape (default: inferred from them)")
@@ -88,8 +88,8 @@ Exit codes: 0 success, 1 the recording failed or lost calls, 2 bad command line.
 	flags.BoolVar(&f.overwrite, "overwrite", false, "replace existing output")
 	flags.BoolVar(&f.keepJournal, "keep-journal", false, "keep the journal after writing the trace")
 	flags.BoolVarP(&f.quiet, "quiet", "q", false, "hide progress and remarks")
-	complete(cmd, "return-token-ids", oneOf(record.AskAuto, record.AskAlways, record.AskNever))
-	complete(cmd, "ids", oneOf(record.IDsAuto, record.IDsLocal, record.IDsAnswer))
+	addCompletion(cmd, "return-token-ids", oneOf(record.AskAuto, record.AskAlways, record.AskNever))
+	addCompletion(cmd, "ids", oneOf(record.IDsAuto, record.IDsLocal, record.IDsAnswer))
 	cmd.AddCommand(newRecordFinish(), newRecordOTLP(), newRecordPlay())
 	return cmd
 }
@@ -100,79 +100,79 @@ func (f *recordFlags) addConversion(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&f.routesDir, "routes-dir", "", "`DIR` where the server saves expert ids that responses lack")
 }
 
-// checkOut validates --out and --routes-dir.
-func (f *recordFlags) checkOut() error {
+// validateOutput validates --out and --routes-dir.
+func (f *recordFlags) validateOutput() error {
 	if f.routesDir != "" {
 		if info, err := os.Stat(f.routesDir); err != nil || !info.IsDir() {
 			return usererr.Invalid("--routes-dir", f.routesDir, "a folder that exists")
 		}
 	}
-	if f.out == "" {
+	if f.outFile == "" {
 		return usererr.Missing("file for the trace").Remedy("Add one, such as --out calls.jsonl.")
 	}
-	if f.out == "-" {
+	if f.outFile == "-" {
 		return usererr.New("a recording cannot be written to standard output").Remedy("Name a file, such as --out calls.jsonl.")
 	}
-	if _, err := os.Stat(f.out); err == nil && !f.overwrite {
-		return fileExistsError("--out", f.out)
+	if _, err := os.Stat(f.outFile); err == nil && !f.overwrite {
+		return fileExistsError("--out", f.outFile)
 	}
 	return nil
 }
 
 // options validates the flags and converts them to recorder options.
 func (f *recordFlags) options(stderr io.Writer) (record.Options, error) {
-	o := record.Options{Journal: f.out + ".journal", Ask: f.ask, IDs: f.ids, Redact: f.redact,
+	opts := record.Options{Journal: f.outFile + ".journal", Ask: f.returnTokenIDs, IDs: f.idSource, Redact: f.redact,
 		MaxCallBytes: f.maxCallMiB << 20, DescribeServer: true,
 		PauseTool: f.pauseTool, ExpertsPerToken: f.topK}
 	if f.maxCallMiB < 1 || f.maxCallMiB > 255 {
-		return o, usererr.Invalid("--max-call-mib", f.maxCallMiB, "from 1 to 255")
+		return opts, usererr.Invalid("--max-call-mib", f.maxCallMiB, "from 1 to 255")
 	}
-	if linelog.InUse(o.Journal) {
-		return o, usererr.New("another recorder is writing %s", o.Journal).Remedy("Choose another --out.")
+	if linelog.InUse(opts.Journal) {
+		return opts, usererr.New("another recorder is writing %s", opts.Journal).Remedy("Choose another --out.")
 	}
 	if !f.quiet {
-		o.Log = func(line string) { remark(stderr, line) }
+		opts.Log = func(line string) { printRemark(stderr, line) }
 	}
 	if f.upstream == "" {
-		return o, usererr.Missing("server to record").Remedy("Add its URL, such as --upstream http://localhost:8000")
+		return opts, usererr.Missing("server to record").Remedy("Add its URL, such as --upstream http://localhost:8000")
 	}
-	if err := f.addSources(&o); err != nil {
-		return o, err
+	if err := f.addSources(&opts); err != nil {
+		return opts, err
 	}
-	if err := f.checkOut(); err != nil {
-		return o, err
+	if err := f.validateOutput(); err != nil {
+		return opts, err
 	}
-	if _, err := os.Stat(o.Journal); err == nil {
-		return o, usererr.New("an earlier recording was stopped, and has left the journal %s", o.Journal).
-			Remedy("Recover its trace: reprise record finish %s --out FILE", o.Journal).
+	if _, err := os.Stat(opts.Journal); err == nil {
+		return opts, usererr.New("an earlier recording was stopped, and has left the journal %s", opts.Journal).
+			Remedy("Recover its trace: reprise record finish %s --out FILE", opts.Journal).
 			Remedy("Then remove the journal, or choose another --out.")
 	}
-	return o, nil
+	return opts, nil
 }
 
-// addSources adds the server and the tokenizer to o, if they are given, and validates it.
-func (f *recordFlags) addSources(o *record.Options) (err error) {
+// addSources adds the server and the tokenizer to opts, if they are given, and validates it.
+func (f *recordFlags) addSources(opts *record.Options) (err error) {
 	if f.tokenizer != "" {
-		o.Tokenizer, err = tokenize.Open(f.tokenizer)
+		opts.Tokenizer, err = tokenize.Open(f.tokenizer)
 		if err != nil {
 			return invalid.FileOfFlag("--tokenizer", f.tokenizer, err)
 		}
 	}
 	if f.upstream == "" {
-		o.IDs = record.IDsLocal
+		opts.IDs = record.IDsLocal
 		return nil
 	}
 	f.upstream = dialect.Root(f.upstream)
-	o.Upstream, err = url.Parse(f.upstream)
+	opts.Upstream, err = url.Parse(f.upstream)
 	if err != nil { // the error quotes parts of the URL
 		return usererr.Invalid("--upstream", human.URL(f.upstream), "a URL such as http://localhost:8000")
 	}
-	return o.Validate()
+	return opts.Validate()
 }
 
 func (f *recordFlags) run(cmd *cobra.Command) error {
 	stderr := cmd.ErrOrStderr()
-	o, err := f.options(stderr)
+	opts, err := f.options(stderr)
 	if err != nil {
 		return err
 	}
@@ -180,53 +180,53 @@ func (f *recordFlags) run(cmd *cobra.Command) error {
 	if err != nil {
 		return fmt.Errorf("--listen: %w", err)
 	}
-	if loopsBack(o.Upstream, listener) {
+	if loopsBack(opts.Upstream, listener) {
 		loop := usererr.New("--upstream %s is where the recorder itself listens", human.URL(f.upstream)).
 			Remedy("Give the URL of the model's server as --upstream, or choose another port with --listen.")
 		return errors.Join(loop, listener.Close())
 	}
 	tightenUmask(0o077)
-	collectEagerly()
-	r, err := record.New(o)
+	lowerGCPercent()
+	recorder, err := record.New(opts)
 	if err != nil {
 		return errors.Join(fmt.Errorf("--out: %w", err), listener.Close())
 	}
-	stopped := aborter{left: "interrupted: " + f.recovery(o.Journal)}
-	stopped.running.Store(true)
-	ctx, stop := onInterrupt(cmd.Context(), &stopped)
+	abort := aborter{runningMessage: "interrupted: " + f.recoveryHint(opts.Journal)}
+	abort.isRunning.Store(true)
+	ctx, stop := onInterrupt(cmd.Context(), &abort)
 	defer stop()
 	terminated := make(chan os.Signal, 1)
 	signal.Notify(terminated, syscall.SIGTERM)
 	// A second Ctrl-C does not wait for the calls in flight; the journal stays.
 	if !f.quiet {
-		remark(stderr, fmt.Sprintf("recording http://%s, which passes on to %s; Ctrl-C ends it", listener.Addr(), human.URL(f.upstream)))
+		printRemark(stderr, fmt.Sprintf("recording http://%s, which passes on to %s; Ctrl-C ends it", listener.Addr(), human.URL(f.upstream)))
 	}
-	server, served := serveUntil(ctx, listener, r)
+	server, serveErr := serveUntil(ctx, listener, recorder)
 	signal.Stop(terminated)
-	result, err := f.shutdown(stderr, server, r, &stopped, len(terminated) > 0)
-	err = errors.Join(served, err)
+	result, err := f.shutdown(stderr, server, recorder, &abort, len(terminated) > 0)
+	err = errors.Join(serveErr, err)
 	if err != nil {
-		if lost := r.Counts().LostCalls; lost > 0 {
+		if lost := recorder.Counts().LostCalls; lost > 0 {
 			err = usererr.New("%s could not be written: %w", human.Plural(lost, "call"), err)
 		}
-		return fail(usererr.Of(err).Remedy("Recover what was recorded: reprise record finish %s --out FILE", o.Journal))
+		return asRunFailure(usererr.Of(err).Remedy("Recover what was recorded: reprise record finish %s --out FILE", opts.Journal))
 	}
 	f.printResult(stderr, result)
 	if !f.keepJournal && len(result.Incomplete) == 0 {
-		if err := record.Discard(o.Journal, result); err != nil {
-			return fail(err)
+		if err := record.Discard(opts.Journal, result); err != nil {
+			return asRunFailure(err)
 		}
 	}
-	return f.verdict(stderr, o.Journal, result)
+	return f.verdictError(stderr, opts.Journal, result)
 }
 
 // loopsBack reports whether u points to the listener itself, which would make requests loop.
 func loopsBack(u *url.URL, l net.Listener) bool {
-	at, ok := l.Addr().(*net.TCPAddr)
-	if !ok || u.Port() != strconv.Itoa(at.Port) {
+	listenAddr, ok := l.Addr().(*net.TCPAddr)
+	if !ok || u.Port() != strconv.Itoa(listenAddr.Port) {
 		return false
 	}
-	own, err := net.InterfaceAddrs()
+	localAddrs, err := net.InterfaceAddrs()
 	if err != nil {
 		return false
 	}
@@ -235,22 +235,22 @@ func loopsBack(u *url.URL, l net.Listener) bool {
 		return false // the first call will report the error
 	}
 	return slices.ContainsFunc(ips, func(ip net.IP) bool {
-		here := ip.IsLoopback() || ip.IsUnspecified() || slices.ContainsFunc(own, func(a net.Addr) bool {
+		isLocal := ip.IsLoopback() || ip.IsUnspecified() || slices.ContainsFunc(localAddrs, func(a net.Addr) bool {
 			n, ok := a.(*net.IPNet)
 			return ok && n.IP.Equal(ip)
 		})
-		reachesListener := at.IP.IsUnspecified() || ip.IsUnspecified() || at.IP.Equal(ip)
-		return here && reachesListener
+		reachesListener := listenAddr.IP.IsUnspecified() || ip.IsUnspecified() || listenAddr.IP.Equal(ip)
+		return isLocal && reachesListener
 	})
 }
 
 // serveUntil serves until ctx ends or the listener fails.
 func serveUntil(ctx context.Context, l net.Listener, h http.Handler) (*http.Server, error) {
 	server := &http.Server{Handler: h, ErrorLog: log.New(io.Discard, "", 0)}
-	failed := make(chan error, 1)
-	go func() { failed <- server.Serve(l) }()
+	serveErr := make(chan error, 1)
+	go func() { serveErr <- server.Serve(l) }()
 	select {
-	case err := <-failed:
+	case err := <-serveErr:
 		return server, err
 	case <-ctx.Done():
 		return server, nil

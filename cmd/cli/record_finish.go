@@ -20,15 +20,15 @@ import (
 )
 
 // Shutdown timeouts for open calls. Container runtimes kill a process 10 s after SIGTERM, so
-// termLimit bounds all waiting, also for token and expert ids.
+// sigtermLimit bounds all waiting, also for token and expert ids.
 const (
-	grace     = 10 * time.Second
-	termGrace = 5 * time.Second
-	termLimit = 6500 * time.Millisecond
+	shutdownGrace = 10 * time.Second
+	sigtermGrace  = 5 * time.Second
+	sigtermLimit  = 6500 * time.Millisecond
 )
 
-// progressEvery is the time between lines of progress while a recording ends.
-const progressEvery = 3 * time.Second
+// progressInterval is the time between lines of progress while a recording ends.
+const progressInterval = 3 * time.Second
 
 func newRecordFinish() *cobra.Command {
 	var f recordFlags
@@ -48,7 +48,7 @@ Exit codes: 0 success, 1 the trace cannot be written or calls are lost, 2 bad co
 		RunE: func(cmd *cobra.Command, args []string) error { return f.finish(cmd, args[0]) },
 	}
 	flags := cmd.Flags()
-	flags.StringVarP(&f.out, "out", "o", "", "`FILE` for the trace; .gz and .zst are compressed")
+	flags.StringVarP(&f.outFile, "out", "o", "", "`FILE` for the trace; .gz and .zst are compressed")
 	flags.StringVar(&f.upstream, "upstream", "", "server `URL` to ask for missing token ids")
 	flags.StringVar(&f.tokenizer, "tokenizer", "", "model `DIR` with tokenizer.json")
 	f.addConversion(cmd)
@@ -58,52 +58,52 @@ Exit codes: 0 success, 1 the trace cannot be written or calls are lost, 2 bad co
 }
 
 func (f *recordFlags) finish(cmd *cobra.Command, journal string) error {
-	if err := f.checkOut(); err != nil {
+	if err := f.validateOutput(); err != nil {
 		return err
 	}
-	collectEagerly()
+	lowerGCPercent()
 	var abort aborter
 	ctx, stop := onInterrupt(cmd.Context(), &abort)
 	defer stop()
 	stderr := cmd.ErrOrStderr()
-	if err := f.lookUp(ctx, stderr, journal); err != nil {
-		return writingFailed(err)
+	if err := f.lookUpTokenIDs(ctx, stderr, journal); err != nil {
+		return classifyWriteError(err)
 	}
 	result, err := f.writeTrace(ctx, stderr, journal, &abort)
 	if err != nil {
-		return writingFailed(err)
+		return classifyWriteError(err)
 	}
 	f.printResult(stderr, result)
-	return f.verdict(stderr, journal, result)
+	return f.verdictError(stderr, journal, result)
 }
 
-// lookUp adds missing token ids to a journal, if there is a source for them.
-func (f *recordFlags) lookUp(ctx context.Context, stderr io.Writer, journal string) error {
+// lookUpTokenIDs adds missing token ids to a journal, if there is a source for them.
+func (f *recordFlags) lookUpTokenIDs(ctx context.Context, stderr io.Writer, journal string) error {
 	if f.upstream == "" && f.tokenizer == "" {
 		return nil
 	}
-	o := record.Options{Journal: journal, Ask: record.AskNever, Log: func(line string) { remark(stderr, line) }}
-	if err := f.addSources(&o); err != nil {
+	opts := record.Options{Journal: journal, Ask: record.AskNever, Log: func(line string) { printRemark(stderr, line) }}
+	if err := f.addSources(&opts); err != nil {
 		return err
 	}
 	header := http.Header{}
-	if key := strings.TrimSpace(os.Getenv(keyVariable)); key != "" {
+	if key := strings.TrimSpace(os.Getenv(apiKeyVariable)); key != "" {
 		header.Set("Authorization", "Bearer "+key)
 	}
-	return record.LookUp(ctx, o, header)
+	return record.LookUp(ctx, opts, header)
 }
 
-// writingFailed tells a failure to write a recording from bad input.
-func writingFailed(err error) error {
+// classifyWriteError tells a failure to write a recording from bad input.
+func classifyWriteError(err error) error {
 	if errors.Is(err, record.ErrNotWritten) {
-		return fail(err)
+		return asRunFailure(err)
 	}
 	return err
 }
 
-// recovery says how to get the trace of a recorder that is stopped early.
-func (f *recordFlags) recovery(journal string) string {
-	command := fmt.Sprintf("reprise record finish %s --out %s", journal, f.out)
+// recoveryHint says how to get the trace of a recorder that is stopped early.
+func (f *recordFlags) recoveryHint(journal string) string {
+	command := fmt.Sprintf("reprise record finish %s --out %s", journal, f.outFile)
 	if f.overwrite {
 		command += " --overwrite"
 	}
@@ -111,66 +111,66 @@ func (f *recordFlags) recovery(journal string) string {
 }
 
 // shutdown gives open calls a grace period, cancels the rest and writes the trace.
-func (f *recordFlags) shutdown(stderr io.Writer, server *http.Server, r *record.Recorder, abort *aborter, terminated bool) (*record.Result, error) {
-	wait := grace
+func (f *recordFlags) shutdown(stderr io.Writer, server *http.Server, recorder *record.Recorder, abort *aborter, terminated bool) (*record.Result, error) {
+	wait := shutdownGrace
 	limit := time.Duration(math.MaxInt64)
-	journal := f.out + ".journal"
+	journal := f.outFile + ".journal"
 	if terminated {
-		wait, limit = termGrace, termLimit
+		wait, limit = sigtermGrace, sigtermLimit
 	}
-	if n := r.Counts().InFlight; n > 0 && !f.quiet {
-		remark(stderr, fmt.Sprintf("waiting for %s in flight, %v at most; Ctrl-C stops waiting", human.Plural(n, "call"), wait))
+	if n := recorder.Counts().InFlight; n > 0 && !f.quiet {
+		printRemark(stderr, fmt.Sprintf("waiting for %s in flight, %v at most; Ctrl-C stops waiting", human.Plural(n, "call"), wait))
 	}
-	all, cancel := context.WithTimeout(context.Background(), limit)
+	shutdownCtx, cancel := context.WithTimeout(context.Background(), limit)
 	defer cancel()
-	calls, cancelCalls := context.WithTimeout(all, wait)
+	callsCtx, cancelCalls := context.WithTimeout(shutdownCtx, wait)
 	defer cancelCalls()
 	if terminated { // a kill may follow, so this is not hidden by --quiet
-		defer time.AfterFunc(termLimit+time.Second, func() { remark(stderr, "the trace is not written yet: "+f.recovery(journal)) }).Stop()
+		defer time.AfterFunc(sigtermLimit+time.Second, func() { printRemark(stderr, "the trace is not written yet: "+f.recoveryHint(journal)) }).Stop()
 	}
-	if server.Shutdown(calls) != nil {
+	if server.Shutdown(callsCtx) != nil {
 		_ = server.Close() // frees calls whose clients have stopped reading
 	}
-	r.EndCalls(calls)
-	stop := f.tell(stderr, func() string {
-		return fmt.Sprintf("looking up token ids: %s left", human.Plural(r.Counts().Unresolved, "call"))
+	recorder.EndCalls(callsCtx)
+	stopProgress := f.startProgressLines(stderr, func() string {
+		return fmt.Sprintf("looking up token ids: %s left", human.Plural(recorder.Counts().Unresolved, "call"))
 	})
-	err := r.Close(all)
-	stop()
+	err := recorder.Close(shutdownCtx)
+	stopProgress()
 	if err != nil {
 		return nil, err
 	}
-	return f.writeTrace(all, stderr, journal, abort)
+	return f.writeTrace(shutdownCtx, stderr, journal, abort)
 }
 
 // writeTrace converts a journal, and shows its progress if that takes long.
 func (f *recordFlags) writeTrace(ctx context.Context, stderr io.Writer, journal string, abort *aborter) (*record.Result, error) {
 	var percent atomic.Int32
-	safe := "; " + f.recovery(journal) + " if this is stopped"
-	defer f.tell(stderr, func() (line string) {
-		line, safe = fmt.Sprintf("writing the trace: %d%%%s", percent.Load(), safe), ""
+	hint := "; " + f.recoveryHint(journal) + " if this is stopped"
+	defer f.startProgressLines(stderr, func() (line string) {
+		line, hint = fmt.Sprintf("writing the trace: %d%%%s", percent.Load(), hint), ""
 		return line
 	})()
 	out := f.output(abort)
-	out.Progress = func(share float64) { percent.Store(int32(100 * share)) }
+	out.Progress = func(fraction float64) { percent.Store(int32(100 * fraction)) }
 	return out.Finish(ctx, journal)
 }
 
 func (f *recordFlags) output(abort *aborter) record.Output {
-	return record.Output{Path: f.out, RoutesDir: f.routesDir, PauseTool: f.pauseTool, Protect: true, Begun: abort.arm}
+	return record.Output{Path: f.outFile, RoutesDir: f.routesDir, PauseTool: f.pauseTool, Protect: true, Begun: abort.setCleanup}
 }
 
-// tell prints a line of progress now and then, until stop is called.
-func (f *recordFlags) tell(w io.Writer, line func() string) (stop func()) {
+// startProgressLines prints a line of progress now and then, until stop is called.
+func (f *recordFlags) startProgressLines(w io.Writer, line func() string) (stop func()) {
 	if f.quiet {
 		return func() {}
 	}
-	done, ticks := make(chan struct{}), time.Tick(progressEvery)
+	done, ticks := make(chan struct{}), time.Tick(progressInterval)
 	go func() {
 		for {
 			select {
 			case <-ticks:
-				remark(w, line())
+				printRemark(w, line())
 			case <-done:
 				return
 			}
@@ -179,65 +179,65 @@ func (f *recordFlags) tell(w io.Writer, line func() string) (stop func()) {
 	return func() { done <- struct{}{} }
 }
 
-// verdict returns an error if part of a recording is lost, or if it could not replace --out.
-func (f *recordFlags) verdict(stderr io.Writer, journal string, r *record.Result) error {
+// verdictError returns an error if part of a recording is lost, or if it could not replace --out.
+func (f *recordFlags) verdictError(stderr io.Writer, journal string, r *record.Result) error {
 	loss := usererr.New("part of the recording is lost")
 	if r.Waiting > 0 {
 		remedy := fmt.Sprintf("%s can still get token ids: reprise record finish %s --out %s --overwrite, with --upstream URL or --tokenizer DIR",
-			human.Plural(r.Waiting, "call"), journal, f.out)
+			human.Plural(r.Waiting, "call"), journal, f.outFile)
 		if r.Loss() {
 			loss = loss.Remedy("%s", remedy)
 		} else {
-			remark(stderr, remedy)
+			printRemark(stderr, remedy)
 		}
 	}
 
 	if !r.Loss() {
-		return f.displaced(r)
+		return f.checkReplaced(r)
 	}
-	return fail(errors.Join(loss, f.displaced(r)))
+	return asRunFailure(errors.Join(loss, f.checkReplaced(r)))
 }
 
-// displaced returns an error if a recording went beside --out.
-func (f *recordFlags) displaced(r *record.Result) error {
+// checkReplaced returns an error if a recording went beside --out.
+func (f *recordFlags) checkReplaced(r *record.Result) error {
 	switch {
-	case r.Path == f.out:
+	case r.Path == f.outFile:
 		return nil
 	case r.Calls == 0:
-		return notReplaced(f.out, r.Path, "has no calls")
+		return notReplacedError(f.outFile, r.Path, "has no calls")
 	}
-	return notReplaced(f.out, r.Path, "is incomplete")
+	return notReplacedError(f.outFile, r.Path, "is incomplete")
 }
 
 // printResult summarizes a recording. What it lacks is printed even with --quiet.
-func (f *recordFlags) printResult(w io.Writer, r *record.Result) {
-	if f.quiet && len(r.Incomplete) == 0 {
+func (f *recordFlags) printResult(w io.Writer, result *record.Result) {
+	if f.quiet && len(result.Incomplete) == 0 {
 		return
 	}
-	line := fmt.Sprintf("%s: %s, %s (%d with token ids", r.Path, human.Plural(r.Tasks, "task"), human.Plural(r.Calls, "call"), r.WithIDs)
-	if r.Experts > 0 {
-		line += fmt.Sprintf(", %d with expert ids", r.Experts)
+	line := fmt.Sprintf("%s: %s, %s (%d with token ids", result.Path, human.Plural(result.Tasks, "task"), human.Plural(result.Calls, "call"), result.WithIDs)
+	if result.Experts > 0 {
+		line += fmt.Sprintf(", %d with expert ids", result.Experts)
 	}
-	line += "), " + human.Plural(r.Tools, "tool run")
-	if r.PlayOnly > 0 {
-		line += ", and " + human.Plural(r.PlayOnly, "call") + " that can only be played"
+	line += "), " + human.Plural(result.Tools, "tool run")
+	if result.PlayOnly > 0 {
+		line += ", and " + human.Plural(result.PlayOnly, "call") + " that can only be played"
 	}
-	remark(w, line)
-	for _, why := range sortedKeys(r.LeftOut) {
-		line := fmt.Sprintf("%s left out: %s", human.Plural(r.LeftOut[why], "call"), why)
-		switch why {
+	printRemark(w, line)
+	for _, reason := range sortedKeys(result.LeftOut) {
+		line := fmt.Sprintf("%s left out: %s", human.Plural(result.LeftOut[reason], "call"), reason)
+		switch reason {
 		case "failed":
-			line += fmt.Sprintf(" (first: %s)", r.Failure)
+			line += fmt.Sprintf(" (first: %s)", result.Failure)
 		case "too_large":
 			line += " (passed unrecorded; --max-call-mib raises the limit)"
 		}
-		remark(w, line)
+		printRemark(w, line)
 	}
-	remark(w, r.Notes...)
-	for _, why := range r.Incomplete {
-		remark(w, "the recording is incomplete: "+why)
+	printRemark(w, result.Notes...)
+	for _, reason := range result.Incomplete {
+		printRemark(w, "the recording is incomplete: "+reason)
 	}
-	if r.Calls > 0 && len(r.Incomplete) == 0 {
-		remark(w, `next: give the trace to "reprise replay" or "reprise simulate"`)
+	if result.Calls > 0 && len(result.Incomplete) == 0 {
+		printRemark(w, `next: give the trace to "reprise replay" or "reprise simulate"`)
 	}
 }

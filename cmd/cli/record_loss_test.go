@@ -46,7 +46,7 @@ func TestCallsLostToAFullDiskAreCounted(t *testing.T) {
 		output, err := exec.Command("reprise", "record", "finish", out+".journal", "--out", out, "--overwrite", "-q").CombinedOutput()
 		text, _ := os.ReadFile(out)
 		want := fmt.Sprint(" ", calls-bytes.Count(text, []byte(`"llm"`)), " calls could not be written")
-		if err == nil || !strings.Contains(string(output), want) || end == syscall.SIGTERM && (code != failed || !strings.Contains(stderr.String(), want)) {
+		if err == nil || !strings.Contains(string(output), want) || end == syscall.SIGTERM && (code != exitFailed || !strings.Contains(stderr.String(), want)) {
 			t.Errorf("%v: want%s; exit %d\n%s%s", end, want, code, stderr, output)
 		}
 	}
@@ -103,7 +103,7 @@ func TestARecordingIsExclusivePrivateAndPlayable(t *testing.T) {
 	cmd, address, stderr, ended := startListening(t, exec.Command("reprise", "record", "play", out, "--listen", "127.0.0.1:0"))
 	ask(t, address, "one")
 	ask(t, address, "two")
-	if code := signalled(cmd, os.Interrupt, ended); code != failed || !strings.Contains(stderr.String(), "prompt: got two, recorded one\nreprise: 1 of 1 response played") {
+	if code := signalled(cmd, os.Interrupt, ended); code != exitFailed || !strings.Contains(stderr.String(), "prompt: got two, recorded one\nreprise: 1 of 1 response played") {
 		t.Errorf("exit %d: %s", code, stderr)
 	}
 }
@@ -131,10 +131,10 @@ func TestFinishFailsIfItCannotWriteOrALineIsDamaged(t *testing.T) {
 	ask(t, address, "three")
 	signalled(cmd, syscall.SIGTERM, ended)
 	finish := []string{"record", "finish", out + ".journal", "--out", out, "--overwrite", "-q"}
-	wantExit(t, limited("-f 0", finish...), failed, `^reprise: [^\n]*/t.jsonl cannot be written \(file too large\)\.\n$`)
+	wantExit(t, limited("-f 0", finish...), exitFailed, `^reprise: [^\n]*/t.jsonl cannot be written \(file too large\)\.\n$`)
 	text, _ := os.ReadFile(out + ".journal")
 	os.WriteFile(out+".journal", bytes.Replace(text, []byte(`"one"`), []byte(`"onf"`), 1), 0o600)
-	wantExit(t, exec.Command("reprise", finish...), failed, `1 answered call lost: damaged.*t.jsonl is unchanged, .*t.unfinished.jsonl\.\n$`)
+	wantExit(t, exec.Command("reprise", finish...), exitFailed, `1 answered call lost: damaged.*t.jsonl is unchanged, .*t.unfinished.jsonl\.\n$`)
 }
 
 func TestCallsWithoutLengthsCanOnlyBePlayedUntilFinishLooksThemUp(t *testing.T) {
@@ -149,16 +149,16 @@ func TestCallsWithoutLengthsCanOnlyBePlayedUntilFinishLooksThemUp(t *testing.T) 
 		}
 	}))
 	defer server.Close()
-	t.Setenv(keyVariable, "invented")
+	t.Setenv(apiKeyVariable, "invented")
 	for _, source := range [][]string{{"--upstream", server.URL}, {"--tokenizer", "../../tokenize/testdata"}} {
 		out := filepath.Join(t.TempDir(), "t.jsonl")
 		cmd, address, stderr, ended := startRecorder(t, "--upstream", server.Listener.Addr().String()+"/v1", "--out", out)
 		ask(t, address, "one")
 		ask(t, address, "two")
-		if code := signalled(cmd, os.Interrupt, ended); code != succeeded || strings.Contains(stderr.String(), " lost") || !strings.Contains(stderr.String(), "2 calls can still get token ids") {
+		if code := signalled(cmd, os.Interrupt, ended); code != exitOK || strings.Contains(stderr.String(), " lost") || !strings.Contains(stderr.String(), "2 calls can still get token ids") {
 			t.Errorf("exit %d: %s", code, stderr)
 		}
 		finish := []string{"record", "finish", out + ".journal", "--out", out, "--overwrite"}
-		wantExit(t, exec.Command("reprise", append(finish, source...)...), succeeded, `t.jsonl: 2 tasks, 2 calls \(2 with token ids\), 0 tool runs\n[^\n]*in doubt[^\n]*\nreprise: next: [^\n]*\n$`)
+		wantExit(t, exec.Command("reprise", append(finish, source...)...), exitOK, `t.jsonl: 2 tasks, 2 calls \(2 with token ids\), 0 tool runs\n[^\n]*in doubt[^\n]*\nreprise: next: [^\n]*\n$`)
 	}
 }

@@ -26,7 +26,7 @@ Spans have no token ids. The trace holds lengths, and shared prefixes are inferr
 the messages.`,
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := f.checkOut(); err != nil && f.out != "-" {
+			if err := f.validateOutput(); err != nil && f.outFile != "-" {
 				return err
 			}
 			var abort aborter
@@ -34,14 +34,14 @@ the messages.`,
 			defer stop()
 			result, err := f.fromSpans(cmd.OutOrStdout(), args, &abort)
 			if err != nil {
-				return writingFailed(err)
+				return classifyWriteError(err)
 			}
 			f.printResult(cmd.ErrOrStderr(), result)
-			return f.displaced(result)
+			return f.checkReplaced(result)
 		},
 	}
 	flags := cmd.Flags()
-	flags.StringVarP(&f.out, "out", "o", "", "trace `FILE`, or - for standard output")
+	flags.StringVarP(&f.outFile, "out", "o", "", "trace `FILE`, or - for standard output")
 	flags.BoolVar(&f.redact, "redact", false, "omit messages, tool arguments and tool results")
 	flags.BoolVar(&f.overwrite, "overwrite", false, "replace existing output")
 	flags.BoolVarP(&f.quiet, "quiet", "q", false, "hide progress and remarks")
@@ -50,15 +50,15 @@ the messages.`,
 
 // fromSpans writes the trace to --out. Standard output gets no calls file.
 func (f *recordFlags) fromSpans(stdout io.Writer, files []string, abort *aborter) (*record.Result, error) {
-	if f.out != "-" {
+	if f.outFile != "-" {
 		return f.output(abort).FromSpans(files, f.redact)
 	}
 	dir, err := os.MkdirTemp("", "reprise-*")
 	if err != nil {
-		return nil, fail(err)
+		return nil, asRunFailure(err)
 	}
 	defer os.RemoveAll(dir)
-	abort.arm(func() error { return os.RemoveAll(dir) })
+	abort.setCleanup(func() error { return os.RemoveAll(dir) })
 	path := filepath.Join(dir, "trace.jsonl")
 	result, err := record.FromSpans(files, path, f.redact)
 	if err != nil {
@@ -68,6 +68,6 @@ func (f *recordFlags) fromSpans(stdout io.Writer, files []string, abort *aborter
 	if err == nil {
 		_, err = stdout.Write(text)
 	}
-	f.out, result.Path = "standard output", "standard output" // for messages
-	return result, fail(err)
+	f.outFile, result.Path = "standard output", "standard output" // for messages
+	return result, asRunFailure(err)
 }

@@ -49,7 +49,7 @@ Exit codes after Ctrl-C: 0 every call was answered, 1 some were not in the recor
 }
 
 func (f *playFlags) run(cmd *cobra.Command, path string) error {
-	p, err := record.NewPlayer(path)
+	player, err := record.NewPlayer(path)
 	if err != nil {
 		return err
 	}
@@ -61,30 +61,30 @@ func (f *playFlags) run(cmd *cobra.Command, path string) error {
 	if f.quiet {
 		remarks = io.Discard
 	}
-	p.Pauses, p.Log = f.pauses, func(line string) { remark(cmd.ErrOrStderr(), human.Printable(line)) }
-	p.Tolerant = f.tolerant
+	player.Pauses, player.Log = f.pauses, func(line string) { printRemark(cmd.ErrOrStderr(), human.Printable(line)) }
+	player.Tolerant = f.tolerant
 	ctx, stop := signal.NotifyContext(cmd.Context(), stopSignals()...)
 	defer stop()
-	remark(remarks, fmt.Sprintf("playing http://%s, which answers from %s; Ctrl-C ends it", listener.Addr(), path))
-	remark(cmd.ErrOrStderr(), p.Notes()...)
-	if p.Rebuilt() {
-		remark(remarks, "no responses in "+path+record.CallsSuffix+": they are rebuilt from the text and function calls in the trace")
+	printRemark(remarks, fmt.Sprintf("playing http://%s, which answers from %s; Ctrl-C ends it", listener.Addr(), path))
+	printRemark(cmd.ErrOrStderr(), player.Notes()...)
+	if player.Rebuilt() {
+		printRemark(remarks, "no responses in "+path+record.CallsSuffix+": they are rebuilt from the text and function calls in the trace")
 	}
-	server, err := serveUntil(ctx, listener, p)
+	server, err := serveUntil(ctx, listener, player)
 	err = errors.Join(err, server.Close())
 	if err != nil {
-		return fail(err)
+		return asRunFailure(err)
 	}
-	answers, played, missed := p.Counts()
-	remark(remarks, fmt.Sprintf("%d of %s played", played, human.Plural(answers, "response")))
-	if first := p.FirstUnplayed(); first != "" {
-		remark(cmd.ErrOrStderr(), fmt.Sprintf("%s not played; the first is call %s", human.Plural(answers-played, "recorded call"), human.Printable(first)))
+	answers, played, missed := player.Counts()
+	printRemark(remarks, fmt.Sprintf("%d of %s played", played, human.Plural(answers, "response")))
+	if first := player.FirstUnplayed(); first != "" {
+		printRemark(cmd.ErrOrStderr(), fmt.Sprintf("%s not played; the first is call %s", human.Plural(answers-played, "recorded call"), human.Printable(first)))
 	}
-	if n := p.Tolerated(); n > 0 {
-		remark(cmd.ErrOrStderr(), human.Plural(n, "request")+" differed from the recording")
+	if n := player.Tolerated(); n > 0 {
+		printRemark(cmd.ErrOrStderr(), human.Plural(n, "request")+" differed from the recording")
 	}
 	if missed > 0 {
-		return fail(usererr.New("the recording had no answer for %s", human.Plural(missed, "call")))
+		return asRunFailure(usererr.New("the recording had no answer for %s", human.Plural(missed, "call")))
 	}
 	return nil
 }

@@ -119,7 +119,7 @@ func TestARecordingEndsWithCtrlC(t *testing.T) {
 		t.Error("the journal was not removed: ", err)
 	}
 	var stdout, complaints strings.Builder
-	if code := run([]string{"trace", "validate", out}, nil, &stdout, &complaints); code != succeeded {
+	if code := run([]string{"trace", "validate", out}, nil, &stdout, &complaints); code != exitOK {
 		t.Error(code, complaints.String())
 	}
 }
@@ -141,7 +141,7 @@ func TestARecorderRefusesItselfAsUpstream(t *testing.T) {
 		out := filepath.Join(t.TempDir(), "t.jsonl")
 		var stdout, output strings.Builder
 		code := run([]string{"record", "--upstream", "http://" + c.host + ":" + port, "--listen", c.listen + port, "--out", out}, nil, &stdout, &output)
-		if code != refused || !strings.Contains(output.String(), " is where the recorder itself listens") {
+		if code != exitBadInput || !strings.Contains(output.String(), " is where the recorder itself listens") {
 			t.Errorf("%+v: %d %s", c, code, output.String())
 		}
 	}
@@ -160,8 +160,8 @@ func TestARecordingWithoutATraceNamesTheJournal(t *testing.T) {
 	<-ended
 	_ = cmd.Wait() // the exit code is checked below
 	want := "Recover what was recorded: reprise record finish " + out + ".journal --out FILE\n"
-	if code := cmd.ProcessState.ExitCode(); code != failed || !strings.Contains(stderr.String(), want) {
-		t.Errorf("code %d, %s; want %d and %s", code, stderr, failed, want)
+	if code := cmd.ProcessState.ExitCode(); code != exitFailed || !strings.Contains(stderr.String(), want) {
+		t.Errorf("code %d, %s; want %d and %s", code, stderr, exitFailed, want)
 	}
 	if _, err := os.Stat(out + ".journal"); err != nil {
 		t.Error(err)
@@ -199,11 +199,11 @@ func TestAKilledRecorderLosesNoCallThatHadEnded(t *testing.T) {
 		t.Fatal("there is a trace already: ", err)
 	}
 	var stdout, output strings.Builder
-	if code := run([]string{"record", "--upstream", "http://localhost:1", "--out", out}, nil, &stdout, &output); code != refused || !strings.Contains(output.String(), "record finish") {
+	if code := run([]string{"record", "--upstream", "http://localhost:1", "--out", out}, nil, &stdout, &output); code != exitBadInput || !strings.Contains(output.String(), "record finish") {
 		t.Errorf("a new recording over the journal: %d %s", code, output.String())
 	}
 	output.Reset()
-	if code := run([]string{"record", "finish", journal, "--out", out}, nil, &stdout, &output); code != succeeded {
+	if code := run([]string{"record", "finish", journal, "--out", out}, nil, &stdout, &output); code != exitOK {
 		t.Fatal(code, output.String(), stderr)
 	}
 	for _, want := range []string{
@@ -247,18 +247,18 @@ func TestTheSecondCtrlCOfARecordingNamesTheJournal(t *testing.T) {
 		}
 	}
 	<-ended
-	if err := cmd.Wait(); cmd.ProcessState.ExitCode() != interrupted {
+	if err := cmd.Wait(); cmd.ProcessState.ExitCode() != exitInterrupted {
 		t.Fatal(err, stderr)
 	}
 	finish := "record finish " + journal + " --out " + out
 	if !strings.Contains(stderr.String(), "waiting for 1 call in flight, 10s at most; Ctrl-C stops waiting") {
 		t.Error(stderr)
 	}
-	if !strings.Contains(stderr.String(), "reprise "+finish) || strings.Contains(stderr.String(), noFile) {
+	if !strings.Contains(stderr.String(), "reprise "+finish) || strings.Contains(stderr.String(), noFileMessage) {
 		t.Error(stderr)
 	}
 	var stdout, output strings.Builder
-	if code := run(strings.Fields(finish), nil, &stdout, &output); code != succeeded || !strings.Contains(output.String(), "1 task, 1 call ") {
+	if code := run(strings.Fields(finish), nil, &stdout, &output); code != exitOK || !strings.Contains(output.String(), "1 task, 1 call ") {
 		t.Error(code, output.String())
 	}
 }

@@ -17,8 +17,8 @@ import (
 // output of its own kind. --overwrite lets it replace other files, but never one that the command reads.
 // Only a trace and a deployment's single file may be edited in place.
 
-// checkNoInput refuses the value of an output flag if it is a file that the command reads.
-func checkNoInput(cmd *cobra.Command, flag, path string) error {
+// checkNotAnInput refuses the value of an output flag if it is a file that the command reads.
+func checkNotAnInput(cmd *cobra.Command, flag, path string) error {
 	out, err := os.Stat(path)
 	if err != nil || !out.Mode().IsRegular() {
 		return nil
@@ -28,12 +28,12 @@ func checkNoInput(cmd *cobra.Command, flag, path string) error {
 		return err == nil && os.SameFile(info, out)
 	}
 	if slices.ContainsFunc(append(namedInputs(cmd, flag), input.Seen()...), isOutput) {
-		return isInput(flag, path)
+		return replacesInputError(flag, path)
 	}
 	return nil
 }
 
-func isInput(flag, path string) error {
+func replacesInputError(flag, path string) error {
 	return usererr.New("--%s cannot replace %s, because it is an input of this command", flag, path).
 		Remedy("Choose another --%s.", flag)
 }
@@ -45,26 +45,26 @@ func fileExistsError(flag, path string) error {
 
 // namedInputs returns the words of a command line that may name files, apart from the values of one flag.
 func namedInputs(cmd *cobra.Command, except string) []string {
-	words := slices.Clone(cmd.Flags().Args())
+	candidates := slices.Clone(cmd.Flags().Args())
 	cmd.Flags().Visit(func(f *pflag.Flag) {
 		list, isList := f.Value.(pflag.SliceValue)
 		switch {
 		case f.Name == except:
 		case isList:
-			words = append(words, list.GetSlice()...)
+			candidates = append(candidates, list.GetSlice()...)
 		default:
-			words = append(words, f.Value.String())
+			candidates = append(candidates, f.Value.String())
 		}
 	})
-	for _, word := range words {
-		if _, value, isAssignment := strings.Cut(word, "="); isAssignment {
-			words = append(words, value)
+	for _, candidate := range candidates {
+		if _, value, isAssignment := strings.Cut(candidate, "="); isAssignment {
+			candidates = append(candidates, value)
 		}
 	}
-	return words
+	return candidates
 }
 
-// checkOutputs applies [checkNoInput] to the flags that name a file to write.
+// checkOutputs applies [checkNotAnInput] to the flags that name a file to write.
 func checkOutputs(cmd *cobra.Command) error {
 	for _, name := range []string{"out", "html", "svg", "timeline", "profile", "cache-curve"} {
 		flag := cmd.Flags().Lookup(name)
@@ -72,7 +72,7 @@ func checkOutputs(cmd *cobra.Command) error {
 		if flag == nil || editsTrace {
 			continue
 		}
-		if err := checkNoInput(cmd, name, flag.Value.String()); err != nil {
+		if err := checkNotAnInput(cmd, name, flag.Value.String()); err != nil {
 			return err
 		}
 	}

@@ -37,23 +37,23 @@ func (f *replayFlags) addAgainst(cmd *cobra.Command) {
 // checkAgainst refuses gates that could not be checked after the run.
 func (f *replayFlags) checkAgainst(cmd *cobra.Command) error {
 	for _, name := range []string{"fail-on-regression", "primary"} {
-		if cmd.Flags().Changed(name) && f.against == nil {
+		if cmd.Flags().Changed(name) && f.againstTargets == nil {
 			return usererr.Needs("--"+name, "a second system to compare with").
 				Remedy("Add --against URL -n 5, or check a single system with --fail-on instead.")
 		}
 	}
-	if f.againstWorkers != nil && f.against == nil {
+	if f.againstWorkers != nil && f.againstTargets == nil {
 		return usererr.Needs("--against-worker", "--against").Remedy("Add --against URL, or remove --against-worker.")
 	}
-	o, err := f.comparison.gatedOptions()
+	opts, err := f.comparison.optionsWithGates()
 	if err != nil {
 		return err
 	}
-	if n := o.RunsForGates(); n > 0 && f.settings.Repetitions < n {
+	if n := opts.RunsForGates(); n > 0 && f.settings.Repetitions < n {
 		return usererr.New("--fail-on-regression needs at least %d runs of each side to show a regression, but has %d",
 			n, f.settings.Repetitions).Remedy("Use -n %d or more.", n)
 	}
-	for _, g := range o.Gates {
+	for _, g := range opts.Gates {
 		if err := g.CheckLive(f.settings.SLA != nil); err != nil {
 			return fmt.Errorf("--fail-on-regression: %w", err)
 		}
@@ -62,98 +62,98 @@ func (f *replayFlags) checkAgainst(cmd *cobra.Command) error {
 }
 
 // runAgainst runs both sides.
-func (f *replayFlags) runAgainst(ctx context.Context, cmd *cobra.Command, t trace.Trace, o live.Options, abort *aborter, bar *liveProgress) (err error) {
-	dir, cleanUp := f.out, func() error { return nil }
-	abort.left = "interrupted: the same command with --resume keeps the complete repetitions"
+func (f *replayFlags) runAgainst(ctx context.Context, cmd *cobra.Command, t trace.Trace, opts live.Options, abort *aborter, bar *liveProgress) (err error) {
+	dir, cleanUp := f.outDir, func() error { return nil }
+	abort.runningMessage = "interrupted: the same command with --resume keeps the complete repetitions"
 	if dir == "" { // the comparison reads run folders
 		dir, cleanUp, err = newScratchFolder()
 		if err != nil {
-			return fail(err)
+			return asRunFailure(err)
 		}
-		abort.left = ""
+		abort.runningMessage = ""
 	}
 	defer cleanUp()
-	d := againstRun{replayFlags: f, cmd: cmd, abort: abort, dirs: [2]string{filepath.Join(dir, "base"), filepath.Join(dir, "new")}}
-	if err := d.prepareSides(ctx, t, o, cleanUp); err != nil {
+	run := againstRun{replayFlags: f, cmd: cmd, abort: abort, dirs: [2]string{filepath.Join(dir, "base"), filepath.Join(dir, "new")}}
+	if err := run.prepareSides(ctx, t, opts, cleanUp); err != nil {
 		return err
 	}
-	abort.running.Store(true)
-	f.announce(cmd, bar, d.sides...)
+	abort.isRunning.Store(true)
+	f.announceStart(cmd, bar, run.sides...)
 	f.announceLength(cmd)
-	results, err := live.Interleave(ctx, d.sides[0], d.sides[1])
+	results, err := live.Interleave(ctx, run.sides[0], run.sides[1])
 	bar.stop()
-	err = fail(err)
+	err = asRunFailure(err)
 	if err == nil {
-		err = d.conclude(results)
+		err = run.compareResults(results)
 	}
-	return also(also(err, displaced(results[0])), displaced(results[1]))
+	return appendError(appendError(err, checkReplayReplaced(results[0])), checkReplayReplaced(results[1]))
 }
 
-func (d *againstRun) prepareSides(ctx context.Context, t trace.Trace, o live.Options, drop func() error) error {
-	o.Begun = func(own func() error) {
-		earlier := drop
-		drop = func() error { return errors.Join(own(), earlier()) }
-		d.abort.arm(drop)
+func (d *againstRun) prepareSides(ctx context.Context, t trace.Trace, opts live.Options, cleanUp func() error) error {
+	opts.Begun = func(deleteSide func() error) {
+		previousCleanUp := cleanUp
+		cleanUp = func() error { return errors.Join(deleteSide(), previousCleanUp()) }
+		d.abort.setCleanup(cleanUp)
 	}
-	settings, options := []live.Settings{d.settings, d.settings}, []live.Options{o, o}
-	settings[1].Targets, settings[1].Workers = d.against, d.againstWorkers
+	settings, options := []live.Settings{d.settings, d.settings}, []live.Options{opts, opts}
+	settings[1].Targets, settings[1].Workers = d.againstTargets, d.againstWorkers
 	for i, dir := range d.dirs {
 		settings[i].Run, options[i].Out = d.settings.Run+"-"+filepath.Base(dir), dir // distinct names give distinct cache salts
 	}
-	sides, failed, err := live.PrepareSides(ctx, settings, t, options)
+	sides, failedSide, err := live.PrepareSides(ctx, settings, t, options)
 	if err == nil {
 		d.sides = sides
 		return d.checkTokenizers(sides)
 	}
-	if failed == 1 {
-		err = ofOtherSide(err)
+	if failedSide == 1 {
+		err = withAgainstFlags(err)
 	}
-	return unprepared(ctx, d.cmd, err)
+	return preparationError(ctx, d.cmd, err)
 }
 
-// ofOtherSide attributes the errors of servers to the flags that name the second side's.
-func ofOtherSide(err error) error {
-	flags := map[string]string{"target": "against", "worker": "against-worker"}
+// withAgainstFlags attributes the errors of servers to the flags that name the second side's.
+func withAgainstFlags(err error) error {
+	againstFlagByField := map[string]string{"target": "against", "worker": "against-worker"}
 	var p setting.Problems
 	for _, e := range setting.All(err) {
-		e.Field = cmp.Or(flags[e.Field], e.Field)
+		e.Field = cmp.Or(againstFlagByField[e.Field], e.Field)
 		p.Add(e)
 	}
 	return cmp.Or(p.Err(), err)
 }
 
-func (d *againstRun) conclude(results [2]*live.Result) error {
+func (d *againstRun) compareResults(results [2]*live.Result) error {
 	stderr := d.cmd.ErrOrStderr()
 	for i, r := range results {
 		d.dirs[i] = cmp.Or(r.Beside, d.dirs[i])
 	}
-	if d.out != "" && !d.quiet && results[0].Unchanged == "" && len(results[0].Repetitions) > 0 {
-		remark(stderr, fmt.Sprintf("files of the runs: %s (more figures: reprise compare %[1]s)", d.out))
+	if d.outDir != "" && !d.quiet && results[0].Unchanged == "" && len(results[0].Repetitions) > 0 {
+		printRemark(stderr, fmt.Sprintf("files of the runs: %s (more figures: reprise compare %[1]s)", d.outDir))
 	}
 	if results[0].Interrupted {
-		remark(stderr, "interrupted: the runs were not compared")
+		printRemark(stderr, "interrupted: the runs were not compared")
 		return errInterrupted
 	}
-	o, err := d.comparison.gatedOptions()
+	opts, err := d.comparison.optionsWithGates()
 	if err != nil {
 		return err
 	}
 	d.comparison.json = d.json
-	d.comparison.all = d.verbose
-	o.SameWorkload = true
-	layOut := func(c reports.Compared, all bool) []page.Table {
-		return c.ServerTables(addressOf(results[0]), addressOf(results[1]), all)
+	d.comparison.showAll = d.verbose
+	opts.SameWorkload = true
+	layOut := func(c reports.Compared, showAll bool) []page.Table {
+		return c.ServerTables(addressOf(results[0]), addressOf(results[1]), showAll)
 	}
-	compared := d.comparison.compare(d.cmd, [][]string{d.dirs[:1], d.dirs[1:]}, o, layOut)
-	if _, coded := errors.AsType[*failure](compared); !coded {
-		compared = fail(compared)
+	compareErr := d.comparison.compareSides(d.cmd, [][]string{d.dirs[:1], d.dirs[1:]}, opts, layOut)
+	if _, hasExitCode := errors.AsType[*exitError](compareErr); !hasExitCode {
+		compareErr = asRunFailure(compareErr)
 	}
 	both := &live.Result{Repetitions: slices.Concat(results[0].Repetitions, results[1].Repetitions)}
-	var held error
-	for _, one := range both.Repetitions {
-		held = cmp.Or(held, d.failOn.check(one.Summary))
+	var failOnErr error
+	for _, repetition := range both.Repetitions {
+		failOnErr = cmp.Or(failOnErr, d.failOn.check(repetition.Summary))
 	}
-	return errors.Join(d.verdict(both), held, compared) // the first sets the exit status
+	return errors.Join(d.verdictError(both), failOnErr, compareErr) // the first sets the exit status
 }
 
 // addressOf names the servers of a side as its files do.

@@ -25,7 +25,7 @@ func checkReplayInputs(cmd *cobra.Command, args []string, quiet bool) error {
 			return usererr.New("%s holds several replays", dir).Remedy("Give one of them, such as %s.", first)
 		}
 		if isSweepFolder(dir) {
-			return refuseSweepFolder(dir)
+			return sweepFolderError(dir)
 		}
 
 		prediction := filepath.Join(dir, rundir.PredictionFolder)
@@ -33,13 +33,13 @@ func checkReplayInputs(cmd *cobra.Command, args []string, quiet bool) error {
 			prediction = filepath.Join(dir, "..", rundir.PredictionFolder)
 		}
 		if isRun(dir) && isRun(prediction) && !quiet {
-			remark(cmd.ErrOrStderr(), fmt.Sprintf("only the workload of %s is taken; %s has its fleet too", dir, prediction))
+			printRemark(cmd.ErrOrStderr(), fmt.Sprintf("only the workload of %s is taken; %s has its fleet too", dir, prediction))
 		}
 	}
 	return nil
 }
 
-func refuseSweepFolder(dir string) *usererr.Error {
+func sweepFolderError(dir string) *usererr.Error {
 	return usererr.New("%s holds the results of a sweep, and is neither a trace nor a run", dir).
 		Remedy("Give the trace or the configuration that the sweep ran, with the settings of one of its rows.").
 		Remedy("To draw the results, run: reprise report %s --html sweep.html", shell.Quote(dir))

@@ -24,16 +24,16 @@ type comparedPrediction struct {
 // comparePrediction returns nil if the replay has no prediction, or no complete repetition.
 func (f *replayFlags) comparePrediction(r *live.Result) (*comparedPrediction, error) {
 	var measuredDirs []string
-	for _, one := range r.Repetitions {
-		if one.Dir != "" && !one.Info.Interrupted {
-			measuredDirs = append(measuredDirs, one.Dir)
+	for _, repetition := range r.Repetitions {
+		if repetition.Dir != "" && !repetition.Info.Interrupted {
+			measuredDirs = append(measuredDirs, repetition.Dir)
 		}
 	}
 	if f.predictedDir == "" || measuredDirs == nil {
 		return nil, nil
 	}
 
-	logs := logruns.Set{Tool: tool()}
+	logs := logruns.Set{Tool: toolInfo()}
 	defer logs.Close()
 	sides, err := logs.Open([][]string{{f.predictedDir}, measuredDirs}, compare.Columns)
 	if err != nil {
@@ -75,7 +75,7 @@ func (f *replayFlags) fitAdvice(dir string) string {
 	switch {
 	case dir == "":
 		return `with --out DIR, "reprise fit --requests" corrects the prediction`
-	case f.policy.Command != "": // the prediction's configuration loads only with its program
+	case f.policyCommand.Command != "": // the prediction's configuration loads only with its program
 		return `"reprise fit --requests" corrects the prediction`
 	}
 

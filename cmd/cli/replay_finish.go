@@ -27,17 +27,17 @@ To run the missing repetitions, repeat the replay command with --resume.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			for _, dir := range []string{args[0], cmp.Or(rundir.Later(args[0]), args[0])} {
 				journals, _ := filepath.Glob(filepath.Join(dir, "*", rundir.JournalFile)) // only a bad pattern fails
-				inheritMode(append(journals, filepath.Join(dir, rundir.JournalFile))...)
+				inheritPermissions(append(journals, filepath.Join(dir, rundir.JournalFile))...)
 			}
 			result, err := live.Finish(args[0])
 			if len(result.Repetitions) == 0 {
 				return err
 			}
-			err = errors.Join(err, f.show(cmd, result))
-			if beside := displaced(result); beside != nil {
-				remark(cmd.ErrOrStderr(), beside.Error())
+			err = errors.Join(err, f.printResult(cmd, result))
+			if replaceErr := checkReplayReplaced(result); replaceErr != nil {
+				printRemark(cmd.ErrOrStderr(), replaceErr.Error())
 			}
-			return fail(err)
+			return asRunFailure(err)
 		},
 	}
 	cmd.Flags().BoolVar(&f.json, "json", false, "print JSON")
@@ -45,21 +45,21 @@ To run the missing repetitions, repeat the replay command with --resume.`,
 	return cmd
 }
 
-// verdict returns an error if a finished replay is invalid or unfaithful.
-func (f *replayFlags) verdict(r *live.Result) error {
+// verdictError returns an error if a finished replay is invalid or unfaithful.
+func (f *replayFlags) verdictError(r *live.Result) error {
 	var outage error
-	for _, one := range r.Repetitions {
-		if err := one.Invalid(); err != nil {
-			return fail(err)
+	for _, repetition := range r.Repetitions {
+		if err := repetition.Invalid(); err != nil {
+			return asRunFailure(err)
 		}
-		outage = cmp.Or(outage, one.Outage())
+		outage = cmp.Or(outage, repetition.Outage())
 	}
 	switch {
-	case r.Faithful() || f.allow:
+	case r.Faithful() || f.allowUnfaithful:
 		return nil
 	case outage != nil:
-		return fail(usererr.Of(outage).Remedy("To exit with 0 although the run is not faithful, add --allow-unfaithful."))
+		return asRunFailure(usererr.Of(outage).Remedy("To exit with 0 although the run is not faithful, add --allow-unfaithful."))
 	}
-	return fail(usererr.New("the run is not faithful, because calls failed or differ from the recording").
+	return asRunFailure(usererr.New("the run is not faithful, because calls failed or differ from the recording").
 		Remedy("To exit with 0 all the same, add --allow-unfaithful."))
 }

@@ -19,7 +19,7 @@ func (f *replayFlags) announceLength(cmd *cobra.Command) {
 	if f.quiet || f.runsLeft == 0 {
 		return
 	}
-	length, err := f.prepared.Length()
+	length, err := f.preparedWork.Length()
 	if err != nil { // the replay meets the same error
 		return
 	}
@@ -30,7 +30,7 @@ func (f *replayFlags) announceLength(cmd *cobra.Command) {
 		length.Bound = work.About
 	}
 
-	remark(cmd.ErrOrStderr(), describeLengths(slices.Repeat([]work.Length{length}, f.runsLeft), f.prepared))
+	printRemark(cmd.ErrOrStderr(), describeLengths(slices.Repeat([]work.Length{length}, f.runsLeft), f.preparedWork))
 }
 
 // announceLength says how long the loads that have not run yet will take. Of a search, only the first is known.
@@ -62,7 +62,7 @@ func (l *liveSweep) announceLength(ctx context.Context) {
 	}
 
 	if lastWork != nil {
-		remark(l.cmd.ErrOrStderr(), scope+describeLengths(lengths, lastWork))
+		printRemark(l.cmd.ErrOrStderr(), scope+describeLengths(lengths, lastWork))
 	}
 }
 
@@ -98,7 +98,7 @@ func describeLengths(lengths []work.Length, prepared *work.Prepared) string {
 
 	switch {
 	case total.Ms > 0:
-		text += " for " + boundWords[total.Bound] + " " + human.Duration(total.Ms)
+		text += " for " + qualifierByBound[total.Bound] + " " + human.Duration(total.Ms)
 	case total.Bound == work.About:
 		text += " at once"
 	default:
@@ -112,4 +112,4 @@ func describeLengths(lengths []work.Length, prepared *work.Prepared) string {
 	return text + "; --limit shortens it"
 }
 
-var boundWords = map[work.Bound]string{work.About: "about", work.AtLeast: "at least", work.AtMost: "up to"}
+var qualifierByBound = map[work.Bound]string{work.About: "about", work.AtLeast: "at least", work.AtMost: "up to"}

@@ -66,30 +66,30 @@ func TestAKilledReplayIsFinishedAndResumed(t *testing.T) {
 		for text := []byte{}; bytes.Count(text, []byte(`{"release"`)) <= done; {
 			text, _ = os.ReadFile(filepath.Join(out, "repetition-2", rundir.JournalFile))
 		}
-		wantExit(t, exec.Command("reprise", append(args, "--resume")...), refused, "is being written")
+		wantExit(t, exec.Command("reprise", append(args, "--resume")...), exitBadInput, "is being written")
 		cmd.Process.Kill()
 		cmd.Wait()
 		close(killed)
-		wantExit(t, exec.Command("reprise", args...), refused, "replay finish")
+		wantExit(t, exec.Command("reprise", args...), exitBadInput, "replay finish")
 		const named = `1 of 3 repetitions is complete\..*finish.*repetition-2.*--resume`
-		wantExit(t, exec.Command("reprise", "report", out), succeeded, strings.ReplaceAll(named, " ", `\s+`))
-		wantExit(t, exec.Command("reprise", "compare", out, "--", out, "--json"), succeeded, named)
-		wantExit(t, exec.Command("reprise", "report", filepath.Join(out, "repetition-2")), refused, `unfinished replay\.\n  Run "reprise replay finish`)
-		wantExit(t, exec.Command("reprise", "replay", "finish", out), succeeded, fmt.Sprint(" ", done, " completed, 1 unfinished"))
+		wantExit(t, exec.Command("reprise", "report", out), exitOK, strings.ReplaceAll(named, " ", `\s+`))
+		wantExit(t, exec.Command("reprise", "compare", out, "--", out, "--json"), exitOK, named)
+		wantExit(t, exec.Command("reprise", "report", filepath.Join(out, "repetition-2")), exitBadInput, `unfinished replay\.\n  Run "reprise replay finish`)
+		wantExit(t, exec.Command("reprise", "replay", "finish", out), exitOK, fmt.Sprint(" ", done, " completed, 1 unfinished"))
 		if info, err := os.Stat(filepath.Join(out, "repetition-2", rundir.CallsFile)); err != nil || info.Mode() != 0o600 {
 			t.Errorf("the run of a private trace: %v, %v", info, err)
 		}
-		wantExit(t, exec.Command("reprise", "compare", out, out, "--strict"), refused, "refuses repetition-2, because it was interrupted")
-		wantExit(t, exec.Command("reprise", append(args, "--resume")...), succeeded, "variation +over 3 repetitions of 60 tasks")
+		wantExit(t, exec.Command("reprise", "compare", out, out, "--strict"), exitBadInput, "refuses repetition-2, because it was interrupted")
+		wantExit(t, exec.Command("reprise", append(args, "--resume")...), exitOK, "variation +over 3 repetitions of 60 tasks")
 	}
 }
 
 func TestAReplayNamesTheLimitsOfItsClient(t *testing.T) {
 	args, out := replaying(t, nil)
-	wantExit(t, limited("-n 64", append(args, "--concurrency", "60")...), refused, "raise the limit first: ulimit -n 84")
-	wantExit(t, limited("-f 20", args...), failed, "TTFT.*reprise replay finish")
-	wantExit(t, exec.Command("reprise", "replay", "finish", out), succeeded, `[1-9]\d* completed`)
-	wantExit(t, exec.Command("reprise", append(args, "--overwrite", "--max-lag", "1ns", "--allow-unfaithful")...), failed, `\[invalid_run\].*the run is invalid: .* later than --max-lag`)
+	wantExit(t, limited("-n 64", append(args, "--concurrency", "60")...), exitBadInput, "raise the limit first: ulimit -n 84")
+	wantExit(t, limited("-f 20", args...), exitFailed, "TTFT.*reprise replay finish")
+	wantExit(t, exec.Command("reprise", "replay", "finish", out), exitOK, `[1-9]\d* completed`)
+	wantExit(t, exec.Command("reprise", append(args, "--overwrite", "--max-lag", "1ns", "--allow-unfaithful")...), exitFailed, `\[invalid_run\].*the run is invalid: .* later than --max-lag`)
 }
 
 func TestAnOutageIsReported(t *testing.T) {
@@ -99,7 +99,7 @@ func TestAnOutageIsReported(t *testing.T) {
 			server.CloseClientConnections()
 		}
 	})
-	wantExit(t, exec.Command("reprise", args...), failed, `^58 of 60 calls failed: the server does not answer any more.*\[server_lost\]`)
+	wantExit(t, exec.Command("reprise", args...), exitFailed, `^58 of 60 calls failed: the server does not answer any more.*\[server_lost\]`)
 }
 
 func TestAnOutageReplacesNoResult(t *testing.T) {
@@ -109,8 +109,8 @@ func TestAnOutageReplacesNoResult(t *testing.T) {
 			server.CloseClientConnections()
 		}
 	})
-	wantExit(t, exec.Command("reprise", args...), succeeded, "")
-	wantExit(t, exec.Command("reprise", append(args, "--overwrite", "--allow-unfaithful")...), failed, `run is unchanged, .*run.unfinished\.\n$`)
+	wantExit(t, exec.Command("reprise", args...), exitOK, "")
+	wantExit(t, exec.Command("reprise", append(args, "--overwrite", "--allow-unfaithful")...), exitFailed, `run is unchanged, .*run.unfinished\.\n$`)
 	if !wholeRuns(out) {
 		t.Error("the earlier run is gone")
 	}
@@ -120,5 +120,5 @@ func TestLostSpansFailAReplay(t *testing.T) {
 	collector := httptest.NewServer(http.NotFoundHandler())
 	defer collector.Close()
 	args, _ := replaying(t, nil)
-	wantExit(t, exec.Command("reprise", append(args, "--otlp", collector.URL)...), failed, "--otlp: the spans of 60 tasks did not reach")
+	wantExit(t, exec.Command("reprise", append(args, "--otlp", collector.URL)...), exitFailed, "--otlp: the spans of 60 tasks did not reach")
 }

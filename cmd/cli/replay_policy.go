@@ -22,51 +22,51 @@ const policyKeyPrefix = "policy."
 func (f *replayFlags) addPolicy(cmd *cobra.Command) {
 	defer beginGroup(cmd, serverGroup)()
 	flags := cmd.Flags()
-	flags.StringVar(&f.policy.Command, "policy", "", "let the program that `COMMAND` starts route, hold and order the calls; set its keys with --router-set policy.NAME=VALUE")
-	flags.DurationVar(&f.policy.Timeout, "policy-timeout", policy.DefaultTimeout, "how long that program may take to start or to answer")
+	flags.StringVar(&f.policyCommand.Command, "policy", "", "let the program that `COMMAND` starts route, hold and order the calls; set its keys with --router-set policy.NAME=VALUE")
+	flags.DurationVar(&f.policyCommand.Timeout, "policy-timeout", policy.DefaultTimeout, "how long that program may take to start or to answer")
 }
 
 // describePolicy asks the program of --policy what it is, and sets its keys.
 func (f *replayFlags) describePolicy(cmd *cobra.Command) (err error) {
 	flags := cmd.Flags()
-	if err := checkPolicyFlags(flags, f.policy); err != nil || f.policy.Command == "" {
+	if err := checkPolicyFlags(flags, f.policyCommand); err != nil || f.policyCommand.Command == "" {
 		return err
 	}
 	if flags.Changed("router") && f.settings.Router.Mode != routing.Program {
 		return usererr.Conflict("--router", "--policy").Because("the program is the router").Remedy("Remove one of them.")
 	}
 
-	program, err := policy.Describe(f.policy.Command, f.policy.Timeout)
+	program, err := policy.Describe(f.policyCommand.Command, f.policyCommand.Timeout)
 	if err != nil {
 		return fmt.Errorf("--policy: %w", err)
 	}
-	if !program.Plays(policy.Router) && f.predicts(cmd) { // it serves only the prediction
+	if !program.Plays(policy.Router) && f.runsPrediction(cmd) { // it serves only the prediction
 		return nil
 	}
-	f.program = program
+	f.policyProgram = program
 	f.settings.Router.Mode = routing.Program
 
 	section := struct {
 		Policy any `yaml:"policy" json:"policy"`
-	}{f.program.DefaultKeys()}
-	reading := keys.Read(&section, func(string) bool { return false })
-	for _, leaf := range f.base.Leaves() {
+	}{f.policyProgram.DefaultKeys()}
+	reader := keys.Read(&section, func(string) bool { return false })
+	for _, leaf := range f.baseConfig.Leaves() {
 		if _, isProgramKey := keys.Lookup(&section, leaf.Path); isProgramKey && strings.HasPrefix(leaf.Path, policyKeyPrefix) {
-			reading.Set(leaf.Path + "=" + string(leaf.Value))
+			reader.Set(leaf.Path + "=" + string(leaf.Value))
 		}
 	}
-	for _, argument := range f.routerKeys {
+	for _, argument := range f.routerAssignments {
 		if !strings.HasPrefix(argument, policyKeyPrefix) {
 			continue
 		}
-		reading.SetBy("--router-set", argument)
+		reader.SetBy("--router-set", argument)
 		key, _, _ := strings.Cut(argument, "=")
 		if v, ok := keys.Lookup(&section, key); ok && v.CanFloat() && !(math.Abs(v.Float()) <= math.MaxFloat64) {
 			return usererr.Invalid("--router-set "+key, v.Float(), "a finite number")
 		}
 	}
 	f.settings.Policy = section.Policy
-	return reading.Err()
+	return reader.Err()
 }
 
 // checkPolicyFlags checks --policy and --policy-timeout, which simulations have too.

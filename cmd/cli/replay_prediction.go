@@ -22,13 +22,13 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// predicts reports whether the replay first simulates its work on the fleet that the input describes.
-func (f *replayFlags) predicts(cmd *cobra.Command) bool {
-	return cmd.Name() == "replay" && f.against == nil && f.base.NamesFleet()
+// runsPrediction reports whether the replay first simulates its work on the fleet that the input describes.
+func (f *replayFlags) runsPrediction(cmd *cobra.Command) bool {
+	return cmd.Name() == "replay" && f.againstTargets == nil && f.baseConfig.NamesFleet()
 }
 
-// recordingFolder returns a predictor that also sets f.predictedDir.
-func (f *replayFlags) recordingFolder(predict work.Predictor) work.Predictor {
+// trackPredictedDir returns a predictor that also sets f.predictedDir.
+func (f *replayFlags) trackPredictedDir(predict work.Predictor) work.Predictor {
 	return func(ctx context.Context, spec work.Spec, dir, finalDir string) error {
 		if err := predict(ctx, spec, dir, finalDir); err != nil {
 			// The error already names its keys and flags, so it is not wrapped.
@@ -104,38 +104,38 @@ func (f *replayFlags) predictionRemarks(t trace.Trace) (remarks []string) {
 func (f *replayFlags) differenceFromInput() string {
 	const roundingTolerance = 1e-6
 
-	stored := storedFigures(f.storedSetup)
+	stored := storedMetrics(f.storedSetup)
 	predicted := readJSON(f.predictedDir, rundir.SummaryFile)
 	for _, key := range sortedKeys(stored) {
-		was := stored[key]
-		is := predicted.Get(key)
-		areKnown := was.Type == gjson.Number && is.Type == gjson.Number
-		if areKnown && math.Abs(is.Num-was.Num) > roundingTolerance*was.Num {
-			return fmt.Sprintf("the prediction differs from the figures stored in %s: %s is %.6g, not %.6g", filepath.Dir(f.storedSetup), key, is.Num, was.Num)
+		storedValue := stored[key]
+		predictedValue := predicted.Get(key)
+		areKnown := storedValue.Type == gjson.Number && predictedValue.Type == gjson.Number
+		if areKnown && math.Abs(predictedValue.Num-storedValue.Num) > roundingTolerance*storedValue.Num {
+			return fmt.Sprintf("the prediction differs from the figures stored in %s: %s is %.6g, not %.6g", filepath.Dir(f.storedSetup), key, predictedValue.Num, storedValue.Num)
 		}
 	}
 	return ""
 }
 
-// storedFigures returns the main figures that lie beside the setup of a run or a recommendation, by their keys in a summary.
-func storedFigures(setup string) map[string]gjson.Result {
-	figures := map[string]gjson.Result{}
+// storedMetrics returns the main figures that lie beside the setup of a run or a recommendation, by their keys in a summary.
+func storedMetrics(setup string) map[string]gjson.Result {
+	valuesByKey := map[string]gjson.Result{}
 	switch dir := filepath.Dir(setup); filepath.Base(setup) {
 	case rundir.InfoFile:
 		summary := readJSON(dir, rundir.SummaryFile)
 		for key, value := range summary.ForEach {
 			if strings.HasSuffix(key.Str, "_ms") || key.Str == summarykey.NumRequests {
-				figures[key.Str] = value
+				valuesByKey[key.Str] = value
 			}
 		}
 	case study.ConfigFile:
 		latency := readJSON(dir, study.RecommendationFile).Get("best.latency")
 		percentile := strings.Replace(latency.Get("percentile").Str, "p50", "median", 1)
-		figures[percentile+"_ttft_ms"] = latency.Get("ttft_ms")
-		figures[percentile+"_tpot_ms"] = latency.Get("tpot_ms")
-		figures[percentile+"_e2e_latency_ms"] = latency.Get("e2e_ms")
+		valuesByKey[percentile+"_ttft_ms"] = latency.Get("ttft_ms")
+		valuesByKey[percentile+"_tpot_ms"] = latency.Get("tpot_ms")
+		valuesByKey[percentile+"_e2e_latency_ms"] = latency.Get("e2e_ms")
 	}
-	return figures
+	return valuesByKey
 }
 
 // readJSON returns a file of a folder, or nothing if it cannot be read.

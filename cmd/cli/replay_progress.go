@@ -14,14 +14,14 @@ import (
 
 // liveProgress is the progress bar of a replay.
 type liveProgress struct {
-	progress
+	progressBar
 	last atomic.Pointer[live.Progress]
 
 	warningLines []mpb.BarFiller
 }
 
 func newLiveProgress(w io.Writer, quiet bool) *liveProgress {
-	return &liveProgress{progress: *newProgress(w, quiet)}
+	return &liveProgress{progressBar: *newProgressBar(w, quiet)}
 }
 
 func (p *liveProgress) update(now live.Progress) {
@@ -53,13 +53,13 @@ func (p *liveProgress) showWarnings(warnings metrics.Findings, width int) {
 // progressLine formats the progress as one line. Failures come first, because a narrow terminal cuts
 // off the end.
 func progressLine(p *live.Progress) string {
-	wrong := ""
+	failures := ""
 	if p.Unfaithful > 0 {
-		wrong += fmt.Sprintf(", %d unfaithful", p.Unfaithful)
+		failures += fmt.Sprintf(", %d unfaithful", p.Unfaithful)
 	}
 	if p.Failed > 0 {
-		wrong += fmt.Sprintf(", %d failed", p.Failed)
+		failures += fmt.Sprintf(", %d failed", p.Failed)
 	}
 	return fmt.Sprintf("%d of %d calls, %d faithful%s, %d in flight, %.0f tokens/s, lag %.1f ms",
-		p.Ended, p.Calls, p.Faithful, wrong, p.InFlight, p.TokensPerS, p.LagMs)
+		p.Ended, p.Calls, p.Faithful, failures, p.InFlight, p.TokensPerS, p.LagMs)
 }

@@ -36,7 +36,7 @@ func (f *telemetryFlags) start(cmd *cobra.Command, s *live.Settings) (observers 
 			return nil
 		}
 		if err := exporter.Close(); err != nil {
-			return fail(fmt.Errorf("--otlp: %w", err))
+			return asRunFailure(fmt.Errorf("--otlp: %w", err))
 		}
 		return nil
 	}
@@ -55,7 +55,7 @@ func (f *telemetryFlags) start(cmd *cobra.Command, s *live.Settings) (observers 
 		counts := telemetry.NewMetrics()
 		routes.Handle("GET /metrics", counts)
 		go server.Serve(listener)
-		remark(cmd.ErrOrStderr(), fmt.Sprintf("metrics of the replay: http://%s/metrics", listener.Addr()))
+		printRemark(cmd.ErrOrStderr(), fmt.Sprintf("metrics of the replay: http://%s/metrics", listener.Addr()))
 		observers = append(observers, counts)
 	}
 	return observers, stop, nil

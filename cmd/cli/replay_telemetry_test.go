@@ -30,7 +30,7 @@ func TestTheSpansOfAReplayReadBackAsTheSameWork(t *testing.T) {
 	defer stop()
 	reprise := func(args ...string) {
 		var stderr bytes.Buffer
-		if run(args, nil, io.Discard, &stderr) != succeeded {
+		if run(args, nil, io.Discard, &stderr) != exitOK {
 			t.Fatal(&stderr)
 		}
 	}
@@ -45,7 +45,7 @@ func TestTheSpansOfAReplayReadBackAsTheSameWork(t *testing.T) {
 	back := filepath.Join(dir, "back.jsonl")
 	reprise(append([]string{"record", "otlp", "--out", back}, batches...)...)
 	work := func(path string) [4]float64 {
-		totals, err := totalsOf(path)
+		totals, err := readTotals(path)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -28,11 +28,11 @@ import (
 // reportFlags are the flags of `reprise report`.
 type reportFlags struct {
 	verdictFlags
-	report                       reports.Options
-	html, svg, plot, format, out string
-	timeline, window, parquet    string
-	overwrite                    bool
-	logs                         logruns.Set
+	reportOptions                     reports.Options
+	html, svg, plot, format, out      string
+	timeline, timelineWindow, parquet string
+	overwrite                         bool
+	logs                              logruns.Set
 }
 
 const benchmarkReport = "benchmark-report"
@@ -70,22 +70,22 @@ The folder of a sweep or a recommendation gets its answer, and plots of cost and
 	flags.StringVar(&f.format, "format", "", "print tables, or llm-d's benchmark report 0.2: `text|md|benchmark-report`")
 	flags.StringVar(&f.out, "out", "", "write the output of --format to `FILE`")
 	flags.StringVar(&f.timeline, "timeline", "", "write a gzipped Perfetto trace to `FILE`")
-	flags.StringVar(&f.window, "timeline-window", "", "keep only this part of the timeline: `FROM..TO`, such as 60s..90s")
+	flags.StringVar(&f.timelineWindow, "timeline-window", "", "keep only this part of the timeline: `FROM..TO`, such as 60s..90s")
 	flags.StringVar(&f.parquet, "parquet", "", "write Parquet files to `DIR`")
-	flags.Float64Var(&f.report.GPUs, "gpus", 0, "GPUs of live runs, for the title, the cost and the frontier")
-	flags.Float64Var(&f.report.USDPerGPUHour, "price", 0, "a GPU-hour costs `USD` US dollars (default: the price of each run)")
-	flags.Float64Var(&f.report.USDPerGPUHour, "usd-per-gpu-hour", 0, "the same as --price")
+	flags.Float64Var(&f.reportOptions.GPUs, "gpus", 0, "GPUs of live runs, for the title, the cost and the frontier")
+	flags.Float64Var(&f.reportOptions.USDPerGPUHour, "price", 0, "a GPU-hour costs `USD` US dollars (default: the price of each run)")
+	flags.Float64Var(&f.reportOptions.USDPerGPUHour, "usd-per-gpu-hour", 0, "the same as --price")
 	for _, name := range []string{"price", "usd-per-gpu-hour"} {
 		flag := flags.Lookup(name)
 		flag.Value = priceValue{flag.Value}
 	}
-	addAttain(cmd, &f.report.Attain, "the requests that must meet a run's SLO")
+	addAttain(cmd, &f.reportOptions.Attain, "the requests that must meet a run's SLO")
 	flags.BoolVar(&f.overwrite, "overwrite", false, "replace existing files; earlier pages and plots are always replaced")
-	complete(cmd, "format", oneOf(reportFormats...))
+	addCompletion(cmd, "format", oneOf(reportFormats...))
 	return cmd
 }
 
-func (f *reportFlags) check(flags *pflag.FlagSet) (err error) {
+func (f *reportFlags) validate(flags *pflag.FlagSet) (err error) {
 	switch {
 	case f.format != "" && !slices.Contains(reportFormats, f.format):
 		return usererr.Unknown("--format", "format", f.format, reportFormats).
@@ -94,18 +94,18 @@ func (f *reportFlags) check(flags *pflag.FlagSet) (err error) {
 		return usererr.Needs("--out", "--format").Remedy("Add --format text or --format md. For a page, use --html FILE in place of --out.")
 	case f.plot != "" && f.svg == "":
 		return usererr.Needs("--plot", "--svg").Remedy("Add the file to write, such as --svg plot.svg.")
-	case f.window != "" && f.timeline == "":
+	case f.timelineWindow != "" && f.timeline == "":
 		return usererr.Needs("--timeline-window", "--timeline").Remedy("Add the file to write, such as --timeline timeline.json.gz.")
-	case !(f.report.GPUs >= 0) || math.IsInf(f.report.GPUs, 0):
-		return usererr.Invalid("--gpus", f.report.GPUs, "a positive number")
-	case !(f.report.USDPerGPUHour >= 0) || math.IsInf(f.report.USDPerGPUHour, 0):
+	case !(f.reportOptions.GPUs >= 0) || math.IsInf(f.reportOptions.GPUs, 0):
+		return usererr.Invalid("--gpus", f.reportOptions.GPUs, "a positive number")
+	case !(f.reportOptions.USDPerGPUHour >= 0) || math.IsInf(f.reportOptions.USDPerGPUHour, 0):
 		priceFlag := "--price"
 		if flags.Changed("usd-per-gpu-hour") {
 			priceFlag = "--usd-per-gpu-hour"
 		}
-		return usererr.Invalid(priceFlag, f.report.USDPerGPUHour, "a positive number")
+		return usererr.Invalid(priceFlag, f.reportOptions.USDPerGPUHour, "a positive number")
 	}
-	f.report.Compare, err = f.options()
+	f.reportOptions.Compare, err = f.compareOptions()
 	return err
 }
 
@@ -126,102 +126,102 @@ func (f *reportFlags) exportFlag() string {
 }
 
 func (f *reportFlags) run(cmd *cobra.Command, args []string) error {
-	writing, stop := whilePreparing(cmd.Context())
+	beginWriting, stop := abortUntilWriting(cmd.Context())
 	defer stop()
-	paths, err := groupsOf(cmd, args)
-	err = cmp.Or(err, f.check(cmd.Flags()))
+	paths, err := parseRunGroups(cmd, args)
+	err = cmp.Or(err, f.validate(cmd.Flags()))
 	if err != nil || paths == nil {
 		return err
 	}
 	defer f.logs.Close()
 	files := &page.Files{Overwrite: f.overwrite}
-	rep, benchmark, err := f.open(paths, files)
+	view, benchmark, err := f.open(paths, files)
 	if err == nil && f.svg != "" {
-		err = f.addPlots(files, rep.Plots())
+		err = f.addPlots(files, view.Plots())
 	}
 	if err != nil {
 		return err
 	}
-	if _, ofRuns := rep.(*reports.Report); !ofRuns {
-		remarkOnFlags(cmd, "this folder keeps the prices and the verdicts of its own command", "price", "usd-per-gpu-hour", "gpus", "by", "primary", "show", "failures")
+	if _, isRunReport := view.(*reports.Report); !isRunReport {
+		remarkOnUnusedFlags(cmd, "this folder keeps the prices and the verdicts of its own command", "price", "usd-per-gpu-hour", "gpus", "by", "primary", "show", "failures")
 	} else if len(paths) == 1 {
-		remarkOnFlags(cmd, "there is no second run to compare with", "by", "primary", "show", "failures")
+		remarkOnUnusedFlags(cmd, "there is no second run to compare with", "by", "primary", "show", "failures")
 	}
 	if f.html == "" && f.svg == "" && len(paths) == 1 {
-		remarkOnFlags(cmd, "only the page judges the runs", "attain")
+		remarkOnUnusedFlags(cmd, "only the page judges the runs", "attain")
 	}
-	f.explainMiss(cmd, rep)
-	printed := func(w io.Writer) error {
-		tables := append(rep.Tables(), page.Table{NotesIn: "--html"})
+	f.explainMiss(cmd, view)
+	printTables := func(w io.Writer) error {
+		tables := append(view.Tables(), page.Table{NotesIn: "--html"})
 		return printResult(w, f.format == benchmarkReport, f.format == "md", benchmark, tables...)
 	}
-	if err := cmp.Or(files.Add(f.html, rep.WriteHTML), files.Add(f.out, printed)); err != nil {
+	if err := cmp.Or(files.Add(f.html, view.WriteHTML), files.Add(f.out, printTables)); err != nil {
 		return err
 	}
-	writing()
+	beginWriting()
 	written, err := files.Write()
 	if written != nil {
-		remark(cmd.ErrOrStderr(), "wrote "+strings.Join(written, ", "))
+		printRemark(cmd.ErrOrStderr(), "wrote "+strings.Join(written, ", "))
 	}
 	if err == nil && f.out == "" && (f.format != "" || written == nil) {
-		err = printed(cmd.OutOrStdout())
+		err = printTables(cmd.OutOrStdout())
 	}
-	return fail(err)
+	return asRunFailure(err)
 }
 
-// presentable is the report of runs, or that of a sweep or a recommendation.
-type presentable interface {
+// reportView is the report of runs, or that of a sweep or a recommendation.
+type reportView interface {
 	Tables() []page.Table
 	Plots() []page.Plot
 	WriteHTML(io.Writer) error
 }
 
 // open reads the folders and adds their exports to files. benchmark is the benchmark report of the first run.
-func (f *reportFlags) open(paths [][]string, files *page.Files) (rep presentable, benchmark any, err error) {
-	all := slices.Concat(paths...)
-	for _, path := range all {
-		switch s, err := studypage.OpenStudy(path); {
+func (f *reportFlags) open(paths [][]string, files *page.Files) (view reportView, benchmark any, err error) {
+	allPaths := slices.Concat(paths...)
+	for _, path := range allPaths {
+		switch studyView, err := studypage.OpenStudy(path); {
 		case err != nil:
 			return nil, nil, err
-		case s != nil && len(all) > 1:
+		case studyView != nil && len(allPaths) > 1:
 			return nil, nil, usererr.New("%s holds many trials, so it cannot be shown beside other runs", path).
 				Remedy("Name it alone.").
 				Remedy("%s", study.HowToRun(path))
-		case s != nil && f.exportsOneRun():
+		case studyView != nil && f.exportsOneRun():
 			return nil, nil, usererr.New("%s exports a single run, but %s holds many trials", f.exportFlag(), path).
 				Remedy("Use --html, --svg or --format text instead.").
 				Remedy("%s", study.HowToRun(path))
-		case s != nil && f.report.Attain > 0:
+		case studyView != nil && f.reportOptions.Attain > 0:
 			return nil, nil, usererr.Conflict("--attain", path).Because("its trials were judged when they ran").
 				Remedy("Repeat the command that wrote it with this --attain; it reuses the trials.")
-		case s != nil:
-			if plots := s.Plots(); f.plot == "" && plots != nil && strings.EqualFold(filepath.Ext(f.svg), ".svg") {
+		case studyView != nil:
+			if plots := studyView.Plots(); f.plot == "" && plots != nil && strings.EqualFold(filepath.Ext(f.svg), ".svg") {
 				f.plot = plots[0].Key
 			}
-			return s, nil, nil
+			return studyView, nil, nil
 		}
 	}
-	f.logs.Tool = tool()
+	f.logs.Tool = toolInfo()
 	f.logs.Whole = f.exportsOneRun()
 	groups, err := f.logs.Open(paths, reports.Columns)
 	if err == nil {
-		rep, err = reports.New(groups, f.report)
+		view, err = reports.New(groups, f.reportOptions)
 	}
 	if err != nil {
 		return nil, nil, err
 	}
-	return rep, reports.Benchmark(groups[0][0]), f.addExports(files, slices.Concat(groups...))
+	return view, reports.Benchmark(groups[0][0]), f.addExports(files, slices.Concat(groups...))
 }
 
 func (f *reportFlags) addPlots(files *page.Files, plots []page.Plot) (err error) {
-	single := strings.EqualFold(filepath.Ext(f.svg), ".svg")
+	isSingleFile := strings.EqualFold(filepath.Ext(f.svg), ".svg")
 	var keys []string
 	for _, p := range plots {
 		keys = append(keys, p.Key)
 		switch {
-		case single && p.Key == cmp.Or(f.plot, "ttft"):
+		case isSingleFile && p.Key == cmp.Or(f.plot, "ttft"):
 			return files.Add(f.svg, p.WriteSVG)
-		case !single && p.Key == cmp.Or(f.plot, p.Key):
+		case !isSingleFile && p.Key == cmp.Or(f.plot, p.Key):
 			err = cmp.Or(err, files.Add(filepath.Join(f.svg, p.Key+".svg"), p.WriteSVG))
 		}
 	}
@@ -236,32 +236,32 @@ func (f *reportFlags) addPlots(files *page.Files, plots []page.Plot) (err error)
 }
 
 // addExports adds the files that describe a single run.
-func (f *reportFlags) addExports(files *page.Files, all []*runs.Run) error {
-	if len(all) > 1 && f.exportsOneRun() {
-		return usererr.New("%s exports a single run, but %d were given", f.exportFlag(), len(all)).
-			Remedy("Name one of them, such as %s.", all[0].Dir)
+func (f *reportFlags) addExports(files *page.Files, allRuns []*runs.Run) error {
+	if len(allRuns) > 1 && f.exportsOneRun() {
+		return usererr.New("%s exports a single run, but %d were given", f.exportFlag(), len(allRuns)).
+			Remedy("Name one of them, such as %s.", allRuns[0].Dir)
 	}
-	if all[0].IsSummary() && (f.timeline != "" || f.parquet != "") {
-		return usererr.New("%s needs the start of each request, which %s lacks", f.exportFlag(), all[0].Name).
+	if allRuns[0].IsSummary() && (f.timeline != "" || f.parquet != "") {
+		return usererr.New("%s needs the start of each request, which %s lacks", f.exportFlag(), allRuns[0].Name).
 			Remedy("Name a detailed result, such as that of vllm bench serve --save-detailed.")
 	}
-	window, err := timeline.ParseWindow(f.window)
+	window, err := timeline.ParseWindow(f.timelineWindow)
 	if err != nil {
 		return blameFlag("--timeline-window", err)
 	}
-	err = files.Add(f.timeline, func(w io.Writer) error { return reports.WriteTimeline(w, all[0], window) })
+	err = files.Add(f.timeline, func(w io.Writer) error { return reports.WriteTimeline(w, allRuns[0], window) })
 	if f.parquet == "" {
 		return err
 	}
 	for _, name := range []string{rundir.RequestsFile, rundir.SamplesFile} {
-		src, problem := os.Open(all[0].Path(name))
-		if problem == nil {
-			problem = files.Add(filepath.Join(f.parquet, parquet.Name(name)), func(w io.Writer) error { return parquet.FromCSV(w, src) })
+		src, fileErr := os.Open(allRuns[0].Path(name))
+		if fileErr == nil {
+			fileErr = files.Add(filepath.Join(f.parquet, parquet.Name(name)), func(w io.Writer) error { return parquet.FromCSV(w, src) })
 			src.Close()
-		} else if name == rundir.SamplesFile && errors.Is(problem, os.ErrNotExist) {
+		} else if name == rundir.SamplesFile && errors.Is(fileErr, os.ErrNotExist) {
 			continue
 		}
-		err = cmp.Or(err, problem)
+		err = cmp.Or(err, fileErr)
 	}
 	return err
 }

@@ -27,7 +27,7 @@ always give the same simulation.`,
 		}
 
 		inheritFromArguments(cmd, args)
-		followPrometheus(cmd)
+		logPrometheusProgress(cmd)
 		if _, _, err := parseMax(cmd); err != nil {
 			return err
 		}
@@ -43,7 +43,7 @@ always give the same simulation.`,
 	addCommands(root, referenceGroup, newLatency(), newCatalog(), newSchema(), newVersion())
 	root.SetHelpCommandGroupID(referenceGroup)
 	root.SetCompletionCommandGroupID(referenceGroup)
-	showGroups(root)
+	useGroupedHelp(root)
 	addConfigHelp(root)
 	root.InitDefaultCompletionCmd()
 	for _, cmd := range root.Commands() {
@@ -55,8 +55,8 @@ always give the same simulation.`,
 	return root
 }
 
-// group returns a command that only holds subcommands.
-func group(use, short, example string, commands ...*cobra.Command) *cobra.Command {
+// newCommandGroup returns a command that only holds subcommands.
+func newCommandGroup(use, short, example string, commands ...*cobra.Command) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: use, Short: short, Example: example,
 		Args: cobra.NoArgs,

@@ -16,16 +16,16 @@ import (
 // runFlags describe a simulation. The commands simulate, sweep and recommend share them, and replay
 // has those of the workload and the fleet.
 type runFlags struct {
-	trace      []string
-	out        string // each command adds the flag, and says what goes there
-	set        []string
-	overwrite  bool
-	unroutable string
-	json       bool
-	quiet      bool
-	keys       keyFlags
-	failOn     failOn
-	likeServer bool
+	traceFiles   []string
+	outDir       string // each command adds the flag, and says what goes there
+	set          []string
+	overwrite    bool
+	onUnroutable string
+	json         bool
+	quiet        bool
+	keyFlags     keyFlags
+	failOn       failOn
+	likeServer   bool
 }
 
 func (f *runFlags) add(cmd *cobra.Command) {
@@ -34,7 +34,7 @@ func (f *runFlags) add(cmd *cobra.Command) {
 	flags.BoolVar(&f.json, "json", false, "print JSON")
 	flags.BoolVarP(&f.quiet, "quiet", "q", false, "hide progress and remarks")
 	f.addFleetForTrace(cmd)
-	f.keys.addSystem(cmd)
+	f.keyFlags.addSystem(cmd)
 	f.addWorkload(cmd)
 	f.failOn.add(cmd)
 }
@@ -42,23 +42,23 @@ func (f *runFlags) add(cmd *cobra.Command) {
 // addFleetForTrace adds the flags of a simulated fleet that refer to the trace.
 func (f *runFlags) addFleetForTrace(cmd *cobra.Command) {
 	flags := cmd.Flags()
-	flags.StringVar(&f.unroutable, "on-unroutable", "", "if a request fits no bucket, refuse the trace or reject the request: `refuse|reject` (cluster.on_unroutable)")
-	complete(cmd, "on-unroutable", oneOf("refuse", "reject"))
+	flags.StringVar(&f.onUnroutable, "on-unroutable", "", "if a request fits no bucket, refuse the trace or reject the request: `refuse|reject` (cluster.on_unroutable)")
+	addCompletion(cmd, "on-unroutable", oneOf("refuse", "reject"))
 	flags.BoolVar(&f.likeServer, "like-server", false, "start from the recorded server's settings")
 }
 
 // addWorkload adds the flags that say what is sent, in a simulation or to real servers.
 func (f *runFlags) addWorkload(cmd *cobra.Command) {
 	flags := cmd.Flags()
-	flags.StringArrayVar(&f.trace, "trace", nil, "trace `FILE`; repeatable (trace.path)")
+	flags.StringArrayVar(&f.traceFiles, "trace", nil, "trace `FILE`; repeatable (trace.path)")
 	flags.StringArrayVar(&f.set, "set", nil, "set a configuration `key=value`; repeatable")
-	complete(cmd, "set", settings(config.Defaults()))
-	f.keys.addLoad(cmd)
-	f.keys.addTraffic(cmd)
+	addCompletion(cmd, "set", keyCompletions(config.Defaults()))
+	f.keyFlags.addLoad(cmd)
+	f.keyFlags.addTraffic(cmd)
 }
 
-// setupsOf replaces the folder of a run, or of a recommendation, by the file that holds its setup.
-func setupsOf(args []string) []string {
+// setupFilesOf replaces the folder of a run, or of a recommendation, by the file that holds its setup.
+func setupFilesOf(args []string) []string {
 	args = slices.Clone(args)
 	for i, dir := range args {
 		for _, files := range [][2]string{{study.RecommendationFile, study.ConfigFile}, {rundir.InfoFile, rundir.InfoFile}} {
@@ -70,19 +70,19 @@ func setupsOf(args []string) []string {
 	return args
 }
 
-// sources returns the inputs of the configuration that the command line describes.
-func (f *runFlags) sources(cmd *cobra.Command, args []string) (sources config.Sources, err error) {
-	sources = config.Sources{Trace: f.trace, OnUnroutable: f.unroutable, Set: f.set}
-	if err := checkReplayInputs(cmd, slices.Concat(args, f.trace), f.quiet); err != nil {
+// configSources returns the inputs of the configuration that the command line describes.
+func (f *runFlags) configSources(cmd *cobra.Command, args []string) (sources config.Sources, err error) {
+	sources = config.Sources{Trace: f.traceFiles, OnUnroutable: f.onUnroutable, Set: f.set}
+	if err := checkReplayInputs(cmd, slices.Concat(args, f.traceFiles), f.quiet); err != nil {
 		return sources, err
 	}
-	if err := sources.AddFiles(setupsOf(args)...); err != nil {
+	if err := sources.AddFiles(setupFilesOf(args)...); err != nil {
 		return sources, err
 	}
-	if f.out == "" && cmd.Flags().Changed("out") {
+	if f.outDir == "" && cmd.Flags().Changed("out") {
 		return sources, usererr.Invalid("--out", "", "the name of a folder")
 	}
-	if f.unroutable == "" && cmd.Flags().Changed("on-unroutable") {
+	if f.onUnroutable == "" && cmd.Flags().Changed("on-unroutable") {
 		return sources, usererr.Invalid("--on-unroutable", "", "refuse or reject")
 	}
 	if cmd.Flags().Changed("input") && len(sources.Trace) == 0 { // it replaces the trace of a configuration
@@ -91,6 +91,6 @@ func (f *runFlags) sources(cmd *cobra.Command, args []string) (sources config.So
 	if f.likeServer {
 		sources.LikeServer = func(string) {} // --verbose has these lines
 	}
-	err = f.keys.apply(cmd.Flags(), &sources)
+	err = f.keyFlags.applyToSources(cmd.Flags(), &sources)
 	return sources, err
 }

@@ -17,10 +17,10 @@ complete keys and check values with it.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			text, err := config.Schema()
 			if err != nil {
-				return fail(err)
+				return asRunFailure(err)
 			}
 			_, err = cmd.OutOrStdout().Write(text)
-			return fail(err)
+			return asRunFailure(err)
 		},
 	}
 }

@@ -10,18 +10,18 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
-// longDurations are the flags for which a bare number can only mean seconds. For the
+// bareNumberIsSeconds are the flags for which a bare number can only mean seconds. For the
 // others, such as --retry-delay 500, it could be another unit.
-var longDurations = map[string]bool{"max-time": true, "timeout": true, "stall": true, "ramp": true, "for": true, "window": true, "measure": true}
+var bareNumberIsSeconds = map[string]bool{"max-time": true, "timeout": true, "stall": true, "ramp": true, "for": true, "window": true, "measure": true}
 
 // bareDuration is a duration flag that handles a number without a unit.
 type bareDuration struct {
 	pflag.Value
-	seconds bool
+	numberMeansSeconds bool
 }
 
 func (d bareDuration) Set(text string) error {
-	duration, err := parseDuration(text, d.seconds)
+	duration, err := parseDuration(text, d.numberMeansSeconds)
 	if err != nil {
 		return err
 	}
@@ -51,7 +51,7 @@ func acceptSeconds(cmd *cobra.Command) {
 		if flag.Value.Type() != "duration" {
 			return
 		}
-		flag.Value = bareDuration{flag.Value, longDurations[flag.Name]}
+		flag.Value = bareDuration{flag.Value, bareNumberIsSeconds[flag.Name]}
 		if flag.DefValue == time.Duration(0).String() {
 			flag.DefValue = "0" // keeps it out of the help
 		}

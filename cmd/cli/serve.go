@@ -29,21 +29,21 @@ import (
 
 // serveFlags are the flags of `reprise serve`.
 type serveFlags struct {
-	listen     string
-	model      string
-	output     int
-	vocabulary int
-	tokenizer  string
-	speed      float64
-	events     string
-	topic      string
-	replay     string
-	until      time.Duration
-	out        string
-	set        []string
-	overwrite  bool
-	quiet      bool
-	keys       keyFlags
+	listen              string
+	model               string
+	outputTokens        int
+	vocabulary          int
+	tokenizer           string
+	speed               float64
+	eventsAddress       string
+	eventsTopic         string
+	eventsReplayAddress string
+	stopAfter           time.Duration
+	outDir              string
+	set                 []string
+	overwrite           bool
+	quiet               bool
+	keyFlags            keyFlags
 }
 
 func newServe() *cobra.Command {
@@ -69,42 +69,42 @@ Exit codes: 0 stopped, 1 the server failed, 2 bad command line or configuration.
 	flags := cmd.Flags()
 	flags.StringVar(&f.listen, "listen", "127.0.0.1:8000", "`ADDRESS` to listen on; port 0 picks a free one")
 	flags.StringVar(&f.model, "model", "simulated", "served model `NAME`; with --gpu, also the model from the catalogue")
-	flags.IntVar(&f.output, "output-tokens", 256, "output length if a request sets no limit")
+	flags.IntVar(&f.outputTokens, "output-tokens", 256, "output length if a request sets no limit")
 	flags.StringVar(&f.tokenizer, "tokenizer", "", "model `DIR` with tokenizer.json (default: one token per byte)")
 	flags.IntVar(&f.vocabulary, "vocabulary", 0, "vocabulary size (default: the tokenizer's)")
 	flags.Float64Var(&f.speed, "speed", 1, "simulated time per real time; 0: as fast as possible")
-	flags.StringVar(&f.events, "kv-events", "", "publish KV events over ZMQ, on one port per data-parallel rank from this one: `tcp://HOST:PORT`")
-	flags.StringVar(&f.topic, "kv-events-topic", "", "KV event `TOPIC`; {instance} becomes the instance number")
-	flags.StringVar(&f.replay, "kv-events-replay", "", "serve missed KV events, also on one port per DP rank: `tcp://HOST:PORT`")
-	flags.DurationVar(&f.until, "for", 0, "stop after this time")
-	flags.StringVar(&f.out, "out", "", "`DIR` for the results (output.dir)")
+	flags.StringVar(&f.eventsAddress, "kv-events", "", "publish KV events over ZMQ, on one port per data-parallel rank from this one: `tcp://HOST:PORT`")
+	flags.StringVar(&f.eventsTopic, "kv-events-topic", "", "KV event `TOPIC`; {instance} becomes the instance number")
+	flags.StringVar(&f.eventsReplayAddress, "kv-events-replay", "", "serve missed KV events, also on one port per DP rank: `tcp://HOST:PORT`")
+	flags.DurationVar(&f.stopAfter, "for", 0, "stop after this time")
+	flags.StringVar(&f.outDir, "out", "", "`DIR` for the results (output.dir)")
 	flags.StringArrayVar(&f.set, "set", nil, "set a configuration `key=value`; repeatable")
 	flags.BoolVar(&f.overwrite, "overwrite", false, "replace existing output")
 	flags.BoolVarP(&f.quiet, "quiet", "q", false, "hide progress and remarks")
-	f.keys.addSystem(cmd)
-	complete(cmd, "set", settings(config.Defaults()))
+	f.keyFlags.addSystem(cmd)
+	addCompletion(cmd, "set", keyCompletions(config.Defaults()))
 	return cmd
 }
 
-func (f *serveFlags) check(cmd *cobra.Command) error {
+func (f *serveFlags) validate(cmd *cobra.Command) error {
 	const addEvents = "Add an address for the events, such as --kv-events tcp://127.0.0.1:5557"
 	switch {
-	case f.out == "" && cmd.Flags().Changed("out"):
-		return usererr.Invalid("--out", f.out, "a folder")
+	case f.outDir == "" && cmd.Flags().Changed("out"):
+		return usererr.Invalid("--out", f.outDir, "a folder")
 	case f.model == "":
 		return usererr.Invalid("--model", f.model, "a name")
 	case !(f.speed >= 0 && f.speed <= 1e6):
 		return usererr.Invalid("--speed", f.speed, "from 0 to 1,000,000")
-	case f.output < 1:
-		return usererr.Invalid("--output-tokens", f.output, "at least 1")
+	case f.outputTokens < 1:
+		return usererr.Invalid("--output-tokens", f.outputTokens, "at least 1")
 	case f.vocabulary < 0 || f.vocabulary > 1<<31:
 		return usererr.Invalid("--vocabulary", f.vocabulary, "a number of token ids up to 2,147,483,648, or 0 for the tokenizer's")
-	case f.replay != "" && f.events == "":
+	case f.eventsReplayAddress != "" && f.eventsAddress == "":
 		return usererr.Needs("--kv-events-replay", "--kv-events").Remedy(addEvents)
-	case f.topic != "" && f.events == "":
+	case f.eventsTopic != "" && f.eventsAddress == "":
 		return usererr.Needs("--kv-events-topic", "--kv-events").Remedy(addEvents)
-	case f.until < 0:
-		return usererr.Invalid("--for", f.until, "a time such as 30s, or 0 for no limit")
+	case f.stopAfter < 0:
+		return usererr.Invalid("--for", f.stopAfter, "a time such as 30s, or 0 for no limit")
 	}
 	return nil
 }
@@ -120,47 +120,47 @@ func (f *serveFlags) openTokenizer() (serve.Tokenizer, error) {
 		}
 		return serve.Bytes{}, nil
 	}
-	m, err := tokenize.Open(f.tokenizer)
+	tokenizer, err := tokenize.Open(f.tokenizer)
 	switch {
 	case err != nil:
 		return nil, invalid.FileOfFlag("--tokenizer", f.tokenizer, err)
-	case len(m.Words()) == 0:
+	case len(tokenizer.Words()) == 0:
 		return nil, usererr.New("--tokenizer %s has no token to make up outputs from", f.tokenizer).
 			Because("no token's text encodes to its own id").Remedy("Choose another tokenizer, or remove --tokenizer.")
-	case f.vocabulary != 0 && f.vocabulary < m.Vocabulary():
-		return nil, usererr.Invalid("--vocabulary", f.vocabulary, fmt.Sprintf("at least the %d ids of the tokenizer", m.Vocabulary()))
+	case f.vocabulary != 0 && f.vocabulary < tokenizer.Vocabulary():
+		return nil, usererr.Invalid("--vocabulary", f.vocabulary, fmt.Sprintf("at least the %d ids of the tokenizer", tokenizer.Vocabulary()))
 	}
-	return m, nil
+	return tokenizer, nil
 }
 
-// load reads the configuration that the command line describes, and settles the served name.
-func (f *serveFlags) load(cmd *cobra.Command, args []string) (*config.Config, error) {
-	flags, sources := cmd.Flags(), config.Sources{Out: f.out, Set: f.set, Served: true}
+// loadConfig reads the configuration that the command line describes, and settles the served name.
+func (f *serveFlags) loadConfig(cmd *cobra.Command, args []string) (*config.Config, error) {
+	flags, sources := cmd.Flags(), config.Sources{Out: f.outDir, Set: f.set, Served: true}
 	if len(args) == 1 {
-		sources.File = setupsOf(args)[0]
+		sources.File = setupFilesOf(args)[0]
 	}
 	if flags.Changed("model") && flags.Changed("gpu") {
 		sources.Short = []config.Short{{Flag: "--model", Set: "latency.model_name=" + strconv.Quote(f.model)}}
 	}
-	if err := f.keys.apply(flags, &sources); err != nil {
+	if err := f.keyFlags.applyToSources(flags, &sources); err != nil {
 		return nil, err
 	}
-	c, err := config.Load(sources)
+	cfg, err := config.Load(sources)
 	if err == nil && !flags.Changed("model") {
-		f.model = cmp.Or(c.ServedName(), f.model)
+		f.model = cmp.Or(cfg.ServedName(), f.model)
 	}
-	return c, err
+	return cfg, err
 }
 
 func (f *serveFlags) run(cmd *cobra.Command, args []string) error {
-	if err := f.check(cmd); err != nil {
+	if err := f.validate(cmd); err != nil {
 		return err
 	}
 	tokenizer, err := f.openTokenizer()
 	if err != nil {
 		return err
 	}
-	c, err := f.load(cmd, args)
+	cfg, err := f.loadConfig(cmd, args)
 	if err != nil {
 		return err
 	}
@@ -169,73 +169,75 @@ func (f *serveFlags) run(cmd *cobra.Command, args []string) error {
 		return fmt.Errorf("--listen: %w", err)
 	}
 	defer listener.Close()
-	var v *config.Serving
+	var serving *config.Serving
 	var events *serve.KVEvents
-	options := config.Options{Tool: tool(), Overwrite: f.overwrite}
-	if f.events != "" {
-		options.Blocks = func(in *cluster.Instance, e *engine.BlockEvent, atMs float64) { events.Tell(v.Position(in), e, atMs) }
+	options := config.Options{Tool: toolInfo(), Overwrite: f.overwrite}
+	if f.eventsAddress != "" {
+		options.Blocks = func(in *cluster.Instance, e *engine.BlockEvent, atMs float64) {
+			events.Tell(serving.Position(in), e, atMs)
+		}
 	}
-	v, err = config.PrepareServing(c, options)
+	serving, err = config.PrepareServing(cfg, options)
 	if err != nil {
 		return suggestOverwrite(err)
 	}
-	if f.events != "" && v.Changes() {
+	if f.eventsAddress != "" && serving.Changes() {
 		conflict := usererr.Conflict("--kv-events", "cluster.scaling or cluster.faults").Because("each instance has a fixed port").
 			Remedy("Remove those sections, or remove --kv-events.")
-		return errors.Join(conflict, v.Abort())
+		return errors.Join(conflict, serving.Abort())
 	}
-	for _, p := range c.Plan().Pools {
-		if f.events != "" && p.Engine.BlockSize != v.Engine().BlockSize {
+	for _, p := range cfg.Plan().Pools {
+		if f.eventsAddress != "" && p.Engine.BlockSize != serving.Engine().BlockSize {
 			conflict := usererr.New("--kv-events needs one size of block, but the pools have blocks of %d and %d tokens",
-				v.Engine().BlockSize, p.Engine.BlockSize).
+				serving.Engine().BlockSize, p.Engine.BlockSize).
 				Remedy("Give all pools the same engine.block_size and engine.decode_context_parallel_size, or remove --kv-events.")
-			return errors.Join(conflict, v.Abort())
+			return errors.Join(conflict, serving.Abort())
 		}
 	}
-	events, err = f.publisher(cmd.Context(), v.Ranks(), v.Engine().BlockSize)
+	events, err = f.newPublisher(cmd.Context(), serving.Ranks(), serving.Engine().BlockSize)
 	if err != nil {
-		return errors.Join(err, v.Abort())
+		return errors.Join(err, serving.Abort())
 	}
 	if !f.quiet {
-		remark(cmd.ErrOrStderr(), c.Rederived()...)
-		found := v.Findings()
-		for _, line := range append(found.Opening(metrics.TableWidth), found.Closing(metrics.TableWidth, "")...) {
+		printRemark(cmd.ErrOrStderr(), cfg.Rederived()...)
+		findings := serving.Findings()
+		for _, line := range append(findings.Opening(metrics.TableWidth), findings.Closing(metrics.TableWidth, "")...) {
 			fmt.Fprintln(cmd.ErrOrStderr(), line)
 		}
-		remark(cmd.ErrOrStderr(), fmt.Sprintf("serving %s on http://%s (Ctrl-C to end)", f.model, listener.Addr()))
+		printRemark(cmd.ErrOrStderr(), fmt.Sprintf("serving %s on http://%s (Ctrl-C to end)", f.model, listener.Addr()))
 	}
-	end, err := f.serve(cmd, listener, tokenizer, v, events)
+	end, err := f.serve(cmd, listener, tokenizer, serving, events)
 	if events != nil && events.Dropped() > 0 {
-		remark(cmd.ErrOrStderr(), fmt.Sprintf("--kv-events: slow subscribers missed %s; --kv-events-replay lets them catch up", human.Plural(events.Dropped(), "message")))
+		printRemark(cmd.ErrOrStderr(), fmt.Sprintf("--kv-events: slow subscribers missed %s; --kv-events-replay lets them catch up", human.Plural(events.Dropped(), "message")))
 	}
 	if err != nil {
-		return fail(errors.Join(err, v.Abort()))
+		return asRunFailure(errors.Join(err, serving.Abort()))
 	}
-	result, err := v.Finish(end)
+	result, err := serving.Finish(end)
 	if err != nil {
-		return fail(err)
+		return asRunFailure(err)
 	}
 	if err := printSummary(cmd.OutOrStdout(), result, nil); err != nil {
-		return fail(err)
+		return asRunFailure(err)
 	}
 	if result.Dir != "" && !f.quiet {
-		remark(cmd.ErrOrStderr(), "files of the run: "+result.Dir)
+		printRemark(cmd.ErrOrStderr(), "files of the run: "+result.Dir)
 	}
-	return runDisplaced(c, result)
+	return checkRunReplaced(cfg, result)
 }
 
-// publisher returns the KV event publisher, or nil without --kv-events. ranks holds each instance's
+// newPublisher returns the KV event publisher, or nil without --kv-events. ranks holds each instance's
 // rank count.
-func (f *serveFlags) publisher(ctx context.Context, ranks []int, blockSize int) (*serve.KVEvents, error) {
-	if f.events == "" {
+func (f *serveFlags) newPublisher(ctx context.Context, ranks []int, blockSize int) (*serve.KVEvents, error) {
+	if f.eventsAddress == "" {
 		return nil, nil
 	}
-	events, err := serve.NewRankKVEvents(ctx, f.events, f.topic, ranks, blockSize)
+	events, err := serve.NewRankKVEvents(ctx, f.eventsAddress, f.eventsTopic, ranks, blockSize)
 	if err != nil {
 		return nil, fmt.Errorf("--kv-events: %w", err)
 	}
-	if f.replay != "" {
-		if err := events.Replay(ctx, f.replay); err != nil {
+	if f.eventsReplayAddress != "" {
+		if err := events.Replay(ctx, f.eventsReplayAddress); err != nil {
 			return nil, fmt.Errorf("--kv-events-replay: %w", err)
 		}
 	}
@@ -244,58 +246,58 @@ func (f *serveFlags) publisher(ctx context.Context, ranks []int, blockSize int) 
 
 // serve answers requests until the server is stopped.
 func (f *serveFlags) serve(
-	cmd *cobra.Command, listener net.Listener, tokenizer serve.Tokenizer, v *config.Serving, events *serve.KVEvents,
+	cmd *cobra.Command, listener net.Listener, tokenizer serve.Tokenizer, serving *config.Serving, events *serve.KVEvents,
 ) (simulate.End, error) {
-	closing, now, stop := f.stopContexts(cmd.Context())
+	closing, abort, stop := f.stopContexts(cmd.Context())
 	defer stop()
-	c, e := v.Config(), v.Engine()
+	cfg, engineCfg := serving.Config(), serving.Engine()
 	speculates := false
-	for _, p := range c.Plan().Pools {
+	for _, p := range cfg.Plan().Pools {
 		speculates = speculates || p.Engine.Speculative != nil
 	}
-	pools := c.Plan().Pools
-	first := &pools[0]
-	var share float64
-	if pools[len(pools)-1].MemoryShare() > 0 { // e is its engine
-		share = e.GPUMemoryUtilization
+	pools := cfg.Plan().Pools
+	firstPool := &pools[0]
+	var memoryUtilization float64
+	if pools[len(pools)-1].MemoryShare() > 0 { // engineCfg is its engine
+		memoryUtilization = engineCfg.GPUMemoryUtilization
 	}
 	var imageTokens func(width, height int) int
-	if vision := first.Vision(); vision.Hidden > 0 {
+	if vision := firstPool.Vision(); vision.Hidden > 0 {
 		imageTokens = vision.ImageTokens
 	}
-	backend := serve.NewBackend(f.speed, v.Stepper)
+	backend := serve.NewBackend(f.speed, serving.Stepper)
 	server := serve.NewServer(backend, serve.Options{
-		Model: f.model, Tokenizer: tokenizer, Vocabulary: f.vocabulary, ContextTokens: v.ContextTokens(), OutputTokens: f.output,
-		Seed: uint64(c.Seed), Version: build().String(), ImageTokens: imageTokens,
-		Checkpoint: checkpoint.Given(first.Latency.ModelName, first.Checkpoint()), MemoryShare: share,
-		BlockSize: e.BlockSize, Blocks: e.NumGPUBlocks, Caching: e.EnablePrefixCaching,
-		Tiered: c.Cluster.Cache.Host() || c.Cluster.Cache.Store.On(), Events: events,
-		CacheTokens: e.Layout.Tokens(e.NumGPUBlocks, e.BlockSize),
-		Speculates:  speculates, LargestPriorityFirst: e.Backend == "sglang" && e.SGLang.Priorities && !e.SGLang.LowValuesFirst,
+		Model: f.model, Tokenizer: tokenizer, Vocabulary: f.vocabulary, ContextTokens: serving.ContextTokens(), OutputTokens: f.outputTokens,
+		Seed: uint64(cfg.Seed), Version: currentBuild().String(), ImageTokens: imageTokens,
+		Checkpoint: checkpoint.Given(firstPool.Latency.ModelName, firstPool.Checkpoint()), MemoryShare: memoryUtilization,
+		BlockSize: engineCfg.BlockSize, Blocks: engineCfg.NumGPUBlocks, Caching: engineCfg.EnablePrefixCaching,
+		Tiered: cfg.Cluster.Cache.Host() || cfg.Cluster.Cache.Store.On(), Events: events,
+		CacheTokens: engineCfg.Layout.Tokens(engineCfg.NumGPUBlocks, engineCfg.BlockSize),
+		Speculates:  speculates, LargestPriorityFirst: engineCfg.Backend == "sglang" && engineCfg.SGLang.Priorities && !engineCfg.SGLang.LowValuesFirst,
 	})
 	defer context.AfterFunc(closing, func() {
 		if n := backend.Open(); n > 0 && !f.quiet {
-			remark(cmd.ErrOrStderr(), fmt.Sprintf("waiting for %s to finish; a second Ctrl-C ends the server now", human.Plural(n, "open request")))
+			printRemark(cmd.ErrOrStderr(), fmt.Sprintf("waiting for %s to finish; a second Ctrl-C ends the server now", human.Plural(n, "open request")))
 		}
 	})()
-	return serve.Listen(listener, server, backend, closing, now)
+	return serve.Listen(listener, server, backend, closing, abort)
 }
 
 // stopContexts returns contexts that the first and the second stop signal cancel. The expiry of --for
 // counts as a first signal.
-func (f *serveFlags) stopContexts(parent context.Context) (closing, now context.Context, stop func()) {
-	now, second := context.WithCancel(parent)
-	closing, first := context.WithCancel(now)
+func (f *serveFlags) stopContexts(parent context.Context) (closing, abort context.Context, stop func()) {
+	abort, cancelAbort := context.WithCancel(parent)
+	closing, cancelClosing := context.WithCancel(abort)
 	signals := make(chan os.Signal, 2)
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
 	done := make(chan struct{})
-	go watch(signals, done, first, second)
-	if f.until > 0 {
-		time.AfterFunc(f.until, first)
+	go watchSignals(signals, done, cancelClosing, cancelAbort)
+	if f.stopAfter > 0 {
+		time.AfterFunc(f.stopAfter, cancelClosing)
 	}
-	return closing, now, func() {
+	return closing, abort, func() {
 		signal.Stop(signals)
 		close(done)
-		second()
+		cancelAbort()
 	}
 }

@@ -76,7 +76,7 @@ func TestTextSentToASimulatedServerCanBeReplayed(t *testing.T) {
 				t.Fatal(err, stderr)
 			}
 			var stdout, output strings.Builder
-			if code := run([]string{"replay", out, "--target", strings.TrimPrefix(server, "http://") + "/v1", "--tokens", "exact", "--quiet"}, nil, &stdout, &output); code != succeeded {
+			if code := run([]string{"replay", out, "--target", strings.TrimPrefix(server, "http://") + "/v1", "--tokens", "exact", "--quiet"}, nil, &stdout, &output); code != exitOK {
 				t.Error(code, stdout.String(), output.String())
 			}
 			if !strings.Contains(stdout.String(), "47 forced and 47 verified of 47 planned") {
@@ -92,7 +92,7 @@ func TestSimulatedServersReplayRecordedLengths(t *testing.T) {
 	replay := func(t *testing.T, url string) {
 		var stdout, output strings.Builder
 		args := []string{"replay", "../../examples/agents.jsonl", "--target", url, "--tokens", "length", "--tools", "none", "--quiet"}
-		if code := run(args, nil, &stdout, &output); code != succeeded {
+		if code := run(args, nil, &stdout, &output); code != exitOK {
 			t.Error(code, stdout.String(), output.String())
 		}
 	}

@@ -14,7 +14,7 @@ import (
 
 // readServerCommand replaces --server-command - by standard input, which other users cannot see as they can arguments.
 func readServerCommand(cmd *cobra.Command, args []string) error {
-	const name, mostBytes = "server-command", 1 << 20
+	const name, maxBytes = "server-command", 1 << 20
 	flag := cmd.Flags().Lookup(name)
 	if flag == nil || flag.Value.String() != "-" {
 		return nil
@@ -23,12 +23,12 @@ func readServerCommand(cmd *cobra.Command, args []string) error {
 		return usererr.Conflict("--server-command -", "another input named -").Because("standard input can be read only once").
 			Remedy("Give the other input as a file.")
 	}
-	text, err := io.ReadAll(io.LimitReader(cmd.InOrStdin(), mostBytes+1))
+	text, err := io.ReadAll(io.LimitReader(cmd.InOrStdin(), maxBytes+1))
 	line := strings.TrimSpace(string(textfile.Clean(text)))
 	switch {
 	case err != nil:
 		return usererr.New("--server-command cannot read standard input: %w", err).OfFlag("--" + name)
-	case len(text) > mostBytes:
+	case len(text) > maxBytes:
 		return usererr.New("--server-command got over 1 MiB on standard input, which is too long for a command").OfFlag("--" + name).
 			Remedy("Pass only the server's command.")
 	case line == "":

@@ -235,7 +235,7 @@ func TestAStoppedRecorderAccountsForEveryCall(t *testing.T) {
 		answered, code, said := stopServing(t, h, dir, "record", "--upstream", server)
 		now, kept := filesOf(dir, "^out$"), filesOf(dir, `^out(\.unfinished)?$`)
 		replaced := len(now) > 0 && !maps.Equal(now, old) // a kill may leave only out.unfinished
-		if replaced && strings.Contains(now["out"], `"incomplete"`) || !replaced && code == succeeded {
+		if replaced && strings.Contains(now["out"], `"incomplete"`) || !replaced && code == exitOK {
 			t.Errorf("%+v: exit %d, replaced: %t\n%s", h, code, replaced, said)
 		}
 		text := kept["out.unfinished"]
@@ -256,7 +256,7 @@ func TestAStoppedRecorderAccountsForEveryCall(t *testing.T) {
 		}
 		// A call is journaled before its client has the answer, so a kill may keep one more for each.
 		surplus := strings.Count(text, `"llm"`) + lost - answered
-		if surplus < 0 || surplus > 3 || surplus > 0 && h.signal != syscall.SIGKILL || lost > 0 && code != failed {
+		if surplus < 0 || surplus > 3 || surplus > 0 && h.signal != syscall.SIGKILL || lost > 0 && code != exitFailed {
 			t.Errorf("%+v: %d answered, %d lost, %d too many, exit %d\n%s", h, answered, lost, surplus, code, said)
 		}
 	}
@@ -269,7 +269,7 @@ func TestAStoppedServerLeavesTheOldRunOrTheNew(t *testing.T) {
 		inDir(t, dir, "simulate t.jsonl --out out")
 		old := filesOf(dir, "^out/")
 		answered, code, said := stopServing(t, h, dir, "serve", "--speed", "0")
-		if maps.Equal(filesOf(dir, "^out/"), old) && code != succeeded {
+		if maps.Equal(filesOf(dir, "^out/"), old) && code != exitOK {
 			continue
 		}
 		r, err := rundir.Open(filepath.Join(dir, "out"))

@@ -35,8 +35,8 @@ type surplusArgumentError string
 func (e surplusArgumentError) Error() string { return "surplus argument " + string(e) }
 
 // explainStrayArgument guesses what was meant by an argument that is no file, or is one too many.
-func explainStrayArgument(cmd *cobra.Command, line []string, err error) error {
-	if report(err, io.Discard) != refused {
+func explainStrayArgument(cmd *cobra.Command, commandLine []string, err error) error {
+	if reportError(err, io.Discard) != exitBadInput {
 		return err
 	}
 	if program, _ := cmd.Flags().GetString("server-command"); serverProgram.MatchString(program) {
@@ -46,14 +46,14 @@ func explainStrayArgument(cmd *cobra.Command, line []string, err error) error {
 
 	args := cmd.Flags().Args()
 	if surplus, ok := errors.AsType[surplusArgumentError](err); ok {
-		return explainSurplusArgument(cmd, line, string(surplus), err)
+		return explainSurplusArgument(cmd, commandLine, string(surplus), err)
 	}
 	if missing, ok := errors.AsType[*fs.PathError](err); ok && os.IsNotExist(missing) && slices.Contains(args, missing.Path) {
-		return explainMissingArgument(cmd, line, missing.Path, err)
+		return explainMissingArgument(cmd, commandLine, missing.Path, err)
 	}
 
 	if flag := soleProblem(err).Flag; flag == "--model" || flag == "--gpu" {
-		if name := unquotedName(line, flag); name != "" {
+		if name := unquotedName(commandLine, flag); name != "" {
 			return withRemedy(err, "Put a name with spaces in quotes: %s %s", flag, shell.Quote(name))
 		}
 	}
@@ -67,8 +67,8 @@ func explainStrayArgument(cmd *cobra.Command, line []string, err error) error {
 }
 
 // unquotedName returns the name of a model or a GPU that several words after a flag spell, or "".
-func unquotedName(line []string, flag string) (name string) {
-	words := line[slices.Index(line, flag)+1:]
+func unquotedName(commandLine []string, flag string) (name string) {
+	words := commandLine[slices.Index(commandLine, flag)+1:]
 	for i, word := range words {
 		if strings.HasPrefix(word, "-") || fileName.MatchString(word) {
 			break
@@ -85,22 +85,22 @@ func lacksFlag(cmd *cobra.Command, name string) bool {
 	return cmd.Flags().Lookup(name) != nil && !cmd.Flags().Changed(name)
 }
 
-func explainSurplusArgument(cmd *cobra.Command, line []string, word string, err error) error {
-	if remedy := guessByForm(cmd, line, word); remedy != "" {
+func explainSurplusArgument(cmd *cobra.Command, commandLine []string, arg string, err error) error {
+	if remedy := guessByForm(cmd, commandLine, arg); remedy != "" {
 		return withRemedy(err, "%s", remedy)
 	}
 
-	_, statErr := input.Stat(word)
-	isYAML := strings.HasSuffix(word, ".yaml") || strings.HasSuffix(word, ".yml")
+	_, statErr := input.Stat(arg)
+	isYAML := strings.HasSuffix(arg, ".yaml") || strings.HasSuffix(arg, ".yml")
 	switch {
 	case lacksFlag(cmd, "spec") && isYAML:
-		return withRemedy(err, "Give it as --spec %s instead.", shell.Quote(word))
-	case lacksFlag(cmd, "data") && holdsBenchmark(word):
-		return withRemedy(err, "%s", explainBenchmark(word))
+		return withRemedy(err, "Give it as --spec %s instead.", shell.Quote(arg))
+	case lacksFlag(cmd, "data") && holdsBenchmark(arg):
+		return withRemedy(err, "%s", benchmarkRemedy(arg))
 	case lacksFlag(cmd, "data") && statErr == nil:
-		return withRemedy(err, "Give a table of measurements as --data %s instead.", shell.Quote(word))
-	case lacksFlag(cmd, "out") && statErr != nil && fileName.MatchString(word):
-		return withRemedy(err, outputRemedy, "out", shell.Quote(word))
+		return withRemedy(err, "Give a table of measurements as --data %s instead.", shell.Quote(arg))
+	case lacksFlag(cmd, "out") && statErr != nil && fileName.MatchString(arg):
+		return withRemedy(err, outputRemedy, "out", shell.Quote(arg))
 	case cmd.HasSubCommands():
 		return err
 	}
@@ -109,24 +109,24 @@ func explainSurplusArgument(cmd *cobra.Command, line []string, word string, err 
 
 const outputRemedy = "If it names the output, write: --%s %s"
 
-func explainMissingArgument(cmd *cobra.Command, line []string, word string, err error) error {
-	if remedy := guessByForm(cmd, line, word); remedy != "" {
+func explainMissingArgument(cmd *cobra.Command, commandLine []string, arg string, err error) error {
+	if remedy := guessByForm(cmd, commandLine, arg); remedy != "" {
 		return withRemedy(err, "%s", remedy)
 	}
 
-	message := suggestPath(usererr.New("%s", usererr.Of(err).Statement()), word)
-	mayBeFile := fileName.MatchString(word) || message.Remedies() != nil
+	message := suggestPath(usererr.New("%s", usererr.Of(err).Statement()), arg)
+	mayBeFile := fileName.MatchString(arg) || message.Remedies() != nil
 	args := cmd.Flags().Args()
-	mayBeOutput := len(args) > 1 && word == args[len(args)-1] && !onlyDigits.MatchString(word)
-	extension := strings.TrimPrefix(filepath.Ext(word), ".")
-	flag, _ := flagBefore(cmd, line, word)
+	mayBeOutput := len(args) > 1 && arg == args[len(args)-1] && !onlyDigits.MatchString(arg)
+	extension := strings.TrimPrefix(filepath.Ext(arg), ".")
+	flag, _ := flagBefore(cmd, commandLine, arg)
 	followsValue := flag != nil && flag.NoOptDefVal == ""
 
 	switch {
 	case mayBeOutput && (extension == "html" || extension == "svg") && lacksFlag(cmd, extension):
-		return withRemedy(err, outputRemedy, extension, shell.Quote(word))
+		return withRemedy(err, outputRemedy, extension, shell.Quote(arg))
 	case mayBeOutput && lacksFlag(cmd, "out"):
-		message = message.Remedy(outputRemedy, "out", shell.Quote(word))
+		message = message.Remedy(outputRemedy, "out", shell.Quote(arg))
 	case mayBeFile || (!followsValue && usererr.Of(err).Remedies() != nil):
 		return err
 	default:
@@ -151,9 +151,9 @@ func withExample(cmd *cobra.Command, message *usererr.Error) *usererr.Error {
 }
 
 // guessByForm returns the remedy for a stray word whose form tells what it is, or "".
-func guessByForm(cmd *cobra.Command, line []string, word string) string {
+func guessByForm(cmd *cobra.Command, commandLine []string, stray string) string {
 	args := cmd.Flags().Args()
-	rest := args[max(0, slices.Index(args, word)):]
+	rest := args[max(0, slices.Index(args, stray)):]
 	for numWords := 2; numWords <= len(rest); numWords++ {
 		path := strings.Join(rest[:numWords], " ")
 		if _, err := input.Stat(path); err == nil {
@@ -161,16 +161,16 @@ func guessByForm(cmd *cobra.Command, line []string, word string) string {
 		}
 	}
 
-	if remedy := guessRestOfValue(cmd, line, word); remedy != "" {
+	if remedy := guessRestOfValue(cmd, commandLine, stray); remedy != "" {
 		return remedy
 	}
-	if asFlag(cmd, word) == "" {
+	if asFlag(cmd, stray) == "" {
 		return ""
 	}
 
 	var flags []string
 	for _, arg := range rest {
-		if _, err := input.Stat(arg); (err != nil || arg == word) && asFlag(cmd, arg) != "" {
+		if _, err := input.Stat(arg); (err != nil || arg == stray) && asFlag(cmd, arg) != "" {
 			flags = append(flags, asFlag(cmd, arg))
 		}
 	}
@@ -178,19 +178,19 @@ func guessByForm(cmd *cobra.Command, line []string, word string) string {
 }
 
 // flagBefore returns the flag that, with its value, stands directly before a word. It is nil if there is none.
-func flagBefore(cmd *cobra.Command, line []string, word string) (flag *pflag.Flag, value string) {
-	for i, arg := range line {
+func flagBefore(cmd *cobra.Command, commandLine []string, stray string) (flag *pflag.Flag, value string) {
+	for i, arg := range commandLine {
 		name, value, hasValue := strings.Cut(strings.TrimPrefix(arg, "--"), "=")
 		flag := cmd.Flags().Lookup(name)
 		if flag == nil || !strings.HasPrefix(arg, "--") {
 			continue
 		}
 
-		following := line[i+1:]
+		following := commandLine[i+1:]
 		if !hasValue && flag.NoOptDefVal == "" && len(following) > 0 {
 			value, following = following[0], following[1:]
 		}
-		if len(following) > 0 && following[0] == word {
+		if len(following) > 0 && following[0] == stray {
 			return flag, value
 		}
 	}
@@ -198,56 +198,56 @@ func flagBefore(cmd *cobra.Command, line []string, word string) (flag *pflag.Fla
 }
 
 // guessRestOfValue returns the remedy for a word that continues the flag before it, or "".
-func guessRestOfValue(cmd *cobra.Command, line []string, word string) string {
-	flag, value := flagBefore(cmd, line, word)
+func guessRestOfValue(cmd *cobra.Command, commandLine []string, arg string) string {
+	flag, value := flagBefore(cmd, commandLine, arg)
 	if flag == nil {
 		return ""
 	}
 
-	_, statErr := input.Stat(word)
-	isSecondLimit := flag.Name == "slo" && strings.ContainsAny(word, "<>")
-	isSecondPair := slices.Contains([]string{"set", "vary", "column"}, flag.Name) && strings.Contains(word, "=")
+	_, statErr := input.Stat(arg)
+	isSecondLimit := flag.Name == "slo" && strings.ContainsAny(arg, "<>")
+	isSecondPair := slices.Contains([]string{"set", "vary", "column"}, flag.Name) && strings.Contains(arg, "=")
 	switch {
-	case flag.Value.Type() == "bool" && slices.Contains([]string{"true", "false", "yes", "no", "on", "off"}, strings.ToLower(word)):
+	case flag.Value.Type() == "bool" && slices.Contains([]string{"true", "false", "yes", "no", "on", "off"}, strings.ToLower(arg)):
 		return fmt.Sprintf("Write --%s alone to turn it on, or --%s=false to turn it off.", flag.Name, flag.Name)
-	case flag.Name == "json" && filepath.Ext(word) == ".json" && statErr != nil:
-		return "To save what --json prints, redirect it: --json > " + shell.Quote(word)
+	case flag.Name == "json" && filepath.Ext(arg) == ".json" && statErr != nil:
+		return "To save what --json prints, redirect it: --json > " + shell.Quote(arg)
 	case isSecondPair:
-		return fmt.Sprintf("Repeat the flag before each value: --%s %s", flag.Name, shell.Quote(word))
-	case isSecondLimit || (flag.Name == "vary" && !fileName.MatchString(word)):
-		list := strings.TrimSuffix(value, ",") + "," + strings.TrimSuffix(word, ",")
+		return fmt.Sprintf("Repeat the flag before each value: --%s %s", flag.Name, shell.Quote(arg))
+	case isSecondLimit || (flag.Name == "vary" && !fileName.MatchString(arg)):
+		list := strings.TrimSuffix(value, ",") + "," + strings.TrimSuffix(arg, ",")
 		return fmt.Sprintf("Join all the values with commas and no spaces, as in --%s %s", flag.Name, shell.Quote(list))
-	case isSecondValue(flag.Name, value, word) && cmd.Flags().Lookup("vary") != nil:
-		return fmt.Sprintf("To try several values, replace --%s by a list, as in --vary %s=%s,%s", flag.Name, flag.Name, value, word)
-	case isSecondValue(flag.Name, value, word):
+	case isSecondValue(flag.Name, value, arg) && cmd.Flags().Lookup("vary") != nil:
+		return fmt.Sprintf("To try several values, replace --%s by a list, as in --vary %s=%s,%s", flag.Name, flag.Name, value, arg)
+	case isSecondValue(flag.Name, value, arg):
 		return fmt.Sprintf("Give --%s only one value. To simulate several, use reprise sweep with --vary.", flag.Name)
 	}
 	return ""
 }
 
 // isSecondValue reports whether a word is another value for a flag that sweeps commonly vary.
-func isSecondValue(flag, value, word string) bool {
+func isSecondValue(flag, value, arg string) bool {
 	switch flag {
 	case "gpu":
-		return namesGPU(word)
+		return namesGPU(arg)
 	case "model":
-		return namesModel(word)
+		return namesModel(arg)
 	case "instances", "tp", "rate", "users", "input", "output":
-		return onlyDigits.MatchString(value + word)
+		return onlyDigits.MatchString(value + arg)
 	}
 	return false
 }
 
 // asFlag returns a word with the flag that takes its like, or "".
-func asFlag(cmd *cobra.Command, word string) string {
-	key, value, isPair := strings.Cut(word, "=")
+func asFlag(cmd *cobra.Command, arg string) string {
+	key, value, isPair := strings.Cut(arg, "=")
 	isPair = isPair && !strings.Contains(key, "/")
-	_, isFormat := writers()[word]
-	isAddress := serverAddress.MatchString(word)
-	hostAndPath := strings.TrimPrefix(word, "http://")
-	url := word
-	if !strings.Contains(word, "://") {
-		url = "http://" + word
+	_, isFormat := writableFormats()[arg]
+	isAddress := serverAddress.MatchString(arg)
+	hostAndPath := strings.TrimPrefix(arg, "http://")
+	url := arg
+	if !strings.Contains(arg, "://") {
+		url = "http://" + arg
 	}
 
 	switch {
@@ -257,22 +257,22 @@ func asFlag(cmd *cobra.Command, word string) string {
 		return "--upstream " + shell.Quote(url)
 	case isAddress && lacksFlag(cmd, "listen"):
 		return "--listen " + shell.Quote(hostAndPath)
-	case portNumber.MatchString(word) && lacksFlag(cmd, "listen"):
-		return "--listen 127.0.0.1:" + word
+	case portNumber.MatchString(arg) && lacksFlag(cmd, "listen"):
+		return "--listen 127.0.0.1:" + arg
 	case isPair && lacksFlag(cmd, key):
 		return "--" + key + "=" + shell.Quote(value)
 	case isPair && strings.Contains(value, ",") && cmd.Flags().Lookup("vary") != nil && !strings.Contains(key, "<"):
-		return "--vary " + shell.Quote(word)
-	case strings.Contains(word, "<") && lacksFlag(cmd, "slo"):
-		return "--slo " + shell.Quote(word)
+		return "--vary " + shell.Quote(arg)
+	case strings.Contains(arg, "<") && lacksFlag(cmd, "slo"):
+		return "--slo " + shell.Quote(arg)
 	case isPair && cmd.Flags().Lookup("set") != nil:
-		return "--set " + shell.Quote(word)
+		return "--set " + shell.Quote(arg)
 	case isFormat && lacksFlag(cmd, "to"):
-		return "--to " + word
-	case lacksFlag(cmd, "model") && namesModel(word):
-		return "--model " + shell.Quote(word)
-	case lacksFlag(cmd, "gpu") && namesGPU(word):
-		return "--gpu " + shell.Quote(word)
+		return "--to " + arg
+	case lacksFlag(cmd, "model") && namesModel(arg):
+		return "--model " + shell.Quote(arg)
+	case lacksFlag(cmd, "gpu") && namesGPU(arg):
+		return "--gpu " + shell.Quote(arg)
 	}
 	return ""
 }

@@ -38,24 +38,24 @@ import (
 // studyFlags are the flags that `reprise sweep` and `reprise recommend` share.
 type studyFlags struct {
 	runFlags
-	vary, prices []string
-	space        string
-	attain       float64 // 0 until it is known
-	namesShare   bool    // attain is not the default
-	window       time.Duration
-	jobs         int
-	events       events
-	unused       metrics.Findings // the given keys that have no effect; base finds the first of them
+	vary, prices      []string
+	spaceFile         string
+	attain            float64 // 0 until it is known
+	attainIsExplicit  bool    // attain is not the default
+	window            time.Duration
+	jobs              int
+	events            eventStream
+	unusedKeyFindings metrics.Findings // the given keys that have no effect; base finds the first of them
 }
 
 func (f *studyFlags) add(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.StringArrayVar(&f.vary, "vary", nil, "a setting and the values to try: `KEY=A,B,1..8`; a flag's name, such as tp or rate, stands for its key; repeatable")
-	flags.StringVar(&f.space, "space", "", "YAML `FILE` that maps the settings to vary to lists of values, or to named variants")
+	flags.StringVar(&f.spaceFile, "space", "", "YAML `FILE` that maps the settings to vary to lists of values, or to named variants")
 	addAttain(cmd, &f.attain, "the requests, and of the tasks, that must meet --slo")
 	flags.DurationVar(&f.window, "window", 0, "also require --attain in each time window of this length that has at least 100 arrivals")
 	flags.StringSliceVar(&f.prices, "price", nil, "US$ per GPU-hour: `GPU=PRICE,...`")
-	flags.StringVar(&f.out, "out", "", "write the results to `DIR`, and reuse the trials that it holds")
+	flags.StringVar(&f.outDir, "out", "", "write the results to `DIR`, and reuse the trials that it holds")
 	addJobs(cmd, &f.jobs)
 	f.events.add(cmd)
 	f.runFlags.add(cmd)
@@ -76,53 +76,53 @@ func addJobs(cmd *cobra.Command, jobs *int) {
 }
 
 // addAttain adds --attain, which sets *share.
-func addAttain(cmd *cobra.Command, share *float64, of string) {
+func addAttain(cmd *cobra.Command, fraction *float64, subject string) {
 	defer beginGroup(cmd, resultGroup)()
-	cmd.Flags().Func("attain", "`share` of "+of+": 95% or 0.95 (default: sla.attain, or else 99%)", func(text string) (err error) {
-		*share, err = parseShare("--attain", text, "99% or 0.99")
+	cmd.Flags().Func("attain", "`share` of "+subject+": 95% or 0.95 (default: sla.attain, or else 99%)", func(text string) (err error) {
+		*fraction, err = parseFraction("--attain", text, "99% or 0.99")
 		return err
 	})
 }
 
 // parseModelError reads the value of --model-error.
 func parseModelError(text string) (float64, error) {
-	return parseShare("--model-error", text, "25% or 0.25")
+	return parseFraction("--model-error", text, "25% or 0.25")
 }
 
-// parseShare reads the value of a flag: 99%, 99 or 0.99.
-func parseShare(flag, text, example string) (float64, error) {
-	number, percent := strings.CutSuffix(text, "%")
-	share, err := strconv.ParseFloat(strings.TrimSpace(number), 64)
-	if percent || share > 1 {
-		share /= 100
+// parseFraction reads the value of a flag: 99%, 99 or 0.99.
+func parseFraction(flag, text, example string) (float64, error) {
+	number, isPercent := strings.CutSuffix(text, "%")
+	fraction, err := strconv.ParseFloat(strings.TrimSpace(number), 64)
+	if isPercent || fraction > 1 {
+		fraction /= 100
 	}
-	if err != nil || !(share > 0 && share <= 1) {
+	if err != nil || !(fraction > 0 && fraction <= 1) {
 		return 0, usererr.Invalid(flag, text, "a share above 0 and at most 100%, such as "+example)
 	}
-	return math.Round(share*1e12) / 1e12, nil // 99.9 ÷ 100 is not 0.999
+	return math.Round(fraction*1e12) / 1e12, nil // 99.9 ÷ 100 is not 0.999
 }
 
-func (f *studyFlags) target(cmd *cobra.Command) (t study.Target, err error) {
+func (f *studyFlags) parseTarget(cmd *cobra.Command) (t study.Target, err error) {
 	if cmd.Flags().Changed("window") {
 		if f.window < time.Millisecond {
 			return t, usererr.Invalid("--window", f.window, "a time of at least 1ms, such as 15m")
 		}
-		t.WindowMs = new(ms(f.window))
+		t.WindowMs = new(durationMs(f.window))
 	}
 	t.Attain = f.attain
 	return t, nil
 }
 
-// grid returns the axes of --space and then those of --vary; nil without either.
-func (f *studyFlags) grid(cmd *cobra.Command) (g sweep.Grid, err error) {
+// parseGrid returns the axes of --space and then those of --vary; nil without either.
+func (f *studyFlags) parseGrid(cmd *cobra.Command) (g sweep.Grid, err error) {
 	if cmd.Flags().Changed("space") {
-		g, err = config.ReadAxes(f.space)
+		g, err = config.ReadAxes(f.spaceFile)
 		if err != nil {
-			return nil, invalid.FileOfFlag("--space", f.space, err)
+			return nil, invalid.FileOfFlag("--space", f.spaceFile, err)
 		}
 	}
 	for _, argument := range f.vary {
-		axis, err := f.axis("--vary", argument)
+		axis, err := f.parseAxis("--vary", argument)
 		if err != nil {
 			return nil, err
 		}
@@ -137,57 +137,57 @@ var latencyFlags = []keyFlag{
 	{name: "calibration", key: "latency.calibration"}, {name: "two-batch-overlap", key: "latency.two_batch_overlap"},
 }
 
-// axis reads the argument of a flag that names an axis. The name of a flag of any command, or of an
+// parseAxis reads the argument of a flag that names an axis. The name of a flag of any command, or of an
 // engine, stands for its key.
-func (f *studyFlags) axis(flag, argument string) (keys.Axis, error) {
-	from := flag + " " + argument
+func (f *studyFlags) parseAxis(flag, argument string) (keys.Axis, error) {
+	location := flag + " " + argument
 	name, values, _ := strings.Cut(argument, "=")
 	name = strings.TrimPrefix(name, "--")
-	short := slices.Concat(systemFlags, f.keys.all, modelFlags, loadFlags, trafficFlags, latencyFlags)
-	if i := slices.IndexFunc(short, func(k keyFlag) bool { return k.name == name }); i >= 0 {
-		argument = short[i].key + "=" + values
+	shortFlags := slices.Concat(systemFlags, f.keyFlags.shortFlags, modelFlags, loadFlags, trafficFlags, latencyFlags)
+	if i := slices.IndexFunc(shortFlags, func(k keyFlag) bool { return k.name == name }); i >= 0 {
+		argument = shortFlags[i].key + "=" + values
 	} else if key := servercmd.Key("vllm", name); strings.HasSuffix(key, "."+strings.ReplaceAll(name, "-", "_")) { // others may need converting
 		argument = key + "=" + values
 	}
-	return keys.ParseAxis(from, argument)
+	return keys.ParseAxis(location, argument)
 }
 
-// base reads the configuration. It sets first before the flags, and takes a bare --price for all GPUs.
-func (f *studyFlags) base(cmd *cobra.Command, args []string, first ...config.Short) (*config.Base, error) {
-	sources, err := f.sources(cmd, args)
+// loadBase reads the configuration. It sets first before the flags, and takes a bare --price for all GPUs.
+func (f *studyFlags) loadBase(cmd *cobra.Command, args []string, initial ...config.Short) (*config.Base, error) {
+	sources, err := f.configSources(cmd, args)
 	if err != nil {
 		return nil, err
 	}
-	sources.Short = append(first, sources.Short...)
+	sources.Short = append(initial, sources.Short...)
 	if len(f.prices) == 1 && !strings.Contains(f.prices[0], "=") {
 		sources.Short, f.prices = append(sources.Short, config.Short{Flag: "--price", Set: "cluster.usd_per_gpu_hour=" + f.prices[0]}), nil
 	}
-	b, err := config.LoadBase(sources)
+	base, err := config.LoadBase(sources)
 	if err != nil {
 		return nil, err
 	}
-	inheritMode(b.Written().Trace.Path...)
-	sla := b.Written().SLA
+	inheritPermissions(base.Written().Trace.Path...)
+	sla := base.Written().SLA
 	if sla != nil && sla.Attain != nil {
-		if err := b.CheckSLA(); err != nil {
+		if err := base.CheckSLA(); err != nil {
 			return nil, err
 		}
 	}
-	f.namesShare = f.attain > 0 || sla != nil && sla.Attain != nil
+	f.attainIsExplicit = f.attain > 0 || sla != nil && sla.Attain != nil
 	f.attain = cmp.Or(f.attain, sla.Share()) // it leaves the configuration, because whole trials do not depend on it
-	f.unused = studyUses.others(b)
-	return b.Without("output", sweep.Attain), f.failOn.validate(sla)
+	f.unusedKeyFindings = studyConfigUsage.unusedKeyFindings(base)
+	return base.Without("output", sweep.Attain), f.failOn.validate(sla)
 }
 
-// lab returns the lab of a command and its folder, which is not created yet.
-func (f *studyFlags) lab(cmd *cobra.Command, files, gpus []string) (*sweep.TrialBuilder, *sweep.Folder, error) {
-	target, err := f.target(cmd)
+// newTrialBuilder returns the lab of a command and its folder, which is not created yet.
+func (f *studyFlags) newTrialBuilder(cmd *cobra.Command, files, gpus []string) (*sweep.TrialBuilder, *sweep.Folder, error) {
+	target, err := f.parseTarget(cmd)
 	if err != nil {
 		return nil, nil, err
 	}
-	lab := &sweep.TrialBuilder{Target: target, Prices: map[string]float64{}}
-	if f.events.on() {
-		lab.Tell = f.events.tell
+	builder := &sweep.TrialBuilder{Target: target, Prices: map[string]float64{}}
+	if f.events.isEnabled() {
+		builder.Tell = f.events.emit
 	}
 	for _, item := range f.prices {
 		name, text, _ := strings.Cut(item, "=")
@@ -199,23 +199,23 @@ func (f *studyFlags) lab(cmd *cobra.Command, files, gpus []string) (*sweep.Trial
 		if err != nil {
 			return nil, nil, usererr.New("--price: %w", err).OfFlag("--price")
 		}
-		lab.Prices[gpu] = usd
+		builder.Prices[gpu] = usd
 	}
-	folder, err := sweep.NewFolder(f.out, files, f.overwrite)
+	folder, err := sweep.NewFolder(f.outDir, files, f.overwrite)
 	if err == nil && !f.overwrite {
-		err = loadtest.Absent(f.out)
+		err = loadtest.Absent(f.outDir)
 	}
 	if err == nil {
-		lab.Runner = trial.NewRunner(f.jobs, folder.Store())
-		lab.Build, err = buildIdentity()
+		builder.Runner = trial.NewRunner(f.jobs, folder.Store())
+		builder.Build, err = buildIdentity()
 	}
-	return lab, folder, err
+	return builder, folder, err
 }
 
 // pricedGPU resolves a name in --price. It may be the name inside a file that is among the command's GPUs.
 func pricedGPU(name string, gpus []string) (string, error) {
-	for _, given := range gpus {
-		if gpu, err := predict.GPU(given); err == nil && strings.EqualFold(gpu.Name, name) {
+	for _, candidate := range gpus {
+		if gpu, err := predict.GPU(candidate); err == nil && strings.EqualFold(gpu.Name, name) {
 			return gpu.Name, nil
 		}
 	}
@@ -228,8 +228,8 @@ func pricedGPU(name string, gpus []string) (string, error) {
 func buildIdentity() (string, error) {
 	stamp := commit
 	if info, ok := debug.ReadBuildInfo(); ok {
-		stamp = cmp.Or(stamp, stamped(info))
-		if !isBuiltAlone(info) {
+		stamp = cmp.Or(stamp, embeddedCommit(info))
+		if !commitCoversBuild(info) {
 			stamp = ""
 		}
 	}
@@ -248,22 +248,22 @@ var programDigest = sync.OnceValues(func() (string, error) {
 	return input.DigestOnDisk(path)
 })
 
-// isBuiltAlone reports whether the commit of a build stands for all of its code. That of another program
+// commitCoversBuild reports whether the commit of a build stands for all of its code. That of another program
 // does not cover the Reprise that it calls, and no commit covers a module that a folder replaces.
-func isBuiltAlone(info *debug.BuildInfo) bool {
+func commitCoversBuild(info *debug.BuildInfo) bool {
 	fromFolder := func(m *debug.Module) bool { return m.Replace != nil && m.Replace.Sum == "" }
 	return info.Main.Path == "github.com/reprise-sim/reprise" && !slices.ContainsFunc(info.Deps, fromFolder)
 }
 
-// begin creates the folder, and from then on lets a stop signal end the trials instead of the process.
-func (f *studyFlags) begin(cmd *cobra.Command, lab *sweep.TrialBuilder, folder *sweep.Folder, abort *aborter) error {
+// beginTrials creates the folder, and from then on lets a stop signal end the trials instead of the process.
+func (f *studyFlags) beginTrials(cmd *cobra.Command, builder *sweep.TrialBuilder, folder *sweep.Folder, abort *aborter) error {
 	if folder != nil {
-		abort.left = "interrupted: " + f.kept()
+		abort.runningMessage = "interrupted: " + f.resumeHint()
 	}
-	abort.running.Store(true)
+	abort.isRunning.Store(true)
 	err := folder.Create()
 	if err == nil && folder != nil {
-		err = folder.Keep(lab)
+		err = folder.Keep(builder)
 	}
 	// If this command is stopped, the next must not mix its trials with those of the program before an
 	// edit. A shard leaves the trials of the others alone.
@@ -274,46 +274,46 @@ func (f *studyFlags) begin(cmd *cobra.Command, lab *sweep.TrialBuilder, folder *
 	return err
 }
 
-// notBegun returns the error of a study that could not begin. A file that has changed is no bad input.
-func notBegun(err error) error {
+// classifyStartError returns the error of a study that could not begin. A file that has changed is no bad input.
+func classifyStartError(err error) error {
 	if errors.As(err, new(*input.ChangedError)) {
-		return fail(err)
+		return asRunFailure(err)
 	}
 	return err
 }
 
-// tellReuse says how many trials came from the folder, if any did.
-func (f *studyFlags) tellReuse(stderr io.Writer, r *trial.Runner) {
-	if reused, all := r.Reused(); reused > 0 && !f.quiet {
-		remark(stderr, fmt.Sprintf("reused %d of %s from %s; --overwrite runs them again", reused, human.Plural(all, "trial"), f.out))
+// remarkOnReuse says how many trials came from the folder, if any did.
+func (f *studyFlags) remarkOnReuse(stderr io.Writer, r *trial.Runner) {
+	if reused, total := r.Reused(); reused > 0 && !f.quiet {
+		printRemark(stderr, fmt.Sprintf("reused %d of %s from %s; --overwrite runs them again", reused, human.Plural(total, "trial"), f.outDir))
 	}
 }
 
-// untouched returns the message for an interruption before the first trial, or "" if --out holds nothing.
-func (f *studyFlags) untouched() string {
-	if entries, _ := os.ReadDir(f.out); len(entries) == 0 {
+// preparingMessage returns the message for an interruption before the first trial, or "" if --out holds nothing.
+func (f *studyFlags) preparingMessage() string {
+	if entries, _ := os.ReadDir(f.outDir); len(entries) == 0 {
 		return ""
 	}
-	return "interrupted before the first trial: " + f.out + " keeps what it held; repeat the command to go on"
+	return "interrupted before the first trial: " + f.outDir + " keeps what it held; repeat the command to go on"
 }
 
-func (f *studyFlags) kept() string {
+func (f *studyFlags) resumeHint() string {
 	if f.overwrite {
-		return "the finished trials are in " + f.out + "; repeat the command without --overwrite to go on"
+		return "the finished trials are in " + f.outDir + "; repeat the command without --overwrite to go on"
 	}
-	return "the finished trials are in " + f.out + "; repeat the command to go on"
+	return "the finished trials are in " + f.outDir + "; repeat the command to go on"
 }
 
-// ended returns the error of a command whose trials ended with one.
-func (f *studyFlags) ended(stderr io.Writer, err error) error {
+// withResumeHint returns the error of a command whose trials ended with one.
+func (f *studyFlags) withResumeHint(stderr io.Writer, err error) error {
 	switch {
-	case f.out == "":
-		return fail(err)
+	case f.outDir == "":
+		return asRunFailure(err)
 	case errors.Is(err, context.Canceled):
-		remark(stderr, "interrupted: "+f.kept())
+		printRemark(stderr, "interrupted: "+f.resumeHint())
 		return errInterrupted
 	}
-	return fail(usererr.Of(err).Advise("", "%s", human.Sentence(f.kept())))
+	return asRunFailure(usererr.Of(err).Advise("", "%s", human.Sentence(f.resumeHint())))
 }
 
 // jsonOf returns what printJSON prints.

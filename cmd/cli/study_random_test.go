@@ -145,7 +145,7 @@ func TestAStudyGivesWhatItGivesOnAnEmptyFolder(t *testing.T) {
 		file := []string{c.inputs, c.inputs, "log.csv", "config.json"}[r.IntN(4)]
 		edit(file, r.IntN(2))
 		empty := startIn(t, dir, append(args, "--out", fmt.Sprint("empty-", step))...)
-		if status := empty.status(); status != succeeded && status != regressed {
+		if status := empty.status(); status != exitOK && status != exitRegression {
 			t.Fatalf("%q: exit %d: %s", args, status, &empty.stderr)
 		}
 		args = append(args, "--out", args[0])
@@ -164,8 +164,8 @@ func TestAStudyGivesWhatItGivesOnAnEmptyFolder(t *testing.T) {
 		} else {
 			edit(file, version+1)
 		}
-		stopped := signal != nil && (disturbed.status() == interrupted || disturbed.status() < 0)
-		named := disturbed.status() == failed && file == "my-router" && strings.Contains(disturbed.stderr.String(), "my-router: the file has changed")
+		stopped := signal != nil && (disturbed.status() == exitInterrupted || disturbed.status() < 0)
+		named := disturbed.status() == exitFailed && file == "my-router" && strings.Contains(disturbed.stderr.String(), "my-router: the file has changed")
 		if !same(disturbed) && !stopped && !named {
 			t.Fatalf("step %d, %q, with %v or an edit of %s: exit %d: %s%s", step, args, signal, file, disturbed.status(), &disturbed.stderr, &disturbed.stdout)
 		}
@@ -232,14 +232,14 @@ func TestALiveSweepNeverMixesOrLosesMeasurements(t *testing.T) {
 		now, _ := os.ReadFile(filepath.Join(dir, "m", "sweep.json"))
 		var right bool
 		switch status {
-		case succeeded:
+		case exitOK:
 			right = bytes.Equal(now, s.stdout.Bytes())
 			for _, row := range gjson.GetBytes(now, "rows").Array() {
 				right = right && row.Get("total_output_tokens").Int() == int64(limit)*int64(length.Load())
 			}
-		case refused:
+		case exitBadInput:
 			right = bytes.Equal(now, earlier) && mode == "--resume" && (strings.Contains(s.stderr.String(), "--limit") || strings.Contains(s.stderr.String(), "holds a later sweep"))
-		case interrupted, -1:
+		case exitInterrupted, -1:
 			right = bytes.Equal(now, earlier) || earlier == nil || gjson.GetBytes(earlier, "unfinished").Bool()
 		}
 		if !right {

@@ -28,17 +28,17 @@ func TestALiveSweepBracketsTheCapacityOfAServer(t *testing.T) {
 		}
 		return stdout.String()
 	}
-	reprise(succeeded, "trace", "generate", "--tasks", "8", "--input", "8", "--output", "40", "--out", trace)
+	reprise(exitOK, "trace", "generate", "--tasks", "8", "--input", "8", "--output", "40", "--out", trace)
 	sweep := []string{"sweep", trace, "--target", server, "--tokens", "length", "--arrival", "constant", "--vary", "rate=40,2,20,80", "--slo", "ttft<=1800ms", "--out", out, "--json"}
-	first := reprise(succeeded, sweep...)
+	first := reprise(exitOK, sweep...)
 	if got := gjson.Get(first, "[knees.0.meets,knees.0.fails,rows.#.status]").Raw; got != `[2,20,["ok","ok","ok","skipped"]]` {
 		t.Errorf("knee and rows: %s", got)
 	}
 	if _, err := os.Stat(filepath.Join(out, "rate-20", "per_request.csv")); err != nil {
 		t.Error(err)
 	}
-	reprise(refused, sweep...)
-	if again := reprise(succeeded, append(sweep, "--resume")...); again != first {
+	reprise(exitBadInput, sweep...)
+	if again := reprise(exitOK, append(sweep, "--resume")...); again != first {
 		t.Errorf("--resume gives other figures:\n%s\n%s", first, again)
 	}
 }
@@ -60,7 +60,7 @@ func TestAnInterruptedSweepKeepsItsTrials(t *testing.T) {
 	}
 	_ = cmd.Process.Signal(os.Interrupt)
 	_ = cmd.Wait() // the exit code is checked below
-	if code := cmd.ProcessState.ExitCode(); code != interrupted || !strings.Contains(stderr.String(), "repeat the command to go on") || stored() == nil {
+	if code := cmd.ProcessState.ExitCode(); code != exitInterrupted || !strings.Contains(stderr.String(), "repeat the command to go on") || stored() == nil {
 		t.Errorf("exit %d with %d trials: %s", code, len(stored()), &stderr)
 	}
 	for _, file := range stored() {

@@ -88,7 +88,7 @@ func plainFileError(e *fs.PathError) *usererr.Error {
 	switch {
 	case e.Path == "":
 		return usererr.New("the name of a file is empty")
-	case isMissing && !exists(filepath.Dir(filepath.Clean(e.Path))):
+	case isMissing && !pathExists(filepath.Dir(filepath.Clean(e.Path))):
 		return suggestPath(statement.Because("its folder does not exist"), e.Path)
 	case isMissing && participle == "opened":
 		return suggestPath(usererr.New("%s does not exist", e.Path), e.Path)
@@ -107,7 +107,7 @@ func plainFileError(e *fs.PathError) *usererr.Error {
 // suggestPath adds a remedy to the error of a missing file, if it is one of the examples or has a neighbour of a similar name.
 func suggestPath(missing *usererr.Error, path string) *usererr.Error {
 	path = filepath.Clean(path)
-	if strings.HasPrefix(filepath.ToSlash(path), "examples/") && !exists("examples") {
+	if strings.HasPrefix(filepath.ToSlash(path), "examples/") && !pathExists("examples") {
 		return missing.Remedy("To write the examples into this folder, run: reprise init")
 	}
 
@@ -120,8 +120,8 @@ func suggestPath(missing *usererr.Error, path string) *usererr.Error {
 		}
 	}
 
-	if meant := spelling.Meant(name, neighbours); meant != "" {
-		return missing.Remedy("Did you mean %s?", human.Printable(folder+meant))
+	if closest := spelling.Meant(name, neighbours); closest != "" {
+		return missing.Remedy("Did you mean %s?", human.Printable(folder+closest))
 	}
 	return missing
 }

@@ -15,7 +15,7 @@ import (
 )
 
 func newTrace() *cobra.Command {
-	return group("trace", "Inspect, convert, transform and generate traces", `  reprise trace info examples/mooncake.jsonl.gz
+	return newCommandGroup("trace", "Inspect, convert, transform and generate traces", `  reprise trace info examples/mooncake.jsonl.gz
   reprise trace generate --tasks 200 --out made.jsonl`,
 		newTraceInfo(), newTraceValidate(), newTraceSlice(), newTraceConvert(),
 		newTraceScale(), newTraceMix(), newTraceResample(), newTraceRedact(), newTraceDiff(),
@@ -36,7 +36,7 @@ func (f *traceFlags) add(cmd *cobra.Command) {
 	flags.IntVar(&f.blockSize, "block-size", 0, "tokens per block id (default: the format's)")
 	if flags.Lookup("ids") == nil { // trace mix and trace redact have their own
 		flags.StringVar(&f.settings.IDs, "ids", f.settings.IDs, "scope in which equal block ids mean equal content: global, file, session")
-		complete(cmd, "ids", oneOf(f.settings.IDs, trace.IDsGlobal, trace.IDsFile, trace.IDsSession))
+		addCompletion(cmd, "ids", oneOf(f.settings.IDs, trace.IDsGlobal, trace.IDsFile, trace.IDsSession))
 	}
 	flags.StringVar(&f.settings.Prompts, "prompts", "", "what a turn's row holds: its whole prompt, or the added tokens: `whole|added` (default: as the file says)")
 	flags.BoolVar(&f.settings.Sessions, "sessions", false, "infer conversations from the block hashes of a vllm-vcr capture")
@@ -52,12 +52,12 @@ func (f *traceFlags) add(cmd *cobra.Command) {
 	flags.StringVar(&f.settings.Match, "match", "", "read only the series of a Prometheus with these `LABELS`, such as model_name=chat")
 	flags.StringVar(&f.settings.Period, "period", "", "`PERIOD` to read from a Prometheus or an engine's log: a duration such as 7d, or FROM..TO in RFC 3339 (default: 24h, or all of a file)")
 	flags.Var(columnFlag{&f.settings.Column}, "column", "name a column or nested field of a request log: `THING=FIELD`, such as input=usage.in; THING is "+strings.Join(f.settings.Column.Keys(), ", "))
-	complete(cmd, "rows", oneOf(formats.Auto, formats.RowsLogged, formats.RowsPlain))
-	complete(cmd, "time-unit", oneOf(formats.TimeUnits()...))
-	complete(cmd, "sharing", oneOf(sheet.SharingLogged, sheet.SharingSessions, sheet.SharingNone))
-	complete(cmd, "format", oneOf(append([]string{f.settings.Format}, formats.Names()...)...))
-	complete(cmd, "prompts", oneOf(trace.PromptsWhole, trace.PromptsAdded))
-	complete(cmd, "ids-cover", oneOf(f.settings.IDsCover, trace.CoverStarted, trace.CoverFull))
+	addCompletion(cmd, "rows", oneOf(formats.Auto, formats.RowsLogged, formats.RowsPlain))
+	addCompletion(cmd, "time-unit", oneOf(formats.TimeUnits()...))
+	addCompletion(cmd, "sharing", oneOf(sheet.SharingLogged, sheet.SharingSessions, sheet.SharingNone))
+	addCompletion(cmd, "format", oneOf(append([]string{f.settings.Format}, formats.Names()...)...))
+	addCompletion(cmd, "prompts", oneOf(trace.PromptsWhole, trace.PromptsAdded))
+	addCompletion(cmd, "ids-cover", oneOf(f.settings.IDsCover, trace.CoverStarted, trace.CoverFull))
 }
 
 // requireFiles requires at least one file argument.
@@ -75,7 +75,7 @@ func (f *traceFlags) settingsFor(cmd *cobra.Command, paths []string) (config.Tra
 	if cmd.Flags().Changed("block-size") {
 		s.BlockSize = &f.blockSize
 	}
-	return s, byFlag(cmd.Flags(), s.Validate())
+	return s, withFlagNames(cmd.Flags(), s.Validate())
 }
 
 func (f *traceFlags) open(cmd *cobra.Command, paths []string) (trace.Trace, error) {
@@ -84,7 +84,7 @@ func (f *traceFlags) open(cmd *cobra.Command, paths []string) (trace.Trace, erro
 		return nil, err
 	}
 	t, err := s.Open()
-	return t, byFlag(cmd.Flags(), err)
+	return t, withFlagNames(cmd.Flags(), err)
 }
 
 func sortedKeys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }

@@ -11,12 +11,12 @@ import (
 	"github.com/reprise-sim/reprise/trace/experts"
 )
 
-// checkFree refuses an output whose name belongs to another trace, unless --overwrite is given.
-func (f *outputFlags) checkFree() error {
-	if f.out == "-" || f.overwrite {
+// checkNameUnused refuses an output whose name belongs to another trace, unless --overwrite is given.
+func (f *traceOutputFlags) checkNameUnused() error {
+	if f.path == "-" || f.overwrite {
 		return nil
 	}
-	for _, path := range []string{f.out, f.out + record.CallsSuffix} {
+	for _, path := range []string{f.path, f.path + record.CallsSuffix} {
 		if _, err := os.Stat(path); err == nil {
 			return fileExistsError("--out", path)
 		}
@@ -26,18 +26,18 @@ func (f *outputFlags) checkFree() error {
 
 // replaceWithCompanions calls write with the path at which to write the trace and its expert ids. These files then
 // replace those at --out together, so that no trace is paired with another's expert ids or call log.
-func (f *outputFlags) replaceWithCompanions(cmd *cobra.Command, write func(path string) error) error {
-	if f.out == "" {
-		return usererr.Invalid("--out", f.out, "the name of a file, or - for standard output")
+func (f *traceOutputFlags) replaceWithCompanions(cmd *cobra.Command, write func(path string) error) error {
+	if f.path == "" {
+		return usererr.Invalid("--out", f.path, "the name of a file, or - for standard output")
 	}
-	if err := f.checkFree(); err != nil {
+	if err := f.checkNameUnused(); err != nil {
 		return err
 	}
-	if f.out == "-" || f.to == "tracev2" { // TraceV2 names and guards its second file itself
-		return write(f.out)
+	if f.path == "-" || f.format == "tracev2" { // TraceV2 names and guards its second file itself
+		return write(f.path)
 	}
 
-	files, err := atomicfile.New(f.out)
+	files, err := atomicfile.New(f.path)
 	if err != nil {
 		return err
 	}
@@ -47,12 +47,12 @@ func (f *outputFlags) replaceWithCompanions(cmd *cobra.Command, write func(path 
 	}
 
 	// A recording that is edited in place keeps the companions that are not written anew.
-	isInPlace := checkNoInput(cmd, "out", f.out) != nil
-	var replaced []string
+	isInPlace := checkNotAnInput(cmd, "out", f.path) != nil
+	var replacedSuffixes []string
 	if f.overwrite && !isInPlace {
-		replaced = append(experts.Suffixes(), record.CallsSuffix)
+		replacedSuffixes = append(experts.Suffixes(), record.CallsSuffix)
 	} else if _, err := os.Stat(experts.Path(files.Path())); err == nil {
-		replaced = experts.Suffixes()
+		replacedSuffixes = experts.Suffixes()
 	}
-	return fail(files.Publish(f.out, replaced...))
+	return asRunFailure(files.Publish(f.path, replacedSuffixes...))
 }

@@ -24,7 +24,7 @@ recording by replaying the trace through reprise record with every token forced.
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return f.run(cmd, args, func(t trace.Trace) (trace.Source, error) {
 				if expertsFrom != "" {
-					if err := f.out.takeExperts(expertsFrom, t); err != nil {
+					if err := f.out.openExpertsFrom(expertsFrom, t); err != nil {
 						return nil, err
 					}
 				}
@@ -32,7 +32,7 @@ recording by replaying the trace through reprise record with every token forced.
 					return transform.Redact(t, "")
 				}
 				src, err := t.Tasks()
-				return src, fail(err)
+				return src, asRunFailure(err)
 			})
 		},
 	}

@@ -23,7 +23,7 @@ the first node and field that differ in each other task. The exit status is 0 ei
   reprise trace diff examples/mooncake.jsonl.gz rest.jsonl`,
 		Args: cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			_, stop := whilePreparing(cmd.Context())
+			_, stop := abortUntilWriting(cmd.Context())
 			defer stop()
 			traces, err := in.openEach(cmd, args)
 			if err != nil {
@@ -31,10 +31,10 @@ the first node and field that differ in each other task. The exit status is 0 ei
 			}
 			d, err := transform.Diff(traces[0], traces[1])
 			if err != nil {
-				return fail(err)
+				return asRunFailure(err)
 			}
 			if asJSON {
-				return fail(printJSON(cmd.OutOrStdout(), d))
+				return asRunFailure(printJSON(cmd.OutOrStdout(), d))
 			}
 			printDifference(cmd.OutOrStdout(), d, traffic.Public(args[0]), traffic.Public(args[1]))
 			return nil
@@ -46,10 +46,10 @@ the first node and field that differ in each other task. The exit status is 0 ei
 }
 
 func printDifference(w io.Writer, d *transform.Difference, a, b string) {
-	printSome(w, d.Header, func(c transform.Change) string { return fmt.Sprintf("header: %s: %s -> %s", c.Field, c.A, c.B) })
-	printSome(w, d.OnlyA, func(id string) string { return fmt.Sprintf("only in %s: task %s", a, id) })
-	printSome(w, d.OnlyB, func(id string) string { return fmt.Sprintf("only in %s: task %s", b, id) })
-	printSome(w, d.Changed, func(c transform.Change) string {
+	printFirstItems(w, d.Header, func(c transform.Change) string { return fmt.Sprintf("header: %s: %s -> %s", c.Field, c.A, c.B) })
+	printFirstItems(w, d.OnlyA, func(id string) string { return fmt.Sprintf("only in %s: task %s", a, id) })
+	printFirstItems(w, d.OnlyB, func(id string) string { return fmt.Sprintf("only in %s: task %s", b, id) })
+	printFirstItems(w, d.Changed, func(c transform.Change) string {
 		return fmt.Sprintf("task %s, node %s: %s: %s -> %s", c.Task, c.Node, c.Field, c.A, c.B)
 	})
 	if len(d.Header)+len(d.OnlyA)+len(d.OnlyB)+len(d.Changed) == 0 {
@@ -59,13 +59,13 @@ func printDifference(w io.Writer, d *transform.Difference, a, b string) {
 	fmt.Fprintf(w, "tasks: %d same, %d changed, %d only in %s, %d only in %s\n", d.Same, len(d.Changed), len(d.OnlyA), a, len(d.OnlyB), b)
 }
 
-// printSome prints a line for each of the first 20 items.
-func printSome[T any](w io.Writer, items []T, line func(T) string) {
-	const most = 20
-	for _, item := range items[:min(most, len(items))] {
+// printFirstItems prints a line for each of the first 20 items.
+func printFirstItems[T any](w io.Writer, items []T, line func(T) string) {
+	const maxItems = 20
+	for _, item := range items[:min(maxItems, len(items))] {
 		fmt.Fprintln(w, human.Printable(line(item)))
 	}
-	if len(items) > most {
-		fmt.Fprintf(w, "  and %d more\n", len(items)-most)
+	if len(items) > maxItems {
+		fmt.Fprintf(w, "  and %d more\n", len(items)-maxItems)
 	}
 }

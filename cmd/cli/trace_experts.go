@@ -13,41 +13,41 @@ import (
 )
 
 // withExperts wraps dst, which writes to path, so that the input's expert ids are copied along with its tasks.
-func (f *outputFlags) withExperts(cmd *cobra.Command, dst trace.Sink, path string, from []trace.File) (trace.Sink, error) {
-	if f.routes != nil {
-		return f.routes.Along(dst, experts.Path(path))
+func (f *traceOutputFlags) withExperts(cmd *cobra.Command, dst trace.Sink, path string, inputFiles []trace.File) (trace.Sink, error) {
+	if f.expertRoutes != nil {
+		return f.expertRoutes.Along(dst, experts.Path(path))
 	}
-	file, err := experts.Beside(from)
+	file, err := experts.Beside(inputFiles)
 	if err != nil {
 		return nil, errors.Join(err, dst.Abort())
 	}
 	if file == nil {
 		return dst, nil
 	}
-	if f.out == "-" || f.to != trace.Native {
-		remark(cmd.ErrOrStderr(), "the experts beside the trace stay behind: only a native trace file can keep expert ids")
+	if f.path == "-" || f.format != trace.Native {
+		printRemark(cmd.ErrOrStderr(), "the experts beside the trace stay behind: only a native trace file can keep expert ids")
 		return dst, file.Close()
 	}
-	both, err := experts.Along(dst, experts.Path(path), file)
+	sink, err := experts.Along(dst, experts.Path(path), file)
 	if err != nil {
 		return nil, errors.Join(err, dst.Abort())
 	}
-	return both, nil
+	return sink, nil
 }
 
-// takeExperts opens the recording of --experts-from, and checks that it has the experts of every call of t.
-func (f *outputFlags) takeExperts(path string, t trace.Trace) error {
-	if f.to != trace.Native {
-		return usererr.Conflict("--experts-from", "--to "+f.to).Because("only the native format keeps expert ids").
+// openExpertsFrom opens the recording of --experts-from, and checks that it has the experts of every call of t.
+func (f *traceOutputFlags) openExpertsFrom(path string, t trace.Trace) error {
+	if f.format != trace.Native {
+		return usererr.Conflict("--experts-from", "--to "+f.format).Because("only the native format keeps expert ids").
 			Remedy("Remove --to.")
 	}
-	if f.out == "-" {
+	if f.path == "-" {
 		return usererr.Needs("--experts-from", "an output file").Because("the expert ids are written beside it").
 			Remedy("Add --out FILE.")
 	}
 	recording, err := formats.Open([]string{path}, formats.Options{})
 	if err == nil {
-		f.routes, err = moe.OpenRoutes(recording, t)
+		f.expertRoutes, err = moe.OpenRoutes(recording, t)
 	}
 	if err != nil {
 		return usererr.New("--experts-from %s cannot be used: %w", path, err)

@@ -43,7 +43,7 @@ func TestSlicesKeepTheirExpertIDs(t *testing.T) {
 		{"trace", "slice", both, "--tasks", "2", "--out", part},
 	} {
 		var stdout, output strings.Builder
-		if code := run(args, nil, &stdout, &output); code != succeeded {
+		if code := run(args, nil, &stdout, &output); code != exitOK {
 			t.Fatal(args, output.String())
 		}
 	}
@@ -56,7 +56,7 @@ func TestSlicesKeepTheirExpertIDs(t *testing.T) {
 		t.Errorf("%q", got)
 	}
 	var stdout, output strings.Builder
-	if code := run([]string{"trace", "slice", part}, nil, &stdout, &output); code != succeeded || !strings.Contains(output.String(), "stay behind") {
+	if code := run([]string{"trace", "slice", part}, nil, &stdout, &output); code != exitOK || !strings.Contains(output.String(), "stay behind") {
 		t.Error(code, output.String())
 	}
 }

@@ -26,13 +26,13 @@ import (
 // generateFlags are the flags of `reprise trace generate`. Short forms override --spec, and --set
 // overrides both.
 type generateFlags struct {
-	out       outputFlags
-	spec      string
-	set       []string
-	serveGen  bool
-	cached    string
-	imageSize string
-	short     []config.Short // the short flags that were given
+	out            traceOutputFlags
+	spec           string
+	set            []string
+	serveGen       bool
+	cachedFraction string
+	imageSize      string
+	assignments    []config.Short // the short flags that were given
 }
 
 func newTraceGenerate() *cobra.Command {
@@ -74,9 +74,9 @@ The same settings and seed give the same trace on every machine. More tasks exte
 	flags.StringVar(&f.spec, "spec", "", "YAML `FILE` that describes the trace")
 	flags.StringArrayVar(&f.set, "set", nil, "set a configuration `key=value`; repeatable")
 	flags.BoolVar(&f.serveGen, "servegen", false, "sample from the given ServeGen files; takes --seed and --tasks")
-	flags.StringVar(&f.cached, "cached", "", "generate the traffic that simulate uses without a trace: --input and --output are means, --rate counts requests, and a prefix cache could hit this `SHARE` of the prompt tokens")
+	flags.StringVar(&f.cachedFraction, "cached", "", "generate the traffic that simulate uses without a trace: --input and --output are means, --rate counts requests, and a prefix cache could hit this `SHARE` of the prompt tokens")
 	flags.StringVar(&f.imageSize, "image-size", "", "`SIZE` of an image: tokens, or pixels such as 1280x720, which count as under Qwen3-VL")
-	complete(cmd, "set", settings(synth.Defaults()))
+	addCompletion(cmd, "set", keyCompletions(synth.Defaults()))
 	for _, short := range []struct{ flag, key, doc string }{
 		{"tasks", "tasks=%s", "`number` of tasks"},
 		{"seed", "seed=%s", "random `seed`"},
@@ -88,7 +88,7 @@ The same settings and seed give the same trace on every machine. More tasks exte
 		{"think-ms", "think={distribution: fixed, value: %s}", "think time between calls, in `ms`"},
 	} {
 		flags.Func(short.flag, short.doc, func(value string) error {
-			f.short = append(f.short, config.Short{Flag: "--" + short.flag, Set: fmt.Sprintf(short.key, value)})
+			f.assignments = append(f.assignments, config.Short{Flag: "--" + short.flag, Set: fmt.Sprintf(short.key, value)})
 			return nil
 		})
 	}
@@ -96,17 +96,17 @@ The same settings and seed give the same trace on every machine. More tasks exte
 }
 
 func (f *generateFlags) run(cmd *cobra.Command, clients []string) error {
-	writing, stop := whilePreparing(cmd.Context())
+	beginWriting, stop := abortUntilWriting(cmd.Context())
 	defer stop()
-	if err := f.sizeImages(cmd); err != nil {
+	if err := f.applyImageSize(cmd); err != nil {
 		return err
 	}
-	spec, err := config.LoadSpec(f.spec, f.short, f.set)
+	spec, err := config.LoadSpec(f.spec, f.assignments, f.set)
 	if err != nil {
 		return err
 	}
 	if f.serveGen {
-		return f.runServeGen(writing(), cmd, clients, spec)
+		return f.runServeGen(beginWriting(), cmd, clients, spec)
 	}
 	t, err := f.generate(cmd, spec)
 	if err != nil {
@@ -114,16 +114,16 @@ func (f *generateFlags) run(cmd *cobra.Command, clients []string) error {
 	}
 	src, err := t.Tasks()
 	if err != nil {
-		return fail(err)
+		return asRunFailure(err)
 	}
 	if cmd.Flags().Changed("cached") && cmd.Flags().Changed("tasks") {
 		src = trace.Slice(src, 0, spec.Tasks)
 	}
-	return f.out.write(writing(), cmd, t, src)
+	return f.out.writeTrace(beginWriting(), cmd, t, src)
 }
 
-// sizeImages turns --image-size into keys. Alone, it stands for one image.
-func (f *generateFlags) sizeImages(cmd *cobra.Command) error {
+// applyImageSize turns --image-size into keys. Alone, it stands for one image.
+func (f *generateFlags) applyImageSize(cmd *cobra.Command) error {
 	if !cmd.Flags().Changed("image-size") || f.serveGen {
 		return nil
 	}
@@ -133,41 +133,41 @@ func (f *generateFlags) sizeImages(cmd *cobra.Command) error {
 	}
 	tokens := size.In(arch.Vision{}.ImageTokens)
 	if size.Tokens == 0 {
-		remark(cmd.ErrOrStderr(), fmt.Sprintf("an image of %s has %d tokens, as under Qwen3-VL and Qwen3.5; for another model give its tokens, which simulate --image-size prints", f.imageSize, tokens))
+		printRemark(cmd.ErrOrStderr(), fmt.Sprintf("an image of %s has %d tokens, as under Qwen3-VL and Qwen3.5; for another model give its tokens, which simulate --image-size prints", f.imageSize, tokens))
 	}
 	flag := "--image-size " + f.imageSize
 	if !cmd.Flags().Changed("images") && f.spec == "" {
-		f.short = append(f.short, config.Short{Flag: flag, Set: "images=1"})
+		f.assignments = append(f.assignments, config.Short{Flag: flag, Set: "images=1"})
 	}
-	f.short = append(f.short, config.Short{Flag: flag, Set: fmt.Sprint("tokens_per_image=", tokens)})
+	f.assignments = append(f.assignments, config.Short{Flag: flag, Set: fmt.Sprint("tokens_per_image=", tokens)})
 	return nil
 }
 
 // generate returns the trace of a spec, or with --cached the assumed traffic of its lengths and rate.
 func (f *generateFlags) generate(cmd *cobra.Command, spec synth.Spec) (trace.Trace, error) {
 	if cmd.Flags().Changed("cached") {
-		return f.assume(cmd, spec)
+		return f.generateFromMeans(cmd, spec)
 	}
 	t, err := synth.New(spec)
 	if err != nil {
 		return nil, err
 	}
 	r := t.Report()
-	remark(cmd.ErrOrStderr(), r.Notes...)
+	printRemark(cmd.ErrOrStderr(), r.Notes...)
 	if spec.Arrival == nil && r.Tasks > 1 {
-		remark(cmd.ErrOrStderr(), "by default, one task a second arrives at random; --rate changes that, and --set arrival.process=burst makes a batch job")
+		printRemark(cmd.ErrOrStderr(), "by default, one task a second arrives at random; --rate changes that, and --set arrival.process=burst makes a batch job")
 	}
-	mean := float64(r.InputTokens) / float64(r.Calls)
+	meanInputTokens := float64(r.InputTokens) / float64(r.Calls)
 	hasInput := cmd.Flags().Changed("input") && spec.Input.Value != nil
 	imageTokens := float64(spec.Images * spec.TokensPerImage)
-	if hasInput && math.Abs(mean-*spec.Input.Value-imageTokens) >= 1 {
-		remark(cmd.ErrOrStderr(), fmt.Sprintf("prompts have %s tokens on average, because --input counts only what a call adds; with --cached it is the mean of the whole prompt", human.Count(math.Round(mean))))
+	if hasInput && math.Abs(meanInputTokens-*spec.Input.Value-imageTokens) >= 1 {
+		printRemark(cmd.ErrOrStderr(), fmt.Sprintf("prompts have %s tokens on average, because --input counts only what a call adds; with --cached it is the mean of the whole prompt", human.Count(math.Round(meanInputTokens))))
 	}
 	return t, nil
 }
 
-// assume returns the traffic that a simulation assumes for the same flags.
-func (f *generateFlags) assume(cmd *cobra.Command, spec synth.Spec) (trace.Trace, error) {
+// generateFromMeans returns the traffic that a simulation assumes for the same flags.
+func (f *generateFlags) generateFromMeans(cmd *cobra.Command, spec synth.Spec) (trace.Trace, error) {
 	flags := cmd.Flags()
 	for _, name := range []string{"spec", "set", "turns"} {
 		if flags.Changed(name) {
@@ -181,14 +181,14 @@ func (f *generateFlags) assume(cmd *cobra.Command, spec synth.Spec) (trace.Trace
 				Remedy("Give both lengths and the rate, such as %s.", example.TrafficFlags)
 		}
 	}
-	share, percent := setting.UnitOf("cached").Parse(f.cached)
-	if number, err := strconv.ParseFloat(f.cached, 64); err == nil {
-		share = number
-	} else if !percent {
-		return nil, usererr.Invalid("--cached", f.cached, "a share such as 60% or 0.6")
+	cachedFraction, isPercent := setting.UnitOf("cached").Parse(f.cachedFraction)
+	if number, err := strconv.ParseFloat(f.cachedFraction, 64); err == nil {
+		cachedFraction = number
+	} else if !isPercent {
+		return nil, usererr.Invalid("--cached", f.cachedFraction, "a share such as 60% or 0.6")
 	}
 	traffic := frommeans.Traffic{
-		Input: *spec.Input.Value, Output: *spec.Output.Value, Cached: share,
+		Input: *spec.Input.Value, Output: *spec.Output.Value, Cached: cachedFraction,
 		Spread: frommeans.DefaultSpread, PauseS: frommeans.DefaultPauseS,
 	}
 	traffic.Images = spec.Images
@@ -197,19 +197,19 @@ func (f *generateFlags) assume(cmd *cobra.Command, spec synth.Spec) (trace.Trace
 		traffic.PauseS = *spec.Think.Value / 1000
 	}
 	if err := traffic.Validate(); err != nil {
-		return nil, byFlag(flags, err)
+		return nil, withFlagNames(flags, err)
 	}
 	load := workload.Defaults()
 	load.Rate = spec.Arrival.Rate
 	var window metrics.Window
 	if flags.Changed("tasks") { // long enough for them, since a conversation has 1 ÷ (1 − share) calls
-		window.Seconds = new(1.5 * float64(spec.Tasks) / (1 - share) / *load.Rate)
+		window.Seconds = new(1.5 * float64(spec.Tasks) / (1 - cachedFraction) / *load.Rate)
 	}
 	t, err := traffic.Load(&load, &window, spec.Seed, flags.Changed("tasks"))
 	if err == nil && !flags.Changed("tasks") {
-		remark(cmd.ErrOrStderr(), fmt.Sprintf("to measure the steady part of this trace: --set metrics.warm_up.seconds=%v --set metrics.window_s=%v", *window.WarmUp.Seconds, *window.Seconds))
+		printRemark(cmd.ErrOrStderr(), fmt.Sprintf("to measure the steady part of this trace: --set metrics.warm_up.seconds=%v --set metrics.window_s=%v", *window.WarmUp.Seconds, *window.Seconds))
 	}
-	return t, byFlag(flags, err)
+	return t, withFlagNames(flags, err)
 }
 
 func (f *generateFlags) runServeGen(ctx context.Context, cmd *cobra.Command, clients []string, spec synth.Spec) error {
@@ -225,11 +225,11 @@ func (f *generateFlags) runServeGen(ctx context.Context, cmd *cobra.Command, cli
 	}
 	src, err := t.Tasks()
 	if err != nil {
-		return fail(err)
+		return asRunFailure(err)
 	}
 	if cmd.Flags().Changed("tasks") {
 		src = trace.Slice(src, 0, spec.Tasks)
 	}
-	remark(cmd.ErrOrStderr(), t.Report().Notes...)
-	return f.out.write(ctx, cmd, t, src)
+	printRemark(cmd.ErrOrStderr(), t.Report().Notes...)
+	return f.out.writeTrace(ctx, cmd, t, src)
 }

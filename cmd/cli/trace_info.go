@@ -28,7 +28,7 @@ const (
 // infoFlags are the flags of `reprise trace info`.
 type infoFlags struct {
 	in            traceFlags
-	caches        []int
+	cacheBlocks   []int
 	cache         cacheFlags
 	json, verbose bool
 }
@@ -52,7 +52,7 @@ growth, tool times, the critical path and tasks in flight.`,
 	}
 	f.in.add(cmd)
 	f.cache.add(cmd)
-	cmd.Flags().IntSliceVar(&f.caches, "cache-blocks", stats.DefaultCacheBlocks, "cache sizes to evaluate, in `blocks` of the trace")
+	cmd.Flags().IntSliceVar(&f.cacheBlocks, "cache-blocks", stats.DefaultCacheBlocks, "cache sizes to evaluate, in `blocks` of the trace")
 	cmd.Flags().BoolVar(&f.json, "json", false, "print JSON")
 	cmd.Flags().BoolVarP(&f.verbose, "verbose", "v", false, "add histograms, hit rates by cache size, and the details of agents")
 	return cmd
@@ -60,25 +60,25 @@ growth, tool times, the critical path and tasks in flight.`,
 
 // open reads the trace as the flags and the configuration say, and names the keys that have no effect.
 func (f *infoFlags) open(cmd *cobra.Command, paths []string) (trace.Trace, error) {
-	settings, err := f.cache.load(cmd, paths)
+	settings, err := f.cache.loadConfig(cmd, paths)
 	if err != nil {
 		return nil, err
 	}
 	if settings == nil {
 		return f.in.open(cmd, paths)
 	}
-	remarkOnFindings(cmd, f.cache.unused)
+	remarkOnFindings(cmd, f.cache.unusedKeyFindings)
 	t, err := settings.Open()
-	return t, byFlag(cmd.Flags(), err)
+	return t, withFlagNames(cmd.Flags(), err)
 }
 
 func (f *infoFlags) run(cmd *cobra.Command, args []string) error {
-	for _, n := range f.caches {
+	for _, n := range f.cacheBlocks {
 		if n < 1 {
 			return usererr.Invalid("--cache-blocks", n, "at least 1")
 		}
 	}
-	_, stop := whilePreparing(cmd.Context())
+	_, stop := abortUntilWriting(cmd.Context())
 	defer stop()
 	t, err := f.open(cmd, args)
 	if err != nil {
@@ -87,25 +87,25 @@ func (f *infoFlags) run(cmd *cobra.Command, args []string) error {
 	if t.Report().InputTokens > largeTraceTokens && os.Getenv("GOGC") == "" {
 		defer debug.SetGCPercent(debug.SetGCPercent(largeTraceGCPercent))
 	}
-	s, err := stats.Of(t, stats.Options{CacheBlocks: f.caches, Order: f.cache.order})
+	traceStats, err := stats.Of(t, stats.Options{CacheBlocks: f.cacheBlocks, Order: f.cache.order})
 	if err != nil {
-		return fail(err)
+		return asRunFailure(err)
 	}
-	if err := f.cache.writeCurve(s.Sharing); err != nil {
+	if err := f.cache.writeCurve(traceStats.Sharing); err != nil {
 		return err
 	}
-	store, err := f.cache.storeSize(t, s)
+	store, err := f.cache.storeSize(t, traceStats)
 	if err != nil {
-		return fail(err)
+		return asRunFailure(err)
 	}
-	check, tiers := newTraceCheck(t), f.cache.hits(s.Sharing)
+	check, tiers := newTraceCheck(t), f.cache.hitsAtTiers(traceStats.Sharing)
 	if f.json {
-		return fail(printJSON(cmd.OutOrStdout(), struct {
+		return asRunFailure(printJSON(cmd.OutOrStdout(), struct {
 			traceReading
 			*stats.Stats
 			Tiers []tierHits `json:"tiers,omitempty"`
 			Store *storeSize `json:"store_pays_up_to,omitempty"`
-		}{check.traceReading, s, tiers, store}))
+		}{check.traceReading, traceStats, tiers, store}))
 	}
 	var text strings.Builder
 	w := screen.Writer{Out: &text, Width: screen.Fit(cmd.OutOrStdout()).Width}
@@ -114,51 +114,51 @@ func (f *infoFlags) run(cmd *cobra.Command, args []string) error {
 	}
 	printCheck(w, check)
 	printAssumptions(w, &check, f.verbose)
-	printStats(w, s, f.verbose)
+	printStats(w, traceStats, f.verbose)
 	asksForSizes := f.verbose || tiers != nil || f.cache.order != "" || cmd.Flags().Changed("cache-blocks")
-	if s.Sharing != nil && asksForSizes {
-		printSharing(w, s.Sharing, tiers, human.Task(s.Agents == nil))
-	} else if s.Sharing != nil {
-		fmt.Fprintf(w, "\nwithout cached outputs, and starting empty, an unlimited prefix cache has a hit rate of %.1f %%\n", 100*s.Sharing.HitRate)
+	if traceStats.Sharing != nil && asksForSizes {
+		printSharing(w, traceStats.Sharing, tiers, human.Task(traceStats.Agents == nil))
+	} else if traceStats.Sharing != nil {
+		fmt.Fprintf(w, "\nwithout cached outputs, and starting empty, an unlimited prefix cache has a hit rate of %.1f %%\n", 100*traceStats.Sharing.HitRate)
 	}
 	if store != nil {
 		fmt.Fprintln(w, store)
 	}
 	_, err = io.WriteString(cmd.OutOrStdout(), text.String())
-	remark(cmd.ErrOrStderr(), `next: give this trace to "reprise simulate" with --gpu and --model; -v shows more`)
-	return fail(err)
+	printRemark(cmd.ErrOrStderr(), `next: give this trace to "reprise simulate" with --gpu and --model; -v shows more`)
+	return asRunFailure(err)
 }
 
 // barWidth is the width of a histogram's longest bar.
 const barWidth = 40
 
-// besideBar is the room for the edges, the count and the share of a bar.
-const besideBar = 42
+// barLabelWidth is the room for the edges, the count and the share of a bar.
+const barLabelWidth = 42
 
 // printStats prints a trace's statistics as text.
 func printStats(w screen.Writer, s *stats.Stats, verbose bool) {
-	plain := s.Agents == nil
-	task := human.Task(plain)
+	onlyRequests := s.Agents == nil
+	taskNoun := human.Task(onlyRequests)
 	turns := s.Turns
-	if plain {
+	if onlyRequests {
 		turns = nil
 	}
 	if s.Characters > 0 {
 		fmt.Fprintf(w, "%d characters of text; --tokenizer DIR counts its tokens\n", s.Characters)
 	}
 	for _, h := range []distributionRow{{"prompt tokens", s.Input}, {"output tokens", s.Output}} {
-		if h.d != nil && verbose {
-			fmt.Fprintf(w, "\n%s\n%s", h.name, h.d.Bars(max(1, screen.Within(w, besideBar+barWidth)-besideBar)))
+		if h.distribution != nil && verbose {
+			fmt.Fprintf(w, "\n%s\n%s", h.name, h.distribution.Bars(max(1, screen.Within(w, barLabelWidth+barWidth)-barLabelWidth)))
 		}
 	}
 	if r := s.Rate; r != nil && len(r.PerS) > 1 {
 		fmt.Fprintf(w, "\n%ss per second over the %d windows of %s: mean %.4g, peak %.4g at %s\n",
-			task, len(r.PerS), human.Bound(r.WindowMs), r.Mean, r.Peak, moment(r.PeakAtMs))
-		printSpark(w, r.Spark())
+			taskNoun, len(r.PerS), human.Bound(r.WindowMs), r.Mean, r.Peak, formatTraceTime(r.PeakAtMs))
+		printSparkline(w, r.Spark())
 	}
 	fmt.Fprintln(w)
 	printDistributions(w, []distributionRow{
-		{"prompt tokens", s.Input}, {"output tokens", s.Output}, {"calls of a task", turns}, {"ms between " + task + "s", s.Gaps},
+		{"prompt tokens", s.Input}, {"output tokens", s.Output}, {"calls of a task", turns}, {"ms between " + taskNoun + "s", s.Gaps},
 		{"images, if any", s.Images}, {"their tokens", s.ImageTokens},
 		{"ms of think time", s.Pauses}, {"ms of a tool", s.Tool}, {"ms of a wait", s.Wait},
 	})
@@ -167,15 +167,15 @@ func printStats(w screen.Writer, s *stats.Stats, verbose bool) {
 	}
 }
 
-// printSpark prints a sparkline, in pieces if it is wider than the screen.
-func printSpark(w screen.Writer, spark string) {
+// printSparkline prints a sparkline, in pieces if it is wider than the screen.
+func printSparkline(w screen.Writer, spark string) {
 	for piece := range slices.Chunk([]rune(spark), max(1, screen.Within(w, math.MaxInt)-2)) {
 		fmt.Fprintf(w.Out, "|%s|\n", string(piece))
 	}
 }
 
-// assumptions words each choice of a reader, by the flag that changes it and its value.
-var assumptions = map[[2]string]string{
+// assumptionTexts words each choice of a reader, by the flag that changes it and its value.
+var assumptionTexts = map[[2]string]string{
 	{"prompts", trace.PromptsWhole}:   "each row holds its whole prompt",
 	{"prompts", trace.PromptsAdded}:   "each row holds only the tokens that its turn adds",
 	{"prompts", trace.PromptsKept}:    "each row holds the length of the kept context, and the tokens that its turn adds",
@@ -199,7 +199,7 @@ func printAssumptions(w io.Writer, c *traceCheck, verbose bool) {
 	}
 	for _, choice := range [][2]string{{"prompts", c.Prompts}, {"ids", c.IDs}, {"ids-cover", c.IDsCover}} {
 		changesLengths := choice[0] == "prompts" && c.Prompts != trace.PromptsWhole
-		if text := assumptions[choice]; text != "" && (verbose || changesLengths) {
+		if text := assumptionTexts[choice]; text != "" && (verbose || changesLengths) {
 			content = append(content, text)
 		}
 	}
@@ -211,17 +211,17 @@ func printAssumptions(w io.Writer, c *traceCheck, verbose bool) {
 }
 
 type distributionRow struct {
-	name string
-	d    *stats.Distribution
+	name         string
+	distribution *stats.Distribution
 }
 
 // printDistributions prints a table of distributions.
 func printDistributions(w io.Writer, rows []distributionRow) {
 	t := screen.NewTable("", "mean", "min", "p50", "p90", "p95", "p99", "max", "samples")
 	for _, row := range rows {
-		if d := row.d; d != nil {
+		if d := row.distribution; d != nil {
 			t.Addf("%s\t%.1f\t%s\t%s\t%s\t%s\t%s\t%s\t%d", row.name, d.Mean,
-				number(d.Min), number(d.Median), number(d.P90), number(d.P95), number(d.P99), number(d.Max), d.Count)
+				formatNumber(d.Min), formatNumber(d.Median), formatNumber(d.P90), formatNumber(d.P95), formatNumber(d.P99), formatNumber(d.Max), d.Count)
 		}
 	}
 	t.Write(w)
@@ -231,8 +231,8 @@ func printDistributions(w io.Writer, rows []distributionRow) {
 var tierNames = strings.NewReplacer("L0", "GPU memory", "L1", "CPU offload cache")
 
 // printSharing prints the hit rate of each cache size.
-func printSharing(w io.Writer, s *stats.Sharing, tiers []tierHits, task string) {
-	order := map[string]string{stats.ByTask: task + " by " + task, stats.ByTime: "in order of time"}[s.Order]
+func printSharing(w io.Writer, s *stats.Sharing, tiers []tierHits, taskNoun string) {
+	order := map[string]string{stats.ByTask: taskNoun + " by " + taskNoun, stats.ByTime: "in order of time"}[s.Order]
 	fmt.Fprintf(w, "\n%d blocks of %d tokens in all prompts, %d distinct\n", s.Blocks, s.BlockSize, s.Distinct)
 	fmt.Fprintf(w, "%d distinct blocks are shared between sessions; the hit rates below take the prompts %s (--order)\n", s.Shared, order)
 	t := screen.NewTable("LRU cache of", "hits", "of all blocks")
@@ -246,15 +246,15 @@ func printSharing(w io.Writer, s *stats.Sharing, tiers []tierHits, task string) 
 	t.Write(w)
 }
 
-// moment formats a time of a trace: in seconds, or in hours and minutes after the first hour.
-func moment(ms float64) string {
+// formatTraceTime formats a time of a trace: in seconds, or in hours and minutes after the first hour.
+func formatTraceTime(ms float64) string {
 	if ms >= 3_600_000 {
 		return human.Clock(ms)
 	}
-	return number(ms/1000) + " s"
+	return formatNumber(ms/1000) + " s"
 }
 
-func number(v float64) string {
+func formatNumber(v float64) string {
 	if math.Abs(v) >= 1e5 && math.Abs(v) < 1e15 {
 		return fmt.Sprintf("%.0f", v)
 	}

@@ -11,33 +11,33 @@ import (
 
 // printAgents prints the figures of a trace with sessions or graphs.
 func printAgents(w screen.Writer, s *stats.Stats) {
-	a, e := s.Agents, s.Edges
+	agents, edges := s.Agents, s.Edges
 	fmt.Fprintf(w, "\n%s, %s, %s; %s, %d inferred\n", human.Plural(s.Tools, "tool"), human.Plural(s.Waits, "wait"),
-		human.Plural(a.SubAgents, "sub-agent"), human.Plural(e.Completion+e.Dispatch+e.Output, "edge"), e.Inferred)
+		human.Plural(agents.SubAgents, "sub-agent"), human.Plural(edges.Completion+edges.Dispatch+edges.Output, "edge"), edges.Inferred)
 	rows := []distributionRow{
-		{"turns of a session", a.Turns}, {"sub-agent depth", a.Depth}, {"fan-out", a.FanOut},
-		{"context growth a turn", a.Growth}, {"new tokens a turn", a.New}, {"reused tokens a turn", a.Reused},
-		{"ms of critical path", a.CriticalPath}, {"ms of serial time", a.Serial},
+		{"turns of a session", agents.Turns}, {"sub-agent depth", agents.Depth}, {"fan-out", agents.FanOut},
+		{"context growth a turn", agents.Growth}, {"new tokens a turn", agents.New}, {"reused tokens a turn", agents.Reused},
+		{"ms of critical path", agents.CriticalPath}, {"ms of serial time", agents.Serial},
 	}
-	for _, name := range sortedKeys(a.Tools) {
-		rows = append(rows, distributionRow{"ms of tool " + human.Printable(cmp.Or(name, "(unnamed)")), a.Tools[name]})
+	for _, name := range sortedKeys(agents.Tools) {
+		rows = append(rows, distributionRow{"ms of tool " + human.Printable(cmp.Or(name, "(unnamed)")), agents.Tools[name]})
 	}
 	printDistributions(w, rows)
-	if a.UntimedCalls > 0 {
-		fmt.Fprintf(w, "%s without a recorded duration, counted as 0 ms\n", human.Plural(a.UntimedCalls, "call"))
+	if agents.UntimedCalls > 0 {
+		fmt.Fprintf(w, "%s without a recorded duration, counted as 0 ms\n", human.Plural(agents.UntimedCalls, "call"))
 	}
-	if len(a.ByTurn) > 0 {
+	if len(agents.ByTurn) > 0 {
 		fmt.Fprintln(w)
 		t := screen.NewTable("turn", "calls", "mean new tokens", "mean reused tokens")
 		t.Numbered = true
-		for _, n := range a.ByTurn {
+		for _, n := range agents.ByTurn {
 			t.Addf("%s\t%d\t%.1f\t%.1f", n.Turns, n.Calls, float64(n.New)/float64(n.Calls), float64(n.Reused)/float64(n.Calls))
 		}
 		t.Write(w)
 	}
-	if f := a.InFlight; f != nil {
+	if f := agents.InFlight; f != nil {
 		fmt.Fprintf(w, "\ntasks in flight over %d windows of %s: mean %.4g, peak %d at %s\n",
-			len(f.Windows), human.Bound(f.WindowMs), f.Mean, f.Peak, moment(f.PeakAtMs))
-		printSpark(w, f.Spark())
+			len(f.Windows), human.Bound(f.WindowMs), f.Mean, f.Peak, formatTraceTime(f.PeakAtMs))
+		printSparkline(w, f.Spark())
 	}
 }

@@ -20,24 +20,24 @@ import (
 
 // cacheFlags ask trace info for the hit rate curve and for the tiers of a deployment.
 type cacheFlags struct {
-	curve, order string
-	sources      config.Sources
+	curveFile, order string
+	sources          config.Sources
 
-	tiers         []config.CacheTier
-	bytesPerToken float64 // 0 without a model
-	unused        metrics.Findings
+	tiers             []config.CacheTier
+	bytesPerToken     float64 // 0 without a model
+	unusedKeyFindings metrics.Findings
 }
 
 func (f *cacheFlags) add(cmd *cobra.Command) {
 	flags := cmd.Flags()
-	flags.StringVar(&f.curve, "cache-curve", "", "write hit rates by cache size to a CSV `FILE`")
+	flags.StringVar(&f.curveFile, "cache-curve", "", "write hit rates by cache size to a CSV `FILE`")
 	flags.StringVar(&f.order, "order", "", "prompt order (default: time for bailian and dynamo, else task): `task|time`")
 	flags.StringVar(&f.sources.File, "config", "", "mark the cache tiers of this configuration `FILE`")
 	flags.StringArrayVar(&f.sources.Set, "set", nil, "set a configuration `key=value`; repeatable")
 }
 
-// load reads the configuration and returns how it reads the trace, or nil if there is none.
-func (f *cacheFlags) load(cmd *cobra.Command, paths []string) (*config.Trace, error) {
+// loadConfig reads the configuration and returns how it reads the trace, or nil if there is none.
+func (f *cacheFlags) loadConfig(cmd *cobra.Command, paths []string) (*config.Trace, error) {
 	if f.order != "" && f.order != stats.ByTask && f.order != stats.ByTime {
 		return nil, usererr.Invalid("--order", f.order, "task or time")
 	}
@@ -45,20 +45,20 @@ func (f *cacheFlags) load(cmd *cobra.Command, paths []string) (*config.Trace, er
 		return nil, nil
 	}
 	f.sources.Trace = paths
-	var reading keyFlags
-	reading.addReading(cmd)
-	if err := reading.apply(cmd.Flags(), &f.sources); err != nil {
+	var readerFlags keyFlags
+	readerFlags.addTraceFlags(cmd)
+	if err := readerFlags.applyToSources(cmd.Flags(), &f.sources); err != nil {
 		return nil, err
 	}
-	b, err := config.LoadBase(f.sources)
+	base, err := config.LoadBase(f.sources)
 	if err != nil {
 		return nil, err
 	}
-	c, err := b.Resolve()
+	c, err := base.Resolve()
 	if err != nil {
 		return nil, err
 	}
-	f.unused = traceInfoUses.others(b)
+	f.unusedKeyFindings = traceInfoConfigUsage.unusedKeyFindings(base)
 	f.tiers, f.bytesPerToken = c.CacheTiers()
 	return &c.Trace, nil
 }
@@ -69,13 +69,13 @@ type tierHits struct {
 	stats.Cache
 }
 
-func (f *cacheFlags) hits(s *stats.Sharing) (all []tierHits) {
+func (f *cacheFlags) hitsAtTiers(s *stats.Sharing) (hits []tierHits) {
 	for _, t := range f.tiers {
 		if s != nil {
-			all = append(all, tierHits{t.Name, s.Curve.At(t.Tokens / s.BlockSize)})
+			hits = append(hits, tierHits{t.Name, s.Curve.At(t.Tokens / s.BlockSize)})
 		}
 	}
-	return all
+	return hits
 }
 
 // storeSize is the size beyond which a shared store gains less than [storeTolerance].
@@ -98,12 +98,12 @@ func (f *cacheFlags) storeSize(t trace.Trace, s *stats.Stats) (*storeSize, error
 		return nil, nil
 	}
 	sharing := s.Sharing
-	if overlaps := s.Turns != nil && s.Turns.Max > 1; overlaps && f.order == "" && sharing.Order != stats.ByTime {
-		timed, err := stats.Of(t, stats.Options{Order: stats.ByTime})
+	if hasSeveralTurns := s.Turns != nil && s.Turns.Max > 1; hasSeveralTurns && f.order == "" && sharing.Order != stats.ByTime {
+		inTimeOrder, err := stats.Of(t, stats.Options{Order: stats.ByTime})
 		if err != nil {
 			return nil, err
 		}
-		sharing = timed.Sharing
+		sharing = inTimeOrder.Sharing
 	}
 	size := &storeSize{Cache: sharing.Curve.Knee(storeTolerance), Order: sharing.Order}
 	size.traffic = human.Counted(s.Tasks, "conversation")
@@ -118,7 +118,7 @@ func (f *cacheFlags) storeSize(t trace.Trace, s *stats.Stats) (*storeSize, error
 func (s *storeSize) String() string {
 	size := human.Counted(s.Tokens, "token")
 	if s.GiB > 0 {
-		size = fmt.Sprintf("%s GiB (%s)", number(math.Ceil(100*s.GiB)/100), size)
+		size = fmt.Sprintf("%s GiB (%s)", formatNumber(math.Ceil(100*s.GiB)/100), size)
 	}
 	return fmt.Sprintf("a shared KV store of %s is enough for these %s, with a hit rate of %.1f %%; more users need more", size, s.traffic, 100*s.HitRate)
 }
@@ -127,21 +127,21 @@ func (s *storeSize) String() string {
 // curve, but no other file.
 func (f *cacheFlags) writeCurve(s *stats.Sharing) error {
 	const firstColumns = "blocks,tokens,"
-	if f.curve == "" {
+	if f.curveFile == "" {
 		return nil
 	}
 	if s == nil {
 		return usererr.New("--cache-curve needs to know what the prompts share, but the trace does not say").
 			Remedy("Use a trace with block ids, token ids or kept prefixes, or remove --cache-curve.")
 	}
-	if info, err := os.Stat(f.curve); err == nil && info.Size() > 0 {
-		if old, _ := os.ReadFile(f.curve); !bytes.HasPrefix(old, []byte(firstColumns)) {
-			return usererr.New("the file %s already exists, and is not a cache curve", f.curve).
+	if info, err := os.Stat(f.curveFile); err == nil && info.Size() > 0 {
+		if old, _ := os.ReadFile(f.curveFile); !bytes.HasPrefix(old, []byte(firstColumns)) {
+			return usererr.New("the file %s already exists, and is not a cache curve", f.curveFile).
 				Remedy("Choose another --cache-curve.")
 		}
 	}
 	points := s.Curve.Bends(0.0001)
-	for _, t := range f.hits(s) {
+	for _, t := range f.hitsAtTiers(s) {
 		points = append(points, t.Cache)
 	}
 	slices.SortFunc(points, func(a, b stats.Cache) int { return a.Blocks - b.Blocks })
@@ -153,5 +153,5 @@ func (f *cacheFlags) writeCurve(s *stats.Sharing) error {
 		}
 		text = fmt.Appendf(text, "%d,%d,%s,%v\n", p.Blocks, tokens, size, p.HitRate)
 	}
-	return atomicfile.WriteFile(f.curve, text)
+	return atomicfile.WriteFile(f.curveFile, text)
 }

@@ -34,7 +34,7 @@ tokenizer; --ids file keeps them apart.`,
 			if ids != formats.Auto && ids != trace.IDsFile {
 				return usererr.Invalid("--ids", ids, "auto or file")
 			}
-			writing, stop := whilePreparing(cmd.Context())
+			beginWriting, stop := abortUntilWriting(cmd.Context())
 			defer stop()
 			traces, err := f.in.openEach(cmd, args)
 			if err != nil {
@@ -50,23 +50,23 @@ tokenizer; --ids file keeps them apart.`,
 			}
 			src, err := mixed.Tasks()
 			if err != nil {
-				return fail(err)
+				return asRunFailure(err)
 			}
-			remark(cmd.ErrOrStderr(), mixed.Report().Notes...)
-			return f.out.writeCompared(writing(), cmd, mixed, src, traces...)
+			printRemark(cmd.ErrOrStderr(), mixed.Report().Notes...)
+			return f.out.writeWithReuse(beginWriting(), cmd, mixed, src, traces...)
 		},
 	}
 	cmd.Flags().StringVar(&ids, "ids", formats.Auto, "with file, the traces share no blocks: `auto|file`")
 	f.add(cmd)
 	cmd.Flags().StringVar(&origin, "origin", "first", "start each trace at 0, or keep its times: `first|recorded`")
-	complete(cmd, "origin", oneOf("first", "recorded"))
+	addCompletion(cmd, "origin", oneOf("first", "recorded"))
 	return cmd
 }
 
 // openEach opens each path as a separate trace. Input flags apply to the formats that accept them;
 // it is an error if none does.
-func (f *traceFlags) openEach(cmd *cobra.Command, paths []string) (all []trace.Trace, err error) {
-	var refused []error
+func (f *traceFlags) openEach(cmd *cobra.Command, paths []string) (traces []trace.Trace, err error) {
+	var settingErrs []error
 	for _, path := range paths {
 		s, err := f.settingsFor(cmd, []string{path})
 		if err != nil {
@@ -74,35 +74,35 @@ func (f *traceFlags) openEach(cmd *cobra.Command, paths []string) (all []trace.T
 		}
 		t, err := s.Open()
 		if len(setting.All(err)) > 0 {
-			refused = append(refused, err)
-			t, err = openWithFewer(s)
+			settingErrs = append(settingErrs, err)
+			t, err = openWithFewerSettings(s)
 		}
-		if len(refused) == len(paths) {
-			err = refused[0]
+		if len(settingErrs) == len(paths) {
+			err = settingErrs[0]
 		}
 		if err != nil {
-			return nil, byFlag(cmd.Flags(), err)
+			return nil, withFlagNames(cmd.Flags(), err)
 		}
 		remarkOnColumns(cmd, path, t.Report().NotRead)
-		all = append(all, t)
+		traces = append(traces, t)
 	}
-	return all, nil
+	return traces, nil
 }
 
-// openWithFewer opens a trace that has refused some settings: with those for other traces, with those for a server's
+// openWithFewerSettings opens a trace that has refused some settings: with those for other traces, with those for a server's
 // metrics, or with none.
-func openWithFewer(s config.Trace) (t trace.Trace, err error) {
-	plain := config.Defaults().Trace
-	plain.Path = s.Path
-	ofMetrics := plain
-	ofMetrics.Match = s.Match
-	ofMetrics.Period = s.Period
+func openWithFewerSettings(s config.Trace) (t trace.Trace, err error) {
+	defaults := config.Defaults().Trace
+	defaults.Path = s.Path
+	forMetrics := defaults
+	forMetrics.Match = s.Match
+	forMetrics.Period = s.Period
 	if s.Match+s.Period == "" {
-		return plain.Open()
+		return defaults.Open()
 	}
 	s.Match = ""
 	s.Period = ""
-	for _, fewer := range []config.Trace{s, ofMetrics, plain} {
+	for _, fewer := range []config.Trace{s, forMetrics, defaults} {
 		t, err = fewer.Open()
 		if len(setting.All(err)) == 0 {
 			break

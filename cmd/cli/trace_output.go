@@ -20,85 +20,85 @@ import (
 	"github.com/reprise-sim/reprise/trace/formats"
 )
 
-// outputFlags control where and how a trace is written.
-type outputFlags struct {
-	out, to           string
+// traceOutputFlags control where and how a trace is written.
+type traceOutputFlags struct {
+	path, format      string
 	overwrite, strict bool
-	routes            *moe.Routes // if set, they replace the experts of the input
+	expertRoutes      *moe.Routes // if set, they replace the experts of the input
 }
 
-// writers returns the formats that can be written, by name.
-func writers() map[string]formats.Format {
-	all := map[string]formats.Format{}
+// writableFormats returns the formats that can be written, by name.
+func writableFormats() map[string]formats.Format {
+	byName := map[string]formats.Format{}
 	for _, f := range formats.All() {
 		if f.Write != nil {
-			all[f.Name] = f
+			byName[f.Name] = f
 		}
 	}
-	return all
+	return byName
 }
 
-func (f *outputFlags) add(cmd *cobra.Command, format, formatDoc string) {
-	flags, names := cmd.Flags(), sortedKeys(writers())
-	flags.StringVarP(&f.out, "out", "o", "-", "`FILE` to write; .gz and .zst are compressed; -: standard output")
-	flags.StringVar(&f.to, "to", format, "format: "+strings.Join(names, ", ")+formatDoc)
+func (f *traceOutputFlags) add(cmd *cobra.Command, format, formatDoc string) {
+	flags, names := cmd.Flags(), sortedKeys(writableFormats())
+	flags.StringVarP(&f.path, "out", "o", "-", "`FILE` to write; .gz and .zst are compressed; -: standard output")
+	flags.StringVar(&f.format, "to", format, "format: "+strings.Join(names, ", ")+formatDoc)
 	flags.BoolVar(&f.overwrite, "overwrite", false, "replace existing output")
 	flags.BoolVar(&f.strict, "strict", false, "fail if the format would lose a field")
-	complete(cmd, "to", oneOf(names...))
+	addCompletion(cmd, "to", oneOf(names...))
 }
 
 // create opens the output.
-func (f *outputFlags) create(stdout io.Writer, path string, h trace.Header) (trace.Sink, error) {
-	format, ok := writers()[f.to]
+func (f *traceOutputFlags) create(stdout io.Writer, path string, h trace.Header) (trace.Sink, error) {
+	format, ok := writableFormats()[f.format]
 	switch {
 	case !ok:
-		return nil, usererr.Unknown("--to", "format", f.to, sortedKeys(writers()))
-	case h.TextOnly && f.to != trace.Native && !strings.HasPrefix(f.to, "aiperf"):
-		return nil, usererr.New("--to %s needs token counts, but the trace has only text", f.to).
+		return nil, usererr.Unknown("--to", "format", f.format, sortedKeys(writableFormats()))
+	case h.TextOnly && f.format != trace.Native && !strings.HasPrefix(f.format, "aiperf"):
+		return nil, usererr.New("--to %s needs token counts, but the trace has only text", f.format).
 			Remedy("Add --tokenizer DIR, the folder with the model's tokenizer.json.")
-	case f.out == "-":
+	case f.path == "-":
 		return format.Write(stdout, h)
 	}
 	return format.Create(path, h)
 }
 
-// write writes the tasks of src, which come from t, and closes src. If ctx is cancelled or
+// writeTrace writes the tasks of src, which come from t, and closes src. If ctx is cancelled or
 // a task is refused, no file is left. A trace without tasks goes beside an existing file.
-func (f *outputFlags) write(ctx context.Context, cmd *cobra.Command, t trace.Trace, src trace.Source) error {
-	ahead := &peeked{Source: src}
-	ahead.task, ahead.err = src.Next()
-	if _, err := os.Stat(f.out); err != nil || ahead.err != io.EOF || !f.overwrite || f.out == "-" {
-		return f.save(ctx, cmd, t, ahead)
+func (f *traceOutputFlags) writeTrace(ctx context.Context, cmd *cobra.Command, t trace.Trace, src trace.Source) error {
+	peeked := &peekedSource{Source: src}
+	peeked.task, peeked.err = src.Next()
+	if _, err := os.Stat(f.path); err != nil || peeked.err != io.EOF || !f.overwrite || f.path == "-" {
+		return f.save(ctx, cmd, t, peeked)
 	}
-	old := f.out
-	f.out = atomicfile.Beside(old)
-	return cmp.Or(f.save(ctx, cmd, t, ahead), notReplaced(old, f.out, "has no tasks"))
+	old := f.path
+	f.path = atomicfile.Beside(old)
+	return cmp.Or(f.save(ctx, cmd, t, peeked), notReplacedError(old, f.path, "has no tasks"))
 }
 
-// peeked is a source whose first task has been read.
-type peeked struct {
+// peekedSource is a source whose first task has been read.
+type peekedSource struct {
 	trace.Source
-	task  *trace.Task
-	err   error
-	taken bool
+	task          *trace.Task
+	err           error
+	firstReturned bool
 }
 
-func (p *peeked) Next() (*trace.Task, error) {
-	if p.taken {
+func (p *peekedSource) Next() (*trace.Task, error) {
+	if p.firstReturned {
 		return p.Source.Next()
 	}
-	p.taken = true
+	p.firstReturned = true
 	return p.task, p.err
 }
 
-func (f *outputFlags) save(ctx context.Context, cmd *cobra.Command, t trace.Trace, src trace.Source) error {
-	var held bytes.Buffer // with --strict, standard output gets all or nothing
+func (f *traceOutputFlags) save(ctx context.Context, cmd *cobra.Command, t trace.Trace, src trace.Source) error {
+	var buffer bytes.Buffer // with --strict, standard output gets all or nothing
 	stdout := cmd.OutOrStdout()
 	if f.strict {
-		stdout = &held
+		stdout = &buffer
 	}
 
-	var count int
+	var numTasks int
 	var lossy lossySink
 	isSourceOpen := true
 	err := f.replaceWithCompanions(cmd, func(path string) error {
@@ -108,19 +108,19 @@ func (f *outputFlags) save(ctx context.Context, cmd *cobra.Command, t trace.Trac
 		}
 		lossy, _ = dst.(lossySink)
 		if lossy != nil && f.strict {
-			dst = strictSink{lossy, f.to}
+			dst = strictSink{lossy, f.format}
 		}
 		dst, err = f.withExperts(cmd, dst, path, t.Report().Files)
 		if err != nil {
-			return fail(err)
+			return asRunFailure(err)
 		}
 
 		isSourceOpen = false // Save closes it
-		count, err = trace.Save(dst, trace.Until(ctx, src))
+		numTasks, err = trace.Save(dst, trace.Until(ctx, src))
 		if errors.Is(err, errStrict) {
 			return err
 		}
-		return fail(err)
+		return asRunFailure(err)
 	})
 	if isSourceOpen {
 		src.Close()
@@ -129,14 +129,14 @@ func (f *outputFlags) save(ctx context.Context, cmd *cobra.Command, t trace.Trac
 		return err
 	}
 
-	f.report(cmd.ErrOrStderr(), count, lossy)
-	_, err = held.WriteTo(cmd.OutOrStdout())
-	return fail(err)
+	f.remarkOnOutput(cmd.ErrOrStderr(), numTasks, lossy)
+	_, err = buffer.WriteTo(cmd.OutOrStdout())
+	return asRunFailure(err)
 }
 
-func (f *outputFlags) report(w io.Writer, count int, lossy lossySink) {
-	if f.out != "-" {
-		remark(w, fmt.Sprintf("%s: %s written", f.out, human.Plural(count, "task")))
+func (f *traceOutputFlags) remarkOnOutput(w io.Writer, numTasks int, lossy lossySink) {
+	if f.path != "-" {
+		printRemark(w, fmt.Sprintf("%s: %s written", f.path, human.Plural(numTasks, "task")))
 	}
 	if lossy == nil || len(lossy.LeftOut()) == 0 {
 		return
@@ -145,7 +145,7 @@ func (f *outputFlags) report(w io.Writer, count int, lossy lossySink) {
 	for _, l := range lossy.LeftOut() {
 		fields = append(fields, fmt.Sprintf("%s (%d)", l.Reason, l.Rows))
 	}
-	remark(w, fmt.Sprintf("left out, as %s cannot hold it: %s", f.to, strings.Join(fields, ", ")))
+	printRemark(w, fmt.Sprintf("left out, as %s cannot hold it: %s", f.format, strings.Join(fields, ", ")))
 }
 
 // lossySink is a writer that drops fields its format cannot represent.
@@ -175,9 +175,9 @@ func (s strictSink) Write(t *trace.Task) error {
 
 // transformFlags are the flags of a command that reads a trace and writes another.
 type transformFlags struct {
-	in       traceFlags
-	out      outputFlags
-	compares bool // print the reusable share before and after
+	in          traceFlags
+	out         traceOutputFlags
+	printsReuse bool // print the reusable share before and after
 }
 
 func (f *transformFlags) add(cmd *cobra.Command) {
@@ -187,7 +187,7 @@ func (f *transformFlags) add(cmd *cobra.Command) {
 
 // run reads a trace, applies change and writes the result.
 func (f *transformFlags) run(cmd *cobra.Command, files []string, change func(trace.Trace) (trace.Source, error)) error {
-	writing, stop := whilePreparing(cmd.Context())
+	beginWriting, stop := abortUntilWriting(cmd.Context())
 	defer stop()
 	t, err := f.in.open(cmd, files)
 	if err != nil {
@@ -197,9 +197,9 @@ func (f *transformFlags) run(cmd *cobra.Command, files []string, change func(tra
 	if err != nil {
 		return err
 	}
-	remark(cmd.ErrOrStderr(), t.Report().Remarks()...)
-	if f.compares {
-		return f.out.writeCompared(writing(), cmd, t, src, t)
+	printRemark(cmd.ErrOrStderr(), t.Report().Remarks()...)
+	if f.printsReuse {
+		return f.out.writeWithReuse(beginWriting(), cmd, t, src, t)
 	}
-	return f.out.write(writing(), cmd, t, src)
+	return f.out.writeTrace(beginWriting(), cmd, t, src)
 }

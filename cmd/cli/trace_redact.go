@@ -11,7 +11,7 @@ import (
 
 func newTraceRedact() *cobra.Command {
 	var f transformFlags
-	ids, salt := false, ""
+	scrambleIDs, salt := false, ""
 	cmd := &cobra.Command{
 		Use:   "redact FILE...",
 		Short: "Remove the text from a trace",
@@ -23,18 +23,18 @@ Token frequencies remain visible, so this does not stop a determined reader.`,
 		Example: `  reprise trace redact examples/mooncake.jsonl.gz --ids --out redacted.jsonl`,
 		Args:    requireFiles,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if ids && salt == "" {
+			if scrambleIDs && salt == "" {
 				salt = rand.Text()
 			}
 			return f.run(cmd, args, func(t trace.Trace) (trace.Source, error) {
 				if salt == "" && t.Header().Depth == trace.Tokens {
-					remark(cmd.ErrOrStderr(), "token ids stay and can be decoded to text: --ids replaces them")
+					printRemark(cmd.ErrOrStderr(), "token ids stay and can be decoded to text: --ids replaces them")
 				}
 				return transform.Redact(t, salt)
 			})
 		},
 	}
-	cmd.Flags().BoolVar(&ids, "ids", false, "also scramble token and block ids")
+	cmd.Flags().BoolVar(&scrambleIDs, "ids", false, "also scramble token and block ids")
 	cmd.Flags().StringVar(&salt, "salt", "", "secret `text` for a repeatable result; implies --ids (default: random)")
 	f.add(cmd)
 	return cmd

@@ -7,7 +7,7 @@ import (
 )
 
 func newTraceResample() *cobra.Command {
-	var f drawFlags
+	var f samplingFlags
 	cmd := &cobra.Command{
 		Use:   "resample FILE...",
 		Short: "Resample a trace in blocks of time",
@@ -18,16 +18,16 @@ Run several seeds to see how much a result depends on the particular recording.`
 		Args:    requireFiles,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return f.run(cmd, args, func(t trace.Trace) (trace.Source, error) {
-				pool, blockMs, err := f.load(t)
+				pool, blockMs, err := f.loadPool(t)
 				if err != nil {
 					return nil, err
 				}
-				src, how := pool.Resample(f.seed, blockMs)
-				if how.Local {
-					remark(cmd.ErrOrStderr(), "the load follows a curve, so each block is sampled from its neighbours in time")
+				src, sampling := pool.Resample(f.seed, blockMs)
+				if sampling.Local {
+					printRemark(cmd.ErrOrStderr(), "the load follows a curve, so each block is sampled from its neighbours in time")
 				}
-				if how.Blocks == 1 {
-					remark(cmd.ErrOrStderr(), "the trace is a single block of time, so every seed gives the same result: set a shorter --block")
+				if sampling.Blocks == 1 {
+					printRemark(cmd.ErrOrStderr(), "the trace is a single block of time, so every seed gives the same result: set a shorter --block")
 				}
 				return src, nil
 			})

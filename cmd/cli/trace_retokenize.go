@@ -17,9 +17,9 @@ import (
 
 type retokenizeFlags struct {
 	in                               traceFlags
-	out                              outputFlags
+	out                              traceOutputFlags
 	template, model, date, onRefused string
-	context                          int
+	contextTokens                    int
 	json                             bool
 }
 
@@ -42,27 +42,27 @@ and target tokens of each task; it goes to standard error if the trace goes to s
 	flags := cmd.Flags()
 	flags.StringVar(&f.template, "template", "", "Jinja `FILE` that replaces the model's chat template")
 	flags.StringVar(&f.model, "model", "", "model name for the trace's header")
-	flags.IntVar(&f.context, "context", 0, "context length; 0: no limit (default: from config.json)")
+	flags.IntVar(&f.contextTokens, "context", 0, "context length; 0: no limit (default: from config.json)")
 	flags.StringVar(&f.date, "date", "", "date for the template (default: the recording's, else today): `YYYY-MM-DD`")
 	flags.StringVar(&f.onRefused, "on-refused", live.Refuse, "if a call cannot be converted, refuse the trace or drop its task: `refuse|reject`")
 	flags.BoolVar(&f.json, "json", false, "print the report as JSON; needs --out")
-	complete(cmd, "on-refused", oneOf(live.Refuse, live.Reject))
+	addCompletion(cmd, "on-refused", oneOf(live.Refuse, live.Reject))
 	return cmd
 }
 
-func (f *retokenizeFlags) check() error {
-	_, badDate := time.Parse(time.DateOnly, f.date)
+func (f *retokenizeFlags) validate() error {
+	_, dateErr := time.Parse(time.DateOnly, f.date)
 	switch {
 	case f.in.settings.Tokenizer == "":
 		return usererr.Missing("tokenizer").Remedy("Add --tokenizer DIR, the folder with the target model's tokenizer.json.").
 			Remedy("The trace must have text too: use a chat log, a trajectory or a recording without --redact.")
 	case f.onRefused != live.Refuse && f.onRefused != live.Reject:
 		return usererr.Invalid("--on-refused", f.onRefused, "refuse or reject")
-	case f.context < 0:
-		return usererr.Invalid("--context", f.context, "at least 0")
-	case f.date != "" && badDate != nil:
+	case f.contextTokens < 0:
+		return usererr.Invalid("--context", f.contextTokens, "at least 0")
+	case f.date != "" && dateErr != nil:
 		return usererr.Invalid("--date", f.date, "a day such as 2026-03-31")
-	case f.json && f.out.out == "-":
+	case f.json && f.out.path == "-":
 		return usererr.Needs("--json", "a file for the trace").Because("both would go to standard output").Remedy("Add --out FILE.")
 	}
 	return nil
@@ -83,18 +83,18 @@ func (f *retokenizeFlags) convert(cmd *cobra.Command, paths []string) (*retokeni
 	}
 	target.Name, target.Reject = f.model, f.onRefused == live.Reject
 	if cmd.Flags().Changed("context") {
-		target.Context = f.context
+		target.Context = f.contextTokens
 	} else if target.Context == 0 {
-		remark(cmd.ErrOrStderr(), "the model's folder gives no context length, so none is checked; --context sets one")
+		printRemark(cmd.ErrOrStderr(), "the model's folder gives no context length, so none is checked; --context sets one")
 	}
 	return retokenize.Trace(source, target)
 }
 
 func (f *retokenizeFlags) run(cmd *cobra.Command, args []string) error {
-	if err := f.check(); err != nil {
+	if err := f.validate(); err != nil {
 		return err
 	}
-	writing, stop := whilePreparing(cmd.Context())
+	beginWriting, stop := abortUntilWriting(cmd.Context())
 	defer stop()
 	result, err := f.convert(cmd, args)
 	if err != nil {
@@ -102,26 +102,26 @@ func (f *retokenizeFlags) run(cmd *cobra.Command, args []string) error {
 	}
 	src, err := result.Tasks()
 	if err != nil {
-		return fail(err)
+		return asRunFailure(err)
 	}
 	// Omitting the source files drops the source model's expert ids.
-	if err := f.out.write(writing(), cmd, &tasks.Derived{Head: result.Header()}, src); err != nil {
+	if err := f.out.writeTrace(beginWriting(), cmd, &tasks.Derived{Head: result.Header()}, src); err != nil {
 		return err
 	}
-	remark(cmd.ErrOrStderr(), result.Report().Remarks()...)
+	printRemark(cmd.ErrOrStderr(), result.Report().Remarks()...)
 	switch {
 	case f.json:
-		return fail(printJSON(cmd.OutOrStdout(), result))
-	case f.out.out == "-":
-		return fail(printAccounts(cmd.ErrOrStderr(), result))
+		return asRunFailure(printJSON(cmd.OutOrStdout(), result))
+	case f.out.path == "-":
+		return asRunFailure(printTokenCounts(cmd.ErrOrStderr(), result))
 	}
-	return fail(printAccounts(cmd.OutOrStdout(), result))
+	return asRunFailure(printTokenCounts(cmd.OutOrStdout(), result))
 }
 
-// printAccounts prints each task's token counts, with dashes for unknown source counts.
-func printAccounts(w io.Writer, r *retokenize.Result) error {
+// printTokenCounts prints each task's token counts, with dashes for unknown source counts.
+func printTokenCounts(w io.Writer, r *retokenize.Result) error {
 	t := screen.NewTable("task", "calls", "source input", "source output", "target input", "target output", "<")
-	line := func(name string, a *retokenize.Account) {
+	addRow := func(name string, a *retokenize.Account) {
 		row := []any{name, a.Calls, a.SourceInput, a.SourceOutput, a.TargetInput, a.TargetOutput}
 		if a.SourceInput == 0 {
 			row[2], row[3] = "–", "–"
@@ -133,8 +133,8 @@ func printAccounts(w io.Writer, r *retokenize.Result) error {
 		t.Add(row...)
 	}
 	for i := range r.Accounts {
-		line(r.Accounts[i].Task, &r.Accounts[i])
+		addRow(r.Accounts[i].Task, &r.Accounts[i])
 	}
-	line("total written", &r.Total)
+	addRow("total written", &r.Total)
 	return t.Write(w)
 }

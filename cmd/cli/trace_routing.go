@@ -18,10 +18,10 @@ import (
 )
 
 type expertsFlags struct {
-	in              traceFlags
-	profile         string
-	experts, ranks  int
-	overwrite, json bool
+	in                   traceFlags
+	profileFile          string
+	numExperts, numRanks int
+	overwrite, json      bool
 }
 
 func newTraceExperts() *cobra.Command {
@@ -39,61 +39,61 @@ alone (the default routing curve) and from uniform routing.`,
 	}
 	f.in.add(cmd)
 	flags := cmd.Flags()
-	flags.StringVar(&f.profile, "profile", "", "write the routing profile to `FILE`")
-	flags.IntVar(&f.experts, "experts", 0, "experts per layer (default: the largest id + 1)")
-	flags.IntVar(&f.ranks, "ranks", 2, "expert-parallel ranks, with linear placement")
+	flags.StringVar(&f.profileFile, "profile", "", "write the routing profile to `FILE`")
+	flags.IntVar(&f.numExperts, "experts", 0, "experts per layer (default: the largest id + 1)")
+	flags.IntVar(&f.numRanks, "ranks", 2, "expert-parallel ranks, with linear placement")
 	flags.BoolVar(&f.overwrite, "overwrite", false, "replace existing output")
 	flags.BoolVar(&f.json, "json", false, "print JSON")
 	return cmd
 }
 
 func (f *expertsFlags) run(cmd *cobra.Command, args []string) error {
-	if _, err := os.Stat(f.profile); err == nil && !f.overwrite {
-		return fileExistsError("--profile", f.profile)
+	if _, err := os.Stat(f.profileFile); err == nil && !f.overwrite {
+		return fileExistsError("--profile", f.profileFile)
 	}
 	t, err := f.in.open(cmd, args)
 	if err != nil {
 		return err
 	}
-	r, err := moe.Open(t)
+	recording, err := moe.Open(t)
 	if err != nil {
 		return err
 	}
-	if r == nil && input.Exists(experts.Find(args[0])) {
+	if recording == nil && input.Exists(experts.Find(args[0])) {
 		return usererr.New("%s has no expert ids, because it marks every position in %s as unknown", args[0], experts.Find(args[0])).
 			Remedy("Make a new recording with reprise record.")
 	}
-	if r == nil {
+	if recording == nil {
 		return usererr.New("%s has no expert ids, because %s is missing", args[0], experts.Path(args[0])).
 			Remedy("Put that file beside the trace. reprise record writes it if the server returns its routed experts.")
 	}
-	defer r.Close()
-	if f.experts != 0 && (f.experts < r.Experts || f.experts >= experts.Hole) {
-		return usererr.Invalid("--experts", f.experts, fmt.Sprintf("from %d to %s", r.Experts, human.Count(float64(experts.Hole-1))))
+	defer recording.Close()
+	if f.numExperts != 0 && (f.numExperts < recording.Experts || f.numExperts >= experts.Hole) {
+		return usererr.Invalid("--experts", f.numExperts, fmt.Sprintf("from %d to %s", recording.Experts, human.Count(float64(experts.Hole-1))))
 	}
-	r.Experts = max(r.Experts, f.experts)
-	if f.ranks < 1 || f.ranks > r.Experts {
-		return usererr.Invalid("--ranks", f.ranks, fmt.Sprintf("from 1 to %d, the number of experts", r.Experts))
+	recording.Experts = max(recording.Experts, f.numExperts)
+	if f.numRanks < 1 || f.numRanks > recording.Experts {
+		return usererr.Invalid("--ranks", f.numRanks, fmt.Sprintf("from 1 to %d, the number of experts", recording.Experts))
 	}
-	batches, err := r.Batches(f.ranks)
+	batches, err := recording.Batches(f.numRanks)
 	if err != nil {
 		return err
 	}
-	if f.profile != "" {
-		text, _ := json.Marshal(r.Shares()) // counts are finite
-		if err := atomicfile.WriteFile(f.profile, append(text, '\n')); err != nil {
-			return fail(err)
+	if f.profileFile != "" {
+		text, _ := json.Marshal(recording.Shares()) // counts are finite
+		if err := atomicfile.WriteFile(f.profileFile, append(text, '\n')); err != nil {
+			return asRunFailure(err)
 		}
 	}
 	if f.json {
-		return fail(printJSON(cmd.OutOrStdout(), batches))
+		return asRunFailure(printJSON(cmd.OutOrStdout(), batches))
 	}
-	return fail(f.print(screen.Fit(cmd.OutOrStdout()), r, batches))
+	return asRunFailure(f.print(screen.Fit(cmd.OutOrStdout()), recording, batches))
 }
 
 func (f *expertsFlags) print(w io.Writer, r *moe.Recording, batches []moe.Batch) error {
 	fmt.Fprintf(w, "%v; %d positions with ids, %d without\n", r.Mixture, r.Known, r.Holes)
-	fmt.Fprintf(w, "distinct experts of a layer (load of the busiest of %d EP ranks / mean load)\n\n", f.ranks)
+	fmt.Fprintf(w, "distinct experts of a layer (load of the busiest of %d EP ranks / mean load)\n\n", f.numRanks)
 	t := screen.NewTable("phase", "calls", "forward passes", "ids", "profile", "lengths", "uniform")
 	for _, b := range batches {
 		row := []any{b.Phase, b.Calls, b.Passes}

@@ -14,21 +14,21 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// drawFlags are the flags that scale and resample share.
-type drawFlags struct {
+// samplingFlags are the flags that scale and resample share.
+type samplingFlags struct {
 	transformFlags
 	seed  uint64
 	block time.Duration
 }
 
-func (f *drawFlags) add(cmd *cobra.Command) {
+func (f *samplingFlags) add(cmd *cobra.Command) {
 	f.transformFlags.add(cmd)
-	f.compares = true
+	f.printsReuse = true
 	cmd.Flags().Uint64Var(&f.seed, "seed", 42, "random `seed`")
 	cmd.Flags().DurationVar(&f.block, "block", 0, "length of a time block (default: 1/20 of the span, at least 10 tasks on average)")
 }
 
-func (f *drawFlags) load(t trace.Trace) (pool *transform.Pool, blockMs float64, err error) {
+func (f *samplingFlags) loadPool(t trace.Trace) (pool *transform.Pool, blockMs float64, err error) {
 	if f.block < 0 {
 		return nil, 0, usererr.Invalid("--block", f.block, "a time above 0")
 	}
@@ -37,8 +37,8 @@ func (f *drawFlags) load(t trace.Trace) (pool *transform.Pool, blockMs float64, 
 }
 
 func newTraceScale() *cobra.Command {
-	var f drawFlags
-	by := ""
+	var f samplingFlags
+	method := ""
 	cmd := &cobra.Command{
 		Use:   "scale N FILE...",
 		Short: "Multiply the load of a trace",
@@ -57,17 +57,17 @@ without a session form a conversation if their prompts continue each other.
 			if err != nil {
 				return err
 			}
-			if by != "copies" && by != "rate" && by != "prefix" {
-				return usererr.Invalid("--by", by, "copies, rate or prefix")
+			if method != "copies" && method != "rate" && method != "prefix" {
+				return usererr.Invalid("--by", method, "copies, rate or prefix")
 			}
 			return f.run(cmd, files, func(t trace.Trace) (trace.Source, error) {
-				switch by {
+				switch method {
 				case "rate":
 					return transform.Faster(t, factor)
 				case "prefix":
 					return transform.Deepen(t, factor)
 				}
-				pool, blockMs, err := f.load(t)
+				pool, blockMs, err := f.loadPool(t)
 				if err != nil {
 					return nil, err
 				}
@@ -80,8 +80,8 @@ without a session form a conversation if their prompts continue each other.
 		},
 	}
 	f.add(cmd)
-	cmd.Flags().StringVar(&by, "by", "copies", "how to add load: `copies|rate|prefix`")
-	complete(cmd, "by", oneOf("copies", "rate", "prefix"))
+	cmd.Flags().StringVar(&method, "by", "copies", "how to add load: `copies|rate|prefix`")
+	addCompletion(cmd, "by", oneOf("copies", "rate", "prefix"))
 	return cmd
 }
 

@@ -17,11 +17,11 @@ import (
 
 // sliceFlags are the flags of `reprise trace slice`.
 type sliceFlags struct {
-	in                   traceFlags
-	out                  outputFlags
-	offset, tasks, calls int
-	ids, sessions        []string
-	fromMs, toMs         float64
+	in                         traceFlags
+	out                        traceOutputFlags
+	offset, maxTasks, maxCalls int
+	taskIDs, sessions          []string
+	fromMs, toMs               float64
 }
 
 func newTraceSlice() *cobra.Command {
@@ -40,11 +40,11 @@ They keep their times, and stay whole unless --calls cuts the last one.`,
 	f.out.add(cmd, "", " (default: mooncake for Mooncake input, else native)")
 	flags := cmd.Flags()
 	flags.IntVar(&f.offset, "offset", 0, "skip this many tasks")
-	flags.IntVar(&f.tasks, "tasks", math.MaxInt, "maximum number of tasks")
+	flags.IntVar(&f.maxTasks, "tasks", math.MaxInt, "maximum number of tasks")
 	flags.Float64Var(&f.fromMs, "from-ms", math.Inf(-1), "keep arrivals from this recorded time on")
 	flags.Float64Var(&f.toMs, "to-ms", math.Inf(1), "keep arrivals before this recorded time")
-	flags.IntVar(&f.calls, "calls", math.MaxInt, "maximum number of calls; may cut the last task short")
-	flags.StringArrayVar(&f.ids, "task", nil, "keep the task with this `name`; repeatable")
+	flags.IntVar(&f.maxCalls, "calls", math.MaxInt, "maximum number of calls; may cut the last task short")
+	flags.StringArrayVar(&f.taskIDs, "task", nil, "keep the task with this `name`; repeatable")
 	flags.StringArrayVar(&f.sessions, "session", nil, "keep tasks with this session `name`; repeatable")
 	for _, name := range []string{"tasks", "calls", "from-ms", "to-ms"} {
 		flags.Lookup(name).DefValue = "0" // hides the default in the help
@@ -56,36 +56,36 @@ func (f *sliceFlags) run(cmd *cobra.Command, args []string) error {
 	switch {
 	case f.offset < 0:
 		return usererr.Invalid("--offset", f.offset, "at least 0")
-	case f.tasks < 0:
-		return usererr.Invalid("--tasks", f.tasks, "at least 0")
-	case f.calls < 0:
-		return usererr.Invalid("--calls", f.calls, "at least 0")
+	case f.maxTasks < 0:
+		return usererr.Invalid("--tasks", f.maxTasks, "at least 0")
+	case f.maxCalls < 0:
+		return usererr.Invalid("--calls", f.maxCalls, "at least 0")
 	case !(f.fromMs < f.toMs):
 		return usererr.Invalid("--from-ms", f.fromMs, "less than --to-ms "+strconv.FormatFloat(f.toMs, 'f', -1, 64))
 	}
-	writing, stop := whilePreparing(cmd.Context())
+	beginWriting, stop := abortUntilWriting(cmd.Context())
 	defer stop()
 	t, err := f.in.open(cmd, args)
 	if err != nil {
 		return err
 	}
 	remarkOnColumns(cmd, strings.Join(args, ", "), t.Report().NotRead)
-	if f.out.to == "" {
-		f.out.to = trace.Native
+	if f.out.format == "" {
+		f.out.format = trace.Native
 		if t.Header().Format == mooncake.Name {
-			f.out.to = mooncake.Name
+			f.out.format = mooncake.Name
 		}
 	}
-	src, err := transform.Named(t, f.ids, f.sessions)
+	src, err := transform.Named(t, f.taskIDs, f.sessions)
 	if err != nil {
 		return err
 	}
 	if cmd.Flags().Changed("from-ms") || cmd.Flags().Changed("to-ms") {
 		src = trace.Between(src, f.fromMs, f.toMs)
 	}
-	if h, r := t.Header(), t.Report(); f.calls < r.Calls && !r.Independent {
-		h.Incomplete = human.Join("; ", h.Incomplete, "cut after "+human.Plural(f.calls, "call"))
+	if h, r := t.Header(), t.Report(); f.maxCalls < r.Calls && !r.Independent {
+		h.Incomplete = human.Join("; ", h.Incomplete, "cut after "+human.Plural(f.maxCalls, "call"))
 		t = &tasks.Derived{Head: h, Counts: *r}
 	}
-	return f.out.write(writing(), cmd, t, transform.FirstCalls(trace.Slice(src, f.offset, f.tasks), f.calls))
+	return f.out.writeTrace(beginWriting(), cmd, t, transform.FirstCalls(trace.Slice(src, f.offset, f.maxTasks), f.maxCalls))
 }

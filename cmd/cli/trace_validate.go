@@ -23,14 +23,14 @@ expectation, and exit with 2. Of a request log, list the first few.`,
   reprise trace validate examples/sessions.jsonl --block-size 16`,
 		Args: requireFiles,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			_, stop := whilePreparing(cmd.Context())
+			_, stop := abortUntilWriting(cmd.Context())
 			defer stop()
 			t, err := in.open(cmd, args)
 			if err != nil {
 				return err
 			}
 			if asJSON {
-				return fail(printJSON(cmd.OutOrStdout(), newTraceCheck(t)))
+				return asRunFailure(printJSON(cmd.OutOrStdout(), newTraceCheck(t)))
 			}
 			printCheck(cmd.OutOrStdout(), newTraceCheck(t))
 			return nil
@@ -75,65 +75,65 @@ type traceReading struct {
 const depthText = "text"
 
 func newTraceCheck(t trace.Trace) traceCheck {
-	h, r := t.Header(), t.Report()
-	c := traceCheck{
+	header, report := t.Header(), t.Report()
+	check := traceCheck{
 		traceReading: traceReading{
-			Format: h.Format, Depth: h.Depth.String(), BlockSize: h.BlockSize, IDs: h.IDs, IDsCover: h.IDsCover,
-			Unit: h.Reading.Unit, Origin: h.Reading.Origin, Prompts: h.Reading.Prompts,
-			FirstMs: r.FirstMs, LastMs: r.LastMs, Rows: r.Rows, Notes: r.Notes, NotRead: r.NotRead,
+			Format: header.Format, Depth: header.Depth.String(), BlockSize: header.BlockSize, IDs: header.IDs, IDsCover: header.IDsCover,
+			Unit: header.Reading.Unit, Origin: header.Reading.Origin, Prompts: header.Reading.Prompts,
+			FirstMs: report.FirstMs, LastMs: report.LastMs, Rows: report.Rows, Notes: report.Notes, NotRead: report.NotRead,
 		},
-		Tasks: r.Tasks, Calls: r.Calls, Untimed: r.Untimed, OutOfOrder: r.OutOfOrder,
-		InputTokens: r.InputTokens, Output: r.OutputTokens,
+		Tasks: report.Tasks, Calls: report.Calls, Untimed: report.Untimed, OutOfOrder: report.OutOfOrder,
+		InputTokens: report.InputTokens, Output: report.OutputTokens,
 	}
-	if h.TextOnly {
-		c.Depth = depthText
+	if header.TextOnly {
+		check.Depth = depthText
 	}
-	for _, f := range r.Files {
-		c.Files = append(c.Files, f.Path)
+	for _, f := range report.Files {
+		check.Files = append(check.Files, f.Path)
 		if f.Altered != "" {
-			c.Altered = append(c.Altered, f.Path)
+			check.Altered = append(check.Altered, f.Path)
 		}
 	}
-	for _, l := range r.LeftOut {
-		if c.LeftOut == nil {
-			c.LeftOut = map[string]int{}
+	for _, l := range report.LeftOut {
+		if check.LeftOut == nil {
+			check.LeftOut = map[string]int{}
 		}
-		c.LeftOut[l.Reason] += l.Rows
+		check.LeftOut[l.Reason] += l.Rows
 	}
-	return c
+	return check
 }
 
-func printCheck(w io.Writer, c traceCheck) {
-	printSome(w, c.Files, func(f string) string {
-		if slices.Contains(c.Altered, f) {
+func printCheck(w io.Writer, check traceCheck) {
+	printFirstItems(w, check.Files, func(f string) string {
+		if slices.Contains(check.Altered, f) {
 			return f + ": valid, but not as it was recorded"
 		}
 		return f + ": ok"
 	})
-	content := map[string]string{"lengths": "only the lengths of the prompts", "tokens": "token ids", depthText: "text"}[c.Depth]
+	content := map[string]string{"lengths": "only the lengths of the prompts", "tokens": "token ids", depthText: "text"}[check.Depth]
 	if content == "" {
-		content = fmt.Sprintf("ids for blocks of %d tokens", c.BlockSize)
+		content = fmt.Sprintf("ids for blocks of %d tokens", check.BlockSize)
 	}
-	fmt.Fprintf(w, "format %s, with %s\n", c.Format, content)
-	task := human.Task(c.Tasks == c.Calls)
-	fmt.Fprintf(w, "%s: %s", human.Plural(c.Rows, "row"), human.Plural(c.Tasks, task))
-	if c.Tasks != c.Calls {
-		fmt.Fprint(w, ", ", human.Plural(c.Calls, "call"))
+	fmt.Fprintf(w, "format %s, with %s\n", check.Format, content)
+	taskNoun := human.Task(check.Tasks == check.Calls)
+	fmt.Fprintf(w, "%s: %s", human.Plural(check.Rows, "row"), human.Plural(check.Tasks, taskNoun))
+	if check.Tasks != check.Calls {
+		fmt.Fprint(w, ", ", human.Plural(check.Calls, "call"))
 	}
-	if c.Depth != depthText {
-		fmt.Fprintf(w, ", %d input and %d output tokens", c.InputTokens, c.Output)
+	if check.Depth != depthText {
+		fmt.Fprintf(w, ", %d input and %d output tokens", check.InputTokens, check.Output)
 	}
 	fmt.Fprintln(w)
-	if c.Untimed > 0 {
-		fmt.Fprintf(w, "%s without a time\n", human.Plural(c.Untimed, task))
+	if check.Untimed > 0 {
+		fmt.Fprintf(w, "%s without a time\n", human.Plural(check.Untimed, taskNoun))
 	}
-	if c.OutOfOrder > 0 {
-		fmt.Fprintf(w, "%s out of order\n", human.Plural(c.OutOfOrder, "row"))
+	if check.OutOfOrder > 0 {
+		fmt.Fprintf(w, "%s out of order\n", human.Plural(check.OutOfOrder, "row"))
 	}
-	for _, reason := range sortedKeys(c.LeftOut) {
-		fmt.Fprintf(w, "%s left out: %s\n", human.Plural(c.LeftOut[reason], "row"), reason)
+	for _, reason := range sortedKeys(check.LeftOut) {
+		fmt.Fprintf(w, "%s left out: %s\n", human.Plural(check.LeftOut[reason], "row"), reason)
 	}
-	for _, n := range c.Notes {
+	for _, n := range check.Notes {
 		fmt.Fprintln(w, n)
 	}
 }

@@ -33,7 +33,7 @@ func transcript(ts *testscript.TestScript, neg bool, args []string) {
 			code, message := runTranscriptLine(ts, command)
 			fmt.Fprintf(&actual, "%s%s[exit %d]\n", line, message, code)
 		case marker == ">":
-			if code, message := runTranscriptLine(ts, command); code != succeeded {
+			if code, message := runTranscriptLine(ts, command); code != exitOK {
 				failures = append(failures, fmt.Sprintf("%s%s[exit %d]", line, message, code))
 			}
 			actual.WriteString(line)
@@ -63,7 +63,7 @@ func runTranscriptLine(ts *testscript.TestScript, line string) (code int, stderr
 	if match, err := await(server, isListening, 5*time.Minute); match == nil {
 		ts.Fatalf("%s does not listen: %v", line, err)
 	}
-	return succeeded, ""
+	return exitOK, ""
 }
 
 // mockHub points a script at a Hugging Face hub on loopback, which has one model:

@@ -31,7 +31,7 @@ Exit codes: 0 after Ctrl-C, 1 the server failed, 2 bad command line, or the port
 		RunE: func(cmd *cobra.Command, args []string) error {
 			program, err := os.Executable()
 			if err != nil {
-				return fail(err)
+				return asRunFailure(err)
 			}
 			ctx, stop := signal.NotifyContext(cmd.Context(), stopSignals()...)
 			defer stop()
@@ -39,10 +39,10 @@ Exit codes: 0 after Ctrl-C, 1 the server failed, 2 bad command line, or the port
 			if err != nil {
 				return err
 			}
-			remark(cmd.ErrOrStderr(), "open this address in a browser; Ctrl-C ends the page")
+			printRemark(cmd.ErrOrStderr(), "open this address in a browser; Ctrl-C ends the page")
 			fmt.Fprintln(cmd.OutOrStdout(), server.Address())
 			err = server.Serve(ctx)
-			return also(fail(err), fail(server.Close()))
+			return appendError(asRunFailure(err), asRunFailure(server.Close()))
 		},
 	}
 	cmd.Flags().IntVar(&port, "port", 0, "listen on port `N` of 127.0.0.1 (default: a free one)")

@@ -28,8 +28,8 @@ func TestALongTraceIsRefusedForOneRequest(t *testing.T) {
 	var stdout, stderr bytes.Buffer
 	code := run([]string{"simulate", "--trace", trace, "--out", out, "--set", "cluster.buckets=[{name: short, input_length_max: 1536, num_instances: 1}]"},
 		nil, &stdout, &stderr)
-	if want := "1 request fits no bucket:\n  line 99991: 1537 input tokens, in the uncovered range 1537.. (the largest input_length_max is 1536)"; code != refused || !strings.Contains(stderr.String(), want) {
-		t.Errorf("exit code %d, want %d; %s\nwant %s", code, refused, stderr.String(), want)
+	if want := "1 request fits no bucket:\n  line 99991: 1537 input tokens, in the uncovered range 1537.. (the largest input_length_max is 1536)"; code != exitBadInput || !strings.Contains(stderr.String(), want) {
+		t.Errorf("exit code %d, want %d; %s\nwant %s", code, exitBadInput, stderr.String(), want)
 	}
 	if _, err := os.Stat(out); err == nil || stdout.Len() > 0 {
 		t.Errorf("something was written: %v, %s", err, stdout.String())

@@ -64,33 +64,33 @@ func tooManyArguments(cmd *cobra.Command, args []string, numAccepted int) *usere
 }
 
 // unknownCommand refuses a word that is no subcommand of parent.
-func unknownCommand(parent *cobra.Command, word string) *usererr.Error {
+func unknownCommand(parent *cobra.Command, arg string) *usererr.Error {
 	var names, nestedMatches []string
 	for _, sub := range parent.Commands() {
 		if !sub.IsAvailableCommand() {
 			continue
 		}
 		names = append(names, sub.Name())
-		if nested, _, _ := sub.Find([]string{word}); nested != sub {
+		if nested, _, _ := sub.Find([]string{arg}); nested != sub {
 			nestedMatches = append(nestedMatches, commandName(nested))
 		}
 	}
 
-	meant := cmp.Or(usererr.Or(nestedMatches), spelling.Meant(strings.ToLower(word), names))
-	return usererr.New("unknown command %q for %q%s", word, parent.CommandPath(), didYouMean(meant)).
+	closest := cmp.Or(usererr.Or(nestedMatches), spelling.Meant(strings.ToLower(arg), names))
+	return usererr.New("unknown command %q for %q%s", arg, parent.CommandPath(), didYouMean(closest)).
 		Remedy("Use %s.", usererr.Or(names))
 }
 
 // suggestCommand adds the command that does the job which an unknown command's name describes.
-func suggestCommand(refusal *usererr.Error, word string) *usererr.Error {
-	switch word {
+func suggestCommand(message *usererr.Error, arg string) *usererr.Error {
+	switch arg {
 	case "capacity":
-		return refusal.Remedy("To find how much load a fleet serves within an SLO, use %s or %s.",
+		return message.Remedy("To find how much load a fleet serves within an SLO, use %s or %s.",
 			sweepForMax(sweep.Rate), sweepForMax(sweep.Users))
 	case "bench", "benchmark", "profile", "perf", "loadtest", "load-test":
-		return refusal.Remedy(`To measure a running server, use "reprise replay --target URL". Without one, use "reprise simulate".`)
+		return message.Remedy(`To measure a running server, use "reprise replay --target URL". Without one, use "reprise simulate".`)
 	}
-	return refusal
+	return message
 }
 
 // didYouMean continues a statement with a guess, if there is one.

@@ -19,8 +19,8 @@ type tableErrors struct {
 	Formats []accuracy.TableErrors `json:"formats"`
 }
 
-// leaveOut returns the leave-one-out errors of each --tables file.
-func (f *validateFlags) leaveOut() ([]tableErrors, error) {
+// leaveOneOutErrors returns the leave-one-out errors of each --tables file.
+func (f *latencyValidateFlags) leaveOneOutErrors() ([]tableErrors, error) {
 	if f.gpu == "" {
 		return nil, usererr.Needs("--tables", "the GPU that the kernels were measured on").Remedy("Add it, such as --gpu %s.", example.GPU)
 	}
@@ -33,7 +33,7 @@ func (f *validateFlags) leaveOut() ([]tableErrors, error) {
 		return nil, err
 	}
 	var list []tableErrors
-	for _, path := range f.tables {
+	for _, path := range f.tableFiles {
 		file, err := os.Open(path)
 		if err != nil {
 			return nil, err
@@ -48,7 +48,7 @@ func (f *validateFlags) leaveOut() ([]tableErrors, error) {
 	return list, nil
 }
 
-func printTables(w io.Writer, list []tableErrors) error {
+func printTableErrors(w io.Writer, list []tableErrors) error {
 	t := screen.NewTable("format", "without the shape: kernels", "median", "P90", "without the point: kernels", "median", "P90", "table", "built-in law: median", "P90", "from 8k on: median", "P90")
 	for _, table := range list {
 		for _, e := range table.Formats {
@@ -60,8 +60,8 @@ func printTables(w io.Writer, list []tableErrors) error {
 	return t.Write(w)
 }
 
-// recordedFigure pairs a measured figure with its prediction.
-type recordedFigure struct {
+// recordedMetric pairs a measured figure with its prediction.
+type recordedMetric struct {
 	Folder      string  `json:"folder"`
 	Metric      string  `json:"metric"`
 	MeasuredMs  float64 `json:"measured_ms"`
@@ -70,22 +70,22 @@ type recordedFigure struct {
 }
 
 // simulateRecorded simulates each --recorded run.
-func (f *validateFlags) simulateRecorded() ([]recordedFigure, error) {
-	var list []recordedFigure
-	for _, folder := range f.recorded {
+func (f *latencyValidateFlags) simulateRecorded() ([]recordedMetric, error) {
+	var list []recordedMetric
+	for _, folder := range f.recordedDirs {
 		outcomes, err := accuracy.Recorded(folder)
 		if err != nil {
 			return nil, err
 		}
 		for i := range outcomes {
 			o := &outcomes[i]
-			list = append(list, recordedFigure{folder, o.Value.Name(), o.Value.Value, o.Predicted, 100 * o.Error()})
+			list = append(list, recordedMetric{folder, o.Value.Name(), o.Value.Value, o.Predicted, 100 * o.Error()})
 		}
 	}
 	return list, nil
 }
 
-func printRecorded(w io.Writer, list []recordedFigure) error {
+func printRecorded(w io.Writer, list []recordedMetric) error {
 	t := screen.NewTable("figure", "measured, ms", "simulated, ms", "error %", "<run")
 	for _, r := range list {
 		t.Addf("%s\t%.1f\t%.1f\t%+.1f\t%s", r.Metric, r.MeasuredMs, r.PredictedMs, r.Error, r.Folder)
@@ -93,14 +93,14 @@ func printRecorded(w io.Writer, list []recordedFigure) error {
 	return t.Write(w)
 }
 
-// show prints the result of get as JSON or text.
-func show[T any](w io.Writer, asJSON bool, get func() (T, error), asText func(io.Writer, T) error) error {
-	what, err := get()
+// computeAndPrint prints the result of get as JSON or text.
+func computeAndPrint[T any](w io.Writer, asJSON bool, get func() (T, error), asText func(io.Writer, T) error) error {
+	result, err := get()
 	if err != nil {
 		return err
 	}
 	if asJSON {
-		return fail(printJSON(w, what))
+		return asRunFailure(printJSON(w, result))
 	}
-	return fail(asText(screen.Fit(w), what))
+	return asRunFailure(asText(screen.Fit(w), result))
 }

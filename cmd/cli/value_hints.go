@@ -35,7 +35,7 @@ func explainValues(cmd *cobra.Command, err error) error {
 	for _, problem := range problemsOf(err) {
 		value := typedValueOf(cmd, problem)
 		list := variedValues(value)
-		isRefusedList := list != "" && strings.Contains(problem.Text, strconv.Quote(value)) // a hidden value stays hidden
+		isRejectedList := list != "" && strings.Contains(problem.Text, strconv.Quote(value)) // a hidden value stays hidden
 
 		switch {
 		case hasMiswrittenList(cmd, problem):
@@ -43,11 +43,11 @@ func explainValues(cmd *cobra.Command, err error) error {
 				Remedy("Give each setting its own --vary.")
 		case isInfiniteRate(cmd, problem.Key, value):
 			err = withBurstRemedies(usererr.Of(err))
-		case isRefusedList && isLengthRange(problem.Key, value):
+		case isRejectedList && isLengthRange(problem.Key, value):
 			err = usererr.Of(err).Remedy("Give the mean of the lengths. They vary around it, as far as trace.spread says.")
-		case isRefusedList && canVary(cmd, problem.Key):
+		case isRejectedList && canVary(cmd, problem.Key):
 			err = usererr.Of(err).Remedy("To try several values, use --vary %s=%s instead.", problem.Key, list)
-		case isRefusedList:
+		case isRejectedList:
 			err = usererr.Of(err).Remedy("To try several values, use reprise sweep with --vary %s=%s.", problem.Key, list)
 		}
 	}
@@ -80,7 +80,7 @@ func variedValues(value string) string {
 
 // hasMiswrittenList reports whether a problem is about a value of --vary that holds several, such as 2:8:2.
 func hasMiswrittenList(cmd *cobra.Command, problem study.Problem) bool {
-	for _, argument := range inputsAt(cmd, "vary") {
+	for _, argument := range flagValuesOrArgs(cmd, "vary") {
 		_, list, _ := strings.Cut(argument, "=")
 		if strings.HasPrefix(list, "[") && problem.Flag == "--vary" {
 			return true
@@ -99,14 +99,14 @@ func isInfiniteRate(cmd *cobra.Command, key, value string) bool {
 	return key == sweep.Rate && infiniteValue.MatchString(value) && cmd.Flags().Lookup("arrival") != nil && cmd.Name() != "fleet"
 }
 
-func withBurstRemedies(refusal *usererr.Error) *usererr.Error {
-	return refusal.Remedy("To send all requests at once, replace the rate with --arrival burst --limit 1000.").
+func withBurstRemedies(message *usererr.Error) *usererr.Error {
+	return message.Remedy("To send all requests at once, replace the rate with --arrival burst --limit 1000.").
 		Remedy("To keep a number of them in flight, replace it with --concurrency 16.")
 }
 
 // withValueRemedies is [explainValues] for unknown flags, whose counterparts would refuse the same values.
 // It shows no value, because that of an unknown flag may be a secret.
-func withValueRemedies(refusal *usererr.Error, cmd *cobra.Command, args []string) *usererr.Error {
+func withValueRemedies(message *usererr.Error, cmd *cobra.Command, args []string) *usererr.Error {
 	unknownFlags := unknownFlagsIn(cmd.Flags(), args)
 	for i, arg := range args {
 		typedFlag, value, hasValue := strings.Cut(arg, "=")
@@ -120,18 +120,18 @@ func withValueRemedies(refusal *usererr.Error, cmd *cobra.Command, args []string
 		name := strings.TrimLeft(typedFlag, "-")
 		key := cmp.Or(keyOfFlag(name, systemFlags, modelFlags, loadFlags, trafficFlags), servercmd.Key("vllm", name))
 		if isInfiniteRate(cmd, key, value) {
-			refusal = withBurstRemedies(refusal.Remedy("But --rate does not take inf."))
+			message = withBurstRemedies(message.Remedy("But --rate does not take inf."))
 		} else if cmd.Name() == "sweep" && variedValues(value) != "" {
-			refusal = refusal.Remedy("To try several values of %s, use --vary %s=A,B instead.", typedFlag, cmp.Or(key, "KEY"))
+			message = message.Remedy("To try several values of %s, use --vary %s=A,B instead.", typedFlag, cmp.Or(key, "KEY"))
 		}
 	}
-	return refusal
+	return message
 }
 
 // offerVary adds --vary to the refusal of a list that the parser of a sweep's flags has found.
-func offerVary(cmd *cobra.Command, e *pflag.InvalidValueError, refusal error) error {
+func offerVary(cmd *cobra.Command, e *pflag.InvalidValueError, err error) error {
 	if cmd.Name() != "sweep" || variedValues(e.GetValue()) == "" {
-		return refusal
+		return err
 	}
 
 	name := e.GetFlag().Name
@@ -142,9 +142,9 @@ func offerVary(cmd *cobra.Command, e *pflag.InvalidValueError, refusal error) er
 		}
 	}
 	if key == "" {
-		return refusal
+		return err
 	}
-	return usererr.Of(refusal).Remedy("To try several values, use --vary %s=A,B instead, without units.", key)
+	return usererr.Of(err).Remedy("To try several values, use --vary %s=A,B instead, without units.", key)
 }
 
 // typedValueOf returns what --set or a flag gave for the key of a problem, or "".
@@ -153,7 +153,7 @@ func typedValueOf(cmd *cobra.Command, problem study.Problem) (value string) {
 		return cmd.Flags().Lookup(strings.TrimPrefix(flag, "--")).Value.String()
 	}
 
-	for _, assignment := range inputsAt(cmd, "set") {
+	for _, assignment := range flagValuesOrArgs(cmd, "set") {
 		if text, ok := strings.CutPrefix(assignment, problem.Key+"="); ok {
 			value = text
 		}

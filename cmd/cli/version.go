@@ -22,24 +22,24 @@ var (
 // unknownCommit is reported if the commit cannot be determined.
 const unknownCommit = "unknown"
 
-// built identifies this build.
-type built struct {
+// buildInfo identifies this build.
+type buildInfo struct {
 	Version string `json:"version"`
 	Commit  string `json:"commit"`
 	Go      string `json:"go"`
 }
 
-func (b built) String() string {
+func (b buildInfo) String() string {
 	return fmt.Sprintf("reprise %s (commit %s, %s)", b.Version, b.Commit, b.Go)
 }
 
-// build identifies this build from linker flags, Go's build information or the source checkout, in
+// currentBuild identifies this build from linker flags, Go's build information or the source checkout, in
 // that order.
-func build() built {
-	b := built{version, commit, runtime.Version()}
+func currentBuild() buildInfo {
+	b := buildInfo{version, commit, runtime.Version()}
 	if b.Commit == "" {
 		if info, ok := debug.ReadBuildInfo(); ok {
-			b.Commit = stamped(info)
+			b.Commit = embeddedCommit(info)
 		}
 	}
 	if b.Commit == "" {
@@ -48,8 +48,8 @@ func build() built {
 	return b
 }
 
-// stamped returns the commit that the go command embedded, or "".
-func stamped(info *debug.BuildInfo) string {
+// embeddedCommit returns the commit that the go command embedded, or "".
+func embeddedCommit(info *debug.BuildInfo) string {
 	revision, modified := "", ""
 	for _, s := range info.Settings {
 		switch s.Key {
@@ -79,9 +79,9 @@ func commitOfVersion(version string) string {
 	return ""
 }
 
-// tool identifies this build in run.json.
-func tool() rundir.Tool {
-	b := build()
+// toolInfo identifies this build in run.json.
+func toolInfo() rundir.Tool {
+	b := currentBuild()
 	return rundir.Tool{Version: b.Version, Commit: b.Commit}
 }
 
@@ -93,10 +93,10 @@ func newVersion() *cobra.Command {
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if asJSON {
-				return fail(printJSON(cmd.OutOrStdout(), build()))
+				return asRunFailure(printJSON(cmd.OutOrStdout(), currentBuild()))
 			}
-			_, err := fmt.Fprintln(cmd.OutOrStdout(), build())
-			return fail(err)
+			_, err := fmt.Fprintln(cmd.OutOrStdout(), currentBuild())
+			return asRunFailure(err)
 		},
 	}
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
@@ -106,12 +106,12 @@ func newVersion() *cobra.Command {
 // addVersionFlag adds --version. Cobra's own flag needs a template for our line, and a
 // template keeps the linker from dropping unused methods.
 func addVersionFlag(root *cobra.Command) {
-	asked := root.Flags().BoolP("version", "v", false, "print the version")
+	wantsVersion := root.Flags().BoolP("version", "v", false, "print the version")
 	root.RunE = func(cmd *cobra.Command, _ []string) error {
-		if !*asked {
+		if !*wantsVersion {
 			return cmd.Help()
 		}
-		_, err := fmt.Fprintln(cmd.OutOrStdout(), build())
+		_, err := fmt.Fprintln(cmd.OutOrStdout(), currentBuild())
 		return err
 	}
 }

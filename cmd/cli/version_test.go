@@ -10,7 +10,7 @@ import (
 
 // An unstamped binary reports the commit of its checkout.
 func TestUnstampedBuildsReportTheCheckout(t *testing.T) {
-	if got := commitAround("github.com/reprise-sim/reprise/cmd/cli/checkout.go"); got != "" {
+	if got := checkoutCommitOf("github.com/reprise-sim/reprise/cmd/cli/checkout.go"); got != "" {
 		t.Errorf("a trimmed path gives the commit %s of the working folder", got)
 	}
 	file, err := filepath.Abs("checkout.go")
@@ -21,7 +21,7 @@ func TestUnstampedBuildsReportTheCheckout(t *testing.T) {
 	if err != nil {
 		t.Skip("needs git and a checkout: ", err)
 	}
-	if got := commitAround(file); got != strings.TrimSpace(string(want)) {
+	if got := checkoutCommitOf(file); got != strings.TrimSpace(string(want)) {
 		t.Errorf("commit %s, git says %s", got, want)
 	}
 }
@@ -46,7 +46,7 @@ func TestCommitsAreFoundWhereverGitKeepsThem(t *testing.T) {
 	commit := git("rev-parse", "HEAD")
 	check := func(state, dir string) {
 		t.Helper()
-		if got := headOf(gitDir(dir)); got != commit {
+		if got := resolveGitHead(gitDir(dir)); got != commit {
 			t.Errorf("%s: commit %q, want %s", state, got, commit)
 		}
 	}
@@ -61,11 +61,11 @@ func TestCommitsAreFoundWhereverGitKeepsThem(t *testing.T) {
 
 func TestStampsNameTheCommit(t *testing.T) {
 	info := &debug.BuildInfo{Settings: []debug.BuildSetting{{Key: "vcs.revision", Value: "abc"}, {Key: "vcs.modified", Value: "true"}}}
-	if got := stamped(info); got != "abc-dirty" {
+	if got := embeddedCommit(info); got != "abc-dirty" {
 		t.Error(got)
 	}
 	for version, want := range map[string]string{"": "", "(devel)": "", "v1.2.3": "", "v0.0.0-20260101120000-0123456789ab": "0123456789ab", "v1.2.4-0.20260101120000-0123456789ab": "0123456789ab"} {
-		if got := stamped(&debug.BuildInfo{Main: debug.Module{Version: version}}); got != want {
+		if got := embeddedCommit(&debug.BuildInfo{Main: debug.Module{Version: version}}); got != want {
 			t.Errorf("%s: commit %q, want %q", version, got, want)
 		}
 	}

@@ -11,35 +11,35 @@ type Aliased interface {
 	Aliases() map[string]string
 }
 
-// canonical returns the key that path is another name of, or path itself.
-func (r *Reading) canonical(path string) string {
-	if a, ok := r.into.Addr().Interface().(Aliased); ok {
+// canonicalKey returns the key that path is another name of, or path itself.
+func (r *Reading) canonicalKey(path string) string {
+	if a, ok := r.settings.Addr().Interface().(Aliased); ok {
 		return cmp.Or(a.Aliases()[path], path)
 	}
 	return path
 }
 
-// keyAt is a key and the place at which it was set.
-type keyAt struct{ key, at string }
+// keyLocation is a key and the place at which it was set.
+type keyLocation struct{ key, location string }
 
-// resolveTyped is [Reading.canonical] for a path that the user has typed at a place. Messages will repeat that path.
+// resolveTyped is [Reading.canonicalKey] for a path that the user has typed at a place. Messages will repeat that path.
 func (r *Reading) resolveTyped(path, at string) string {
-	key := r.canonical(path)
+	key := r.canonicalKey(path)
 	if key == path {
 		return key
 	}
 
 	if r.typedAliases == nil {
-		r.typedAliases = map[keyAt]string{}
+		r.typedAliases = map[keyLocation]string{}
 	}
-	r.typedAliases[keyAt{key, at}] = path
+	r.typedAliases[keyLocation{key, at}] = path
 	return key
 }
 
 // aliasBelow returns the key that is meant by a path that only ends in an alias, or "".
 func (r *Reading) aliasBelow(path string) string {
 	for rest, more := path, true; more; _, rest, more = strings.Cut(rest, ".") {
-		if key := r.canonical(rest); key != rest {
+		if key := r.canonicalKey(rest); key != rest {
 			return strings.TrimSuffix(path, rest) + key
 		}
 	}

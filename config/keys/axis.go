@@ -16,14 +16,14 @@ import (
 // Assignment gives a key a value, from an argument or from a document.
 type Assignment struct {
 	Key    string
-	source source
+	source valueSource
 	text   string   // the value of an argument, as YAML
 	node   ast.Node // the value in a document
 }
 
 // Assign returns the assignment of a YAML text to a key. from names its origin in messages.
 func Assign(from, key, text string) Assignment {
-	return Assignment{Key: unbracketed(key), source: source{name: from, argument: true, kind: Argument}, text: text}
+	return Assignment{Key: withoutBrackets(key), source: valueSource{name: from, isArgument: true, kind: Argument}, text: text}
 }
 
 // As returns the assignment of a text with another kind of origin than [Argument].
@@ -34,7 +34,7 @@ func (a Assignment) As(kind Kind) Assignment {
 
 // File returns the document that the assignment stands in, or "".
 func (a *Assignment) File() string {
-	if a.source.argument {
+	if a.source.isArgument {
 		return ""
 	}
 	return a.source.name
@@ -42,10 +42,10 @@ func (a *Assignment) File() string {
 
 // Apply applies an assignment as an argument, wherever it was written. It returns the key's usual name.
 func (r *Reading) Apply(a Assignment) (path string) {
-	path = r.canonical(a.Key)
+	path = r.canonicalKey(a.Key)
 	if a.node == nil {
-		r.set(a.source, path, a.text)
-	} else if target, ok := r.target(source{name: a.source.at(a.node)}, path); ok {
+		r.setFromText(a.source, path, a.text)
+	} else if target, ok := r.fieldToSet(valueSource{name: a.source.nodeLocation(a.node)}, path); ok {
 		a.source.dir = ""
 		a.source.kind = Varied
 		r.bind(a.source, a.node, target, path)
@@ -126,21 +126,21 @@ func splitList(list string) (items []string) {
 var rangeForm = regexp.MustCompile(`^(-?[\d.]+?)\s*\.\.\s*(-?[\d.]+)$`)
 
 // add appends a value, or the whole numbers of a range.
-func (a *Axis) add(at, label string, set Assignment) error {
+func (a *Axis) add(location, label string, assignment Assignment) error {
 	m := rangeForm.FindStringSubmatch(label)
 	if m == nil {
-		a.Values = append(a.Values, Value{label, []Assignment{set.As(Varied)}})
+		a.Values = append(a.Values, Value{label, []Assignment{assignment.As(Varied)}})
 		return nil
 	}
 	from, err1 := strconv.ParseInt(m[1], 10, 32)
 	to, err2 := strconv.ParseInt(m[2], 10, 32)
 	if err1 != nil || err2 != nil || to < from || int64(len(a.Values))+to-from >= MaxValues {
-		return newProblem(at, a.Name, usererr.New("%s is not a rising range of at most %s whole numbers", excerpt(label), human.Count(MaxValues)).
+		return newProblem(location, a.Name, usererr.New("%s is not a rising range of at most %s whole numbers", excerpt(label), human.Count(MaxValues)).
 			Remedy("Write a range such as 1..8, or list the values of %s with commas.", a.Name))
 	}
 	for n := from; n <= to; n++ {
 		text := strconv.FormatInt(n, 10)
-		a.Values = append(a.Values, Value{text, []Assignment{Assign(at, a.Name, text).As(Varied)}})
+		a.Values = append(a.Values, Value{text, []Assignment{Assign(location, a.Name, text).As(Varied)}})
 	}
 	return nil
 }
@@ -148,16 +148,16 @@ func (a *Axis) add(at, label string, set Assignment) error {
 // Axes reads a document that maps each axis to a list of values, or to named variants.
 func (d *Document) Axes() (axes []Axis, err error) {
 	s := &d.source
-	if len(entries(d.root)) == 0 {
-		return nil, newProblem(s.at(d.root), "", usererr.New("the file names no setting to vary").
+	if len(mappingEntries(d.root)) == 0 {
+		return nil, newProblem(s.nodeLocation(d.root), "", usererr.New("the file names no setting to vary").
 			Remedy("Add a line for each, such as engine.max_num_seqs: [64, 128]"))
 	}
-	for _, e := range entries(d.root) {
-		axis := Axis{Name: keyText(e), At: s.at(e.Key)}
-		n, why := s.resolve(e.Value)
+	for _, e := range mappingEntries(d.root) {
+		axis := Axis{Name: keyText(e), At: s.nodeLocation(e.Key)}
+		n, aliasErr := s.followAliases(e.Value)
 		switch list, isList := n.(*ast.SequenceNode); {
-		case why != nil:
-			err = newProblem(axis.At, axis.Name, why.At(axis.Name))
+		case aliasErr != nil:
+			err = newProblem(axis.At, axis.Name, aliasErr.At(axis.Name))
 		case isMapping(n):
 			err = axis.addVariants(s, n)
 		case isList:
@@ -177,13 +177,13 @@ func (d *Document) Axes() (axes []Axis, err error) {
 	return axes, nil
 }
 
-func (a *Axis) addNodes(s *source, nodes ...ast.Node) error {
+func (a *Axis) addNodes(s *valueSource, nodes ...ast.Node) error {
 	for _, n := range nodes {
 		label := strings.Join(strings.Fields(n.String()), " ")
 		if text, ok := n.(*ast.StringNode); ok {
 			label = text.Value
 		}
-		if err := a.add(s.at(n), label, Assignment{Key: unbracketed(a.Name), source: *s, node: n}); err != nil {
+		if err := a.add(s.nodeLocation(n), label, Assignment{Key: withoutBrackets(a.Name), source: *s, node: n}); err != nil {
 			return err
 		}
 	}
@@ -193,21 +193,21 @@ func (a *Axis) addNodes(s *source, nodes ...ast.Node) error {
 // gridWords stand between a key and its values in the grids of other tools.
 var gridWords = strings.Fields("values value choices options list range min max from to start stop step")
 
-func (a *Axis) addVariants(s *source, variants ast.Node) error {
-	for _, e := range entries(variants) {
+func (a *Axis) addVariants(s *valueSource, variants ast.Node) error {
+	for _, e := range mappingEntries(variants) {
 		v := Value{Label: keyText(e)}
-		n, _ := s.resolve(e.Value)
+		n, _ := s.followAliases(e.Value)
 		if !isMapping(n) {
-			key := join(a.Name, v.Label)
+			key := joinPath(a.Name, v.Label)
 			variedKey := key
 			if slices.Contains(gridWords, v.Label) && !strings.HasSuffix(a.Name, "scaling") { // which has the keys min and max
 				variedKey = a.Name
 			}
-			return newProblem(s.at(e.Key), key, mismatch(n, "a variant with keys and values").ForSetting(key).
+			return newProblem(s.nodeLocation(e.Key), key, typeMismatch(n, "a variant with keys and values").ForSetting(key).
 				Remedy("To vary a key, write its path and its values on one line, as in %s: [A, B]", variedKey))
 		}
-		for _, set := range entries(n) {
-			v.Set = append(v.Set, Assignment{Key: unbracketed(keyText(set)), source: *s, node: set.Value})
+		for _, entry := range mappingEntries(n) {
+			v.Set = append(v.Set, Assignment{Key: withoutBrackets(keyText(entry)), source: *s, node: entry.Value})
 		}
 		a.Values = append(a.Values, v)
 	}

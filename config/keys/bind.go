@@ -17,62 +17,62 @@ import (
 
 // bind assigns a YAML node to v. A mismatch is recorded as a problem and leaves v unchanged. A nil
 // node is null.
-func (r *Reading) bind(s source, n ast.Node, v reflect.Value, path string) {
+func (r *Reading) bind(s valueSource, n ast.Node, v reflect.Value, path string) {
 	origin := s.origin(n)
-	n, err := s.resolve(n)
+	n, err := s.followAliases(n)
 	if err != nil {
-		r.refuse(origin, path, err)
+		r.addProblem(origin, path, err)
 		return
 	}
-	null := n == nil || n.Type() == ast.NullType
-	isSection := v.Kind() == reflect.Struct && wordOf(v.Type()) == ""
-	if null && isSection && s.kind != File && r.Mentions(path) {
-		r.refuse(origin, path, usererr.New("%s is a section, which cannot be cleared as a whole", usererr.This).
+	isNull := n == nil || n.Type() == ast.NullType
+	isSection := v.Kind() == reflect.Struct && keywordOf(v.Type()) == ""
+	if isNull && isSection && s.kind != File && r.Mentions(path) {
+		r.addProblem(origin, path, usererr.New("%s is a section, which cannot be cleared as a whole", usererr.This).
 			Remedy("Set or remove its keys one by one."))
 		return
 	}
-	r.note(path, origin, isMapping(n) || !hasParts(v.Type()))
+	r.recordOrigin(path, origin, isMapping(n) || !hasParts(v.Type()))
 	switch {
-	case wordOf(v.Type()) != "":
-		r.listOrWord(s, n, v.Addr().Interface().(setting.ListOrWord), path)
+	case keywordOf(v.Type()) != "":
+		r.bindListOrWord(s, n, v.Addr().Interface().(setting.ListOrWord), path)
 	case v.Kind() == reflect.Struct:
-		if !null { // an empty section changes nothing
-			r.section(s, n, v, path)
+		if !isNull { // an empty section changes nothing
+			r.bindSection(s, n, v, path)
 		}
 	case v.Kind() == reflect.Interface:
-		if !null {
-			r.refuse(origin, path, undeclared(path))
+		if !isNull {
+			r.addProblem(origin, path, undeclaredKeyError(path))
 		}
-	case v.Kind() == reflect.Pointer && null:
+	case v.Kind() == reflect.Pointer && isNull:
 		v.SetZero()
 	case v.Kind() == reflect.Pointer:
-		r.optional(s, n, v, path)
-	case v.Kind() == reflect.Slice && null:
+		r.bindOptional(s, n, v, path)
+	case v.Kind() == reflect.Slice && isNull:
 		v.SetZero()
 	case v.Kind() == reflect.Slice:
-		r.list(s, n, v, path)
+		r.bindList(s, n, v, path)
 	case v.Kind() == reflect.Float64 && setting.UnitOf(path) != nil:
 		unit := setting.UnitOf(path)
 		if !setScalar(n, v) && !setWithUnit(n, v, unit) {
-			r.refuse(origin, path, mismatch(n, unit.Want))
+			r.addProblem(origin, path, typeMismatch(n, unit.Want))
 		}
-	case v.Kind() == reflect.String && strings.HasSuffix(path, ".gpu") && !null && n.Type() == ast.IntegerType: // such as 4090
+	case v.Kind() == reflect.String && strings.HasSuffix(path, ".gpu") && !isNull && n.Type() == ast.IntegerType: // such as 4090
 		v.SetString(n.GetToken().Value)
 	default:
 		if !setScalar(n, v) {
-			r.refuse(origin, path, scalarMismatch(n, v.Type(), path))
+			r.addProblem(origin, path, scalarMismatch(n, v.Type(), path))
 		}
 	}
 }
 
-// mismatch is the problem of a value of the wrong type.
-func mismatch(n ast.Node, valid string) *usererr.Error {
-	return usererr.Invalid(usererr.This, usererr.Words("%s", found(n)), valid)
+// typeMismatch is the problem of a value of the wrong type.
+func typeMismatch(n ast.Node, valid string) *usererr.Error {
+	return usererr.Invalid(usererr.This, usererr.Words("%s", describeNode(n)), valid)
 }
 
-// scalarMismatch is [mismatch] for a single value. It explains those that look as if they had the right type.
+// scalarMismatch is [typeMismatch] for a single value. It explains those that look as if they had the right type.
 func scalarMismatch(n ast.Node, t reflect.Type, path string) *usererr.Error {
-	message := mismatch(n, wanted(t))
+	message := typeMismatch(n, describeType(t))
 	if _, isScalar := n.(ast.ScalarNode); !isScalar || n.Type() == ast.NullType {
 		return message
 	}
@@ -98,14 +98,14 @@ func scalarMismatch(n ast.Node, t reflect.Type, path string) *usererr.Error {
 	return message
 }
 
-// undeclared is the problem of a value in a section whose keys a flag of the same name would declare.
-func undeclared(section string) *usererr.Error {
+// undeclaredKeyError is the problem of a value in a section whose keys a flag of the same name would declare.
+func undeclaredKeyError(section string) *usererr.Error {
 	return usererr.Needs(usererr.This, "a program that declares it").
 		Remedy("Add --%s COMMAND, or remove the setting. In Go, register a %[1]s with Parameters.", section)
 }
 
-// listOrWord sets a [setting.ListOrWord].
-func (r *Reading) listOrWord(s source, n ast.Node, v setting.ListOrWord, path string) {
+// bindListOrWord sets a [setting.ListOrWord].
+func (r *Reading) bindListOrWord(s valueSource, n ast.Node, v setting.ListOrWord, path string) {
 	list, word, isWord := v.Alternatives()
 	text, isText := textOf(n)
 	*list, *isWord = nil, text == word
@@ -113,113 +113,113 @@ func (r *Reading) listOrWord(s source, n ast.Node, v setting.ListOrWord, path st
 	case !isText:
 		r.bind(s, n, reflect.ValueOf(list).Elem(), path)
 	case text != word:
-		r.refuse(s.origin(n), path, mismatch(n, "a list of numbers or "+word))
+		r.addProblem(s.origin(n), path, typeMismatch(n, "a list of numbers or "+word))
 	}
 }
 
-// optional sets a nullable value.
-func (r *Reading) optional(s source, n ast.Node, v reflect.Value, path string) {
+// bindOptional sets a nullable value.
+func (r *Reading) bindOptional(s valueSource, n ast.Node, v reflect.Value, path string) {
 	target := v
 	if v.IsNil() || !isSection(v.Type()) {
 		target = reflect.New(v.Type().Elem())
 	}
-	before := len(r.problems)
+	problemsBefore := len(r.problems)
 	r.bind(s, n, target.Elem(), path)
-	if len(r.problems) == before || isSection(v.Type()) {
+	if len(r.problems) == problemsBefore || isSection(v.Type()) {
 		v.Set(target)
 	}
 }
 
-// section applies a mapping to a struct.
-func (r *Reading) section(s source, n ast.Node, v reflect.Value, path string) {
+// bindSection applies a mapping to a struct.
+func (r *Reading) bindSection(s valueSource, n ast.Node, v reflect.Value, path string) {
 	if !isMapping(n) {
-		r.refuse(s.origin(n), path, sectionMismatch(n, v, path))
+		r.addProblem(s.origin(n), path, sectionMismatch(n, v, path))
 		return
 	}
-	if s.seen == nil {
-		s.seen = map[string]keyAt{}
+	if s.seenKeys == nil {
+		s.seenKeys = map[string]keyLocation{}
 	}
-	for _, e := range entries(n) {
-		key, at := keyText(e), s.at(e.Key)
-		full := r.resolveTyped(join(path, key), s.at(e.Value))
-		if first, twice := s.seen[full]; twice {
-			r.refuse(s.origin(e.Key), join(path, key), givenTwice(join(path, key), first))
+	for _, e := range mappingEntries(n) {
+		key, location := keyText(e), s.nodeLocation(e.Key)
+		canonicalPath := r.resolveTyped(joinPath(path, key), s.nodeLocation(e.Value))
+		if first, twice := s.seenKeys[canonicalPath]; twice {
+			r.addProblem(s.origin(e.Key), joinPath(path, key), duplicateKeyError(joinPath(path, key), first))
 			continue
 		}
-		s.seen[full] = keyAt{join(path, key), at}
-		field, ok := find(v, strings.TrimPrefix(full, join(path, "")))
-		if !ok && full != join(path, key) { // an alias of a key in another section
-			field, ok = r.target(s, full)
+		s.seenKeys[canonicalPath] = keyLocation{joinPath(path, key), location}
+		field, ok := findField(v, strings.TrimPrefix(canonicalPath, joinPath(path, "")))
+		if !ok && canonicalPath != joinPath(path, key) { // an alias of a key in another section
+			field, ok = r.fieldToSet(s, canonicalPath)
 		}
 		if !ok {
-			r.unknown(s.origin(e.Key), v, path, key)
+			r.addUnknownKey(s.origin(e.Key), v, path, key)
 			continue
 		}
-		r.bind(s, e.Value, field, full)
+		r.bind(s, e.Value, field, canonicalPath)
 	}
 }
 
-// givenTwice refuses a key that a mapping has had before, perhaps under another name.
-func givenTwice(typedKey string, first keyAt) *usererr.Error {
+// duplicateKeyError refuses a key that a mapping has had before, perhaps under another name.
+func duplicateKeyError(typedKey string, first keyLocation) *usererr.Error {
 	if typedKey == first.key {
-		return usererr.New("%s is given twice", usererr.This).Remedy("Remove it here or at %s.", first.at)
+		return usererr.New("%s is given twice", usererr.This).Remedy("Remove it here or at %s.", first.location)
 	}
 
-	otherName := bracketed(first.key)
-	if !strings.HasPrefix(first.at, "--") {
-		otherName += " (" + first.at + ")"
+	otherName := withBrackets(first.key)
+	if !strings.HasPrefix(first.location, "--") {
+		otherName += " (" + first.location + ")"
 	}
 	return usererr.New("%s is given twice, because %s is another name for it", usererr.This, otherName).Remedy("Remove one of them.")
 }
 
-// sectionMismatch is [mismatch] for a section, or for the whole document if path is "".
+// sectionMismatch is [typeMismatch] for a section, or for the whole document if path is "".
 func sectionMismatch(n ast.Node, section reflect.Value, path string) *usererr.Error {
 	if path == "" {
-		content := found(n)
+		content := describeNode(n)
 		if _, isText := n.(*ast.StringNode); isText { // it may be a script with secrets
 			content = "plain text"
 		}
 		return usererr.New("a configuration must hold keys and values in YAML, but this file holds %s", content)
 	}
 
-	message := mismatch(n, "a section with keys and values")
+	message := typeMismatch(n, "a section with keys and values")
 	if text, isText := n.(*ast.StringNode); isText {
-		if end := strings.IndexAny(text.Value, ":="); end > 0 && slices.Contains(names(section), text.Value[:end]) {
+		if end := strings.IndexAny(text.Value, ":="); end > 0 && slices.Contains(keyNames(section), text.Value[:end]) {
 			return message.Remedy(`Put a colon and a space after each key, as in "%s: VALUE".`, text.Value[:end])
 		}
 	}
 
 	mainKeys := []string{"backend", "mode", "policy", "gpu", "path"} // a lone value is most likely meant for one of these
-	for _, name := range append(mainKeys, names(section)...) {
-		if value, _ := find(section, name); value.IsValid() && !isSection(value.Type()) {
-			return message.Remedy("Set a key inside it, such as %s.", bracketed(join(path, name)))
+	for _, name := range append(mainKeys, keyNames(section)...) {
+		if value, _ := findField(section, name); value.IsValid() && !isSection(value.Type()) {
+			return message.Remedy("Set a key inside it, such as %s.", withBrackets(joinPath(path, name)))
 		}
 	}
 	return message
 }
 
-// list replaces a list. A lone value is a list of one.
-func (r *Reading) list(s source, n ast.Node, v reflect.Value, path string) {
+// bindList replaces a list. A lone value is a list of one.
+func (r *Reading) bindList(s valueSource, n ast.Node, v reflect.Value, path string) {
 	items := []ast.Node{n}
 	if q, ok := n.(*ast.SequenceNode); ok {
 		items = q.Values
 	}
 	list := reflect.MakeSlice(v.Type(), len(items), len(items))
-	before := len(r.problems)
+	problemsBefore := len(r.problems)
 	for i, item := range items {
-		r.bind(s, item, list.Index(i), join(path, strconv.Itoa(i)))
+		r.bind(s, item, list.Index(i), joinPath(path, strconv.Itoa(i)))
 	}
-	if len(r.problems) == before {
+	if len(r.problems) == problemsBefore {
 		v.Set(list)
 	}
 }
 
-// wanted describes a type for an error message.
-func wanted(t reflect.Type) string {
+// describeType describes a type for an error message.
+func describeType(t reflect.Type) string {
 	if t == switchType {
 		return "true, false or auto"
 	}
-	switch section(t).Kind() {
+	switch derefType(t).Kind() {
 	case reflect.String:
 		return "text"
 	case reflect.Bool:
@@ -236,8 +236,8 @@ func wanted(t reflect.Type) string {
 	return "a whole number"
 }
 
-// found returns a node's text, shortened for a message.
-func found(n ast.Node) string {
+// describeNode returns a node's text, shortened for a message.
+func describeNode(n ast.Node) string {
 	switch t := n.(type) {
 	case nil:
 		return "empty"
@@ -256,16 +256,16 @@ func found(n ast.Node) string {
 }
 
 func excerpt(text string) string {
-	const most = 40
+	const maxBytes = 40
 	text, _, _ = strings.Cut(text, "\n")
-	if len(text) > most {
-		return text[:most] + "…"
+	if len(text) > maxBytes {
+		return text[:maxBytes] + "…"
 	}
 	return text
 }
 
-// resolve follows anchors and aliases to their value.
-func (s *source) resolve(n ast.Node) (ast.Node, *usererr.Error) {
+// followAliases follows anchors and aliases to their value.
+func (s *valueSource) followAliases(n ast.Node) (ast.Node, *usererr.Error) {
 	for range 8 { // limits chains of aliases
 		switch t := n.(type) {
 		case *ast.AnchorNode:
@@ -287,8 +287,8 @@ func (s *source) resolve(n ast.Node) (ast.Node, *usererr.Error) {
 	return nil, usererr.New("an alias leads to itself").Remedy("Replace it with a value.")
 }
 
-// anchors returns a document's anchored nodes by name.
-func anchors(root ast.Node) map[string]ast.Node {
+// collectAnchors returns a document's anchored nodes by name.
+func collectAnchors(root ast.Node) map[string]ast.Node {
 	named := map[string]ast.Node{}
 	ast.Walk(anchorVisitor(named), root)
 	return named
@@ -312,8 +312,8 @@ func isMapping(n ast.Node) bool {
 	return false
 }
 
-// entries returns the key-value pairs of a mapping.
-func entries(n ast.Node) []*ast.MappingValueNode {
+// mappingEntries returns the key-value pairs of a mapping.
+func mappingEntries(n ast.Node) []*ast.MappingValueNode {
 	switch m := n.(type) {
 	case *ast.MappingNode:
 		return m.Values
@@ -324,7 +324,7 @@ func entries(n ast.Node) []*ast.MappingValueNode {
 }
 
 // hasParts reports whether values of a type have keys or items.
-func hasParts(t reflect.Type) bool { return isSection(t) || section(t).Kind() == reflect.Slice }
+func hasParts(t reflect.Type) bool { return isSection(t) || derefType(t).Kind() == reflect.Slice }
 
 func keyText(e *ast.MappingValueNode) string {
 	if s, ok := e.Key.(*ast.StringNode); ok {

@@ -20,7 +20,7 @@ import (
 
 // Document is one parsed YAML or JSON file.
 type Document struct {
-	source source
+	source valueSource
 	root   ast.Node // nil if the file is empty
 }
 
@@ -30,23 +30,23 @@ type Document struct {
 // go.yaml.in/yaml are only a text with a line. Package manifest needs that other library, to read files
 // as Kubernetes does and to edit them at exact columns, so neither can do both jobs.
 func Parse(name string, text []byte) (*Document, error) {
-	d := &Document{source: source{name: name, dir: input.Dir(name), kind: File}}
+	d := &Document{source: valueSource{name: name, dir: input.Dir(name), kind: File}}
 	text = bytes.TrimPrefix(text, byteOrderMark)
 	if !utf8.Valid(text) {
 		return nil, newProblem(name, "", usererr.New("the configuration is not UTF-8 text").Remedy("Save the file as UTF-8."))
 	}
 	text = textfile.YAML(text)
-	file, err := parse(text)
+	file, err := parseYAML(text)
 	if err != nil {
-		return nil, d.source.syntaxInFile(text, err)
+		return nil, d.source.fileSyntaxProblem(text, err)
 	}
 	if begin := secondDocument(file.Docs); begin != nil {
-		return nil, newProblem(d.source.place(begin), "", usererr.New("a second YAML document begins here, but a configuration has only one").
+		return nil, newProblem(d.source.tokenLocation(begin), "", usererr.New("a second YAML document begins here, but a configuration has only one").
 			Remedy("Remove the line with ---, or move the second document to a file of its own."))
 	}
 	if len(file.Docs) > 0 && file.Docs[0].Body != nil {
 		d.root = file.Docs[0].Body
-		d.source.anchors = anchors(d.root)
+		d.source.anchors = collectAnchors(d.root)
 	}
 	return d, nil
 }
@@ -86,9 +86,9 @@ var byteOrderMark = []byte("\xef\xbb\xbf")
 // maxDepth limits nesting, because the parser's time and memory are quadratic in it.
 const maxDepth = 256
 
-// parse calls the YAML parser with guards against panics and runaway memory use.
-func parse(text []byte) (file *ast.File, err error) {
-	if depth(text) > maxDepth {
+// parseYAML calls the YAML parser with guards against panics and runaway memory use.
+func parseYAML(text []byte) (file *ast.File, err error) {
+	if nestingDepth(text) > maxDepth {
 		return nil, usererr.New("more than %d brackets or lists are open, which is too deep for a configuration", maxDepth)
 	}
 	defer func() {
@@ -99,28 +99,28 @@ func parse(text []byte) (file *ast.File, err error) {
 	return parser.ParseBytes(text, 0, parser.AllowDuplicateMapKey())
 }
 
-// depth returns an upper bound on the nesting of brackets and one-line lists ("- - -").
-func depth(text []byte) int {
+// nestingDepth returns an upper bound on the nesting of brackets and one-line lists ("- - -").
+func nestingDepth(text []byte) int {
 	brackets := 0
 	dashes := 0
-	most := 0
-	begins := true // nothing but dashes and spaces so far on this line
+	deepest := 0
+	atLineStart := true // nothing but dashes and spaces so far on this line
 	for i, c := range text {
 		switch {
 		case c == '[' || c == '{':
 			brackets++
 		case c == ']' || c == '}':
 			brackets--
-		case c == '-' && begins && i+1 < len(text) && text[i+1] == ' ':
+		case c == '-' && atLineStart && i+1 < len(text) && text[i+1] == ' ':
 			dashes++
 		case c == '\n':
-			begins, dashes = true, 0
+			atLineStart, dashes = true, 0
 			continue
 		}
-		begins = begins && (c == '-' || c == ' ')
-		most = max(most, brackets, dashes)
+		atLineStart = atLineStart && (c == '-' || c == ' ')
+		deepest = max(deepest, brackets, dashes)
 	}
-	return most
+	return deepest
 }
 
 // Section returns the subdocument at a top-level key, or nil.
@@ -141,7 +141,7 @@ func (d *Document) Text(key string) string {
 
 // value returns the node of a top-level key.
 func (d *Document) value(key string) ast.Node {
-	for _, e := range entries(d.root) {
+	for _, e := range mappingEntries(d.root) {
 		if keyText(e) == key {
 			return e.Value
 		}
@@ -149,42 +149,44 @@ func (d *Document) value(key string) ast.Node {
 	return nil
 }
 
-// source is the file or argument that a value came from.
-type source struct {
-	name     string
-	dir      string
-	argument bool
-	kind     Kind
-	anchors  map[string]ast.Node
-	seen     map[string]keyAt // how each key was typed and where, while a mapping is bound
+// valueSource is the file or argument that a value came from.
+type valueSource struct {
+	name       string
+	dir        string
+	isArgument bool
+	kind       Kind
+	anchors    map[string]ast.Node
+	seenKeys   map[string]keyLocation // how each key was typed and where, while a mapping is bound
 }
 
 // origin returns the origin of a node, or of the whole source for nil.
-func (s *source) origin(n ast.Node) Origin { return Origin{At: s.at(n), Dir: s.dir, Kind: s.kind} }
+func (s *valueSource) origin(n ast.Node) Origin {
+	return Origin{At: s.nodeLocation(n), Dir: s.dir, Kind: s.kind}
+}
 
-// at returns the location of a node.
-func (s *source) at(n ast.Node) string {
+// nodeLocation returns the location of a node.
+func (s *valueSource) nodeLocation(n ast.Node) string {
 	if n == nil || n.GetToken() == nil {
 		return s.name
 	}
 	t := n.GetToken()
-	if e := entries(n); t.Value == ":" && len(e) > 0 { // a block mapping begins at its first key
+	if e := mappingEntries(n); t.Value == ":" && len(e) > 0 { // a block mapping begins at its first key
 		t = e[0].Key.GetToken()
 	}
-	return s.place(t)
+	return s.tokenLocation(t)
 }
 
-// place returns the location of a token. Positions inside an argument are left out.
-func (s *source) place(t *token.Token) string {
-	if s.argument || t == nil || t.Position == nil {
+// tokenLocation returns the location of a token. Positions inside an argument are left out.
+func (s *valueSource) tokenLocation(t *token.Token) string {
+	if s.isArgument || t == nil || t.Position == nil {
 		return s.name
 	}
 	return fmt.Sprintf("%s:%d:%d", s.name, t.Position.Line, t.Position.Column)
 }
 
-// syntaxInFile is [source.syntax], but speaks of JSON if the file is JSON, as a run.json is.
-func (s *source) syntaxInFile(text []byte, err error) *Problem {
-	problem := s.syntax(err)
+// fileSyntaxProblem is [valueSource.syntaxProblem], but speaks of JSON if the file is JSON, as a run.json is.
+func (s *valueSource) fileSyntaxProblem(text []byte, err error) *Problem {
+	problem := s.syntaxProblem(err)
 	isJSON := strings.HasSuffix(s.name, ".json") && bytes.HasPrefix(bytes.TrimSpace(text), []byte("{"))
 	if _, isSyntax := err.(yaml.Error); !isSyntax || !isJSON {
 		return problem
@@ -198,8 +200,8 @@ func (s *source) syntaxInFile(text []byte, err error) *Problem {
 	return newProblem(problem.At, "", broken)
 }
 
-// syntax converts a parser error to a Problem.
-func (s *source) syntax(err error) *Problem {
+// syntaxProblem converts a parser error to a Problem.
+func (s *valueSource) syntaxProblem(err error) *Problem {
 	e, ok := err.(yaml.Error)
 	if !ok {
 		return newProblem(s.name, "", usererr.Of(err))
@@ -209,10 +211,10 @@ func (s *source) syntax(err error) *Problem {
 	switch {
 	case strings.Contains(e.GetMessage(), "'\t'") || strings.Contains(e.GetMessage(), `'\t'`):
 		message = usererr.New("YAML does not allow a tab in the indentation").Remedy("Indent with spaces.")
-	case s.argument:
+	case s.isArgument:
 		message = message.Remedy(`Close each bracket and quote, and write text with special characters as '"TEXT"'.`)
 	default:
 		message = message.Remedy("Indent the keys of a section alike, write each as KEY: VALUE, and close each bracket and quote.")
 	}
-	return newProblem(s.place(e.GetToken()), "", message)
+	return newProblem(s.tokenLocation(e.GetToken()), "", message)
 }

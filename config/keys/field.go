@@ -9,23 +9,23 @@ import (
 	"github.com/reprise-sim/reprise/setting"
 )
 
-// field is a key of a settings struct.
-type field struct {
-	key   string
-	tag   reflect.StructTag
-	like  string
-	enum  []string // nil: any value
-	typ   reflect.Type
-	index []int // in the struct
+// structField is a key of a settings struct.
+type structField struct {
+	key      string
+	tag      reflect.StructTag
+	likePath string
+	enum     []string // nil: any value
+	typ      reflect.Type
+	index    []int // in the struct
 }
 
-// structFields holds the result of fieldsOf for each type.
-var structFields sync.Map
+// fieldsByType holds the result of fieldsOf for each type.
+var fieldsByType sync.Map
 
 // fieldsOf lists the keys of a struct type in the order of its fields; inlined structs are flattened.
-func fieldsOf(t reflect.Type) (fields []field) {
-	if known, ok := structFields.Load(t); ok {
-		return known.([]field)
+func fieldsOf(t reflect.Type) (fields []structField) {
+	if known, ok := fieldsByType.Load(t); ok {
+		return known.([]structField)
 	}
 	for i := range t.NumField() {
 		sf := t.Field(i)
@@ -37,22 +37,22 @@ func fieldsOf(t reflect.Type) (fields []field) {
 				fields = append(fields, f)
 			}
 		case key != "" && key != "-":
-			f := field{key: key, tag: sf.Tag, like: sf.Tag.Get("like"), typ: sf.Type, index: []int{i}}
+			f := structField{key: key, tag: sf.Tag, likePath: sf.Tag.Get("like"), typ: sf.Type, index: []int{i}}
 			if enum, ok := sf.Tag.Lookup("enum"); ok {
 				f.enum = strings.Split(enum, ",")
 			}
 			fields = append(fields, f)
 		}
 	}
-	structFields.Store(t, fields)
+	fieldsByType.Store(t, fields)
 	return fields
 }
 
 // doc joins the parts of the key's description.
-func (f *field) doc() string {
+func (f *structField) doc() string {
 	text := f.tag.Get("doc")
-	if text == "" && f.like != "" {
-		return "overrides " + f.like
+	if text == "" && f.likePath != "" {
+		return "overrides " + f.likePath
 	}
 	if condition := f.tag.Get("when"); condition != "" {
 		text = condition + ": " + text
@@ -65,9 +65,9 @@ func (f *field) doc() string {
 	return text
 }
 
-// of returns the field in a struct. A field of an interface type is a section whose keys are known only
+// valueIn returns the field in a struct. A field of an interface type is a section whose keys are known only
 // at run time: it is nil, or points to their struct.
-func (f *field) of(parent reflect.Value) reflect.Value {
+func (f *structField) valueIn(parent reflect.Value) reflect.Value {
 	v := parent.FieldByIndex(f.index)
 	if v.Kind() == reflect.Interface && !v.IsNil() {
 		return v.Elem().Elem()
@@ -76,36 +76,38 @@ func (f *field) of(parent reflect.Value) reflect.Value {
 }
 
 // eachField visits the keys of a struct and their values.
-func eachField(v reflect.Value, visit func(f field, v reflect.Value)) {
+func eachField(v reflect.Value, visit func(f structField, v reflect.Value)) {
 	for _, f := range fieldsOf(v.Type()) {
-		visit(f, f.of(v))
+		visit(f, f.valueIn(v))
 	}
 }
 
-// find returns the struct field for a key.
-func find(v reflect.Value, key string) (found reflect.Value, ok bool) {
+// findField returns the struct field for a key.
+func findField(v reflect.Value, key string) (value reflect.Value, ok bool) {
 	fields := fieldsOf(v.Type())
 	for i := range fields {
 		if fields[i].key == key {
-			return fields[i].of(v), true
+			return fields[i].valueIn(v), true
 		}
 	}
-	return found, false
+	return value, false
 }
 
-// names lists the keys of a struct, sorted.
-func names(v reflect.Value) []string {
+// keyNames lists the keys of a struct, sorted.
+func keyNames(v reflect.Value) []string {
 	var keys []string
-	eachField(v, func(f field, _ reflect.Value) { keys = append(keys, f.key) })
+	eachField(v, func(f structField, _ reflect.Value) { keys = append(keys, f.key) })
 	slices.Sort(keys)
 	return keys
 }
 
 // isSection reports whether values of a type have keys of their own.
-func isSection(t reflect.Type) bool { return section(t).Kind() == reflect.Struct && wordOf(t) == "" }
+func isSection(t reflect.Type) bool {
+	return derefType(t).Kind() == reflect.Struct && keywordOf(t) == ""
+}
 
-// wordOf returns the keyword of a [setting.ListOrWord], or "" for other types.
-func wordOf(t reflect.Type) (word string) {
+// keywordOf returns the keyword of a [setting.ListOrWord], or "" for other types.
+func keywordOf(t reflect.Type) (word string) {
 	if v, ok := reflect.New(t).Interface().(setting.ListOrWord); ok {
 		_, word, _ = v.Alternatives()
 	}
@@ -113,16 +115,16 @@ func wordOf(t reflect.Type) (word string) {
 }
 
 // Word returns the keyword that the key accepts instead of a list of numbers, or "".
-func (k *Key) Word() string { return wordOf(k.Type) }
+func (k *Key) Word() string { return keywordOf(k.Type) }
 
 // isList reports whether values of a type are lists of sections.
 func isList(t reflect.Type) bool {
-	t = section(t)
+	t = derefType(t)
 	return t.Kind() == reflect.Slice && t.Elem().Kind() == reflect.Struct
 }
 
-// section dereferences t if it is a pointer type.
-func section(t reflect.Type) reflect.Type {
+// derefType dereferences t if it is a pointer type.
+func derefType(t reflect.Type) reflect.Type {
 	if t.Kind() == reflect.Pointer {
 		return t.Elem()
 	}
@@ -153,19 +155,19 @@ func walk(v reflect.Value, path string) []Key {
 		v = v.Elem()
 	}
 	var keys []Key
-	eachField(v, func(f field, v reflect.Value) {
+	eachField(v, func(f structField, v reflect.Value) {
 		if v.Kind() == reflect.Interface { // it has no keys yet
 			return
 		}
-		k := Key{Path: join(path, f.key), Doc: f.doc(), Tag: f.tag, Enum: slices.Clone(f.enum), Type: f.typ, Default: v, Like: f.like}
+		k := Key{Path: joinPath(path, f.key), Doc: f.doc(), Tag: f.tag, Enum: slices.Clone(f.enum), Type: f.typ, Default: v, Like: f.likePath}
 		switch {
-		case f.like != "":
+		case f.likePath != "":
 		case isList(f.typ):
-			k.Keys = walk(reflect.Zero(section(f.typ).Elem()), k.Path+"[]")
+			k.Keys = walk(reflect.Zero(derefType(f.typ).Elem()), k.Path+"[]")
 		case isSection(v.Type()):
 			inner := v
 			if v.Kind() == reflect.Pointer && v.IsNil() {
-				inner = reflect.Zero(section(f.typ))
+				inner = reflect.Zero(derefType(f.typ))
 			}
 			k.Keys = walk(inner, k.Path)
 		}
@@ -183,8 +185,8 @@ func (k *Key) Name() string { return k.Path[strings.LastIndexByte(k.Path, '.')+1
 // Optional reports whether the key may be null.
 func (k *Key) Optional() bool { return k.Type.Kind() == reflect.Pointer }
 
-// join appends key to a dotted path.
-func join(path, key string) string {
+// joinPath appends key to a dotted path.
+func joinPath(path, key string) string {
 	if path == "" {
 		return key
 	}

@@ -23,15 +23,15 @@ func (r *Reading) Leaves() (leaves []Leaf) {
 		if path != "" && !r.Mentions(path) {
 			return
 		}
-		before := len(leaves)
-		if !eachChild(v, func(name string, v reflect.Value) { walk(join(path, name), v) }) {
+		leavesBefore := len(leaves)
+		if !eachChild(v, func(name string, v reflect.Value) { walk(joinPath(path, name), v) }) {
 			value, _ := json.Marshal(v.Interface()) // a value that JSON cannot hold is invalid, and is reported as such
 			leaves = append(leaves, Leaf{path, value})
-		} else if len(leaves) == before && v.Kind() == reflect.Pointer {
+		} else if len(leaves) == leavesBefore && v.Kind() == reflect.Pointer {
 			leaves = append(leaves, Leaf{path, json.RawMessage("{}")})
 		}
 	}
-	walk("", r.into)
+	walk("", r.settings)
 	return leaves
 }
 
@@ -44,10 +44,10 @@ var (
 // Format returns the YAML document that sets the leaves, which must be in the order of [Reading.Leaves].
 func Format(leaves []Leaf) []byte {
 	var b strings.Builder
-	var open []string
+	var prevParts []string
 	for _, leaf := range leaves {
 		parts := strings.Split(leaf.Path, ".")
-		shared := lists.CommonPrefixLen(open, parts)
+		shared := lists.CommonPrefixLen(prevParts, parts)
 		for depth := shared; depth < len(parts); depth++ {
 			if b.Len() > 0 && (depth == shared || !isIndex(parts[depth-1])) {
 				b.WriteString("\n" + strings.Repeat("  ", depth))
@@ -65,7 +65,7 @@ func Format(leaves []Leaf) []byte {
 			value = strings.Trim(value, `"`)
 		}
 		b.WriteString(" " + value)
-		open = parts
+		prevParts = parts
 	}
 	return []byte(b.String() + "\n")
 }

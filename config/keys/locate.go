@@ -28,8 +28,8 @@ func (r *Reading) Locate(e *setting.Error) *Problem {
 	return problem
 }
 
-// refuse records the problem of a key that cannot be set from an origin. The message calls the key [usererr.This].
-func (r *Reading) refuse(origin Origin, key string, message *usererr.Error) {
+// addProblem records the problem of a key that cannot be set from an origin. The message calls the key [usererr.This].
+func (r *Reading) addProblem(origin Origin, key string, message *usererr.Error) {
 	if key == "" {
 		r.problems = append(r.problems, newProblem(origin.At, key, message))
 		return
@@ -95,13 +95,13 @@ func (r *Reading) isClearedBy(origin Origin, key string) bool {
 	if origin.Kind != Flag || isKeyValueFlag(origin.At) || tunable.StandsFor(origin.At, key) {
 		return false
 	}
-	value, exists := Lookup(r.into.Addr().Interface(), key)
+	value, exists := Lookup(r.settings.Addr().Interface(), key)
 	return !exists || value.IsZero()
 }
 
 // settableName calls a key by its path, and sets it by its flag if the command has one.
 func (r *Reading) settableName(key string) usererr.Name {
-	name := usererr.Name{Text: bracketed(key), Setter: "--set " + key + "="}
+	name := usererr.Name{Text: withBrackets(key), Setter: "--set " + key + "="}
 	if flag := r.Flags[key]; flag != "" {
 		name.Setter = flag + " "
 		name.Unit = tunable.TimeUnit(flag)
@@ -112,8 +112,8 @@ func (r *Reading) settableName(key string) usererr.Name {
 // nameAt returns the name of a key that was set at an origin. Its setter overrides or replaces that origin.
 func (r *Reading) nameAt(origin Origin, key string) usererr.Name {
 	name := r.settableName(key)
-	typedKey := cmp.Or(r.typedAliases[keyAt{key, origin.At}], key)
-	name.Text = bracketed(typedKey)
+	typedKey := cmp.Or(r.typedAliases[keyLocation{key, origin.At}], key)
+	name.Text = withBrackets(typedKey)
 	flag, argument, _ := strings.Cut(origin.At, " ")
 	axis, _, hasValues := strings.Cut(argument, "=")
 
@@ -128,7 +128,7 @@ func (r *Reading) nameAt(origin Origin, key string) usererr.Name {
 		return usererr.Name{Text: flag + " " + axis, Setter: flag + " " + axis + "="}
 	case flag == tunable.FlagNamedAfter(key) || flag == "--"+tunable.Of(key).Flag:
 		name.Text = flag
-		if value, _ := Lookup(r.into.Addr().Interface(), key); value.IsValid() && !isSection(value.Type()) {
+		if value, _ := Lookup(r.settings.Addr().Interface(), key); value.IsValid() && !isSection(value.Type()) {
 			name.Setter = flag + " "
 		}
 	case flag == r.Flags[key] || tunable.StandsFor(flag, key):
@@ -140,14 +140,14 @@ func (r *Reading) nameAt(origin Origin, key string) usererr.Name {
 }
 
 // nameInServer splits an origin such as "--deployment pod.yaml:12 --max-num-seqs" into a key's name and its place.
-func nameInServer(at, key string) (text, place string) {
-	text = bracketed(key)
-	words := strings.Split(at, " ")
+func nameInServer(location, key string) (text, place string) {
+	text = withBrackets(key)
+	words := strings.Split(location, " ")
 	last := len(words) - 1
 
 	// The value of a negated flag is the opposite of its key's.
 	isNegated := strings.HasPrefix(words[last], "--no-") || strings.HasPrefix(words[last], "--disable-")
-	if last > 0 && tunable.StandsFor(at, key) && !isNegated {
+	if last > 0 && tunable.StandsFor(location, key) && !isNegated {
 		text = words[last]
 		words = words[:last]
 	}

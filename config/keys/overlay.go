@@ -13,34 +13,34 @@ import (
 func (r *Reading) Inherit(path, commonPath string, own, common any, argumentsWin bool) {
 	keeps := func(key string) bool {
 		o, written := r.Written(path + key)
-		if c, ok := r.Written(commonPath + key); argumentsWin && ok && c.overrides() {
-			return written && o.overrides()
+		if c, ok := r.Written(commonPath + key); argumentsWin && ok && c.overridesFile() {
+			return written && o.overridesFile()
 		}
 		return written
 	}
 	inherit("", reflect.ValueOf(own), reflect.ValueOf(common), keeps)
 }
 
-func inherit(key string, own, common reflect.Value, keeps func(key string) bool) {
-	hasNilSide := own.Kind() == reflect.Pointer && (own.IsNil() || common.IsNil())
-	if !isSection(own.Type()) || hasNilSide {
+func inherit(key string, target, common reflect.Value, keeps func(key string) bool) {
+	hasNilSide := target.Kind() == reflect.Pointer && (target.IsNil() || common.IsNil())
+	if !isSection(target.Type()) || hasNilSide {
 		if !keeps(key) {
-			own.Set(common)
+			target.Set(common)
 		}
 		return
 	}
-	eachField(reflect.Indirect(own), func(f field, v reflect.Value) {
-		from, _ := find(reflect.Indirect(common), f.key)
+	eachField(reflect.Indirect(target), func(f structField, v reflect.Value) {
+		from, _ := findField(reflect.Indirect(common), f.key)
 		inherit(key+"."+f.key, v, from, keeps)
 	})
 }
 
 // Written returns where a key or one of its children was set.
 func (r *Reading) Written(path string) (Origin, bool) {
-	if o, ok := r.origins[path]; ok {
+	if o, ok := r.originsByKey[path]; ok {
 		return o, true
 	}
-	return r.below(path)
+	return r.firstOriginBelow(path)
 }
 
 // Mentions reports whether the user set a key or anything below it.
@@ -51,7 +51,7 @@ func (r *Reading) Mentions(path string) bool {
 
 // States is [Reading.Mentions] without the keys that are only [Described].
 func (r *Reading) States(path string) bool {
-	for key, o := range r.origins {
+	for key, o := range r.originsByKey {
 		if o.Kind != Described && Within(key, path) {
 			return true
 		}
@@ -62,10 +62,10 @@ func (r *Reading) States(path string) bool {
 // Over returns a copy of r in which keys set under path count as set under commonPath.
 func (r *Reading) Over(path, commonPath string) *Reading {
 	over := *r
-	over.origins = maps.Clone(r.origins)
-	for key, o := range r.origins {
+	over.originsByKey = maps.Clone(r.originsByKey)
+	for key, o := range r.originsByKey {
 		if rest, ok := strings.CutPrefix(key, path+"."); ok {
-			over.origins[join(commonPath, rest)] = o
+			over.originsByKey[joinPath(commonPath, rest)] = o
 		}
 	}
 	return &over
@@ -74,41 +74,41 @@ func (r *Reading) Over(path, commonPath string) *Reading {
 // Blame locates errors about a missing key at the key that requires it.
 func (r *Reading) Blame(missing, requiredBy string) {
 	if o, ok := r.Written(requiredBy); ok {
-		r.origins[missing] = o
+		r.originsByKey[missing] = o
 	}
 }
 
 // Fork returns a copy of r that decodes into another struct of the same type.
 func (r *Reading) Fork(into any) *Reading {
 	return &Reading{
-		Help: r.Help, Flags: r.Flags, into: reflect.ValueOf(into).Elem(), planned: r.planned,
-		problems: slices.Clip(r.problems), origins: maps.Clone(r.origins), typedAliases: maps.Clone(r.typedAliases),
+		Help: r.Help, Flags: r.Flags, settings: reflect.ValueOf(into).Elem(), isReserved: r.isReserved,
+		problems: slices.Clip(r.problems), originsByKey: maps.Clone(r.originsByKey), typedAliases: maps.Clone(r.typedAliases),
 	}
 }
 
 // Reads reports whether r decodes into the struct that into points to.
-func (r *Reading) Reads(into any) bool { return r.into.Addr().Interface() == into }
+func (r *Reading) Reads(into any) bool { return r.settings.Addr().Interface() == into }
 
 // Mark records that a key was set at o, and forgets the keys below it. An origin with a folder is a [File].
 func (r *Reading) Mark(path string, o Origin) {
 	if o.Dir != "" {
 		o.Kind = File
 	}
-	r.note(path, o, false)
+	r.recordOrigin(path, o, false)
 }
 
 // Forget makes a key and those below it count as not set. Their values stay.
 func (r *Reading) Forget(path string) {
-	maps.DeleteFunc(r.origins, func(key string, _ Origin) bool { return Within(key, path) })
+	maps.DeleteFunc(r.originsByKey, func(key string, _ Origin) bool { return Within(key, path) })
 }
 
-// overrides reports whether the origin ranks above a file.
-func (o Origin) overrides() bool { return o.Kind != File && o.Kind != Described }
+// overridesFile reports whether the origin ranks above a file.
+func (o Origin) overridesFile() bool { return o.Kind != File && o.Kind != Described }
 
 // Overrides lists the keys that were set by what ranks above a file, in no order.
 func (r *Reading) Overrides() (paths []string) {
-	for path, o := range r.origins {
-		if o.overrides() {
+	for path, o := range r.originsByKey {
+		if o.overridesFile() {
 			paths = append(paths, path)
 		}
 	}
@@ -123,10 +123,10 @@ func (r *Reading) Unmentioned(path string) (paths []string) {
 		if !r.Mentions(path) {
 			paths = append(paths, path)
 		} else if isSection(v.Type()) {
-			eachChild(v, func(name string, v reflect.Value) { walk(join(path, name), v) })
+			eachChild(v, func(name string, v reflect.Value) { walk(joinPath(path, name), v) })
 		}
 	}
-	if v, ok := Lookup(r.into.Addr().Interface(), path); ok && !v.IsZero() {
+	if v, ok := Lookup(r.settings.Addr().Interface(), path); ok && !v.IsZero() {
 		walk(path, v)
 	}
 	return paths

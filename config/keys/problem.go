@@ -34,7 +34,7 @@ func (p *Problem) Message() *usererr.Error {
 		return p.message
 	}
 
-	message := usererr.New("%s", human.Join(": ", p.At, bracketed(p.Key), p.Text))
+	message := usererr.New("%s", human.Join(": ", p.At, withBrackets(p.Key), p.Text))
 	if p.More != "" {
 		return message.Remedy("%s", p.More)
 	}
@@ -43,18 +43,18 @@ func (p *Problem) Message() *usererr.Error {
 
 func (p *Problem) Error() string { return p.Message().Error() }
 
-// bracketed converts a.0.b to a[0].b.
-func bracketed(path string) string {
+// withBrackets converts a.0.b to a[0].b.
+func withBrackets(path string) string {
 	parts := strings.Split(path, ".")
-	shown := parts[0]
+	text := parts[0]
 	for _, part := range parts[1:] {
 		if part != "" && strings.Trim(part, "0123456789") == "" {
-			shown += "[" + part + "]"
+			text += "[" + part + "]"
 		} else {
-			shown += "." + part
+			text += "." + part
 		}
 	}
-	return shown
+	return text
 }
 
 // maxProblems limits the problems shown in one message.
@@ -64,11 +64,11 @@ const maxProblems = 20
 type Problems []*Problem
 
 // Unwrap returns the problems, so that [errors.As] finds their causes.
-func (ps Problems) Unwrap() (all []error) {
+func (ps Problems) Unwrap() (errs []error) {
 	for _, p := range ps {
-		all = append(all, p)
+		errs = append(errs, p)
 	}
-	return all
+	return errs
 }
 
 func (ps Problems) Error() string {

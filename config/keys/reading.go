@@ -24,11 +24,11 @@ type Reading struct {
 	// Flags maps keys to the flags that a command has for them, such as "--rate". Messages ask for a key by its flag.
 	Flags map[string]string
 
-	into         reflect.Value
-	planned      func(path string) bool
+	settings     reflect.Value
+	isReserved   func(path string) bool
 	problems     Problems
-	origins      map[string]Origin
-	typedAliases map[keyAt]string
+	originsByKey map[string]Origin
+	typedAliases map[keyLocation]string
 }
 
 // Origin is where the value of a key was written.
@@ -59,13 +59,13 @@ func Read(into any, planned func(path string) bool) *Reading {
 	if planned == nil {
 		planned = func(string) bool { return false }
 	}
-	return &Reading{into: reflect.ValueOf(into).Elem(), planned: planned, origins: map[string]Origin{}}
+	return &Reading{settings: reflect.ValueOf(into).Elem(), isReserved: planned, originsByKey: map[string]Origin{}}
 }
 
 // Document applies a document.
 func (r *Reading) Document(d *Document) {
 	if d.root != nil {
-		r.bind(d.source, d.root, r.into, "")
+		r.bind(d.source, d.root, r.settings, "")
 	}
 }
 
@@ -79,7 +79,7 @@ func (r *Reading) SetBy(name, argument string) { r.SetAs(Flag, name, argument) }
 // SetAs is [Reading.SetBy] for any kind of origin.
 func (r *Reading) SetAs(kind Kind, name, argument string) {
 	path, text, ok := strings.Cut(argument, "=")
-	at := source{name: name, argument: true, kind: kind}
+	src := valueSource{name: name, isArgument: true, kind: kind}
 	if !ok || path == "" {
 		flag, _, _ := strings.Cut(name, " ")
 		example := cmp.Or(path, "KEY") + "=" + cmp.Or(text, "VALUE")
@@ -89,17 +89,17 @@ func (r *Reading) SetAs(kind Kind, name, argument string) {
 		r.problems = append(r.problems, problem)
 		return
 	}
-	r.set(at, r.resolveTyped(unbracketed(path), name), text)
+	r.setFromText(src, r.resolveTyped(withoutBrackets(path), name), text)
 }
 
-// unbracketed converts a[0].b to a.0.b.
-func unbracketed(path string) string {
+// withoutBrackets converts a[0].b to a.0.b.
+func withoutBrackets(path string) string {
 	return strings.ReplaceAll(strings.ReplaceAll(path, "[", "."), "]", "")
 }
 
 // Give sets a key to a string or string list, and records argument as its origin.
 func (r *Reading) Give(argument, path string, value any) {
-	target, ok := r.target(source{name: argument, argument: true}, path)
+	target, ok := r.fieldToSet(valueSource{name: argument, isArgument: true}, path)
 	if !ok {
 		return
 	}
@@ -109,109 +109,109 @@ func (r *Reading) Give(argument, path string, value any) {
 		target = target.Elem()
 	}
 	target.Set(v)
-	r.note(path, Origin{At: argument, Kind: Flag}, false)
+	r.recordOrigin(path, Origin{At: argument, Kind: Flag}, false)
 }
 
-// note records where a key was set. Unless keeps is true, it forgets the origins of the keys below
+// recordOrigin records where a key was set. Unless keeps is true, it forgets the origins of the keys below
 // it.
-func (r *Reading) note(path string, o Origin, keeps bool) {
+func (r *Reading) recordOrigin(path string, o Origin, keepsChildren bool) {
 	if path == "" {
 		return
 	}
-	r.origins[path] = o
-	if keeps {
+	r.originsByKey[path] = o
+	if keepsChildren {
 		return
 	}
-	for below := range r.origins {
-		if strings.HasPrefix(below, path+".") {
-			delete(r.origins, below)
+	for key := range r.originsByKey {
+		if strings.HasPrefix(key, path+".") {
+			delete(r.originsByKey, key)
 		}
 	}
 }
 
-func (r *Reading) set(at source, path, text string) {
-	target, ok := r.target(at, path)
+func (r *Reading) setFromText(src valueSource, path, text string) {
+	target, ok := r.fieldToSet(src, path)
 	if !ok {
 		return
 	}
-	file, err := parse([]byte(text))
+	file, err := parseYAML([]byte(text))
 	switch {
 	case err != nil:
-		r.problems = append(r.problems, at.syntax(err))
+		r.problems = append(r.problems, src.syntaxProblem(err))
 	case len(file.Docs) == 0 || file.Docs[0].Body == nil:
-		r.bind(at, nil, target, path)
+		r.bind(src, nil, target, path)
 	case len(file.Docs) > 1:
-		r.refuse(at.origin(nil), path, usererr.Invalid(usererr.This, usererr.Words("several YAML documents"), "one value"))
+		r.addProblem(src.origin(nil), path, usererr.Invalid(usererr.This, usererr.Words("several YAML documents"), "one value"))
 	default:
-		at.anchors = anchors(file.Docs[0].Body)
-		r.bind(at, file.Docs[0].Body, target, path)
+		src.anchors = collectAnchors(file.Docs[0].Body)
+		r.bind(src, file.Docs[0].Body, target, path)
 	}
 }
 
-// target returns the value at a path. If the whole path is valid, it allocates optional sections
+// fieldToSet returns the value at a path. If the whole path is valid, it allocates optional sections
 // along the way.
-func (r *Reading) target(at source, path string) (v reflect.Value, ok bool) {
-	v = r.into
+func (r *Reading) fieldToSet(src valueSource, path string) (v reflect.Value, ok bool) {
+	v = r.settings
 	walked := ""
-	var made reflect.Value // first section allocated, reset on failure
+	var firstAllocated reflect.Value // first section allocated, reset on failure
 	for _, part := range strings.Split(path, ".") {
 		if v.Kind() == reflect.Pointer && hasParts(v.Type()) {
 			if v.IsNil() {
 				v.Set(reflect.New(v.Type().Elem()))
-				if !made.IsValid() {
-					made = v
+				if !firstAllocated.IsValid() {
+					firstAllocated = v
 				}
 			}
 			v = v.Elem()
 		}
-		v, ok = r.step(at, v, walked, part)
+		v, ok = r.childToSet(src, v, walked, part)
 		if !ok {
-			if made.IsValid() {
-				made.SetZero()
+			if firstAllocated.IsValid() {
+				firstAllocated.SetZero()
 			}
 			return v, false
 		}
-		walked = join(walked, part)
+		walked = joinPath(walked, part)
 	}
 	return v, true
 }
 
-// step returns the child of v named part. path is the path of v.
-func (r *Reading) step(at source, v reflect.Value, path, part string) (next reflect.Value, ok bool) {
+// childToSet returns the child of v named part. path is the path of v.
+func (r *Reading) childToSet(src valueSource, v reflect.Value, path, part string) (next reflect.Value, ok bool) {
 	switch v.Kind() {
 	case reflect.Struct:
-		next, ok = find(v, part)
+		next, ok = findField(v, part)
 		if !ok {
-			r.unknown(at.origin(nil), v, path, part)
+			r.addUnknownKey(src.origin(nil), v, path, part)
 		}
 		return next, ok
 	case reflect.Slice:
 		if item := v.Type().Elem(); part == "path" && isSection(item) && v.Len() == 0 { // as in faults: {path: FILE}
-			first, _ := r.item(at, v, path, "0")
-			return r.step(at, first, path, part)
+			first, _ := r.itemToSet(src, v, path, "0")
+			return r.childToSet(src, first, path, part)
 		}
-		return r.item(at, v, path, part)
+		return r.itemToSet(src, v, path, part)
 	case reflect.Interface:
-		r.refuse(at.origin(nil), join(path, part), undeclared(path))
+		r.addProblem(src.origin(nil), joinPath(path, part), undeclaredKeyError(path))
 		return v, false
 	}
-	r.refuse(at.origin(nil), join(path, part), usererr.New("%s is not a key", usererr.This).
-		Because("%s takes a single value", bracketed(path)).
-		Remedy("Set %s itself.", bracketed(path)))
+	r.addProblem(src.origin(nil), joinPath(path, part), usererr.New("%s is not a key", usererr.This).
+		Because("%s takes a single value", withBrackets(path)).
+		Remedy("Set %s itself.", withBrackets(path)))
 	return v, false
 }
 
-// item returns a list item by index, appending one for the index after the last.
-func (r *Reading) item(at source, list reflect.Value, path, number string) (v reflect.Value, ok bool) {
+// itemToSet returns a list item by index, appending one for the index after the last.
+func (r *Reading) itemToSet(src valueSource, list reflect.Value, path, number string) (v reflect.Value, ok bool) {
 	n, err := strconv.Atoi(number)
 	if err != nil || n < 0 || n > list.Len() {
-		message := usererr.New("%s is not an item of the list %s", usererr.This, bracketed(path))
+		message := usererr.New("%s is not an item of the list %s", usererr.This, withBrackets(path))
 		if err != nil && isSection(list.Type().Elem()) {
 			message = message.Remedy("Put the item's index before the key, as in %s.0.%s.", path, number)
 		} else {
 			message = message.Remedy("Use an index from 0 to %d. The last of these adds an item.", list.Len())
 		}
-		r.refuse(at.origin(nil), join(path, number), message)
+		r.addProblem(src.origin(nil), joinPath(path, number), message)
 		return v, false
 	}
 	grown := reflect.MakeSlice(list.Type(), max(n+1, list.Len()), max(n+1, list.Len()))
@@ -223,23 +223,23 @@ func (r *Reading) item(at source, list reflect.Value, path, number string) (v re
 // Check adds validation errors, whose fields must be full paths. It skips keys that already have a
 // problem.
 func (r *Reading) Check(err error) {
-	before := r.problems
+	earlierProblems := r.problems
 	for _, e := range setting.All(err) {
-		if !slices.ContainsFunc(before, func(p *Problem) bool { return related(p.Key, e.Field) }) {
+		if !slices.ContainsFunc(earlierProblems, func(p *Problem) bool { return keysOverlap(p.Key, e.Field) }) {
 			r.problems = append(r.problems, r.Locate(e))
 		}
 	}
 }
 
-// related reports whether two keys are equal or one contains the other.
-func related(a, b string) bool {
+// keysOverlap reports whether two keys are equal or one contains the other.
+func keysOverlap(a, b string) bool {
 	return Within(a, b) || Within(b, a)
 }
 
-// below returns the origin of a section's alphabetically first key.
-func (r *Reading) below(section string) (o Origin, ok bool) {
+// firstOriginBelow returns the origin of a section's alphabetically first key.
+func (r *Reading) firstOriginBelow(section string) (o Origin, ok bool) {
 	first := ""
-	for path, origin := range r.origins {
+	for path, origin := range r.originsByKey {
 		if isBelow(path, section) && (!ok || path < first) {
 			first = path
 			o = origin
@@ -253,7 +253,7 @@ func (r *Reading) below(section string) (o Origin, ok bool) {
 // was.
 func (r *Reading) Origin(path string) (o Origin, ok bool) {
 	for path != "" {
-		o, ok = r.origins[path]
+		o, ok = r.originsByKey[path]
 		if ok {
 			return o, true
 		}
@@ -264,7 +264,7 @@ func (r *Reading) Origin(path string) (o Origin, ok bool) {
 
 // Wrote reports whether the user set exactly this key.
 func (r *Reading) Wrote(path string) bool {
-	_, ok := r.origins[path]
+	_, ok := r.originsByKey[path]
 	return ok
 }
 
@@ -276,17 +276,17 @@ func (r *Reading) Err() error {
 	return r.problems
 }
 
-// unknown records a key that a section does not have.
-func (r *Reading) unknown(origin Origin, section reflect.Value, path, key string) {
-	full := join(path, excerpt(key))
-	message := usererr.Unknown("", "key", bracketed(full), nil)
+// addUnknownKey records a key that a section does not have.
+func (r *Reading) addUnknownKey(origin Origin, section reflect.Value, path, key string) {
+	full := joinPath(path, excerpt(key))
+	message := usererr.Unknown("", "key", withBrackets(full), nil)
 	help := ""
 	switch {
 	case len(r.problems) >= maxProblems: // it is counted, not shown
-	case r.planned(full):
-		message = usererr.New("%s is not supported yet", bracketed(full)).Remedy("Remove it.")
+	case r.isReserved(full):
+		message = usererr.New("%s is not supported yet", withBrackets(full)).Remedy("Remove it.")
 	default:
-		near := r.suggest(section, path, key)
+		near := r.suggestKey(section, path, key)
 		if near != "" {
 			message = usererr.New("%w. Did you mean %s?", message, near)
 		}
@@ -316,23 +316,23 @@ const (
 func (r *Reading) keysRemedy(section reflect.Value, path string, hasGuess bool) string {
 	where := "at the top level"
 	if path != "" {
-		where = "in " + bracketed(path)
+		where = "in " + withBrackets(path)
 	}
 
-	all := names(section)
+	names := keyNames(section)
 	switch {
-	case len(all) == 0:
+	case len(names) == 0:
 		return fmt.Sprintf("Remove it, since there are no keys %s.", where)
-	case r.Help == nil || len(all) <= maxListedKeys || (!hasGuess && len(usererr.Or(all)) <= maxListLength):
-		return fmt.Sprintf("Use one of the keys %s: %s.", where, usererr.Or(all))
+	case r.Help == nil || len(names) <= maxListedKeys || (!hasGuess && len(usererr.Or(names)) <= maxListLength):
+		return fmt.Sprintf("Use one of the keys %s: %s.", where, usererr.Or(names))
 	}
 	return fmt.Sprintf("To list the keys %s, run: %s", where, r.Help(path))
 }
 
-// suggest finds the key of a flag of that name, a synonym, a key of the same name in another section, or a similar key.
-func (r *Reading) suggest(section reflect.Value, path, key string) string {
-	if other := r.aliasBelow(join(path, key)); other != "" {
-		return bracketed(other)
+// suggestKey finds the key of a flag of that name, a synonym, a key of the same name in another section, or a similar key.
+func (r *Reading) suggestKey(section reflect.Value, path, key string) string {
+	if other := r.aliasBelow(joinPath(path, key)); other != "" {
+		return withBrackets(other)
 	}
 	if other := tunable.ForDynamoArgument(key); other != "" && strings.HasSuffix(path, "engine") {
 		return other
@@ -344,18 +344,18 @@ func (r *Reading) suggest(section reflect.Value, path, key string) string {
 		return flagKey
 	}
 	for _, name := range append(synonyms.Keys.Of(key), key+"_ms", key+"_s", "enable_"+key, "num_"+key) {
-		if fullPath := join(path, name); slices.Contains(names(section), name) || r.canonical(fullPath) != fullPath {
-			return bracketed(r.canonical(fullPath))
+		if fullPath := joinPath(path, name); slices.Contains(keyNames(section), name) || r.canonicalKey(fullPath) != fullPath {
+			return withBrackets(r.canonicalKey(fullPath))
 		}
 	}
 
-	allKeys := walk(r.into, "")
+	allKeys := walk(r.settings, "")
 	underscoredKey := strings.ReplaceAll(key, "-", "_") // the engines' own files have hyphens
 	if other := firstKeyNamed(allKeys, func(name string) bool { return name == underscoredKey }); other != "" {
 		return cmp.Or(flagKey, other)
 	}
-	if near := synonyms.Misspelt(key, names(section)); near != "" {
-		return bracketed(join(path, near))
+	if near := synonyms.Misspelt(key, keyNames(section)); near != "" {
+		return withBrackets(joinPath(path, near))
 	}
 	if flagKey != "" && flagKey != path {
 		return flagKey
@@ -393,8 +393,8 @@ func firstKeyNamed(keys []Key, matches func(name string) bool) string {
 		if matches(keys[i].Name()) {
 			return keys[i].Path
 		}
-		if found := firstKeyNamed(keys[i].Keys, matches); found != "" {
-			return found
+		if path := firstKeyNamed(keys[i].Keys, matches); path != "" {
+			return path
 		}
 	}
 	return ""

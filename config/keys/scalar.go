@@ -19,7 +19,7 @@ func setScalar(n ast.Node, v reflect.Value) bool {
 	if v.Type() == switchType {
 		return setSwitch(n, v)
 	}
-	if _, whole := n.(*ast.IntegerNode); whole && v.Type() == reflect.TypeFor[setting.Size]() {
+	if _, isInteger := n.(*ast.IntegerNode); isInteger && v.Type() == reflect.TypeFor[setting.Size]() {
 		v.SetString(n.GetToken().Value)
 		return true
 	}
@@ -74,7 +74,7 @@ func setSwitch(n ast.Node, v reflect.Value) bool {
 
 // setInteger sets an integer, unless it overflows.
 func setInteger(n ast.Node, v reflect.Value) bool {
-	i, ok := decimal(n).(*ast.IntegerNode)
+	i, ok := asDecimal(n).(*ast.IntegerNode)
 	if !ok {
 		return false
 	}
@@ -111,7 +111,7 @@ func textOf(n ast.Node) (string, bool) {
 // floatOf returns the value of a numeric node. The parser treats 1e3 as a string, with or without
 // quotes.
 func floatOf(n ast.Node) (float64, bool) {
-	switch t := decimal(n).(type) {
+	switch t := asDecimal(n).(type) {
 	case *ast.InfinityNode:
 		return t.Value, true
 	case *ast.NanNode:
@@ -140,9 +140,9 @@ func floatOf(n ast.Node) (float64, bool) {
 // wholeNumber matches a whole number with leading zeros or a fraction of zeros.
 var wholeNumber = regexp.MustCompile(`^([-+]?\d[\d_]*)(\.0*)?$`)
 
-// decimal reads 010 and 10.0 as the integer 10. The parser follows YAML 1.1, where
+// asDecimal reads 010 and 10.0 as the integer 10. The parser follows YAML 1.1, where
 // 010 is octal; YAML 1.2 (section 10.3.2) makes it decimal. Other nodes stay as they are.
-func decimal(n ast.Node) ast.Node {
+func asDecimal(n ast.Node) ast.Node {
 	if n == nil || n.GetToken() == nil {
 		return n
 	}

@@ -21,15 +21,15 @@ func detach(v reflect.Value) {
 			detach(v.Field(i))
 		}
 	case v.Kind() == reflect.Interface && !v.IsNil():
-		own := reflect.New(v.Elem().Type()).Elem()
-		own.Set(v.Elem())
-		detach(own)
-		v.Set(own)
+		clone := reflect.New(v.Elem().Type()).Elem()
+		clone.Set(v.Elem())
+		detach(clone)
+		v.Set(clone)
 	case v.Kind() == reflect.Pointer && !v.IsNil():
-		own := reflect.New(v.Type().Elem())
-		own.Elem().Set(v.Elem())
-		v.Set(own)
-		detach(own.Elem())
+		clone := reflect.New(v.Type().Elem())
+		clone.Elem().Set(v.Elem())
+		v.Set(clone)
+		detach(clone.Elem())
 	case v.Kind() == reflect.Slice && !v.IsNil():
 		v.Set(reflect.AppendSlice(reflect.MakeSlice(v.Type(), 0, v.Len()), v))
 		for i := range v.Len() {
@@ -53,7 +53,7 @@ func child(v reflect.Value, name string) reflect.Value {
 	v = reflect.Indirect(v)
 	switch v.Kind() {
 	case reflect.Struct:
-		v, _ = find(v, name)
+		v, _ = findField(v, name)
 		return v
 	case reflect.Slice:
 		if i, err := strconv.Atoi(name); err == nil && i >= 0 && i < v.Len() {
@@ -71,7 +71,7 @@ func eachChild(v reflect.Value, visit func(name string, v reflect.Value)) bool {
 	case !v.IsValid():
 		return false
 	case isSection(v.Type()):
-		eachField(v, func(f field, v reflect.Value) { visit(f.key, v) })
+		eachField(v, func(f structField, v reflect.Value) { visit(f.key, v) })
 		return true
 	case isList(v.Type()) && !v.IsNil():
 		for i := range v.Len() {
@@ -90,11 +90,11 @@ func Diff(before, after any) (paths []string) {
 		if a.IsValid() && reflect.DeepEqual(a.Interface(), b.Interface()) {
 			return
 		}
-		at := len(paths)
+		index := len(paths)
 		paths = append(paths, path)
-		nested := eachChild(b, func(name string, v reflect.Value) { walk(join(path, name), child(a, name), v) })
+		nested := eachChild(b, func(name string, v reflect.Value) { walk(joinPath(path, name), child(a, name), v) })
 		if nested && eachChild(a, func(string, reflect.Value) {}) {
-			paths = append(paths[:at], paths[at+1:]...)
+			paths = append(paths[:index], paths[index+1:]...)
 		}
 	}
 	walk("", reflect.ValueOf(before), reflect.ValueOf(after))

@@ -11,59 +11,59 @@ import (
 
 // reserveBursts allocates blocks for the longest possible burst of every request that gets output in this pass. If the
 // blocks do not fit, it preempts, even a request that has just been admitted.
-func (r *Rank) reserveBursts(st *step, fx *engine.Effects) {
-	r.walks++ // count as a walk over the running requests, so that preempt takes back a victim's chunk
+func (r *Rank) reserveBursts(st *stepState, fx *engine.Effects) {
+	r.numWalks++ // count as a walk over the running requests, so that preempt takes back a victim's chunk
 	for i := range st.chunks {
-		k := &st.chunks[i]
-		q := r.requests[k.slot]
-		q.servedInWalk = r.walks
+		ch := &st.chunks[i]
+		req := r.requests[ch.slot]
+		req.servedInWalk = r.numWalks
 		switch {
-		case q.computed < q.numTokens(): // its prefill goes on, so it verifies nothing
-		case q.maxOutputs == 0: // finish it first to free its blocks
-			r.removeFinished(k.slot, r.pass)
-		case !q.holdsKV: // a prefill for another pool verifies no drafts
-			k.drafts = r.drafts
+		case req.numComputed < req.numTokens(): // its prefill goes on, so it verifies nothing
+		case req.maxOutputs == 0: // finish it first to free its blocks
+			r.removeFinished(ch.slot, r.nextPass)
+		case !req.holdsKV: // a prefill for another pool verifies no drafts
+			ch.numDrafts = r.numDrafts
 		}
 	}
-	for st.spare = r.batch.burstBlocks(st); st.spare > r.kv.available(); st.spare = r.batch.burstBlocks(st) {
-		v := r.pickVictim()
-		if i := slices.IndexFunc(st.chunks, func(k chunk) bool { return k.slot == v }); i >= 0 {
-			st.wasted = append(st.wasted, st.chunks[i]) // the pass still pays for the victim's prefill
+	for st.spareBlocks = r.batch.burstBlocks(st); st.spareBlocks > r.kv.availableBlocks(); st.spareBlocks = r.batch.burstBlocks(st) {
+		victim := r.pickVictim()
+		if i := slices.IndexFunc(st.chunks, func(ch chunk) bool { return ch.slot == victim }); i >= 0 {
+			st.wastedChunks = append(st.wastedChunks, st.chunks[i]) // the pass still pays for the victim's prefill
 		}
-		r.preempt(v, st, fx)
+		r.preempt(victim, st, fx)
 	}
-	r.kv.pool.Grow(st.spare)
+	r.kv.pool.Grow(st.spareBlocks)
 }
 
 // burstBlocks returns how many more blocks the pass needs if all drafts are accepted.
-func (b *batch) burstBlocks(st *step) (n int32) {
-	for _, k := range st.chunks {
-		if q := b.requests[k.slot]; q.yields() {
-			n += b.kv.blocksToAllocate(q, q.computed, min(1+k.drafts, q.maxOutputs-q.outputs))
+func (b *batch) burstBlocks(st *stepState) (n int32) {
+	for _, ch := range st.chunks {
+		if req := b.requests[ch.slot]; req.yieldsToken() {
+			n += b.kv.blocksToAllocate(req, req.numComputed, min(1+ch.numDrafts, req.maxOutputs-req.numOutputs))
 		}
 	}
 	return n
 }
 
-// burst gives a request its tokens of pass p. The blocks that they fill are taken out of step.spare, whose remainder is
+// scheduleBurst gives a request its tokens of pass p. The blocks that they fill are taken out of stepState.spareBlocks, whose remainder is
 // freed after the pass is scheduled.
-func (b *batch) burst(k *chunk, p int) {
-	o := outcome{pass: p, slot: k.slot, drafts: k.drafts}
-	b.step.spare -= b.draw(&o)
-	b.addPartial(k.slot)
-	b.inFlight.list = append(b.inFlight.list, o)
+func (b *batch) scheduleBurst(ch *chunk, p int) {
+	outcome := passOutcome{pass: p, slot: ch.slot, numDrafts: ch.numDrafts}
+	b.step.spareBlocks -= b.sampleBurst(&outcome)
+	b.addPartial(ch.slot)
+	b.inFlight.outcomes = append(b.inFlight.outcomes, outcome)
 }
 
-// draw draws a request's burst into its outcome, and returns how many more blocks the request then holds. The request
+// sampleBurst draws a request's burst into its outcome, and returns how many more blocks the request then holds. The request
 // keeps a KV slot for the newest token, which the next pass computes.
-func (b *batch) draw(o *outcome) (blocks int32) {
-	q := b.requests[o.slot]
-	had := b.kv.held(q, q.computed)
-	b.spec.emit(q, o)
-	q.computed = q.numTokens() - 1
-	q.reserved = b.kv.held(q, q.numTokens())
-	q.lastToken = o.pass
-	q.pastPrefill = true
-	b.kv.register(q, q.computed, o.pass)
-	return q.reserved - had
+func (b *batch) sampleBurst(outcome *passOutcome) (blocks int32) {
+	req := b.requests[outcome.slot]
+	heldBefore := b.kv.heldBlocks(req, req.numComputed)
+	b.spec.sampleTokens(req, outcome)
+	req.numComputed = req.numTokens() - 1
+	req.reservedBlocks = b.kv.heldBlocks(req, req.numTokens())
+	req.lastTokenPass = outcome.pass
+	req.pastPrefill = true
+	b.kv.register(req, req.numComputed, outcome.pass)
+	return req.reservedBlocks - heldBefore
 }

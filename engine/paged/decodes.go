@@ -7,141 +7,143 @@ import (
 	"github.com/reprise-sim/reprise/latency"
 )
 
-// decodes is the set of decoding requests. Each computes one token per pass, so a pass needs only
+// decodeSet is the set of decoding requests. Each computes one token per pass, so a pass needs only
 // sums over them (docs/design/schedulers.md 10).
-type decodes struct {
-	all     *requestTable
-	n       int   // members
-	context int64 // sum of their known tokens at the start of the next pass
-	ends    marks // the members by the pass of their last token
-	// starts orders the members by request.start. All grow by one token per pass, so the order never changes and the
+type decodeSet struct {
+	table         *requestTable
+	count         int      // members
+	contextTokens int64    // sum of their known tokens at the start of the next pass
+	byLastPass    passHeap // the members by the pass of their last token
+	// byOrigin orders the members by request.originPass. All grow by one token per pass, so the order never changes and the
 	// first is the longest. Entries of former members are removed lazily.
-	starts marks
-	// short has the starts of the members that were shorter than the latency model's sliding window when last seen. In
+	byOrigin passHeap
+	// belowWindow has the starts of the members that were shorter than the latency model's sliding window when last seen. In
 	// the sliding-window layers, only these members get more expensive with each pass.
-	short []mark
+	belowWindow []passEntry
 }
 
-// mark is a heap entry that ties a member to a pass, such as its last one. Stale entries are
+// passEntry is a heap entry that ties a member to a pass, such as its last one. Stale entries are
 // dropped when they reach the top.
-type mark struct {
-	pass  int
-	order int // request.order; it tells a member from a later user of the same slot
-	slot  int32
+type passEntry struct {
+	pass         int
+	runningOrder int // request.runningOrder; it tells a member from a later user of the same slot
+	slot         int32
 }
 
-func (a mark) before(b mark) bool {
-	return a.pass < b.pass || a.pass == b.pass && a.order < b.order
+func (e passEntry) before(b passEntry) bool {
+	return e.pass < b.pass || e.pass == b.pass && e.runningOrder < b.runningOrder
 }
 
-// isOf reports whether q, the request in the mark's slot, still decodes in the admission that was marked.
-func (a mark) isOf(q *request) bool { return q.state == decoding && q.order == a.order }
+// refersTo reports whether req, the request in the mark's slot, still decodes in the admission that was marked.
+func (e passEntry) refersTo(req *request) bool {
+	return req.state == stateDecoding && req.runningOrder == e.runningOrder
+}
 
-// start returns the pass at which a member's length would have been 0. Its length in pass p is p − start.
-func (q *request) start() int { return q.joinPass - int(q.numTokens()) }
+// originPass returns the pass at which a member's length would have been 0. Its length in pass p is p − start.
+func (q *request) originPass() int { return q.joinPass - int(q.numTokens()) }
 
-// noteStart pushes a new member onto starts, and compacts the heap if it is mostly stale.
-func (d *decodes) noteStart(s int32) {
-	if len(d.starts) > 2*d.n+16 { // a small heap is not worth compacting
-		old := d.starts
-		d.starts = old[:0]
+// pushOrigin pushes a new member onto starts, and compacts the heap if it is mostly stale.
+func (d *decodeSet) pushOrigin(slot int32) {
+	if len(d.byOrigin) > 2*d.count+16 { // a small heap is not worth compacting
+		old := d.byOrigin
+		d.byOrigin = old[:0]
 		for _, e := range old {
-			if d.isStart(e) {
-				d.starts.push(e)
+			if d.isValidOrigin(e) {
+				d.byOrigin.push(e)
 			}
 		}
 	}
-	d.starts.push(mark{d.all.requests[s].start(), d.all.requests[s].order, s})
+	d.byOrigin.push(passEntry{d.table.requests[slot].originPass(), d.table.requests[slot].runningOrder, slot})
 }
 
-// isStart reports whether an entry of starts is still valid.
-func (d *decodes) isStart(e mark) bool {
-	q := d.all.requests[e.slot]
-	return e.isOf(q) && q.start() == e.pass
+// isValidOrigin reports whether an entry of starts is still valid.
+func (d *decodeSet) isValidOrigin(e passEntry) bool {
+	req := d.table.requests[e.slot]
+	return e.refersTo(req) && req.originPass() == e.pass
 }
 
-// longest returns the largest sequence length in the decode set, or 0 if the set is empty.
-func (d *decodes) longest() int64 {
-	if d.n == 0 {
+// maxLen returns the largest sequence length in the decode set, or 0 if the set is empty.
+func (d *decodeSet) maxLen() int64 {
+	if d.count == 0 {
 		return 0
 	}
-	for !d.isStart(d.starts[0]) {
-		d.starts.pop()
+	for !d.isValidOrigin(d.byOrigin[0]) {
+		d.byOrigin.pop()
 	}
-	return int64(d.all.pass - d.starts[0].pass)
+	return int64(d.table.nextPass - d.byOrigin[0].pass)
 }
 
 // sumWindows fills in the tokens that the sliding-window layers read in a pass of all members: a whole window each,
 // less what the short members lack. It returns the passes until the next member fills its window.
-func (d *decodes) sumWindows(c *latency.Pass) (passes int) {
+func (d *decodeSet) sumWindows(cost *latency.Pass) (passes int) {
 	passes = math.MaxInt
-	c.WindowDecodes = int64(d.n) * c.Window
-	d.short = slices.DeleteFunc(d.short, func(e mark) bool {
-		missing := int(c.Window) - (d.all.pass - e.pass)
+	cost.WindowDecodes = int64(d.count) * cost.Window
+	d.belowWindow = slices.DeleteFunc(d.belowWindow, func(e passEntry) bool {
+		missing := int(cost.Window) - (d.table.nextPass - e.pass)
 		if missing > 0 {
-			c.WindowDecodes = c.WindowDecodes - int64(missing)
+			cost.WindowDecodes = cost.WindowDecodes - int64(missing)
 			passes = min(passes, missing)
 		}
 		return missing <= 0
 	})
-	c.WindowOpen = int64(len(d.short))
+	cost.WindowOpen = int64(len(d.belowWindow))
 	return passes
 }
 
-// nextEnding returns the first pass in which a member gets its last token.
-func (d *decodes) nextEnding() (pass int, ok bool) {
-	for len(d.ends) > 0 {
-		e := d.ends[0]
-		if q := d.all.requests[e.slot]; e.isOf(q) && q.lastDecode() == e.pass {
+// nextEndPass returns the first pass in which a member gets its last token.
+func (d *decodeSet) nextEndPass() (pass int, ok bool) {
+	for len(d.byLastPass) > 0 {
+		e := d.byLastPass[0]
+		if req := d.table.requests[e.slot]; e.refersTo(req) && req.lastDecodePass() == e.pass {
 			return e.pass, true
 		}
-		d.ends.pop()
+		d.byLastPass.pop()
 	}
 	return 0, false
 }
 
-// marks is a binary heap of marks, earliest first.
-type marks []mark
+// passHeap is a binary heap of marks, earliest first.
+type passHeap []passEntry
 
-func (h *marks) push(e mark) {
-	a := append(*h, e)
-	i := len(a) - 1
+func (h *passHeap) push(e passEntry) {
+	entries := append(*h, e)
+	i := len(entries) - 1
 	for i > 0 {
 		parent := (i - 1) / 2
-		if !e.before(a[parent]) {
+		if !e.before(entries[parent]) {
 			break
 		}
-		a[i] = a[parent]
+		entries[i] = entries[parent]
 		i = parent
 	}
-	a[i] = e
-	*h = a
+	entries[i] = e
+	*h = entries
 }
 
-func (h *marks) pop() mark {
-	a := *h
-	top := a[0]
-	e := a[len(a)-1]
-	a = a[:len(a)-1]
-	*h = a
-	if len(a) == 0 {
+func (h *passHeap) pop() passEntry {
+	entries := *h
+	top := entries[0]
+	last := entries[len(entries)-1]
+	entries = entries[:len(entries)-1]
+	*h = entries
+	if len(entries) == 0 {
 		return top
 	}
 	i := 0
 	for {
-		c := 2*i + 1
-		if c >= len(a) {
+		child := 2*i + 1
+		if child >= len(entries) {
 			break
 		}
-		if c+1 < len(a) && a[c+1].before(a[c]) {
-			c++
+		if child+1 < len(entries) && entries[child+1].before(entries[child]) {
+			child++
 		}
-		if !a[c].before(e) {
+		if !entries[child].before(last) {
 			break
 		}
-		a[i] = a[c]
-		i = c
+		entries[i] = entries[child]
+		i = child
 	}
-	a[i] = e
+	entries[i] = last
 	return top
 }

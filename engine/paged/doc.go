@@ -40,7 +40,7 @@
 //     for [Rank.Complete], or name their pass.
 //   - A request in the waiting queue holds no blocks. A loading request holds blocks but no running slot.
 //   - The sums over the decode set are as of the start of the next pass to schedule.
-//   - While waitlist.blocked is set, decoding alone cannot make the head of the queue admissible.
+//   - While waitlist.headBlocked is set, decoding alone cannot make the head of the queue admissible.
 //
 // # How a request is preempted
 //
@@ -71,9 +71,9 @@
 // # Where an admission rule goes
 //
 // Add a field to rules, and set it in the functions of the rule sets that have it. Every admission asks
-// firstChunk and ends in startRunning, so refuse in the former and count in the latter. A count for one
-// pass belongs in step, and Rank.begin resets it. A rule about free blocks goes into required. After
-// firstChunk says no, admitHead sets waitlist.blocked from sameChunkNextPass, and a blocked queue lets decode
+// firstChunkLen and ends in startRunning, so refuse in the former and count in the latter. A count for one
+// pass belongs in step, and Rank.beginStep resets it. A rule about free blocks goes into required. After
+// firstChunkLen says no, admitHead sets waitlist.headBlocked from sameChunkNextPass, and a blocked queue lets decode
 // passes advance at once. So a rule that depends on the time or the pass number must change sameChunkNextPass too.
 //
 // docs/design/words.md has a table of the code's own words.

@@ -11,140 +11,140 @@ import (
 
 // Complete implements [engine.Rank] (vLLM Scheduler.update_from_output).
 func (r *Rank) Complete(n int, fx *engine.Effects) {
-	r.done += n
-	r.inFlight.complete(r.done, func(o *outcome) { r.apply(o, fx) })
-	r.kv.completed(r.partials)
-	r.kv.log.emitStored(fx)
+	r.passesDone += n
+	r.inFlight.complete(r.passesDone, func(outcome *passOutcome) { r.applyOutcome(outcome, fx) })
+	r.kv.registerCompleted(r.partials)
+	r.kv.events.emitStored(fx)
 	r.handoffs.reservePending(fx)
 }
 
-// apply reports a pass's result for a request, and releases the request if it has ended.
-func (r *Rank) apply(o *outcome, fx *engine.Effects) {
-	if o.slot == none { // the request was cancelled or has ended; see outcomes.forget
+// applyOutcome reports a pass's result for a request, and releases the request if it has ended.
+func (r *Rank) applyOutcome(outcome *passOutcome, fx *engine.Effects) {
+	if outcome.slot == noSlot { // the request was cancelled or has ended; see inFlightResults.discardOutcomes
 		return
 	}
-	q := r.requests[o.slot]
-	if o.refused {
-		fx.Add(engine.Event{Kind: engine.Rejected, Row: q.row, Pass: o.pass, Reason: r.frontEnd.unservable(q.prompt, q.maxOutputs)})
-		r.drop(o.slot)
+	req := r.requests[outcome.slot]
+	if outcome.isRejected {
+		fx.Add(engine.Event{Kind: engine.Rejected, Row: req.row, Pass: outcome.pass, Reason: r.frontEnd.unservableReason(req.promptLen, req.maxOutputs)})
+		r.freeSlot(outcome.slot)
 		return
 	}
-	if o.planned > 0 { // tokensOnCompletion: the accepted tokens are drawn only now
-		r.batch.verify(o)
+	if outcome.plannedTokens > 0 { // tokensOnCompletion: the accepted tokens are drawn only now
+		r.batch.completeVerification(outcome)
 	}
-	if o.first {
-		fx.Add(engine.Event{Kind: engine.First, Row: q.row, Pass: o.pass})
+	if outcome.hasFirstToken {
+		fx.Add(engine.Event{Kind: engine.First, Row: req.row, Pass: outcome.pass})
 	}
-	if o.burst > 0 {
-		fx.Add(engine.Event{Kind: engine.Burst, Row: q.row, Pass: o.pass, N: o.burst, Drafted: o.drafts, Accepted: o.accepted})
+	if outcome.burstTokens > 0 {
+		fx.Add(engine.Event{Kind: engine.Burst, Row: req.row, Pass: outcome.pass, N: outcome.burstTokens, Drafted: outcome.numDrafts, Accepted: outcome.acceptedDrafts})
 	}
-	if o.ends {
-		r.finish(o.slot, o.pass, fx)
+	if outcome.hasLastToken {
+		r.finish(outcome.slot, outcome.pass, fx)
 	}
 }
 
 // finish ends a request that got its last token in a pass.
-func (r *Rank) finish(s int32, pass int, fx *engine.Effects) {
-	q := r.requests[s]
-	q.flushTokens(fx)
-	r.waiting.blocked = false
-	switch q.state {
-	case waiting, preemptedFinishing: // it was preempted while its last token was in flight
-		r.waiting.withdraw(s)
-	case partial, finishing:
-		r.kv.registerPending(r.pass-1, afterAll) // cache all decoded blocks before any are released
-		r.removeFinished(s, pass)
+func (r *Rank) finish(slot int32, pass int, fx *engine.Effects) {
+	req := r.requests[slot]
+	req.flushTokens(fx)
+	r.waiting.headBlocked = false
+	switch req.state {
+	case stateWaiting, statePreemptedFinishing: // it was preempted while its last token was in flight
+		r.waiting.withdraw(slot)
+	case statePartial, stateFinishing:
+		r.kv.registerPending(r.nextPass-1, afterAllRunning) // cache all decoded blocks before any are released
+		r.removeFinished(slot, pass)
 	}
 	if r.tokensOnCompletion { // passes scheduled beyond its end yield nothing
-		r.inFlight.forget(s)
+		r.inFlight.discardOutcomes(slot)
 	}
-	if q.holdsKV { // a prefill whose KV another pool will fetch
-		fx.Add(engine.Event{Kind: engine.Held, Row: q.row, Pass: pass})
+	if req.holdsKV { // a prefill whose KV another pool will fetch
+		fx.Add(engine.Event{Kind: engine.Held, Row: req.row, Pass: pass})
 		return
 	}
-	fx.Add(engine.Event{Kind: engine.Finished, Row: q.row, Pass: pass})
-	r.drop(s)
+	fx.Add(engine.Event{Kind: engine.Finished, Row: req.row, Pass: pass})
+	r.freeSlot(slot)
 }
 
 // removeFinished removes a finished request from the running list. It releases the blocks unless a hand-off
 // needs them.
-func (r *Rank) removeFinished(s int32, pass int) {
-	q := r.requests[s]
-	r.batch.removePartial(s)
-	r.unlink(s)
-	if q.holdsKV {
-		q.state = holding
-		r.kv.removeSkippedBlocks(q)
-		r.handoffs.held = append(r.handoffs.held, s)
+func (r *Rank) removeFinished(slot int32, pass int) {
+	req := r.requests[slot]
+	r.batch.removePartial(slot)
+	r.removeRunning(slot)
+	if req.holdsKV {
+		req.state = stateHolding
+		r.kv.removeSkippedBlocks(req)
+		r.handoffs.outgoing = append(r.handoffs.outgoing, slot)
 		return
 	}
-	r.release(q, finished, pass+1, pass)
-	q.state = retired
+	r.releaseBlocks(req, reasonFinished, pass+1, pass)
+	req.state = stateRetired
 }
 
-// release frees the blocks that a request holds at the start of pass heldAt; see blockAllocation.free.
-func (r *Rank) release(q *request, why freeReason, heldAt, storedIn int) {
-	r.kv.free(q, why, heldAt, storedIn)
-	r.waiting.blocked = false // with more free blocks, the head of the queue may fit
-	r.handoffs.tried = false  // and so may a pending hand-off
+// releaseBlocks frees the blocks that a request holds at the start of pass heldAt; see blockAllocation.free.
+func (r *Rank) releaseBlocks(req *request, why freeReason, heldAt, storedIn int) {
+	r.kv.free(req, why, heldAt, storedIn)
+	r.waiting.headBlocked = false  // with more free blocks, the head of the queue may fit
+	r.handoffs.headBlocked = false // and so may a pending hand-off
 }
 
 // Release implements [engine.Source]. A request that is not done yet will end normally.
 func (r *Rank) Release(row int32, _ *engine.Effects) {
-	if s, ok := r.takeRow(&r.handoffs.held, row); ok {
-		r.release(r.requests[s], finished, r.pass, r.done-1)
-		r.drop(s)
-	} else if s, ok := r.find(row); ok {
-		r.requests[s].holdsKV = false
+	if slot, ok := r.removeRow(&r.handoffs.outgoing, row); ok {
+		r.releaseBlocks(r.requests[slot], reasonFinished, r.nextPass, r.passesDone-1)
+		r.freeSlot(slot)
+	} else if slot, ok := r.findSlot(row); ok {
+		r.requests[slot].holdsKV = false
 	}
 }
 
 // Cancel implements [engine.Rank] (vLLM Scheduler.finish_requests).
 func (r *Rank) Cancel(row int32, fx *engine.Effects) bool {
-	s, found := r.find(row)
+	slot, found := r.findSlot(row)
 	if !found {
 		return false
 	}
-	q := r.requests[s]
-	switch q.state {
-	case waiting, preemptedFinishing:
-		r.waiting.withdraw(s)
-	case loading, loaded:
-		r.loads.cancel(s)
-		r.handoffs.tried = false
-	case incoming:
-		r.handoffs.cancel(q)
-	case holding:
-		r.takeRow(&r.handoffs.held, row)
-		r.release(r.requests[s], finished, r.pass, r.done-1)
-	case retired: // it holds nothing
+	req := r.requests[slot]
+	switch req.state {
+	case stateWaiting, statePreemptedFinishing:
+		r.waiting.withdraw(slot)
+	case stateLoading, stateLoaded:
+		r.tierLoads.cancel(slot)
+		r.handoffs.headBlocked = false
+	case stateIncoming:
+		r.handoffs.cancel(req)
+	case stateHolding:
+		r.removeRow(&r.handoffs.outgoing, row)
+		r.releaseBlocks(r.requests[slot], reasonFinished, r.nextPass, r.passesDone-1)
+	case stateRetired: // it holds nothing
 	default: // it is running
-		r.kv.registerPending(r.pass-1, afterAll)
-		r.release(q, cancelled, r.pass, r.done-1)
-		switch q.state {
-		case decoding:
-			r.batch.leave(s, r.pass)
-		case partial:
-			r.batch.removePartial(s)
+		r.kv.registerPending(r.nextPass-1, afterAllRunning)
+		r.releaseBlocks(req, reasonCancelled, r.nextPass, r.passesDone-1)
+		switch req.state {
+		case stateDecoding:
+			r.batch.leaveDecodeSet(slot, r.nextPass)
+		case statePartial:
+			r.batch.removePartial(slot)
 		}
-		r.unlink(s)
+		r.removeRunning(slot)
 	}
-	r.waiting.blocked = false
-	q.flushTokens(fx)
-	r.inFlight.forget(s)
-	r.inFlight.prompts = slices.DeleteFunc(r.inFlight.prompts, func(c promptChunk) bool { return c.slot == s })
-	r.drop(s)
+	r.waiting.headBlocked = false
+	req.flushTokens(fx)
+	r.inFlight.discardOutcomes(slot)
+	r.inFlight.promptChunks = slices.DeleteFunc(r.inFlight.promptChunks, func(c promptChunk) bool { return c.slot == slot })
+	r.freeSlot(slot)
 	r.handoffs.reserveBetweenPasses(fx)
 	return true
 }
 
-// drop frees the slot of a request that is no longer in any list.
-func (r *Rank) drop(s int32) {
+// freeSlot frees the slot of a request that is no longer in any list.
+func (r *Rank) freeSlot(slot int32) {
 	if r.tokensOnCompletion {
-		r.spec.restart(s)
+		r.spec.resetSlot(slot)
 	}
-	r.handoffs.leaveSharedQueue(r.requests[s])
-	r.kv.forget(r.requests[s])
-	*r.requests[s] = request{}
-	r.unused = append(r.unused, s)
+	r.handoffs.leaveSharedQueue(r.requests[slot])
+	r.kv.forgetRequest(r.requests[slot])
+	*r.requests[slot] = request{}
+	r.freeSlots = append(r.freeSlots, slot)
 }

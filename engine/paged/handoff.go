@@ -15,37 +15,37 @@ import (
 type handoffs struct {
 	*rules
 	*requestTable
-	kv      *manager
+	kv      *kvManager
 	waiting *waitlist
 
-	held      []int32 // computed prompts that keep their blocks
+	outgoing  []int32 // computed prompts that keep their blocks
 	pending   []int32 // wait for blocks, first come, first served
 	receiving []int32 // have blocks and wait for the transfer
 	received  []int32 // wait for admission, in the order of Reserve
 	// sharedQueue holds the received and the preempted hand-offs, which wait in one queue in AISimulate.
 	sharedQueue []int32
-	// tried: the first pending request did not fit, and no blocks were freed since.
-	tried bool
-	// unstalled: see [handoffs.Unstalled].
-	unstalled bool
+	// headBlocked: the first pending request did not fit, and no blocks were freed since.
+	headBlocked bool
+	// hasUnstalled: see [handoffs.Unstalled].
+	hasUnstalled bool
 }
 
-// incoming counts the requests that the rank will decode and has not admitted.
-func (h *handoffs) incoming() int { return len(h.pending) + len(h.receiving) + len(h.received) }
+// numIncoming counts the requests that the rank will decode and has not admitted.
+func (h *handoffs) numIncoming() int { return len(h.pending) + len(h.receiving) + len(h.received) }
 
-// expect queues a new request for the blocks of its prompt.
-func (h *handoffs) expect(s int32, fx *engine.Effects) {
-	h.orders++
-	h.requests[s].state = incoming
-	h.requests[s].reserveOrder = h.orders
-	h.waiting.blocked = false
-	h.pending = append(h.pending, s)
+// enqueue queues a new request for the blocks of its prompt.
+func (h *handoffs) enqueue(slot int32, fx *engine.Effects) {
+	h.lastOrder++
+	h.requests[slot].state = stateIncoming
+	h.requests[slot].reserveOrder = h.lastOrder
+	h.waiting.headBlocked = false
+	h.pending = append(h.pending, slot)
 	h.reserveBetweenPasses(fx)
 }
 
 // reserveBetweenPasses tries pending reservations if no pass is in flight. Otherwise Complete does.
 func (h *handoffs) reserveBetweenPasses(fx *engine.Effects) {
-	if h.pass == h.done {
+	if h.nextPass == h.passesDone {
 		h.reservePending(fx)
 	}
 }
@@ -53,21 +53,21 @@ func (h *handoffs) reserveBetweenPasses(fx *engine.Effects) {
 // reservationDue reports whether the first pending request should be tried now. Under vLLM's rules it waits until the
 // waiting queue is empty.
 func (h *handoffs) reservationDue() bool {
-	mayFit := len(h.pending) > 0 && !h.tried
+	mayFit := len(h.pending) > 0 && !h.headBlocked
 	return mayFit && (h.reservesSingly || h.waiting.len() == 0)
 }
 
 // reservePending gives pending requests their blocks, in order, until one does not fit.
 func (h *handoffs) reservePending(fx *engine.Effects) {
 	for h.reservationDue() {
-		s := h.pending[0]
-		h.tried = !h.reserve(s, fx)
-		if h.tried {
+		slot := h.pending[0]
+		h.headBlocked = !h.reserve(slot, fx)
+		if h.headBlocked {
 			return
 		}
 		h.pending = h.pending[1:]
-		h.receiving = append(h.receiving, s)
-		h.waiting.blocked = false
+		h.receiving = append(h.receiving, slot)
+		h.waiting.headBlocked = false
 		if h.reservesSingly {
 			return
 		}
@@ -76,46 +76,46 @@ func (h *handoffs) reservePending(fx *engine.Effects) {
 
 // reserve allocates blocks for a prompt and the drafts of its first pass. It returns false if they
 // do not fit or no running slot is free.
-func (h *handoffs) reserve(s int32, fx *engine.Effects) bool {
-	if h.running.n >= h.maxRunning {
+func (h *handoffs) reserve(slot int32, fx *engine.Effects) bool {
+	if h.running.count >= h.maxRunning {
 		return false
 	}
-	q := h.requests[s]
-	h.kv.begin()
-	slots := q.prompt                                    // KV slots to reserve
-	limit := h.kv.hasher.hashableTokens(q) / h.blockSize // the longest possible hit, in blocks
-	if h.tokensOnCompletion {                            // add room for the drafts
-		slots = int32(h.peakTokens(q.prompt, 1))
+	req := h.requests[slot]
+	h.kv.beginStep()
+	kvSlots := req.promptLen                                      // KV slots to reserve
+	maxHitBlocks := h.kv.hasher.hashableTokens(req) / h.blockSize // the longest possible hit, in blocks
+	if h.tokensOnCompletion {                                     // add room for the drafts
+		kvSlots = int32(h.peakTokens(req.promptLen, 1))
 	}
-	room := h.kv.receiving(q.prompt-1, slots)
+	totalBlocks := h.kv.blocksToReceive(req.promptLen-1, kvSlots)
 	if h.reservesOutput { // guaranteed_no_evict: room for the whole output, and no cache hit here
-		room = h.kv.peakBlocks(q.prompt+q.maxOutputs) + h.promised(h.pass)
-		limit = 0
+		totalBlocks = h.kv.peakBlocks(req.promptLen+req.maxOutputs) + h.promisedBlocks(h.nextPass)
+		maxHitBlocks = 0
 	}
-	hit := h.kv.lookUpFull(q, limit, h.pass-1)
-	need := room - hit.Blocks + hit.Idle // available() includes the hit's evictable (Idle) blocks
-	if need+h.kv.owedToLoads > h.kv.available() {
+	hit := h.kv.lookUpFull(req, maxHitBlocks, h.nextPass-1)
+	neededBlocks := totalBlocks - hit.Blocks + hit.Idle // available() includes the hit's evictable (Idle) blocks
+	if neededBlocks+h.kv.owedToLoads > h.kv.availableBlocks() {
 		return false
 	}
-	h.kv.reserve(q, hit, q.prompt-1, slots)
-	h.kv.log.emitUsed(q, hit.tokens/h.blockSize, hit.tokens/h.blockSize, fx)
-	fx.Add(engine.Event{Kind: engine.Reserved, Row: q.row, N: h.kv.blocks(q.prompt)*h.blockSize - hit.tokens})
+	h.kv.reserve(req, hit, req.promptLen-1, kvSlots)
+	h.kv.events.emitUsed(req, hit.tokens/h.blockSize, hit.tokens/h.blockSize, fx)
+	fx.Add(engine.Event{Kind: engine.Reserved, Row: req.row, N: h.kv.blocksFor(req.promptLen)*h.blockSize - hit.tokens})
 	return true
 }
 
 // Activate implements [engine.Destination]. It does nothing without a reservation.
 func (h *handoffs) Activate(row int32, fx *engine.Effects) {
-	s, ok := h.takeRow(&h.receiving, row)
+	slot, ok := h.removeRow(&h.receiving, row)
 	if !ok {
 		return
 	}
-	q := h.requests[s]
-	h.kv.registerPending(h.pass-1, afterAll)
-	h.kv.register(q, h.kv.hasher.hashableTokens(q), h.done-1)
-	h.kv.log.emitStored(fx)
-	h.received = h.insertInReserveOrder(h.received, s)
-	h.sharedQueue = h.insertInReserveOrder(h.sharedQueue, s)
-	h.waiting.blocked = false
+	req := h.requests[slot]
+	h.kv.registerPending(h.nextPass-1, afterAllRunning)
+	h.kv.register(req, h.kv.hasher.hashableTokens(req), h.passesDone-1)
+	h.kv.events.emitStored(fx)
+	h.received = h.insertInReserveOrder(h.received, slot)
+	h.sharedQueue = h.insertInReserveOrder(h.sharedQueue, slot)
+	h.waiting.headBlocked = false
 	h.reserveBetweenPasses(fx)
 }
 
@@ -125,51 +125,53 @@ func (h *handoffs) nextReceived() int32 {
 	case len(h.received) == 0:
 	case !h.reservesSingly || len(h.pending) > 0: // always in vLLM; in AISimulate while a reservation waits
 		return h.received[0]
-	case h.requests[h.sharedQueue[0]].state == incoming: // otherwise only if no preempted request is ahead
+	case h.requests[h.sharedQueue[0]].state == stateIncoming: // otherwise only if no preempted request is ahead
 		return h.sharedQueue[0]
 	}
-	return none
+	return noSlot
 }
 
 // Unstalled reports whether a received prompt has ever overtaken a preempted request that was waiting for the prompt's
 // blocks. AISimulate idles in that state until another reservation waits.
-func (h *handoffs) Unstalled() bool { return h.unstalled }
+func (h *handoffs) Unstalled() bool { return h.hasUnstalled }
 
 // requeue puts a preempted request at the front of the shared queue, if it came from another pool.
-func (h *handoffs) requeue(s int32) {
-	if h.requests[s].reserveOrder > 0 {
-		h.sharedQueue = slices.Insert(h.sharedQueue, 0, s)
+func (h *handoffs) requeue(slot int32) {
+	if h.requests[slot].reserveOrder > 0 {
+		h.sharedQueue = slices.Insert(h.sharedQueue, 0, slot)
 	}
 }
 
 // leaveSharedQueue removes a request from the shared queue, if present.
-func (h *handoffs) leaveSharedQueue(q *request) {
-	if q.reserveOrder > 0 {
-		h.takeRow(&h.sharedQueue, q.row)
+func (h *handoffs) leaveSharedQueue(req *request) {
+	if req.reserveOrder > 0 {
+		h.removeRow(&h.sharedQueue, req.row)
 	}
 }
 
 // cancel undoes expect.
-func (h *handoffs) cancel(q *request) {
-	h.tried = false
-	if _, ok := h.takeRow(&h.pending, q.row); ok {
+func (h *handoffs) cancel(req *request) {
+	h.headBlocked = false
+	if _, ok := h.removeRow(&h.pending, req.row); ok {
 		return
 	}
-	h.takeRow(&h.receiving, q.row)
-	h.takeRow(&h.received, q.row)
-	h.kv.unreserve(q)
+	h.removeRow(&h.receiving, req.row)
+	h.removeRow(&h.received, req.row)
+	h.kv.unreserve(req)
 }
 
-// promised returns how many more blocks the running and incoming requests need from pass p on to finish their outputs.
+// promisedBlocks returns how many more blocks the running and incoming requests need from pass p on to finish their outputs.
 // guaranteed_no_evict keeps that many free.
-func (h *handoffs) promised(p int) (n int32) {
-	add := func(q *request) { n += h.kv.blocks(q.prompt+q.maxOutputs) - h.kv.held(q, q.computedAt(p)) }
-	for s := h.running.head; s != none; s = h.requests[s].next {
-		add(h.requests[s])
+func (h *handoffs) promisedBlocks(p int) (n int32) {
+	add := func(req *request) {
+		n += h.kv.blocksFor(req.promptLen+req.maxOutputs) - h.kv.heldBlocks(req, req.computedAt(p))
+	}
+	for slot := h.running.head; slot != noSlot; slot = h.requests[slot].next {
+		add(h.requests[slot])
 	}
 	for _, list := range [...][]int32{h.receiving, h.received} {
-		for _, s := range list {
-			add(h.requests[s])
+		for _, slot := range list {
+			add(h.requests[slot])
 		}
 	}
 	return n

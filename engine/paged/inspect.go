@@ -8,19 +8,19 @@ import (
 
 // Shares implements [engine.Inspector]. Call it directly after Schedule.
 func (b *batch) Shares(dst []engine.Share) []engine.Share {
-	p := b.pass - 1
-	if b.oneByOne() { // there is no decode set, so the chunks are the whole pass
+	lastPass := b.nextPass - 1
+	if b.schedulesSingly() { // there is no decode set, so the chunks are the whole pass
 		return b.Chunks(dst)
 	}
-	for s := b.running.head; s != none; s = b.requests[s].next {
-		q := b.requests[s]
-		i := slices.IndexFunc(b.step.chunks, func(k chunk) bool { return k.slot == s })
+	for slot := b.running.head; slot != noSlot; slot = b.requests[slot].next {
+		req := b.requests[slot]
+		i := slices.IndexFunc(b.step.chunks, func(ch chunk) bool { return ch.slot == slot })
 		switch {
 		case i >= 0: // it got a chunk
-			dst = append(dst, b.share(b.step.chunks[i]))
-		case q.state == decoding && q.joinPass <= p, q.state == finishing && q.lastToken == p:
-			// It decoded in pass p as part of the decode set, perhaps for the last time.
-			dst = append(dst, engine.Share{Row: q.row, New: 1, Before: q.computedAt(p+1) - 1, Yields: true})
+			dst = append(dst, b.chunkShare(b.step.chunks[i]))
+		case req.state == stateDecoding && req.joinPass <= lastPass, req.state == stateFinishing && req.lastTokenPass == lastPass:
+			// It decoded in pass lastPass as part of the decode set, perhaps for the last time.
+			dst = append(dst, engine.Share{Row: req.row, New: 1, Before: req.computedAt(lastPass+1) - 1, Yields: true})
 		}
 	}
 	return dst
@@ -28,13 +28,13 @@ func (b *batch) Shares(dst []engine.Share) []engine.Share {
 
 // Chunks implements [engine.ChunkLister]. Call it directly after Schedule.
 func (b *batch) Chunks(dst []engine.Share) []engine.Share {
-	for _, k := range b.step.chunks {
-		dst = append(dst, b.share(k))
+	for _, ch := range b.step.chunks {
+		dst = append(dst, b.chunkShare(ch))
 	}
 	return dst
 }
 
-func (b *batch) share(k chunk) engine.Share {
-	q := b.requests[k.slot]
-	return engine.Share{Row: q.row, New: k.n, Before: k.before, Yields: q.lastToken == b.pass-1, Drafts: k.drafts}
+func (b *batch) chunkShare(ch chunk) engine.Share {
+	req := b.requests[ch.slot]
+	return engine.Share{Row: req.row, New: ch.tokens, Before: ch.offset, Yields: req.lastTokenPass == b.nextPass-1, Drafts: ch.numDrafts}
 }

@@ -2,9 +2,9 @@ package paged
 
 import "github.com/reprise-sim/reprise/engine"
 
-// coordinator keeps the blocks of requests (vLLM KVCacheCoordinator). It is a [unitaryCoordinator] if all layers are full
+// kvCoordinator keeps the blocks of requests (vLLM KVCacheCoordinator). It is a [unitaryCoordinator] if all layers are full
 // attention, and a [hybridCoordinator] for a model with windows or states.
-type coordinator interface {
+type kvCoordinator interface {
 	blockLookup
 	blockDemand
 	blockAllocation
@@ -14,31 +14,31 @@ type coordinator interface {
 
 // blockLookup finds cached prefixes.
 type blockLookup interface {
-	// longestHit is [manager.lookUp] within limit blocks of blockSize.
-	longestHit(q *request, limit int32) (hit cacheHit, maxHitBlocks int32)
+	// longestHit is [kvManager.lookUp] within limit blocks of blockSize.
+	longestHit(req *request, limit int32) (hit cacheHit, maxHitBlocks int32)
 	// lookUpFull returns a request's hit in the layers of full attention in pass p, up to limit blocks of blockSize.
-	lookUpFull(q *request, limit int32, p int) cacheHit
-	// keptByLoad returns the part of a pool hit that a request keeps if it loads further blocks from a lower tier.
-	keptByLoad(q *request, hit cacheHit) cacheHit
-	// usable converts n blocks of blockSize to tokens, rounded down to a position at which a hit can end.
-	usable(n int32) int32
-	// residentTokens is [manager.resident] within limit tokens.
+	lookUpFull(req *request, limit int32, p int) cacheHit
+	// hitKeptByLoad returns the part of a pool hit that a request keeps if it loads further blocks from a lower tier.
+	hitKeptByLoad(req *request, hit cacheHit) cacheHit
+	// usableTokens converts n blocks of blockSize to tokens, rounded down to a position at which a hit can end.
+	usableTokens(n int32) int32
+	// residentTokens is [kvManager.residentPrefixLen] within limit tokens.
 	residentTokens(hashes []uint64, limit int) int
 }
 
 // blockDemand counts the blocks that requests need.
 type blockDemand interface {
 	// blocksToAllocate returns how many more blocks a request needs to compute n more tokens.
-	blocksToAllocate(q *request, computed, n int32) int32
-	// wholeDemand returns how many more blocks a request with the given computed tokens and blocks must be
+	blocksToAllocate(req *request, computed, n int32) int32
+	// fullSequenceDemand returns how many more blocks a request with the given computed tokens and blocks must be
 	// able to get for all its known tokens.
-	wholeDemand(q *request, computed, owned int32) int32
+	fullSequenceDemand(req *request, computed, owned int32) int32
 	// peakBlocks returns how many blocks a request of the given length can hold at once.
 	peakBlocks(tokens int32) int32
 	// decodingBlocks returns how many blocks a decoding request holds when so many tokens are computed.
 	decodingBlocks(prompt, tokens int) int
-	// receiving returns how many blocks a request holds after blockAllocation.reserve with the same positions.
-	receiving(from, to int32) int32
+	// blocksToReceive returns how many blocks a request holds after blockAllocation.reserve with the same positions.
+	blocksToReceive(from, to int32) int32
 	// steadyGrowth bounds the growth of a decoding request: within so many tokens, it takes at most so many blocks.
 	steadyGrowth() (tokens, blocks int)
 	// onlyGrows reports whether running requests never return blocks, so that their blocks follow from their lengths.
@@ -47,75 +47,75 @@ type blockDemand interface {
 
 // blockAllocation gives single requests their blocks and takes them back.
 type blockAllocation interface {
-	begin()            // the scheduling of a pass starts
-	end()              // the scheduling of a pass ends; steady rounds, which have no prefills, omit it
-	start(q *request)  // the request is admitted
-	forget(q *request) // the request leaves the rank
+	beginStep()                 // the scheduling of a pass starts
+	endStep()                   // the scheduling of a pass ends; steady rounds, which have no prefills, omit it
+	startRequest(req *request)  // the request is admitted
+	forgetRequest(req *request) // the request leaves the rank
 	// allocateWithHit gives a waiting request the hit of its last lookup, and blocks for n tokens after it.
-	allocateWithHit(q *request, hit cacheHit, n int32)
+	allocateWithHit(req *request, hit cacheHit, n int32)
 	// allocateSlots gives a request the blocks for n tokens after the computed ones (vLLM allocate_slots).
-	allocateSlots(q *request, computed, n int32)
+	allocateSlots(req *request, computed, n int32)
 	// reserve gives a request that does not run yet the hit of lookUpFull, and the further blocks that it needs to
 	// compute tokens [from, to). The KV of the earlier tokens will come from a load or a transfer.
-	reserve(q *request, hit cacheHit, from, to int32)
-	unreserve(q *request)
-	share(q *request, blocks int32) // swaps a loading request's own blocks for cached ones; see [loads.Share]
+	reserve(req *request, hit cacheHit, from, to int32)
+	unreserve(req *request)
+	shareCachedBlocks(req *request, blocks int32) // swaps a loading request's own blocks for cached ones; see [tierLoads.Share]
 	// removeSkippedBlocks releases the blocks that a running request no longer needs, such as those
 	// before its window (vLLM remove_skipped_blocks).
-	removeSkippedBlocks(q *request)
+	removeSkippedBlocks(req *request)
 	// free releases the blocks that a request holds at the start of pass heldAt (vLLM KVCacheManager.free).
 	// Its full blocks stay cached. Those that were not registered yet are reported as stored by pass
 	// storedIn. A request that leaves early gives the last completed pass, so that the report does not wait
 	// for a pass in flight.
-	free(q *request, why freeReason, heldAt, storedIn int)
+	free(req *request, why freeReason, heldAt, storedIn int)
 }
 
 // freeReason says why a request gives up its blocks.
 type freeReason uint8
 
 const (
-	finished freeReason = iota
-	cancelled
-	preempted
+	reasonFinished freeReason = iota
+	reasonCancelled
+	reasonPreempted
 )
 
 // decodeAllocation serves the decode set as a whole.
 type decodeAllocation interface {
-	join(s int32)            // the request in slot s decodes from now on
-	leave(q *request, p int) // it stops decoding at the start of pass p
+	joinDecodeSet(slot int32)           // the request in slot slot decodes from now on
+	leaveDecodeSet(req *request, p int) // it stops decoding at the start of pass p
 	// decodeDemand returns how many blocks the decoding requests take in the next pass.
 	decodeDemand() int32
 	// allocateForAll gives all decoding requests the blocks for their next token, and each request partials[i] those
 	// for wants[i] tokens. It calls compute for each of the latter. need is the total number of blocks.
-	allocateForAll(need int32, partials, wants []int32, compute func(s, n int32))
+	allocateForAll(need int32, partials, wants []int32, compute func(slot, n int32))
 	// allocateRound gives the outcomes' requests the blocks for n more tokens each, in one allocation. took says
 	// whether any block was needed. If ok is false, nothing was done and the caller must allocate for each request.
-	allocateRound(list []outcome, n int32) (took, ok bool)
+	allocateRound(list []passOutcome, n int32) (took, ok bool)
 	// allocateStretch allocates the blocks of the next n passes, which only decode. members is the decode set's size.
 	allocateStretch(n, members int)
-	// beforeShortage counts upcoming passes, up to limit, for which enough blocks are sure to be available.
-	beforeShortage(limit, members int) int
-	// beforeGrowth counts upcoming passes, up to limit, in which surely no decoding request takes a block.
-	beforeGrowth(limit int) int
+	// passesBeforeShortage counts upcoming passes, up to limit, for which enough blocks are sure to be available.
+	passesBeforeShortage(limit, members int) int
+	// passesBeforeGrowth counts upcoming passes, up to limit, in which surely no decoding request takes a block.
+	passesBeforeGrowth(limit int) int
 }
 
 // blockCaching makes computed blocks available to lookups, which the code calls registering them.
 type blockCaching interface {
-	// register caches the full blocks among q's first n tokens. Generated blocks are included only if
+	// register caches the full blocks among req's first n tokens. Generated blocks are included only if
 	// another request may look them up (vLLM cache_blocks).
-	register(q *request, n int32, pass int)
+	register(req *request, n int32, pass int)
 	// registerKnown is register for n tokens that may include drafts. It stops at the last known token.
-	registerKnown(q *request, n int32, pass int)
-	// scheduled caches the n tokens that a request computes in the next pass.
-	scheduled(q *request, n int32)
-	// loaded caches what a load has brought, up to q.computed. That may be less than was reserved, so
-	// q.reserved may fall.
-	loaded(q *request)
+	registerKnown(req *request, n int32, pass int)
+	// registerScheduled caches the n tokens that a request computes in the next pass.
+	registerScheduled(req *request, n int32)
+	// registerLoaded caches what a load has brought, up to req.computed. That may be less than was reserved, so
+	// req.reserved may fall.
+	registerLoaded(req *request)
 	watchEvictions() // reports evictions to the block log from now on
 
 	// Each of these matters to one coordinator only.
-	registerPending(pass, order int)             // catches up on decoded blocks; see [unitaryCoordinator.registerPending]
-	align(q *request, computed, n int32) int32   // cuts a chunk at a Mamba state; see [hybridCoordinator.align]
-	markJunction(q *request, lower engine.Lower) // see [hybridCoordinator.markJunction]
-	completed(partials []int32)                  // passes have completed; see [hybridCoordinator.completed]
+	registerPending(pass, order int)                  // catches up on decoded blocks; see [unitaryCoordinator.registerPending]
+	alignChunk(req *request, computed, n int32) int32 // cuts a chunk at a Mamba state; see [hybridCoordinator.alignChunk]
+	markJunction(req *request, lower engine.Lower)    // see [hybridCoordinator.markJunction]
+	registerCompleted(partials []int32)               // passes have completed; see [hybridCoordinator.registerCompleted]
 }

@@ -20,66 +20,66 @@ func (h *blockHasher) blockHashes(dst []uint64, seq *token.Seq) []uint64 {
 	return seq.WordsWith(&h.scratch, dst, int(h.blockSize))
 }
 
-// hashableTokens returns how many tokens of q can lie in hashed blocks. A hash may need the token after its block.
-func (h *blockHasher) hashableTokens(q *request) int32 {
+// hashableTokens returns how many tokens of req can lie in hashed blocks. A hash may need the token after its block.
+func (h *blockHasher) hashableTokens(req *request) int32 {
 	if h.hashesNextToken {
-		return q.numTokens() - 1
+		return req.numTokens() - 1
 	}
-	return q.numTokens()
+	return req.numTokens()
 }
 
-// hashBlocks ensures that q.lease.Words has the hashes of at least the given number of blocks. Content that the trace
-// does not identify is unique to q, and gets hashes from a token stream that its row seeds.
-func (h *blockHasher) hashBlocks(q *request, full int32) {
-	if q.lease.Words == nil {
-		seq := q.promptSeq
-		if seq != nil && q.outputSeq != nil {
-			seq = seq.Extend(int(q.prompt), q.outputSeq)
+// hashBlocks ensures that req.lease.Words has the hashes of at least the given number of blocks. Content that the trace
+// does not identify is unique to req, and gets hashes from a token stream that its row seeds.
+func (h *blockHasher) hashBlocks(req *request, minBlocks int32) {
+	if req.lease.Words == nil {
+		seq := req.promptSeq
+		if seq != nil && req.outputSeq != nil {
+			seq = seq.Extend(int(req.promptLen), req.outputSeq)
 		}
 		if seq != nil {
-			q.lease.Words = h.blockHashes(h.allocHashes(seq.Len()/int(h.blockSize)), seq)
+			req.lease.Words = h.blockHashes(h.allocHashes(seq.Len()/int(h.blockSize)), seq)
 		}
 	}
-	if have := int32(len(q.lease.Words)); have < full {
-		own := token.Stream(uint64(q.row)*2+1, int(full*h.blockSize)).Words(nil, int(h.blockSize))
-		q.lease.Words = append(q.lease.Words, own[have:full]...)
+	if numHashed := int32(len(req.lease.Words)); numHashed < minBlocks {
+		uniqueHashes := token.Stream(uint64(req.row)*2+1, int(minBlocks*h.blockSize)).Words(nil, int(h.blockSize))
+		req.lease.Words = append(req.lease.Words, uniqueHashes[numHashed:minBlocks]...)
 	}
 }
 
-// hashAllBlocks, for a hybrid model, gives hashes to all blocks that q can reach. It returns how many of them are
+// hashAllBlocks, for a hybrid model, gives hashes to all blocks that req can reach. It returns how many of them are
 // public, which means that routers and cache tiers learn of them: the prompt's, and the output's if others may look it
-// up. retained says that the pool may refer to the hashes after q has left, so their array cannot be reused.
-func (h *blockHasher) hashAllBlocks(q *request, retained bool) (public int) {
-	all := int((q.prompt + q.maxOutputs) / h.blockSize)
-	seq := q.promptSeq
-	if seq != nil && q.outputSeq != nil {
-		seq = seq.Extend(int(q.prompt), q.outputSeq)
+// up. retained says that the pool may refer to the hashes after req has left, so their array cannot be reused.
+func (h *blockHasher) hashAllBlocks(req *request, retained bool) (numPublic int) {
+	maxBlocks := int((req.promptLen + req.maxOutputs) / h.blockSize)
+	seq := req.promptSeq
+	if seq != nil && req.outputSeq != nil {
+		seq = seq.Extend(int(req.promptLen), req.outputSeq)
 	}
-	hashes := q.tables.hashes[:0]
+	hashes := req.tables.hashes[:0]
 	if retained {
-		hashes = h.allocHashes(max(all, seq.Len()/int(h.blockSize)))
+		hashes = h.allocHashes(max(maxBlocks, seq.Len()/int(h.blockSize)))
 	}
 	if seq != nil {
 		hashes = h.blockHashes(hashes, seq)
 	}
-	public = max(len(hashes), int(q.prompt/h.blockSize))
-	for i := len(hashes); i < all; i++ { // unique to q: its row and the block's index, mixed by an odd multiplier
-		hashes = append(hashes, (uint64(q.row+1)<<32|uint64(i))*0x9E3779B97F4A7C15)
+	numPublic = max(len(hashes), int(req.promptLen/h.blockSize))
+	for i := len(hashes); i < maxBlocks; i++ { // unique to req: its row and the block's index, mixed by an odd multiplier
+		hashes = append(hashes, (uint64(req.row+1)<<32|uint64(i))*0x9E3779B97F4A7C15)
 	}
-	q.lease.Words = hashes
-	q.tables.hashes = hashes
-	return public
+	req.lease.Words = hashes
+	req.tables.hashes = hashes
+	return numPublic
 }
 
 // allocHashes returns an empty slice with capacity n. Short requests share a backing array, which
 // stays alive while the cache refers to any of them.
 func (h *blockHasher) allocHashes(n int) []uint64 {
-	const shared = 1024
-	if n > shared/16 {
+	const arenaLen = 1024
+	if n > arenaLen/16 {
 		return make([]uint64, 0, n)
 	}
 	if n > len(h.arena) {
-		h.arena = make([]uint64, shared)
+		h.arena = make([]uint64, arenaLen)
 	}
 	hashes := h.arena[:0:n]
 	h.arena = h.arena[n:]

@@ -3,11 +3,17 @@ package paged
 // Decoding requests take a block every blockSize passes, so a [unitaryCoordinator] keeps their demand by the
 // pass number modulo the block size, and allocates for many passes at once.
 
-func (u *unitaryCoordinator) join(s int32)            { u.demandByPass[u.residue(u.requests[s])]++ }
-func (u *unitaryCoordinator) leave(q *request, _ int) { u.demandByPass[u.residue(q)]-- }
-func (u *unitaryCoordinator) decodeDemand() int32     { return u.demandByPass[u.pass%len(u.demandByPass)] }
+func (u *unitaryCoordinator) joinDecodeSet(slot int32) {
+	u.demandByPass[u.demandIndex(u.requests[slot])]++
+}
+func (u *unitaryCoordinator) leaveDecodeSet(req *request, _ int) {
+	u.demandByPass[u.demandIndex(req)]--
+}
+func (u *unitaryCoordinator) decodeDemand() int32 {
+	return u.demandByPass[u.nextPass%len(u.demandByPass)]
+}
 
-func (u *unitaryCoordinator) allocateForAll(need int32, partials, wants []int32, compute func(s, n int32)) {
+func (u *unitaryCoordinator) allocateForAll(need int32, partials, wants []int32, compute func(slot, n int32)) {
 	u.pool.Grow(need)
 	for i, want := range wants {
 		if want != 0 {
@@ -19,66 +25,66 @@ func (u *unitaryCoordinator) allocateForAll(need int32, partials, wants []int32,
 // allocateStretch allocates for n passes. In each whole cycle of blockSize passes, every member takes one block, so
 // only the remaining passes have to be looked up.
 func (u *unitaryCoordinator) allocateStretch(n, members int) {
-	bs := len(u.demandByPass)
-	if u.log.on { // block events are on, so each eviction must be tied to its own pass
-		for p, at := u.pass, u.pass%bs; p < u.pass+n; p, at = p+1, at+1 {
-			if at == bs {
-				at = 0
+	blockSize := len(u.demandByPass)
+	if u.events.enabled { // block events are on, so each eviction must be tied to its own pass
+		for p, index := u.nextPass, u.nextPass%blockSize; p < u.nextPass+n; p, index = p+1, index+1 {
+			if index == blockSize {
+				index = 0
 			}
-			if u.demandByPass[at] > 0 {
+			if u.demandByPass[index] > 0 {
 				u.pool.At(p)
-				u.pool.Grow(u.demandByPass[at])
+				u.pool.Grow(u.demandByPass[index])
 			}
 		}
-		u.pool.At(u.pass + n - 1)
+		u.pool.At(u.nextPass + n - 1)
 		return
 	}
-	grow := members * (n / bs)
-	at := u.pass % bs
-	for range n % bs {
-		grow += int(u.demandByPass[at])
-		at++
-		if at == bs {
-			at = 0
+	newBlocks := members * (n / blockSize)
+	index := u.nextPass % blockSize
+	for range n % blockSize {
+		newBlocks += int(u.demandByPass[index])
+		index++
+		if index == blockSize {
+			index = 0
 		}
 	}
-	u.pool.Grow(int32(grow))
+	u.pool.Grow(int32(newBlocks))
 }
 
-func (u *unitaryCoordinator) beforeShortage(limit, members int) int {
-	bs := len(u.demandByPass)
+func (u *unitaryCoordinator) passesBeforeShortage(limit, members int) int {
+	blockSize := len(u.demandByPass)
 	free := int(u.pool.Available())
-	mostPerMember := (limit + bs - 1) / bs // one block in each cycle of bs passes, rounded up
-	if members*mostPerMember <= free {
+	maxPerMember := (limit + blockSize - 1) / blockSize // one block in each cycle of bs passes, rounded up
+	if members*maxPerMember <= free {
 		return limit
 	}
-	at := u.pass % bs
+	index := u.nextPass % blockSize
 	for i := range limit {
-		free -= int(u.demandByPass[at])
+		free -= int(u.demandByPass[index])
 		if free < 0 {
 			return i
 		}
-		at++
-		if at == bs {
-			at = 0
+		index++
+		if index == blockSize {
+			index = 0
 		}
 	}
 	return limit
 }
 
-func (u *unitaryCoordinator) beforeGrowth(limit int) (n int) {
-	for at := u.pass % len(u.demandByPass); n < limit && u.demandByPass[at] == 0; n++ {
-		at++
-		if at == len(u.demandByPass) {
-			at = 0
+func (u *unitaryCoordinator) passesBeforeGrowth(limit int) (n int) {
+	for index := u.nextPass % len(u.demandByPass); n < limit && u.demandByPass[index] == 0; n++ {
+		index++
+		if index == len(u.demandByPass) {
+			index = 0
 		}
 	}
 	return n
 }
 
-// residue returns the pass number, modulo the block size, at which a decoding request needs a new block: its computed
+// demandIndex returns the pass number, modulo the block size, at which a decoding request needs a new block: its computed
 // tokens then fill whole blocks.
-func (u *unitaryCoordinator) residue(q *request) int {
-	bs := int(u.blockSize)
-	return ((q.joinPass-int(q.computed))%bs + bs) % bs
+func (u *unitaryCoordinator) demandIndex(req *request) int {
+	blockSize := int(u.blockSize)
+	return ((req.joinPass-int(req.numComputed))%blockSize + blockSize) % blockSize
 }

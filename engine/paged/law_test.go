@@ -77,7 +77,7 @@ func newWorld(t *rapid.T) *world {
 	}
 	if rapid.IntRange(0, 5).Draw(t, "cadence") == 0 {
 		w.interval = 3
-		w.rank.interval = 3
+		w.rank.prefillInterval = 3
 	}
 	return w
 }
@@ -190,7 +190,7 @@ func (w *world) note(pass int, shares []engine.Share) {
 // skip advances the rank through a stretch in bulk, and the reference pass by pass.
 func (w *world) skip(t *rapid.T, s *engine.Stretch) {
 	n := rapid.IntRange(1, s.Passes).Draw(t, "passes")
-	first := w.rank.pass
+	first := w.rank.nextPass
 	w.rank.Skip(n)
 	done := max(0, w.flight+n-w.rank.Depth())
 	var want []engine.Event
@@ -333,9 +333,9 @@ func TestRankMatchesPerRequestReference(t *testing.T) {
 			if len(w.open) == 0 && w.flight == 0 {
 				break
 			}
-			before := w.rank.pass
+			before := w.rank.nextPass
 			w.advance(t)
-			if w.rank.pass == before && w.flight == 0 {
+			if w.rank.nextPass == before && w.flight == 0 {
 				if _, _, stuck := w.rank.Stuck(); stuck {
 					return
 				}

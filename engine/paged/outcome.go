@@ -8,55 +8,55 @@ import (
 // A pass is booked when it is scheduled, but its results may be reported only when it completes. So advance updates the
 // requests at once, and leaves an outcome for each result that [Rank.Complete] will have to report.
 
-// outcomes holds the reportable results of passes in flight, by pass and then in running order.
-type outcomes struct {
-	list []outcome
-	// prompts are the prompt tokens that passes in flight compute.
-	prompts []promptChunk
+// inFlightResults holds the reportable results of passes in flight, by pass and then in running order.
+type inFlightResults struct {
+	outcomes []passOutcome
+	// promptChunks are the prompt tokens that passes in flight compute.
+	promptChunks []promptChunk
 }
 
-// outcome is a pass's result for one request. Plain decode steps have none.
-type outcome struct {
-	pass    int
-	slot    int32
-	order   int  // the request's place in the running list
-	first   bool // its first token
-	ends    bool // its last token
-	refused bool // the scheduler rejects the request in this pass
+// passOutcome is a pass's result for one request. Plain decode steps have none.
+type passOutcome struct {
+	pass          int
+	slot          int32
+	runningOrder  int  // the request's place in the running list
+	hasFirstToken bool // its first token
+	hasLastToken  bool // its last token
+	isRejected    bool // the scheduler rejects the request in this pass
 
 	// The remaining fields are used only under speculation or in a pipeline, where there is no decode set.
-	planned          int32 // maximum new tokens; 0 if the count is already known
-	drafts, accepted int32
-	burst            int32 // actual new tokens
+	plannedTokens             int32 // maximum new tokens; 0 if the count is already known
+	numDrafts, acceptedDrafts int32
+	burstTokens               int32 // actual new tokens
 }
 
 // promptChunk is the n prompt tokens that a request computes in a pass.
 type promptChunk struct {
-	pass int
-	slot int32
-	n    int32
+	pass   int
+	slot   int32
+	tokens int32
 }
 
-// advance commits the scheduled pass, as vLLM's _update_after_schedule does. It counts tokens, moves requests that
+// commitPass commits the scheduled pass, as vLLM's _update_after_schedule does. It counts tokens, moves requests that
 // finish their prefill to the decode set, and takes out those that get their last token. ended reports whether any
 // request left the decode set in that way.
-func (b *batch) advance(st *step) (ended bool) {
-	p := b.pass
-	b.pass++
-	b.decodes.context += int64(b.decodes.n)
-	from := len(b.inFlight.list)
-	ended = b.endDecodes(p)
+func (b *batch) commitPass(st *stepState) (ended bool) {
+	pass := b.nextPass
+	b.nextPass++
+	b.decodeSet.contextTokens += int64(b.decodeSet.count)
+	firstNew := len(b.inFlight.outcomes)
+	ended = b.endDecodes(pass)
 	for i := range st.chunks {
-		b.advanceChunk(&st.chunks[i], p)
+		b.advanceChunk(&st.chunks[i], pass)
 	}
-	if st.spare > 0 { // blocks that were reserved for drafts and not used
-		b.kv.pool.Shrink(st.spare)
+	if st.spareBlocks > 0 { // blocks that were reserved for drafts and not used
+		b.kv.pool.Shrink(st.spareBlocks)
 	}
-	if news := b.inFlight.list[from:]; len(news) > 1 && !b.oneByOne() { // restore the running order
-		slices.SortFunc(news, func(a, b outcome) int { return cmp.Compare(a.order, b.order) })
+	if newOutcomes := b.inFlight.outcomes[firstNew:]; len(newOutcomes) > 1 && !b.schedulesSingly() { // restore the running order
+		slices.SortFunc(newOutcomes, func(a, b passOutcome) int { return cmp.Compare(a.runningOrder, b.runningOrder) })
 	}
-	for _, s := range st.refused {
-		b.inFlight.list = append(b.inFlight.list, outcome{pass: p, slot: s, refused: true})
+	for _, slot := range st.rejectedSlots {
+		b.inFlight.outcomes = append(b.inFlight.outcomes, passOutcome{pass: pass, slot: slot, isRejected: true})
 	}
 	return ended
 }
@@ -65,103 +65,103 @@ func (b *batch) advance(st *step) (ended bool) {
 // reports whether there are any.
 func (b *batch) endDecodes(p int) (ended bool) {
 	for ; ; ended = true {
-		last, ok := b.decodes.nextEnding()
-		if !ok || last > p {
+		endPass, ok := b.decodeSet.nextEndPass()
+		if !ok || endPass > p {
 			return ended
 		}
-		e := b.decodes.ends.pop()
-		b.leave(e.slot, p+1)
-		b.requests[e.slot].state = finishing
-		b.inFlight.list = append(b.inFlight.list, outcome{pass: p, slot: e.slot, order: e.order, ends: true})
+		e := b.decodeSet.byLastPass.pop()
+		b.leaveDecodeSet(e.slot, p+1)
+		b.requests[e.slot].state = stateFinishing
+		b.inFlight.outcomes = append(b.inFlight.outcomes, passOutcome{pass: p, slot: e.slot, runningOrder: e.runningOrder, hasLastToken: true})
 	}
 }
 
 // advanceChunk decides what follows the chunk that a request got in pass p: a verification, a further chunk, its end, a
 // burst, or plain decoding.
-func (b *batch) advanceChunk(k *chunk, p int) {
-	q := b.requests[k.slot]
-	if n := k.promptTokens(q); n > 0 {
-		b.inFlight.prompts = append(b.inFlight.prompts, promptChunk{p, k.slot, n})
+func (b *batch) advanceChunk(ch *chunk, p int) {
+	req := b.requests[ch.slot]
+	if n := ch.promptTokens(req); n > 0 {
+		b.inFlight.promptChunks = append(b.inFlight.promptChunks, promptChunk{p, ch.slot, n})
 	}
 	switch {
 	case b.tokensOnCompletion: // its tokens are drawn when the pass completes
-		b.noteVerification(k, p)
-	case q.computed < q.numTokens(): // its prefill goes on
-		b.addPartial(k.slot)
-	case q.outputs == q.maxOutputs: // no output requested
-		b.removePartial(k.slot)
-		if q.state == partial {
-			q.state = finishing
+		b.recordVerification(ch, p)
+	case req.numComputed < req.numTokens(): // its prefill goes on
+		b.addPartial(ch.slot)
+	case req.numOutputs == req.maxOutputs: // no output requested
+		b.removePartial(ch.slot)
+		if req.state == statePartial {
+			req.state = stateFinishing
 		}
-		b.inFlight.list = append(b.inFlight.list, outcome{pass: p, slot: k.slot, order: q.order, ends: true})
+		b.inFlight.outcomes = append(b.inFlight.outcomes, passOutcome{pass: p, slot: ch.slot, runningOrder: req.runningOrder, hasLastToken: true})
 	case b.tokensOnSchedule: // its tokens are drawn now
-		b.burst(k, p)
+		b.scheduleBurst(ch, p)
 	default:
-		b.beginRun(k.slot, p)
+		b.beginTokenRun(ch.slot, p)
 	}
 }
 
-// beginRun gives a request the token that its chunk samples in pass p. Unless that token is the last, the request joins
+// beginTokenRun gives a request the token that its chunk samples in pass p. Unless that token is the last, the request joins
 // the decode set. Its tokens from p on form a run, which a single Tokens event will report.
-func (b *batch) beginRun(s int32, p int) {
-	q := b.requests[s]
-	b.removePartial(s)
-	q.runFrom = p
-	q.runBase = q.outputs
-	q.outputs++
-	q.lastToken = p
-	o := outcome{pass: p, slot: s, order: q.order, first: q.outputs == 1, ends: q.outputs == q.maxOutputs}
-	if o.ends {
-		q.state = finishing
+func (b *batch) beginTokenRun(slot int32, p int) {
+	req := b.requests[slot]
+	b.removePartial(slot)
+	req.runStartPass = p
+	req.outputsBeforeRun = req.numOutputs
+	req.numOutputs++
+	req.lastTokenPass = p
+	outcome := passOutcome{pass: p, slot: slot, runningOrder: req.runningOrder, hasFirstToken: req.numOutputs == 1, hasLastToken: req.numOutputs == req.maxOutputs}
+	if outcome.hasLastToken {
+		req.state = stateFinishing
 	} else {
-		b.join(s, p)
+		b.joinDecodeSet(slot, p)
 	}
-	if o.first || o.ends {
-		b.inFlight.list = append(b.inFlight.list, o)
+	if outcome.hasFirstToken || outcome.hasLastToken {
+		b.inFlight.outcomes = append(b.inFlight.outcomes, outcome)
 	}
 }
 
 // NextEffect implements [engine.Rank].
 func (b *batch) NextEffect(first bool) (pass int, ok bool) {
-	for i := range b.inFlight.list {
-		o := &b.inFlight.list[i]
-		mayEnd := o.ends || o.refused || o.planned > 0 // a pass whose tokens are not drawn yet may be the last
-		if mayEnd || first && o.first {
-			return o.pass, true
+	for i := range b.inFlight.outcomes {
+		outcome := &b.inFlight.outcomes[i]
+		mayEnd := outcome.hasLastToken || outcome.isRejected || outcome.plannedTokens > 0 // a pass whose tokens are not drawn yet may be the last
+		if mayEnd || first && outcome.hasFirstToken {
+			return outcome.pass, true
 		}
 	}
 	return 0, false
 }
 
 // complete visits and removes the outcomes of the passes before done.
-func (l *outcomes) complete(done int, visit func(*outcome)) {
+func (r *inFlightResults) complete(passesDone int, visit func(*passOutcome)) {
 	i := 0
-	for ; i < len(l.list) && l.list[i].pass < done; i++ {
-		visit(&l.list[i])
+	for ; i < len(r.outcomes) && r.outcomes[i].pass < passesDone; i++ {
+		visit(&r.outcomes[i])
 	}
-	l.list = append(l.list[:0], l.list[i:]...)
+	r.outcomes = append(r.outcomes[:0], r.outcomes[i:]...)
 	i = 0
-	for i < len(l.prompts) && l.prompts[i].pass < done {
+	for i < len(r.promptChunks) && r.promptChunks[i].pass < passesDone {
 		i++
 	}
-	l.prompts = append(l.prompts[:0], l.prompts[i:]...)
+	r.promptChunks = append(r.promptChunks[:0], r.promptChunks[i:]...)
 }
 
-// forget discards the outcomes of a request.
-func (l *outcomes) forget(s int32) {
-	for i := range l.list {
-		if o := &l.list[i]; o.slot == s {
-			*o = outcome{pass: o.pass, slot: none}
+// discardOutcomes discards the outcomes of a request.
+func (r *inFlightResults) discardOutcomes(slot int32) {
+	for i := range r.outcomes {
+		if outcome := &r.outcomes[i]; outcome.slot == slot {
+			*outcome = passOutcome{pass: outcome.pass, slot: noSlot}
 		}
 	}
 }
 
-// chunkTokens counts the prompt tokens of in-flight passes, excluding preempted requests.
-func (l *outcomes) chunkTokens(requests []*request) int64 {
+// promptTokens counts the prompt tokens of in-flight passes, excluding preempted requests.
+func (r *inFlightResults) promptTokens(requests []*request) int64 {
 	n := int64(0)
-	for _, c := range l.prompts {
-		if st := requests[c.slot].state; st != waiting && st != preemptedFinishing {
-			n += int64(c.n)
+	for _, c := range r.promptChunks {
+		if state := requests[c.slot].state; state != stateWaiting && state != statePreemptedFinishing {
+			n += int64(c.tokens)
 		}
 	}
 	return n

@@ -6,14 +6,14 @@ import (
 	"github.com/reprise-sim/reprise/engine"
 )
 
-// pipeline holds the rules of a rank with pipeline stages (docs/design/schedulers.md 11). It keeps a
+// pipelineRules holds the rules of a rank with pipeline stages (docs/design/schedulers.md 11). It keeps a
 // batch in flight for each stage. The chunks of a prompt follow one another, but a request decodes
 // only when its last token has left the last stage.
-type pipeline struct {
-	stages int // 0 or 1: no pipeline
-	// leastChunk: if it is not 0, the prompt tokens are cut into a chunk for each stage, of at least
+type pipelineRules struct {
+	numStages int // 0 or 1: no pipeline
+	// minChunkTokens: if it is not 0, the prompt tokens are cut into a chunk for each stage, of at least
 	// this size (vLLM 0.35 PPMicrobatchCap).
-	leastChunk int32
+	minChunkTokens int32
 }
 
 // addStages adapts a rule set to its pipeline.
@@ -21,7 +21,7 @@ func (r *rules) addStages(s *engine.Settings) {
 	if s.Stages <= 1 {
 		return
 	}
-	r.stages = s.Stages
+	r.numStages = s.Stages
 	r.depth = s.Stages
 	r.tokensOnSchedule = false // there is no decode set: a token is known only when it leaves the last stage
 	r.tokensOnCompletion = true
@@ -31,32 +31,32 @@ func (r *rules) addStages(s *engine.Settings) {
 	}
 }
 
-// shareStages limits a step to one stage's share of the decoding requests and of the prompt tokens, so that all stages
+// limitToOneStage limits a step to one stage's share of the decoding requests and of the prompt tokens, so that all stages
 // have work. prompts counts the prompt tokens of the waiting requests.
-func (b *batch) shareStages(st *step, prompts int64) {
-	decoding := 0
-	for _, s := range b.partials {
-		if q := b.requests[s]; q.pastPrefill {
-			decoding++
+func (b *batch) limitToOneStage(st *stepState, promptTokens int64) {
+	numDecoding := 0
+	for _, slot := range b.partials {
+		if req := b.requests[slot]; req.pastPrefill {
+			numDecoding++
 		} else {
-			prompts += int64(q.numTokens() - q.computed)
+			promptTokens += int64(req.numTokens() - req.numComputed)
 		}
 	}
 	// The turn goes to the first decoding requests that have no pass in flight, up to a stage's share.
-	st.lastTurn = math.MaxInt
-	turns := (decoding + b.stages - 1) / b.stages
-	for _, s := range b.partials {
-		if q := b.requests[s]; q.pastPrefill && b.spec.slots[s].passes == 0 {
-			turns--
-			if turns == 0 {
-				st.lastTurn = q.order
+	st.maxDecodeOrder = math.MaxInt
+	turnsLeft := (numDecoding + b.numStages - 1) / b.numStages
+	for _, slot := range b.partials {
+		if req := b.requests[slot]; req.pastPrefill && b.spec.bySlot[slot].passesInFlight == 0 {
+			turnsLeft--
+			if turnsLeft == 0 {
+				st.maxDecodeOrder = req.runningOrder
 				break
 			}
 		}
 	}
-	if b.leastChunk > 0 && prompts > 0 { // pp_microbatch_min_tokens is on
-		chunk := max(int64(b.leastChunk), (prompts+int64(b.stages)-1)/int64(b.stages))
-		decodeTokens := int64(decoding) * int64(1+b.drafts)
+	if b.minChunkTokens > 0 && promptTokens > 0 { // pp_microbatch_min_tokens is on
+		chunk := max(int64(b.minChunkTokens), (promptTokens+int64(b.numStages)-1)/int64(b.numStages))
+		decodeTokens := int64(numDecoding) * int64(1+b.numDrafts)
 		st.budgetLeft = int32(min(int64(st.budgetLeft), chunk+decodeTokens))
 	}
 }

@@ -5,67 +5,67 @@ import (
 	"github.com/reprise-sim/reprise/latency"
 )
 
-// price describes a pass to the latency model (docs/design/schedulers.md 9). The decode set comes from its sums. Each
+// describePass describes a pass to the latency model (docs/design/schedulers.md 9). The decode set comes from its sums. Each
 // chunk then counts as a prefill, as a decode, or under AISimulate's rules as both.
-func (b *batch) price(st *step, p *engine.Pass) {
-	c := &p.Cost
-	b.decodePass(st.decoded, c)
-	p.Index = b.pass
-	p.Continued = st.decoded
-	p.Tokens = st.decoded
-	for i := range st.wasted { // chunks of requests that were then preempted to make room for drafts
-		b.addPrefill(&st.wasted[i], c)
+func (b *batch) describePass(st *stepState, p *engine.Pass) {
+	cost := &p.Cost
+	b.describeDecodePass(st.numDecodes, cost)
+	p.Index = b.nextPass
+	p.Continued = st.numDecodes
+	p.Tokens = st.numDecodes
+	for i := range st.wastedChunks { // chunks of requests that were then preempted to make room for drafts
+		b.addPrefill(&st.wastedChunks[i], cost)
 	}
 	for i := range st.chunks {
-		k := &st.chunks[i]
-		q := b.requests[k.slot]
-		p.Tokens += int(k.n)
-		yields := q.yields() // the chunk samples an output token
+		ch := &st.chunks[i]
+		req := b.requests[ch.slot]
+		p.Tokens += int(ch.tokens)
+		yields := req.yieldsToken() // the chunk samples an output token
 		if yields {
-			c.Sampled++
+			cost.Sampled++
 		}
-		prefills := b.addPrefill(k, c)
+		isPrefill := b.addPrefill(ch, cost)
 		// Under AISimulate's rules, a chunk that samples is a decode, unless it is the prefill that yields the first
 		// token. Under vLLM's rules (recomputeIsPrefill), any work that is not a prefill is a decode.
-		decodes := yields && (!prefills || q.outputs > 0)
+		isDecode := yields && (!isPrefill || req.numOutputs > 0)
 		if b.recomputeIsPrefill {
-			decodes = !prefills && (yields || k.n > 0)
+			isDecode = !isPrefill && (yields || ch.tokens > 0)
 		}
 		// AISimulate's speculation verifies drafts even in the pass that ends a prefill.
-		if decodes || yields && b.tokensOnSchedule {
-			c.AddVerify(int64(1+k.drafts), int64(k.before+k.n))
+		if isDecode || yields && b.tokensOnSchedule {
+			cost.AddVerify(int64(1+ch.numDrafts), int64(ch.offset+ch.tokens))
 		}
 	}
 }
 
 // addPrefill adds the part of a chunk that costs prefill time, and reports whether there is one.
-func (b *batch) addPrefill(k *chunk, c *latency.Pass) bool {
-	q := b.requests[k.slot]
-	n := k.n
-	verifiesDrafts := b.tokensOnCompletion && k.drafts > 0
-	oneOutputToken := n == 1 && k.before >= q.prompt
+func (b *batch) addPrefill(ch *chunk, cost *latency.Pass) bool {
+	req := b.requests[ch.slot]
+	prefillTokens := ch.tokens
+	verifiesDrafts := b.tokensOnCompletion && ch.numDrafts > 0
+	oneOutputToken := prefillTokens == 1 && ch.offset >= req.promptLen
 	switch {
 	case !b.recomputeIsPrefill: // AISimulate charges only prompt tokens, and recomputes output for free
-		n = k.promptTokens(q)
-	case q.pastPrefill, verifiesDrafts, oneOutputToken: // these are decodes that were scheduled as chunks
-		n = 0
+		prefillTokens = ch.promptTokens(req)
+	case req.pastPrefill, verifiesDrafts, oneOutputToken: // these are decodes that were scheduled as chunks
+		prefillTokens = 0
 	}
-	if n > 0 {
-		c.AddPrefill(int64(n), int64(k.before))
-		c.AddImages(int64(n), int64(k.before), q.images, q.imageTokens, q.prompt)
+	if prefillTokens > 0 {
+		cost.AddPrefill(int64(prefillTokens), int64(ch.offset))
+		cost.AddImages(int64(prefillTokens), int64(ch.offset), req.images, req.imageTokens, req.promptLen)
 	}
-	return n > 0
+	return prefillTokens > 0
 }
 
-// decodePass describes a pass in which n requests decode and nothing else happens. It returns for how many passes
+// describeDecodePass describes a pass in which n requests decode and nothing else happens. It returns for how many passes
 // [latency.Pass.Advance] can extrapolate that description: until the next request fills its sliding window.
-func (b *batch) decodePass(n int, c *latency.Pass) (passes int) {
-	*c = latency.Pass{Window: b.pricedWindow}
-	c.DecodeSeqs = int64(n)
-	c.DecodeNew = int64(n)
-	c.Sampled = int64(n)
-	c.DecodeContext = b.decodes.context
-	c.DecodeLongest = b.decodes.longest()
-	c.PoolTokens = b.kv.poolTokens()
-	return b.decodes.sumWindows(c)
+func (b *batch) describeDecodePass(n int, cost *latency.Pass) (passes int) {
+	*cost = latency.Pass{Window: b.latencyWindow}
+	cost.DecodeSeqs = int64(n)
+	cost.DecodeNew = int64(n)
+	cost.Sampled = int64(n)
+	cost.DecodeContext = b.decodeSet.contextTokens
+	cost.DecodeLongest = b.decodeSet.maxLen()
+	cost.PoolTokens = b.kv.poolTokens()
+	return b.decodeSet.sumWindows(cost)
 }

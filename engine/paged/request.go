@@ -6,21 +6,21 @@ import (
 	"github.com/reprise-sim/reprise/token"
 )
 
-// state is a request's life-cycle state. It determines which list holds the request.
-type state uint8
+// requestState is a request's life-cycle state. It determines which list holds the request.
+type requestState uint8
 
 const (
-	unused             state = iota
-	waiting                  // in the waiting queue, holds nothing
-	partial                  // running outside the decode set: in prefill, unless pastPrefill is set
-	decoding                 // running; one token per pass, part of the sums in decodes
-	finishing                // running; its last token is in flight
-	preemptedFinishing       // preempted while finishing
-	loading                  // holds blocks that a lower tier is filling
-	loaded                   // load complete; waits for admission
-	incoming                 // its prompt comes from another pool; see handoffs
-	holding                  // done, and keeps its blocks for another pool
-	retired                  // finished or rejected in an in-flight pass; holds nothing
+	stateUnused             requestState = iota
+	stateWaiting                         // in the waiting queue, holds nothing
+	statePartial                         // running outside the decode set: in prefill, unless pastPrefill is set
+	stateDecoding                        // running; one token per pass, part of the sums in decodes
+	stateFinishing                       // running; its last token is in flight
+	statePreemptedFinishing              // preempted while finishing
+	stateLoading                         // holds blocks that a lower tier is filling
+	stateLoaded                          // load complete; waits for admission
+	stateIncoming                        // its prompt comes from another pool; see handoffs
+	stateHolding                         // done, and keeps its blocks for another pool
+	stateRetired                         // finished or rejected in an in-flight pass; holds nothing
 )
 
 // request is a live request of the rank. Requests live in slots that are reused; the code calls a
@@ -31,8 +31,8 @@ const (
 // derived from them.
 type request struct {
 	row        int32 // identifies it outside the rank; inside, its slot does
-	prompt     int32 // tokens
-	history    int32 // see [engine.Request]
+	promptLen  int32 // tokens
+	historyLen int32 // see [engine.Request]
 	maxOutputs int32
 	priority   int32
 	arrival    float64
@@ -42,70 +42,72 @@ type request struct {
 
 	images, imageTokens int32 // see [engine.Request]
 
-	state          state
-	admittedBefore bool
-	pastPrefill    bool // partial but only decoding: it speculates, is in a pipeline, or has missed a pass
-	inPartials     bool
-	thrashes       bool  // preempted again while running alone, with no new token
-	preemptedAt    int32 // known tokens at the last preemption
-	holdsKV        bool  // keeps its blocks after finishing, for a hand-off
-	mayReturn      bool  // see [engine.Request]
-	computed       int32 // tokens whose KV exists or is being written
-	reserved       int32 // blocks set aside for a load, a transfer or drafts, in use or not
-	registered     int32 // under tokensOnCompletion: tokens whose full blocks are in the cache
-	outputs        int32 // tokens generated
-	joinPass       int   // pass at which it joined the decode set, or left it
-	order          int   // position in the running list; increases with each admission
-	decodesAhead   int32 // if partial: members of the decode set that precede it in the running list
-	reserveOrder   int   // order of Reserve, from 1; 0 if it was submitted
-	servedInWalk   int   // the last walk that served it; see Rank.walks
+	state            requestState
+	admittedBefore   bool
+	pastPrefill      bool // partial but only decoding: it speculates, is in a pipeline, or has missed a pass
+	inPartials       bool
+	thrashes         bool  // preempted again while running alone, with no new token
+	lenAtPreemption  int32 // known tokens at the last preemption
+	holdsKV          bool  // keeps its blocks after finishing, for a hand-off
+	mayReturn        bool  // see [engine.Request]
+	numComputed      int32 // tokens whose KV exists or is being written
+	reservedBlocks   int32 // blocks set aside for a load, a transfer or drafts, in use or not
+	registeredTokens int32 // under tokensOnCompletion: tokens whose full blocks are in the cache
+	numOutputs       int32 // tokens generated
+	joinPass         int   // pass at which it joined the decode set, or left it
+	runningOrder     int   // position in the running list; increases with each admission
+	decodesAhead     int32 // if partial: members of the decode set that precede it in the running list
+	reserveOrder     int   // order of Reserve, from 1; 0 if it was submitted
+	servedInWalk     int   // the last walk that served it; see Rank.numWalks
 
-	// lastWasDecoded is set if the newest computed token came from decoding. lastToken is the pass of the newest
-	// output token. See cacheableAt.
+	// lastWasDecoded is set if the newest computed token came from decoding. lastTokenPass is the pass of the newest
+	// output token. See cacheableTokens.
 	lastWasDecoded bool
-	lastToken      int
+	lastTokenPass  int
 
-	// The current unbroken run of tokens, one per pass: it began in pass runFrom with
-	// output runBase + 1. A run is open if outputs > runBase.
-	runFrom int
-	runBase int32
+	// The current unbroken run of tokens, one per pass: it began in pass runStartPass with
+	// output outputsBeforeRun + 1. A run is open if outputs > outputsBeforeRun.
+	runStartPass     int
+	outputsBeforeRun int32
 
 	prev, next int32 // neighbours in the running list
 
 	lease  kvcache.Lease // for a hybrid model it holds only the hashes
-	tables *tables       // block tables of a hybrid model, from its first lookup
+	tables *blockTables  // block tables of a hybrid model, from its first lookup
 }
 
 // outputsAt returns the number of outputs at the start of pass p.
 func (q *request) outputsAt(p int) int32 {
-	if q.state == decoding {
-		return q.outputs + int32(p-q.joinPass)
+	if q.state == stateDecoding {
+		return q.numOutputs + int32(p-q.joinPass)
 	}
-	return q.outputs
+	return q.numOutputs
 }
 
 // computedAt returns the number of computed tokens at the start of pass p.
 func (q *request) computedAt(p int) int32 {
-	if q.state == decoding {
-		return q.computed + int32(p-q.joinPass)
+	if q.state == stateDecoding {
+		return q.numComputed + int32(p-q.joinPass)
 	}
-	return q.computed
+	return q.numComputed
 }
 
 // numTokens returns the request's known tokens: its prompt, and the outputs that exist or are being
 // generated (vLLM Request.num_tokens).
-func (q *request) numTokens() int32 { return q.prompt + q.outputs }
+func (q *request) numTokens() int32 { return q.promptLen + q.numOutputs }
 
-// yields reports whether the tokens scheduled so far produce an output token.
-func (q *request) yields() bool { return q.computed >= q.numTokens() && q.outputs < q.maxOutputs }
+// yieldsToken reports whether the tokens scheduled so far produce an output token.
+func (q *request) yieldsToken() bool {
+	return q.numComputed >= q.numTokens() && q.numOutputs < q.maxOutputs
+}
 
-// lastDecode returns the pass in which a decoding request gets its last token.
-func (q *request) lastDecode() int { return q.joinPass + int(q.maxOutputs-q.outputs) - 1 }
+// lastDecodePass returns the pass in which a decoding request gets its last token.
+func (q *request) lastDecodePass() int { return q.joinPass + int(q.maxOutputs-q.numOutputs) - 1 }
 
 // flushTokens emits the Tokens event of the open run and starts a new run.
 func (q *request) flushTokens(fx *engine.Effects) {
-	if n := q.outputs - q.runBase; n > 0 {
-		fx.Add(engine.Event{Kind: engine.Tokens, Row: q.row, N: n, Pass: q.runFrom})
-		q.runBase = q.outputs
+	if n := q.numOutputs - q.outputsBeforeRun; n > 0 {
+		fx.Add(engine.Event{Kind: engine.Tokens, Row: q.row, N: n, Pass: q.runStartPass})
+		q.outputsBeforeRun = q.numOutputs
 	}
 }

@@ -5,25 +5,25 @@ import "slices"
 // requestTable holds a rank's requests and counts its passes. The scheduler changes it, and the KV cache
 // manager reads it.
 type requestTable struct {
-	requests []*request          // by slot
-	slabs    []*[slabLen]request // backing storage, so that growth never copies a request
-	unused   []int32             // free slots
-	running  list
-	orders   int // running-list positions assigned so far
+	requests  []*request          // by slot
+	slabs     []*[slabLen]request // backing storage, so that growth never copies a request
+	freeSlots []int32             // free slots
+	running   runningList
+	lastOrder int // running-list positions assigned so far
 
-	pass int // next pass to schedule
-	done int // completed passes
+	nextPass   int // next pass to schedule
+	passesDone int // completed passes
 }
 
 // slabLen is how many requests are allocated at once.
 const slabLen = 32
 
 // allocSlot returns the most recently freed slot, or a new one.
-func (r *requestTable) allocSlot() (s int32) {
-	if n := len(r.unused); n > 0 {
-		s = r.unused[n-1]
-		r.unused = r.unused[:n-1]
-		return s
+func (r *requestTable) allocSlot() (slot int32) {
+	if n := len(r.freeSlots); n > 0 {
+		slot = r.freeSlots[n-1]
+		r.freeSlots = r.freeSlots[:n-1]
+		return slot
 	}
 	n := len(r.requests)
 	if n/slabLen == len(r.slabs) {
@@ -33,63 +33,63 @@ func (r *requestTable) allocSlot() (s int32) {
 	return int32(n)
 }
 
-// list is the running list, in order of admission.
-type list struct {
+// runningList is the running list, in order of admission.
+type runningList struct {
 	head, tail int32
-	n          int
+	count      int
 }
 
-// none is the null slot.
-const none int32 = -1
+// noSlot is the null slot.
+const noSlot int32 = -1
 
-// append puts a request at the end of the running list, and unlink takes it out.
-func (r *requestTable) append(s int32) {
-	q := r.requests[s]
-	r.orders++
-	q.order = r.orders
-	q.prev = r.running.tail
-	q.next = none
-	if r.running.tail == none {
-		r.running.head = s
+// appendRunning puts a request at the end of the running list, and unlink takes it out.
+func (r *requestTable) appendRunning(slot int32) {
+	req := r.requests[slot]
+	r.lastOrder++
+	req.runningOrder = r.lastOrder
+	req.prev = r.running.tail
+	req.next = noSlot
+	if r.running.tail == noSlot {
+		r.running.head = slot
 	} else {
-		r.requests[r.running.tail].next = s
+		r.requests[r.running.tail].next = slot
 	}
-	r.running.tail = s
-	r.running.n++
+	r.running.tail = slot
+	r.running.count++
 }
 
-func (r *requestTable) unlink(s int32) {
-	q := r.requests[s]
-	if q.prev == none {
-		r.running.head = q.next
+func (r *requestTable) removeRunning(slot int32) {
+	req := r.requests[slot]
+	if req.prev == noSlot {
+		r.running.head = req.next
 	} else {
-		r.requests[q.prev].next = q.next
+		r.requests[req.prev].next = req.next
 	}
-	if q.next == none {
-		r.running.tail = q.prev
+	if req.next == noSlot {
+		r.running.tail = req.prev
 	} else {
-		r.requests[q.next].prev = q.prev
+		r.requests[req.next].prev = req.prev
 	}
-	q.prev = none
-	q.next = none
-	r.running.n--
+	req.prev = noSlot
+	req.next = noSlot
+	r.running.count--
 }
 
-// find returns the slot of a request.
-func (r *requestTable) find(row int32) (slot int32, ok bool) {
+// findSlot returns the slot of a request.
+func (r *requestTable) findSlot(row int32) (slot int32, ok bool) {
 	for s := range r.requests {
-		if q := r.requests[s]; q.state != unused && q.row == row {
+		if req := r.requests[s]; req.state != stateUnused && req.row == row {
 			return int32(s), true
 		}
 	}
-	return none, false
+	return noSlot, false
 }
 
-// takeRow removes a request from a list of slots.
-func (r *requestTable) takeRow(list *[]int32, row int32) (slot int32, ok bool) {
-	i := slices.IndexFunc(*list, func(s int32) bool { return r.requests[s].row == row })
+// removeRow removes a request from a list of slots.
+func (r *requestTable) removeRow(list *[]int32, row int32) (slot int32, ok bool) {
+	i := slices.IndexFunc(*list, func(slot int32) bool { return r.requests[slot].row == row })
 	if i < 0 {
-		return none, false
+		return noSlot, false
 	}
 	slot = (*list)[i]
 	*list = slices.Delete(*list, i, i+1)
@@ -97,23 +97,23 @@ func (r *requestTable) takeRow(list *[]int32, row int32) (slot int32, ok bool) {
 }
 
 // insertInReserveOrder inserts a request before the first one with a later reserveOrder.
-func (r *requestTable) insertInReserveOrder(list []int32, s int32) []int32 {
-	at := 0
-	for at < len(list) && r.requests[list[at]].reserveOrder < r.requests[s].reserveOrder {
-		at++
+func (r *requestTable) insertInReserveOrder(list []int32, slot int32) []int32 {
+	index := 0
+	for index < len(list) && r.requests[list[index]].reserveOrder < r.requests[slot].reserveOrder {
+		index++
 	}
-	return slices.Insert(list, at, s)
+	return slices.Insert(list, index, slot)
 }
 
 // moreUrgent orders waiting requests under the priority policy.
 func (r *requestTable) moreUrgent(a, b int32) bool {
-	p := r.requests[a]
-	q := r.requests[b]
-	if p.priority != q.priority {
-		return p.priority < q.priority
+	reqA := r.requests[a]
+	reqB := r.requests[b]
+	if reqA.priority != reqB.priority {
+		return reqA.priority < reqB.priority
 	}
-	if p.arrival != q.arrival {
-		return p.arrival < q.arrival
+	if reqA.arrival != reqB.arrival {
+		return reqA.arrival < reqB.arrival
 	}
-	return p.id < q.id
+	return reqA.id < reqB.id
 }

@@ -11,71 +11,71 @@ import (
 // gives each request exactly one token. So until some request takes or fills a block, a round need only advance these
 // sums. The requests' own counts lag behind, and catchUpMicroBatch updates them later.
 type microBatch struct {
-	list             []outcome
-	context, longest int64 // the sum and the maximum of the requests' context lengths
-	mayLag           int32 // rounds in which no request takes or fills a block
-	lag              int32 // rounds that the sums include, but the requests' counts do not
+	outcomes                  []passOutcome
+	contextTokens, maxContext int64 // the sum and the maximum of the requests' context lengths
+	maxLag                    int32 // rounds in which no request takes or fills a block
+	lag                       int32 // rounds that the sums include, but the requests' counts do not
 }
 
-// sumMicroBatch returns the sums of the outcomes that have just been scheduled as the pass c.
-func (b *batch) sumMicroBatch(list []outcome, c *latency.Pass) microBatch {
-	m := b.kv
-	rounds := int64(math.MaxInt32)
-	for i := range list {
-		q := b.requests[list[i].slot]
+// sumMicroBatch returns the sums of the outcomes that have just been scheduled as the pass cost.
+func (b *batch) sumMicroBatch(outcomes []passOutcome, cost *latency.Pass) microBatch {
+	kv := b.kv
+	maxLag := int64(math.MaxInt32)
+	for i := range outcomes {
+		req := b.requests[outcomes[i].slot]
 		// A request may lag until it runs out of KV slots, or has a further full block to cache.
-		freeSlots := int64(q.reserved)*int64(m.blockSize) - int64(q.computed) - int64(m.lookahead)
-		untilFull := m.registerStep - (q.numTokens() - q.registered)
-		rounds = min(rounds, freeSlots, int64(untilFull-1))
+		freeSlots := int64(req.reservedBlocks)*int64(kv.blockSize) - int64(req.numComputed) - int64(kv.lookahead)
+		untilFull := kv.registerStep - (req.numTokens() - req.registeredTokens)
+		maxLag = min(maxLag, freeSlots, int64(untilFull-1))
 	}
-	return microBatch{list: list, context: c.DecodeContext, longest: c.DecodeLongest, mayLag: int32(rounds)}
+	return microBatch{outcomes: outcomes, contextTokens: cost.DecodeContext, maxContext: cost.DecodeLongest, maxLag: int32(maxLag)}
 }
 
 // sumsMicroBatches reports whether rounds may advance by [microBatch]: in a pipeline without drafts, for a model with
 // full attention only.
 func (b *batch) sumsMicroBatches() bool {
-	isPlainPipeline := b.stages > 1 && b.drafts == 0 && b.tokensOnCompletion
-	return isPlainPipeline && b.pricedWindow == 0 && b.kv.onlyGrows()
+	isPlainPipeline := b.numStages > 1 && b.numDrafts == 0 && b.tokensOnCompletion
+	return isPlainPipeline && b.latencyWindow == 0 && b.kv.onlyGrows()
 }
 
 // microBatchRound is [Rank.Round] for a rank that sums its micro-batches. It reports whether blocks were taken.
-func (r *Rank) microBatchRound(c *latency.Pass, fx *engine.Effects) (took bool) {
-	s := &r.rounds
-	if s.oldest == 0 { // the ring of passes in flight has come round to its start
-		s.turn = 0
+func (r *Rank) microBatchRound(cost *latency.Pass, fx *engine.Effects) (tookBlocks bool) {
+	rounds := &r.rounds
+	if rounds.oldestOutcome == 0 { // the ring of passes in flight has come round to its start
+		rounds.oldestMicroBatch = 0
 	}
-	if s.turn == len(s.microBatches) {
-		s.microBatches = append(s.microBatches, microBatch{})
+	if rounds.oldestMicroBatch == len(rounds.microBatches) {
+		rounds.microBatches = append(rounds.microBatches, microBatch{})
 	}
-	mb := &s.microBatches[s.turn]
-	s.turn++
+	mb := &rounds.microBatches[rounds.oldestMicroBatch]
+	rounds.oldestMicroBatch++
 	// A round that may take, fill or report a block needs the requests themselves.
-	if mb.lag >= mb.mayLag || len(r.kv.log.stored) > 0 {
+	if mb.lag >= mb.maxLag || len(r.kv.events.pendingStores) > 0 {
 		r.catchUpMicroBatch(mb)
-		list := r.oldestPass()
-		took = r.fullRound(list, c, fx)
-		*mb = r.sumMicroBatch(list, c)
-		return took
+		outcomes := r.oldestPass()
+		tookBlocks = r.fullRound(outcomes, cost, fx)
+		*mb = r.sumMicroBatch(outcomes, cost)
+		return tookBlocks
 	}
-	mb.advance(c)
-	r.rotatePast(mb.list)
-	r.done++
-	r.kv.pool.At(r.pass)
-	r.pass++
+	mb.advance(cost)
+	r.rotatePast(mb.outcomes)
+	r.passesDone++
+	r.kv.pool.At(r.nextPass)
+	r.nextPass++
 	return false
 }
 
-// advance gives the sums one round, and describes the pass that it schedules in c.
-func (mb *microBatch) advance(c *latency.Pass) {
-	n := int64(len(mb.list))
+// advance gives the sums one round, and describes the pass that it schedules in cost.
+func (mb *microBatch) advance(cost *latency.Pass) {
+	n := int64(len(mb.outcomes))
 	mb.lag++
-	mb.context += n
-	mb.longest++
-	c.DecodeSeqs = n
-	c.DecodeNew = n
-	c.Sampled = n
-	c.DecodeContext = mb.context
-	c.DecodeLongest = mb.longest
+	mb.contextTokens += n
+	mb.maxContext++
+	cost.DecodeSeqs = n
+	cost.DecodeNew = n
+	cost.Sampled = n
+	cost.DecodeContext = mb.contextTokens
+	cost.DecodeLongest = mb.maxContext
 }
 
 // catchUpMicroBatch gives the requests the rounds by which they lag.
@@ -83,17 +83,17 @@ func (b *batch) catchUpMicroBatch(mb *microBatch) {
 	if mb.lag == 0 {
 		return
 	}
-	for i := range mb.list {
-		o := &mb.list[i]
-		o.pass += int(mb.lag) * b.turns()
-		q := b.requests[o.slot]
-		q.outputs += mb.lag
-		q.runBase = q.outputs
-		q.computed += mb.lag
-		q.lastToken = o.pass
-		d := &b.spec.slots[o.slot]
-		d.lastPass = o.pass
-		d.unreported.passes += mb.lag
-		d.unreported.tokens += mb.lag
+	for i := range mb.outcomes {
+		outcome := &mb.outcomes[i]
+		outcome.pass += int(mb.lag) * b.passStride()
+		req := b.requests[outcome.slot]
+		req.numOutputs += mb.lag
+		req.outputsBeforeRun = req.numOutputs
+		req.numComputed += mb.lag
+		req.lastTokenPass = outcome.pass
+		draft := &b.spec.bySlot[outcome.slot]
+		draft.lastPass = outcome.pass
+		draft.unreported.passes += mb.lag
+		draft.unreported.tokens += mb.lag
 	}
 }

@@ -21,19 +21,19 @@ type seenPass struct {
 func drain(r *Rank, mostRounds int) (passes []seenPass, lagged bool) {
 	var fx engine.Effects
 	see := func(work latency.Pass) {
-		seen := seenPass{work: work, free: r.kv.available()}
+		seen := seenPass{work: work, free: r.kv.availableBlocks()}
 		for _, s := range r.partials {
-			seen.registered += r.requests[s].registered
+			seen.registered += r.requests[s].registeredTokens
 		}
 		passes = append(passes, seen)
 	}
 	for {
 		var p engine.Pass
-		if r.pass-r.done < r.Depth() && r.Schedule(&p, &fx) == engine.Decided {
+		if r.nextPass-r.passesDone < r.Depth() && r.Schedule(&p, &fx) == engine.Decided {
 			see(p.Cost)
 			continue
 		}
-		if r.pass == r.done {
+		if r.nextPass == r.passesDone {
 			return passes, lagged
 		}
 		work := make([]latency.Pass, 1)

@@ -11,29 +11,29 @@ import (
 // rules is a rule set as data: the differences between the schedulers, and the settings that only some of them have.
 // The functions at the end of this file show which engine sets each field. docs/design/schedulers.md names the sources.
 type rules struct {
-	blockSize   int32
-	maxModelLen int32 // 0: no limit
-	chunking    bool  // enable_chunked_prefill
-	caching     bool  // enable_prefix_caching
+	blockSize      int32
+	maxModelLen    int32 // 0: no limit
+	chunkedPrefill bool  // enable_chunked_prefill
+	prefixCaching  bool  // enable_prefix_caching
 
-	pricedWindow int64 // as in [engine.Settings]
+	latencyWindow int64 // as in [engine.Settings]
 
-	maxRunning int   // requests
-	budget     int32 // tokens per pass
-	depth      int   // maximum passes in flight
-	nullBlocks int32 // blocks that are never allocated
+	maxRunning  int   // requests
+	tokenBudget int32 // tokens per pass
+	depth       int   // maximum passes in flight
+	nullBlocks  int32 // blocks that are never allocated
 
-	// refusesInPass: the scheduler, not the front end, rejects a request that can never be served.
-	refusesInPass bool
-	// endsWithoutTokens: a request for zero output tokens runs instead of being rejected.
-	endsWithoutTokens bool
-	// cutsOutput: the output is truncated to fit the KV pool.
-	cutsOutput bool
+	// rejectsInPass: the scheduler, not the front end, rejects a request that can never be served.
+	rejectsInPass bool
+	// allowsEmptyOutput: a request for zero output tokens runs instead of being rejected.
+	allowsEmptyOutput bool
+	// truncatesOutput: the output is truncated to fit the KV pool.
+	truncatesOutput bool
 
 	// admitsAtZeroBudget: a request that needs no token is admitted without budget.
 	admitsAtZeroBudget bool
-	// unchunkedWhole: without chunking, all known tokens must fit the budget, not only the prompt.
-	unchunkedWhole bool
+	// budgetCoversRecompute: without chunking, all known tokens must fit the budget, not only the prompt.
+	budgetCoversRecompute bool
 	// usesFullHit: a fully cached prompt computes nothing, instead of its last block.
 	usesFullHit bool
 	// reserveFullISL: all known tokens must fit at admission, not only the first chunk
@@ -46,26 +46,26 @@ type rules struct {
 	// its place instead of the front.
 	byPriority bool
 	// sortWindow is the number of waiting requests to sort by cached prefix while KV usage is at least
-	// sortUsage; 0 disables sorting.
-	sortWindow int
-	sortUsage  float64
+	// minSortUsage; 0 disables sorting.
+	sortWindow   int
+	minSortUsage float64
 	// chunkCap is long_prefill_token_threshold, the most tokens of one request in a pass; 0: no cap. If adaptive is
-	// set, the cap is at least fairShare divided by the number of requests.
-	chunkCap, fairShare int32
-	adaptive            bool
-	// ownCadence: the rank counts the steps of prefill_schedule_interval itself, because it is in no [engine.Group].
-	ownCadence bool
+	// set, the cap is at least fairShareBudget divided by the number of requests.
+	chunkCap, fairShareBudget int32
+	adaptiveChunkCap          bool
+	// perRankCadence: the rank counts the steps of prefill_schedule_interval itself, because it is in no [engine.Group].
+	perRankCadence bool
 	// detachedCheckpoints: a request does not hold the Mamba state that is saved inside its chunk.
 	detachedCheckpoints bool
 
-	victim victim
-	// selfEndsWalk: a request that preempts itself ends the scheduling of running requests.
-	selfEndsWalk bool
+	victimPolicy victimPolicy
+	// selfPreemptEndsWalk: a request that preempts itself ends the scheduling of running requests.
+	selfPreemptEndsWalk bool
 	// recomputeIsPrefill: recomputed output tokens cost prefill time.
 	recomputeIsPrefill bool
 
 	speculationRules
-	pipeline
+	pipelineRules
 	// reservesSingly selects AISimulate's hand-offs: a decode pool makes one reservation at a time, ahead of preempted
 	// requests, and computes no prompt token. vLLM instead reserves for all requests that fit once the queue is empty,
 	// and recomputes the last prompt token.
@@ -74,7 +74,7 @@ type rules struct {
 
 // speculationRules are all zero for plain decoding at a depth of 1 or 2.
 type speculationRules struct {
-	drafts int32 // num_speculative_tokens
+	numDrafts int32 // num_speculative_tokens
 	// tokensOnSchedule: a pass's tokens are drawn when it is scheduled, as in AISimulate (burst.go).
 	tokensOnSchedule bool
 	// tokensOnCompletion: a pass's tokens are known only when it completes (verify.go). This holds for vLLM's
@@ -90,70 +90,70 @@ type speculationRules struct {
 	registersOnUpdate bool
 }
 
-// victim selects the running request to preempt.
-type victim uint8
+// victimPolicy selects the running request to preempt.
+type victimPolicy uint8
 
 const (
-	lastRunning victim = iota
+	lastRunning victimPolicy = iota
 	firstRunning
-	worstRunning // largest (priority, arrival)
+	leastUrgentRunning // largest (priority, arrival)
 )
 
 // peakTokens returns the most KV slots that a request with a prompt and an output limit needs to make progress when it
 // runs alone.
-func (r *rules) peakTokens(prompt, limit int32) int64 {
-	n := int64(prompt) + int64(limit)
-	if !r.tokensOnSchedule && limit > 0 { // the last token is never computed
-		n += int64(r.drafts+r.lookahead) - 1
+func (r *rules) peakTokens(promptLen, maxOutputs int32) int64 {
+	n := int64(promptLen) + int64(maxOutputs)
+	if !r.tokensOnSchedule && maxOutputs > 0 { // the last token is never computed
+		n += int64(r.numDrafts+r.lookahead) - 1
 	}
-	if r.maxModelLen > prompt {
+	if r.maxModelLen > promptLen {
 		n = min(n, int64(r.maxModelLen))
 	}
 	return n
 }
 
-// oneByOne reports whether requests are scheduled individually, outside the decode set.
-func (r *rules) oneByOne() bool { return r.tokensOnSchedule || r.tokensOnCompletion }
+// schedulesSingly reports whether requests are scheduled individually, outside the decode set.
+func (r *rules) schedulesSingly() bool { return r.tokensOnSchedule || r.tokensOnCompletion }
 
 // rulesOf returns the rules of resolved settings.
 func rulesOf(s *engine.Settings) rules {
-	r := versionOf(s).rules(s)
+	r := versionOf(s).newRules(s)
 	r.blockSize = int32(s.BlockSize)
 	r.maxModelLen = int32(optional.Or(s.MaxModelLen, 0))
-	r.chunking = s.EnableChunkedPrefill
-	r.caching = s.EnablePrefixCaching
-	r.pricedWindow = s.PricedWindow
+	r.chunkedPrefill = s.EnableChunkedPrefill
+	r.prefixCaching = s.EnablePrefixCaching
+	r.latencyWindow = s.PricedWindow
 	r.addStages(s)
 	return r
 }
 
-// aisimulate is the vLLM model of AISimulate 0.13 (engine/scheduler/vllm/core.rs).
-func aisimulate(s *engine.Settings) rules {
+// aisimulateRules is the vLLM model of AISimulate 0.13 (engine/scheduler/vllm/core.rs).
+func aisimulateRules(s *engine.Settings) rules {
 	r := rules{
-		maxRunning: s.MaxNumSeqs, budget: int32(s.MaxNumBatchedTokens), depth: 1,
-		refusesInPass: true, endsWithoutTokens: true, admitsAtZeroBudget: true, reserveFullISL: true, reservesSingly: true,
+		maxRunning: s.MaxNumSeqs, tokenBudget: int32(s.MaxNumBatchedTokens), depth: 1,
+		rejectsInPass: true, allowsEmptyOutput: true, admitsAtZeroBudget: true, reserveFullISL: true, reservesSingly: true,
 	}
 	if s.AISimulate.PreemptionMode == "fifo" {
-		r.victim = firstRunning
+		r.victimPolicy = firstRunning
 	}
 	if spec := s.Speculative; spec != nil {
-		r.drafts = int32(spec.NumTokens)
+		r.numDrafts = int32(spec.NumTokens)
 		r.tokensOnSchedule = true
 		r.dropsHitBlock = spec.HasDraftModel()
 	}
 	return r
 }
 
-// trtllm is the TensorRT-LLM model of AISimulate 0.13 (engine/scheduler/vllm/policy.rs).
+// trtllmRules is the TensorRT-LLM model of AISimulate 0.13 (engine/scheduler/vllm/policy.rs).
 // AISimulate lacks max_utilization, which follows TensorRT-LLM's capacity scheduler.
-func trtllm(s *engine.Settings) rules {
-	r := aisimulate(s)
-	r.cutsOutput = true
+func trtllmRules(s *engine.Settings) rules {
+	r := aisimulateRules(s)
+	r.truncatesOutput = true
 	r.usesFullHit = true
 	r.dropsHitBlock = false
 	if s.TRTLLM.CapacityPolicy == maxUtilization {
 		r.reserveFullISL = false
-		r.selfEndsWalk = true
+		r.selfPreemptEndsWalk = true
 		r.recomputeIsPrefill = true
 	} else {
 		r.reservesOutput = true
@@ -161,32 +161,32 @@ func trtllm(s *engine.Settings) rules {
 	return r
 }
 
-// vllm032 is Scheduler.schedule of vLLM 0.32 (v1/core/sched/scheduler.py).
-func vllm032(s *engine.Settings) rules {
-	v := &s.VLLM
+// vllm032Rules is Scheduler.schedule of vLLM 0.32 (v1/core/sched/scheduler.py).
+func vllm032Rules(s *engine.Settings) rules {
+	vllm := &s.VLLM
 	r := rules{
-		maxRunning: optional.Or(v.MaxNumActiveSeqs, s.MaxNumSeqs),
-		budget:     int32(optional.Or(v.MaxNumScheduledTokens, s.MaxNumBatchedTokens)),
-		depth:      1, nullBlocks: 1,
-		unchunkedWhole: true, recomputeIsPrefill: true, selfEndsWalk: true,
-		watermark:      int32(math.Floor(v.Watermark * float64(s.NumGPUBlocks))),
-		reserveFullISL: v.ReserveFullISL,
-		chunkCap:       int32(v.LongPrefillTokenThreshold),
-		fairShare:      int32(s.MaxNumBatchedTokens),
-		adaptive:       v.LongPrefillAdaptive && v.LongPrefillTokenThreshold > 0,
+		maxRunning:  optional.Or(vllm.MaxNumActiveSeqs, s.MaxNumSeqs),
+		tokenBudget: int32(optional.Or(vllm.MaxNumScheduledTokens, s.MaxNumBatchedTokens)),
+		depth:       1, nullBlocks: 1,
+		budgetCoversRecompute: true, recomputeIsPrefill: true, selfPreemptEndsWalk: true,
+		watermark:        int32(math.Floor(vllm.Watermark * float64(s.NumGPUBlocks))),
+		reserveFullISL:   vllm.ReserveFullISL,
+		chunkCap:         int32(vllm.LongPrefillTokenThreshold),
+		fairShareBudget:  int32(s.MaxNumBatchedTokens),
+		adaptiveChunkCap: vllm.LongPrefillAdaptive && vllm.LongPrefillTokenThreshold > 0,
 	}
-	if v.AsyncScheduling {
+	if vllm.AsyncScheduling {
 		r.depth = 2
 	}
-	if v.Policy == "priority" {
-		r.victim = worstRunning
+	if vllm.Policy == "priority" {
+		r.victimPolicy = leastUrgentRunning
 		r.byPriority = true
 	}
 	if spec := s.Speculative; spec != nil {
-		r.drafts = int32(spec.NumTokens)
+		r.numDrafts = int32(spec.NumTokens)
 		r.tokensOnCompletion = true
 		if spec.HasDraftModel() {
-			r.lookahead = r.drafts
+			r.lookahead = r.numDrafts
 			r.dropsHitBlock = true
 		} else {
 			r.depth = 1 // n-gram drafts switch asynchronous scheduling off
@@ -196,36 +196,36 @@ func vllm032(s *engine.Settings) rules {
 	return r
 }
 
-// vllm035 applies the changes between vLLM 0.32 and 0.35.
-func vllm035(s *engine.Settings) rules {
-	r := vllm032(s)
-	v := &s.VLLM
-	r.selfEndsWalk = !r.byPriority
-	r.ownCadence = s.DPSize == 1 && s.PrefillScheduleInterval > 1
+// vllm035Rules applies the changes between vLLM 0.32 and 0.35.
+func vllm035Rules(s *engine.Settings) rules {
+	r := vllm032Rules(s)
+	vllm := &s.VLLM
+	r.selfPreemptEndsWalk = !r.byPriority
+	r.perRankCadence = s.DPSize == 1 && s.PrefillScheduleInterval > 1
 	r.hashesNextToken = r.dropsHitBlock // with a draft model, hashing the next token replaces dropping a block
 	r.dropsHitBlock = false
-	if v.AsyncScheduling {
-		r.depth = optional.Or(v.AsyncDepth, 2)
+	if vllm.AsyncScheduling {
+		r.depth = optional.Or(vllm.AsyncDepth, 2)
 	}
 	// The sums over decoding requests allow for one token in flight, not for several.
 	r.tokensOnCompletion = r.tokensOnCompletion || r.depth > 2
 	r.registersOnUpdate = r.tokensOnCompletion
 	if !s.EnableChunkedPrefill {
 		r.chunkCap = 0
-		r.adaptive = false
+		r.adaptiveChunkCap = false
 	} else if !s.Layout.Has(capacity.State) || !s.EnablePrefixCaching {
-		r.leastChunk = int32(optional.Or(v.MicrobatchMinTokens, 4096))
+		r.minChunkTokens = int32(optional.Or(vllm.MicrobatchMinTokens, 4096))
 	}
 	if s.EnablePrefixCaching && !r.byPriority {
-		r.sortWindow = v.CacheAwareWindow
-		r.sortUsage = optional.Or(v.CacheAwareThreshold, 0.5)
+		r.sortWindow = vllm.CacheAwareWindow
+		r.minSortUsage = optional.Or(vllm.CacheAwareThreshold, 0.5)
 	}
 	return r
 }
 
-// vllm036 applies the changes between vLLM 0.35 and 0.36 (MambaManager).
-func vllm036(s *engine.Settings) rules {
-	r := vllm035(s)
+// vllm036Rules applies the changes between vLLM 0.35 and 0.36 (MambaManager).
+func vllm036Rules(s *engine.Settings) rules {
+	r := vllm035Rules(s)
 	r.detachedCheckpoints = true
 	return r
 }

@@ -6,97 +6,97 @@ import "slices"
 // drafts use the token budget, and a pass's tokens are known only when it completes.
 // Passes after it are planned as if all drafts were accepted.
 
-// wantedToVerify returns how many tokens a running request asks for: its known tokens, those that its passes in flight
-// may yield and its next drafts, less what is computed. d is the request's [drafting] state throughout this file.
-func (b *batch) wantedToVerify(s int32, st *step) int32 {
-	q := b.requests[s]
-	d := &b.spec.slots[s]
-	if d.passes > 0 && q.outputs+d.passes >= d.call.MaxTokens { // the passes in flight end it even if all drafts fail
+// tokensToVerify returns how many tokens a running request asks for: its known tokens, those that its passes in flight
+// may yield and its next drafts, less what is computed. draft is the request's [draftState] state throughout this file.
+func (b *batch) tokensToVerify(slot int32, st *stepState) int32 {
+	req := b.requests[slot]
+	draft := &b.spec.bySlot[slot]
+	if draft.passesInFlight > 0 && req.numOutputs+draft.passesInFlight >= draft.call.MaxTokens { // the passes in flight end it even if all drafts fail
 		return 0
 	}
-	decodesInPipeline := b.stages > 1 && q.pastPrefill
-	if decodesInPipeline && (d.passes > 0 || q.order > st.lastTurn) { // its token is in flight, or it is not its turn
+	decodesInPipeline := b.numStages > 1 && req.pastPrefill
+	if decodesInPipeline && (draft.passesInFlight > 0 || req.runningOrder > st.maxDecodeOrder) { // its token is in flight, or it is not its turn
 		return 0
 	}
-	want := st.capped(q.numTokens() + d.inFlight + d.offered - q.computed)
+	want := st.capChunk(req.numTokens() + draft.tokensInFlight + draft.offeredDrafts - req.numComputed)
 	if b.maxModelLen > 0 {
-		want = min(want, b.maxModelLen-1-q.computed)
+		want = min(want, b.maxModelLen-1-req.numComputed)
 	}
 	return max(0, want)
 }
 
-// padding returns the number of dummy drafts for a request admitted with one token left to compute. They give it the
+// paddingDrafts returns the number of dummy drafts for a request admitted with one token left to compute. They give it the
 // same length as the other decodes, and are never accepted (vLLM pad_spec_decode). A pass with a prefill gets none.
-func (b *batch) padding(cached int32, st *step) int32 {
+func (b *batch) paddingDrafts(cached int32, st *stepState) int32 {
 	running := st.chunks[:st.numRunningChunks]
-	prefills := slices.ContainsFunc(running, func(k chunk) bool { return !b.requests[k.slot].pastPrefill })
+	hasPrefill := slices.ContainsFunc(running, func(ch chunk) bool { return !b.requests[ch.slot].pastPrefill })
 	firstOfBatch := len(running) == 0 && cached == 0
-	tooLong := b.maxModelLen > 0 && cached+b.drafts+2 > b.maxModelLen
-	if prefills || firstOfBatch || tooLong {
+	tooLong := b.maxModelLen > 0 && cached+b.numDrafts+2 > b.maxModelLen
+	if hasPrefill || firstOfBatch || tooLong {
 		return 0
 	}
-	return b.drafts
+	return b.numDrafts
 }
 
-// noteVerification records that pass p, which has a chunk of the request, is in flight.
-func (b *batch) noteVerification(k *chunk, p int) {
-	q := b.requests[k.slot]
-	d := &b.spec.slots[k.slot]
-	b.addPartial(k.slot)
-	verified := min(k.drafts, d.offered) // excludes padding
-	d.offered = 0
-	d.lastPass = p
-	q.pastPrefill = q.computed >= q.numTokens()+d.inFlight
-	if !q.pastPrefill { // the prefill goes on, so the pass yields no token
+// recordVerification records that pass p, which has a chunk of the request, is in flight.
+func (b *batch) recordVerification(ch *chunk, p int) {
+	req := b.requests[ch.slot]
+	draft := &b.spec.bySlot[ch.slot]
+	b.addPartial(ch.slot)
+	verified := min(ch.numDrafts, draft.offeredDrafts) // excludes padding
+	draft.offeredDrafts = 0
+	draft.lastPass = p
+	req.pastPrefill = req.numComputed >= req.numTokens()+draft.tokensInFlight
+	if !req.pastPrefill { // the prefill goes on, so the pass yields no token
 		return
 	}
-	q.lastToken = p
-	d.inFlight += 1 + k.drafts
-	d.passes++
-	d.offered = b.drafts
-	b.inFlight.list = append(b.inFlight.list, outcome{pass: p, slot: k.slot, planned: 1 + k.drafts, drafts: verified})
+	req.lastTokenPass = p
+	draft.tokensInFlight += 1 + ch.numDrafts
+	draft.passesInFlight++
+	draft.offeredDrafts = b.numDrafts
+	b.inFlight.outcomes = append(b.inFlight.outcomes, passOutcome{pass: p, slot: ch.slot, plannedTokens: 1 + ch.numDrafts, numDrafts: verified})
 }
 
-// verify fills in the outcome of a pass that is complete. A request that was preempted
+// completeVerification fills in the outcome of a pass that is complete. A request that was preempted
 // meanwhile still gets its tokens.
-func (b *batch) verify(o *outcome) {
-	q := b.requests[o.slot]
-	d := &b.spec.slots[o.slot]
-	b.spec.emit(q, o)
-	if q.state != partial { // preempted, which has reset the counts below
+func (b *batch) completeVerification(outcome *passOutcome) {
+	req := b.requests[outcome.slot]
+	draft := &b.spec.bySlot[outcome.slot]
+	b.spec.sampleTokens(req, outcome)
+	if req.state != statePartial { // preempted, which has reset the counts below
 		return
 	}
-	q.computed -= o.planned - o.burst // the rejected drafts
-	d.inFlight -= o.planned
-	d.passes--
+	req.numComputed -= outcome.plannedTokens - outcome.burstTokens // the rejected drafts
+	draft.tokensInFlight -= outcome.plannedTokens
+	draft.passesInFlight--
 	if b.registersOnUpdate { // cache the accepted tokens now, not when the next pass is scheduled
-		b.kv.registerKnown(q, q.numTokens()-1, b.pass-1)
+		b.kv.registerKnown(req, req.numTokens()-1, b.nextPass-1)
 	}
 	// A drafter can size its offer only if the request's next pass is not scheduled yet.
-	if b.spec.drafter != nil && b.depth <= max(1, b.stages) {
-		d.offered = b.spec.drafter.Drafts(&d.call, b.drafts)
+	if b.spec.drafter != nil && b.depth <= max(1, b.numStages) {
+		draft.offeredDrafts = b.spec.drafter.Drafts(&draft.call, b.numDrafts)
 	}
 }
 
-// skipsStale reports whether admission must skip a waiting request in this step, because it was preempted and one of
+// skipIfInFlight reports whether admission must skip a waiting request in this step, because it was preempted and one of
 // its passes is still in flight. done counts the completed passes.
-func (sp *speculation) skipsStale(s int32, done int) bool {
-	d := &sp.slots[s]
-	if d.lastPass < done {
+func (sp *speculationState) skipIfInFlight(slot int32, passesDone int) bool {
+	draft := &sp.bySlot[slot]
+	if draft.lastPass < passesDone {
 		return false
 	}
-	if !d.skipped {
-		d.skipped = true
-		sp.skipped++
+	if !draft.wasSkipped {
+		draft.wasSkipped = true
+		sp.numSkipped++
 	}
 	return true
 }
 
-// restart clears a request's speculation state when it is admitted or dropped.
-func (sp *speculation) restart(s int32) {
-	d := &sp.slots[s]
-	if d.skipped {
-		sp.skipped--
+// resetSlot clears a request's speculation state when it is admitted or dropped.
+func (sp *speculationState) resetSlot(slot int32) {
+	draft := &sp.bySlot[slot]
+	if draft.wasSkipped {
+		sp.numSkipped--
 	}
-	*d = drafting{call: d.call, lastPass: -1}
+	*draft = draftState{call: draft.call, lastPass: -1}
 }

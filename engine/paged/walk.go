@@ -6,103 +6,103 @@ import (
 	"github.com/reprise-sim/reprise/engine"
 )
 
-// walk serves the running requests one by one, in order, and preempts when blocks run out
+// walkRunning serves the running requests one by one, in order, and preempts when blocks run out
 // (docs/design/schedulers.md 2 and 3). serveAtOnce is the fast path for passes without a shortage.
-func (r *Rank) walk(st *step, fx *engine.Effects) {
-	r.walks++
-	s := r.running.head
-	for s != none && st.budgetLeft > 0 {
-		q := r.requests[s]
+func (r *Rank) walkRunning(st *stepState, fx *engine.Effects) {
+	r.numWalks++
+	slot := r.running.head
+	for slot != noSlot && st.budgetLeft > 0 {
+		req := r.requests[slot]
 		// align shortens a chunk only for a model with Mamba layers.
-		want := r.kv.align(q, q.computedAt(r.pass), min(r.batch.wanted(s, st), st.budgetLeft))
+		want := r.kv.alignChunk(req, req.computedAt(r.nextPass), min(r.batch.tokensWanted(slot, st), st.budgetLeft))
 		if want == 0 {
-			s = q.next
+			slot = req.next
 			continue
 		}
-		if next, ok := r.makeRoom(s, want, st, fx); !ok { // the request has preempted itself
-			s = r.passOver(next, st, fx)
-			if r.selfEndsWalk { // vLLM then serves no further running request
+		if next, ok := r.makeRoom(slot, want, st, fx); !ok { // the request has preempted itself
+			slot = r.skipAfterPreemption(next, st, fx)
+			if r.selfPreemptEndsWalk { // vLLM then serves no further running request
 				break
 			}
 			continue
 		}
-		s = r.passOver(r.serve(s, want, st), st, fx)
+		slot = r.skipAfterPreemption(r.serveRequest(slot, want, st), st, fx)
 	}
 	// The walk has not reached these requests, so they miss this pass.
-	for ; s != none; s = r.requests[s].next {
-		if r.requests[s].state == decoding {
-			r.starve(s, fx)
+	for ; slot != noSlot; slot = r.requests[slot].next {
+		if r.requests[slot].state == stateDecoding {
+			r.starveDecode(slot, fx)
 		}
 	}
 }
 
-// serve gives a request its tokens and returns the next one in the list.
-func (r *Rank) serve(s int32, want int32, st *step) int32 {
-	q := r.requests[s]
-	q.servedInWalk = r.walks
+// serveRequest gives a request its tokens and returns the next one in the list.
+func (r *Rank) serveRequest(slot int32, want int32, st *stepState) int32 {
+	req := r.requests[slot]
+	req.servedInWalk = r.numWalks
 	st.budgetLeft -= want
-	r.kv.allocateSlots(q, q.computedAt(r.pass), want)
-	if q.state == decoding {
-		st.decoded++
+	r.kv.allocateSlots(req, req.computedAt(r.nextPass), want)
+	if req.state == stateDecoding {
+		st.numDecodes++
 	} else {
-		r.batch.compute(s, want, st)
+		r.batch.scheduleChunk(slot, want, st)
 	}
-	return q.next
+	return req.next
 }
 
-// makeRoom preempts until s has blocks for want more tokens. If s itself is preempted, it returns
-// false and the request that followed s.
-func (r *Rank) makeRoom(s int32, want int32, st *step, fx *engine.Effects) (next int32, ok bool) {
-	q := r.requests[s]
-	r.kv.removeSkippedBlocks(q)
-	newBlocks := r.kv.blocksToAllocate(q, q.computedAt(r.pass), want)
-	for newBlocks > r.kv.available() {
-		v := r.pickVictim()
-		r.kv.registerPending(r.pass, q.order) // cache the blocks decoded so far, before the victim's are freed
-		next = q.next
-		r.preempt(v, st, fx)
-		if v == s {
+// makeRoom preempts until slot has blocks for want more tokens. If slot itself is preempted, it returns
+// false and the request that followed slot.
+func (r *Rank) makeRoom(slot int32, want int32, st *stepState, fx *engine.Effects) (next int32, ok bool) {
+	req := r.requests[slot]
+	r.kv.removeSkippedBlocks(req)
+	newBlocks := r.kv.blocksToAllocate(req, req.computedAt(r.nextPass), want)
+	for newBlocks > r.kv.availableBlocks() {
+		victim := r.pickVictim()
+		r.kv.registerPending(r.nextPass, req.runningOrder) // cache the blocks decoded so far, before the victim's are freed
+		next = req.next
+		r.preempt(victim, st, fx)
+		if victim == slot {
 			return next, false
 		}
-		if r.victim == firstRunning { // AISimulate's fifo mode; see passOver
-			st.passedOver++
+		if r.victimPolicy == firstRunning { // AISimulate's fifo mode; see skipAfterPreemption
+			st.numToSkip++
 		}
 	}
-	return none, true
+	return noSlot, true
 }
 
-// passOver reproduces a quirk of AISimulate's fifo preemption, which iterates by index and does not adjust the index
-// when it removes an earlier request. Each such victim makes the walk skip one running request, starting at s. passOver
+// skipAfterPreemption reproduces a quirk of AISimulate's fifo preemption, which iterates by index and does not adjust the index
+// when it removes an earlier request. Each such victim makes the walk skip one running request, starting at slot. skipAfterPreemption
 // returns the next request to serve.
-func (r *Rank) passOver(s int32, st *step, fx *engine.Effects) int32 {
-	for ; st.passedOver > 0; st.passedOver-- {
-		if s == none {
+func (r *Rank) skipAfterPreemption(slot int32, st *stepState, fx *engine.Effects) int32 {
+	for ; st.numToSkip > 0; st.numToSkip-- {
+		if slot == noSlot {
 			continue
 		}
-		next := r.requests[s].next
-		if r.requests[s].state == decoding {
-			r.starve(s, fx)
+		next := r.requests[slot].next
+		if r.requests[slot].state == stateDecoding {
+			r.starveDecode(slot, fx)
 		}
-		s = next
+		slot = next
 	}
-	return s
+	return slot
 }
 
 // pickVictim returns the running request to preempt.
 func (r *Rank) pickVictim() int32 {
-	switch r.victim {
+	switch r.victimPolicy {
 	case lastRunning:
 		return r.running.tail
 	case firstRunning:
 		return r.running.head
 	}
 	worst := r.running.head
-	for s := r.requests[worst].next; s != none; s = r.requests[s].next {
-		p := r.requests[worst]
-		q := r.requests[s]
-		lessUrgent := q.priority > p.priority || q.priority == p.priority && q.arrival > p.arrival
+	for slot := r.requests[worst].next; slot != noSlot; slot = r.requests[slot].next {
+		worstReq := r.requests[worst]
+		req := r.requests[slot]
+		lessUrgent := req.priority > worstReq.priority || req.priority == worstReq.priority && req.arrival > worstReq.arrival
 		if lessUrgent {
-			worst = s
+			worst = slot
 		}
 	}
 	return worst
@@ -111,57 +111,57 @@ func (r *Rank) pickVictim() int32 {
 // preempt frees a running request's blocks and requeues it (vLLM Scheduler._preempt_request). The request keeps its
 // output, including a token in flight, unless it is a prefill for another pool (holdsKV). Any work scheduled for it in
 // this step is undone, but blocks that were already registered for that work stay cached.
-func (r *Rank) preempt(s int32, st *step, fx *engine.Effects) {
-	q := r.requests[s]
-	st.preempted = true
-	served := q.servedInWalk == r.walks // the current walk has already scheduled it
-	heldAt := r.pass
-	if served && q.state == decoding {
+func (r *Rank) preempt(slot int32, st *stepState, fx *engine.Effects) {
+	req := r.requests[slot]
+	st.hasPreempted = true
+	served := req.servedInWalk == r.numWalks // the current walk has already scheduled it
+	heldAt := r.nextPass
+	if served && req.state == stateDecoding {
 		st.budgetLeft++
-		st.decoded--
+		st.numDecodes--
 		heldAt++ // release the block of this pass too: it is allocated, although the token is undone
 	}
-	r.release(q, preempted, heldAt, r.done-1)
-	switch q.state {
-	case decoding:
-		r.batch.leave(s, r.pass)
-	case partial:
-		r.batch.removePartial(s)
+	r.releaseBlocks(req, reasonPreempted, heldAt, r.passesDone-1)
+	switch req.state {
+	case stateDecoding:
+		r.batch.leaveDecodeSet(slot, r.nextPass)
+	case statePartial:
+		r.batch.removePartial(slot)
 		if served {
-			i := slices.IndexFunc(st.chunks, func(k chunk) bool { return k.slot == s })
-			st.budgetLeft += st.chunks[i].n
+			i := slices.IndexFunc(st.chunks, func(ch chunk) bool { return ch.slot == slot })
+			st.budgetLeft += st.chunks[i].tokens
 			st.chunks = slices.Delete(st.chunks, i, i+1)
 		}
 	}
-	r.unlink(s)
-	if q.holdsKV { // a token in flight is useless without the KV (vLLM 0.35 drop_stale_output)
-		r.inFlight.forget(s)
-		q.state = waiting
-		q.outputs = 0
-		q.runBase = 0
+	r.removeRunning(slot)
+	if req.holdsKV { // a token in flight is useless without the KV (vLLM 0.35 drop_stale_output)
+		r.inFlight.discardOutcomes(slot)
+		req.state = stateWaiting
+		req.numOutputs = 0
+		req.outputsBeforeRun = 0
 	}
-	q.flushTokens(fx)
-	if q.state == finishing {
-		q.state = preemptedFinishing
+	req.flushTokens(fx)
+	if req.state == stateFinishing {
+		req.state = statePreemptedFinishing
 	} else {
-		q.state = waiting
+		req.state = stateWaiting
 	}
-	q.computed = 0
-	q.reserved = 0
-	q.thrashes = r.running.n == 0 && q.preemptedAt == q.numTokens() // alone, and no token since the last time
-	q.preemptedAt = q.numTokens()
-	r.waiting.requeue(s)
-	r.handoffs.requeue(s)
-	fx.Add(engine.Event{Kind: engine.Preempted, Row: q.row})
+	req.numComputed = 0
+	req.reservedBlocks = 0
+	req.thrashes = r.running.count == 0 && req.lenAtPreemption == req.numTokens() // alone, and no token since the last time
+	req.lenAtPreemption = req.numTokens()
+	r.waiting.requeue(slot)
+	r.handoffs.requeue(slot)
+	fx.Add(engine.Event{Kind: engine.Preempted, Row: req.row})
 }
 
-// starve handles a decoding request that gets no token in this pass. The sums of the decode set assume a token in every
+// starveDecode handles a decoding request that gets no token in this pass. The sums of the decode set assume a token in every
 // pass, so the request moves to partials. It joins the set again with its next token.
-func (r *Rank) starve(s int32, fx *engine.Effects) {
-	q := r.requests[s]
-	r.batch.leave(s, r.pass)
-	q.flushTokens(fx)
-	q.pastPrefill = true
-	r.waiting.blocked = false
-	r.batch.addPartial(s)
+func (r *Rank) starveDecode(slot int32, fx *engine.Effects) {
+	req := r.requests[slot]
+	r.batch.leaveDecodeSet(slot, r.nextPass)
+	req.flushTokens(fx)
+	req.pastPrefill = true
+	r.waiting.headBlocked = false
+	r.batch.addPartial(slot)
 }

@@ -9,90 +9,92 @@ import (
 
 // batch is a pass in flight, or consecutive decode passes with the same requests.
 type batch struct {
-	from, to  int // passes [from, to) are not complete
-	entries   []batchEntry
-	prefills  int // leading entries that are prefill chunks
-	cost      latency.Pass
-	continued int // as in [engine.Pass]
+	startPass, endPass int // passes [from, to) are not complete
+	entries            []batchEntry
+	numPrefills        int // leading entries that are prefill chunks
+	cost               latency.Pass
+	continuedTokens    int // as in [engine.Pass]
 }
 
 // batchEntry is the share of one request in a pass.
 type batchEntry struct {
 	*request
-	before, tokens int32 // computes tokens [before, before+tokens)
-	outputs        int32 // output tokens
-	accepted       int32 // accepted drafts
-	verified       bool  // the pass verifies drafts for it
-	partial        bool  // a prefill chunk that is not the prompt's last
+	offset, tokens int32 // computes tokens [before, before+tokens)
+	numOutputs     int32 // output tokens
+	acceptedDrafts int32 // accepted drafts
+	verifiesDrafts bool  // the pass verifies drafts for it
+	isPartial      bool  // a prefill chunk that is not the prompt's last
 }
 
 // addChunk adds the next n tokens of a sequence to the batch.
-func (b *batch) addChunk(q *request, n int) {
-	moreFollow := q.kvLen+n < q.seqLen()
-	b.entries = append(b.entries, batchEntry{request: q, before: int32(q.kvLen), tokens: int32(n), partial: moreFollow})
-	b.prefills++
-	b.cost.AddPrefill(int64(n), int64(q.kvLen))
-	b.cost.AddImages(int64(n), int64(q.kvLen), q.Images, q.ImageTokens, q.InputTokens)
-	if q.lastPass < 0 { // its first chunk ever
-		b.cost.ImageUnpacked += int64(q.ImageTokens)
+func (b *batch) addChunk(req *request, n int) {
+	moreFollow := req.kvLen+n < req.seqLen()
+	b.entries = append(b.entries, batchEntry{request: req, offset: int32(req.kvLen), tokens: int32(n), isPartial: moreFollow})
+	b.numPrefills++
+	b.cost.AddPrefill(int64(n), int64(req.kvLen))
+	b.cost.AddImages(int64(n), int64(req.kvLen), req.Images, req.ImageTokens, req.InputTokens)
+	if req.lastPass < 0 { // its first chunk ever
+		b.cost.ImageUnpacked += int64(req.ImageTokens)
 	}
-	q.kvLen += n
-	q.lastPass = b.from
+	req.kvLen += n
+	req.lastPass = b.startPass
 }
 
-// extendRun adds the batch's token to the open run of q, or begins a new run with it. A run is a request's tokens of
+// extendRun adds the batch's token to the open run of req, or begins a new run with it. A run is a request's tokens of
 // consecutive passes, which are reported as one event.
-func (b *batch) extendRun(q *request, fx *engine.Effects) {
-	if q.continues(b.from) {
-		q.runTo++
-		b.continued++
+func (b *batch) extendRun(req *request, fx *engine.Effects) {
+	if req.continuesRun(b.startPass) {
+		req.runEndPass++
+		b.continuedTokens++
 		return
 	}
-	q.flushTokens(fx)
-	q.runFrom = b.from
-	q.runTo = b.to
+	req.flushTokens(fx)
+	req.runStartPass = b.startPass
+	req.runEndPass = b.endPass
 }
 
-// burst returns the event for the tokens of a pass under speculation.
-func (entry *batchEntry) burst(pass int) engine.Event {
-	e := engine.Event{Kind: engine.Burst, N: entry.outputs, Pass: pass}
-	if entry.verified {
+// burstEvent returns the event for the tokens of a pass under speculation.
+func (entry *batchEntry) burstEvent(pass int) engine.Event {
+	e := engine.Event{Kind: engine.Burst, N: entry.numOutputs, Pass: pass}
+	if entry.verifiesDrafts {
 		e.Drafted = entry.tokens - 1
-		e.Accepted = entry.accepted
+		e.Accepted = entry.acceptedDrafts
 	}
 	return e
 }
 
 // validIn reports whether the results of b still count for the request: it has neither ended nor been retracted since.
-func (q *request) validIn(b *batch) bool { return q.state == running && q.admittedIn <= b.from }
+func (q *request) validIn(b *batch) bool {
+	return q.state == stateRunning && q.admitPass <= b.startPass
+}
 
 // passQueue numbers a rank's passes and holds the batches of those in flight. A pass in which the rank
 // rests while its group computes has a number and no batch.
 type passQueue struct {
-	scheduled, done int      // passes [done, scheduled) are in flight
-	batches         []*batch // oldest first
-	spare           []*batch // for reuse
+	numScheduled, numDone int      // passes [done, scheduled) are in flight
+	batches               []*batch // oldest first
+	freeBatches           []*batch // for reuse
 }
 
-func (p *passQueue) inFlight() int { return p.scheduled - p.done }
+func (p *passQueue) inFlight() int { return p.numScheduled - p.numDone }
 
 // newBatch returns an empty batch for the next passes. It must go to push or recycle.
 func (p *passQueue) newBatch(passes int) *batch {
-	if len(p.spare) == 0 {
-		p.spare = append(p.spare, new(batch))
+	if len(p.freeBatches) == 0 {
+		p.freeBatches = append(p.freeBatches, new(batch))
 	}
-	b := p.spare[len(p.spare)-1]
-	p.spare = p.spare[:len(p.spare)-1]
-	*b = batch{from: p.scheduled, to: p.scheduled + passes, entries: b.entries[:0]}
+	b := p.freeBatches[len(p.freeBatches)-1]
+	p.freeBatches = p.freeBatches[:len(p.freeBatches)-1]
+	*b = batch{startPass: p.numScheduled, endPass: p.numScheduled + passes, entries: b.entries[:0]}
 	return b
 }
 
 func (p *passQueue) push(b *batch) {
 	p.batches = append(p.batches, b)
-	p.scheduled += b.to - b.from
+	p.numScheduled += b.endPass - b.startPass
 }
 
-func (p *passQueue) recycle(b *batch) { p.spare = append(p.spare, b) }
+func (p *passQueue) recycle(b *batch) { p.freeBatches = append(p.freeBatches, b) }
 
 func (p *passQueue) dropOldest() {
 	p.recycle(p.batches[0])
@@ -109,42 +111,42 @@ func (p *passQueue) rotate() *batch {
 	return b
 }
 
-// sampler decides how many tokens a request gets in a pass. It does so when the pass is scheduled, but the
+// tokenSampler decides how many tokens a request gets in a pass. It does so when the pass is scheduled, but the
 // planner acts only on [request.outputsDone], as the engine learns of a token only from the result.
-type sampler struct {
-	drafts     int // speculative tokens for each request and pass
+type tokenSampler struct {
+	numDrafts  int // speculative tokens for each request and pass
 	acceptance engine.Acceptance
 }
 
 // lookahead returns the KV slots that a speculating request holds beyond its sequence: a token and its
 // drafts for two verifications, as one may be in flight.
-func (s *sampler) lookahead() int { return 2 * (s.drafts + 1) }
+func (s *tokenSampler) lookahead() int { return 2 * (s.numDrafts + 1) }
 
 // addDecode adds a request that generates one token and verifies drafts for more. It returns the
 // number of output tokens.
-func (s *sampler) addDecode(b *batch, q *request, drafts int, fx *engine.Effects) int {
-	length := q.promptLen + q.outputsPlanned
-	b.entries = append(b.entries, batchEntry{request: q, before: int32(length - 1), tokens: int32(1 + drafts)})
+func (s *tokenSampler) addDecode(b *batch, req *request, drafts int, fx *engine.Effects) int {
+	length := req.promptLen + req.outputsPlanned
+	b.entries = append(b.entries, batchEntry{request: req, offset: int32(length - 1), tokens: int32(1 + drafts)})
 	b.cost.AddDecode(int64(length))
 	b.cost.DecodeNew += int64(drafts)
-	q.lastPass = b.from
+	req.lastPass = b.startPass
 	entry := &b.entries[len(b.entries)-1]
-	entry.verified = drafts > 0 && q.outputsPlanned < q.outputLen
-	if entry.verified {
-		entry.accepted = s.acceptance.Tokens(&q.Request, int32(q.outputsPlanned), int32(drafts)) - 1
+	entry.verifiesDrafts = drafts > 0 && req.outputsPlanned < req.outputLen
+	if entry.verifiesDrafts {
+		entry.acceptedDrafts = s.acceptance.Tokens(&req.Request, int32(req.outputsPlanned), int32(drafts)) - 1
 	}
 	s.sample(b, entry, fx)
-	return int(entry.outputs)
+	return int(entry.numOutputs)
 }
 
 // sample assigns an entry its output tokens. An entry beyond the end of the output gets none. Such entries exist
 // because the overlap scheduler sees the end one pass late.
-func (s *sampler) sample(b *batch, entry *batchEntry, fx *engine.Effects) {
-	q := entry.request
-	entry.outputs = min(1+entry.accepted, int32(q.outputLen-q.outputsPlanned))
-	q.outputsPlanned += int(entry.outputs)
+func (s *tokenSampler) sample(b *batch, entry *batchEntry, fx *engine.Effects) {
+	req := entry.request
+	entry.numOutputs = min(1+entry.acceptedDrafts, int32(req.outputLen-req.outputsPlanned))
+	req.outputsPlanned += int(entry.numOutputs)
 	b.cost.Sampled++
-	if entry.outputs > 0 && s.drafts == 0 && !q.cancelled { // with drafts, Burst events report the tokens instead
-		b.extendRun(q, fx)
+	if entry.numOutputs > 0 && s.numDrafts == 0 && !req.cancelled { // with drafts, Burst events report the tokens instead
+		b.extendRun(req, fx)
 	}
 }

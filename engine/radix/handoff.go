@@ -7,53 +7,53 @@ import (
 	"github.com/reprise-sim/reprise/kvcache"
 )
 
-// handoff holds the requests whose KV goes to another pool or comes from one (SGLang's prefill/decode disaggregation).
+// handoffQueues holds the requests whose KV goes to another pool or comes from one (SGLang's prefill/decode disaggregation).
 // Each list has the requests in the state of its name. An outgoing request is held until its pages are released. An
 // incoming one waits for pages (reserving), for its KV (reserved), and for a running slot (prebuilt).
-type handoff struct {
-	held      []*request
-	reserving []*request // first come, first served
-	reserved  []*request
-	prebuilt  []*request
-	due       bool // the head of reserving has not been tried since pages were freed
+type handoffQueues struct {
+	outgoing   []*request
+	reserving  []*request // first come, first served
+	reserved   []*request
+	prebuilt   []*request
+	headMayFit bool // the head of reserving has not been tried since pages were freed
 }
 
-// pending reports whether a reservation is worth trying.
-func (h *handoff) pending() bool { return h.due && len(h.reserving) > 0 }
+// reservationDue reports whether a reservation is worth trying.
+func (h *handoffQueues) reservationDue() bool { return h.headMayFit && len(h.reserving) > 0 }
 
-// joins reports whether a received request can take one of the given free slots.
-func (h *handoff) joins(freeSlots int) bool { return len(h.prebuilt) > 0 && freeSlots > 0 }
+// canJoinBatch reports whether a received request can take one of the given free slots.
+func (h *handoffQueues) canJoinBatch(freeSlots int) bool { return len(h.prebuilt) > 0 && freeSlots > 0 }
 
-func (h *handoff) enqueue(q *request) {
-	h.due = h.due || len(h.reserving) == 0 // a new head has not been tried yet
-	h.reserving = append(h.reserving, q)
+func (h *handoffQueues) enqueue(req *request) {
+	h.headMayFit = h.headMayFit || len(h.reserving) == 0 // a new head has not been tried yet
+	h.reserving = append(h.reserving, req)
 }
 
-// headReserved moves the first request of reserving on to reserved.
-func (h *handoff) headReserved() {
+// moveHeadToReserved moves the first request of reserving on to reserved.
+func (h *handoffQueues) moveHeadToReserved() {
 	h.reserved = append(h.reserved, h.reserving[0])
 	h.reserving[0] = nil
 	h.reserving = h.reserving[1:]
 }
 
 // takePrebuilt removes and returns up to n received requests.
-func (h *handoff) takePrebuilt(n int) []*request {
+func (h *handoffQueues) takePrebuilt(n int) []*request {
 	taken := h.prebuilt[:max(0, min(n, len(h.prebuilt)))]
 	h.prebuilt = h.prebuilt[len(taken):]
 	return taken
 }
 
 // dropGone removes the incoming requests that have ended.
-func (h *handoff) dropGone() {
+func (h *handoffQueues) dropGone() {
 	h.reserving = slices.DeleteFunc(h.reserving, isGone)
 	h.reserved = slices.DeleteFunc(h.reserved, isGone)
 	h.prebuilt = slices.DeleteFunc(h.prebuilt, isGone)
 }
 
-// heldPrefix returns the longest prefix of c, at most limit tokens, that some outgoing request still holds.
-func (h *handoff) heldPrefix(c *kvcache.Content, limit int) (tokens int) {
-	for _, q := range h.held {
-		tokens = max(tokens, c.Mismatch(&q.claim.Content.Runs, 0, min(limit, q.promptLen)))
+// heldPrefixLen returns the longest prefix of c, at most limit tokens, that some outgoing request still holds.
+func (h *handoffQueues) heldPrefixLen(c *kvcache.Content, limit int) (tokens int) {
+	for _, req := range h.outgoing {
+		tokens = max(tokens, c.Mismatch(&req.claim.Content.Runs, 0, min(limit, req.promptLen)))
 	}
 	return tokens
 }
@@ -65,88 +65,88 @@ var (
 
 // Release implements [engine.Source]. A request that is not done yet will end normally.
 func (r *Rank) Release(row int32, fx *engine.Effects) {
-	q := findIn(r.handoff.held, row)
-	if q == nil {
-		q = r.requests.find(row)
+	req := findIn(r.handoffs.outgoing, row)
+	if req == nil {
+		req = r.requests.find(row)
 	}
-	if q == nil {
+	if req == nil {
 		return
 	}
-	q.Hold = false
-	if q.state == held {
-		r.planner.cacheRequest(q, min(q.kvLen, q.seqLen()), r.passes.done-1)
-		r.remove(q)
-		r.handoff.held = slices.DeleteFunc(r.handoff.held, isGone)
+	req.Hold = false
+	if req.state == stateHeld {
+		r.planner.cacheRequest(req, min(req.kvLen, req.seqLen()), r.passes.numDone-1)
+		r.removeRequest(req)
+		r.handoffs.outgoing = slices.DeleteFunc(r.handoffs.outgoing, isGone)
 		r.planner.wake()
 		r.cache.emitStored(fx)
 	}
 }
 
 // Hopeless implements [engine.Destination].
-func (r *Rank) Hopeless(e *engine.Request) string {
-	if reason := r.Refuse(e); reason != "" {
+func (r *Rank) Hopeless(call *engine.Request) string {
+	if reason := r.Refuse(call); reason != "" {
 		return reason
 	}
-	q := request{Request: *e, promptLen: int(e.InputTokens)}
-	r.planner.setLengths(&q)
-	return q.refusal
+	req := request{Request: *call, promptLen: int(call.InputTokens)}
+	r.planner.setLengths(&req)
+	return req.rejectReason
 }
 
 // Reserve implements [engine.Destination].
-func (r *Rank) Reserve(e *engine.Request, fx *engine.Effects) {
-	r.handoff.enqueue(r.newRequest(e, reserving))
+func (r *Rank) Reserve(call *engine.Request, fx *engine.Effects) {
+	r.handoffs.enqueue(r.newRequest(call, stateReserving))
 	r.reserveIfIdle(fx)
 }
 
 // reserveIfIdle tries pending reservations if no pass is in flight. Otherwise Complete does.
 func (r *Rank) reserveIfIdle(fx *engine.Effects) {
-	if r.passes.inFlight() == 0 && r.handoff.pending() {
-		r.planner.reserve(fx)
+	if r.passes.inFlight() == 0 && r.handoffs.reservationDue() {
+		r.planner.reserveHandoffs(fx)
 	}
 }
 
 // reserveHead gives the first incoming request the pages of its prompt, if headroom tokens stay available after that.
 // The request shares whatever prefix the tree has, and needs pages only for the rest.
 func (r *Rank) reserveHead(headroom int, fx *engine.Effects) {
-	h := &r.handoff
-	q := h.reserving[0]
-	r.pool.Lock(&q.claim, r.pool.Match(q.claim.Content, q.promptLen))
-	missing := r.pool.Missing(&q.claim, q.promptLen)
-	fits := missing+headroom <= r.pool.Available() && r.allocateReceived(q, q.promptLen, r.recurrent.statesPerRequest)
-	h.due = fits // the next request is worth trying only after a success
+	h := &r.handoffs
+	req := h.reserving[0]
+	r.pool.Lock(&req.claim, r.pool.Match(req.claim.Content, req.promptLen))
+	missing := r.pool.Missing(&req.claim, req.promptLen)
+	fits := missing+headroom <= r.pool.Available() && r.allocateReceived(req, req.promptLen, r.recurrentStates.statesPerRequest)
+	h.headMayFit = fits // the next request is worth trying only after a success
 	if !fits {
-		r.pool.Release(&q.claim)
+		r.pool.Release(&req.claim)
 		return
 	}
-	h.headReserved()
-	r.requests.move(q, reserved)
-	hit := r.pool.Up(q.promptLen) - missing
-	r.cache.emitUsed(q, hit, hit, fx)
-	q.emit(fx, engine.Event{Kind: engine.Reserved, N: int32(missing)})
+	h.moveHeadToReserved()
+	r.requests.setState(req, stateReserved)
+	hit := r.pool.Up(req.promptLen) - missing
+	r.cache.emitUsed(req, hit, hit, fx)
+	req.emit(fx, engine.Event{Kind: engine.Reserved, N: int32(missing)})
 }
 
-// allocateReceived gives q pages for tokens that were computed elsewhere. In a hybrid model q also gets the last
+// allocateReceived gives req pages for tokens that were computed elsewhere. In a hybrid model req also gets the last
 // sliding window of those tokens, or the given number of Mamba states. It returns false if eviction cannot free enough.
-func (r *Rank) allocateReceived(q *request, tokens, states int) bool {
-	if r.sliding.enabled() {
-		r.pool.Retire(&q.claim, tokens-r.sliding.kept) // take no window pages for the earlier tokens
+func (r *Rank) allocateReceived(req *request, tokens, states int) bool {
+	if r.slidingWindows.enabled() {
+		r.pool.Retire(&req.claim, tokens-r.slidingWindows.keptTokens) // take no window pages for the earlier tokens
 	}
-	if r.recurrent.enabled() && !r.pool.HoldStates(&q.claim, states) {
+	if r.recurrentStates.enabled() && !r.pool.HoldStates(&req.claim, states) {
 		return false
 	}
-	return r.pool.Allocate(&q.claim, tokens)
+	return r.pool.Allocate(&req.claim, tokens)
 }
 
 // Activate implements [engine.Destination].
 func (r *Rank) Activate(row int32, fx *engine.Effects) {
-	q := findIn(r.handoff.reserved, row)
-	before := r.pool.Free()
-	r.handoff.reserved = slices.DeleteFunc(r.handoff.reserved, func(o *request) bool { return o == q })
-	q.kvLen = q.promptLen
-	r.planner.cacheRequest(q, q.promptLen, r.passes.done-1)
-	r.requests.move(q, prebuilt)
-	r.handoff.prebuilt = append(r.handoff.prebuilt, q)
-	r.handoff.due = r.handoff.due || r.pool.Free() > before // caching frees duplicate pages, so a reservation may fit
+	req := findIn(r.handoffs.reserved, row)
+	freeBefore := r.pool.Free()
+	r.handoffs.reserved = slices.DeleteFunc(r.handoffs.reserved, func(other *request) bool { return other == req })
+	req.kvLen = req.promptLen
+	r.planner.cacheRequest(req, req.promptLen, r.passes.numDone-1)
+	r.requests.setState(req, statePrebuilt)
+	r.handoffs.prebuilt = append(r.handoffs.prebuilt, req)
+	r.handoffs.headMayFit = r.handoffs.headMayFit || r.pool.Free() > freeBefore // caching frees duplicate pages, so a reservation may fit
 	r.cache.emitStored(fx)
 	r.reserveIfIdle(fx)
 }
@@ -154,10 +154,10 @@ func (r *Rank) Activate(row int32, fx *engine.Effects) {
 // admitPrebuilt moves completed hand-offs into free slots of the decode batch and
 // returns them (get_new_prebuilt_batch).
 func (r *Rank) admitPrebuilt(slots int, fx *engine.Effects) []*request {
-	admitted := r.handoff.takePrebuilt(slots)
-	for _, q := range admitted {
-		r.admit(q, 0, fx)
-		r.running = append(r.running, q)
+	admitted := r.handoffs.takePrebuilt(slots)
+	for _, req := range admitted {
+		r.admit(req, 0, fx)
+		r.running = append(r.running, req)
 	}
 	return admitted
 }

@@ -9,9 +9,9 @@ var (
 
 // Shares implements [engine.Inspector]. The last scheduled pass must still be in flight.
 func (r *Rank) Shares(dst []engine.Share) []engine.Share {
-	if n := len(r.passes.batches); n > 0 && r.passes.batches[n-1].to == r.passes.scheduled {
+	if n := len(r.passes.batches); n > 0 && r.passes.batches[n-1].endPass == r.passes.numScheduled {
 		for _, entry := range r.passes.batches[n-1].entries {
-			dst = append(dst, engine.Share{Row: entry.Row, New: entry.tokens, Before: entry.before, Yields: entry.outputs > 0})
+			dst = append(dst, engine.Share{Row: entry.Row, New: entry.tokens, Before: entry.offset, Yields: entry.numOutputs > 0})
 		}
 	}
 	return dst
@@ -19,9 +19,9 @@ func (r *Rank) Shares(dst []engine.Share) []engine.Share {
 
 // OpenRuns implements [engine.Progressive].
 func (r *Rank) OpenRuns(visit func(row int32, from int, n int32)) {
-	for _, q := range r.requests.all {
-		if q.runTo > q.runFrom {
-			visit(q.Row, q.runFrom, int32(q.runTo-q.runFrom))
+	for _, req := range r.requests.live {
+		if req.runEndPass > req.runStartPass {
+			visit(req.Row, req.runStartPass, int32(req.runEndPass-req.runStartPass))
 		}
 	}
 }
@@ -40,7 +40,7 @@ type State struct {
 // State returns the current state.
 func (r *Rank) State() State {
 	s := State{
-		Running: ids(r.running), Waiting: ids(r.waiting), Ratio: r.ratio.now,
+		Running: requestIDs(r.running), Waiting: requestIDs(r.waiting), Ratio: r.newTokenRatio.current,
 		Free: r.pool.Free(), Evictable: r.pool.Evictable(), Locked: r.pool.Locked(),
 	}
 	if side := r.pool.Side(); side != nil {
@@ -49,17 +49,17 @@ func (r *Rank) State() State {
 	}
 	if p, ok := r.planner.(*sglangPlanner); ok {
 		s.Full = p.batchIsFull
-		if p.chunked != nil {
-			s.Chunked = p.chunked.ID
+		if p.chunkedReq != nil {
+			s.Chunked = p.chunkedReq.ID
 		}
 	}
 	return s
 }
 
-func ids(list []*request) []string {
+func requestIDs(list []*request) []string {
 	names := make([]string, len(list))
-	for i, q := range list {
-		names[i] = q.ID
+	for i, req := range list {
+		names[i] = req.ID
 	}
 	return names
 }

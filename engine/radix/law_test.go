@@ -261,7 +261,7 @@ func (w *world) complete(n int) {
 	next, announced := w.engine.NextEffect(true)
 	w.engine.Complete(n, &w.fx)
 	for _, e := range w.fx.Events {
-		if e.Kind != engine.Tokens && e.Kind != engine.Burst && (!announced || next >= w.rank(0).passes.done) {
+		if e.Kind != engine.Tokens && e.Kind != engine.Burst && (!announced || next >= w.rank(0).passes.numDone) {
 			w.Fatalf("NextEffect did not announce %+v", e)
 		}
 	}
@@ -275,13 +275,13 @@ func (w *world) observe() {
 		r.Look(&w.fx)
 		w.fx.MarkRank(from, i)
 		lost := r.pool.Size() - r.pool.Available() - r.pool.Locked()
-		for _, q := range r.requests.all {
+		for _, q := range r.requests.live {
 			lost -= q.claim.Held() - q.claim.Shared()
 		}
 		if lost != 0 {
 			w.Fatalf("%d tokens leaked from the pool", lost)
 		}
-		if side := r.pool.Side(); side != nil && (side.Free() < 0 || len(r.requests.all) == 0 && side.Available() != side.Size()) {
+		if side := r.pool.Side(); side != nil && (side.Free() < 0 || len(r.requests.live) == 0 && side.Available() != side.Size()) {
 			w.Fatalf("of %d window tokens or states, %d are free and %d available", side.Size(), side.Free(), side.Available())
 		}
 	}

@@ -9,29 +9,29 @@ import (
 func (r *Rank) newBatch(passes int) *batch {
 	b := r.passes.newBatch(passes)
 	b.cost.PoolTokens = int64(r.pool.Size())
-	b.cost.Window = r.pricedWindow
+	b.cost.Window = r.latencyWindow
 	return b
 }
 
 // Schedule implements [engine.Rank]. The planner fills a batch, which becomes the next pass unless it is empty.
 // Rejections are reported when a pass completes, so they get an empty pass if none is in flight.
 func (r *Rank) Schedule(p *engine.Pass, fx *engine.Effects) engine.Decision {
-	if planner, isSGLang := r.planner.(*sglangPlanner); isSGLang && r.grouped && planner.empty() {
-		return planner.rest() // a shortcut, since most ranks of a large group are empty
+	if planner, isSGLang := r.planner.(*sglangPlanner); isSGLang && r.inGroup && planner.isEmpty() {
+		return planner.scheduleEmpty() // a shortcut, since most ranks of a large group are empty
 	}
 	b := r.newBatch(1)
 	retry := r.planner.plan(b, fx)
-	if r.crash != "" {
+	if r.crashReason != "" {
 		return engine.Died
 	}
 	tokens := int(b.cost.PrefillNew + b.cost.DecodeNew)
 	decision := engine.Idle
 	rejectionsNeedPass := len(r.rejections.Events) > 0 && r.passes.inFlight() == 0
 	if len(b.entries) > 0 || rejectionsNeedPass {
-		p.Index = r.passes.scheduled
+		p.Index = r.passes.numScheduled
 		p.Cost = b.cost
 		p.Tokens = tokens
-		p.Continued = b.continued
+		p.Continued = b.continuedTokens
 		r.passes.push(b)
 		decision = engine.Decided
 	} else {
@@ -41,7 +41,7 @@ func (r *Rank) Schedule(p *engine.Pass, fx *engine.Effects) engine.Decision {
 		}
 	}
 	r.inStep = true
-	if !r.grouped { // otherwise the group calls Stepped, once all its ranks have planned
+	if !r.inGroup { // otherwise the group calls Stepped, once all its ranks have planned
 		r.Stepped(b.cost.PrefillNew > 0, tokens > 0)
 	}
 	return decision
@@ -50,12 +50,12 @@ func (r *Rank) Schedule(p *engine.Pass, fx *engine.Effects) engine.Decision {
 // unblock is the last resort of a rank that has requests and nothing to compute. It drops a cancelled request, or else
 // releases the prefixes that loads have locked. It reports whether it did either.
 func (r *Rank) unblock(fx *engine.Effects) bool {
-	q := r.stuckRequest()
+	req := r.stuckRequest()
 	switch {
-	case q == nil:
+	case req == nil:
 		return false
-	case q.cancelled:
-		r.remove(q)
+	case req.cancelled:
+		r.removeRequest(req)
 		r.waiting = slices.DeleteFunc(r.waiting, isGone)
 		return true
 	}
@@ -69,12 +69,12 @@ func (r *Rank) Stepped(prefills, computes bool) {
 	if prefills {
 		r.intervalLeft = r.prefillInterval // prefill_decode_interval starts anew
 	}
-	r.planner.stepped(prefills, computes)
+	r.planner.afterStep(prefills, computes)
 }
 
 // Rest implements [engine.Rester]. Between Schedule and Stepped (inStep), the plan has already accounted for the pass.
 func (r *Rank) Rest(n int) {
-	r.passes.scheduled += n
+	r.passes.numScheduled += n
 	if !r.inStep {
 		r.planner.afterPasses(n)
 	}
@@ -82,98 +82,98 @@ func (r *Rank) Rest(n int) {
 
 // Complete implements [engine.Rank].
 func (r *Rank) Complete(n int, fx *engine.Effects) {
-	oldest := r.passes.done
-	r.passes.done += n
-	for len(r.passes.batches) > 0 && r.passes.batches[0].from < r.passes.done {
+	oldestPass := r.passes.numDone
+	r.passes.numDone += n
+	for len(r.passes.batches) > 0 && r.passes.batches[0].startPass < r.passes.numDone {
 		b := r.passes.batches[0]
-		r.processResult(b, min(b.to, r.passes.done), fx)
-		if b.from == b.to {
+		r.processResult(b, min(b.endPass, r.passes.numDone), fx)
+		if b.startPass == b.endPass {
 			r.passes.dropOldest()
 		}
 	}
 	for _, e := range r.rejections.Events {
-		e.Pass = oldest
+		e.Pass = oldestPass
 		fx.Add(e)
 	}
 	r.rejections.Reset()
 	r.cache.emitStored(fx)
-	if r.handoff.pending() {
-		r.planner.reserve(fx)
+	if r.handoffs.reservationDue() {
+		r.planner.reserveHandoffs(fx)
 	}
 }
 
-// processResult applies the results of passes [b.from, end) (Scheduler.process_batch_result). A batch from a stretch
+// processResult applies the results of passes [b.startPass, end) (Scheduler.process_batch_result). A batch from a stretch
 // stands for many passes, and may be completed in parts.
 func (r *Rank) processResult(b *batch, end int, fx *engine.Effects) {
 	pass := end - 1
 	for i := range b.entries {
 		entry := &b.entries[i]
-		q := entry.request
-		if !q.validIn(b) {
+		req := entry.request
+		if !req.validIn(b) {
 			continue
 		}
-		if q.outputsDone == 0 && entry.outputs > 0 {
-			q.emit(fx, engine.Event{Kind: engine.First, Pass: pass})
+		if req.outputsDone == 0 && entry.numOutputs > 0 {
+			req.emit(fx, engine.Event{Kind: engine.First, Pass: pass})
 		}
-		if r.sampler.drafts > 0 && entry.outputs > 0 {
-			q.emit(fx, entry.burst(pass))
+		if r.sampler.numDrafts > 0 && entry.numOutputs > 0 {
+			req.emit(fx, entry.burstEvent(pass))
 		}
-		q.outputsDone += int(entry.outputs) * (end - b.from)
-		ends := !entry.partial && (q.outputsDone >= q.outputLen || q.cancelled)
-		if r.recurrent.buffered() && b.prefills == 0 { // a decoding request saves Mamba states at intervals
-			r.recurrent.trackDecodes(q, int(entry.outputs)*(end-b.from))
+		req.outputsDone += int(entry.numOutputs) * (end - b.startPass)
+		ends := !entry.isPartial && (req.outputsDone >= req.outputLen || req.cancelled)
+		if r.recurrentStates.hasBuffer() && b.numPrefills == 0 { // a decoding request saves Mamba states at intervals
+			r.recurrentStates.trackDecodes(req, int(entry.numOutputs)*(end-b.startPass))
 		}
-		if i < b.prefills {
-			r.requests.setComputed(q, int(entry.before+entry.tokens))
-			keepsPages := !ends || q.Hold // Hold: another pool will fetch the KV
-			if !entry.partial && keepsPages {
-				r.planner.prefilled(q, int(entry.before+entry.tokens), pass)
+		if i < b.numPrefills {
+			r.requests.setComputed(req, int(entry.offset+entry.tokens))
+			keepsPages := !ends || req.Hold // Hold: another pool will fetch the KV
+			if !entry.isPartial && keepsPages {
+				r.planner.afterPrefill(req, int(entry.offset+entry.tokens), pass)
 			}
 		}
 		if ends {
-			r.finish(q, pass, fx)
+			r.finish(req, pass, fx)
 		}
 	}
-	b.from = end
+	b.startPass = end
 }
 
 // finish reports the end of a request. It caches and frees the pages, unless a hand-off still needs them.
-func (r *Rank) finish(q *request, pass int, fx *engine.Effects) {
-	q.flushTokens(fx)
+func (r *Rank) finish(req *request, pass int, fx *engine.Effects) {
+	req.flushTokens(fx)
 	switch {
-	case q.refusal != "": // it ran only as a placeholder for an overlong prompt
-		q.emit(fx, engine.Event{Kind: engine.Rejected, Pass: pass, Reason: q.refusal})
-		q.outputsDone = 1 // the client gets no token, but the cache may
-	case q.Hold:
-		q.emit(fx, engine.Event{Kind: engine.Held, Pass: pass})
-		r.requests.move(q, held)
-		r.handoff.held = append(r.handoff.held, q)
+	case req.rejectReason != "": // it ran only as a placeholder for an overlong prompt
+		req.emit(fx, engine.Event{Kind: engine.Rejected, Pass: pass, Reason: req.rejectReason})
+		req.outputsDone = 1 // the client gets no token, but the cache may
+	case req.Hold:
+		req.emit(fx, engine.Event{Kind: engine.Held, Pass: pass})
+		r.requests.setState(req, stateHeld)
+		r.handoffs.outgoing = append(r.handoffs.outgoing, req)
 		return
 	default:
-		q.emit(fx, engine.Event{Kind: engine.Finished, Pass: pass})
+		req.emit(fx, engine.Event{Kind: engine.Finished, Pass: pass})
 	}
-	r.planner.cacheRequest(q, min(q.kvLen, q.seqLen()), pass)
-	r.remove(q)
+	r.planner.cacheRequest(req, min(req.kvLen, req.seqLen()), pass)
+	r.removeRequest(req)
 }
 
-func hasStopped(q *request) bool { return q.state != running }
+func hasStopped(req *request) bool { return req.state != stateRunning }
 
 // NextEffect implements [engine.Rank].
 func (r *Rank) NextEffect(first bool) (pass int, ok bool) {
-	if len(r.rejections.Events) > 0 || r.handoff.pending() { // Complete handles both at the end of the oldest pass
-		return r.passes.done, r.passes.inFlight() > 0
+	if len(r.rejections.Events) > 0 || r.handoffs.reservationDue() { // Complete handles both at the end of the oldest pass
+		return r.passes.numDone, r.passes.inFlight() > 0
 	}
 	for _, b := range r.passes.batches {
 		for i := range b.entries {
 			entry := &b.entries[i]
-			if !entry.validIn(b) || entry.partial {
+			if !entry.validIn(b) || entry.isPartial {
 				continue
 			}
 			// outputsPlanned covers all batches in flight, so the last token may belong to a later batch. Returning too
 			// early a pass is safe, and only costs an extra call.
 			ends := entry.outputsPlanned >= entry.outputLen || entry.cancelled
 			if ends || first && entry.outputsDone == 0 {
-				return b.to - 1, true
+				return b.endPass - 1, true
 			}
 		}
 	}

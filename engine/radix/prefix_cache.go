@@ -17,10 +17,10 @@ type prefixCache struct {
 	passes   *passQueue
 
 	reportsEvents bool // someone listens; otherwise no page is ever hashed
-	packed        bool // hashes are a [token.Packed], since pages may be single tokens
-	stored        []stored
-	evicted       []engine.BlockEvent
-	ahead         int // while a stretch evicts: how many passes after the next one the evictions belong to
+	packsHashes   bool // hashes are a [token.Packed], since pages may be single tokens
+	pendingStores []pendingStore
+	evictions     []engine.BlockEvent
+	passesAhead   int // while a stretch evicts: how many passes after the next one the evictions belong to
 
 	// Scratch space.
 	hasher token.Scratch
@@ -35,31 +35,31 @@ func (c *prefixCache) hitLen(prompt *token.Seq) int {
 }
 
 // blockHashes returns the hashes of the pages of the prompt, and of the output if later prompts may contain it.
-func (c *prefixCache) blockHashes(q *request) []uint64 {
-	content := q.claim.Content
+func (c *prefixCache) blockHashes(req *request) []uint64 {
+	content := req.claim.Content
 	switch {
 	case content.Words != nil: // hashed before
-	case c.packed:
-		c.hashes = q.Prompt.Pack(&c.hasher, c.hashes, c.pageSize)
+	case c.packsHashes:
+		c.hashes = req.Prompt.Pack(&c.hasher, c.hashes, c.pageSize)
 		content.Words = append([]uint64{}, c.hashes...)
 	default:
-		content.Words = q.Prompt.WordsWith(&c.hasher, make([]uint64, 0, q.Prompt.Len()/c.pageSize), c.pageSize)
+		content.Words = req.Prompt.WordsWith(&c.hasher, make([]uint64, 0, req.Prompt.Len()/c.pageSize), c.pageSize)
 	}
 	return content.Words
 }
 
 // hashCount returns how many pages have a hash.
 func (c *prefixCache) hashCount(hashes []uint64) int {
-	if c.packed {
+	if c.packsHashes {
 		return token.Packed(hashes).Len()
 	}
 	return len(hashes)
 }
 
-// stored is a Stored event that waits for its pass to complete, with the request that computed the pages.
-type stored struct {
+// pendingStore is a Stored event that waits for its pass to complete, with the request that computed the pages.
+type pendingStore struct {
 	engine.BlockEvent
-	by *request
+	owner *request
 }
 
 // blockEvent describes the pages among tokens [from, to) that have a hash.
@@ -68,65 +68,65 @@ func (c *prefixCache) blockEvent(kind engine.BlockKind, hashes []uint64, from, t
 	return engine.BlockEvent{Kind: kind, Words: hashes, From: int32(from / c.pageSize), To: int32(end), Pass: pass}
 }
 
-// insert adds the first tokens of q, computed in pass, to the tree.
-func (c *prefixCache) insert(q *request, tokens, pass int) {
-	c.announce(q, c.pool.Insert(&q.claim, tokens), tokens, pass)
+// insert adds the first tokens of req, computed in pass, to the tree.
+func (c *prefixCache) insert(req *request, tokens, pass int) {
+	c.recordStored(req, c.pool.Insert(&req.claim, tokens), tokens, pass)
 }
 
-// announce records that tokens [from, to) of q are stored once pass is complete.
-func (c *prefixCache) announce(q *request, from, to, pass int) {
+// recordStored records that tokens [from, to) of req are stored once pass is complete.
+func (c *prefixCache) recordStored(req *request, from, to, pass int) {
 	if !c.reportsEvents {
 		return
 	}
-	if e := c.blockEvent(engine.Stored, c.blockHashes(q), from, to, pass); e.From < e.To {
-		e.Prompt = int32(q.promptLen / c.pageSize)
-		c.stored = append(c.stored, stored{e, q})
+	if e := c.blockEvent(engine.Stored, c.blockHashes(req), from, to, pass); e.From < e.To {
+		e.Prompt = int32(req.promptLen / c.pageSize)
+		c.pendingStores = append(c.pendingStores, pendingStore{e, req})
 	}
 }
 
 // lockLoaded puts the loaded tokens of a request into the tree, where they stay locked.
-func (c *prefixCache) lockLoaded(q *request, tokens int) {
-	c.pool.Insert(&q.claim, tokens)
-	c.pool.Shrink(&q.claim)
-	q.loaded = true
+func (c *prefixCache) lockLoaded(req *request, tokens int) {
+	c.pool.Insert(&req.claim, tokens)
+	c.pool.Shrink(&req.claim)
+	req.hasLoaded = true
 }
 
 // emitUsed emits a Used event: tokens [0, hit) are in the tree, and [hit, found) in lower tiers.
-func (c *prefixCache) emitUsed(q *request, hit, found int, fx *engine.Effects) {
-	if c.reportsEvents && found > 0 {
-		e := c.blockEvent(engine.Used, c.blockHashes(q), 0, hit, c.passes.scheduled)
-		e.Found = int32(min(found/c.pageSize, c.hashCount(e.Words)))
+func (c *prefixCache) emitUsed(req *request, hit, tierEnd int, fx *engine.Effects) {
+	if c.reportsEvents && tierEnd > 0 {
+		e := c.blockEvent(engine.Used, c.blockHashes(req), 0, hit, c.passes.numScheduled)
+		e.Found = int32(min(tierEnd/c.pageSize, c.hashCount(e.Words)))
 		fx.Blocks = append(fx.Blocks, e)
 	}
 }
 
-// noteEvicted records that tokens [from, to) of a sequence have left the tree.
-func (c *prefixCache) noteEvicted(content *kvcache.Content, from, to int) {
-	if e := c.blockEvent(engine.Evicted, content.Words, from, to, c.passes.scheduled+c.ahead); e.From < e.To {
-		c.evicted = append(c.evicted, e)
+// recordEviction records that tokens [from, to) of a sequence have left the tree.
+func (c *prefixCache) recordEviction(content *kvcache.Content, from, to int) {
+	if e := c.blockEvent(engine.Evicted, content.Words, from, to, c.passes.numScheduled+c.passesAhead); e.From < e.To {
+		c.evictions = append(c.evictions, e)
 	}
 }
 
 // emitStored flushes the events if a Stored event is among them.
 func (c *prefixCache) emitStored(fx *engine.Effects) {
-	if len(c.stored) > 0 {
+	if len(c.pendingStores) > 0 {
 		c.flush(fx)
 	}
 }
 
 // flush emits the evictions, and Stored events for the pages of completed passes that are still cached.
 func (c *prefixCache) flush(fx *engine.Effects) {
-	if len(c.evicted)+len(c.stored) == 0 {
+	if len(c.evictions)+len(c.pendingStores) == 0 {
 		return
 	}
-	fx.Blocks = append(fx.Blocks, c.evicted...)
-	c.evicted = c.evicted[:0]
-	c.stored = slices.DeleteFunc(c.stored, func(s stored) bool {
-		if s.Pass >= c.passes.done {
+	fx.Blocks = append(fx.Blocks, c.evictions...)
+	c.evictions = c.evictions[:0]
+	c.pendingStores = slices.DeleteFunc(c.pendingStores, func(s pendingStore) bool {
+		if s.Pass >= c.passes.numDone {
 			return false
 		}
-		if s.by.claim.Held() == 0 { // the request has released its pages, so some may have been evicted
-			s.To = int32(c.pool.Peek(s.by.claim.Content, int(s.To)*c.pageSize) / c.pageSize)
+		if s.owner.claim.Held() == 0 { // the request has released its pages, so some may have been evicted
+			s.To = int32(c.pool.Peek(s.owner.claim.Content, int(s.To)*c.pageSize) / c.pageSize)
 		}
 		if s.From < s.To {
 			fx.Blocks = append(fx.Blocks, s.BlockEvent)

@@ -4,15 +4,15 @@ import "github.com/reprise-sim/reprise/kvcache"
 
 // Constants of SGLang 1.0 SchedulePlanner.
 const (
-	longQueue        = 128 // longest queue for which lpm and hrrn match prefixes
+	maxSortedQueue   = 128 // longest queue for which lpm and hrrn match prefixes
 	inBatchThreshold = 32  // shared uncached tokens that make a request wait for another's prefill
 )
 
-// queued is the scheduling policies' state for a waiting request.
-type queued struct {
+// queueState is the scheduling policies' state for a waiting request.
+type queueState struct {
 	enqueueSeq    int              // its number in the order of entry
-	enqueueClock  int              // queueSorter.clock at that time
-	hit           int              // cached tokens at the latest lookup
+	enqueueClock  int              // queueSorter.tokenClock at that time
+	hitLen        int              // cached tokens at the latest lookup
 	matchedLen    int              // sequence length at the last admission attempt
 	deprioritized bool             // it goes last, because another waiting request will compute its first tokens
 	inWindow      bool             // see queueSorter.lpmWindow
@@ -20,18 +20,18 @@ type queued struct {
 }
 
 // uncachedLen returns how many tokens the prefill has to compute.
-func (q *request) uncachedLen() int { return max(1, q.seqLen()-q.hit) }
+func (q *request) uncachedLen() int { return max(1, q.seqLen()-q.hitLen) }
 
 // inBatchPrefixes holds hashes of the leading tokens of waiting requests with little or no cache hit.
 type inBatchPrefixes map[uint64]bool
 
-// repeats reports whether an earlier waiting request begins with the same n tokens as q, and records those of q. It
+// checkAndAdd reports whether an earlier waiting request begins with the same n tokens as req, and records those of req. It
 // ignores a request with a long cache hit.
-func (h inBatchPrefixes) repeats(q *request, n int) bool {
-	if q.hit > inBatchThreshold || q.seqLen() < n {
+func (h inBatchPrefixes) checkAndAdd(req *request, n int) bool {
+	if req.hitLen > inBatchThreshold || req.seqLen() < n {
 		return false
 	}
-	head := q.claim.Content.Hash(0, n)
+	head := req.claim.Content.Hash(0, n)
 	seen := h[head]
 	h[head] = true
 	return seen

@@ -19,46 +19,46 @@ type Rank struct {
 	planner planner
 
 	// These are fixed once New returns.
-	pageSize        int
-	contextLen      int // maximum sequence length
-	maxRunning      int
-	chunkSize       int   // token budget of a prefill pass (chunked_prefill_size), or unlimited
-	maxPrefill      int   // max_prefill_tokens
-	outputClip      int   // cap on a request's output estimate at admission
-	prefillInterval int   // prefill-free passes after each prefill
-	depth           int   // passes that may be in flight
-	grouped         bool  // one of several data-parallel ranks
-	missingPriority int   // of a request that has none
-	pricedWindow    int64 // as in [engine.Settings]
+	pageSize         int
+	contextLen       int // maximum sequence length
+	maxRunning       int
+	chunkSize        int   // token budget of a prefill pass (chunked_prefill_size), or unlimited
+	maxPrefillTokens int   // max_prefill_tokens
+	outputClip       int   // cap on a request's output estimate at admission
+	prefillInterval  int   // prefill-free passes after each prefill
+	depth            int   // passes that may be in flight
+	inGroup          bool  // one of several data-parallel ranks
+	missingPriority  int   // of a request that has none
+	latencyWindow    int64 // as in [engine.Settings]
 
 	requests requestTable
 	waiting  []*request
 	running  []*request // the decode batch
-	handoff  handoff
+	handoffs handoffQueues
 
-	pool      *kvcache.Radix
-	cache     prefixCache
-	sliding   slidingWindows
-	recurrent recurrentStates
-	lower     engine.Lower // the host cache and the tiers below it; may be nil
+	pool            *kvcache.Radix
+	cache           prefixCache
+	slidingWindows  slidingWindows
+	recurrentStates recurrentStates
+	lowerTiers      engine.Lower // the host cache and the tiers below it; may be nil
 
-	passes       passQueue
-	sampler      sampler
-	ratio        newTokenRatio
-	intervalLeft int            // passes for which prefills still have to wait
-	inStep       bool           // between Schedule and Stepped
-	rejections   engine.Effects // emitted when a pass completes
-	crash        string         // reason, if the engine has crashed
+	passes        passQueue
+	sampler       tokenSampler
+	newTokenRatio newTokenRatio
+	intervalLeft  int            // passes for which prefills still have to wait
+	inStep        bool           // between Schedule and Stepped
+	rejections    engine.Effects // emitted when a pass completes
+	crashReason   string         // reason, if the engine has crashed
 }
 
 // planner is the part of a rank in which SGLang and AISimulate differ. Both implementations embed
 // the [Rank] that they plan for.
 type planner interface {
-	// refuse returns why a non-empty prompt can never be served, or "".
-	refuse(e *engine.Request) string
+	// rejectReason returns why a non-empty prompt can never be served, or "".
+	rejectReason(call *engine.Request) string
 	// setLengths sets a new request's output limit and length, and its refusal if it is too long.
-	setLengths(q *request)
-	enqueue(q *request)
+	setLengths(req *request)
+	enqueue(req *request)
 	// defersAbort reports whether a cancelled running request keeps its pages until its next result.
 	defersAbort() bool
 	// wake signals an external change to the queue or the pool.
@@ -67,12 +67,12 @@ type planner interface {
 	// plan fills the next batch. If it stays empty, retry reports whether another call may decide
 	// differently.
 	plan(b *batch, fx *engine.Effects) (retry bool)
-	// stepped is called after each plan; see [engine.Coupled].
-	stepped(prefills, computes bool)
+	// afterStep is called after each plan; see [engine.Coupled].
+	afterStep(prefills, computes bool)
 	// cacheRequest inserts a request's leading tokens, computed in pass, into the tree.
-	cacheRequest(q *request, tokens, pass int)
-	// prefilled is called when a request's last chunk completes, unless its pages are then freed.
-	prefilled(q *request, tokens, pass int)
+	cacheRequest(req *request, tokens, pass int)
+	// afterPrefill is called when a request's last chunk completes, unless its pages are then freed.
+	afterPrefill(req *request, tokens, pass int)
 
 	// stretchLimit returns how many of the next passes, at most limit, decode without other work.
 	stretchLimit(limit int) int
@@ -83,8 +83,8 @@ type planner interface {
 	// afterPasses updates the planner's counters for n passes that were scheduled in bulk, or in which the rank rested.
 	afterPasses(n int)
 
-	// reserve allocates pages for the hand-offs at the front of the queue.
-	reserve(fx *engine.Effects)
+	// reserveHandoffs allocates pages for the hand-offs at the front of the queue.
+	reserveHandoffs(fx *engine.Effects)
 }
 
 // unlimited stands for no limit. It leaves room for additions without overflow.
@@ -99,22 +99,22 @@ var (
 
 // New creates an empty rank from settings that [Resolve] has accepted.
 func New(s *engine.Settings) *Rank {
-	g := &s.SGLang
+	sglang := &s.SGLang
 	r := &Rank{
 		pageSize: s.BlockSize, contextLen: optional.Or(s.MaxModelLen, math.MaxInt32), maxRunning: s.MaxNumSeqs,
-		chunkSize: unlimited, maxPrefill: g.MaxPrefillTokens, outputClip: g.ClipMaxNewTokens,
-		prefillInterval: g.PrefillDecodeInterval, depth: 1, grouped: s.DPSize > 1, pricedWindow: s.PricedWindow,
+		chunkSize: unlimited, maxPrefillTokens: sglang.MaxPrefillTokens, outputClip: sglang.ClipMaxNewTokens,
+		prefillInterval: sglang.PrefillDecodeInterval, depth: 1, inGroup: s.DPSize > 1, latencyWindow: s.PricedWindow,
 	}
-	if chunks(s) {
-		r.chunkSize = g.ChunkedPrefillSize / s.DPSize
+	if chunksPrefill(s) {
+		r.chunkSize = sglang.ChunkedPrefillSize / s.DPSize
 	}
 	if s.Speculative != nil {
-		r.sampler = sampler{drafts: s.Speculative.NumTokens, acceptance: s.Speculative.NewAcceptance(0)}
+		r.sampler = tokenSampler{numDrafts: s.Speculative.NumTokens, acceptance: s.Speculative.NewAcceptance(0)}
 	}
-	if v, isSGLang := versions[s.Rules]; isSGLang {
-		r.planner = newSGLang(r, s, v)
+	if v, isSGLang := versionByName[s.Rules]; isSGLang {
+		r.planner = newSGLangPlanner(r, s, v)
 	} else {
-		r.planner = newAISimulate(r, s)
+		r.planner = newAISimulatePlanner(r, s)
 	}
 	return r
 }
@@ -123,8 +123,8 @@ func New(s *engine.Settings) *Rank {
 func (r *Rank) setPool(pages int, rules kvcache.RadixRules) {
 	r.pool = kvcache.NewRadix(pages, r.pageSize, rules)
 	r.cache = prefixCache{pool: r.pool, pageSize: r.pageSize, passes: &r.passes}
-	r.sliding = slidingWindows{pool: r.pool, pageSize: r.pageSize, cache: &r.cache}
-	r.recurrent = recurrentStates{pool: r.pool, cache: &r.cache}
+	r.slidingWindows = slidingWindows{pool: r.pool, pageSize: r.pageSize, cache: &r.cache}
+	r.recurrentStates = recurrentStates{pool: r.pool, cache: &r.cache}
 }
 
 // Speculate implements [engine.Speculator].
@@ -134,97 +134,99 @@ func (r *Rank) Speculate(a engine.Acceptance) { r.sampler.acceptance = a }
 func (r *Rank) Depth() int { return r.depth }
 
 // Refuse implements [engine.Rank].
-func (r *Rank) Refuse(e *engine.Request) string {
-	if e.InputTokens == 0 {
+func (r *Rank) Refuse(call *engine.Request) string {
+	if call.InputTokens == 0 {
 		return "empty_prompt"
 	}
-	return r.planner.refuse(e)
+	return r.planner.rejectReason(call)
 }
 
-func tooLong(prompt, most int) string { return fmt.Sprintf("max_model_len: %d of %d", prompt, most) }
+func tooLongReason(promptLen, maxLen int) string {
+	return fmt.Sprintf("max_model_len: %d of %d", promptLen, maxLen)
+}
 
-func (r *Rank) needsPages(tokens int) string {
+func (r *Rank) pageShortageReason(tokens int) string {
 	return fmt.Sprintf("needs_blocks: %d of %d", r.pool.Up(tokens)/r.pageSize, r.pool.Size()/r.pageSize)
 }
 
 // Submit implements [engine.Rank].
-func (r *Rank) Submit(e *engine.Request) {
-	q := r.newRequest(e, waiting)
-	r.requests.setComputed(q, 0)
-	r.planner.enqueue(q)
+func (r *Rank) Submit(call *engine.Request) {
+	req := r.newRequest(call, stateWaiting)
+	r.requests.setComputed(req, 0)
+	r.planner.enqueue(req)
 }
 
 // Cancel implements [engine.Rank]. Under SGLang's rules a running request keeps its
 // pages until its next result, and is cached then.
 func (r *Rank) Cancel(row int32, fx *engine.Effects) bool {
-	q := r.requests.find(row)
-	if q == nil { // it may have been rejected, with the event still to come
+	req := r.requests.find(row)
+	if req == nil { // it may have been rejected, with the event still to come
 		n := len(r.rejections.Events)
 		r.rejections.Events = slices.DeleteFunc(r.rejections.Events, func(e engine.Event) bool { return e.Row == row })
 		return len(r.rejections.Events) < n
 	}
-	if q.state == held {
+	if req.state == stateHeld {
 		r.Release(row, fx)
 		return true
 	}
-	q.flushTokens(fx)
-	q.cancelled = true
-	q.Hold = false
-	if q.state == running && r.planner.defersAbort() {
+	req.flushTokens(fx)
+	req.cancelled = true
+	req.Hold = false
+	if req.state == stateRunning && r.planner.defersAbort() {
 		return true
 	}
-	if q.state == loading {
-		r.lower.Forget(row)
+	if req.state == stateLoading {
+		r.lowerTiers.Forget(row)
 	}
-	if q.claim.Held() > 0 {
+	if req.claim.Held() > 0 {
 		r.planner.wake()
 	}
-	if q.state == running {
-		r.running = slices.DeleteFunc(r.running, func(o *request) bool { return o == q })
+	if req.state == stateRunning {
+		r.running = slices.DeleteFunc(r.running, func(other *request) bool { return other == req })
 	}
-	r.remove(q)
+	r.removeRequest(req)
 	r.waiting = slices.DeleteFunc(r.waiting, isGone)
-	r.handoff.dropGone()
+	r.handoffs.dropGone()
 	r.reserveIfIdle(fx)
 	return true
 }
 
 // Abandon implements [engine.Rank].
 func (r *Rank) Abandon(fx *engine.Effects) {
-	for _, q := range r.requests.all {
-		q.flushTokens(fx)
+	for _, req := range r.requests.live {
+		req.flushTokens(fx)
 	}
 }
 
 // Stuck implements [engine.Rank]. The reason names what the request lacks: the prefill budget, the pool of the sliding
 // windows, or else pages.
 func (r *Rank) Stuck() (row int32, reason string, ok bool) {
-	if r.crash != "" {
-		return r.requests.all[0].Row, r.crash, true
+	if r.crashReason != "" {
+		return r.requests.live[0].Row, r.crashReason, true
 	}
-	q := r.stuckRequest()
-	if q == nil {
+	req := r.stuckRequest()
+	if req == nil {
 		return 0, "", false
 	}
-	need := r.pool.Up(q.seqLen()) + min(q.outputsLeft(), r.outputClip) + 1 // tokens that admission asks for
+	need := r.pool.Up(req.seqLen()) + min(req.outputsLeft(), r.outputClip) + 1 // tokens that admission asks for
 	fitsPool := need+r.pageSize < r.pool.Size()
-	if n := min(r.pool.Up(q.seqLen()), r.chunkSize); fitsPool && n > r.maxPrefill {
-		return q.Row, fmt.Sprintf("needs_budget: %d of %d", n, r.maxPrefill), true
+	if n := min(r.pool.Up(req.seqLen()), r.chunkSize); fitsPool && n > r.maxPrefillTokens {
+		return req.Row, fmt.Sprintf("needs_budget: %d of %d", n, r.maxPrefillTokens), true
 	}
-	if fitsPool && r.sliding.enabled() {
-		windows := r.sliding.need(q.seqLen(), q.outputsLeft(), r.chunkSize)
-		return q.Row, r.sliding.shortage(max(windows, r.pool.Side().Size()+1)), true
+	if fitsPool && r.slidingWindows.enabled() {
+		windowTokens := r.slidingWindows.tokensNeeded(req.seqLen(), req.outputsLeft(), r.chunkSize)
+		return req.Row, r.slidingWindows.shortageReason(max(windowTokens, r.pool.Side().Size()+1)), true
 	}
-	return q.Row, r.needsPages(max(need, r.pool.Size()+1)), true
+	return req.Row, r.pageShortageReason(max(need, r.pool.Size()+1)), true
 }
 
 // stuckRequest returns the request to give up after an empty plan, or nil if a pass or a transfer may still free pages.
 func (r *Rank) stuckRequest() *request {
-	transfers := r.requests.count[loading] + r.requests.count[reserved] + r.requests.count[held]
+	transfers := r.requests.countByState[stateLoading] + r.requests.countByState[stateReserved] + r.requests.countByState[stateHeld]
 	if r.passes.inFlight() > 0 || transfers > 0 {
 		return nil
 	}
-	for _, list := range [][]*request{r.running, r.waiting, r.requests.all} {
+	for _, list := range [][]*request{r.running, r.waiting, r.requests.live} {
 		if len(list) > 0 {
 			return list[0]
 		}
@@ -235,24 +237,24 @@ func (r *Rank) stuckRequest() *request {
 // Load implements [engine.Rank]: the gauges of the queue and the pool.
 func (r *Rank) Load() engine.Load {
 	return engine.Load{
-		Waiting:       len(r.requests.all) - r.requests.count[running] - r.requests.count[held] + len(r.rejections.Events),
-		Running:       r.requests.count[running],
+		Waiting:       len(r.requests.live) - r.requests.countByState[stateRunning] - r.requests.countByState[stateHeld] + len(r.rejections.Events),
+		Running:       r.requests.countByState[stateRunning],
 		BlocksUsed:    (r.pool.Size() - r.pool.Available()) / r.pageSize,
 		BlocksCached:  r.pool.Evictable() / r.pageSize,
 		BlocksTotal:   r.pool.Size() / r.pageSize,
-		PrefillTokens: r.requests.backlog,
+		PrefillTokens: r.requests.backlogTokens,
 	}
 }
 
 // Resident implements [engine.Rank].
 func (r *Rank) Resident(prompt *token.Seq) int { return r.cache.hitLen(prompt) }
 
-// capacity returns the total and the available tokens of the pool. With sliding windows every token needs room in the
+// tokenCapacity returns the total and the available tokens of the pool. With sliding windows every token needs room in the
 // window pool too, so the smaller figures of the two pools count.
-func (r *Rank) capacity() (size, available int) {
+func (r *Rank) tokenCapacity() (size, available int) {
 	size = r.pool.Size()
 	available = r.pool.Available()
-	if r.sliding.enabled() {
+	if r.slidingWindows.enabled() {
 		return min(size, r.pool.Side().Size()), min(available, r.pool.Side().Available())
 	}
 	return size, available

@@ -4,51 +4,51 @@ import "github.com/reprise-sim/reprise/engine"
 
 // Defaults of SGLang 1.0 environ.py.
 const (
-	initialRatio = 0.7  // SGLANG_INIT_NEW_TOKEN_RATIO
-	lowestFactor = 0.14 // SGLANG_MIN_NEW_TOKEN_RATIO_FACTOR
-	decaySteps   = 600  // SGLANG_NEW_TOKEN_RATIO_DECAY_STEPS
-	retractSteps = 20   // SGLANG_RETRACT_DECODE_STEPS
+	initialRatio   = 0.7  // SGLANG_INIT_NEW_TOKEN_RATIO
+	minRatioFactor = 0.14 // SGLANG_MIN_NEW_TOKEN_RATIO_FACTOR
+	decaySteps     = 600  // SGLANG_NEW_TOKEN_RATIO_DECAY_STEPS
+	retractSteps   = 20   // SGLANG_RETRACT_DECODE_STEPS
 )
 
 // newTokenRatio is the new-token ratio: the share of their remaining outputs that admission
 // expects running requests to generate.
 // It starts at initial and falls by step with each decode pass, down to lowest. A retraction sets it anew.
-type newTokenRatio struct{ now, initial, lowest, step float64 }
+type newTokenRatio struct{ current, initial, minimum, step float64 }
 
 // newRatio returns the ratio of a new rank, which starts no higher than most.
-func newRatio(s *engine.Settings, most float64) newTokenRatio {
+func newRatio(s *engine.Settings, maxInitial float64) newTokenRatio {
 	scale := s.SGLang.Conservativeness
 	if s.DPSize > 1 {
 		scale *= 0.3 // as SGLang's ServerArgs do under attention data parallelism
 	}
-	initial := min(float64(initialRatio*scale), most)
-	lowest := float64(lowestFactor * initial)
-	return newTokenRatio{initial, initial, lowest, (initial - lowest) / decaySteps}
+	initial := min(float64(initialRatio*scale), maxInitial)
+	minimum := float64(minRatioFactor * initial)
+	return newTokenRatio{initial, initial, minimum, (initial - minimum) / decaySteps}
 }
 
 // decay applies n steps one by one, because multiplying would round differently.
 func (r *newTokenRatio) decay(n int) {
-	now := r.now
-	for ; n > 0 && now > r.lowest; n-- {
-		now -= r.step
+	ratio := r.current
+	for ; n > 0 && ratio > r.minimum; n-- {
+		ratio -= r.step
 	}
-	r.now = max(now, r.lowest)
+	r.current = max(ratio, r.minimum)
 }
 
-// floor returns a value that the ratio does not fall below within n steps.
-func (r *newTokenRatio) floor(n int) float64 {
-	return min(r.now, max(r.lowest, r.now-float64(float64(n+1)*r.step)))
+// lowerBound returns a value that the ratio does not fall below within n steps.
+func (r *newTokenRatio) lowerBound(n int) float64 {
+	return min(r.current, max(r.minimum, r.current-float64(float64(n+1)*r.step)))
 }
 
 // estimate sets the ratio after a retraction: the survivors' outputs so far, plus retractSteps each, over their limits.
 func (r *newTokenRatio) estimate(survivors []*request) {
 	generated := 0
-	asked := 1 // avoids a division by zero
-	for _, q := range survivors {
-		generated += q.outputsDone + retractSteps
-		asked += q.maxNew
+	requested := 1 // avoids a division by zero
+	for _, req := range survivors {
+		generated += req.outputsDone + retractSteps
+		requested += req.maxNewTokens
 	}
-	r.now = min(1, float64(generated)/float64(asked))
+	r.current = min(1, float64(generated)/float64(requested))
 }
 
-func (r *newTokenRatio) reset() { r.now = r.initial }
+func (r *newTokenRatio) reset() { r.current = r.initial }

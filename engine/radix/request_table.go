@@ -5,47 +5,47 @@ import "slices"
 // requestTable holds every request of a rank, whichever list it is in. All changes of a request's state
 // go through it, which keeps the sums right.
 type requestTable struct {
-	all     []*request  // in no particular order
-	count   [states]int // requests by state
-	backlog int         // prompt tokens that are not computed yet
+	live          []*request            // in no particular order
+	countByState  [numRequestStates]int // requests by state
+	backlogTokens int                   // prompt tokens that are not computed yet
 }
 
-func (t *requestTable) add(q *request) {
-	q.index = len(t.all)
-	t.all = append(t.all, q)
-	t.count[q.state]++
+func (t *requestTable) add(req *request) {
+	req.tableIndex = len(t.live)
+	t.live = append(t.live, req)
+	t.countByState[req.state]++
 }
 
-func (t *requestTable) remove(q *request) {
-	t.move(q, gone)
-	t.setComputed(q, q.promptLen)
-	last := len(t.all) - 1
-	t.all[last].index = q.index
-	t.all[q.index] = t.all[last]
-	t.all = slices.Delete(t.all, last, last+1)
+func (t *requestTable) remove(req *request) {
+	t.setState(req, stateGone)
+	t.setComputed(req, req.promptLen)
+	last := len(t.live) - 1
+	t.live[last].tableIndex = req.tableIndex
+	t.live[req.tableIndex] = t.live[last]
+	t.live = slices.Delete(t.live, last, last+1)
 }
 
-func (t *requestTable) move(q *request, to state) {
-	t.count[q.state]--
-	t.count[to]++
-	q.state = to
+func (t *requestTable) setState(req *request, to requestState) {
+	t.countByState[req.state]--
+	t.countByState[to]++
+	req.state = to
 }
 
 // setComputed records how many prompt tokens are computed and updates the backlog.
-func (t *requestTable) setComputed(q *request, tokens int) {
-	t.backlog -= q.uncomputed
-	q.uncomputed = max(0, q.promptLen-tokens)
-	t.backlog += q.uncomputed
+func (t *requestTable) setComputed(req *request, tokens int) {
+	t.backlogTokens -= req.uncomputedTokens
+	req.uncomputedTokens = max(0, req.promptLen-tokens)
+	t.backlogTokens += req.uncomputedTokens
 }
 
 // find returns the request of a row, nil if there is none.
-func (t *requestTable) find(row int32) *request { return findIn(t.all, row) }
+func (t *requestTable) find(row int32) *request { return findIn(t.live, row) }
 
 // findIn returns the request of a row in a list, or nil. It skips cancelled requests, which may linger.
 func findIn(list []*request, row int32) *request {
-	for _, q := range list {
-		if q.Row == row && !q.cancelled {
-			return q
+	for _, req := range list {
+		if req.Row == row && !req.cancelled {
+			return req
 		}
 	}
 	return nil

@@ -18,7 +18,7 @@ func (r *Rank) SteadyRounds(work []latency.Pass) int {
 	if !isSGLang {
 		return 0
 	}
-	usesStretches := r.sampler.drafts == 0 && p.micro.stages <= 1 && len(r.running) > 0 // plain decoding has a faster path
+	usesStretches := r.sampler.numDrafts == 0 && p.microBatches.numStages <= 1 && len(r.running) > 0 // plain decoding has a faster path
 	if usesStretches || !p.batchIsStable() {
 		return 0
 	}
@@ -28,28 +28,28 @@ func (r *Rank) SteadyRounds(work []latency.Pass) int {
 		}
 		return engine.Resting
 	}
-	reopens := p.batchIsFull && (p.preempts || p.sliding.enabled()) // these retry admission in every pass
-	if p.prefillOnly || !p.admissionClosed() || reopens {
+	retriesAdmission := p.batchIsFull && (p.priorityPreemption || p.slidingWindows.enabled()) // these retry admission in every pass
+	if p.prefillOnly || !p.admissionClosed() || retriesAdmission {
 		return 0
 	}
-	_, room := r.capacity()
-	each := 1 + r.sampler.drafts
+	_, available := r.tokenCapacity()
+	tokensPerPass := 1 + r.sampler.numDrafts
 	margin := 2 * r.pageSize // tokens per request: a page of rounding, and the spare page that each pass frees
-	n := min(p.steadyTokens(), room/len(r.running)-margin) / each
-	if n <= 0 {
+	passesEach := min(p.steadyTokens(), available/len(r.running)-margin) / tokensPerPass
+	if passesEach <= 0 {
 		return 0
 	}
 	seqs := int64(len(r.passes.batches[0].entries))
 	work[0] = latency.Pass{
-		DecodeSeqs: seqs, DecodeNew: seqs * int64(each), Sampled: seqs,
-		PoolTokens: int64(r.pool.Size()), Window: r.pricedWindow,
+		DecodeSeqs: seqs, DecodeNew: seqs * int64(tokensPerPass), Sampled: seqs,
+		PoolTokens: int64(r.pool.Size()), Window: r.latencyWindow,
 	}
-	return n * p.stride() // n counts the passes of one request
+	return passesEach * p.passStride() // passesEach counts the passes of one request
 }
 
-// stride returns after how many passes a request is scheduled again.
-func (p *sglangPlanner) stride() int {
-	if p.micro.stages > 1 {
+// passStride returns after how many passes a request is scheduled again.
+func (p *sglangPlanner) passStride() int {
+	if p.microBatches.numStages > 1 {
 		return len(p.passes.batches)
 	}
 	return 1
@@ -57,11 +57,11 @@ func (p *sglangPlanner) stride() int {
 
 // batchIsStable reports whether no request is about to join the decode batch, and nothing waits to be reported.
 func (p *sglangPlanner) batchIsStable() bool {
-	needsMerge := len(p.lastBatch) > 0 || len(p.running) != p.requests.count[running] // a prefill has yet to join
-	joins := needsMerge || p.handoff.joins(p.maxRunning-len(p.running))
-	reports := len(p.rejections.Events)+len(p.cache.stored) > 0 || p.handoff.pending()
+	needsMerge := len(p.lastBatch) > 0 || len(p.running) != p.requests.countByState[stateRunning] // a prefill has yet to join
+	joins := needsMerge || p.handoffs.canJoinBatch(p.maxRunning-len(p.running))
+	reports := len(p.rejections.Events)+len(p.cache.pendingStores) > 0 || p.handoffs.reservationDue()
 	// A pipeline also counts the prefill interval down in the steps that schedule nothing.
-	countsDown := p.micro.stages > 1 && p.intervalLeft > 0
+	countsDown := p.microBatches.numStages > 1 && p.intervalLeft > 0
 	waits := p.awaitsResult || p.awaitsPrefill() || countsDown
 	return !joins && !reports && !waits
 }
@@ -69,40 +69,40 @@ func (p *sglangPlanner) batchIsStable() bool {
 // steadyTokens returns how many tokens every request can get before one of them may end. It returns 0 unless each pass
 // in flight decodes the whole running list or, in a pipeline, the passes divide that list among them in its order.
 func (p *sglangPlanner) steadyTokens() (tokens int) {
-	stages := max(1, p.micro.stages)
-	each := int32(1 + p.sampler.drafts)
+	stages := max(1, p.microBatches.numStages)
+	tokensPerPass := int32(1 + p.sampler.numDrafts)
 	batchPerPass := len(p.passes.batches) == p.passes.inFlight()
 	atDepth := stages > 1 || len(p.passes.batches) == p.depth
 	if !batchPerPass || !atDepth {
 		return 0
 	}
-	share := (len(p.running) + stages - 1) / stages
-	rest := p.running // the requests that the remaining batches must have, in this order
+	maxSeqs := (len(p.running) + stages - 1) / stages
+	expected := p.running // the requests that the remaining batches must have, in this order
 	tokens = unlimited
 	for _, b := range p.passes.batches {
 		if stages == 1 {
-			rest = p.running
+			expected = p.running
 		}
 		n := len(b.entries)
-		withinShare := n > 0 && n <= min(share, len(rest))
-		isShare := withinShare && (stages > 1 || n == share) // without a pipeline, a pass has the whole batch
-		if b.prefills > 0 || !isShare {
+		withinMax := n > 0 && n <= min(maxSeqs, len(expected))
+		hasSteadySize := withinMax && (stages > 1 || n == maxSeqs) // without a pipeline, a pass has the whole batch
+		if b.numPrefills > 0 || !hasSteadySize {
 			return 0
 		}
 		for i := range b.entries {
 			entry := &b.entries[i]
-			q := rest[i]
-			// Stop before the last token of maxNew, at which [sglangPlanner.finishes] takes the request out of the batch.
-			tokens = min(tokens, min(q.outputLen, q.maxNew-1)-q.outputsPlanned)
-			repeats := entry.request == q && entry.tokens == each && q.validIn(b)
-			mayHaveEvent := q.cancelled || q.outputsDone == 0 || tokens < int(each)
+			req := expected[i]
+			// Stop before the last token of maxNewTokens, at which [sglangPlanner.isFinishing] takes the request out of the batch.
+			tokens = min(tokens, min(req.outputLen, req.maxNewTokens-1)-req.outputsPlanned)
+			repeats := entry.request == req && entry.tokens == tokensPerPass && req.validIn(b)
+			mayHaveEvent := req.cancelled || req.outputsDone == 0 || tokens < int(tokensPerPass)
 			if !repeats || mayHaveEvent {
 				return 0
 			}
 		}
-		rest = rest[n:]
+		expected = expected[n:]
 	}
-	if len(rest) > 0 {
+	if len(expected) > 0 {
 		return 0
 	}
 	return tokens
@@ -115,31 +115,31 @@ func (r *Rank) Round(work []latency.Pass, fx *engine.Effects) (continued int, lo
 	need := p.completeRound(b)
 	p.makeRoomAgain(b, need)
 	p.decodeAgain(b, need > 0, &work[0], fx)
-	r.passes.scheduled++
-	return b.continued, len(r.cache.evicted) > 0
+	r.passes.numScheduled++
+	return b.continuedTokens, len(r.cache.evictions) > 0
 }
 
 // completeRound is [Rank.Complete] for the oldest batch, whose tokens it notes for EndRounds. It returns the
 // KV slots that the same requests need for their next pass.
 func (p *sglangPlanner) completeRound(b *batch) (need int) {
-	tracks := p.recurrent.buffered()
+	tracksStates := p.recurrentStates.hasBuffer()
 	for i := range b.entries {
 		entry := &b.entries[i]
-		q := entry.request
-		q.outputsDone += int(entry.outputs)
-		if tracks {
-			p.recurrent.trackDecodes(q, int(entry.outputs))
+		req := entry.request
+		req.outputsDone += int(entry.numOutputs)
+		if tracksStates {
+			p.recurrentStates.trackDecodes(req, int(entry.numOutputs))
 		}
-		if q.unreported.passes == 0 {
-			q.unreported.from = p.passes.done
+		if req.unreported.passes == 0 {
+			req.unreported.firstPass = p.passes.numDone
 		}
-		q.unreported.passes++
-		q.unreported.tokens += entry.outputs
-		if target := p.allocTarget(q); target > q.claim.Held() {
-			need += p.pool.Missing(&q.claim, target)
+		req.unreported.passes++
+		req.unreported.tokens += entry.numOutputs
+		if target := p.allocTarget(req); target > req.claim.Held() {
+			need += p.pool.Missing(&req.claim, target)
 		}
 	}
-	p.passes.done++
+	p.passes.numDone++
 	return need
 }
 
@@ -147,72 +147,72 @@ func (p *sglangPlanner) completeRound(b *batch) (need int) {
 // planned pass: first for the need, then for a spare page per request.
 func (p *sglangPlanner) makeRoomAgain(b *batch, need int) {
 	spare := p.pageSize * len(b.entries)
-	if !p.sliding.enabled() && p.pool.Free() >= max(need, spare) {
+	if !p.slidingWindows.enabled() && p.pool.Free() >= max(need, spare) {
 		return
 	}
 	p.pool.MakeRoom(need)
-	if p.sliding.enabled() {
+	if p.slidingWindows.enabled() {
 		for i := range b.entries {
-			p.sliding.retire(b.entries[i].request, b.entries[i].seqLen()-1, retireInterval)
+			p.slidingWindows.retire(b.entries[i].request, b.entries[i].seqLen()-1, retireInterval)
 		}
 	}
 	p.pool.MakeRoom(spare)
 }
 
-// decodeAgain makes b the next pass, and describes it in c. grows is set if a request needs pages.
-func (p *sglangPlanner) decodeAgain(b *batch, grows bool, c *latency.Pass, fx *engine.Effects) {
-	b.from = p.passes.scheduled
-	b.to = p.passes.scheduled + 1
-	b.continued = 0
-	c.DecodeSeqs = 0
-	c.DecodeNew = 0
-	c.DecodeContext = 0
-	c.DecodeLongest = 0
-	c.WindowDecodes = 0
-	c.WindowOpen = 0
+// decodeAgain makes b the next pass, and describes it in cost. grows is set if a request needs pages.
+func (p *sglangPlanner) decodeAgain(b *batch, grows bool, cost *latency.Pass, fx *engine.Effects) {
+	b.startPass = p.passes.numScheduled
+	b.endPass = p.passes.numScheduled + 1
+	b.continuedTokens = 0
+	cost.DecodeSeqs = 0
+	cost.DecodeNew = 0
+	cost.DecodeContext = 0
+	cost.DecodeLongest = 0
+	cost.WindowDecodes = 0
+	cost.WindowOpen = 0
 	for i := range b.entries {
 		entry := &b.entries[i]
-		q := entry.request
+		req := entry.request
 		if grows {
-			p.pool.Grow(&q.claim, p.allocTarget(q))
+			p.pool.Grow(&req.claim, p.allocTarget(req))
 		}
-		length := q.promptLen + q.outputsPlanned
-		c.AddDecode(int64(length))
-		entry.before = int32(length - 1)
+		length := req.promptLen + req.outputsPlanned
+		cost.AddDecode(int64(length))
+		entry.offset = int32(length - 1)
 		switch {
-		case p.sampler.drafts > 0:
-			entry.outputs = p.sampler.acceptance.Tokens(&q.Request, int32(q.outputsPlanned), int32(p.sampler.drafts))
-			entry.accepted = entry.outputs - 1
-		case q.unreported.passes == 1 || len(p.passes.batches) == 1: // its first round, or it decodes in every pass
-			b.extendRun(q, fx)
+		case p.sampler.numDrafts > 0:
+			entry.numOutputs = p.sampler.acceptance.Tokens(&req.Request, int32(req.outputsPlanned), int32(p.sampler.numDrafts))
+			entry.acceptedDrafts = entry.numOutputs - 1
+		case req.unreported.passes == 1 || len(p.passes.batches) == 1: // its first round, or it decodes in every pass
+			b.extendRun(req, fx)
 		default: // in a pipeline each token is a run of its own, and EndRounds reports the previous one
-			q.runFrom = b.from
-			q.runTo = b.to
+			req.runStartPass = b.startPass
+			req.runEndPass = b.endPass
 		}
-		q.outputsPlanned += int(entry.outputs)
-		q.kvLen += int(entry.outputs)
-		q.lastPass = p.passes.scheduled
+		req.outputsPlanned += int(entry.numOutputs)
+		req.kvLen += int(entry.numOutputs)
+		req.lastPass = p.passes.numScheduled
 	}
-	drafts := int64(p.sampler.drafts)
+	drafts := int64(p.sampler.numDrafts)
 	// AddDecode has counted one token for each request. The drafts come on top.
-	c.Sampled = c.DecodeSeqs
-	c.DecodeNew += drafts * c.DecodeSeqs
-	c.DecodeContext += drafts * c.DecodeSeqs
-	c.DecodeLongest += drafts
+	cost.Sampled = cost.DecodeSeqs
+	cost.DecodeNew += drafts * cost.DecodeSeqs
+	cost.DecodeContext += drafts * cost.DecodeSeqs
+	cost.DecodeLongest += drafts
 }
 
 // EndRounds implements [engine.Repeater].
 func (r *Rank) EndRounds(n int, dst []engine.Yield) []engine.Yield {
 	p := r.planner.(*sglangPlanner)
 	if len(r.running) == 0 {
-		r.passes.scheduled += n
-		r.passes.done += n
-		p.countDown(n, 0)
+		r.passes.numScheduled += n
+		r.passes.numDone += n
+		p.countDownInterval(n, 0)
 		return dst
 	}
 	p.afterPasses(n)
-	r.ratio.decay(n)
-	if p.micro.stages > 1 { // the micro-batches have taken turns, so restore the running list from their order
+	r.newTokenRatio.decay(n)
+	if p.microBatches.numStages > 1 { // the micro-batches have taken turns, so restore the running list from their order
 		r.running = r.running[:0]
 		for _, b := range r.passes.batches {
 			for i := range b.entries {
@@ -220,19 +220,19 @@ func (r *Rank) EndRounds(n int, dst []engine.Yield) []engine.Yield {
 			}
 		}
 	}
-	stride := int32(p.stride())
-	yields := r.sampler.drafts > 0 || stride > 1 // otherwise the open runs hold the tokens
-	for _, q := range r.running {
-		u := q.unreported
-		if r.sampler.drafts == 0 { // decodeAgain has dealt with the first round's token, as part of a run
-			u = unreported{from: u.from + int(stride), passes: u.passes - 1, tokens: u.tokens - 1}
+	stride := int32(p.passStride())
+	yields := r.sampler.numDrafts > 0 || stride > 1 // otherwise the open runs hold the tokens
+	for _, req := range r.running {
+		unreported := req.unreported
+		if r.sampler.numDrafts == 0 { // decodeAgain has dealt with the first round's token, as part of a run
+			unreported = unreportedTokens{firstPass: unreported.firstPass + int(stride), passes: unreported.passes - 1, tokens: unreported.tokens - 1}
 		}
-		if yields && u.passes > 0 {
+		if yields && unreported.passes > 0 {
 			dst = append(dst, engine.Yield{
-				Row: q.Row, Pass: u.from, Passes: u.passes, Stride: stride, Tokens: u.tokens, Drafts: int32(r.sampler.drafts),
+				Row: req.Row, Pass: unreported.firstPass, Passes: unreported.passes, Stride: stride, Tokens: unreported.tokens, Drafts: int32(r.sampler.numDrafts),
 			})
 		}
-		q.unreported = unreported{}
+		req.unreported = unreportedTokens{}
 	}
 	return dst
 }

@@ -9,64 +9,64 @@ import (
 )
 
 // sglangPlanner is the [planner] that decides as SGLang's Scheduler.get_next_batch_to_run does. Its fields are what that
-// scheduler remembers from one iteration of its event loop to the next, and the embedded [version] has the differences
+// scheduler remembers from one iteration of its event loop to the next, and the embedded [versionRules] has the differences
 // between releases. A prefilled request joins the decode batch (Rank.running) only at the start of the next plan, by
 // way of lastBatch. The planner interface describes the methods that have no comment here.
 type sglangPlanner struct {
 	*Rank
-	version
-	settings engine.SGLang
-	mixed    bool // decodes may join a prefill pass
-	preempts bool // an urgent request may displace running ones
-	minFree  int  // prefills wait for this many free slots
+	versionRules
+	settings           engine.SGLang
+	mixedChunk         bool // decodes may join a prefill pass
+	priorityPreemption bool // an urgent request may displace running ones
+	minFreeSlots       int  // prefills wait for this many free slots
 
-	chunked       *request   // chunked_req: partially prefilled, and in no list
+	chunkedReq    *request   // chunked_req: partially prefilled, and in no list
 	chunkUncached bool       // its latest chunk is not in the tree yet
 	lastBatch     []*request // the requests of the previous plan, if it was a prefill
 	batchIsFull   bool       // batch_is_full: no request is admitted until one leaves the decode batch
 	prefillOnly   bool       // no request that has joined the decode batch wants output, so that batch does not run
 
-	hasResult    bool // the current event-loop iteration has a result to process
-	awaitsResult bool // the current iteration waits for the result before it plans
-	lastPrefill  int  // latest pass in which a rank of the group prefills
+	hasResult       bool // the current event-loop iteration has a result to process
+	awaitsResult    bool // the current iteration waits for the result before it plans
+	lastPrefillPass int  // latest pass in which a rank of the group prefills
 
-	lastBatchTokens int // size of the latest prefill batch
-	decodeAging     int // size of the prefill batch that became the decode batch; see version.decodesAge
+	lastBatchTokens   int // size of the latest prefill batch
+	decodeAgingTokens int // size of the prefill batch that became the decode batch; see versionRules.decodesAgeQueue
 
-	sorter    queueSorter
-	admission admission
-	micro     microBatches
+	sorter       queueSorter
+	adder        prefillAdder
+	microBatches microBatches
 }
 
-func newSGLang(r *Rank, s *engine.Settings, v version) *sglangPlanner {
-	g := s.SGLang
+func newSGLangPlanner(r *Rank, s *engine.Settings, v versionRules) *sglangPlanner {
+	sglang := s.SGLang
 	r.setPool(s.NumGPUBlocks, kvcache.RadixRules{
-		Disabled: !s.EnablePrefixCaching, Eviction: evictions[g.EvictionPolicy],
+		Disabled: !s.EnablePrefixCaching, Eviction: evictionByName[sglang.EvictionPolicy],
 	})
-	r.ratio = newRatio(s, 1)
-	r.maxRunning = max(1, min(r.maxRunning, r.pool.Size()/2, optional.Or(g.MaxRunningCap, unlimited)/s.DPSize))
+	r.newTokenRatio = newRatio(s, 1)
+	r.maxRunning = max(1, min(r.maxRunning, r.pool.Size()/2, optional.Or(sglang.MaxRunningCap, unlimited)/s.DPSize))
 	addSecondPool(r, s)
-	if !g.DisableOverlap {
+	if !sglang.DisableOverlap {
 		r.depth = 2
 	}
 	if s.Stages > 1 { // a pipeline has no overlap scheduler
 		r.depth = s.Stages
 	}
-	if v.raisesMaxPrefill && chunks(s) { // since SGLang 1.0
-		r.maxPrefill = max(r.maxPrefill, r.chunkSize)
+	if v.raisesMaxPrefill && chunksPrefill(s) { // since SGLang 1.0
+		r.maxPrefillTokens = max(r.maxPrefillTokens, r.chunkSize)
 	}
-	minFree := min(optional.Or(g.MinFreeSlotsDelay, 0), r.maxRunning)
-	if minFree == r.maxRunning && v.neverDrains { // SGLang 1.0 ignores a delay until all slots are free
+	minFree := min(optional.Or(sglang.MinFreeSlotsDelay, 0), r.maxRunning)
+	if minFree == r.maxRunning && v.ignoresFullDelay { // SGLang 1.0 ignores a delay until all slots are free
 		minFree = 0
 	}
-	r.missingPriority = missingPriority(&g)
+	r.missingPriority = missingPriority(&sglang)
 	p := &sglangPlanner{
-		Rank: r, version: v, settings: g,
-		mixed: g.MixedChunk && chunks(s), preempts: g.Priorities && !g.DisablePreemption,
-		minFree: minFree, lastPrefill: -1, micro: microBatches{stages: s.Stages},
+		Rank: r, versionRules: v, settings: sglang,
+		mixedChunk: sglang.MixedChunk && chunksPrefill(s), priorityPreemption: sglang.Priorities && !sglang.DisablePreemption,
+		minFreeSlots: minFree, lastPrefillPass: -1, microBatches: microBatches{numStages: s.Stages},
 	}
 	p.sorter = queueSorter{
-		policy: policies[g.SchedulePolicy], settings: &p.settings, version: &p.version,
+		policy: policyByName[sglang.SchedulePolicy], settings: &p.settings, version: &p.versionRules,
 		pool: r.pool, inBatch: inBatchPrefixes{},
 	}
 	return p
@@ -81,37 +81,37 @@ func (p *sglangPlanner) plan(b *batch, fx *engine.Effects) (retry bool) {
 		return false
 	}
 	p.mergeLastBatch()
-	for _, q := range p.admitPrebuilt(p.maxRunning-p.requests.count[running], fx) { // prompts from a prefill pool
-		q.kvLen-- // its first pass computes the last token of the prompt again
+	for _, req := range p.admitPrebuilt(p.maxRunning-p.requests.countByState[stateRunning], fx) { // prompts from a prefill pool
+		req.kvLen-- // its first pass computes the last token of the prompt again
 		p.prefillOnly = false
 	}
-	before := p.requests.count[running]
-	deferred := p.countDown(1, len(p.running)) // prefill_decode_interval
+	runningBefore := p.requests.countByState[stateRunning]
+	deferred := p.countDownInterval(1, len(p.running)) // prefill_decode_interval
 	if !deferred && p.mayPrefill() {
-		p.prefill(b, fx)
+		p.planPrefill(b, fx)
 	}
 	if len(b.entries) == 0 && len(p.running) > 0 && !p.prefillOnly {
-		p.decode(b, fx)
-		p.running = p.micro.putBack(p.running) // in a pipeline, decode has taken only one stage's share
+		p.planDecode(b, fx)
+		p.running = p.microBatches.putBack(p.running) // in a pipeline, decode has taken only one stage's share
 	}
-	freedMemory := p.requests.count[running] < before // by a retraction or a rejection
+	freedMemory := p.requests.countByState[stateRunning] < runningBefore // by a retraction or a rejection
 	return waited || deferred || freedMemory
 }
 
-// empty reports whether the rank has nothing to plan: it has no requests, except ones that wait for a KV transfer. Most
+// isEmpty reports whether the rank has nothing to plan: it has no requests, except ones that wait for a KV transfer. Most
 // ranks of a large group are empty in most steps.
-func (p *sglangPlanner) empty() bool {
-	inHandoff := p.requests.count[reserved] + p.requests.count[held]
-	listed := len(p.requests.all) - inHandoff + len(p.running) + len(p.lastBatch) + len(p.rejections.Events)
-	return listed == 0 && !p.awaitsResult && !p.awaitsPrefill()
+func (p *sglangPlanner) isEmpty() bool {
+	inHandoff := p.requests.countByState[stateReserved] + p.requests.countByState[stateHeld]
+	numListed := len(p.requests.live) - inHandoff + len(p.running) + len(p.lastBatch) + len(p.rejections.Events)
+	return numListed == 0 && !p.awaitsResult && !p.awaitsPrefill()
 }
 
-// rest is [Rank.Schedule] for an empty rank of a group.
-func (p *sglangPlanner) rest() engine.Decision {
+// scheduleEmpty is [Rank.Schedule] for an empty rank of a group.
+func (p *sglangPlanner) scheduleEmpty() engine.Decision {
 	p.inStep = true
 	p.hasResult = p.passes.inFlight() > 0
 	p.chunkUncached = false
-	if p.countDown(1, 0) {
+	if p.countDownInterval(1, 0) {
 		return engine.Changed
 	}
 	p.batchIsFull = false
@@ -120,33 +120,33 @@ func (p *sglangPlanner) rest() engine.Decision {
 
 // awaitsPrefill reports whether disable_overlap_after_prefill holds the next plan back.
 func (p *sglangPlanner) awaitsPrefill() bool {
-	return p.settings.SyncAfterPrefill && p.lastPrefill >= p.passes.done
+	return p.settings.SyncAfterPrefill && p.lastPrefillPass >= p.passes.numDone
 }
 
 // mergeLastBatch brings the decode batch up to date: finished prefills join, ended requests leave.
 func (p *sglangPlanner) mergeLastBatch() {
-	switch q := p.chunked; {
-	case q == nil:
-	case q.cancelled:
-		p.remove(q)
-		p.chunked = nil
+	switch req := p.chunkedReq; {
+	case req == nil:
+	case req.cancelled:
+		p.removeRequest(req)
+		p.chunkedReq = nil
 	case p.chunkUncached: // the previous chunk enters the tree before the next is planned
-		p.cacheTokens(q, q.kvLen, q.lastPass, false)
+		p.cacheTokens(req, req.kvLen, req.lastPass, false)
 	}
 	p.chunkUncached = false
-	generates := slices.ContainsFunc(p.lastBatch, func(q *request) bool { return q.maxNew > 0 })
-	for _, q := range p.lastBatch {
-		if hasStopped(q) || q == p.chunked { // it does not join, so a slot may be free
+	wantsOutput := slices.ContainsFunc(p.lastBatch, func(req *request) bool { return req.maxNewTokens > 0 })
+	for _, req := range p.lastBatch {
+		if hasStopped(req) || req == p.chunkedReq { // it does not join, so a slot may be free
 			p.batchIsFull = false
 			continue
 		}
 		if len(p.running) == 0 { // the prefill batch becomes the decode batch
 			p.batchIsFull = false
-			p.decodeAging = p.lastBatchTokens
+			p.decodeAgingTokens = p.lastBatchTokens
 			p.prefillOnly = true
 		}
-		p.prefillOnly = p.prefillOnly && !generates
-		p.running = append(p.running, q)
+		p.prefillOnly = p.prefillOnly && !wantsOutput
+		p.running = append(p.running, req)
 	}
 	p.lastBatch = p.lastBatch[:0]
 	p.filterBatch(hasStopped)
@@ -163,12 +163,12 @@ func (p *sglangPlanner) filterBatch(leaves func(*request) bool) bool {
 	return true
 }
 
-// countDown advances prefill_decode_interval by n passes, and reports whether the first of them defers prefills
+// countDownInterval advances prefill_decode_interval by n passes, and reports whether the first of them defers prefills
 // (Scheduler._should_defer_prefill). decoding is the size of the decode batch.
-func (p *sglangPlanner) countDown(n, decoding int) bool {
-	nothingDecodes := decoding == 0 || p.prefillOnly
-	endsEarly := nothingDecodes && p.idleEndsInterval && !p.grouped // in SGLang 1.0, the interval ends with the decodes
-	if endsEarly || decoding < p.settings.IntervalMinBatch {
+func (p *sglangPlanner) countDownInterval(n, numDecoding int) bool {
+	nothingDecodes := numDecoding == 0 || p.prefillOnly
+	endsEarly := nothingDecodes && p.idleEndsInterval && !p.inGroup // in SGLang 1.0, the interval ends with the decodes
+	if endsEarly || numDecoding < p.settings.IntervalMinBatch {
 		p.intervalLeft = 0
 	}
 	deferred := p.intervalLeft > 0
@@ -180,16 +180,16 @@ func (p *sglangPlanner) countDown(n, decoding int) bool {
 // returns of Scheduler._get_new_batch_prefill_raw).
 func (p *sglangPlanner) mayPrefill() bool {
 	// With priority preemption, with sliding windows, or with nothing running, SGLang tries admission in every pass.
-	if p.preempts || p.sliding.enabled() || len(p.running) == 0 {
+	if p.priorityPreemption || p.slidingWindows.enabled() || len(p.running) == 0 {
 		p.batchIsFull = false
 	}
-	if p.chunked != nil {
+	if p.chunkedReq != nil {
 		return true
 	}
 	if p.admissionClosed() {
 		return false
 	}
-	p.batchIsFull = len(p.running) >= p.maxRunning && !p.preempts
+	p.batchIsFull = len(p.running) >= p.maxRunning && !p.priorityPreemption
 	return !p.batchIsFull
 }
 
@@ -201,15 +201,15 @@ func (p *sglangPlanner) admissionClosed() bool {
 // awaitsFreeSlots reports whether min_free_slots_delay holds prefills back.
 func (p *sglangPlanner) awaitsFreeSlots() bool {
 	n := len(p.running)
-	return p.minFree > 1 && n > 0 && p.maxRunning-n < p.minFree
+	return p.minFreeSlots > 1 && n > 0 && p.maxRunning-n < p.minFreeSlots
 }
 
-func (p *sglangPlanner) stepped(prefills, computes bool) {
+func (p *sglangPlanner) afterStep(prefills, computes bool) {
 	if prefills {
-		p.lastPrefill = p.passes.scheduled - 1
+		p.lastPrefillPass = p.passes.numScheduled - 1
 	}
-	if !computes && len(p.requests.all) == 0 && !p.hasResult { // the engine is idle
-		p.ratio.reset()
+	if !computes && len(p.requests.live) == 0 && !p.hasResult { // the engine is idle
+		p.newTokenRatio.reset()
 	}
 }
 
@@ -217,25 +217,25 @@ func (p *sglangPlanner) defersAbort() bool { return true }
 
 func (p *sglangPlanner) wake() {
 	p.batchIsFull = false
-	p.sorter.sorted = false
+	p.sorter.isSorted = false
 }
 
-func (p *sglangPlanner) cacheRequest(q *request, tokens, pass int) {
-	final := q.state != reserved // a prompt that has just been received goes on to decode
-	p.cacheTokens(q, tokens, pass, final)
+func (p *sglangPlanner) cacheRequest(req *request, tokens, pass int) {
+	final := req.state != stateReserved // a prompt that has just been received goes on to decode
+	p.cacheTokens(req, tokens, pass, final)
 }
 
-func (p *sglangPlanner) prefilled(q *request, tokens, pass int) {
-	p.cacheTokens(q, tokens, pass, false)
+func (p *sglangPlanner) afterPrefill(req *request, tokens, pass int) {
+	p.cacheTokens(req, tokens, pass, false)
 }
 
 func (p *sglangPlanner) stretchLimit(limit int) int {
 	prefillUnderWay := len(p.lastBatch) > 0 || p.awaitsPrefill()
-	mayAdmit := !p.admissionClosed() || p.preempts && p.batchIsFull // priority preemption is tried in every pass
+	mayAdmit := !p.admissionClosed() || p.priorityPreemption && p.batchIsFull // priority preemption is tried in every pass
 	switch {
-	case p.micro.stages > 1 || prefillUnderWay || mayAdmit:
+	case p.microBatches.numStages > 1 || prefillUnderWay || mayAdmit:
 		return 0
-	case p.sliding.enabled():
+	case p.slidingWindows.enabled():
 		return p.slidingStretchLimit(limit)
 	}
 	return limit
@@ -247,25 +247,25 @@ func (p *sglangPlanner) decodeDemand(n int) int {
 }
 
 func (p *sglangPlanner) afterPasses(n int) {
-	if p.requests.count[running] == 0 {
+	if p.requests.countByState[stateRunning] == 0 {
 		p.mergeLastBatch()
-	} else if p.decodesAge { // SGLang 0.5: decode passes count as waiting time for the queue's policy
-		p.sorter.clock += n * p.decodeAging
+	} else if p.decodesAgeQueue { // SGLang 0.5: decode passes count as waiting time for the queue's policy
+		p.sorter.tokenClock += n * p.decodeAgingTokens
 	}
 	p.awaitsResult = false
-	p.countDown(n, len(p.running))
+	p.countDownInterval(n, len(p.running))
 }
 
-// reserve gives incoming prompts their pages, as long as num_reserved_decode_tokens stay free for each request. It
+// reserveHandoffs gives incoming prompts their pages, as long as num_reserved_decode_tokens stay free for each request. It
 // waits until the queue is empty, so that retracted requests go first (SGLang 1.0 DecodePreallocQueue).
-func (p *sglangPlanner) reserve(fx *engine.Effects) {
-	if len(p.waiting) > 0 || p.chunked != nil {
+func (p *sglangPlanner) reserveHandoffs(fx *engine.Effects) {
+	if len(p.waiting) > 0 || p.chunkedReq != nil {
 		return
 	}
-	for p.handoff.pending() {
+	for p.handoffs.reservationDue() {
 		headroom := 0
-		if others := len(p.requests.all) - p.requests.count[reserving]; others > 0 {
-			headroom = (others + 1) * p.settings.ReservedDecode
+		if numOthers := len(p.requests.live) - p.requests.countByState[stateReserving]; numOthers > 0 {
+			headroom = (numOthers + 1) * p.settings.ReservedDecode
 		}
 		p.reserveHead(headroom, fx)
 	}

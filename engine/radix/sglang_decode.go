@@ -7,16 +7,16 @@ import (
 	"github.com/reprise-sim/reprise/engine"
 )
 
-// decode fills a decode batch (Scheduler.update_running_batch). If its pages do not fit, it waits for requests that are
+// planDecode fills a decode batch (Scheduler.update_running_batch). If its pages do not fit, it waits for requests that are
 // about to end, or else retracts some.
-func (p *sglangPlanner) decode(b *batch, fx *engine.Effects) {
-	finishing := p.filterBatch(p.finishes)
-	p.running = p.micro.take(p.running, p.passes.done) // in a pipeline, only one stage's share decodes
+func (p *sglangPlanner) planDecode(b *batch, fx *engine.Effects) {
+	anyFinishing := p.filterBatch(p.isFinishing)
+	p.running = p.microBatches.take(p.running, p.passes.numDone) // in a pipeline, only one stage's share decodes
 	switch {
 	case len(p.running) == 0:
 	case p.decodesFit():
-		p.ratio.decay(1) // each pass that fits lowers the share of outputs that admission reserves
-	case finishing: // the next result frees their pages
+		p.newTokenRatio.decay(1) // each pass that fits lowers the share of outputs that admission reserves
+	case anyFinishing: // the next result frees their pages
 		return
 	default:
 		p.retractUntilFit(fx)
@@ -24,44 +24,44 @@ func (p *sglangPlanner) decode(b *batch, fx *engine.Effects) {
 	if len(p.running) == 0 {
 		return
 	}
-	p.addDecodes(b, p.sampler.drafts, fx)
-	if p.decodesAge { // SGLang 0.5: the pass counts as waiting time for the queue's policy
-		p.sorter.clock += p.decodeAging
+	p.addDecodes(b, p.sampler.numDrafts, fx)
+	if p.decodesAgeQueue { // SGLang 0.5: the pass counts as waiting time for the queue's policy
+		p.sorter.tokenClock += p.decodeAgingTokens
 	}
 }
 
-// finishes reports whether the token in flight is the last one that q may generate.
-func (p *sglangPlanner) finishes(q *request) bool {
-	return q.outputsLeft() <= 1 && q.lastPass >= p.passes.done
+// isFinishing reports whether the token in flight is the last one that req may generate.
+func (p *sglangPlanner) isFinishing(req *request) bool {
+	return req.outputsLeft() <= 1 && req.lastPass >= p.passes.numDone
 }
 
-// allocTarget returns how many tokens of q need a KV slot in the next decode pass (decode_alloc_targets). Under
+// allocTarget returns how many tokens of req need a KV slot in the next decode pass (decode_alloc_targets). Under
 // speculation that is its sequence without the newest token, plus room for two verifications.
-func (p *sglangPlanner) allocTarget(q *request) int {
-	if p.sampler.drafts == 0 {
-		return q.kvLen + 1
+func (p *sglangPlanner) allocTarget(req *request) int {
+	if p.sampler.numDrafts == 0 {
+		return req.kvLen + 1
 	}
-	return min(max(q.promptLen, q.seqLen()-1)+p.sampler.lookahead(), p.pool.Size())
+	return min(max(req.promptLen, req.seqLen()-1)+p.sampler.lookahead(), p.pool.Size())
 }
 
 // decodesFit evicts until the decode batch has its pages (ScheduleBatch.check_decode_mem).
 func (p *sglangPlanner) decodesFit() bool {
 	need := 0
-	for _, q := range p.running {
-		need += p.pool.Missing(&q.claim, p.allocTarget(q))
+	for _, req := range p.running {
+		need += p.pool.Missing(&req.claim, p.allocTarget(req))
 	}
 	return p.pool.MakeRoom(need)
 }
 
 // addDecodes allocates for the decode batch and adds it to b (ScheduleBatch.prepare_for_decode).
 func (p *sglangPlanner) addDecodes(b *batch, drafts int, fx *engine.Effects) {
-	if p.sliding.enabled() {
-		p.sliding.retireDecoding(p.running) // free the window pages that have slid out of reach
+	if p.slidingWindows.enabled() {
+		p.slidingWindows.retireDecoding(p.running) // free the window pages that have slid out of reach
 	}
 	p.pool.MakeRoom(p.pageSize * len(p.running)) // SGLang frees a page per request, needed or not
-	for _, q := range p.running {
-		p.pool.Grow(&q.claim, p.allocTarget(q))
-		q.kvLen += max(1, p.sampler.addDecode(b, q, drafts, fx))
+	for _, req := range p.running {
+		p.pool.Grow(&req.claim, p.allocTarget(req))
+		req.kvLen += max(1, p.sampler.addDecode(b, req, drafts, fx))
 	}
 	b.cost.DecodeContext += int64(drafts * len(p.running))
 	b.cost.DecodeLongest += int64(drafts)
@@ -70,14 +70,14 @@ func (p *sglangPlanner) addDecodes(b *batch, drafts int, fx *engine.Effects) {
 // mixWithRunning lets the decode batch run in a prefill pass, if it fits without a retraction
 // (ScheduleBatch.mix_with_running).
 func (p *sglangPlanner) mixWithRunning(b *batch, fx *engine.Effects) {
-	p.filterBatch(p.finishes)
-	p.running = p.micro.take(p.running, p.passes.done)
+	p.filterBatch(p.isFinishing)
+	p.running = p.microBatches.take(p.running, p.passes.numDone)
 	if len(p.running) == 0 || !p.decodesFit() {
 		return
 	}
 	p.addDecodes(b, 0, fx)
-	for _, q := range p.running {
-		q.matchedLen = q.seqLen()
+	for _, req := range p.running {
+		req.matchedLen = req.seqLen()
 	}
 	p.running = p.running[:0] // they return through lastBatch, with the prefills
 }
@@ -99,34 +99,36 @@ func (p *sglangPlanner) retractUntilFit(fx *engine.Effects) {
 		slices.SortStableFunc(p.running, func(a, b *request) int { return p.sorter.priority(a) - p.sorter.priority(b) })
 	}
 	for fits := false; !fits; fits = p.decodesFit() {
-		rest := len(p.running) - 1
-		q := p.running[rest]
-		p.running = p.running[:rest]
-		p.retractAndMakeRoom(q, rest, fx)
-		others := p.micro.stages > 1 && p.requests.count[running] > 0 // in other micro-batches
-		alone := rest == 0 && !others && !slices.ContainsFunc(p.requests.all, holdsPagesWithoutRunning)
-		if alone {
-			p.reject(q, p.outgrownReason())
+		numLeft := len(p.running) - 1
+		req := p.running[numLeft]
+		p.running = p.running[:numLeft]
+		p.retractAndMakeRoom(req, numLeft, fx)
+		othersRun := p.microBatches.numStages > 1 && p.requests.countByState[stateRunning] > 0 // in other micro-batches
+		isAlone := numLeft == 0 && !othersRun && !slices.ContainsFunc(p.requests.live, holdsPagesWithoutRunning)
+		if isAlone {
+			p.reject(req, p.outgrownReason())
 			break
 		}
-		p.enqueue(q)
+		p.enqueue(req)
 	}
-	p.ratio.estimate(p.running)
+	p.newTokenRatio.estimate(p.running)
 	p.batchIsFull = false
 }
 
-func holdsPagesWithoutRunning(q *request) bool { return q.state != running && q.claim.Held() > 0 }
+func holdsPagesWithoutRunning(req *request) bool {
+	return req.state != stateRunning && req.claim.Held() > 0
+}
 
-// retractAndMakeRoom retracts q and frees retractSteps tokens for each remaining request.
-func (p *sglangPlanner) retractAndMakeRoom(q *request, rest int, fx *engine.Effects) {
-	p.retract(q, fx)
-	p.pool.MakeRoom(retractSteps * rest)
+// retractAndMakeRoom retracts req and frees retractSteps tokens for each remaining request.
+func (p *sglangPlanner) retractAndMakeRoom(req *request, numLeft int, fx *engine.Effects) {
+	p.retract(req, fx)
+	p.pool.MakeRoom(retractSteps * numLeft)
 }
 
 // outgrownReason returns why a request that runs alone cannot go on.
 func (p *sglangPlanner) outgrownReason() string {
-	if size, _ := p.capacity(); size < p.pool.Size() { // the pool of sliding windows is the smaller one
-		return p.sliding.shortage(size + 1)
+	if size, _ := p.tokenCapacity(); size < p.pool.Size() { // the pool of sliding windows is the smaller one
+		return p.slidingWindows.shortageReason(size + 1)
 	}
-	return p.needsPages(p.pool.Size() + 1)
+	return p.pageShortageReason(p.pool.Size() + 1)
 }

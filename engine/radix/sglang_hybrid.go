@@ -30,10 +30,10 @@ func secondPool(s *engine.Settings) (window, states int) {
 func addSecondPool(r *Rank, s *engine.Settings) {
 	switch window, states := secondPool(s); {
 	case window > 0:
-		r.sliding.enable(s, window)
+		r.slidingWindows.enable(s, window)
 	case states > 0:
 		r.pool.AddStates(states)
-		r.recurrent.stateRules = newStateRules(s)
+		r.recurrentStates.stateRules = newStateRules(s)
 		r.maxRunning = min(r.maxRunning, StateCap(s))
 	}
 }
@@ -51,28 +51,28 @@ func StateCap(s *engine.Settings) int {
 // Holds returns how many decoding requests fit into the pools of a rank, if each has computed so many tokens and
 // they share none. A request outgrows its window by up to retireInterval before it frees the excess.
 func Holds(s *engine.Settings, tokens int) int {
-	up := func(tokens int) int { return (tokens + s.BlockSize - 1) / s.BlockSize * s.BlockSize }
-	holds := s.NumGPUBlocks * s.BlockSize / up(tokens)
+	roundUp := func(tokens int) int { return (tokens + s.BlockSize - 1) / s.BlockSize * s.BlockSize }
+	maxRequests := s.NumGPUBlocks * s.BlockSize / roundUp(tokens)
 	switch window, states := secondPool(s); {
 	case window > 0:
-		windowsEach := up(min(tokens, up(window)+retireInterval))
-		return min(holds, windowTokens(s)/windowsEach)
+		windowsEach := roundUp(min(tokens, roundUp(window)+retireInterval))
+		return min(maxRequests, windowPoolTokens(s)/windowsEach)
 	case states > 0:
-		return min(holds, StateCap(s))
+		return min(maxRequests, StateCap(s))
 	}
-	return holds
+	return maxRequests
 }
 
 // checkSecondPool refuses settings with which SGLang does not start: a second pool that is too small for one request,
 // or a page size that does not suit the Mamba states. top takes problems of engine's keys, own those of engine.sglang.
-func checkSecondPool(top, own *setting.Problems, s *engine.Settings) {
+func checkSecondPool(engineProblems, sglangProblems *setting.Problems, s *engine.Settings) {
 	switch window, states := secondPool(s); {
 	case window > 0:
-		if neededTokens := window + s.BlockSize; windowTokens(s) <= neededTokens {
+		if neededTokens := window + s.BlockSize; windowPoolTokens(s) <= neededTokens {
 			tooSmall := usererr.New("%s is %v, which leaves %d tokens for the sliding-window pool, but one request needs more than %d",
-				usererr.This, s.SGLang.WindowRatio, windowTokens(s), neededTokens).
+				usererr.This, s.SGLang.WindowRatio, windowPoolTokens(s), neededTokens).
 				Remedy("Raise it, or raise %s.", usererr.Key("engine.num_gpu_blocks"))
-			own.Add(invalid.Setting("swa_full_tokens_ratio", s.SGLang.WindowRatio, tooSmall))
+			sglangProblems.Add(invalid.Setting("swa_full_tokens_ratio", s.SGLang.WindowRatio, tooSmall))
 		}
 	case states > 0:
 		if StateCap(s) <= 0 {
@@ -80,39 +80,39 @@ func checkSecondPool(top, own *setting.Problems, s *engine.Settings) {
 			valid := fmt.Sprintf("at least %d, the Mamba states of one request per DP rank", minStates)
 			tooSmall := usererr.Invalid(usererr.This, states*s.DPSize, valid).
 				Remedy("Add %s, or leave it unset and raise %s.", usererr.This.To(minStates), usererr.Sibling("mamba_full_memory_ratio"))
-			own.Add(invalid.Setting("max_mamba_cache_size", states*s.DPSize, tooSmall))
+			sglangProblems.Add(invalid.Setting("max_mamba_cache_size", states*s.DPSize, tooSmall))
 		}
 		chunk := s.Layout.StateChunk
-		fitsGrid := !newStateRules(s).buffered() || max(chunk, s.BlockSize)%min(chunk, s.BlockSize) == 0
-		top.Check(fitsGrid, "block_size", s.BlockSize,
+		fitsGrid := !newStateRules(s).hasBuffer() || max(chunk, s.BlockSize)%min(chunk, s.BlockSize) == 0
+		engineProblems.Check(fitsGrid, "block_size", s.BlockSize,
 			fmt.Sprintf("a divisor or a multiple of %d, the grid on which SGLang saves Mamba states", chunk))
 	}
 }
 
-// cacheTokens inserts the first tokens of q into the tree; final says that the request has ended. With full attention
+// cacheTokens inserts the first tokens of req into the tree; final says that the request has ended. With full attention
 // it splits the node at the end of the prompt (Favor), so that the output can be evicted separately.
-func (p *sglangPlanner) cacheTokens(q *request, tokens, pass int, final bool) {
+func (p *sglangPlanner) cacheTokens(req *request, tokens, pass int, final bool) {
 	switch {
 	case p.pool.Disabled:
-	case p.sliding.enabled():
-		p.sliding.cacheTokens(q, tokens, pass, final)
-	case p.recurrent.enabled():
-		p.recurrent.cacheTokens(q, tokens, pass, final)
+	case p.slidingWindows.enabled():
+		p.slidingWindows.cacheTokens(req, tokens, pass, final)
+	case p.recurrentStates.enabled():
+		p.recurrentStates.cacheTokens(req, tokens, pass, final)
 	default:
-		p.cache.insert(q, tokens, pass)
-		p.pool.Favor(&q.claim, q.promptLen)
+		p.cache.insert(req, tokens, pass)
+		p.pool.Favor(&req.claim, req.promptLen)
 	}
 }
 
-// unchecked names the chosen settings for which no test compares the decisions with real SGLang, or returns "".
-func unchecked(s *engine.Settings) string {
+// uncheckedSettings names the chosen settings for which no test compares the decisions with real SGLang, or returns "".
+func uncheckedSettings(s *engine.Settings) string {
 	if window, states := secondPool(s); window+states > 0 && s.Speculative != nil {
 		return "sliding-window or Mamba layers under speculative decoding"
 	}
 	return ""
 }
 
-// uncheckedPools is [unchecked] for version 0.5, whose second pools follow the rules of 1.0.
+// uncheckedPools is [uncheckedSettings] for version 0.5, whose second pools follow the rules of 1.0.
 func uncheckedPools(s *engine.Settings) string {
 	if window, states := secondPool(s); window+states > 0 {
 		return "sliding-window or Mamba layers"

@@ -15,44 +15,44 @@ const (
 // HiCache copies from host memory layer by layer while the pass computes. Such pages therefore enter the
 // tree at once, the request is matched again and joins this batch, and the lower tier lengthens the pass if
 // the copy takes longer. Pages from farther away must arrive before the request is admitted.
-func (a *admission) loadBack(q *request) loadResult {
-	if a.windowsLeft() < a.sliding.kept { // no room for the sliding window that comes with a prefix
+func (a *prefillAdder) loadBack(req *request) loadResult {
+	if a.windowTokensLeft() < a.slidingWindows.keptTokens { // no room for the sliding window that comes with a prefix
 		return nothingToLoad
 	}
-	if a.restoreHistory(q) {
+	if a.restoreHistory(req) {
 		return loadedInPass
 	}
-	found := a.reserveLoad(q, a.fx)
-	if found == 0 {
+	loadEnd := a.reserveLoad(req, a.fx)
+	if loadEnd == 0 {
 		return nothingToLoad
 	}
-	if host, ok := a.lower.(overlapper); ok && host.LoadInPass() {
-		a.cache.lockLoaded(q, found)
+	if host, ok := a.lowerTiers.(inPassLoader); ok && host.LoadInPass() {
+		a.cache.lockLoaded(req, loadEnd)
 		return loadedInPass
 	}
-	a.awaitLoad(q)
+	a.awaitLoad(req)
 	return loadStarted
 }
 
 // restoreHistory puts the prefix that a request had cached before the run (Request.History) into the tree, and reports
 // whether it did. That happens only before the first admission, and only if the tree's own hit is shorter.
-func (a *admission) restoreHistory(q *request) bool {
-	hit := q.claim.Shared()
-	tokens := min(int(q.History), q.promptLen-1) / a.pageSize * a.pageSize
-	if tokens <= hit || q.loaded || q.wasAdmitted || a.pool.Disabled {
+func (a *prefillAdder) restoreHistory(req *request) bool {
+	hit := req.claim.Shared()
+	tokens := min(int(req.History), req.promptLen-1) / a.pageSize * a.pageSize
+	if tokens <= hit || req.hasLoaded || req.wasAdmitted || a.pool.Disabled {
 		return false
 	}
-	if !a.allocateReceived(q, tokens, statesOfLoad) {
-		a.pool.Shrink(&q.claim) // give back whatever was allocated
+	if !a.allocateReceived(req, tokens, statesPerLoad) {
+		a.pool.Shrink(&req.claim) // give back whatever was allocated
 		return false
 	}
-	a.cache.lockLoaded(q, tokens)
-	a.cache.announce(q, hit, tokens, a.passes.scheduled)
+	a.cache.lockLoaded(req, tokens)
+	a.cache.recordStored(req, hit, tokens, a.passes.numScheduled)
 	return true
 }
 
-// overlapper is an [engine.Lower] whose host memory can be read while a pass computes.
-type overlapper interface {
+// inPassLoader is an [engine.Lower] whose host memory can be read while a pass computes.
+type inPassLoader interface {
 	// LoadInPass makes the pass that is being scheduled load what Find has just found, if it can.
 	LoadInPass() bool
 }

@@ -14,55 +14,55 @@ const (
 // 1.5 times the pool before they are reused, SGLang 1.0 opens a window over the first requests. Only those are then
 // ranked and admitted, until none of them is left.
 func (s *queueSorter) lpmWindow(queue []*request) (n int) {
-	if s.windowed { // count what is left of the open window; requests return from a load to the front
-		for n < len(queue) && (queue[n].inWindow || queue[n].loaded) {
+	if s.hasOpenWindow { // count what is left of the open window; requests return from a load to the front
+		for n < len(queue) && (queue[n].inWindow || queue[n].hasLoaded) {
 			n++
 		}
 	}
-	if n == 0 && s.version.windowsLongQueue && len(queue) > longQueue {
-		first := queue[:lpmWindowSize]
-		s.longSorts++
-		if s.longSorts%recheckEvery == 1 && 2*s.atRisk(first) >= 3*s.pool.Size() { // checked only now and then
-			for _, q := range first {
-				q.inWindow = true
+	if n == 0 && s.version.windowsLongQueue && len(queue) > maxSortedQueue {
+		window := queue[:lpmWindowSize]
+		s.numLongSorts++
+		if s.numLongSorts%recheckInterval == 1 && 2*s.tokensAtRisk(window) >= 3*s.pool.Size() { // checked only now and then
+			for _, req := range window {
+				req.inWindow = true
 			}
 			n = lpmWindowSize
 		}
 	}
-	s.windowed = n > 0
+	s.hasOpenWindow = n > 0
 	return n
 }
 
-// atRisk adds up the long shared prefixes that would be evicted if the list ran in its order. A prefix is at risk if
+// tokensAtRisk adds up the long shared prefixes that would be evicted if the list ran in its order. A prefix is at risk if
 // the pool cannot hold it together with all requests that come between one use of it and the next.
-func (s *queueSorter) atRisk(list []*request) (tokens int) {
-	for i, q := range list {
+func (s *queueSorter) tokensAtRisk(list []*request) (tokens int) {
+	for i, req := range list {
 		behind := list[i+1:]
-		next := slices.IndexFunc(behind, func(o *request) bool { return commonPrefix(q, o) >= longPrefix })
-		if next < 0 {
+		nextUse := slices.IndexFunc(behind, func(other *request) bool { return commonPrefixLen(req, other) >= longPrefix })
+		if nextUse < 0 {
 			continue
 		}
-		prefix := commonPrefix(q, behind[next])
-		between := behind[:next]
-		distinct := prefix - longestCommonPrefix(q, between) // tokens to keep meanwhile, shared ones counted once
-		for j, o := range between {
-			distinct += o.seqLen() - longestCommonPrefix(o, between[:j])
+		prefixLen := commonPrefixLen(req, behind[nextUse])
+		between := behind[:nextUse]
+		distinctTokens := prefixLen - longestCommonPrefix(req, between) // tokens to keep meanwhile, shared ones counted once
+		for j, other := range between {
+			distinctTokens += other.seqLen() - longestCommonPrefix(other, between[:j])
 		}
-		if distinct > s.pool.Size() {
-			tokens += prefix
+		if distinctTokens > s.pool.Size() {
+			tokens += prefixLen
 		}
 	}
 	return tokens
 }
 
-// commonPrefix returns the length of the common prefix of two requests.
-func commonPrefix(a, b *request) int {
+// commonPrefixLen returns the length of the common prefix of two requests.
+func commonPrefixLen(a, b *request) int {
 	return a.claim.Content.Mismatch(&b.claim.Content.Runs, 0, min(a.seqLen(), b.seqLen()))
 }
 
-func longestCommonPrefix(q *request, others []*request) (tokens int) {
-	for _, o := range others {
-		tokens = max(tokens, commonPrefix(q, o))
+func longestCommonPrefix(req *request, others []*request) (tokens int) {
+	for _, other := range others {
+		tokens = max(tokens, commonPrefixLen(req, other))
 	}
 	return tokens
 }

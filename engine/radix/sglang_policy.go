@@ -9,110 +9,110 @@ import (
 	"github.com/reprise-sim/reprise/kvcache"
 )
 
-// policy is a value of schedule_policy.
-type policy struct {
+// schedulePolicy is a value of schedule_policy.
+type schedulePolicy struct {
 	// sort orders the queue and returns how many of its first requests may be admitted.
-	sort       func(s *queueSorter, queue []*request) int
-	needsCache bool
-	byWork     bool // short prompts may take budget from a partially prefilled one
+	sort                func(s *queueSorter, queue []*request) int
+	needsCache          bool
+	favorsShortPrefills bool // short prompts may take budget from a partially prefilled one
 }
 
-var policies = map[string]policy{
-	"fcfs":                   {sort: (*queueSorter).firstCome},
-	"fifo":                   {sort: (*queueSorter).firstCome},
-	"lof":                    {sort: (*queueSorter).longestOutput},
-	"lpm":                    {sort: (*queueSorter).longestPrefix, needsCache: true},
-	"dfs-weight":             {sort: (*queueSorter).dfsWeight, needsCache: true},
-	"hrrn":                   {sort: (*queueSorter).highestResponseRatio, needsCache: true},
-	"shortest-prefill-first": {sort: (*queueSorter).shortestPrefill, needsCache: true, byWork: true},
+var policyByName = map[string]schedulePolicy{
+	"fcfs":                   {sort: (*queueSorter).sortFirstCome},
+	"fifo":                   {sort: (*queueSorter).sortFirstCome},
+	"lof":                    {sort: (*queueSorter).sortLongestOutput},
+	"lpm":                    {sort: (*queueSorter).sortLongestPrefix, needsCache: true},
+	"dfs-weight":             {sort: (*queueSorter).sortDFSWeight, needsCache: true},
+	"hrrn":                   {sort: (*queueSorter).sortResponseRatio, needsCache: true},
+	"shortest-prefill-first": {sort: (*queueSorter).sortShortestPrefill, needsCache: true, favorsShortPrefills: true},
 }
 
 // queueSorter orders the waiting queue before each prefill batch (SchedulePlanner.calc_priority). A lookup in the radix
 // tree counts as a use, so a policy also decides which prefixes are evicted first.
 type queueSorter struct {
-	policy   policy
+	policy   schedulePolicy
 	settings *engine.SGLang
-	version  *version
+	version  *versionRules
 	pool     *kvcache.Radix
 
-	clock     int  // prompt tokens computed so far; waiting requests age by it
-	enqueued  int  // requests that have entered the queue
-	sorted    bool // no request has entered since sortOnce last sorted
-	refreshes int  // calls of refresh that were not skipped; every recheckEvery-th takes effect
-	longSorts int  // sorts of a long queue under lpm without a window; see lpmWindow
-	windowed  bool // lpm ranks only a window at the front of the queue
-	inBatch   inBatchPrefixes
+	tokenClock    int  // prompt tokens computed so far; waiting requests age by it
+	numEnqueued   int  // requests that have entered the queue
+	isSorted      bool // no request has entered since sortOnce last sorted
+	numRefreshes  int  // calls of refresh that were not skipped; every recheckInterval-th takes effect
+	numLongSorts  int  // sorts of a long queue under lpm without a window; see lpmWindow
+	hasOpenWindow bool // lpm ranks only a window at the front of the queue
+	inBatch       inBatchPrefixes
 }
 
-// enter notes that q has been appended to the queue.
-func (s *queueSorter) enter(q *request) {
-	s.enqueued++
-	s.sorted = false
-	q.queued = queued{enqueueSeq: s.enqueued, enqueueClock: s.clock, matchedLen: q.matchedLen}
+// recordEnqueue notes that req has been appended to the queue.
+func (s *queueSorter) recordEnqueue(req *request) {
+	s.numEnqueued++
+	s.isSorted = false
+	req.queueState = queueState{enqueueSeq: s.numEnqueued, enqueueClock: s.tokenClock, matchedLen: req.matchedLen}
 }
 
-// recheckEvery is how many sorts pass between two refreshes of prefixes, and between two checks for an lpm window.
-const recheckEvery = 32
+// recheckInterval is how many sorts pass between two refreshes of prefixes, and between two checks for an lpm window.
+const recheckInterval = 32
 
 func (s *queueSorter) sort(queue []*request) int { return s.policy.sort(s, queue) }
 
 // missingPriority returns the priority of a request without one. It is the last in either direction, by more than
 // any threshold (Scheduler._set_or_validate_priority).
-func missingPriority(g *engine.SGLang) int {
+func missingPriority(sglang *engine.SGLang) int {
 	const beyondAll = math.MaxInt / 2
 	switch {
-	case !g.Priorities:
+	case !sglang.Priorities:
 		return 0
-	case g.LowValuesFirst:
+	case sglang.LowValuesFirst:
 		return beyondAll
 	}
 	return -beyondAll
 }
 
-// priority returns the priority of q such that smaller is more urgent; 0 without priorities.
-func (s *queueSorter) priority(q *request) int {
+// priority returns the priority of req such that smaller is more urgent; 0 without priorities.
+func (s *queueSorter) priority(req *request) int {
 	switch {
 	case !s.settings.Priorities:
 		return 0
 	case s.settings.LowValuesFirst:
-		return q.priority
+		return req.priority
 	}
-	return -q.priority
+	return -req.priority
 }
 
 func (s *queueSorter) byPriority(a, b *request) int {
 	return cmp.Or(s.priority(a)-s.priority(b), a.enqueueSeq-b.enqueueSeq)
 }
 
-func (s *queueSorter) firstCome(queue []*request) int {
+func (s *queueSorter) sortFirstCome(queue []*request) int {
 	if s.settings.Priorities {
 		s.sortOnce(queue, s.byPriority)
 	}
-	return s.refresh(queue)
+	return s.refreshPrefixes(queue)
 }
 
-func (s *queueSorter) longestOutput(queue []*request) int {
-	s.sortOnce(queue, func(a, b *request) int { return cmp.Or(s.priority(a)-s.priority(b), b.maxNew-a.maxNew) })
-	return s.refresh(queue)
+func (s *queueSorter) sortLongestOutput(queue []*request) int {
+	s.sortOnce(queue, func(a, b *request) int { return cmp.Or(s.priority(a)-s.priority(b), b.maxNewTokens-a.maxNewTokens) })
+	return s.refreshPrefixes(queue)
 }
 
 // sortOnce applies an order that only new entries can disturb.
 func (s *queueSorter) sortOnce(queue []*request, order func(a, b *request) int) {
-	if !s.sorted {
+	if !s.isSorted {
 		slices.SortStableFunc(queue, order)
-		s.sorted = true
+		s.isSorted = true
 	}
 }
 
-// refresh keeps the cached prefixes of waiting requests from being evicted, where the policy does not look them up. At
-// every recheckEvery-th call it marks those prefixes as used, from back to front, so that the head's prefix is evicted
+// refreshPrefixes keeps the cached prefixes of waiting requests from being evicted, where the policy does not look them up. At
+// every recheckInterval-th call it marks those prefixes as used, from back to front, so that the head's prefix is evicted
 // last. It returns len(list), for the policies to pass on.
-func (s *queueSorter) refresh(list []*request) int {
+func (s *queueSorter) refreshPrefixes(list []*request) int {
 	if len(list) > 0 && s.refreshesPrefixes() {
-		s.refreshes++
-		if s.refreshes%recheckEvery == 1 {
-			for _, q := range slices.Backward(list[:min(len(list), longQueue)]) {
-				s.pool.Refresh(q.claim.Content, q.seqLen(), &q.bookmark)
+		s.numRefreshes++
+		if s.numRefreshes%recheckInterval == 1 {
+			for _, req := range slices.Backward(list[:min(len(list), maxSortedQueue)]) {
+				s.pool.Refresh(req.claim.Content, req.seqLen(), &req.bookmark)
 			}
 		}
 	}
@@ -125,8 +125,8 @@ func (s *queueSorter) refreshesPrefixes() bool {
 
 // matchPrefixes looks up each request's hit, which also marks it as used.
 func (s *queueSorter) matchPrefixes(list []*request) {
-	for _, q := range list {
-		q.hit = s.pool.Match(q.claim.Content, q.seqLen()).Len()
+	for _, req := range list {
+		req.hitLen = s.pool.Match(req.claim.Content, req.seqLen()).Len()
 	}
 }
 
@@ -134,30 +134,30 @@ func (s *queueSorter) matchPrefixes(list []*request) {
 // one goes last, so that it can hit those tokens once they are computed (in-batch prefix caching).
 func (s *queueSorter) deprioritizeDuplicates(list []*request) {
 	clear(s.inBatch)
-	for _, q := range list {
-		q.deprioritized = s.inBatch.repeats(q, inBatchThreshold)
+	for _, req := range list {
+		req.deprioritized = s.inBatch.checkAndAdd(req, inBatchThreshold)
 	}
 }
 
-// longestPrefix is lpm: the longest cached prefix first. Of a long queue it ranks only the most urgent requests, an
+// sortLongestPrefix is lpm: the longest cached prefix first. Of a long queue it ranks only the most urgent requests, an
 // open window (see lpmWindow), or none.
-func (s *queueSorter) longestPrefix(queue []*request) int {
-	ranked := len(queue)     // leading requests that are sorted by their hits
-	candidates := len(queue) // leading requests that may be admitted
+func (s *queueSorter) sortLongestPrefix(queue []*request) int {
+	numRanked := len(queue)     // leading requests that are sorted by their hits
+	numCandidates := len(queue) // leading requests that may be admitted
 	if s.settings.Priorities {
 		slices.SortFunc(queue, s.byPriority)
-		ranked = min(ranked, longQueue)
+		numRanked = min(numRanked, maxSortedQueue)
 	} else if n := s.lpmWindow(queue); n > 0 {
-		ranked = n
-		candidates = n
-	} else if ranked > longQueue {
-		ranked = 0
+		numRanked = n
+		numCandidates = n
+	} else if numRanked > maxSortedQueue {
+		numRanked = 0
 	}
-	list := queue[:ranked]
-	s.refresh(queue[ranked:])
-	s.matchPrefixes(list)
-	s.deprioritizeDuplicates(list)
-	slices.SortStableFunc(list, func(a, b *request) int {
+	ranked := queue[:numRanked]
+	s.refreshPrefixes(queue[numRanked:])
+	s.matchPrefixes(ranked)
+	s.deprioritizeDuplicates(ranked)
+	slices.SortStableFunc(ranked, func(a, b *request) int {
 		if a.deprioritized && b.deprioritized && !s.settings.Priorities { // duplicates keep their order
 			return 0
 		}
@@ -165,45 +165,45 @@ func (s *queueSorter) longestPrefix(queue []*request) int {
 		cachedB := b.seqLen() - b.uncachedLen()
 		return cmp.Or(s.priority(a)-s.priority(b), deprioritizedLast(a, b), cachedB-cachedA)
 	})
-	return candidates
+	return numCandidates
 }
 
-// dfsWeight is dfs-weight: requests under one subtree of the cache run together, the most popular subtree first.
-func (s *queueSorter) dfsWeight(queue []*request) int {
-	before := slices.Clone(queue)
+// sortDFSWeight is dfs-weight: requests under one subtree of the cache run together, the most popular subtree first.
+func (s *queueSorter) sortDFSWeight(queue []*request) int {
+	unsorted := slices.Clone(queue)
 	tips := make([]*kvcache.Prefix, len(queue))
-	for i, q := range before {
-		tips[i] = s.pool.Match(q.claim.Content, q.seqLen())
+	for i, req := range unsorted {
+		tips[i] = s.pool.Match(req.claim.Content, req.seqLen())
 	}
 	for i, from := range s.pool.HeaviestFirst(tips) {
-		queue[i] = before[from]
+		queue[i] = unsorted[from]
 	}
 	return len(queue)
 }
 
-// highestResponseRatio is hrrn: the longest wait per uncached token first. A long queue stays in its order.
-func (s *queueSorter) highestResponseRatio(queue []*request) int {
-	if len(queue) > longQueue {
-		return s.refresh(queue)
+// sortResponseRatio is hrrn: the longest wait per uncached token first. A long queue stays in its order.
+func (s *queueSorter) sortResponseRatio(queue []*request) int {
+	if len(queue) > maxSortedQueue {
+		return s.refreshPrefixes(queue)
 	}
 	s.matchPrefixes(queue)
 	s.deprioritizeDuplicates(queue)
-	ratio := func(q *request) float64 {
-		uncached := q.uncachedLen() - q.outputsDone // of the prompt alone
+	ratio := func(req *request) float64 {
+		uncached := req.uncachedLen() - req.outputsDone // of the prompt alone
 		switch {
-		case q.deprioritized:
+		case req.deprioritized:
 			return math.Inf(-1)
 		case uncached <= 0:
 			return math.Inf(1)
 		}
-		return float64(s.clock-q.enqueueClock) / float64(uncached)
+		return float64(s.tokenClock-req.enqueueClock) / float64(uncached)
 	}
 	slices.SortStableFunc(queue, func(a, b *request) int { return cmp.Or(cmp.Compare(ratio(b), ratio(a)), cmp.Compare(a.ID, b.ID)) })
 	return len(queue)
 }
 
-// shortestPrefill is shortest-prefill-first: the fewest uncached tokens first, less a credit for waiting.
-func (s *queueSorter) shortestPrefill(queue []*request) int {
+// sortShortestPrefill is shortest-prefill-first: the fewest uncached tokens first, less a credit for waiting.
+func (s *queueSorter) sortShortestPrefill(queue []*request) int {
 	s.matchPrefixes(queue)
 	if s.version.shortestLeads { // SGLang 1.0: of the requests with the same start, the shortest goes first
 		slices.SortStableFunc(queue, func(a, b *request) int {
@@ -212,13 +212,13 @@ func (s *queueSorter) shortestPrefill(queue []*request) int {
 	}
 	s.deprioritizeDuplicates(queue)
 	slices.SortFunc(queue, func(a, b *request) int {
-		byWork := cmp.Compare(s.aged(a, a.uncachedLen()), s.aged(b, b.uncachedLen()))
+		byWork := cmp.Compare(s.agedWork(a, a.uncachedLen()), s.agedWork(b, b.uncachedLen()))
 		return cmp.Or(s.priority(a)-s.priority(b), deprioritizedLast(a, b), byWork, a.enqueueSeq-b.enqueueSeq)
 	})
 	return len(queue)
 }
 
-// aged returns a request's uncached tokens (work) less its credit for waiting, by shortest_prefill_aging_factor.
-func (s *queueSorter) aged(q *request, work int) float64 {
-	return float64(work) - float64(s.settings.AgingFactor*float64(s.clock-q.enqueueClock))
+// agedWork returns a request's uncached tokens (work) less its credit for waiting, by shortest_prefill_aging_factor.
+func (s *queueSorter) agedWork(req *request, work int) float64 {
+	return float64(work) - float64(s.settings.AgingFactor*float64(s.tokenClock-req.enqueueClock))
 }

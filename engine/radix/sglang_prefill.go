@@ -9,54 +9,54 @@ import (
 	"github.com/reprise-sim/reprise/internal/base/optional"
 )
 
-// admission is a prefill batch under construction, with its budgets (SGLang's PrefillAdder). Pages are
+// prefillAdder is a prefill batch under construction, with its budgets (SGLang's PrefillAdder). Pages are
 // allocated only when the batch is complete, so until then the budgets stand in for them. Through the embedded planner
-// it also reaches the [Rank] and the rules of SGLang's [version].
+// it also reaches the [Rank] and the rules of SGLang's [versionRules].
 //
 // Every waiting request is admitted by addOne, and a new rule of admission goes into room. Only requests
 // from a prefill pool bypass both ([Rank.admitPrebuilt]). A refusal that holds until a running request
 // leaves sets batchIsFull, which lets stretches ignore the queue. A refusal for one pass must leave it
 // unset, so that the next pass tries again.
-type admission struct {
+type prefillAdder struct {
 	*sglangPlanner
-	b  *batch
-	fx *engine.Effects
+	batch *batch
+	fx    *engine.Effects
 
 	inputLeft, chunkLeft int     // what is left of max_prefill_tokens and of chunked_prefill_size
 	reservedTokens       float64 // tokens for this pass and for the outputs that requests are expected to generate
 	passTokens           int     // tokens for this pass
 	reservedWindows      int     // tokens of the sliding-window pool for the requests of this pass
-	preempted            []*request
-	endings              []ending // see fitsUncached
+	victims              []*request
+	completions          []completion // see fitsUncached
 }
 
-// prefill builds a prefill batch: the unfinished prompt first, then waiting requests in
+// planPrefill builds a prefill batch: the unfinished prompt first, then waiting requests in
 // order until one does not fit (Scheduler.get_new_batch_prefill).
-func (p *sglangPlanner) prefill(b *batch, fx *engine.Effects) {
-	candidates := p.sorter.sort(p.waiting)
-	decodes := 0
-	if p.mixed { // enable_mixed_chunk: each running request takes a token of the budgets
-		decodes = len(p.running)
+func (p *sglangPlanner) planPrefill(b *batch, fx *engine.Effects) {
+	numCandidates := p.sorter.sort(p.waiting)
+	numDecodes := 0
+	if p.mixedChunk { // enable_mixed_chunk: each running request takes a token of the budgets
+		numDecodes = len(p.running)
 	}
-	a := &p.admission
-	*a = admission{
-		sglangPlanner: p, b: b, fx: fx,
-		inputLeft: p.maxPrefill - decodes, chunkLeft: p.chunkSize - decodes, passTokens: decodes,
+	adder := &p.adder
+	*adder = prefillAdder{
+		sglangPlanner: p, batch: b, fx: fx,
+		inputLeft: p.maxPrefillTokens - numDecodes, chunkLeft: p.chunkSize - numDecodes, passTokens: numDecodes,
 	}
-	for _, q := range p.running {
-		a.reservedTokens += p.expectedOutput(q)
+	for _, req := range p.running {
+		adder.reservedTokens += p.expectedOutput(req)
 	}
-	a.reservedTokens += float64(decodes)
-	if p.chunked != nil && !a.addChunked() {
+	adder.reservedTokens += float64(numDecodes)
+	if p.chunkedReq != nil && !adder.addChunked() {
 		return
 	}
-	seen := 0
-	for more := true; more && seen < candidates; seen++ {
-		more = a.addOne(p.waiting[seen])
+	numSeen := 0
+	for more := true; more && numSeen < numCandidates; numSeen++ {
+		more = adder.addOne(p.waiting[numSeen])
 	}
-	p.waiting = dequeue(p.waiting, seen, func(q *request) bool { return q.state == waiting })
-	for _, q := range a.preempted {
-		p.enqueue(q)
+	p.waiting = dequeue(p.waiting, numSeen, func(req *request) bool { return req.state == stateWaiting })
+	for _, req := range adder.victims {
+		p.enqueue(req)
 	}
 	if len(b.entries) > 0 {
 		p.allocatePrefill(b, fx)
@@ -64,46 +64,48 @@ func (p *sglangPlanner) prefill(b *batch, fx *engine.Effects) {
 }
 
 // expectedOutput returns the estimated remaining output tokens of a running request.
-func (p *sglangPlanner) expectedOutput(q *request) float64 {
-	tokens := float64(min(q.outputsLeft(), p.outputClip))
-	if q.IgnoreEOS {
+func (p *sglangPlanner) expectedOutput(req *request) float64 {
+	tokens := float64(min(req.outputsLeft(), p.outputClip))
+	if req.IgnoreEOS {
 		return tokens
 	}
-	return float64(tokens * p.ratio.now) // the new-token ratio: a stop token may end the output early
+	return float64(tokens * p.newTokenRatio.current) // the new-token ratio: a stop token may end the output early
 }
 
 // reservedOutput returns the output tokens reserved for a request in the pass that admits it.
-func (p *sglangPlanner) reservedOutput(q *request) int { return min(q.maxNew, p.outputClip) }
+func (p *sglangPlanner) reservedOutput(req *request) int { return min(req.maxNewTokens, p.outputClip) }
 
-// remaining returns the tokens that stay available if all requests generate what is expected of them
+// availableAfterOutputs returns the tokens that stay available if all requests generate what is expected of them
 // (PrefillAdder.rem_total_tokens).
-func (a *admission) remaining() float64 { return float64(a.pool.Available()) - a.reservedTokens }
-
-// current returns the tokens that stay available after this pass (PrefillAdder.cur_rem_tokens).
-func (a *admission) current() int { return a.pool.Available() - a.passTokens }
-
-func (a *admission) outOfMemory() bool {
-	return a.remaining() <= 0 || a.current() <= 0 || a.windowsLeft() <= 0
+func (a *prefillAdder) availableAfterOutputs() float64 {
+	return float64(a.pool.Available()) - a.reservedTokens
 }
 
-func (a *admission) outOfBudget() bool { return a.inputLeft <= 0 || a.chunkLeft <= 0 }
+// availableAfterPass returns the tokens that stay available after this pass (PrefillAdder.cur_rem_tokens).
+func (a *prefillAdder) availableAfterPass() int { return a.pool.Available() - a.passTokens }
 
-// add puts n tokens of q into the batch and charges them to the budgets, with one spare page. cut says that the chunk
+func (a *prefillAdder) outOfMemory() bool {
+	return a.availableAfterOutputs() <= 0 || a.availableAfterPass() <= 0 || a.windowTokensLeft() <= 0
+}
+
+func (a *prefillAdder) outOfBudget() bool { return a.inputLeft <= 0 || a.chunkLeft <= 0 }
+
+// addChunk puts n tokens of req into the batch and charges them to the budgets, with one spare page. cut says that the chunk
 // was shortened although the budget allows more. Memory is then reserved for the rest of the request too.
-func (a *admission) add(q *request, n int, cut bool) {
-	a.b.addChunk(q, n)
+func (a *prefillAdder) addChunk(req *request, n int, cut bool) {
+	a.batch.addChunk(req, n)
 	n = a.pool.Up(n)
-	output := a.reservedOutput(q)
-	if q.kvLen < q.seqLen() { // the prompt stays unfinished, so its output is not reserved yet
-		a.chunked = q
+	output := a.reservedOutput(req)
+	if req.kvLen < req.seqLen() { // the prompt stays unfinished, so its output is not reserved yet
+		a.chunkedReq = req
 		a.chunkUncached = true
 		output = 0
 	}
 	a.reservedTokens += float64(n + a.pageSize + output)
-	a.reservedWindows += a.sliding.need(n, output, a.chunkLeft)
-	if rest := q.seqLen() - q.kvLen; cut && rest > 0 {
-		a.reservedTokens += float64(a.pool.Up(rest) + a.reservedOutput(q))
-		a.reservedWindows += a.sliding.need(rest, a.reservedOutput(q), a.chunkLeft)
+	a.reservedWindows += a.slidingWindows.tokensNeeded(n, output, a.chunkLeft)
+	if rest := req.seqLen() - req.kvLen; cut && rest > 0 {
+		a.reservedTokens += float64(a.pool.Up(rest) + a.reservedOutput(req))
+		a.reservedWindows += a.slidingWindows.tokensNeeded(rest, a.reservedOutput(req), a.chunkLeft)
 	}
 	a.passTokens += n + a.pageSize
 	a.inputLeft -= n
@@ -112,39 +114,39 @@ func (a *admission) add(q *request, n int, cut bool) {
 
 // addChunked adds the next chunk of the unfinished prompt, unless it has to wait
 // (PrefillAdder.add_chunked_req).
-func (a *admission) addChunked() bool {
-	q := a.chunked
-	limit := min(a.chunkLeft, int(a.remaining()), a.windowsLeft()-a.pageSize)
+func (a *prefillAdder) addChunked() bool {
+	req := a.chunkedReq
+	limit := min(a.chunkLeft, int(a.availableAfterOutputs()), a.windowTokensLeft()-a.pageSize)
 	if limit <= 0 {
 		if a.parksChunk || a.chunkLeft <= 0 { // SGLang 1.0 lets the prompt wait for memory
 			return false
 		}
 		limit = a.chunkLeft // SGLang 0.5 goes on without the memory, and may crash; see allocatePrefill
 	}
-	kept := a.roomForShorter()
-	if kept > 0 {
-		limit = min(limit, a.pool.Down(a.chunkLeft-kept))
+	forShorter := a.budgetForShorter()
+	if forShorter > 0 {
+		limit = min(limit, a.pool.Down(a.chunkLeft-forShorter))
 	}
-	a.chunked = nil
-	cut := a.recurrent.branchCut(q, q.kvLen, limit) // above 0: end there, to save a Mamba state for others
-	overtaken := kept > 0 && a.reservesRest         // SGLang 1.0 then reserves the rest of the prompt
-	a.add(q, cmp.Or(cut, min(limit, q.seqLen()-q.kvLen)), cut > 0 || overtaken)
+	a.chunkedReq = nil
+	cut := a.recurrentStates.branchCut(req, req.kvLen, limit) // above 0: end there, to save a Mamba state for others
+	overtaken := forShorter > 0 && a.reservesRest             // SGLang 1.0 then reserves the rest of the prompt
+	a.addChunk(req, cmp.Or(cut, min(limit, req.seqLen()-req.kvLen)), cut > 0 || overtaken)
 	return true
 }
 
-// roomForShorter returns how much of the chunk budget the unfinished prompt must leave to waiting requests that rank
+// budgetForShorter returns how much of the chunk budget the unfinished prompt must leave to waiting requests that rank
 // before it. That happens only under shortest-prefill-first, and the unfinished prompt keeps at least a page.
-func (a *admission) roomForShorter() (tokens int) {
-	if !a.sorter.policy.byWork {
+func (a *prefillAdder) budgetForShorter() (tokens int) {
+	if !a.sorter.policy.favorsShortPrefills {
 		return 0
 	}
-	long := a.chunked
-	rank := a.sorter.aged(long, long.seqLen()-long.kvLen)
-	for _, q := range a.waiting {
-		order := cmp.Compare(a.sorter.priority(q), a.sorter.priority(long))
-		before := order < 0 || order == 0 && a.sorter.aged(q, q.uncachedLen()) < rank
-		n := a.pool.Up(q.uncachedLen())
-		if !before || tokens+n > a.chunkLeft-a.pageSize {
+	chunked := a.chunkedReq
+	chunkedWork := a.sorter.agedWork(chunked, chunked.seqLen()-chunked.kvLen)
+	for _, req := range a.waiting {
+		order := cmp.Compare(a.sorter.priority(req), a.sorter.priority(chunked))
+		goesFirst := order < 0 || order == 0 && a.sorter.agedWork(req, req.uncachedLen()) < chunkedWork
+		n := a.pool.Up(req.uncachedLen())
+		if !goesFirst || tokens+n > a.chunkLeft-a.pageSize {
 			break
 		}
 		tokens += n
@@ -153,129 +155,129 @@ func (a *admission) roomForShorter() (tokens int) {
 }
 
 // addOne tries to admit a waiting request and reports whether to try the next one (PrefillAdder.add_one_req).
-func (a *admission) addOne(q *request) bool {
+func (a *prefillAdder) addOne(req *request) bool {
 	if a.outOfBudget() && !a.outOfMemory() { // if memory is out too, go on: a refusal for memory sets batchIsFull
 		return false
 	}
-	a.batchIsFull = a.batchIsFull || len(a.running)+len(a.b.entries) >= a.maxRunning
-	if a.batchIsFull && !(a.preempts && a.preemptFor(q)) {
+	a.batchIsFull = a.batchIsFull || len(a.running)+len(a.batch.entries) >= a.maxRunning
+	if a.batchIsFull && !(a.priorityPreemption && a.preemptFor(req)) {
 		return false
 	}
-	prefix := a.pool.Match(q.claim.Content, q.seqLen()-1)
-	q.hit = prefix.Len()
-	q.matchedLen = q.seqLen()
-	pinned := q.claim.Held() > 0 // an earlier load from a lower tier has locked its prefix
-	a.pool.Lock(&q.claim, prefix)
-	n := 0
+	prefix := a.pool.Match(req.claim.Content, req.seqLen()-1)
+	req.hitLen = prefix.Len()
+	req.matchedLen = req.seqLen()
+	pinned := req.claim.Held() > 0 // an earlier load from a lower tier has locked its prefix
+	a.pool.Lock(&req.claim, prefix)
+	chunkLen := 0
 	cut := false
-	if limit, fits := a.room(q); fits {
-		switch a.loadBack(q) { // a lower tier may have more of the prefix
+	if limit, fits := a.checkRoom(req); fits {
+		switch a.loadBack(req) { // a lower tier may have more of the prefix
 		case loadStarted:
 			return true
 		case loadedInPass:
-			return a.addOne(q) // again, with the longer hit
+			return a.addOne(req) // again, with the longer hit
 		}
-		n, cut = a.firstChunk(q, limit)
+		chunkLen, cut = a.firstChunkLen(req, limit)
 	}
-	if n <= 0 {
+	if chunkLen <= 0 {
 		// The request is refused. A loaded prefix stays locked, unless the new, longer lock takes memory that this
 		// batch needs. current() has charged a spare page per entry, which the batch can do without.
-		batchFits := a.current()+a.pageSize*len(a.b.entries) >= 0 && a.windowsLeft() >= 0
+		batchFits := a.availableAfterPass()+a.pageSize*len(a.batch.entries) >= 0 && a.windowTokensLeft() >= 0
 		if pinned && batchFits {
-			a.pool.Shrink(&q.claim)
+			a.pool.Shrink(&req.claim)
 		} else {
-			a.pool.Release(&q.claim)
+			a.pool.Release(&req.claim)
 		}
 		return false
 	}
-	q.kvLen = q.hit
-	a.admit(q, q.hit, a.fx)
-	a.add(q, n, cut)
+	req.kvLen = req.hitLen
+	a.admit(req, req.hitLen, a.fx)
+	a.addChunk(req, chunkLen, cut)
 	a.batchIsFull = a.batchIsFull || a.outOfMemory()
 	return !a.outOfMemory() && !a.outOfBudget()
 }
 
-// room reports whether the batch and the memory have room for a waiting request whose prefix is locked,
+// checkRoom reports whether the batch and the memory have room for a waiting request whose prefix is locked,
 // and returns the most tokens that its first chunk may have.
-func (a *admission) room(q *request) (limit int, fits bool) {
-	fits = !a.recurrent.enabled() || a.statesFit(q)
+func (a *prefillAdder) checkRoom(req *request) (limit int, fits bool) {
+	fits = !a.recurrentStates.enabled() || a.statesFit(req)
 	limit = a.chunkLeft
-	if len(a.b.entries) >= optional.Or(a.settings.PrefillMaxRequests, unlimited) {
+	if len(a.batch.entries) >= optional.Or(a.settings.PrefillMaxRequests, unlimited) {
 		return 0, false
 	}
 	if a.pool.Side() != nil { // a hybrid model: note where the tree has pages but no window or state
-		a.noteBranch(q)
+		a.recordBranch(req)
 	}
-	if a.sliding.enabled() {
-		limit = a.windowLimit(q)
+	if a.slidingWindows.enabled() {
+		limit = a.windowLimit(req)
 		fits = limit > 0
 	}
-	if !fits || !a.fits(q) {
-		a.batchIsFull = len(a.b.entries)+len(a.running) > 0 // full only if some request can leave and free memory
+	if !fits || !a.fitsMemory(req) {
+		a.batchIsFull = len(a.batch.entries)+len(a.running) > 0 // full only if some request can leave and free memory
 		return 0, false
 	}
 	return limit, true
 }
 
-// firstChunk returns the length of a waiting request's first chunk, at most limit; 0 or less refuses the request. cut
+// firstChunkLen returns the length of a waiting request's first chunk, at most limit; 0 or less refuses the request. cut
 // says that the chunk ends early, at the branching point, where a Mamba state is saved for later requests.
-func (a *admission) firstChunk(q *request, limit int) (n int, cut bool) {
-	rest := q.seqLen() - q.hit
-	toBranch := a.recurrent.branchCut(q, q.hit, limit)
+func (a *prefillAdder) firstChunkLen(req *request, limit int) (n int, cut bool) {
+	uncached := req.seqLen() - req.hitLen
+	toBranch := a.recurrentStates.branchCut(req, req.hitLen, limit)
 	// Without chunking, max_prefill_tokens closes the batch, but never refuses its first request.
-	exceedsMaxPrefill := a.chunkSize == unlimited && len(a.b.entries) > 0 && a.pool.Up(rest) >= a.inputLeft
+	exceedsMaxPrefill := a.chunkSize == unlimited && len(a.batch.entries) > 0 && a.pool.Up(uncached) >= a.inputLeft
 	switch {
-	case a.ignoresEOSUncached(q): // SGLang 0.5 does not round such a chunk to pages
-		return min(rest, limit), false
+	case a.ignoresEOSUncached(req): // SGLang 0.5 does not round such a chunk to pages
+		return min(uncached, limit), false
 	case exceedsMaxPrefill:
 		return 0, false
-	case toBranch > 0 && a.chunked == nil:
+	case toBranch > 0 && a.chunkedReq == nil:
 		return toBranch, true
-	case a.pool.Up(rest) <= limit:
-		return rest, false
-	case a.chunked != nil: // only one prompt may be unfinished
+	case a.pool.Up(uncached) <= limit:
+		return uncached, false
+	case a.chunkedReq != nil: // only one prompt may be unfinished
 		return 0, false
 	}
 	return a.pool.Down(limit), false
 }
 
-// preemptFor retracts much less urgent requests if the output reserved for them makes room for q
-// (PrefillAdder.preempt_to_schedule). q's uncached tokens are those of its previous prefix match, if it had one.
-func (a *admission) preemptFor(q *request) bool {
+// preemptFor retracts much less urgent requests if the output reserved for them makes room for req
+// (PrefillAdder.preempt_to_schedule). req's uncached tokens are those of its previous prefix match, if it had one.
+func (a *prefillAdder) preemptFor(req *request) bool {
 	var victims []*request
 	for _, v := range a.running {
-		if a.sorter.priority(v)-a.sorter.priority(q) > a.settings.PreemptionThreshold {
+		if a.sorter.priority(v)-a.sorter.priority(req) > a.settings.PreemptionThreshold {
 			victims = append(victims, v)
 		}
 	}
 	slices.SortFunc(victims, func(x, y *request) int { return a.sorter.byPriority(y, x) })
-	need := float64(q.matchedLen-q.hit+a.reservedOutput(q)) - a.remaining()
+	need := float64(req.matchedLen-req.hitLen+a.reservedOutput(req)) - a.availableAfterOutputs()
 	// enough is the index of the last victim needed. It is -1 if all together are too few, and none is retracted.
-	enough := slices.IndexFunc(victims, func(v *request) bool {
+	lastVictim := slices.IndexFunc(victims, func(v *request) bool {
 		need -= a.expectedOutput(v)
 		return need <= 0
 	})
-	rest := len(a.running)
+	numLeft := len(a.running)
 	for _, v := range a.running {
-		if slices.Contains(victims[:enough+1], v) {
-			rest--
+		if slices.Contains(victims[:lastVictim+1], v) {
+			numLeft--
 			a.reservedTokens -= a.expectedOutput(v)
-			a.retractAndMakeRoom(v, rest, a.fx)
-			a.preempted = append(a.preempted, v)
+			a.retractAndMakeRoom(v, numLeft, a.fx)
+			a.victims = append(a.victims, v)
 		}
 	}
 	a.running = slices.DeleteFunc(a.running, hasStopped)
-	return enough >= 0
+	return lastVictim >= 0
 }
 
 // allocatePrefill allocates the pages of a prefill batch (alloc_for_extend). With pages of several tokens
 // SGLang first makes room for one more page per request.
 func (p *sglangPlanner) allocatePrefill(b *batch, fx *engine.Effects) {
-	if p.sliding.enabled() && p.pool.Disabled {
-		p.sliding.retireUncached(b, p.depth, p.chunkSize)
+	if p.slidingWindows.enabled() && p.pool.Disabled {
+		p.slidingWindows.retireUncached(b, p.depth, p.chunkSize)
 	}
-	if p.recurrent.enabled() {
-		p.recurrent.startChunks(b)
+	if p.recurrentStates.enabled() {
+		p.recurrentStates.startChunks(b)
 	}
 	room := int(b.cost.PrefillNew)
 	if p.pageSize > 1 {
@@ -285,22 +287,22 @@ func (p *sglangPlanner) allocatePrefill(b *batch, fx *engine.Effects) {
 	for i := range b.entries {
 		entry := &b.entries[i]
 		if !p.pool.Allocate(&entry.claim, entry.kvLen) {
-			p.crash = fmt.Sprintf("SGLang runs out of memory, because a prefill chunk of %d tokens finds room for %d. "+
+			p.crashReason = fmt.Sprintf("SGLang runs out of memory, because a prefill chunk of %d tokens finds room for %d. "+
 				"Raise engine.num_gpu_blocks, lower engine.sglang.chunked_prefill_size, or set engine.rules to sglang-1.0.",
 				entry.tokens, p.pool.Free())
 			return
 		}
-		if !entry.partial {
+		if !entry.isPartial {
 			p.sampler.sample(b, entry, fx)
 		}
 	}
-	if p.mixed {
+	if p.mixedChunk {
 		p.mixWithRunning(b, fx)
-		p.running = p.micro.putBack(p.running)
+		p.running = p.microBatches.putBack(p.running)
 	}
 	for i := range b.entries {
 		p.lastBatch = append(p.lastBatch, b.entries[i].request)
 	}
 	p.lastBatchTokens = int(b.cost.PrefillNew + b.cost.DecodeNew)
-	p.sorter.clock += p.lastBatchTokens // the waiting requests age by these tokens
+	p.sorter.tokenClock += p.lastBatchTokens // the waiting requests age by these tokens
 }

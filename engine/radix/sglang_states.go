@@ -20,27 +20,27 @@ type stateRules struct {
 	statesPerRequest int // states of a running request: its current one, and buffers for saved ones
 	// A request with buffers saves a state at multiples of grid tokens in a prefill, and at multiples of interval
 	// tokens while it decodes.
-	grid, interval int
+	prefillGrid, decodeInterval int
 }
 
-// buffered reports whether a request can save a state while its current one moves on (extra_buffer).
-func (s stateRules) buffered() bool { return s.statesPerRequest > 1 }
+// hasBuffer reports whether a request can save a state while its current one moves on (extra_buffer).
+func (s stateRules) hasBuffer() bool { return s.statesPerRequest > 1 }
 
 // hybridProgress is a request's progress towards positions at which later requests can resume.
 type hybridProgress struct {
-	branch  int  // the tree had pages up to here, but no window or state; 0: no such point
-	saved   int  // position of the state in its buffer; 0: none
-	chunks  int  // prefill passes since its admission, counted for windows without a cache
-	decodes bool // it has decoded since its admission
+	branchPoint   int  // the tree had pages up to here, but no window or state; 0: no such point
+	savedPosition int  // position of the state in its buffer; 0: none
+	numChunks     int  // prefill passes since its admission, counted for windows without a cache
+	hasDecoded    bool // it has decoded since its admission
 }
 
 // newStateRules follows the default mamba_radix_cache_strategy: extra_buffer under overlap or with
 // pages of several tokens, and otherwise no_buffer.
 func newStateRules(s *engine.Settings) stateRules {
-	rules := stateRules{statesPerRequest: 1, grid: max(s.Layout.StateChunk, s.BlockSize)}
-	rules.interval = s.SGLang.TrackInterval
-	for rules.interval%rules.grid != 0 { // up to the least common multiple
-		rules.interval += s.SGLang.TrackInterval
+	rules := stateRules{statesPerRequest: 1, prefillGrid: max(s.Layout.StateChunk, s.BlockSize)}
+	rules.decodeInterval = s.SGLang.TrackInterval
+	for rules.decodeInterval%rules.prefillGrid != 0 { // up to the least common multiple
+		rules.decodeInterval += s.SGLang.TrackInterval
 	}
 	switch {
 	case !s.EnablePrefixCaching:
@@ -63,40 +63,40 @@ func statesPerRequest(s *engine.Settings) int {
 
 func (s *recurrentStates) enabled() bool { return s.statesPerRequest > 0 }
 
-// noteBranch records the branching point of q: how far the tree has its pages, if that is beyond the resumable hit.
-func (a *admission) noteBranch(q *request) {
-	branch := a.pool.Peek(q.claim.Content, q.seqLen()-1)
-	if a.recurrent.enabled() {
-		branch -= branch % a.recurrent.grid
+// recordBranch records the branching point of req: how far the tree has its pages, if that is beyond the resumable hit.
+func (a *prefillAdder) recordBranch(req *request) {
+	branch := a.pool.Peek(req.claim.Content, req.seqLen()-1)
+	if a.recurrentStates.enabled() {
+		branch -= branch % a.recurrentStates.prefillGrid
 	}
-	q.hybrid.branch = 0
-	if branch > q.hit {
-		q.hybrid.branch = branch
+	req.hybrid.branchPoint = 0
+	if branch > req.hitLen {
+		req.hybrid.branchPoint = branch
 	}
 }
 
-// statesFit reports whether the state pool has room for q beside the requests of this batch. If q has a hit, it takes
+// statesFit reports whether the state pool has room for req beside the requests of this batch. If req has a hit, it takes
 // one state at once, for its copy of the cached one. The cap on running requests guarantees the room, unless hand-offs
 // or loads hold states.
-func (a *admission) statesFit(q *request) bool {
-	need := a.recurrent.statesPerRequest
-	for _, entry := range a.b.entries {
-		need += a.recurrent.statesPerRequest - a.pool.Side().Owned(&entry.claim)
+func (a *prefillAdder) statesFit(req *request) bool {
+	need := a.recurrentStates.statesPerRequest
+	for _, entry := range a.batch.entries {
+		need += a.recurrentStates.statesPerRequest - a.pool.Side().Owned(&entry.claim)
 	}
-	return need <= a.pool.Side().Available() && a.pool.HoldStates(&q.claim, min(q.hit, 1))
+	return need <= a.pool.Side().Available() && a.pool.HoldStates(&req.claim, min(req.hitLen, 1))
 }
 
 // branchCut returns the length of a chunk from position from to the branching point, or 0 if no cut is needed
 // (_mamba_branch_cut). A chunk saves only one state. If no chunk after this one, of up to limit tokens, would save
 // another, this one must save its last state. The state at the branching point then needs a chunk of its own.
-func (s *recurrentStates) branchCut(q *request, from, limit int) int {
-	if !s.buffered() {
+func (s *recurrentStates) branchCut(req *request, from, limit int) int {
+	if !s.hasBuffer() {
 		return 0
 	}
-	cut := q.hybrid.branch - from
-	onGrid := cut > 0 && cut%s.grid == 0
-	savesAfterBranch := q.seqLen()-q.hybrid.branch >= s.grid
-	laterChunkSaves := q.seqLen()-from-limit >= s.grid
+	cut := req.hybrid.branchPoint - from
+	onGrid := cut > 0 && cut%s.prefillGrid == 0
+	savesAfterBranch := req.seqLen()-req.hybrid.branchPoint >= s.prefillGrid
+	laterChunkSaves := req.seqLen()-from-limit >= s.prefillGrid
 	if onGrid && savesAfterBranch && !laterChunkSaves {
 		return cut
 	}
@@ -106,46 +106,46 @@ func (s *recurrentStates) branchCut(q *request, from, limit int) int {
 // startChunks gives the requests of a prefill batch their states, and notes which state each chunk will save. That is
 // the last one on the grid, or the one at the branching point if a later chunk will save a further state.
 func (s *recurrentStates) startChunks(b *batch) {
-	grid := s.grid
+	grid := s.prefillGrid
 	for _, entry := range b.entries {
 		s.pool.HoldStates(&entry.claim, s.statesPerRequest)
-		if !s.buffered() || int(entry.tokens) < grid {
+		if !s.hasBuffer() || int(entry.tokens) < grid {
 			continue
 		}
-		entry.hybrid.saved = entry.kvLen - int(entry.tokens)%grid
-		cut := entry.hybrid.branch - int(entry.before)
+		entry.hybrid.savedPosition = entry.kvLen - int(entry.tokens)%grid
+		cut := entry.hybrid.branchPoint - int(entry.offset)
 		branchesInChunk := cut > 0 && cut < int(entry.tokens) && cut%grid == 0
 		laterChunkSaves := entry.seqLen()-entry.kvLen >= grid
 		if branchesInChunk && laterChunkSaves {
-			entry.hybrid.saved = entry.hybrid.branch
+			entry.hybrid.savedPosition = entry.hybrid.branchPoint
 		}
 	}
 }
 
-// trackDecodes notes the last state that q has saved while it decoded its latest n tokens.
-func (s *recurrentStates) trackDecodes(q *request, n int) {
-	computed := q.seqLen() - 1
-	if past := computed % s.interval; past < n { // these n tokens have crossed a multiple of interval
-		q.hybrid.saved = computed - past
+// trackDecodes notes the last state that req has saved while it decoded its latest n tokens.
+func (s *recurrentStates) trackDecodes(req *request, n int) {
+	computed := req.seqLen() - 1
+	if past := computed % s.decodeInterval; past < n { // these n tokens have crossed a multiple of interval
+		req.hybrid.savedPosition = computed - past
 	}
 }
 
-// cacheTokens inserts the tokens of q up to its saved state, which without a buffer is its current state. It does so
-// only when q has ended (final), at its branching point, or before a hand-off (hybrid_cache_checkpoints_level 2).
-func (s *recurrentStates) cacheTokens(q *request, tokens, pass int, final bool) {
-	saved := q.hybrid.saved
-	if !s.buffered() {
+// cacheTokens inserts the tokens of req up to its saved state, which without a buffer is its current state. It does so
+// only when req has ended (final), at its branching point, or before a hand-off (hybrid_cache_checkpoints_level 2).
+func (s *recurrentStates) cacheTokens(req *request, tokens, pass int, final bool) {
+	saved := req.hybrid.savedPosition
+	if !s.hasBuffer() {
 		saved = tokens
 	}
-	beforeHandoff := q.Hold && tokens >= q.promptLen
+	beforeHandoff := req.Hold && tokens >= req.promptLen
 	switch {
 	case final:
-		s.cache.insert(q, max(saved, q.claim.Shared()), pass)
-	case saved > 0 && (saved == q.hybrid.branch || beforeHandoff):
-		q.hybrid.saved = 0
-		if s.pool.HoldStates(&q.claim, s.statesPerRequest+1) { // the tree takes one state over, so q needs an extra one
-			s.cache.insert(q, saved, pass)
-			s.pool.HoldStates(&q.claim, s.statesPerRequest)
+		s.cache.insert(req, max(saved, req.claim.Shared()), pass)
+	case saved > 0 && (saved == req.hybrid.branchPoint || beforeHandoff):
+		req.hybrid.savedPosition = 0
+		if s.pool.HoldStates(&req.claim, s.statesPerRequest+1) { // the tree takes one state over, so req needs an extra one
+			s.cache.insert(req, saved, pass)
+			s.pool.HoldStates(&req.claim, s.statesPerRequest)
 		}
 	}
 }

@@ -1,11 +1,11 @@
 package radix
 
-// version holds the differences between SGLang releases, as one field for each. The names in parentheses are where
+// versionRules holds the differences between SGLang releases, as one field for each. The names in parentheses are where
 // SGLang 1.0.1 has the rule.
-type version struct {
+type versionRules struct {
 	// How many tokens the prompt, and the prompt plus output, must stay below the context and pool sizes
 	// (validate_input_length, Scheduler.init_req_max_new_tokens).
-	refusalMargin, outputMargin int
+	inputMargin, outputMargin int
 
 	raisesMaxPrefill bool // max_prefill_tokens is at least the chunk size (memory_hook.py)
 	idleEndsInterval bool // no prefill waits while nothing decodes (_should_defer_prefill)
@@ -14,24 +14,24 @@ type version struct {
 	reservesRest     bool // a prompt that yields budget to shorter ones reserves its rest (PrefillBudget.reserve)
 	shortestLeads    bool // of prompts with the same start, the shortest goes first (ShortestPrefillFirstRanker)
 	windowsLongQueue bool // lpm may rank a part of a long queue (BoundedLpmAdmission)
-	neverDrains      bool // a delay until all slots are free is ignored (resolve_min_free_slots)
-	// decodesAge: a decode pass ages waiting requests by the size of the prefill batch that became
+	ignoresFullDelay bool // a delay until all slots are free is ignored (resolve_min_free_slots)
+	// decodesAgeQueue: a decode pass ages waiting requests by the size of the prefill batch that became
 	// the decode batch (Scheduler.run_batch of 0.5.23).
-	decodesAge bool
+	decodesAgeQueue bool
 
 	priorityPolicies []string // policies that work with priorities
 	unknownKeys      []string // settings that only later rule sets have
 }
 
-var versions = map[string]version{
+var versionByName = map[string]versionRules{
 	"sglang-1.0": {
-		refusalMargin:    promptMargin,
+		inputMargin:      promptMargin,
 		raisesMaxPrefill: true, idleEndsInterval: true, projectsDecodes: true, parksChunk: true,
-		reservesRest: true, shortestLeads: true, windowsLongQueue: true, neverDrains: true,
+		reservesRest: true, shortestLeads: true, windowsLongQueue: true, ignoresFullDelay: true,
 		priorityPolicies: []string{"fcfs", "lof", "lpm", "shortest-prefill-first"},
 	},
 	"sglang-0.5": {
-		refusalMargin: promptMargin + 1, outputMargin: 2, decodesAge: true,
+		inputMargin: promptMargin + 1, outputMargin: 2, decodesAgeQueue: true,
 		priorityPolicies: []string{"fcfs", "lof"},
 		unknownKeys:      []string{"disable_overlap_after_prefill", "shortest_prefill_aging_factor", "max_running_requests_cap"},
 	},

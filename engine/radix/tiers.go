@@ -14,86 +14,86 @@ var _ engine.Tiered = (*Rank)(nil)
 
 // Attach implements [engine.Tiered].
 func (r *Rank) Attach(l engine.Lower) {
-	r.lower = l
+	r.lowerTiers = l
 	r.cache.reportsEvents = !r.pool.Disabled
 	r.pool.Watch(func(c *kvcache.Content, from, to int) {
 		// Pages that an outgoing hand-off holds enter the tree again at its release, so their eviction is not reported.
 		// That does not hold with Mamba states, where the pages after the saved state never enter the tree.
-		if !r.recurrent.enabled() {
-			from = max(from, r.handoff.heldPrefix(c, to))
+		if !r.recurrentStates.enabled() {
+			from = max(from, r.handoffs.heldPrefixLen(c, to))
 		}
-		r.cache.noteEvicted(c, from, to)
+		r.cache.recordEviction(c, from, to)
 	})
 }
 
 // Pack implements [engine.Packer].
-func (r *Rank) Pack() { r.cache.packed = true }
+func (r *Rank) Pack() { r.cache.packsHashes = true }
 
 // Look implements [engine.Tiered]: it flushes the block events.
 func (r *Rank) Look(fx *engine.Effects) { r.cache.flush(fx) }
 
-// statesOfLoad is how many recurrent states a load brings: the one at the end of its prefix.
-const statesOfLoad = 1
+// statesPerLoad is how many recurrent states a load brings: the one at the end of its prefix.
+const statesPerLoad = 1
 
 // reserveLoad allocates the pages that the lower tiers have after an admissible request's locked prefix.
 // It returns their end in tokens, or 0 if there is nothing to load.
-func (r *Rank) reserveLoad(q *request, fx *engine.Effects) (found int) {
-	hasTiers := r.cache.reportsEvents && r.lower != nil
-	if !hasTiers || q.loaded {
+func (r *Rank) reserveLoad(req *request, fx *engine.Effects) (loadEnd int) {
+	hasTiers := r.cache.reportsEvents && r.lowerTiers != nil
+	if !hasTiers || req.hasLoaded {
 		return 0
 	}
-	if q.cancelled { // it was retracted before its abort, and nobody would deliver its load
+	if req.cancelled { // it was retracted before its abort, and nobody would deliver its load
 		return 0
 	}
-	hit := q.claim.Shared()
-	hashes := r.cache.blockHashes(q)
-	limit := min((q.seqLen()-1)/r.pageSize, r.cache.hashCount(hashes)) // the last token is always computed
-	if hit/r.pageSize >= limit {
+	hit := req.claim.Shared()
+	hashes := r.cache.blockHashes(req)
+	maxPages := min((req.seqLen()-1)/r.pageSize, r.cache.hashCount(hashes)) // the last token is always computed
+	if hit/r.pageSize >= maxPages {
 		return 0
 	}
-	found = hit + r.pageSize*int(r.lower.Find(q.Row, hashes, int32(hit/r.pageSize), int32(limit)))
-	if found == hit {
+	loadEnd = hit + r.pageSize*int(r.lowerTiers.Find(req.Row, hashes, int32(hit/r.pageSize), int32(maxPages)))
+	if loadEnd == hit {
 		return 0
 	}
-	if !r.allocateReceived(q, found, statesOfLoad) {
-		r.pool.Shrink(&q.claim) // give back whatever was allocated
+	if !r.allocateReceived(req, loadEnd, statesPerLoad) {
+		r.pool.Shrink(&req.claim) // give back whatever was allocated
 		return 0
 	}
-	r.cache.emitUsed(q, hit, found, fx)
-	return found
+	r.cache.emitUsed(req, hit, loadEnd, fx)
+	return loadEnd
 }
 
 // awaitLoad starts the transfer of what reserveLoad has found. The request holds its pages but no slot.
-func (r *Rank) awaitLoad(q *request) {
-	r.requests.move(q, loading)
-	r.lower.Begin(q.Row)
+func (r *Rank) awaitLoad(req *request) {
+	r.requests.setState(req, stateLoading)
+	r.lowerTiers.Begin(req.Row)
 }
 
 // Loaded implements [engine.Tiered]. The request keeps the loaded prefix locked and
 // returns to the front of the queue.
 func (r *Rank) Loaded(row int32, blocks int32) {
-	q := r.requests.find(row)
-	if r.sliding.enabled() { // the load may have ended early, so allocate again for the window before its true end
-		r.pool.Shrink(&q.claim)
-		r.allocateReceived(q, int(blocks)*r.pageSize, statesOfLoad)
+	req := r.requests.find(row)
+	if r.slidingWindows.enabled() { // the load may have ended early, so allocate again for the window before its true end
+		r.pool.Shrink(&req.claim)
+		r.allocateReceived(req, int(blocks)*r.pageSize, statesPerLoad)
 	}
-	r.cache.lockLoaded(q, int(blocks)*r.pageSize)
-	r.requests.move(q, waiting)
+	r.cache.lockLoaded(req, int(blocks)*r.pageSize)
+	r.requests.setState(req, stateWaiting)
 	// The request goes behind those that have loaded before it, which are the ones that hold pages.
-	at := 0
-	for at < len(r.waiting) && r.waiting[at].claim.Held() > 0 {
-		at++
+	index := 0
+	for index < len(r.waiting) && r.waiting[index].claim.Held() > 0 {
+		index++
 	}
-	r.waiting = slices.Insert(r.waiting, at, q)
+	r.waiting = slices.Insert(r.waiting, index, req)
 	r.planner.wake()
 }
 
 // unlockLoaded releases the prefixes that waiting requests have loaded and locked. Together those can fill the pool, so
 // that none of the requests can be admitted.
 func (r *Rank) unlockLoaded() (unlocked bool) {
-	for _, q := range r.waiting {
-		if q.state == waiting && q.claim.Held() > 0 {
-			r.free(q)
+	for _, req := range r.waiting {
+		if req.state == stateWaiting && req.claim.Held() > 0 {
+			r.freePages(req)
 			unlocked = true
 		}
 	}
@@ -102,12 +102,12 @@ func (r *Rank) unlockLoaded() (unlocked bool) {
 
 // Secure implements [engine.Tiered]: all requests run, and would fit at their full lengths together.
 func (r *Rank) Secure() bool {
-	if r.requests.count[running] < len(r.requests.all) {
+	if r.requests.countByState[stateRunning] < len(r.requests.live) {
 		return false
 	}
-	room, _ := r.capacity()
-	for _, q := range r.requests.all {
-		room -= r.pool.Up(q.promptLen + q.outputLen + r.sampler.lookahead())
+	room, _ := r.tokenCapacity()
+	for _, req := range r.requests.live {
+		room -= r.pool.Up(req.promptLen + req.outputLen + r.sampler.lookahead())
 	}
 	return room >= 0
 }

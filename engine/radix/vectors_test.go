@@ -121,7 +121,7 @@ func (v *vector) do(l *line) {
 			v.Submit(v.request(l))
 		}
 	case "running": // past admission
-		q := v.newRequest(v.request(l), running)
+		q := v.newRequest(v.request(l), stateRunning)
 		q.outputsDone = int(l.take("outputs", 0))
 		q.outputsPlanned, q.kvLen = q.outputsDone, q.seqLen()
 		v.pool.Lock(&q.claim, v.pool.Match(q.claim.Content, q.promptLen-1))
@@ -136,7 +136,7 @@ func (v *vector) do(l *line) {
 	case "resident":
 		v.noted["resident"] = v.Resident(tokenRanges((*l)[1]))
 	case "peer": // a step of the group in which this rank has nothing to do
-		v.ratio.now = l.take("from", v.ratio.now)
+		v.newTokenRatio.current = l.take("from", v.newTokenRatio.current)
 		v.Schedule(&v.last, &v.fx)
 		v.Stepped((*l)[1] == "prefills", (*l)[1] != "rests")
 	case "pass":
@@ -169,8 +169,8 @@ func (v *vector) step() bool {
 	v.Complete(1, &v.fx)
 	var out []string
 	for _, w := range rows {
-		text := w.ID + strings.TrimPrefix(fmt.Sprint(w.outputs), "0")
-		if w.state == gone {
+		text := w.ID + strings.TrimPrefix(fmt.Sprint(w.numOutputs), "0")
+		if w.state == stateGone {
 			text += "*"
 		}
 		out = append(out, text)

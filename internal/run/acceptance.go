@@ -8,9 +8,9 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// assumedAcceptance names the default rates of every pool that speculates without stated ones. They are a
+// assumedAcceptanceFindings names the default rates of every pool that speculates without stated ones. They are a
 // caution where nothing was measured.
-func assumedAcceptance(p *Plan, found *metrics.Findings) {
+func assumedAcceptanceFindings(p *Plan, findings *metrics.Findings) {
 	const code = "assumed_acceptance"
 	remedy := advice.On("engine.speculative.acceptance", "set engine.speculative.acceptance to your server's rates.")
 	for i := range p.Pools {
@@ -19,14 +19,14 @@ func assumedAcceptance(p *Plan, found *metrics.Findings) {
 		if rates == nil {
 			continue
 		}
-		s := pool.Engine.Speculative
+		spec := pool.Engine.Speculative
 		if pool.MayLackDrafts() {
-			found.Add(code, "%s is not known to have MTP layers, so a server may not load a draft model, and the acceptance rate is a guess: check your checkpoint, and %s", pool.ModelName(), remedy)
+			findings.Add(code, "%s is not known to have MTP layers, so a server may not load a draft model, and the acceptance rate is a guess: check your checkpoint, and %s", pool.ModelName(), remedy)
 		} else if measured {
-			found.AddAtMost(metrics.Note, code, "The acceptance rate of draft tokens is assumed to be %.0f %%, as was measured for DeepSeek-R1's MTP: %s", 100*rates[0], remedy)
+			findings.AddAtMost(metrics.Note, code, "The acceptance rate of draft tokens is assumed to be %.0f %%, as was measured for DeepSeek-R1's MTP: %s", 100*rates[0], remedy)
 		} else {
-			found.Add(code, "The acceptance rate of %.0f %% for draft tokens is a guess, because Reprise has no measurements of %s with %s: %s",
-				100*rates[0], s.Method, human.Plural(s.NumTokens, "draft token"), remedy)
+			findings.Add(code, "The acceptance rate of %.0f %% for draft tokens is a guess, because Reprise has no measurements of %s with %s: %s",
+				100*rates[0], spec.Method, human.Plural(spec.NumTokens, "draft token"), remedy)
 		}
 	}
 }

@@ -18,7 +18,7 @@ func (s *Simulation) measureAlone(ctx context.Context) error {
 	}
 	p := *s.plan
 	options := Options{Workers: 1, PolicyLog: s.options.PolicyLog}
-	p.Arrival, options.alone = workload.Alone(p.Arrival, s.alone)
+	p.Arrival, options.aloneOption = workload.Alone(p.Arrival, s.unloadedMakespans)
 	p.Assumed = nil // its calls have been drawn, with the pauses of this run
 	p.SLA = nil
 	p.Window = metrics.Window{}
@@ -30,7 +30,7 @@ func (s *Simulation) measureAlone(ctx context.Context) error {
 	p.Pools = slices.Clone(p.Pools)
 	for i := range p.Pools {
 		p.Pools[i].Scaling.Policy = fleet.None
-		p.Pools[i].Instances = max(p.Pools[i].Instances, p.Pools[i].replicas, 1)
+		p.Pools[i].Instances = max(p.Pools[i].Instances, p.Pools[i].replicasPerInstance, 1)
 	}
 	if _, err := Rows(ctx, &p, s.trace, options); err != nil {
 		return usererr.New("sla.slowdown needs a run of each task alone, which failed: %w", err)

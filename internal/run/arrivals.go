@@ -8,10 +8,10 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// The evenness of arrivals is judged on the first of them. Fewer than fewestArrivals do not show how they bunch up.
+// The evenness of arrivals is judged on the first of them. Fewer than minArrivals do not show how they bunch up.
 const (
-	fewestArrivals = 100
-	mostArrivals   = 500
+	minArrivals = 100
+	maxArrivals = 500
 	// evenVariation is the local variation of random arrivals of which every fourth is kept (0.55),
 	// rounded up.
 	evenVariation = 0.6
@@ -19,24 +19,24 @@ const (
 	fixedVariation = 0.01
 )
 
-// evenArrivals warns of tasks that start more evenly than those of independent users would. Such
+// evenArrivalFindings warns of tasks that start more evenly than those of independent users would. Such
 // arrivals seldom meet in a queue. The times of a native trace were recorded or chosen with Reprise.
-func evenArrivals(t trace.Trace) (found metrics.Findings) {
+func evenArrivalFindings(t trace.Trace) (findings metrics.Findings) {
 	r := t.Report()
 	isLog := r.Independent && t.Header().Format != trace.Native
-	if !isLog || r.Tasks < fewestArrivals {
+	if !isLog || r.Tasks < minArrivals {
 		return nil
 	}
 	times := firstArrivals(t)
-	if len(times) < fewestArrivals {
+	if len(times) < minArrivals {
 		return nil
 	}
 	variation := localVariation(times)
 	if fixedVariation < variation && variation < evenVariation {
-		found.Add("trace_reading", "The requests arrive far more evenly than those of independent users, as from a timer or a log thinned to every nth row, so real queues may be longer: %s.",
+		findings.Add("trace_reading", "The requests arrive far more evenly than those of independent users, as from a timer or a log thinned to every nth row, so real queues may be longer: %s.",
 			advice.On("", "try --arrival poisson, or --scale on the whole log"))
 	}
-	return found
+	return findings
 }
 
 // firstArrivals leaves out the later turns of a session, which follow its answers and are no independent
@@ -48,7 +48,7 @@ func firstArrivals(t trace.Trace) (times []float64) {
 	}
 	defer source.Close()
 	seen := map[string]bool{}
-	for range mostArrivals {
+	for range maxArrivals {
 		task, err := source.Next()
 		if err != nil {
 			break

@@ -37,7 +37,7 @@ func TestOnlyImplausiblyEvenArrivalsGetACaution(t *testing.T) {
 			now += c.gap(i)
 			tasks = append(tasks, &trace.Task{ReleaseMs: now, Nodes: []trace.Node{{Kind: trace.LLM}}})
 		}
-		if found := evenArrivals(trace.Of(trace.Header{}, tasks...)); (len(found) > 0) != c.even {
+		if found := evenArrivalFindings(trace.Of(trace.Header{}, tasks...)); (len(found) > 0) != c.even {
 			t.Errorf("%s: %v", c.name, found)
 		}
 	}
@@ -50,7 +50,7 @@ func TestTheTurnsOfASessionAreNoIndependentArrivals(t *testing.T) {
 			call := trace.Node{Kind: trace.LLM, Session: fmt.Sprint("s", i/turns)}
 			tasks = append(tasks, &trace.Task{ReleaseMs: float64(2000*i + 100*(i%2)), Nodes: []trace.Node{call}})
 		}
-		if found := evenArrivals(trace.Of(trace.Header{}, tasks...)); (len(found) > 0) != even {
+		if found := evenArrivalFindings(trace.Of(trace.Header{}, tasks...)); (len(found) > 0) != even {
 			t.Errorf("sessions of %d turns: %v", turns, found)
 		}
 	}

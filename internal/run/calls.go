@@ -8,57 +8,57 @@ import (
 	"github.com/reprise-sim/reprise/routing"
 )
 
-// calls counts the properties of a run's calls that findings and expected ranges depend on.
-type calls struct {
-	all     int64
-	prompts []int64 // in bins of promptBin tokens
-	session bool    // some call belongs to a session
-	buckets []bucketCalls
-	ranges  []routing.Bucket
+// callStats counts the properties of a run's calls that findings and expected ranges depend on.
+type callStats struct {
+	numCalls        int64
+	promptHistogram []int64 // in bins of promptBinTokens tokens
+	hasSessions     bool    // some call belongs to a session
+	buckets         []bucketCalls
+	ranges          []routing.Bucket
 }
 
 // bucketCalls counts the calls in a bucket's range, and those that it served beyond its model's context.
 type bucketCalls struct {
-	pool    *Pool // the one that generates the output
-	model   string
-	context int32 // math.MaxInt32 if unknown
+	pool          *Pool // the one that generates the output
+	model         string
+	contextTokens int32 // math.MaxInt32 if unknown
 
-	beyond  int64
-	longest int32
+	numBeyondContext int64
+	longestTokens    int32
 
-	inRange, kept int64 // kept: they went to this bucket
+	numInRange, numRoutedHere int64 // numRoutedHere: they went to this bucket
 
 	images ImageCalls
 }
 
-const promptBin = 1024
+const promptBinTokens = 1024
 
-func newCalls(plan *Plan) *calls {
-	c := &calls{buckets: make([]bucketCalls, len(plan.Buckets)), ranges: plan.Buckets}
+func newCallStats(plan *Plan) *callStats {
+	c := &callStats{buckets: make([]bucketCalls, len(plan.Buckets)), ranges: plan.Buckets}
 	for i := range plan.Pools {
 		p := &plan.Pools[i]
-		b := bucketCalls{pool: p, context: math.MaxInt32}
+		b := bucketCalls{pool: p, contextTokens: math.MaxInt32}
 		if d := p.Sharded; d != nil && d.Model.Positions > 0 {
-			b.model, b.context = p.ModelName(), int32(min(d.Model.Positions, math.MaxInt32))
+			b.model, b.contextTokens = p.ModelName(), int32(min(d.Model.Positions, math.MaxInt32))
 		}
 		c.buckets[p.Bucket] = b
 	}
 	return c
 }
 
-func (c *calls) add(r *metrics.Row) {
-	bin := (int(max(r.InputTokens, 0)) + promptBin - 1) / promptBin
-	if missing := bin + 1 - len(c.prompts); missing > 0 {
-		c.prompts = append(c.prompts, make([]int64, missing)...)
+func (c *callStats) add(r *metrics.Row) {
+	bin := (int(max(r.InputTokens, 0)) + promptBinTokens - 1) / promptBinTokens
+	if missing := bin + 1 - len(c.promptHistogram); missing > 0 {
+		c.promptHistogram = append(c.promptHistogram, make([]int64, missing)...)
 	}
-	c.prompts[bin]++
-	c.all++
-	c.session = c.session || r.Session != ""
+	c.promptHistogram[bin]++
+	c.numCalls++
+	c.hasSessions = c.hasSessions || r.Session != ""
 	for i := range c.ranges {
 		if b := &c.buckets[i]; c.ranges[i].Holds(r.InputTokens) {
-			b.inRange++
+			b.numInRange++
 			if int(r.Bucket) == i {
-				b.kept++
+				b.numRoutedHere++
 			}
 		}
 	}
@@ -68,34 +68,34 @@ func (c *calls) add(r *metrics.Row) {
 	if r.Bucket < 0 || r.Status == metrics.Rejected {
 		return
 	}
-	if b, tokens := &c.buckets[r.Bucket], r.InputTokens+r.OutputTokens; tokens > b.context {
-		b.beyond, b.longest = b.beyond+1, max(b.longest, tokens)
+	if b, tokens := &c.buckets[r.Bucket], r.InputTokens+r.OutputTokens; tokens > b.contextTokens {
+		b.numBeyondContext, b.longestTokens = b.numBeyondContext+1, max(b.longestTokens, tokens)
 	}
 }
 
 // p90Prompt returns the 90th percentile of the prompts' lengths, rounded up to a whole bin.
-func (c *calls) p90Prompt() int64 {
+func (c *callStats) p90Prompt() int64 {
 	var below int64
-	for bin, n := range c.prompts {
+	for bin, n := range c.promptHistogram {
 		below += n
-		if 10*below >= 9*c.all {
-			return int64(bin) * promptBin
+		if 10*below >= 9*c.numCalls {
+			return int64(bin) * promptBinTokens
 		}
 	}
 	return 0
 }
 
-// coldBuckets finds buckets that bucket_score passes over because other buckets hold a shared prefix.
+// coldBucketFindings finds buckets that bucket_score passes over because other buckets hold a shared prefix.
 // Such a bucket gets no request from which it could learn the prefix.
-func (c *calls) coldBuckets(s *routing.GlobalSettings, found *metrics.Findings) {
-	const enough = 10 // requests to tell
+func (c *callStats) coldBucketFindings(s *routing.GlobalSettings, findings *metrics.Findings) {
+	const minRequests = 10 // requests to tell
 	if s.Mode != "bucket_score" || s.CacheWeight == 0 || s.LengthPenaltyWeight == 0 {
 		return
 	}
 	for i, b := range c.buckets {
-		if b.inRange >= enough && 10*b.kept < b.inRange {
-			found.Add("cold_bucket", "Bucket %s got %d of the %d requests in its range, because bucket_score prefers the other buckets, which have cached their prefixes: %s.",
-				c.ranges[i].Name, b.kept, b.inRange, advice.On("cluster.global_router.cache_weight", "lower cluster.global_router.cache_weight, or raise length_penalty_weight"))
+		if b.numInRange >= minRequests && 10*b.numRoutedHere < b.numInRange {
+			findings.Add("cold_bucket", "Bucket %s got %d of the %d requests in its range, because bucket_score prefers the other buckets, which have cached their prefixes: %s.",
+				c.ranges[i].Name, b.numRoutedHere, b.numInRange, advice.On("cluster.global_router.cache_weight", "lower cluster.global_router.cache_weight, or raise length_penalty_weight"))
 		}
 	}
 }

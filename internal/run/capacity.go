@@ -15,21 +15,21 @@ import (
 // This file tells whether a fleet can keep a rate up. A queue that grows by a few percent of the arrivals looks like
 // chance, and takes hours to reach a loose TTFT limit. The throughput of a full fleet shows it at once.
 const (
-	// mostUtilization is the share of that throughput which a steady rate may take.
-	mostUtilization = 0.98
+	// maxUtilization is the share of that throughput which a steady rate may take.
+	maxUtilization = 0.98
 	// fillFactor is the multiple of the rate that fills the fleet. One burst of all calls would do so too, but
 	// routers and prefix caches would then work as under no steady load.
 	fillFactor = 1.1
 
 	// The full fleet runs for so many times the service of a call, within these numbers of calls. Assumed traffic
 	// needs more, because its lengths do not repeat.
-	fullServices     = 40
-	leastFullCalls   = 1000
-	leastAssumedFull = 20_000
-	mostFullCalls    = 400_000
+	fillServiceTimes    = 40
+	minFillCalls        = 1000
+	minAssumedFillCalls = 20_000
+	maxFillCalls        = 400_000
 
-	// fullSeed is fixed, so that a run and its confirmation with another seed find the same capacity.
-	fullSeed = 43
+	// fillSeed is fixed, so that a run and its confirmation with another seed find the same capacity.
+	fillSeed = 43
 )
 
 // CapacityCheck says when a second run measures the throughput of the full fleet. A rate near that counts as saturated.
@@ -44,7 +44,7 @@ const (
 
 // hasLastingRate reports whether the run shows only the beginning of a load that goes on at a rate.
 func (s *Simulation) hasLastingRate() bool {
-	p := s.given.plan
+	p := s.original.plan
 	// The calls of agents wait for each other, so they have no rate of their own.
 	isIndependent := p.Assumed != nil || s.trace.Report().Independent
 	switch {
@@ -58,38 +58,38 @@ func (s *Simulation) hasLastingRate() bool {
 
 // isBrief reports whether the run is one of short generated requests, which ends before a slight overload has built a queue.
 func (s *Simulation) isBrief() bool {
-	p := s.given.plan
+	p := s.original.plan
 	return p.Assumed.SuitsBriefRun(&p.Arrival) && p.Assumed.MayRunBriefly
 }
 
 // checkCapacity marks a run as saturated if its rate is too near the throughput of the full fleet.
 func (s *Simulation) checkCapacity(ctx context.Context, r *Result) error {
 	summary := r.Summary
-	load := s.observer.pressure
-	needsNoCrowd := s.isBrief() || (s.options.CapacityCheck == IfBusy && !load.hasSlack())
-	isBusy := load.mayBeFull() && (needsNoCrowd || load.isCrowded())
+	pressure := s.observer.pressure
+	needsNoCrowd := s.isBrief() || (s.options.CapacityCheck == IfBusy && !pressure.hasSlack())
+	isBusy := pressure.mayBeFull() && (needsNoCrowd || pressure.isCrowded())
 	mayBeFull := summary.Strain() != metrics.KeptUp || summary.Findings.Has("concurrency_cap") || isBusy
 	if !mayBeFull || summary.Overloaded() {
 		return nil
 	}
-	capacity, calls, err := s.capacity(ctx, summary)
-	if err != nil || mostUtilization*capacity >= 1 {
+	capacity, calls, err := s.measureCapacity(ctx, summary)
+	if err != nil || maxUtilization*capacity >= 1 {
 		return err
 	}
-	reason := fmt.Sprintf("the load is %.1f %% of the fleet's maximum throughput, and at most %.0f %% is sustainable", 100/capacity, 100*mostUtilization)
+	reason := fmt.Sprintf("the load is %.1f %% of the fleet's maximum throughput, and at most %.0f %% is sustainable", 100/capacity, 100*maxUtilization)
 	summary.SetSaturated(reason, max(0, 1-capacity))
 	r.FullPool = fullPool(calls)
 	return nil
 }
 
-// capacity returns the throughput of the full fleet as a multiple of the run's load, up to about [fillFactor], and
+// measureCapacity returns the throughput of the full fleet as a multiple of the run's load, up to about [fillFactor], and
 // the calls that have filled it.
-func (s *Simulation) capacity(ctx context.Context, summary *metrics.Summary) (float64, []requestSpan, error) {
-	p := *s.given.plan
+func (s *Simulation) measureCapacity(ctx context.Context, summary *metrics.Summary) (float64, []requestSpan, error) {
+	p := *s.original.plan
 	p.Limits = workload.Limits{}
 	p.Window = metrics.Window{}
 	p.Faults = nil
-	p.Seed = fullSeed
+	p.Seed = fillSeed
 	p.SLA = withoutTaskBounds(p.SLA)
 	variation := s.options.Variation
 	if a := &p.Arrival; a.Rate != nil { // even arrivals leave less to chance
@@ -105,65 +105,65 @@ func (s *Simulation) capacity(ctx context.Context, summary *metrics.Summary) (fl
 		p.Arrival.Profile = &workload.Profile{DurationS: new(*profile.DurationS / fillFactor)}
 	}
 	inService := s.observer.pressure.serviceMs / s.ArrivalSpanMs() // calls, by Little's law
-	wanted := max(leastFullCalls, min(fullServices*inService, mostFullCalls))
+	wantedCalls := max(minFillCalls, min(fillServiceTimes*inService, maxFillCalls))
 	if p.Assumed == nil {
-		variation.Copies = max(3, int(math.Ceil(wanted*float64(max(1, variation.Copies))/float64(s.Calls()))))
+		variation.Copies = max(3, int(math.Ceil(wantedCalls*float64(max(1, variation.Copies))/float64(s.Calls()))))
 		calls, err := s.requestSpans(ctx, &p, variation)
 		if err != nil {
 			return 0, nil, err
 		}
 		// Whole copies are measured, so that both ends have the same place in the log's peaks.
-		early := len(calls) * (variation.Copies / 3) / variation.Copies
-		fromMs := calls[max(0, early-1)].arrivalMs
+		warmUpCalls := len(calls) * (variation.Copies / 3) / variation.Copies
+		fromMs := calls[max(0, warmUpCalls-1)].arrivalMs
 		toMs := calls[len(calls)-1].arrivalMs
-		share, arrived := servedShare(calls, len(p.Buckets), fromMs, toMs)
+		served, arrived := servedFraction(calls, len(p.Buckets), fromMs, toMs)
 		if p.Arrival.Capped() { // calls that wait for a slot arrive late
-			return share * float64(arrived) / (*summary.Load.Rate * (toMs - fromMs) / 1000), calls, nil
+			return served * float64(arrived) / (*summary.Load.Rate * (toMs - fromMs) / 1000), calls, nil
 		}
-		return fillFactor * share, calls, nil
+		return fillFactor * served, calls, nil
 	}
 	p.Arrival.Profile = nil
 	rate := *summary.Load.Rate
-	totalS := max(wanted, leastAssumedFull) / (fillFactor * rate)
+	totalS := max(wantedCalls, minAssumedFillCalls) / (fillFactor * rate)
 	warmUpS := max(totalS/4, summary.Measured.StartMs/1000)
 	windowS := 3 * totalS / 4
 	p.Window = metrics.Window{WarmUp: &metrics.WarmUp{Seconds: &warmUpS}, Seconds: &windowS}
 	calls, err := s.requestSpans(ctx, &p, variation)
-	share, arrived := servedShare(calls, len(p.Buckets), 1000*warmUpS, 1000*(warmUpS+windowS))
-	return share * float64(arrived) / (rate * windowS), calls, err // conversations that wait send fewer calls
+	served, arrived := servedFraction(calls, len(p.Buckets), 1000*warmUpS, 1000*(warmUpS+windowS))
+	return served * float64(arrived) / (rate * windowS), calls, err // conversations that wait send fewer calls
 }
 
 // requestSpan is the stay of a call in a bucket.
 type requestSpan struct {
-	arrivalMs, endMs float64
-	bucket           int32
-	input, output    int32
+	arrivalMs, endMs          float64
+	bucket                    int32
+	inputTokens, outputTokens int32
 	// These are its waits for the pools of a split. Both are NaN unless it has passed through those.
 	prefillWaitMs, decodeWaitMs float32
 }
 
 // requestSpans runs a plan, and returns its calls in the order of their arrival.
 func (s *Simulation) requestSpans(ctx context.Context, p *Plan, v Variation) (calls []requestSpan, err error) {
-	_, err = Rows(ctx, p, s.given.trace, Options{Workers: s.options.Workers, Variation: v, Draws: s.options.Draws, Row: func(r *metrics.Row) {
+	_, err = Rows(ctx, p, s.original.trace, Options{Workers: s.options.Workers, Variation: v, Draws: s.options.Draws, Row: func(r *metrics.Row) {
 		prefillMs, decodeMs := poolWaitsMs(r)
 		calls = append(calls, requestSpan{r.ArrivalMs, r.EndMs, r.Bucket, r.InputTokens, r.OutputTokens, float32(prefillMs), float32(decodeMs)})
 	}})
 	return calls, cmp.Or(ctx.Err(), err)
 }
 
-// servedShare returns the work that ends in a period as a share of the work that arrives in it, and the calls that
+// servedFraction returns the work that ends in a period as a share of the work that arrives in it, and the calls that
 // arrive. It is the lowest share of any bucket's input or output tokens, since a scheduler may put off the large calls.
-func servedShare(calls []requestSpan, buckets int, fromMs, toMs float64) (share float64, arrivals int) {
-	const leastCalls = 200 // in a bucket with fewer, single calls would decide
+func servedFraction(calls []requestSpan, numBuckets int, fromMs, toMs float64) (fraction float64, arrivals int) {
+	const minCalls = 200 // in a bucket with fewer, single calls would decide
 	type work struct{ calls, input, output float64 }
-	arrived := make([]work, buckets)
+	arrived := make([]work, numBuckets)
 	ended := slices.Clone(arrived)
 	count := func(sums []work, c *requestSpan, atMs float64) {
 		if c.bucket >= 0 && fromMs < atMs && atMs <= toMs {
 			w := &sums[c.bucket]
 			w.calls++
-			w.input += float64(c.input)
-			w.output += float64(c.output)
+			w.input += float64(c.inputTokens)
+			w.output += float64(c.outputTokens)
 		}
 	}
 	for i := range calls {
@@ -174,11 +174,11 @@ func servedShare(calls []requestSpan, buckets int, fromMs, toMs float64) (share 
 			arrivals++
 		}
 	}
-	share = 1
+	fraction = 1
 	for i, in := range arrived {
-		if in.calls >= leastCalls && in.input > 0 && in.output > 0 {
-			share = min(share, ended[i].input/in.input, ended[i].output/in.output)
+		if in.calls >= minCalls && in.input > 0 && in.output > 0 {
+			fraction = min(fraction, ended[i].input/in.input, ended[i].output/in.output)
 		}
 	}
-	return share, arrivals
+	return fraction, arrivals
 }

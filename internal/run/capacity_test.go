@@ -58,14 +58,14 @@ func TestWorkThatIsPutOffLowersTheServedShare(t *testing.T) {
 		late requestSpan
 		want float64
 	}{
-		"like the others":   {late: requestSpan{input: 1, output: 1}, want: 0.9},
-		"a long prompt":     {late: requestSpan{input: 9, output: 1}, want: 0.5},
-		"a long output":     {late: requestSpan{input: 1, output: 27}, want: 0.25},
-		"in its own bucket": {late: requestSpan{bucket: 1, input: 1, output: 1}, want: 0},
+		"like the others":   {late: requestSpan{inputTokens: 1, outputTokens: 1}, want: 0.9},
+		"a long prompt":     {late: requestSpan{inputTokens: 9, outputTokens: 1}, want: 0.5},
+		"a long output":     {late: requestSpan{inputTokens: 1, outputTokens: 27}, want: 0.25},
+		"in its own bucket": {late: requestSpan{bucket: 1, inputTokens: 1, outputTokens: 1}, want: 0},
 	} {
 		var calls []requestSpan
 		for i := range 3000 {
-			call := requestSpan{endMs: 2, input: 1, output: 1}
+			call := requestSpan{endMs: 2, inputTokens: 1, outputTokens: 1}
 			if i%10 == 0 {
 				call = c.late
 				call.endMs = 9
@@ -73,7 +73,7 @@ func TestWorkThatIsPutOffLowersTheServedShare(t *testing.T) {
 			call.arrivalMs = 1
 			calls = append(calls, call)
 		}
-		share, arrivals := servedShare(calls, 2, 0, 3)
+		share, arrivals := servedFraction(calls, 2, 0, 3)
 		expect.Near(t, name, share, c.want)
 		expect.Same(t, name, arrivals, 3000)
 	}

@@ -79,7 +79,7 @@ func TestTheBacklogIsWhatTheFastestPassesCouldNotServe(t *testing.T) {
 	pool := named(t, llama, ranks(2), func(p *Pool) { p.Instances, p.Engine.MaxNumSeqs, p.Latency.Speedup = 5, 10, 1 })
 	// In 1 s, 100 slots yield at most 100,000 tokens, which is a quarter of those asked for.
 	r := trace.Report{Tasks: 4e6, Calls: 4e6, FirstMs: 500, LastMs: 1500, InputTokens: 8e9, OutputTokens: 400_000}
-	expect.Near(t, "backlog", backlog(Of(pool), &r), 3e6)
+	expect.Near(t, "backlog", minBacklog(Of(pool), &r), 3e6)
 	for name, change := range map[string]func(*Plan){
 		"closed loop": func(p *Plan) { p.Arrival.Mode = workload.ModeConcurrency },
 		"speed-up":    func(p *Plan) { p.Arrival.Speedup = 2 },
@@ -91,7 +91,7 @@ func TestTheBacklogIsWhatTheFastestPassesCouldNotServe(t *testing.T) {
 	} {
 		plan := Of(pool)
 		change(plan)
-		expect.Near(t, name, backlog(plan, &r), 0)
+		expect.Near(t, name, minBacklog(plan, &r), 0)
 	}
 
 	// A waiting call takes 600 bytes, and half a byte for each of 2,000 tokens that may be shared.
@@ -120,7 +120,7 @@ func TestLikelyMemoryFollowsTheCallsThatRun(t *testing.T) {
 
 func TestCallsAreCountedByLengthAndBucket(t *testing.T) {
 	plan := Of(named(t, "vllm h100 llama-2-7b 1")) // a context of 4,096 tokens
-	c := newCalls(plan)
+	c := newCallStats(plan)
 	for range 9 {
 		c.add(&metrics.Row{InputTokens: 1024, OutputTokens: 3072})
 	}
@@ -128,14 +128,14 @@ func TestCallsAreCountedByLengthAndBucket(t *testing.T) {
 	expect.Same(t, "9 of 10", c.p90Prompt(), 1024)
 	c.add(&metrics.Row{InputTokens: 2048, OutputTokens: 2049})
 	expect.Same(t, "9 of 11", c.p90Prompt(), 2048)
-	expect.Same(t, "sessions", c.session, false)
+	expect.Same(t, "sessions", c.hasSessions, false)
 	c.add(&metrics.Row{InputTokens: 9000, Status: metrics.Rejected, Label: metrics.Label{Session: "s"}})
 	c.add(&metrics.Row{InputTokens: 9000, Bucket: -1})
-	expect.Same(t, "sessions", c.session, true)
+	expect.Same(t, "sessions", c.hasSessions, true)
 	var found metrics.Findings
 	contextFindings(c, &found)
 	expect.Says(t, "context", textOf(found), "2 of 13 requests (up to 5025 tokens)*engine.max_model_len=4096 to refuse")
-	expect.Same(t, "in range and kept", fmt.Sprint(c.buckets[0].inRange, c.buckets[0].kept), "13 12")
+	expect.Same(t, "in range and kept", fmt.Sprint(c.buckets[0].numInRange, c.buckets[0].numRoutedHere), "13 12")
 }
 
 func TestABucketThatGetsUnderATenthOfItsRangeIsCold(t *testing.T) {
@@ -151,8 +151,8 @@ func TestABucketThatGetsUnderATenthOfItsRangeIsCold(t *testing.T) {
 		{routing.GlobalSettings{Mode: "bucket_score", LengthPenaltyWeight: 1}, 10, 0, ""},
 	} {
 		var found metrics.Findings
-		counted := calls{buckets: []bucketCalls{{inRange: c.inRange, kept: c.kept}}, ranges: make([]routing.Bucket, 1)}
-		counted.coldBuckets(&c.router, &found)
+		counted := callStats{buckets: []bucketCalls{{numInRange: c.inRange, numRoutedHere: c.kept}}, ranges: make([]routing.Bucket, 1)}
+		counted.coldBucketFindings(&c.router, &found)
 		expect.Says(t, c, textOf(found), c.want)
 	}
 }

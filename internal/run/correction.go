@@ -16,33 +16,33 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// fitDoubts are the findings of a fit that bear on every run with its correction.
-var fitDoubts = []string{"description_in_doubt", "times_in_doubt", "reuse_differs", "ttft_unexplained", "thin_evidence", "rows_left_out"}
+// fitWarningCodes are the findings of a fit that bear on every run with its correction.
+var fitWarningCodes = []string{"description_in_doubt", "times_in_doubt", "reuse_differs", "ttft_unexplained", "thin_evidence", "rows_left_out"}
 
 // CorrectionFindings says where a pool's correction does not apply or is only assumed, and repeats the
 // doubts of its fit.
-func (p *Pool) CorrectionFindings() (found metrics.Findings) {
+func (p *Pool) CorrectionFindings() (findings metrics.Findings) {
 	c := p.Correction()
 	if c == nil {
 		return p.fixedTimesFindings()
 	}
 	if !c.Applies {
-		found.Add("fit_not_applied", "%s corrects only %s, so the times of %s on %s under %s are not corrected: measure that too, or allow for the wider error.",
+		findings.Add("fit_not_applied", "%s corrects only %s, so the times of %s on %s under %s are not corrected: measure that too, or allow for the wider error.",
 			c.File, c.For, p.ModelName(), p.GPUName(), cmp.Or(p.Latency.Engine, p.Engine.Backend))
-		return found
+		return findings
 	}
 	if c.Assumed {
-		found.Add("fit_assumed", "%s measured %s. Other GPUs and engines are assumed to be as much %s than predicted, and keep their wider error range: measure the one that you choose.",
-			c.File, c.For, direction(c))
+		findings.Add("fit_assumed", "%s measured %s. Other GPUs and engines are assumed to be as much %s than predicted, and keep their wider error range: measure the one that you choose.",
+			c.File, c.For, fasterOrSlower(c))
 	}
-	return append(found, doubtsOf(c)...)
+	return append(findings, fitWarnings(c)...)
 }
 
-// doubtsOf returns the doubts of a fit under one opening sentence. Those of one code share a finding, because
+// fitWarnings returns the doubts of a fit under one opening sentence. Those of one code share a finding, because
 // summaries of many runs keep one finding of each code.
-func doubtsOf(c *predict.Correction) (found metrics.Findings) {
+func fitWarnings(c *predict.Correction) (findings metrics.Findings) {
 	opening := fmt.Sprintf("The fit of %s, with its factor of %.2f, is in doubt.", c.File, c.Card.Weights[0])
-	for _, code := range fitDoubts {
+	for _, code := range fitWarningCodes {
 		var texts []string
 		var firstAdvice advice.Advice
 		for _, f := range c.Card.Findings {
@@ -52,11 +52,11 @@ func doubtsOf(c *predict.Correction) (found metrics.Findings) {
 			}
 		}
 		if texts != nil {
-			found.Join(metrics.Finding{Code: code, Text: opening + " " + strings.Join(texts, " "), Advice: firstAdvice})
+			findings.Join(metrics.Finding{Code: code, Text: opening + " " + strings.Join(texts, " "), Advice: firstAdvice})
 			opening = "Also for " + c.File + ":"
 		}
 	}
-	return found
+	return findings
 }
 
 // Hardware names what the time of a forward pass depends on. It is "" without a named GPU and model.
@@ -69,21 +69,21 @@ func (p *Pool) Hardware() string {
 
 // fixedTimesFindings says if a model that was fitted to forward passes lends its times to hardware that it may not
 // have measured. One that was fitted with a GPU and a model refuses others.
-func (p *Pool) fixedTimesFindings() (found metrics.Findings) {
+func (p *Pool) fixedTimesFindings() (findings metrics.Findings) {
 	if p.Latency.Model != "fitted" || p.Hardware() == "" {
 		return nil
 	}
 	text, _ := textfile.ReadFile(p.Latency.Path) // building the model reports a bad file
 	card, err := fit.ReadCard(p.Latency.Path, text)
 	if err == nil && card.Settings == nil && card.Hardware != p.Hardware() {
-		found.Add("fit_assumed", "%s holds the times of %s, and %s gets the same times: fit the forward passes of that setup, %s.",
+		findings.Add("fit_assumed", "%s holds the times of %s, and %s gets the same times: fit the forward passes of that setup, %s.",
 			filepath.Base(p.Latency.Path), cmp.Or(card.Hardware, "a server that it does not name"), p.Hardware(), advice.On("", "with its --gpu and --model"))
 	}
-	return found
+	return findings
 }
 
-// direction says how the measured servers differ from the prediction, with the speed-up that their fit stated.
-func direction(c *predict.Correction) string {
+// fasterOrSlower says how the measured servers differ from the prediction, with the speed-up that their fit stated.
+func fasterOrSlower(c *predict.Correction) string {
 	if c.Card.Weights[0] < cmp.Or(c.Card.Settings.Speedup, 1) {
 		return "faster"
 	}
@@ -99,7 +99,7 @@ func (p *Pool) describeCorrection() string {
 	case !c.Applies:
 		return "not corrected"
 	case c.Assumed:
-		return "assumed to be as much " + direction(c) + " as in " + c.File
+		return "assumed to be as much " + fasterOrSlower(c) + " as in " + c.File
 	case p.CacheOrigin() != "":
 		return "corrected by " + c.File + ", KV cache " + p.CacheOrigin()
 	}

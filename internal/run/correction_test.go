@@ -92,12 +92,12 @@ func TestOnlyWhatTheUserMeasuredCountsAsCorrected(t *testing.T) {
 		"false false": {named(t, "vllm h200 llama-3.1-8b 1", fitted), named(t, "vllm h100 qwen3-8b 1", fitted), named(t, llama, onlyTTFT)},
 	} {
 		for i, pool := range pools {
-			d := deployments(Of(pool), 1000)[0]
-			expect.Same(t, i, fmt.Sprint(d.corrected, d.carried), want)
+			d := calibratedPools(Of(pool), 1000)[0]
+			expect.Same(t, i, fmt.Sprint(d.hasCorrection, d.isCarriedOver), want)
 		}
 	}
 	expect.Says(t, "huge prompts on a measured server", textOf(Unmeasured(Of(named(t, llama, fitted)), 1e6)), "")
-	beyond := deployments(Of(named(t, "vllm h100 llama-3.1-8b 2", fitted)), 1e6)[0]
+	beyond := calibratedPools(Of(named(t, "vllm h100 llama-3.1-8b 2", fitted)), 1e6)[0]
 	expect.Same(t, "huge prompts in another layout", beyond.rangeOf(calibration.TPOT), beyond.Range(calibration.TPOT))
 	short := Of(named(t, llama))
 	short.Buckets[0].Max = 1000

@@ -15,11 +15,11 @@ import (
 func (p *Plan) Deployments() (list []metrics.Deployment) {
 	for i := range p.Pools {
 		pool := &p.Pools[i]
-		l := pool.Layout()
+		layout := pool.Layout()
 		list = append(list, metrics.Deployment{
 			Name: pool.Name, Instances: pool.Instances, Model: pool.ModelName(), GPU: pool.GPUName(),
-			TensorParallel: l.TP, DataParallel: l.DP, PipelineParallel: l.PP, ExpertParallel: l.ExpertEP,
-			DecodeContextParallel: pool.Server().DecodeContextParallel, Layout: l.String(),
+			TensorParallel: layout.TP, DataParallel: layout.DP, PipelineParallel: layout.PP, ExpertParallel: layout.ExpertEP,
+			DecodeContextParallel: pool.Server().DecodeContextParallel, Layout: layout.String(),
 			Rules: pool.Engine.Rules, Blocks: pool.Engine.NumGPUBlocks, BlockSize: pool.Engine.BlockSize, Router: pool.Router.Mode,
 			Correction: pool.correctionFactor(), CorrectionAssumed: pool.Corrected() && pool.Correction().Assumed,
 			CacheTokens: pool.cacheTokens(), CalibratedAs: pool.calibratedAs(), LinkStated: pool.StatesLink(),
@@ -47,34 +47,34 @@ func (p *Pool) cacheTokens() int64 {
 // DescribeSystem says what runs: the instances with their model, GPUs and layout, then the engine
 // and the routers.
 func DescribeSystem(plan *Plan) string {
-	var units, sizes, named []string
+	var instanceKinds, sizes, poolTexts []string
 	instances := 0
 	gpus := int64(0)
-	scaled := false
+	hasScaling := false
 	for i := range plan.Pools {
 		p := &plan.Pools[i]
-		units, sizes = append(units, p.Describe()), append(sizes, fmt.Sprint(p.Name, " ", p.Instances))
-		named = append(named, p.Name+": "+times(p.Instances, units[i]))
+		instanceKinds, sizes = append(instanceKinds, p.Describe()), append(sizes, fmt.Sprint(p.Name, " ", p.Instances))
+		poolTexts = append(poolTexts, p.Name+": "+describeInstances(p.Instances, instanceKinds[i]))
 		instances, gpus = instances+p.Instances, gpus+int64(p.Instances)*p.GPUs()
-		scaled = scaled || p.Scaling.Policy != fleet.None
+		hasScaling = hasScaling || p.Scaling.Policy != fleet.None
 	}
-	text := times(instances, units[0])
-	if len(slices.Compact(units)) > 1 {
-		text = strings.Join(named, "; ")
+	text := describeInstances(instances, instanceKinds[0])
+	if len(slices.Compact(instanceKinds)) > 1 {
+		text = strings.Join(poolTexts, "; ")
 	} else if len(sizes) > 1 {
 		text += " (" + strings.Join(sizes, ", ") + ")"
 	}
-	if plan.any(func(p *Pool) bool { return p.Latency.GPU != "" }) {
+	if plan.anyPool(func(p *Pool) bool { return p.Latency.GPU != "" }) {
 		text += ", " + human.Plural(gpus, "GPU")
 	}
-	if scaled {
+	if hasScaling {
 		text += " at the start"
 	}
 	text += "; " + describePools(plan, func(p *Pool) string { return p.Engine.Rules })
 	if len(plan.Buckets) > 1 {
 		text += ", buckets by " + plan.GlobalRouter.Mode
 	}
-	if scaled || plan.any(func(p *Pool) bool { return p.Instances*p.Engine.DPSize > 1 }) {
+	if hasScaling || plan.anyPool(func(p *Pool) bool { return p.Instances*p.Engine.DPSize > 1 }) {
 		text += ", router " + strings.Join(slices.Compact(plan.localPolicies()), " and ")
 	}
 	text = human.Join("; ", text, describePools(plan, (*Pool).DescribeDrafts))
@@ -99,8 +99,8 @@ func (p *Pool) DescribeDrafts() string {
 	return human.Plural(s.NumTokens, strings.ToUpper(s.Method)+" draft token")
 }
 
-// times counts instances of a kind, which is "" if they stand for no GPU.
-func times(n int, kind string) string {
+// describeInstances counts instances of a kind, which is "" if they stand for no GPU.
+func describeInstances(n int, kind string) string {
 	if kind == "" {
 		return human.Plural(n, "instance")
 	}
@@ -128,14 +128,14 @@ func describePools(plan *Plan, text func(*Pool) string) string {
 func (p *Pool) describeEngine(plan *Plan) string {
 	e := &p.Engine
 	text := fmt.Sprintf("%s, rules %s", e.Backend, e.Rules)
-	set, err := e.RuleSet()
+	rules, err := e.RuleSet()
 	if err != nil {
 		return text
 	}
-	text += "; checked against " + set.Checked
+	text += "; checked against " + rules.Checked
 	var except []string
-	if set.Unchecked != nil && set.Unchecked(e) != "" {
-		except = append(except, set.Unchecked(e))
+	if rules.Unchecked != nil && rules.Unchecked(e) != "" {
+		except = append(except, rules.Unchecked(e))
 	}
 	if p.Latency.Pipeline > 1 {
 		except = append(except, "pipeline stages")
@@ -154,13 +154,13 @@ func (p *Pool) describeEngine(plan *Plan) string {
 
 // describeSource describes in one sentence what the latency model predicts and from which data. It returns
 // "" for a model that represents no hardware.
-func describeSource(m latency.Model, shares map[string]float64) string {
+func describeSource(m latency.Model, fractions map[string]float64) string {
 	text := latency.Predicts(m)
-	if text == "" || len(shares) == 0 {
+	if text == "" || len(fractions) == 0 {
 		return text
 	}
 	for p := range latency.Provenances {
-		if f := shares[p.String()]; f > 0 {
+		if f := fractions[p.String()]; f > 0 {
 			text += fmt.Sprintf("; %.0f %% of the forward-pass time %s", 100*f, p.Phrase())
 		}
 	}

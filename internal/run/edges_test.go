@@ -31,11 +31,11 @@ func TestEvennessIsJudgedOnTheFirst100To500Arrivals(t *testing.T) {
 		}
 		return trace.Of(trace.Header{Format: format}, list...)
 	}
-	expect.Same(t, "100", len(evenArrivals(timer(100, "", 9, 11))), 1)
-	expect.Same(t, "99", len(evenArrivals(timer(99, "", 9, 11))), 0)
-	expect.Same(t, "a native trace", len(evenArrivals(timer(100, trace.Native, 9, 11))), 0)
-	expect.Same(t, "a variation of 0.58", len(evenArrivals(timer(100, "", 71, 129))), 1)
-	expect.Same(t, "a variation of 0.62", len(evenArrivals(timer(100, "", 69, 131))), 0)
+	expect.Same(t, "100", len(evenArrivalFindings(timer(100, "", 9, 11))), 1)
+	expect.Same(t, "99", len(evenArrivalFindings(timer(99, "", 9, 11))), 0)
+	expect.Same(t, "a native trace", len(evenArrivalFindings(timer(100, trace.Native, 9, 11))), 0)
+	expect.Same(t, "a variation of 0.58", len(evenArrivalFindings(timer(100, "", 71, 129))), 1)
+	expect.Same(t, "a variation of 0.62", len(evenArrivalFindings(timer(100, "", 69, 131))), 0)
 	expect.Same(t, "the first", len(firstArrivals(timer(502, "", 1))), 500)
 }
 
@@ -60,11 +60,11 @@ func TestRoutersAreRefusedWhatARunLacks(t *testing.T) {
 }
 
 func TestMisfitsOfSeveralFilesAreNamedByTheirRequests(t *testing.T) {
-	u := &unroutable{files: []string{"a"}, found: 1, first: []misfit{{"r7", 3, 25}}, gaps: []routing.Bucket{{Min: 20, Max: 29}}}
-	expect.Says(t, "one file", u.message(), "a: 1 request fits no bucket:\n  line 3: 25 input")
-	expect.Same(t, "all listed", strings.Contains(u.message().Error(), "more"), false)
+	u := &unroutableReport{files: []string{"a"}, numRequests: 1, examples: []unroutableRequest{{"r7", 3, 25}}, gaps: []routing.Bucket{{Min: 20, Max: 29}}}
+	expect.Says(t, "one file", u.toError(), "a: 1 request fits no bucket:\n  line 3: 25 input")
+	expect.Same(t, "all listed", strings.Contains(u.toError().Error(), "more"), false)
 	u.files = []string{"a", "b"}
-	expect.Says(t, "two files", u.message(), "a, b: 1 request*\n  request r7, line 3: 25 input")
+	expect.Says(t, "two files", u.toError(), "a, b: 1 request*\n  request r7, line 3: 25 input")
 }
 
 func TestOnlyAClassThatNoRequestHasIsNamed(t *testing.T) {
@@ -86,7 +86,7 @@ func TestTheSettingsOfAnotherEngineAreNotJudged(t *testing.T) {
 	sglang := plain(t, 1, underSGLang)
 	sglang.Engine.VLLM.Policy = "priority"
 	var found metrics.Findings
-	expect.NoError(t, fieldFindings(Of(vllm, sglang), logOf(evenCalls(2, 1)...), &found))
+	expect.NoError(t, missingFieldFindings(Of(vllm, sglang), logOf(evenCalls(2, 1)...), &found))
 	expect.Says(t, "findings", textOf(found), "")
 }
 
@@ -144,7 +144,7 @@ func TestOnlySlotsThatStayFullAreHeldAgainstTheMemory(t *testing.T) {
 		"slots for a set time":   {Plan{Arrival: workload.Settings{Concurrency: new(9), Profile: &workload.Profile{}}}, true},
 		"slots that may be idle": {Plan{Arrival: workload.Settings{Concurrency: new(9)}}, false},
 		"a limit":                {Plan{Arrival: workload.Settings{Users: new(9)}, Limits: workload.Limits{Requests: new(1)}}, false},
-		"refused elsewhere":      {Plan{Arrival: workload.Settings{Users: new(mostSlots + 1)}}, false},
+		"refused elsewhere":      {Plan{Arrival: workload.Settings{Users: new(maxSlots + 1)}}, false},
 	} {
 		expect.Same(t, name, checkMemory(&c.plan, logOf(evenCalls(2, 1)...), memory.Limit{Bytes: 1}) != nil, c.refused)
 	}
@@ -153,7 +153,7 @@ func TestOnlySlotsThatStayFullAreHeldAgainstTheMemory(t *testing.T) {
 func TestAPrefillIsPricedInChunksOfTheBudget(t *testing.T) {
 	plan := Of(plain(t, 1, func(p *Pool) { p.Engine.MaxNumBatchedTokens = 512 }))
 	expect.NoError(t, plan.BuildModels())
-	ms, _ := plan.Pools[0].price()(3 * 512)
+	ms, _ := plan.Pools[0].prefillPredictor()(3 * 512)
 	expect.Near(t, "three passes", ms, 300)
 }
 

@@ -12,16 +12,16 @@ func (e *PoolError) Error() string { return e.Err.Error() }
 func (e *PoolError) Unwrap() error { return e.Err }
 
 // PoolErrors lists the errors of pools that err joins.
-func PoolErrors(err error) (all []*PoolError) {
+func PoolErrors(err error) (poolErrs []*PoolError) {
 	switch e := err.(type) {
 	case *PoolError:
 		return []*PoolError{e}
 	case interface{ Unwrap() []error }:
 		for _, part := range e.Unwrap() {
-			all = append(all, PoolErrors(part)...)
+			poolErrs = append(poolErrs, PoolErrors(part)...)
 		}
 	}
-	return all
+	return poolErrs
 }
 
 // inPool attributes an error in a section to a pool. It keeps nil.

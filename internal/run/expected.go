@@ -10,42 +10,42 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// expect gives a finished run its ranges on real servers, if its latency model has any.
-func (s *Simulation) expect(ctx context.Context, r *Result) {
-	summary := r.Summary
-	if r.Info.Expected == nil || summary.Accounting.Completed == 0 {
+// addExpectedRanges gives a finished run its ranges on real servers, if its latency model has any.
+func (s *Simulation) addExpectedRanges(ctx context.Context, result *Result) {
+	summary := result.Summary
+	if result.Info.Expected == nil || summary.Accounting.Completed == 0 {
 		return
 	}
 	summary.Expected = &metrics.Expected{
-		TTFT:   interval(summary.Latencies.TTFT.Mean, r.ttftError.Low, r.ttftError.High),
-		TPOT:   interval(summary.Latencies.TPOT.Mean, r.passError.Low, r.passError.High),
-		Output: outputRange(summary, r.passError),
+		TTFT:   scaledInterval(summary.Latencies.TTFT.Mean, result.ttftError.Low, result.ttftError.High),
+		TPOT:   scaledInterval(summary.Latencies.TPOT.Mean, result.passError.Low, result.passError.High),
+		Output: outputRange(summary, result.passError),
 	}
 	if summary.Expected.Output != nil && isClosedLoop(summary.Load) {
 		line := describeOutput(summary.Expected.Output, summary.Scaling.PerMillionOutputTokens)
-		r.Info.Expected = append(r.Info.Expected, "throughput: expect "+line+", by the range of TPOT")
-		r.Info.ExpectedInBrief += "; " + line
+		result.Info.Expected = append(result.Info.Expected, "throughput: expect "+line+", by the range of TPOT")
+		result.Info.ExpectedInBrief += "; " + line
 	}
-	if end := study.EndRange(summary.DurationMs, summary.Expected); end != "" && summary.Load.IsJob() && !r.Info.Interrupted {
-		r.Info.Expected = append(r.Info.Expected, "end of the job: expect "+end+", by the range of TPOT")
-		r.Info.ExpectedInBrief += "; the job may take " + end
+	if end := study.EndRange(summary.DurationMs, summary.Expected); end != "" && summary.Load.IsJob() && !result.Info.Interrupted {
+		result.Info.Expected = append(result.Info.Expected, "end of the job: expect "+end+", by the range of TPOT")
+		result.Info.ExpectedInBrief += "; the job may take " + end
 	}
-	if r.Info.Interrupted || !s.mayFlip(summary, r.passError) {
+	if result.Info.Interrupted || !s.verdictMayFlip(summary, result.passError) {
 		return
 	}
 	if !s.options.RangeCheck {
 		summary.Expected.Unchecked = true
 		return
 	}
-	if line := s.openVerdict(ctx, summary, r.passError); line != "" {
+	if line := s.nearCapacityLine(ctx, summary, result.passError); line != "" {
 		summary.Expected = &metrics.Expected{NearCapacity: true}
-		r.Info.Expected = []string{line}
-		r.Info.ExpectedInBrief = flips[summary.Strain()].brief
+		result.Info.Expected = []string{line}
+		result.Info.ExpectedInBrief = flipTexts[summary.Strain()].brief
 	}
 }
 
-// interval returns the range of a figure, or nil if a run lacks that figure.
-func interval(predicted, low, high float64) *metrics.Interval {
+// scaledInterval returns the range of a figure, or nil if a run lacks that figure.
+func scaledInterval(predicted, low, high float64) *metrics.Interval {
 	if !(predicted > 0) || math.IsInf(predicted, 0) {
 		return nil
 	}
@@ -54,15 +54,15 @@ func interval(predicted, low, high float64) *metrics.Interval {
 
 // describeOutput words the range of a throughput, and that of the cost of a million tokens, which may be nil.
 func describeOutput(rate *metrics.Interval, perMillion *metrics.Cost) string {
-	text := rounded(rate.Low) + " to " + rounded(rate.High) + " output tok/s"
-	least, most := rate.Predicted/rate.High, rate.Predicted/rate.Low
+	text := formatRangeEnd(rate.Low) + " to " + formatRangeEnd(rate.High) + " output tok/s"
+	minFactor, maxFactor := rate.Predicted/rate.High, rate.Predicted/rate.Low
 	switch c := perMillion; {
 	case c == nil:
 		return text
 	case c.USD != nil:
-		return text + ", at $" + human.Number(*c.USD*least) + " to $" + human.Number(*c.USD*most) + " per million"
+		return text + ", at $" + human.Number(*c.USD*minFactor) + " to $" + human.Number(*c.USD*maxFactor) + " per million"
 	default:
-		return text + ", at " + rounded(c.GPUHours*least) + " to " + rounded(c.GPUHours*most) + " GPU-hours per million"
+		return text + ", at " + formatRangeEnd(c.GPUHours*minFactor) + " to " + formatRangeEnd(c.GPUHours*maxFactor) + " GPU-hours per million"
 	}
 }
 
@@ -76,16 +76,16 @@ func isClosedLoop(l *metrics.Load) bool {
 func outputRange(s *metrics.Summary, passes calibration.Range) *metrics.Interval {
 	l := s.Load
 	isClosed := isClosedLoop(l)
-	inModel := 1.0
+	inModelFraction := 1.0
 	switch t := s.Tasks; {
 	case !isClosed && isSaturated(s):
 	case !isClosed && !l.IsJob():
 		return nil
 	case t != nil && t.Makespan.Mean > 0:
-		inModel = t.InModel.Mean / t.Makespan.Mean
+		inModelFraction = t.InModel.Mean / t.Makespan.Mean
 	}
-	rate := func(factor float64) float64 { return 1 / (1 + float64(inModel*(factor-1))) }
-	return interval(s.OutputRate, rate(passes.High), rate(passes.Low))
+	rate := func(factor float64) float64 { return 1 / (1 + float64(inModelFraction*(factor-1))) }
+	return scaledInterval(s.OutputRate, rate(passes.High), rate(passes.Low))
 }
 
 func isSaturated(s *metrics.Summary) bool { return s.Saturation.State != nil && *s.Saturation.State }

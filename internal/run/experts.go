@@ -25,7 +25,7 @@ func (s *service) countExperts(t trace.Trace) error {
 	open := sync.OnceValues(func() (*moe.Recording, error) {
 		r, err := moe.Open(t)
 		if r != nil {
-			s.cleanup = append(s.cleanup, r.Close)
+			s.closers = append(s.closers, r.Close)
 		}
 		return r, err
 	})
@@ -35,25 +35,25 @@ func (s *service) countExperts(t trace.Trace) error {
 		if err != nil {
 			return inPool(i, "latency", err)
 		}
-		s.experts[p] = ids
+		s.expertIDsByPool[p] = ids
 	}
 	return nil
 }
 
 // countExperts returns the ids by which the pool's passes are priced, or nil, and adapts its model.
-func (p *Pool) countExperts(open func() (*moe.Recording, error), found *metrics.Findings) (*moe.Recording, error) {
+func (p *Pool) countExperts(open func() (*moe.Recording, error), findings *metrics.Findings) (*moe.Recording, error) {
 	l := p.Latency
-	e := cmp.Or(l.Experts, &latency.Experts{})
-	if !*cmp.Or(e.IDs, new(predict.Hardware(l) && e.Profile == "" && l.Routing == "")) {
+	experts := cmp.Or(l.Experts, &latency.Experts{})
+	if !*cmp.Or(experts.IDs, new(predict.Hardware(l) && experts.Profile == "" && l.Routing == "")) {
 		return nil, nil
 	}
-	r, err := open()
-	if err != nil || r == nil && e.IDs == nil {
+	recording, err := open()
+	if err != nil || recording == nil && experts.IDs == nil {
 		return nil, err
 	}
-	ids, err := p.countable(r)
-	if err != nil && e.IDs == nil {
-		found.Add("expert_ids", "The expert ids beside the trace are not used (%v): %s.", usererr.Of(err).Statement(),
+	ids, err := p.usableRecording(recording)
+	if err != nil && experts.IDs == nil {
+		findings.Add("expert_ids", "The expert ids beside the trace are not used (%v): %s.", usererr.Of(err).Statement(),
 			advice.On("latency.experts.ids", "set latency.experts.ids to false to accept typical routing"))
 		return nil, nil
 	} else if err != nil {
@@ -61,18 +61,18 @@ func (p *Pool) countExperts(open func() (*moe.Recording, error), found *metrics.
 			Remedy("Remove the setting to accept typical routing.")
 		return nil, invalid.Setting("experts.ids", true, unusable)
 	}
-	if 10*r.Holes > r.Known+r.Holes {
-		found.Add("expert_ids", "%d of %d token positions have no expert ids and follow the profile of the others: record again to get them all.", r.Holes, r.Known+r.Holes)
+	if 10*recording.Holes > recording.Known+recording.Holes {
+		findings.Add("expert_ids", "%d of %d token positions have no expert ids and follow the profile of the others: record again to get them all.", recording.Holes, recording.Known+recording.Holes)
 	}
-	counted := p.Deployment
-	counted.Latency.Experts = e.WithRecorded(ids.Shares())
-	p.Model, err = counted.NewModel()
+	deployment := p.Deployment
+	deployment.Latency.Experts = experts.WithRecorded(ids.Shares())
+	p.Model, err = deployment.NewModel()
 	return ids, err
 }
 
-// countable returns the recording adapted to the configured model, or an error if it cannot price
+// usableRecording returns the recording adapted to the configured model, or an error if it cannot price
 // that model's passes.
-func (p *Pool) countable(r *moe.Recording) (*moe.Recording, error) {
+func (p *Pool) usableRecording(r *moe.Recording) (*moe.Recording, error) {
 	switch l := &p.Latency; {
 	case r == nil:
 		return nil, errors.New("no expert ids were found beside the trace (TRACE.experts.safetensors)")
@@ -84,19 +84,19 @@ func (p *Pool) countable(r *moe.Recording) (*moe.Recording, error) {
 	return r.For(work.MixtureOf(p.Sharded.Model))
 }
 
-// newCounting creates an instance. It counts expert activations unless ids is nil.
-func newCounting(bucket, id int32, e cluster.Equipment, ids *moe.Recording) *cluster.Instance {
+// newCountingInstance creates an instance. It counts expert activations unless ids is nil.
+func newCountingInstance(bucket, id int32, e cluster.Equipment, ids *moe.Recording) *cluster.Instance {
 	if ids == nil {
 		return cluster.NewInstance(bucket, id, e)
 	}
-	m := &countedModel{Model: e.Model, counter: ids.Counter(), ledger: e.Ledger}
+	m := &expertCountingModel{Model: e.Model, counter: ids.Counter(), ledger: e.Ledger}
 	e.Model, e.Singly = m, true
 	m.instance = cluster.NewInstance(bucket, id, e)
 	return m.instance
 }
 
-// countedModel attaches expert ids to the pass that its instance just scheduled.
-type countedModel struct {
+// expertCountingModel attaches expert ids to the pass that its instance just scheduled.
+type expertCountingModel struct {
 	latency.Model
 	instance *cluster.Instance
 	ledger   *metrics.Ledger
@@ -104,11 +104,11 @@ type countedModel struct {
 	shares   []engine.Share
 }
 
-func (m *countedModel) Needs() latency.Detail { return latency.Rows }
-func (m *countedModel) Window() int64         { return latency.Window(m.Model) }
+func (m *expertCountingModel) Needs() latency.Detail { return latency.Rows }
+func (m *expertCountingModel) Window() int64         { return latency.Window(m.Model) }
 
-func (m *countedModel) Cost(p *latency.Pass) (latency.Duration, error) {
-	ranks, err := m.counted(*p)
+func (m *expertCountingModel) Cost(p *latency.Pass) (latency.Duration, error) {
+	ranks, err := m.withExpertIDs(*p)
 	if err != nil {
 		return latency.Duration{}, err
 	}
@@ -116,26 +116,26 @@ func (m *countedModel) Cost(p *latency.Pass) (latency.Duration, error) {
 }
 
 // Step implements [latency.Grouped].
-func (m *countedModel) Step(ranks []latency.Pass) (latency.Duration, error) {
-	ranks, err := m.counted(ranks...)
+func (m *expertCountingModel) Step(ranks []latency.Pass) (latency.Duration, error) {
+	ranks, err := m.withExpertIDs(ranks...)
 	if err != nil {
 		return latency.Duration{}, err
 	}
 	return latency.Step(m.Model, ranks)
 }
 
-// counted attaches expert ids to the passes of a step. An instance also prices partial steps; these
+// withExpertIDs attaches expert ids to the passes of a step. An instance also prices partial steps; these
 // get no ids and use the profile.
-func (m *countedModel) counted(ranks ...latency.Pass) ([]latency.Pass, error) {
+func (m *expertCountingModel) withExpertIDs(ranks ...latency.Pass) ([]latency.Pass, error) {
 	m.shares = m.instance.Shares(m.shares[:0])
-	missing := int64(0)
+	missingTokens := int64(0)
 	for _, s := range m.shares {
-		missing += int64(s.New)
+		missingTokens += int64(s.New)
 	}
 	for i := range ranks {
-		missing -= ranks[i].PrefillNew + ranks[i].DecodeNew
+		missingTokens -= ranks[i].PrefillNew + ranks[i].DecodeNew
 	}
-	if missing > 0 {
+	if missingTokens > 0 {
 		return ranks, nil
 	}
 	m.counter.Reset()

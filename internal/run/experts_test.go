@@ -57,10 +57,10 @@ func TestExpertIDsAreUsedRefusedOrNamed(t *testing.T) {
 		{plain(t, 1, ids(true)), tenth, false, "", "only latency.model roofline"},
 		{named(t, mixtral, ids(true)), logOf(call(0, 0, 1, 1)), false, "", "no expert ids were found"},
 	} {
-		s := &service{plan: Of(c.pool), experts: map[*Pool]*moe.Recording{}}
+		s := &service{plan: Of(c.pool), expertIDsByPool: map[*Pool]*moe.Recording{}}
 		expect.Says(t, i, s.countExperts(c.calls), c.refusal)
 		expect.Says(t, i, textOf(s.findings), c.finding)
-		expect.Same(t, i, s.experts[&s.plan.Pools[0]] != nil, c.used)
+		expect.Same(t, i, s.expertIDsByPool[&s.plan.Pools[0]] != nil, c.used)
 		expect.NoError(t, s.close())
 	}
 }

@@ -9,10 +9,10 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// fieldFindings names the policies that order requests by something that the trace lacks.
-func fieldFindings(p *Plan, t trace.Trace, found *metrics.Findings) error {
-	var byPriority []string
-	var ranking *Pool // one that has such a policy
+// missingFieldFindings names the policies that order requests by something that the trace lacks.
+func missingFieldFindings(p *Plan, t trace.Trace, findings *metrics.Findings) error {
+	var priorityKeys []string
+	var priorityPool *Pool // one that has such a policy
 	for i := range p.Pools {
 		e := &p.Pools[i].Engine
 		sglang := e.Backend == "sglang"
@@ -26,31 +26,31 @@ func fieldFindings(p *Plan, t trace.Trace, found *metrics.Findings) error {
 			{sglang && e.SGLang.RetractionPolicy == "priority", "engine.sglang.retraction_policy=priority"},
 		} {
 			if policy.applies && !p.programPrioritizes(&p.Pools[i]) {
-				byPriority = append(byPriority, policy.key)
-				ranking = &p.Pools[i]
+				priorityKeys = append(priorityKeys, policy.key)
+				priorityPool = &p.Pools[i]
 			}
 		}
 		order := e.SGLang.SchedulePolicy
 		ordersByPrefix := sglang && (order == "lpm" || order == "dfs-weight")
 		if ordersByPrefix && LengthsOnly(t) {
-			found.Join(metrics.NoEffect("engine.sglang.schedule_policy="+order, "this trace has lengths only, so no prompts share a prefix"))
+			findings.Join(metrics.NoEffect("engine.sglang.schedule_policy="+order, "this trace has lengths only, so no prompts share a prefix"))
 		}
 	}
-	if byPriority == nil {
+	if priorityKeys == nil {
 		return nil
 	}
-	seen := map[int32]bool{}
+	levels := map[int32]bool{}
 	err := trace.Each(t, func(task *trace.Task) error {
 		for i := range task.Nodes {
-			if n := &task.Nodes[i]; n.Kind == trace.LLM && len(seen) < 2 {
-				seen[ranking.PriorityLevel(n)] = true
+			if n := &task.Nodes[i]; n.Kind == trace.LLM && len(levels) < 2 {
+				levels[priorityPool.PriorityLevel(n)] = true
 			}
 		}
 		return nil
 	})
-	for _, key := range byPriority {
-		if len(seen) < 2 {
-			found.Add("no_effect", "%s has no effect, because all requests of the trace have the same priority: a log needs a column of whole numbers, %s.", key,
+	for _, key := range priorityKeys {
+		if len(levels) < 2 {
+			findings.Add("no_effect", "%s has no effect, because all requests of the trace have the same priority: a log needs a column of whole numbers, %s.", key,
 				advice.On("trace.column.priority", "which --column priority=FIELD names"))
 		}
 	}

@@ -23,40 +23,40 @@ import (
 )
 
 // planFindings returns what can be said of a plan before it sees a call.
-func planFindings(plan *Plan) (found metrics.Findings) {
+func planFindings(plan *Plan) (findings metrics.Findings) {
 	for i := range plan.Pools {
-		p := &plan.Pools[i]
-		if latency.Predicts(p.Model) == "" {
-			found.Add("no_hardware", "Not a hardware prediction: the times come from the latency model %s, which stands for no GPU; %s.", cmp.Or(p.Latency.Model, p.Model.Name()),
+		pool := &plan.Pools[i]
+		if latency.Predicts(pool.Model) == "" {
+			findings.Add("no_hardware", "Not a hardware prediction: the times come from the latency model %s, which stands for no GPU; %s.", cmp.Or(pool.Latency.Model, pool.Model.Name()),
 				advice.On("latency.gpu", "set --gpu and --model to get one"))
 		}
-		found.Join(p.CorrectionFindings()...)
-		found.Join(p.StartUp(p.Name)...)
-		found.Join(p.DCPFindings()...)
-		d := p.Sharded
-		if d == nil {
+		findings.Join(pool.CorrectionFindings()...)
+		findings.Join(pool.StartUp(pool.Name)...)
+		findings.Join(pool.DCPFindings()...)
+		sharded := pool.Sharded
+		if sharded == nil {
 			continue
 		}
-		if p.Latency.HostUs == 0 && p.Server().Serial {
-			found.Add("no_host_time", "Without async or overlap scheduling, the scheduler's CPU time adds to each forward pass, and your server's is not known (the roofline estimates it; other latency models add nothing): %s.",
+		if pool.Latency.HostUs == 0 && pool.Server().Serial {
+			findings.Add("no_host_time", "Without async or overlap scheduling, the scheduler's CPU time adds to each forward pass, and your server's is not known (the roofline estimates it; other latency models add nothing): %s.",
 				advice.On("latency.host_us", "set latency.host_us to what your server needs"))
 		}
-		if predict.Undescribed(p.Latency) {
-			found.Add("undescribed_tables", "The operator tables do not say for what they were measured, and are right only if that is %s on %s %s with weights %s and cache %s: say so in %s beside them.",
-				d.Model.Name, p.Latency.GPU, d.Layout, d.Weights, d.Cache.Name, predict.DescriptionFile)
+		if predict.Undescribed(pool.Latency) {
+			findings.Add("undescribed_tables", "The operator tables do not say for what they were measured, and are right only if that is %s on %s %s with weights %s and cache %s: say so in %s beside them.",
+				sharded.Model.Name, pool.Latency.GPU, sharded.Layout, sharded.Weights, sharded.Cache.Name, predict.DescriptionFile)
 		}
-		if p.AssumesDeepEP() {
-			found.Add("assumed_all2all", "Tokens reach the experts on %d GPUs by DeepEP, as is usual at that size, but %s needs a flag for it: %s.",
-				d.Layout.ExpertEP, p.Engine.Backend, advice.On("latency.all2all_backend", "set latency.all2all_backend to deepep, or to auto for a server without the flag"))
+		if pool.AssumesDeepEP() {
+			findings.Add("assumed_all2all", "Tokens reach the experts on %d GPUs by DeepEP, as is usual at that size, but %s needs a flag for it: %s.",
+				sharded.Layout.ExpertEP, pool.Engine.Backend, advice.On("latency.all2all_backend", "set latency.all2all_backend to deepep, or to auto for a server without the flag"))
 		}
-		peakFindings(p, &found)
-		awqFindings(p, &found)
-		transferFindings(p, &plan.Transfer, &found)
-		rankFindings(p, &found)
-		layoutFindings(plan, p, &found)
+		missingPeakFindings(pool, &findings)
+		awqFindings(pool, &findings)
+		transferFindings(pool, &plan.Transfer, &findings)
+		rankFindings(pool, &findings)
+		layoutFindings(plan, pool, &findings)
 	}
-	found.Join(plan.Findings...)
-	return found
+	findings.Join(plan.Findings...)
+	return findings
 }
 
 // SeeksHits reports whether the pool's router may read prompts or sessions.
@@ -80,44 +80,44 @@ func (p *Plan) MayFindMoreHits(t trace.Trace) bool {
 
 // traceFindings adds what the trace's reader assumed, and the settings that this trace gives nothing
 // to act on.
-func traceFindings(p *Plan, t trace.Trace, found *metrics.Findings) error {
+func traceFindings(p *Plan, t trace.Trace, findings *metrics.Findings) error {
 	a := &p.Arrival
-	timed := a.Mode == workload.ModeTrace && a.DrawnArrivals() == nil
+	usesTraceTimes := a.Mode == workload.ModeTrace && a.DrawnArrivals() == nil
 	if p.MayFindMoreHits(t) {
-		found.Add("trace_reading", "This router may gain far more than is shown, because the rebuilt traffic shares only the prefixes that were cache hits under your current router: reprise record shows which prefixes the prompts really share.")
+		findings.Add("trace_reading", "This router may gain far more than is shown, because the rebuilt traffic shares only the prefixes that were cache hits under your current router: reprise record shows which prefixes the prompts really share.")
 	}
 	if LengthsOnly(t) && p.routesByPrefix() {
-		found.Add("trace_reading", "No prompts share a prefix, because this trace has only lengths. If your real prompts do, this router finds cache hits that the run does not show.")
+		findings.Add("trace_reading", "No prompts share a prefix, because this trace has only lengths. If your real prompts do, this router finds cache hits that the run does not show.")
 	}
-	found.Join(rundir.TraceFindings(t, timed)...)
-	if timed {
-		found.Join(evenArrivals(t)...)
+	findings.Join(rundir.TraceFindings(t, usesTraceTimes)...)
+	if usesTraceTimes {
+		findings.Join(evenArrivalFindings(t)...)
 	}
-	imageSettings(p, t.Report(), found)
-	ofWork, err := work.Findings(t, *a)
-	found.Join(ofWork...)
-	if err := cmp.Or(err, fieldFindings(p, t, found)); err != nil {
+	imageSettingFindings(p, t.Report(), findings)
+	workFindings, err := work.Findings(t, *a)
+	findings.Join(workFindings...)
+	if err := cmp.Or(err, missingFieldFindings(p, t, findings)); err != nil {
 		return err
 	}
 	if LengthsOnly(t) && p.Cache.Remote() {
-		found.Join(metrics.NoEffect("cluster.cache.remote_gbps", "this trace has lengths only, so no prompts share a prefix"))
+		findings.Join(metrics.NoEffect("cluster.cache.remote_gbps", "this trace has lengths only, so no prompts share a prefix"))
 	}
-	var classes []string
+	var unusedClasses []string
 	for i := range p.Pools {
 		for _, c := range p.Pools[i].Router.Classes() {
 			if p.Pools[i].Router.Mode == kvrouter.Mode && c.Name != routing.DefaultClass {
-				classes = append(classes, c.Name)
+				unusedClasses = append(unusedClasses, c.Name)
 			}
 		}
 	}
-	if len(classes) == 0 {
+	if len(unusedClasses) == 0 {
 		return nil
 	}
 	err = eachDetails(t, func(d *trace.Details) {
-		classes = slices.DeleteFunc(classes, func(name string) bool { return name == d.Class })
+		unusedClasses = slices.DeleteFunc(unusedClasses, func(name string) bool { return name == d.Class })
 	})
-	for _, name := range classes {
-		found.Join(metrics.NoEffect(fmt.Sprintf("The class %q in cluster.router.policy_classes", name), "no request of the trace has it"))
+	for _, name := range unusedClasses {
+		findings.Join(metrics.NoEffect(fmt.Sprintf("The class %q in cluster.router.policy_classes", name), "no request of the trace has it"))
 	}
 	return err
 }
@@ -125,56 +125,56 @@ func traceFindings(p *Plan, t trace.Trace, found *metrics.Findings) error {
 // runFindings adds what only the finished run shows. t is nil for a server.
 func (s *service) runFindings(summary *metrics.Summary, t trace.Trace) {
 	plan := s.plan
-	calls := s.observer.calls
-	found := &summary.Findings
-	contextFindings(calls, found)
-	calls.coldBuckets(&plan.GlobalRouter, found)
-	found.Join(s.fleet.findings()...)
+	calls := s.observer.callStats
+	findings := &summary.Findings
+	contextFindings(calls, findings)
+	calls.coldBucketFindings(&plan.GlobalRouter, findings)
+	findings.Join(s.fleet.findings()...)
 	for i := range plan.Pools {
-		p := &plan.Pools[i]
+		pool := &plan.Pools[i]
 		started := summary.Scaling.Pools[i].Started
-		scalesInstantly := p.Scaling.Policy != fleet.None && p.Scaling.StartupMs == 0
-		if started > 0 && scalesInstantly && latency.Predicts(p.Model) != "" {
-			found.Add("instant_startup", "Scaling started %s in no time, while real ones load for a minute or more: %s.", human.Plural(started, "instance"),
+		scalesInstantly := pool.Scaling.Policy != fleet.None && pool.Scaling.StartupMs == 0
+		if started > 0 && scalesInstantly && latency.Predicts(pool.Model) != "" {
+			findings.Add("instant_startup", "Scaling started %s in no time, while real ones load for a minute or more: %s.", human.Plural(started, "instance"),
 				advice.On("cluster.scaling.startup_ms", "set cluster.scaling.startup_ms"))
 		}
-		if clamped := sharesOf(p.Model, s.sources)[latency.Clamped.String()]; clamped >= 0.05 {
+		if clamped := sourceFractions(pool.Model, s.sourceCounters)[latency.Clamped.String()]; clamped >= 0.05 {
 			weight := metrics.Caution
 			if clamped < 0.2 {
 				weight = metrics.Note
 			}
-			found.AddAtMost(weight, "outside_measurements", "About %.0f %% of the forward-pass time lies outside what the latency model has measured: measure such batches too, or name the GPU and the model.", 10*math.Ceil(10*clamped))
+			findings.AddAtMost(weight, "outside_measurements", "About %.0f %% of the forward-pass time lies outside what the latency model has measured: measure such batches too, or name the GPU and the model.", 10*math.Ceil(10*clamped))
 		}
-		if names := withoutTable(p.Model, s.sources); names != nil {
-			found.Add("without_table", "The operator tables do not cover %s in some forward passes, so an uncalibrated formula estimated that time: measure it too, or set latency.outside=error to stop at the first of them.", strings.Join(names, ", "))
+		if names := operatorsWithoutTable(pool.Model, s.sourceCounters); names != nil {
+			findings.Add("without_table", "The operator tables do not cover %s in some forward passes, so an uncalibrated formula estimated that time: measure it too, or set latency.outside=error to stop at the first of them.", strings.Join(names, ", "))
 		}
-		s.separateFindings(p, summary)
-		if p.Router.Mode == "session_affinity" && calls.all > 0 && !calls.session {
-			found.Join(metrics.NoEffect("The router session_affinity", "no request belongs to a session"))
+		s.separatePoolFindings(pool, summary)
+		if pool.Router.Mode == "session_affinity" && calls.numCalls > 0 && !calls.hasSessions {
+			findings.Join(metrics.NoEffect("The router session_affinity", "no request belongs to a session"))
 		}
 	}
 	if t != nil && LengthsOnly(t) && plan.Cache.Host() && summary.Preemptions == 0 {
-		found.Join(metrics.NoEffect("The CPU offload cache in cluster.cache", "this trace has lengths only and no request was preempted, so nothing is loaded again"))
+		findings.Join(metrics.NoEffect("The CPU offload cache in cluster.cache", "this trace has lengths only and no request was preempted, so nothing is loaded again"))
 	}
 	if t != nil && LengthsOnly(t) && plan.Cache.Store.On() && summary.Preemptions == 0 && summary.Faults == nil {
-		found.Join(metrics.NoEffect("cluster.cache.storage", "this trace has lengths only and no request was preempted, so nothing is read again"))
+		findings.Join(metrics.NoEffect("cluster.cache.storage", "this trace has lengths only and no request was preempted, so nothing is read again"))
 	}
 	if f := summary.Faults; f != nil && f.Missed > 0 {
-		found.Join(metrics.NoEffect(human.Plural(f.Missed, "item")+" of cluster.faults", "the run had ended, or the instance did not exist"))
+		findings.Join(metrics.NoEffect(human.Plural(f.Missed, "item")+" of cluster.faults", "the run had ended, or the instance did not exist"))
 	}
 }
 
 // contextFindings adds a finding for each bucket that served calls beyond its model's context.
-func contextFindings(c *calls, found *metrics.Findings) {
+func contextFindings(c *callStats, findings *metrics.Findings) {
 	for _, b := range c.buckets {
-		if b.beyond == 0 {
+		if b.numBeyondContext == 0 {
 			continue
 		}
-		remedy := advice.On("engine.max_model_len", "set engine.max_model_len=%d to refuse them as a real server does", b.context).To(b.context)
+		remedy := advice.On("engine.max_model_len", "set engine.max_model_len=%d to refuse them as a real server does", b.contextTokens).To(b.contextTokens)
 		if n := b.pool.Engine.MaxModelLen; n != nil {
 			remedy = advice.On("latency.max_position_embeddings", "a real server takes engine.max_model_len=%d only with RoPE scaling, so give --model that config.json, or set latency.max_position_embeddings", *n)
 		}
-		found.Add("beyond_context", "The run served %d of %s (up to %d tokens) beyond the context of %s, %d tokens: %s.",
-			b.beyond, human.Plural(c.all, "request"), b.longest, b.model, b.context, remedy)
+		findings.Add("beyond_context", "The run served %d of %s (up to %d tokens) beyond the context of %s, %d tokens: %s.",
+			b.numBeyondContext, human.Plural(c.numCalls, "request"), b.longestTokens, b.model, b.contextTokens, remedy)
 	}
 }

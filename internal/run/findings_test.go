@@ -69,12 +69,12 @@ func TestAGPUFileThatLacksThePeakOfItsGenerationIsNamed(t *testing.T) {
 	for _, c := range [][3]string{{"h100", "fp8", "has no fp8_tflops"}, {"h100", "bf16", ""}, {"a100", "fp8", ""}} {
 		p := named(t, "vllm "+c[0]+" llama-3.1-8b 1", func(p *Pool) { p.Latency.Weights = c[1] })
 		var found metrics.Findings
-		peakFindings(&p, &found)
+		missingPeakFindings(&p, &found)
 		expect.Says(t, "of the catalogue", textOf(found), "")
 		p.Latency.GPU = "mine.csv"
 		p.GPU = new(*p.GPU)
 		p.GPU.FP8 = 0
-		peakFindings(&p, &found)
+		missingPeakFindings(&p, &found)
 		expect.Says(t, c, textOf(found), c[2])
 	}
 }
@@ -178,7 +178,7 @@ func TestSeparatePoolsOfSGLangAreNamedWhereTheyDecide(t *testing.T) {
 		{with(windows, func(p *Pool) { p.Engine.SGLang.WindowRatio = 0.5 }), metrics.Summary{Preemptions: 1}, ""},
 		{with(windows, func(p *Pool) { p.Engine.EnablePrefixCaching = false }), metrics.Summary{}, "sized by its ratio"},
 	} {
-		(&service{plan: Of(c.pool)}).separateFindings(&c.pool, &c.summary)
+		(&service{plan: Of(c.pool)}).separatePoolFindings(&c.pool, &c.summary)
 		expect.Says(t, i, textOf(c.summary.Findings), c.want)
 	}
 }
@@ -200,21 +200,21 @@ func TestRangesCoverOnlyPoolsWithTheCalibratedRoofline(t *testing.T) {
 	plan.Cache.L1Blocks = 1
 	expect.Same(t, "traits", plan.Traits(&one), calibration.Offload)
 
-	published := deployments(Of(one), 1000)[0]
+	published := calibratedPools(Of(one), 1000)[0]
 	own := published
-	own.corrected = true
+	own.hasCorrection = true
 	expect.Same(t, "measured by the user", own.rangeOf(calibration.TPOT), calibration.Corrected(false))
 	expect.Same(t, "but not its TTFT", own.rangeOf(calibration.TTFT), published.rangeOf(calibration.TTFT))
-	for _, list := range [][]checked{{own, published}, {published, own}} {
-		expect.Same(t, "the wider one", widest(list, calibration.TPOT), r)
+	for _, list := range [][]calibratedPool{{own, published}, {published, own}} {
+		expect.Same(t, "the wider one", widestRange(list, calibration.TPOT), r)
 	}
 	for _, withImages := range []bool{false, true} {
-		list := []checked{own}
-		list[0].withImages = withImages
+		list := []calibratedPool{own}
+		list[0].measuredWithImages = withImages
 		widenForImages(list)
-		expect.Same(t, "narrow for images", widest(list, calibration.TPOT) == calibration.Corrected(false), withImages)
+		expect.Same(t, "narrow for images", widestRange(list, calibration.TPOT) == calibration.Corrected(false), withImages)
 	}
-	own.carried = true
+	own.isCarriedOver = true
 	expect.Same(t, "in another layout", own.rangeOf(calibration.TPOT), calibration.Corrected(true))
 
 	expect.Same(t, "calibrated as", one.calibratedAs(), "vllm")

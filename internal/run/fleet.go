@@ -19,46 +19,46 @@ type fleetRun struct {
 	scalers []cluster.Scaler
 	faults  []fleet.Fault
 
-	control *cluster.Fleet // nil if the instances never change
-	bill    *fleet.Bill
-	impact  *fleet.Impact
+	controller  *cluster.Fleet // nil if the instances never change
+	bill        *fleet.Bill
+	faultImpact *fleet.Impact
 }
 
 // newFleet builds the scaling policies and the fault schedule.
-func newFleet(p *Plan, build func(string, fleet.Setup) (fleet.Policy, error)) (f *fleetRun, err error) {
-	f = &fleetRun{plan: p, pools: p.PoolInfos()}
-	for i := range p.Pools {
-		scaling := &p.Pools[i].Scaling
-		if scaling.Policy == planner && p.Pools[i].Role == metrics.DecodePool { // it shares that of the prefill pool
+func newFleet(plan *Plan, newPolicy func(string, fleet.Setup) (fleet.Policy, error)) (f *fleetRun, err error) {
+	f = &fleetRun{plan: plan, pools: plan.PoolInfos()}
+	for i := range plan.Pools {
+		scaling := &plan.Pools[i].Scaling
+		if scaling.Policy == plannerPolicy && plan.Pools[i].Role == metrics.DecodePool { // it shares that of the prefill pool
 			shared := &f.scalers[len(f.scalers)-1]
 			shared.Pools = append(shared.Pools, i)
 			continue
 		}
-		setup := fleet.Setup{Settings: scaling.Settings, Pool: f.pools[i], All: f.pools, SLA: p.SLA}
-		if router := &p.Pools[i].Router; router.Mode == "llm_d" { // one detector serves its filter and its gauge, and sees each DP rank
-			setup.SaturatedQueue = float64(router.QueueDepthThreshold) * float64(p.Pools[i].Engine.DPSize)
+		setup := fleet.Setup{Settings: scaling.Settings, Pool: f.pools[i], All: f.pools, SLA: plan.SLA}
+		if router := &plan.Pools[i].Router; router.Mode == "llm_d" { // one detector serves its filter and its gauge, and sees each DP rank
+			setup.SaturatedQueue = float64(router.QueueDepthThreshold) * float64(plan.Pools[i].Engine.DPSize)
 			setup.SaturatedKVUsage = router.KVCacheUtilThreshold
 		}
-		policy, err := build(scaling.Policy, setup)
+		policy, err := newPolicy(scaling.Policy, setup)
 		if err != nil {
 			return nil, inPool(i, "cluster.scaling", err)
 		}
 		if policy != nil {
-			policy = withVisibleHits(policy, &p.Pools[i])
-			f.scalers = append(f.scalers, cluster.Scaler{Name: scaling.Policy, Policy: withBounds(policy, &p.Pools[i]), Pools: []int{i}})
+			policy = withVisibleHits(policy, &plan.Pools[i])
+			f.scalers = append(f.scalers, cluster.Scaler{Name: scaling.Policy, Policy: withBounds(policy, &plan.Pools[i]), Pools: []int{i}})
 		}
 	}
 	if err := f.checkSchedules(); err != nil {
 		return nil, err
 	}
-	f.faults, err = fleet.Plan(p.Faults, f.pools)
+	f.faults, err = fleet.Plan(plan.Faults, f.pools)
 	if err != nil {
 		return nil, invalid.In("cluster.faults", err)
 	}
-	f.faults = onReplicas(f.faults, p.Pools, f.pools)
-	f.bill, f.impact = fleet.NewBill(f.pools), fleet.NewImpact(f.faults)
-	for i := range p.Pools {
-		if p.Pools[i].Scaling.Policy == fleet.None {
+	f.faults = faultsOnReplicas(f.faults, plan.Pools, f.pools)
+	f.bill, f.faultImpact = fleet.NewBill(f.pools), fleet.NewImpact(f.faults)
+	for i := range plan.Pools {
+		if plan.Pools[i].Scaling.Policy == fleet.None {
 			f.bill.Keep(i)
 		}
 	}
@@ -89,14 +89,14 @@ func (f *fleetRun) checkSchedules() error {
 	return nil
 }
 
-func (f *fleetRun) planned() bool { return len(f.scalers)+len(f.faults) > 0 }
+func (f *fleetRun) hasScalingOrFaults() bool { return len(f.scalers)+len(f.faults) > 0 }
 
-// manage attaches a controller that changes the service's instances.
-func (f *fleetRun) manage(s *service) (err error) {
+// attachController attaches a controller that changes the service's instances.
+func (f *fleetRun) attachController(s *service) (err error) {
 	files := s.observer.files
 	setup := cluster.FleetSetup{Scalers: f.scalers, Faults: f.faults, Orders: func(o *fleet.Order) error {
 		f.bill.Order(o)
-		f.impact.Order(o)
+		f.faultImpact.Order(o)
 		return files.Order(o)
 	}}
 	for i := range f.plan.Pools {
@@ -113,22 +113,22 @@ func (f *fleetRun) manage(s *service) (err error) {
 		}
 		setup.Pools = append(setup.Pools, pool)
 	}
-	f.control, err = cluster.NewFleet(s.buckets, setup)
-	if err != nil || !f.planned() {
+	f.controller, err = cluster.NewFleet(s.buckets, setup)
+	if err != nil || !f.hasScalingOrFaults() {
 		return err
 	}
 	return files.StartOrders()
 }
 
 // findings collects what the policies have to say.
-func (f *fleetRun) findings() (found metrics.Findings) {
+func (f *fleetRun) findings() (findings metrics.Findings) {
 	for _, s := range f.scalers {
 		r, ok := s.Policy.(fleet.Reporter)
 		if ok {
-			found.Join(r.Findings()...)
+			findings.Join(r.Findings()...)
 		}
 	}
-	return found
+	return findings
 }
 
 // poolOf returns the index of an instance's pool.
@@ -139,13 +139,13 @@ func (f *fleetRun) poolOf(u *metrics.Use) int {
 	})
 }
 
-// account adds the GPU time of its instances to run.
-func (f *fleetRun) account(run *metrics.Run, clockMs float64) {
-	var decode, prefill role // as in AISimulate, aggregated instances count as decode
+// addGPUTime adds the GPU time of its instances to run.
+func (f *fleetRun) addGPUTime(run *metrics.Run, clockMs float64) {
+	var decode, prefill roleUsage // as in AISimulate, aggregated instances count as decode
 	for i := range run.Uses {
-		u, r := &run.Uses[i], &decode
+		u, usage := &run.Uses[i], &decode
 		if u.Pool == metrics.PrefillPool {
-			r = &prefill
+			usage = &prefill
 		}
 		pool := f.poolOf(u)
 		gpus, absentMs := f.plan.Pools[pool].GPUs(), u.AbsentMs(clockMs)
@@ -153,28 +153,28 @@ func (f *fleetRun) account(run *metrics.Run, clockMs float64) {
 			absentMs -= f.bill.FailedMs(pool, clockMs)
 		}
 		u.GPUSeconds = float64(gpus) * (clockMs - absentMs) / 1000
-		*r = role{r.workers + 1, r.gpus + gpus, r.absentGPUMs + float64(float64(gpus)*absentMs)}
+		*usage = roleUsage{usage.workers + 1, usage.gpus + gpus, usage.absentGPUMs + float64(float64(gpus)*absentMs)}
 	}
 	run.DecodeFleet, run.PrefillFleet = decode.fleet(clockMs), prefill.fleet(clockMs)
 }
 
-// role accumulates the usage of all prefill or all decode instances.
-type role struct {
+// roleUsage accumulates the usage of all prefill or all decode instances.
+type roleUsage struct {
 	workers, gpus int64
 	absentGPUMs   float64
 }
 
 // fleet describes the instances. If their GPUs do not divide evenly among them, each GPU
 // counts as a worker, so that the GPU-hours are right.
-func (r role) fleet(clockMs float64) metrics.Fleet {
+func (r roleUsage) fleet(clockMs float64) metrics.Fleet {
 	if r.workers == 0 {
 		return metrics.Fleet{}
 	}
 	if r.gpus%r.workers != 0 {
 		r.workers = r.gpus
 	}
-	each := r.gpus / r.workers
-	return metrics.Fleet{WorkerSeconds: (float64(float64(r.workers)*clockMs) - r.absentGPUMs/float64(each)) / 1000, GPUs: each}
+	gpusPerWorker := r.gpus / r.workers
+	return metrics.Fleet{WorkerSeconds: (float64(float64(r.workers)*clockMs) - r.absentGPUMs/float64(gpusPerWorker)) / 1000, GPUs: gpusPerWorker}
 }
 
 // priceSteadyLoad takes the cost of tokens from the measured rates, if Reprise added a start and an end
@@ -191,10 +191,10 @@ func priceSteadyLoad(s *metrics.Summary, clockMs float64) {
 		if c == nil || !(perSecond > 0) {
 			return
 		}
-		share := float64(tokens) / (perSecond * clockMs / 1000)
-		c.GPUHours *= share
+		factor := float64(tokens) / (perSecond * clockMs / 1000)
+		c.GPUHours *= factor
 		if c.USD != nil {
-			*c.USD *= share
+			*c.USD *= factor
 		}
 	}
 	rescale(s.Scaling.PerMillionOutputTokens, s.OutputTokens, s.OutputRate)
@@ -208,7 +208,7 @@ func (f *fleetRun) summarize(summary *metrics.Summary, uses []metrics.Use, tasks
 		busyMs[f.poolOf(&uses[i])] += uses[i].BusyMs
 	}
 	summary.Scaling = f.bill.Close(summary, tasks, busyMs, clockMs)
-	if f.control != nil {
-		summary.Faults = f.impact.Close(f.control.LateFaults())
+	if f.controller != nil {
+		summary.Faults = f.faultImpact.Close(f.controller.LateFaults())
 	}
 }

@@ -30,7 +30,7 @@ func TestAPolicyStaysWithinTheBoundsOfItsPool(t *testing.T) {
 		size, wanted, want int
 		finding            string
 	}{{3, 4, 4, ""}, {3, 0, 2, ""}, {3, -1, -1, ""}, {3, 5, 5, ""}, {8, 7, 5, ""}, {3, 6, 5, "more than 5 instances in 1 of 1 decisions"}} {
-		b := withBounds(wanting(c.wanted), pool).(*bounded)
+		b := withBounds(wanting(c.wanted), pool).(*boundedPolicy)
 		targets := []int{c.size}
 		expect.Near(t, "next tick", b.Tick(nil, targets), 7)
 		expect.Same(t, c, targets[0], c.want)
@@ -45,12 +45,12 @@ func TestGPUTimeCoversOnlyTheLifeOfEachInstance(t *testing.T) {
 	facts := metrics.Run{Uses: []metrics.Use{
 		{Pool: metrics.PrefillPool}, {Pool: metrics.DecodePool, FromMs: 4000}, {Pool: metrics.DecodePool, Instance: 1, Gone: true, GoneMs: 3000},
 	}}
-	f.account(&facts, 10_000)
+	f.addGPUTime(&facts, 10_000)
 	expect.Same(t, "GPU seconds", []float64{facts.Uses[0].GPUSeconds, facts.Uses[1].GPUSeconds, facts.Uses[2].GPUSeconds}, []float64{40, 12, 6})
 	expect.Same(t, "prefill", facts.PrefillFleet, metrics.Fleet{WorkerSeconds: 10, GPUs: 4})
 	expect.Same(t, "decode", facts.DecodeFleet, metrics.Fleet{WorkerSeconds: 9, GPUs: 2})
-	expect.Same(t, "unequal instances", role{workers: 2, gpus: 3, absentGPUMs: 5000}.fleet(10_000), metrics.Fleet{WorkerSeconds: 25, GPUs: 1})
-	expect.Same(t, "none", role{}.fleet(10_000), metrics.Fleet{})
+	expect.Same(t, "unequal instances", roleUsage{workers: 2, gpus: 3, absentGPUMs: 5000}.fleet(10_000), metrics.Fleet{WorkerSeconds: 25, GPUs: 1})
+	expect.Same(t, "none", roleUsage{}.fleet(10_000), metrics.Fleet{})
 }
 
 func TestASteadyLoadIsPricedByItsMeasuredRates(t *testing.T) {
@@ -86,12 +86,12 @@ func TestIndependentRanksRunAsInstances(t *testing.T) {
 
 	second := fleet.Fault{AtMs: new(1.0), Kind: fleet.Crash, Instance: new(1)}
 	var hit []int
-	for _, f := range onReplicas([]fleet.Fault{second}, split.Pools, split.PoolInfos()) {
+	for _, f := range faultsOnReplicas([]fleet.Fault{second}, split.Pools, split.PoolInfos()) {
 		hit = append(hit, *f.Instance)
 	}
 	expect.Same(t, "a fault of the second instance", hit, []int{4, 5, 6, 7})
-	expect.Same(t, "a rolling restart", len(onReplicas([]fleet.Fault{{AtMs: new(1.0), Kind: fleet.Restart, EveryMs: new(1.0)}}, split.Pools, split.PoolInfos())), 1)
-	expect.Same(t, "unsplit", len(onReplicas([]fleet.Fault{second}, plan.Pools, plan.PoolInfos())), 1)
+	expect.Same(t, "a rolling restart", len(faultsOnReplicas([]fleet.Fault{{AtMs: new(1.0), Kind: fleet.Restart, EveryMs: new(1.0)}}, split.Pools, split.PoolInfos())), 1)
+	expect.Same(t, "unsplit", len(faultsOnReplicas([]fleet.Fault{second}, plan.Pools, plan.PoolInfos())), 1)
 
 	onRank := call(0, 0, 1, 1)
 	onRank.Nodes[0].Details = &trace.Details{DPRank: new(int32(1))}

@@ -13,11 +13,11 @@ func poolWaitsMs(r *metrics.Row) (prefill, decode float64) {
 	if h == nil || math.IsNaN(h.DecodeAdmitMs) {
 		return math.NaN(), math.NaN()
 	}
-	forBlocks := max(0, h.ReservedMs-h.HeldMs)
+	blockWaitMs := max(0, h.ReservedMs-h.HeldMs)
 	if h.ReservedMs <= r.SubmitMs { // SGLang reserves the decode rank's blocks before it computes the prompt
-		forBlocks = h.ReservedMs - r.ArrivalMs
+		blockWaitMs = h.ReservedMs - r.ArrivalMs
 	}
-	return r.AdmitMs - r.SubmitMs, forBlocks + h.DecodeAdmitMs - h.ActivatedMs
+	return r.AdmitMs - r.SubmitMs, blockWaitMs + h.DecodeAdmitMs - h.ActivatedMs
 }
 
 // fullPool returns the pool that has limited a split at full load, or [metrics.Aggregated] if there was no split.

@@ -11,8 +11,8 @@ import (
 	"github.com/reprise-sim/reprise/workload"
 )
 
-// reuse holds the tokens of history per ms that calls looked for in the cache, and those that they found.
-type reuse struct{ ageMs, wanted, found float64 }
+// historyReuse holds the tokens of history per ms that calls looked for in the cache, and those that they found.
+type historyReuse struct{ ageMs, lookupRate, hitRate float64 }
 
 // StartsWarm reports whether sessions that began before a log may find their history cached.
 func (p *Plan) StartsWarm(t trace.Trace) bool {
@@ -24,12 +24,12 @@ func (p *Plan) StartsWarm(t trace.Trace) bool {
 // the router and the caches, so the log's opening runs first with all of them cached, and shows how often
 // the later turns hit on this fleet (docs/design/logs.md 1).
 func (s *Simulation) measureHistories(ctx context.Context) error {
-	p := *s.given.plan
-	if !p.StartsWarm(s.given.trace) || s.options.history != nil {
+	p := *s.original.plan
+	if !p.StartsWarm(s.original.trace) || s.options.isHistoryCached != nil {
 		return nil
 	}
-	spanMs := s.given.trace.Report().OpeningMs
-	opening, err := Variation{SpanMs: spanMs}.part(s.given.trace, 1)
+	spanMs := s.original.trace.Report().OpeningMs
+	opening, err := Variation{SpanMs: spanMs}.selectTasks(s.original.trace, 1)
 	if err != nil {
 		return err
 	}
@@ -39,7 +39,7 @@ func (s *Simulation) measureHistories(ctx context.Context) error {
 	var lookups []historyLookup
 	histories := map[string]*trace.History{}
 	options := Options{Workers: 1}
-	options.history = func(n *trace.Node) bool {
+	options.isHistoryCached = func(n *trace.Node) bool {
 		histories[n.ID] = n.Details.History
 		return n.Details.History.BeforeLog
 	}
@@ -51,7 +51,7 @@ func (s *Simulation) measureHistories(ctx context.Context) error {
 	// The opening may not run alone, as when a small scale keeps none of its sessions. Then nothing shows that
 	// histories would hit, and the run itself reports any error that is also its own.
 	if _, err := Rows(ctx, &p, opening, options); err == nil {
-		s.options.history = asOftenAs(reusesOf(lookups, spanMs))
+		s.options.isHistoryCached = historyHitRule(reusesOf(lookups, spanMs))
 	}
 	return nil
 }
@@ -59,52 +59,52 @@ func (s *Simulation) measureHistories(ctx context.Context) error {
 // historyLookup is the history of a call in the opening, with the tokens that the call found cached.
 type historyLookup struct {
 	*trace.History
-	cached int32
+	cachedTokens int32
 }
 
 // reusesOf weights the lookups of an opening by the time in which it can show them. It shows think times up to
 // its longest one. Sessions that appear later stand for the longer think times, which count as misses.
-func reusesOf(lookups []historyLookup, spanMs float64) (reuses []reuse) {
-	const mostShown = 0.9 // of the span; beyond that, a single turn would outweigh the others
+func reusesOf(lookups []historyLookup, spanMs float64) (reuses []historyReuse) {
+	const maxShownFraction = 0.9 // of the span; beyond that, a single turn would outweigh the others
 	shownMs := spanMs / 2
 	for _, l := range lookups {
-		if !l.BeforeLog && l.AgeMs <= mostShown*spanMs {
+		if !l.BeforeLog && l.AgeMs <= maxShownFraction*spanMs {
 			shownMs = max(shownMs, l.AgeMs)
 		}
 	}
 	for _, l := range lookups {
-		wanted := float64(l.Tokens - l.Common)
+		lookupTokens := float64(l.Tokens - l.Common)
 		switch {
 		case !l.BeforeLog && l.AgeMs <= shownMs:
 			seenMs := spanMs - l.AgeMs
-			found := max(0, min(l.cached, l.Tokens)-l.Common)
-			reuses = append(reuses, reuse{l.AgeMs, wanted / seenMs, float64(found) / seenMs})
+			hitTokens := max(0, min(l.cachedTokens, l.Tokens)-l.Common)
+			reuses = append(reuses, historyReuse{l.AgeMs, lookupTokens / seenMs, float64(hitTokens) / seenMs})
 		case l.BeforeLog && l.AgeMs > shownMs:
-			reuses = append(reuses, reuse{l.AgeMs, wanted / (spanMs - shownMs), 0})
+			reuses = append(reuses, historyReuse{l.AgeMs, lookupTokens / (spanMs - shownMs), 0})
 		}
 	}
 	return reuses
 }
 
-// asOftenAs lets histories from before the log hit as often as the reuses that were at least as old.
-func asOftenAs(reuses []reuse) func(*trace.Node) bool {
-	slices.SortStableFunc(reuses, func(a, b reuse) int { return cmp.Compare(a.ageMs, b.ageMs) })
+// historyHitRule lets histories from before the log hit as often as the reuses that were at least as old.
+func historyHitRule(reuses []historyReuse) func(*trace.Node) bool {
+	slices.SortStableFunc(reuses, func(a, b historyReuse) int { return cmp.Compare(a.ageMs, b.ageMs) })
 	for i := len(reuses) - 2; i >= 0; i-- {
-		reuses[i].wanted += reuses[i+1].wanted
-		reuses[i].found += reuses[i+1].found
+		reuses[i].lookupRate += reuses[i+1].lookupRate
+		reuses[i].hitRate += reuses[i+1].hitRate
 	}
-	owed := 0.0
+	owedHits := 0.0
 	return func(n *trace.Node) bool {
 		h := n.Details.History
 		i := sort.Search(len(reuses), func(i int) bool { return reuses[i].ageMs >= h.AgeMs })
 		if !h.BeforeLog || i == len(reuses) {
 			return false
 		}
-		owed += reuses[i].found / reuses[i].wanted
-		if owed < 0.5 {
+		owedHits += reuses[i].hitRate / reuses[i].lookupRate
+		if owedHits < 0.5 {
 			return false
 		}
-		owed--
+		owedHits--
 		return true
 	}
 }

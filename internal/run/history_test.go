@@ -22,7 +22,7 @@ func TestOlderHistoriesHitAsOftenAsReusesThatWereAtLeastAsOld(t *testing.T) {
 		{trace.History{BeforeLog: true, AgeMs: 21}, 0},
 		{trace.History{AgeMs: 10}, 0},
 	} {
-		hits := asOftenAs([]reuse{{ageMs: 20, wanted: 4, found: 1}, {ageMs: 10, wanted: 4, found: 4}})
+		hits := historyHitRule([]historyReuse{{ageMs: 20, lookupRate: 4, hitRate: 1}, {ageMs: 10, lookupRate: 4, hitRate: 4}})
 		n := 0
 		for range 8 {
 			if hits(&trace.Node{Details: &trace.Details{History: &c.history}}) {
@@ -90,5 +90,5 @@ func TestAnOpeningShowsThinkTimesUpToItsLongest(t *testing.T) {
 	}
 	// A think time of 70 can show in 30 of the 100 ms, and sessions can appear later in as many.
 	got := reusesOf([]historyLookup{appears(70), turn(70), appears(80), turn(91)}, 100)
-	expect.Equal(t, "reuses", got, []reuse{{ageMs: 70, wanted: 2, found: 1}, {ageMs: 80, wanted: 2}})
+	expect.Equal(t, "reuses", got, []historyReuse{{ageMs: 70, lookupRate: 2, hitRate: 1}, {ageMs: 80, lookupRate: 2}})
 }

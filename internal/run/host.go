@@ -16,14 +16,14 @@ import (
 // instance.
 func HostBlocks(d *deploy.Deployment, cache *cluster.CacheSettings, ranks int) int {
 	e, blocks := &d.Engine, float64(cache.L1Blocks)
-	token, resume := d.StoredBytes()
+	tokenBytes, resumeBytes := d.StoredBytes()
 	switch {
 	case cache.L1Ratio > 0:
 		blocks = cache.L1Ratio * float64(deviceBlocks(e))
 	case cache.L1GiB > 0:
-		blocks = cache.L1GiB * (1 << 30) / float64(ranks) / (token * d.HostCopies(cache.L1PerGPU) * float64(e.BlockSize))
-	case resume > 0: // the given blocks have all attention layers
-		blocks *= d.TokenBytes() / token
+		blocks = cache.L1GiB * (1 << 30) / float64(ranks) / (tokenBytes * d.HostCopies(cache.L1PerGPU) * float64(e.BlockSize))
+	case resumeBytes > 0: // the given blocks have all attention layers
+		blocks *= d.TokenBytes() / tokenBytes
 	}
 	return int(min(blocks, math.MaxInt32))
 }
@@ -31,9 +31,9 @@ func HostBlocks(d *deploy.Deployment, cache *cluster.CacheSettings, ranks int) i
 // HostGiB returns the host memory of an instance that holds a multiple of the KV cache on its GPUs. It is 0
 // if the size of a token is not known.
 func (p *Pool) HostGiB(cache *cluster.CacheSettings) float64 {
-	token, _ := p.StoredBytes()
+	tokenBytes, _ := p.StoredBytes()
 	tokens := cache.L1Ratio * float64(deviceBlocks(&p.Engine)*p.Engine.BlockSize*p.Engine.DPSize)
-	return tokens * token * p.HostCopies(cache.L1PerGPU) / (1 << 30)
+	return tokens * tokenBytes * p.HostCopies(cache.L1PerGPU) / (1 << 30)
 }
 
 // deviceBlocks returns how many blocks of the lower tiers would fill the KV cache of a rank.
@@ -41,9 +41,9 @@ func deviceBlocks(e *engine.Settings) int {
 	return e.Layout.Tokens(e.NumGPUBlocks, e.BlockSize) / e.BlockSize
 }
 
-// cache returns the settings of the cache tiers for the pool. It has its own bandwidth, and no store if it
+// cacheSettings returns the settings of the cache tiers for the pool. It has its own bandwidth, and no store if it
 // only decodes. Under SGLang or without prefix caching it then has no host memory either.
-func (p *Pool) cache(plan *Plan) cluster.CacheSettings {
+func (p *Pool) cacheSettings(plan *Plan) cluster.CacheSettings {
 	cache := plan.Cache
 	if plan.DerivesHostGBps {
 		cache.L1GBps = cmp.Or(setting.Rate(p.HostGBps()), cluster.CacheDefaults().L1GBps)
@@ -60,22 +60,22 @@ func (p *Pool) cache(plan *Plan) cluster.CacheSettings {
 	return cache
 }
 
-// tiers returns the settings of the pool's cache tiers and meta store.
-func (p *Pool) tiers(plan *Plan) *cluster.TierSettings {
-	cache := p.cache(plan)
-	cache.L1Blocks = HostBlocks(&p.Deployment, &cache, max(p.Engine.DPSize, p.replicas))
-	token, resume := p.StoredBytes()
-	t := cluster.Tiers(&cache, &plan.MetaStore, p.Engine.BlockSize, token)
+// tierSettings returns the settings of the pool's cache tiers and meta store.
+func (p *Pool) tierSettings(plan *Plan) *cluster.TierSettings {
+	cache := p.cacheSettings(plan)
+	cache.L1Blocks = HostBlocks(&p.Deployment, &cache, max(p.Engine.DPSize, p.replicasPerInstance))
+	tokenBytes, resumeBytes := p.StoredBytes()
+	t := cluster.Tiers(&cache, &plan.MetaStore, p.Engine.BlockSize, tokenBytes)
 	t.Wires.SeparateLoads = plan.SeparateLoads
-	t.Store = p.store(&cache)
+	t.Store = p.storeSetup(&cache)
 	t.KeepsOutputs = p.underSGLang()
 	t.KeepsHits = p.UnderVLLM()
 	if cache.Host() && cache.WritesBack() { // the host drops what the GPU has first, so the two add up
 		t.DeviceBlocks = deviceBlocks(&p.Engine)
 		t.HostBlocks = min(t.HostBlocks+t.DeviceBlocks, math.MaxInt32)
 	}
-	if resume > 0 {
-		t.Wires.ResumeBlocks, t.Split = int32(min(math.Ceil(resume/t.Wires.BlockBytes), 1<<30)), p.TokenBytes()/token
+	if resumeBytes > 0 {
+		t.Wires.ResumeBlocks, t.Split = int32(min(math.Ceil(resumeBytes/t.Wires.BlockBytes), 1<<30)), p.TokenBytes()/tokenBytes
 	}
 	return t
 }
@@ -87,14 +87,14 @@ func (p *Pool) underSGLang() bool { return strings.HasPrefix(p.Engine.Rules, "sg
 // LMCache (LMCacheConnectorV1.wait_for_save). A rate of 0, which stored runs have, stands for that of loads
 // on a named GPU, unless the model has windows or states.
 func (p *Pool) storeMs(plan *Plan) float64 {
-	cache := p.cache(plan)
+	cache := p.cacheSettings(plan)
 	gbps := cache.L1StoreGBps
-	token, resume := p.StoredBytes()
-	if gbps == 0 && p.Latency.GPU != "" && resume == 0 {
+	tokenBytes, resumeBytes := p.StoredBytes()
+	if gbps == 0 && p.Latency.GPU != "" && resumeBytes == 0 {
 		gbps = cache.L1GBps
 	}
 	if !cache.Host() || gbps == 0 {
 		return 0
 	}
-	return token / (float64(gbps) * 1e6)
+	return tokenBytes / (float64(gbps) * 1e6)
 }

@@ -46,7 +46,7 @@ func TestOnlyPoolsThatReusePrefixesHaveLowerTiers(t *testing.T) {
 		for i, p := range pools {
 			plan := Of(p)
 			plan.Cache = cluster.CacheSettings{L1Blocks: 10, L1GBps: 1, Store: &cluster.StoreSettings{GiB: new(1.0)}}
-			cache := p.cache(plan)
+			cache := p.cacheSettings(plan)
 			expect.Same(t, i, fmt.Sprint(cache.Host(), cache.Store.On()), want)
 		}
 	}
@@ -70,7 +70,7 @@ func TestTheHostsLinkSetsTheTimeOfLoadsAndStores(t *testing.T) {
 	expect.Near(t, "16 MB at 10 GB/s", sglang.LoadMs(plan), 1.6)
 	expect.Near(t, "no host memory", sglang.LoadMs(Of(sglang)), 0)
 	plan.DerivesHostGBps = true
-	expect.Near(t, "75 % of 64 GB/s", float64(p.cache(plan).L1GBps), 48)
+	expect.Near(t, "75 % of 64 GB/s", float64(p.cacheSettings(plan).L1GBps), 48)
 }
 
 func TestAWriteBackCacheAddsToThatOfTheGPU(t *testing.T) {
@@ -82,39 +82,39 @@ func TestAWriteBackCacheAddsToThatOfTheGPU(t *testing.T) {
 		want   string
 	}{{100, "through", "100 0"}, {100, "back", "130 30"}, {0, "back", "0 0"}} {
 		plan.Cache = cluster.CacheSettings{L1Blocks: c.blocks, L1GBps: 1, L1Write: c.write}
-		tiers := p.tiers(plan)
+		tiers := p.tierSettings(plan)
 		expect.Same(t, c, fmt.Sprint(tiers.HostBlocks, tiers.DeviceBlocks), c.want)
 		expect.Same(t, "no windows", fmt.Sprint(tiers.Wires.ResumeBlocks, tiers.Split), "0 0")
 	}
 	// A window of 128 tokens fills 8 blocks, in as many layers as have full attention.
 	windows := named(t, "vllm h100 gpt-oss-20b 1")
-	tiers := windows.tiers(plan)
+	tiers := windows.tierSettings(plan)
 	expect.Same(t, "windows", fmt.Sprint(tiers.Wires.ResumeBlocks, tiers.Split), "8 2")
 
-	p.replicas = 4
+	p.replicasPerInstance = 4
 	plan.Cache = cluster.CacheSettings{L1GiB: 64e8 / (1 << 30), L1GBps: 1}
-	expect.Same(t, "6.4 GB for four replicas", p.tiers(plan).HostBlocks, 100)
+	expect.Same(t, "6.4 GB for four replicas", p.tierSettings(plan).HostBlocks, 100)
 }
 
 func TestAStoreHoldsOneCopyOfEachBlock(t *testing.T) {
 	p := named(t, "vllm h100 llama-3.1-8b 2")
 	cache := cluster.CacheSettings{Store: &cluster.StoreSettings{GiB: new(3.0)}}
-	s := p.store(&cache)
+	s := p.storeSetup(&cache)
 	expect.Same(t, "defaults", fmt.Sprint(s.Blocks, s.BlocksPerInstance, s.SharedBy, s.GBps, s.TotalGBps, s.LatencyMs, s.MinBlocks), "1536 0 0 100 +Inf 1 0")
 	cache.Store = &cluster.StoreSettings{GiBPerGPU: new(5.0), SharedBy: new(3)}
-	expect.Same(t, "unsplit", p.store(&cache).SharedBy, 3)
-	p.replicas = 2
-	s = p.store(&cache)
+	expect.Same(t, "unsplit", p.storeSetup(&cache).SharedBy, 3)
+	p.replicasPerInstance = 2
+	s = p.storeSetup(&cache)
 	expect.Same(t, "for each GPU", fmt.Sprint(s.Blocks, s.BlocksPerInstance, s.SharedBy), "0 5120 6")
 
 	for page, want := range map[int]int32{1: 256, 64: 4, 85: 4, 255: 2, 256: 1} {
 		sglang := plain(t, 1, underSGLang)
 		sglang.Engine.BlockSize = page
 		cache.L1Blocks = 0
-		expect.Same(t, "without host memory", sglang.store(&cache).MinBlocks, 0)
+		expect.Same(t, "without host memory", sglang.storeSetup(&cache).MinBlocks, 0)
 		cache.L1Blocks = 1
 		cache.L1GBps = 1
-		expect.Same(t, "pages for 256 tokens", sglang.store(&cache).MinBlocks, want)
+		expect.Same(t, "pages for 256 tokens", sglang.storeSetup(&cache).MinBlocks, want)
 	}
 }
 
@@ -130,7 +130,7 @@ func TestAStoreThatIsBusyForMostOfARunIsNamed(t *testing.T) {
 		{cluster.StoreUse{Written: 5e9}, "store_writes*at 2.5 GB/s"},
 	} {
 		var found metrics.Findings
-		rateFindings(&cluster.StoreSetup{TotalGBps: 2}, &c.use, 2000, &found)
+		storeBandwidthFindings(&cluster.StoreSetup{TotalGBps: 2}, &c.use, 2000, &found)
 		expect.Says(t, c.use, textOf(found), c.want)
 	}
 }
@@ -151,7 +151,7 @@ func TestApproximatedStoresAreNamed(t *testing.T) {
 		{plain(t, 1), cluster.CacheSettings{Store: pooled}, true, "when instances leave"},
 	} {
 		var found metrics.Findings
-		c.pool.storeLimits(&c.cache, c.stopped, &found)
+		c.pool.approximateStoreFindings(&c.cache, c.stopped, &found)
 		expect.Says(t, i, textOf(found), c.want)
 	}
 }

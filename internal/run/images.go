@@ -13,8 +13,8 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// images returns the prices of images in the pool, or nil if it encodes none.
-func (p *Pool) images() *latency.Images {
+// imageModel returns the prices of images in the pool, or nil if it encodes none.
+func (p *Pool) imageModel() *latency.Images {
 	m := p.Images()
 	if m == nil || p.Role == metrics.DecodePool {
 		return nil
@@ -25,9 +25,9 @@ func (p *Pool) images() *latency.Images {
 
 // ImageCalls counts the calls with images that a bucket got.
 type ImageCalls struct {
-	calls, unsized int64
-	images, tokens int64             // of those with a size
-	hostMs         map[int32]float64 // the work in the queues, by instance
+	calls, unsizedCalls int64
+	images, tokens      int64             // of those with a size
+	hostMsByInstance    map[int32]float64 // the work in the queues, by instance
 }
 
 // Add counts a request, if it has images.
@@ -37,7 +37,7 @@ func (c *ImageCalls) Add(r *metrics.Row) {
 	}
 	c.calls++
 	if r.Images.Tokens == 0 {
-		c.unsized++
+		c.unsizedCalls++
 		return
 	}
 	c.images += int64(r.Images.Count)
@@ -49,67 +49,67 @@ func (c *ImageCalls) Add(r *metrics.Row) {
 	if r.Handoff != nil {
 		instance = r.Handoff.PrefillInstance
 	}
-	if c.hostMs == nil {
-		c.hostMs = map[int32]float64{}
+	if c.hostMsByInstance == nil {
+		c.hostMsByInstance = map[int32]float64{}
 	}
-	c.hostMs[instance] += r.Images.HostMs
+	c.hostMsByInstance[instance] += r.Images.HostMs
 }
 
 // Priced reports whether some images took time on a host.
-func (c *ImageCalls) Priced() bool { return c.hostMs != nil }
+func (c *ImageCalls) Priced() bool { return c.hostMsByInstance != nil }
 
-// hostBoundShare is the share of the time from which a queue of images limits its instance.
-const hostBoundShare = 0.7
+// hostBoundUtilization is the share of the time from which a queue of images limits its instance.
+const hostBoundUtilization = 0.7
 
 // Findings says how a pool priced the images of a run of so many calls and ms.
-func (c *ImageCalls) Findings(p *Pool, all int64, clockMs float64, found *metrics.Findings) {
+func (c *ImageCalls) Findings(p *Pool, totalCalls int64, clockMs float64, findings *metrics.Findings) {
 	if c.calls == 0 || p.Role == metrics.DecodePool {
 		return
 	}
-	m := p.images()
-	if m == nil {
+	model := p.imageModel()
+	if model == nil {
 		reason, remedy := p.whyNoImages()
-		found.AddAtMost(metrics.WeightOfShare(c.calls, all), "images", "The images in %s of the requests count as text, which can double the throughput, because %s: %s.",
-			human.Percent(float64(c.calls)/float64(all)), reason, remedy)
+		findings.AddAtMost(metrics.WeightOfShare(c.calls, totalCalls), "images", "The images in %s of the requests count as text, which can double the throughput, because %s: %s.",
+			human.Percent(float64(c.calls)/float64(totalCalls)), reason, remedy)
 		return
 	}
-	if c.unsized > 0 {
-		found.AddAtMost(metrics.WeightOfShare(c.unsized, all), "images", "The images in %s of the requests count as text, which can double the throughput, because their tokens are not known: %s.",
-			human.Percent(float64(c.unsized)/float64(all)), advice.On("trace.image_size", "give --image-size"))
+	if c.unsizedCalls > 0 {
+		findings.AddAtMost(metrics.WeightOfShare(c.unsizedCalls, totalCalls), "images", "The images in %s of the requests count as text, which can double the throughput, because their tokens are not known: %s.",
+			human.Percent(float64(c.unsizedCalls)/float64(totalCalls)), advice.On("trace.image_size", "give --image-size"))
 	}
 	if c.tokens == 0 {
 		return
 	}
 	if p.Vision().Family == "" {
-		found.Add("images", "It is not known how %s cuts images into patches, so Qwen3-VL's way is assumed: %s.", p.ModelName(),
+		findings.Add("images", "It is not known how %s cuts images into patches, so Qwen3-VL's way is assumed: %s.", p.ModelName(),
 			advice.On("trace.image_size", "give --image-size in tokens, and check the TTFT of one request"))
 	}
-	tokens := float64(c.tokens) / float64(c.images)
-	share := min(1, slices.Max(slices.AppendSeq([]float64{0}, maps.Values(c.hostMs)))/clockMs/float64(m.Queues))
-	cost := fmt.Sprintf("An image of %s tokens takes %s of host time%s", human.Short(tokens), human.Duration(tokens*(m.QueueMs+m.UnpackMs)), p.imageBasis())
-	if share > hostBoundShare {
-		found.Add("images", "The CPU limits the instances: one preprocessed images for %.0f %% of the run, so more and smaller instances help, and more GPUs in each do not. %s.", 100*share, cost)
+	tokensPerImage := float64(c.tokens) / float64(c.images)
+	utilization := min(1, slices.Max(slices.AppendSeq([]float64{0}, maps.Values(c.hostMsByInstance)))/clockMs/float64(model.Queues))
+	cost := fmt.Sprintf("An image of %s tokens takes %s of host time%s", human.Short(tokensPerImage), human.Duration(tokensPerImage*(model.QueueMs+model.UnpackMs)), p.imageBasis())
+	if utilization > hostBoundUtilization {
+		findings.Add("images", "The CPU limits the instances: one preprocessed images for %.0f %% of the run, so more and smaller instances help, and more GPUs in each do not. %s.", 100*utilization, cost)
 	} else {
-		found.AddAtMost(metrics.Note, "images", "%s. The busiest instance preprocessed images for %.0f %% of the run.", cost, 100*share)
+		findings.AddAtMost(metrics.Note, "images", "%s. The busiest instance preprocessed images for %.0f %% of the run.", cost, 100*utilization)
 	}
 }
 
-// imageSettings names the settings for images that a run does not model, or that it gives nothing to act on.
-func imageSettings(plan *Plan, r *trace.Report, found *metrics.Findings) {
+// imageSettingFindings names the settings for images that a run does not model, or that it gives nothing to act on.
+func imageSettingFindings(plan *Plan, r *trace.Report, findings *metrics.Findings) {
 	if c := plan.Info.ServerCommand; c != nil && c.OfImages != nil && r.ImageCalls > 0 {
-		found.Add("unmodelled_flag", "This run does not model %s of the server command: %s.", strings.Join(c.OfImages, ", "),
+		findings.Add("unmodelled_flag", "This run does not model %s of the server command: %s.", strings.Join(c.OfImages, ", "),
 			advice.On("trace.image_size", "give --image-size in tokens if the pixels are limited, and divide latency.image_ms by the added processes"))
 	}
 	for i := range plan.Pools {
 		p := &plan.Pools[i]
 		if p.Latency.FeatureTransport != "" && p.Engine.Backend != "sglang" {
-			found.Join(metrics.NoEffect("latency.mm_feature_transport", "only SGLang has it"))
+			findings.Join(metrics.NoEffect("latency.mm_feature_transport", "only SGLang has it"))
 		}
 		if r.ImageCalls == 0 && p.Latency.ImageMs != nil {
-			found.Join(metrics.NoEffect("latency.image_ms", "no request has images"))
+			findings.Join(metrics.NoEffect("latency.image_ms", "no request has images"))
 		}
 		if r.ImageCalls == 0 && p.ImageTokens > 0 && plan.Assumed == nil {
-			found.Join(metrics.NoEffect("The image size", "no request has images"))
+			findings.Join(metrics.NoEffect("The image size", "no request has images"))
 		}
 	}
 }

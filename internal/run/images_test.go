@@ -29,12 +29,12 @@ func TestHostTimeOfImagesCountsWhereThePromptWasComputed(t *testing.T) {
 	c.Add(imageRow(1, 1, 100, 3))
 	c.Add(imageRow(2, 1, 100, 4))
 	expect.Same(t, "priced", c.Priced(), true)
-	expect.Same(t, "counts", c, ImageCalls{calls: 5, unsized: 1, images: 5, tokens: 900, hostMs: map[int32]float64{1: 8, 2: 4}})
+	expect.Same(t, "counts", c, ImageCalls{calls: 5, unsizedCalls: 1, images: 5, tokens: 900, hostMsByInstance: map[int32]float64{1: 8, 2: 4}})
 }
 
 func TestARunSaysHowItPricedImages(t *testing.T) {
 	busy := func(ms float64) ImageCalls {
-		return ImageCalls{calls: 2, images: 4, tokens: 2000, hostMs: map[int32]float64{0: 10, 1: ms}}
+		return ImageCalls{calls: 2, images: 4, tokens: 2000, hostMsByInstance: map[int32]float64{0: 10, 1: ms}}
 	}
 	pool := named(t, vision)
 	unknown := named(t, vision)
@@ -51,7 +51,7 @@ func TestARunSaysHowItPricedImages(t *testing.T) {
 		{plain(t, 1), busy(100), "in 25 % of the requests*names no hardware"},
 		{named(t, llama), busy(100), "no image encoder of llama-3.1-8b is known"},
 		{named(t, vision, func(p *Pool) { p.Latency.TextOnly = true }), busy(100), "turns the encoder off"},
-		{pool, ImageCalls{calls: 4, unsized: 4}, "in 50 % of the requests*give --image-size"},
+		{pool, ImageCalls{calls: 4, unsizedCalls: 4}, "in 50 % of the requests*give --image-size"},
 		{pool, busy(1400), "images note An image of 500 tokens*for 70 % of the run"},
 		{pool, busy(1600), "images caution The CPU limits*for 80 % of the run"},
 		{pool, busy(9000), "for 100 % of the run"},
@@ -79,7 +79,7 @@ func TestTheHostTimeOfAnImageIsStatedWithItsSource(t *testing.T) {
 		expect.Says(t, "one image", textOf(found), want)
 	}
 	decode := named(t, vision, decoding)
-	expect.Same(t, "a decode pool encodes none", decode.images() == nil, true)
+	expect.Same(t, "a decode pool encodes none", decode.imageModel() == nil, true)
 }
 
 func TestIdleSettingsForImagesAreNamed(t *testing.T) {
@@ -104,7 +104,7 @@ func TestIdleSettingsForImagesAreNamed(t *testing.T) {
 		plan := Of(plain(t, 1))
 		c.change(plan)
 		var found metrics.Findings
-		imageSettings(plan, &trace.Report{ImageCalls: c.images}, &found)
+		imageSettingFindings(plan, &trace.Report{ImageCalls: c.images}, &found)
 		expect.Says(t, i, textOf(found), c.want)
 	}
 }

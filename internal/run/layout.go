@@ -15,7 +15,7 @@ func (p *Pool) uncheckedCache(plan *Plan) string {
 	switch {
 	case p.Approximated():
 		return "this model's sliding-window or Mamba layers"
-	case p.Engine.Layout != nil && (plan.Cache.Tiered() || plan.any((*Pool).prefills)):
+	case p.Engine.Layout != nil && (plan.Cache.Tiered() || plan.anyPool((*Pool).isPrefillPool)):
 		return "sliding-window and Mamba layers in KV transfers and cache tiers"
 	}
 	return p.uncheckedTiers(&plan.Cache)
@@ -25,32 +25,34 @@ func (p *Pool) uncheckedCache(plan *Plan) string {
 // engines' own host memory and a store behind it, and only their hits were compared (conformance/reference).
 func (p *Pool) uncheckedTiers(cache *cluster.CacheSettings) string {
 	compared := p.Engine.Rules == "vllm-0.36" || p.Engine.Rules == "vllm-0.35" || p.Engine.Rules == "sglang-1.0"
-	ownHost := cache.Host() && (!cache.WritesBack() || p.underSGLang() && !cache.Store.On())
+	nativeOffload := cache.Host() && (!cache.WritesBack() || p.underSGLang() && !cache.Store.On())
 	switch {
 	case !cache.Tiered() || p.Role == metrics.DecodePool:
 		return ""
-	case compared && ownHost && !cache.Remote() && cache.LoadPolicy != "cheaper":
+	case compared && nativeOffload && !cache.Remote() && cache.LoadPolicy != "cheaper":
 		return "the timing of cache tiers"
 	}
 	return "cache tiers"
 }
 
 // layoutFindings says how the cache of a model with windows or states differs from the real one.
-func layoutFindings(plan *Plan, p *Pool, found *metrics.Findings) {
+func layoutFindings(plan *Plan, p *Pool, findings *metrics.Findings) {
 	e, d := &p.Engine, p.Sharded
-	readsPrefixes := func() bool { return (routing.New(p.router(), 0).Needs()|plan.programNeeds(p))&routing.Prefixes != 0 }
+	readsPrefixes := func() bool {
+		return (routing.New(p.routerSettings(), 0).Needs()|plan.programNeeds(p))&routing.Prefixes != 0
+	}
 	switch grouped := e.Layout.Grouped() && e.EnablePrefixCaching; {
 	case p.Approximated():
-		reservedFinding(p, found)
+		reservedFinding(p, findings)
 	case grouped && !e.Layout.Has(capacity.Full) && (plan.Cache.Tiered() || readsPrefixes()):
-		found.Add("approximate_cache", "%s has no full attention, so cache tiers and the meta store follow its sliding-window or Mamba layers, and miss a prefix whose beginning is not cached: the prefix cache hit rate may be too low.", d.Model.Name)
+		findings.Add("approximate_cache", "%s has no full attention, so cache tiers and the meta store follow its sliding-window or Mamba layers, and miss a prefix whose beginning is not cached: the prefix cache hit rate may be too low.", d.Model.Name)
 	case grouped && plan.Cache.Remote():
-		found.Add("approximate_cache", "An instance is assumed to keep the sliding-window or Mamba caches of %s for other instances as long as the blocks before them: the remote hit rate may be too high.", d.Model.Name)
+		findings.Add("approximate_cache", "An instance is assumed to keep the sliding-window or Mamba caches of %s for other instances as long as the blocks before them: the remote hit rate may be too high.", d.Model.Name)
 	}
 }
 
 // reservedFinding describes the approximation of the scheme [capacity.Reserved].
-func reservedFinding(p *Pool, found *metrics.Findings) {
+func reservedFinding(p *Pool, findings *metrics.Findings) {
 	e, d := &p.Engine, p.Sharded
 	how := "all layers keep every token"
 	if memory := p.Memory; memory != nil && memory.States > 0 {
@@ -67,5 +69,5 @@ func reservedFinding(p *Pool, found *metrics.Findings) {
 		finding.Advice = advice.On("engine.rules", "compare with --set engine.rules=vllm")
 		finding.Text += fmt.Sprintf(" The newest vLLM's cache is modelled: %s.", finding.Advice)
 	}
-	found.Join(finding)
+	findings.Join(finding)
 }

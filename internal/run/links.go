@@ -9,8 +9,8 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// pair joins a prefill pool and its decode pool.
-func (s *service) pair(prefill, decode *cluster.Cluster, source, destination *Pool) error {
+// pairPools joins a prefill pool and its decode pool.
+func (s *service) pairPools(prefill, decode *cluster.Cluster, source, destination *Pool) error {
 	backend, err := source.Engine.Builder()
 	if err != nil {
 		return err
@@ -52,29 +52,29 @@ func (p *Pool) DescribeLink(t *cluster.TransferSettings) string {
 }
 
 // transferFindings says what is assumed about the transfers of a pool with a named model.
-func transferFindings(p *Pool, t *cluster.TransferSettings, found *metrics.Findings) {
+func transferFindings(p *Pool, t *cluster.TransferSettings, findings *metrics.Findings) {
 	if p.Role == metrics.Aggregated || t.GBps != nil {
 		return
 	}
 	switch link := p.link(t); {
-	case link.GBps == 0 && p.prefills() && t.LatencyMs == 0:
-		found.Add("free_transfer", "KV moves from prefill to decode in no time, although 1,000 prompt tokens are %s MB: %s.",
+	case link.GBps == 0 && p.isPrefillPool() && t.LatencyMs == 0:
+		findings.Add("free_transfer", "KV moves from prefill to decode in no time, although 1,000 prompt tokens are %s MB: %s.",
 			human.Number(p.PromptBytes(1000)/1e6), advice.On("cluster.transfer.gbps", "set cluster.transfer.gbps to your network's bandwidth"))
 	case link.GBps > 0 && p.GPU.RDMA == 0:
-		found.Add("assumed_link", "The network of %s is unknown, so KV moves as fast as its bus allows, %s: %s.", p.GPU.Name, p.DescribeLink(t),
+		findings.Add("assumed_link", "The network of %s is unknown, so KV moves as fast as its bus allows, %s: %s.", p.GPU.Name, p.DescribeLink(t),
 			advice.On("cluster.transfer.gbps", "set cluster.transfer.gbps to your network's bandwidth"))
 	}
 }
 
 // linkFindings reports links on which transfers queue for most of a run.
-func (s *service) linkFindings(p *Pool, clockMs float64, found *metrics.Findings) {
+func (s *service) linkFindings(p *Pool, clockMs float64, findings *metrics.Findings) {
 	pair := s.pairs[p]
 	if pair == nil {
 		return
 	}
 	for side, name := range [...]string{"prefill", "decode"} {
-		if share := pair.LinkBusyMs(side) / clockMs; share > 0.7 {
-			found.Add("link_bound", "A link of the %s pool carried KV for %.0f %% of the run, so transfers queue: %s.", name, 100*min(share, 1),
+		if utilization := pair.LinkBusyMs(side) / clockMs; utilization > 0.7 {
+			findings.Add("link_bound", "A link of the %s pool carried KV for %.0f %% of the run, so transfers queue: %s.", name, 100*min(utilization, 1),
 				advice.On("cluster.transfer.gbps", "check cluster.transfer.gbps, or add instances to that pool"))
 		}
 	}

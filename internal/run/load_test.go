@@ -55,7 +55,7 @@ func TestEachCopyOfAScaledLogHasItsOwnSample(t *testing.T) {
 	isRepeated := func(v Variation, scale float64) bool {
 		plan := Of(plain(t, 1))
 		plan.Arrival.Scale = &scale
-		varied, err := v.scaled(logOf(list...), plan)
+		varied, err := v.scaleAndApply(logOf(list...), plan)
 		expect.NoError(t, err)
 		var lengths []int32
 		expect.NoError(t, trace.Each(varied, func(task *trace.Task) error {
@@ -104,7 +104,7 @@ func TestTheEarliestOfEquallyBusyStretchesIsRepeated(t *testing.T) {
 	// By their fourth powers, 0.8 weighs 0.41, and seven times 0.45 weigh 0.29. By their cubes it would be the reverse.
 	copy(shares, slices.Repeat([]float64{0.45}, 7))
 	shares[20] = 0.8
-	s := &Simulation{service: &service{plan: Of(plain(t, 1)), observer: &observer{pressure: &pressure{shares: shares}}}, trace: logOf(evenCalls(2, 1)...)}
-	v := s.busiestStretches()[0]
+	s := &Simulation{service: &service{plan: Of(plain(t, 1)), observer: &observer{pressure: &loadPressure{utilizationByWindow: shares}}}, trace: logOf(evenCalls(2, 1)...)}
+	v := s.busiestPeriods()[0]
 	expect.Same(t, "windows 14 to 20", fmt.Sprint(v.FromMs, v.SpanMs), fmt.Sprint(14*30_000, 21*30_000))
 }

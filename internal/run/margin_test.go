@@ -30,30 +30,30 @@ func servedRow(arrivalMs, waitMs, prefillMs, decodeMs float64) *metrics.Row {
 
 func TestPressureCountsWhatEachPoolProvides(t *testing.T) {
 	decode := roomy(t, decoding, ranks(3))
-	expect.Same(t, "a pair", newPressure(Of(roomy(t, prefilling), decode)).buckets[0], bucketPressure{prefillRanks: 2, seqs: 30, tokens: 3000})
+	expect.Same(t, "a pair", newLoadPressure(Of(roomy(t, prefilling), decode)).buckets[0], bucketPressure{prefillRanks: 2, maxSeqs: 30, cacheTokens: 3000})
 	decode.Instances = 0
 	decode.Role = metrics.Aggregated
-	expect.Same(t, "scaled from none", newPressure(Of(decode)).buckets[0], bucketPressure{prefillRanks: 3, seqs: 15, tokens: 1500})
+	expect.Same(t, "scaled from none", newLoadPressure(Of(decode)).buckets[0], bucketPressure{prefillRanks: 3, maxSeqs: 15, cacheTokens: 1500})
 }
 
 func TestPressureIsTheShareOfTheBucketThatRequestsTake(t *testing.T) {
-	p := newPressure(Of(roomy(t)))
+	p := newLoadPressure(Of(roomy(t)))
 	// Each takes one of two ranks for 2 s, and a tenth of the sequences and of the cache for 10 s: 3 s of the bucket.
 	p.add(servedRow(5_000, 500, 2000, 8000))
-	expect.Near(t, "a short window counts as 10 s", p.buckets[0].share(), 0.3)
+	expect.Near(t, "a short window counts as 10 s", p.buckets[0].windowUtilization(), 0.3)
 	p.add(servedRow(20_000, 0, 2000, 8000))
-	expect.Near(t, "two in 20 s", p.buckets[0].share(), 0.3)
-	expect.Same(t, "light below 0.6", fmt.Sprint(p.light(1.9), p.light(2)), "true false")
+	expect.Near(t, "two in 20 s", p.buckets[0].windowUtilization(), 0.3)
+	expect.Same(t, "light below 0.6", fmt.Sprint(p.isLight(1.9), p.isLight(2)), "true false")
 
 	p.add(&metrics.Row{ArrivalMs: 21_000, Bucket: -1})
 	p.add(&metrics.Row{ArrivalMs: 22_000, AdmitMs: 22_000, FirstMs: math.NaN()})
 	p.add(servedRow(30_000, 0, 0, 0))
-	expect.Near(t, "the closed window", p.peak, 0.2)
+	expect.Near(t, "the closed window", p.peakUtilization, 0.2)
 	p.add(servedRow(66_000, 0, 2000, 8000))
 	p.add(servedRow(86_000, 0, 0, 0))
-	expect.Near(t, "the open window", p.buckets[0].share(), 0.15)
-	expect.Same(t, "light by the peak", fmt.Sprint(p.light(2.9), p.light(3.1)), "true false")
-	expect.Same(t, "calls and windows", fmt.Sprintf("%d %.3f", p.calls, p.shares), "7 [0.200 0.000 0.100]")
+	expect.Near(t, "the open window", p.buckets[0].windowUtilization(), 0.15)
+	expect.Same(t, "light by the peak", fmt.Sprint(p.isLight(2.9), p.isLight(3.1)), "true false")
+	expect.Same(t, "calls and windows", fmt.Sprintf("%d %.3f", p.numCalls, p.utilizationByWindow), "7 [0.200 0.000 0.100]")
 }
 
 func TestARunIsHopelessIfManyWouldStillWaitOnFasterServers(t *testing.T) {
@@ -63,15 +63,15 @@ func TestARunIsHopelessIfManyWouldStillWaitOnFasterServers(t *testing.T) {
 		admitMs      float64
 		want         bool
 	}{{1, 20, 45_000, true}, {1, 19, 45_000, false}, {1, 20, 43_000, false}, {1, 20, 1e9, true}, {400, 20, 45_000, false}, {400, 21, 45_000, true}} {
-		p := newPressure(Of(roomy(t)))
+		p := newLoadPressure(Of(roomy(t)))
 		for range c.prompt {
 			p.add(servedRow(7000, 0, 1, 1))
 		}
 		for range c.late {
 			p.add(servedRow(17_000, c.admitMs-10_000, 1, 1))
 		}
-		expect.Same(t, c, p.hopeless(0.5), c.want)
-		expect.Same(t, "a hundred times the speed", p.hopeless(0.01), false)
+		expect.Same(t, c, p.staysOverloaded(0.5), c.want)
+		expect.Same(t, "a hundred times the speed", p.staysOverloaded(0.01), false)
 	}
 }
 
@@ -84,9 +84,9 @@ func TestTheBusiestStretchIsASixthOfALongFixedRun(t *testing.T) {
 		shares[windows-1] = 0.9
 		plan := Of(plain(t, 1))
 		change(plan)
-		s := &Simulation{service: &service{plan: plan, observer: &observer{pressure: &pressure{shares: shares}}}, trace: logOf(evenCalls(2, 1)...)}
+		s := &Simulation{service: &service{plan: plan, observer: &observer{pressure: &loadPressure{utilizationByWindow: shares}}}, trace: logOf(evenCalls(2, 1)...)}
 		var seconds []float64
-		for _, v := range s.busiestStretches() {
+		for _, v := range s.busiestPeriods() {
 			seconds = append(seconds, v.FromMs/1000, v.SpanMs/1000)
 		}
 		return fmt.Sprint(seconds)
@@ -124,7 +124,7 @@ func TestAVerdictIsOpenOnlyIfItFlipsWithinTheModelsError(t *testing.T) {
 		expect.NoError(t, err)
 		r, err := s.Run(t.Context())
 		expect.NoError(t, err)
-		expect.Says(t, c, s.openVerdict(t.Context(), r.Summary, calibration.Range{Low: 0.6, High: 1.5}), c.want)
+		expect.Says(t, c, s.nearCapacityLine(t.Context(), r.Summary, calibration.Range{Low: 0.6, High: 1.5}), c.want)
 	}
 }
 
@@ -149,8 +149,8 @@ func TestOneSmallPeakDoesNotRepeatTheWholeRun(t *testing.T) {
 		expect.NoError(t, err)
 		r, err := s.Run(t.Context())
 		expect.NoError(t, err)
-		expect.Same(t, c, s.peaksHold(t.Context(), r.Summary, 1.5), c.holds)
-		whole, err := s.repeat(t.Context(), r.Summary, 1.5, Variation{})
+		expect.Same(t, c, s.peaksKeepUp(t.Context(), r.Summary, 1.5), c.holds)
+		whole, err := s.rerun(t.Context(), r.Summary, 1.5, Variation{})
 		expect.NoError(t, err)
 		expect.Same(t, "the whole run", whole == keepsUp, c.holds)
 	}
@@ -159,7 +159,7 @@ func TestOneSmallPeakDoesNotRepeatTheWholeRun(t *testing.T) {
 func TestARangeIsWordedInTheUnitOfItsUpperEnd(t *testing.T) {
 	r := calibration.Range{Low: 0.5, High: 2}
 	for ms, want := range map[float64]string{0: "0.50 to 2.00 times the prediction", 40: "20 to 80 ms", 500: "0.25 to 1.0 s", 6000: "3.0 to 12 s"} {
-		expect.Same(t, ms, inBrief(r, ms), want)
+		expect.Same(t, ms, formatTimeRange(r, ms), want)
 	}
 	expect.Near(t, "milliseconds", milliseconds(1500*time.Microsecond), 1.5)
 }
@@ -177,7 +177,7 @@ func TestSlackCountsPromptsThatShareAPassOnce(t *testing.T) {
 		{name: "two decode instances", ttftMs: 1400, e2eMs: 2000, instances: 2, handsOver: true},
 		{name: "decoding is no backlog", ttftMs: 100, e2eMs: 6000, instances: 1, isFree: true},
 	} {
-		p := pressure{buckets: []bucketPressure{{prefillRanks: 1, seqs: 100, tokens: 1e9}}, tracksBacklogs: true}
+		p := loadPressure{buckets: []bucketPressure{{prefillRanks: 1, maxSeqs: 100, cacheTokens: 1e9}}, tracksBacklogs: true}
 		for i := range int32(400) { // four requests at each second
 			atMs := 1000 * float64(i/4)
 			r := metrics.Row{Instance: i / 4 % c.instances, ArrivalMs: atMs, AdmitMs: atMs, FirstMs: atMs + c.ttftMs, EndMs: atMs + c.e2eMs}

@@ -17,56 +17,56 @@ import (
 // roofline was checked against. p90Prompt is the 90th percentile of the prompts' lengths. The plan
 // needs no models. Pools that do not use the calibrated roofline get no such finding.
 func Unmeasured(plan *Plan, p90Prompt int64) metrics.Findings {
-	return unmeasured(deployments(plan, p90Prompt))
+	return unmeasuredFindings(calibratedPools(plan, p90Prompt))
 }
 
 // IsInMeasuredRegion reports whether published runs, or the user's own, cover a plan's kind of deployment. Unlike
 // [Unmeasured], it ignores how thinly the model was measured, since that is no reason to prefer another fleet.
 func IsInMeasuredRegion(plan *Plan, p90Prompt int64) bool {
-	pools := deployments(plan, p90Prompt)
+	pools := calibratedPools(plan, p90Prompt)
 	return measurementGaps(pools) == nil && !isDisaggregated(pools)
 }
 
 // RangeOf returns the range to expect of real servers for a figure of a plan. ok is false unless all pools use
 // the calibrated roofline.
-func RangeOf(plan *Plan, figure string, p90Prompt int64, images bool) (r calibration.Range, ok bool) {
-	list := deployments(plan, p90Prompt)
+func RangeOf(plan *Plan, metric string, p90Prompt int64, images bool) (r calibration.Range, ok bool) {
+	pools := calibratedPools(plan, p90Prompt)
 	if images {
-		widenForImages(list)
+		widenForImages(pools)
 	}
-	return widest(list, figure), len(list) == len(plan.Pools)
+	return widestRange(pools, metric), len(pools) == len(plan.Pools)
 }
 
-// checked is a pool, as far as that decides how well its times are known.
-type checked struct {
+// calibratedPool is a pool, as far as that decides how well its times are known.
+type calibratedPool struct {
 	calibration.Deployment
-	// corrected is set if the user has measured the TPOT of its GPU, model and engine, and carried if
+	// hasCorrection is set if the user has measured the TPOT of its GPU, model and engine, and carried if
 	// that was in another layout or format.
-	corrected, carried bool
-	withImages         bool   // those measurements had images
-	link               string // see [deploy.Deployment.AssumedLink]
-	linkRemedy         advice.Advice
+	hasCorrection, isCarriedOver bool
+	measuredWithImages           bool   // those measurements had images
+	linkAssumption               string // see [deploy.Deployment.AssumedLink]
+	linkRemedy                   advice.Advice
 }
 
 // measuredByUser reports whether the user's own measurements cover the pool.
-func (c *checked) measuredByUser() bool { return c.corrected && !c.carried }
+func (c *calibratedPool) measuredByUser() bool { return c.hasCorrection && !c.isCarriedOver }
 
 // rangeOf returns the range of a figure.
-func (c *checked) rangeOf(figure string) calibration.Range {
-	correctionHolds := c.measuredByUser() || c.corrected && c.Unmeasured() == ""
-	if figure == calibration.TPOT && correctionHolds {
-		return calibration.Corrected(c.carried)
+func (c *calibratedPool) rangeOf(metric string) calibration.Range {
+	correctionHolds := c.measuredByUser() || c.hasCorrection && c.Unmeasured() == ""
+	if metric == calibration.TPOT && correctionHolds {
+		return calibration.Corrected(c.isCarriedOver)
 	}
 
 	deployment := c.Deployment
-	if c.corrected && c.Unmeasured() == "" { // the user has measured the model's kernels
+	if c.hasCorrection && c.Unmeasured() == "" { // the user has measured the model's kernels
 		deployment.Traits &^= calibration.NewerAttention
 	}
-	return deployment.Range(figure)
+	return deployment.Range(metric)
 }
 
 // measurementGaps lists the ways in which pools lie outside both the published runs and the user's own.
-func measurementGaps(pools []checked) (gaps []string) {
+func measurementGaps(pools []calibratedPool) (gaps []string) {
 	for i := range pools {
 		if !pools[i].measuredByUser() {
 			gaps = lists.AppendMissing(gaps, pools[i].Gaps()...)
@@ -75,14 +75,14 @@ func measurementGaps(pools []checked) (gaps []string) {
 	return gaps
 }
 
-func isDisaggregated(pools []checked) bool {
-	return slices.ContainsFunc(pools, func(c checked) bool { return c.Traits&calibration.Disaggregated != 0 })
+func isDisaggregated(pools []calibratedPool) bool {
+	return slices.ContainsFunc(pools, func(c calibratedPool) bool { return c.Traits&calibration.Disaggregated != 0 })
 }
 
-// unmeasured returns at most one finding, with every reason why the times of some pools are less certain.
-func unmeasured(pools []checked) (findings metrics.Findings) {
+// unmeasuredFindings returns at most one finding, with every reason why the times of some pools are less certain.
+func unmeasuredFindings(pools []calibratedPool) (findings metrics.Findings) {
 	var modelWarning string
-	if slices.ContainsFunc(pools, func(c checked) bool { return c.IsThinlyMeasured() && !c.corrected }) {
+	if slices.ContainsFunc(pools, func(c calibratedPool) bool { return c.IsThinlyMeasured() && !c.hasCorrection }) {
 		modelWarning = "Few measurements cover " + calibration.ThinlyMeasuredModels + ", and their speed depends strongly on the engine's version"
 	}
 	remedy := advice.On("", "benchmark your server, and give the result to reprise fit")
@@ -91,8 +91,8 @@ func unmeasured(pools []checked) (findings metrics.Findings) {
 	case gaps != nil:
 		gapWarning := "This run has " + strings.Join(gaps, ", and ") + ". No measurement of that kind has checked the predictions, so its times are less certain"
 		warning := human.Join(". ", gapWarning, modelWarning)
-		if i := slices.IndexFunc(pools, func(c checked) bool { return c.link != "" }); i >= 0 {
-			findings.Add("unmeasured", "%s. %s %s", warning, pools[i].link, advice.On("", "%s Or %s.", pools[i].linkRemedy, remedy))
+		if i := slices.IndexFunc(pools, func(c calibratedPool) bool { return c.linkAssumption != "" }); i >= 0 {
+			findings.Add("unmeasured", "%s. %s %s", warning, pools[i].linkAssumption, advice.On("", "%s Or %s.", pools[i].linkRemedy, remedy))
 		} else {
 			findings.Add("unmeasured", "%s: %s.", warning, remedy)
 		}
@@ -105,35 +105,35 @@ func unmeasured(pools []checked) (findings metrics.Findings) {
 	return findings
 }
 
-// deployments describes the pools that use the calibrated roofline.
-func deployments(plan *Plan, prompt int64) (list []checked) {
+// calibratedPools describes the pools that use the calibrated roofline.
+func calibratedPools(plan *Plan, p90Prompt int64) (pools []calibratedPool) {
 	for i := range plan.Pools {
 		p := &plan.Pools[i]
 		if !p.UsesRoofline() {
 			continue
 		}
-		s, err := p.Roofline()
-		if err != nil || !s.Ranged { // building the model reports the error
+		roofline, err := p.Roofline()
+		if err != nil || !roofline.Ranged { // building the model reports the error
 			continue
 		}
-		d := checked{Deployment: s.Describe(min(prompt, int64(plan.Buckets[p.Bucket].Max)))}
-		d.link, d.linkRemedy = p.AssumedLink()
-		d.Traits |= plan.Traits(p)
+		calibrated := calibratedPool{Deployment: roofline.Describe(min(p90Prompt, int64(plan.Buckets[p.Bucket].Max)))}
+		calibrated.linkAssumption, calibrated.linkRemedy = p.AssumedLink()
+		calibrated.Traits |= plan.Traits(p)
 		if c := p.Correction(); c != nil && c.Applies && !c.Assumed && c.MeasuresDecodes() {
-			d.corrected = true
-			d.carried = c.Carried || p.Role != metrics.Aggregated
-			d.withImages = c.Card.Requests != nil && slices.ContainsFunc(c.Card.Requests.Points, func(p fit.PointCard) bool { return p.Images })
+			calibrated.hasCorrection = true
+			calibrated.isCarriedOver = c.Carried || p.Role != metrics.Aggregated
+			calibrated.measuredWithImages = c.Card.Requests != nil && slices.ContainsFunc(c.Card.Requests.Points, func(p fit.PointCard) bool { return p.Images })
 		}
-		list = append(list, d)
+		pools = append(pools, calibrated)
 	}
-	return list
+	return pools
 }
 
 // widenForImages gives pools the ranges of unmeasured deployments, unless the user has measured them with images.
-func widenForImages(list []checked) {
-	for i := range list {
-		list[i].Traits |= calibration.Images
-		list[i].corrected = list[i].corrected && list[i].withImages
+func widenForImages(pools []calibratedPool) {
+	for i := range pools {
+		pools[i].Traits |= calibration.Images
+		pools[i].hasCorrection = pools[i].hasCorrection && pools[i].measuredWithImages
 	}
 }
 
@@ -148,10 +148,10 @@ func (p *Plan) Traits(pool *Pool) (traits calibration.Traits) {
 	return traits
 }
 
-// widest returns the widest range of a figure among some pools.
-func widest(list []checked, figure string) (widest calibration.Range) {
-	for i := range list {
-		if r := list[i].rangeOf(figure); i == 0 || r.High/r.Low > widest.High/widest.Low {
+// widestRange returns the widest range of a figure among some pools.
+func widestRange(pools []calibratedPool, metric string) (widest calibration.Range) {
+	for i := range pools {
+		if r := pools[i].rangeOf(metric); i == 0 || r.High/r.Low > widest.High/widest.Low {
 			widest = r
 		}
 	}

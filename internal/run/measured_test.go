@@ -32,14 +32,14 @@ func TestAThinlyMeasuredModelGetsAFindingInsideTheMeasuredRegion(t *testing.T) {
 }
 
 func TestAFitGivesAThinlyMeasuredModelTheRangesOfOthers(t *testing.T) {
-	ordinary := deployments(Of(named(t, ordinaryMoE)), 1000)
+	ordinary := calibratedPools(Of(named(t, ordinaryMoE)), 1000)
 	for _, carried := range []bool{false, true} {
-		pools := deployments(Of(named(t, sparseMoE)), 1000)
-		pools[0].corrected = true
-		pools[0].carried = carried
+		pools := calibratedPools(Of(named(t, sparseMoE)), 1000)
+		pools[0].hasCorrection = true
+		pools[0].isCarriedOver = carried
 
-		expect.Says(t, "finding", textOf(unmeasured(pools)), "")
-		expect.Equal(t, "TPOT", widest(pools, calibration.TPOT), calibration.Corrected(carried))
-		expect.Equal(t, "TTFT", widest(pools, calibration.TTFT), widest(ordinary, calibration.TTFT))
+		expect.Says(t, "finding", textOf(unmeasuredFindings(pools)), "")
+		expect.Equal(t, "TPOT", widestRange(pools, calibration.TPOT), calibration.Corrected(carried))
+		expect.Equal(t, "TTFT", widestRange(pools, calibration.TTFT), widestRange(ordinary, calibration.TTFT))
 	}
 }

@@ -16,13 +16,13 @@ import (
 
 // These lie below the heap that runs were measured to need, so that no load which fits is refused.
 const (
-	slotBytes      = 1500 // for a user or a slot with its task
-	heldCallBytes  = 600  // for a call that waits
-	heldTokenBytes = 0.5  // for the hashes of a prompt that may share a prefix
+	slotBytes        = 1500 // for a user or a slot with its task
+	waitingCallBytes = 600  // for a call that waits
+	promptTokenBytes = 0.5  // for the hashes of a prompt that may share a prefix
 )
 
-// mostSlots is the limit of package workload, whose refusal is the same on every machine.
-const mostSlots = 1_000_000
+// maxSlots is the limit of package workload, whose refusal is the same on every machine.
+const maxSlots = 1_000_000
 
 // fastestPassMs is less than any pass takes on a GPU.
 const fastestPassMs = 1
@@ -33,32 +33,32 @@ func checkMemory(p *Plan, t trace.Trace, limit memory.Limit) error {
 	if limit.Bytes == 0 || r.Calls == 0 || p.Limits != (workload.Limits{}) {
 		return nil
 	}
-	callBytes := float64(heldCallBytes)
+	callBytes := float64(waitingCallBytes)
 	if !LengthsOnly(t) {
-		callBytes += heldTokenBytes * float64(r.InputTokens) / float64(r.Calls)
+		callBytes += promptTokenBytes * float64(r.InputTokens) / float64(r.Calls)
 	}
 	a := &p.Arrival
-	held := backlog(p, r)
-	need := held * callBytes
-	what := fmt.Sprintf("at least %s requests would wait at once", human.Count(math.Floor(held)))
+	waitingCalls := minBacklog(p, r)
+	neededBytes := waitingCalls * callBytes
+	cause := fmt.Sprintf("at least %s requests would wait at once", human.Count(math.Floor(waitingCalls)))
 	slots := cmp.Or(a.Users, a.Concurrency)
-	if slots != nil && *slots > mostSlots {
+	if slots != nil && *slots > maxSlots {
 		return nil
 	}
 	if slots != nil && !a.Capped() && (a.Users != nil || a.Profile != nil) {
-		need = float64(*slots) * (slotBytes + callBytes)
-		what = fmt.Sprintf("each of %s users or clients holds a request", human.Count(float64(*slots)))
+		neededBytes = float64(*slots) * (slotBytes + callBytes)
+		cause = fmt.Sprintf("each of %s users or clients holds a request", human.Count(float64(*slots)))
 	}
-	if need <= limit.Bytes {
+	if neededBytes <= limit.Bytes {
 		return nil
 	}
-	return usererr.New("the load does not fit in memory: %s, which takes more than %.1f GiB, but %v", what, need/(1<<30), limit).
+	return usererr.New("the load does not fit in memory: %s, which takes more than %.1f GiB, but %v", cause, neededBytes/(1<<30), limit).
 		Remedy("Lower the load. A part of the traffic on a part of the fleet gives the same answer.")
 }
 
-// backlog returns the least number of tasks that are open when the last one arrives, or 0 if that is not
+// minBacklog returns the least number of tasks that are open when the last one arrives, or 0 if that is not
 // known. It lets every batch be full and every pass be the fastest.
-func backlog(p *Plan, r *trace.Report) float64 {
+func minBacklog(p *Plan, r *trace.Report) float64 {
 	if p.Arrival.Mode != workload.ModeTrace || p.Arrival.Capped() || p.Arrival.Speedup != 1 || r.Untimed > 0 {
 		return 0
 	}
@@ -72,8 +72,8 @@ func backlog(p *Plan, r *trace.Report) float64 {
 		}
 		slots += float64(pool.Instances * pool.Engine.DPSize * pool.Engine.MaxNumSeqs)
 	}
-	tokens := slots * (r.LastMs - r.FirstMs) / fastestPassMs
-	return float64(r.Tasks) * max(0, 1-tokens/float64(max(r.OutputTokens, 1)))
+	maxServedTokens := slots * (r.LastMs - r.FirstMs) / fastestPassMs
+	return float64(r.Tasks) * max(0, 1-maxServedTokens/float64(max(r.OutputTokens, 1)))
 }
 
 // LikelyBytes estimates the memory of a run whose fleet falls behind. In a batch job, every call waits.
@@ -84,7 +84,7 @@ func (p *Plan) LikelyBytes(t trace.Trace, v Variation) float64 {
 		calls = float64(*limit)
 	}
 	if isJob {
-		return calls * (slotBytes + heldCallBytes)
+		return calls * (slotBytes + waitingCallBytes)
 	}
-	return calls * heldCallBytes
+	return calls * waitingCallBytes
 }

@@ -12,14 +12,14 @@ import (
 
 // observer forwards a run's results to all that count or write them.
 type observer struct {
-	options  *Options
-	tally    *metrics.Tally // nil if the run has no summary
-	tasks    *metrics.Tasks // nil if tasks are not reported
-	files    *output.Files
-	fleet    *fleetRun
-	calls    *calls
-	pressure *pressure // nil for a server
-	due      int       // calls that the run will release, for progress
+	options       *Options
+	tally         *metrics.Tally // nil if the run has no summary
+	tasks         *metrics.Tasks // nil if tasks are not reported
+	files         *output.Files
+	fleet         *fleetRun
+	callStats     *callStats
+	pressure      *loadPressure // nil for a server
+	expectedCalls int           // calls that the run will release, for progress
 }
 
 // reportEvery is the number of finished requests between progress reports.
@@ -28,8 +28,8 @@ const reportEvery = 512
 // Row implements [simulate.Observer].
 func (o *observer) Row(n int32, r *metrics.Row) error {
 	if o.tally != nil {
-		o.fleet.impact.Row(r)
-		o.calls.add(r)
+		o.fleet.faultImpact.Row(r)
+		o.callStats.add(r)
 		if err := o.tally.Add(r); err != nil {
 			return err
 		}
@@ -46,9 +46,9 @@ func (o *observer) Row(n int32, r *metrics.Row) error {
 		o.options.Row(r)
 	}
 	ended := int(n) + 1
-	reportsProgress := o.options.Progress != nil && o.due > 0
-	if reportsProgress && (ended%reportEvery == 0 || ended == o.due) {
-		o.options.Progress(ended, o.due)
+	reportsProgress := o.options.Progress != nil && o.expectedCalls > 0
+	if reportsProgress && (ended%reportEvery == 0 || ended == o.expectedCalls) {
+		o.options.Progress(ended, o.expectedCalls)
 	}
 	return o.files.Row(r)
 }
@@ -72,50 +72,50 @@ func (o *observer) Sample(s metrics.Sample) error { return o.files.Sample(s) }
 type passObservers []cluster.PassObserver
 
 // Passes implements [cluster.PassObserver].
-func (all passObservers) Passes(in *cluster.Instance, first *latency.Pass, startMs float64, ends []float64) {
-	for _, o := range all {
+func (observers passObservers) Passes(in *cluster.Instance, first *latency.Pass, startMs float64, ends []float64) {
+	for _, o := range observers {
 		o.Passes(in, first, startMs, ends)
 	}
 }
 
-// sources sums the time of one instance's passes by the origin of their prices.
-type sources struct {
-	name   string // the model's name
-	model  latency.Sourced
-	shares latency.Shares
-	// withoutTable lists the operators that the model's tables have left to a formula.
-	withoutTable []string
+// sourceCounter sums the time of one instance's passes by the origin of their prices.
+type sourceCounter struct {
+	modelName string // the model's name
+	model     latency.Sourced
+	shares    latency.Shares
+	// operatorsWithoutTable lists the operators that the model's tables have left to a formula.
+	operatorsWithoutTable []string
 }
 
-// tabled is a model that may have tables of operators.
-type tabled interface{ WithoutTable(*latency.Pass) []string }
+// tableModel is a model that may have tables of operators.
+type tableModel interface{ WithoutTable(*latency.Pass) []string }
 
 // Passes implements [cluster.PassObserver].
-func (s *sources) Passes(_ *cluster.Instance, first *latency.Pass, _ float64, ends []float64) {
+func (s *sourceCounter) Passes(_ *cluster.Instance, first *latency.Pass, _ float64, ends []float64) {
 	shares := s.model.Shares(first)
 	s.shares.Add(&shares, float64(len(ends)))
-	if m, ok := s.model.(tabled); ok {
-		s.withoutTable = lists.AppendMissing(s.withoutTable, m.WithoutTable(first)...)
+	if m, ok := s.model.(tableModel); ok {
+		s.operatorsWithoutTable = lists.AppendMissing(s.operatorsWithoutTable, m.WithoutTable(first)...)
 	}
 }
 
-// withoutTable returns the operators that a model's tables have left to a formula, sorted.
-func withoutTable(m latency.Model, all []*sources) (names []string) {
-	for _, s := range all {
-		if len(s.withoutTable) > 0 && s.name == m.Name() {
-			names = append(names, s.withoutTable...)
+// operatorsWithoutTable returns the operators that a model's tables have left to a formula, sorted.
+func operatorsWithoutTable(m latency.Model, counters []*sourceCounter) (names []string) {
+	for _, s := range counters {
+		if len(s.operatorsWithoutTable) > 0 && s.modelName == m.Name() {
+			names = append(names, s.operatorsWithoutTable...)
 		}
 	}
 	slices.Sort(names)
 	return slices.Compact(names)
 }
 
-// sharesOf returns the share of each origin in a model's prices.
-func sharesOf(m latency.Model, all []*sources) map[string]float64 {
+// sourceFractions returns the share of each origin in a model's prices.
+func sourceFractions(m latency.Model, counters []*sourceCounter) map[string]float64 {
 	var sum latency.Shares
 	name := m.Name()
-	for _, s := range all {
-		if s.name == name {
+	for _, s := range counters {
+		if s.modelName == name {
 			sum.Add(&s.shares, 1)
 		}
 	}

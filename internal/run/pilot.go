@@ -25,11 +25,11 @@ func (p *Plan) assumedSlots() float64 {
 // rejected is the share of the pilot's calls that the fleet has rejected.
 func (s *Simulation) measureTurn(ctx context.Context) (turnS, rejected float64) {
 	const (
-		rounds     = 3
-		leastCalls = 100
-		endlessS   = 1e8
+		rounds   = 3
+		minCalls = 100
+		endlessS = 1e8
 	)
-	p := *s.given.plan
+	p := *s.original.plan
 	slots := p.assumedSlots()
 	hasDuration := p.Arrival.Profile != nil && p.Arrival.Profile.DurationS != nil
 	hasWindow := p.Window.WarmUp != nil && p.Window.Seconds != nil
@@ -42,9 +42,9 @@ func (s *Simulation) measureTurn(ctx context.Context) (turnS, rejected float64) 
 	p.Window = metrics.Window{WarmUp: &metrics.WarmUp{Seconds: new(0.0)}}
 	p.Arrival.Profile = &workload.Profile{DurationS: new(endlessS)}
 	p.Arrival.RampS = 0
-	p.Limits.Requests = new(max(leastCalls, int(rounds*slots)))
+	p.Limits.Requests = new(max(minCalls, int(rounds*slots)))
 	p.SLA = withoutTaskBounds(p.SLA)
-	if workload.CheckCopies(s.given.trace.Report(), p.Arrival, workload.Limits{}) != nil {
+	if workload.CheckCopies(s.original.trace.Report(), p.Arrival, workload.Limits{}) != nil {
 		return 0, 0
 	}
 	var arrivalsMs []float64
@@ -55,22 +55,22 @@ func (s *Simulation) measureTurn(ctx context.Context) (turnS, rejected float64) 
 			rejected++
 		}
 	}
-	if _, err := Rows(ctx, &p, s.given.trace, options); err != nil || len(arrivalsMs) == 0 {
+	if _, err := Rows(ctx, &p, s.original.trace, options); err != nil || len(arrivalsMs) == 0 {
 		return 0, 0
 	}
-	later := arrivalsMs[len(arrivalsMs)/2:]
-	return slots * (later[len(later)-1] - later[0]) / 1000 / float64(len(later)), rejected / float64(len(arrivalsMs)) // Little's law
+	secondHalf := arrivalsMs[len(arrivalsMs)/2:]
+	return slots * (secondHalf[len(secondHalf)-1] - secondHalf[0]) / 1000 / float64(len(secondHalf)), rejected / float64(len(arrivalsMs)) // Little's law
 }
 
 // applyPilot gives the run's own copy of a plan the results of [Simulation.measureTurn].
-func (p *Plan) applyPilot(turnS, rejected float64) {
+func (p *Plan) applyPilot(turnS, rejectedFraction float64) {
 	p.Assumed.TurnS = turnS
 
 	// A rejected call takes no time, so a duration does not bound a loop of such calls.
 	const nearlyAll = 0.9
-	counted := workload.Limits{Requests: new(frommeans.LeastClosedCalls(p.assumedSlots()))}
-	if rejected > nearlyAll && frommeans.IsBenchmark(&p.Arrival, p.Window, counted) {
-		p.Limits.Requests = counted.Requests
+	callLimit := workload.Limits{Requests: new(frommeans.LeastClosedCalls(p.assumedSlots()))}
+	if rejectedFraction > nearlyAll && frommeans.IsBenchmark(&p.Arrival, p.Window, callLimit) {
+		p.Limits.Requests = callLimit.Requests
 	}
 }
 
@@ -101,7 +101,7 @@ func withoutTaskBounds(sla *metrics.SLA) *metrics.SLA {
 // that start together have their prompts on all ranks at once, so a benchmark hides that wait.
 func (s *Simulation) measureInStep(ctx context.Context, summary *metrics.Summary) {
 	const rounds = 3
-	p := *s.given.plan
+	p := *s.original.plan
 	slots := p.assumedSlots()
 	isSteady := slots > 0 && p.Arrival.Users == nil && !summary.Load.IsJob()
 	if wait := summary.RankWait; !isSteady || wait == nil || wait.Share <= 0.5 {
@@ -116,7 +116,7 @@ func (s *Simulation) measureInStep(ctx context.Context, summary *metrics.Summary
 	p.SLA = withoutTaskBounds(p.SLA)
 	p.Faults = nil
 	var tokens, endMs float64
-	_, err := Rows(ctx, &p, s.given.trace, Options{Workers: s.options.Workers, Row: func(r *metrics.Row) {
+	_, err := Rows(ctx, &p, s.original.trace, Options{Workers: s.options.Workers, Row: func(r *metrics.Row) {
 		tokens += float64(r.OutputTokens)
 		endMs = max(endMs, r.EndMs)
 	}})

@@ -15,7 +15,7 @@ type hitBlindPlanner struct{ reportingPolicy }
 // the index of the KV router (get_avg_kv_hit_rate), which keeps no index if hits earn no credit.
 func withVisibleHits(policy fleet.Policy, p *Pool) fleet.Policy {
 	routerCountsHits := p.Router.Mode == "kv_router" && p.Router.OverlapScoreCredit > 0
-	if p.Scaling.Policy != planner || routerCountsHits {
+	if p.Scaling.Policy != plannerPolicy || routerCountsHits {
 		return policy
 	}
 	return hitBlindPlanner{policy.(reportingPolicy)}

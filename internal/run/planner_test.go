@@ -24,10 +24,10 @@ func TestThePlannerSeesOnlyTheHitsThatTheKVRouterCounts(t *testing.T) {
 		policy, router string
 		credit, want   float64
 	}{
-		{planner, "kv_router", 1, 0.75},
-		{planner, "kv_router", 0, 0},
-		{planner, "round_robin", 1, 0},
-		{planner, "cache_aware", 1, 0},
+		{plannerPolicy, "kv_router", 1, 0.75},
+		{plannerPolicy, "kv_router", 0, 0},
+		{plannerPolicy, "round_robin", 1, 0},
+		{plannerPolicy, "cache_aware", 1, 0},
 		{"slo", "round_robin", 1, 0.75},
 	} {
 		pool := Pool{Instances: 1, Scaling: fleet.Scaling{Policy: c.policy}}

@@ -24,11 +24,11 @@ func Play(ctx context.Context, p *Plan, t trace.Trace) (played Playing, err erro
 	}
 	if p.SLA != nil && p.SLA.Slowdown != nil {
 		err = s.measureAlone(ctx)
-		played.Alone = s.driver.Unloaded(s.alone)
+		played.Alone = s.driver.Unloaded(s.unloadedMakespans)
 		played.Runs++
 	}
 	if err == nil && s.driver.Profile() != nil {
-		_, err = s.loop().Run(ctx)
+		_, err = s.newLoop().Run(ctx)
 		played.Runs++
 	}
 	played.Trace = s.driver.Trace()
@@ -44,10 +44,10 @@ func (p *Pool) StoreMs(plan *Plan) float64 { return p.storeMs(plan) }
 // LoadMs returns the time for which a pass of the pool may wait for each block from the host memory. It is 0
 // if requests wait for their blocks outside the batch.
 func (p *Pool) LoadMs(plan *Plan) float64 {
-	cache := p.cache(plan)
+	cache := p.cacheSettings(plan)
 	if !cache.Host() || !p.underSGLang() {
 		return 0
 	}
-	token, _ := p.StoredBytes()
-	return token * float64(p.Engine.BlockSize) / (float64(cache.L1GBps) * 1e6)
+	tokenBytes, _ := p.StoredBytes()
+	return tokenBytes * float64(p.Engine.BlockSize) / (float64(cache.L1GBps) * 1e6)
 }

@@ -33,7 +33,7 @@ func TestTheThroughputHasARangeOnlyWhereThePassesSetIt(t *testing.T) {
 		s := &metrics.Summary{Load: &c.load, Tasks: c.tasks, OutputRate: 600, Saturation: metrics.Saturation{State: &c.saturated}}
 		expect.Same(t, name, outputRange(s, passes), c.want)
 	}
-	expect.Same(t, "figures that a run lacks", fmt.Sprint(interval(0, 1, 2), interval(math.NaN(), 1, 2), interval(math.Inf(1), 1, 2)), "<nil> <nil> <nil>")
+	expect.Same(t, "figures that a run lacks", fmt.Sprint(scaledInterval(0, 1, 2), scaledInterval(math.NaN(), 1, 2), scaledInterval(math.Inf(1), 1, 2)), "<nil> <nil> <nil>")
 }
 
 func TestARunMeetsItsSLOWithItsShareItsLoadAndNoQueue(t *testing.T) {
@@ -84,27 +84,27 @@ func TestACacheHoldsSoManyRequestsOfTheMeanLength(t *testing.T) {
 
 func TestOnlyAnOpenLoopOfTwentyCallsNearItsCapacityMayFlip(t *testing.T) {
 	overload, batch := &metrics.Period{ToMs: 1}, &metrics.Period{}
-	swamped := pressure{calls: 20}
-	swamped.late[lateSteps-1] = 20
+	swamped := loadPressure{numCalls: 20}
+	swamped.lateHistogram[lateSteps-1] = 20
 	for i, c := range []struct {
-		load  pressure
+		load  loadPressure
 		mode  string
 		worst *metrics.Period
 		want  bool
 	}{
-		{pressure{calls: 20, peak: 0.3}, workload.ModeTrace, nil, true}, {pressure{calls: 19, peak: 0.3}, workload.ModeTrace, nil, false},
-		{pressure{calls: 20, peak: 0.29}, workload.ModeTrace, nil, false}, {pressure{calls: 20, peak: 0.3}, workload.ModeConcurrency, nil, false},
-		{pressure{calls: 20}, workload.ModeTrace, overload, true}, {swamped, workload.ModeTrace, overload, false},
-		{pressure{calls: 20}, workload.ModeTrace, batch, false},
+		{loadPressure{numCalls: 20, peakUtilization: 0.3}, workload.ModeTrace, nil, true}, {loadPressure{numCalls: 19, peakUtilization: 0.3}, workload.ModeTrace, nil, false},
+		{loadPressure{numCalls: 20, peakUtilization: 0.29}, workload.ModeTrace, nil, false}, {loadPressure{numCalls: 20, peakUtilization: 0.3}, workload.ModeConcurrency, nil, false},
+		{loadPressure{numCalls: 20}, workload.ModeTrace, overload, true}, {swamped, workload.ModeTrace, overload, false},
+		{loadPressure{numCalls: 20}, workload.ModeTrace, batch, false},
 	} {
 		s := &Simulation{service: &service{plan: &Plan{Arrival: workload.Settings{Mode: c.mode}}, observer: &observer{pressure: &c.load}}}
 		r := &Result{Summary: &metrics.Summary{PerBucket: []metrics.BucketSummary{{WorstPeriod: c.worst}}}, Info: &rundir.Info{Expected: []string{}}}
 		r.passError, r.ttftError = calibration.Range{Low: 0.5, High: 2}, calibration.Range{Low: 0.25, High: 4}
-		s.expect(t.Context(), r)
+		s.addExpectedRanges(t.Context(), r)
 		expect.Same(t, "no request completed", r.Summary.Expected == nil, true)
 		r.Summary.Accounting.Completed = 1
 		r.Summary.Latencies.TTFT.Mean, r.Summary.Latencies.TPOT.Mean = 100, 10
-		s.expect(t.Context(), r)
+		s.addExpectedRanges(t.Context(), r)
 		e := r.Summary.Expected
 		expect.Same(t, i, fmt.Sprint(e.TTFT, e.TPOT, e.Unchecked), fmt.Sprint("&{100 25 400} &{10 5 20} ", c.want))
 	}

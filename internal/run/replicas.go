@@ -17,84 +17,84 @@ import (
 // the trace or a scaling schedule relies on how they are numbered.
 func (p *Plan) withReplicas(t trace.Trace) (*Plan, error) {
 	splits := func(p *Pool) bool { return p.IndependentRanks() && p.Scaling.Path == "" }
-	if !p.any(splits) {
+	if !p.anyPool(splits) {
 		return p, nil
 	}
-	named := false
-	err := eachDetails(t, func(d *trace.Details) { named = named || d.DPRank != nil })
-	if named || err != nil {
+	traceNamesRanks := false
+	err := eachDetails(t, func(d *trace.Details) { traceNamesRanks = traceNamesRanks || d.DPRank != nil })
+	if traceNamesRanks || err != nil {
 		return p, err
 	}
 	split := new(*p)
 	split.Pools = slices.Clone(p.Pools)
 	for i := range split.Pools {
 		if pool := &split.Pools[i]; splits(pool) {
-			err = errors.Join(err, pool.split())
+			err = errors.Join(err, pool.splitRanks())
 		}
 	}
 	split.Buckets = Sized(slices.Clone(p.Buckets), split.Pools)
 	return split, err
 }
 
-// split makes an instance of each rank.
-func (p *Pool) split() (err error) {
+// splitRanks makes an instance of each rank.
+func (p *Pool) splitRanks() (err error) {
 	n := p.Engine.DPSize
-	p.replicas = n
+	p.replicasPerInstance = n
 	p.Instances *= n
 	if p.Router.Mode == routing.VLLMDP {
 		p.Router.InstancesPerServer = max(1, p.Router.InstancesPerServer) * n
 	}
 	p.Scaling.Min *= n
-	if most := p.Scaling.Max; most != nil {
-		p.Scaling.Max = new(*most * n)
+	if maxInstances := p.Scaling.Max; maxInstances != nil {
+		p.Scaling.Max = new(*maxInstances * n)
 	}
-	if p.built {
+	if p.modelFromSettings {
 		p.Model = nil
 	}
 	p.Deployment, err = p.With(func(e *engine.Settings, _ *latency.Settings) { e.DPSize = 1 })
 	return err
 }
 
-// onReplicas repeats each fault for all the instances that were the ranks of its instance.
-func onReplicas(faults []fleet.Fault, pools []Pool, infos []fleet.PoolInfo) (all []fleet.Fault) {
+// faultsOnReplicas repeats each fault for all the instances that were the ranks of its instance.
+func faultsOnReplicas(faults []fleet.Fault, pools []Pool, infos []fleet.PoolInfo) (expanded []fleet.Fault) {
 	for _, f := range faults {
 		i, err := f.Locate(infos)
-		if err != nil || f.Instance == nil || pools[i].replicas == 0 {
-			all = append(all, f)
+		if err != nil || f.Instance == nil || pools[i].replicasPerInstance == 0 {
+			expanded = append(expanded, f)
 			continue
 		}
-		first := *f.Instance * pools[i].replicas
-		for rank := range pools[i].replicas {
+		first := *f.Instance * pools[i].replicasPerInstance
+		for rank := range pools[i].replicasPerInstance {
 			f.Instance = new(first + rank)
-			all = append(all, f)
+			expanded = append(expanded, f)
 		}
 	}
-	return all
+	return expanded
 }
 
-// smallChunk is the share of SGLang's default chunk that each of a node's eight ranks gets on Hopper.
-const smallChunk = 1024
+// smallChunkTokens is the share of SGLang's default chunk that each of a node's eight ranks gets on Hopper.
+const smallChunkTokens = 1024
 
 // rankFindings says where the ranks or stages of a pool are slower than they need be.
-func rankFindings(p *Pool, found *metrics.Findings) {
+func rankFindings(p *Pool, findings *metrics.Findings) {
 	e := &p.Engine
 	if p.IndependentRanks() {
-		found.Add("lock_step", "Under vLLM the data-parallel ranks of a dense model are independent, but here they step together, because requests, a schedule or clients rely on their numbers: times are too long, %s.",
+		findings.Add("lock_step", "Under vLLM the data-parallel ranks of a dense model are independent, but here they step together, because requests, a schedule or clients rely on their numbers: times are too long, %s.",
 			advice.On("engine.dp_size", "so use %d times the instances with engine.dp_size=1", e.DPSize))
 	}
 	if p.Latency.Pipeline > 1 && e.Backend == "sglang" && e.Rules == engine.Reference.Name {
-		found.Add("lock_step", "This version of the scheduler runs one batch at a time, so all but one of the %d pipeline stages idle: %s.", p.Latency.Pipeline, advice.On("engine.rules", "use engine.rules=sglang"))
+		findings.Add("lock_step", "This version of the scheduler runs one batch at a time, so all but one of the %d pipeline stages idle: %s.", p.Latency.Pipeline, advice.On("engine.rules", "use engine.rules=sglang"))
 	}
 	if e.DPSize <= 1 || p.Latency.GPU == "" || p.Role == metrics.DecodePool {
 		return
 	}
 	chunk := p.TokenBudget() / e.DPSize
-	if e.Backend == "sglang" && e.EnableChunkedPrefill && chunk > 0 && chunk < smallChunk {
-		found.Add("small_chunks", "SGLang divides its prefill chunk among %d data-parallel ranks, so each computes only %d prompt tokens in a forward pass, which is slow: %s.", e.DPSize, chunk,
+	if e.Backend == "sglang" && e.EnableChunkedPrefill && chunk > 0 && chunk < smallChunkTokens {
+		findings.Add("small_chunks", "SGLang divides its prefill chunk among %d data-parallel ranks, so each computes only %d prompt tokens in a forward pass, which is slow: %s.", e.DPSize, chunk,
 			advice.On("engine.sglang.chunked_prefill_size", "raise engine.sglang.chunked_prefill_size if your server does"))
 	}
 	if e.Backend == "trtllm" && p.Role == metrics.Aggregated && !e.TRTLLM.AttentionDP.EnableBalance {
-		found.Add("unbalanced_ranks", "All %d data-parallel ranks wait whenever one computes a prompt, as by TensorRT-LLM's default: %s.", e.DPSize,
+		findings.Add("unbalanced_ranks", "All %d data-parallel ranks wait whenever one computes a prompt, as by TensorRT-LLM's default: %s.", e.DPSize,
 			advice.On("engine.trtllm.attention_dp_config.enable_balance", "if your server balances its ranks, set engine.trtllm.attention_dp_config.enable_balance=true"))
 	}
 }

@@ -44,8 +44,8 @@ func milliseconds(d time.Duration) float64 { return float64(d.Microseconds()) / 
 // Findings returns the findings that are known before the run.
 func (s *service) Findings() metrics.Findings { return s.findings }
 
-// inBrief formats the range around a predicted time, which may be unknown.
-func inBrief(r calibration.Range, ms float64) string {
+// formatTimeRange formats the range around a predicted time, which may be unknown.
+func formatTimeRange(r calibration.Range, ms float64) string {
 	if !(ms > 0) {
 		return fmt.Sprintf("%.2f to %.2f times the prediction", r.Low, r.High)
 	}
@@ -54,53 +54,53 @@ func inBrief(r calibration.Range, ms float64) string {
 		ms /= 1000
 		unit = "s"
 	}
-	return rounded(r.Low*ms) + " to " + rounded(r.High*ms) + " " + unit
+	return formatRangeEnd(r.Low*ms) + " to " + formatRangeEnd(r.High*ms) + " " + unit
 }
 
-// rounded formats an end of a range, with a digit less than a figure has.
-func rounded(v float64) string { return human.Fixed(v, max(0, human.Decimals(v)-1)) }
+// formatRangeEnd formats an end of a range, with a digit less than a figure has.
+func formatRangeEnd(v float64) string { return human.Fixed(v, max(0, human.Decimals(v)-1)) }
 
-// result summarizes a run that has released so many tasks of t, which is nil for a server.
-func (s *service) result(end simulate.End, t trace.Trace, tasks int, facts metrics.Run, wall rundir.Wall) (*Result, error) {
-	p, o := s.plan, s.observer
-	facts.LatencyModel = describePools(p, func(p *Pool) string { return p.Model.Name() })
-	facts.Engine, facts.Uses = describePools(p, func(pool *Pool) string { return pool.describeEngine(p) }), cluster.Uses(s.buckets)
-	s.fleet.account(&facts, end.ClockMs)
-	summary, err := o.tally.Summary(facts)
+// buildResult summarizes a run that has released so many tasks of t, which is nil for a server.
+func (s *service) buildResult(end simulate.End, t trace.Trace, numTasks int, facts metrics.Run, wall rundir.Wall) (*Result, error) {
+	plan, obs := s.plan, s.observer
+	facts.LatencyModel = describePools(plan, func(p *Pool) string { return p.Model.Name() })
+	facts.Engine, facts.Uses = describePools(plan, func(pool *Pool) string { return pool.describeEngine(plan) }), cluster.Uses(s.buckets)
+	s.fleet.addGPUTime(&facts, end.ClockMs)
+	summary, err := obs.tally.Summary(facts)
 	if err != nil {
 		return nil, err
 	}
-	if o.tasks != nil {
-		figures, err := o.tasks.Summary(summary.GPUHours() * 3.6e6 / end.ClockMs)
+	if obs.tasks != nil {
+		taskSummary, err := obs.tasks.Summary(summary.GPUHours() * 3.6e6 / end.ClockMs)
 		if err != nil {
 			return nil, err
 		}
-		summary.SetTasks(figures)
+		summary.SetTasks(taskSummary)
 	}
-	s.fleet.summarize(summary, facts.Uses, int64(tasks), end.ClockMs)
-	summary.System = DescribeSystem(p)
-	summary.Deployments = p.Deployments()
-	describeCaches(p, summary)
+	s.fleet.summarize(summary, facts.Uses, int64(numTasks), end.ClockMs)
+	summary.System = DescribeSystem(plan)
+	summary.Deployments = plan.Deployments()
+	describeCaches(plan, summary)
 	summary.Findings.Join(s.findings...)
 	s.runFindings(summary, t)
-	for i := range p.Pools {
-		s.linkFindings(&p.Pools[i], end.ClockMs, &summary.Findings)
-		o.calls.buckets[p.Pools[i].Bucket].images.Findings(&p.Pools[i], o.calls.all, end.ClockMs, &summary.Findings)
+	for i := range plan.Pools {
+		s.linkFindings(&plan.Pools[i], end.ClockMs, &summary.Findings)
+		obs.callStats.buckets[plan.Pools[i].Bucket].images.Findings(&plan.Pools[i], obs.callStats.numCalls, end.ClockMs, &summary.Findings)
 		s.summarizeStores(i, end.ClockMs, summary)
-		summary.Deployments[i].Tiered = p.Cache.Tiered()
+		summary.Deployments[i].Tiered = plan.Cache.Tiered()
 	}
-	deployments := deployments(p, o.calls.p90Prompt())
-	summary.Findings.Join(unmeasured(deployments)...)
+	calibrated := calibratedPools(plan, obs.callStats.p90Prompt())
+	summary.Findings.Join(unmeasuredFindings(calibrated)...)
 	if t != nil && t.Report().ImageCalls > 0 {
-		widenForImages(deployments)
+		widenForImages(calibrated)
 	}
 
-	info := p.Info
+	info := plan.Info
 	info.Interrupted = end.Reason == workload.Interrupted
-	info.Seed = p.Seed
+	info.Seed = plan.Seed
 	info.LatencyModel = facts.LatencyModel
-	info.Rules = describePools(p, func(p *Pool) string { return p.Engine.Rules })
-	info.LatencySource = describePools(p, func(p *Pool) string { return describeSource(p.Model, sharesOf(p.Model, s.sources)) })
+	info.Rules = describePools(plan, func(p *Pool) string { return p.Engine.Rules })
+	info.LatencySource = describePools(plan, func(p *Pool) string { return describeSource(p.Model, sourceFractions(p.Model, s.sourceCounters)) })
 	info.Traces = []rundir.Trace{}
 	if t != nil {
 		info.Traces = append(info.Traces, rundir.TraceOf(t))
@@ -110,16 +110,16 @@ func (s *service) result(end simulate.End, t trace.Trace, tasks int, facts metri
 		summary.KnowsPrefixes = !LengthsOnly(t)
 	}
 	var passError, ttftError calibration.Range
-	if t != nil && len(deployments) == len(p.Pools) && !p.Adapters {
-		passError = widest(deployments, calibration.TPOT)
-		ttftError = widest(deployments, calibration.TTFT)
+	if t != nil && len(calibrated) == len(plan.Pools) && !plan.Adapters {
+		passError = widestRange(calibrated, calibration.TPOT)
+		ttftError = widestRange(calibrated, calibration.TTFT)
 		ttftMs, tpotMs := summary.Latencies.TTFT.Mean, summary.Latencies.TPOT.Mean
 		info.Expected = []string{passError.Expect(tpotMs), ttftError.Expect(ttftMs)}
-		info.ExpectedInBrief = "may have a mean TTFT of " + inBrief(ttftError, ttftMs) + ", and TPOT of " + inBrief(passError, tpotMs)
+		info.ExpectedInBrief = "may have a mean TTFT of " + formatTimeRange(ttftError, ttftMs) + ", and TPOT of " + formatTimeRange(passError, tpotMs)
 	}
 	wall.Started = s.options.Started
 	return &Result{
 		Summary: summary, Info: &info, ClockMs: end.ClockMs, passError: passError,
 		ttftError: ttftError, draft: s.options.Draft, wall: wall,
-	}, o.files.Finish()
+	}, obs.files.Finish()
 }

@@ -17,7 +17,7 @@ import (
 // Server is a plan that takes its calls from outside instead of a trace.
 type Server struct {
 	*service
-	began time.Time
+	startTime time.Time
 }
 
 // NewServer builds a server. An error means that the plan is invalid.
@@ -49,19 +49,19 @@ func servedClasses(sla *metrics.SLA) (classes map[string]int) {
 
 // Stepper returns the service as a stepper at time 0. notify receives each call's progress.
 func (s *Server) Stepper(notify func(simulate.News)) *simulate.Stepper {
-	s.began = time.Now()
+	s.startTime = time.Now()
 	return simulate.NewStepper(s.buckets, s.ledger, s.observer, s.observer.files.SampleMs(), notify)
 }
 
 // ContextTokens returns the limit on a call's prompt plus output: the smaller of the model's context
 // and a rank's KV capacity, in the largest pool.
-func (s *Server) ContextTokens() (most int) {
+func (s *Server) ContextTokens() (maxTokens int) {
 	for i := range s.plan.Pools {
-		if p := &s.plan.Pools[i]; !p.prefills() {
-			most = max(most, min(heldTokens(&p.Engine), p.contextTokens()))
+		if p := &s.plan.Pools[i]; !p.isPrefillPool() {
+			maxTokens = max(maxTokens, min(maxCallTokens(&p.Engine), p.contextTokens()))
 		}
 	}
-	return most
+	return maxTokens
 }
 
 // contextTokens returns the context of a pool's servers, which take the model's unless it is set.
@@ -79,16 +79,16 @@ func (p *Pool) contextTokens() int {
 func (s *Server) Instances() []*cluster.Instance { return s.buckets.Instances() }
 
 // Changes reports whether the plan scales instances or schedules faults.
-func (s *Server) Changes() bool { return s.fleet.planned() }
+func (s *Server) Changes() bool { return s.fleet.hasScalingOrFaults() }
 
 // Finish returns the result of a run that has ended.
 func (s *Server) Finish(end simulate.End) (*Result, error) {
-	r, err := s.result(end, nil, s.ledger.Len(), metrics.Run{InTrace: int64(s.ledger.Len())}, rundir.Wall{LoopMs: milliseconds(time.Since(s.began))})
+	r, err := s.buildResult(end, nil, s.ledger.Len(), metrics.Run{InTrace: int64(s.ledger.Len())}, rundir.Wall{LoopMs: milliseconds(time.Since(s.startTime))})
 	return r, errors.Join(err, s.close())
 }
 
-// heldTokens returns the tokens of the longest call that the KV cache of one rank holds.
-func heldTokens(e *engine.Settings) int {
+// maxCallTokens returns the tokens of the longest call that the KV cache of one rank holds.
+func maxCallTokens(e *engine.Settings) int {
 	if e.Layout.Grouped() {
 		return paged.Longest(e)
 	}

@@ -61,32 +61,32 @@ type Options struct {
 	Variation Variation        // how the traffic is changed
 	Draws     *frommeans.Draws // shares assumed traffic with other runs; it may be nil
 
-	alone    workload.Option        // set in the run that measures each task alone
-	history  func(*trace.Node) bool // see [Simulation.measureHistories]
-	rowsOnly bool                   // see [Rows]
+	aloneOption     workload.Option        // set in the run that measures each task alone
+	isHistoryCached func(*trace.Node) bool // see [Simulation.measureHistories]
+	rowsOnly        bool                   // see [Rows]
 }
 
 // service is what simulations and servers share: the instances of a plan, and what watches them.
 type service struct {
-	plan    *Plan // a copy with its own pools, each of which has a model
-	options Options
-	experts map[*Pool]*moe.Recording // recorded routing, for the pools that price passes by expert ids
+	plan            *Plan // a copy with its own pools, each of which has a model
+	options         Options
+	expertIDsByPool map[*Pool]*moe.Recording // recorded routing, for the pools that price passes by expert ids
 
-	program   *policy.Process // nil if the plan has none
-	scheduled bool            // some placement is a [routing.Scheduler]
-	ledger    *metrics.Ledger
-	buckets   *cluster.Buckets
-	fleet     *fleetRun
-	observer  *observer
-	sources   []*sources
-	pairs     map[*Pool]*cluster.Pair // by prefill pool
-	findings  metrics.Findings        // known before the run
-	cleanup   []func() error
+	program        *policy.Process // nil if the plan has none
+	hasScheduler   bool            // some placement is a [routing.Scheduler]
+	ledger         *metrics.Ledger
+	buckets        *cluster.Buckets
+	fleet          *fleetRun
+	observer       *observer
+	sourceCounters []*sourceCounter
+	pairs          map[*Pool]*cluster.Pair // by prefill pool
+	findings       metrics.Findings        // known before the run
+	closers        []func() error
 }
 
 // newService checks a plan. Its instances are made by [service.start].
 func newService(p *Plan, o Options) (s *service, err error) {
-	s = &service{plan: new(*p), options: o, experts: map[*Pool]*moe.Recording{}, pairs: map[*Pool]*cluster.Pair{}}
+	s = &service{plan: new(*p), options: o, expertIDsByPool: map[*Pool]*moe.Recording{}, pairs: map[*Pool]*cluster.Pair{}}
 	s.plan.Pools = slices.Clone(p.Pools)
 	if err := s.plan.BuildModels(); err != nil {
 		return nil, err
@@ -96,110 +96,110 @@ func newService(p *Plan, o Options) (s *service, err error) {
 	}
 	if p.Program != nil {
 		s.program = p.Program.NewProcess(p.ProgramKeys, p.Seed, o.PolicyLog)
-		s.cleanup = append(s.cleanup, s.program.Close)
+		s.closers = append(s.closers, s.program.Close)
 	}
-	s.fleet, err = newFleet(s.plan, s.scalingPolicy)
+	s.fleet, err = newFleet(s.plan, s.newScalingPolicy)
 	return s, err
 }
 
 // start opens the files and builds idle instances. files has what the service cannot know: the
 // trace, if there is one.
 func (s *service) start(files output.Setup, tasks *metrics.Tasks, classes map[string]int) (err error) {
-	p := s.plan
-	files.Settings = p.Output
-	files.Arrival = p.Arrival
+	plan := s.plan
+	files.Settings = plan.Output
+	files.Arrival = plan.Arrival
 	files.Pools = s.fleet.pools
-	withImages := p.any(func(p *Pool) bool { return p.images() != nil }) // a server may be sent some
+	withImages := plan.anyPool(func(p *Pool) bool { return p.imageModel() != nil }) // a server may be sent some
 	if files.Trace != nil {
 		withImages = files.Trace.Report().ImageCalls > 0
 	}
 	files.Routing = rundir.Routing{
-		Buckets: p.bucketNames(), BucketPolicy: p.GlobalRouter.Mode, LocalPolicies: p.localPolicies(),
-		Handoffs: p.any((*Pool).prefills), Speculation: p.any((*Pool).speculates),
+		Buckets: plan.bucketNames(), BucketPolicy: plan.GlobalRouter.Mode, LocalPolicies: plan.localPolicies(),
+		Handoffs: plan.anyPool((*Pool).isPrefillPool), Speculation: plan.anyPool((*Pool).speculates),
 		Parts: true, Fleet: true, Faults: len(s.fleet.faults) > 0,
-		Tiers: p.Cache.Tiered(), Store: p.Cache.Store.On(), Classes: classes != nil,
+		Tiers: plan.Cache.Tiered(), Store: plan.Cache.Store.On(), Classes: classes != nil,
 		Images: withImages,
 	}
-	s.observer = &observer{options: &s.options, fleet: s.fleet, tasks: tasks, calls: newCalls(p)}
+	s.observer = &observer{options: &s.options, fleet: s.fleet, tasks: tasks, callStats: newCallStats(plan)}
 	s.observer.files, err = output.Open(s.options.Draft, files)
 	if err != nil {
 		return err
 	}
 	if !s.options.rowsOnly {
-		closedLoop := files.Trace != nil && p.Arrival.Mode == workload.ModeConcurrency && p.Arrival.Rate == nil
+		closedLoop := files.Trace != nil && plan.Arrival.Mode == workload.ModeConcurrency && plan.Arrival.Rate == nil
 		s.observer.tally = metrics.NewTally(metrics.Setup{
-			Buckets: files.Routing.Buckets, SLA: p.SLA, ClosedLoop: closedLoop, Tasks: tasks, Classes: classes,
+			Buckets: files.Routing.Buckets, SLA: plan.SLA, ClosedLoop: closedLoop, Tasks: tasks, Classes: classes,
 		})
-		s.cleanup = append(s.cleanup, s.observer.tally.Close)
+		s.closers = append(s.closers, s.observer.tally.Close)
 	}
-	served := files.Trace == nil
-	s.ledger = &metrics.Ledger{KeepTokens: served || s.options.TokenMs || s.observer.files.NeedsTokens()}
+	isServer := files.Trace == nil
+	s.ledger = &metrics.Ledger{KeepTokens: isServer || s.options.TokenMs || s.observer.files.NeedsTokens()}
 	s.ledger.NoGaps = s.options.NoGaps || s.options.rowsOnly
 	if err := s.newBuckets(); err != nil {
 		return err
 	}
-	if !served && !s.fleet.planned() { // the caller of a server may scale it
+	if !isServer && !s.fleet.hasScalingOrFaults() { // the caller of a server may scale it
 		return nil
 	}
-	return s.fleet.manage(s)
+	return s.fleet.attachController(s)
 }
 
 // close releases the run's resources in reverse order.
 func (s *service) close() (err error) {
-	for _, release := range slices.Backward(s.cleanup) {
+	for _, release := range slices.Backward(s.closers) {
 		err = errors.Join(err, release())
 	}
-	s.cleanup = nil
+	s.closers = nil
 	return err
 }
 
 // newBuckets builds the bucketed service with idle instances.
 func (s *service) newBuckets() error {
-	p := s.plan
+	plan := s.plan
 	setup := cluster.ServiceSetup{
-		Router: s.globalRouter(), Ledger: s.ledger, ViewDelayMs: p.GlobalRouter.ViewDelayMs,
-		Modes: [2]string{p.GlobalRouter.Mode, p.LocalRouter.Mode}, LoadAlpha: p.LocalRouter.LoadAlpha, Log: s.observer.files.RoutingLog(),
+		Router: s.newGlobalRouter(), Ledger: s.ledger, ViewDelayMs: plan.GlobalRouter.ViewDelayMs,
+		Modes: [2]string{plan.GlobalRouter.Mode, plan.LocalRouter.Mode}, LoadAlpha: plan.LocalRouter.LoadAlpha, Log: s.observer.files.RoutingLog(),
 	}
 	if s.options.Decision != nil {
 		setup.Log = s.options.Decision
 	}
 	var clusters []*cluster.Cluster
-	for i := range p.Pools {
-		pool := &p.Pools[i]
-		made, err := s.newCluster(pool, &setup)
+	for i := range plan.Pools {
+		pool := &plan.Pools[i]
+		poolCluster, err := s.newCluster(pool, &setup)
 		switch {
 		case err != nil:
 		case pool.Role == metrics.DecodePool: // reached through its prefill pool
-			err = s.pair(clusters[len(clusters)-1], made, &p.Pools[i-1], pool)
+			err = s.pairPools(clusters[len(clusters)-1], poolCluster, &plan.Pools[i-1], pool)
 		default:
-			clusters = append(clusters, made)
+			clusters = append(clusters, poolCluster)
 		}
 		if err != nil {
-			return fmt.Errorf("bucket %s: %w", p.Buckets[pool.Bucket].Name, err)
+			return fmt.Errorf("bucket %s: %w", plan.Buckets[pool.Bucket].Name, err)
 		}
 	}
-	s.buckets = cluster.NewBuckets(slices.Clone(p.Buckets), clusters, setup)
+	s.buckets = cluster.NewBuckets(slices.Clone(plan.Buckets), clusters, setup)
 	return nil
 }
 
 // newCluster builds a pool's instances and router.
 func (s *service) newCluster(p *Pool, shared *cluster.ServiceSetup) (*cluster.Cluster, error) {
-	router := p.router()
+	router := p.routerSettings()
 	setup := cluster.Setup{
-		Placement: s.placement(p), Router: &router,
-		BlockSize: p.Engine.BlockSize, Ledger: s.ledger, Price: p.price(),
+		Placement: s.newPlacement(p), Router: &router,
+		BlockSize: p.Engine.BlockSize, Ledger: s.ledger, Price: p.prefillPredictor(),
 		Environment: cluster.Environment(&p.Engine, p.Model, uint64(s.plan.Seed)),
-		Transfers:   s.options.Transfers, Blocks: s.options.Blocks, Images: p.images(), DefaultPriority: p.Facts.DefaultPriority,
+		Transfers:   s.options.Transfers, Blocks: s.options.Blocks, Images: p.imageModel(), DefaultPriority: p.Facts.DefaultPriority,
 	}
 	if _, ok := setup.Placement.(routing.Scheduler); ok {
-		s.scheduled = true
+		s.hasScheduler = true
 	}
 	if p.Role != metrics.DecodePool { // a request passes the front end once
 		setup.FrontMs, setup.Front = p.Latency.Front(p.Model), p.Latency.VaryingFront(p.Model)
 	}
-	looks := (setup.Placement.Needs() | shared.Router.Needs()) & routing.Prefixes
-	if cache := p.cache(s.plan); cache.Tiered() || looks != 0 || shared.Log != nil || s.options.Blocks != nil {
-		setup.Tiers = p.tiers(s.plan)
+	prefixNeeds := (setup.Placement.Needs() | shared.Router.Needs()) & routing.Prefixes
+	if cache := p.cacheSettings(s.plan); cache.Tiered() || prefixNeeds != 0 || shared.Log != nil || s.options.Blocks != nil {
+		setup.Tiers = p.tierSettings(s.plan)
 	}
 	instances := make([]*cluster.Instance, p.Instances)
 	for i := range instances {
@@ -217,32 +217,32 @@ func (s *service) newInstance(p *Pool, id int32) *cluster.Instance {
 		Rank: engine.NewInstance(&settings, int(id)), BlockSize: p.Engine.BlockSize, Model: p.Model, HostMs: p.Latency.HostUs / 1000,
 		Ledger: s.ledger, Pool: p.Role, PricesOwnPhase: rules.PricesOwnPhase,
 		ChainsFreePasses: rules.ChainsFreePasses, Stages: settings.Stages,
-		StoreMs: p.storeMs(s.plan), FreesInStretch: p.Engine.Layout != nil, Images: p.images(), MaxImages: p.Facts.MaxImages,
+		StoreMs: p.storeMs(s.plan), FreesInStretch: p.Engine.Layout != nil, Images: p.imageModel(), MaxImages: p.Facts.MaxImages,
 	}
 	if s.options.Engine != nil {
 		s.options.Engine(e.Rank)
 	}
-	e.Passes, e.Singly = s.watch(p), s.observer.files.LogsPasses()
-	in := newCounting(p.Bucket, id, e, s.experts[p])
+	e.Passes, e.Singly = s.newPassObserver(p), s.observer.files.LogsPasses()
+	in := newCountingInstance(p.Bucket, id, e, s.expertIDsByPool[p])
 	if s.observer.files.NeedsParts() {
 		in.MeasureParts()
 	}
 	return in
 }
 
-// watch returns an observer of the next instance's passes, or nil if nothing needs them.
-func (s *service) watch(p *Pool) cluster.PassObserver {
-	all := s.observer.files.Watch()
-	unread := s.options.rowsOnly || s.options.NoSources && p.UsesRoofline() // it has no measurements to leave
-	if sourced, ok := latency.AsSourced(p.Model); ok && !unread {
-		counted := &sources{name: p.Model.Name(), model: sourced}
-		s.sources, all = append(s.sources, counted), append(all, counted)
+// newPassObserver returns an observer of the next instance's passes, or nil if nothing needs them.
+func (s *service) newPassObserver(p *Pool) cluster.PassObserver {
+	observers := s.observer.files.Watch()
+	skipSources := s.options.rowsOnly || s.options.NoSources && p.UsesRoofline() // it has no measurements to leave
+	if sourced, ok := latency.AsSourced(p.Model); ok && !skipSources {
+		counter := &sourceCounter{modelName: p.Model.Name(), model: sourced}
+		s.sourceCounters, observers = append(s.sourceCounters, counter), append(observers, counter)
 	}
 	if s.options.Passes != nil {
-		all = append(all, s.options.Passes)
+		observers = append(observers, s.options.Passes)
 	}
-	if len(all) == 0 {
+	if len(observers) == 0 {
 		return nil
 	}
-	return passObservers(all)
+	return passObservers(observers)
 }

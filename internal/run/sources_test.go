@@ -49,12 +49,12 @@ func TestSourcesCountForTheirOwnModel(t *testing.T) {
 	plan := Of(plain(t, 1))
 	expect.NoError(t, plan.BuildModels())
 	m := plan.Pools[0].Model
-	all := []*sources{
-		{name: m.Name(), shares: latency.Shares{latency.Exact: 3}, withoutTable: []string{"norm"}},
-		{name: m.Name(), shares: latency.Shares{latency.Held: 1}},
-		{name: "another", shares: latency.Shares{latency.Clamped: 9}, withoutTable: []string{"moe"}},
+	all := []*sourceCounter{
+		{modelName: m.Name(), shares: latency.Shares{latency.Exact: 3}, operatorsWithoutTable: []string{"norm"}},
+		{modelName: m.Name(), shares: latency.Shares{latency.Held: 1}},
+		{modelName: "another", shares: latency.Shares{latency.Clamped: 9}, operatorsWithoutTable: []string{"moe"}},
 	}
-	expect.Same(t, "shares", sharesOf(m, all), map[string]float64{"exact": 0.75, "held": 0.25})
-	expect.Same(t, "operators", withoutTable(m, all), []string{"norm"})
-	expect.Same(t, "no hardware", describeSource(m, sharesOf(m, all)), "")
+	expect.Same(t, "shares", sourceFractions(m, all), map[string]float64{"exact": 0.75, "held": 0.25})
+	expect.Same(t, "operators", operatorsWithoutTable(m, all), []string{"norm"})
+	expect.Same(t, "no hardware", describeSource(m, sourceFractions(m, all)), "")
 }

@@ -39,17 +39,17 @@ func TestOnlyARunOfUpTo250000CallsIsRepeatedToCheckItsRange(t *testing.T) {
 		calls int
 		want  bool
 	}{{250_000, true}, {250_001, false}} {
-		load.calls = c.calls
-		expect.Equal(t, c, s.openVerdict(t.Context(), r.Summary, calibration.Range{Low: 0.6, High: 1.5}) != "", c.want)
+		load.numCalls = c.calls
+		expect.Equal(t, c, s.nearCapacityLine(t.Context(), r.Summary, calibration.Range{Low: 0.6, High: 1.5}) != "", c.want)
 	}
 }
 
 // No call of the second bucket ends in the period.
 func TestABucketsServedShareCountsFrom200Calls(t *testing.T) {
-	served := slices.Repeat([]requestSpan{{arrivalMs: 1, endMs: 2, input: 1, output: 1}}, 1000)
+	served := slices.Repeat([]requestSpan{{arrivalMs: 1, endMs: 2, inputTokens: 1, outputTokens: 1}}, 1000)
 	for calls, want := range map[int]float64{199: 1, 200: 0} {
-		late := slices.Repeat([]requestSpan{{arrivalMs: 1, endMs: 9, bucket: 1, input: 1, output: 1}}, calls)
-		share, _ := servedShare(slices.Concat(served, late), 2, 0, 3)
+		late := slices.Repeat([]requestSpan{{arrivalMs: 1, endMs: 9, bucket: 1, inputTokens: 1, outputTokens: 1}}, calls)
+		share, _ := servedFraction(slices.Concat(served, late), 2, 0, 3)
 		expect.Equal(t, calls, share, want)
 	}
 }

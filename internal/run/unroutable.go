@@ -13,8 +13,8 @@ import (
 	"github.com/reprise-sim/reprise/workload"
 )
 
-// misfit is a request whose length is in no bucket's range.
-type misfit struct {
+// unroutableRequest is a request whose length is in no bucket's range.
+type unroutableRequest struct {
 	id           string
 	line, tokens int32
 }
@@ -29,61 +29,61 @@ func checkRoutable(p *Plan, t trace.Trace) error {
 	if len(gaps) == 0 {
 		return nil
 	}
-	found, first, err := misfits(p, t, gaps)
-	if err != nil || found == 0 {
+	numRequests, examples, err := findUnroutable(p, t, gaps)
+	if err != nil || numRequests == 0 {
 		return err
 	}
 	var files []string
 	for _, f := range t.Report().Files {
 		files = append(files, f.Path)
 	}
-	requests := unroutable{
-		files: files, mode: p.GlobalRouter.Mode,
-		found: found, first: first, gaps: gaps, top: p.Buckets[len(p.Buckets)-1].Max,
+	report := unroutableReport{
+		files: files, routerMode: p.GlobalRouter.Mode,
+		numRequests: numRequests, examples: examples, gaps: gaps, maxInputTokens: p.Buckets[len(p.Buckets)-1].Max,
 	}
-	return requests.message()
+	return report.toError()
 }
 
-// unroutable describes the requests that fit no bucket.
-type unroutable struct {
-	files []string // the trace's files
-	mode  string   // the global router's mode
-	found int
-	first []misfit
-	gaps  []routing.Bucket
-	top   int32 // largest input length that a bucket takes
+// unroutableReport describes the requests that fit no bucket.
+type unroutableReport struct {
+	files          []string // the trace's files
+	routerMode     string   // the global router's mode
+	numRequests    int
+	examples       []unroutableRequest
+	gaps           []routing.Bucket
+	maxInputTokens int32 // largest input length that a bucket takes
 }
 
-func (u *unroutable) message() error {
+func (u *unroutableReport) toError() error {
 	var b strings.Builder
 	fits := "requests fit"
-	if u.found == 1 {
+	if u.numRequests == 1 {
 		fits = "request fits"
 	}
-	fmt.Fprintf(&b, "%s: %d %s no bucket:", cmp.Or(strings.Join(u.files, ", "), "trace"), u.found, fits)
-	for _, m := range u.first {
+	fmt.Fprintf(&b, "%s: %d %s no bucket:", cmp.Or(strings.Join(u.files, ", "), "trace"), u.numRequests, fits)
+	for _, m := range u.examples {
 		place := fmt.Sprintf("line %d", m.line)
 		if len(u.files) > 1 { // the request id identifies the file
 			place = fmt.Sprintf("request %s, line %d", m.id, m.line)
 		}
-		fmt.Fprintf(&b, "\n  %s: %d input tokens, in the uncovered range %s", place, m.tokens, u.gap(m.tokens))
+		fmt.Fprintf(&b, "\n  %s: %d input tokens, in the uncovered range %s", place, m.tokens, u.describeGap(m.tokens))
 	}
-	if more := u.found - len(u.first); more > 0 {
+	if more := u.numRequests - len(u.examples); more > 0 {
 		fmt.Fprintf(&b, "\n  and %d more", more)
 	}
 
 	return usererr.New("%s", b.String()).
-		Remedy("Cover every length with a bucket, as %s needs, or set cluster.global_router.mode to bucket_score.", u.mode).
+		Remedy("Cover every length with a bucket, as %s needs, or set cluster.global_router.mode to bucket_score.", u.routerMode).
 		Advise("", "To reject such requests instead, add --on-unroutable reject.")
 }
 
-// gap formats the uncovered range that contains a length.
-func (u *unroutable) gap(tokens int32) string {
+// describeGap formats the uncovered range that contains a length.
+func (u *unroutableReport) describeGap(tokens int32) string {
 	i := slices.IndexFunc(u.gaps, func(g routing.Bucket) bool { return g.Holds(tokens) })
 	g := &u.gaps[i]
 	text := cluster.Range(g.Min, g.Max)
 	if g.Max == routing.Unlimited {
-		text += fmt.Sprintf(" (the largest input_length_max is %d)", u.top)
+		text += fmt.Sprintf(" (the largest input_length_max is %d)", u.maxInputTokens)
 	}
 	return text
 }
@@ -104,9 +104,9 @@ func gapsBetween(ranges []routing.Bucket) []routing.Bucket {
 	return append(gaps, routing.Bucket{Min: next, Max: routing.Unlimited})
 }
 
-// misfits counts the requests within the limit whose length is in a gap, and lists
+// findUnroutable counts the requests within the limit whose length is in a gap, and lists
 // the first ones in the file.
-func misfits(p *Plan, t trace.Trace, gaps []routing.Bucket) (found int, first []misfit, err error) {
+func findUnroutable(p *Plan, t trace.Trace, gaps []routing.Bucket) (count int, examples []unroutableRequest, err error) {
 	certain, err := workload.Certain(t, p.Arrival, p.Limits)
 	if err != nil {
 		return 0, nil, err
@@ -116,18 +116,18 @@ func misfits(p *Plan, t trace.Trace, gaps []routing.Bucket) (found int, first []
 			n := &task.Nodes[i]
 			if reached[i] && n.Kind == trace.LLM && certain(n.ID) &&
 				slices.ContainsFunc(gaps, func(g routing.Bucket) bool { return g.Holds(n.InputTokens) }) {
-				found++
-				first = keepFirst(first, misfit{n.ID, n.Line, n.InputTokens})
+				count++
+				examples = keepFirst(examples, unroutableRequest{n.ID, n.Line, n.InputTokens})
 			}
 		}
 		return nil
 	})
-	return found, first, err
+	return count, examples, err
 }
 
 // keepFirst adds m to first and keeps only the earliest in the file.
-func keepFirst(first []misfit, m misfit) []misfit {
-	at, _ := slices.BinarySearchFunc(first, m, func(a, b misfit) int { return cmp.Compare(a.line, b.line) })
-	first = slices.Insert(first, at, m)
+func keepFirst(first []unroutableRequest, m unroutableRequest) []unroutableRequest {
+	index, _ := slices.BinarySearchFunc(first, m, func(a, b unroutableRequest) int { return cmp.Compare(a.line, b.line) })
+	first = slices.Insert(first, index, m)
 	return first[:min(len(first), maxListed)]
 }

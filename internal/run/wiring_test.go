@@ -61,7 +61,7 @@ func TestTheTimesOfTokensAreKeptOnlyOnRequestAndForServers(t *testing.T) {
 	}
 	s, err := NewServer(Of(plain(t, 1)), Options{})
 	expect.NoError(t, err)
-	expect.Same(t, "a server keeps them, and may be scaled", s.ledger.KeepTokens && s.fleet.control != nil, true)
+	expect.Same(t, "a server keeps them, and may be scaled", s.ledger.KeepTokens && s.fleet.controller != nil, true)
 	r, err := s.Finish(simulate.End{ClockMs: 1})
 	expect.NoError(t, err)
 	expect.Same(t, "traces and ranges", fmt.Sprint(r.Info.Traces, r.Info.Expected), "[] []")
@@ -117,7 +117,7 @@ func TestASharedBeginningIsNoEvidenceThatHistoriesHit(t *testing.T) {
 		}})
 		expect.Same(t, longPause, hits, want)
 	}
-	half := asOftenAs([]reuse{{ageMs: 1, wanted: 2, found: 1}})
+	half := historyHitRule([]historyReuse{{ageMs: 1, lookupRate: 2, hitRate: 1}})
 	expect.Same(t, "half a hit is rounded up", half(&trace.Node{Details: &trace.Details{History: &trace.History{BeforeLog: true}}}), true)
 }
 
@@ -152,15 +152,15 @@ func TestAnApproximatedCacheStatesWhatIsSetAside(t *testing.T) {
 
 func TestALongRunIsRepeatedInPartOnlyForAWeekOfSingleCalls(t *testing.T) {
 	const week = 7 * 24 * 3600e3 / pressureWindowMs
-	p := newPressure(Of(roomy(t)))
+	p := newLoadPressure(Of(roomy(t)))
 	p.add(servedRow(0, 0, 1, 1))
 	p.add(servedRow(1e12, 0, 1, 1))
-	expect.Same(t, "all that is later shares one window", len(p.shares), week+1)
+	expect.Same(t, "all that is later shares one window", len(p.utilizationByWindow), week+1)
 	s := &Simulation{service: &service{plan: Of(plain(t, 1)), observer: &observer{pressure: p}}, trace: logOf(evenCalls(2, 1)...)}
-	expect.Same(t, "longer than a week", len(s.busiestStretches()), 0)
-	p.shares = slices.Repeat([]float64{1}, 36)
+	expect.Same(t, "longer than a week", len(s.busiestPeriods()), 0)
+	p.utilizationByWindow = slices.Repeat([]float64{1}, 36)
 	s.trace = &tasks.Derived{}
-	expect.Same(t, "calls that wait for others", len(s.busiestStretches()), 0)
+	expect.Same(t, "calls that wait for others", len(s.busiestPeriods()), 0)
 }
 
 func TestAVariationSamplesContinuesAndCutsInThatOrder(t *testing.T) {

@@ -16,10 +16,10 @@ import (
 
 // lookahead holds the trials that have been started before they were asked for.
 type lookahead struct {
-	ctx     context.Context
-	guesses sync.WaitGroup
-	cores   *semaphore.Weighted // those that guesses may take
-	trials  sync.Map            // a function that returns each, by digest
+	ctx            context.Context
+	guesses        sync.WaitGroup
+	cores          *semaphore.Weighted // those that guesses may take
+	trialsByDigest sync.Map            // a function that returns each, by digest
 }
 
 type guessKey struct{}
@@ -33,75 +33,75 @@ func IsGuess(ctx context.Context) bool { return ctx.Value(guessKey{}) != nil }
 // LookAhead enables [Runner.Guess] until stop is called, which ends the guesses that still run. No trial may
 // be asked for during either call.
 func (r *Runner) LookAhead(ctx context.Context) (stop func()) {
-	const reserved = 2 // jobs, so that wrong guesses do not hold up the search
-	if r.jobs <= reserved {
+	const reservedJobs = 2 // jobs, so that wrong guesses do not hold up the search
+	if r.jobs <= reservedJobs {
 		return func() {}
 	}
 	ctx, cancel := context.WithCancel(context.WithValue(ctx, guessKey{}, true))
-	r.ahead = &lookahead{ctx: ctx, cores: semaphore.NewWeighted(int64(r.jobs - reserved))}
+	r.lookahead = &lookahead{ctx: ctx, cores: semaphore.NewWeighted(int64(r.jobs - reservedJobs))}
 	return func() {
 		cancel()
-		r.ahead.guesses.Wait()
-		r.ahead = nil
+		r.lookahead.guesses.Wait()
+		r.lookahead = nil
 	}
 }
 
 // Guess may call work in the background, to ask for trials that the search will probably need.
 func (r *Runner) Guess(work func(context.Context) error) {
-	if a := r.ahead; a != nil && a.cores.TryAcquire(1) {
-		a.start(work)
+	if a := r.lookahead; a != nil && a.cores.TryAcquire(1) {
+		a.startGuess(work)
 	}
 }
 
 // GuessEach is [Runner.Guess] for 0 to n − 1, which wait for a core in that order until they are withdrawn.
 func (r *Runner) GuessEach(n int, work func(ctx context.Context, i int) error) (withdraw func()) {
-	a := r.ahead
+	a := r.lookahead
 	if a == nil {
 		return func() {}
 	}
 	waiting, withdraw := context.WithCancel(a.ctx)
 	a.guesses.Go(func() {
 		for i := 0; i < n && a.cores.Acquire(waiting, 1) == nil; i++ {
-			a.start(func(ctx context.Context) error { return work(ctx, i) })
+			a.startGuess(func(ctx context.Context) error { return work(ctx, i) })
 		}
 	})
 	return withdraw
 }
 
-// start runs a guess that has taken a core.
-func (a *lookahead) start(work func(context.Context) error) {
+// startGuess runs a guess that has taken a core.
+func (a *lookahead) startGuess(work func(context.Context) error) {
 	a.guesses.Go(func() {
 		defer a.cores.Release(1)
 		_ = work(a.ctx) // the search meets the errors of the trials that it needs
 	})
 }
 
-// guessed is [Runner.Run] for a guess. It starts no policy program, because that may leave traces of its own.
-func (r *Runner) guessed(ctx context.Context, s *Spec) (*study.Trial, error) {
-	if t := r.store.peek(s.Digest); t != nil {
+// runGuess is [Runner.Run] for a guess. It starts no policy program, because that may leave traces of its own.
+func (r *Runner) runGuess(ctx context.Context, spec *Spec) (*study.Trial, error) {
+	if t := r.store.peek(spec.Digest); t != nil {
 		return t, nil
 	}
-	if s.Plan.Program != nil {
+	if spec.Plan.Program != nil {
 		return nil, errBusy
 	}
-	return r.simulateOnce(ctx, s)
+	return r.simulateOnce(ctx, spec)
 }
 
 // simulateOnce shares a trial between the search and its guesses, whichever asks first.
-func (r *Runner) simulateOnce(ctx context.Context, s *Spec) (*study.Trial, error) {
-	if r.ahead == nil {
-		return r.simulate(ctx, s)
+func (r *Runner) simulateOnce(ctx context.Context, spec *Spec) (*study.Trial, error) {
+	if r.lookahead == nil {
+		return r.simulate(ctx, spec)
 	}
 	for {
-		own := sync.OnceValues(func() (*study.Trial, error) {
-			t, err := r.simulate(ctx, s)
+		runOnce := sync.OnceValues(func() (*study.Trial, error) {
+			t, err := r.simulate(ctx, spec)
 			if err == errBusy {
-				r.ahead.trials.Delete(s.Digest)
+				r.lookahead.trialsByDigest.Delete(spec.Digest)
 			}
 			return t, err
 		})
-		first, _ := r.ahead.trials.LoadOrStore(s.Digest, own)
-		t, err := first.(func() (*study.Trial, error))()
+		sharedRun, _ := r.lookahead.trialsByDigest.LoadOrStore(spec.Digest, runOnce)
+		t, err := sharedRun.(func() (*study.Trial, error))()
 		if err != errBusy || IsGuess(ctx) {
 			return t, err
 		}

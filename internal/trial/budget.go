@@ -9,172 +9,172 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// budget aborts a trial once so many measured calls are sure to miss that the rest cannot reach the target.
-type budget struct {
-	sla    *metrics.SLA
-	target *study.Target
-	abort  func()
-	run    *run.Simulation
+// missBudget aborts a trial once so many measured calls are sure to miss that the rest cannot reach the target.
+type missBudget struct {
+	sla        *metrics.SLA
+	target     *study.Target
+	abort      func()
+	simulation *run.Simulation
 
-	dueMs float64 // the shortest bound on the time to a token
-	calls int     // the most that the run can send
-	pace  *pace   // nil unless the run repeats its tasks for a time, so that calls does not bound it
-	// whole says that every call is measured, so that one which is overdue has missed.
-	whole bool
-	// smooth says that assumed arrivals have no bursts, so that the warm-up has no more load than the window.
-	smooth bool
+	minDeadlineMs float64      // the shortest bound on the time to a token
+	maxCalls      int          // the most that the run can send
+	callRate      *rateTracker // nil unless the run repeats its tasks for a time, so that calls does not bound it
+	// allCallsMeasured says that every call is measured, so that one which is overdue has missed.
+	allCallsMeasured bool
+	// smoothArrivals says that assumed arrivals have no bursts, so that the warm-up has no more load than the window.
+	smoothArrivals bool
 
-	known          bool // where the window lies
-	startMs, endMs float64
-	seen           counts
-	mostlyTPOT     bool // most misses that aborted the trial exceeded the TPOT limit
+	isWindowKnown              bool // where the window lies
+	windowStartMs, windowEndMs float64
+	emittedCounts              outcomeCounts
+	mostlyTPOT                 bool // most misses that aborted the trial exceeded the TPOT limit
 }
 
-// counts holds the calls whose outcome is sure.
-type counts struct {
-	earlyMissed    int // ended, or were overdue, in the warm-up
-	earlyCompleted int // these are surely not measured
-	missed         int // arrived and ended in the window
-	late, slow     int // missed the bound on TTFT, and that on TPOT
+// outcomeCounts holds the calls whose outcome is sure.
+type outcomeCounts struct {
+	warmUpMisses           int // ended, or were overdue, in the warm-up
+	warmUpCompletions      int // these are surely not measured
+	windowMisses           int // arrived and ended in the window
+	ttftMisses, tpotMisses int // missed the bound on TTFT, and that on TPOT
 }
 
-// newBudget returns nil if the trial must run whole. Call begin before the run.
-func newBudget(s *Spec, abort func()) *budget {
-	p := s.Plan
-	if !s.Abort || p.SLA == nil {
+// newMissBudget returns nil if the trial must run whole. Call begin before the run.
+func newMissBudget(spec *Spec, abort func()) *missBudget {
+	plan := spec.Plan
+	if !spec.Abort || plan.SLA == nil {
 		return nil
 	}
-	b := &budget{sla: p.SLA, target: s.Target, abort: abort, dueMs: deadline(p.SLA, "")}
-	for _, class := range p.SLA.OwnTargets() {
-		b.dueMs = min(b.dueMs, deadline(p.SLA, class.Name))
+	b := &missBudget{sla: plan.SLA, target: spec.Target, abort: abort, minDeadlineMs: deadlineMs(plan.SLA, "")}
+	for _, class := range plan.SLA.OwnTargets() {
+		b.minDeadlineMs = min(b.minDeadlineMs, deadlineMs(plan.SLA, class.Name))
 	}
-	a := &p.Arrival
-	b.smooth = p.Assumed != nil && a.Rate != nil && !a.Capped() && a.CV == nil && a.Smoothness == nil && p.Window.WarmUp == nil
+	arrival := &plan.Arrival
+	b.smoothArrivals = plan.Assumed != nil && arrival.Rate != nil && !arrival.Capped() && arrival.CV == nil && arrival.Smoothness == nil && plan.Window.WarmUp == nil
 	return b
 }
 
 // begin takes the calls that a simulation has drawn.
-func (b *budget) begin(s *run.Simulation) {
+func (b *missBudget) begin(s *run.Simulation) {
 	p := s.Plan()
-	b.run = s
-	b.calls = min(s.Calls(), *cmp.Or(p.Limits.Requests, new(math.MaxInt)))
+	b.simulation = s
+	b.maxCalls = min(s.Calls(), *cmp.Or(p.Limits.Requests, new(math.MaxInt)))
 	if p.Arrival.Profile != nil {
-		b.pace = &pace{}
+		b.callRate = &rateTracker{}
 	}
-	b.whole = p.Window == metrics.Window{} && p.Arrival.Profile == nil && p.Arrival.SnapshotSeed == nil
+	b.allCallsMeasured = p.Window == metrics.Window{} && p.Arrival.Profile == nil && p.Arrival.SnapshotSeed == nil
 }
 
-// deadline returns the time after its arrival by which a call of a class needs its first token.
-func deadline(sla *metrics.SLA, class string) float64 {
+// deadlineMs returns the time after its arrival by which a call of a class needs its first token.
+func deadlineMs(sla *metrics.SLA, class string) float64 {
 	bounds, never := sla.For(class), math.Inf(1)
 	return min(*cmp.Or(bounds.TTFTMs, &never), *cmp.Or(bounds.E2EMs, &never))
 }
 
-// row counts a call that the run has handed out.
-func (b *budget) row(r *metrics.Row) {
-	if b.locate() {
-		b.add(&b.seen, r)
+// addRow counts a call that the run has handed out.
+func (b *missBudget) addRow(r *metrics.Row) {
+	if b.locateWindow() {
+		b.countCall(&b.emittedCounts, r)
 	}
 }
 
-// locate reports whether the window is known by now.
-func (b *budget) locate() bool {
-	if !b.known {
-		b.startMs, b.endMs, b.known = b.run.Window()
+// locateWindow reports whether the window is known by now.
+func (b *missBudget) locateWindow() bool {
+	if !b.isWindowKnown {
+		b.windowStartMs, b.windowEndMs, b.isWindowKnown = b.simulation.Window()
 	}
-	return b.known
+	return b.isWindowKnown
 }
 
-// add counts a call that has ended.
-func (b *budget) add(c *counts, r *metrics.Row) {
-	how := missOf(b.sla, r)
-	missed := how != 0
-	if how&lateFirst != 0 {
-		c.late++
+// countCall counts a call that has ended.
+func (b *missBudget) countCall(counts *outcomeCounts, r *metrics.Row) {
+	misses := missesOf(b.sla, r)
+	missed := misses != 0
+	if misses&missedTTFT != 0 {
+		counts.ttftMisses++
 	}
-	if how&slowTokens != 0 {
-		c.slow++
+	if misses&missedTPOT != 0 {
+		counts.tpotMisses++
 	}
-	isInWindow := r.ArrivalMs > b.startMs && r.EndMs < b.endMs
+	isInWindow := r.ArrivalMs > b.windowStartMs && r.EndMs < b.windowEndMs
 	switch {
-	case r.EndMs < b.startMs:
+	case r.EndMs < b.windowStartMs:
 		if missed {
-			c.earlyMissed++
+			counts.warmUpMisses++
 		}
 		if r.Status == metrics.Completed {
-			c.earlyCompleted++
+			counts.warmUpCompletions++
 		}
-	case missed && (b.whole || isInWindow):
-		c.missed++
+	case missed && (b.allCallsMeasured || isInWindow):
+		counts.windowMisses++
 	}
 }
 
-// review adds the misses that have not been handed out yet: calls that have ended behind an open one, and
+// abortIfExhausted adds the misses that have not been handed out yet: calls that have ended behind an open one, and
 // calls that no scheduler had admitted by their deadline.
 //
 // It also aborts a trial that is swamped while its load still builds up: the misses of the warm-up alone
 // are more than the target allows of the window.
-func (b *budget) review(nowMs float64, l *metrics.Ledger) {
-	if b.pace != nil {
-		b.pace.see(nowMs, l.Len())
+func (b *missBudget) abortIfExhausted(nowMs float64, ledger *metrics.Ledger) {
+	if b.callRate != nil {
+		b.callRate.observe(nowMs, ledger.Len())
 	}
-	if !b.locate() {
+	if !b.locateWindow() {
 		return
 	}
-	c, warming := b.seen, nowMs < b.startMs
-	l.Held(func(r *metrics.Row) bool {
+	counts, inWarmUp := b.emittedCounts, nowMs < b.windowStartMs
+	ledger.Held(func(r *metrics.Row) bool {
 		waitedMs := nowMs - r.ArrivalMs
-		overdue := r.Admissions == 0 && waitedMs > deadline(b.sla, r.Class)
+		overdue := r.Admissions == 0 && waitedMs > deadlineMs(b.sla, r.Class)
 		switch {
 		case r.Status != metrics.Open:
 			if r.Handoff == nil { // the times of a hand-off are complete only when it is handed out
-				b.add(&c, r)
+				b.countCall(&counts, r)
 			}
-		case overdue && b.whole:
-			c.late++
-			c.missed++
-		case overdue && warming:
-			c.late++
-			c.earlyMissed++
+		case overdue && b.allCallsMeasured:
+			counts.ttftMisses++
+			counts.windowMisses++
+		case overdue && inWarmUp:
+			counts.ttftMisses++
+			counts.warmUpMisses++
 		}
-		return warming || waitedMs > b.dueMs
+		return inWarmUp || waitedMs > b.minDeadlineMs
 	})
-	calls := float64(b.calls)
-	if b.pace != nil {
-		calls = float64(l.Len()) + b.pace.most(b.endMs-nowMs)
+	maxCalls := float64(b.maxCalls)
+	if b.callRate != nil {
+		maxCalls = float64(ledger.Len()) + b.callRate.maxCallsIn(b.windowEndMs-nowMs)
 	}
 	reaches := func(calls float64, missed int) bool { return b.target.Reaches(1 - float64(missed)/max(1, calls)) }
-	swamped := b.smooth && !reaches(calls*(1-b.startMs/b.endMs), c.earlyMissed)
-	if swamped || !reaches(calls-float64(c.earlyCompleted), c.missed) {
-		b.mostlyTPOT = c.slow > c.late
+	overloaded := b.smoothArrivals && !reaches(maxCalls*(1-b.windowStartMs/b.windowEndMs), counts.warmUpMisses)
+	if overloaded || !reaches(maxCalls-float64(counts.warmUpCompletions), counts.windowMisses) {
+		b.mostlyTPOT = counts.tpotMisses > counts.ttftMisses
 		b.abort()
 	}
 }
 
-// pace follows how fast a steady population sends its calls. That depends on the fleet, but users who
+// rateTracker follows how fast a steady population sends its calls. That depends on the fleet, but users who
 // have not been held up yet, as at the start, send as fast as they ever will.
-type pace struct {
-	sinceMs float64
-	calls   int     // until sinceMs
-	peak    float64 // calls per ms in the busiest minute
+type rateTracker struct {
+	sinceMs        float64
+	numCalls       int     // until sinceMs
+	peakCallsPerMs float64 // calls per ms in the busiest minute
 }
 
-// see takes the number of calls so far.
-func (p *pace) see(nowMs float64, calls int) {
+// observe takes the number of calls so far.
+func (t *rateTracker) observe(nowMs float64, calls int) {
 	const minuteMs = 60e3
-	if nowMs-p.sinceMs < minuteMs {
+	if nowMs-t.sinceMs < minuteMs {
 		return
 	}
-	p.peak = max(p.peak, float64(calls-p.calls)/(nowMs-p.sinceMs))
-	p.sinceMs = nowMs
-	p.calls = calls
+	t.peakCallsPerMs = max(t.peakCallsPerMs, float64(calls-t.numCalls)/(nowMs-t.sinceMs))
+	t.sinceMs = nowMs
+	t.numCalls = calls
 }
 
-// most returns more calls than the users will send in a time.
-func (p *pace) most(ms float64) float64 {
-	const allowance = 1.5
-	if p.peak == 0 {
+// maxCallsIn returns more calls than the users will send in a time.
+func (t *rateTracker) maxCallsIn(ms float64) float64 {
+	const safetyFactor = 1.5
+	if t.peakCallsPerMs == 0 {
 		return math.Inf(1)
 	}
-	return float64(allowance * p.peak * max(0, ms))
+	return float64(safetyFactor * t.peakCallsPerMs * max(0, ms))
 }

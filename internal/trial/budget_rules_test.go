@@ -34,11 +34,11 @@ func TestATrialIsAbortedOnceItsTargetIsOutOfReach(t *testing.T) {
 		{smooth, 499, "0:101 450", false}, {smooth, 499, "0:101 300", true}, {smooth, 500, "0:101 300", false}, {windowed, 499, "0:101 300", false},
 	} {
 		aborted := false
-		b := newBudget(&Spec{Abort: true, Plan: &run.Plan{SLA: &metrics.SLA{TTFTMs: new(100.0), E2EMs: new(500.0)}}, Target: &study.Target{Attain: 0.8}}, func() { aborted = true })
-		b.calls, b.known, b.endMs = 10, true, 1000
-		b.whole, b.smooth = c.kind == whole, c.kind == smooth
-		if !b.whole {
-			b.startMs = 500
+		b := newMissBudget(&Spec{Abort: true, Plan: &run.Plan{SLA: &metrics.SLA{TTFTMs: new(100.0), E2EMs: new(500.0)}}, Target: &study.Target{Attain: 0.8}}, func() { aborted = true })
+		b.maxCalls, b.isWindowKnown, b.windowEndMs = 10, true, 1000
+		b.allCallsMeasured, b.smoothArrivals = c.kind == whole, c.kind == smooth
+		if !b.allCallsMeasured {
+			b.windowStartMs = 500
 		}
 		var ledger metrics.Ledger
 		for _, call := range strings.Fields(c.calls) {
@@ -49,20 +49,20 @@ func TestATrialIsAbortedOnceItsTargetIsOutOfReach(t *testing.T) {
 				r.FirstMs, r.LastMs, r.EndMs = arrivalMs+ttftMs, arrivalMs+ttftMs, arrivalMs+ttftMs
 			}
 		}
-		b.review(c.nowMs, &ledger)
+		b.abortIfExhausted(c.nowMs, &ledger)
 		expect.Same(t, c, []bool{aborted, b.mostlyTPOT}, []bool{c.want, false})
 	}
 }
 
 func TestUsersSendAtMostHalfAgainAsFastAsInTheirBusiestMinute(t *testing.T) {
-	var p pace
-	p.see(59_999, 600)
-	expect.Same(t, "before a minute", p.most(1), math.Inf(1))
-	p.see(60_000, 60)
-	p.see(120_000, 180)
-	p.see(180_000, 190)
-	expect.Near(t, "in ten seconds", p.most(10_000), 30)
-	expect.Same(t, "after the end", p.most(-1), 0)
+	var p rateTracker
+	p.observe(59_999, 600)
+	expect.Same(t, "before a minute", p.maxCallsIn(1), math.Inf(1))
+	p.observe(60_000, 60)
+	p.observe(120_000, 180)
+	p.observe(180_000, 190)
+	expect.Near(t, "in ten seconds", p.maxCallsIn(10_000), 30)
+	expect.Same(t, "after the end", p.maxCallsIn(-1), 0)
 }
 
 func TestARunnerRunsScoresAndStoresEachTrialOnce(t *testing.T) {
@@ -103,6 +103,6 @@ func TestARunnerRunsScoresAndStoresEachTrialOnce(t *testing.T) {
 
 	changing := &run.Result{ClockMs: 7.2e6, Summary: &metrics.Summary{Scaling: &metrics.Scaling{FleetUse: metrics.FleetUse{Stopped: 1}}}}
 	changing.Summary.Scaling.GPUHours, changing.Summary.Scaling.USD = 5, new(12.0)
-	gpus, usd := cost(nil, changing)
+	gpus, usd := runCost(nil, changing)
 	expect.Same(t, "means over two hours", []float64{*gpus, *usd}, []float64{2.5, 6})
 }

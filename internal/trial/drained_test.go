@@ -14,17 +14,17 @@ func TestAFleetDrainsAfterItsPeakOrInALongPause(t *testing.T) {
 		"the peak comes last":           {[]part{{300, 2}, {6, 0}, {15, 5}}, false},
 		"a long pause before the peak":  {[]part{{300, 2}, {20, 0}, {15, 5}}, true},
 	} {
-		var calls []call
+		var calls []scoredCall
 		atMs := 0.0
 		for _, p := range c.parts {
 			for range int(p.minutes) {
 				if p.takes > 0 {
-					calls = append(calls, call{arrivalMs: atMs, endMs: atMs + 60e3*p.takes})
+					calls = append(calls, scoredCall{arrivalMs: atMs, endMs: atMs + 60e3*p.takes})
 				}
 				atMs += 60e3
 			}
 		}
-		if drained(calls) != c.want {
+		if queueDrains(calls) != c.want {
 			t.Errorf("%s: drained is %v", name, !c.want)
 		}
 	}
@@ -33,11 +33,11 @@ func TestAFleetDrainsAfterItsPeakOrInALongPause(t *testing.T) {
 func TestALoadEbbsInAWholeQuarterAfterItsPeak(t *testing.T) {
 	// Each digit is a quarter of an hour, with one call that takes so many seconds.
 	for quarters, want := range map[string]bool{"5555": false, "5945": true, "5955": false, "594": false, "83396": false, "1259": false} {
-		var calls []call
+		var calls []scoredCall
 		for i, digit := range quarters {
-			calls = append(calls, call{arrivalMs: float64(i * quarterMs), endMs: float64(i*quarterMs + 1000*int(digit-'0'))})
+			calls = append(calls, scoredCall{arrivalMs: float64(i * quarterHourMs), endMs: float64(i*quarterHourMs + 1000*int(digit-'0'))})
 		}
-		if ebbs(calls) != want {
+		if loadSubsides(calls) != want {
 			t.Errorf("%s: ebbs is %v", quarters, !want)
 		}
 	}

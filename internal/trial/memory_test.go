@@ -15,10 +15,10 @@ import (
 
 func TestTheMemoryLimitsTheTrialsAtOnce(t *testing.T) {
 	r := NewRunner(8, nil)
-	r.memory.Bytes = 4 << 30
+	r.memoryLimit.Bytes = 4 << 30
 	for calls, want := range map[int]int64{1e5: 8, 1e6: 3, 1e7: 1} {
 		s := &Spec{Plan: &run.Plan{}, Trace: &tasks.Derived{Counts: trace.Report{Calls: calls}}}
-		if got := cluster.MaxRanks / r.weigh(s); got != want {
+		if got := cluster.MaxRanks / r.admissionWeight(s); got != want {
 			t.Errorf("%d trials of %d calls run at once, want %d", got, calls, want)
 		}
 	}
@@ -27,11 +27,11 @@ func TestTheMemoryLimitsTheTrialsAtOnce(t *testing.T) {
 // The copies of a closed loop may take 128 MiB, which is half of what the trials have here.
 func TestSharedTrafficLeavesLessMemoryToTheTrials(t *testing.T) {
 	r := NewRunner(8, nil)
-	r.memory.Bytes = 512 << 20
+	r.memoryLimit.Bytes = 512 << 20
 	s := &Spec{Plan: &run.Plan{}, Trace: &tasks.Derived{Counts: trace.Report{Calls: 1e5}}}
-	expect.Same(t, "trials of 60 MB at once", cluster.MaxRanks/r.weigh(s), 4)
-	traffic := frommeans.Traffic{Input: 100, Output: 10, Draws: r.draws}
+	expect.Same(t, "trials of 60 MB at once", cluster.MaxRanks/r.admissionWeight(s), 4)
+	traffic := frommeans.Traffic{Input: 100, Output: 10, Draws: r.sharedTraffic}
 	_, err := traffic.Load(&workload.Settings{Users: new(2)}, &metrics.Window{}, 1, false)
 	expect.NoError(t, err)
-	expect.Same(t, "beside the traffic", cluster.MaxRanks/r.weigh(s), 2)
+	expect.Same(t, "beside the traffic", cluster.MaxRanks/r.admissionWeight(s), 2)
 }

@@ -32,25 +32,25 @@ type Runner struct {
 	// Progress, if set, is called after each trial with the number of trials so far, one call at a time.
 	Progress func(done int)
 
-	jobs   int
-	ranks  *semaphore.Weighted // limits both the running trials and their memory
-	store  *Store
-	memory memory.Limit
-	draws  *frommeans.Draws // the assumed traffic that the trials share
-	ahead  *lookahead       // nil outside [Runner.LookAhead]
+	jobs          int
+	rankSlots     *semaphore.Weighted // limits both the running trials and their memory
+	store         *Store
+	memoryLimit   memory.Limit
+	sharedTraffic *frommeans.Draws // the assumed traffic that the trials share
+	lookahead     *lookahead       // nil outside [Runner.LookAhead]
 
-	calls atomic.Int64 // see [Runner.Calls]
+	numCalls atomic.Int64 // see [Runner.Calls]
 
-	mu    sync.Mutex
-	done  int
-	known map[string]func() (*study.Trial, error) // by digest
+	mu             sync.Mutex
+	numDone        int
+	trialsByDigest map[string]func() (*study.Trial, error) // by digest
 }
 
 // The running trials and the traffic that they share take a share of the memory, of which that traffic may take a part.
 // The traces and the collector need the rest.
 const (
-	trialsShare = 0.5
-	drawsShare  = trialsShare / 2
+	trialsMemoryFraction  = 0.5
+	trafficMemoryFraction = trialsMemoryFraction / 2
 )
 
 // NewRunner returns a runner of so many trials at once, or of one for each core if jobs is 0. store may be nil.
@@ -58,9 +58,9 @@ func NewRunner(jobs int, store *Store) *Runner {
 	jobs = cmp.Or(jobs, runtime.GOMAXPROCS(0))
 	limit := memory.Available()
 	return &Runner{
-		jobs: jobs, ranks: semaphore.NewWeighted(cluster.MaxRanks), store: store, memory: limit,
-		draws: &frommeans.Draws{MostBytes: drawsShare * limit.Bytes},
-		known: map[string]func() (*study.Trial, error){},
+		jobs: jobs, rankSlots: semaphore.NewWeighted(cluster.MaxRanks), store: store, memoryLimit: limit,
+		sharedTraffic:  &frommeans.Draws{MostBytes: trafficMemoryFraction * limit.Bytes},
+		trialsByDigest: map[string]func() (*study.Trial, error){},
 	}
 }
 
@@ -75,27 +75,27 @@ func (r *Runner) Each(ctx context.Context, n int, work func(ctx context.Context,
 }
 
 // admit waits until a trial may run, and returns the function that ends its turn. A guess does not wait.
-func (r *Runner) admit(ctx context.Context, s *Spec) (release func(), err error) {
-	weight := r.weigh(s)
+func (r *Runner) admit(ctx context.Context, spec *Spec) (release func(), err error) {
+	weight := r.admissionWeight(spec)
 	if !IsGuess(ctx) {
-		err = r.ranks.Acquire(ctx, weight)
-	} else if 2*weight > cluster.MaxRanks || !r.ranks.TryAcquire(weight) {
+		err = r.rankSlots.Acquire(ctx, weight)
+	} else if 2*weight > cluster.MaxRanks || !r.rankSlots.TryAcquire(weight) {
 		err = errBusy
 	}
-	return func() { r.ranks.Release(weight) }, err
+	return func() { r.rankSlots.Release(weight) }, err
 }
 
-// weigh returns a trial's share of the ranks, of the jobs or of the memory, whichever is largest, in ranks.
-func (r *Runner) weigh(s *Spec) int64 {
-	p := s.Plan
+// admissionWeight returns a trial's share of the ranks, of the jobs or of the memory, whichever is largest, in ranks.
+func (r *Runner) admissionWeight(spec *Spec) int64 {
+	p := spec.Plan
 	ranks := int64(0)
 	for i := range p.Pools {
 		ranks += int64(p.Pools[i].Instances) * int64(p.Pools[i].Engine.DPSize)
 	}
-	if r.memory.Bytes > 0 {
-		free := max(1, float64(trialsShare*r.memory.Bytes)-r.draws.Bytes())
-		share := p.LikelyBytes(s.Trace, s.Variation) / free
-		ranks = max(ranks, int64(min(1, share)*cluster.MaxRanks))
+	if r.memoryLimit.Bytes > 0 {
+		freeBytes := max(1, float64(trialsMemoryFraction*r.memoryLimit.Bytes)-r.sharedTraffic.Bytes())
+		memoryFraction := p.LikelyBytes(spec.Trace, spec.Variation) / freeBytes
+		ranks = max(ranks, int64(min(1, memoryFraction)*cluster.MaxRanks))
 	}
 	return min(max(ranks, int64(cluster.MaxRanks/r.jobs)), cluster.MaxRanks)
 }
@@ -104,9 +104,9 @@ func (r *Runner) weigh(s *Spec) int64 {
 func (r *Runner) Count() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.done++
+	r.numDone++
 	if r.Progress != nil {
-		r.Progress(r.done)
+		r.Progress(r.numDone)
 	}
 }
 
@@ -118,7 +118,7 @@ func (r *Runner) Rows(ctx context.Context, p *run.Plan, t trace.Trace, row func(
 	}
 	defer release()
 	defer r.Count()
-	end, err := run.Rows(ctx, p, t, run.Options{Workers: 1, Row: row, Task: task, Draws: r.draws})
+	end, err := run.Rows(ctx, p, t, run.Options{Workers: 1, Row: row, Task: task, Draws: r.sharedTraffic})
 	return end.ClockMs, cmp.Or(ctx.Err(), input.Unchanged(), err)
 }
 
@@ -145,107 +145,107 @@ type Spec struct {
 
 // Run is [Runner.Outcome] for a search that may ask for a trial again: it remembers each by its digest.
 // The caller must not modify the result.
-func (r *Runner) Run(ctx context.Context, s Spec) (*study.Trial, error) {
+func (r *Runner) Run(ctx context.Context, spec Spec) (*study.Trial, error) {
 	if IsGuess(ctx) {
-		return r.guessed(ctx, &s)
+		return r.runGuess(ctx, &spec)
 	}
 	r.mu.Lock()
-	outcome := r.known[s.Digest]
+	outcome := r.trialsByDigest[spec.Digest]
 	if outcome == nil {
 		outcome = sync.OnceValues(func() (*study.Trial, error) {
-			t, err := r.Outcome(ctx, s)
+			t, err := r.Outcome(ctx, spec)
 			if err == nil {
-				r.calls.Add(int64(t.Calls))
+				r.numCalls.Add(int64(t.Calls))
 			}
 			return t, err
 		})
-		r.known[s.Digest] = outcome
+		r.trialsByDigest[spec.Digest] = outcome
 	}
 	r.mu.Unlock()
 	return outcome()
 }
 
 // Calls returns the calls of the distinct trials of [Runner.Run], whether they were stored or not.
-func (r *Runner) Calls() int { return int(r.calls.Load()) }
+func (r *Runner) Calls() int { return int(r.numCalls.Load()) }
 
 // Outcome returns a trial from the store, or else runs and stores it. An error means that the trial was
 // interrupted, failed or could not be stored, or that one of the study's files has changed.
-func (r *Runner) Outcome(ctx context.Context, s Spec) (*study.Trial, error) {
+func (r *Runner) Outcome(ctx context.Context, spec Spec) (*study.Trial, error) {
 	defer r.Count()
-	t, err := r.outcome(ctx, &s)
-	if err == nil && s.Ended != nil {
-		s.Ended(t)
+	t, err := r.loadOrSimulate(ctx, &spec)
+	if err == nil && spec.Ended != nil {
+		spec.Ended(t)
 	}
 	return t, err
 }
 
-func (r *Runner) outcome(ctx context.Context, s *Spec) (*study.Trial, error) {
-	if t := r.store.Get(s.Digest); t != nil {
+func (r *Runner) loadOrSimulate(ctx context.Context, spec *Spec) (*study.Trial, error) {
+	if t := r.store.Get(spec.Digest); t != nil {
 		return t, input.Unchanged()
 	}
-	t, err := r.simulateOnce(ctx, s)
+	t, err := r.simulateOnce(ctx, spec)
 	if err := cmp.Or(input.Unchanged(), err); err != nil { // a change is the cause of any other error
 		return nil, err
 	}
 	if t.Status == study.Refused { // a missing file may be there next time
 		return t, nil
 	}
-	return t, r.store.Put(t, s.Plan.Program != nil)
+	return t, r.store.Put(t, spec.Plan.Program != nil)
 }
 
 // Reused returns how many trials came from earlier commands, and how many there were in all.
-func (r *Runner) Reused() (reused, all int) {
+func (r *Runner) Reused() (reused, total int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.store.Reused(), r.done
+	return r.store.Reused(), r.numDone
 }
 
-func (r *Runner) simulate(ctx context.Context, s *Spec) (*study.Trial, error) {
-	release, err := r.admit(ctx, s)
+func (r *Runner) simulate(ctx context.Context, spec *Spec) (*study.Trial, error) {
+	release, err := r.admit(ctx, spec)
 	if err != nil {
 		return nil, err
 	}
 	defer release()
-	running, abort := context.WithCancel(ctx)
+	runCtx, abort := context.WithCancel(ctx)
 	defer abort()
-	scorer := NewScorer(s.Plan.SLA, s.Target)
+	scorer := NewScorer(spec.Plan.SLA, spec.Target)
 	options := run.Options{
 		Workers: 1, Row: scorer.Add, Task: scorer.Task, NoSources: true,
-		RangeCheck: s.RangeCheck, CapacityCheck: s.CapacityCheck,
+		RangeCheck: spec.RangeCheck, CapacityCheck: spec.CapacityCheck,
 	}
-	options.Variation = s.Variation
-	options.Draws = r.draws
-	options.NoGaps = s.NoGaps
+	options.Variation = spec.Variation
+	options.Draws = r.sharedTraffic
+	options.NoGaps = spec.NoGaps
 	options.NoPartialSummary = true
-	budget := newBudget(s, abort)
+	budget := newMissBudget(spec, abort)
 	if budget != nil {
-		options.Review = budget.review
+		options.Review = budget.abortIfExhausted
 		options.Row = func(r *metrics.Row) {
 			scorer.Add(r)
-			budget.row(r)
+			budget.addRow(r)
 		}
 	}
-	if s.Today {
-		scorer.log, err = measurement.NewSample(s.Trace, s.Plan.SLA)
+	if spec.Today {
+		scorer.loggedSample, err = measurement.NewSample(spec.Trace, spec.Plan.SLA)
 		if err != nil {
 			return nil, err
 		}
 	}
-	t := &study.Trial{Digest: s.Digest, Status: study.Refused}
-	simulation, err := run.NewContext(ctx, s.Plan, s.Trace, options)
+	t := &study.Trial{Digest: spec.Digest, Status: study.Refused}
+	simulation, err := run.NewContext(ctx, spec.Plan, spec.Trace, options)
 	if errors.As(err, new(*input.ChangedError)) {
 		return nil, err
 	}
 	if err != nil {
-		t = s.Refusal(err)
-		t.Digest = s.Digest
+		t = spec.Refusal(err)
+		t.Digest = spec.Digest
 		return t, nil
 	}
 	if budget != nil {
 		budget.begin(simulation)
 	}
 	simulation.AbandonWith(ctx)
-	result, err := simulation.Run(running)
+	result, err := simulation.Run(runCtx)
 	switch {
 	case ctx.Err() != nil:
 		return nil, ctx.Err()
@@ -255,14 +255,14 @@ func (r *Runner) simulate(ctx context.Context, s *Spec) (*study.Trial, error) {
 	case err != nil:
 		return nil, err
 	case result.Info.Interrupted:
-		t.Status, t.Reason = study.Aborted, fmt.Sprintf("more than %.4g %% of the requests missed the SLO", 100*(1-s.Target.Attain))
+		t.Status, t.Reason = study.Aborted, fmt.Sprintf("more than %.4g %% of the requests missed the SLO", 100*(1-spec.Target.Attain))
 		t.Calls = len(scorer.calls)
 		t.MostlyTPOT = budget != nil && budget.mostlyTPOT
 	default:
-		t, err = scorer.Trial(s.Digest, result.Summary)
+		t, err = scorer.Trial(spec.Digest, result.Summary)
 	}
 	if err == nil {
-		t.GPUs, t.USDPerHour = cost(s.Plan, result)
+		t.GPUs, t.USDPerHour = runCost(spec.Plan, result)
 		if result.FullPool != metrics.Aggregated {
 			t.FullPool = result.FullPool.String()
 		}
@@ -270,9 +270,9 @@ func (r *Runner) simulate(ctx context.Context, s *Spec) (*study.Trial, error) {
 	return t, err
 }
 
-// cost returns the GPUs of a run and their price, which is nil unless every pool has one. If the
+// runCost returns the GPUs of a run and their price, which is nil unless every pool has one. If the
 // fleet changed, they are means over time.
-func cost(p *run.Plan, r *run.Result) (gpus, usdPerHour *float64) {
+func runCost(p *run.Plan, r *run.Result) (gpus, usdPerHour *float64) {
 	if r.Summary == nil {
 		return Cost(p.Pools)
 	}

@@ -46,7 +46,7 @@ func TestLostAndClippedCallsAndLateTasksAreCountedAsMisses(t *testing.T) {
 	got, err := NewScorer(nil, &study.Target{}).Trial("d", summary)
 	expect.NoError(t, err)
 	expect.Same(t, "misses, saturation and span", fmt.Sprint(got.Misses, got.Saturated, got.SpanMs), fmt.Sprint(study.Misses{NotCompleted: 5, Tasks: 1}, false, 0))
-	expect.Same(t, "a clipped call", missOf(nil, &metrics.Row{Status: metrics.Completed, Reason: metrics.ContextClipped}), notCompleted)
+	expect.Same(t, "a clipped call", missesOf(nil, &metrics.Row{Status: metrics.Completed, Reason: metrics.ContextClipped}), notCompleted)
 	expect.Near(t, "prices to nine digits", Round(1.0000000014), 1.000000001)
 }
 
@@ -54,9 +54,9 @@ func TestATrialWeighsAtLeastItsRanks(t *testing.T) {
 	pool := run.Pool{Instances: cluster.MaxRanks / 16}
 	pool.Engine.DPSize = 2
 	r := NewRunner(8, nil)
-	r.memory.Bytes = 0
+	r.memoryLimit.Bytes = 0
 	for pools, want := range map[int]int{0: cluster.MaxRanks / 8, 2: cluster.MaxRanks / 4, 9: cluster.MaxRanks} {
-		expect.Same(t, pools, r.weigh(&Spec{Plan: &run.Plan{Pools: slices.Repeat([]run.Pool{pool}, pools)}}), want)
+		expect.Same(t, pools, r.admissionWeight(&Spec{Plan: &run.Plan{Pools: slices.Repeat([]run.Pool{pool}, pools)}}), want)
 	}
 }
 
@@ -70,9 +70,9 @@ func TestOnlyAssumedPoissonArrivalsAreSmooth(t *testing.T) {
 		plan := &run.Plan{Assumed: &frommeans.Traffic{}, SLA: &metrics.SLA{E2EMs: new(500.0), Classes: &[]metrics.ClassSLA{{Name: "chat", TTFTMs: new(90.0)}}}}
 		plan.Arrival.Rate = new(1.0)
 		change(plan)
-		b := newBudget(&Spec{Abort: true, Plan: plan}, nil)
-		expect.Same(t, i, b.smooth, i == 0)
-		expect.Near(t, "the shortest deadline", b.dueMs, 90)
+		b := newMissBudget(&Spec{Abort: true, Plan: plan}, nil)
+		expect.Same(t, i, b.smoothArrivals, i == 0)
+		expect.Near(t, "the shortest deadline", b.minDeadlineMs, 90)
 	}
 }
 

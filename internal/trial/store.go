@@ -22,12 +22,12 @@ type Store struct {
 	// Overwrite hides the trials of earlier commands.
 	Overwrite bool
 
-	own    sync.Map // the digests that this process has stored
-	reused atomic.Int64
+	writtenDigests sync.Map // the digests that this process has stored
+	numReused      atomic.Int64
 }
 
-// stored is the content of a file.
-type stored struct {
+// trialFile is the content of a file.
+type trialFile struct {
 	Trial json.RawMessage `json:"trial"`
 	CRC32 uint32          `json:"crc32"` // checksum of the bytes of Trial
 	// Program says that a policy program took part, which may have read files that no digest covers.
@@ -40,7 +40,7 @@ func (s *Store) path(digest string) string { return filepath.Join(s.Dir, digest+
 func (s *Store) Get(digest string) *study.Trial {
 	t := s.peek(digest)
 	if t != nil {
-		s.reused.Add(1)
+		s.numReused.Add(1)
 	}
 	return t
 }
@@ -50,18 +50,18 @@ func (s *Store) peek(digest string) *study.Trial {
 	if s == nil {
 		return nil
 	}
-	if _, own := s.own.Load(digest); own || s.Overwrite { // so that the count of reused trials does not depend on timing
+	if _, writtenHere := s.writtenDigests.Load(digest); writtenHere || s.Overwrite { // so that the count of reused trials does not depend on timing
 		return nil
 	}
-	t := decode(read(s.path(digest)))
+	t := decodeTrial(readRegularFile(s.path(digest)))
 	if t == nil || t.Digest != digest {
 		return nil
 	}
 	return t
 }
 
-// read returns the content of a regular file, or nothing.
-func read(path string) []byte {
+// readRegularFile returns the content of a regular file, or nothing.
+func readRegularFile(path string) []byte {
 	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
 		return nil
 	}
@@ -74,22 +74,22 @@ func (s *Store) Reused() int {
 	if s == nil {
 		return 0
 	}
-	return int(s.reused.Load())
+	return int(s.numReused.Load())
 }
 
 // DropPrograms removes the trials in which a policy program took part.
 func (s *Store) DropPrograms() error {
 	entries, err := os.ReadDir(s.Dir)
 	for _, e := range entries {
-		if path := filepath.Join(s.Dir, e.Name()); gjson.GetBytes(read(path), "program").Bool() {
+		if path := filepath.Join(s.Dir, e.Name()); gjson.GetBytes(readRegularFile(path), "program").Bool() {
 			err = errors.Join(err, os.Remove(path))
 		}
 	}
 	return err
 }
 
-func decode(text []byte) (t *study.Trial) {
-	var file stored
+func decodeTrial(text []byte) (t *study.Trial) {
+	var file trialFile
 	if json.Unmarshal(text, &file) != nil || crc32.ChecksumIEEE(file.Trial) != file.CRC32 || json.Unmarshal(file.Trial, &t) != nil {
 		return nil
 	}
@@ -97,17 +97,17 @@ func decode(text []byte) (t *study.Trial) {
 }
 
 // Put stores a trial, and whether a policy program took part. Its file appears whole or not at all.
-func (s *Store) Put(t *study.Trial, program bool) error {
+func (s *Store) Put(t *study.Trial, usedProgram bool) error {
 	if s == nil {
 		return nil
 	}
 	text, err := json.Marshal(t)
 	if err == nil {
-		text, err = json.Marshal(stored{text, crc32.ChecksumIEEE(text), program})
+		text, err = json.Marshal(trialFile{text, crc32.ChecksumIEEE(text), usedProgram})
 	}
 	if err != nil {
 		return err
 	}
-	s.own.Store(t.Digest, true)
+	s.writtenDigests.Store(t.Digest, true)
 	return atomicfile.WriteFile(s.path(t.Digest), append(text, '\n'))
 }

@@ -62,7 +62,7 @@ func TestTheStoreReturnsATrialWholeOrNotAtAll(t *testing.T) {
 	for i := range len(text) - 1 {
 		flipped := append([]byte{}, text...)
 		flipped[i] ^= 1
-		if decode(text[:i]) != nil || decode(flipped) != nil {
+		if decodeTrial(text[:i]) != nil || decodeTrial(flipped) != nil {
 			t.Errorf("damage at byte %d passed", i)
 		}
 	}
@@ -75,7 +75,7 @@ func FuzzStoredTrial(f *testing.F) {
 	f.Add([]byte(`{"trial":{"digest":"d"},"crc32":1}`))
 	f.Add([]byte(`{"trial":null,"crc32":634125391}`))
 	f.Fuzz(func(t *testing.T, text []byte) {
-		if got := decode(text); got != nil && !math.IsNaN(got.Figure("absent.key")) {
+		if got := decodeTrial(text); got != nil && !math.IsNaN(got.Figure("absent.key")) {
 			t.Error("a figure without a key")
 		}
 	})

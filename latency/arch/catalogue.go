@@ -30,61 +30,61 @@ func ReadCatalogue(file string, text []byte) (list []*Model, err error) {
 	if err != nil {
 		return nil, err
 	}
-	return readEntries(file, t, t.Rows())
+	return readModels(file, t, t.Rows())
 }
 
 // builtInRows holds the rows of each name and alias. Most runs name one model, and reading all would take
 // a thirtieth of their time.
-var builtInRows = table.Embedded("models.csv", builtIn, func(file string, text []byte) (*rowsByName, error) {
+var builtInRows = table.Embedded("models.csv", builtIn, func(file string, text []byte) (*catalogueIndex, error) {
 	t, err := table.Read(file, bytes.NewReader(text))
 	if err != nil {
 		return nil, err
 	}
-	x := &rowsByName{table: t, rows: map[string][]*table.Row{}, names: map[string]string{}, contexts: map[string]int{}}
+	index := &catalogueIndex{table: t, rowsByName: map[string][]*table.Row{}, nameByAlias: map[string]string{}, positionsByAlias: map[string]int{}}
 	for r := range t.Rows() {
 		name := strings.ToLower(r.Word("name"))
-		x.rows[name] = append(x.rows[name], r)
+		index.rowsByName[name] = append(index.rowsByName[name], r)
 		for word := range strings.FieldsSeq(name + " " + strings.ToLower(r.Word("aliases"))) {
-			alias, context, own := strings.Cut(word, "@")
-			x.names[alias] = cmp.Or(x.names[alias], name)
-			if own {
-				x.contexts[alias], err = strconv.Atoi(context)
+			alias, positions, hasPositions := strings.Cut(word, "@")
+			index.nameByAlias[alias] = cmp.Or(index.nameByAlias[alias], name)
+			if hasPositions {
+				index.positionsByAlias[alias], err = strconv.Atoi(positions)
 				if err != nil {
 					return nil, fmt.Errorf("%s:%d: aliases: %w", file, r.Line(), err)
 				}
 			}
 		}
 	}
-	return x, nil
+	return index, nil
 })
 
-type rowsByName struct {
-	mutex sync.Mutex // reading cells changes the table
-	table *table.Table
-	rows  map[string][]*table.Row
-	names map[string]string // by alias
-	// contexts holds the positions of the aliases that differ from their row.
-	contexts map[string]int
+type catalogueIndex struct {
+	mutex       sync.Mutex // reading cells changes the table
+	table       *table.Table
+	rowsByName  map[string][]*table.Row
+	nameByAlias map[string]string // by alias
+	// positionsByAlias holds the positions of the aliases that differ from their row.
+	positionsByAlias map[string]int
 }
 
-// model reads the model of a name or alias in lower case, or returns nil.
-func (x *rowsByName) model(alias string) *Model {
-	x.mutex.Lock()
-	defer x.mutex.Unlock()
-	list, err := readEntries("models.csv", x.table, slices.Values(x.rows[x.names[alias]]))
+// readModel reads the model of a name or alias in lower case, or returns nil.
+func (c *catalogueIndex) readModel(alias string) *Model {
+	c.mutex.Lock()
+	defer c.mutex.Unlock()
+	models, err := readModels("models.csv", c.table, slices.Values(c.rowsByName[c.nameByAlias[alias]]))
 	if err != nil {
 		panic(err) // as for every embedded table
 	}
-	if len(list) == 0 {
+	if len(models) == 0 {
 		return nil
 	}
-	m := list[0]
-	m.Positions = cmp.Or(x.contexts[alias], m.Positions)
+	m := models[0]
+	m.Positions = cmp.Or(c.positionsByAlias[alias], m.Positions)
 	return m
 }
 
-func readEntries(file string, t *table.Table, rows iter.Seq[*table.Row]) ([]*Model, error) {
-	var list []*Model
+func readModels(file string, t *table.Table, rows iter.Seq[*table.Row]) ([]*Model, error) {
+	var models []*Model
 	for r := range rows {
 		m, err := readRow(r)
 		if err != nil {
@@ -95,21 +95,21 @@ func readEntries(file string, t *table.Table, rows iter.Seq[*table.Row]) ([]*Mod
 		}) {
 			r.Fail("name", strconv.Quote(m.Name), "made of letters, digits, dots and dashes")
 		}
-		if i := slices.IndexFunc(list, func(earlier *Model) bool { return strings.EqualFold(earlier.Name, m.Name) }); i >= 0 {
-			list[i].extend(r, m)
+		if i := slices.IndexFunc(models, func(earlier *Model) bool { return strings.EqualFold(earlier.Name, m.Name) }); i >= 0 {
+			models[i].appendLayers(r, m)
 			continue
 		}
-		list = append(list, m)
+		models = append(models, m)
 	}
-	return list, t.Err()
+	return models, t.Err()
 }
 
-// extend appends the layers of a continuation row, which repeats the model's name.
-func (m *Model) extend(r *table.Row, more *Model) {
-	repeated := slices.ContainsFunc(m.Layers, func(l Layer) bool { return reflect.DeepEqual(l, more.Layers[0]) })
-	if repeated || more.Hidden != m.Hidden || more.Vocab != m.Vocab || more.Weights != m.Weights {
+// appendLayers appends the layers of a continuation row, which repeats the model's name.
+func (m *Model) appendLayers(r *table.Row, continuation *Model) {
+	repeated := slices.ContainsFunc(m.Layers, func(l Layer) bool { return reflect.DeepEqual(l, continuation.Layers[0]) })
+	if repeated || continuation.Hidden != m.Hidden || continuation.Vocab != m.Vocab || continuation.Weights != m.Weights {
 		r.Fail("name", m.Name+" again", "new, unless the row adds other layers with the same hidden, vocab and weights")
 	}
-	m.Layers = append(m.Layers, more.Layers...)
-	m.Source = cmp.Or(m.Source, more.Source)
+	m.Layers = append(m.Layers, continuation.Layers...)
+	m.Source = cmp.Or(m.Source, continuation.Source)
 }

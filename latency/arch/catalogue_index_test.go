@@ -10,7 +10,7 @@ import (
 // namesOf lists the name of a built-in model and its aliases, each with its context if that differs.
 func namesOf(m *Model) []string {
 	names := []string{strings.ToLower(m.Name)}
-	for _, r := range builtInRows().rows[names[0]] {
+	for _, r := range builtInRows().rowsByName[names[0]] {
 		names = append(names, strings.Fields(strings.ToLower(r.Word("aliases")))...)
 	}
 	return names
@@ -24,7 +24,7 @@ func TestOneModelReadsAsInTheWholeCatalogue(t *testing.T) {
 			if own {
 				want.Positions, _ = strconv.Atoi(context)
 			}
-			if got := builtInRows().model(name); !reflect.DeepEqual(got, &want) {
+			if got := builtInRows().readModel(name); !reflect.DeepEqual(got, &want) {
 				t.Errorf("%s: got %+v, want %+v", name, got, m)
 			}
 		}

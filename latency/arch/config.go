@@ -28,12 +28,12 @@ func ReadConfig(file, name string, r io.Reader) (*Model, error) {
 // ReadConfigAs is like [ReadConfig], but reads the file as one of [Families] whatever its model_type,
 // unless family is empty.
 func ReadConfigAs(file, name, family string, r io.Reader) (*Model, error) {
-	text, err := io.ReadAll(io.LimitReader(r, maxConfig+1))
+	text, err := io.ReadAll(io.LimitReader(r, maxConfigBytes+1))
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", file, err)
 	}
-	if len(text) > maxConfig {
-		return nil, usererr.New("%s has more than %d MiB, which is too large for a model's configuration", file, maxConfig>>20).
+	if len(text) > maxConfigBytes {
+		return nil, usererr.New("%s has more than %d MiB, which is too large for a model's configuration", file, maxConfigBytes>>20).
 			Remedy("Give the config.json of the checkpoint.")
 	}
 	text, err = textfile.Decode(text)
@@ -44,75 +44,75 @@ func ReadConfigAs(file, name, family string, r io.Reader) (*Model, error) {
 }
 
 func readConfig(file, name, family string, text []byte) (*Model, error) {
-	f, err := newFields(file, text)
+	cfg, err := parseHFConfig(file, text)
 	if err != nil {
 		return nil, err
 	}
-	stated := f.family()
-	kind := cmp.Or(family, stated)
-	if _, known := families[kind]; !known && family != "" {
-		return nil, chooseFamily(usererr.Unknown("", "family", family, nil), family)
-	} else if strings.Contains(kind, "bert") {
-		return nil, usererr.New("model_type is %q, but embedding and reranking models are not covered", kind).At(file).
+	declaredType := cfg.modelType()
+	modelType := cmp.Or(family, declaredType)
+	if _, known := families[modelType]; !known && family != "" {
+		return nil, suggestFamilies(usererr.Unknown("", "family", family, nil), family)
+	} else if strings.Contains(modelType, "bert") {
+		return nil, usererr.New("model_type is %q, but embedding and reranking models are not covered", modelType).At(file).
 			Remedy("Choose a model that generates text.")
 	} else if !known {
-		return nil, unknownModelType(file, kind, text)
+		return nil, unknownModelTypeError(file, modelType, text)
 	}
-	s := f.shape(name, kind)
+	s := cfg.readShape(name, modelType)
 	if s == nil {
-		return nil, errors.Join(f.errs...)
+		return nil, errors.Join(cfg.errs...)
 	}
-	q := f.quantization()
-	f.refuseUnknown()
-	if err := errors.Join(f.errs...); err != nil {
+	quant := cfg.readQuantConfig()
+	cfg.checkUnknownFields()
+	if err := errors.Join(cfg.errs...); err != nil {
 		return nil, err
 	}
-	m, err := s.model()
+	m, err := s.buildModel()
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", file, err)
 	}
-	if q != nil {
-		q.apply(m)
+	if quant != nil {
+		quant.applyTo(m)
 	}
 	return m, nil
 }
 
-// maxConfig is the size limit of a config.json in bytes.
-const maxConfig = 16 << 20
+// maxConfigBytes is the size limit of a config.json in bytes.
+const maxConfigBytes = 16 << 20
 
 // hfConfig holds the fields of a config.json and tracks which have been read.
 type hfConfig struct {
-	file    string
-	values  map[string]json.RawMessage
-	read    map[string]bool
-	written map[string]string // original names of renamed fields
-	errs    []error
+	file          string
+	values        map[string]json.RawMessage
+	wasRead       map[string]bool
+	originalNames map[string]string // original names of renamed fields
+	errs          []error
 }
 
-// newFields parses a config. A multimodal model nests its decoder in text_config. The nested fields
+// parseHFConfig parses a config. A multimodal model nests its decoder in text_config. The nested fields
 // override the top-level fields, and unknown top-level fields are ignored.
-func newFields(file string, text []byte) (*hfConfig, error) {
-	f := &hfConfig{file: file, read: map[string]bool{}, written: map[string]string{}}
-	if err := decodeJSON(text, &f.values); err != nil {
+func parseHFConfig(file string, text []byte) (*hfConfig, error) {
+	cfg := &hfConfig{file: file, wasRead: map[string]bool{}, originalNames: map[string]string{}}
+	if err := decodeJSON(text, &cfg.values); err != nil {
 		return nil, invalid.InFile(file, err)
 	}
-	if i := slices.IndexFunc(decoderFields, f.has); i >= 0 {
-		var own map[string]json.RawMessage
-		if err := json.Unmarshal(f.values[decoderFields[i]], &own); err != nil {
-			return nil, usererr.New("%s must be an object, but is %s", decoderFields[i], excerpt(f.values[decoderFields[i]])).At(file).Wrap(err)
+	if i := slices.IndexFunc(decoderFields, cfg.has); i >= 0 {
+		var decoderValues map[string]json.RawMessage
+		if err := json.Unmarshal(cfg.values[decoderFields[i]], &decoderValues); err != nil {
+			return nil, usererr.New("%s must be an object, but is %s", decoderFields[i], excerpt(cfg.values[decoderFields[i]])).At(file).Wrap(err)
 		}
-		for key := range f.values {
-			f.read[key] = true
+		for key := range cfg.values {
+			cfg.wasRead[key] = true
 		}
-		for key, v := range own {
-			if f.has(key) && isNull(v) {
+		for key, v := range decoderValues {
+			if cfg.has(key) && isNull(v) {
 				continue
 			}
-			f.values[key], f.read[key] = v, false
+			cfg.values[key], cfg.wasRead[key] = v, false
 		}
 	}
-	f.rename()
-	return f, nil
+	cfg.resolveSynonyms()
+	return cfg, nil
 }
 
 // decoderFields are the keys under which multimodal models nest the decoder's config.
@@ -136,48 +136,48 @@ var synonyms = [][]string{
 	{"first_k_dense_replace", "num_dense_layers", "dense_mlp_idx", "moe_layer_start_index", "moe_layer_num_skipped"},
 }
 
-// rename copies the first synonym present to the canonical name and ignores the rest.
-func (f *hfConfig) rename() {
+// resolveSynonyms copies the first synonym present to the canonical name and ignores the rest.
+func (c *hfConfig) resolveSynonyms() {
 	for _, names := range synonyms {
-		if i := slices.IndexFunc(names, f.has); i > 0 {
-			f.values[names[0]] = f.values[names[i]]
-			f.read[names[0]] = f.read[names[i]]
-			f.written[names[0]] = names[i]
+		if i := slices.IndexFunc(names, c.has); i > 0 {
+			c.values[names[0]] = c.values[names[i]]
+			c.wasRead[names[0]] = c.wasRead[names[i]]
+			c.originalNames[names[0]] = names[i]
 		}
-		f.ignore(names[1:]...)
+		c.ignore(names[1:]...)
 	}
 }
 
 // ignore accepts fields that are redundant or have a negligible cost.
-func (f *hfConfig) ignore(names ...string) {
+func (c *hfConfig) ignore(names ...string) {
 	for _, name := range names {
-		f.read[name] = true
+		c.wasRead[name] = true
 	}
 }
 
 // setDefaults fills in absent fields from a JSON object.
-func (f *hfConfig) setDefaults(fallback string) {
-	if fallback == "" {
+func (c *hfConfig) setDefaults(defaultsJSON string) {
+	if defaultsJSON == "" {
 		return
 	}
 	var values map[string]json.RawMessage
-	if err := json.Unmarshal([]byte(fallback), &values); err != nil {
+	if err := json.Unmarshal([]byte(defaultsJSON), &values); err != nil {
 		panic(err)
 	}
 	for key, v := range values {
-		if _, stated := f.values[key]; !stated {
-			f.values[key] = v
+		if _, present := c.values[key]; !present {
+			c.values[key] = v
 		}
 	}
 }
 
 // has reports whether a field is present and not null.
-func (f *hfConfig) has(field string) bool {
-	raw, ok := f.values[field]
+func (c *hfConfig) has(field string) bool {
+	raw, ok := c.values[field]
 	return ok && !isNull(raw)
 }
 
-func (f *hfConfig) isList(field string) bool { return f.has(field) && f.values[field][0] == '[' }
+func (c *hfConfig) isList(field string) bool { return c.has(field) && c.values[field][0] == '[' }
 
 func isNull(raw json.RawMessage) bool { return string(raw) == "null" }
 
@@ -189,11 +189,11 @@ func decodeJSON(text []byte, v any) error {
 	text = notFinite.ReplaceAll(textfile.JSON(text), []byte("${1}null"))
 	d := json.NewDecoder(bytes.NewReader(text))
 	if err := d.Decode(v); err != nil {
-		if wrong := (*json.SyntaxError)(nil); errors.As(err, &wrong) {
-			return invalid.OnLine(1+bytes.Count(text[:wrong.Offset], []byte("\n")), jsonfield.Explain(err))
+		if syntaxErr := (*json.SyntaxError)(nil); errors.As(err, &syntaxErr) {
+			return invalid.OnLine(1+bytes.Count(text[:syntaxErr.Offset], []byte("\n")), jsonfield.Explain(err))
 		}
-		if mistyped, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
-			return usererr.New("%s cannot be a JSON %s", cmp.Or(mistyped.Field, "a model's configuration"), mistyped.Value).Wrap(err)
+		if typeErr, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
+			return usererr.New("%s cannot be a JSON %s", cmp.Or(typeErr.Field, "a model's configuration"), typeErr.Value).Wrap(err)
 		}
 		return usererr.New("the file holds no complete JSON object").Wrap(err)
 	}
@@ -203,38 +203,38 @@ func decodeJSON(text []byte, v any) error {
 	return nil
 }
 
-// fail records an invalid field, as "FIELD must be VALID, but is FOUND".
-func (f *hfConfig) fail(field, found, valid string) {
-	f.refuse(field, "must be %s, but is %s", valid, found)
+// addInvalid records an invalid field, as "FIELD must be VALID, but is FOUND".
+func (c *hfConfig) addInvalid(field, got, want string) {
+	c.addError(field, "must be %s, but is %s", want, got)
 }
 
-// refuse records an error whose sentence begins with the field and continues with the format.
-func (f *hfConfig) refuse(field, format string, args ...any) {
-	f.errs = append(f.errs, f.fieldError(field, format, args...))
+// addError records an error whose sentence begins with the field and continues with the format.
+func (c *hfConfig) addError(field, format string, args ...any) {
+	c.errs = append(c.errs, c.fieldError(field, format, args...))
 }
 
-func (f *hfConfig) fieldError(field, format string, args ...any) *usererr.Error {
-	return usererr.New("%s %s", cmp.Or(f.written[field], field), fmt.Sprintf(format, args...)).At(f.file)
+func (c *hfConfig) fieldError(field, format string, args ...any) *usererr.Error {
+	return usererr.New("%s %s", cmp.Or(c.originalNames[field], field), fmt.Sprintf(format, args...)).At(c.file)
 }
 
-// get decodes a field into v. It returns false if the field is absent, null or invalid.
-func (f *hfConfig) get(field string, v any, want string) bool {
-	f.read[field] = true
-	if !f.has(field) {
+// decode decodes a field into v. It returns false if the field is absent, null or invalid.
+func (c *hfConfig) decode(field string, v any, want string) bool {
+	c.wasRead[field] = true
+	if !c.has(field) {
 		return false
 	}
-	raw := f.values[field]
+	raw := c.values[field]
 	if err := json.Unmarshal(raw, v); err != nil {
-		f.fail(field, excerpt(raw), want)
+		c.addInvalid(field, excerpt(raw), want)
 		return false
 	}
 	return true
 }
 
-// nested returns the fields of a nested object, or nil. The caller must collect its errors.
-func (f *hfConfig) nested(field string) *hfConfig {
-	inner := &hfConfig{file: f.file + ": " + field, read: map[string]bool{}}
-	if !f.get(field, &inner.values, "an object") {
+// nestedConfig returns the fields of a nested object, or nil. The caller must collect its errors.
+func (c *hfConfig) nestedConfig(field string) *hfConfig {
+	inner := &hfConfig{file: c.file + ": " + field, wasRead: map[string]bool{}}
+	if !c.decode(field, &inner.values, "an object") {
 		return nil
 	}
 	return inner
@@ -254,11 +254,11 @@ type looseInt int
 
 func (w *looseInt) UnmarshalJSON(text []byte) error {
 	list := make([]json.Number, 1)
-	var into any = &list[0]
+	var dst any = &list[0]
 	if text[0] == '[' {
-		into = &list
+		dst = &list
 	}
-	if json.Unmarshal(text, into) != nil || len(slices.Compact(list)) != 1 {
+	if json.Unmarshal(text, dst) != nil || len(slices.Compact(list)) != 1 {
 		return strconv.ErrSyntax
 	}
 	v, err := list[0].Float64()
@@ -269,58 +269,58 @@ func (w *looseInt) UnmarshalJSON(text []byte) error {
 	return nil
 }
 
-// optional returns the first of the named integer fields that is present, or fallback.
-func (f *hfConfig) optional(fallback int, names ...string) int {
+// intOr returns the first of the named integer fields that is present, or fallback.
+func (c *hfConfig) intOr(fallback int, names ...string) int {
 	n, found := fallback, false
 	for _, name := range names {
 		var v looseInt
-		if f.get(name, &v, "a whole number") && !found {
+		if c.decode(name, &v, "a whole number") && !found {
 			n, found = int(v), true
 		}
 	}
 	return n
 }
 
-// number is like optional, but one of the fields is required.
-func (f *hfConfig) number(names ...string) int {
-	if !slices.ContainsFunc(names, f.has) {
-		f.fail(names[0], "missing", "a whole number")
+// requiredInt is like optional, but one of the fields is required.
+func (c *hfConfig) requiredInt(names ...string) int {
+	if !slices.ContainsFunc(names, c.has) {
+		c.addInvalid(names[0], "missing", "a whole number")
 	}
-	return f.optional(0, names...)
+	return c.intOr(0, names...)
 }
 
-// expect records an error if an integer field is present and differs from want.
-func (f *hfConfig) expect(name string, want int, why string) {
-	if n := f.optional(want, name); n != want {
-		f.fail(name, fmt.Sprint(n), fmt.Sprintf("%d (%s)", want, why))
+// expectInt records an error if an integer field is present and differs from want.
+func (c *hfConfig) expectInt(name string, want int, why string) {
+	if n := c.intOr(want, name); n != want {
+		c.addInvalid(name, fmt.Sprint(n), fmt.Sprintf("%d (%s)", want, why))
 	}
 }
 
-// flag returns a boolean field, or fallback.
-func (f *hfConfig) flag(name string, fallback bool) bool {
+// boolOr returns a boolean field, or fallback.
+func (c *hfConfig) boolOr(name string, fallback bool) bool {
 	v := fallback
-	f.get(name, &v, "true or false")
+	c.decode(name, &v, "true or false")
 	return v
 }
 
-// text returns a string field, trimmed and in lower case.
-func (f *hfConfig) text(name string) string {
+// lowerString returns a string field, trimmed and in lower case.
+func (c *hfConfig) lowerString(name string) string {
 	var v string
-	f.get(name, &v, "text")
+	c.decode(name, &v, "text")
 	return strings.ToLower(strings.TrimSpace(v))
 }
 
-// refuseUnknown records an error for each unread field that could change the shape.
-func (f *hfConfig) refuseUnknown() {
+// checkUnknownFields records an error for each unread field that could change the shape.
+func (c *hfConfig) checkUnknownFields() {
 	var names []string
-	for name, raw := range f.values {
-		if !f.read[name] && !harmless(name, raw) {
+	for name, raw := range c.values {
+		if !c.wasRead[name] && !isIgnorableField(name, raw) {
 			names = append(names, name)
 		}
 	}
 	slices.Sort(names)
 	for _, name := range names {
-		unsupported := f.fieldError(name, "is set to %s, but is not a supported field", excerpt(f.values[name]))
-		f.errs = append(f.errs, unsupported.Remedy("Remove it if it does not affect the architecture."))
+		unsupported := c.fieldError(name, "is set to %s, but is not a supported field", excerpt(c.values[name]))
+		c.errs = append(c.errs, unsupported.Remedy("Remove it if it does not affect the architecture."))
 	}
 }

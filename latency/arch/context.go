@@ -27,9 +27,9 @@ func (r RopeScaling) Context(positions int) int {
 	return max(positions, int(min(max(scaled, 0), math.MaxInt32)))
 }
 
-// positions reads the context of a family. Gemma 3 states its length after scaling.
-func (f *hfConfig) positions(family string) int {
-	n := f.optional(0, "max_position_embeddings")
+// contextLength reads the context of a family. Gemma 3 states its length after scaling.
+func (c *hfConfig) contextLength(family string) int {
+	n := c.intOr(0, "max_position_embeddings")
 	if n <= 0 || family == "gemma3" {
 		return n
 	}
@@ -39,7 +39,7 @@ func (f *hfConfig) positions(family string) int {
 			RopeScaling
 			OldType string `json:"type"`
 		}
-		if json.Unmarshal(f.values[field], &r) == nil { // any other form does not extend it
+		if json.Unmarshal(c.values[field], &r) == nil { // any other form does not extend it
 			r.Type = cmp.Or(r.Type, r.OldType)
 			longest = max(longest, r.Context(n))
 		}

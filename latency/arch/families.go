@@ -11,161 +11,161 @@ import (
 	"github.com/reprise-sim/reprise/latency/precision"
 )
 
-// family is a supported architecture.
-type family struct {
+// modelFamily is a supported architecture.
+type modelFamily struct {
 	// read parses the family-specific fields.
-	read func(f *hfConfig, s *shape)
+	read func(cfg *hfConfig, s *modelShape)
 	// defaults holds values for omitted fields as JSON. They come from the family's configuration
 	// class in Hugging Face transformers.
 	defaults string
 }
 
 // families is keyed by model_type.
-var families = map[string]family{
-	"llama":            {read: dense},
-	"mistral":          {read: dense},
-	"qwen2":            {dense, `{"use_sliding_window":false}`},
-	"qwen2_vl":         {dense, `{"use_sliding_window":false}`},
-	"qwen2_5_vl":       {dense, `{"use_sliding_window":false}`},
-	"qwen3":            {dense, `{"use_sliding_window":false}`},
-	"qwen3_vl":         {read: dense},
-	"mimo":             {dense, `{"use_sliding_window":false}`},
-	"ministral":        {read: dense},
-	"ministral3":       {read: dense},
-	"seed_oss":         {read: dense},
-	"smollm3":          {dense, `{"use_sliding_window":false,"tie_word_embeddings":true}`},
-	"internlm2":        {read: dense},
-	"olmo3":            {read: dense},
-	"glm":              {read: dense},
-	"glm4v":            {read: dense},
-	"gemma":            {dense, `{"tie_word_embeddings":true}`},
-	"phi3":             {read: dense},
-	"glm4":             {read: dense},
-	"granite":          {read: dense},
-	"olmo2":            {read: dense},
-	"cohere":           {dense, `{"tie_word_embeddings":true}`},
-	"cohere2":          {dense, `{"tie_word_embeddings":true,"sliding_window":4096,"sliding_window_pattern":4}`},
-	"gemma2":           {dense, `{"tie_word_embeddings":true,"sliding_window_pattern":2}`},
-	"gemma3":           {dense, gemma3},
-	"gemma4":           {gemma4, `{"tie_word_embeddings":true}`},
-	"gemma4_unified":   {gemma4, `{"tie_word_embeddings":true}`},
-	"granitemoe":       {read: localExperts},
-	"olmoe":            {read: localExperts},
-	"mixtral":          {read: localExperts},
-	"minimax_m2":       {read: localExperts},
-	"gpt_oss":          {read: localExperts},
-	"qwen2_moe":        {qwenExperts, `{"use_sliding_window":false}`},
-	"qwen3_moe":        {qwenExperts, `{"use_sliding_window":false}`},
-	"qwen3_vl_moe":     {read: qwenExperts},
-	"qwen3_next":       {read: qwenHybrid},
-	"qwen3_5":          {read: qwenHybrid},
-	"qwen3_5_moe":      {read: qwenHybrid},
-	"llama4":           {read: llama4},
-	"deepseek_v2":      {read: deepseek},
-	"deepseek_v3":      {read: deepseek},
-	"deepseek_v32":     {read: deepseek},
-	"kimi_k2":          {read: deepseek},
-	"kimi_k25":         {read: deepseek},
-	"glm_moe_dsa":      {read: deepseek},
-	"glm4_moe_lite":    {read: deepseek},
-	"glm4_moe":         {read: denseThenExperts},
-	"mellum":           {read: denseThenExperts},
-	"hy_v3":            {read: denseThenExperts},
-	"glm4v_moe":        {read: denseThenExperts},
-	"mistral4":         {read: deepseek},
-	"kimi_linear":      {read: kimiLinear},
-	"nemotron_h":       {nemotronH, `{"num_hidden_layers":1,"head_dim":128,"mamba_ssm_cache_dtype":"float32"}`},
-	"phi4mm":           {dense, `{"use_sliding_window":false}`},
-	"glm_ocr":          {read: dense},
-	"ernie4_5":         {dense, `{"tie_word_embeddings":true}`},
-	"paddleocr_vl":     {read: dense},
-	"muse_glimmer":     {dense, gatedAttention},
-	"gpt2":             {ungated, `{"tie_word_embeddings":true}`},
-	"opt":              {ungated, `{"tie_word_embeddings":true}`},
-	"bloom":            {ungated, `{"tie_word_embeddings":true}`},
-	"gpt_neox":         {read: ungated},
-	"phi":              {read: ungated},
-	"bailing_moe":      {read: denseThenExperts},
-	"afmoe":            {read: trinity},
-	"ernie4_5_moe":     {ernie, `{"tie_word_embeddings":true}`},
-	"hunyuan_v1_moe":   {hunyuan, `{"n_shared_experts":1}`},
-	"hunyuan_v1_dense": {read: hunyuanDense},
-	"step3p5":          {read: step},
-	"step3p7":          {read: step},
-	"deepseek_ref":     {read: deepseekV4}, // SGLang's conversions
-	"qwen4_exp":        {read: qwenSparse},
-	"laguna":           {read: laguna},
-	"inkling":          {read: inkling},
-	"inkling_mm_model": {read: inkling},
-	"mimo_v2":          {read: mimo},
-	"mimo_v2_flash":    {read: mimo},
-	"minimax_m3":       {read: minimaxM3},
-	"minimax_m3_vl":    {read: minimaxM3},
-	"deepseek_v4":      {read: deepseekV4},
-	"dots3_note":       {read: dots3},
-	"glm5_next":        {read: kimiLinear},
-	"bailing_hybrid":   {read: ling},
-	"lfm2":             {lfm2, `{"tie_word_embeddings":true,"block_auto_adjust_ff_dim":true}`},
-	"lfm2_moe":         {lfm2, `{"tie_word_embeddings":true}`},
-	"lfm3":             {lfm3, `{"tie_word_embeddings":true,"conv_L_cache":7}`},
-	"beam":             {denseThenExperts, gatedAttention},
-	"muse_spark":       {denseThenExperts, gatedAttention},
-	"minicpm5_moe":     {denseThenExperts, gatedAttention},
-	"flint":            {read: denseThenExperts},
-	"cohere2_moe":      {cohereExperts, `{"tie_word_embeddings":true,"sliding_window_pattern":4}`},
-	"k2_horizon":       {read: k2Horizon},
-	"iquest_q1":        {read: iquest},
-	"inkling2":         {read: inkling2},
-	"inkling2_model":   {read: inkling2},
-	"inkling2_loop":    {read: inkling2},
-	"plamo2":           {plamo2, `{"tie_word_embeddings":true}`},
-	"plamo3":           {plamo3, `{"tie_word_embeddings":true}`},
-	"nemotron":         {read: ungated},
-	"hy_v4":            {deepseek, gatedAttention},
-	"hy_v4_vl":         {deepseek, gatedAttention},
-	"hy_v4_flash":      {hy4Flash, gatedAttention},
-	"mistral_large4":   {read: mistralLarge4},
-	"step5":            {read: step5},
-	"longcat_flash":    {longcat, `{"num_hidden_layers":1}`},
-	"deepseek_v41":     {read: deepseekV41},
-	"ernie5_5_moe":     {read: ernie55},
-	"kimi_k31":         {read: kimiLinear},
-	"gigachat3_5":      {read: gigachat},
-	"gigachat4":        {read: gigachat},
-	"interns2_mobius":  {read: mobius},
+var families = map[string]modelFamily{
+	"llama":            {read: readDense},
+	"mistral":          {read: readDense},
+	"qwen2":            {readDense, `{"use_sliding_window":false}`},
+	"qwen2_vl":         {readDense, `{"use_sliding_window":false}`},
+	"qwen2_5_vl":       {readDense, `{"use_sliding_window":false}`},
+	"qwen3":            {readDense, `{"use_sliding_window":false}`},
+	"qwen3_vl":         {read: readDense},
+	"mimo":             {readDense, `{"use_sliding_window":false}`},
+	"ministral":        {read: readDense},
+	"ministral3":       {read: readDense},
+	"seed_oss":         {read: readDense},
+	"smollm3":          {readDense, `{"use_sliding_window":false,"tie_word_embeddings":true}`},
+	"internlm2":        {read: readDense},
+	"olmo3":            {read: readDense},
+	"glm":              {read: readDense},
+	"glm4v":            {read: readDense},
+	"gemma":            {readDense, `{"tie_word_embeddings":true}`},
+	"phi3":             {read: readDense},
+	"glm4":             {read: readDense},
+	"granite":          {read: readDense},
+	"olmo2":            {read: readDense},
+	"cohere":           {readDense, `{"tie_word_embeddings":true}`},
+	"cohere2":          {readDense, `{"tie_word_embeddings":true,"sliding_window":4096,"sliding_window_pattern":4}`},
+	"gemma2":           {readDense, `{"tie_word_embeddings":true,"sliding_window_pattern":2}`},
+	"gemma3":           {readDense, gemma3Defaults},
+	"gemma4":           {readGemma4, `{"tie_word_embeddings":true}`},
+	"gemma4_unified":   {readGemma4, `{"tie_word_embeddings":true}`},
+	"granitemoe":       {read: readLocalExperts},
+	"olmoe":            {read: readLocalExperts},
+	"mixtral":          {read: readLocalExperts},
+	"minimax_m2":       {read: readLocalExperts},
+	"gpt_oss":          {read: readLocalExperts},
+	"qwen2_moe":        {readQwenExperts, `{"use_sliding_window":false}`},
+	"qwen3_moe":        {readQwenExperts, `{"use_sliding_window":false}`},
+	"qwen3_vl_moe":     {read: readQwenExperts},
+	"qwen3_next":       {read: readQwenHybrid},
+	"qwen3_5":          {read: readQwenHybrid},
+	"qwen3_5_moe":      {read: readQwenHybrid},
+	"llama4":           {read: readLlama4},
+	"deepseek_v2":      {read: readDeepSeek},
+	"deepseek_v3":      {read: readDeepSeek},
+	"deepseek_v32":     {read: readDeepSeek},
+	"kimi_k2":          {read: readDeepSeek},
+	"kimi_k25":         {read: readDeepSeek},
+	"glm_moe_dsa":      {read: readDeepSeek},
+	"glm4_moe_lite":    {read: readDeepSeek},
+	"glm4_moe":         {read: readDenseThenExperts},
+	"mellum":           {read: readDenseThenExperts},
+	"hy_v3":            {read: readDenseThenExperts},
+	"glm4v_moe":        {read: readDenseThenExperts},
+	"mistral4":         {read: readDeepSeek},
+	"kimi_linear":      {read: readKimiLinear},
+	"nemotron_h":       {readNemotronH, `{"num_hidden_layers":1,"head_dim":128,"mamba_ssm_cache_dtype":"float32"}`},
+	"phi4mm":           {readDense, `{"use_sliding_window":false}`},
+	"glm_ocr":          {read: readDense},
+	"ernie4_5":         {readDense, `{"tie_word_embeddings":true}`},
+	"paddleocr_vl":     {read: readDense},
+	"muse_glimmer":     {readDense, gatedAttentionDefaults},
+	"gpt2":             {readUngated, `{"tie_word_embeddings":true}`},
+	"opt":              {readUngated, `{"tie_word_embeddings":true}`},
+	"bloom":            {readUngated, `{"tie_word_embeddings":true}`},
+	"gpt_neox":         {read: readUngated},
+	"phi":              {read: readUngated},
+	"bailing_moe":      {read: readDenseThenExperts},
+	"afmoe":            {read: readTrinity},
+	"ernie4_5_moe":     {readErnie, `{"tie_word_embeddings":true}`},
+	"hunyuan_v1_moe":   {readHunyuan, `{"n_shared_experts":1}`},
+	"hunyuan_v1_dense": {read: readHunyuanDense},
+	"step3p5":          {read: readStep3},
+	"step3p7":          {read: readStep3},
+	"deepseek_ref":     {read: readDeepSeekV4}, // SGLang's conversions
+	"qwen4_exp":        {read: readQwenSparse},
+	"laguna":           {read: readLaguna},
+	"inkling":          {read: readInkling},
+	"inkling_mm_model": {read: readInkling},
+	"mimo_v2":          {read: readMiMo},
+	"mimo_v2_flash":    {read: readMiMo},
+	"minimax_m3":       {read: readMiniMaxM3},
+	"minimax_m3_vl":    {read: readMiniMaxM3},
+	"deepseek_v4":      {read: readDeepSeekV4},
+	"dots3_note":       {read: readDots3},
+	"glm5_next":        {read: readKimiLinear},
+	"bailing_hybrid":   {read: readLing},
+	"lfm2":             {readLFM2, `{"tie_word_embeddings":true,"block_auto_adjust_ff_dim":true}`},
+	"lfm2_moe":         {readLFM2, `{"tie_word_embeddings":true}`},
+	"lfm3":             {readLFM3, `{"tie_word_embeddings":true,"conv_L_cache":7}`},
+	"beam":             {readDenseThenExperts, gatedAttentionDefaults},
+	"muse_spark":       {readDenseThenExperts, gatedAttentionDefaults},
+	"minicpm5_moe":     {readDenseThenExperts, gatedAttentionDefaults},
+	"flint":            {read: readDenseThenExperts},
+	"cohere2_moe":      {readCohereExperts, `{"tie_word_embeddings":true,"sliding_window_pattern":4}`},
+	"k2_horizon":       {read: readK2Horizon},
+	"iquest_q1":        {read: readIQuest},
+	"inkling2":         {read: readInkling2},
+	"inkling2_model":   {read: readInkling2},
+	"inkling2_loop":    {read: readInkling2},
+	"plamo2":           {readPlamo2, `{"tie_word_embeddings":true}`},
+	"plamo3":           {readPlamo3, `{"tie_word_embeddings":true}`},
+	"nemotron":         {read: readUngated},
+	"hy_v4":            {readDeepSeek, gatedAttentionDefaults},
+	"hy_v4_vl":         {readDeepSeek, gatedAttentionDefaults},
+	"hy_v4_flash":      {readHy4Flash, gatedAttentionDefaults},
+	"mistral_large4":   {read: readMistralLarge4},
+	"step5":            {read: readStep5},
+	"longcat_flash":    {readLongCat, `{"num_hidden_layers":1}`},
+	"deepseek_v41":     {read: readDeepSeekV41},
+	"ernie5_5_moe":     {read: readErnie55},
+	"kimi_k31":         {read: readKimiLinear},
+	"gigachat3_5":      {read: readGigaChat},
+	"gigachat4":        {read: readGigaChat},
+	"interns2_mobius":  {read: readMobius},
 }
 
-const gatedAttention = `{"attention_output_gate":true}`
+const gatedAttentionDefaults = `{"attention_output_gate":true}`
 
-const gemma3 = `{"vocab_size":262208,"num_attention_heads":8,"num_key_value_heads":4,"head_dim":256,
+const gemma3Defaults = `{"vocab_size":262208,"num_attention_heads":8,"num_key_value_heads":4,"head_dim":256,
 	"tie_word_embeddings":true,"sliding_window":4096,"sliding_window_pattern":6}`
 
 // Families returns the model types that [ReadConfig] supports.
 func Families() []string { return slices.Sorted(maps.Keys(families)) }
 
-// family returns the model type that the config states.
-func (f *hfConfig) family() string {
-	kind := strings.TrimSuffix(f.text("model_type"), "_text")
-	if strings.Contains(string(f.values["architectures"]), `"Longcat`) { // these configs lack a model_type
+// modelType returns the model type that the config states.
+func (c *hfConfig) modelType() string {
+	modelType := strings.TrimSuffix(c.lowerString("model_type"), "_text")
+	if strings.Contains(string(c.values["architectures"]), `"Longcat`) { // these configs lack a model_type
 		return "longcat_flash"
 	}
-	if kind == "qwen4_moe" { // as in vLLM 0.36, transformers_utils/config.py
+	if modelType == "qwen4_moe" { // as in vLLM 0.36, transformers_utils/config.py
 		return "qwen4_exp"
 	}
-	return kind
+	return modelType
 }
 
-// chooseFamily adds the families whose names are nearest to an unknown one.
-func chooseFamily(unknown *usererr.Error, kind string) *usererr.Error {
-	nearest := usererr.And(nearestOf(Families(), kind))
+// suggestFamilies adds the families whose names are nearest to an unknown one.
+func suggestFamilies(unknown *usererr.Error, name string) *usererr.Error {
+	nearest := usererr.And(nearestNames(Families(), name))
 	return unknown.Remedy("The known families include %s. To list all, run: reprise catalog add --help", nearest)
 }
 
-// unknownModelType refuses a config of an unknown type. It names the plainest family as which the config can be
+// unknownModelTypeError refuses a config of an unknown type. It names the plainest family as which the config can be
 // read, with the size that results.
-func unknownModelType(file, kind string, text []byte) error {
-	unknown := chooseFamily(usererr.Unknown("", "model_type", kind, nil).At(file), kind)
-	if kind == "" {
+func unknownModelTypeError(file, modelType string, text []byte) error {
+	unknown := suggestFamilies(usererr.Unknown("", "model_type", modelType, nil).At(file), modelType)
+	if modelType == "" {
 		unknown = usererr.New("the file has no model_type, which a model's config.json has").At(file).
 			Remedy("Give the file named config.json in the checkpoint's folder.")
 	}
@@ -181,60 +181,60 @@ func unknownModelType(file, kind string, text []byte) error {
 				family, float64(m.Total())/1e9, fmt.Sprintf(command, family))
 		}
 	}
-	if kind == "" {
+	if modelType == "" {
 		return unknown
 	}
 	return unknown.Remedy("If it is built like one of them, run: %s", fmt.Sprintf(command, "FAMILY"))
 }
 
-// shape reads the architecture fields of a known family. It returns nil for an invalid depth.
-func (f *hfConfig) shape(name, kind string) *shape {
-	known := families[kind]
-	f.setDefaults(known.defaults)
-	s := &shape{name: name, source: f.file, family: kind, matrices: 3}
-	s.layers = f.number("num_hidden_layers")
-	s.hidden = f.number("hidden_size")
-	s.vocab = f.number("vocab_size")
-	if s.layers < 0 || s.layers > maxLayers {
-		f.fail("num_hidden_layers", fmt.Sprint(s.layers), fmt.Sprint("a number from 1 to ", maxLayers))
+// readShape reads the architecture fields of a known family. It returns nil for an invalid depth.
+func (c *hfConfig) readShape(name, modelType string) *modelShape {
+	family := families[modelType]
+	c.setDefaults(family.defaults)
+	s := &modelShape{name: name, source: c.file, family: modelType, mlpMatrices: 3}
+	s.numLayers = c.requiredInt("num_hidden_layers")
+	s.hiddenSize = c.requiredInt("hidden_size")
+	s.vocabSize = c.requiredInt("vocab_size")
+	if s.numLayers < 0 || s.numLayers > maxLayers {
+		c.addInvalid("num_hidden_layers", fmt.Sprint(s.numLayers), fmt.Sprint("a number from 1 to ", maxLayers))
 		return nil
 	}
-	s.heads = f.number("num_attention_heads")
-	s.kvHeads = f.optional(s.heads, "num_key_value_heads")
-	s.headDim = f.optional(0, "attention_head_dim", "hidden_size_per_head", "head_dim")
-	if s.headDim == 0 && s.heads > 0 && !f.has("kv_lora_rank") {
-		s.headDim = s.hidden / s.heads
-		if s.hidden%s.heads != 0 {
-			f.fail("hidden_size", fmt.Sprint(s.hidden), fmt.Sprintf("a multiple of the %d heads unless head_dim is given", s.heads))
+	s.numHeads = c.requiredInt("num_attention_heads")
+	s.numKVHeads = c.intOr(s.numHeads, "num_key_value_heads")
+	s.headDim = c.intOr(0, "attention_head_dim", "hidden_size_per_head", "head_dim")
+	if s.headDim == 0 && s.numHeads > 0 && !c.has("kv_lora_rank") {
+		s.headDim = s.hiddenSize / s.numHeads
+		if s.hiddenSize%s.numHeads != 0 {
+			c.addInvalid("hidden_size", fmt.Sprint(s.hiddenSize), fmt.Sprintf("a multiple of the %d heads unless head_dim is given", s.numHeads))
 		}
 	}
-	s.positions = f.positions(kind)
-	s.vision = f.vision()
-	s.others = s.vision.Params()
-	s.tied = f.flag("tie_word_embeddings", false)
-	s.gated = f.flag("attention_output_gate", false)
-	known.read(f, s)
-	f.windows(s)
-	f.layerConfigs(s)
+	s.maxPositions = c.contextLength(modelType)
+	s.vision = c.readVision()
+	s.otherParams = s.vision.Params()
+	s.hasTiedHead = c.boolOr("tie_word_embeddings", false)
+	s.hasAttentionGate = c.boolOr("attention_output_gate", false)
+	family.read(c, s)
+	c.readWindows(s)
+	c.readLayerConfigs(s)
 	s.weights = Uniform(precision.BF16)
 	for _, field := range []string{"hidden_act", "hidden_activation"} {
-		if act := f.text(field); act != "" && s.matrices == 3 && !slices.Contains(gates, act) {
-			f.fail(field, act, "an activation with a gate ("+usererr.Or(gates)+")")
+		if act := c.lowerString(field); act != "" && s.mlpMatrices == 3 && !slices.Contains(gatedActivations, act) {
+			c.addInvalid(field, act, "an activation with a gate ("+usererr.Or(gatedActivations)+")")
 		}
 	}
 	return s
 }
 
-// gates lists the activations of gated MLPs, which have three matrices.
-var gates = []string{"silu", "swish", "gelu_pytorch_tanh", "gelu_tanh", "gelu", "situ", "swigluoai"}
+// gatedActivations lists the activations of gated MLPs, which have three matrices.
+var gatedActivations = []string{"silu", "swish", "gelu_pytorch_tanh", "gelu_tanh", "gelu", "situ", "swigluoai"}
 
-// dense reads a stack of identical dense layers.
-func dense(f *hfConfig, s *shape) { s.mlp = f.number("intermediate_size") }
+// readDense reads a stack of identical dense layers.
+func readDense(cfg *hfConfig, s *modelShape) { s.mlpWidth = cfg.requiredInt("intermediate_size") }
 
-// ungated reads older models whose MLP has two matrices. OPT has no rotary embedding.
-func ungated(f *hfConfig, s *shape) {
-	s.matrices, s.mlp = 2, f.optional(4*s.hidden, "intermediate_size")
+// readUngated reads older models whose MLP has two matrices. OPT has no rotary embedding.
+func readUngated(cfg *hfConfig, s *modelShape) {
+	s.mlpMatrices, s.mlpWidth = 2, cfg.intOr(4*s.hiddenSize, "intermediate_size")
 	if s.family == "opt" {
-		s.positions = 0
+		s.maxPositions = 0
 	}
 }

@@ -222,22 +222,22 @@ func (l *Linear) State() int { return l.ValueHeads * l.KeyDim * l.ValueDim }
 
 // StateBytes returns the size of the state plus the convolution's bf16 input buffer.
 func (l *Linear) StateBytes() int {
-	element := 4
+	elementBytes := 4
 	if l.BF16 {
-		element = 2
+		elementBytes = 2
 	}
-	return element*l.State() + 2*max(0, l.Conv-1)*(2*l.KeyHeads*l.KeyDim+l.ValueHeads*l.ValueDim)
+	return elementBytes*l.State() + 2*max(0, l.Conv-1)*(2*l.KeyHeads*l.KeyDim+l.ValueHeads*l.ValueDim)
 }
 
 // KVBytesPerToken returns the KV cache bytes per token over all layers of one model replica,
 // ignoring sliding windows.
 func (m *Model) KVBytesPerToken(f precision.Format) float64 {
-	n := 0.0
+	elements := 0.0
 	for i := range m.Layers {
 		a := &m.Layers[i].Attention
-		n += float64(float64(m.Layers[i].Count*a.CachedPerToken()) * a.Entries())
+		elements += float64(float64(m.Layers[i].Count*a.CachedPerToken()) * a.Entries())
 	}
-	return n * f.Bytes
+	return elements * f.Bytes
 }
 
 // RotaryTable returns the number of elements in the cos/sin table on each GPU. The table covers

@@ -14,13 +14,13 @@ import (
 	"github.com/reprise-sim/reprise/latency/precision"
 )
 
-// module is a kind of matrix that quantization tools select by name, such as the o_proj of all layers.
-type module struct {
-	component  Component
-	linear     bool   // the module belongs to linear attention
-	projection string // "" if its block is not divided
-	params     int64
-	layers     int
+// weightModule is a kind of matrix that quantization tools select by name, such as the o_proj of all layers.
+type weightModule struct {
+	component         Component
+	inLinearAttention bool   // the module belongs to linear attention
+	projection        string // "" if its block is not divided
+	params            int64
+	numLayers         int
 
 	format  precision.Format // number format of the layers that byLayer lacks
 	byLayer map[int]layerFormat
@@ -28,57 +28,59 @@ type module struct {
 
 // layerFormat is the format of a module in one layer.
 type layerFormat struct {
-	format precision.Format
-	share  float64 // fraction of the module's parameters
+	format   precision.Format
+	fraction float64 // fraction of the module's parameters
 }
 
-// modules assigns number formats to the matrices of a model.
-type modules struct {
-	list  []*module
-	depth int
-	// dense is the number of layers without experts in a model with experts, which are taken to come
+// moduleFormats assigns number formats to the matrices of a model.
+type moduleFormats struct {
+	modules []*weightModule
+	depth   int
+	// denseLayers is the number of layers without experts in a model with experts, which are taken to come
 	// first. beside: the other layers have an MLP too.
-	dense  int
-	beside bool
-	moe    bool
-	// oneName: linear attention is called self_attn too, as in the hybrids with latent attention.
-	oneName bool
+	denseLayers    int
+	hasParallelMLP bool
+	isMoE          bool
+	// linearIsSelfAttn: linear attention is called self_attn too, as in the hybrids with latent attention.
+	linearIsSelfAttn bool
 }
 
-// newModules lists the matrices of m, with the formats w.
-func newModules(m *Model, w Weights) *modules {
-	s := &modules{depth: m.Depth(), moe: m.MoE()}
+// newModuleFormats lists the matrices of m, with the formats w.
+func newModuleFormats(m *Model, w Weights) *moduleFormats {
+	s := &moduleFormats{depth: m.Depth(), isMoE: m.MoE()}
 	add := func(c Component, linear bool, projection string, params int64, layers int) {
-		i := slices.IndexFunc(s.list, func(o *module) bool { return o.component == c && o.linear == linear && o.projection == projection })
+		i := slices.IndexFunc(s.modules, func(module *weightModule) bool {
+			return module.component == c && module.inLinearAttention == linear && module.projection == projection
+		})
 		if params <= 0 {
 			return
 		}
 		if i < 0 {
-			i = len(s.list)
-			s.list = append(s.list, &module{component: c, linear: linear, projection: projection, format: w[c], byLayer: map[int]layerFormat{}})
+			i = len(s.modules)
+			s.modules = append(s.modules, &weightModule{component: c, inLinearAttention: linear, projection: projection, format: w[c], byLayer: map[int]layerFormat{}})
 		}
-		s.list[i].params += params * int64(layers)
-		s.list[i].layers += layers
+		s.modules[i].params += params * int64(layers)
+		s.modules[i].numLayers += layers
 	}
 	add(Head, false, "", m.Params()[Head], 1)
 	for i := range m.Layers {
 		l := &m.Layers[i]
-		n := l.params(m.Hidden)
-		for _, p := range l.Attention.projections(int64(m.Hidden), n[AttentionProj]) {
+		layerParams := l.params(m.Hidden)
+		for _, p := range l.Attention.projections(int64(m.Hidden), layerParams[AttentionProj]) {
 			add(AttentionProj, l.Attention.Linear != nil, p.name, p.params, l.Count)
 		}
-		add(LatentDown, false, "", n[LatentDown], l.Count)
+		add(LatentDown, false, "", layerParams[LatentDown], l.Count)
 		for _, c := range []Component{MLP, SharedExperts, Experts} {
 			for _, name := range []string{"down", "up", "gate"}[:min(3, max(0, l.FFN.Matrices))] {
-				add(c, false, name, n[c]/int64(l.FFN.Matrices), l.Count)
+				add(c, false, name, layerParams[c]/int64(l.FFN.Matrices), l.Count)
 			}
 		}
 		if l.FFN.Experts == 0 {
-			s.dense += l.Count
+			s.denseLayers += l.Count
 		}
-		s.beside = s.beside || l.FFN.Experts > 0 && l.FFN.Width > 0
+		s.hasParallelMLP = s.hasParallelMLP || l.FFN.Experts > 0 && l.FFN.Width > 0
 	}
-	s.oneName = m.Params()[LatentDown] > 0 && slices.ContainsFunc(s.list, func(o *module) bool { return o.linear })
+	s.linearIsSelfAttn = m.Params()[LatentDown] > 0 && slices.ContainsFunc(s.modules, func(module *weightModule) bool { return module.inLinearAttention })
 	return s
 }
 
@@ -89,21 +91,21 @@ type projection struct {
 }
 
 // projections divides the sharded parameters of an attention block.
-func (a *Attention) projections(hidden, all int64) []projection {
+func (a *Attention) projections(hidden, total int64) []projection {
 	switch {
 	case a.Linear != nil:
 		values := hidden * int64(a.Linear.ValueHeads*a.Linear.ValueDim)
-		return []projection{{"q", all - 2*values}, {"z", values}, {"o", values}}
+		return []projection{{"q", total - 2*values}, {"z", values}, {"o", values}}
 	case a.Latent != nil && a.Latent.OutGroups > 0:
-		return []projection{{"", all}}
+		return []projection{{"", total}}
 	case a.Latent != nil:
 		out := hidden * int64(a.Heads*a.Latent.Value)
 		up := int64(a.Latent.KVRank) * int64(a.Heads*(a.Latent.Nope+a.Latent.Value))
-		return []projection{{"q", all - out - up}, {"k", up}, {"o", out}}
+		return []projection{{"q", total - out - up}, {"k", up}, {"o", out}}
 	}
 	out := hidden * int64(a.Heads*a.HeadDim)
 	keys := hidden * int64(min(1, a.KVProjections())*a.KVHeads*a.HeadDim)
-	return []projection{{"q", all - out - 2*keys}, {"k", keys}, {"v", keys}, {"o", out}}
+	return []projection{{"q", total - out - 2*keys}, {"k", keys}, {"v", keys}, {"o", out}}
 }
 
 // projectionNames maps the last part of a module's name to the projections that it holds.
@@ -114,67 +116,67 @@ var projectionNames = map[string]string{
 	"gate_proj": "gate", "up_proj": "up", "down_proj": "down", "gate_up_proj": "gate up", "w1": "gate", "w3": "up", "w2": "down",
 }
 
-// otherModules holds name fragments of modules that are small or outside the decoder.
-var otherModules = []string{
+// ignoredModules holds name fragments of modules that are small or outside the decoder.
+var ignoredModules = []string{
 	"norm", "bias", "indexer", "vision", "visual", "audio", "projector", "merger", "mtp", "conv1d", "in_proj_a", "in_proj_b", "shared_expert_gate",
 	"embed", "router", "a_log", "rotary", "g_proj", "f_a_proj", "f_b_proj", "g_a_proj", "g_b_proj", ".b_proj", "eh_proj", "latent_proj", "compressor", "sink",
 }
 
-// layerNumber matches the layer index in a module name.
-var layerNumber = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`layers\\?\.(\d+)(?:\\?\.|\*|\$|$)`) })
+// layerIndexPattern matches the layer index in a module name.
+var layerIndexPattern = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`layers\\?\.(\d+)(?:\\?\.|\*|\$|$)`) })
 
-// layerOf returns the layer that a name states, or -1, and the rest of the name after it.
-func layerOf(name string) (layer int, rest string) {
-	at := layerNumber().FindStringSubmatchIndex(name)
-	if at == nil {
+// cutLayerIndex returns the layer that a name states, or -1, and the rest of the name after it.
+func cutLayerIndex(name string) (layer int, rest string) {
+	match := layerIndexPattern().FindStringSubmatchIndex(name)
+	if match == nil {
 		return -1, name
 	}
-	layer, _ = strconv.Atoi(name[at[2]:at[3]]) // one that is too large is beyond the last
-	return layer, name[at[1]:]
+	layer, _ = strconv.Atoi(name[match[2]:match[3]]) // one that is too large is beyond the last
+	return layer, name[match[1]:]
 }
 
-// assign gives a format to the modules that a name, a part of a name or a pattern with * selects.
+// assignByName gives a format to the modules that a name, a part of a name or a pattern with * selects.
 // It reports whether it has understood the name.
-func (s *modules) assign(name string, f precision.Format) bool {
+func (m *moduleFormats) assignByName(name string, f precision.Format) bool {
 	name = strings.TrimSuffix(strings.ToLower(name), ".weight")
-	if slices.ContainsFunc(otherModules, func(part string) bool { return strings.Contains(name, part) }) {
+	if slices.ContainsFunc(ignoredModules, func(part string) bool { return strings.Contains(name, part) }) {
 		return true
 	}
-	layer, rest := layerOf(name)
+	layer, rest := cutLayerIndex(name)
 	rest = strings.Trim(rest, ".*$")
-	found, exact, understood := s.named(rest, layer >= 0)
-	for _, o := range found {
+	matches, exact, understood := m.findByName(rest, layer >= 0)
+	for _, module := range matches {
 		switch {
 		case layer < 0:
-			o.format = f
-			clear(o.byLayer)
-		case layer >= s.depth: // a layer that drafts
+			module.format = f
+			clear(module.byLayer)
+		case layer >= m.depth: // a layer that drafts
 		case exact:
-			o.byLayer[layer] = layerFormat{f, 1 / float64(o.layers)}
+			module.byLayer[layer] = layerFormat{f, 1 / float64(module.numLayers)}
 		default:
-			s.assignIfPresent(o, layer, f)
+			m.assignIfPresent(module, layer, f)
 		}
 	}
 	return understood
 }
 
 // assignIfPresent gives a format to a module in a layer that may not have it.
-func (s *modules) assignIfPresent(o *module, layer int, f precision.Format) {
-	share := 1 / float64(s.depth)
-	routed := o.component == Experts || o.component == SharedExperts
-	onlyInDenseLayers := s.moe && !s.beside && o.component == MLP
-	if routed || onlyInDenseLayers {
-		if routed == (layer < s.dense) {
+func (m *moduleFormats) assignIfPresent(module *weightModule, layer int, f precision.Format) {
+	fraction := 1 / float64(m.depth)
+	onlyInMoELayers := module.component == Experts || module.component == SharedExperts
+	onlyInDenseLayers := m.isMoE && !m.hasParallelMLP && module.component == MLP
+	if onlyInMoELayers || onlyInDenseLayers {
+		if onlyInMoELayers == (layer < m.denseLayers) {
 			return
 		}
-		share = 1 / float64(o.layers)
+		fraction = 1 / float64(module.numLayers)
 	}
-	o.byLayer[layer] = layerFormat{f, share}
+	module.byLayer[layer] = layerFormat{f, fraction}
 }
 
-// named returns the modules of a name without its layer. exact is set if the name shows that the layer
+// findByName returns the modules of a name without its layer. exact is set if the name shows that the layer
 // has them.
-func (s *modules) named(name string, inLayer bool) (found []*module, exact, understood bool) {
+func (m *moduleFormats) findByName(name string, inLayer bool) (matches []*weightModule, exact, understood bool) {
 	has := func(parts ...string) bool {
 		return slices.ContainsFunc(parts, func(part string) bool { return strings.Contains(name, part) })
 	}
@@ -183,48 +185,52 @@ func (s *modules) named(name string, inLayer bool) (found []*module, exact, unde
 	if projections == nil && strings.Contains(last, "proj") {
 		return nil, false, false
 	}
-	attention := func(o *module) bool { return o.component == AttentionProj || o.component == LatentDown }
-	var in func(*module) bool
+	isAttention := func(module *weightModule) bool {
+		return module.component == AttentionProj || module.component == LatentDown
+	}
+	var inBlock func(*weightModule) bool
 	exact = true
 	switch {
 	case has("lm_head"), last == "output_layer":
-		in = func(o *module) bool { return o.component == Head }
+		inBlock = func(module *weightModule) bool { return module.component == Head }
 	case last == "gate": // the router
 		return nil, true, true
 	case has("shared_expert", "shared_mlp", "share_expert"):
-		in = func(o *module) bool { return o.component == SharedExperts }
+		inBlock = func(module *weightModule) bool { return module.component == SharedExperts }
 	case has("expert"):
-		in = func(o *module) bool { return o.component == Experts }
+		inBlock = func(module *weightModule) bool { return module.component == Experts }
 	case has("linear_attn", "in_proj", "mamba", "mixer.out_proj"):
-		in = func(o *module) bool { return o.linear }
+		inBlock = func(module *weightModule) bool { return module.inLinearAttention }
 	case has("self_attn"), projections != nil && slices.Contains([]string{"q", "k", "v", "o", "latent"}, projections[0]):
-		in = func(o *module) bool { return attention(o) && (!o.linear || s.oneName) }
-		exact = !s.oneName
+		inBlock = func(module *weightModule) bool {
+			return isAttention(module) && (!module.inLinearAttention || m.linearIsSelfAttn)
+		}
+		exact = !m.linearIsSelfAttn
 	case has("attn", "attention"):
-		in, exact = attention, false
-	case projections != nil && has("mlp", "feed_forward", "mixer"), has("mlp") && (s.beside || !inLayer):
-		in = func(o *module) bool { return o.component == MLP }
+		inBlock, exact = isAttention, false
+	case projections != nil && has("mlp", "feed_forward", "mixer"), has("mlp") && (m.hasParallelMLP || !inLayer):
+		inBlock = func(module *weightModule) bool { return module.component == MLP }
 	case projections != nil, has("mlp", "feed_forward", "moe", "ffn"):
-		in, exact = func(o *module) bool { return o.component >= MLP }, false
+		inBlock, exact = func(module *weightModule) bool { return module.component >= MLP }, false
 	case name == "" && inLayer:
-		in, exact = func(o *module) bool { return o.component != Head }, false
+		inBlock, exact = func(module *weightModule) bool { return module.component != Head }, false
 	default:
 		return nil, false, false
 	}
-	for _, o := range s.list {
-		own := o.projection
-		if o.component == LatentDown {
-			own = "latent"
+	for _, module := range m.modules {
+		projectionName := module.projection
+		if module.component == LatentDown {
+			projectionName = "latent"
 		}
-		if in(o) && (projections == nil || own == "" || slices.Contains(projections, own)) {
-			found = append(found, o)
+		if inBlock(module) && (projections == nil || projectionName == "" || slices.Contains(projections, projectionName)) {
+			matches = append(matches, module)
 		}
 	}
-	return found, exact, true
+	return matches, exact, true
 }
 
-// usualNames are the names of a layer's matrices in most checkpoints, by the block that holds them.
-var usualNames = [][2]string{
+// commonMatrixNames are the names of a layer's matrices in most checkpoints, by the block that holds them.
+var commonMatrixNames = [][2]string{
 	{"self_attn", "q_proj k_proj v_proj o_proj q_a_proj q_b_proj kv_a_proj_with_mqa kv_b_proj"},
 	{"linear_attn", "in_proj_qkv in_proj_qkvz in_proj_z out_proj"},
 	{"mixer", "q_proj k_proj v_proj o_proj in_proj out_proj"},
@@ -232,39 +238,39 @@ var usualNames = [][2]string{
 	{"block_sparse_moe.experts.0", "w1 w2 w3"},
 }
 
-// assignMatches is assign for a regular expression that matches from the start of a name, as Python's
+// assignByRegexp is assign for a regular expression that matches from the start of a name, as Python's
 // re.match does. It tries the usual names, and otherwise goes by the words in the expression.
-func (s *modules) assignMatches(pattern string, f precision.Format) bool {
+func (m *moduleFormats) assignByRegexp(pattern string, f precision.Format) bool {
 	re, err := regexp.Compile("^(?:" + pattern + ")")
 	if err != nil { // such as a look-ahead
 		return false
 	}
-	matched := re.MatchString("lm_head") && s.assign("lm_head", f)
+	matched := re.MatchString("lm_head") && m.assignByName("lm_head", f)
 	for _, small := range []string{"linear_attn.in_proj_a", "linear_attn.in_proj_b", "linear_attn.in_proj_ba", "mlp.gate"} {
 		matched = matched || matchesInLayer(re, 0, small)
 	}
-	first, end := 0, s.depth
-	if layer, _ := layerOf(pattern); layer >= 0 && !strings.Contains(pattern, "|") {
-		first, end = layer, min(layer, s.depth-1)+1
+	first, end := 0, m.depth
+	if layer, _ := cutLayerIndex(pattern); layer >= 0 && !strings.Contains(pattern, "|") {
+		first, end = layer, min(layer, m.depth-1)+1
 	}
-	for _, names := range usualNames {
+	for _, names := range commonMatrixNames {
 		for block := range strings.FieldsSeq(names[0]) {
 			for matrix := range strings.FieldsSeq(names[1]) {
 				name := block + "." + matrix
-				found, _, _ := s.named(name, true)
-				for layer := first; layer < end && found != nil; layer++ {
+				modules, _, _ := m.findByName(name, true)
+				for layer := first; layer < end && modules != nil; layer++ {
 					if !matchesInLayer(re, layer, name) {
 						continue
 					}
 					matched = true
-					for _, o := range found {
-						s.assignIfPresent(o, layer, f)
+					for _, module := range modules {
+						m.assignIfPresent(module, layer, f)
 					}
 				}
 			}
 		}
 	}
-	return matched || s.assign(strings.ReplaceAll(pattern, `\`, ""), f)
+	return matched || m.assignByName(strings.ReplaceAll(pattern, `\`, ""), f)
 }
 
 // matchesInLayer tries a name under the prefixes of text models and multimodal models.
@@ -273,45 +279,45 @@ func matchesInLayer(re *regexp.Regexp, layer int, name string) bool {
 	return re.MatchString("model."+name) || re.MatchString("model.language_model."+name) || re.MatchString("language_model.model."+name)
 }
 
-// weights returns the format that most weights of each component have, and the mean bits of a weight
+// componentFormats returns the format that most weights of each component have, and the mean bits of a weight
 // where they differ from that format's. usual has the formats of the components without modules.
-func (s *modules) weights(usual Weights) (w Weights, bits [Components]float64) {
-	w = usual
+func (m *moduleFormats) componentFormats(defaults Weights) (w Weights, bits [Components]float64) {
+	w = defaults
 	for c := range Components {
-		params := map[precision.Format]float64{}
-		for _, o := range s.list {
-			if o.component == c {
-				o.count(params)
+		paramsByFormat := map[precision.Format]float64{}
+		for _, module := range m.modules {
+			if module.component == c {
+				module.addParamsTo(paramsByFormat)
 			}
 		}
-		var most, all, bytes float64
-		byName := map[string]float64{}
-		for _, f := range slices.SortedFunc(maps.Keys(params), func(a, b precision.Format) int {
+		var maxParams, totalParams, totalBytes float64
+		paramsByName := map[string]float64{}
+		for _, f := range slices.SortedFunc(maps.Keys(paramsByFormat), func(a, b precision.Format) int {
 			return cmp.Or(cmp.Compare(a.Bytes, b.Bytes), cmp.Compare(a.Name, b.Name))
 		}) {
-			all += params[f]
-			bytes += float64(params[f] * f.Bytes)
-			byName[f.Name] += params[f]
-			if byName[f.Name] >= most && params[f] > 0 {
-				most = byName[f.Name]
+			totalParams += paramsByFormat[f]
+			totalBytes += float64(paramsByFormat[f] * f.Bytes)
+			paramsByName[f.Name] += paramsByFormat[f]
+			if paramsByName[f.Name] >= maxParams && paramsByFormat[f] > 0 {
+				maxParams = paramsByName[f.Name]
 				w[c], _ = precision.Find(f.Name)
 			}
 		}
-		if all > 0 && math.Abs(bytes/all/w[c].Bytes-1) > 0.002 {
-			bits[c] = math.Round(800*bytes/all) / 100
+		if totalParams > 0 && math.Abs(totalBytes/totalParams/w[c].Bytes-1) > 0.002 {
+			bits[c] = math.Round(800*totalBytes/totalParams) / 100
 		}
 	}
 	return w, bits
 }
 
-// count adds the module's parameters to their formats.
-func (o *module) count(params map[precision.Format]float64) {
-	left := 1.0
-	for _, layer := range slices.Sorted(maps.Keys(o.byLayer)) {
-		l := o.byLayer[layer]
-		share := min(left, l.share)
-		params[l.format] += float64(share * float64(o.params))
-		left -= share
+// addParamsTo adds the module's parameters to their formats.
+func (m *weightModule) addParamsTo(paramsByFormat map[precision.Format]float64) {
+	remaining := 1.0
+	for _, layer := range slices.Sorted(maps.Keys(m.byLayer)) {
+		l := m.byLayer[layer]
+		fraction := min(remaining, l.fraction)
+		paramsByFormat[l.format] += float64(fraction * float64(m.params))
+		remaining -= fraction
 	}
-	params[o.format] += float64(left * float64(o.params))
+	paramsByFormat[m.format] += float64(remaining * float64(m.params))
 }

@@ -21,57 +21,57 @@ import (
 // end in a fine-tuning suffix (-Instruct) or a number format (-AWQ). [Match] reads other spellings.
 func Find(name string) (*Model, error) {
 	want := strings.ToLower(name)
-	if m := builtInRows().model(want); m != nil { // some aliases have an organisation
+	if m := builtInRows().readModel(want); m != nil { // some aliases have an organisation
 		return m, nil
 	}
-	if m := derive(want[strings.LastIndexByte(want, '/')+1:]); m != nil {
+	if m := findWithSuffixes(want[strings.LastIndexByte(want, '/')+1:]); m != nil {
 		return m, nil
 	}
-	return nil, &invalid.Name{Name: name, Wording: unknownModel(name)}
+	return nil, &invalid.Name{Name: name, Wording: unknownModelError(name)}
 }
 
 // Match returns the name under which [Find] knows the model in a text such as "Qwen 2.5 7B" or
 // "/models/qwen2_5-7b-sft/final", or "". It never drops a size, a version or a number format. whole reports
 // that only separators differ; otherwise words were left out, and the match is an assumption.
-func Match(text string) (name string, whole bool) {
-	if exact := strings.ToLower(path.Base(text)); derive(exact) != nil {
+func Match(text string) (name string, complete bool) {
+	if exact := strings.ToLower(path.Base(text)); findWithSuffixes(exact) != nil {
 		return exact, true
 	}
 	if modelname.NotCovered(text) != "" {
 		return "", false
 	}
-	name, whole = index().Match(text)
-	if !whole && isPublished(text) {
+	name, complete = nameIndex().Match(text)
+	if !complete && looksLikeHubID(text) {
 		return "", false
 	}
-	return name, whole
+	return name, complete
 }
 
 // MayHold reports whether the checkpoint at a path that names no model may be the model of a name.
 func MayHold(checkpoint, name string) bool {
-	if m := derive(name); m != nil && m.Weights == Uniform(precision.BF16) {
+	if m := findWithSuffixes(name); m != nil && m.Weights == Uniform(precision.BF16) {
 		name += "-bf16"
 	}
-	return modelname.NotCovered(checkpoint) == "" && !isPublished(checkpoint) && index().Agrees(checkpoint, name)
+	return modelname.NotCovered(checkpoint) == "" && !looksLikeHubID(checkpoint) && nameIndex().Agrees(checkpoint, name)
 }
 
-// isPublished reports whether a text looks more like a Hugging Face id than a relative path. Such a model's
+// looksLikeHubID reports whether a text looks more like a Hugging Face id than a relative path. Such a model's
 // config.json can be downloaded, so nothing need be assumed.
-func isPublished(text string) bool {
+func looksLikeHubID(text string) bool {
 	owner := strings.TrimSuffix(path.Dir(text), "s")
 	isFolder := slices.Contains([]string{"model", "checkpoint", "ckpt", "output", "weight", "data"}, owner[strings.LastIndexByte(owner, '_')+1:])
 	return hub.IsID(text) && !isFolder
 }
 
-var index = sync.OnceValue(func() *modelname.Index {
-	names := slices.Sorted(maps.Keys(builtInRows().names))
-	return modelname.NewIndex(slices.DeleteFunc(names, hub.IsID), suffix())
+var nameIndex = sync.OnceValue(func() *modelname.Index {
+	names := slices.Sorted(maps.Keys(builtInRows().nameByAlias))
+	return modelname.NewIndex(slices.DeleteFunc(names, hub.IsID), suffixPattern())
 })
 
-// unknownModel says what to give in place of an unknown name.
-func unknownModel(name string) *usererr.Error {
+// unknownModelError says what to give in place of an unknown name.
+func unknownModelError(name string) *usererr.Error {
 	const listModels = "To list the known models, run: reprise catalog models"
-	nearest := index().Nearest(name)
+	nearest := nameIndex().Nearest(name)
 	knownModel := "a model of the catalogue"
 	if nearest != nil {
 		knownModel += ", such as " + usererr.Or(nearest)
@@ -82,7 +82,7 @@ func unknownModel(name string) *usererr.Error {
 		return usererr.New("%q cannot be simulated", name).Because("%s", why).
 			Remedy("For text generation on vLLM, SGLang or TensorRT-LLM, give --model %s.", knownModel).
 			Remedy(listModels)
-	case isPublished(name):
+	case looksLikeHubID(name):
 		return usererr.New("the model %q is not in the catalogue, in a folder of that name or in the Hugging Face cache", name).
 			Remedy("To download its config.json, run: reprise catalog add %s", name).
 			Remedy("Or give --model the path of that file, or %s.", knownModel).
@@ -104,59 +104,59 @@ func unknownModel(name string) *usererr.Error {
 		Remedy("For another model, give the path of its config.json, or download that with: reprise catalog add ORG/NAME")
 }
 
-// suffix matches a trailing fine-tuning suffix or number format. It captures only the format.
-var suffix = sync.OnceValue(func() *regexp.Regexp {
+// suffixPattern matches a trailing fine-tuning suffix or number format. It captures only the format.
+var suffixPattern = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`-(?:instruct|it|chat|base|hf|pt|thinking|qat|smoothquant|(?:quantized\.)?(bf16|(?:mx)?fp8(?:-dynamic|-block|-static|-kv|-w8a8)?|(?:nv|mx)?fp4(?:-v2|-w4a4|-qad|-fp8|-preview)?|w8a8(?:-int8)?|w[48]a16(?:-ct)?|int[48]|bnb-[48]bit|(?:awq|gptq)(?:-[48]bit|-int[48]|-w4a16)?))$`)
 })
 
-// widthFirst matches the width of a format before its method. Read as a suffix of its own, the method would mean 4 bits.
-var widthFirst = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`(-int[48]|-w[48]a16)(-awq|-gptq)$`) })
+// widthFirstPattern matches the width of a format before its method. Read as a suffix of its own, the method would mean 4 bits.
+var widthFirstPattern = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`(-int[48]|-w[48]a16)(-awq|-gptq)$`) })
 
-// derive looks a name up, stripping suffixes until it matches. It returns a copy, or nil.
-func derive(name string) *Model {
-	if m := builtInRows().model(name); m != nil {
+// findWithSuffixes looks a name up, stripping suffixes until it matches. It returns a copy, or nil.
+func findWithSuffixes(name string) *Model {
+	if m := builtInRows().readModel(name); m != nil {
 		return m
 	}
-	if usual := widthFirst().ReplaceAllString(name, "$2$1"); usual != name {
-		return derive(usual)
+	if reordered := widthFirstPattern().ReplaceAllString(name, "$2$1"); reordered != name {
+		return findWithSuffixes(reordered)
 	}
-	last := suffix().FindStringSubmatch(name)
-	if last == nil {
+	match := suffixPattern().FindStringSubmatch(name)
+	if match == nil {
 		return nil
 	}
-	m := derive(strings.TrimSuffix(name, last[0]))
-	if m == nil || last[1] == "" {
+	m := findWithSuffixes(strings.TrimSuffix(name, match[0]))
+	if m == nil || match[1] == "" {
 		return m
 	}
-	w := Uniform(m.namedFormat(last[1]))
-	if w[Experts] == m.Weights[Experts] {
+	weights := Uniform(m.formatForSuffix(match[1]))
+	if weights[Experts] == m.Weights[Experts] {
 		return m
 	}
-	m.Assumed = "only its name gives the number format, so all layers are taken to be " + w[Experts].Name
-	if strings.HasPrefix(m.Type, "qwen3_5") && last[1] == "gptq-int4" { // the dynamic rules of Qwen's own checkpoints
-		w[AttentionProj] = precision.BF16
-		w[LatentDown] = precision.BF16
-		w[SharedExperts] = precision.BF16
+	m.Assumed = "only its name gives the number format, so all layers are taken to be " + weights[Experts].Name
+	if strings.HasPrefix(m.Type, "qwen3_5") && match[1] == "gptq-int4" { // the dynamic rules of Qwen's own checkpoints
+		weights[AttentionProj] = precision.BF16
+		weights[LatentDown] = precision.BF16
+		weights[SharedExperts] = precision.BF16
 		m.Assumed += ", except for attention and shared experts, as in Qwen's own checkpoints"
 	}
 	// Of NVIDIA's NVFP4 checkpoints with experts in models.csv, only these two types quantise all attention.
-	if w[Experts] == precision.NVFP4 && m.MoE() && m.Type != "qwen3_moe" && m.Type != "nemotron_h" {
-		w[AttentionProj], w[LatentDown] = precision.BF16, precision.BF16
+	if weights[Experts] == precision.NVFP4 && m.MoE() && m.Type != "qwen3_moe" && m.Type != "nemotron_h" {
+		weights[AttentionProj], weights[LatentDown] = precision.BF16, precision.BF16
 		m.Assumed += ", except for attention, as in most of NVIDIA's checkpoints"
 	}
-	if w[Experts] == precision.NVFP4 && m.Type == "qwen3_5" { // as in nvidia/Qwen3.6-27B-NVFP4
-		w[AttentionProj] = precision.FP8
-		w[LatentDown] = precision.FP8
+	if weights[Experts] == precision.NVFP4 && m.Type == "qwen3_5" { // as in nvidia/Qwen3.6-27B-NVFP4
+		weights[AttentionProj] = precision.FP8
+		weights[LatentDown] = precision.FP8
 		m.Assumed += ", except for attention in fp8, as in NVIDIA's checkpoint"
 	}
-	m.Name += last[0]
+	m.Name += match[0]
 	m.Source += "; number format from the name"
-	m.Weights, m.Bits = w, [Components]float64{}
+	m.Weights, m.Bits = weights, [Components]float64{}
 	return m
 }
 
-// namedFormat returns the format for a suffix. FP8 checkpoints since Qwen3 use block scales.
-func (m *Model) namedFormat(suffix string) precision.Format {
+// formatForSuffix returns the format for a suffix. FP8 checkpoints since Qwen3 use block scales.
+func (m *Model) formatForSuffix(suffix string) precision.Format {
 	if suffix == "fp8" && (strings.HasPrefix(m.Type, "qwen3") || m.Weights[Experts] == precision.FP8Block) {
 		return precision.FP8Block
 	}
@@ -177,8 +177,8 @@ func (m *Model) namedFormat(suffix string) precision.Format {
 	return f
 }
 
-// nearestOf returns the five names that share the longest prefix with name. It sorts the list.
-func nearestOf(names []string, name string) []string {
+// nearestNames returns the five names that share the longest prefix with name. It sorts the list.
+func nearestNames(names []string, name string) []string {
 	shared := func(other string) int { return lists.CommonPrefixLen([]byte(name), []byte(other)) }
 	slices.SortStableFunc(names, func(a, b string) int { return cmp.Compare(shared(b), shared(a)) })
 	return names[:5]

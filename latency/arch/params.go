@@ -46,25 +46,25 @@ func Uniform(f precision.Format) Weights {
 // Params counts the parameters of each component. It omits norms, biases, convolutions and
 // multi-token prediction heads.
 func (m *Model) Params() [Components]int64 {
-	var n [Components]int64
-	n[Embedding] = int64(m.Vocab) * int64(m.Hidden)
+	var total [Components]int64
+	total[Embedding] = int64(m.Vocab) * int64(m.Hidden)
 	if !m.TiedHead {
-		n[Head] = n[Embedding]
+		total[Head] = total[Embedding]
 	}
 	for i := range m.Layers {
 		l := &m.Layers[i]
 		if l.Looped {
 			continue
 		}
-		own := l.params(m.Hidden)
+		perLayer := l.params(m.Hidden)
 		if l.TiedExperts {
-			own[Router], own[Experts] = 0, 0
+			perLayer[Router], perLayer[Experts] = 0, 0
 		}
-		for c := range own {
-			n[c] += int64(l.Count) * own[c]
+		for c := range perLayer {
+			total[c] += int64(l.Count) * perLayer[c]
 		}
 	}
-	return n
+	return total
 }
 
 // params counts the parameters of one layer.
@@ -81,12 +81,12 @@ func (l *Layer) params(hidden int) [Components]int64 {
 }
 
 // params counts the projections sharded by head and the replicated down-projections.
-func (a *Attention) params(h int64) (sharded, latent int64) {
+func (a *Attention) params(hidden int64) (sharded, latent int64) {
 	switch {
 	case a.Linear != nil:
-		return h * int64(a.Linear.Input()+a.Linear.ValueHeads*a.Linear.ValueDim), 0
+		return hidden * int64(a.Linear.Input()+a.Linear.ValueHeads*a.Linear.ValueDim), 0
 	case a.Latent != nil:
-		return a.latentParams(h)
+		return a.latentParams(hidden)
 	}
 	width := 2*a.Heads*a.HeadDim + a.KVProjections()*a.KVHeads*a.HeadDim
 	width += a.ValueExperts * (a.KVHeads*a.HeadDim + 1) // with their router
@@ -96,24 +96,24 @@ func (a *Attention) params(h int64) (sharded, latent int64) {
 	if x := a.Index; x.Scores() {
 		width += (x.Heads + 1) * x.Dim
 	}
-	return h * int64(width), 0
+	return hidden * int64(width), 0
 }
 
-func (a *Attention) latentParams(h int64) (sharded, latent int64) {
+func (a *Attention) latentParams(hidden int64) (sharded, latent int64) {
 	l, heads := a.Latent, int64(a.Heads)
-	query, values := cmp.Or(int64(l.QueryRank), h), heads*int64(l.Value)
+	query, values := cmp.Or(int64(l.QueryRank), hidden), heads*int64(l.Value)
 	sharded = query * heads * int64(l.Nope+l.Rope)
 	if l.OutGroups > 0 {
-		sharded += int64(l.OutRank) * (values + int64(l.OutGroups)*h)
+		sharded += int64(l.OutRank) * (values + int64(l.OutGroups)*hidden)
 	} else {
-		sharded += int64(l.KVRank)*heads*int64(l.Nope+l.Value) + values*h
+		sharded += int64(l.KVRank)*heads*int64(l.Nope+l.Value) + values*hidden
 	}
 	if a.Gated {
-		sharded += values * h
+		sharded += values * hidden
 	}
-	latent = h * int64(a.DownWidth())
+	latent = hidden * int64(a.DownWidth())
 	if x := a.Index; x != nil {
-		latent += query*int64(x.Heads*x.Dim) + h*int64(x.Dim+x.Heads)
+		latent += query*int64(x.Heads*x.Dim) + hidden*int64(x.Dim+x.Heads)
 	}
 	return sharded, latent
 }

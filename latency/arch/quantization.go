@@ -13,14 +13,14 @@ import (
 	"github.com/reprise-sim/reprise/latency/precision"
 )
 
-// quantization is the union of the quantization_config schemas of the common tools.
-type quantization struct {
-	Method    string           `json:"quant_method"`
-	Algorithm string           `json:"quant_algo"`
-	Bits      int              `json:"bits"`
-	Block     []int            `json:"weight_block_size"`
-	Groups    map[string]group `json:"config_groups"`
-	FourBit   bool             `json:"load_in_4bit"` // bitsandbytes
+// quantConfig is the union of the quantization_config schemas of the common tools.
+type quantConfig struct {
+	Method    string                `json:"quant_method"`
+	Algorithm string                `json:"quant_algo"`
+	Bits      int                   `json:"bits"`
+	Block     []int                 `json:"weight_block_size"`
+	Groups    map[string]quantGroup `json:"config_groups"`
+	FourBit   bool                  `json:"load_in_4bit"` // bitsandbytes
 	// ExpertAlgorithm is the format of the routed experts where it differs from the rest.
 	ExpertAlgorithm string `json:"moe_quant_algo"`
 	Stored          string `json:"store_dtype"`  // MiMo's name for ExpertAlgorithm
@@ -39,18 +39,18 @@ type quantization struct {
 	Head    bool         `json:"lm_head"`
 
 	Group int `json:"group_size"` // weights that share a scale
-	// unread names the other fields that seem to select modules.
-	unread []string
+	// unknownFields names the other fields that seem to select modules.
+	unknownFields []string
 
 	// Modules has the format of each quantised module under ModelOpt's MIXED_PRECISION.
-	Modules map[string]quantization `json:"quantized_layers"`
+	Modules map[string]quantConfig `json:"quantized_layers"`
 
 	CacheAlgorithm string          `json:"kv_cache_quant_algo"`
 	CacheScheme    json.RawMessage `json:"kv_cache_scheme"`
 }
 
-// cache returns the KV cache format that the checkpoint has scales for, if any.
-func (q *quantization) cache() precision.Format {
+// cacheFormat returns the KV cache format that the checkpoint has scales for, if any.
+func (q *quantConfig) cacheFormat() precision.Format {
 	var scheme quantArgs
 	if q.CacheAlgorithm == "FP8" || string(q.CacheScheme) == `"FP8"` ||
 		json.Unmarshal(q.CacheScheme, &scheme) == nil && scheme.Bits == 8 && scheme.Type == "float" {
@@ -59,8 +59,8 @@ func (q *quantization) cache() precision.Format {
 	return precision.Format{}
 }
 
-// group is an entry of compressed-tensors' config_groups.
-type group struct {
+// quantGroup is an entry of compressed-tensors' config_groups.
+type quantGroup struct {
 	Weights quantArgs `json:"weights"`
 	Inputs  quantArgs `json:"input_activations"`
 	Targets []string  `json:"targets"`
@@ -76,27 +76,27 @@ type quantArgs struct {
 
 func (a quantArgs) isINT8() bool { return a.Bits == 8 && a.Type == "int" }
 
-// quantization reads the quantisation config, or returns nil if there is none.
-func (f *hfConfig) quantization() *quantization {
+// readQuantConfig reads the quantisation config, or returns nil if there is none.
+func (c *hfConfig) readQuantConfig() *quantConfig {
 	const what = "a quantisation config"
-	q := new(quantization)
-	if !f.get("quantization_config", q, what) && !f.get("compression_config", q, what) {
+	q := new(quantConfig)
+	if !c.decode("quantization_config", q, what) && !c.decode("compression_config", q, what) {
 		return nil
 	}
-	q.unread = unreadSelectors(f.values["quantization_config"])
-	if cmp.Or(q.ExpertType, f.text("expert_dtype")) == "fp4" || q.Stored == "mxfp4" {
+	q.unknownFields = unknownSelectors(c.values["quantization_config"])
+	if cmp.Or(q.ExpertType, c.lowerString("expert_dtype")) == "fp4" || q.Stored == "mxfp4" {
 		q.ExpertAlgorithm = cmp.Or(q.ExpertAlgorithm, "MXFP4")
 	}
 	if _, ok := q.format(); !ok {
-		unsupported := usererr.New("quantization_config.quant_method is %s, which is not supported", q.method()).At(f.file)
-		f.errs = append(f.errs, unsupported.Remedy("Use a checkpoint in %s.", supportedMethods))
+		unsupported := usererr.New("quantization_config.quant_method is %s, which is not supported", q.quotedMethod()).At(c.file)
+		c.errs = append(c.errs, unsupported.Remedy("Use a checkpoint in %s.", supportedMethods))
 	}
 	return q
 }
 
 const supportedMethods = "fp8, mxfp8, mxfp4, bitsandbytes, awq or gptq in 4 bits, modelopt FP8 or NVFP4, or compressed-tensors in 8 or 4 bits"
 
-func (q *quantization) method() string {
+func (q *quantConfig) quotedMethod() string {
 	return fmt.Sprintf("%q", strings.TrimSpace(q.Method+" "+q.Algorithm))
 }
 
@@ -111,21 +111,21 @@ func ReadQuantization(file string, text []byte, m *Model) (Weights, error) {
 // Quantize sets the formats of weights and KV cache from a hf_quant_config.json.
 func (m *Model) Quantize(file string, text []byte) error {
 	var outer struct {
-		Quantization quantization `json:"quantization"`
+		Quantization quantConfig `json:"quantization"`
 	}
 	if err := decodeJSON(text, &outer); err != nil {
 		return invalid.InFile(file, err)
 	}
 	q := &outer.Quantization
 	if _, ok := q.format(); !ok {
-		return usererr.Invalid("quantization.quant_algo", usererr.Words("%s", q.method()), "FP8 or NVFP4").At(file)
+		return usererr.Invalid("quantization.quant_algo", usererr.Words("%s", q.quotedMethod()), "FP8 or NVFP4").At(file)
 	}
-	q.apply(m)
+	q.applyTo(m)
 	return nil
 }
 
 // format returns the format of the quantised modules and reports whether it is supported.
-func (q *quantization) format() (precision.Format, bool) {
+func (q *quantConfig) format() (precision.Format, bool) {
 	switch method := strings.ToLower(q.Method); {
 	case method == "fp8" && len(q.Block) > 0, method == "mxfp8", q.Algorithm == "MXFP8":
 		return precision.FP8Block, true
@@ -136,11 +136,11 @@ func (q *quantization) format() (precision.Format, bool) {
 	case method == "bitsandbytes" && q.FourBit:
 		return precision.INT4, true
 	case method == "gptq" && q.Bits == 8:
-		return inGroups(precision.INT8, q.Group), true
+		return withGroupScales(precision.INT8, q.Group), true
 	case method == "bitsandbytes":
 		return precision.INT8, true
 	case method == "awq", method == "gptq":
-		return inGroups(precision.INT4, q.Group), q.Bits == 4
+		return withGroupScales(precision.INT4, q.Group), q.Bits == 4
 	case method == "compressed-tensors":
 		var first precision.Format
 		for _, name := range slices.Sorted(maps.Keys(q.Groups)) {
@@ -158,19 +158,19 @@ func (q *quantization) format() (precision.Format, bool) {
 		case "NVFP4", "W4A16_NVFP4":
 			return precision.NVFP4, true
 		case "MIXED_PRECISION":
-			known := len(q.Modules) > 0
+			supported := len(q.Modules) > 0
 			for _, module := range q.Modules {
 				_, ok := module.format()
-				known = known && ok
+				supported = supported && ok
 			}
-			return precision.BF16, known
+			return precision.BF16, supported
 		}
 	}
 	return precision.Format{}, false
 }
 
 // format returns the number format, and reports whether it is supported.
-func (g group) format() (precision.Format, bool) {
+func (g quantGroup) format() (precision.Format, bool) {
 	switch w := g.Weights; {
 	case w.Bits == 8 && w.Type == "float" && w.Strategy == "block":
 		return precision.FP8Block, true
@@ -183,16 +183,16 @@ func (g group) format() (precision.Format, bool) {
 	case w.isINT8() && g.Inputs.isINT8():
 		return precision.W8A8, true
 	case w.isINT8():
-		return inGroups(precision.INT8, w.Group), true
+		return withGroupScales(precision.INT8, w.Group), true
 	case w.Bits == 4 && w.Type == "int":
-		return inGroups(precision.INT4, w.Group), true
+		return withGroupScales(precision.INT4, w.Group), true
 	}
 	return precision.Format{}, false
 }
 
-// inGroups returns an integer format with a 16-bit scale for each group of weights, if the groups are
+// withGroupScales returns an integer format with a 16-bit scale for each group of weights, if the groups are
 // smaller than the usual 128.
-func inGroups(f precision.Format, size int) precision.Format {
+func withGroupScales(f precision.Format, size int) precision.Format {
 	if size > 0 && size < 128 {
 		f.Bytes += 2/float64(size) - 3.0/128
 	}

@@ -12,39 +12,39 @@ import (
 	"github.com/reprise-sim/reprise/latency/precision"
 )
 
-// row is a catalogue row, which gives the number of layers of each kind.
-type row struct {
-	shape
-	mla                                           Latent
-	indexer                                       Index
-	state                                         Linear
+// catalogueRow is a catalogue row, which gives the number of layers of each kind.
+type catalogueRow struct {
+	modelShape
+	latentSizes                                   Latent
+	indexerSizes                                  Index
+	linearSizes                                   Linear
 	windowLayers, linearLayers, indexSharedLayers int
 	valueExperts, valueTopK                       int
 	sharedKV, looped, tiedExperts                 bool
 	compression                                   Compression
 }
 
-// column binds a column of a catalogue file to an *int, a *bool or a *string.
-type column struct {
+// columnBinding binds a column of a catalogue file to an *int, a *bool or a *string.
+type columnBinding struct {
 	name  string
 	value any
 }
 
-func (r *row) columns() []column {
-	return []column{
-		{"model_type", &r.family}, {"layers", &r.layers}, {"hidden", &r.hidden}, {"heads", &r.heads}, {"kv_heads", &r.kvHeads},
-		{"head_dim", &r.headDim}, {"mlp", &r.mlp}, {"vocab", &r.vocab}, {"positions", &r.positions}, {"tied", &r.tied},
-		{"gated", &r.gated}, {"matrices", &r.matrices}, {"experts", &r.experts}, {"top_k", &r.topK}, {"expert_width", &r.expertWidth},
-		{"shared_width", &r.sharedWidth}, {"expert_hidden", &r.expertHidden}, {"dense_layers", &r.denseLayers}, {"bare_layers", &r.bare},
-		{"beside", &r.beside}, {"window", &r.window}, {"window_layers", &r.windowLayers},
+func (r *catalogueRow) columns() []columnBinding {
+	return []columnBinding{
+		{"model_type", &r.family}, {"layers", &r.numLayers}, {"hidden", &r.hiddenSize}, {"heads", &r.numHeads}, {"kv_heads", &r.numKVHeads},
+		{"head_dim", &r.headDim}, {"mlp", &r.mlpWidth}, {"vocab", &r.vocabSize}, {"positions", &r.maxPositions}, {"tied", &r.hasTiedHead},
+		{"gated", &r.hasAttentionGate}, {"matrices", &r.mlpMatrices}, {"experts", &r.numExperts}, {"top_k", &r.topK}, {"expert_width", &r.expertWidth},
+		{"shared_width", &r.sharedWidth}, {"expert_hidden", &r.expertHidden}, {"dense_layers", &r.denseLayers}, {"bare_layers", &r.layersWithoutFFN},
+		{"beside", &r.hasParallelMLP}, {"window", &r.window}, {"window_layers", &r.windowLayers},
 		{"global_kv_heads", &r.globalKVHeads}, {"global_head_dim", &r.globalHeadDim},
-		{"q_rank", &r.mla.QueryRank}, {"kv_rank", &r.mla.KVRank}, {"rope", &r.mla.Rope}, {"nope", &r.mla.Nope}, {"value", &r.mla.Value},
-		{"index_heads", &r.indexer.Heads}, {"index_dim", &r.indexer.Dim}, {"index_top_k", &r.indexer.TopK}, {"index_shared_layers", &r.indexSharedLayers},
-		{"linear_layers", &r.linearLayers}, {"linear_key_heads", &r.state.KeyHeads}, {"linear_value_heads", &r.state.ValueHeads},
-		{"linear_key_dim", &r.state.KeyDim}, {"linear_value_dim", &r.state.ValueDim}, {"linear_conv", &r.state.Conv}, {"linear_bf16", &r.state.BF16},
+		{"q_rank", &r.latentSizes.QueryRank}, {"kv_rank", &r.latentSizes.KVRank}, {"rope", &r.latentSizes.Rope}, {"nope", &r.latentSizes.Nope}, {"value", &r.latentSizes.Value},
+		{"index_heads", &r.indexerSizes.Heads}, {"index_dim", &r.indexerSizes.Dim}, {"index_top_k", &r.indexerSizes.TopK}, {"index_shared_layers", &r.indexSharedLayers},
+		{"linear_layers", &r.linearLayers}, {"linear_key_heads", &r.linearSizes.KeyHeads}, {"linear_value_heads", &r.linearSizes.ValueHeads},
+		{"linear_key_dim", &r.linearSizes.KeyDim}, {"linear_value_dim", &r.linearSizes.ValueDim}, {"linear_conv", &r.linearSizes.Conv}, {"linear_bf16", &r.linearSizes.BF16},
 		{"shared_kv", &r.sharedKV}, {"compress_ratio", &r.compression.Ratio}, {"compress_recent", &r.compression.Recent},
-		{"index_pool", &r.indexer.Pool}, {"out_groups", &r.mla.OutGroups}, {"out_rank", &r.mla.OutRank},
-		{"compress_replay", &r.compression.Replay}, {"linear_full_decay", &r.state.FullDecay}, {"looped", &r.looped}, {"tied_experts", &r.tiedExperts},
+		{"index_pool", &r.indexerSizes.Pool}, {"out_groups", &r.latentSizes.OutGroups}, {"out_rank", &r.latentSizes.OutRank},
+		{"compress_replay", &r.compression.Replay}, {"linear_full_decay", &r.linearSizes.FullDecay}, {"looped", &r.looped}, {"tied_experts", &r.tiedExperts},
 		{"value_experts", &r.valueExperts}, {"value_top_k", &r.valueTopK},
 		{"vision_layers", &r.vision.Layers}, {"vision_hidden", &r.vision.Hidden}, {"vision_mlp", &r.vision.MLP}, {"vision_family", &r.vision.Family},
 		{"checkpoint_bytes", &r.checkpointBytes},
@@ -53,8 +53,8 @@ func (r *row) columns() []column {
 
 // readRow parses a catalogue row into a model.
 func readRow(cells *table.Row) (*Model, error) {
-	var r row
-	for _, c := range r.columns() {
+	var row catalogueRow
+	for _, c := range row.columns() {
 		switch v := c.value.(type) {
 		case *int:
 			*v = cells.OptionalInt(c.name)
@@ -64,41 +64,41 @@ func readRow(cells *table.Row) (*Model, error) {
 			*v = cells.Word(c.name)
 		}
 	}
-	r.name = cells.Text("name")
-	r.source = cells.Text("source")
-	r.others = cmp.Or(int64(math.Round(cells.Optional("others_b")*1e9)), r.vision.Params())
-	r.matrices = cmp.Or(r.matrices, 3)
+	row.name = cells.Text("name")
+	row.source = cells.Text("source")
+	row.otherParams = cmp.Or(int64(math.Round(cells.Optional("others_b")*1e9)), row.vision.Params())
+	row.mlpMatrices = cmp.Or(row.mlpMatrices, 3)
 	var err error
-	r.weights, err = ParseWeights(cells.Text("weights"))
+	row.weights, err = ParseWeights(cells.Text("weights"))
 	if err != nil {
 		return nil, err
 	}
-	r.bits, err = parseBits(cells.Word("weight_bits"))
+	row.bits, err = parseBits(cells.Word("weight_bits"))
 	if err != nil {
 		return nil, err
 	}
 	if name := cells.Word("kv_cache"); name != "" {
-		r.cache, err = precision.Find(name)
+		row.cacheFormat, err = precision.Find(name)
 		if err != nil {
 			return nil, err
 		}
 	}
-	if err := r.stack(); err != nil {
+	if err := row.expandLayers(); err != nil {
 		return nil, err
 	}
-	return r.model()
+	return row.buildModel()
 }
 
-// stack expands the counts into layers. Their order does not affect cost.
-func (r *row) stack() error {
-	fulls := r.layers - r.windowLayers - r.linearLayers
-	if min(fulls, r.windowLayers, r.linearLayers, r.indexSharedLayers, r.layers-r.indexSharedLayers) < 0 || r.layers > maxLayers {
+// expandLayers expands the counts into layers. Their order does not affect cost.
+func (r *catalogueRow) expandLayers() error {
+	fullLayers := r.numLayers - r.windowLayers - r.linearLayers
+	if min(fullLayers, r.windowLayers, r.linearLayers, r.indexSharedLayers, r.numLayers-r.indexSharedLayers) < 0 || r.numLayers > maxLayers {
 		valid := fmt.Sprintf("at most %d, and no fewer than the layers of each kind", maxLayers)
-		return usererr.Invalid("the column layers", r.layers, valid)
+		return usererr.Invalid("the column layers", r.numLayers, valid)
 	}
-	r.kinds = slices.Concat(slices.Repeat([]kind{windowed}, r.windowLayers),
-		slices.Repeat([]kind{linear}, r.linearLayers), make([]kind, fulls))
-	r.override(func(_ int, l *Layer) {
+	r.layerKinds = slices.Concat(slices.Repeat([]attentionKind{windowedAttention}, r.windowLayers),
+		slices.Repeat([]attentionKind{linearAttention}, r.linearLayers), make([]attentionKind, fullLayers))
+	r.addOverride(func(_ int, l *Layer) {
 		a := &l.Attention
 		a.SharedKV = r.sharedKV
 		a.Compression = r.compression
@@ -106,14 +106,14 @@ func (r *row) stack() error {
 		a.ValueTopK = r.valueTopK
 		l.Looped, l.TiedExperts = r.looped, r.tiedExperts
 	})
-	if r.mla.KVRank > 0 {
-		r.latent = &r.mla
+	if r.latentSizes.KVRank > 0 {
+		r.latent = &r.latentSizes
 	}
 	if r.linearLayers > 0 {
-		r.linear = &r.state
+		r.linear = &r.linearSizes
 	}
-	if k := r.indexer.TopK; k > 0 {
-		r.indexes = append(slices.Repeat([]*Index{&r.indexer}, r.layers-r.indexSharedLayers),
+	if k := r.indexerSizes.TopK; k > 0 {
+		r.layerIndexers = append(slices.Repeat([]*Index{&r.indexerSizes}, r.numLayers-r.indexSharedLayers),
 			slices.Repeat([]*Index{{TopK: k}}, r.indexSharedLayers)...)
 	}
 	return nil
@@ -122,14 +122,14 @@ func (r *row) stack() error {
 // Rows returns the catalogue header and one row for each layer group of m.
 func (m *Model) Rows() (header []string, rows [][]string) {
 	header = []string{"name", "aliases"}
-	for _, c := range new(row).columns() {
+	for _, c := range new(catalogueRow).columns() {
 		header = append(header, c.name)
 	}
 	others := strconv.FormatFloat(float64(m.Others)/1e9, 'g', -1, 64)
 	for _, l := range m.Layers {
-		r := row{shape: shape{
-			family: m.Type, layers: l.Count, hidden: m.Hidden, vocab: m.Vocab,
-			positions: m.Positions, tied: m.TiedHead, vision: m.Vision,
+		r := catalogueRow{modelShape: modelShape{
+			family: m.Type, numLayers: l.Count, hiddenSize: m.Hidden, vocabSize: m.Vocab,
+			maxPositions: m.Positions, hasTiedHead: m.TiedHead, vision: m.Vision,
 		}}
 		r.looped, r.tiedExperts = l.Looped, l.TiedExperts
 		r.checkpointBytes = int(m.CheckpointBytes)
@@ -144,7 +144,7 @@ func (m *Model) Rows() (header []string, rows [][]string) {
 	return append(header, "others_b", "weights", "weight_bits", "kv_cache", "source"), rows
 }
 
-func (c column) text() string {
+func (c columnBinding) text() string {
 	switch v := c.value.(type) {
 	case *int:
 		if *v != 0 {
@@ -160,39 +160,39 @@ func (c column) text() string {
 	return ""
 }
 
-func (r *row) setAttention(a Attention) {
-	r.heads = a.Heads
-	r.kvHeads = a.KVHeads
+func (r *catalogueRow) setAttention(a Attention) {
+	r.numHeads = a.Heads
+	r.numKVHeads = a.KVHeads
 	r.headDim = a.HeadDim
-	r.gated = a.Gated
+	r.hasAttentionGate = a.Gated
 	r.sharedKV = a.SharedKV
 	r.compression = a.Compression
 	r.valueExperts = a.ValueExperts
 	r.valueTopK = a.ValueTopK
 	if a.Linear != nil {
-		r.state, r.linearLayers = *a.Linear, r.layers
+		r.linearSizes, r.linearLayers = *a.Linear, r.numLayers
 	}
 	if a.Latent != nil {
-		r.mla = *a.Latent
+		r.latentSizes = *a.Latent
 	}
 	if a.Index != nil {
-		r.indexer = *a.Index
+		r.indexerSizes = *a.Index
 	}
 	if a.Window > 0 {
-		r.window, r.windowLayers = a.Window, r.layers
+		r.window, r.windowLayers = a.Window, r.numLayers
 	}
 }
 
-func (r *row) setFFN(f FFN) {
-	r.mlp = f.Width
-	r.matrices = f.Matrices
-	r.beside = f.Width > 0 && f.Experts > 0
-	r.experts = f.Experts
+func (r *catalogueRow) setFFN(f FFN) {
+	r.mlpWidth = f.Width
+	r.mlpMatrices = f.Matrices
+	r.hasParallelMLP = f.Width > 0 && f.Experts > 0
+	r.numExperts = f.Experts
 	r.topK = f.TopK
 	r.expertWidth = f.ExpertWidth
 	r.sharedWidth = f.SharedWidth
 	r.expertHidden = f.ExpertHidden
 	if f == (FFN{}) {
-		r.bare = r.layers
+		r.layersWithoutFFN = r.numLayers
 	}
 }

@@ -234,10 +234,10 @@ func TestANameSelectsModules(t *testing.T) {
 	} {
 		m, err := inventedWith(t, c[0], "")
 		expect.NoError(t, err)
-		found, _, understood := newModules(m, m.Weights).named(c[1], false)
+		found, _, understood := newModuleFormats(m, m.Weights).findByName(c[1], false)
 		var got []string
 		for _, o := range found {
-			got = append(got, strings.TrimSpace(map[bool]string{true: "linear "}[o.linear]+o.component.String()+" "+o.projection))
+			got = append(got, strings.TrimSpace(map[bool]string{true: "linear "}[o.inLinearAttention]+o.component.String()+" "+o.projection))
 		}
 		if !understood {
 			got = append(got, "unknown")
@@ -277,7 +277,7 @@ func TestAQuantizationConfigGivesTheBytesOfAWeight(t *testing.T) {
 		expect.Same(t, fields, got, want)
 	}
 	for size, want := range map[int]float64{0: 0.5 + 3.0/128, 64: 0.5 + 2.0/64, 128: 0.5 + 3.0/128} {
-		expect.Near(t, size, inGroups(precision.INT4, size).Bytes, want)
+		expect.Near(t, size, withGroupScales(precision.INT4, size).Bytes, want)
 	}
 	for text, want := range map[string]string{"mlp=1 embedding=32": "", "mlp=0.9": "1 to 32 bits", "mlp=33": "1 to 32 bits", "brain=8": "a component"} {
 		_, err := parseBits(text)

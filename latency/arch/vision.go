@@ -22,14 +22,14 @@ func (v Vision) Params() int64 { return 12 * int64(v.Layers) * int64(v.Hidden) *
 
 // visionFamily holds what the encoders and image processors of a family have in common.
 type visionFamily struct {
-	matrices int // of the MLP
-	side     int // of a patch, in pixels
-	patches  int // that are merged into a token
-	// span is the patches of a window or tile, to which attention is confined except in wholeLayers layers.
+	mlpMatrices     int // of the MLP
+	patchSide       int // of a patch, in pixels
+	patchesPerToken int // that are merged into a token
+	// windowPatches is the patches of a window or tile, to which attention is confined except in globalLayers layers.
 	// It is 0 if all layers attend to the whole image.
-	span, wholeLayers int
-	largest           int // about the most tokens of an image
-	tokens            func(width, height float64) float64
+	windowPatches, globalLayers int
+	maxImageTokens              int // about the most tokens of an image
+	imageTokens                 func(width, height float64) float64
 }
 
 // visionFamilies follow the checkpoints' preprocessor_config.json.
@@ -53,7 +53,7 @@ func (v Vision) family() visionFamily { return visionFamilies[cmp.Or(v.Family, "
 
 // ImageTokens returns the tokens that an image of so many pixels adds to a prompt, with the markers around it.
 func (v Vision) ImageTokens(width, height int) int {
-	return int(v.family().tokens(float64(width), float64(height)))
+	return int(v.family().imageTokens(float64(width), float64(height)))
 }
 
 // ImageWork is the work for one token of an image.
@@ -70,23 +70,23 @@ type ImageWork struct {
 
 // Work returns the work for one token of an image (docs/design/latency.md, "Images").
 func (v Vision) Work() ImageWork {
-	f := v.family()
-	whole := v.Layers
-	if f.span > 0 {
-		whole = min(f.wholeLayers, v.Layers)
+	family := v.family()
+	globalLayers := v.Layers
+	if family.windowPatches > 0 {
+		globalLayers = min(family.globalLayers, v.Layers)
 	}
 	layers, hidden := float64(v.Layers), float64(v.Hidden)
-	patches := float64(f.patches)
-	weights := float64(layers * hidden * float64(4*v.Hidden+f.matrices*cmp.Or(v.MLP, 4*v.Hidden)))
-	spanKeys := float64((v.Layers - whole) * f.span)
+	patches := float64(family.patchesPerToken)
+	weights := float64(layers * hidden * float64(4*v.Hidden+family.mlpMatrices*cmp.Or(v.MLP, 4*v.Hidden)))
+	windowKeys := float64((v.Layers - globalLayers) * family.windowPatches)
 	return ImageWork{
-		FLOPs:      patches * (float64(2*weights) + float64(4*hidden*spanKeys)),
-		PairFLOPs:  patches * patches * 4 * hidden * float64(whole),
+		FLOPs:      patches * (float64(2*weights) + float64(4*hidden*windowKeys)),
+		PairFLOPs:  patches * patches * 4 * hidden * float64(globalLayers),
 		Reduced:    patches * layers * 4 * hidden, // twice in a layer, in BF16
-		Megapixels: patches * float64(f.side*f.side) / 1e6,
-		Largest:    f.largest,
-		Held:       2 * patches * float64(3*f.side*f.side+4*v.Hidden),
-		Sharded:    2 * patches * float64(f.matrices*cmp.Or(v.MLP, 4*v.Hidden)),
+		Megapixels: patches * float64(family.patchSide*family.patchSide) / 1e6,
+		Largest:    family.maxImageTokens,
+		Held:       2 * patches * float64(3*family.patchSide*family.patchSide+4*v.Hidden),
+		Sharded:    2 * patches * float64(family.mlpMatrices*cmp.Or(v.MLP, 4*v.Hidden)),
 	}
 }
 
@@ -107,9 +107,9 @@ func (v Vision) withFamily(modelType string) Vision {
 	return v
 }
 
-// vision reads the image encoder. Where the config has other names for its size, it is taken to be a ViT-L/14.
-func (f *hfConfig) vision() Vision {
-	var c struct {
+// readVision reads the image encoder. Where the config has other names for its size, it is taken to be a ViT-L/14.
+func (c *hfConfig) readVision() Vision {
+	var fields struct {
 		Type       string `json:"model_type"`
 		Layers     int    `json:"num_hidden_layers"`
 		Depth      int    `json:"depth"`
@@ -123,19 +123,19 @@ func (f *hfConfig) vision() Vision {
 		KimiMLP    int    `json:"vt_intermediate_size"`
 		Out        int    `json:"out_hidden_size"`
 	}
-	if !f.has("vision_config") || json.Unmarshal(f.values["vision_config"], &c) != nil {
+	if !c.has("vision_config") || json.Unmarshal(c.values["vision_config"], &fields) != nil {
 		return Vision{}
 	}
 	v := Vision{
-		Layers: cmp.Or(c.KimiLayers, c.Layers, c.Depth, c.StepLayers, 24),
-		Hidden: cmp.Or(c.KimiHidden, c.Embed, c.Hidden, c.StepHidden, 1024),
-		MLP:    cmp.Or(c.KimiMLP, c.MLP),
-	}.withFamily(c.Type)
+		Layers: cmp.Or(fields.KimiLayers, fields.Layers, fields.Depth, fields.StepLayers, 24),
+		Hidden: cmp.Or(fields.KimiHidden, fields.Embed, fields.Hidden, fields.StepHidden, 1024),
+		MLP:    cmp.Or(fields.KimiMLP, fields.MLP),
+	}.withFamily(fields.Type)
 	switch {
-	case c.KimiHidden > 0:
+	case fields.KimiHidden > 0:
 		v.Family = "kimi_k25"
 	case v.Family == "glm4v": // its intermediate_size is that of the merger
-		v.MLP = c.Out
+		v.MLP = fields.Out
 	}
 	return v
 }

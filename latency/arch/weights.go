@@ -49,12 +49,12 @@ func ParseWeights(text string) (Weights, error) {
 
 // String returns the formats in the syntax of [ParseWeights].
 func (w Weights) String() string {
-	main := w[Experts]
-	parts := []string{main.Name}
-	usual := Uniform(main)
-	usual[LatentDown] = w[AttentionProj]
+	mainFormat := w[Experts]
+	parts := []string{mainFormat.Name}
+	implied := Uniform(mainFormat)
+	implied[LatentDown] = w[AttentionProj]
 	for c := range w {
-		if w[c].Name == usual[c].Name {
+		if w[c].Name == implied[c].Name {
 			continue
 		}
 		parts = append(parts, strings.ReplaceAll(componentNames[c], " ", "-")+"="+w[c].Name)

@@ -52,7 +52,7 @@ type Settings struct {
 	WholeEncoder bool
 }
 
-func (s *Settings) underVLLM() bool { return s.Rule == OfAll || s.Rule == Measured }
+func (s *Settings) isVLLM() bool { return s.Rule == OfAll || s.Rule == Measured }
 
 // Breakdown is the memory use of the fullest GPU, in bytes.
 type Breakdown struct {
@@ -103,105 +103,105 @@ const minBlocks = 2
 
 // Plan returns the memory breakdown of a deployment. If the model does not fit, it returns both the
 // breakdown and a [*Shortage].
-func Plan(d *work.Deployment, g *hardware.GPU, s Settings) (Breakdown, error) {
-	b := plan(d, g, s)
+func Plan(d *work.Deployment, gpu *hardware.GPU, s Settings) (Breakdown, error) {
+	b := planByScheme(d, gpu, s)
 	if b.Blocks < minBlocks {
-		return b, tooLarge(d, g, s, b)
+		return b, newShortage(d, gpu, s, b)
 	}
 	return b, nil
 }
 
-// plan returns the breakdown under the settings' scheme.
-func plan(d *work.Deployment, g *hardware.GPU, s Settings) Breakdown {
+// planByScheme returns the breakdown under the settings' scheme.
+func planByScheme(d *work.Deployment, gpu *hardware.GPU, s Settings) Breakdown {
 	switch s.Scheme.For(d) {
 	case Grouped:
-		return grouped(d, g, s)
+		return planGrouped(d, gpu, s)
 	case Separate:
-		return separate(d, g, s)
+		return planSeparate(d, gpu, s)
 	}
-	return reserved(d, g, s)
+	return planReserved(d, gpu, s)
 }
 
-// reserved tries two layouts and returns the one with more blocks: reserving the sliding windows for
+// planReserved tries two layouts and returns the one with more blocks: reserving the sliding windows for
 // every sequence, or treating all layers as full attention. The second wins with many sequences,
 // little memory or no full-attention layer.
-func reserved(d *work.Deployment, g *hardware.GPU, s Settings) Breakdown {
-	apart, whole := allocate(d, g, s, smallWindow, s.MaxSeqs), allocate(d, g, s, noWindow, s.MaxSeqs)
-	if apart.Blocks > whole.Blocks {
-		return apart
+func planReserved(d *work.Deployment, gpu *hardware.GPU, s Settings) Breakdown {
+	windowsReserved, fullAttention := divideMemory(d, gpu, s, hasSmallWindow, s.MaxSeqs), divideMemory(d, gpu, s, reserveNoWindow, s.MaxSeqs)
+	if windowsReserved.Blocks > fullAttention.Blocks {
+		return windowsReserved
 	}
-	return whole
+	return fullAttention
 }
 
-// allocate computes the breakdown. It reserves the states of seqs sequences, and their windows in the
+// divideMemory computes the breakdown. It reserves the states of seqs sequences, and their windows in the
 // layers that aside selects.
-func allocate(d *work.Deployment, g *hardware.GPU, s Settings, aside func(*arch.Attention) bool, seqs int) Breakdown {
-	b := Breakdown{
-		Total: g.Memory, Usable: s.Utilization * (1 - s.Workspace) * g.Memory,
-		Weights: weights(d, s.expertPadding(d, g)) + s.draftWeights(d), States: states(d, s.BlockSize, seqs, aside),
-		TokenBytes: tokenBytes(d, aside),
+func divideMemory(d *work.Deployment, gpu *hardware.GPU, s Settings, reservesWindow func(*arch.Attention) bool, seqs int) Breakdown {
+	memory := Breakdown{
+		Total: gpu.Memory, Usable: s.Utilization * (1 - s.Workspace) * gpu.Memory,
+		Weights: weightBytes(d, s.expertPadding(d, gpu)) + s.draftWeightBytes(d), States: reservedStateBytes(d, s.BlockSize, seqs, reservesWindow),
+		TokenBytes: tokenBytes(d, reservesWindow),
 	}
-	b.Weights += s.encoderCopies(d)
-	if b.TokenBytes > 0 {
-		b.TokenBytes += s.draftTokenBytes()
+	memory.Weights += s.extraEncoderBytes(d)
+	if memory.TokenBytes > 0 {
+		memory.TokenBytes += s.draftTokenBytes()
 	}
 	if s.ReserveBytes > 0 {
-		b.Runtime = s.ReserveBytes
+		memory.Runtime = s.ReserveBytes
 	} else {
-		b.Activations = activations(d, s)
-		b.Runtime = runtime(d.Layout, g, s) + s.graphBytes(d) + s.expertWorkspace(d)
-		b.Positions = s.rotaryTables(d)
+		memory.Activations = peakActivationBytes(d, s)
+		memory.Runtime = runtimeBytes(d.Layout, gpu, s) + s.graphBytes(d) + s.expertWorkspaceBytes(d)
+		memory.Positions = s.ropeTableBytes(d)
 	}
 	if s.Rule == Static {
-		b.Activations = 0
+		memory.Activations = 0
 	}
-	others := b.nonCache()
+	nonCache := memory.nonCacheBytes()
 	switch s.Rule {
 	case Measured: // vLLM 0.35 KV_CACHE_MARGIN_FLOOR_BYTES and KV_CACHE_MARGIN_FRACTION
-		b.Usable = min(b.Usable, b.Total-startBytes-max(1<<30, s.MarginBytes, 0.75*b.Activations))
+		memory.Usable = min(memory.Usable, memory.Total-startBytes-max(1<<30, s.MarginBytes, 0.75*memory.Activations))
 	case OfFree:
-		b.Usable = min(others, b.Total) + float64(s.Utilization*max(0, b.Total-others))
+		memory.Usable = min(nonCache, memory.Total) + float64(s.Utilization*max(0, memory.Total-nonCache))
 	}
-	b.Cache = max(0, b.Usable-others)
-	b.BlockBytes = b.TokenBytes * float64(s.BlockSize*d.Layout.BlockSpan())
-	if b.BlockBytes > 0 {
-		b.Blocks = int(math.Floor(b.Cache / b.BlockBytes))
+	memory.Cache = max(0, memory.Usable-nonCache)
+	memory.BlockBytes = memory.TokenBytes * float64(s.BlockSize*d.Layout.BlockSpan())
+	if memory.BlockBytes > 0 {
+		memory.Blocks = int(math.Floor(memory.Cache / memory.BlockBytes))
 	}
-	return b
+	return memory
 }
 
-// nonCache returns the bytes used outside the KV cache.
-func (b *Breakdown) nonCache() float64 {
+// nonCacheBytes returns the bytes used outside the KV cache.
+func (b *Breakdown) nonCacheBytes() float64 {
 	return b.Weights + b.Activations + b.Runtime + b.Positions + b.States
 }
 
-// tooLarge reports the shortfall, and the settings with which the model fits. Its text recommends none of them,
+// newShortage reports the shortfall, and the settings with which the model fits. Its text recommends none of them,
 // because a server needs more than the smallest cache to start.
-func tooLarge(d *work.Deployment, g *hardware.GPU, s Settings, b Breakdown) *Shortage {
-	e := &Shortage{Model: d.Model.Name, GPU: g.Name, Memory: b, Needs: b.nonCache() + float64(minBlocks*b.BlockBytes)}
-	e.Text = e.describe(d.Layout.GPUs())
+func newShortage(d *work.Deployment, gpu *hardware.GPU, s Settings, b Breakdown) *Shortage {
+	shortage := &Shortage{Model: d.Model.Name, GPU: gpu.Name, Memory: b, Needs: b.nonCacheBytes() + float64(minBlocks*b.BlockBytes)}
+	shortage.Text = shortage.describe(d.Layout.GPUs())
 
 	fuller := s
 	fuller.Utilization = 0.9
-	if plan(d, g, fuller).Blocks >= minBlocks {
-		e.Utilization = fuller.Utilization
-		return e
+	if planByScheme(d, gpu, fuller).Blocks >= minBlocks {
+		shortage.Utilization = fuller.Utilization
+		return shortage
 	}
 
 	fewer := s
 	fewer.SampledSeqs = 0
 	for fewer.MaxSeqs = s.MaxSeqs / 2; b.States > 0 && fewer.MaxSeqs > 0; fewer.MaxSeqs /= 2 {
-		if plan(d, g, fewer).Blocks >= minBlocks {
-			e.MaxSeqs = fewer.MaxSeqs
-			return e
+		if planByScheme(d, gpu, fewer).Blocks >= minBlocks {
+			shortage.MaxSeqs = fewer.MaxSeqs
+			return shortage
 		}
 	}
 
-	if l, ok := sharded(d, g, s); ok {
-		e.TP, e.GPUs = l.TP, l.GPUs()
+	if l, ok := layoutThatFits(d, gpu, s); ok {
+		shortage.TP, shortage.GPUs = l.TP, l.GPUs()
 	}
-	e.Weights = quantized(d, g, s)
-	return e
+	shortage.Weights = formatThatFits(d, gpu, s)
+	return shortage
 }
 
 // describe words the shortfall of an instance with so many GPUs.
@@ -217,27 +217,27 @@ func (e *Shortage) describe(numGPUs int) string {
 		e.Model, count, e.GPU, neededGB, onEach, e.Memory.Weights/1e9, usableGB)
 }
 
-// sharded doubles the tensor parallelism until the model fits.
-func sharded(d *work.Deployment, g *hardware.GPU, s Settings) (_ work.Layout, fits bool) {
-	for n := 2 * d.Layout.TP; n <= 1024; n *= 2 {
+// layoutThatFits doubles the tensor parallelism until the model fits.
+func layoutThatFits(d *work.Deployment, gpu *hardware.GPU, s Settings) (_ work.Layout, fits bool) {
+	for tp := 2 * d.Layout.TP; tp <= 1024; tp *= 2 {
 		larger := *d
-		larger.Layout.TP = n
+		larger.Layout.TP = tp
 		if d.Model.MoE() {
 			larger.Layout.ExpertTP = larger.Layout.StageGPUs() / d.Layout.ExpertEP
 		}
-		if more, err := work.New(larger); err == nil && plan(more, g, s).Blocks >= minBlocks {
-			return more.Layout, true
+		if sharded, err := work.New(larger); err == nil && planByScheme(sharded, gpu, s).Blocks >= minBlocks {
+			return sharded.Layout, true
 		}
 	}
 	return work.Layout{}, false
 }
 
-// quantized returns the widest usual format of the weights in which the model fits, or "".
-func quantized(d *work.Deployment, g *hardware.GPU, s Settings) string {
+// formatThatFits returns the widest usual format of the weights in which the model fits, or "".
+func formatThatFits(d *work.Deployment, gpu *hardware.GPU, s Settings) string {
 	for _, format := range []precision.Format{precision.FP8, precision.INT4} {
 		smaller := *d
 		smaller.Weights = arch.Uniform(format)
-		if format.Bytes < d.Weights[arch.Experts].Bytes && plan(&smaller, g, s).Blocks >= minBlocks {
+		if format.Bytes < d.Weights[arch.Experts].Bytes && planByScheme(&smaller, gpu, s).Blocks >= minBlocks {
 			return format.Name
 		}
 	}
@@ -246,60 +246,60 @@ func quantized(d *work.Deployment, g *hardware.GPU, s Settings) string {
 
 // Weights returns the bytes of sharded and replicated weights on the fullest GPU. For a pipeline it
 // assumes the stage with the most layers also holds the embedding or the LM head.
-func Weights(d *work.Deployment) float64 { return weights(d, usualPadding(d)) }
+func Weights(d *work.Deployment) float64 { return weightBytes(d, defaultExpertPadding(d)) }
 
-// weights is [Weights] for experts that their kernel enlarges by a factor.
-func weights(d *work.Deployment, padding float64) float64 {
+// weightBytes is [Weights] for experts that their kernel enlarges by a factor.
+func weightBytes(d *work.Deployment, padding float64) float64 {
 	l := d.Layout
-	layers := float64(layerWeights(d, padding) * checkpoint.LayerScale(d.Model, d.Weights))
+	layers := float64(layerWeightBytes(d, padding) * checkpoint.LayerScale(d.Model, d.Weights))
 	bytes := componentBytes(d)
 	others := 2 * float64(d.Model.Others) / float64(l.TP)
-	first, last := bytes(arch.Embedding, l.TP), bytes(arch.Head, l.TP)
+	embedding, head := bytes(arch.Embedding, l.TP), bytes(arch.Head, l.TP)
 	if l.PP == 1 {
-		return layers + first + last + others
+		return layers + embedding + head + others
 	}
 	depth := d.Model.Depth()
-	return layers*float64((depth+l.PP-1)/l.PP)/float64(depth) + max(first, last) + others
+	return layers*float64((depth+l.PP-1)/l.PP)/float64(depth) + max(embedding, head) + others
 }
 
 // componentBytes returns a function that gives the bytes of a component on each of some GPUs.
-func componentBytes(d *work.Deployment) func(c arch.Component, over int) float64 {
-	n := d.Model.Params()
-	return func(c arch.Component, over int) float64 {
-		return checkpoint.Bytes(d.Model, &d.Weights, c, n[c]) / float64(over)
+func componentBytes(d *work.Deployment) func(c arch.Component, numGPUs int) float64 {
+	params := d.Model.Params()
+	return func(c arch.Component, numGPUs int) float64 {
+		return checkpoint.Bytes(d.Model, &d.Weights, c, params[c]) / float64(numGPUs)
 	}
 }
 
-// usualPadding returns the factor by which kernels enlarge MXFP4 experts: a shard's width to a multiple
+// defaultExpertPadding returns the factor by which kernels enlarge MXFP4 experts: a shard's width to a multiple
 // of 128, and the hidden size to one of 256 (vLLM's mxfp4_round_up_hidden_size_and_intermediate_size).
-func usualPadding(d *work.Deployment) float64 {
+func defaultExpertPadding(d *work.Deployment) float64 {
 	format := d.Weights[arch.Experts]
 	isMXFP4 := format == precision.MXFP4 || format == precision.MXFP4FP8
 	if !isMXFP4 || !d.Model.MoE() {
 		return 1
 	}
 	f := d.Model.Routed()
-	return padded(float64(f.ExpertWidth)/float64(d.Layout.ExpertTP), 128) * padded(float64(f.ExpertInput(d.Model.Hidden)), 256)
+	return paddingFactor(float64(f.ExpertWidth)/float64(d.Layout.ExpertTP), 128) * paddingFactor(float64(f.ExpertInput(d.Model.Hidden)), 256)
 }
 
-// padded returns the factor that rounds a size up to a multiple of a unit.
-func padded(size, unit float64) float64 { return math.Ceil(size/unit) * unit / size }
+// paddingFactor returns the factor that rounds a size up to a multiple of a unit.
+func paddingFactor(size, unit float64) float64 { return math.Ceil(size/unit) * unit / size }
 
-// expertPadding is [usualPadding], except for gpt-oss under vLLM on Hopper. That runs in Triton's kernel, which
+// expertPadding is [defaultExpertPadding], except for gpt-oss under vLLM on Hopper. That runs in Triton's kernel, which
 // pads the inputs of each matrix to a multiple of 128, and its outputs to one of 256 (HopperMXValueLayout).
-func (s *Settings) expertPadding(d *work.Deployment, g *hardware.GPU) float64 {
-	if !s.underVLLM() || g.Generation != "hopper" || d.Model.Type != "gpt_oss" || d.Weights[arch.Experts] != precision.MXFP4 {
-		return usualPadding(d)
+func (s *Settings) expertPadding(d *work.Deployment, gpu *hardware.GPU) float64 {
+	if !s.isVLLM() || gpu.Generation != "hopper" || d.Model.Type != "gpt_oss" || d.Weights[arch.Experts] != precision.MXFP4 {
+		return defaultExpertPadding(d)
 	}
 	hidden := float64(d.Model.Hidden)
 	width := float64(d.Model.Routed().ExpertWidth) / float64(d.Layout.ExpertTP)
-	gateAndUp := float64(2 * padded(hidden, 128) * padded(2*width, 256))
-	down := float64(padded(width, 128) * padded(hidden, 256))
+	gateAndUp := float64(2 * paddingFactor(hidden, 128) * paddingFactor(2*width, 256))
+	down := float64(paddingFactor(width, 128) * paddingFactor(hidden, 256))
 	return (gateAndUp + down) / 3
 }
 
-// layerWeights returns a GPU's bytes of all layers, without regard to stages.
-func layerWeights(d *work.Deployment, padding float64) float64 {
+// layerWeightBytes returns a GPU's bytes of all layers, without regard to stages.
+func layerWeightBytes(d *work.Deployment, padding float64) float64 {
 	l, bytes := d.Layout, componentBytes(d)
 	layers := bytes(arch.AttentionProj, l.TP) + bytes(arch.LatentDown, 1) + bytes(arch.MLP, l.TP) + bytes(arch.Router, 1) +
 		bytes(arch.SharedExperts, l.TP)
@@ -309,18 +309,18 @@ func layerWeights(d *work.Deployment, padding float64) float64 {
 	return layers
 }
 
-// draftWeights returns a GPU's bytes of the draft model: its layer, any head of its own, and the bf16 projection that
+// draftWeightBytes returns a GPU's bytes of the draft model: its layer, any head of its own, and the bf16 projection that
 // joins a token's embedding and the target's hidden state.
-func (s *Settings) draftWeights(target *work.Deployment) float64 {
+func (s *Settings) draftWeightBytes(target *work.Deployment) float64 {
 	if s.Drafter == nil {
 		return 0
 	}
 	hidden := s.Drafter.Model.Hidden
 	head := 0.0
 	if vocab := s.Drafter.Model.Vocab; vocab < target.Model.Vocab {
-		head = float64(bf16*vocab*hidden) / float64(target.Layout.TP)
+		head = float64(bf16Bytes*vocab*hidden) / float64(target.Layout.TP)
 	}
-	return layerWeights(s.Drafter, usualPadding(s.Drafter)) + head + float64(2*2*hidden*hidden)
+	return layerWeightBytes(s.Drafter, defaultExpertPadding(s.Drafter)) + head + float64(2*2*hidden*hidden)
 }
 
 // draftTokenBytes returns a GPU's bytes per token in the draft model's cache.
@@ -328,16 +328,16 @@ func (s *Settings) draftTokenBytes() float64 {
 	if s.Drafter == nil {
 		return 0
 	}
-	return tokenBytes(s.Drafter, noWindow)
+	return tokenBytes(s.Drafter, reserveNoWindow)
 }
 
 // tokenBytes returns the KV cache bytes per token on the fullest GPU. KV heads are sharded down to
 // one per GPU; latent vectors are replicated. Layers selected by aside count as states instead.
-func tokenBytes(d *work.Deployment, aside func(*arch.Attention) bool) float64 {
+func tokenBytes(d *work.Deployment, reservesWindow func(*arch.Attention) bool) float64 {
 	sum := 0.0
 	for _, l := range d.Model.Caches() {
-		if !aside(&l.Attention) {
-			sum += float64(float64(l.Count) * layerBytes(d, &l.Attention))
+		if !reservesWindow(&l.Attention) {
+			sum += float64(float64(l.Count) * layerTokenBytes(d, &l.Attention))
 		}
 	}
 	return sum / float64(d.Layout.PP)
@@ -346,47 +346,47 @@ func tokenBytes(d *work.Deployment, aside func(*arch.Attention) bool) float64 {
 // Copies returns how often the GPUs of a rank together hold the cache of a token, and whether the
 // cache has latent vectors.
 func Copies(d *work.Deployment) (copies float64, latent bool) {
-	none, single := func(*arch.Attention) bool { return false }, *d
-	single.Layout.TP = 1
-	single.Layout.DCP = 0
+	noLayer, singleGPU := func(*arch.Attention) bool { return false }, *d
+	singleGPU.Layout.TP = 1
+	singleGPU.Layout.DCP = 0
 	for _, l := range d.Model.Caches() {
 		latent = latent || l.Attention.Latent != nil
 	}
-	if once := tokenBytes(&single, none); once > 0 {
-		return tokenBytes(d, none) * float64(d.Layout.KVShards()) / once, latent
+	if unshardedBytes := tokenBytes(&singleGPU, noLayer); unshardedBytes > 0 {
+		return tokenBytes(d, noLayer) * float64(d.Layout.KVShards()) / unshardedBytes, latent
 	}
 	return 1, latent
 }
 
-// smallWindow reports whether a layer's sliding window is small enough to reserve per sequence.
+// hasSmallWindow reports whether a layer's sliding window is small enough to reserve per sequence.
 // Sequences seldom fill wider windows, so those count as full attention.
-func smallWindow(a *arch.Attention) bool { return a.Window > 0 && a.Window <= 4096 }
+func hasSmallWindow(a *arch.Attention) bool { return a.Window > 0 && a.Window <= 4096 }
 
-func noWindow(*arch.Attention) bool { return false }
+func reserveNoWindow(*arch.Attention) bool { return false }
 
-// layerBytes returns a GPU's cache bytes per token in one layer.
-func layerBytes(d *work.Deployment, a *arch.Attention) float64 {
-	shards, index := d.ContextShards(a), a.StoredIndexBytes()/float64(d.IndexShards(a))
+// layerTokenBytes returns a GPU's cache bytes per token in one layer.
+func layerTokenBytes(d *work.Deployment, a *arch.Attention) float64 {
+	shards, indexBytes := d.ContextShards(a), a.StoredIndexBytes()/float64(d.IndexShards(a))
 	switch {
 	case a.Linear != nil:
 		return 0
 	case a.Latent != nil:
-		return float64(float64(a.CachedPerToken())*a.Entries()*d.Cache.Bytes)/float64(shards) + index
+		return float64(float64(a.CachedPerToken())*a.Entries()*d.Cache.Bytes)/float64(shards) + indexBytes
 	}
 	heads := max(1, float64(a.KVHeads)/float64(d.Layout.KVShards()/shards))
-	return float64(2*heads*float64(a.HeadDim)*a.Entries()*d.Cache.Bytes)/float64(shards) + index
+	return float64(2*heads*float64(a.HeadDim)*a.Entries()*d.Cache.Bytes)/float64(shards) + indexBytes
 }
 
-// states returns the memory that is independent of sequence length: linear-attention states, and
+// reservedStateBytes returns the memory that is independent of sequence length: linear-attention states, and
 // the windows of the layers selected by aside, whose older blocks the engine frees.
-func states(d *work.Deployment, block, seqs int, aside func(*arch.Attention) bool) float64 {
+func reservedStateBytes(d *work.Deployment, blockSize, seqs int, reservesWindow func(*arch.Attention) bool) float64 {
 	sum := 0.0
 	for _, l := range d.Model.Caches() {
 		switch a := &l.Attention; {
 		case a.Linear != nil:
 			sum += float64(l.Count*a.Linear.StateBytes()) / float64(d.Layout.TP)
-		case aside(a):
-			sum += float64(float64(l.Count) * float64(a.Window+block) * layerBytes(d, a))
+		case reservesWindow(a):
+			sum += float64(float64(l.Count) * float64(a.Window+blockSize) * layerTokenBytes(d, a))
 		}
 	}
 	return sum * float64(seqs) / float64(d.Layout.PP)

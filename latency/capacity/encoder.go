@@ -6,24 +6,24 @@ import (
 	"github.com/reprise-sim/reprise/latency/work"
 )
 
-// encoderCopies returns the bytes of the image encoder that a GPU holds beyond its shard.
-func (s *Settings) encoderCopies(d *work.Deployment) float64 {
+// extraEncoderBytes returns the bytes of the image encoder that a GPU holds beyond its shard.
+func (s *Settings) extraEncoderBytes(d *work.Deployment) float64 {
 	if !s.WholeEncoder {
 		return 0
 	}
-	whole := 2 * float64(d.Model.Vision.Params())
-	return whole * float64(d.Layout.TP-1) / float64(d.Layout.TP)
+	encoderBytes := 2 * float64(d.Model.Vision.Params())
+	return encoderBytes * float64(d.Layout.TP-1) / float64(d.Layout.TP)
 }
 
 // encoderProfile returns the peak bytes of the image encoder at vLLM's start, and those of its cache. vLLM encodes as
 // many of the largest images as the token budget holds, and at least one (profile_encoder_cache, MultiModalBudget).
 func (s *Settings) encoderProfile(d *work.Deployment) (peak, cache float64) {
-	if d.Model.Vision.Hidden == 0 || !s.underVLLM() {
+	if d.Model.Vision.Hidden == 0 || !s.isVLLM() {
 		return 0, 0
 	}
-	w := d.Model.Vision.Work()
-	budget := max(s.MaxTokens, w.Largest)
-	images := budget / w.Largest
+	encoder := d.Model.Vision.Work()
+	budget := max(s.MaxTokens, encoder.Largest)
+	images := budget / encoder.Largest
 	shards := d.Layout.TP
 	if s.WholeEncoder {
 		images = (images + shards - 1) / shards
@@ -33,5 +33,5 @@ func (s *Settings) encoderProfile(d *work.Deployment) (peak, cache float64) {
 	if strings.HasPrefix(d.Model.Type, "qwen3_vl") { // with the features of three inner layers (deepstack_visual_indexes)
 		width *= 4
 	}
-	return float64(images*w.Largest) * (w.Held + w.Sharded/float64(shards)), float64(2 * budget * width)
+	return float64(images*encoder.Largest) * (encoder.Held + encoder.Sharded/float64(shards)), float64(2 * budget * width)
 }

@@ -22,7 +22,7 @@ func TestTheImageEncoderTakesMemory(t *testing.T) {
 		"SGLang":                    {Static, true, 1, 0, 0.944},
 		"TensorRT-LLM":              {OfFree, false, 1, 0.225, 0},
 	} {
-		b := plan(d, g, Settings{Rule: c.rule, WholeEncoder: c.whole, Utilization: 0.9, BlockSize: 16, MaxTokens: 2048, MaxSeqs: c.seqs})
+		b := planByScheme(d, g, Settings{Rule: c.rule, WholeEncoder: c.whole, Utilization: 0.9, BlockSize: 16, MaxTokens: 2048, MaxSeqs: c.seqs})
 		copies := b.Weights - Weights(d)
 		if math.Abs(b.Activations/1e9-c.activationsGB) > 0.005 || math.Abs(copies/1e9-c.copiesGB) > 0.005 {
 			t.Errorf("%s: %v bytes of activations and %v of copies, want %+v", name, b.Activations, copies, c)

@@ -30,57 +30,57 @@ func (l *Layout) Tokens(blocks, blockSize int) int {
 	if !l.Grouped() {
 		return blocks * blockSize
 	}
-	perToken := 0.0
+	blocksPerToken := 0.0
 	for _, g := range l.Groups {
 		if g.Kind == Full || !l.Has(Full) {
-			perToken += 1 / float64(g.BlockSize)
+			blocksPerToken += 1 / float64(g.BlockSize)
 		}
 	}
-	return int(math.Round(float64(blocks) / perToken))
+	return int(math.Round(float64(blocks) / blocksPerToken))
 }
 
-// grouped is the breakdown under the scheme Grouped.
-func grouped(d *work.Deployment, g *hardware.GPU, s Settings) Breakdown {
-	b := allocate(d, g, s, noWindow, 0)
-	b.Layout, b.Reserved = &Layout{Layers: Kinds(d)}, new(reserved(d, g, s))
-	block := HybridBlock(d, s.BlockSize)
-	for block%s.BlockSize != 0 { // routers and cache tiers count in blocks of s.BlockSize
-		block += latentBlock
+// planGrouped is the breakdown under the scheme Grouped.
+func planGrouped(d *work.Deployment, gpu *hardware.GPU, s Settings) Breakdown {
+	b := divideMemory(d, gpu, s, reserveNoWindow, 0)
+	b.Layout, b.Reserved = &Layout{Layers: Kinds(d)}, new(planReserved(d, gpu, s))
+	blockSize := HybridBlock(d, s.BlockSize)
+	for blockSize%s.BlockSize != 0 { // routers and cache tiers count in blocks of s.BlockSize
+		blockSize += mlaBlockSize
 	}
-	block *= d.Layout.BlockSpan()
-	b.Layout.Groups, b.BlockBytes = groupsOf(b.Layout.Layers, block)
-	b.BlockBytes = b.BlockBytes/float64(d.Layout.PP) + float64(float64(block)*s.draftTokenBytes()) // its layer widens every block
+	blockSize *= d.Layout.BlockSpan()
+	b.Layout.Groups, b.BlockBytes = splitIntoGroups(b.Layout.Layers, blockSize)
+	b.BlockBytes = b.BlockBytes/float64(d.Layout.PP) + float64(float64(blockSize)*s.draftTokenBytes()) // its layer widens every block
 	b.Blocks = int(math.Floor(b.Cache / b.BlockBytes))
 	return b
 }
 
-// groupsOf splits layers into groups of equal width, and returns them with the bytes of a block. A
+// splitIntoGroups splits layers into groups of equal width, and returns them with the bytes of a block. A
 // kind with smaller pages takes more tokens per block, or is padded if the sizes do not divide
 // (vLLM 0.35 unify_kv_cache_spec_page_size and _get_kv_cache_groups_uniform_page_size).
-func groupsOf(kinds []Layers, block int) (groups []Group, blockBytes float64) {
-	page := 0.0
-	fewest := math.MaxInt
-	most := 0
+func splitIntoGroups(kinds []Layers, blockSize int) (groups []Group, blockBytes float64) {
+	pageBytes := 0.0
+	minLayers := math.MaxInt
+	maxLayers := 0
 	for _, k := range kinds {
-		fewest, most = min(fewest, k.Count), max(most, k.Count)
+		minLayers, maxLayers = min(minLayers, k.Count), max(maxLayers, k.Count)
 		if k.Kind == State {
-			page = max(page, k.Bytes)
+			pageBytes = max(pageBytes, k.Bytes)
 		} else {
-			page = max(page, float64(block)*k.Bytes)
+			pageBytes = max(pageBytes, float64(blockSize)*k.Bytes)
 		}
 	}
-	width := fewest
-	if 2*most < 3*fewest {
-		width = most
+	layersPerGroup := minLayers
+	if 2*maxLayers < 3*minLayers {
+		layersPerGroup = maxLayers
 	}
 	for _, k := range kinds {
-		g := Group{Kind: k.Kind, BlockSize: block, Window: k.Window}
-		if times := page / (float64(block) * k.Bytes); k.Kind != State && times == math.Floor(times) {
-			g.BlockSize *= int(times)
+		g := Group{Kind: k.Kind, BlockSize: blockSize, Window: k.Window}
+		if multiple := pageBytes / (float64(blockSize) * k.Bytes); k.Kind != State && multiple == math.Floor(multiple) {
+			g.BlockSize *= int(multiple)
 		}
-		for range (k.Count + width - 1) / width {
+		for range (k.Count + layersPerGroup - 1) / layersPerGroup {
 			groups = append(groups, g)
 		}
 	}
-	return groups, float64(width) * page
+	return groups, float64(layersPerGroup) * pageBytes
 }

@@ -16,7 +16,7 @@ import (
 func TestGroupsAreAsWideAsTheRarestKindUnlessPaddingIsCheaper(t *testing.T) {
 	// A page of 16 tokens has 32 bytes.
 	for windows, want := range map[int][2]float64{10: {2, 320}, 14: {2, 448}, 15: {3, 320}, 50: {6, 320}} {
-		groups, bytes := groupsOf([]Layers{{Kind: Full, Count: 10, Bytes: 2}, {Kind: Window, Count: windows, Bytes: 1}}, 16)
+		groups, bytes := splitIntoGroups([]Layers{{Kind: Full, Count: 10, Bytes: 2}, {Kind: Window, Count: windows, Bytes: 1}}, 16)
 		expect.Same(t, windows, [2]float64{float64(len(groups)), bytes}, want)
 		expect.Same(t, "tokens per block", []int{groups[0].BlockSize, groups[1].BlockSize}, []int{16, 32})
 	}
@@ -33,7 +33,7 @@ func hybrid(l work.Layout) *work.Deployment {
 func TestABlockOfAHybridHoldsOneState(t *testing.T) {
 	expect.Same(t, "tokens", []int{HybridBlock(hybrid(work.Sole()), 16), HybridBlock(hybrid(work.Sole()), 48), HybridBlock(hybrid(work.Tensor(2)), 16)}, []int{64, 96, 64})
 	expect.Same(t, "without states", HybridBlock(deploy(t, "llama-3.1-8b", "", work.Sole()), 16), 16)
-	groups, bytes := groupsOf([]Layers{{Kind: Full, Count: 2, Bytes: 64}, {Kind: State, Count: 4, Bytes: 4100}}, 32)
+	groups, bytes := splitIntoGroups([]Layers{{Kind: Full, Count: 2, Bytes: 64}, {Kind: State, Count: 4, Bytes: 4100}}, 32)
 	expect.Same(t, "a page is padded to the state", fmt.Sprint(len(groups), groups[0].BlockSize, bytes), "3 32 8200")
 	stages := work.Sole()
 	stages.PP = 2
@@ -44,7 +44,7 @@ func TestWindowsAndFullAttentionShareOnePool(t *testing.T) {
 	// 18 layers of each kind have 2,048 bytes for a token, and the window has 128 tokens.
 	d := deploy(t, "gpt-oss-120b", "", work.Sole())
 	expect.Same(t, "a request", RequestBytes(d, 1000, 10), float64(18*2048*(1000+137)))
-	b := plan(d, gpu(t, "h200-sxm"), Settings{Scheme: Grouped, Utilization: 0.9, BlockSize: 16, MaxTokens: 16, MaxSeqs: 1})
+	b := planByScheme(d, gpu(t, "h200-sxm"), Settings{Scheme: Grouped, Utilization: 0.9, BlockSize: 16, MaxTokens: 16, MaxSeqs: 1})
 	expect.Same(t, "a block", b.BlockBytes, float64(18*2048*16))
 	expect.Same(t, "blocks", b.Blocks, int(b.Cache/(18*2048*16)))
 	expect.Same(t, "tokens", []int{b.Layout.Tokens(10, 99), (*Layout)(nil).Tokens(10, 99)}, []int{160, 990})
@@ -67,27 +67,27 @@ func TestReservesDependOnLinksAndRules(t *testing.T) {
 		{1, pcie, Settings{Fused: true}, 0.25}, {4, linked, Settings{}, 1.45}, {4, pcie, Settings{Fused: true}, 0.45},
 		{4, linked, Settings{Fused: true}, 2.25}, {16, linked, Settings{Fused: true}, 2.65}, {1, linked, Settings{Rule: Measured}, 0.25},
 	} {
-		expect.Near(t, c, runtime(work.Tensor(c.gpus), c.gpu, c.settings), c.wantGB*1e9)
+		expect.Near(t, c, runtimeBytes(work.Tensor(c.gpus), c.gpu, c.settings), c.wantGB*1e9)
 	}
 	d, h100 := deploy(t, "llama-3.1-8b", "", work.Sole()), gpu(t, "h100-sxm")
-	expect.Same(t, "fused sampling", activations(d, Settings{MaxTokens: 1, MaxSeqs: 10, Fused: true}), float64(2*2*4096+14*10*128256))
+	expect.Same(t, "fused sampling", peakActivationBytes(d, Settings{MaxTokens: 1, MaxSeqs: 10, Fused: true}), float64(2*2*4096+14*10*128256))
 	// A token of a pass has three vectors of 14,336 and four of 4,096 numbers.
 	for tokens, margin := range map[int]float64{16: 1 << 30, 20_000: 0.75 * 20_000 * 2 * (3*14336 + 4*4096)} {
-		b := plan(d, h100, Settings{Rule: Measured, Utilization: 1, BlockSize: 16, MaxTokens: tokens, MaxSeqs: 1})
+		b := planByScheme(d, h100, Settings{Rule: Measured, Utilization: 1, BlockSize: 16, MaxTokens: tokens, MaxSeqs: 1})
 		expect.Near(t, "the margin", b.Total-b.Usable, 0.5e9+margin)
 	}
 	s := Settings{Drafter: d.Drafter(latency.Draft{Method: "eagle", Tokens: 1})}
-	expect.Same(t, "a draft layer and its head, in millions of weights", math.Round(s.draftWeights(d)/2e6), 42+176+34+131)
+	expect.Same(t, "a draft layer and its head, in millions of weights", math.Round(s.draftWeightBytes(d)/2e6), 42+176+34+131)
 	quantized := deploy(t, "llama-3.1-8b", "int4", work.Sole())
 	beside := Settings{Drafter: quantized.Drafter(latency.Draft{Method: "eagle", Tokens: 1})}
-	expect.Near(t, "beside a quantized target", beside.draftWeights(quantized), s.draftWeights(d))
-	expect.Near(t, "padding", padded(100, 64), 1.28)
+	expect.Near(t, "beside a quantized target", beside.draftWeightBytes(quantized), s.draftWeightBytes(d))
+	expect.Near(t, "padding", paddingFactor(100, 64), 1.28)
 }
 
 func TestAModelThatDoesNotFitIsToldHowItWould(t *testing.T) {
 	d, h100 := deploy(t, "llama-3.1-8b", "", work.Sole()), gpu(t, "h100-sxm")
 	s := Settings{Utilization: 0.1, BlockSize: 16, MaxTokens: 16, MaxSeqs: 1}
-	short := tooLarge(d, h100, s, plan(d, h100, s))
+	short := newShortage(d, h100, s, planByScheme(d, h100, s))
 	expect.Says(t, "one GPU", short, "does not fit on one h100-sxm*GB (16.1 for weights)")
 	expect.Says(t, "several GPUs", short.describe(6), "on 6 × h100-sxm*GB on each")
 	expect.Same(t, "utilization", short.Utilization, 0.9)

@@ -39,25 +39,25 @@ type Layout struct {
 // the last window, and the states of all tp GPUs. tokenBytes is a token in all attention layers.
 // Groups move whole blocks (vLLM 0.35 NixlConnector, get_exchange_clipped_blocks).
 func (l *Layout) TransferBytes(prompt, sent, tp int, tokenBytes float64) float64 {
-	var all, moved, states float64 // on one GPU
-	for _, k := range l.Layers {
-		bytes, size := float64(float64(k.Count)*k.Bytes), l.blockSize(k)
-		up := func(tokens int) int { return (tokens + size - 1) / size * size }
-		tokens := up(prompt) - up(max(0, prompt-sent))
+	var bytesPerToken, movedBytes, stateBytes float64 // on one GPU
+	for _, layers := range l.Layers {
+		bytes, blockSize := float64(float64(layers.Count)*layers.Bytes), l.blockSize(layers)
+		roundUp := func(tokens int) int { return (tokens + blockSize - 1) / blockSize * blockSize }
+		tokens := roundUp(prompt) - roundUp(max(0, prompt-sent))
 		switch {
-		case k.Kind == State:
-			states += bytes
+		case layers.Kind == State:
+			stateBytes += bytes
 			continue
-		case k.Kind == Window && l.Grouped():
-			tokens = up(prompt) - max(0, prompt-k.Window+1)/size*size
-		case k.Kind == Window:
-			tokens = min(prompt, k.Window)
+		case layers.Kind == Window && l.Grouped():
+			tokens = roundUp(prompt) - max(0, prompt-layers.Window+1)/blockSize*blockSize
+		case layers.Kind == Window:
+			tokens = min(prompt, layers.Window)
 		case !l.Grouped():
 			tokens = sent
 		}
-		all, moved = all+bytes, moved+float64(bytes*float64(tokens))
+		bytesPerToken, movedBytes = bytesPerToken+bytes, movedBytes+float64(bytes*float64(tokens))
 	}
-	return float64(states*float64(tp)) + moved*tokenBytes/max(all, 1)
+	return float64(stateBytes*float64(tp)) + movedBytes*tokenBytes/max(bytesPerToken, 1)
 }
 
 // blockSize returns the tokens in a block of a kind of layer, or 1 without groups.
@@ -74,17 +74,17 @@ func (l *Layout) blockSize(k Layers) int {
 // attention, and those of the windows and states at one position. The arguments are those of
 // [Layout.TransferBytes].
 func (l *Layout) StoredBytes(tp int, tokenBytes float64) (token, resume float64) {
-	far := 1 << 10 // a position beyond all windows at which all blocks end
+	position := 1 << 10 // a position beyond all windows at which all blocks end
 	for _, g := range l.Groups {
-		for step := far; far%g.BlockSize != 0; {
-			far += step
+		for step := position; position%g.BlockSize != 0; {
+			position += step
 		}
-		for far < g.Window {
-			far *= 2
+		for position < g.Window {
+			position *= 2
 		}
 	}
-	resume = l.TransferBytes(far, 0, tp, tokenBytes)
-	return (l.TransferBytes(far, far, tp, tokenBytes) - resume) / float64(far), resume
+	resume = l.TransferBytes(position, 0, tp, tokenBytes)
+	return (l.TransferBytes(position, position, tp, tokenBytes) - resume) / float64(position), resume
 }
 
 // Scheme is an engine's way to cache windows and states.
@@ -105,7 +105,7 @@ const (
 func Kinds(d *work.Deployment) (kinds []Layers) {
 	for _, l := range d.Model.Caches() {
 		a := &l.Attention
-		k := Layers{Kind: Full, Count: l.Count, Bytes: layerBytes(d, a)}
+		k := Layers{Kind: Full, Count: l.Count, Bytes: layerTokenBytes(d, a)}
 		switch {
 		case a.Linear != nil:
 			k.Kind, k.Bytes = State, float64(a.Linear.StateBytes())/float64(d.Layout.TP)
@@ -145,7 +145,7 @@ func Packed(d *work.Deployment) bool {
 
 // For returns the scheme that applies to a model: s, or Reserved if s has no layout for it.
 func (s Scheme) For(d *work.Deployment) Scheme {
-	if !Hybrid(d) || Packed(d) || s == Separate && !separable(d) {
+	if !Hybrid(d) || Packed(d) || s == Separate && !fitsSeparatePools(d) {
 		return Reserved
 	}
 	return s

@@ -29,40 +29,40 @@ const (
 	startBytes = 0.5e9
 )
 
-const bf16 = 2 // bytes
+const bf16Bytes = 2 // bytes
 
 // serverSeqs returns the sequences for which the server samples and captures graphs as it starts.
 func (s *Settings) serverSeqs() int { return max(s.MaxSeqs, s.SampledSeqs) }
 
-// activations returns the largest of four peaks: while the model is compiled, inside the image encoder, inside a
+// peakActivationBytes returns the largest of four peaks: while the model is compiled, inside the image encoder, inside a
 // layer of the largest pass, and while tokens are sampled. The encoder's outputs are held during the last two.
-func activations(d *work.Deployment, s Settings) float64 {
-	width := 0.0
+func peakActivationBytes(d *work.Deployment, s Settings) float64 {
+	ffnWidth := 0.0
 	for i := range d.Model.Layers {
 		f := &d.Model.Layers[i].FFN
-		width = max(width, float64(f.Width+f.SharedWidth)/float64(d.Layout.TP))
-		if !s.underVLLM() { // it has a workspace for them
-			width = max(width, float64(f.TopK*f.ExpertWidth)/float64(d.Layout.ExpertTP))
+		ffnWidth = max(ffnWidth, float64(f.Width+f.SharedWidth)/float64(d.Layout.TP))
+		if !s.isVLLM() { // it has a workspace for them
+			ffnWidth = max(ffnWidth, float64(f.TopK*f.ExpertWidth)/float64(d.Layout.ExpertTP))
 		}
 	}
-	perLogit := float64(bytesPerSortedLogit)
+	bytesPerLogit := float64(bytesPerSortedLogit)
 	if s.Fused {
-		perLogit = bytesPerFusedLogit
+		bytesPerLogit = bytesPerFusedLogit
 	}
 	hidden, tokens := float64(d.Model.Hidden), float64(s.MaxTokens)
-	layer := bf16 * tokens * (float64(3*width) + float64(4*hidden))
-	sampling := float64(residualsPerToken*bf16*tokens*hidden) + float64(perLogit*float64(s.serverSeqs())*float64(d.Model.Vocab))
-	encoding, outputs := s.encoderProfile(d)
-	return max(s.compilePeak(d), encoding, outputs+max(layer, sampling))
+	layerPeak := bf16Bytes * tokens * (float64(3*ffnWidth) + float64(4*hidden))
+	samplingPeak := float64(residualsPerToken*bf16Bytes*tokens*hidden) + float64(bytesPerLogit*float64(s.serverSeqs())*float64(d.Model.Vocab))
+	encoderPeak, encoderOutputs := s.encoderProfile(d)
+	return max(s.compilePeakBytes(d), encoderPeak, encoderOutputs+max(layerPeak, samplingPeak))
 }
 
-// runtime returns the memory of the driver context and the collectives. Pipeline stages
+// runtimeBytes returns the memory of the driver context and the collectives. Pipeline stages
 // add nothing that the logs show.
-func runtime(l work.Layout, g *hardware.GPU, s Settings) float64 {
+func runtimeBytes(l work.Layout, gpu *hardware.GPU, s Settings) float64 {
 	collectives := float64(bytesPerDoubling * math.Log2(float64(l.StageGPUs())))
 	switch {
 	case l.StageGPUs() == 1:
-	case g.Link <= g.Host:
+	case gpu.Link <= gpu.Host:
 		collectives = pcieBytes
 	case s.Fused:
 		collectives = max(collectives, fusedLinkBytes)
@@ -70,13 +70,13 @@ func runtime(l work.Layout, g *hardware.GPU, s Settings) float64 {
 	return contextBytes + collectives
 }
 
-// compilePeak returns the peak of a first start, in which torch.compile runs. That it is as large as the
+// compilePeakBytes returns the peak of a first start, in which torch.compile runs. That it is as large as the
 // embedding is fitted to start-up logs.
-func (s *Settings) compilePeak(d *work.Deployment) float64 {
+func (s *Settings) compilePeakBytes(d *work.Deployment) float64 {
 	if !s.Compiles {
 		return 0
 	}
-	return float64(bf16*d.Model.Vocab*d.Model.Hidden) / float64(d.Layout.TP)
+	return float64(bf16Bytes*d.Model.Vocab*d.Model.Hidden) / float64(d.Layout.TP)
 }
 
 // graphBytes returns the memory of the CUDA graphs, if it is taken from the cache.
@@ -87,25 +87,25 @@ func (s *Settings) graphBytes(d *work.Deployment) float64 {
 	return graphLayerBytes * float64(d.Model.Depth()*min(s.serverSeqs(), graphSeqs)) / float64(graphSeqs*d.Layout.PP)
 }
 
-// expertWorkspace returns the two buffers that vLLM keeps for the experts of its largest pass
+// expertWorkspaceBytes returns the two buffers that vLLM keeps for the experts of its largest pass
 // (TritonExperts.workspace_shapes). They stay allocated, so they add to every peak.
-func (s *Settings) expertWorkspace(d *work.Deployment) float64 {
+func (s *Settings) expertWorkspaceBytes(d *work.Deployment) float64 {
 	f := d.Model.Routed()
-	if f == nil || !s.underVLLM() {
+	if f == nil || !s.isVLLM() {
 		return 0
 	}
 	width := f.ExpertWidth / d.Layout.ExpertTP
 	input := f.ExpertInput(d.Model.Hidden)
-	return float64(bf16 * s.MaxTokens * f.TopK * (max(width, input) + max((f.Matrices-1)*width, input)))
+	return float64(bf16Bytes * s.MaxTokens * f.TopK * (max(width, input) + max((f.Matrices-1)*width, input)))
 }
 
-// rotaryTables returns the bytes of the RoPE tables, which every GPU holds. The full attention of Gemma 3 with a long
+// ropeTableBytes returns the bytes of the RoPE tables, which every GPU holds. The full attention of Gemma 3 with a long
 // context has a second one, which vLLM lengthens by the scaling factor (LinearScalingRotaryEmbedding).
-func (s *Settings) rotaryTables(d *work.Deployment) float64 {
+func (s *Settings) ropeTableBytes(d *work.Deployment) float64 {
 	const unscaledContext, gemmaFactor = 32768, 8
 	elements := d.Model.RotaryTable()
-	if s.underVLLM() && d.Model.Type == "gemma3" && d.Model.Positions > unscaledContext {
+	if s.isVLLM() && d.Model.Type == "gemma3" && d.Model.Positions > unscaledContext {
 		elements *= 1 + gemmaFactor
 	}
-	return float64(bf16 * elements)
+	return float64(bf16Bytes * elements)
 }

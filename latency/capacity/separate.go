@@ -17,42 +17,42 @@ type Pools struct {
 	States      int     // states of a rank; 0: by StateRatio
 }
 
-// separable reports whether a model has full attention and either one size of window or states.
-func separable(d *work.Deployment) bool {
+// fitsSeparatePools reports whether a model has full attention and either one size of window or states.
+func fitsSeparatePools(d *work.Deployment) bool {
 	kinds := Kinds(d)
-	other := func(k Layers) bool { return k.Kind != Full && (k.Kind != kinds[0].Kind || k.Window != kinds[0].Window) }
-	return kinds[len(kinds)-1].Kind == Full && !slices.ContainsFunc(kinds, other)
+	isThirdKind := func(k Layers) bool { return k.Kind != Full && (k.Kind != kinds[0].Kind || k.Window != kinds[0].Window) }
+	return kinds[len(kinds)-1].Kind == Full && !slices.ContainsFunc(kinds, isThirdKind)
 }
 
-// separate is the breakdown under the scheme Separate. A block counts the pages of full attention and
+// planSeparate is the breakdown under the scheme Separate. A block counts the pages of full attention and
 // their share of the window pool (SGLang 1.0 HybridSWAPoolConfigurator). The state pool has a spare
 // state (KVCacheConfigurator._handle_max_mamba_cache).
-func separate(d *work.Deployment, g *hardware.GPU, s Settings) Breakdown {
-	b, layout := allocate(d, g, s, noWindow, 0), &Layout{Layers: Kinds(d)}
-	b.Reserved = new(reserved(d, g, s))
-	var bytes [Full + 1]float64
+func planSeparate(d *work.Deployment, gpu *hardware.GPU, s Settings) Breakdown {
+	memory, layout := divideMemory(d, gpu, s, reserveNoWindow, 0), &Layout{Layers: Kinds(d)}
+	memory.Reserved = new(planReserved(d, gpu, s))
+	var bytesByKind [Full + 1]float64
 	for i := range layout.Layers {
 		k := &layout.Layers[i]
 		if k.Kind == Window && s.Pools.WindowRatio == 0 {
 			k.Kind, k.Window = Full, 0
 		}
-		bytes[k.Kind] += float64(k.Count) * k.Bytes / float64(d.Layout.PP)
+		bytesByKind[k.Kind] += float64(k.Count) * k.Bytes / float64(d.Layout.PP)
 	}
-	if bytes[State] > 0 {
+	if bytesByKind[State] > 0 {
 		layout.States, layout.StateChunk = s.Pools.States, stateChunk(d)
 		if layout.States == 0 {
-			layout.States = max(0, int(b.Cache*s.Pools.StateRatio/(1+s.Pools.StateRatio)/bytes[State])-1)
+			layout.States = max(0, int(memory.Cache*s.Pools.StateRatio/(1+s.Pools.StateRatio)/bytesByKind[State])-1)
 		}
-		b.States = float64(float64(layout.States+1) * bytes[State])
-		b.Cache = max(0, b.Cache-b.States)
+		memory.States = float64(float64(layout.States+1) * bytesByKind[State])
+		memory.Cache = max(0, memory.Cache-memory.States)
 	}
-	b.TokenBytes = bytes[Full] + float64(s.Pools.WindowRatio*bytes[Window]) + s.draftTokenBytes()
-	b.BlockBytes = b.TokenBytes * float64(s.BlockSize*d.Layout.BlockSpan())
-	b.Blocks = int(math.Floor(b.Cache / b.BlockBytes))
-	if b.Blocks >= minBlocks || s.Pools.States > 0 {
-		b.Layout = layout
+	memory.TokenBytes = bytesByKind[Full] + float64(s.Pools.WindowRatio*bytesByKind[Window]) + s.draftTokenBytes()
+	memory.BlockBytes = memory.TokenBytes * float64(s.BlockSize*d.Layout.BlockSpan())
+	memory.Blocks = int(math.Floor(memory.Cache / memory.BlockBytes))
+	if memory.Blocks >= minBlocks || s.Pools.States > 0 {
+		memory.Layout = layout
 	}
-	return b
+	return memory
 }
 
 // stateChunk returns the chunk of a model's recurrent kernels: chunk_size in the configurations of

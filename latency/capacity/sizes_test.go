@@ -39,20 +39,20 @@ func TestTheFullestStageHasTheMostLayersAndAnEmbedding(t *testing.T) {
 func TestADraftModelAddsItsLayersAndAProjection(t *testing.T) {
 	d := deploy(t, "llama-3.1-8b", "", sharedBy(1, 1))
 	s := Settings{Utilization: 1, BlockSize: 16, ReserveBytes: 1}
-	plain := allocate(d, gpu(t, "h100-sxm"), s, noWindow, 1)
+	plain := divideMemory(d, gpu(t, "h100-sxm"), s, reserveNoWindow, 1)
 	s.Drafter = d
-	both := allocate(d, gpu(t, "h100-sxm"), s, noWindow, 1)
-	expect.Near(t, "weights", both.Weights-plain.Weights, layerWeights(d, 1)+2*(2*4096)*4096)
+	both := divideMemory(d, gpu(t, "h100-sxm"), s, reserveNoWindow, 1)
+	expect.Near(t, "weights", both.Weights-plain.Weights, layerWeightBytes(d, 1)+2*(2*4096)*4096)
 	expect.Near(t, "cache", both.TokenBytes, 2*plain.TokenBytes)
 }
 
 func TestWindowsUpTo4096TokensAreReservedWithABlockMore(t *testing.T) {
 	for window, want := range map[int]bool{0: false, 1: true, 4096: true, 4097: false} {
-		expect.Same(t, window, smallWindow(&arch.Attention{Window: window}), want)
+		expect.Same(t, window, hasSmallWindow(&arch.Attention{Window: window}), want)
 	}
 	// Twelve layers of gpt-oss have a window of 128. A GPU has half of them, and 4 of their 8 KV heads of 64.
 	const tokenBytes = 6 * 4 * 64 * 2 * 2
-	expect.Near(t, "10 sequences", states(deploy(t, "gpt-oss-20b", "", sharedBy(2, 2)), 16, 10, smallWindow), 10*(128+16)*tokenBytes)
+	expect.Near(t, "10 sequences", reservedStateBytes(deploy(t, "gpt-oss-20b", "", sharedBy(2, 2)), 16, 10, hasSmallWindow), 10*(128+16)*tokenBytes)
 }
 
 func TestEachRuleAppliesItsShareToItsOwnPartOfTheMemory(t *testing.T) {
@@ -68,7 +68,7 @@ func TestEachRuleAppliesItsShareToItsOwnPartOfTheMemory(t *testing.T) {
 		{Settings{Rule: OfAll, Utilization: 0.1}, 0},
 	} {
 		c.settings.ReserveBytes, c.settings.BlockSize = 1e9, 16
-		expect.Near(t, c, allocate(d, g, c.settings, noWindow, 1).Cache, c.cache)
+		expect.Near(t, c, divideMemory(d, g, c.settings, reserveNoWindow, 1).Cache, c.cache)
 	}
 	for blocks, fits := range map[float64]bool{1.9: false, 2.1: true} {
 		g.Memory = Weights(d) + 1e9 + blocks*16*(128<<10)

@@ -79,7 +79,7 @@ func TestWeightsAreRecovered(t *testing.T) {
 			t.Errorf("%s: %v, want %v", card.Parts[j], w, want[j])
 		}
 	}
-	if card.Dropped.Stalled < 20 || card.Dropped.WarmUp != warmUp {
+	if card.Dropped.Stalled < 20 || card.Dropped.WarmUp != numWarmUpPasses {
 		t.Errorf("dropped %+v", card.Dropped)
 	}
 }
@@ -103,7 +103,7 @@ func TestNoStepInsideTheBoundsIsBetter(t *testing.T) {
 			}
 			samples, trust[i] = append(samples, s), 1
 		}
-		normal, right := normalEquations(samples, values(samples), trust, p)
+		normal, right := normalEquations(samples, measuredValues(samples), trust, p)
 		w := solveBounded(normal, right, p.Low, p.High)
 		loss := func(v []float64) float64 {
 			sum := 0.0

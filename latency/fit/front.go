@@ -20,36 +20,36 @@ var frontPrior = latency.Front{Ms: 10, TokenMs: 0.002}
 // simulate runs the same requests with a given front end.
 func FrontEnd(measured []Request, simulate func(*latency.Front) ([]Request, error)) (*latency.Front, error) {
 	front := &latency.Front{}
-	var rests []Sample
+	var residuals []Sample
 	for range frontRounds { // front-end time changes which pass a request joins
 		simulated, err := simulate(front)
 		if err != nil {
 			return nil, err
 		}
-		rests = frontResiduals(measured, simulated, front)
-		if len(rests) < minUnqueued {
-			return nil, usererr.New("only %d requests met no queue, but the fit needs at least %d", len(rests), minUnqueued).
+		residuals = frontResiduals(measured, simulated, front)
+		if len(residuals) < minUnqueued {
+			return nil, usererr.New("only %d requests met no queue, but the fit needs at least %d", len(residuals), minUnqueued).
 				Remedy("Measure more requests at a low load.")
 		}
-		front = dropNoisySlope(frontLine(rests), rests)
+		front = dropNoisySlope(fitFrontLine(residuals), residuals)
 	}
 	var deviations []float64
-	for i := range rests {
-		deviations = append(deviations, rests[i].Value-rests[i].Predict([]float64{front.Ms, front.TokenMs}))
+	for i := range residuals {
+		deviations = append(deviations, residuals[i].Value-residuals[i].Predict([]float64{front.Ms, front.TokenMs}))
 	}
 	// The deviations include the wait for a running pass, which the simulation already models.
-	best, least := front, math.Inf(1)
-	for _, part := range []float64{0, 0.5, 1} {
-		tried := *front
-		for i := 0; i < frontQuantiles && part > 0; i++ {
-			tried.Spread = append(tried.Spread, part*Quantile(deviations, (float64(i)+0.5)/frontQuantiles))
+	best, bestError := front, math.Inf(1)
+	for _, spreadFactor := range []float64{0, 0.5, 1} {
+		candidate := *front
+		for i := 0; i < frontQuantiles && spreadFactor > 0; i++ {
+			candidate.Spread = append(candidate.Spread, spreadFactor*Quantile(deviations, (float64(i)+0.5)/frontQuantiles))
 		}
-		simulated, err := simulate(&tried)
+		simulated, err := simulate(&candidate)
 		if err != nil {
 			return nil, err
 		}
-		if off := ttftError(measured, simulated, 0.5) + ttftError(measured, simulated, 0.9); off < least-minEffect {
-			best, least = &tried, off
+		if candidateError := ttftError(measured, simulated, 0.5) + ttftError(measured, simulated, 0.9); candidateError < bestError-minEffect {
+			best, bestError = &candidate, candidateError
 		}
 	}
 	return best, nil
@@ -57,53 +57,53 @@ func FrontEnd(measured []Request, simulate func(*latency.Front) ([]Request, erro
 
 // frontResiduals estimates the front-end time of each request. It uses only requests that queued
 // for at most about one pass.
-func frontResiduals(measured, simulated []Request, front *latency.Front) (rests []Sample) {
-	seen := map[uint64]float64{}
+func frontResiduals(measured, simulated []Request, front *latency.Front) (residuals []Sample) {
+	ttftByID := map[uint64]float64{}
 	for _, r := range measured {
-		seen[r.ID] = r.TTFTMs
+		ttftByID[r.ID] = r.TTFTMs
 	}
-	pass := 2 * MediansOf(simulated).TPOTMs
+	maxQueueMs := 2 * MediansOf(simulated).TPOTMs
 	for _, r := range simulated {
-		if ms := seen[r.ID]; ms > 0 && r.QueueMs <= pass {
-			rests = append(rests, Sample{Parts: []float64{1, float64(r.Prompt)}, Value: ms - r.TTFTMs + front.At(0, r.Prompt)})
+		if ms := ttftByID[r.ID]; ms > 0 && r.QueueMs <= maxQueueMs {
+			residuals = append(residuals, Sample{Parts: []float64{1, float64(r.Prompt)}, Value: ms - r.TTFTMs + front.At(0, r.Prompt)})
 		}
 	}
-	return rests
+	return residuals
 }
 
-// frontLine fits a + b · prompt tokens, a, b ≥ 0, by least absolute deviations. The prior has the
+// fitFrontLine fits a + b · prompt tokens, a, b ≥ 0, by least absolute deviations. The prior has the
 // weight of 0.01 requests.
-func frontLine(rests []Sample) *latency.Front {
+func fitFrontLine(residuals []Sample) *latency.Front {
 	w := []float64{frontPrior.Ms, frontPrior.TokenMs}
 	const tokens = 1000
-	all := append([]Sample{{[]float64{1, 0}, w[0], 0.01}, {[]float64{0, tokens}, tokens * w[1], 0.01}}, rests...)
+	samples := append([]Sample{{[]float64{1, 0}, w[0], 0.01}, {[]float64{0, tokens}, tokens * w[1], 0.01}}, residuals...)
 	for range 100 {
-		normal, right := [][]float64{{0, 0}, {0, 0}}, []float64{0, 0}
-		for i := range all {
-			s := &all[i]
-			trust := s.weight() / max(math.Abs(s.Predict(w)-s.Value), 1e-3)
+		normal, rhs := [][]float64{{0, 0}, {0, 0}}, []float64{0, 0}
+		for i := range samples {
+			s := &samples[i]
+			sampleWeight := s.weight() / max(math.Abs(s.Predict(w)-s.Value), 1e-3)
 			for j, part := range s.Parts {
-				right[j] += float64(trust * part * s.Value)
-				normal[j][0] += float64(trust * part * s.Parts[0])
-				normal[j][1] += float64(trust * part * s.Parts[1])
+				rhs[j] += float64(sampleWeight * part * s.Value)
+				normal[j][0] += float64(sampleWeight * part * s.Parts[0])
+				normal[j][1] += float64(sampleWeight * part * s.Parts[1])
 			}
 		}
-		w = solveBounded(normal, right, []float64{0, 0}, []float64{math.MaxFloat64, math.MaxFloat64})
+		w = solveBounded(normal, rhs, []float64{0, 0}, []float64{math.MaxFloat64, math.MaxFloat64})
 	}
 	return &latency.Front{Ms: w[0], TokenMs: w[1]}
 }
 
 // dropNoisySlope replaces the line with a constant if its slope is far below the cost of tokenizing
 // and barely improves the fit. Even a tiny slope reorders simultaneous requests.
-func dropNoisySlope(line *latency.Front, rests []Sample) *latency.Front {
-	flat := &latency.Front{Ms: max(0, Median(values(rests)))}
-	off := func(f *latency.Front) (sum float64) {
-		for i := range rests {
-			sum += math.Abs(rests[i].Predict([]float64{f.Ms, f.TokenMs}) - rests[i].Value)
+func dropNoisySlope(line *latency.Front, residuals []Sample) *latency.Front {
+	flat := &latency.Front{Ms: max(0, Median(measuredValues(residuals)))}
+	absError := func(f *latency.Front) (sum float64) {
+		for i := range residuals {
+			sum += math.Abs(residuals[i].Predict([]float64{f.Ms, f.TokenMs}) - residuals[i].Value)
 		}
 		return sum
 	}
-	if line.TokenMs < frontPrior.TokenMs/100 || line.TokenMs < frontPrior.TokenMs/4 && off(line) > 0.9*off(flat) {
+	if line.TokenMs < frontPrior.TokenMs/100 || line.TokenMs < frontPrior.TokenMs/4 && absError(line) > 0.9*absError(flat) {
 		return flat
 	}
 	return line

@@ -11,9 +11,9 @@ type Knob struct {
 	Prior, Low, High float64
 }
 
-// pull returns the weight of a knob's squared distance from its prior, for measurements with a variance.
+// priorWeight returns the weight of a knob's squared distance from its prior, for measurements with a variance.
 // The prior is normal, and the knob's range spans eight of its standard deviations.
-func (k *Knob) pull(noise float64) float64 {
+func (k *Knob) priorWeight(noise float64) float64 {
 	deviation := (k.High - k.Low) / 8
 	return noise / float64(deviation*deviation)
 }
@@ -44,16 +44,16 @@ type Found struct {
 
 // Limits of a fit to requests.
 const (
-	rounds   = 8    // linearisations
-	sections = 6    // golden-section iterations after a step overshoots
-	minStep  = 1e-3 // convergence threshold, as a fraction of a knob's range
+	maxRounds          = 8    // linearisations
+	goldenSectionSteps = 6    // golden-section iterations after a step overshoots
+	minStep            = 1e-3 // convergence threshold, as a fraction of a knob's range
 	// minEffect is the smallest relative change in the medians that identifies a knob. Medians of a
 	// few hundred requests are no more precise than this.
 	minEffect = 0.02
-	// leastNoise is the variance of the relative errors that even an exact fit is taken to have.
-	leastNoise  = 0.002 * 0.002
-	noiseRounds = 4
-	golden      = 0.6180339887498949
+	// minNoise is the variance of the relative errors that even an exact fit is taken to have.
+	minNoise           = 0.002 * 0.002
+	noiseRounds        = 4
+	inverseGoldenRatio = 0.6180339887498949
 )
 
 var errUnidentifiable = errors.New("the medians of these requests hardly depend on any parameter of the fit")
@@ -63,10 +63,10 @@ var errUnidentifiable = errors.New("the medians of these requests hardly depend 
 // bounded least-squares problem by coordinate descent. If the step does not reduce the simulated
 // loss, a golden-section search shortens it.
 func (l *Loop) Solve() (*Found, error) {
-	s := &search{Loop: l, at: make([]float64, len(l.Knobs)), identified: make([]bool, len(l.Knobs))}
+	s := &knobSearch{Loop: l, knobValues: make([]float64, len(l.Knobs)), isIdentified: make([]bool, len(l.Knobs))}
 	for k := range l.Knobs {
-		s.at[k] = l.Knobs[k].Prior
-		s.active = append(s.active, k)
+		s.knobValues[k] = l.Knobs[k].Prior
+		s.activeKnobs = append(s.activeKnobs, k)
 	}
 	if err := s.linearise(); err != nil {
 		return nil, err
@@ -75,7 +75,7 @@ func (l *Loop) Solve() (*Found, error) {
 	if err != nil {
 		return nil, err
 	}
-	for range rounds {
+	for range maxRounds {
 		moved, err := s.step()
 		if err != nil {
 			return nil, err
@@ -90,43 +90,43 @@ func (l *Loop) Solve() (*Found, error) {
 	return s.result(effects)
 }
 
-// search is the state of a running fit.
-type search struct {
+// knobSearch is the state of a running fit.
+type knobSearch struct {
 	*Loop
-	at         []float64 // current knob values
-	active     []int     // indices of the knobs being fitted
-	identified []bool
-	current    []Medians   // medians at the current values
-	slope      [][]float64 // Jacobian, by observation and active knob
-	runs       int
+	knobValues     []float64 // current knob values
+	activeKnobs    []int     // indices of the knobs being fitted
+	isIdentified   []bool
+	currentMedians []Medians   // medians at the current values
+	jacobian       [][]float64 // Jacobian, by observation and active knob
+	numRuns        int
 }
 
-func (s *search) simulate(at []float64) ([]Medians, error) {
-	s.runs++
-	return s.Simulate(at)
+func (s *knobSearch) simulate(values []float64) ([]Medians, error) {
+	s.numRuns++
+	return s.Simulate(values)
 }
 
 // linearise computes the medians and their finite-difference slopes at the current values.
-func (s *search) linearise() (err error) {
-	s.current, err = s.simulate(s.at)
+func (s *knobSearch) linearise() (err error) {
+	s.currentMedians, err = s.simulate(s.knobValues)
 	if err != nil {
 		return err
 	}
-	from := s.predicted(s.current)
-	s.slope = make([][]float64, len(from))
-	for _, k := range s.active {
-		at := append([]float64(nil), s.at...)
-		h := (s.Knobs[k].High - s.Knobs[k].Low) / 20
-		if at[k]+h > s.Knobs[k].High {
-			h = -h
+	baseline := s.observationsOf(s.currentMedians)
+	s.jacobian = make([][]float64, len(baseline))
+	for _, k := range s.activeKnobs {
+		values := append([]float64(nil), s.knobValues...)
+		delta := (s.Knobs[k].High - s.Knobs[k].Low) / 20
+		if values[k]+delta > s.Knobs[k].High {
+			delta = -delta
 		}
-		at[k] += h
-		there, err := s.simulate(at)
+		values[k] += delta
+		medians, err := s.simulate(values)
 		if err != nil {
 			return err
 		}
-		for i, v := range s.predicted(there) {
-			s.slope[i] = append(s.slope[i], (v-from[i])/h)
+		for i, v := range s.observationsOf(medians) {
+			s.jacobian[i] = append(s.jacobian[i], (v-baseline[i])/delta)
 		}
 	}
 	return nil
@@ -134,97 +134,97 @@ func (s *search) linearise() (err error) {
 
 // selectKnobs greedily picks the knob with the largest effect orthogonal to those already picked.
 // It returns the effect of every knob.
-func (s *search) selectKnobs() ([]float64, error) {
-	ways := make([][]float64, len(s.Knobs))
-	measured := s.measured()
+func (s *knobSearch) selectKnobs() ([]float64, error) {
+	directions := make([][]float64, len(s.Knobs))
+	measured := s.measuredObservations()
 	for k, knob := range s.Knobs {
-		for i := range s.slope {
-			ways[k] = append(ways[k], s.slope[i][k]*(knob.High-knob.Low)/measured[i])
+		for i := range s.jacobian {
+			directions[k] = append(directions[k], s.jacobian[i][k]*(knob.High-knob.Low)/measured[i])
 		}
 	}
 	effects := make([]float64, len(s.Knobs))
-	s.active = nil
+	s.activeKnobs = nil
 	for range s.Knobs {
 		best := -1
-		for k := range ways {
-			if !s.identified[k] {
-				effects[k] = norm(ways[k]) / math.Sqrt(float64(len(measured)))
+		for k := range directions {
+			if !s.isIdentified[k] {
+				effects[k] = norm(directions[k]) / math.Sqrt(float64(len(measured)))
 				if best < 0 || effects[k] > effects[best] {
 					best = k
 				}
 			}
 		}
-		if len(s.active) == len(measured)/2+1 || effects[best] < minEffect {
+		if len(s.activeKnobs) == len(measured)/2+1 || effects[best] < minEffect {
 			break
 		}
-		s.identified[best], s.active = true, append(s.active, best)
-		for k := range ways {
-			if !s.identified[k] {
-				orthogonalise(ways[k], ways[best])
+		s.isIdentified[best], s.activeKnobs = true, append(s.activeKnobs, best)
+		for k := range directions {
+			if !s.isIdentified[k] {
+				orthogonalise(directions[k], directions[best])
 			}
 		}
 	}
-	if len(s.active) == 0 {
+	if len(s.activeKnobs) == 0 {
 		return nil, errUnidentifiable
 	}
-	chosen := make([][]float64, len(s.slope))
-	for i := range s.slope {
-		for _, k := range s.active {
-			chosen[i] = append(chosen[i], s.slope[i][k])
+	activeColumns := make([][]float64, len(s.jacobian))
+	for i := range s.jacobian {
+		for _, k := range s.activeKnobs {
+			activeColumns[i] = append(activeColumns[i], s.jacobian[i][k])
 		}
 	}
-	s.slope = chosen
+	s.jacobian = activeColumns
 	return effects, nil
 }
 
 // step moves towards a lower loss and reports whether it moved.
-func (s *search) step() (bool, error) {
-	target, noise := s.solve(s.samples())
-	far := 0.0
-	for j, k := range s.active {
-		far = max(far, math.Abs(target[j]-s.at[k])/(s.Knobs[k].High-s.Knobs[k].Low))
+func (s *knobSearch) step() (bool, error) {
+	target, noise := s.solveLinear(s.linearSamples())
+	stepSize := 0.0
+	for j, k := range s.activeKnobs {
+		stepSize = max(stepSize, math.Abs(target[j]-s.knobValues[k])/(s.Knobs[k].High-s.Knobs[k].Low))
 	}
-	if far < minStep {
+	if stepSize < minStep {
 		return false, nil
 	}
-	along := func(part float64) []float64 {
-		at := append([]float64(nil), s.at...)
-		for j, k := range s.active {
-			at[k] += float64(part * (target[j] - s.at[k]))
+	valuesAt := func(fraction float64) []float64 {
+		values := append([]float64(nil), s.knobValues...)
+		for j, k := range s.activeKnobs {
+			values[k] += float64(fraction * (target[j] - s.knobValues[k]))
 		}
-		return at
+		return values
 	}
-	loss := func(part float64) (float64, error) {
-		at := along(part)
-		there, err := s.simulate(at)
+	lossAt := func(fraction float64) (float64, error) {
+		values := valuesAt(fraction)
+		medians, err := s.simulate(values)
 		if err != nil {
 			return 0, err
 		}
-		return s.loss(there, at, noise), nil
+		return s.loss(medians, values, noise), nil
 	}
-	here := s.loss(s.current, s.at, noise)
-	part := 1.0
-	best, err := loss(part)
-	if err == nil && best >= here {
-		part, best, err = goldenSection(loss)
+	currentLoss := s.loss(s.currentMedians, s.knobValues, noise)
+	fraction := 1.0
+	newLoss, err := lossAt(fraction)
+	if err == nil && newLoss >= currentLoss {
+		fraction, newLoss, err = goldenSection(lossAt)
 	}
-	if err != nil || best >= here {
+	if err != nil || newLoss >= currentLoss {
 		return false, err
 	}
-	s.at = along(part)
+	s.knobValues = valuesAt(fraction)
 	return true, nil
 }
 
 // goldenSection minimises f on [0, 1].
-func goldenSection(f func(float64) (float64, error)) (at, value float64, err error) {
+func goldenSection(f func(float64) (float64, error)) (x, value float64, err error) {
 	low, high := 0.0, 1.0
-	a, b := high-golden*(high-low), low+golden*(high-low)
+	a, b := high-inverseGoldenRatio*(high-low), low+inverseGoldenRatio*(high-low)
 	fa, err := f(a)
 	if err != nil {
 		return 0, 0, err
 	}
 	fb, err := f(b)
-	for range sections {
+	for range goldenSectionSteps {
 		if err != nil {
 			return 0, 0, err
 		}
@@ -232,13 +232,13 @@ func goldenSection(f func(float64) (float64, error)) (at, value float64, err err
 			high = b
 			b = a
 			fb = fa
-			a = high - float64(golden*(high-low))
+			a = high - float64(inverseGoldenRatio*(high-low))
 			fa, err = f(a)
 		} else {
 			low = a
 			a = b
 			fa = fb
-			b = low + float64(golden*(high-low))
+			b = low + float64(inverseGoldenRatio*(high-low))
 			fb, err = f(b)
 		}
 	}

@@ -22,44 +22,44 @@ type Medians struct {
 	TPOTMs float64 `json:"tpot_ms"`
 	E2EMs  float64 `json:"e2e_ms"`
 
-	// Mean of each quintile; 0 below fewestBanded requests. Fast and slow requests depend on
+	// Mean of each quintile; 0 below minRequestsForBands requests. Fast and slow requests depend on
 	// different costs, so one run can identify several knobs.
-	ttftBands, tpotBands [bands]float64
+	ttftBands, tpotBands [numBands]float64
 }
 
-const bands, fewestBanded = 5, 100
+const numBands, minRequestsForBands = 5, 100
 
 func ttft(r *Request) float64 { return r.TTFTMs }
 func tpot(r *Request) float64 { return r.TPOTMs }
 func e2e(r *Request) float64  { return r.E2EMs }
 
 // timesOf collects one latency from each request, skipping NaN.
-func timesOf(list []Request, get func(*Request) float64) (known []float64) {
-	for i := range list {
-		if v := get(&list[i]); !math.IsNaN(v) {
-			known = append(known, v)
+func timesOf(requests []Request, get func(*Request) float64) (times []float64) {
+	for i := range requests {
+		if v := get(&requests[i]); !math.IsNaN(v) {
+			times = append(times, v)
 		}
 	}
-	return known
+	return times
 }
 
 // quantileOf returns a quantile of one latency, or 0 if there are no samples.
-func quantileOf(list []Request, get func(*Request) float64, q float64) float64 {
-	if known := timesOf(list, get); known != nil {
-		return Quantile(known, q)
+func quantileOf(requests []Request, get func(*Request) float64, q float64) float64 {
+	if times := timesOf(requests, get); times != nil {
+		return Quantile(times, q)
 	}
 	return 0
 }
 
 // bandMeans sorts times and averages each band. It trims 5 % at each end to drop warm-up and stalls.
-func bandMeans(times []float64) (means [bands]float64) {
-	if len(times) < fewestBanded {
+func bandMeans(times []float64) (means [numBands]float64) {
+	if len(times) < minRequestsForBands {
 		return means
 	}
 	slices.Sort(times)
 	times = times[len(times)/20 : len(times)-len(times)/20]
 	for b := range means {
-		band := times[b*len(times)/bands : (b+1)*len(times)/bands]
+		band := times[b*len(times)/numBands : (b+1)*len(times)/numBands]
 		for _, ms := range band {
 			means[b] += ms / float64(len(band))
 		}
@@ -68,148 +68,148 @@ func bandMeans(times []float64) (means [bands]float64) {
 }
 
 // MediansOf returns the medians of requests.
-func MediansOf(list []Request) Medians {
+func MediansOf(requests []Request) Medians {
 	return Medians{
-		TTFTMs: quantileOf(list, ttft, 0.5), TPOTMs: quantileOf(list, tpot, 0.5), E2EMs: quantileOf(list, e2e, 0.5),
-		ttftBands: bandMeans(timesOf(list, ttft)), tpotBands: bandMeans(timesOf(list, tpot)),
+		TTFTMs: quantileOf(requests, ttft, 0.5), TPOTMs: quantileOf(requests, tpot, 0.5), E2EMs: quantileOf(requests, e2e, 0.5),
+		ttftBands: bandMeans(timesOf(requests, ttft)), tpotBands: bandMeans(timesOf(requests, tpot)),
 	}
 }
 
 // observations returns the statistics of m that are also present in measured.
-func (m *Medians) observations(measured *Medians) (list []float64) {
-	all := func(m *Medians) []float64 {
+func (m *Medians) observations(measured *Medians) (present []float64) {
+	flatten := func(m *Medians) []float64 {
 		return slices.Concat([]float64{m.TTFTMs, m.TPOTMs}, m.ttftBands[:], m.tpotBands[:])
 	}
-	own := all(m)
-	for i, ms := range all(measured) {
+	values := flatten(m)
+	for i, ms := range flatten(measured) {
 		if ms > 0 {
-			list = append(list, own[i])
+			present = append(present, values[i])
 		}
 	}
-	return list
+	return present
 }
 
-// measured returns the observations of all load points.
-func (l *Loop) measured() []float64 { return l.predicted(l.Measured) }
+// measuredObservations returns the observations of all load points.
+func (l *Loop) measuredObservations() []float64 { return l.observationsOf(l.Measured) }
 
-// predicted returns the corresponding values from list.
-func (l *Loop) predicted(list []Medians) []float64 {
-	var figures []float64
+// observationsOf returns the corresponding values from list.
+func (l *Loop) observationsOf(medians []Medians) []float64 {
+	var observations []float64
 	for i := range l.Measured {
-		figures = append(figures, list[i].observations(&l.Measured[i])...)
+		observations = append(observations, medians[i].observations(&l.Measured[i])...)
 	}
-	return figures
+	return observations
 }
 
-// weights returns the weight of each observation's squared error.
-func (l *Loop) weights() []float64 {
+// observationWeights returns the weight of each observation's squared error.
+func (l *Loop) observationWeights() []float64 {
 	w := cmp.Or(l.TTFTWeight, 1)
-	each := Medians{TTFTMs: w * w, TPOTMs: 1}
-	for b := range bands {
-		each.ttftBands[b], each.tpotBands[b] = each.TTFTMs, each.TPOTMs
+	weights := Medians{TTFTMs: w * w, TPOTMs: 1}
+	for b := range numBands {
+		weights.ttftBands[b], weights.tpotBands[b] = weights.TTFTMs, weights.TPOTMs
 	}
-	return l.predicted(slices.Repeat([]Medians{each}, len(l.Measured)))
+	return l.observationsOf(slices.Repeat([]Medians{weights}, len(l.Measured)))
 }
 
-// points returns the load point of each observation.
-func (l *Loop) points() []int {
-	var list []int
+// loadPointIndices returns the load point of each observation.
+func (l *Loop) loadPointIndices() []int {
+	var indices []int
 	for i := range l.Measured {
 		for range l.Measured[i].observations(&l.Measured[i]) {
-			list = append(list, i)
+			indices = append(indices, i)
 		}
 	}
-	return list
+	return indices
 }
 
-// samples returns the linearised observations, with one part per active knob and an intercept.
-func (s *search) samples() []Sample {
-	var list []Sample
-	from := s.predicted(s.current)
-	measured := s.measured()
-	weights := s.weights()
+// linearSamples returns the linearised observations, with one part per active knob and an intercept.
+func (s *knobSearch) linearSamples() []Sample {
+	var samples []Sample
+	baseline := s.observationsOf(s.currentMedians)
+	measured := s.measuredObservations()
+	weights := s.observationWeights()
 	for i := range measured {
-		rest := from[i]
-		for j, k := range s.active {
-			rest -= float64(s.slope[i][j] * s.at[k])
+		intercept := baseline[i]
+		for j, k := range s.activeKnobs {
+			intercept -= float64(s.jacobian[i][j] * s.knobValues[k])
 		}
-		list = append(list, Sample{Parts: append(append([]float64(nil), s.slope[i]...), rest), Value: measured[i], Weight: weights[i]})
+		samples = append(samples, Sample{Parts: append(append([]float64(nil), s.jacobian[i]...), intercept), Value: measured[i], Weight: weights[i]})
 	}
-	return list
+	return samples
 }
 
-// solve minimises the squared relative errors of linearised samples, plus a pull of each knob to its prior.
+// solveLinear minimises the squared relative errors of linearised samples, plus a pull of each knob to its prior.
 // The pull grows with the noise, which is the variance that the fit leaves. So exact measurements move
 // the knobs freely, and noisy ones move only those that they depend on strongly. The last weight is that of the intercept, 1.
-func (s *search) solve(samples []Sample) (weights []float64, noise float64) {
-	var low, high, trust []float64
+func (s *knobSearch) solveLinear(samples []Sample) (weights []float64, noise float64) {
+	var low, high, sampleWeights []float64
 	for i := range samples {
-		trust = append(trust, samples[i].weight())
+		sampleWeights = append(sampleWeights, samples[i].weight())
 	}
-	for _, k := range s.active {
+	for _, k := range s.activeKnobs {
 		low, high = append(low, s.Knobs[k].Low), append(high, s.Knobs[k].High)
 	}
 	low = append(low, 1)
 	high = append(high, 1)
-	noise = leastNoise
+	noise = minNoise
 	for round := 0; ; round++ {
-		normal, right := normalEquations(samples, values(samples), trust, Prior{Weights: low})
-		for j, k := range s.active {
-			pull := s.Knobs[k].pull(noise)
-			normal[j][j], right[j] = normal[j][j]+pull, right[j]+float64(pull*s.Knobs[k].Prior)
+		normal, rhs := normalEquations(samples, measuredValues(samples), sampleWeights, Prior{Weights: low})
+		for j, k := range s.activeKnobs {
+			pull := s.Knobs[k].priorWeight(noise)
+			normal[j][j], rhs[j] = normal[j][j]+pull, rhs[j]+float64(pull*s.Knobs[k].Prior)
 		}
-		weights = solveBounded(normal, right, low, high)
+		weights = solveBounded(normal, rhs, low, high)
 		if round == noiseRounds {
 			return weights, noise
 		}
 		squares := 0.0
 		for i := range samples {
 			e := samples[i].Error(weights)
-			squares += float64(trust[i] * e * e)
+			squares += float64(sampleWeights[i] * e * e)
 		}
-		noise = max(leastNoise, squares/float64(max(1, len(samples)-len(s.active))))
+		noise = max(minNoise, squares/float64(max(1, len(samples)-len(s.activeKnobs))))
 	}
 }
 
-// loss evaluates the objective of [search.solve] on simulated medians.
-func (s *search) loss(list []Medians, at []float64, noise float64) (sum float64) {
-	measured, weights := s.measured(), s.weights()
-	for i, ms := range s.predicted(list) {
+// loss evaluates the objective of [knobSearch.solveLinear] on simulated medians.
+func (s *knobSearch) loss(medians []Medians, values []float64, noise float64) (sum float64) {
+	measured, weights := s.measuredObservations(), s.observationWeights()
+	for i, ms := range s.observationsOf(medians) {
 		e := ms/measured[i] - 1
 		sum += float64(weights[i] * e * e)
 	}
-	for _, k := range s.active {
-		off := at[k] - s.Knobs[k].Prior
-		sum += float64(s.Knobs[k].pull(noise) * float64(off*off))
+	for _, k := range s.activeKnobs {
+		distance := values[k] - s.Knobs[k].Prior
+		sum += float64(s.Knobs[k].priorWeight(noise) * float64(distance*distance))
 	}
 	return sum
 }
 
-func (s *search) result(effects []float64) (*Found, error) {
-	f := &Found{Values: s.at, Told: s.identified, Effects: effects, Medians: s.current, Runs: s.runs}
-	measured := s.measured()
-	var own []float64
-	for i, v := range s.predicted(s.current) {
-		own = append(own, v/measured[i]-1)
+func (s *knobSearch) result(effects []float64) (*Found, error) {
+	f := &Found{Values: s.knobValues, Told: s.isIdentified, Effects: effects, Medians: s.currentMedians, Runs: s.numRuns}
+	measured := s.measuredObservations()
+	var inSample []float64
+	for i, v := range s.observationsOf(s.currentMedians) {
+		inSample = append(inSample, v/measured[i]-1)
 	}
-	f.InSample = SumUp(s.ofMedians(own))
-	held, err := CrossValidate(s.samples(), s.points(), func(rest []Sample) ([]float64, error) {
-		weights, _ := s.solve(rest)
+	f.InSample = SumUp(s.errorsOfMedians(inSample))
+	heldOut, err := CrossValidate(s.linearSamples(), s.loadPointIndices(), func(training []Sample) ([]float64, error) {
+		weights, _ := s.solveLinear(training)
 		return weights, nil
 	})
-	f.HeldOut = SumUp(s.ofMedians(held))
+	f.HeldOut = SumUp(s.errorsOfMedians(heldOut))
 	return f, err
 }
 
-// ofMedians keeps the errors of the medians and drops the errors of the band means.
-func (l *Loop) ofMedians(errors []float64) (kept []float64) {
-	isMedian := l.predicted(slices.Repeat([]Medians{{TTFTMs: 1, TPOTMs: 1}}, len(l.Measured)))
+// errorsOfMedians keeps the errors of the medians and drops the errors of the band means.
+func (l *Loop) errorsOfMedians(errors []float64) (medianErrors []float64) {
+	isMedian := l.observationsOf(slices.Repeat([]Medians{{TTFTMs: 1, TPOTMs: 1}}, len(l.Measured)))
 	for i, e := range errors {
 		if isMedian[i] > 0 {
-			kept = append(kept, e)
+			medianErrors = append(medianErrors, e)
 		}
 	}
-	return kept
+	return medianErrors
 }
 
 // norm returns the Euclidean norm of v.
@@ -222,13 +222,13 @@ func norm(v []float64) float64 {
 }
 
 // orthogonalise subtracts from v its projection onto along.
-func orthogonalise(v, along []float64) {
+func orthogonalise(v, direction []float64) {
 	dot, square := 0.0, 0.0
 	for i := range v {
-		dot += float64(v[i] * along[i])
-		square += float64(along[i] * along[i])
+		dot += float64(v[i] * direction[i])
+		square += float64(direction[i] * direction[i])
 	}
 	for i := range v {
-		v[i] -= float64(dot / square * along[i])
+		v[i] -= float64(dot / square * direction[i])
 	}
 }

@@ -27,20 +27,20 @@ type Logged struct {
 // Ms returns the duration of the pass, including its gap.
 func (l *Logged) Ms() float64 { return l.EndMs - l.StartMs + l.GapMs }
 
-// stream identifies one engine within a log.
-type stream struct{ Bucket, Instance, Rank label }
+// engineID identifies one engine within a log.
+type engineID struct{ Bucket, Instance, Rank jsonText }
 
-// label is any JSON value as text.
-type label string
+// jsonText is any JSON value as text.
+type jsonText string
 
-func (l *label) UnmarshalJSON(text []byte) error {
-	*l = label(text)
+func (t *jsonText) UnmarshalJSON(text []byte) error {
+	*t = jsonText(text)
 	return nil
 }
 
-// line is a line of passes.jsonl; docs/outputs.md explains the fields.
-type line struct {
-	stream
+// passLogLine is a line of passes.jsonl; docs/outputs.md explains the fields.
+type passLogLine struct {
+	engineID
 	Start   *int64     `json:"t_start_ns"`
 	End     *int64     `json:"t_end_ns"`
 	Prefill [][2]int64 `json:"prefill"` // new tokens, tokens before them
@@ -49,79 +49,79 @@ type line struct {
 	Tokens  int64      `json:"tokens"`         // tokens of the whole pass, verified drafts included
 }
 
-// maxLine is the longest line of a pass log, in bytes.
-const maxLine = 1 << 22
+// maxLineBytes is the longest line of a pass log, in bytes.
+const maxLineBytes = 1 << 22
 
 // ReadPassLog reads a pass log in JSON Lines. Fields that do not affect the price are optional.
 // file is used only in errors.
 func ReadPassLog(file string, r io.Reader) ([]Logged, error) {
-	var list []Logged
+	var passes []Logged
 	r, err := textfile.NewReader(r)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", file, err)
 	}
-	ends := map[stream]float64{}
+	lastEndMs := map[engineID]float64{}
 	lines := bufio.NewScanner(r)
-	lines.Buffer(nil, maxLine)
-	for n := 1; lines.Scan(); n++ {
+	lines.Buffer(nil, maxLineBytes)
+	for lineNum := 1; lines.Scan(); lineNum++ {
 		text := bytes.TrimSpace(textfile.JSON(lines.Bytes()))
 		if len(text) == 0 || textfile.IsFence(text) {
 			continue
 		}
-		var l line
-		if err := l.parse(text); err != nil {
-			return nil, fmt.Errorf("%s:%d: %w", file, n, err)
+		var line passLogLine
+		if err := line.parse(text); err != nil {
+			return nil, fmt.Errorf("%s:%d: %w", file, lineNum, err)
 		}
-		logged, err := l.logged()
+		logged, err := line.toLogged()
 		if err != nil {
-			return nil, fmt.Errorf("%s:%d: %w", file, n, err)
+			return nil, fmt.Errorf("%s:%d: %w", file, lineNum, err)
 		}
-		if end, ok := ends[l.stream]; ok && l.Decodes > 0 && logged.StartMs > end && logged.StartMs-end < logged.Ms()/2 {
+		if end, ok := lastEndMs[line.engineID]; ok && line.Decodes > 0 && logged.StartMs > end && logged.StartMs-end < logged.Ms()/2 {
 			logged.GapMs = logged.StartMs - end
 		}
-		ends[l.stream] = logged.EndMs
-		list = append(list, logged)
+		lastEndMs[line.engineID] = logged.EndMs
+		passes = append(passes, logged)
 	}
 	if err := lines.Err(); err != nil {
 		return nil, fmt.Errorf("%s: %w", file, err)
 	}
-	return list, nil
+	return passes, nil
 }
 
 // parse decodes a line. Its errors name JSON fields rather than Go types.
-func (l *line) parse(text []byte) error {
+func (l *passLogLine) parse(text []byte) error {
 	if text[0] == '[' {
 		return usererr.New("a pass log must have one JSON object on each line, but this is a JSON array")
 	}
 	err := jsonfield.UnmarshalText(text, l)
-	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok && wrong.Type.Kind() == reflect.Int64 {
-		return usererr.New("%s must be a whole number without quotes or a point, but is a JSON %s", wrong.Field, wrong.Value)
+	if typeErr, ok := errors.AsType[*json.UnmarshalTypeError](err); ok && typeErr.Type.Kind() == reflect.Int64 {
+		return usererr.New("%s must be a whole number without quotes or a point, but is a JSON %s", typeErr.Field, typeErr.Value)
 	}
 	return err
 }
 
-// logged validates and converts the line.
-func (l *line) logged() (Logged, error) {
+// toLogged validates and converts the line.
+func (l *passLogLine) toLogged() (Logged, error) {
 	if l.Start == nil || l.End == nil {
 		return Logged{}, usererr.Needs("a line of a pass log", "both t_start_ns and t_end_ns")
 	}
 	if *l.End < *l.Start {
 		return Logged{}, usererr.Invalid("t_end_ns", *l.End, fmt.Sprint("no earlier than t_start_ns, ", *l.Start))
 	}
-	const most = 1 << 40 // tokens; keeps products inside int64
+	const maxContextTokens = 1 << 40 // tokens; keeps products inside int64
 	if l.Decodes < 0 {
 		return Logged{}, usererr.Invalid("decode_reqs", l.Decodes, "at least 0")
 	}
-	if l.Context < l.Decodes || l.Context > most {
+	if l.Context < l.Decodes || l.Context > maxContextTokens {
 		valid := fmt.Sprintf("at least a token for each of the %d decode_reqs, and at most 2^40", l.Decodes)
 		return Logged{}, usererr.Invalid("decode_ctx_sum", l.Context, valid)
 	}
 	p := latency.Pass{DecodeSeqs: l.Decodes, DecodeNew: l.Decodes, DecodeContext: l.Context, Sampled: l.Decodes}
-	for _, c := range l.Prefill {
-		if c[0] < 1 || c[1] < 0 || c[0] > 1<<24 || c[1] > 1<<30 {
-			return Logged{}, usererr.Invalid("each entry of prefill", c, "a pair of 1 to 2^24 new tokens and 0 to 2^30 tokens before them")
+	for _, chunk := range l.Prefill {
+		if chunk[0] < 1 || chunk[1] < 0 || chunk[0] > 1<<24 || chunk[1] > 1<<30 {
+			return Logged{}, usererr.Invalid("each entry of prefill", chunk, "a pair of 1 to 2^24 new tokens and 0 to 2^30 tokens before them")
 		}
-		p.AddPrefill(c[0], c[1])
+		p.AddPrefill(chunk[0], chunk[1])
 		p.Sampled++
 	}
 	if l.Decodes > 0 && l.Tokens > p.PrefillNew+l.Decodes {
@@ -139,62 +139,62 @@ type Dropped struct {
 	Mistimed int `json:"mistimed"` // far shorter or longer than others of their kind
 }
 
-// warmUp is the number of initial passes to skip.
-const warmUp = 5
+// numWarmUpPasses is the number of initial passes to skip.
+const numWarmUpPasses = 5
 
 // Clean drops warm-up, empty and stalled passes, and evenly downsamples each kind to most passes.
 // Passes of a kind agree in whether they prefill, and in tokens and context to a factor of two.
-func Clean(log []Logged, most int) (kept []Logged, d Dropped) {
-	d.WarmUp = min(warmUp, len(log))
-	log = log[d.WarmUp:]
-	var useful []Logged
+func Clean(log []Logged, maxPerKind int) (kept []Logged, dropped Dropped) {
+	dropped.WarmUp = min(numWarmUpPasses, len(log))
+	log = log[dropped.WarmUp:]
+	var usable []Logged
 	for i := range log {
 		l := &log[i]
 		switch {
 		case l.Ms() <= 0 || l.Pass.PrefillNew+l.Pass.DecodeNew == 0:
-			d.Empty++
-		case l.Ms() > 10*neighbourMedian(log, i, (*Logged).Ms) && l.tokens() <= 10*neighbourMedian(log, i, (*Logged).tokens):
-			d.Stalled++
+			dropped.Empty++
+		case l.Ms() > 10*neighbourMedian(log, i, (*Logged).Ms) && l.newTokens() <= 10*neighbourMedian(log, i, (*Logged).newTokens):
+			dropped.Stalled++
 		default:
-			useful = append(useful, *l)
+			usable = append(usable, *l)
 		}
 	}
-	kept = downsample(useful, most)
-	d.Crowded = len(useful) - len(kept)
-	return kept, d
+	kept = downsample(usable, maxPerKind)
+	dropped.Crowded = len(usable) - len(kept)
+	return kept, dropped
 }
 
-func (l *Logged) tokens() float64 { return float64(l.Pass.PrefillNew + l.Pass.DecodeNew) }
+func (l *Logged) newTokens() float64 { return float64(l.Pass.PrefillNew + l.Pass.DecodeNew) }
 
 // neighbourMedian returns the median of a value over the passes around log[i].
-func neighbourMedian(log []Logged, i int, of func(*Logged) float64) float64 {
-	const reach = 5
-	var list []float64
-	for j := max(0, i-reach); j <= min(len(log)-1, i+reach); j++ {
+func neighbourMedian(log []Logged, i int, value func(*Logged) float64) float64 {
+	const radius = 5
+	var neighbours []float64
+	for j := max(0, i-radius); j <= min(len(log)-1, i+radius); j++ {
 		if j != i {
-			list = append(list, of(&log[j]))
+			neighbours = append(neighbours, value(&log[j]))
 		}
 	}
-	if list == nil {
-		return of(&log[i])
+	if neighbours == nil {
+		return value(&log[i])
 	}
-	return Median(list)
+	return Median(neighbours)
 }
 
-// bucket is a kind of pass.
-type bucket struct {
-	prefill         bool
-	tokens, context int
+// passKind is a kind of pass.
+type passKind struct {
+	hasPrefill                 bool
+	tokenOctave, contextOctave int
 }
 
-func (l *Logged) kind() bucket {
+func (l *Logged) kind() passKind {
 	p := &l.Pass
-	return bucket{p.PrefillNew > 0, octave(p.PrefillNew + p.DecodeNew), octave(p.DecodeContext + p.PrefillBefore)}
+	return passKind{p.PrefillNew > 0, octave(p.PrefillNew + p.DecodeNew), octave(p.DecodeContext + p.PrefillBefore)}
 }
 
 // downsample keeps up to most evenly spaced passes of each kind, in order.
-func downsample(log []Logged, most int) []Logged {
-	count, seen := map[bucket]int{}, map[bucket]int{}
+func downsample(log []Logged, maxPerKind int) []Logged {
+	count, seen := map[passKind]int{}, map[passKind]int{}
 	for i := range log {
 		count[log[i].kind()]++
 	}
@@ -202,7 +202,7 @@ func downsample(log []Logged, most int) []Logged {
 		k := l.kind()
 		i := seen[k]
 		seen[k]++
-		return i*most/count[k] == (i-1)*most/count[k] && count[k] > most && i > 0
+		return i*maxPerKind/count[k] == (i-1)*maxPerKind/count[k] && count[k] > maxPerKind && i > 0
 	})
 }
 

@@ -25,7 +25,7 @@ func TestMistimedPassesDoNotPullAFitDown(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		got := (&Sums{Weights: card.Weights}).ms(&latency.Pass{DecodeNew: 8, DecodeContext: 4400})
+		got := (&Sums{Weights: card.Weights}).predictMs(&latency.Pass{DecodeNew: 8, DecodeContext: 4400})
 		if math.Abs(got/64-1) > c.within || (card.Dropped.Mistimed > 20) != (c.short > 0) {
 			t.Errorf("%+v: %v ms, want 64; left out %+v", c, got, card.Dropped)
 		}
@@ -68,7 +68,7 @@ func TestNoiseGivesTheFrontEndNoSlope(t *testing.T) {
 		for range 200 {
 			rests = append(rests, Sample{Parts: []float64{1, 20000 * r.Float64()}, Value: 12 + 3*r.NormFloat64()})
 		}
-		if front := dropNoisySlope(frontLine(rests), rests); front.TokenMs != 0 || math.Abs(front.Ms-12) > 1 {
+		if front := dropNoisySlope(fitFrontLine(rests), rests); front.TokenMs != 0 || math.Abs(front.Ms-12) > 1 {
 			t.Errorf("%+v, want 12 ms", front)
 		}
 	}

@@ -28,128 +28,128 @@ type Prior struct {
 // Solve minimises the squared errors relative to the prediction, so a time that was logged far too
 // short cannot dominate. Each weight stays within its bounds and is pulled towards its prior in
 // proportion to the part's mean time share. Huber weights limit the influence of outliers.
-func Solve(samples []Sample, p Prior) ([]float64, error) {
+func Solve(samples []Sample, prior Prior) ([]float64, error) {
 	if len(samples) == 0 {
 		return nil, usererr.New("there are no samples to fit")
 	}
-	n := len(p.Weights)
-	trust := make([]float64, len(samples))
-	for i := range trust {
-		trust[i] = samples[i].weight()
+	numWeights := len(prior.Weights)
+	sampleWeights := make([]float64, len(samples))
+	for i := range sampleWeights {
+		sampleWeights[i] = samples[i].weight()
 	}
-	scale := values(samples)
-	least, middle := Quantile(scale, 0.1), Median(scale)
+	scale := measuredValues(samples)
+	minScale, median := Quantile(scale, 0.1), Median(scale)
 	for i := range scale {
-		scale[i] = max(scale[i], middle)
+		scale[i] = max(scale[i], median)
 	}
 	var weights []float64
 	for range 25 {
-		normal, right := normalEquations(samples, scale, trust, p)
-		next := solveBounded(normal, right, p.Low, p.High)
-		done := weights != nil
-		for j := range n {
-			done = done && math.Abs(next[j]-weights[j]) <= 1e-6*math.Abs(next[j])
+		normal, rhs := normalEquations(samples, scale, sampleWeights, prior)
+		next := solveBounded(normal, rhs, prior.Low, prior.High)
+		converged := weights != nil
+		for j := range numWeights {
+			converged = converged && math.Abs(next[j]-weights[j]) <= 1e-6*math.Abs(next[j])
 		}
 		weights = next
-		if done {
+		if converged {
 			break
 		}
 		for i := range scale {
-			scale[i] = max(samples[i].Predict(weights), least)
+			scale[i] = max(samples[i].Predict(weights), minScale)
 		}
-		reweigh(samples, scale, weights, trust)
+		updateHuberWeights(samples, scale, weights, sampleWeights)
 	}
 	return weights, nil
 }
 
-func values(samples []Sample) []float64 {
-	list := make([]float64, len(samples))
-	for i := range list {
-		list[i] = samples[i].Value
+func measuredValues(samples []Sample) []float64 {
+	values := make([]float64, len(samples))
+	for i := range values {
+		values[i] = samples[i].Value
 	}
-	return list
+	return values
 }
 
 // huberLimit returns the relative error above which a sample is downweighted.
-func huberLimit(off []float64) float64 { return max(3*Median(off), 0.01) }
+func huberLimit(absErrors []float64) float64 { return max(3*Median(absErrors), 0.01) }
 
 // normalEquations builds the system for errors relative to scale, including the prior penalty.
-func normalEquations(samples []Sample, scale, trust []float64, p Prior) (normal [][]float64, right []float64) {
-	n := len(p.Weights)
-	normal, right = make([][]float64, n), make([]float64, n)
+func normalEquations(samples []Sample, scale, sampleWeights []float64, prior Prior) (normal [][]float64, rhs []float64) {
+	n := len(prior.Weights)
+	normal, rhs = make([][]float64, n), make([]float64, n)
 	for j := range normal {
 		normal[j] = make([]float64, n)
 	}
-	share, all := make([]float64, n), 0.0
+	timeFractions, totalWeight := make([]float64, n), 0.0
 	for i := range samples {
-		all += samples[i].weight()
+		totalWeight += samples[i].weight()
 	}
 	for i := range samples {
 		s := &samples[i]
 		for j := range n {
-			a := s.Parts[j] / scale[i]
-			share[j] += s.weight() * a / all
-			right[j] += float64(trust[i] * a * (s.Value / scale[i]))
+			part := s.Parts[j] / scale[i]
+			timeFractions[j] += s.weight() * part / totalWeight
+			rhs[j] += float64(sampleWeights[i] * part * (s.Value / scale[i]))
 			for k := range j + 1 {
-				normal[j][k] += float64(float64(trust[i]*a) * (s.Parts[k] / scale[i]))
+				normal[j][k] += float64(float64(sampleWeights[i]*part) * (s.Parts[k] / scale[i]))
 			}
 		}
 	}
 	for j := range n {
 		// Even a rare part is weakly regularised.
-		pull := float64(p.Strength * all * max(share[j], minShare) * max(share[j], minShare))
+		pull := float64(prior.Strength * totalWeight * max(timeFractions[j], minTimeFraction) * max(timeFractions[j], minTimeFraction))
 		normal[j][j] += pull
-		right[j] += float64(pull * p.Weights[j])
+		rhs[j] += float64(pull * prior.Weights[j])
 		for k := range j {
 			normal[k][j] = normal[j][k]
 		}
 	}
-	return normal, right
+	return normal, rhs
 }
 
-// minShare is the share of the time below which a part counts as rare.
-const minShare = 0.02
+// minTimeFraction is the share of the time below which a part counts as rare.
+const minTimeFraction = 0.02
 
 // solveBounded minimises ½·wᵀNw − rᵀw within bounds by coordinate descent. It is deterministic, and
 // converges if N is positive definite.
-func solveBounded(normal [][]float64, right, low, high []float64) []float64 {
-	n := len(right)
+func solveBounded(normal [][]float64, rhs, low, high []float64) []float64 {
+	n := len(rhs)
 	w := make([]float64, n)
 	for j := range w {
 		w[j] = max(low[j], min(high[j], 1))
 	}
 	for range 20000 {
-		moved := 0.0
+		maxChange := 0.0
 		for j := range w {
 			if low[j] == high[j] { // a fixed weight may have no part in any sample
 				continue
 			}
-			residual := right[j]
+			residual := rhs[j]
 			for k := range w {
 				if k != j {
 					residual -= float64(normal[j][k] * w[k])
 				}
 			}
 			next := max(low[j], min(high[j], residual/normal[j][j]))
-			moved = max(moved, math.Abs(next-w[j])/(1+math.Abs(next)))
+			maxChange = max(maxChange, math.Abs(next-w[j])/(1+math.Abs(next)))
 			w[j] = next
 		}
-		if moved < 1e-12 {
+		if maxChange < 1e-12 {
 			break
 		}
 	}
 	return w
 }
 
-// reweigh stores the Huber weight of each sample in trust.
-func reweigh(samples []Sample, scale, weights, trust []float64) {
-	off := make([]float64, len(samples))
+// updateHuberWeights stores the Huber weight of each sample in trust.
+func updateHuberWeights(samples []Sample, scale, weights, sampleWeights []float64) {
+	absErrors := make([]float64, len(samples))
 	for i := range samples {
-		off[i] = math.Abs(samples[i].Predict(weights)-samples[i].Value) / scale[i]
+		absErrors[i] = math.Abs(samples[i].Predict(weights)-samples[i].Value) / scale[i]
 	}
-	limit := huberLimit(off)
-	for i := range trust {
-		trust[i] = samples[i].weight() * min(1, limit/max(off[i], 1e-300))
+	limit := huberLimit(absErrors)
+	for i := range sampleWeights {
+		sampleWeights[i] = samples[i].weight() * min(1, limit/max(absErrors[i], 1e-300))
 	}
 }
 
@@ -178,10 +178,10 @@ func Quantile(list []float64, q float64) float64 {
 	}
 	sorted := slices.Clone(list)
 	slices.SortFunc(sorted, cmp.Compare[float64])
-	at := float64(q * float64(len(sorted)-1))
-	i := int(at)
+	position := float64(q * float64(len(sorted)-1))
+	i := int(position)
 	if i+1 >= len(sorted) {
 		return sorted[len(sorted)-1]
 	}
-	return sorted[i] + float64((at-float64(i))*(sorted[i+1]-sorted[i]))
+	return sorted[i] + float64((position-float64(i))*(sorted[i+1]-sorted[i]))
 }

@@ -39,23 +39,23 @@ func (*Sums) Needs() latency.Detail { return latency.Sums }
 // Cost implements [latency.Model].
 func (s *Sums) Cost(p *latency.Pass) (latency.Duration, error) {
 	if p.PrefillNew == 0 {
-		return latency.Duration{DecodeMs: s.ms(p)}, nil
+		return latency.Duration{DecodeMs: s.predictMs(p)}, nil
 	}
-	return latency.Duration{PrefillMs: s.ms(p)}, nil
+	return latency.Duration{PrefillMs: s.predictMs(p)}, nil
 }
 
 // Decodes implements [latency.Model].
 func (s *Sums) Decodes(first *latency.Pass, dst []float64) error {
 	p := *first
 	for i := range dst {
-		dst[i] = s.ms(&p)
+		dst[i] = s.predictMs(&p)
 		p.Advance(1)
 	}
 	return nil
 }
 
-// ms returns the price of a pass. An empty pass is free.
-func (s *Sums) ms(p *latency.Pass) float64 {
+// predictMs returns the price of a pass. An empty pass is free.
+func (s *Sums) predictMs(p *latency.Pass) float64 {
 	if p.PrefillNew+p.DecodeNew == 0 {
 		return 0
 	}

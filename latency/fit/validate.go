@@ -14,26 +14,26 @@ type Errors struct {
 
 // SumUp summarises relative errors, ignoring NaN and infinities.
 func SumUp(relative []float64) Errors {
-	var e Errors
+	var summary Errors
 	var absolute []float64
 	for _, r := range relative {
 		if math.IsNaN(r) || math.IsInf(r, 0) {
 			continue
 		}
-		e.Count++
-		e.MAPE += math.Abs(r)
-		e.Bias += r
+		summary.Count++
+		summary.MAPE += math.Abs(r)
+		summary.Bias += r
 		absolute = append(absolute, 100*math.Abs(r))
 	}
-	if e.Count == 0 {
-		return e
+	if summary.Count == 0 {
+		return summary
 	}
-	e.MAPE *= 100 / float64(e.Count)
-	e.Bias *= 100 / float64(e.Count)
-	e.Median = Median(absolute)
-	e.P90 = Quantile(absolute, 0.9)
-	e.P99 = Quantile(absolute, 0.99)
-	return e
+	summary.MAPE *= 100 / float64(summary.Count)
+	summary.Bias *= 100 / float64(summary.Count)
+	summary.Median = Median(absolute)
+	summary.P90 = Quantile(absolute, 0.9)
+	summary.P99 = Quantile(absolute, 0.99)
+	return summary
 }
 
 // CrossValidate returns the relative error of each sample under weights fitted without its fold.
@@ -43,22 +43,22 @@ func CrossValidate(samples []Sample, folds []int, solve func([]Sample) ([]float6
 	for i := range errors {
 		errors[i] = math.NaN()
 	}
-	done := map[int]bool{}
+	isFoldDone := map[int]bool{}
 	for _, fold := range folds {
-		if done[fold] {
+		if isFoldDone[fold] {
 			continue
 		}
-		done[fold] = true
-		var rest []Sample
+		isFoldDone[fold] = true
+		var training []Sample
 		for i, s := range samples {
 			if folds[i] != fold {
-				rest = append(rest, s)
+				training = append(training, s)
 			}
 		}
-		if len(rest) == 0 {
+		if len(training) == 0 {
 			continue
 		}
-		weights, err := solve(rest)
+		weights, err := solve(training)
 		if err != nil {
 			return nil, err
 		}
@@ -74,9 +74,9 @@ func CrossValidate(samples []Sample, folds []int, solve func([]Sample) ([]float6
 // Blocks assigns n time-ordered samples to contiguous folds, because neighbouring passes are nearly
 // identical.
 func Blocks(n, folds int) []int {
-	list := make([]int, n)
-	for i := range list {
-		list[i] = i * folds / max(n, 1)
+	foldBySample := make([]int, n)
+	for i := range foldBySample {
+		foldBySample[i] = i * folds / max(n, 1)
 	}
-	return list
+	return foldBySample
 }

@@ -38,22 +38,22 @@ type GPU struct {
 }
 
 //go:embed gpus.csv
-var builtIn []byte
+var gpusCSV []byte
 
-var catalogue = table.Embedded("gpus.csv", builtIn, readRows)
+var catalogue = table.Embedded("gpus.csv", gpusCSV, readRows)
 
 // All returns the built-in GPUs in file order.
 func All() []GPU { return slices.Clone(catalogue()) }
 
 // Generations returns the distinct GPU generations in the catalogue.
 func Generations() []string {
-	var list []string
+	var generations []string
 	for _, g := range catalogue() {
-		if !slices.Contains(list, g.Generation) {
-			list = append(list, g.Generation)
+		if !slices.Contains(generations, g.Generation) {
+			generations = append(generations, g.Generation)
 		}
 	}
-	return list
+	return generations
 }
 
 // ReadCSV parses GPUs in the format of gpus.csv. Comments start with # and empty cells mean unknown.
@@ -62,8 +62,8 @@ func Generations() []string {
 func ReadCSV(file string, text []byte) ([]GPU, error) {
 	gpus, err := readRows(file, text)
 	for i, g := range gpus {
-		if at := slices.IndexFunc(catalogue(), func(listed GPU) bool { return listed.Name == g.Name }); at >= 0 {
-			gpus[i].Aliases = append(g.Aliases, catalogue()[at].Aliases...)
+		if index := slices.IndexFunc(catalogue(), func(listed GPU) bool { return listed.Name == g.Name }); index >= 0 {
+			gpus[i].Aliases = append(g.Aliases, catalogue()[index].Aliases...)
 		}
 	}
 	return gpus, err
@@ -83,14 +83,14 @@ func readRows(file string, text []byte) ([]GPU, error) {
 			INT8:      r.Optional("int8_tops") * 1e12,
 			Bandwidth: r.Number("hbm_gbps") * 1e9, Memory: r.Number("memory_bytes"),
 			Link: r.Optional("link_gbps") * 1e9, Host: r.Optional("pcie_gbps") * 1e9, RDMA: r.Optional("rdma_gbps") * 1e9,
-			Domain: count(r, "domain", 8), Node: count(r, "node", 0), Devices: count(r, "devices", 0), Source: r.Word("source"),
+			Domain: intOrDefault(r, "domain", 8), Node: intOrDefault(r, "node", 0), Devices: intOrDefault(r, "devices", 0), Source: r.Word("source"),
 		})
 	}
 	if err := t.Err(); err != nil {
 		return nil, err
 	}
 	for i := range gpus {
-		if err := gpus[i].check(); err != nil {
+		if err := gpus[i].validate(); err != nil {
 			return nil, fmt.Errorf("%s: GPU %s: %w", file, gpus[i].Name, err)
 		}
 	}
@@ -99,7 +99,7 @@ func readRows(file string, text []byte) ([]GPU, error) {
 
 // WriteCSV writes GPUs as [ReadCSV] reads them, without their aliases.
 func WriteCSV(w io.Writer, gpus []GPU) error {
-	in := func(v, unit float64) string {
+	cell := func(v, unit float64) string {
 		if v == 0 {
 			return ""
 		}
@@ -108,23 +108,23 @@ func WriteCSV(w io.Writer, gpus []GPU) error {
 	rows := [][]string{strings.Fields("name generation bf16_tflops fp8_tflops fp4_tflops int8_tops hbm_gbps memory_bytes link_gbps pcie_gbps rdma_gbps domain source node devices")}
 	for _, g := range gpus {
 		rows = append(rows, []string{
-			g.Name, g.Generation, in(g.BF16, 1e12), in(g.FP8, 1e12), in(g.FP4, 1e12), in(g.INT8, 1e12),
-			in(g.Bandwidth, 1e9), in(g.Memory, 1e9) + "e9", in(g.Link, 1e9), in(g.Host, 1e9), in(g.RDMA, 1e9),
-			strconv.Itoa(g.Domain), g.Source, in(float64(g.Node), 1), in(float64(g.Devices), 1),
+			g.Name, g.Generation, cell(g.BF16, 1e12), cell(g.FP8, 1e12), cell(g.FP4, 1e12), cell(g.INT8, 1e12),
+			cell(g.Bandwidth, 1e9), cell(g.Memory, 1e9) + "e9", cell(g.Link, 1e9), cell(g.Host, 1e9), cell(g.RDMA, 1e9),
+			strconv.Itoa(g.Domain), g.Source, cell(float64(g.Node), 1), cell(float64(g.Devices), 1),
 		})
 	}
 	return csv.NewWriter(w).WriteAll(rows)
 }
 
-// count returns the whole number in a column, or a default if the cell is empty.
-func count(r *table.Row, column string, otherwise int) int {
+// intOrDefault returns the whole number in a column, or a default if the cell is empty.
+func intOrDefault(r *table.Row, column string, fallback int) int {
 	if r.Word(column) == "" {
-		return otherwise
+		return fallback
 	}
 	return r.Int(column)
 }
 
-func (g *GPU) check() error {
+func (g *GPU) validate() error {
 	switch {
 	case g.Name == "":
 		return usererr.New("the column name is empty")

@@ -97,7 +97,7 @@ func TestInvalidGPUsAreRejected(t *testing.T) {
 
 // ReadCSV never panics, and an accepted GPU has a positive peak and bandwidth.
 func FuzzReadGPUs(f *testing.F) {
-	f.Add(builtIn)
+	f.Add(gpusCSV)
 	f.Fuzz(func(t *testing.T, text []byte) {
 		gpus, err := ReadCSV("g.csv", text)
 		if err != nil {

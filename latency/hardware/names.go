@@ -21,38 +21,40 @@ import (
 // optional form factor and memory size, as in "4090" or "NVIDIA A100-PCIE-40GB". The size may be up to a
 // tenth below the data sheet's, as drivers report it. Any other size, and any unknown word, is an error.
 func Find(name string) (GPU, error) {
-	want := normalize(name)
+	want := normalizeName(name)
 	for _, g := range catalogue() {
-		if normalize(g.Name) == want || slices.ContainsFunc(g.Aliases, func(a string) bool { return normalize(a) == want }) {
+		if normalizeName(g.Name) == want || slices.ContainsFunc(g.Aliases, func(a string) bool { return normalizeName(a) == want }) {
 			return g, nil
 		}
 	}
-	asked := describe(name)
-	matches := lists.Filter(cards(), func(c card) bool { return c.matches(asked) })
+	parsed := parseName(name)
+	matches := lists.Filter(catalogueEntries(), func(entry catalogueEntry) bool { return entry.matches(parsed) })
 	if matches == nil {
-		return GPU{}, &invalid.Name{Name: name, Wording: unknownGPU(name, asked.product)}
+		return GPU{}, &invalid.Name{Name: name, Wording: unknownGPUError(name, parsed.product)}
 	}
-	usual := slices.IndexFunc(matches, func(c card) bool { return slices.Contains(c.names, description{product: asked.product}) })
-	return matches[max(0, usual)].GPU, nil
+	defaultIndex := slices.IndexFunc(matches, func(entry catalogueEntry) bool {
+		return slices.Contains(entry.names, parsedName{product: parsed.product})
+	})
+	return matches[max(0, defaultIndex)].GPU, nil
 }
 
-var separators = strings.NewReplacer(" ", "", "-", "", "_", "")
+var separatorRemover = strings.NewReplacer(" ", "", "-", "", "_", "")
 
-// normalize lowercases a name and strips its vendor prefix and separators.
-func normalize(name string) string {
-	name = separators.Replace(strings.ToLower(name))
+// normalizeName lowercases a name and strips its vendor prefix and separators.
+func normalizeName(name string) string {
+	name = separatorRemover.Replace(strings.ToLower(name))
 	return strings.TrimPrefix(strings.TrimPrefix(name, "nvidia"), "amd")
 }
 
-// description is what a name says about a GPU.
-type description struct {
-	product string  // such as h100 or 4070ti
-	form    string  // sxm, pcie, nvl or ""
-	gib     float64 // 0 if it is not stated
+// parsedName is what a name says about a GPU.
+type parsedName struct {
+	product    string  // such as h100 or 4070ti
+	formFactor string  // sxm, pcie, nvl or ""
+	memoryGiB  float64 // 0 if it is not stated
 }
 
-// nameParts is compiled on first use, because most runs give a GPU's exact name.
-var nameParts = sync.OnceValue(func() (p struct{ punctuation, brand, form, size, bareSize, memoryType *regexp.Regexp }) {
+// namePatterns is compiled on first use, because most runs give a GPU's exact name.
+var namePatterns = sync.OnceValue(func() (p struct{ punctuation, brand, form, size, bareSize, memoryType *regexp.Regexp }) {
 	p.punctuation = regexp.MustCompile(`\((r|tm)\)|[\s\p{Z}\p{Pd}_,()\[\]（）®™]+`)
 	p.brand = regexp.MustCompile(`\b(nvidia|geforce|tesla|rtx|amd|instinct|intel)+|\b(tensor core|graphics|gpus?|cards?|vram|oam|ac|generation|edition|blackwell)\b`)
 	p.form = regexp.MustCompile(`(sxm)[2-6]?\b|(pci ?e|nvl)\b`)
@@ -62,103 +64,103 @@ var nameParts = sync.OnceValue(func() (p struct{ punctuation, brand, form, size,
 	return p
 })
 
-// describe takes a name apart. A second form or size stays in the product, which then matches no GPU.
-func describe(name string) (d description) {
-	p := nameParts()
-	text := p.punctuation.ReplaceAllString(strings.ToLower(name), " ")
-	text = p.brand.ReplaceAllString(text, " ")
-	if m := p.form.FindStringSubmatch(text); m != nil {
-		d.form = separators.Replace(m[1] + m[2])
+// parseName takes a name apart. A second form or size stays in the product, which then matches no GPU.
+func parseName(name string) (parsed parsedName) {
+	patterns := namePatterns()
+	text := patterns.punctuation.ReplaceAllString(strings.ToLower(name), " ")
+	text = patterns.brand.ReplaceAllString(text, " ")
+	if m := patterns.form.FindStringSubmatch(text); m != nil {
+		parsed.formFactor = separatorRemover.Replace(m[1] + m[2])
 		text = strings.Replace(text, m[0], " ", 1)
 	}
-	text = p.bareSize.ReplaceAllString(text, "${1}gb")
-	if at := p.size.FindStringSubmatchIndex(text); at != nil {
-		d.gib, _ = strconv.ParseFloat(text[at[2]:at[3]], 64) // the pattern matches only numbers
-		if text[at[4]] == 'm' {
-			d.gib /= 1024
+	text = patterns.bareSize.ReplaceAllString(text, "${1}gb")
+	if loc := patterns.size.FindStringSubmatchIndex(text); loc != nil {
+		parsed.memoryGiB, _ = strconv.ParseFloat(text[loc[2]:loc[3]], 64) // the pattern matches only numbers
+		if text[loc[4]] == 'm' {
+			parsed.memoryGiB /= 1024
 		}
-		text = p.memoryType.ReplaceAllString(text[:at[0]]+text[at[1]:], "")
+		text = patterns.memoryType.ReplaceAllString(text[:loc[0]]+text[loc[1]:], "")
 	}
-	d.product = separators.Replace(text)
-	return d
+	parsed.product = separatorRemover.Replace(text)
+	return parsed
 }
 
-// card is a GPU of the catalogue, with what its names and its data sheet say.
-type card struct {
+// catalogueEntry is a GPU of the catalogue, with what its names and its data sheet say.
+type catalogueEntry struct {
 	GPU
-	names []description
-	gib   float64
+	names     []parsedName
+	memoryGiB float64
 }
 
-var cards = table.Embedded("gpus.csv", builtIn, func(file string, text []byte) (list []card, err error) {
+var catalogueEntries = table.Embedded("gpus.csv", gpusCSV, func(file string, text []byte) (entries []catalogueEntry, err error) {
 	t, err := table.Read(file, bytes.NewReader(text))
 	if err != nil {
 		return nil, err
 	}
 	for r := range t.Rows() {
-		c := card{GPU: catalogue()[len(list)], gib: r.Number("memory_gib")}
-		for _, name := range append([]string{c.Name}, c.Aliases...) {
-			c.names = append(c.names, describe(name))
+		entry := catalogueEntry{GPU: catalogue()[len(entries)], memoryGiB: r.Number("memory_gib")}
+		for _, name := range append([]string{entry.Name}, entry.Aliases...) {
+			entry.names = append(entry.names, parseName(name))
 		}
-		list = append(list, c)
+		entries = append(entries, entry)
 	}
-	return list, t.Err()
+	return entries, t.Err()
 })
 
 // matches reports whether a description fits the card. If all of a card's names state its size, it is sold
 // with several, and the description must state one too.
-func (c *card) matches(d description) bool {
-	named := slices.ContainsFunc(c.names, func(own description) bool {
-		return own.product == d.product && (d.gib > 0 || own.gib == 0)
+func (c *catalogueEntry) matches(parsed parsedName) bool {
+	productMatches := slices.ContainsFunc(c.names, func(entryName parsedName) bool {
+		return entryName.product == parsed.product && (parsed.memoryGiB > 0 || entryName.memoryGiB == 0)
 	})
-	sized := d.gib == 0 || d.gib <= c.gib && 10*d.gib >= 9*c.gib
-	return named && sized && c.hasForm(d.form)
+	sizeMatches := parsed.memoryGiB == 0 || parsed.memoryGiB <= c.memoryGiB && 10*parsed.memoryGiB >= 9*c.memoryGiB
+	return productMatches && sizeMatches && c.hasFormFactor(parsed.formFactor)
 }
 
-// hasForm reports whether the card has a form factor. An SXM module's link is faster than that to its host.
-func (c *card) hasForm(form string) bool {
+// hasFormFactor reports whether the card has a form factor. An SXM module's link is faster than that to its host.
+func (c *catalogueEntry) hasFormFactor(form string) bool {
 	switch form {
 	case "sxm":
 		return c.Link > c.Host
 	case "pcie":
 		return c.Link <= c.Host
 	}
-	return form == "" || form == c.names[0].form
+	return form == "" || form == c.names[0].formFactor
 }
 
-// notCovered lists the hardware whose speed does not follow from its data sheet and the known kernels.
-var notCovered = []struct{ pattern, what string }{
+// unsupportedHardware lists the hardware whose speed does not follow from its data sheet and the known kernels.
+var unsupportedHardware = []struct{ pattern, what string }{
 	{`ascend|昇腾|huawei|atlas|\b(910[a-d]?|310p)\d?\b`, "Ascend NPUs"},
 	{`strix|ryzen|\b80[56]0s\b|gfx1151`, "Strix Halo and other APUs"},
 	{`\b(mi ?[56]0|gfx906|a7[57]0)\b`, "the MI50 and Intel's Arc A cards"},
 	{`apple|\bmac|\bm[1-5]\b`, "Apple's chips"},
 }
 
-// unknownGPU says what to give in place of an unknown name.
-func unknownGPU(name, product string) *usererr.Error {
+// unknownGPUError says what to give in place of an unknown name.
+func unknownGPUError(name, product string) *usererr.Error {
 	const listGPUs = "For a GPU of your own, give a .csv file. To list the catalogue, run: reprise catalog gpus"
-	for _, n := range notCovered {
+	for _, n := range unsupportedHardware {
 		if regexp.MustCompile(n.pattern).MatchString(strings.ToLower(name)) {
 			return usererr.New("%q cannot be simulated: %s are not covered", name, n.what).
 				Because("a data sheet does not predict their speed").
 				Remedy("Give a .csv file with measured figures, or choose another GPU from: reprise catalog gpus")
 		}
 	}
-	var all, variants, related []string
-	var export string
+	var names, variants, related []string
+	var exportCommand string
 	digits := regexp.MustCompile(`\d{3,}`)
-	for _, c := range cards() {
-		all = append(all, c.Name)
-		if slices.ContainsFunc(c.names, func(own description) bool { return own.product == product }) {
-			variants = append(variants, fmt.Sprintf("%s (%g GB)", c.Name, c.gib))
-			export = cmp.Or(export, "reprise catalog gpus "+c.Name+" --csv")
+	for _, entry := range catalogueEntries() {
+		names = append(names, entry.Name)
+		if slices.ContainsFunc(entry.names, func(entryName parsedName) bool { return entryName.product == product }) {
+			variants = append(variants, fmt.Sprintf("%s (%g GB)", entry.Name, entry.memoryGiB))
+			exportCommand = cmp.Or(exportCommand, "reprise catalog gpus "+entry.Name+" --csv")
 		}
-		own := c.names[0].product
-		number := digits.FindString(own)
-		hasProduct := number != "" && strings.Contains(product, own)
+		entryProduct := entry.names[0].product
+		number := digits.FindString(entryProduct)
+		hasProduct := number != "" && strings.Contains(product, entryProduct)
 		hasModelNumber := len(number) == 4 && strings.Contains(product, number)
 		if hasProduct || hasModelNumber {
-			related = append(related, c.Name)
+			related = append(related, entry.Name)
 		}
 	}
 
@@ -167,7 +169,7 @@ func unknownGPU(name, product string) *usererr.Error {
 	case variants != nil:
 		return usererr.New("the catalogue has no GPU with the memory size and form factor of %q", name).
 			Remedy("Use %s.", usererr.Or(variants)).
-			Remedy("Or give a .csv file of your own, edited from the output of: %s", export)
+			Remedy("Or give a .csv file of your own, edited from the output of: %s", exportCommand)
 	case related != nil:
 		return usererr.New("%w. Did you mean %s?", unknown, usererr.Or(related)).Remedy(listGPUs)
 	case digits.MatchString(product) && product[0] <= '9':
@@ -175,6 +177,6 @@ func unknownGPU(name, product string) *usererr.Error {
 	}
 
 	const numNearest = 4
-	nearest := spelling.NearestByBeginning(product, all)[:numNearest]
+	nearest := spelling.NearestByBeginning(product, names)[:numNearest]
 	return unknown.Remedy("Use a known one, such as %s.", usererr.Or(nearest)).Remedy(listGPUs)
 }

@@ -66,14 +66,14 @@ func TestOtherGPUsAreRefusedWithTheirReason(t *testing.T) {
 func TestARespelledGPUIsNeverAnother(t *testing.T) {
 	slow.Skip(t)
 	rapid.Check(t, func(t *rapid.T) {
-		for _, c := range cards() {
+		for _, c := range catalogueEntries() {
 			name := rapid.SampledFrom(append([]string{c.Name}, c.Aliases...)).Draw(t, "name")
 			text := rapid.SampledFrom([]string{"", "NVIDIA ", "Tesla_"}).Draw(t, "brand")
 			for word := range strings.SplitSeq(strings.TrimPrefix(name, "rtx-"), "-") {
 				text += strings.ToUpper(word) + rapid.SampledFrom([]string{"", " ", "_", "-"}).Draw(t, "separator")
 			}
 			if rapid.Bool().Draw(t, "sized") {
-				text += fmt.Sprintf(" (%.1fGB)", c.gib*rapid.Float64Range(0.91, 1).Draw(t, "share"))
+				text += fmt.Sprintf(" (%.1fGB)", c.memoryGiB*rapid.Float64Range(0.91, 1).Draw(t, "share"))
 			}
 			if g, err := Find(text); err == nil && g.Name != c.Name {
 				t.Fatalf("%q: %s, want %s", text, g.Name, c.Name)

@@ -70,7 +70,7 @@ func TestAKernelLosesTimeInProportionToTheBytesOfEachProcessor(t *testing.T) {
 		g.Bandwidth *= c.bandwidth
 		g.BF16 *= c.peak
 		law := Law{Memory: lost(1), Side: 1}
-		(&lawRow{gpu: c.from}).adapt(&law, g)
+		(&lawRow{gpu: c.from}).adaptMemoryEfficiency(&law, g)
 		expect.Near(t, c, law.Memory, c.memory)
 		expect.Near(t, c, law.Side, c.side)
 	}
@@ -92,7 +92,7 @@ func TestAnEnginesOwnKernelServesOnlyThatEngine(t *testing.T) {
 		{gpu: "g", format: "bf16", engine: "sglang", law: Law{Source: "own"}}, {gpu: "g", format: "bf16", law: Law{Source: "common"}},
 	}}
 	for engine, want := range map[string]string{"sglang": "own", "vllm": "common", "": "common"} {
-		expect.Same(t, engine, tables.For(engine).find(0, "g", "bf16", "").law.Source, want)
+		expect.Same(t, engine, tables.For(engine).findRow(0, "g", "bf16", "").law.Source, want)
 	}
 	expect.Same(t, "head sizes", []float64{familyDistance("d64", "d256-mha"), familyDistance("d256", "d64"), familyDistance("d64", "mla")}, "[4 4 0]")
 }

@@ -11,8 +11,8 @@ import (
 
 // This file holds what is known of some cards' kernels from other sources than the tables.
 
-func isGeForce(g *hardware.GPU) bool {
-	return slices.ContainsFunc(g.Aliases, func(a string) bool { return strings.HasPrefix(a, "geforce") })
+func isGeForce(gpu *hardware.GPU) bool {
+	return slices.ContainsFunc(gpu.Aliases, func(a string) bool { return strings.HasPrefix(a, "geforce") })
 }
 
 // A GeForce card accumulates in fp32 at half the rate of the cards that it borrows from, so its kernels get
@@ -22,11 +22,11 @@ const geForceGEMM, geForceFP8GEMM, geForceAttention = 0.95, 0.8, 0.8
 
 // adaptToGeForce changes the compute efficiency of another card's law. The FP4 and INT8 units run at their full
 // rate, and keep theirs.
-func adaptToGeForce(law *Law, class work.Class, g *hardware.GPU, format precision.Format) {
+func adaptToGeForce(law *Law, class work.Class, gpu *hardware.GPU, format precision.Format) {
 	switch {
 	case class == work.ContextAttention:
 		law.Compute = geForceAttention
-	case class == work.GEMM && g.Peak(format.Unit) == g.BF16:
+	case class == work.GEMM && gpu.Peak(format.Unit) == gpu.BF16:
 		law.Compute = geForceGEMM
 		law.Best = geForceGEMM
 	case class == work.GEMM && format.Unit == precision.FP8Unit:
@@ -41,12 +41,12 @@ func adaptToGeForce(law *Law, class work.Class, g *hardware.GPU, format precisio
 const unsplitNs, geForceUnsplitNs = 0.12, 0.34
 
 // unsplitMs returns [Law.UnsplitMs]. vLLM has other kernels for other generations and for an fp8 cache.
-func (t *Tables) unsplitMs(g *hardware.GPU, cache precision.Format) float64 {
-	runsFlashAttention2 := t.engine == "vllm" && cache == precision.BF16 && slices.Contains([]string{"ampere", "ada", "blackwell-consumer"}, g.Generation)
+func (t *Tables) unsplitMs(gpu *hardware.GPU, cache precision.Format) float64 {
+	runsFlashAttention2 := t.engine == "vllm" && cache == precision.BF16 && slices.Contains([]string{"ampere", "ada", "blackwell-consumer"}, gpu.Generation)
 	switch {
 	case !runsFlashAttention2:
 		return 0
-	case isGeForce(g):
+	case isGeForce(gpu):
 		return geForceUnsplitNs / 1e6
 	}
 	return unsplitNs / 1e6

@@ -202,8 +202,8 @@ func TestUserConstantsOverrideBuiltInOnes(t *testing.T) {
 }
 
 func FuzzReadConstants(f *testing.F) {
-	f.Add(efficiency)
-	f.Add(messages)
+	f.Add(efficiencyCSV)
+	f.Add(messagesCSV)
 	f.Fuzz(func(t *testing.T, text []byte) {
 		if laws, err := readLaws("f.csv", text); err == nil {
 			for _, r := range laws {

@@ -41,12 +41,12 @@ type Law struct {
 //
 // This is a smooth maximum of the work itself and one wave of the longest tiles.
 func (l *Law) Pairs(pairs, queries, deepest float64, heads int) float64 {
-	all := pairs + float64(l.Ramp*queries)
+	paidPairs := pairs + float64(l.Ramp*queries)
 	if l.Fill == 0 {
-		return all
+		return paidPairs
 	}
 	wave := l.Fill / float64(heads) * (deepest + l.Ramp)
-	return math.Sqrt(Overlap(all*all, wave*wave))
+	return math.Sqrt(Overlap(paidPairs*paidPairs, wave*wave))
 }
 
 // ExtraKeys returns the number of keys that decodes pay for beyond those they read. perHead is
@@ -54,8 +54,8 @@ func (l *Law) Pairs(pairs, queries, deepest float64, heads int) float64 {
 // of the bandwidth unused.
 func (l *Law) ExtraKeys(reads, seqs, longest, perHead float64) float64 {
 	extra := float64(l.Ramp * seqs)
-	if least := float64(l.Fill * perHead * longest); least > reads {
-		extra += least - reads
+	if minReads := float64(l.Fill * perHead * longest); minReads > reads {
+		extra += minReads - reads
 	}
 	return extra
 }
@@ -65,40 +65,40 @@ func Overlap(a, b float64) float64 { return math.Sqrt(float64(a*a) + float64(b*b
 
 // Limits returns an operator's times at peak compute and at peak bandwidth. The larger one is its
 // speed-of-light time.
-func Limits(o *work.Op, g *hardware.GPU) (computeMs, memoryMs float64) {
-	return o.FLOPs / g.Peak(o.Unit()) * 1e3, o.Bytes() / g.Bandwidth * 1e3
+func Limits(o *work.Op, gpu *hardware.GPU) (computeMs, memoryMs float64) {
+	return o.FLOPs / gpu.Peak(o.Unit()) * 1e3, o.Bytes() / gpu.Bandwidth * 1e3
 }
 
 // Terms holds the terms of a [Law], in ms.
 type Terms struct{ Launch, Compute, Memory, Side float64 }
 
 // Terms evaluates the law for an operator other than a collective.
-func (l *Law) Terms(o *work.Op, g *hardware.GPU) Terms {
-	c, m := Limits(o, g)
+func (l *Law) Terms(o *work.Op, gpu *hardware.GPU) Terms {
+	computeMs, memoryMs := Limits(o, gpu)
 	switch s := &o.Shape; {
 	case o.Class == work.DecodeAttention:
 		extraKeys := l.ExtraKeys(s.Pairs, s.Seqs, s.Deepest, 1/float64(max(s.KVHeads, 1)))
 		extraBytes := extraKeys * float64(2*s.KVHeads*s.HeadDim) * o.Format.Bytes
-		m = float64(m) + float64(extraBytes/g.Bandwidth*1e3)
+		memoryMs = float64(memoryMs) + float64(extraBytes/gpu.Bandwidth*1e3)
 	case s.Pairs > 0 && o.Class != work.LatentDecode:
-		c *= l.Pairs(s.Pairs, s.Seqs*s.New, s.Deepest, s.Heads) / s.Pairs
+		computeMs *= l.Pairs(s.Pairs, s.Seqs*s.New, s.Deepest, s.Heads) / s.Pairs
 	}
-	t := Terms{Launch: l.LaunchMs, Compute: atEfficiency(c, l.Compute), Memory: atEfficiency(m, l.Memory)}
-	t.Side = atEfficiency(o.Side/g.Bandwidth*1e3, l.Side)
-	unsplit := float64(l.UnsplitMs * float64(o.Shape.HeadDim) * o.Shape.Deepest)
-	if o.Shape.New > 1 && unsplit > Overlap(t.Compute, t.Memory) {
-		t.Compute = unsplit
+	t := Terms{Launch: l.LaunchMs, Compute: atEfficiency(computeMs, l.Compute), Memory: atEfficiency(memoryMs, l.Memory)}
+	t.Side = atEfficiency(o.Side/gpu.Bandwidth*1e3, l.Side)
+	unsplitMs := float64(l.UnsplitMs * float64(o.Shape.HeadDim) * o.Shape.Deepest)
+	if o.Shape.New > 1 && unsplitMs > Overlap(t.Compute, t.Memory) {
+		t.Compute = unsplitMs
 		t.Memory = 0
 	}
 	return t
 }
 
 // atEfficiency divides a peak-speed time by an efficiency. It returns 0 if that is 0.
-func atEfficiency(ms, fraction float64) float64 {
-	if fraction == 0 {
+func atEfficiency(ms, efficiency float64) float64 {
+	if efficiency == 0 {
 		return 0
 	}
-	return ms / fraction
+	return ms / efficiency
 }
 
 // Ms returns the sum of the terms, compute and memory overlapping.
@@ -132,8 +132,8 @@ func Wire(o *work.Op) float64 {
 const networkLaunchMs, networkEfficiency = 0.035, 0.9
 
 // Ms returns the time of a collective between the GPUs of o.
-func (m *Message) Ms(o *work.Op, g *hardware.GPU) float64 {
-	link, network := MessageLimits(o, g)
+func (m *Message) Ms(o *work.Op, gpu *hardware.GPU) float64 {
+	link, network := MessageLimits(o, gpu)
 	return m.Launch(o) + max(link/m.Efficiency, network/networkEfficiency)
 }
 
@@ -147,17 +147,17 @@ func (m *Message) Launch(o *work.Op) float64 {
 
 // MessageLimits returns a collective's times at full bandwidth, in ms: of its wire bytes, and of those
 // that a dispatch or combine sends over the network meanwhile.
-func MessageLimits(o *work.Op, g *hardware.GPU) (linkMs, networkMs float64) {
-	bandwidth := min(g.Link, g.Between(o.Ranks))
+func MessageLimits(o *work.Op, gpu *hardware.GPU) (linkMs, networkMs float64) {
+	bandwidth := min(gpu.Link, gpu.Between(o.Ranks))
 	switch o.Class {
 	case work.Dispatch, work.Combine:
-		bandwidth = g.Link
+		bandwidth = gpu.Link
 	case work.AllReduce, work.AllGather, work.ReduceScatter:
 		// NCCL runs one ring through each network card of a node, so together they carry a GPU's bytes.
-		bandwidth = min(g.Link, float64(g.Domain)*bandwidth)
+		bandwidth = min(gpu.Link, float64(gpu.Domain)*bandwidth)
 	}
 	if o.Remote > 0 {
-		networkMs = o.Remote / g.RDMA * 1e3
+		networkMs = o.Remote / gpu.RDMA * 1e3
 	}
 	return float64(Wire(o) / bandwidth * 1e3), networkMs
 }

@@ -16,10 +16,10 @@ import (
 )
 
 //go:embed efficiency.csv
-var efficiency []byte
+var efficiencyCSV []byte
 
 //go:embed messages.csv
-var messages []byte
+var messagesCSV []byte
 
 // Tables holds the constants of all laws. The zero value is empty; start from [BuiltIn].
 type Tables struct {
@@ -38,17 +38,17 @@ type lawRow struct {
 
 // messageRow is a row of messages.csv.
 type messageRow struct {
-	class  work.Class
-	gpu    hardware.GPU
-	custom bool // the engine's own kernel
-	method work.Exchange
-	ranks  int
-	law    Message
+	class    work.Class
+	gpu      hardware.GPU
+	isCustom bool // the engine's own kernel
+	method   work.Exchange
+	ranks    int
+	law      Message
 }
 
 var (
-	builtInLaws     = table.Embedded("efficiency.csv", efficiency, readLaws)
-	builtInMessages = table.Embedded("messages.csv", messages, readMessages)
+	builtInLaws     = table.Embedded("efficiency.csv", efficiencyCSV, readLaws)
+	builtInMessages = table.Embedded("messages.csv", messagesCSV, readMessages)
 )
 
 // BuiltIn returns the embedded constants.
@@ -78,7 +78,7 @@ func readLaws(file string, text []byte) ([]lawRow, error) {
 		row := lawRow{
 			class: readClass(r), gpu: r.Text("gpu"), format: r.Text("format"), family: r.Text("family"), engine: r.Word("engine"),
 			law: Law{
-				LaunchMs: r.Number("launch_us") / 1e3, Compute: fraction(r, "compute"), Memory: fraction(r, "memory"),
+				LaunchMs: r.Number("launch_us") / 1e3, Compute: readFraction(r, "compute"), Memory: readFraction(r, "memory"),
 				Side: r.Number("side"), Source: r.Text("source"),
 				Ramp: r.Optional("ramp"), Fill: r.Optional("fill"), Best: r.Optional("best"),
 			},
@@ -107,8 +107,8 @@ func readMessages(file string, text []byte) ([]messageRow, error) {
 		}
 		method, _ := work.FindExchange(r.Text("kernel"))
 		rows = append(rows, messageRow{
-			class: readClass(r), method: method, gpu: support.AtFullSlot(gpu), custom: r.Text("kernel") == "custom", ranks: r.Int("ranks"),
-			law: Message{LaunchMs: r.Number("launch_us") / 1e3, Efficiency: fraction(r, "efficiency"), Source: r.Text("source")},
+			class: readClass(r), method: method, gpu: support.AtFullSlot(gpu), isCustom: r.Text("kernel") == "custom", ranks: r.Int("ranks"),
+			law: Message{LaunchMs: r.Number("launch_us") / 1e3, Efficiency: readFraction(r, "efficiency"), Source: r.Text("source")},
 		})
 	}
 	return rows, t.Err()
@@ -125,8 +125,8 @@ func readClass(r *table.Row) work.Class {
 	return 0
 }
 
-// fraction reads a cell that must be between 0 and 1.
-func fraction(r *table.Row, column string) float64 {
+// readFraction reads a cell that must be between 0 and 1.
+func readFraction(r *table.Row, column string) float64 {
 	v := r.Number(column)
 	if v < 0 || v > 1 {
 		r.Fail(column, r.Text(column), "a fraction from 0 to 1")
@@ -147,16 +147,16 @@ var similarFormats = map[string][]string{
 	"fp32":      {"bf16"},
 }
 
-// formatsFor returns a format and its fallbacks on a GPU.
-func formatsFor(g *hardware.GPU, format precision.Format) []string {
-	if format == precision.NVFP4 && !g.Multiplies(format) { // the weights are converted to 16 bits
+// formatsToTry returns a format and its fallbacks on a GPU.
+func formatsToTry(gpu *hardware.GPU, format precision.Format) []string {
+	if format == precision.NVFP4 && !gpu.Multiplies(format) { // the weights are converted to 16 bits
 		return []string{format.Name, precision.BF16.Name}
 	}
 	return append([]string{format.Name}, similarFormats[format.Name]...)
 }
 
-// nearest lists, by generation, the GPUs from which an unmeasured GPU borrows constants.
-var nearest = map[string][]string{
+// referenceGPUs lists, by generation, the GPUs from which an unmeasured GPU borrows constants.
+var referenceGPUs = map[string][]string{
 	"volta":     {"a100-sxm-80"},
 	"turing":    {"a100-sxm-80"},
 	"ampere":    {"a100-sxm-80"},
@@ -169,106 +169,106 @@ var nearest = map[string][]string{
 	"cdna2": {"mi300x"}, "cdna3": {"mi300x"}, "cdna4": {"mi300x"},
 }
 
-// lender returns the GPU whose tables come first for g. Hopper has two, which differ only in bandwidth, and
+// preferredTableGPU returns the GPU whose tables come first for gpu. Hopper has two, which differ only in bandwidth, and
 // the nearer one lends. Both H20s have the same processors, and so the same lender.
-func lender(g *hardware.GPU) string {
-	const between = 4010e9 // the geometric mean of their bandwidths
-	if g.Generation == "hopper" && g.Bandwidth > between && g.Name != "h20-141" {
+func preferredTableGPU(gpu *hardware.GPU) string {
+	const midBandwidth = 4010e9 // the geometric mean of their bandwidths
+	if gpu.Generation == "hopper" && gpu.Bandwidth > midBandwidth && gpu.Name != "h20-141" {
 		return "h200-sxm"
 	}
-	return g.Name
+	return gpu.Name
 }
 
-// fallback is the last resort for constants that were not measured.
-const fallback = "h100-sxm"
+// fallbackGPU is the last resort for constants that were not measured.
+const fallbackGPU = "h100-sxm"
 
 // Law returns the law for a kernel class, GPU and format. family selects among several kernels; ""
 // takes the first. A missing law is borrowed from the same GPU generation, then from a similar
 // format, then from another generation. GPUs of a generation run the same kernels, so a matching
 // head size matters more than a matching GPU.
-func (t *Tables) Law(class work.Class, g *hardware.GPU, format precision.Format, family string) (Law, error) {
-	formats := formatsFor(g, format)
-	near := append(slices.Clone(nearest[g.Generation]), fallback)
-	for _, gpus := range [][]string{{g.Name, lender(g), near[0]}, near} {
+func (t *Tables) Law(class work.Class, gpu *hardware.GPU, format precision.Format, family string) (Law, error) {
+	formats := formatsToTry(gpu, format)
+	references := append(slices.Clone(referenceGPUs[gpu.Generation]), fallbackGPU)
+	for _, gpus := range [][]string{{gpu.Name, preferredTableGPU(gpu), references[0]}, references} {
 		for _, f := range formats {
 			var best *lawRow
 			for _, name := range gpus {
-				row := t.find(class, name, f, family)
+				row := t.findRow(class, name, f, family)
 				if row != nil && (best == nil || familyDistance(row.family, family) < familyDistance(best.family, family)) {
 					best = row
 				}
 			}
 			if best != nil {
-				return t.adapted(best, g, format), nil
+				return t.adaptedLaw(best, gpu, format), nil
 			}
 		}
 	}
-	return Law{}, usererr.New("no kernel times are known for %s in %s on %s, or on a similar GPU", class, format.Name, g.Name)
+	return Law{}, usererr.New("no kernel times are known for %s in %s on %s, or on a similar GPU", class, format.Name, gpu.Name)
 }
 
-// adapted returns a row's law for a GPU and format.
-func (t *Tables) adapted(r *lawRow, g *hardware.GPU, format precision.Format) Law {
+// adaptedLaw returns a row's law for a GPU and format.
+func (t *Tables) adaptedLaw(r *lawRow, gpu *hardware.GPU, format precision.Format) Law {
 	law := r.law
-	law.Borrowed = r.gpu != "*" && (r.gpu != g.Name || r.format != format.Name)
+	law.Borrowed = r.gpu != "*" && (r.gpu != gpu.Name || r.format != format.Name)
 	switch r.class {
 	case work.GEMM, work.Experts:
-		r.adapt(&law, g)
-		r.adaptToINT8(&law, g, format)
+		r.adaptMemoryEfficiency(&law, gpu)
+		r.adaptToINT8(&law, gpu, format)
 	case work.DecodeAttention:
-		law.UnsplitMs = t.unsplitMs(g, format)
+		law.UnsplitMs = t.unsplitMs(gpu, format)
 	}
-	if ofOtherCard := r.gpu != "*" && r.gpu != g.Name; ofOtherCard && isGeForce(g) {
-		adaptToGeForce(&law, r.class, g, format)
+	if ofOtherCard := r.gpu != "*" && r.gpu != gpu.Name; ofOtherCard && isGeForce(gpu) {
+		adaptToGeForce(&law, r.class, gpu, format)
 	}
 	return law
 }
 
-// bestMemory is the share of the bandwidth that the best kernels of the tables reach.
-const bestMemory = 0.97
+// bestMemoryEfficiency is the share of the bandwidth that the best kernels of the tables reach.
+const bestMemoryEfficiency = 0.97
 
-// mostBytesPerProcessor is the H20's bandwidth for each processor over the H100's. It has 78 against 132
+// maxBandwidthPerSM is the H20's bandwidth for each processor over the H100's. It has 78 against 132
 // of them, and owes the rest of its low peak to weaker matrix units.
-const mostBytesPerProcessor = 2
+const maxBandwidthPerSM = 2
 
-// adapt changes the row's memory efficiencies for another GPU of the same generation. What a kernel loses
-// against bestMemory is time of the processors, so it loses less where they have less bandwidth to fill. That
+// adaptMemoryEfficiency changes the row's memory efficiencies for another GPU of the same generation. What a kernel loses
+// against bestMemoryEfficiency is time of the processors, so it loses less where they have less bandwidth to fill. That
 // explains most of the difference between the tables of the H200 and the H100, whose auxiliary kernels gain
 // nothing from more bandwidth. Only on Hopper does a kernel also lose more, because elsewhere a lower peak
 // need not mean fewer processors.
-func (r *lawRow) adapt(law *Law, g *hardware.GPU) {
-	if r.gpu == g.Name || r.gpu == "*" {
+func (r *lawRow) adaptMemoryEfficiency(law *Law, gpu *hardware.GPU) {
+	if r.gpu == gpu.Name || r.gpu == "*" {
 		return
 	}
-	from, err := hardware.Find(r.gpu)
-	if err != nil || from.Generation != g.Generation {
+	sourceGPU, err := hardware.Find(r.gpu)
+	if err != nil || sourceGPU.Generation != gpu.Generation {
 		return
 	}
-	bytesPerFLOP := g.Bandwidth / g.BF16 / (from.Bandwidth / from.BF16)
-	if g.Generation == "hopper" {
-		bytesPerFLOP = min(bytesPerFLOP, mostBytesPerProcessor)
-		law.Side *= min(1, from.Bandwidth/g.Bandwidth)
+	bytesPerFLOP := gpu.Bandwidth / gpu.BF16 / (sourceGPU.Bandwidth / sourceGPU.BF16)
+	if gpu.Generation == "hopper" {
+		bytesPerFLOP = min(bytesPerFLOP, maxBandwidthPerSM)
+		law.Side *= min(1, sourceGPU.Bandwidth/gpu.Bandwidth)
 	} else if bytesPerFLOP >= 1 {
 		return
 	}
-	if law.Memory > 0 && law.Memory < bestMemory {
-		law.Memory = 1 / (1/bestMemory + float64(bytesPerFLOP*(1/law.Memory-1/bestMemory)))
+	if law.Memory > 0 && law.Memory < bestMemoryEfficiency {
+		law.Memory = 1 / (1/bestMemoryEfficiency + float64(bytesPerFLOP*(1/law.Memory-1/bestMemoryEfficiency)))
 	}
 }
 
 // adaptToINT8 changes the row's compute efficiency for the INT8 unit, which has no tables. A higher peak shortens
 // only the multiplications, not the time that a kernel loses around them. From the bf16 GEMMs of the H100 and the
 // L40S, this rule gives efficiencies of 0.73 and 0.48 for FP8, where 0.62 and 0.53 were measured.
-func (r *lawRow) adaptToINT8(law *Law, g *hardware.GPU, format precision.Format) {
-	measured, err := precision.Find(r.format)
+func (r *lawRow) adaptToINT8(law *Law, gpu *hardware.GPU, format precision.Format) {
+	sourceFormat, err := precision.Find(r.format)
 	if err != nil || format.Unit != precision.INT8Unit || law.Compute == 0 {
 		return
 	}
-	gain := g.Peak(format.Unit) / g.Peak(measured.Unit)
+	gain := gpu.Peak(format.Unit) / gpu.Peak(sourceFormat.Unit)
 	law.Compute = 1 / (1 + float64(gain*(1/law.Compute-1)))
 }
 
-// find returns the best matching row, or nil.
-func (t *Tables) find(class work.Class, gpu, format, family string) *lawRow {
+// findRow returns the best matching row, or nil.
+func (t *Tables) findRow(class work.Class, gpu, format, family string) *lawRow {
 	var best *lawRow
 	general := General(family)
 	for i := range t.laws {
@@ -309,40 +309,40 @@ func familyDistance(a, b string) float64 {
 // engine's own kernel. Efficiency depends on the interconnect, so an unmeasured GPU borrows from
 // the GPU with the closest link bandwidth. ranks is rounded up to the next measured count. Beyond
 // the largest count, launch time grows with each doubling. Over PCIe, only the launch time is borrowed.
-func (t *Tables) Message(class work.Class, g *hardware.GPU, ranks int, custom bool) (Message, error) {
-	return t.Collective(&work.Op{Class: class, Ranks: ranks}, g, custom)
+func (t *Tables) Message(class work.Class, gpu *hardware.GPU, ranks int, custom bool) (Message, error) {
+	return t.Collective(&work.Op{Class: class, Ranks: ranks}, gpu, custom)
 }
 
 // Collective is like [Tables.Message] for the kernel of an operator. A dispatch or combine reaches
 // all GPUs at once, so its launch time does not grow.
-func (t *Tables) Collective(o *work.Op, g *hardware.GPU, custom bool) (Message, error) {
-	class, ranks := standIn(o.Class), o.Ranks
-	custom = custom && !isGeForce(g) // it needs peer-to-peer transfers
+func (t *Tables) Collective(o *work.Op, gpu *hardware.GPU, custom bool) (Message, error) {
+	class, ranks := measuredClass(o.Class), o.Ranks
+	custom = custom && !isGeForce(gpu) // it needs peer-to-peer transfers
 	var best *messageRow
 	for i := range t.messages {
 		r := &t.messages[i]
-		if r.class != class || r.method != o.Method || r.custom && !custom {
+		if r.class != class || r.method != o.Method || r.isCustom && !custom {
 			continue
 		}
 		// The most similar link wins. Among the rows of one GPU, closer decides.
-		if best == nil || r.linkDistance(g) < best.linkDistance(g) ||
-			r.gpu.Name == best.gpu.Name && closer(r, best, ranks, custom) {
+		if best == nil || r.linkDistance(gpu) < best.linkDistance(gpu) ||
+			r.gpu.Name == best.gpu.Name && isBetterMatch(r, best, ranks, custom) {
 			best = r
 		}
 	}
 	if best == nil {
-		return Message{}, usererr.New("no kernel times are known for %s on %s, or on a similar GPU", class, g.Name)
+		return Message{}, usererr.New("no kernel times are known for %s on %s, or on a similar GPU", class, gpu.Name)
 	}
 	law := best.law
-	law.Borrowed = best.gpu.Name != g.Name || best.ranks < ranks
+	law.Borrowed = best.gpu.Name != gpu.Name || best.ranks < ranks
 	for n := best.ranks; n < ranks && o.Method == work.Gather; n *= 2 {
 		law.LaunchMs *= 1.5 // the growth from 4 to 8 ranks
 	}
-	if support.JoinedByPCIe(g) && o.Method == work.Gather {
+	if support.JoinedByPCIe(gpu) && o.Method == work.Gather {
 		law.Efficiency = support.PCIeShare
 	}
-	passesCPUs := g.Link <= g.Host && g.Domain <= 2*socketGPUs
-	if crossesSockets := passesCPUs && ranks > socketGPUs; crossesSockets && class == work.AllReduce {
+	passesCPUs := gpu.Link <= gpu.Host && gpu.Domain <= 2*gpusPerSocket
+	if crossesSockets := passesCPUs && ranks > gpusPerSocket; crossesSockets && class == work.AllReduce {
 		ringSteps := float64(2 * (ranks - 1))
 		law.LaunchMs = max(law.LaunchMs, ringSteps*socketStepMs)
 	}
@@ -353,30 +353,30 @@ func (t *Tables) Collective(o *work.Op, g *hardware.GPU, custom bool) (Message, 
 // and each of its steps then takes socketStepMs: an all-reduce of a few bytes over eight cards takes
 // 42 and 54 µs in NCCL's issues 1530 and 1439, twice as long as in the tables. Other collectives keep their
 // laws: two of them in a layer add 36 µs to a published step with context parallelism on such a server.
-const socketGPUs, socketStepMs = 4, 0.0035
+const gpusPerSocket, socketStepMs = 4, 0.0035
 
-// linkDistance returns the ratio between the link bandwidths of g and the row's GPU. It is 0 if both are PCIe,
-// and for g's own row of another link.
-func (r *messageRow) linkDistance(g *hardware.GPU) float64 {
-	overPCIe := support.JoinedByPCIe(g)
-	if overPCIe && support.JoinedByPCIe(&r.gpu) || !overPCIe && r.gpu.Name == g.Name {
+// linkDistance returns the ratio between the link bandwidths of gpu and the row's GPU. It is 0 if both are PCIe,
+// and for gpu's own row of another link.
+func (r *messageRow) linkDistance(gpu *hardware.GPU) float64 {
+	overPCIe := support.JoinedByPCIe(gpu)
+	if overPCIe && support.JoinedByPCIe(&r.gpu) || !overPCIe && r.gpu.Name == gpu.Name {
 		return 0
 	}
-	return max(r.gpu.Link/g.Link, g.Link/r.gpu.Link)
+	return max(r.gpu.Link/gpu.Link, gpu.Link/r.gpu.Link)
 }
 
-// standIn returns the measured class to use for c. A pipeline send counts as a two-rank all-to-all.
-func standIn(c work.Class) work.Class {
+// measuredClass returns the measured class to use for c. A pipeline send counts as a two-rank all-to-all.
+func measuredClass(c work.Class) work.Class {
 	if c == work.Send {
 		return work.AllToAll
 	}
 	return c
 }
 
-// closer reports whether r is a better match than best.
-func closer(r, best *messageRow, ranks int, custom bool) bool {
-	if (r.custom == custom) != (best.custom == custom) {
-		return r.custom == custom
+// isBetterMatch reports whether r is a better match than best.
+func isBetterMatch(r, best *messageRow, ranks int, custom bool) bool {
+	if (r.isCustom == custom) != (best.isCustom == custom) {
+		return r.isCustom == custom
 	}
 	if enough := r.ranks >= ranks; enough != (best.ranks >= ranks) {
 		return enough

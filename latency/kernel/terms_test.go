@@ -37,11 +37,11 @@ func TestADispatchWaitsForTheSlowerOfLinkAndNetwork(t *testing.T) {
 func TestAKernelWithoutATableKeepsItsSpeedOnAFasterGPU(t *testing.T) {
 	h100, b200 := gpu(t, "h100-sxm"), gpu(t, "b200-sxm")
 	row := &lawRow{gpu: h100.Name, format: "bf16", law: Law{Compute: 0.5, Memory: 0.8, Side: 0.4}}
-	expect.Same(t, "at home", row.on(h100, precision.BF16, Law{}), row.law)
-	l := row.on(b200, precision.BF16, Law{Compute: 1, Memory: 1})
+	expect.Same(t, "at home", row.portedLaw(h100, precision.BF16, Law{}), row.law)
+	l := row.portedLaw(b200, precision.BF16, Law{Compute: 1, Memory: 1})
 	expect.Near(t, "FLOP/s", l.Compute*b200.Peak(precision.BF16Unit), 0.5*h100.Peak(precision.BF16Unit))
 	expect.Near(t, "bytes/s", (l.Memory+l.Side)*b200.Bandwidth, 1.2*h100.Bandwidth)
-	l = row.on(b200, precision.BF16, Law{Compute: 0.1, Memory: 0.2})
+	l = row.portedLaw(b200, precision.BF16, Law{Compute: 0.1, Memory: 0.2})
 	expect.Same(t, "no faster than the usual one", fmt.Sprint(l.Compute, l.Memory, l.Borrowed), "0.1 0.2 true")
 	for name, borrowed := range map[string]bool{"": false, "marlin": true} {
 		l, err := BuiltIn().Experts(b200, precision.NVFP4, name)

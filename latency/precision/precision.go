@@ -65,8 +65,8 @@ var aliases = map[string]string{
 // Find looks up a format by name, ignoring case.
 func Find(name string) (Format, error) {
 	n := strings.ToLower(name)
-	if full, ok := aliases[n]; ok {
-		n = full
+	if canonical, ok := aliases[n]; ok {
+		n = canonical
 	}
 	for _, f := range formats {
 		if f.Name == n {

@@ -152,7 +152,7 @@ func TestAFitToRequestsStartsAtTheRooflineAndIsReadBack(t *testing.T) {
 	base, err := RooflineBase(s, oneGPU)
 	expect.NoError(t, err)
 	expect.Same(t, "the parts of a pass", fmt.Sprintf("%.4f", (&fit.Sample{Parts: base.Of(new(promptOf(100, 0)))}).Predict(base.Prior.Weights)), fmt.Sprintf("%.4f", pricesOf(t, s)[2]))
-	low, high := bounds(roofline.Factors{0.5, 2})
+	low, high := factorBounds(roofline.Factors{0.5, 2})
 	w := roofline.Widths
 	expect.Near(t, "below", low[0]*w[0]*w[0], 0.5)
 	expect.Near(t, "above", high[1]/w[1]/w[1], 2)
@@ -188,15 +188,15 @@ func TestServersSizePagesAndMemoryByTheModel(t *testing.T) {
 		name, generation, _ := strings.Cut(what, " ")
 		m, err := Model(name)
 		expect.NoError(t, err)
-		expect.Same(t, what, sglangPage(m, &hardware.GPU{Generation: generation}), want)
+		expect.Same(t, what, sglangPageSize(m, &hardware.GPU{Generation: generation}), want)
 	}
 	sparse, err := Model("deepseek-v3.2")
 	expect.NoError(t, err)
 	expect.Near(t, "FlashMLA's entry of 656 bytes", fp8Bytes(sparse, false), 656.0/576)
 	for layers, want := range map[int]float64{0: 1.1, 12: 1.05, 48: 0.9, 240: 0.8} {
-		expect.Near(t, layers, visionShare(&arch.Model{Vision: arch.Vision{Layers: layers, Hidden: 1024}}), 0.95*min(want, 1.05))
+		expect.Near(t, layers, visionMemoryFactor(&arch.Model{Vision: arch.Vision{Layers: layers, Hidden: 1024}}), 0.95*min(want, 1.05))
 	}
-	expect.Near(t, "Qwen's depth is not found", visionShare(&arch.Model{Type: "qwen3_vl", Vision: arch.Vision{Layers: 48, Hidden: 1024}}), 0.95)
+	expect.Near(t, "Qwen's depth is not found", visionMemoryFactor(&arch.Model{Type: "qwen3_vl", Vision: arch.Vision{Layers: 48, Hidden: 1024}}), 0.95)
 
 	window, full := capacity.Group{Kind: capacity.Window, BlockSize: 64}, capacity.Group{Kind: capacity.Full, BlockSize: 128}
 	b := &capacity.Breakdown{

@@ -8,20 +8,20 @@ import (
 	"github.com/reprise-sim/reprise/latency/work"
 )
 
-// chooseDivision says what a server divides among the GPUs of a rank, besides heads and the cache.
+// chooseContextSharding says what a server divides among the GPUs of a rank, besides heads and the cache.
 //
 // Under decode context parallelism SGLang keeps the draft model's cache and an indexer's keys on every
 // GPU, the latter except for Kimi K3.1 (pool_configurator.py). vLLM 0.35 divides the prompt tokens of
 // sparse attention on NVIDIA's GPUs; together with decode context parallelism only on Blackwell, and
 // only if that spans all GPUs (SparseMLACommonImpl.use_shardq).
-func chooseDivision(w *work.Deployment, d latency.Deployment, g *hardware.GPU) {
-	v, l := findServer(d), w.Layout
-	nvidia := g.Generation == "hopper" || strings.HasPrefix(g.Generation, "blackwell")
-	besideContext := l.DCP <= 1 || l.DCP == l.TP && g.Generation == "blackwell"
+func chooseContextSharding(w *work.Deployment, d latency.Deployment, gpu *hardware.GPU) {
+	defaults, l := findServerDefaults(d), w.Layout
+	nvidia := gpu.Generation == "hopper" || strings.HasPrefix(gpu.Generation, "blackwell")
+	allowedWithDCP := l.DCP <= 1 || l.DCP == l.TP && gpu.Generation == "blackwell"
 	w.ReplicatesDraft = d.Backend == "sglang"
 	w.Indexer = work.Indexer{
-		FP8:            g.Generation == "hopper",
+		FP8:            gpu.Generation == "hopper",
 		ReplicatesKeys: d.Backend == "sglang" && w.Model.Type != "kimi_k31",
-		DividesQueries: v != nil && v.backend == "vllm" && v.rules != "vllm-0.32" && nvidia && besideContext,
+		DividesQueries: defaults != nil && defaults.backend == "vllm" && defaults.ruleSet != "vllm-0.32" && nvidia && allowedWithDCP,
 	}
 }

@@ -14,31 +14,31 @@ import (
 	"github.com/reprise-sim/reprise/latency/work"
 )
 
-// server holds the defaults of one version of a real server.
-type server struct {
-	backend, rules string
-	block          int
-	utilization    float64 // 0: see staticFraction
-	rule           capacity.Rule
-	scheme         capacity.Scheme
-	tiers          []tier
-	oneSided       bool // it picks the one-sided all-to-all on Blackwell
-	breakable      bool // it runs prompts in SGLang's breakable CUDA graphs
+// serverDefaults holds the defaults of one version of a real server.
+type serverDefaults struct {
+	backend, ruleSet   string
+	blockSize          int
+	utilization        float64 // 0: see staticFraction
+	memoryRule         capacity.Rule
+	cacheScheme        capacity.Scheme
+	tiers              []gpuTier
+	prefersOneSided    bool // it picks the one-sided all-to-all on Blackwell
+	hasBreakableGraphs bool // it runs prompts in SGLang's breakable CUDA graphs
 }
 
-// tier holds the defaults for a class of GPUs. The first match wins.
-type tier struct {
-	name         string  // substring of the GPU name
-	gib          float64 // minimum memory
-	tokens, seqs int
-	graphs       [2]int // SGLang's largest decode graph, for < 4 and ≥ 4 GPUs
+// gpuTier holds the defaults for a class of GPUs. The first match wins.
+type gpuTier struct {
+	name               string  // substring of the GPU name
+	minMemoryGiB       float64 // minimum memory
+	maxTokens, maxSeqs int
+	maxGraphSeqs       [2]int // SGLang's largest decode graph, for < 4 and ≥ 4 GPUs
 }
 
-// servers lists the newest version of each backend first. Sources: vLLM CacheConfig and
+// serverVersions lists the newest version of each backend first. Sources: vLLM CacheConfig and
 // EngineArgs.get_batch_defaults; SGLang handle_gpu_memory_settings. SGLang runs 2,048 to 4,096
 // requests depending on its pool; this table uses 2,048. The aisimulate rules have no row, because
 // their defaults do not depend on the GPU.
-var servers = []server{
+var serverVersions = []serverDefaults{
 	{"vllm", "vllm-0.36", 64, 1, capacity.Measured, capacity.Grouped, vllmTiersWithGB10, true, false},
 	{"vllm", "vllm-0.35", 64, 1, capacity.Measured, capacity.Grouped, vllmTiersWithGB10, true, false},
 	{"vllm", "vllm-0.32", 16, vllmUtilization, capacity.OfAll, capacity.Reserved, vllmTiers, false, false},
@@ -49,23 +49,23 @@ var servers = []server{
 // vllmUtilization is vLLM's default memory share without the extensible KV cache.
 const vllmUtilization = 0.92
 
-// earlierUtilization is that share in the versions for which the presets of old vLLM stand.
-const earlierUtilization = 0.9
+// oldVLLMUtilization is that share in the versions for which the presets of old vLLM stand.
+const oldVLLMUtilization = 0.9
 
-var vllmTiers = []tier{
-	{name: "tpu-v6e", tokens: 1024, seqs: 256},
-	{name: "tpu-v5e", tokens: 512, seqs: 256},
-	{name: "tpu-v5p", tokens: 256, seqs: 1024},
-	{gib: 160, tokens: 16384, seqs: 1024},
-	{name: "a100", tokens: 2048, seqs: 256},
-	{gib: 70, tokens: 8192, seqs: 1024},
-	{tokens: 2048, seqs: 256},
+var vllmTiers = []gpuTier{
+	{name: "tpu-v6e", maxTokens: 1024, maxSeqs: 256},
+	{name: "tpu-v5e", maxTokens: 512, maxSeqs: 256},
+	{name: "tpu-v5p", maxTokens: 256, maxSeqs: 1024},
+	{minMemoryGiB: 160, maxTokens: 16384, maxSeqs: 1024},
+	{name: "a100", maxTokens: 2048, maxSeqs: 256},
+	{minMemoryGiB: 70, maxTokens: 8192, maxSeqs: 1024},
+	{maxTokens: 2048, maxSeqs: 256},
 }
 
-var vllmTiersWithGB10 = append([]tier{{name: "gb10", tokens: 2048, seqs: 256}}, vllmTiers...)
+var vllmTiersWithGB10 = append([]gpuTier{{name: "gb10", maxTokens: 2048, maxSeqs: 256}}, vllmTiers...)
 
-func sglangTiers(graphsFrom20, graphsFrom35 int) []tier {
-	return []tier{
+func sglangTiers(graphsFrom20, graphsFrom35 int) []gpuTier {
+	return []gpuTier{
 		{"", 160, 16384, 2048, [2]int{512, 512}},
 		{"", 60, 8192, 2048, [2]int{256, 512}},
 		{"", 35, 4096, 2048, [2]int{graphsFrom35, 160}},
@@ -74,23 +74,23 @@ func sglangTiers(graphsFrom20, graphsFrom35 int) []tier {
 	}
 }
 
-// findServer returns the version that a deployment names, or else the backend's newest.
-func findServer(d latency.Deployment) *server {
-	for i := range servers {
-		if v := &servers[i]; v.backend == d.Backend && (d.Rules == "" || d.Rules == v.rules) {
-			return v
+// findServerDefaults returns the version that a deployment names, or else the backend's newest.
+func findServerDefaults(d latency.Deployment) *serverDefaults {
+	for i := range serverVersions {
+		if defaults := &serverVersions[i]; defaults.backend == d.Backend && (d.Rules == "" || d.Rules == defaults.ruleSet) {
+			return defaults
 		}
 	}
 	return nil
 }
 
-func (v *server) tier(g *hardware.GPU) (t tier) {
-	for _, t = range v.tiers {
-		if strings.Contains(g.Name, t.name) && g.Memory >= t.gib*(1<<30) {
+func (v *serverDefaults) tierFor(gpu *hardware.GPU) (tier gpuTier) {
+	for _, tier = range v.tiers {
+		if strings.Contains(gpu.Name, tier.name) && gpu.Memory >= tier.minMemoryGiB*(1<<30) {
 			break
 		}
 	}
-	return t
+	return tier
 }
 
 // Choice holds the settings that a real server picks for a model on a GPU.
@@ -115,64 +115,64 @@ const speculativeSeqs = 48
 const batchedExpertTokens = 256
 
 // Choose is [Choose] on the loaded GPU and model.
-func (l *Loader) Choose(s latency.Settings, d latency.Deployment, set capacity.Settings) (Choice, error) {
-	c, v := Choice{Settings: set}, findServer(d)
-	gpu, spread, err := l.place(s, d)
-	if err != nil || v == nil {
-		return c, err
+func (l *Loader) Choose(s latency.Settings, d latency.Deployment, explicit capacity.Settings) (Choice, error) {
+	choice, defaults := Choice{Settings: explicit}, findServerDefaults(d)
+	gpu, deployment, err := l.resolveHardware(s, d)
+	if err != nil || defaults == nil {
+		return choice, err
 	}
-	v = v.on(&gpu, set.Connector)
-	v.reserve(&c.Settings, s, d, spread, &gpu)
-	t, block := v.tier(&gpu), v.block
-	c.Drafter = spread.Drafter(d.Draft)
-	c.Speculative = v.backend == "sglang" && d.Draft.Tokens > 0 && set.MaxSeqs == 0
-	if c.Speculative {
-		t.seqs = max(1, speculativeSeqs/spread.Layout.DP)
+	defaults = defaults.forGPU(&gpu, explicit.Connector)
+	defaults.applyMemoryRules(&choice.Settings, s, d, deployment, &gpu)
+	tier, blockSize := defaults.tierFor(&gpu), defaults.blockSize
+	choice.Drafter = deployment.Drafter(d.Draft)
+	choice.Speculative = defaults.backend == "sglang" && d.Draft.Tokens > 0 && explicit.MaxSeqs == 0
+	if choice.Speculative {
+		tier.maxSeqs = max(1, speculativeSeqs/deployment.Layout.DP)
 	}
-	if v.backend == "vllm" && spread.Exchange == work.LowLatency {
-		t.tokens = batchedExpertTokens
+	if defaults.backend == "vllm" && deployment.Exchange == work.LowLatency {
+		tier.maxTokens = batchedExpertTokens
 	}
-	if v.backend == "sglang" {
-		block = sglangPage(spread.Model, &gpu)
+	if defaults.backend == "sglang" {
+		blockSize = sglangPageSize(deployment.Model, &gpu)
 	}
-	if v.backend == "vllm" {
-		t.tokens = max(t.tokens, set.MaxSeqs) // a pass must have a token for every sequence
-		ofAttention := max(attentionBlock(block, spread, &gpu), sparseBlock(spread.Model, gpu.Generation == "hopper"))
-		block = capacity.HybridBlock(spread, ofAttention)
-		t.seqs = min(t.seqs, cmp.Or(set.MaxTokens, t.tokens))
+	if defaults.backend == "vllm" {
+		tier.maxTokens = max(tier.maxTokens, explicit.MaxSeqs) // a pass must have a token for every sequence
+		kernelBlockSize := max(attentionBlockSize(blockSize, deployment, &gpu), sparseBlockSize(deployment.Model, gpu.Generation == "hopper"))
+		blockSize = capacity.HybridBlock(deployment, kernelBlockSize)
+		tier.maxSeqs = min(tier.maxSeqs, cmp.Or(explicit.MaxTokens, tier.maxTokens))
 	}
-	c.BlockSize = cmp.Or(set.BlockSize, block)
-	c.MaxTokens = cmp.Or(set.MaxTokens, t.tokens)
-	c.MaxSeqs = cmp.Or(set.MaxSeqs, t.seqs)
-	c.Utilization = cmp.Or(set.Utilization, v.utilization)
-	if v.old(s) {
-		c.Utilization = cmp.Or(set.Utilization, earlierUtilization)
+	choice.BlockSize = cmp.Or(explicit.BlockSize, blockSize)
+	choice.MaxTokens = cmp.Or(explicit.MaxTokens, tier.maxTokens)
+	choice.MaxSeqs = cmp.Or(explicit.MaxSeqs, tier.maxSeqs)
+	choice.Utilization = cmp.Or(explicit.Utilization, defaults.utilization)
+	if defaults.usesOldPreset(s) {
+		choice.Utilization = cmp.Or(explicit.Utilization, oldVLLMUtilization)
 	}
-	if c.Utilization == 0 {
-		graph := v.decodeGraph(t, spread.Layout, set.MaxSeqs)
-		c.Utilization = math.Round(1000*staticFraction(&gpu, spread, graph, c.MaxTokens)*visionShare(spread.Model)) / 1000
-		if spread.Layout.DP > 1 {
-			c.RankGraphs = graph
+	if choice.Utilization == 0 {
+		graphSeqs := defaults.maxDecodeGraph(tier, deployment.Layout, explicit.MaxSeqs)
+		choice.Utilization = math.Round(1000*staticFraction(&gpu, deployment, graphSeqs, choice.MaxTokens)*visionMemoryFactor(deployment.Model)) / 1000
+		if deployment.Layout.DP > 1 {
+			choice.RankGraphs = graphSeqs
 		}
 	}
-	if set.MaxSeqs == 0 {
-		c.MaxSeqs = capacity.Sequences(spread, &gpu, c.Settings)
-		if c.MaxSeqs < t.seqs {
-			c.ServerSeqs = t.seqs
+	if explicit.MaxSeqs == 0 {
+		choice.MaxSeqs = capacity.Sequences(deployment, &gpu, choice.Settings)
+		if choice.MaxSeqs < tier.maxSeqs {
+			choice.ServerSeqs = tier.maxSeqs
 		}
 	}
-	return c, nil
+	return choice, nil
 }
 
-// decodeGraph returns the requests in SGLang's largest decode graph. Version 1.0 sizes it by a stated
+// maxDecodeGraph returns the requests in SGLang's largest decode graph. Version 1.0 sizes it by a stated
 // max_running_requests, which is seqs for each rank. Reprise follows that where it frees much memory:
 // for smaller graphs under attention data parallelism.
-func (v *server) decodeGraph(t tier, l work.Layout, seqs int) int {
-	graph := t.graphs[0]
+func (v *serverDefaults) maxDecodeGraph(tier gpuTier, l work.Layout, seqs int) int {
+	graph := tier.maxGraphSeqs[0]
 	if l.StageGPUs() >= 4 {
-		graph = t.graphs[1]
+		graph = tier.maxGraphSeqs[1]
 	}
-	if v.rules == "sglang-1.0" && l.DP > 1 && seqs > 0 {
+	if v.ruleSet == "sglang-1.0" && l.DP > 1 && seqs > 0 {
 		return min(graph, seqs)
 	}
 	return graph
@@ -181,33 +181,33 @@ func (v *server) decodeGraph(t tier, l work.Layout, seqs int) int {
 // staticFraction is SGLang's default mem_fraction_static: the memory less a reserve for
 // activations, collectives and decode graphs, in MiB (handle_mem_fraction_static). SGLang's own has no
 // floor, and is negative with 32 ranks of 80 GiB.
-func staticFraction(g *hardware.GPU, d *work.Deployment, graph, chunk int) float64 {
+func staticFraction(gpu *hardware.GPU, d *work.Deployment, graphSeqs, chunkTokens int) float64 {
 	l := d.Layout
-	reserve := 512 + max(chunk, 2048)*3/2 + 128*l.GPUs() + 2*graph
+	reserveMiB := 512 + max(chunkTokens, 2048)*3/2 + 128*l.GPUs() + 2*graphSeqs
 	if l.DP > 1 {
-		reserve += 3 * graph * l.DP
-		if graph > 300 {
-			reserve += 3 * graph * l.DP / 2
+		reserveMiB += 3 * graphSeqs * l.DP
+		if graphSeqs > 300 {
+			reserveMiB += 3 * graphSeqs * l.DP / 2
 		}
 	}
-	if g.Memory > 60<<30 {
-		reserve = max(reserve, 10<<10)
+	if gpu.Memory > 60<<30 {
+		reserveMiB = max(reserveMiB, 10<<10)
 	}
 	if d.Exchange != work.Gather && d.Exchange != work.OneSided { // DeepEP's buffers
-		reserve += 2 << 10
+		reserveMiB += 2 << 10
 	}
-	return max(0.1, math.Round(1000*(1-float64(reserve)*(1<<20)/g.Memory))/1000)
+	return max(0.1, math.Round(1000*(1-float64(reserveMiB)*(1<<20)/gpu.Memory))/1000)
 }
 
 // cacheFormat returns the KV cache format: the explicit setting, or else the default of the engine
 // or checkpoint.
-func cacheFormat(name, backend string, d *work.Deployment, g *hardware.GPU) (precision.Format, error) {
-	f, blackwell := cmp.Or(d.Model.Cache, precision.BF16), g.Generation == "blackwell"
+func cacheFormat(name, backend string, d *work.Deployment, gpu *hardware.GPU) (precision.Format, error) {
+	f, blackwell := cmp.Or(d.Model.Cache, precision.BF16), gpu.Generation == "blackwell"
 	var err error
 	switch {
 	case name != "" && name != "auto":
 		f, err = precision.Find(name)
-	case prefersFP8(backend, d.Model, g):
+	case prefersFP8(backend, d.Model, gpu):
 		f = precision.FP8
 	}
 	if f == precision.FP8 {
@@ -216,8 +216,8 @@ func cacheFormat(name, backend string, d *work.Deployment, g *hardware.GPU) (pre
 	return f, err
 }
 
-// widen keeps in fp32 what would have 16 bits.
-func widen(d *work.Deployment) {
+// widenToFP32 keeps in fp32 what would have 16 bits.
+func widenToFP32(d *work.Deployment) {
 	for c, f := range d.Weights {
 		if f == precision.BF16 {
 			d.Weights[c] = precision.FP32
@@ -231,13 +231,13 @@ func widen(d *work.Deployment) {
 // prefersFP8 reports whether an engine keeps a model's KV cache in fp8 unless it is told otherwise: vLLM's
 // GlmMoeDsaForCausalLM and Glm5NextModelConfig, and SGLang's _dsa_kv_cache_dtype_default and
 // _muse_spark_overrides. The attention sinks of Hy4 need bf16.
-func prefersFP8(backend string, m *arch.Model, g *hardware.GPU) bool {
+func prefersFP8(backend string, m *arch.Model, gpu *hardware.GPU) bool {
 	sparse := slices.ContainsFunc(m.Layers, func(l arch.Layer) bool { return l.Attention.Index != nil && l.Attention.Latent != nil })
 	switch backend {
 	case "vllm":
-		return sparse && g.Generation == "blackwell" && (m.Type == "glm_moe_dsa" || m.Type == "glm5_next")
+		return sparse && gpu.Generation == "blackwell" && (m.Type == "glm_moe_dsa" || m.Type == "glm5_next")
 	case "sglang":
-		recent := strings.HasPrefix(g.Generation, "blackwell") || g.Generation == "cdna4"
+		recent := strings.HasPrefix(gpu.Generation, "blackwell") || gpu.Generation == "cdna4"
 		return sparse && recent && !strings.HasPrefix(m.Type, "hy_v4") || m.Type == "muse_spark"
 	}
 	return false

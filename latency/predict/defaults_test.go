@@ -17,7 +17,7 @@ import (
 func TestAModelIsServedWithTheStatedContextAndWithoutItsEncoder(t *testing.T) {
 	m := &arch.Model{Positions: 100, Others: 1000, Vision: arch.Vision{Layers: 2, Hidden: 5}} // 12 × 2 × 5² parameters
 	for want, s := range map[string]latency.Settings{"100 1000 2": {}, "7 1000 2": {Positions: 7}, "100 400 0": {TextOnly: true}} {
-		got := served(m, s)
+		got := withServerFlags(m, s)
 		expect.Same(t, want, fmt.Sprint(got.Positions, got.Others, got.Vision.Layers), want)
 	}
 }
@@ -45,7 +45,7 @@ func TestSGLangReservesMemoryForChunksGraphsAndBuffers(t *testing.T) {
 	}{
 		{"sglang-1.0", 3, 1, 9, 100}, {"sglang-1.0", 4, 1, 9, 500}, {"sglang-1.0", 1, 4, 9, 9}, {"sglang-1.0", 1, 4, 0, 500}, {"sglang-1.0", 1, 2, 999, 100}, {"sglang-0.5", 1, 4, 9, 500},
 	} {
-		expect.Same(t, c, (&server{rules: c.rules}).decodeGraph(tier{graphs: [2]int{100, 500}}, work.Layout{TP: c.tp, DP: c.dp, PP: 1}, c.seqs), c.graph)
+		expect.Same(t, c, (&serverDefaults{ruleSet: c.rules}).maxDecodeGraph(gpuTier{maxGraphSeqs: [2]int{100, 500}}, work.Layout{TP: c.tp, DP: c.dp, PP: 1}, c.seqs), c.graph)
 	}
 }
 
@@ -92,7 +92,7 @@ func TestOnlyTheServersOwnMethodOrANamedOneLeavesGatheringWithinANode(t *testing
 	}
 	for key, want := range map[string]string{"": "", "deepep_low_latency": "", "auto": "two_batch_overlap", "x": "all2all_backend"} {
 		var p setting.Problems
-		checkExchange(latency.Settings{AllToAll: key, TwoBatches: true}, &p)
+		validateExchange(latency.Settings{AllToAll: key, TwoBatches: true}, &p)
 		expect.Says(t, key, p.Err(), want)
 	}
 }
@@ -104,9 +104,9 @@ func TestAConnectorKeepsTheExtensibleCacheOnlyInARack(t *testing.T) {
 		connector  bool
 		want       capacity.Rule
 	}{{"blackwell", 9, true, capacity.Measured}, {"blackwell", 8, true, capacity.OfAll}, {"hopper", 72, true, capacity.OfAll}, {"hopper", 8, false, capacity.Measured}} {
-		expect.Same(t, c, server{rule: capacity.Measured}.on(&hardware.GPU{Generation: c.generation, Domain: c.domain}, c.connector).rule, c.want)
+		expect.Same(t, c, serverDefaults{memoryRule: capacity.Measured}.forGPU(&hardware.GPU{Generation: c.generation, Domain: c.domain}, c.connector).memoryRule, c.want)
 	}
-	expect.Same(t, "SGLang", server{rule: capacity.Static}.on(&hardware.GPU{}, true).rule, capacity.Static)
+	expect.Same(t, "SGLang", serverDefaults{memoryRule: capacity.Static}.forGPU(&hardware.GPU{}, true).memoryRule, capacity.Static)
 }
 
 func TestSGLangsPageFollowsTheAttention(t *testing.T) {
@@ -121,7 +121,7 @@ func TestSGLangsPageFollowsTheAttention(t *testing.T) {
 		{"", arch.Attention{HeadDim: 256}, 64}, {"", arch.Attention{HeadDim: 257}, 1},
 	} {
 		m := &arch.Model{Type: c.model, Layers: []arch.Layer{{Attention: c.attention}}}
-		expect.Same(t, i, sglangPage(m, &hardware.GPU{Generation: "blackwell"}), c.want)
+		expect.Same(t, i, sglangPageSize(m, &hardware.GPU{Generation: "blackwell"}), c.want)
 	}
 }
 

@@ -20,8 +20,8 @@ import (
 // DescriptionFile is the file in a folder of operator tables that says for what they were measured.
 const DescriptionFile = "deployment.json"
 
-// description is the content of a [DescriptionFile]. The tables hold for any value of a missing field.
-type description struct {
+// tableDeployment is the content of a [DescriptionFile]. The tables hold for any value of a missing field.
+type tableDeployment struct {
 	GPU     string `json:"gpu"`
 	Model   string `json:"model_name"`
 	TP      int    `json:"tensor_parallel_size"`
@@ -40,39 +40,39 @@ func Undescribed(s latency.Settings) bool {
 	return err != nil
 }
 
-// sizeFolder matches the names that LLMServingSim's profiler gives its folders, such as tp2.
-var sizeFolder = regexp.MustCompile(`^tp(\d+)$`)
+// tpFolderPattern matches the names that LLMServingSim's profiler gives its folders, such as tp2.
+var tpFolderPattern = regexp.MustCompile(`^tp(\d+)$`)
 
-// checkMeasuredFor refuses a folder of operator tables that were measured for another deployment.
-func checkMeasuredFor(folder string, s *roofline.Setup) error {
-	var d description
+// validateTableDeployment refuses a folder of operator tables that were measured for another deployment.
+func validateTableDeployment(folder string, s *roofline.Setup) error {
+	var d tableDeployment
 	source := filepath.Join(folder, DescriptionFile)
 	err := readJSON(source, &d, `{"gpu": "h100-sxm", "model_name": "llama-3.1-8b", "tensor_parallel_size": 1, "weights": "bf16"}`)
 	if errors.Is(err, fs.ErrNotExist) {
 		source, err = "the folder's name", nil
-		if size := sizeFolder.FindStringSubmatch(filepath.Base(folder)); size != nil {
+		if size := tpFolderPattern.FindStringSubmatch(filepath.Base(folder)); size != nil {
 			d.TP, _ = strconv.Atoi(size[1])
 		}
 	}
 	if err != nil {
 		return invalid.InFile(source, err)
 	}
-	for _, f := range d.fields(s) {
-		if f.measured != "" && f.measured != "0" && !f.same {
-			return usererr.New("the tables were measured with %s %s according to %s, but this run has %s", f.name, f.measured, source, f.run).
+	for _, f := range d.compareWith(s) {
+		if f.tableValue != "" && f.tableValue != "0" && !f.matches {
+			return usererr.New("the tables were measured with %s %s according to %s, but this run has %s", f.name, f.tableValue, source, f.runValue).
 				Remedy("Run with the measured value, or use tables that were measured for this deployment.")
 		}
 	}
 	return nil
 }
 
-// describedField compares a field of a description with a run.
-type describedField struct {
-	name, measured, run string
-	same                bool
+// fieldComparison compares a field of a description with a run.
+type fieldComparison struct {
+	name, tableValue, runValue string
+	matches                    bool
 }
 
-func (d *description) fields(s *roofline.Setup) []describedField {
+func (d *tableDeployment) compareWith(s *roofline.Setup) []fieldComparison {
 	w := s.Deployment
 	gpu, _ := GPU(d.GPU) // the run's GPU and model may be files, which match by name alone
 	model, _ := Model(d.Model)
@@ -81,7 +81,7 @@ func (d *description) fields(s *roofline.Setup) []describedField {
 		weights[arch.Experts] = precision.MXFP4FP8 // the engine chooses the activations of the same checkpoint
 	}
 	cache, _ := precision.Find(d.Cache)
-	return []describedField{
+	return []fieldComparison{
 		{"gpu", d.GPU, s.GPU.Name, gpu.Name == s.GPU.Name || strings.EqualFold(d.GPU, s.GPU.Name)},
 		{"model_name", d.Model, w.Model.Name, model != nil && model.Name == w.Model.Name || strings.EqualFold(d.Model, w.Model.Name)},
 		{"tensor_parallel_size", strconv.Itoa(d.TP), strconv.Itoa(w.Layout.TP), d.TP == w.Layout.TP},

@@ -22,9 +22,9 @@ func settingError(field string, value any, err error) error {
 		named.Want = unknown.Wording.Expectation()
 		return named
 	}
-	if size, ok := errors.AsType[*invalid.Layout](err); ok { // its key may lie in another section, so the caller needs the type
-		_, name, _ := strings.Cut(size.Key, ".")
-		return invalid.Setting(name, nil, size.Wording.Wrap(err))
+	if layoutErr, ok := errors.AsType[*invalid.Layout](err); ok { // its key may lie in another section, so the caller needs the type
+		_, name, _ := strings.Cut(layoutErr.Key, ".")
+		return invalid.Setting(name, nil, layoutErr.Wording.Wrap(err))
 	}
 
 	joined, isJoined := err.(interface{ Unwrap() []error })
@@ -32,11 +32,11 @@ func settingError(field string, value any, err error) error {
 		return &setting.Error{Field: field, Value: value, Cause: err}
 	}
 
-	var p setting.Problems
+	var problems setting.Problems
 	for _, part := range joined.Unwrap() {
-		p.Add(settingError(field, value, part))
+		problems.Add(settingError(field, value, part))
 	}
-	return p.Err()
+	return problems.Err()
 }
 
 // notSet is the value in the error of a missing setting.

@@ -21,44 +21,44 @@ import (
 
 // placeExperts applies the routing and placement settings, if any, to d. hostLink is the
 // GPU-to-host bandwidth in bytes/s.
-func placeExperts(d *work.Deployment, e *latency.Experts, hostLink float64) error {
-	if e == nil || *e == (latency.Experts{IDs: e.IDs}) {
+func placeExperts(d *work.Deployment, experts *latency.Experts, hostLink float64) error {
+	if experts == nil || *experts == (latency.Experts{IDs: experts.IDs}) {
 		return nil
 	}
-	x, ranks := work.MixtureOf(d.Model), d.Layout.ExpertEP
-	if x.Layers == 0 {
+	mixture, ranks := work.MixtureOf(d.Model), d.Layout.ExpertEP
+	if mixture.Layers == 0 {
 		dense := usererr.New("%s applies only to a mixture of experts, but %s is a dense model", usererr.This, d.Model.Name)
 		return invalid.Setting("experts", "set", dense.Remedy("Remove the setting."))
 	}
-	var p setting.Problems
-	p.Check(e.InHost <= x.Experts, "experts.in_host", e.InHost, fmt.Sprintf("at most the %d experts of a layer", x.Experts))
-	p.Check(e.Redundant <= x.Experts*(ranks-1), "experts.redundant", e.Redundant, fmt.Sprintf("at most %d with expert_parallel_size %d", x.Experts*(ranks-1), ranks))
-	if err := p.Err(); err != nil {
+	var problems setting.Problems
+	problems.Check(experts.InHost <= mixture.Experts, "experts.in_host", experts.InHost, fmt.Sprintf("at most the %d experts of a layer", mixture.Experts))
+	problems.Check(experts.Redundant <= mixture.Experts*(ranks-1), "experts.redundant", experts.Redundant, fmt.Sprintf("at most %d with expert_parallel_size %d", mixture.Experts*(ranks-1), ranks))
+	if err := problems.Err(); err != nil {
 		return err
 	}
-	shares, err := readShares(x, e.Profile, cmp.Or(e.Recorded(), x.Curve(d.Routing)))
+	routing, err := readRoutingProfile(mixture, experts.Profile, cmp.Or(experts.Recorded(), mixture.Curve(d.Routing)))
 	if err != nil {
-		return settingError("experts.profile", e.Profile, invalid.InFile(e.Profile, err))
+		return settingError("experts.profile", experts.Profile, invalid.InFile(experts.Profile, err))
 	}
-	use, err := readShares(x, e.PlacementProfile, shares)
+	usage, err := readRoutingProfile(mixture, experts.PlacementProfile, routing)
 	if err != nil {
-		return settingError("experts.placement_profile", e.PlacementProfile, invalid.InFile(e.PlacementProfile, err))
+		return settingError("experts.placement_profile", experts.PlacementProfile, invalid.InFile(experts.PlacementProfile, err))
 	}
 	var file struct {
 		Layers []work.LayerPlacement `json:"layers"`
 	}
-	if e.Listed() {
-		err = readJSON(e.Placement, &file, `{"layers": [{"ranks": [[0, 1], [2, 3]], "host": [3]}]}`)
+	if experts.Listed() {
+		err = readJSON(experts.Placement, &file, `{"layers": [{"ranks": [[0, 1], [2, 3]], "host": [3]}]}`)
 	} else {
-		file.Layers = x.Arrange(e, ranks, use)
+		file.Layers = mixture.Arrange(experts, ranks, usage)
 	}
 	if err == nil {
-		d.Placement, err = x.Place(file.Layers, ranks, shares)
+		d.Placement, err = mixture.Place(file.Layers, ranks, routing)
 	}
 	if err != nil {
-		return settingError("experts.placement", e.Placement, invalid.InFile(e.Placement, err))
+		return settingError("experts.placement", experts.Placement, invalid.InFile(experts.Placement, err))
 	}
-	d.Placement.About, d.Placement.Host = aboutExperts(e, d.Routing), cmp.Or(e.HostGBps*1e9, hostLink)
+	d.Placement.About, d.Placement.Host = describeExperts(experts, d.Routing), cmp.Or(experts.HostGBps*1e9, hostLink)
 	if d.Placement.Host == 0 && slices.ContainsFunc(file.Layers, func(l work.LayerPlacement) bool { return len(l.Host) > 0 }) {
 		unknownLink := usererr.New("experts in host memory need the speed of the host link, which is not known for this GPU").
 			Remedy("Give it in GB/s, such as %s.", usererr.This.To(25))
@@ -67,7 +67,7 @@ func placeExperts(d *work.Deployment, e *latency.Experts, hostLink float64) erro
 	return nil
 }
 
-func aboutExperts(e *latency.Experts, curve work.Routing) string {
+func describeExperts(e *latency.Experts, curve work.Routing) string {
 	text := "the routing curve " + curve.String()
 	if e.Recorded() != nil {
 		text = "the recorded ids"
@@ -81,16 +81,16 @@ func aboutExperts(e *latency.Experts, curve work.Routing) string {
 	return text
 }
 
-// readShares returns the routing probabilities from a profile file, or from others if path is "".
-func readShares(x work.Mixture, path string, others *latency.RoutingProfile) (*latency.RoutingProfile, error) {
+// readRoutingProfile returns the routing probabilities from a profile file, or from others if path is "".
+func readRoutingProfile(mixture work.Mixture, path string, fallback *latency.RoutingProfile) (*latency.RoutingProfile, error) {
 	if path == "" {
-		return x.Probabilities(others)
+		return mixture.Probabilities(fallback)
 	}
-	var s latency.RoutingProfile
-	if err := readJSON(path, &s, `{"prefill": [[5, 3, 1, 1]], "decode": [[4, 4, 2, 0]]}`); err != nil {
+	var profile latency.RoutingProfile
+	if err := readJSON(path, &profile, `{"prefill": [[5, 3, 1, 1]], "decode": [[4, 4, 2, 0]]}`); err != nil {
 		return nil, err
 	}
-	return x.Probabilities(&s)
+	return mixture.Probabilities(&profile)
 }
 
 // nullInList matches null array elements, which encoding/json silently reads as 0.
@@ -106,15 +106,15 @@ func readJSON(path string, into any, example string) error {
 	if len(bytes.TrimSpace(text)) == 0 {
 		return usererr.New("the file is empty").Remedy("Write JSON such as %s", example)
 	}
-	d := json.NewDecoder(bytes.NewReader(text))
-	d.DisallowUnknownFields()
+	decoder := json.NewDecoder(bytes.NewReader(text))
+	decoder.DisallowUnknownFields()
 	withExample := func(err error) error { return usererr.Of(err).Remedy("Write JSON such as %s", example) }
 	atOffset := func(offset int64, err error) error {
 		line := 1 + bytes.Count(text[:min(int(offset), len(text))], []byte("\n"))
 		return invalid.OnLine(line, withExample(err))
 	}
 
-	err = jsonfield.Named(d.Decode(into), text, into)
+	err = jsonfield.Named(decoder.Decode(into), text, into)
 	if e, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
 		return atOffset(e.Offset, usererr.New("%s cannot be a JSON %s", cmp.Or(e.Field, "the file"), e.Value))
 	}
@@ -125,8 +125,8 @@ func readJSON(path string, into any, example string) error {
 		return withExample(jsonfield.Explain(err))
 	}
 
-	if at := nullInList.FindIndex(text); at != nil {
-		return atOffset(int64(at[1]), usererr.New("a list has null in it"))
+	if loc := nullInList.FindIndex(text); loc != nil {
+		return atOffset(int64(loc[1]), usererr.New("a list has null in it"))
 	}
 	return nil
 }

@@ -13,57 +13,57 @@ import (
 	"github.com/reprise-sim/reprise/latency/work"
 )
 
-// withMXFP8 is the value of latency.moe_backend that also quantises the activations.
-const withMXFP8 = "trtllm_mxfp8"
+// mxfp8Backend is the value of latency.moe_backend that also quantises the activations.
+const mxfp8Backend = "trtllm_mxfp8"
 
 // quantizesActivations reports whether a server on data-centre Blackwell multiplies mxfp4 experts by fp8
 // activations. TensorRT-LLM always does (ModelConfig.get_mxfp4_quant_algo), and SGLang unless it is told
 // otherwise (flashinfer_mxfp4_moe_precision). vLLM needs a flag for gpt-oss only (fused_moe/oracle/mxfp4.py).
 func quantizesActivations(s latency.Settings, d latency.Deployment, m *arch.Model) bool {
-	engine, _, _ := strings.Cut(presetOf(s, d), "-")
+	engine, _, _ := strings.Cut(enginePreset(s, d), "-")
 	switch s.MoEBackend {
 	case "":
 		return engine == "trtllm" || engine == "sglang" || m.Type != "gpt_oss"
 	case "trtllm":
 		return engine == "trtllm"
 	}
-	return s.MoEBackend == withMXFP8
+	return s.MoEBackend == mxfp8Backend
 }
 
 // applyCurrentSGLang lowers the factors where SGLang 1.0 is faster than the versions in the calibration.
-func applyCurrentSGLang(s latency.Settings, d latency.Deployment, made *roofline.Setup) {
-	if v := findServer(d); v == nil || v.rules != "sglang-1.0" || made.Engine.Name != "sglang" {
+func applyCurrentSGLang(s latency.Settings, d latency.Deployment, setup *roofline.Setup) {
+	if defaults := findServerDefaults(d); defaults == nil || defaults.ruleSet != "sglang-1.0" || setup.Engine.Name != "sglang" {
 		return
 	}
-	f := &made.Factors
+	factors := &setup.Factors
 	// All passes of the draft model run in one CUDA graph, which the host prepares while the GPU verifies
 	// (EAGLEDraftCudaGraphRunner). So only the verification pays the host's time.
 	eager := s.GraphTokens != nil && *s.GraphTokens == 0
 	isEagle := d.Draft.Method == "eagle" || d.Draft.Method == "mtp"
 	if isEagle && !eager && !d.Serial {
-		f[roofline.Drafting] /= float64(1 + d.Draft.Tokens)
+		factors[roofline.Drafting] /= float64(1 + d.Draft.Tokens)
 	}
 	// Triton's kernel has tuned down projections with TMA there, and sums the experts in CUDA
 	// (triton_utils/fused_moe.py). It is taken to reach the speed of its table.
-	if made.GPU.Generation == "hopper" && made.Deployment.Weights[arch.Experts] == precision.FP8Block {
-		f[roofline.Experts] = min(f[roofline.Experts], 1)
-		f[roofline.ExpertSorting] = min(f[roofline.ExpertSorting], 1)
+	if setup.GPU.Generation == "hopper" && setup.Deployment.Weights[arch.Experts] == precision.FP8Block {
+		factors[roofline.Experts] = min(factors[roofline.Experts], 1)
+		factors[roofline.ExpertSorting] = min(factors[roofline.ExpertSorting], 1)
 	}
 }
 
 // promptGraphTokens returns [roofline.Setup.PromptGraphTokens].
-func promptGraphTokens(s latency.Settings, d latency.Deployment, made *roofline.Setup) *int {
-	v := findServer(d)
-	breakable := v != nil && v.breakable && made.Engine.Name == "sglang"
+func promptGraphTokens(s latency.Settings, d latency.Deployment, setup *roofline.Setup) *int {
+	defaults := findServerDefaults(d)
+	breakable := defaults != nil && defaults.hasBreakableGraphs && setup.Engine.Name == "sglang"
 	allOff := s.PromptGraphTokens == nil && s.GraphTokens != nil && *s.GraphTokens == 0
 	switch {
-	case made.Engine.Piecewise:
+	case setup.Engine.Piecewise:
 		return s.PromptGraphTokens
-	case !breakable, allOff, d.Unchunked, !capturesLayout(made), !capturesModel(made):
+	case !breakable, allOff, d.Unchunked, !capturesLayout(setup), !capturesModel(setup):
 		return nil
 	}
 	tokens := math.MaxInt32 // the graphs go up to chunked_prefill_size, and so hold every pass
-	if anyLayer(made.Deployment.Model, func(a *arch.Attention) bool { return a.Latent != nil }) {
+	if anyLayer(setup.Deployment.Model, func(a *arch.Attention) bool { return a.Latent != nil }) {
 		tokens = latentGraphTokens
 	}
 	if s.PromptGraphTokens != nil {
@@ -109,6 +109,6 @@ func capturesModel(s *roofline.Setup) bool {
 	return m.Vision.Hidden == 0 || listed || m.Vision.Family == "kimi_k25"
 }
 
-func anyLayer(m *arch.Model, is func(*arch.Attention) bool) bool {
-	return slices.ContainsFunc(m.Layers, func(l arch.Layer) bool { return is(&l.Attention) })
+func anyLayer(m *arch.Model, matches func(*arch.Attention) bool) bool {
+	return slices.ContainsFunc(m.Layers, func(l arch.Layer) bool { return matches(&l.Attention) })
 }

@@ -26,7 +26,7 @@ func (l *Loader) GPU(name string) (hardware.GPU, error) {
 	if l == nil {
 		return GPU(name)
 	}
-	return once(&l.gpus, name, GPU)
+	return loadOnce(&l.gpus, name, GPU)
 }
 
 // Model is [Model], once for each name. The caller must not modify the model.
@@ -34,16 +34,16 @@ func (l *Loader) Model(name string) (*arch.Model, error) {
 	if l == nil {
 		return Model(name)
 	}
-	return once(&l.models, name, Model)
+	return loadOnce(&l.models, name, Model)
 }
 
-// once returns what load returned for the first call with this name.
-func once[T any](loaded *sync.Map, name string, load func(string) (T, error)) (T, error) {
-	first, ok := loaded.Load(name)
+// loadOnce returns what load returned for the first call with this name.
+func loadOnce[T any](loaded *sync.Map, name string, load func(string) (T, error)) (T, error) {
+	result, ok := loaded.Load(name)
 	if !ok {
-		first, _ = loaded.LoadOrStore(name, sync.OnceValues(func() (T, error) { return load(name) }))
+		result, _ = loaded.LoadOrStore(name, sync.OnceValues(func() (T, error) { return load(name) }))
 	}
-	return first.(func() (T, error))()
+	return result.(func() (T, error))()
 }
 
 // NewFor is [latency.NewFor].
@@ -69,30 +69,34 @@ func (l *Loader) NewFor(s latency.Settings, d latency.Deployment) (latency.Model
 	return latency.Scale(m, s.Speedup, s.DecodeSpeedup)
 }
 
-// anew is the Loader that keeps nothing.
-var anew *Loader
+// uncachedLoader is the Loader that keeps nothing.
+var uncachedLoader *Loader
 
 // Deployment returns the language model with its configured parallel layout and formats.
 func Deployment(s latency.Settings, d latency.Deployment) (*work.Deployment, error) {
-	return anew.Deployment(s, d)
+	return uncachedLoader.Deployment(s, d)
 }
 
 // Setup resolves settings to the inputs of a roofline model.
-func Setup(s latency.Settings, d latency.Deployment) (roofline.Setup, error) { return anew.Setup(s, d) }
+func Setup(s latency.Settings, d latency.Deployment) (roofline.Setup, error) {
+	return uncachedLoader.Setup(s, d)
+}
 
 // Choose fills the zero fields of set as the deployment's server does on the GPU. They
 // stay zero if its defaults do not depend on the GPU.
 func Choose(s latency.Settings, d latency.Deployment, set capacity.Settings) (Choice, error) {
-	return anew.Choose(s, d, set)
+	return uncachedLoader.Choose(s, d, set)
 }
 
 // Memory returns the memory breakdown and KV block count of a rank. It uses the same latency
-// settings as [Setup] and the engine limits in m. The backend determines m.Rule and m.Scheme.
+// settings as [Setup] and the engine limits in memory. The backend determines memory.Rule and memory.Scheme.
 // If the model does not fit, the cause of the error is a [*capacity.Shortage].
-func Memory(s latency.Settings, d latency.Deployment, m capacity.Settings) (capacity.Breakdown, error) {
-	return anew.Memory(s, d, m)
+func Memory(s latency.Settings, d latency.Deployment, memory capacity.Settings) (capacity.Breakdown, error) {
+	return uncachedLoader.Memory(s, d, memory)
 }
 
 // AssumesDeepEP reports whether the settings leave the method open, and Reprise takes DeepEP although
 // the server needs a flag for it.
-func AssumesDeepEP(s latency.Settings, d latency.Deployment) bool { return anew.AssumesDeepEP(s, d) }
+func AssumesDeepEP(s latency.Settings, d latency.Deployment) bool {
+	return uncachedLoader.AssumesDeepEP(s, d)
+}

@@ -11,26 +11,26 @@ import (
 )
 
 // Memory is [Memory] on the loaded GPU and model.
-func (l *Loader) Memory(s latency.Settings, d latency.Deployment, m capacity.Settings) (capacity.Breakdown, error) {
-	gpu, spread, err := l.place(s, d)
+func (l *Loader) Memory(s latency.Settings, d latency.Deployment, memory capacity.Settings) (capacity.Breakdown, error) {
+	gpu, deployment, err := l.resolveHardware(s, d)
 	if err != nil {
 		return capacity.Breakdown{}, err
 	}
-	m.Drafter = spread.Drafter(d.Draft)
-	m.WholeEncoder = s.EncoderMode == "data"
-	switch v := findServer(d); {
-	case v != nil:
-		v.on(&gpu, m.Connector).reserve(&m, s, d, spread, &gpu)
+	memory.Drafter = deployment.Drafter(d.Draft)
+	memory.WholeEncoder = s.EncoderMode == "data"
+	switch defaults := findServerDefaults(d); {
+	case defaults != nil:
+		defaults.forGPU(&gpu, memory.Connector).applyMemoryRules(&memory, s, d, deployment, &gpu)
 	case d.Backend == "trtllm":
-		m.Rule = capacity.OfFree
+		memory.Rule = capacity.OfFree
 	case d.Backend == "sglang":
-		m.Rule = capacity.Static
+		memory.Rule = capacity.Static
 	}
 	// SGLang 1.0 has no window pool for Gemma 3 under FlashAttention 3, its default on Hopper.
-	if spread.Model.Type == "gemma3" && gpu.Generation == "hopper" {
-		m.Pools.WindowRatio = 0
+	if deployment.Model.Type == "gemma3" && gpu.Generation == "hopper" {
+		memory.Pools.WindowRatio = 0
 	}
-	b, err := capacity.Plan(spread, &gpu, m)
+	b, err := capacity.Plan(deployment, &gpu, memory)
 	if err != nil {
 		return b, invalid.Setting("gpu", s.GPU, usererr.Of(err))
 	}

@@ -44,12 +44,12 @@ func ModelAs(name, family string) (*arch.Model, error) {
 	if isConfig || family != "" {
 		return readConfig(name, family)
 	}
-	return lookUp(name)
+	return lookUpModel(name)
 }
 
-// lookUp finds a model by its name. The built-in catalogue's names and published ids mean the same on every
+// lookUpModel finds a model by its name. The built-in catalogue's names and published ids mean the same on every
 // machine, unless the user has added such a repository. Any other id is looked for in the cache first.
-func lookUp(name string) (*arch.Model, error) {
+func lookUpModel(name string) (*arch.Model, error) {
 	if id, revision := hub.CutRevision(name); revision != "" {
 		files := hub.Cached(name)
 		if files == nil {
@@ -58,24 +58,24 @@ func lookUp(name string) (*arch.Model, error) {
 		}
 		return checkpoint.Read(name, "", files)
 	}
-	builtIn, unknown := arch.Find(name)
-	if unknown == nil && !hub.IsID(name) {
+	builtIn, builtInErr := arch.Find(name)
+	if builtInErr == nil && !hub.IsID(name) {
 		return builtIn, nil
 	}
 	added, err := AddedModels(ModelsFile())
-	if i := slices.IndexFunc(added, named(name)); i >= 0 {
+	if i := slices.IndexFunc(added, hasName(name)); i >= 0 {
 		return added[i], nil
 	}
 	files := hub.Cached(name)
-	if unknown == nil && (files == nil || hub.IsPublished(name)) {
+	if builtInErr == nil && (files == nil || hub.IsPublished(name)) {
 		return builtIn, nil
 	}
-	if unknown != nil && (err != nil || modelname.NotCovered(name) != "") {
-		return nil, cmp.Or(err, unknown)
+	if builtInErr != nil && (err != nil || modelname.NotCovered(name) != "") {
+		return nil, cmp.Or(err, builtInErr)
 	}
 	if files != nil {
 		m, err := checkpoint.Read(name, "", files)
-		if err == nil && checkpoint.LacksFormat(m) && unknown == nil { // its name gives the format
+		if err == nil && checkpoint.LacksFormat(m) && builtInErr == nil { // its name gives the format
 			return builtIn, nil
 		}
 		if err == nil && checkpoint.LacksFormat(m) {
@@ -93,10 +93,10 @@ func lookUp(name string) (*arch.Model, error) {
 	if spelling, _ := arch.Match(name); spelling != "" {
 		return arch.Find(spelling)
 	}
-	return nil, unknown
+	return nil, builtInErr
 }
 
-func named(name string) func(*arch.Model) bool {
+func hasName(name string) func(*arch.Model) bool {
 	return func(m *arch.Model) bool { return strings.EqualFold(m.Name, name) }
 }
 
@@ -107,8 +107,8 @@ func readConfig(path, family string) (*arch.Model, error) {
 		return nil, err
 	}
 	title := strings.TrimSuffix(filepath.Base(path), filepath.Ext(path))
-	if whole, err := filepath.Abs(path); err == nil && strings.EqualFold(title, "config") {
-		title = filepath.Base(filepath.Dir(whole))
+	if absPath, err := filepath.Abs(path); err == nil && strings.EqualFold(title, "config") {
+		title = filepath.Base(filepath.Dir(absPath))
 	}
 	m, err := arch.ReadConfigAs(path, title, strings.ToLower(family), bytes.NewReader(text))
 	if info, _ := input.Stat(path); err == nil && info != nil && !info.Mode().IsRegular() { // the name of a pipe says nothing
@@ -159,34 +159,34 @@ func AddModel(path string, m *arch.Model) error {
 	isSame := func(other *arch.Model) bool {
 		return other.Name == m.Name && other.SameShape(m) && other.Weights == m.Weights
 	}
-	same := slices.IndexFunc(added, isSame)
-	repeats := m.Name == checkpoint.ID(m) && same >= 0 // a script may repeat a download
-	if repeats {
-		if m.CheckpointBytes == 0 || m.CheckpointBytes == added[same].CheckpointBytes {
+	sameIndex := slices.IndexFunc(added, isSame)
+	isRepeat := m.Name == checkpoint.ID(m) && sameIndex >= 0 // a script may repeat a download
+	if isRepeat {
+		if m.CheckpointBytes == 0 || m.CheckpointBytes == added[sameIndex].CheckpointBytes {
 			return nil
 		}
-		added[same].CheckpointBytes = m.CheckpointBytes
-		m = added[same]
-		added = slices.Delete(added, same, same+1)
+		added[sameIndex].CheckpointBytes = m.CheckpointBytes
+		m = added[sameIndex]
+		added = slices.Delete(added, sameIndex, sameIndex+1)
 	}
-	_, unknown := arch.Find(m.Name)
-	builtIn := unknown == nil && m.Name != checkpoint.ID(m)
-	if builtIn || slices.ContainsFunc(added, named(m.Name)) {
+	_, findErr := arch.Find(m.Name)
+	isBuiltIn := findErr == nil && m.Name != checkpoint.ID(m)
+	if isBuiltIn || slices.ContainsFunc(added, hasName(m.Name)) {
 		return usererr.New("the catalogue already has a model named %s", m.Name).Remedy("Choose another name with --name.")
 	}
-	old, _ := textfile.ReadFile(path) // AddedModels has reported any error except a missing file
-	text := bytes.NewBuffer(bytes.TrimSpace(old))
+	oldText, _ := textfile.ReadFile(path) // AddedModels has reported any error except a missing file
+	text := bytes.NewBuffer(bytes.TrimSpace(oldText))
 	header, rows := m.Rows()
-	if columns := strings.Join(header, ","); repeats || !bytes.Contains(old, []byte(columns)) {
+	if columns := strings.Join(header, ","); isRepeat || !bytes.Contains(oldText, []byte(columns)) {
 		if text.Len() > 0 {
-			if err := os.WriteFile(path+".bak", old, 0o666); err != nil {
+			if err := os.WriteFile(path+".bak", oldText, 0o666); err != nil {
 				return err
 			}
 		}
 		text = bytes.NewBufferString(columns)
 		for _, earlier := range slices.Backward(added) {
-			_, kept := earlier.Rows()
-			rows = append(kept, rows...)
+			_, earlierRows := earlier.Rows()
+			rows = append(earlierRows, rows...)
 		}
 	}
 	text.WriteByte('\n')

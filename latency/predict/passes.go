@@ -7,9 +7,9 @@ import (
 	"github.com/reprise-sim/reprise/latency/roofline"
 )
 
-// newPasses builds a model from measured passes. Outside their range it falls back to the roofline,
+// newPassTable builds a model from measured passes. Outside their range it falls back to the roofline,
 // if one is configured.
-func (l *Loader) newPasses(s latency.Settings, d latency.Deployment) (latency.Model, error) {
+func (l *Loader) newPassTable(s latency.Settings, d latency.Deployment) (latency.Model, error) {
 	f, err := input.Open(s.Path)
 	if err != nil {
 		return nil, settingError("path", s.Path, err)

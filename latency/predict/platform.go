@@ -12,41 +12,41 @@ import (
 	"github.com/reprise-sim/reprise/latency/work"
 )
 
-// on returns the server's defaults on a device. The extensible KV cache requires CUDA or ROCm. With a
+// forGPU returns the server's defaults on a device. The extensible KV cache requires CUDA or ROCm. With a
 // connector such as NIXL it also requires an IMEX channel, which NVL72 racks have (vLLM 0.35,
 // VllmConfig._resolve_extensible_kv_cache).
-func (v server) on(g *hardware.GPU, connector bool) *server {
-	rack := g.Generation == "blackwell" && g.Domain > nodeGPUs
+func (v serverDefaults) forGPU(gpu *hardware.GPU, connector bool) *serverDefaults {
+	rack := gpu.Generation == "blackwell" && gpu.Domain > gpusPerNode
 	lacksIMEX := connector && !rack
-	lacksCUDAOrROCm := slices.Contains([]string{"tpu", "gaudi", "xe2"}, g.Generation)
-	if v.rule == capacity.Measured && (lacksIMEX || lacksCUDAOrROCm) {
-		v.rule, v.utilization = capacity.OfAll, vllmUtilization
+	lacksCUDAOrROCm := slices.Contains([]string{"tpu", "gaudi", "xe2"}, gpu.Generation)
+	if v.memoryRule == capacity.Measured && (lacksIMEX || lacksCUDAOrROCm) {
+		v.memoryRule, v.utilization = capacity.OfAll, vllmUtilization
 	}
 	return &v
 }
 
-// margin returns [capacity.Settings.MarginBytes], which is larger under ROCm (KV_CACHE_MARGIN_FLOOR_BYTES).
-func (v *server) margin(g *hardware.GPU) float64 {
+// marginBytes returns [capacity.Settings.MarginBytes], which is larger under ROCm (KV_CACHE_MARGIN_FLOOR_BYTES).
+func (v *serverDefaults) marginBytes(gpu *hardware.GPU) float64 {
 	switch {
-	case v.rule != capacity.Measured || !strings.HasPrefix(g.Generation, "cdna"):
+	case v.memoryRule != capacity.Measured || !strings.HasPrefix(gpu.Generation, "cdna"):
 		return 0
-	case v.rules == "vllm-0.35":
+	case v.ruleSet == "vllm-0.35":
 		return 3 << 30
 	}
 	return 2 << 30
 }
 
-// old reports whether the settings name the preset of an old version of vLLM.
-func (v *server) old(s latency.Settings) bool {
+// usesOldPreset reports whether the settings name the preset of an old version of vLLM.
+func (v *serverDefaults) usesOldPreset(s latency.Settings) bool {
 	return v.backend == "vllm" && (s.Engine == "vllm-0.12" || s.Engine == "vllm-0.8")
 }
 
-// sglangPage returns SGLang's default page size (arg_groups/model_overrides, get_default_attn_backend and
+// sglangPageSize returns SGLang's default page size (arg_groups/model_overrides, get_default_attn_backend and
 // _mla_backend_page_constraints). On Blackwell, TensorRT-LLM's kernels need pages; they take no heads that
 // are wider than 256.
-func sglangPage(m *arch.Model, g *hardware.GPU) int {
+func sglangPageSize(m *arch.Model, gpu *hardware.GPU) int {
 	page := 1
-	if g.Generation == "blackwell" {
+	if gpu.Generation == "blackwell" {
 		page = 64
 	}
 	for i := range m.Layers {
@@ -64,10 +64,10 @@ func sglangPage(m *arch.Model, g *hardware.GPU) int {
 	return page
 }
 
-// visionShare returns the factor on SGLang's default memory share that leaves room for images
+// visionMemoryFactor returns the factor on SGLang's default memory share that leaves room for images
 // (adjust_mem_fraction_for_vlm). It does not find the depth in Qwen's and GLM's configs, and turns images
 // off for Gemma 3 and Llama 4.
-func visionShare(m *arch.Model) float64 {
+func visionMemoryFactor(m *arch.Model) float64 {
 	const usualLayers, usualHidden = 24, 1024
 	v := m.Vision
 	if v.Hidden == 0 || m.Type == "gemma3" || m.Type == "llama4" {
@@ -80,24 +80,24 @@ func visionShare(m *arch.Model) float64 {
 	return 0.95 * min(max(1-float64(0.1*(ratio-1)), 0.8), 1.05)
 }
 
-// attentionBlock adapts vLLM's default block size to the attention backend that it selects
+// attentionBlockSize adapts vLLM's default block size to the attention backend that it selects
 // (vLLM 0.32 and 0.35: _get_backend_priorities of each platform, get_preferred_block_size).
-func attentionBlock(block int, d *work.Deployment, g *hardware.GPU) int {
+func attentionBlockSize(blockSize int, d *work.Deployment, gpu *hardware.GPU) int {
 	mla := slices.ContainsFunc(d.Model.Layers, func(l arch.Layer) bool { return l.Attention.Latent != nil })
 	sparse := slices.ContainsFunc(d.Model.Layers, func(l arch.Layer) bool { return l.Attention.Index != nil })
-	switch rocm := strings.HasPrefix(g.Generation, "cdna"); {
+	switch rocm := strings.HasPrefix(gpu.Generation, "cdna"); {
 	case rocm && d.Model.Type == "gpt_oss": // attention sinks need AITER's unified attention
 		return 64
 	case rocm && !mla: // ROCM_ATTN
 		return 16
 	case rocm:
-		return block
-	case g.Generation == "xe2" && !mla, // FlashAttention on XPU
+		return blockSize
+	case gpu.Generation == "xe2" && !mla, // FlashAttention on XPU
 		mla && sparse, // the indexer's cache
-		mla && g.Generation == "hopper" && d.Cache.Name == precision.FP8.Name: // FlashMLA
-		return max(block, 64)
-	case mla && g.Generation == "blackwell": // FlashInfer MLA
-		return max(block, 32)
+		mla && gpu.Generation == "hopper" && d.Cache.Name == precision.FP8.Name: // FlashMLA
+		return max(blockSize, 64)
+	case mla && gpu.Generation == "blackwell": // FlashInfer MLA
+		return max(blockSize, 32)
 	}
-	return block
+	return blockSize
 }

@@ -18,17 +18,17 @@ const (
 	excludesCompileSince = 36 // monitor_torch_compile
 )
 
-// reserve fills in how the server divides the memory of a GPU. It plans for a first start, since a new container
+// applyMemoryRules fills in how the server divides the memory of a GPU. It plans for a first start, since a new container
 // has no compile cache.
-func (v *server) reserve(m *capacity.Settings, s latency.Settings, d latency.Deployment, w *work.Deployment, g *hardware.GPU) {
-	m.Rule = v.rule
-	m.Scheme = v.scheme
-	m.MarginBytes = v.margin(g)
+func (v *serverDefaults) applyMemoryRules(memory *capacity.Settings, s latency.Settings, d latency.Deployment, w *work.Deployment, gpu *hardware.GPU) {
+	memory.Rule = v.memoryRule
+	memory.Scheme = v.cacheScheme
+	memory.MarginBytes = v.marginBytes(gpu)
 	isVLLM := v.backend == "vllm"
-	version := cmp.Or(support.VLLMVersion(d.Version, s.Engine), support.VLLMVersion("", v.rules))
+	version := cmp.Or(support.VLLMVersion(d.Version, s.Engine), support.VLLMVersion("", v.ruleSet))
 	eager := s.GraphTokens != nil && *s.GraphTokens == 0 || s.Engine == "vllm-eager"
 	takesImages := w.Model.Vision.Hidden > 0 // its embedding runs outside the compiled graph
-	m.Fused = isVLLM && version >= fusesSince
-	m.Compiles = m.Fused && version < excludesCompileSince && !eager && !takesImages
-	m.Graphs = isVLLM && version >= countsGraphsSince && !eager
+	memory.Fused = isVLLM && version >= fusesSince
+	memory.Compiles = memory.Fused && version < excludesCompileSince && !eager && !takesImages
+	memory.Graphs = isVLLM && version >= countsGraphsSince && !eager
 }

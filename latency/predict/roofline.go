@@ -20,8 +20,8 @@ func init() {
 	latency.Register("roofline", latency.Kind{
 		About: "from a GPU and a language model: FLOPs and bytes of every operator at the speed of measured kernels, and the engine's own time",
 		Keys:  hardwareKeys,
-		Check: checkHardware,
-		New:   anew.newRoofline,
+		Check: validateHardware,
+		New:   uncachedLoader.newRoofline,
 	})
 }
 
@@ -33,34 +33,34 @@ func (l *Loader) newRoofline(s latency.Settings, d latency.Deployment) (latency.
 	return roofline.New(setup)
 }
 
-// checkHardware validates the hardwareKeys.
-func checkHardware(s latency.Settings, p *setting.Problems) {
+// validateHardware validates the hardwareKeys.
+func validateHardware(s latency.Settings, problems *setting.Problems) {
 	if s.GPU == "" {
-		p.Add(invalid.Setting("gpu", notSet, missingGPU()))
+		problems.Add(invalid.Setting("gpu", notSet, missingGPU()))
 	}
 	if s.ModelName == "" {
-		p.Add(invalid.Setting("model_name", notSet, missingModel()))
+		problems.Add(invalid.Setting("model_name", notSet, missingModel()))
 	}
-	checkOptions(s, p)
+	validateOptions(s, problems)
 }
 
-// checkOptions validates the optional hardwareKeys.
-func checkOptions(s latency.Settings, p *setting.Problems) {
-	p.Under("experts", s.Experts.Validate())
-	checkExchange(s, p)
-	_, known := routings[s.Routing]
-	p.Check(known, "routing", s.Routing, "recorded, random or uniform")
-	p.Check(slices.Contains([]string{"", "auto", "engine", "off"}, s.Calibration), "calibration", s.Calibration, "auto, engine or off")
-	p.Check(slices.Contains([]string{"", "trtllm", withMXFP8, "cutlass", "triton", "marlin"}, s.MoEBackend),
+// validateOptions validates the optional hardwareKeys.
+func validateOptions(s latency.Settings, problems *setting.Problems) {
+	problems.Under("experts", s.Experts.Validate())
+	validateExchange(s, problems)
+	_, known := routingsByName[s.Routing]
+	problems.Check(known, "routing", s.Routing, "recorded, random or uniform")
+	problems.Check(slices.Contains([]string{"", "auto", "engine", "off"}, s.Calibration), "calibration", s.Calibration, "auto, engine or off")
+	problems.Check(slices.Contains([]string{"", "trtllm", mxfp8Backend, "cutlass", "triton", "marlin"}, s.MoEBackend),
 		"moe_backend", s.MoEBackend, "trtllm, trtllm_mxfp8, cutlass, triton or marlin")
-	p.Check(slices.Contains([]string{"", "marlin", "awq"}, s.LinearBackend), "linear_backend", s.LinearBackend, "marlin or awq")
+	problems.Check(slices.Contains([]string{"", "marlin", "awq"}, s.LinearBackend), "linear_backend", s.LinearBackend, "marlin or awq")
 	if n := s.GraphTokens; n != nil {
-		p.Check(*n >= 0 && *n <= 1<<20, "max_cudagraph_capture_size", *n, "from 0 to 1,048,576 tokens")
+		problems.Check(*n >= 0 && *n <= 1<<20, "max_cudagraph_capture_size", *n, "from 0 to 1,048,576 tokens")
 	}
 	if s.PromptGraphTokens != nil {
 		n := *s.PromptGraphTokens
-		p.Check(n >= 0 && n <= 1<<20, "max_prefill_cudagraph_size", n, "from 0 to 1,048,576 tokens")
+		problems.Check(n >= 0 && n <= 1<<20, "max_prefill_cudagraph_size", n, "from 0 to 1,048,576 tokens")
 	}
-	p.Check(s.Pipeline >= 0, "pipeline_parallel_size", s.Pipeline, "at least 1")
-	p.Check(s.ExpertGPUs >= 0, "expert_parallel_size", s.ExpertGPUs, "at least 1")
+	problems.Check(s.Pipeline >= 0, "pipeline_parallel_size", s.Pipeline, "at least 1")
+	problems.Check(s.ExpertGPUs >= 0, "expert_parallel_size", s.ExpertGPUs, "at least 1")
 }

@@ -33,19 +33,19 @@ func GPU(name string) (hardware.GPU, error) {
 	if err != nil {
 		return hardware.GPU{}, err
 	}
-	list, err := hardware.ReadCSV(name, text)
+	gpus, err := hardware.ReadCSV(name, text)
 	if err != nil {
 		return hardware.GPU{}, err
 	}
-	if len(list) != 1 {
-		return hardware.GPU{}, usererr.New("the file %s must describe one GPU, but describes %d", name, len(list)).
+	if len(gpus) != 1 {
+		return hardware.GPU{}, usererr.New("the file %s must describe one GPU, but describes %d", name, len(gpus)).
 			Remedy("For an example, run: reprise catalog gpus h100-sxm --csv")
 	}
-	if known := hardware.Generations(); !slices.Contains(known, list[0].Generation) {
-		return hardware.GPU{}, usererr.Invalid("the column generation", list[0].Generation, usererr.Or(known)).At(name).
+	if known := hardware.Generations(); !slices.Contains(known, gpus[0].Generation) {
+		return hardware.GPU{}, usererr.Invalid("the column generation", gpus[0].Generation, usererr.Or(known)).At(name).
 			Remedy("Name the generation whose kernels the GPU runs.")
 	}
-	return list[0], nil
+	return gpus[0], nil
 }
 
 // Deployment is [Deployment] on the loaded GPU and model.
@@ -54,59 +54,59 @@ func (l *Loader) Deployment(s latency.Settings, d latency.Deployment) (*work.Dep
 	if err != nil {
 		return nil, settingError("model_name", s.ModelName, err)
 	}
-	if err := checkSize(m, s); err != nil {
+	if err := validateCheckpointSize(m, s); err != nil {
 		return nil, err
 	}
 	if d.Backend == "vllm" && m.Type == "bailing_hybrid" { // bailing_moe_v3.py of vLLM 0.36 does not read the flag
 		s.StateCache = ""
 	}
-	spread := work.Deployment{Model: served(m, s), Layout: layout(s, d), Weights: m.Weights}
+	deployment := work.Deployment{Model: withServerFlags(m, s), Layout: parallelLayout(s, d), Weights: m.Weights}
 	if s.Weights != "" {
-		spread.Weights, err = arch.ParseWeights(s.Weights)
+		deployment.Weights, err = arch.ParseWeights(s.Weights)
 		if err != nil {
 			return nil, settingError("weights", s.Weights, err)
 		}
 	}
 	gpu, _ := l.GPU(s.GPU) // the GPU is optional here
-	hasFP8Kernel := gpu.Generation == "blackwell" && m.MoE() && spread.Weights[arch.Experts] == precision.MXFP4
+	hasFP8Kernel := gpu.Generation == "blackwell" && m.MoE() && deployment.Weights[arch.Experts] == precision.MXFP4
 	if hasFP8Kernel && quantizesActivations(s, d, m) {
-		spread.Weights[arch.Experts] = precision.MXFP4FP8
+		deployment.Weights[arch.Experts] = precision.MXFP4FP8
 	}
-	spread.Cache, err = cacheFormat(s.KVCache, d.Backend, &spread, &gpu)
+	deployment.Cache, err = cacheFormat(s.KVCache, d.Backend, &deployment, &gpu)
 	if err != nil {
 		return nil, settingError("kv_cache_dtype", s.KVCache, err)
 	}
 	if support.NeedsFloat32(d.Backend, m, &gpu) {
-		widen(&spread)
+		widenToFP32(&deployment)
 	}
-	spread.Routing = routings[s.Routing]
-	if err := chooseExchange(&spread, s, d, &gpu); err != nil {
+	deployment.Routing = routingsByName[s.Routing]
+	if err := chooseExchange(&deployment, s, d, &gpu); err != nil {
 		return nil, err
 	}
-	chooseDivision(&spread, d, &gpu)
-	made, err := work.New(spread)
+	chooseContextSharding(&deployment, d, &gpu)
+	built, err := work.New(deployment)
 	if err != nil {
 		return nil, settingError("model_name", s.ModelName, err)
 	}
-	return made, placeExperts(made, s.Experts, gpu.Host)
+	return built, placeExperts(built, s.Experts, gpu.Host)
 }
 
-// checkSize refuses a size of the checkpoint that the model cannot have, such as one in GB.
-func checkSize(m *arch.Model, s latency.Settings) error {
+// validateCheckpointSize refuses a size of the checkpoint that the model cannot have, such as one in GB.
+func validateCheckpointSize(m *arch.Model, s latency.Settings) error {
 	size := cmp.Or(s.CheckpointBytes, m.CheckpointBytes)
 	if size == 0 {
 		return nil
 	}
-	if least, most := checkpoint.Sizes(m); size < least || size > most {
-		valid := fmt.Sprintf("from %s to %s bytes for %s", human.Count(float64(least)), human.Count(float64(most)), m.Name)
+	if minBytes, maxBytes := checkpoint.Sizes(m); size < minBytes || size > maxBytes {
+		valid := fmt.Sprintf("from %s to %s bytes for %s", human.Count(float64(minBytes)), human.Count(float64(maxBytes)), m.Name)
 		return invalid.Setting("checkpoint_bytes", size, usererr.Invalid(usererr.This, size, valid).
 			Remedy("Give the size of all weight files in bytes, or remove the setting."))
 	}
 	return nil
 }
 
-// served returns the model as the server's flags change it.
-func served(m *arch.Model, s latency.Settings) *arch.Model {
+// withServerFlags returns the model as the server's flags change it.
+func withServerFlags(m *arch.Model, s latency.Settings) *arch.Model {
 	if s.Positions == 0 && !s.TextOnly && s.CheckpointBytes == 0 && s.StateCache == "" {
 		return m
 	}
@@ -130,21 +130,21 @@ func served(m *arch.Model, s latency.Settings) *arch.Model {
 	return &changed
 }
 
-// place resolves the GPU and the deployment.
-func (l *Loader) place(s latency.Settings, d latency.Deployment) (hardware.GPU, *work.Deployment, error) {
+// resolveHardware resolves the GPU and the deployment.
+func (l *Loader) resolveHardware(s latency.Settings, d latency.Deployment) (hardware.GPU, *work.Deployment, error) {
 	gpu, err := l.GPU(s.GPU)
 	if err != nil {
 		return gpu, nil, settingError("gpu", s.GPU, err)
 	}
-	spread, err := l.Deployment(s, d)
-	return gpu, spread, err
+	deployment, err := l.Deployment(s, d)
+	return gpu, deployment, err
 }
 
-// routings maps the values of latency.routing to routing curves.
-var routings = map[string]work.Routing{"": work.Recorded, "recorded": work.Recorded, "random": work.Random, "uniform": work.Uniform}
+// routingsByName maps the values of latency.routing to routing curves.
+var routingsByName = map[string]work.Routing{"": work.Recorded, "recorded": work.Recorded, "random": work.Random, "uniform": work.Uniform}
 
-// layout combines the parallelism settings of s and d.
-func layout(s latency.Settings, d latency.Deployment) work.Layout {
+// parallelLayout combines the parallelism settings of s and d.
+func parallelLayout(s latency.Settings, d latency.Deployment) work.Layout {
 	l := work.Layout{TP: d.TensorParallel, DP: d.DataParallel, PP: max(1, s.Pipeline), ExpertEP: max(1, s.ExpertGPUs)}
 	if d.DecodeContextParallel != 1 {
 		l.DCP = d.DecodeContextParallel
@@ -158,58 +158,58 @@ func layout(s latency.Settings, d latency.Deployment) work.Layout {
 
 // Setup is [Setup] on the loaded GPU and model.
 func (l *Loader) Setup(s latency.Settings, d latency.Deployment) (roofline.Setup, error) {
-	made := roofline.Setup{
+	setup := roofline.Setup{
 		Tables: kernel.BuiltIn(), Factors: roofline.Unit(), Draft: d.Draft,
 		TwoBatches: s.TwoBatches, Serial: d.Serial && s.HostUs == 0,
 	}
-	made.GraphTokens = s.GraphTokens
-	made.Unpadded = d.Unpadded
-	made.MoEBackend = strings.TrimSuffix(s.MoEBackend, "_mxfp8")
-	made.LinearBackend = s.LinearBackend
+	setup.GraphTokens = s.GraphTokens
+	setup.Unpadded = d.Unpadded
+	setup.MoEBackend = strings.TrimSuffix(s.MoEBackend, "_mxfp8")
+	setup.LinearBackend = s.LinearBackend
 	var err error
-	made.GPU, made.Deployment, err = l.place(s, d)
+	setup.GPU, setup.Deployment, err = l.resolveHardware(s, d)
 	if err != nil {
-		return made, err
+		return setup, err
 	}
-	if n := made.Deployment.Layout.GPUs(); n > 1 && made.GPU.Link == 0 {
+	if n := setup.Deployment.Layout.GPUs(); n > 1 && setup.GPU.Link == 0 {
 		noLink := usererr.New("the GPU %s has no link_gbps, which collectives over %d GPUs need", s.GPU, n).
 			Remedy("Give that column a value in the GPU's .csv file, or use one GPU for each instance.")
-		return made, invalid.Setting("gpu", s.GPU, noLink)
+		return setup, invalid.Setting("gpu", s.GPU, noLink)
 	}
-	name := s.Engine
-	if name == "" {
-		name = d.Backend
+	engineName := s.Engine
+	if engineName == "" {
+		engineName = d.Backend
 	}
-	made.Engine, err = roofline.FindEngine(name)
+	setup.Engine, err = roofline.FindEngine(engineName)
 	if err != nil {
-		return made, settingError("engine", name, err)
+		return setup, settingError("engine", engineName, err)
 	}
-	made.PromptGraphTokens = promptGraphTokens(s, d, &made)
+	setup.PromptGraphTokens = promptGraphTokens(s, d, &setup)
 	if s.Kernels != "" {
 		text, err := input.ReadFile(s.Kernels)
 		if err == nil {
-			made.Tables, err = made.Tables.Over(s.Kernels, text)
+			setup.Tables, err = setup.Tables.Over(s.Kernels, text)
 		}
 		if err != nil {
-			return made, settingError("kernels", s.Kernels, err)
+			return setup, settingError("kernels", s.Kernels, err)
 		}
 	}
 	if s.Calibration != "off" {
-		made.Calibrate(s.Calibration != "engine")
-		applyCurrentSGLang(s, d, &made)
+		setup.Calibrate(s.Calibration != "engine")
+		applyCurrentSGLang(s, d, &setup)
 	}
 	if us := s.RequestUs; us != nil {
-		made.FrontMs = *us / 1000
+		setup.FrontMs = *us / 1000
 	}
-	made.Front = front(s, &made)
-	return made, nil
+	setup.Front = frontEndFor(s, &setup)
+	return setup, nil
 }
 
-// front returns the front end with its time per prompt token, or nil if that is 0. A time per request
+// frontEndFor returns the front end with its time per prompt token, or nil if that is 0. A time per request
 // that the user states includes tokenizing.
-func front(s latency.Settings, made *roofline.Setup) *latency.Front {
-	f := roofline.Tokenizing(&made.Engine, &made.GPU)
-	f.Ms = made.FrontMs
+func frontEndFor(s latency.Settings, setup *roofline.Setup) *latency.Front {
+	f := roofline.Tokenizing(&setup.Engine, &setup.GPU)
+	f.Ms = setup.FrontMs
 	switch {
 	case s.PromptTokenUs != nil:
 		f.TokenMs = *s.PromptTokenUs / 1000

@@ -6,9 +6,9 @@ import (
 	"github.com/reprise-sim/reprise/latency/arch"
 )
 
-// sparseBlock returns the only block size that vLLM's kernels for a model's sparse attention
+// sparseBlockSize returns the only block size that vLLM's kernels for a model's sparse attention
 // support (get_supported_kernel_block_sizes of DeepSeek V4 and MiniMax M3), or 0.
-func sparseBlock(m *arch.Model, hopper bool) int {
+func sparseBlockSize(m *arch.Model, hopper bool) int {
 	for i := range m.Layers {
 		switch a := &m.Layers[i].Attention; {
 		case m.Type == "deepseek_v41" && hopper:

@@ -25,7 +25,7 @@ func TestSparseAndSharedCachesAreReadInPart(t *testing.T) {
 	} {
 		s, engine := latency.Defaults(), latency.Deployment{Backend: "vllm", Rules: "vllm-0.32", TensorParallel: 1, DataParallel: 1}
 		s.GPU, s.ModelName = "h200", c.model
-		_, d, err := anew.place(s, engine)
+		_, d, err := uncachedLoader.resolveHardware(s, engine)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -9,17 +9,17 @@ import (
 	"github.com/reprise-sim/reprise/latency/roofline"
 )
 
-// strict is a model of measured operators under latency.outside=error.
-type strict struct {
+// strictModel is a model of measured operators under latency.outside=error.
+type strictModel struct {
 	*roofline.Model
 	folder string
 }
 
-// check advances the ranks by later decode passes and fails if the tables miss any operator.
-func (s strict) check(later int, ranks ...latency.Pass) error {
+// checkCoverage advances the ranks by later decode passes and fails if the tables miss any operator.
+func (s strictModel) checkCoverage(numSteps int, ranks ...latency.Pass) error {
 	ranks = slices.Clone(ranks)
 	for i := range ranks {
-		ranks[i].Advance(int64(max(0, later)))
+		ranks[i].Advance(int64(max(0, numSteps)))
 	}
 	if p, operator := s.Unmeasured(ranks); p != nil {
 		return usererr.New("%s was not measured for a forward pass of %d prompt tokens after %d cached ones and %d decodes over %d tokens",
@@ -29,20 +29,20 @@ func (s strict) check(later int, ranks ...latency.Pass) error {
 	return nil
 }
 
-func (s strict) Cost(p *latency.Pass) (latency.Duration, error) {
+func (s strictModel) Cost(p *latency.Pass) (latency.Duration, error) {
 	d, err := s.Model.Cost(p)
-	return d, cmp.Or(err, s.check(0, *p))
+	return d, cmp.Or(err, s.checkCoverage(0, *p))
 }
 
-func (s strict) Step(ranks []latency.Pass) (latency.Duration, error) {
+func (s strictModel) Step(ranks []latency.Pass) (latency.Duration, error) {
 	d, err := s.Model.Step(ranks)
-	return d, cmp.Or(err, s.check(0, ranks...))
+	return d, cmp.Or(err, s.checkCoverage(0, ranks...))
 }
 
-func (s strict) Decodes(first *latency.Pass, dst []float64) error {
+func (s strictModel) Decodes(first *latency.Pass, dst []float64) error {
 	return s.StepDecodes([]latency.Pass{*first}, dst)
 }
 
-func (s strict) StepDecodes(first []latency.Pass, dst []float64) error {
-	return cmp.Or(s.check(0, first...), s.check(len(dst)-1, first...), s.Model.StepDecodes(first, dst))
+func (s strictModel) StepDecodes(first []latency.Pass, dst []float64) error {
+	return cmp.Or(s.checkCoverage(0, first...), s.checkCoverage(len(dst)-1, first...), s.Model.StepDecodes(first, dst))
 }

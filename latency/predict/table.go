@@ -17,30 +17,30 @@ func init() {
 	latency.Register("table", latency.Kind{
 		About: "from measurements: a folder of operators (the roofline fills the gaps) or a file of whole forward passes",
 		Keys:  append([]string{"path", "outside"}, hardwareKeys...),
-		Check: checkTable,
-		New:   anew.newTable,
+		Check: validateTable,
+		New:   uncachedLoader.newTable,
 	})
 }
 
-// checkTable validates the settings of the table model.
-func checkTable(s latency.Settings, p *setting.Problems) {
+// validateTable validates the settings of the table model.
+func validateTable(s latency.Settings, problems *setting.Problems) {
 	if s.Path == "" {
 		missing := usererr.Needs("the latency model table", "a folder of measured operators, or a file of measured forward passes")
-		p.Add(invalid.Setting("path", notSet, missing.Remedy("Add %s.", usererr.This.To("PATH"))))
+		problems.Add(invalid.Setting("path", notSet, missing.Remedy("Add %s.", usererr.This.To("PATH"))))
 	}
 
 	switch {
 	case s.GPU == "" && s.ModelName != "":
-		p.Add(invalid.Setting("gpu", s.GPU, missingGPU().Remedy("Or remove %s.", modelSetting)))
+		problems.Add(invalid.Setting("gpu", s.GPU, missingGPU().Remedy("Or remove %s.", modelSetting)))
 	case s.GPU != "" && s.ModelName == "":
-		p.Add(invalid.Setting("gpu", s.GPU, missingModel().Remedy("Or remove %s.", gpuSetting)))
+		problems.Add(invalid.Setting("gpu", s.GPU, missingModel().Remedy("Or remove %s.", gpuSetting)))
 	}
 
-	p.Check(slices.Contains([]string{"", "analytic", "clamp", "error"}, s.Outside), "outside", s.Outside, "analytic, clamp or error")
+	problems.Check(slices.Contains([]string{"", "analytic", "clamp", "error"}, s.Outside), "outside", s.Outside, "analytic, clamp or error")
 	if s.Outside == "analytic" && !Hardware(s) {
-		p.Add(invalid.Setting("outside", s.Outside, needsHardware(usererr.Words("the value analytic of %s", usererr.This))))
+		problems.Add(invalid.Setting("outside", s.Outside, needsHardware(usererr.Words("the value analytic of %s", usererr.This))))
 	}
-	checkOptions(s, p)
+	validateOptions(s, problems)
 }
 
 // newTable builds a model from measured operators (a folder) or passes (a file).
@@ -50,7 +50,7 @@ func (l *Loader) newTable(s latency.Settings, d latency.Deployment) (latency.Mod
 		return nil, settingError("path", s.Path, err)
 	}
 	if !info.IsDir() {
-		return l.newPasses(s, d)
+		return l.newPassTable(s, d)
 	}
 	if !Hardware(s) {
 		return nil, invalid.Setting("gpu", notSet, needsHardware("a folder of operator tables"))
@@ -59,7 +59,7 @@ func (l *Loader) newTable(s latency.Settings, d latency.Deployment) (latency.Mod
 	if err != nil {
 		return nil, err
 	}
-	if err := checkMeasuredFor(s.Path, &setup); err != nil {
+	if err := validateTableDeployment(s.Path, &setup); err != nil {
 		return nil, settingError("path", s.Path, err)
 	}
 	operators, err := profile.ReadOperators(s.Path, setup.Deployment, &setup.GPU)
@@ -73,7 +73,7 @@ func (l *Loader) newTable(s latency.Settings, d latency.Deployment) (latency.Mod
 	}
 	m, err := roofline.New(setup)
 	if err == nil && s.Outside == "error" {
-		return strict{m, s.Path}, nil
+		return strictModel{m, s.Path}, nil
 	}
 	return m, err
 }

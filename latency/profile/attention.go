@@ -9,90 +9,90 @@ import (
 
 // kernelKey groups the attention kernels that can be interpolated together.
 type kernelKey struct {
-	class        work.Class
-	cache        string // number format
-	head, window int
-	chunks       bool // prefill after cached tokens
+	class           work.Class
+	cacheFormat     string // number format
+	headDim, window int
+	isChunk         bool // prefill after cached tokens
 }
 
-// addKernel adds an attention row: a prefill of isl tokens after step cached ones, or a decode over
+// addAttentionKernel adds an attention row: a prefill of isl tokens after step cached ones, or a decode over
 // isl + step tokens. Zero KV heads means one per query head.
-func addKernel(p *Operators, r *table.Row) {
-	f, err := precision.Find(r.Text("kv_cache_dtype"))
+func addAttentionKernel(p *Operators, r *table.Row) {
+	format, err := precision.Find(r.Text("kv_cache_dtype"))
 	if err != nil {
 		r.Fail("kv_cache_dtype", r.Text("kv_cache_dtype"), "a number format")
 		return
 	}
-	k := kernelKey{cache: f.Name, head: r.Int("head_dim"), window: r.OptionalInt("window_size")}
+	key := kernelKey{cacheFormat: format.Name, headDim: r.Int("head_dim"), window: r.OptionalInt("window_size")}
 	size, length := Size{r.Number("batch_size"), r.Number("num_heads"), r.Number("num_key_value_heads")}, r.Number("isl")
 	if size[2] == 0 {
 		size[2] = size[1]
 	}
-	step, kind := r.Number("step"), NewPrompts
+	step, newSites := r.Number("step"), NewPrompts
 	switch name := r.Text("op_name"); name {
 	case "context_attention":
-		k.class = work.ContextAttention
-		k.chunks = step != 0
-		if k.chunks {
-			kind = newChunks
+		key.class = work.ContextAttention
+		key.isChunk = step != 0
+		if key.isChunk {
+			newSites = newChunks
 			size = Size{length, size[0] * size[1], size[0] * size[2]}
 			length = step
 		}
 	case "generation_attention":
-		k.class, kind = work.DecodeAttention, NewSequences
+		key.class, newSites = work.DecodeAttention, NewSequences
 		length += step
 	default:
 		r.Fail("op_name", name, "context_attention or generation_attention")
 		return
 	}
-	if min(size[0], size[1], size[2], length, float64(k.head)) < 1 {
+	if min(size[0], size[1], size[2], length, float64(key.headDim)) < 1 {
 		r.Fail("batch_size", r.Text("batch_size"), "at least 1, like the heads and tokens of its row")
 		return
 	}
-	if p.kernels[k] == nil {
-		p.kernels[k] = kind(f, k.head, k.window, p.gpu)
+	if p.attentionKernels[key] == nil {
+		p.attentionKernels[key] = newSites(format, key.headDim, key.window, p.gpu)
 	}
-	p.addSite(p.kernels[k], size, length, r)
+	p.addSite(p.attentionKernels[key], size, length, r)
 }
 
-// kernelAttention returns the mean attention time per layer. ok is false if any kernel of the pass
+// kernelAttentionMs returns the mean attention time per layer. ok is false if any kernel of the pass
 // was not measured.
-func (p *Operators) kernelAttention(s *work.Sums) (ms float64, from latency.Provenance, ok bool) {
+func (p *Operators) kernelAttentionMs(s *work.Sums) (ms float64, origin latency.Provenance, ok bool) {
 	isMixed := s.PrefillNew > 0 && s.DecodeNew > 0
-	if len(p.kernels) == 0 || p.d.UnpackedDecode && isMixed {
+	if len(p.attentionKernels) == 0 || p.deployment.UnpackedDecode && isMixed {
 		return 0, 0, false // the tables have no mixed batches
 	}
 	us := 0.0
-	for _, o := range p.d.AttentionOps(s, nil) {
-		t, f, ok := p.kernel(&o)
+	for _, o := range p.deployment.AttentionOps(s, nil) {
+		kernelUs, kernelOrigin, ok := p.kernelUs(&o)
 		if !ok {
 			return 0, 0, false
 		}
-		us += float64(t * float64(o.Times))
-		from = max(from, f)
+		us += float64(kernelUs * float64(o.Times))
+		origin = max(origin, kernelOrigin)
 	}
-	return us / float64(p.d.Model.Depth()) / 1e3, from, true
+	return us / float64(p.deployment.Model.Depth()) / 1e3, origin, true
 }
 
-// kernel returns the time of an attention kernel in µs. If chunks after cached tokens were not
+// kernelUs returns the time of an attention kernel in µs. If chunks after cached tokens were not
 // measured, it scales the time of the whole prompt by the ratio of their speed-of-light times.
-func (p *Operators) kernel(o *work.Op) (us float64, from latency.Provenance, ok bool) {
+func (p *Operators) kernelUs(o *work.Op) (us float64, origin latency.Provenance, ok bool) {
 	s := &o.Shape
-	if chunks := p.kernels[kernelKey{o.Class, o.Format.Name, s.HeadDim, s.Window, true}]; s.Before > 0 {
-		us, from, ok = chunks.At(Size{s.New, s.Seqs * float64(s.Heads), s.Seqs * float64(s.KVHeads)}, s.Before)
+	if chunks := p.attentionKernels[kernelKey{o.Class, o.Format.Name, s.HeadDim, s.Window, true}]; s.Before > 0 {
+		us, origin, ok = chunks.At(Size{s.New, s.Seqs * float64(s.Heads), s.Seqs * float64(s.KVHeads)}, s.Before)
 		if ok {
-			return us, from, true
+			return us, origin, true
 		}
 	}
-	sites := p.kernels[kernelKey{o.Class, o.Format.Name, s.HeadDim, s.Window, false}]
+	sites := p.attentionKernels[kernelKey{o.Class, o.Format.Name, s.HeadDim, s.Window, false}]
 	length := o.Shape.New + o.Shape.Before
-	us, from, ok = sites.At(Size{o.Shape.Seqs, float64(o.Shape.Heads), float64(o.Shape.KVHeads)}, length)
+	us, origin, ok = sites.At(Size{o.Shape.Seqs, float64(o.Shape.Heads), float64(o.Shape.KVHeads)}, length)
 	if ok && o.Class == work.ContextAttention && o.Shape.Before > 0 {
-		whole := o.Shape
-		whole.New, whole.Before = length, 0
-		part, all := work.AttentionOp(o.Class, o.Format, o.Shape), work.AttentionOp(o.Class, o.Format, whole)
-		us *= limit(&part, p.gpu) / limit(&all, p.gpu)
-		from = max(from, latency.Interpolated)
+		promptShape := o.Shape
+		promptShape.New, promptShape.Before = length, 0
+		chunkOp, promptOp := work.AttentionOp(o.Class, o.Format, o.Shape), work.AttentionOp(o.Class, o.Format, promptShape)
+		us *= speedOfLightUs(&chunkOp, p.gpu) / speedOfLightUs(&promptOp, p.gpu)
+		origin = max(origin, latency.Interpolated)
 	}
-	return us, from, ok
+	return us, origin, ok
 }

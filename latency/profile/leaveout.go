@@ -29,22 +29,22 @@ func (p *Operators) LeaveOut(visit func(LeftOut)) {
 func (p *Operators) Each(visit func(o *work.Op, ms float64)) {
 	p.eachKind(func(_ string, s *Sites) {
 		for _, t := range s.sites {
-			for j, length := range t.curve.root.at {
-				visit(new(s.op(t.size, length)), t.curve.root.children[j].time/1e3)
+			for j, length := range t.curve.root.axisValues {
+				visit(new(s.opFor(t.size, length)), t.curve.root.children[j].time/1e3)
 			}
 		}
 	})
 }
 
-func (p *Operators) eachKind(each func(format string, s *Sites)) {
-	for _, format := range slices.Sorted(maps.Keys(p.products)) {
-		each(format, p.products[format])
+func (p *Operators) eachKind(visit func(format string, s *Sites)) {
+	for _, format := range slices.Sorted(maps.Keys(p.gemmsByFormat)) {
+		visit(format, p.gemmsByFormat[format])
 	}
-	keys := slices.SortedFunc(maps.Keys(p.kernels), func(a, b kernelKey) int {
+	keys := slices.SortedFunc(maps.Keys(p.attentionKernels), func(a, b kernelKey) int {
 		return cmp.Compare(fmt.Sprint(a), fmt.Sprint(b))
 	})
 	for _, k := range keys {
-		each(k.cache, p.kernels[k])
+		visit(k.cacheFormat, p.attentionKernels[k])
 	}
 }
 
@@ -52,7 +52,7 @@ func (p *Operators) eachKind(each func(format string, s *Sites)) {
 func (s *Sites) leaveOutShapes(visit func(measured, predicted float64)) {
 	for i := range s.sites {
 		t := &s.sites[i]
-		for j, length := range t.curve.root.at {
+		for j, length := range t.curve.root.axisValues {
 			if p, _, ok := s.interpolate(t.size, length, i); ok {
 				visit(t.curve.root.children[j].time, p)
 			}
@@ -64,8 +64,8 @@ func (s *Sites) leaveOutShapes(visit func(measured, predicted float64)) {
 func (s *Sites) leaveOutPoints(visit func(measured, predicted float64)) {
 	for i := range s.sites {
 		n := &s.sites[i].curve.root
-		for j := 1; j < len(n.at)-1; j++ {
-			visit(n.children[j].time, s.fillGap(i, n.at[j-1], n.at[j], n.at[j+1]))
+		for j := 1; j < len(n.axisValues)-1; j++ {
+			visit(n.children[j].time, s.fillGap(i, n.axisValues[j-1], n.axisValues[j], n.axisValues[j+1]))
 		}
 	}
 }

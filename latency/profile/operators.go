@@ -9,30 +9,30 @@ import (
 // Operators holds measured operator times, in µs, for one deployment on one GPU. Lookups of
 // unmeasured operators return false.
 type Operators struct {
-	d   *work.Deployment
-	gpu *hardware.GPU
+	deployment *work.Deployment
+	gpu        *hardware.GPU
 
-	// layers holds the times of a layer's parts by name, indexed by tokens or sequences.
-	layers map[string]*Table
-	// attention is the per-layer attention time of a pass. Its axes are prefill tokens, prefill
+	// tablesByPart holds the times of a layer's parts by name, indexed by tokens or sequences.
+	tablesByPart map[string]*Table
+	// attentionTable is the per-layer attention time of a pass. Its axes are prefill tokens, prefill
 	// context, decodes and context per decode.
-	attention *Table
-	// skew corrects for decodes of unequal length. Its values run from 0 (the time if all had the
+	attentionTable *Table
+	// skewTable corrects for decodes of unequal length. Its values run from 0 (the time if all had the
 	// mean length) to 1 (if all were as long as the longest). Its axes are prefill tokens, prefill
 	// context, decodes, mean / longest, and longest. If it is nil, the mean length is used.
-	skew *Table
-	// experts is the time of one MoE layer, indexed by tokens and distinct experts.
-	experts *Table
-	// products holds GEMMs by number format, and kernels holds attention kernels.
-	products map[string]*Sites
-	kernels  map[kernelKey]*Sites
+	skewTable *Table
+	// expertTable is the time of one MoE layer, indexed by tokens and distinct experts.
+	expertTable *Table
+	// gemmsByFormat holds GEMMs by number format, and kernels holds attention kernels.
+	gemmsByFormat    map[string]*Sites
+	attentionKernels map[kernelKey]*Sites
 
 	// Rows counts all measurements. Rejected counts those dropped for exceeding the GPU's peak.
 	Rows, Rejected int
 }
 
-// parts maps an operator to its measured parts and their multiplicities.
-var parts = map[string]map[string]float64{
+// partsByOperator maps an operator to its measured parts and their multiplicities.
+var partsByOperator = map[string]map[string]float64{
 	"embedding":   {"embedding": 1, "final_layernorm": 1},
 	"qkv":         {"qkv_proj": 1},
 	"output":      {"o_proj": 1},
@@ -47,83 +47,83 @@ var parts = map[string]map[string]float64{
 // measured as part of another.
 var optionalParts = map[string]bool{"qk_norm": true, "act_fn": true}
 
-// order fixes the summation order of the parts.
-var order = []string{"embedding", "final_layernorm", "qkv_proj", "o_proj", "gate_up_proj", "down_proj", "layernorm", "qk_norm", "rotary_emb", "act_fn", "lm_head", "sampler"}
+// partOrder fixes the summation order of the parts.
+var partOrder = []string{"embedding", "final_layernorm", "qkv_proj", "o_proj", "gate_up_proj", "down_proj", "layernorm", "qk_norm", "rotary_emb", "act_fn", "lm_head", "sampler"}
 
 // Op returns the time of one execution of an operator, ms.
-func (p *Operators) Op(o *work.Op) (ms float64, from latency.Provenance, ok bool) {
-	if o.Class == work.Experts && p.experts != nil {
-		us, from, ok := p.experts.At([]float64{o.Shape.Tokens, o.Shape.Distinct})
-		return us / 1e3, from, ok
+func (p *Operators) Op(o *work.Op) (ms float64, origin latency.Provenance, ok bool) {
+	if o.Class == work.Experts && p.expertTable != nil {
+		us, origin, ok := p.expertTable.At([]float64{o.Shape.Tokens, o.Shape.Distinct})
+		return us / 1e3, origin, ok
 	}
-	if ms, from, ok := p.layer(o); ok {
-		return ms, from, true
+	if ms, origin, ok := p.sumOfPartsMs(o); ok {
+		return ms, origin, true
 	}
-	if s := p.products[o.Format.Name]; o.Class == work.GEMM && s != nil {
-		us, from, ok := s.At(Size{o.Shape.N, o.Shape.K}, o.Shape.M)
-		return us / 1e3, from, ok
+	if s := p.gemmsByFormat[o.Format.Name]; o.Class == work.GEMM && s != nil {
+		us, origin, ok := s.At(Size{o.Shape.N, o.Shape.K}, o.Shape.M)
+		return us / 1e3, origin, ok
 	}
 	return 0, 0, false
 }
 
-// layer sums the measured parts of an operator.
-func (p *Operators) layer(o *work.Op) (ms float64, from latency.Provenance, ok bool) {
-	made, known := parts[o.Name]
+// sumOfPartsMs sums the measured parts of an operator.
+func (p *Operators) sumOfPartsMs(o *work.Op) (ms float64, origin latency.Provenance, ok bool) {
+	countsByPart, known := partsByOperator[o.Name]
 	if !known {
 		return 0, 0, false
 	}
 	size := o.Shape.Tokens + o.Shape.M + o.Shape.Seqs // one of them is set
 	us := 0.0
-	for _, name := range order {
-		times, used := made[name]
+	for _, name := range partOrder {
+		count, used := countsByPart[name]
 		if !used {
 			continue
 		}
-		t, f, there := p.layers[name].At([]float64{size})
-		if !there {
+		partUs, partOrigin, isMeasured := p.tablesByPart[name].At([]float64{size})
+		if !isMeasured {
 			if optionalParts[name] {
 				continue
 			}
 			return 0, 0, false
 		}
-		us += float64(times * t)
-		from = max(from, f)
+		us += float64(count * partUs)
+		origin = max(origin, partOrigin)
 	}
 	if o.Name == "elementwise" { // the operator is a quarter of a layer's kernels
 		us /= work.StreamKernels
 	}
-	return us / 1e3, from, true
+	return us / 1e3, origin, true
 }
 
 // Attention returns the per-layer attention time of a pass in ms. It uses the whole-pass table if
 // there is one, otherwise the kernel tables. For the former, several prompts are merged into one
 // chunk with the same number of tokens and (query, key) pairs.
-func (p *Operators) Attention(s *work.Sums) (ms float64, from latency.Provenance, ok bool) {
-	if p.attention == nil {
-		return p.kernelAttention(s)
+func (p *Operators) Attention(s *work.Sums) (ms float64, origin latency.Provenance, ok bool) {
+	if p.attentionTable == nil {
+		return p.kernelAttentionMs(s)
 	}
 	chunk, before := s.Chunk()
 	decodes, context := s.DecodeSeqs, 0.0
 	if decodes > 0 {
 		context = max(0, (s.DecodeContext-s.DecodeNew)/decodes)
 	}
-	us, from, ok := p.attention.At([]float64{chunk, before, decodes, context})
+	us, origin, ok := p.attentionTable.At([]float64{chunk, before, decodes, context})
 	if longest := s.DecodeLongest - 1; ok && longest > context {
-		us, from = p.skewed(us, from, chunk, before, decodes, context, longest)
+		us, origin = p.correctForSkew(us, origin, chunk, before, decodes, context, longest)
 	}
-	return us / 1e3, from, ok
+	return us / 1e3, origin, ok
 }
 
-// skewed corrects the equal-length time us for unequal decodes: a kernel runs until its longest
+// correctForSkew corrects the equal-length time us for unequal decodes: a kernel runs until its longest
 // sequence finishes.
-func (p *Operators) skewed(us float64, from latency.Provenance, chunk, before, decodes, context, longest float64) (float64, latency.Provenance) {
-	way, f, ok := p.skew.At([]float64{chunk, before, decodes, context / longest, longest})
+func (p *Operators) correctForSkew(us float64, origin latency.Provenance, chunk, before, decodes, context, longest float64) (float64, latency.Provenance) {
+	skew, skewOrigin, ok := p.skewTable.At([]float64{chunk, before, decodes, context / longest, longest})
 	if !ok {
-		return us, from
+		return us, origin
 	}
-	all, g, ok := p.attention.At([]float64{chunk, before, decodes, longest})
-	if !ok || all < us {
-		return us, from
+	longestUs, longestOrigin, ok := p.attentionTable.At([]float64{chunk, before, decodes, longest})
+	if !ok || longestUs < us {
+		return us, origin
 	}
-	return us + float64(way*(all-us)), max(from, f, g)
+	return us + float64(skew*(longestUs-us)), max(origin, skewOrigin, longestOrigin)
 }

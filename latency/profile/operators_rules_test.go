@@ -15,7 +15,7 @@ func operatorsOf(t *testing.T, tables ...string) (*Operators, error) {
 	p := newOperators(deployment(t))
 	var errs []error
 	for _, text := range tables {
-		errs = append(errs, p.read("a.csv", strings.NewReader(strings.ReplaceAll(text, " ", "\n")+"\n"), kinds))
+		errs = append(errs, p.readTable("a.csv", strings.NewReader(strings.ReplaceAll(text, " ", "\n")+"\n"), tableFormats))
 	}
 	return p, errors.Join(errs...)
 }
@@ -50,7 +50,7 @@ func TestAChunkAfterCachedTokensHasItsOwnRows(t *testing.T) {
 	p, err := operatorsOf(t, header+"context_attention,2,64,100,4,2,128,bf16,1 context_attention,2,64,300,4,2,128,bf16,2")
 	expect.NoError(t, err)
 	o := work.AttentionOp(work.ContextAttention, precision.BF16, work.Shape{Seqs: 1, New: 64, Before: 200, Heads: 8, KVHeads: 4, HeadDim: 128})
-	us, _, _ := p.kernel(&o)
+	us, _, _ := p.kernelUs(&o)
 	expect.Near(t, "twice the heads of one sequence, halfway", us, 1500)
 	for text, want := range map[string]string{
 		header + "context_attention,1,1,0,1,1,1,bf16,1": "", header + "context_attention,0,1,0,1,1,1,bf16,1": "at least 1, like the heads and tokens",

@@ -76,18 +76,18 @@ func (p *Passes) Predicts() string { return "what was measured for " + p.name }
 func (*Passes) Needs() latency.Detail { return latency.Sums }
 
 // Cost implements [latency.Model].
-func (p *Passes) Cost(q *latency.Pass) (latency.Duration, error) {
-	ms, from := p.lookup(q)
-	if from >= latency.Held {
+func (p *Passes) Cost(pass *latency.Pass) (latency.Duration, error) {
+	ms, origin := p.lookup(pass)
+	if origin >= latency.Held {
 		if p.options.Strict {
-			return latency.Duration{}, usererr.New("the forward pass %+v lies outside the measured range", *q).At(p.name).
+			return latency.Duration{}, usererr.New("the forward pass %+v lies outside the measured range", *pass).At(p.name).
 				Remedy("Use a table that covers it, or allow such passes with --set latency.outside=clamp.")
 		}
 		if p.options.Else != nil {
-			return p.options.Else.Cost(q)
+			return p.options.Else.Cost(pass)
 		}
 	}
-	if q.PrefillNew == 0 {
+	if pass.PrefillNew == 0 {
 		return latency.Duration{DecodeMs: ms}, nil
 	}
 	return latency.Duration{PrefillMs: ms}, nil
@@ -95,47 +95,47 @@ func (p *Passes) Cost(q *latency.Pass) (latency.Duration, error) {
 
 // Decodes implements [latency.Model].
 func (p *Passes) Decodes(first *latency.Pass, dst []float64) error {
-	q := *first
+	pass := *first
 	for i := range dst {
-		d, err := p.Cost(&q)
+		d, err := p.Cost(&pass)
 		if err != nil {
 			return err
 		}
 		dst[i] = d.DecodeMs
-		q.Advance(1)
+		pass.Advance(1)
 	}
 	return nil
 }
 
 // lookup returns the time of a pass from the tables, without any fallback.
-func (p *Passes) lookup(q *latency.Pass) (float64, latency.Provenance) {
-	b, kv := float64(q.DecodeSeqs), float64(q.DecodeContext)
+func (p *Passes) lookup(pass *latency.Pass) (float64, latency.Provenance) {
+	decodes, kv := float64(pass.DecodeSeqs), float64(pass.DecodeContext)
 	switch {
-	case q.PrefillNew == 0 && b == 0:
+	case pass.PrefillNew == 0 && decodes == 0:
 		return 0, latency.Exact
-	case q.PrefillNew == 0:
-		ms, from, _ := p.decode.At([]float64{b, kv})
-		return ms, from
-	case b == 0:
-		ms, from, _ := p.prefill.At([]float64{float64(q.PrefillNew), float64(q.PrefillBefore)})
-		return ms, from
+	case pass.PrefillNew == 0:
+		ms, origin, _ := p.decode.At([]float64{decodes, kv})
+		return ms, origin
+	case decodes == 0:
+		ms, origin, _ := p.prefill.At([]float64{float64(pass.PrefillNew), float64(pass.PrefillBefore)})
+		return ms, origin
 	}
-	all, fromPrefill, _ := p.prefill.At([]float64{float64(q.PrefillNew) + b, float64(q.PrefillBefore)})
-	with, fromDecode, _ := p.decode.At([]float64{b, kv})
-	without, _, _ := p.decode.At([]float64{b, 0}) // clamps to the smallest measured context
-	return all + max(0, with-without), max(fromPrefill, fromDecode)
+	prefillMs, fromPrefill, _ := p.prefill.At([]float64{float64(pass.PrefillNew) + decodes, float64(pass.PrefillBefore)})
+	decodeMs, fromDecode, _ := p.decode.At([]float64{decodes, kv})
+	minContextMs, _, _ := p.decode.At([]float64{decodes, 0}) // clamps to the smallest measured context
+	return prefillMs + max(0, decodeMs-minContextMs), max(fromPrefill, fromDecode)
 }
 
 // Shares implements [latency.Sourced].
-func (p *Passes) Shares(q *latency.Pass) latency.Shares {
-	ms, from := p.lookup(q)
+func (p *Passes) Shares(pass *latency.Pass) latency.Shares {
+	ms, origin := p.lookup(pass)
 	var s latency.Shares
-	if from >= latency.Held && p.options.Else != nil {
-		if d, err := p.options.Else.Cost(q); err == nil {
+	if origin >= latency.Held && p.options.Else != nil {
+		if d, err := p.options.Else.Cost(pass); err == nil {
 			s[latency.Analytic] = d.PrefillMs + d.DecodeMs
 		}
 		return s
 	}
-	s[from] = ms
+	s[origin] = ms
 	return s
 }

@@ -257,13 +257,13 @@ func FuzzReadPasses(f *testing.F) {
 
 func FuzzReadOperators(f *testing.F) {
 	f.Add([]byte(kernelHeader + "generation_attention,1,64,0,8,2,128,bf16,0.01\ngeneration_attention,2,64,36,8,0,128,bf16,0.01\n"))
-	for _, k := range kinds {
+	for _, k := range tableFormats {
 		f.Add([]byte(strings.Join(k.columns, ",") + "\n" + strings.TrimSuffix(strings.Repeat("1,", len(k.columns)), ",") + "\n"))
 	}
 	d, g := deployment(f)
 	f.Fuzz(func(t *testing.T, text []byte) {
 		p := newOperators(d, g)
-		if p.read("o.csv", bytes.NewReader(text), kinds) != nil {
+		if p.readTable("o.csv", bytes.NewReader(text), tableFormats) != nil {
 			return
 		}
 		s := work.Sums{DecodeSeqs: 1, DecodeNew: 1, DecodeContext: 101}

@@ -14,15 +14,15 @@ import (
 	"github.com/reprise-sim/reprise/latency/work"
 )
 
-// kind is a table format, recognised by its columns.
-type kind struct {
+// tableFormat is a table format, recognised by its columns.
+type tableFormat struct {
 	columns []string
-	add     func(p *Operators, r *table.Row)
+	addRow  func(p *Operators, r *table.Row)
 }
 
-// kinds lists the formats allowed in an operator folder. Times are in µs per layer, except that the
+// tableFormats lists the formats allowed in an operator folder. Times are in µs per layer, except that the
 // latency column is in ms.
-var kinds = append(slices.Clone(kernelKinds), []kind{
+var tableFormats = append(slices.Clone(kernelFormats), []tableFormat{
 	{[]string{"prefill_chunk", "kv_prefill", "n_decode", "kv_decode", "time_us"}, addAttention},
 	{[]string{"n", "pc", "kp", "kv_mean", "kv_big", "t_mean_us", "t_max_us", "t_skew_us"}, addSkew},
 	{[]string{"tokens", "activated_experts", "time_us"}, addExperts},
@@ -30,10 +30,10 @@ var kinds = append(slices.Clone(kernelKinds), []kind{
 	{[]string{"layer", "sequences", "time_us"}, func(p *Operators, r *table.Row) { addLayer(p, r, "sequences") }},
 }...)
 
-// kernelKinds give the kernel shape in every row, so they do not depend on a deployment.
-var kernelKinds = []kind{
-	{[]string{"gemm_dtype", "m", "n", "k", "latency"}, addProduct},
-	{[]string{"op_name", "batch_size", "isl", "step", "num_heads", "num_key_value_heads", "head_dim", "kv_cache_dtype", "latency"}, addKernel},
+// kernelFormats give the kernel shape in every row, so they do not depend on a deployment.
+var kernelFormats = []tableFormat{
+	{[]string{"gemm_dtype", "m", "n", "k", "latency"}, addGEMM},
+	{[]string{"op_name", "batch_size", "isl", "step", "num_heads", "num_key_value_heads", "head_dim", "kv_cache_dtype", "latency"}, addAttentionKernel},
 }
 
 // ReadOperators reads all .csv, .csv.gz and .parquet files in a folder. It counts and drops rows that
@@ -61,7 +61,7 @@ func ReadOperators(folder string, d *work.Deployment, g *hardware.GPU) (*Operato
 		if err != nil {
 			return nil, err
 		}
-		err = p.read(path, f, kinds)
+		err = p.readTable(path, f, tableFormats)
 		f.Close()
 		if err != nil {
 			return nil, err
@@ -73,21 +73,21 @@ func ReadOperators(folder string, d *work.Deployment, g *hardware.GPU) (*Operato
 // ReadKernels reads one table of GEMM or attention kernels.
 func ReadKernels(file string, r io.Reader, g *hardware.GPU) (*Operators, error) {
 	p := newOperators(nil, g)
-	return p, p.read(file, r, kernelKinds)
+	return p, p.readTable(file, r, kernelFormats)
 }
 
 func newOperators(d *work.Deployment, g *hardware.GPU) *Operators {
-	return &Operators{d: d, gpu: g, layers: map[string]*Table{}, products: map[string]*Sites{}, kernels: map[kernelKey]*Sites{}}
+	return &Operators{deployment: d, gpu: g, tablesByPart: map[string]*Table{}, gemmsByFormat: map[string]*Sites{}, attentionKernels: map[kernelKey]*Sites{}}
 }
 
-// read reads a table in any of the given formats.
-func (p *Operators) read(file string, r io.Reader, kinds []kind) error {
+// readTable reads a table in any of the given formats.
+func (p *Operators) readTable(file string, r io.Reader, formats []tableFormat) error {
 	t, err := table.Read(file, r)
 	if err != nil {
 		return err
 	}
-	for _, k := range kinds {
-		if slices.ContainsFunc(k.columns, func(c string) bool { return !t.Has(c) }) {
+	for _, format := range formats {
+		if slices.ContainsFunc(format.columns, func(c string) bool { return !t.Has(c) }) {
 			continue
 		}
 		if t.Len() == 0 {
@@ -95,27 +95,27 @@ func (p *Operators) read(file string, r io.Reader, kinds []kind) error {
 		}
 		for row := range t.Rows() {
 			p.Rows++
-			k.add(p, row)
+			format.addRow(p, row)
 		}
 		return t.Err()
 	}
-	var known []string
-	for _, k := range kinds {
-		known = append(known, strings.Join(k.columns, ","))
+	var headers []string
+	for _, format := range formats {
+		headers = append(headers, strings.Join(format.columns, ","))
 	}
 	return usererr.New("the columns %s match no kind of operator table", strings.Join(t.ShownHeader(), ",")).At(file).
-		Remedy("Use one of these headers: %s", strings.Join(known, "; "))
+		Remedy("Use one of these headers: %s", strings.Join(headers, "; "))
 }
 
 // addLayer adds one part of a layer. GEMMs extrapolate with their speed-of-light time, other parts
 // in proportion to their size.
 func addLayer(p *Operators, r *table.Row, column string) {
 	name, size := r.Text("layer"), r.Number(column)
-	if !slices.Contains(order, name) {
-		r.Fail("layer", name, "one of "+strings.Join(order, ", "))
+	if !slices.Contains(partOrder, name) {
+		r.Fail("layer", name, "one of "+strings.Join(partOrder, ", "))
 		return
 	}
-	if p.layers[name] == nil {
+	if p.tablesByPart[name] == nil {
 		t := NewTable(Linear)
 		t.Light = func(point []float64) float64 {
 			if us := p.peakUs(name, point[0]); us > 0 {
@@ -123,10 +123,10 @@ func addLayer(p *Operators, r *table.Row, column string) {
 			}
 			return point[0]
 		}
-		p.layers[name] = t
+		p.tablesByPart[name] = t
 	}
 	if us := r.Number("time_us"); us >= p.peakUs(name, size) {
-		p.layers[name].Add([]float64{size}, us)
+		p.tablesByPart[name].Add([]float64{size}, us)
 	} else {
 		p.Rejected++
 	}
@@ -134,13 +134,13 @@ func addLayer(p *Operators, r *table.Row, column string) {
 
 // peakUs returns the speed-of-light time of a part that is a GEMM, otherwise 0.
 func (p *Operators) peakUs(part string, size float64) float64 {
-	ops := p.d.TokenOps(size, nil)
+	ops := p.deployment.TokenOps(size, nil)
 	if part == "lm_head" {
-		ops = p.d.HeadOps(size, nil)
+		ops = p.deployment.HeadOps(size, nil)
 	}
 	for i := range ops {
-		if o := &ops[i]; o.Class == work.GEMM && len(parts[o.Name]) == 1 && parts[o.Name][part] == 1 {
-			return limit(o, p.gpu)
+		if o := &ops[i]; o.Class == work.GEMM && len(partsByOperator[o.Name]) == 1 && partsByOperator[o.Name][part] == 1 {
+			return speedOfLightUs(o, p.gpu)
 		}
 	}
 	return 0
@@ -148,13 +148,13 @@ func (p *Operators) peakUs(part string, size float64) float64 {
 
 // addAttention adds the attention of a pass.
 func addAttention(p *Operators, r *table.Row) {
-	if p.attention == nil {
-		p.attention = NewTable(Quadratic, Linear, Linear, Linear)
-		p.attention.Light = p.attentionPeakUs
+	if p.attentionTable == nil {
+		p.attentionTable = NewTable(Quadratic, Linear, Linear, Linear)
+		p.attentionTable.Light = p.attentionPeakUs
 	}
 	point := []float64{r.Number("prefill_chunk"), r.Number("kv_prefill"), r.Number("n_decode"), r.Number("kv_decode")}
 	if us := r.Number("time_us"); us >= p.attentionPeakUs(point) {
-		p.attention.Add(point, us)
+		p.attentionTable.Add(point, us)
 	} else {
 		p.Rejected++
 	}
@@ -168,18 +168,18 @@ const minSkew = 0.1
 // ones, and n decodes with mean context kv_mean and maximum kv_big. The three times are for all
 // decodes at the mean, all at the maximum, and the actual mix.
 func addSkew(p *Operators, r *table.Row) {
-	mean := r.Optional("t_mean_us")
-	longest := r.Optional("t_max_us")
-	mixed := r.Optional("t_skew_us")
-	size := r.Number("kv_big")
-	if mixed == 0 || longest < (1+minSkew)*mean || size <= 0 {
+	meanUs := r.Optional("t_mean_us")
+	maxUs := r.Optional("t_max_us")
+	mixedUs := r.Optional("t_skew_us")
+	maxContext := r.Number("kv_big")
+	if mixedUs == 0 || maxUs < (1+minSkew)*meanUs || maxContext <= 0 {
 		return
 	}
-	if p.skew == nil {
-		p.skew = NewTable(Linear, Linear, Linear, Linear, Linear)
+	if p.skewTable == nil {
+		p.skewTable = NewTable(Linear, Linear, Linear, Linear, Linear)
 	}
-	way := (mixed - mean) / (longest - mean)
-	p.skew.Add([]float64{r.Number("pc"), r.Number("kp"), r.Number("n"), r.Number("kv_mean") / size, size}, max(0, min(1, way)))
+	skew := (mixedUs - meanUs) / (maxUs - meanUs)
+	p.skewTable.Add([]float64{r.Number("pc"), r.Number("kp"), r.Number("n"), r.Number("kv_mean") / maxContext, maxContext}, max(0, min(1, skew)))
 }
 
 // attentionPeakUs returns the per-layer speed-of-light time of prefill plus decode attention.
@@ -193,49 +193,49 @@ func (p *Operators) attentionPeakUs(point []float64) float64 {
 		s.PrefillPairs = float64(point[0]*point[1]) + float64(point[0]*(point[0]+1)/2)
 	}
 	us := 0.0
-	for _, o := range p.d.AttentionOps(&s, nil) {
-		us += limit(&o, p.gpu)
+	for _, o := range p.deployment.AttentionOps(&s, nil) {
+		us += speedOfLightUs(&o, p.gpu)
 	}
 	return us
 }
 
 // addExperts adds an expert layer.
 func addExperts(p *Operators, r *table.Row) {
-	if p.experts == nil {
-		p.experts = NewTable(Linear, Linear)
-		p.experts.Light = func(point []float64) float64 {
-			o := p.d.ExpertLayer(point[0]*float64(p.d.Model.Routed().TopK), point[1])
-			return limit(&o, p.gpu)
+	if p.expertTable == nil {
+		p.expertTable = NewTable(Linear, Linear)
+		p.expertTable.Light = func(point []float64) float64 {
+			o := p.deployment.ExpertLayer(point[0]*float64(p.deployment.Model.Routed().TopK), point[1])
+			return speedOfLightUs(&o, p.gpu)
 		}
 	}
-	if p.d.Model.Routed() == nil {
-		r.Fail("activated_experts", r.Text("activated_experts"), "absent, since "+p.d.Model.Name+" has no experts")
+	if p.deployment.Model.Routed() == nil {
+		r.Fail("activated_experts", r.Text("activated_experts"), "absent, since "+p.deployment.Model.Name+" has no experts")
 		return
 	}
 	point := []float64{r.Number("tokens"), r.Number("activated_experts")}
-	if us := r.Number("time_us"); us >= p.experts.Light(point) {
-		p.experts.Add(point, us)
+	if us := r.Number("time_us"); us >= p.expertTable.Light(point) {
+		p.expertTable.Add(point, us)
 	} else {
 		p.Rejected++
 	}
 }
 
-// addProduct adds a matrix product of any shape.
-func addProduct(p *Operators, r *table.Row) {
+// addGEMM adds a matrix product of any shape.
+func addGEMM(p *Operators, r *table.Row) {
 	f, err := precision.Find(r.Text("gemm_dtype"))
 	if err != nil {
 		r.Fail("gemm_dtype", r.Text("gemm_dtype"), "a number format")
 		return
 	}
-	if p.products[f.Name] == nil {
-		p.products[f.Name] = NewProducts(f, p.gpu)
+	if p.gemmsByFormat[f.Name] == nil {
+		p.gemmsByFormat[f.Name] = NewProducts(f, p.gpu)
 	}
 	size, rows := Size{r.Number("n"), r.Number("k")}, r.Number("m")
 	if min(size[0], size[1], rows) < 1 {
 		r.Fail("m", r.Text("m"), "at least 1, like n and k")
 		return
 	}
-	p.addSite(p.products[f.Name], size, rows, r)
+	p.addSite(p.gemmsByFormat[f.Name], size, rows, r)
 }
 
 // addSite adds a measured kernel with the latency of a row.

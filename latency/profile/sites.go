@@ -15,12 +15,12 @@ import (
 // The interpolated quantity is the slowdown, time / (launch + speed-of-light time). It varies with
 // size, so Sites fits a plane through the neighbours rather than averaging them.
 type Sites struct {
-	axis     Axis                                 // the axis along which the curves run
-	peakUs   func(s Size, length float64) float64 // speed-of-light time
-	distance func(octaves Size) float64           // squared
-	op       func(s Size, length float64) work.Op
-	// same reports whether two shapes run the same kernel. Only those can be neighbours.
-	same func(a, b Size) bool
+	axis            Axis                                 // the axis along which the curves run
+	peakUs          func(s Size, length float64) float64 // speed-of-light time
+	squaredDistance func(octaves Size) float64           // squared
+	opFor           func(s Size, length float64) work.Op
+	// sameKernel reports whether two shapes run the same kernel. Only those can be neighbours.
+	sameKernel func(a, b Size) bool
 
 	sites   []site
 	lengths []float64 // lengths of all sites, sorted
@@ -33,18 +33,18 @@ type Size [3]float64
 type site struct {
 	size, octaves Size
 	curve         *Table
-	least         float64 // the shortest time
+	minTimeUs     float64 // the shortest time
 }
 
-// launch estimates the launch overhead as the shortest time of any site other than without.
-func (s *Sites) launch(without int) float64 {
-	least := 0.0
+// launchUs estimates the launch overhead as the shortest time of any site other than without.
+func (s *Sites) launchUs(skipSite int) float64 {
+	minUs := 0.0
 	for i := range s.sites {
-		if t := &s.sites[i]; i != without && (least == 0 || t.least < least) {
-			least = t.least
+		if t := &s.sites[i]; i != skipSite && (minUs == 0 || t.minTimeUs < minUs) {
+			minUs = t.minTimeUs
 		}
 	}
-	return least
+	return minUs
 }
 
 // find returns the index of a site, or its insertion point.
@@ -58,18 +58,18 @@ func (s *Sites) Add(size Size, length, time float64) {
 	if !found {
 		curve := NewTable(s.axis)
 		curve.Light = func(p []float64) float64 { return s.peakUs(size, p[0]) }
-		s.sites = slices.Insert(s.sites, i, site{size, octaves(size), curve, time})
+		s.sites = slices.Insert(s.sites, i, site{size, toOctaves(size), curve, time})
 	}
 	t := &s.sites[i]
 	t.curve.Add([]float64{length}, time)
-	t.least = min(t.least, time)
+	t.minTimeUs = min(t.minTimeUs, time)
 	if j, known := slices.BinarySearch(s.lengths, length); !known {
 		s.lengths = slices.Insert(s.lengths, j, length)
 	}
 }
 
 // At returns the time and provenance for a shape and length. ok is false if no site is near enough.
-func (s *Sites) At(size Size, length float64) (time float64, from latency.Provenance, ok bool) {
+func (s *Sites) At(size Size, length float64) (time float64, origin latency.Provenance, ok bool) {
 	if s == nil {
 		return 0, 0, false
 	}
@@ -78,85 +78,85 @@ func (s *Sites) At(size Size, length float64) (time float64, from latency.Proven
 		return s.interpolate(size, length, -1)
 	}
 	curve := s.sites[i].curve
-	j := sort.SearchFloat64s(curve.root.at, length)
-	if j == 0 || j == len(curve.root.at) || curve.root.at[j] == length {
+	j := sort.SearchFloat64s(curve.root.axisValues, length)
+	if j == 0 || j == len(curve.root.axisValues) || curve.root.axisValues[j] == length {
 		return curve.At([]float64{length})
 	}
-	return s.fillGap(i, curve.root.at[j-1], length, curve.root.at[j]), latency.Interpolated, true
+	return s.fillGap(i, curve.root.axisValues[j-1], length, curve.root.axisValues[j]), latency.Interpolated, true
 }
 
 // Limits on the number of neighbours and on their squared distance in octaves. The minimum is
 // needed because distinct sizes can have a distance of 0.
 const (
-	maxNeighbours = 8
-	maxDistance   = 2 * 2
-	minDistance   = 1e-9
+	maxNeighbours      = 8
+	maxSquaredDistance = 2 * 2
+	minSquaredDistance = 1e-9
 )
 
-// near returns up to n sites that run the same kernel as size, nearest first.
-func (s *Sites) near(size Size, without, n int) []neighbour {
-	at := octaves(size)
-	var list []neighbour
+// nearestSites returns up to n sites that run the same kernel as size, nearest first.
+func (s *Sites) nearestSites(size Size, skipSite, n int) []neighbour {
+	target := toOctaves(size)
+	var neighbours []neighbour
 	for i := range s.sites {
 		t := &s.sites[i]
-		if i == without || s.same != nil && !s.same(size, t.size) {
+		if i == skipSite || s.sameKernel != nil && !s.sameKernel(size, t.size) {
 			continue
 		}
-		l := neighbour{site: i}
-		for d := range at {
-			l.offset[d] = t.octaves[d] - at[d]
+		candidate := neighbour{siteIndex: i}
+		for d := range target {
+			candidate.offset[d] = t.octaves[d] - target[d]
 		}
-		l.square = max(s.distance(l.offset), minDistance)
-		if l.square > maxDistance || len(list) == n && l.square >= list[n-1].square {
+		candidate.squaredDistance = max(s.squaredDistance(candidate.offset), minSquaredDistance)
+		if candidate.squaredDistance > maxSquaredDistance || len(neighbours) == n && candidate.squaredDistance >= neighbours[n-1].squaredDistance {
 			continue
 		}
-		j := sort.Search(len(list), func(j int) bool { return list[j].square > l.square })
-		list = slices.Insert(list, j, l)
-		list = list[:min(n, len(list))]
+		j := sort.Search(len(neighbours), func(j int) bool { return neighbours[j].squaredDistance > candidate.squaredDistance })
+		neighbours = slices.Insert(neighbours, j, candidate)
+		neighbours = neighbours[:min(n, len(neighbours))]
 	}
-	return list
+	return neighbours
 }
 
 // interpolate estimates the time of a shape from the slowdowns of its neighbours.
-func (s *Sites) interpolate(size Size, length float64, without int) (float64, latency.Provenance, bool) {
-	list := s.near(size, without, maxNeighbours)
-	if len(list) == 0 {
+func (s *Sites) interpolate(size Size, length float64, skipSite int) (float64, latency.Provenance, bool) {
+	neighbours := s.nearestSites(size, skipSite, maxNeighbours)
+	if len(neighbours) == 0 {
 		return 0, 0, false
 	}
-	launch, from := s.launch(without), latency.Interpolated
-	for i := range list {
-		t := &s.sites[list[i].site]
-		time, p, _ := t.curve.At([]float64{length})
-		from = max(from, p)
-		list[i].slowdown = time / (launch + s.peakUs(t.size, length))
+	launchUs, origin := s.launchUs(skipSite), latency.Interpolated
+	for i := range neighbours {
+		t := &s.sites[neighbours[i].siteIndex]
+		time, siteOrigin, _ := t.curve.At([]float64{length})
+		origin = max(origin, siteOrigin)
+		neighbours[i].slowdown = time / (launchUs + s.peakUs(t.size, length))
 	}
-	light := s.peakUs(size, length)
-	return max(light, plane(list)*(launch+light)), from, true
+	peakUs := s.peakUs(size, length)
+	return max(peakUs, fitSlowdown(neighbours)*(launchUs+peakUs)), origin, true
 }
 
-// guideCurves is the number of neighbouring curves that fillGap consults.
-const guideCurves = 4
+// maxGuideCurves is the number of neighbouring curves that fillGap consults.
+const maxGuideCurves = 4
 
 // fillGap interpolates site i between two measured lengths. If neighbouring curves have a point at
 // length, it applies their median deviation from plain interpolation.
 func (s *Sites) fillGap(i int, low, length, high float64) float64 {
-	time, _ := s.sites[i].curve.chord(low, length, high)
+	time, _ := s.sites[i].curve.interpolateBetween(low, length, high)
 	if _, known := slices.BinarySearch(s.lengths, length); !known {
 		return time
 	}
-	var beside []float64
-	for _, l := range s.near(s.sites[i].size, i, len(s.sites)) {
-		curve := s.sites[l.site].curve
-		chord, ok := curve.chord(low, length, high)
-		measured, there := curve.point(length)
-		if ok && there {
-			beside = append(beside, measured/chord)
+	var deviations []float64
+	for _, guide := range s.nearestSites(s.sites[i].size, i, len(s.sites)) {
+		curve := s.sites[guide.siteIndex].curve
+		interpolated, ok := curve.interpolateBetween(low, length, high)
+		measured, isMeasured := curve.measuredAt(length)
+		if ok && isMeasured {
+			deviations = append(deviations, measured/interpolated)
 		}
-		if len(beside) == guideCurves {
+		if len(deviations) == maxGuideCurves {
 			break
 		}
 	}
-	return max(time*median(beside), s.peakUs(s.sites[i].size, length))
+	return max(time*median(deviations), s.peakUs(s.sites[i].size, length))
 }
 
 // median sorts a list of factors and returns its median, or 1 if it is empty.

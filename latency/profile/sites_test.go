@@ -52,9 +52,9 @@ func TestShapesAreInterpolatedFromNeighbours(t *testing.T) {
 func TestSlowdownIsExtrapolated(t *testing.T) {
 	list := []neighbour{}
 	for _, octaves := range []float64{1, 1.5, 2} {
-		list = append(list, neighbour{offset: Size{octaves}, square: octaves * octaves, slowdown: 1 + 0.1*octaves})
+		list = append(list, neighbour{offset: Size{octaves}, squaredDistance: octaves * octaves, slowdown: 1 + 0.1*octaves})
 	}
-	if got := plane(list); got < 1 || got > 1.05 {
+	if got := fitSlowdown(list); got < 1 || got > 1.05 {
 		t.Errorf("%v, want about 1: all neighbours have more than 1.1", got)
 	}
 }
@@ -104,7 +104,7 @@ func TestAttentionNeighboursHaveSimilarOccupancy(t *testing.T) {
 	} {
 		c.sites.Add(c.like, 512, 1000)
 		c.sites.Add(c.less, 512, 1000)
-		if list := c.sites.near(at, -1, 2); len(list) != 2 || c.sites.sites[list[0].site].size != c.like {
+		if list := c.sites.nearestSites(at, -1, 2); len(list) != 2 || c.sites.sites[list[0].siteIndex].size != c.like {
 			t.Errorf("%s: %+v", c.name, list)
 		}
 	}

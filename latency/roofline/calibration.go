@@ -26,8 +26,8 @@ func MainFormat(m *arch.Model, w arch.Weights) precision.Format {
 func (s *Setup) Scope() calibration.Scope {
 	d := s.Deployment
 	return calibration.Scope{
-		Engine: s.Engine.Name, Vendor: vendor(&s.GPU), Generation: generation(&s.GPU), GPU: s.GPU.Name,
-		Format: MainFormat(d.Model, d.Weights).Name, Kind: calibration.Kind(d.Model.MoE()), Layout: s.layout(),
+		Engine: s.Engine.Name, Vendor: vendorOf(&s.GPU), Generation: calibrationGeneration(&s.GPU), GPU: s.GPU.Name,
+		Format: MainFormat(d.Model, d.Weights).Name, Kind: calibration.Kind(d.Model.MoE()), Layout: s.layoutKind(),
 	}
 }
 
@@ -61,16 +61,16 @@ func (s *Setup) Weigh(terms []calibration.Term, scope calibration.Scope) {
 }
 
 const (
-	bestShare     = 0.97 // bandwidth efficiency of the best kernels in AIConfigurator's tables
-	bestAttention = 1.07 // speed-up of the best kernel over the law, which fits the median
-	highestFloor  = 0.97 // likewise, some kernel beats every law
+	bestEfficiency       = 0.97 // bandwidth efficiency of the best kernels in AIConfigurator's tables
+	bestAttentionSpeedup = 1.07 // speed-up of the best kernel over the law, which fits the median
+	maxFloor             = 0.97 // likewise, some kernel beats every law
 )
 
 // h20 is a generation of its own in the calibration. It has a sixth of Hopper's FLOP/s, so its kernels
 // get closer to the peak than on any benchmarked GPU.
 const h20 = calibration.H20
 
-func generation(g *hardware.GPU) string {
+func calibrationGeneration(g *hardware.GPU) string {
 	if g.Name == h20 || g.Name == "h20-141" {
 		return h20
 	}
@@ -89,7 +89,7 @@ func (s *Setup) adaptToH20() {
 	}
 	atPeak := s.Floors()
 	if law, err := s.Tables.Law(work.Experts, &s.GPU, s.Deployment.Weights[arch.Experts], ""); err == nil {
-		atPeak[Experts] = law.Compute / bestShare
+		atPeak[Experts] = law.Compute / bestEfficiency
 	}
 	for _, g := range []Group{Compute, Experts, Context, LatentContext} {
 		if atPeak[g] > 0 {
@@ -100,36 +100,36 @@ func (s *Setup) adaptToH20() {
 
 // Floors returns the factors below which a group would be faster than the best measured
 // kernel; 0 where there is no such limit.
-func (s *Setup) Floors() (f Factors) {
+func (s *Setup) Floors() (floors Factors) {
 	tables := s.Tables.For(s.Engine.Family())
 	for _, o := range s.Deployment.Ops(&mixedPass, nil) {
 		law, err := tables.Law(o.Class, &s.GPU, o.Format, o.Family())
 		if err != nil || isHead(o.Name) || o.Name == "router" {
 			continue // collectives have no such law
 		}
-		best := cmp.Or(law.Best, bestShare)
+		best := cmp.Or(law.Best, bestEfficiency)
 		if o.Class == work.ContextAttention && law.Compute > 0 {
-			best = law.Compute * bestAttention
+			best = law.Compute * bestAttentionSpeedup
 		}
-		if generation(&s.GPU) == h20 {
-			best = bestShare
+		if calibrationGeneration(&s.GPU) == h20 {
+			best = bestEfficiency
 		}
-		compute, memory := min(law.Compute/best, highestFloor), min(law.Memory/bestShare, highestFloor)
+		compute, memory := min(law.Compute/best, maxFloor), min(law.Memory/bestEfficiency, maxFloor)
 		switch o.Class {
 		case work.GEMM:
 			if law.Compute == best { // the law is that of the best kernel
 				compute = 1
 			}
-			f[Compute], f[Memory] = max(f[Compute], compute), max(f[Memory], memory)
+			floors[Compute], floors[Memory] = max(floors[Compute], compute), max(floors[Memory], memory)
 		case work.Experts:
-			f[ExpertReads] = memory
+			floors[ExpertReads] = memory
 		case work.ContextAttention, work.LatentContext:
-			f[groupOf[o.Class]] = compute
+			floors[groupByClass[o.Class]] = compute
 		case work.DecodeAttention, work.LatentDecode:
-			f[groupOf[o.Class]] = max(f[groupOf[o.Class]], memory)
+			floors[groupByClass[o.Class]] = max(floors[groupByClass[o.Class]], memory)
 		}
 	}
-	return f
+	return floors
 }
 
 // Ceilings returns the factors above which a group's time would no longer follow from its kernels; 0

@@ -19,10 +19,10 @@ func divided(t testing.TB, model, gpu string, dcp int, x work.Indexer) Setup {
 func TestADividedContextCostsAsMuchAsDividedRequests(t *testing.T) {
 	const name = "decode-attention"
 	ranks := price(t, setup(t, "kimi-k2.5", "h200-sxm", "", "vllm", work.Layout{TP: 1, DP: 8, PP: 1, ExpertTP: 1, ExpertEP: 8}))
-	want := sumOf(linesNamed(ranks.Explain(decodes(4, 100000)), name))
+	want := sumLinesMs(linesNamed(ranks.Explain(decodes(4, 100000)), name))
 	for dcp, times := range map[int][2]float64{8: {0.99, 1.01}, 1: {4, 8}} {
 		m := price(t, divided(t, "kimi-k2.5", "h200-sxm", dcp, work.Indexer{}))
-		if got := sumOf(linesNamed(m.Explain(decodes(32, 100000)), name)) / want; got < times[0] || got > times[1] {
+		if got := sumLinesMs(linesNamed(m.Explain(decodes(32, 100000)), name)) / want; got < times[0] || got > times[1] {
 			t.Errorf("DCP%d: attention takes %.2f times as long as on eight ranks, want %v", dcp, got, times)
 		}
 	}

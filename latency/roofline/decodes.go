@@ -11,18 +11,18 @@ import (
 // This file prices consecutive decode passes, which most of a simulation consists of. The results have
 // the same bits as those of single passes.
 
-// raise prices consecutive decode passes of one rank and keeps the element-wise maximum in dst.
-func (m *Model) raise(p latency.Pass, fixed float64, dst []float64) {
+// raiseToRankTimes prices consecutive decode passes of one rank and keeps the element-wise maximum in dst.
+func (m *Model) raiseToRankTimes(p latency.Pass, fixedMs float64, dst []float64) {
 	var buffer [32]float64
 	for len(dst) > 0 {
 		attention := buffer[:min(len(dst), len(buffer))]
-		m.decodeAttention(&p, attention)
+		m.fillDecodeAttention(&p, attention)
 		for i, ms := range attention {
-			ms += fixed
+			ms += fixedMs
 			if m.drafter != nil {
 				later := p
 				later.Advance(int64(i))
-				ms += m.drafter.ms(&later)
+				ms += m.drafter.draftMs(&later)
 			}
 			if ms > dst[i] {
 				dst[i] = ms
@@ -33,38 +33,38 @@ func (m *Model) raise(p latency.Pass, fixed float64, dst []float64) {
 	}
 }
 
-// decodeAttention stores the attentionMs of p and the decode passes after it.
-func (m *Model) decodeAttention(p *latency.Pass, dst []float64) {
+// fillDecodeAttention stores the attentionMs of p and the decode passes after it.
+func (m *Model) fillDecodeAttention(p *latency.Pass, dst []float64) {
 	clear(dst)
 	s := work.Of(p, 1)
 	switch {
 	case s.Tokens() == 0:
-	case m.tables != nil:
+	case m.measuredTables != nil:
 		for i, later := 0, *p; i < len(dst); i++ {
 			s.Grow(&later, 1)
 			dst[i] = m.attentionMs(&s)
 			later.Advance(1)
 		}
 	default:
-		for i := range m.attention {
-			m.attention[i].addDecodes(p, &s, dst)
+		for i := range m.attentionCosts {
+			m.attentionCosts[i].addDecodes(p, &s, dst)
 		}
 	}
 }
 
 // addDecodes adds the group's price in p and the decode passes after it. s holds the sums of p.
-func (a *attention) addDecodes(p *latency.Pass, s *work.Sums, dst []float64) {
-	plain := a.index.law == nil && p.PrefillNew == 0
+func (a *attentionCost) addDecodes(p *latency.Pass, s *work.Sums, dst []float64) {
+	isPlainDecode := a.indexer.law == nil && p.PrefillNew == 0
 	switch {
-	case a.state.law != nil, plain && a.window > 0 && a.filled(*p, s, len(dst)):
+	case a.linearState.law != nil, isPlainDecode && a.window > 0 && a.isWindowFull(*p, s, len(dst)):
 		ms := a.ms(s) // states and full windows do not grow
 		for i := range dst {
 			dst[i] += ms
 		}
-	case plain && a.window == 0 && p.DecodeLongest > 0:
-		a.addGrowing(s, s.DecodeNew, math.Inf(1), dst)
-	case plain && int64(a.window) == p.Window && p.DecodeLongest > 0:
-		a.addGrowing(s, float64(p.WindowOpen), float64(a.window), dst)
+	case isPlainDecode && a.window == 0 && p.DecodeLongest > 0:
+		a.addGrowingDecodes(s, s.DecodeNew, math.Inf(1), dst)
+	case isPlainDecode && int64(a.window) == p.Window && p.DecodeLongest > 0:
+		a.addGrowingDecodes(s, float64(p.WindowOpen), float64(a.window), dst)
 	default:
 		later, sums := *p, *s
 		for i := range dst {
@@ -75,28 +75,28 @@ func (a *attention) addDecodes(p *latency.Pass, s *work.Sums, dst []float64) {
 	}
 }
 
-// filled reports whether p and the n-th decode pass after it read equally much of the group's window.
-func (a *attention) filled(p latency.Pass, s *work.Sums, n int) bool {
+// isWindowFull reports whether p and the n-th decode pass after it read equally much of the group's window.
+func (a *attentionCost) isWindowFull(p latency.Pass, s *work.Sums, n int) bool {
 	p.Advance(int64(n))
 	later := *s
 	later.Grow(&p, 1)
 	return later.Within(a.window).Decode == s.Within(a.window).Decode && later.Longest(a.window) == s.Longest(a.window)
 }
 
-// addGrowing is [attention.addDecodes] for plain attention, with all that does not grow outside the loop.
+// addGrowingDecodes is [attentionCost.addDecodes] for plain attention, with all that does not grow outside the loop.
 // Each pass reads step more tokens, and of no sequence more than window.
-func (a *attention) addGrowing(s *work.Sums, step, window float64, dst []float64) {
-	r, absorb := a.decode, a.absorb.ms(s.DecodeNew)
+func (a *attentionCost) addGrowingDecodes(s *work.Sums, growth, window float64, dst []float64) {
+	r, absorbMs := a.decode, a.absorb.ms(s.DecodeNew)
 	reads, longest := s.Within(a.window).Decode, s.Longest(a.window)
 	for i := range dst {
 		flops, bytes := r.PairFLOPs*s.DecodePairs(reads), r.bytes(reads, s.DecodeNew)
-		paid := bytes + float64(a.keyBytes*r.law.ExtraKeys(reads, s.DecodeSeqs, longest, a.perHead))
-		ms := r.launch + kernel.Overlap(r.flop*flops, r.byte*paid)
-		if r.leastFLOP*flops > ms || r.leastByte*bytes > ms {
-			ms = r.ms(flops, bytes, flops, paid)
+		paidBytes := bytes + float64(a.keyBytes*r.law.ExtraKeys(reads, s.DecodeSeqs, longest, a.inverseKVHeads))
+		ms := r.launchMs + kernel.Overlap(r.msPerFLOP*flops, r.msPerByte*paidBytes)
+		if r.minMsPerFLOP*flops > ms || r.minMsPerByte*bytes > ms {
+			ms = r.ms(flops, bytes, flops, paidBytes)
 		}
-		dst[i] += r.atLeastUnsplit(ms, s, longest) + absorb
-		reads += step
+		dst[i] += r.atLeastUnsplit(ms, s, longest) + absorbMs
+		reads += growth
 		if longest < window {
 			longest++
 		}

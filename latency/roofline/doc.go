@@ -41,7 +41,7 @@
 //
 // # Where a change goes
 //
-// A new operator goes into package work, its law into package kernel, and its group into Model.add. An engine's
+// A new operator goes into package work, its law into package kernel, and its group into Model.addOp. An engine's
 // overhead is a field of [Engine]. [Model.Explain] breaks a price down by operator, and [Model.Parts] by group; both
 // must still add up to [Model.Cost]. Write float64(a*b) + c, so that no CPU fuses the two operations. After any change
 // of a time, "make accuracy" shows its effect on the published measurements.

@@ -2,12 +2,12 @@ package roofline
 
 import "github.com/reprise-sim/reprise/latency"
 
-// drafter prices the draft model of speculative decoding: its decoder layers and the LM head, run once
+// draftModel prices the draft model of speculative decoding: its decoder layers and the LM head, run once
 // for each draft token, or once for all of them.
-type drafter struct {
+type draftModel struct {
 	*Model
-	tokens float64
-	block  bool
+	numDraftTokens float64
+	draftsBlock    bool
 }
 
 // draftsBlock reports whether a method drafts all its tokens in one pass.
@@ -22,7 +22,7 @@ func draftPassCount(d latency.Draft) int {
 }
 
 // newDrafter returns nil for methods without a draft model.
-func newDrafter(s Setup) (*drafter, error) {
+func newDrafter(s Setup) (*draftModel, error) {
 	tokens, block := s.Draft.Tokens, draftsBlock(s.Draft)
 	s.Deployment = s.Deployment.Drafter(s.Draft)
 	if s.Deployment == nil {
@@ -36,7 +36,7 @@ func newDrafter(s Setup) (*drafter, error) {
 	s.Engine.SequenceMs = 0
 	s.Serial = false
 	m, err := New(s)
-	return &drafter{m, float64(tokens), block}, err
+	return &draftModel{m, float64(tokens), block}, err
 }
 
 // draftPasses returns the drafter's passes after p. The first computes all tokens of p, prompts and
@@ -57,60 +57,60 @@ func draftPasses(p *latency.Pass) (first, later latency.Pass) {
 // blockPass returns the one pass of a block drafter after p: for each sequence that goes on, the last
 // token and a mask for each draft. The drafter's cache is only projected from the target's hidden states,
 // which is left out.
-func (d *drafter) blockPass(p *latency.Pass) latency.Pass {
+func (d *draftModel) blockPass(p *latency.Pass) latency.Pass {
 	_, block := draftPasses(p)
-	block.DecodeNew *= 1 + int64(d.tokens)
+	block.DecodeNew *= 1 + int64(d.numDraftTokens)
 	return block
 }
 
-// ms returns the time to draft after a pass; 0 without a drafter.
-func (d *drafter) ms(p *latency.Pass) float64 {
+// draftMs returns the time to draft after a pass; 0 without a drafter.
+func (d *draftModel) draftMs(p *latency.Pass) float64 {
 	if d == nil {
 		return 0
 	}
 	return d.passesMs(p)
 }
 
-func (d *drafter) passesMs(p *latency.Pass) float64 {
-	if d.block {
+func (d *draftModel) passesMs(p *latency.Pass) float64 {
+	if d.draftsBlock {
 		block := d.blockPass(p)
 		cost, _ := d.Cost(&block)
 		return cost.Ms()
 	}
 	first, later := draftPasses(p)
-	a, _ := d.Cost(&first) // Cost never fails
-	b, _ := d.Cost(&later)
-	return a.Ms() + float64((d.tokens-1)*b.Ms())
+	firstCost, _ := d.Cost(&first) // Cost never fails
+	laterCost, _ := d.Cost(&later)
+	return firstCost.Ms() + float64((d.numDraftTokens-1)*laterCost.Ms())
 }
 
 // decodeShapes returns the shapes of the [draftPasses] of a decode pass, if they need no other totals than
 // its contexts. Otherwise, and without a drafter, they are nil.
-func (d *drafter) decodeShapes(p *latency.Pass) (first, later *shape) {
-	if d == nil || d.block {
+func (d *draftModel) decodeShapes(p *latency.Pass) (first, later *passShape) {
+	if d == nil || d.draftsBlock {
 		return nil, nil
 	}
-	first = d.knownShape(p)
+	first = d.cachedShape(p)
 	if first == nil || first.absorbMs == nil {
 		return nil, nil
 	}
 	return first, d.shapeOf(p.DecodeSeqs, 1)
 }
 
-// shapedMs is [drafter.ms] for a pass that has shape s in the target model.
-func (d *drafter) shapedMs(s *shape, p *latency.Pass) float64 {
+// shapedMs is [draftModel.draftMs] for a pass that has shape s in the target model.
+func (d *draftModel) shapedMs(s *passShape, p *latency.Pass) float64 {
 	first, later := s.firstDraft, s.laterDraft
 	hasSameContexts := p.Sampled == p.DecodeSeqs && p.DecodeLongest > 0
 	if first == nil || !hasSameContexts {
-		return d.ms(p)
+		return d.draftMs(p)
 	}
-	a := first.fixedMs + d.shapedAttentionMs(first, p)
-	b := later.fixedMs + d.shapedAttentionMs(later, p)
-	return d.duration(&first.step, a).DecodeMs + float64((d.tokens-1)*d.duration(&later.step, b).DecodeMs)
+	firstMs := first.fixedMs + d.shapedAttentionMs(first, p)
+	laterMs := later.fixedMs + d.shapedAttentionMs(later, p)
+	return d.stepDuration(&first.step, firstMs).DecodeMs + float64((d.numDraftTokens-1)*d.stepDuration(&later.step, laterMs).DecodeMs)
 }
 
 // addTo adds the drafting time to parts.
-func (d *drafter) addTo(parts *Parts, p *latency.Pass) {
-	if d.block {
+func (d *draftModel) addTo(parts *Parts, p *latency.Pass) {
+	if d.draftsBlock {
 		block := d.blockPass(p)
 		for g, ms := range d.Parts(&block) {
 			parts[g] += ms
@@ -118,15 +118,15 @@ func (d *drafter) addTo(parts *Parts, p *latency.Pass) {
 		return
 	}
 	first, later := draftPasses(p)
-	a, b := d.Parts(&first), d.Parts(&later)
+	firstParts, laterParts := d.Parts(&first), d.Parts(&later)
 	for g := range parts {
-		parts[g] += a[g] + float64((d.tokens-1)*b[g])
+		parts[g] += firstParts[g] + float64((d.numDraftTokens-1)*laterParts[g])
 	}
 }
 
-// source says what the drafting time stands for.
-func (d *drafter) source() string {
-	if d.block {
+// description says what the drafting time stands for.
+func (d *draftModel) description() string {
+	if d.draftsBlock {
 		return "the draft model's layers and the head, once for all draft tokens"
 	}
 	return "one layer and the head for each draft token"

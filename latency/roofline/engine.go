@@ -46,40 +46,40 @@ func (e *Engine) Family() string {
 	return family
 }
 
-// on adjusts the preset for a GPU.
-func (e Engine) on(g *hardware.GPU) Engine {
+// forGPU adjusts the preset for a GPU.
+func (e Engine) forGPU(g *hardware.GPU) Engine {
 	if g.Generation == "blackwell" && e.BlackwellGraphTokens > 0 {
 		e.GraphTokens = e.BlackwellGraphTokens
 	}
 	return e
 }
 
-// promptGraph returns the tokens of the largest pass with prompts that runs in CUDA graphs, given
+// promptGraphTokens returns the tokens of the largest pass with prompts that runs in CUDA graphs, given
 // [Setup.PromptGraphTokens].
-func (e *Engine) promptGraph(stated *int) int {
+func (e *Engine) promptGraphTokens(configured *int) int {
 	switch {
-	case e.Piecewise && stated != nil:
-		return min(*stated, e.GraphTokens)
+	case e.Piecewise && configured != nil:
+		return min(*configured, e.GraphTokens)
 	case e.Piecewise:
 		return e.GraphTokens
-	case stated != nil:
-		return *stated
+	case configured != nil:
+		return *configured
 	}
 	return 0
 }
 
 //go:embed engines.csv
-var engineRows []byte
+var enginesCSV []byte
 
-var engines = table.Embedded("engines.csv", engineRows, readEngines)
+var enginePresets = table.Embedded("engines.csv", enginesCSV, readEngines)
 
 // Engines lists the presets.
-func Engines() []Engine { return slices.Clone(engines()) }
+func Engines() []Engine { return slices.Clone(enginePresets()) }
 
 // FindEngine looks up a preset by name.
 func FindEngine(name string) (Engine, error) {
 	var names []string
-	for _, e := range engines() {
+	for _, e := range enginePresets() {
 		if e.Name == name {
 			return e, nil
 		}
@@ -95,9 +95,9 @@ func readEngines(file string, text []byte) ([]Engine, error) {
 	if err != nil {
 		return nil, err
 	}
-	var list []Engine
+	var presets []Engine
 	for r := range t.Rows() {
-		list = append(list, Engine{
+		presets = append(presets, Engine{
 			Name: r.Text("engine"), StepMs: r.Number("step_us") / 1e3, SequenceMs: r.Number("sequence_us") / 1e3,
 			EagerMs: r.Number("eager_us") / 1e3, GraphTokens: r.Int("graph_tokens"),
 			CustomReduce: r.Text("custom_reduce") == "yes", UnpackedDecode: r.Text("unpacked_decode") == "yes",
@@ -107,12 +107,12 @@ func readEngines(file string, text []byte) ([]Engine, error) {
 			DraftMs: r.Number("draft_us") / 1e3, PromptTokenMs: r.Number("prompt_token_us") / 1e3,
 		})
 	}
-	return list, t.Err()
+	return presets, t.Err()
 }
 
-// padded rounds n decode tokens up to a captured graph size: 1, 2, 4, multiples of 8 up to 256,
+// padToGraphSize rounds n decode tokens up to a captured graph size: 1, 2, 4, multiples of 8 up to 256,
 // then multiples of 16. It returns n if no graph is large enough.
-func (e *Engine) padded(n int64) int64 {
+func (e *Engine) padToGraphSize(n int64) int64 {
 	switch {
 	case n > int64(e.GraphTokens):
 		return n
@@ -126,7 +126,7 @@ func (e *Engine) padded(n int64) int64 {
 	return min((n+15)/16*16, int64(e.GraphTokens))
 }
 
-// graphed reports whether a pass runs as a full CUDA graph.
-func (e *Engine) graphed(prefill, decode int64) bool {
+// fitsFullGraph reports whether a pass runs as a full CUDA graph.
+func (e *Engine) fitsFullGraph(prefill, decode int64) bool {
 	return prefill == 0 && decode <= int64(e.GraphTokens)
 }

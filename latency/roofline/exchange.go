@@ -7,65 +7,65 @@ import (
 
 // vLLM splits a step only if every rank has this many tokens (dbo_decode_token_threshold and
 // dbo_prefill_token_threshold). SGLang splits whatever it can.
-const splitDecodes, splitPrompts = 32, 512
+const minSplitDecodeTokens, minSplitPromptTokens = 32, 512
 
-// splits reports whether a step runs as two half batches. fewest is the tokens of the smallest rank.
-func (m *Model) splits(st *step, fewest int64) bool {
+// splitsStep reports whether a step runs as two half batches. fewest is the tokens of the smallest rank.
+func (m *Model) splitsStep(st *stepState, minTokens int64) bool {
 	switch {
 	case !m.twoBatches:
 		return false
-	case !m.vllm:
-		return st.largest > 1
-	case st.prompts:
-		return fewest >= splitPrompts
+	case !m.isVLLM:
+		return st.maxRankTokens > 1
+	case st.hasPrompts:
+		return minTokens >= minSplitPromptTokens
 	}
-	return fewest >= splitDecodes
+	return minTokens >= minSplitDecodeTokens
 }
 
-// sent returns the tokens that determine the exchange of one batch; see [work.Deployment.ExchangeOps].
-func (m *Model) sent(st *step) int64 {
-	if m.d.Exchange == work.Gather {
-		return st.batch((st.prefill + st.decode + st.ranks - 1) / st.ranks)
+// sentTokens returns the tokens that determine the exchange of one batch; see [work.Deployment.ExchangeOps].
+func (m *Model) sentTokens(st *stepState) int64 {
+	if m.deployment.Exchange == work.Gather {
+		return st.tokensPerBatch((st.prefillTokens + st.decodeTokens + st.numRanks - 1) / st.numRanks)
 	}
-	return st.batch(st.largest)
+	return st.tokensPerBatch(st.maxRankTokens)
 }
 
 // exchangeMs returns the price of sending a step's tokens to their experts and back.
-func (m *Model) exchangeMs(st *step) float64 {
-	prices := m.decodeExchange
-	if st.prompts {
-		prices = m.promptExchange
+func (m *Model) exchangeMs(st *stepState) float64 {
+	cache := m.decodeExchangeMemo
+	if st.hasPrompts {
+		cache = m.promptExchangeMemo
 	}
-	batchMs := prices.at(m.sent(st), func(tokens int64) float64 {
-		return m.listed(func(dst []work.Op) []work.Op { return m.d.ExchangeOps(float64(tokens), st.prompts, dst) })
+	batchMs := cache.getOrCompute(m.sentTokens(st), func(tokens int64) float64 {
+		return m.opListMs(func(dst []work.Op) []work.Op { return m.deployment.ExchangeOps(float64(tokens), st.hasPrompts, dst) })
 	})
-	return float64(st.batches * batchMs)
+	return float64(st.numBatches * batchMs)
 }
 
 // withExchange adds the exchange to a step of ms. With two batches, one computes while the other
 // communicates. They compete for the GPU, so equal times give √2 times either, as in a kernel.
-func (m *Model) withExchange(st *step, ms float64) float64 {
-	if st.batches > 1 {
+func (m *Model) withExchange(st *stepState, ms float64) float64 {
+	if st.numBatches > 1 {
 		return kernel.Overlap(ms, st.exchangeMs)
 	}
 	return ms + st.exchangeMs
 }
 
-// exposed returns the share of the exchange that a step of ms does not hide.
-func (m *Model) exposed(st *step, ms float64) float64 {
-	if st.batches == 1 {
+// exposedFraction returns the share of the exchange that a step of ms does not hide.
+func (m *Model) exposedFraction(st *stepState, ms float64) float64 {
+	if st.numBatches == 1 {
 		return 1
 	}
 	return (m.withExchange(st, ms) - ms) / st.exchangeMs
 }
 
-// exchangeAbout names the method of the exchange, or returns "" if there is none.
-func (m *Model) exchangeAbout() string {
+// describeExchange names the method of the exchange, or returns "" if there is none.
+func (m *Model) describeExchange() string {
 	switch {
-	case !m.d.Exchanging():
+	case !m.deployment.Exchanging():
 		return ""
 	case m.twoBatches:
-		return "; tokens reach their experts by " + m.d.Exchange.String() + ", with two-batch overlap"
+		return "; tokens reach their experts by " + m.deployment.Exchange.String() + ", with two-batch overlap"
 	}
-	return "; tokens reach their experts by " + m.d.Exchange.String()
+	return "; tokens reach their experts by " + m.deployment.Exchange.String()
 }

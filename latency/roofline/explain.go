@@ -30,51 +30,51 @@ func (m *Model) Explain(p *latency.Pass) []Line {
 // layers over the tokens of all ranks. ranks must not be empty.
 func (m *Model) ExplainStep(ranks []latency.Pass) (slowest int, lines []Line) {
 	st := m.newStep(ranks)
-	slowest, _ = m.slowest(ranks, &st)
+	slowest, _ = m.slowestRank(ranks, &st)
 	return slowest, m.explain(&ranks[slowest], &st)
 }
 
-func (m *Model) explain(p *latency.Pass, st *step) []Line {
+func (m *Model) explain(p *latency.Pass, st *stepState) []Line {
 	if m.paddedTokens(p, st) == 0 {
 		return nil
 	}
 	var lines []Line
-	whole, measured := Line{Name: "attention", Group: Decode}, false
-	if m.tables != nil {
-		whole.Ms, whole.From, measured = m.measuredAttention(work.Of(p, 1))
+	attention, isMeasured := Line{Name: "attention", Group: Decode}, false
+	if m.measuredTables != nil {
+		attention.Ms, attention.From, isMeasured = m.measuredAttention(work.Of(p, 1))
 	}
-	for _, o := range m.ops(p, st) {
-		l := m.line(&o)
-		if o.Class == work.Experts && m.d.Placement != nil {
-			l.Ms = m.sharedMs(st)
+	for _, o := range m.rankOps(p, st) {
+		l := m.explainOp(&o)
+		if o.Class == work.Experts && m.deployment.Placement != nil {
+			l.Ms = m.stepExpertMs(st)
 		}
-		if measured && readsCache(&o) {
-			whole.LimitMs = whole.LimitMs + l.LimitMs
-			whole.FLOPs = whole.FLOPs + l.FLOPs
-			whole.Bytes = whole.Bytes + l.Bytes
+		if isMeasured && readsCache(&o) {
+			attention.LimitMs = attention.LimitMs + l.LimitMs
+			attention.FLOPs = attention.FLOPs + l.FLOPs
+			attention.Bytes = attention.Bytes + l.Bytes
 			continue
 		}
 		lines = append(lines, l)
 	}
-	if measured {
-		lines = append(lines, whole)
+	if isMeasured {
+		lines = append(lines, attention)
 	}
-	for g, ms := range m.host.parts(p, m.preparesLayers(st)) {
+	for g, ms := range m.hostTime.parts(p, m.preparesLayers(st)) {
 		if ms > 0 {
 			lines = append(lines, Line{Name: Group(g).String(), Group: Group(g), Ms: ms * m.factors[g], From: latency.Analytic, Source: m.engine.Source})
 		}
 	}
 	if m.drafter != nil {
-		lines = append(lines, Line{Name: "draft-model", Group: Head, Ms: m.drafter.ms(p), From: latency.Analytic, Source: m.drafter.source()})
+		lines = append(lines, Line{Name: "draft-model", Group: Head, Ms: m.drafter.draftMs(p), From: latency.Analytic, Source: m.drafter.description()})
 	}
-	return m.launchLine(st, m.exchangeLines(st, lines))
+	return m.appendLaunchLine(st, m.appendExchangeLines(st, lines))
 }
 
-// exchangeLines appends the collectives around the expert layers, with the time that is not hidden.
-func (m *Model) exchangeLines(st *step, lines []Line) []Line {
-	exposed := m.exposed(st, sumOf(lines))
-	for _, o := range m.stepExchange(st) {
-		l := m.line(&o)
+// appendExchangeLines appends the collectives around the expert layers, with the time that is not hidden.
+func (m *Model) appendExchangeLines(st *stepState, lines []Line) []Line {
+	exposed := m.exposedFraction(st, sumLinesMs(lines))
+	for _, o := range m.exchangeOps(st) {
+		l := m.explainOp(&o)
 		l.Ms *= exposed
 		l.LimitMs *= exposed
 		lines = append(lines, l)
@@ -82,20 +82,20 @@ func (m *Model) exchangeLines(st *step, lines []Line) []Line {
 	return lines
 }
 
-// stepExchange lists the collectives around the expert layers of a step.
-func (m *Model) stepExchange(st *step) []work.Op {
-	return st.repeat(m.d.ExchangeOps(float64(m.sent(st)), st.prompts, nil))
+// exchangeOps lists the collectives around the expert layers of a step.
+func (m *Model) exchangeOps(st *stepState) []work.Op {
+	return st.repeatPerBatch(m.deployment.ExchangeOps(float64(m.sentTokens(st)), st.hasPrompts, nil))
 }
 
-// repeat makes operators run once for each batch.
-func (st *step) repeat(ops []work.Op) []work.Op {
+// repeatPerBatch makes operators run once for each batch.
+func (st *stepState) repeatPerBatch(ops []work.Op) []work.Op {
 	for i := range ops {
-		ops[i].Times *= int(st.batches)
+		ops[i].Times *= int(st.numBatches)
 	}
 	return ops
 }
 
-func sumOf(lines []Line) (ms float64) {
+func sumLinesMs(lines []Line) (ms float64) {
 	for i := range lines {
 		ms += lines[i].Ms
 	}
@@ -119,7 +119,7 @@ func (m *Model) Unmeasured(ranks []latency.Pass) (*latency.Pass, string) {
 // WithoutTable returns the GEMMs, attention and expert layers of a pass that the model's measured tables
 // leave to a law. It returns nil for a model without tables.
 func (m *Model) WithoutTable(p *latency.Pass) (names []string) {
-	if m.tables == nil {
+	if m.measuredTables == nil {
 		return nil
 	}
 	for _, l := range m.Explain(p) {
@@ -137,41 +137,41 @@ func readsCache(o *work.Op) bool {
 		o.Class == work.LatentDecode || o.Class == work.IndexScore || o.Class == work.LinearState || o.Name == "expand" || o.Name == "absorb"
 }
 
-// ops lists the operators of one rank in a step, without the exchange.
-func (m *Model) ops(p *latency.Pass, st *step) []work.Op {
+// rankOps lists the operators of one rank in a step, without the exchange.
+func (m *Model) rankOps(p *latency.Pass, st *stepState) []work.Op {
 	s := work.Of(p, 1)
-	prefill, decode := st.perRank()
-	ops := st.repeat(m.d.TokenOps(float64(st.batch(m.paddedTokens(p, st))), nil))
-	ops = m.d.AttentionMessages(&s, m.d.AttentionOps(&s, ops))
-	ops = append(ops, st.repeat(m.d.ExpertOps(prefill, decode, nil))...)
-	return m.d.HeadOps(s.Sampled, ops)
+	prefill, decode := st.tokensPerRank()
+	ops := st.repeatPerBatch(m.deployment.TokenOps(float64(st.tokensPerBatch(m.paddedTokens(p, st))), nil))
+	ops = m.deployment.AttentionMessages(&s, m.deployment.AttentionOps(&s, ops))
+	ops = append(ops, st.repeatPerBatch(m.deployment.ExpertOps(prefill, decode, nil))...)
+	return m.deployment.HeadOps(s.Sampled, ops)
 }
 
-// line prices one operator.
-func (m *Model) line(o *work.Op) Line {
+// explainOp prices one operator.
+func (m *Model) explainOp(o *work.Op) Line {
 	times := float64(o.Times)
-	l := Line{Name: o.Name, FLOPs: times * o.FLOPs, Bytes: times * o.Bytes(), Message: times * (o.Message + o.Remote)}
+	line := Line{Name: o.Name, FLOPs: times * o.FLOPs, Bytes: times * o.Bytes(), Message: times * (o.Message + o.Remote)}
 	var parts Parts
-	m.add(o, &parts)
-	l.Ms, l.LimitMs = m.price(o), m.limit(o)
+	m.addOp(o, &parts)
+	line.Ms, line.LimitMs = m.opMs(o), m.speedOfLightMs(o)
 	for g := range parts {
-		if parts[g] > parts[l.Group] {
-			l.Group = Group(g)
+		if parts[g] > parts[line.Group] {
+			line.Group = Group(g)
 		}
 	}
-	if m.tables != nil {
-		if _, from, ok := m.tables.Op(o); ok {
-			l.From, l.Source = from, "measured"
-			return l
+	if m.measuredTables != nil {
+		if _, origin, ok := m.measuredTables.Op(o); ok {
+			line.From, line.Source = origin, "measured"
+			return line
 		}
 	}
 	var borrowed bool
-	borrowed, l.Source = m.source(o)
-	l.From = latency.Analytic
+	borrowed, line.Source = m.lawSource(o)
+	line.From = latency.Analytic
 	if borrowed {
-		l.From = latency.Borrowed
+		line.From = latency.Borrowed
 	}
-	return l
+	return line
 }
 
 // Parts returns the uncalibrated price of a pass by group. Weighted by the model's factors, the
@@ -182,10 +182,10 @@ func (m *Model) Parts(p *latency.Pass) Parts {
 	if m.paddedTokens(p, &st) == 0 {
 		return parts
 	}
-	for _, o := range m.ops(p, &st) {
-		m.add(&o, &parts)
+	for _, o := range m.rankOps(p, &st) {
+		m.addOp(&o, &parts)
 	}
-	for g, ms := range m.host.parts(p, m.preparesLayers(&st)) {
+	for g, ms := range m.hostTime.parts(p, m.preparesLayers(&st)) {
 		parts[g] += ms
 	}
 	if m.drafter != nil {
@@ -197,14 +197,14 @@ func (m *Model) Parts(p *latency.Pass) Parts {
 }
 
 // addExchange adds the time of the exchange that the other parts do not hide.
-func (m *Model) addExchange(st *step, parts *Parts) {
-	var own Parts
-	for _, o := range m.stepExchange(st) {
-		m.add(&o, &own)
+func (m *Model) addExchange(st *stepState, parts *Parts) {
+	var exchange Parts
+	for _, o := range m.exchangeOps(st) {
+		m.addOp(&o, &exchange)
 	}
-	weighed := parts.weighted(&m.factors)
-	exposed := m.exposed(st, weighed.Ms())
+	calibrated := parts.scaledBy(&m.factors)
+	exposed := m.exposedFraction(st, calibrated.Ms())
 	for g := range parts {
-		parts[g] += float64(exposed * own[g])
+		parts[g] += float64(exposed * exchange[g])
 	}
 }

@@ -43,9 +43,9 @@ func scalesByChannel(m *arch.Model) bool {
 type awqKernel uint8
 
 const (
-	marlin    awqKernel = iota // reads the weights once
-	unpacking                  // writes them out in 16 bits, and reads those (SGLang 1.0, awq_kernels.py)
-	tiled                      // reads them for every awqTile tokens, and unpacks from awqUnpackFrom on (vLLM, awq_gemm)
+	awqMarlin    awqKernel = iota // reads the weights once
+	awqUnpacking                  // writes them out in 16 bits, and reads those (SGLang 1.0, awq_kernels.py)
+	awqTiled                      // reads them for every awqTile tokens, and unpacks from awqUnpackFrom on (vLLM, awq_gemm)
 )
 
 const awqTile, awqUnpackFrom = 16, 256
@@ -55,22 +55,22 @@ const awqTile, awqUnpackFrom = 16, 256
 func (s *Setup) awqKernel() awqKernel {
 	switch scope := s.Scope(); {
 	case s.LinearBackend != "awq":
-		return marlin
+		return awqMarlin
 	case scope.Family() == "sglang":
-		return unpacking
+		return awqUnpacking
 	case scope.Family() == "vllm" && scope.Version() > 0:
-		return tiled
+		return awqTiled
 	}
-	return marlin
+	return awqMarlin
 }
 
-// traffic returns the bytes that a product moves, over those that it must.
-func (k awqKernel) traffic(o *work.Op) float64 {
-	if k == marlin || o.Format != precision.INT4 {
+// trafficFactor returns the bytes that a product moves, over those that it must.
+func (k awqKernel) trafficFactor(o *work.Op) float64 {
+	if k == awqMarlin || o.Format != precision.INT4 {
 		return 1
 	}
 	extra := float64(2 * precision.BF16.Bytes * o.Shape.N * o.Shape.K)
-	if k == tiled && o.Shape.M < awqUnpackFrom {
+	if k == awqTiled && o.Shape.M < awqUnpackFrom {
 		extra = float64((math.Ceil(o.Shape.M/awqTile) - 1) * o.Weights)
 	}
 	return 1 + extra/o.Bytes()
@@ -79,23 +79,23 @@ func (k awqKernel) traffic(o *work.Op) float64 {
 // Marlin converts the weights to 16 bits anew for each tile of tokens, and on an A100 reaches only these shares
 // of the peak. Each follows from the mean time that it adds to bf16 in two of GPUStack's benchmarks of vLLM:
 // 0.56 and 0.65 for 4 bits, and 0.47 and 0.56 for 8 bits, with Qwen3-8B and Qwen3-14B.
-const marlinShare4Bit, marlinShare8Bit = 0.60, 0.51
+const marlinEfficiency4Bit, marlinEfficiency8Bit = 0.60, 0.51
 
 // a100Peak is the bf16 peak of the A100 and the A800. The other Amperes have at most about half of it.
 const a100Peak = 312e12
 
-// weightOnlyShare returns the highest share of the peak that a dense product reaches while it converts
+// weightOnlyEfficiency returns the highest share of the peak that a dense product reaches while it converts
 // its weights, or 1. With slower matrix units, Marlin is as fast as bf16 (vLLM's pull requests 24722 and
 // 29901). Hopper has Machete and Humming, and TensorRT-LLM its own kernels.
-func (m *Model) weightOnlyShare(f precision.Format) float64 {
+func (m *Model) weightOnlyEfficiency(f precision.Format) float64 {
 	isA100 := m.gpu.Generation == "ampere" && m.gpu.BF16 >= a100Peak
 	converts := f.Bytes < precision.BF16.Bytes && m.gpu.Peak(f.Unit) == m.gpu.BF16
-	usesMarlin := (m.vllm || m.sglang) && (m.awq == marlin || f != precision.INT4)
+	usesMarlin := (m.isVLLM || m.isSGLang) && (m.awq == awqMarlin || f != precision.INT4)
 	switch {
 	case !isA100 || !converts || !usesMarlin:
 		return 1
 	case f.Bytes < 1:
-		return marlinShare4Bit
+		return marlinEfficiency4Bit
 	}
-	return marlinShare8Bit
+	return marlinEfficiency8Bit
 }

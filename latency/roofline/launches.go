@@ -9,12 +9,12 @@ import (
 )
 
 // launchMs returns the uncalibrated host time to launch a step's kernels, or 0 with CUDA graphs.
-func (m *Model) launchMs(st *step) float64 {
-	if m.captured(st) {
+func (m *Model) launchMs(st *stepState) float64 {
+	if m.runsInGraphs(st) {
 		return 0
 	}
 	ms := m.engine.LaunchMs * m.launchLayers
-	if f := m.factors[Launches]; !st.prompts && st.largest <= m.usualGraph && f > 0 {
+	if f := m.factors[Launches]; !st.hasPrompts && st.maxRankTokens <= m.presetGraphTokens && f > 0 {
 		return ms / f // the factor is that of prompts, since the measured servers had graphs for such decodes
 	}
 	return ms
@@ -39,31 +39,31 @@ func launchLayers(model *arch.Model) (n float64) {
 
 // withLaunches adds launch overhead to a step of ms. The host launches ahead of the GPU, so the
 // slower of the two dominates: ⁴√(ms⁴ + launches⁴).
-func (m *Model) withLaunches(st *step, ms float64) float64 {
-	host := m.factors[Launches] * m.launchMs(st)
-	if host == 0 {
+func (m *Model) withLaunches(st *stepState, ms float64) float64 {
+	launchMs := m.factors[Launches] * m.launchMs(st)
+	if launchMs == 0 {
 		return ms
 	}
-	return math.Sqrt(kernel.Overlap(ms*ms, host*host))
+	return math.Sqrt(kernel.Overlap(ms*ms, launchMs*launchMs))
 }
 
 // addLaunches apportions the result of withLaunches between the parts and the launches.
-func (m *Model) addLaunches(st *step, parts *Parts) {
-	weighed, host := parts.weighted(&m.factors), m.launchMs(st)
-	if host == 0 {
+func (m *Model) addLaunches(st *stepState, parts *Parts) {
+	calibrated, launchMs := parts.scaledBy(&m.factors), m.launchMs(st)
+	if launchMs == 0 {
 		return
 	}
-	all := m.withLaunches(st, weighed.Ms())
+	totalMs := m.withLaunches(st, calibrated.Ms())
 	cube := func(v float64) float64 { return v * v * v }
 	for g := range parts {
-		parts[g] *= cube(weighed.Ms() / all)
+		parts[g] *= cube(calibrated.Ms() / totalMs)
 	}
-	parts[Launches] = host * cube(m.factors[Launches]*host/all)
+	parts[Launches] = launchMs * cube(m.factors[Launches]*launchMs/totalMs)
 }
 
-// launchLine appends the time that the GPU waits for launches, if any.
-func (m *Model) launchLine(st *step, lines []Line) []Line {
-	ms := sumOf(lines)
+// appendLaunchLine appends the time that the GPU waits for launches, if any.
+func (m *Model) appendLaunchLine(st *stepState, lines []Line) []Line {
+	ms := sumLinesMs(lines)
 	if wait := m.withLaunches(st, ms) - ms; wait > 0 {
 		return append(lines, Line{Name: Launches.String(), Group: Launches, Ms: wait, From: latency.Analytic, Source: m.engine.Source})
 	}

@@ -9,8 +9,8 @@ import (
 	"github.com/reprise-sim/reprise/latency/hardware"
 )
 
-// vendor returns the maker of the software stack that a GPU runs, or "" if no run of it was measured.
-func vendor(g *hardware.GPU) string {
+// vendorOf returns the maker of the software stack that a GPU runs, or "" if no run of it was measured.
+func vendorOf(g *hardware.GPU) string {
 	switch name, _, _ := strings.Cut(g.Generation, "-"); {
 	case strings.HasPrefix(name, "cdna"):
 		return calibration.AMD
@@ -20,11 +20,11 @@ func vendor(g *hardware.GPU) string {
 	return ""
 }
 
-// nodeGPUs is the size of a usual node. Rack-scale systems link more GPUs, but serve few such layouts.
-const nodeGPUs = 8
+// gpusPerNode is the size of a usual node. Rack-scale systems link more GPUs, but serve few such layouts.
+const gpusPerNode = 8
 
-// coupled returns the number of GPUs that work on one pass. Ranks of a dense model share no layer.
-func (s *Setup) coupled() int {
+// coupledGPUs returns the number of GPUs that work on one pass. Ranks of a dense model share no layer.
+func (s *Setup) coupledGPUs() int {
 	l := s.Deployment.Layout
 	if !s.Deployment.Model.MoE() {
 		return l.RankGPUs()
@@ -32,18 +32,18 @@ func (s *Setup) coupled() int {
 	return l.GPUs()
 }
 
-// layout returns the kind of layout.
-func (s *Setup) layout() string {
+// layoutKind returns the kind of layout.
+func (s *Setup) layoutKind() string {
 	l := s.Deployment.Layout
-	ranks, nodes := l.DP > 1 && s.Deployment.Model.MoE(), s.coupled() > nodeGPUs
+	hasCoupledRanks, spansNodes := l.DP > 1 && s.Deployment.Model.MoE(), s.coupledGPUs() > gpusPerNode
 	switch {
 	case l.PP > 1:
 		return calibration.Pipeline
-	case ranks && nodes:
+	case hasCoupledRanks && spansNodes:
 		return calibration.Wide
-	case ranks:
+	case hasCoupledRanks:
 		return calibration.Ranks
-	case nodes:
+	case spansNodes:
 		return calibration.Nodes
 	}
 	return calibration.Tensor
@@ -51,7 +51,7 @@ func (s *Setup) layout() string {
 
 // Describe returns what decides whether runs like this one were measured, for prompts of a length.
 func (s *Setup) Describe(prompt int64) calibration.Deployment {
-	d := calibration.Deployment{Scope: s.Scope(), GPUs: s.coupled(), Prompt: prompt}
+	d := calibration.Deployment{Scope: s.Scope(), GPUs: s.coupledGPUs(), Prompt: prompt}
 	if s.Draft.Tokens > 0 {
 		d.Traits |= calibration.Speculative
 	}
@@ -73,10 +73,10 @@ func (s *Setup) Describe(prompt int64) calibration.Deployment {
 
 // Expect implements [latency.Ranged].
 func (m *Model) Expect(prompt int64, tpotMs, ttftMs float64) []string {
-	if m.scope == nil {
+	if m.rangeScope == nil {
 		return nil
 	}
-	d := *m.scope
+	d := *m.rangeScope
 	d.Prompt = prompt
 	return []string{d.Range(calibration.TPOT).Expect(tpotMs), d.Range(calibration.TTFT).Expect(ttftMs)}
 }

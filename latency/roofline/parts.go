@@ -60,8 +60,8 @@ func Unit() Factors {
 	return f
 }
 
-// weighted multiplies each group by its factor.
-func (p *Parts) weighted(f *Factors) Parts {
+// scaledBy multiplies each group by its factor.
+func (p *Parts) scaledBy(f *Factors) Parts {
 	var w Parts
 	for g := range p {
 		w[g] = p[g] * f[g]

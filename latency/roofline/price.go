@@ -8,8 +8,8 @@ import (
 // isHead reports whether an operator belongs to the last stage.
 func isHead(name string) bool { return name == "head" || name == "sampler" || name == "gather-logits" }
 
-// add prices an operator and adds it to the groups it belongs to.
-func (m *Model) add(o *work.Op, parts *Parts) {
+// addOp prices an operator and adds it to the groups it belongs to.
+func (m *Model) addOp(o *work.Op, parts *Parts) {
 	times := float64(o.Times)
 	if o.Class.Communicates() {
 		ms, launch := m.messageMs(o)
@@ -21,14 +21,14 @@ func (m *Model) add(o *work.Op, parts *Parts) {
 		}
 		return
 	}
-	law := m.law(o)
+	law := m.lawOf(o)
 	t := law.Terms(o, &m.gpu)
 	switch {
 	case isHead(o.Name):
 		parts[Head] += float64(times * t.Ms())
 	case o.Class == work.GEMM:
-		t.Memory *= m.awq.traffic(o)
-		m.addProduct(t, times, parts)
+		t.Memory *= m.awq.trafficFactor(o)
+		m.addGEMM(t, times, parts)
 	case o.Class == work.Experts:
 		m.addExperts(t, times, parts)
 	case o.Class == work.Stream:
@@ -36,30 +36,30 @@ func (m *Model) add(o *work.Op, parts *Parts) {
 		parts[Activations] += float64(times * (t.Ms() - t.Launch))
 	default:
 		parts[setupGroup(o.Class)] += float64(times * t.Launch)
-		parts[groupOf[o.Class]] += float64(times * (t.Ms() - t.Launch))
+		parts[groupByClass[o.Class]] += float64(times * (t.Ms() - t.Launch))
 	}
 }
 
-// price returns the measured time of an operator, or else its calibrated law. Calibration cannot
+// opMs returns the measured time of an operator, or else its calibrated law. Calibration cannot
 // push it below the speed-of-light time.
-func (m *Model) price(o *work.Op) float64 {
-	if m.tables != nil {
-		if ms, _, ok := m.tables.Op(o); ok {
+func (m *Model) opMs(o *work.Op) float64 {
+	if m.measuredTables != nil {
+		if ms, _, ok := m.measuredTables.Op(o); ok {
 			return ms * float64(o.Times)
 		}
 	}
 	if o.Class.Communicates() && !isHead(o.Name) { // under context parallelism, every pass with prompts prices several
 		ms, launch := m.messageMs(o)
-		return max(float64(launch*m.factors[Messages])+float64((ms-launch)*m.factors[MessageBytes]), m.limit(o))
+		return max(float64(launch*m.factors[Messages])+float64((ms-launch)*m.factors[MessageBytes]), m.speedOfLightMs(o))
 	}
 	var parts Parts
-	m.add(o, &parts)
-	w := parts.weighted(&m.factors)
-	return max(w.Ms(), m.limit(o))
+	m.addOp(o, &parts)
+	w := parts.scaledBy(&m.factors)
+	return max(w.Ms(), m.speedOfLightMs(o))
 }
 
-// limit returns the speed-of-light time of all executions of an operator.
-func (m *Model) limit(o *work.Op) float64 {
+// speedOfLightMs returns the speed-of-light time of all executions of an operator.
+func (m *Model) speedOfLightMs(o *work.Op) float64 {
 	if o.Class.Communicates() {
 		link, network := kernel.MessageLimits(o, &m.gpu)
 		return float64(o.Times) * max(link, network)
@@ -68,8 +68,8 @@ func (m *Model) limit(o *work.Op) float64 {
 	return float64(o.Times) * max(compute, memory)
 }
 
-// groupOf is the group of each class of attention.
-var groupOf = [work.Classes]Group{
+// groupByClass is the group of each class of attention.
+var groupByClass = [work.Classes]Group{
 	work.ContextAttention: Context, work.LatentContext: LatentContext,
 	work.DecodeAttention: Decode, work.LatentDecode: LatentDecode, work.IndexScore: LatentDecode, work.LinearState: States,
 }
@@ -79,16 +79,16 @@ func setupGroup(c work.Class) Group {
 	if c == work.LatentContext || c == work.LatentDecode {
 		return LatentSetup
 	}
-	return groupOf[c]
+	return groupByClass[c]
 }
 
-// addProduct splits a GEMM into groups. Compute and memory share the overlapped time in proportion
+// addGEMM splits a GEMM into groups. Compute and memory share the overlapped time in proportion
 // to their squares.
-func (m *Model) addProduct(t kernel.Terms, times float64, parts *Parts) {
-	both := kernel.Overlap(t.Compute, t.Memory)
-	if both > 0 {
-		parts[Compute] += float64(times * (t.Compute * t.Compute / both))
-		parts[Memory] += float64(times * (t.Memory * t.Memory / both))
+func (m *Model) addGEMM(t kernel.Terms, times float64, parts *Parts) {
+	overlap := kernel.Overlap(t.Compute, t.Memory)
+	if overlap > 0 {
+		parts[Compute] += float64(times * (t.Compute * t.Compute / overlap))
+		parts[Memory] += float64(times * (t.Memory * t.Memory / overlap))
 	}
 	parts[Rest] += float64(times * t.Launch)
 	parts[Activations] += float64(times * t.Side)
@@ -97,12 +97,12 @@ func (m *Model) addProduct(t kernel.Terms, times float64, parts *Parts) {
 // addExperts splits an expert layer into groups. Its compute and memory factors can differ widely,
 // so they apply before the overlap; otherwise faster memory could make the layer slower.
 func (m *Model) addExperts(t kernel.Terms, times float64, parts *Parts) {
-	c, b := m.factors[m.experts.compute]*t.Compute, m.factors[ExpertReads]*t.Memory
-	if both := kernel.Overlap(c, b); both > 0 {
-		parts[m.experts.compute] += float64(times * (t.Compute * c / both))
-		parts[ExpertReads] += float64(times * (t.Memory * b / both))
+	compute, memory := m.factors[m.expertCost.computeGroup]*t.Compute, m.factors[ExpertReads]*t.Memory
+	if overlap := kernel.Overlap(compute, memory); overlap > 0 {
+		parts[m.expertCost.computeGroup] += float64(times * (t.Compute * compute / overlap))
+		parts[ExpertReads] += float64(times * (t.Memory * memory / overlap))
 	}
-	parts[m.experts.side] += float64(times * t.Side)
+	parts[m.expertCost.sortGroup] += float64(times * t.Side)
 	parts[Rest] += float64(times * t.Launch)
 }
 
@@ -111,13 +111,13 @@ type lawKey struct {
 	format, family string
 }
 
-// law returns the law of an operator. New has resolved all laws.
-func (m *Model) law(o *work.Op) *kernel.Law {
+// lawOf returns the law of an operator. New has resolved all laws.
+func (m *Model) lawOf(o *work.Op) *kernel.Law {
 	return m.laws[lawKey{o.Class, o.Format.Name, o.Family()}]
 }
 
-// customReduceBytes is the largest all-reduce that uses the engine's own kernel.
-const customReduceBytes = 8 << 20
+// maxCustomReduceBytes is the largest all-reduce that uses the engine's own kernel.
+const maxCustomReduceBytes = 8 << 20
 
 type messageKey struct {
 	class  work.Class
@@ -128,13 +128,13 @@ type messageKey struct {
 
 // messageMs returns the time of all executions of a collective, and its fixed part.
 func (m *Model) messageMs(o *work.Op) (ms, launch float64) {
-	law := m.message(o)
+	law := m.collectiveLaw(o)
 	times := float64(o.Times)
 	return float64(times * law.Ms(o, &m.gpu)), float64(times * law.Launch(o))
 }
 
-// message returns the law of a collective.
-func (m *Model) message(o *work.Op) *kernel.Message {
-	custom := o.Class == work.AllReduce && m.engine.CustomReduce && o.Message <= customReduceBytes && o.Ranks <= 8
-	return m.messages[messageKey{o.Class, o.Method, o.Ranks, custom}]
+// collectiveLaw returns the law of a collective.
+func (m *Model) collectiveLaw(o *work.Op) *kernel.Message {
+	custom := o.Class == work.AllReduce && m.engine.CustomReduce && o.Message <= maxCustomReduceBytes && o.Ranks <= 8
+	return m.collectiveLaws[messageKey{o.Class, o.Method, o.Ranks, custom}]
 }

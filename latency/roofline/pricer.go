@@ -6,20 +6,20 @@ import (
 	"github.com/reprise-sim/reprise/latency"
 )
 
-// pricer prices the steps of one instance. From one decode step to the next, mostly the contexts alone
+// stepPricer prices the steps of one instance. From one decode step to the next, mostly the contexts alone
 // change. It then prices only attention and drafting, once for each rank that has work.
-type pricer struct {
+type stepPricer struct {
 	model *Model
 
 	// These describe the last step.
-	sizes   []rankSize // by rank; empty if it had prompts
-	step    step
-	busy    []busyRank
-	fixedMs float64 // the largest of any rank, idle ones included
+	sizes     []rankSize // by rank; empty if it had prompts
+	step      stepState
+	busyRanks []busyRank
+	fixedMs   float64 // the largest of any rank, idle ones included
 }
 
 // rankSize is all that the fixed price of a decoding rank depends on.
-type rankSize struct{ seqs, tokens, logits, padded int64 }
+type rankSize struct{ seqs, tokens, logits, paddedTokens int64 }
 
 func sizeOf(p *latency.Pass) rankSize {
 	return rankSize{p.DecodeSeqs, p.DecodeNew, p.Logits(), p.Padded}
@@ -27,10 +27,10 @@ func sizeOf(p *latency.Pass) rankSize {
 
 // busyRank is a rank that has work in a step.
 type busyRank struct {
-	rank    int
-	fixedMs float64 // as part of the step
-	alone   *shape  // nil: see other
-	other   shape   // a shape that the model does not remember
+	rank          int
+	fixedMs       float64    // as part of the step
+	cachedShape   *passShape // nil: see other
+	uncachedShape passShape  // a shape that the model does not remember
 }
 
 // PricerFor implements [latency.PricerMaker].
@@ -38,44 +38,44 @@ func (m *Model) PricerFor(outer latency.Model) latency.Pricer {
 	if outer != latency.Model(m) {
 		return nil
 	}
-	return &pricer{model: m}
+	return &stepPricer{model: m}
 }
 
 // Step implements [latency.Pricer].
-func (p *pricer) Step(ranks []latency.Pass, alone []latency.Duration) (latency.Duration, error) {
+func (p *stepPricer) Step(ranks []latency.Pass, alone []latency.Duration) (latency.Duration, error) {
 	p.prepare(ranks)
 	clear(alone)
-	m, slowest := p.model, p.fixedMs
-	for i := range p.busy {
-		b := &p.busy[i]
-		pass, s := &ranks[b.rank], b.alone
+	m, slowestMs := p.model, p.fixedMs
+	for i := range p.busyRanks {
+		b := &p.busyRanks[i]
+		pass, s := &ranks[b.rank], b.cachedShape
 		if s == nil {
-			s = &b.other
+			s = &b.uncachedShape
 		}
 		attention, draft := m.shapedAttentionMs(s, pass), m.drafter.shapedMs(s, pass)
-		if ms := b.fixedMs + attention + draft; ms > slowest {
-			slowest = ms
+		if ms := b.fixedMs + attention + draft; ms > slowestMs {
+			slowestMs = ms
 		}
 		if !pass.Idle() {
-			alone[b.rank] = m.duration(&s.step, s.fixedMs+attention+draft)
+			alone[b.rank] = m.stepDuration(&s.step, s.fixedMs+attention+draft)
 		}
 	}
-	return m.duration(&p.step, slowest), nil
+	return m.stepDuration(&p.step, slowestMs), nil
 }
 
 // Least implements [latency.Pricer]. It leaves out attention and drafting, which are never negative.
-func (p *pricer) Least(ranks []latency.Pass) latency.Duration {
+func (p *stepPricer) Least(ranks []latency.Pass) latency.Duration {
 	if len(ranks) == 1 && ranks[0].Padded == 0 {
-		if s := p.model.knownShape(&ranks[0]); s != nil {
-			return p.model.duration(&s.step, s.fixedMs)
+		if s := p.model.cachedShape(&ranks[0]); s != nil {
+			return p.model.stepDuration(&s.step, s.fixedMs)
 		}
 	}
 	p.prepare(ranks)
-	return p.model.duration(&p.step, p.fixedMs)
+	return p.model.stepDuration(&p.step, p.fixedMs)
 }
 
-// repeats reports whether a step differs from the last one only in its contexts.
-func (p *pricer) repeats(ranks []latency.Pass) bool {
+// repeatsLastStep reports whether a step differs from the last one only in its contexts.
+func (p *stepPricer) repeatsLastStep(ranks []latency.Pass) bool {
 	if len(p.sizes) != len(ranks) {
 		return false
 	}
@@ -88,16 +88,16 @@ func (p *pricer) repeats(ranks []latency.Pass) bool {
 }
 
 // prepare prices all of a step that does not depend on its contexts.
-func (p *pricer) prepare(ranks []latency.Pass) {
-	if p.repeats(ranks) {
+func (p *stepPricer) prepare(ranks []latency.Pass) {
+	if p.repeatsLastStep(ranks) {
 		return
 	}
 	m := p.model
 	p.step = m.newStep(ranks)
 	p.sizes = p.sizes[:0]
-	p.busy = p.busy[:0]
+	p.busyRanks = p.busyRanks[:0]
 	p.fixedMs = 0
-	shared := m.sharedMs(&p.step)
+	expertMs := m.stepExpertMs(&p.step)
 	idlePadding := int64(-1) // padding of the last idle rank, whose price counts already
 	for i := range ranks {
 		r := &ranks[i]
@@ -108,12 +108,12 @@ func (p *pricer) prepare(ranks []latency.Pass) {
 		if idle && r.Padded == idlePadding {
 			continue
 		}
-		ms := m.fixed(r, &p.step, shared)
+		ms := m.fixedMs(r, &p.step, expertMs)
 		p.fixedMs = max(p.fixedMs, ms)
 		if idle {
 			idlePadding = r.Padded
 		} else {
-			p.addBusy(i, r, ms)
+			p.addBusyRank(i, r, ms)
 		}
 	}
 	if len(p.sizes) < len(ranks) {
@@ -121,17 +121,17 @@ func (p *pricer) prepare(ranks []latency.Pass) {
 	}
 }
 
-// addBusy notes a rank that has work, and its fixed price in the step.
-func (p *pricer) addBusy(rank int, pass *latency.Pass, fixedMs float64) {
-	n := len(p.busy)
-	p.busy = slices.Grow(p.busy, 1)[:n+1]
-	b := &p.busy[n]
+// addBusyRank notes a rank that has work, and its fixed price in the step.
+func (p *stepPricer) addBusyRank(rank int, pass *latency.Pass, fixedMs float64) {
+	n := len(p.busyRanks)
+	p.busyRanks = slices.Grow(p.busyRanks, 1)[:n+1]
+	b := &p.busyRanks[n]
 	b.rank = rank
 	b.fixedMs = fixedMs
-	b.alone = p.model.knownShape(pass)
-	if b.alone == nil {
+	b.cachedShape = p.model.cachedShape(pass)
+	if b.cachedShape == nil {
 		unpadded := *pass
 		unpadded.Padded = 0
-		b.other = p.model.newShape(&unpadded)
+		b.uncachedShape = p.model.newShape(&unpadded)
 	}
 }

@@ -53,9 +53,9 @@ func TestRememberedShapesChangeNoPrice(t *testing.T) {
 		for _, draft := range []latency.Draft{{}, {Method: []string{"eagle", "mtp"}[i%2], Tokens: 3}} {
 			s.Draft = draft
 			raw, forgetful := price(t, s), price(t, s)
-			forgetful.shapes = nil
+			forgetful.shapeCache = nil
 			if forgetful.drafter != nil {
-				forgetful.drafter.shapes = nil
+				forgetful.drafter.shapeCache = nil
 			}
 			speedup := []float64{1, 1.7}[random.IntN(2)]
 			fast, _ := latency.Scale(raw, speedup, 1)

@@ -267,7 +267,7 @@ func TestNothingBeatsTheSpeedOfLight(t *testing.T) {
 		}
 	})
 	m := price(t, setup(t, "llama-3.1-8b", "h100-sxm", "", "plain", work.Sole()))
-	weights := 2 * float64(m.d.Model.Active()) / m.gpu.Bandwidth * 1e3
+	weights := 2 * float64(m.deployment.Model.Active()) / m.gpu.Bandwidth * 1e3
 	if got := cost(t, m, decodes(1, 1)); got < weights {
 		t.Errorf("one token takes %v ms, reading the weights %v", got, weights)
 	}

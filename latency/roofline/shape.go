@@ -7,20 +7,20 @@ import (
 	"github.com/reprise-sim/reprise/latency/work"
 )
 
-// shape is the part of a lone pass's price that does not depend on its contexts. Only attention and
+// passShape is the part of a lone pass's price that does not depend on its contexts. Only attention and
 // drafting do, so all decode passes with as many sequences and tokens have one shape.
-type shape struct {
-	step    step
-	fixedMs float64 // see [Model.fixed]
+type passShape struct {
+	step    stepState
+	fixedMs float64 // see [Model.fixedMs]
 
 	// A remembered shape leads to those of the same pass in other models. Each may be nil.
-	firstDraft, laterDraft *shape // see [drafter.decodeShapes]
-	lent                   *shape // see [Model.borrowedPart]
+	firstDraft, laterDraft *passShape // see [draftModel.decodeShapes]
+	borrowedShape          *passShape // see [Model.borrowedPart]
 
 	// The remaining fields are set for a decode pass of a model that has only full attention.
-	sums     work.Sums // without contexts
-	each     float64   // new tokens of a sequence
-	absorbMs []float64 // by group of layers
+	sums         work.Sums // without contexts
+	tokensPerSeq float64   // new tokens of a sequence
+	absorbMs     []float64 // by group of layers
 }
 
 // Largest decode passes whose shapes are remembered.
@@ -29,68 +29,68 @@ const (
 	maxShapeNew  = 32 // tokens of a sequence
 )
 
-// shapes remembers shapes by the new tokens of each sequence, and then by the number of sequences. It is
+// shapeCache remembers shapes by the new tokens of each sequence, and then by the number of sequences. It is
 // safe for concurrent use, since racing callers store equal shapes.
-type shapes [maxShapeNew + 1]atomic.Pointer[shapesBySeqs]
+type shapeCache [maxShapeNew + 1]atomic.Pointer[shapesBySeqs]
 
-type shapesBySeqs [maxShapeSeqs + 1]atomic.Pointer[shape]
+type shapesBySeqs [maxShapeSeqs + 1]atomic.Pointer[passShape]
 
 // onlyDecodes reports whether p has no prompts and no recorded expert ids.
 func onlyDecodes(p *latency.Pass) bool { return p.PrefillSeqs|p.PrefillNew == 0 && p.Routed == nil }
 
 // newShape returns the shape of p.
-func (m *Model) newShape(p *latency.Pass) shape {
-	s := shape{step: m.uniformStep(p)}
-	s.fixedMs = m.fixed(p, &s.step, m.sharedMs(&s.step))
+func (m *Model) newShape(p *latency.Pass) passShape {
+	s := passShape{step: m.uniformStep(p)}
+	s.fixedMs = m.fixedMs(p, &s.step, m.stepExpertMs(&s.step))
 	return s
 }
 
-// knownShape returns the shape of p without padding, if p decodes equally many tokens of each of its
+// cachedShape returns the shape of p without padding, if p decodes equally many tokens of each of its
 // sequences. Otherwise it returns nil.
-func (m *Model) knownShape(p *latency.Pass) *shape {
+func (m *Model) cachedShape(p *latency.Pass) *passShape {
 	seqs, tokens := p.DecodeSeqs, p.DecodeNew
 	inRange := seqs > 0 && seqs <= maxShapeSeqs && tokens >= seqs && tokens <= seqs*maxShapeNew
-	if !inRange || !onlyDecodes(p) || p.Logits() != tokens || m.shapes == nil {
+	if !inRange || !onlyDecodes(p) || p.Logits() != tokens || m.shapeCache == nil {
 		return nil
 	}
 	if tokens == seqs {
 		return m.shapeOf(seqs, 1)
 	}
-	each := int64(uint32(tokens) / uint32(seqs))
-	if each*seqs != tokens {
+	tokensPerSeq := int64(uint32(tokens) / uint32(seqs))
+	if tokensPerSeq*seqs != tokens {
 		return nil
 	}
-	return m.shapeOf(seqs, each)
+	return m.shapeOf(seqs, tokensPerSeq)
 }
 
 // shapeOf returns the shape of so many sequences with so many new tokens each, which must be in range.
-func (m *Model) shapeOf(seqs, each int64) *shape {
-	bySeqs := m.shapes[each].Load()
+func (m *Model) shapeOf(seqs, tokensPerSeq int64) *passShape {
+	bySeqs := m.shapeCache[tokensPerSeq].Load()
 	if bySeqs == nil {
 		bySeqs = new(shapesBySeqs)
-		m.shapes[each].Store(bySeqs)
+		m.shapeCache[tokensPerSeq].Store(bySeqs)
 	}
 	s := bySeqs[seqs].Load()
 	if s == nil {
-		s = m.decodeShape(seqs, seqs*each)
+		s = m.decodeShape(seqs, seqs*tokensPerSeq)
 		bySeqs[seqs].Store(s)
 	}
 	return s
 }
 
 // decodeShape returns the shape of a pass that decodes so many tokens of so many sequences.
-func (m *Model) decodeShape(seqs, tokens int64) *shape {
+func (m *Model) decodeShape(seqs, tokens int64) *passShape {
 	p := &latency.Pass{DecodeSeqs: seqs, DecodeNew: tokens, Sampled: seqs}
 	s := m.newShape(p)
 	s.firstDraft, s.laterDraft = m.drafter.decodeShapes(p)
-	if m.lent != nil {
-		s.lent = m.lent.knownShape(p)
+	if m.borrowedModel != nil {
+		s.borrowedShape = m.borrowedModel.cachedShape(p)
 	}
 	if m.onlyFullAttention() {
-		s.each = float64(tokens / seqs)
+		s.tokensPerSeq = float64(tokens / seqs)
 		s.sums = work.Of(p, 1)
-		for i := range m.attention {
-			s.absorbMs = append(s.absorbMs, m.attention[i].absorb.ms(s.sums.DecodeNew))
+		for i := range m.attentionCosts {
+			s.absorbMs = append(s.absorbMs, m.attentionCosts[i].absorb.ms(s.sums.DecodeNew))
 		}
 	}
 	return &s
@@ -98,22 +98,22 @@ func (m *Model) decodeShape(seqs, tokens int64) *shape {
 
 // onlyFullAttention reports whether all layers read their whole context, and are priced by their laws.
 func (m *Model) onlyFullAttention() bool {
-	for i := range m.attention {
-		if a := &m.attention[i]; a.state.law != nil || a.index.law != nil || a.window != 0 {
+	for i := range m.attentionCosts {
+		if a := &m.attentionCosts[i]; a.linearState.law != nil || a.indexer.law != nil || a.window != 0 {
 			return false
 		}
 	}
-	return m.tables == nil
+	return m.measuredTables == nil
 }
 
 // shapedAttentionMs is [Model.attentionMs] for a pass of shape s.
-func (m *Model) shapedAttentionMs(s *shape, p *latency.Pass) (ms float64) {
+func (m *Model) shapedAttentionMs(s *passShape, p *latency.Pass) (ms float64) {
 	if s.absorbMs == nil || p.DecodeLongest == 0 {
 		return m.passAttentionMs(p)
 	}
 	keys, longest := float64(p.DecodeContext), float64(p.DecodeLongest)
 	for i, absorb := range s.absorbMs {
-		ms += m.attention[i].decodeMs(&s.sums, keys*s.each, keys, keys, longest) + absorb
+		ms += m.attentionCosts[i].decodeMs(&s.sums, keys*s.tokensPerSeq, keys, keys, longest) + absorb
 	}
 	return ms
 }
@@ -125,6 +125,6 @@ func (m *Model) passAttentionMs(p *latency.Pass) float64 {
 }
 
 // shapedCost is [Model.Cost] for a pass of shape s.
-func (m *Model) shapedCost(s *shape, p *latency.Pass) latency.Duration {
-	return m.duration(&s.step, s.fixedMs+m.shapedAttentionMs(s, p)+m.drafter.shapedMs(s, p))
+func (m *Model) shapedCost(s *passShape, p *latency.Pass) latency.Duration {
+	return m.stepDuration(&s.step, s.fixedMs+m.shapedAttentionMs(s, p)+m.drafter.shapedMs(s, p))
 }

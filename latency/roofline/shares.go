@@ -9,31 +9,31 @@ import (
 // a pass only if there are measured tables.
 func (m *Model) Shares(p *latency.Pass) (s latency.Shares) {
 	switch {
-	case m.tables != nil:
+	case m.measuredTables != nil:
 		for _, l := range m.Explain(p) {
 			s[l.From] += l.Ms
 		}
-	case m.lent == nil:
+	case m.borrowedModel == nil:
 		s[latency.Analytic] = 1
 	default:
-		if known := m.knownShape(p); known != nil && p.Padded <= p.DecodeNew {
-			return m.borrowedShares(known, known.lent, p)
+		if cached := m.cachedShape(p); cached != nil && p.Padded <= p.DecodeNew {
+			return m.borrowedShares(cached, cached.borrowedShape, p)
 		}
-		other, lent := m.newShape(p), m.lent.newShape(p)
-		return m.borrowedShares(&other, &lent, p)
+		shape, borrowed := m.newShape(p), m.borrowedModel.newShape(p)
+		return m.borrowedShares(&shape, &borrowed, p)
 	}
 	return s
 }
 
 // borrowedShares is [Model.Shares] for a pass of shape s, if some kernel constants come from another GPU.
 // lent is its shape in the [Model.borrowedPart].
-func (m *Model) borrowedShares(s, lent *shape, p *latency.Pass) (shares latency.Shares) {
-	own := s.fixedMs + m.shapedAttentionMs(s, p) + m.drafter.shapedMs(s, p)
-	shares[latency.Borrowed] = lent.fixedMs + m.lent.shapedAttentionMs(lent, p)
+func (m *Model) borrowedShares(s, borrowed *passShape, p *latency.Pass) (shares latency.Shares) {
+	rankMs := s.fixedMs + m.shapedAttentionMs(s, p) + m.drafter.shapedMs(s, p)
+	shares[latency.Borrowed] = borrowed.fixedMs + m.borrowedModel.shapedAttentionMs(borrowed, p)
 	if s.step.exchangeMs > 0 {
-		shares[latency.Borrowed] += float64(m.exposed(&s.step, own) * lent.step.exchangeMs)
+		shares[latency.Borrowed] += float64(m.exposedFraction(&s.step, rankMs) * borrowed.step.exchangeMs)
 	}
-	shares[latency.Analytic] = max(0, m.duration(&s.step, own).Ms()-shares[latency.Borrowed])
+	shares[latency.Analytic] = max(0, m.stepDuration(&s.step, rankMs).Ms()-shares[latency.Borrowed])
 	return shares
 }
 
@@ -41,33 +41,33 @@ func (m *Model) borrowedShares(s, lent *shape, p *latency.Pass) (shares latency.
 func (m *Model) borrowedPart() *Model {
 	part := *m
 	part.onlyBorrowed = true
-	part.hostPrice = hostPrice{}
-	part.attention = nil
-	part.forget()
-	for _, r := range m.d.Attention() {
-		a := m.compile(&r)
-		for _, own := range []*rate{&a.context, &a.decode, &a.index, &a.state} {
-			if own.law != nil && !own.law.Borrowed {
-				*own = rate{Rate: own.Rate, law: own.law}
+	part.hostCost = hostCost{}
+	part.attentionCosts = nil
+	part.resetMemos()
+	for _, r := range m.deployment.Attention() {
+		a := m.compileAttention(&r)
+		for _, cost := range []*kernelCost{&a.prefill, &a.decode, &a.indexer, &a.linearState} {
+			if cost.law != nil && !cost.law.Borrowed {
+				*cost = kernelCost{Rate: cost.Rate, law: cost.law}
 			}
 		}
-		if a.expand.on && !m.laws[lawKey{work.GEMM, r.Up.Name, ""}].Borrowed {
-			a.expand.on, a.absorb.on = false, false
+		if a.expand.enabled && !m.laws[lawKey{work.GEMM, r.Up.Name, ""}].Borrowed {
+			a.expand.enabled, a.absorb.enabled = false, false
 		}
-		part.attention = append(part.attention, a)
+		part.attentionCosts = append(part.attentionCosts, a)
 	}
-	if m.experts != nil && !m.experts.law.Borrowed {
-		part.experts = nil
+	if m.expertCost != nil && !m.expertCost.law.Borrowed {
+		part.expertCost = nil
 	}
 	return &part
 }
 
-// source returns whether the law of an operator is borrowed, and where it is from.
-func (m *Model) source(o *work.Op) (borrowed bool, source string) {
+// lawSource returns whether the law of an operator is borrowed, and where it is from.
+func (m *Model) lawSource(o *work.Op) (borrowed bool, source string) {
 	if o.Class.Communicates() {
-		law := m.message(o)
+		law := m.collectiveLaw(o)
 		return law.Borrowed, law.Source
 	}
-	law := m.law(o)
+	law := m.lawOf(o)
 	return law.Borrowed, law.Source
 }

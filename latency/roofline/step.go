@@ -7,108 +7,108 @@ import (
 	"github.com/reprise-sim/reprise/latency/work"
 )
 
-// step holds the state shared by all ranks in one step.
-type step struct {
-	ranks   int64
-	prompts bool    // some rank computes prompt tokens
-	graphed bool    // all ranks run a CUDA graph; if one cannot, all run eagerly
-	pads    bool    // the ranks compute [latency.Pass.Padded] tokens
-	largest int64   // tokens of the largest rank
-	batches float64 // 2 under two-batch overlap, otherwise 1
+// stepState holds the state shared by all ranks in one step.
+type stepState struct {
+	numRanks      int64
+	hasPrompts    bool    // some rank computes prompt tokens
+	usesFullGraph bool    // all ranks run a CUDA graph; if one cannot, all run eagerly
+	isPadded      bool    // the ranks compute [latency.Pass.Padded] tokens
+	maxRankTokens int64   // tokens of the largest rank
+	numBatches    float64 // 2 under two-batch overlap, otherwise 1
 	// Tokens of all ranks as the expert layers see them, padding included.
-	prefill, decode int64
-	exchangeMs      float64
+	prefillTokens, decodeTokens int64
+	exchangeMs                  float64
 
-	routed *latency.Routed // their expert ids; nil: unknown
+	expertIDs *latency.Routed // their expert ids; nil: unknown
 }
 
 // uniformStep returns the step in which every rank computes p.
-func (m *Model) uniformStep(p *latency.Pass) step {
+func (m *Model) uniformStep(p *latency.Pass) stepState {
 	tokens := p.PrefillNew + p.DecodeNew
-	st := step{prompts: p.PrefillNew > 0, graphed: m.graphed(p), largest: max(tokens, p.Padded)}
-	m.arrange(&st, tokens, tokens)
-	m.join(&st, p)
-	m.exchange(&st)
+	st := stepState{hasPrompts: p.PrefillNew > 0, usesFullGraph: m.fitsFullGraph(p), maxRankTokens: max(tokens, p.Padded)}
+	m.chooseBatching(&st, tokens, tokens)
+	m.addRank(&st, p)
+	m.setExchangeMs(&st)
 	return st
 }
 
 // newStep returns the step of the given ranks.
-func (m *Model) newStep(ranks []latency.Pass) step {
-	st := step{graphed: true}
-	fewest := int64(math.MaxInt64)
-	sum := int64(0)
+func (m *Model) newStep(ranks []latency.Pass) stepState {
+	st := stepState{usesFullGraph: true}
+	minTokens := int64(math.MaxInt64)
+	totalTokens := int64(0)
 	for i := range ranks {
 		p := &ranks[i]
 		tokens := p.PrefillNew + p.DecodeNew
-		st.prompts = st.prompts || p.PrefillNew > 0
+		st.hasPrompts = st.hasPrompts || p.PrefillNew > 0
 		// Unpadded ranks need equal batches, and an idle one has a dummy request (maybe_get_cuda_graph).
 		uneven := m.unpadded && max(1, p.DecodeSeqs) != max(1, ranks[0].DecodeSeqs)
-		st.graphed = st.graphed && m.graphed(p) && !uneven
-		st.largest = max(st.largest, tokens, p.Padded)
-		fewest = min(fewest, tokens)
-		sum = sum + tokens
+		st.usesFullGraph = st.usesFullGraph && m.fitsFullGraph(p) && !uneven
+		st.maxRankTokens = max(st.maxRankTokens, tokens, p.Padded)
+		minTokens = min(minTokens, tokens)
+		totalTokens = totalTokens + tokens
 	}
-	m.arrange(&st, fewest, sum/int64(max(1, len(ranks))))
+	m.chooseBatching(&st, minTokens, totalTokens/int64(max(1, len(ranks))))
 	for i := range ranks {
-		m.join(&st, &ranks[i])
+		m.addRank(&st, &ranks[i])
 	}
-	m.exchange(&st)
+	m.setExchangeMs(&st)
 	return st
 }
 
-// arrange decides whether a step is split and padded, given the tokens of its smallest and mean rank.
+// chooseBatching decides whether a step is split and padded, given the tokens of its smallest and mean rank.
 // A CUDA graph has one size on all ranks. vLLM also pads for two batches (_synchronize_dp_ranks), and
 // SGLang pads decodes that fill half of the padded size (DpPaddingMode).
-func (m *Model) arrange(st *step, fewest, mean int64) {
-	st.batches = 1
-	if m.splits(st, fewest) {
-		st.batches = 2
+func (m *Model) chooseBatching(st *stepState, minTokens, meanTokens int64) {
+	st.numBatches = 1
+	if m.splitsStep(st, minTokens) {
+		st.numBatches = 2
 	}
-	vllmPads := m.vllm && st.batches > 1
-	sglangPads := m.sglang && !st.prompts && 2*mean >= st.largest
-	st.pads = m.captured(st) || vllmPads || sglangPads
+	vllmPads := m.isVLLM && st.numBatches > 1
+	sglangPads := m.isSGLang && !st.hasPrompts && 2*meanTokens >= st.maxRankTokens
+	st.isPadded = m.runsInGraphs(st) || vllmPads || sglangPads
 }
 
-// captured reports whether a step runs in CUDA graphs, whole or piecewise.
-func (m *Model) captured(st *step) bool {
-	return st.graphed || st.prompts && st.largest <= m.promptGraph
+// runsInGraphs reports whether a step runs in CUDA graphs, whole or piecewise.
+func (m *Model) runsInGraphs(st *stepState) bool {
+	return st.usesFullGraph || st.hasPrompts && st.maxRankTokens <= m.promptGraphTokens
 }
 
-func (m *Model) join(st *step, p *latency.Pass) {
-	st.ranks++
+func (m *Model) addRank(st *stepState, p *latency.Pass) {
+	st.numRanks++
 	if p.Routed != nil {
-		st.routed = p.Routed
+		st.expertIDs = p.Routed
 	}
-	prefill, tokens := p.PrefillNew-m.d.SkippedPrefill(p), m.paddedTokens(p, st)
-	st.prefill += prefill
-	st.decode += tokens - prefill
-	st.largest = max(st.largest, tokens)
+	prefill, tokens := p.PrefillNew-m.deployment.SkippedPrefill(p), m.paddedTokens(p, st)
+	st.prefillTokens += prefill
+	st.decodeTokens += tokens - prefill
+	st.maxRankTokens = max(st.maxRankTokens, tokens)
 }
 
-// exchange prices the exchange of a step that all ranks have joined.
-func (m *Model) exchange(st *step) {
-	if m.decodeExchange != nil && st.prefill+st.decode > 0 {
+// setExchangeMs prices the exchange of a step that all ranks have joined.
+func (m *Model) setExchangeMs(st *stepState) {
+	if m.decodeExchangeMemo != nil && st.prefillTokens+st.decodeTokens > 0 {
 		st.exchangeMs = m.exchangeMs(st)
 	}
 }
 
-func (m *Model) graphed(p *latency.Pass) bool {
+func (m *Model) fitsFullGraph(p *latency.Pass) bool {
 	// Without padding, graphs exist for 1 to 32 requests and for powers of two (_generate_cuda_graph_batch_sizes).
 	if n := p.DecodeSeqs; m.unpadded && n > 32 && n&(n-1) != 0 {
 		return false
 	}
-	return m.engine.graphed(p.PrefillNew, max(p.DecodeNew, p.Padded))
+	return m.engine.fitsFullGraph(p.PrefillNew, max(p.DecodeNew, p.Padded))
 }
 
 // paddedTokens returns the number of tokens that a rank computes in all layers but attention.
-func (m *Model) paddedTokens(p *latency.Pass, st *step) int64 {
+func (m *Model) paddedTokens(p *latency.Pass, st *stepState) int64 {
 	tokens := p.PrefillNew + p.DecodeNew
-	if st.pads {
+	if st.isPadded {
 		tokens = max(tokens, p.Padded)
 	}
-	tokens -= m.d.SkippedPrefill(p)
-	if st.graphed && !m.unpadded {
-		return m.engine.padded(tokens)
+	tokens -= m.deployment.SkippedPrefill(p)
+	if st.usesFullGraph && !m.unpadded {
+		return m.engine.padToGraphSize(tokens)
 	}
 	return tokens
 }
@@ -122,64 +122,64 @@ func (m *Model) PaddedTokens(ranks []latency.Pass) []int64 {
 	return tokens
 }
 
-// batch returns the part of a rank's tokens that one batch has.
-func (st *step) batch(tokens int64) int64 {
-	if st.batches > 1 {
+// tokensPerBatch returns the part of a rank's tokens that one batch has.
+func (st *stepState) tokensPerBatch(tokens int64) int64 {
+	if st.numBatches > 1 {
 		return (tokens + 1) / 2
 	}
 	return tokens
 }
 
-// perRank returns the mean number of prefill and decode tokens of a rank in one batch.
-func (st *step) perRank() (prefill, decode float64) {
-	n := float64(st.ranks) * st.batches
-	return float64(st.prefill) / n, float64(st.decode) / n
+// tokensPerRank returns the mean number of prefill and decode tokens of a rank in one batch.
+func (st *stepState) tokensPerRank() (prefill, decode float64) {
+	n := float64(st.numRanks) * st.numBatches
+	return float64(st.prefillTokens) / n, float64(st.decodeTokens) / n
 }
 
-// sharedMs returns the price of the expert layers, which run once for each batch, over the tokens of
+// stepExpertMs returns the price of the expert layers, which run once for each batch, over the tokens of
 // all ranks.
-func (m *Model) sharedMs(st *step) float64 {
+func (m *Model) stepExpertMs(st *stepState) float64 {
 	switch {
-	case m.experts == nil || st.prefill+st.decode == 0:
+	case m.expertCost == nil || st.prefillTokens+st.decodeTokens == 0:
 		return 0
-	case st.batches > 1: // the recorded ids do not say in which batch a token is
-		return 2 * m.expertMs(st.perRank())
-	case st.routed != nil && m.d.Placement != nil:
-		prefill, decode := st.perRank()
-		return m.placedMs(prefill, decode, st.routed)
-	case !st.prompts && st.decode%st.ranks == 0:
-		return m.routed.at(st.decode/st.ranks, m.decodeExpertMs)
+	case st.numBatches > 1: // the recorded ids do not say in which batch a token is
+		return 2 * m.expertMs(st.tokensPerRank())
+	case st.expertIDs != nil && m.deployment.Placement != nil:
+		prefill, decode := st.tokensPerRank()
+		return m.placedExpertMs(prefill, decode, st.expertIDs)
+	case !st.hasPrompts && st.decodeTokens%st.numRanks == 0:
+		return m.decodeExpertMemo.getOrCompute(st.decodeTokens/st.numRanks, m.decodeExpertMs)
 	}
-	return m.expertMs(st.perRank())
+	return m.expertMs(st.tokensPerRank())
 }
 
-// complete reports whether neither an exchange nor launches add to the price of the step.
-func (st *step) complete() bool { return st.graphed && st.exchangeMs == 0 }
+// hasNoOverheads reports whether neither an exchange nor launches add to the price of the step.
+func (st *stepState) hasNoOverheads() bool { return st.usesFullGraph && st.exchangeMs == 0 }
 
-// duration reports the price of a step as prefill time if it has prompts, otherwise as decode time.
+// stepDuration reports the price of a step as prefill time if it has prompts, otherwise as decode time.
 // ms lacks the exchange and the launches.
-func (m *Model) duration(st *step, ms float64) latency.Duration {
-	if !st.complete() {
+func (m *Model) stepDuration(st *stepState, ms float64) latency.Duration {
+	if !st.hasNoOverheads() {
 		ms = m.withExchange(st, ms)
 	}
-	if !st.graphed {
+	if !st.usesFullGraph {
 		ms = m.withLaunches(st, ms)
 	}
-	if st.prompts {
+	if st.hasPrompts {
 		return latency.Duration{PrefillMs: ms}
 	}
 	return latency.Duration{DecodeMs: ms}
 }
 
-// finishAll adds the exchange and the launches to the prices of consecutive decode steps.
-func (m *Model) finishAll(st *step, prices []float64) {
-	if st.complete() {
+// addStepOverheads adds the exchange and the launches to the prices of consecutive decode steps.
+func (m *Model) addStepOverheads(st *stepState, stepMs []float64) {
+	if st.hasNoOverheads() {
 		return
 	}
-	for i, ms := range prices {
-		prices[i] = m.withExchange(st, ms)
-		if !st.graphed {
-			prices[i] = m.withLaunches(st, prices[i])
+	for i, ms := range stepMs {
+		stepMs[i] = m.withExchange(st, ms)
+		if !st.usesFullGraph {
+			stepMs[i] = m.withLaunches(st, stepMs[i])
 		}
 	}
 }
@@ -187,17 +187,17 @@ func (m *Model) finishAll(st *step, prices []float64) {
 // Step implements [latency.Grouped]: the slowest rank plus the expert layers.
 func (m *Model) Step(ranks []latency.Pass) (latency.Duration, error) {
 	st := m.newStep(ranks)
-	_, ms := m.slowest(ranks, &st)
-	return m.duration(&st, ms), nil
+	_, ms := m.slowestRank(ranks, &st)
+	return m.stepDuration(&st, ms), nil
 }
 
-// slowest returns the rank that the others wait for, and the price of the step.
-func (m *Model) slowest(ranks []latency.Pass, st *step) (rank int, ms float64) {
-	shared := m.sharedMs(st)
+// slowestRank returns the rank that the others wait for, and the price of the step.
+func (m *Model) slowestRank(ranks []latency.Pass, st *stepState) (rank int, ms float64) {
+	expertMs := m.stepExpertMs(st)
 	for i := range ranks {
 		s := work.Of(&ranks[i], 1)
-		if own := m.fixed(&ranks[i], st, shared) + m.attentionMs(&s) + m.drafter.ms(&ranks[i]); own > ms {
-			rank, ms = i, own
+		if rankMs := m.fixedMs(&ranks[i], st, expertMs) + m.attentionMs(&s) + m.drafter.draftMs(&ranks[i]); rankMs > ms {
+			rank, ms = i, rankMs
 		}
 	}
 	return rank, ms
@@ -209,7 +209,7 @@ func hasNoWork(p *latency.Pass) bool { return p.Idle() && p.PrefillNew|p.DecodeN
 // StepDecodes implements [latency.GroupedDecodes].
 func (m *Model) StepDecodes(first []latency.Pass, dst []float64) error {
 	st := m.newStep(first)
-	shared := m.sharedMs(&st)
+	expertMs := m.stepExpertMs(&st)
 	clear(dst)
 	idlePadding := int64(-1) // padding of the last idle rank, whose price counts already
 	for i := range first {
@@ -220,8 +220,8 @@ func (m *Model) StepDecodes(first []latency.Pass, dst []float64) error {
 			}
 			idlePadding = p.Padded
 		}
-		m.raise(*p, m.fixed(p, &st, shared), dst)
+		m.raiseToRankTimes(*p, m.fixedMs(p, &st, expertMs), dst)
 	}
-	m.finishAll(&st, dst)
+	m.addStepOverheads(&st, dst)
 	return nil
 }

@@ -32,7 +32,7 @@ type HeldOut struct {
 
 // Calibrations lists [Common] for each calibrated engine, for dense and MoE models.
 func Calibrations() (list []Calibration) {
-	for _, e := range engines() {
+	for _, e := range enginePresets() {
 		for _, experts := range []bool{false, true} {
 			if c, ok := Common(e.Name, experts); ok {
 				list = append(list, c)
@@ -44,7 +44,7 @@ func Calibrations() (list []Calibration) {
 
 // Calibrated returns the calibration of a deployment; false if the engine has none.
 func Calibrated(engine string, g *hardware.GPU, m *arch.Model, w arch.Weights) (Calibration, bool) {
-	return summarize(calibration.Scope{Engine: engine, Vendor: vendor(g), Generation: generation(g), GPU: g.Name, Format: MainFormat(m, w).Name}, m.MoE())
+	return summarize(calibration.Scope{Engine: engine, Vendor: vendorOf(g), Generation: calibrationGeneration(g), GPU: g.Name, Format: MainFormat(m, w).Name}, m.MoE())
 }
 
 // Common returns the part of an engine's calibration that holds for all GPUs and formats;
@@ -63,13 +63,13 @@ func summarize(s calibration.Scope, experts bool) (Calibration, bool) {
 		c.Factors[g] = calibration.Factor(calibration.Terms(), g.String(), s)
 	}
 	c.FrontMs = FrontMs * calibration.Factor(calibration.Terms(), calibration.Front, s)
-	token, measured := calibration.FindErrors(calibration.TPOT, s)
-	first, _ := calibration.FindErrors(calibration.TTFT, s)
-	c.Runs = token.Runs
-	c.Deployments = token.Deployments
+	tpot, measured := calibration.FindErrors(calibration.TPOT, s)
+	ttft, _ := calibration.FindErrors(calibration.TTFT, s)
+	c.Runs = tpot.Runs
+	c.Deployments = tpot.Deployments
 	c.Borrowed = !measured || s.GPU == "*"
-	c.HeldOut = HeldOut{token.ByDeployment[0], token.ByDeployment[1], token.ByDeployment[2], first.ByDeployment[1]}
-	c.Elsewhere = HeldOut{token.BySource[0], token.BySource[1], token.BySource[2], first.BySource[1]}
+	c.HeldOut = HeldOut{tpot.ByDeployment[0], tpot.ByDeployment[1], tpot.ByDeployment[2], ttft.ByDeployment[1]}
+	c.Elsewhere = HeldOut{tpot.BySource[0], tpot.BySource[1], tpot.BySource[2], ttft.BySource[1]}
 	return c, true
 }
 

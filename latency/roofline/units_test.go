@@ -37,10 +37,10 @@ func TestAnExpertInHostMemoryIsReadAtTheHostsBandwidth(t *testing.T) {
 	even := slices.Repeat([][]float64{slices.Repeat([]float64{8.0 / 128}, 128)}, 48)
 	p, err := x.Place([]work.LayerPlacement{{Ranks: [][]int{all}, Host: all}}, 1, &latency.RoutingProfile{Prefill: even, Decode: even})
 	expect.NoError(t, err)
-	m.d.Placement = p
-	withoutMs := m.placedMs(0, 1, nil)
+	m.deployment.Placement = p
+	withoutMs := m.placedExpertMs(0, 1, nil)
 	p.Host = 50e9
-	expect.Near(t, "ms at 50 GB/s", m.placedMs(0, 1, nil)-withoutMs, bytes/50e6)
+	expect.Near(t, "ms at 50 GB/s", m.placedExpertMs(0, 1, nil)-withoutMs, bytes/50e6)
 }
 
 // measuredTable has 2 ms for each GEMM but the head, and 1 µs for each token of a decode's context.
@@ -106,9 +106,9 @@ func TestDraftsAddThePassesOfTheirModel(t *testing.T) {
 func TestGraphsHaveTheirCapturedSizes(t *testing.T) {
 	e := &Engine{GraphTokens: 300, Piecewise: true}
 	for n, want := range map[int64]int64{2: 2, 3: 4, 4: 4, 5: 8, 249: 256, 256: 256, 257: 272, 289: 300, 301: 301} {
-		expect.Same(t, n, e.padded(n), want)
+		expect.Same(t, n, e.padToGraphSize(n), want)
 	}
-	expect.Same(t, "with prompts", []int{e.promptGraph(nil), e.promptGraph(new(9)), e.promptGraph(new(999)), new(Engine).promptGraph(new(999)), new(Engine).promptGraph(nil)}, []int{300, 9, 300, 999, 0})
+	expect.Same(t, "with prompts", []int{e.promptGraphTokens(nil), e.promptGraphTokens(new(9)), e.promptGraphTokens(new(999)), new(Engine).promptGraphTokens(new(999)), new(Engine).promptGraphTokens(nil)}, []int{300, 9, 300, 999, 0})
 	for generation, want := range map[string]string{"blackwell": "2.00 0.30", "hopper": "2.60 0.39"} {
 		f := Tokenizing(&Engine{PromptTokenMs: 0.002}, &hardware.GPU{Generation: generation})
 		expect.Same(t, generation, fmt.Sprintf("%.2f %.2f", 1000*f.TokenMs, 1000*f.IDMs), want)
@@ -124,14 +124,14 @@ func TestKernelsFollowTheEngineAndItsVersion(t *testing.T) {
 		s := setup(t, "qwen3-30b-a3b", words[0], words[1], words[2], work.Sole())
 		expect.Same(t, what, s.moeBackend(), want)
 	}
-	for engine, want := range map[string]awqKernel{"sglang": unpacking, "vllm-0.8": tiled, "vllm": marlin, "trtllm-1.0": marlin} {
+	for engine, want := range map[string]awqKernel{"sglang": awqUnpacking, "vllm-0.8": awqTiled, "vllm": awqMarlin, "trtllm-1.0": awqMarlin} {
 		s := setup(t, "llama-3.1-8b", "h100-sxm", "int4", engine, work.Sole())
 		s.LinearBackend = "awq"
 		expect.Same(t, engine, s.awqKernel(), want)
 	}
 	// Tiles of 16 tokens read the weights again. From 256 tokens on, they are written and read in BF16.
 	for tokens, want := range map[float64]float64{16: 1, 17: 2, 255: 16, 256: 9} {
-		expect.Near(t, tokens, tiled.traffic(&work.Op{Format: precision.INT4, Weights: 50, Shape: work.Shape{M: tokens, N: 10, K: 10}}), want)
+		expect.Near(t, tokens, awqTiled.trafficFactor(&work.Op{Format: precision.INT4, Weights: 50, Shape: work.Shape{M: tokens, N: 10, K: 10}}), want)
 	}
 }
 
@@ -150,7 +150,7 @@ func TestCalibrationStaysBetweenTheBestKernelsAndItsCeilings(t *testing.T) {
 	s := setup(t, "llama-3.1-8b", "h100-sxm", "", "vllm", work.Sole())
 	law, err := s.Tables.Law(work.GEMM, &s.GPU, precision.BF16, "")
 	expect.NoError(t, err)
-	expect.Near(t, "the floor of reads", s.Floors()[Memory], min(law.Memory/0.97, highestFloor))
+	expect.Near(t, "the floor of reads", s.Floors()[Memory], min(law.Memory/0.97, maxFloor))
 	s.Weigh(nil, s.Scope())
 	expect.Same(t, "without terms", fmt.Sprint(s.Factors[Compute], s.FrontMs), fmt.Sprint(1, FrontMs))
 
@@ -166,12 +166,12 @@ func TestCalibrationStaysBetweenTheBestKernelsAndItsCeilings(t *testing.T) {
 
 func TestADeploymentIsDescribedByWhatMayNotHaveBeenMeasured(t *testing.T) {
 	s := setup(t, "deepseek-v3.2", "h200-sxm", "", "vllm", work.Tensor(8))
-	expect.Same(t, "sparse", fmt.Sprint(s.Describe(0).Traits, s.layout()), fmt.Sprint(calibration.Sparse, calibration.Tensor))
+	expect.Same(t, "sparse", fmt.Sprint(s.Describe(0).Traits, s.layoutKind()), fmt.Sprint(calibration.Sparse, calibration.Tensor))
 	l := work.Tensor(16)
 	l.DCP = 2
 	s = setup(t, "llama-3.1-70b", "h200-sxm", "", "vllm", l)
 	s.Draft.Tokens = 1
-	expect.Same(t, "divided", fmt.Sprint(s.Describe(0).Traits, s.layout()), fmt.Sprint(calibration.Speculative|calibration.DividedContext, calibration.Nodes))
+	expect.Same(t, "divided", fmt.Sprint(s.Describe(0).Traits, s.layoutKind()), fmt.Sprint(calibration.Speculative|calibration.DividedContext, calibration.Nodes))
 }
 
 func TestConvertingWeightsSlowsLargeProductsOnTheA100(t *testing.T) {
@@ -191,7 +191,7 @@ func TestConvertingWeightsSlowsLargeProductsOnTheA100(t *testing.T) {
 			expect.NoError(t, err)
 			format, _ := precision.Find(weights)
 			o := work.GEMMOp(format, 8192, 8192, 8192)
-			return m.law(&o).Terms(&o, &m.gpu).Ms()
+			return m.lawOf(&o).Terms(&o, &m.gpu).Ms()
 		}
 		if got := ms(words[1]) / ms("bf16"); got < want[0] || got > want[1] {
 			t.Errorf("%s: %.2f times bf16: want %v", what, got, want)

@@ -25,7 +25,7 @@ func TestAnUnsplitVerificationGrowsWithItsLongestContextOnEveryRoute(t *testing.
 		ms := cost(t, m, p)
 		const layers, headSize = 32, 128
 		expect.Near(t, "10,000 more keys", ms-cost(t, m, verifying(30000)), 1.2*layers*headSize*10000*0.34e-6/float64(max(1, l.DCP)))
-		expect.Near(t, "itemised", sumOf(m.Explain(p)), ms)
+		expect.Near(t, "itemised", sumLinesMs(m.Explain(p)), ms)
 		bulk := []float64{0}
 		expect.NoError(t, m.Decodes(p, bulk))
 		expect.Same(t, "in bulk", bulk[0], ms)
@@ -33,7 +33,7 @@ func TestAnUnsplitVerificationGrowsWithItsLongestContextOnEveryRoute(t *testing.
 		plain := decodes(1, 40000)
 		s.Engine.Name = "sglang"
 		expect.Near(t, "without drafts", cost(t, m, plain), cost(t, price(t, s), plain))
-		expect.Near(t, "itemised without drafts", sumOf(m.Explain(plain)), cost(t, m, plain))
+		expect.Near(t, "itemised without drafts", sumLinesMs(m.Explain(plain)), cost(t, m, plain))
 	}
 }
 
@@ -53,7 +53,7 @@ func TestTheHostTimeOfSpeculationDependsOnThePreset(t *testing.T) {
 		parts := m.Parts(verifying(100))
 		expect.Near(t, c, parts[Drafting], c.draftings*s.Engine.DraftMs)
 		expect.Near(t, c, parts[Sequences], c.sequences*s.Engine.SequenceMs/4) // a dense model on one GPU
-		expect.Near(t, "the drafter's head", float64(m.drafter.d.Model.Vocab), 32000)
+		expect.Near(t, "the drafter's head", float64(m.drafter.deployment.Model.Vocab), 32000)
 	}
 }
 

@@ -48,50 +48,50 @@ type Rate struct {
 	SequenceBytes float64 // linear attention, per sequence
 }
 
-func (d *Deployment) rates(l *arch.Layer) Rates {
+func (d *Deployment) layerRates(l *arch.Layer) Rates {
 	switch {
 	case l.Attention.Linear != nil:
 		return d.linearRates(l)
 	case l.Attention.Latent != nil:
-		return d.divideContext(&l.Attention, d.sparse(&l.Attention, d.latentRates(l)))
+		return d.divideContext(&l.Attention, d.applySparsity(&l.Attention, d.latentRates(l)))
 	}
-	return d.divideContext(&l.Attention, d.sparse(&l.Attention, d.groupedRates(l)))
+	return d.divideContext(&l.Attention, d.applySparsity(&l.Attention, d.gqaRates(l)))
 }
 
 // Attention returns the rates of every layer group.
 func (d *Deployment) Attention() []Rates {
 	var list []Rates
 	for _, l := range d.Model.Caches() {
-		list = append(list, d.rates(&l))
+		list = append(list, d.layerRates(&l))
 	}
 	return list
 }
 
-// groupedRates returns the rates of grouped-query attention (GQA).
-func (d *Deployment) groupedRates(l *arch.Layer) Rates {
+// gqaRates returns the rates of grouped-query attention (GQA).
+func (d *Deployment) gqaRates(l *arch.Layer) Rates {
 	a, tp := &l.Attention, d.Layout.TP
-	r := groupedRate(d.Cache, share(a.Heads, tp), d.kvHeads(a), a.HeadDim)
-	rates := Rates{Times: l.Count, Window: a.Window, Context: r, Decode: r, Rereads: 1, Heads: int(share(a.Heads, tp)), KVHeads: int(d.kvHeads(a))}
+	r := gqaRate(d.Cache, shardSize(a.Heads, tp), d.kvHeads(a), a.HeadDim)
+	rates := Rates{Times: l.Count, Window: a.Window, Context: r, Decode: r, Rereads: 1, Heads: int(shardSize(a.Heads, tp)), KVHeads: int(d.kvHeads(a))}
 	rates.Decode.Class, rates.Decode.Family = DecodeAttention, decodeFamily(a.HeadDim, rates.Heads*d.ContextShards(a), rates.KVHeads)
 	if d.UnpackedDecode {
-		rates.Rereads = unpacked(float64(a.Heads) / float64(a.KVHeads))
+		rates.Rereads = rereadFactor(float64(a.Heads) / float64(a.KVHeads))
 	}
 	return rates
 }
 
-// groupedRate returns the GQA prefill rate for the given head counts and head size.
-func groupedRate(cache precision.Format, heads, kv float64, size int) Rate {
-	dim := float64(size)
+// gqaRate returns the GQA prefill rate for the given head counts and head size.
+func gqaRate(cache precision.Format, heads, kvHeads float64, headDim int) Rate {
+	dim := float64(headDim)
 	return Rate{
-		Class: ContextAttention, Format: cache, Family: HeadFamily(size),
-		PairFLOPs: 4 * heads * dim, ReadBytes: 2 * kv * dim * cache.Bytes, TokenBytes: 2 * bf16 * heads * dim,
+		Class: ContextAttention, Format: cache, Family: HeadFamily(headDim),
+		PairFLOPs: 4 * heads * dim, ReadBytes: 2 * kvHeads * dim * cache.Bytes, TokenBytes: 2 * bf16Bytes * heads * dim,
 	}
 }
 
 // AttentionOp returns one layer's GQA prefill or decode operator for s.Seqs sequences, each with
 // s.New new and s.Before cached tokens.
 func AttentionOp(c Class, cache precision.Format, s Shape) Op {
-	r := groupedRate(cache, float64(s.Heads), float64(s.KVHeads), s.HeadDim)
+	r := gqaRate(cache, float64(s.Heads), float64(s.KVHeads), s.HeadDim)
 	r.Class = c
 	window := math.Inf(1)
 	if s.Window > 0 {
@@ -107,16 +107,16 @@ func AttentionOp(c Class, cache precision.Format, s Shape) Op {
 // latentRates returns the rates of MLA. Prefill expands the keys and values of all attended tokens;
 // decode attends in the latent space.
 func (d *Deployment) latentRates(l *arch.Layer) Rates {
-	a, v := &l.Attention, l.Attention.Latent
-	heads, rank := share(a.Heads, d.Layout.TP), float64(v.KVRank)
-	wide := float64(heads * float64(v.Nope+v.Rope+v.Value))
-	cached := d.Cache.Bytes * float64(a.CachedPerToken())
+	a, latent := &l.Attention, l.Attention.Latent
+	heads, rank := shardSize(a.Heads, d.Layout.TP), float64(latent.KVRank)
+	expandedWidth := float64(heads * float64(latent.Nope+latent.Rope+latent.Value))
+	cachedBytes := d.Cache.Bytes * float64(a.CachedPerToken())
 	r := Rates{
 		Times: l.Count, Window: a.Reach(), Rereads: 1, Heads: int(heads),
-		Context: Rate{Class: LatentContext, Format: d.Cache, PairFLOPs: 2 * wide, ReadBytes: cached, TokenBytes: bf16 * wide, ReadMoved: bf16 * wide},
-		Decode: Rate{Class: LatentDecode, Format: d.Cache, PairFLOPs: 2 * heads * (float64(2*rank) + float64(v.Rope)), ReadBytes: cached,
-			TokenBytes: 2 * bf16 * heads * rank},
-		UpN: heads * float64(v.Nope+v.Value), UpK: rank, Up: d.Weights[arch.AttentionProj],
+		Context: Rate{Class: LatentContext, Format: d.Cache, PairFLOPs: 2 * expandedWidth, ReadBytes: cachedBytes, TokenBytes: bf16Bytes * expandedWidth, ReadMoved: bf16Bytes * expandedWidth},
+		Decode: Rate{Class: LatentDecode, Format: d.Cache, PairFLOPs: 2 * heads * (float64(2*rank) + float64(latent.Rope)), ReadBytes: cachedBytes,
+			TokenBytes: 2 * bf16Bytes * heads * rank},
+		UpN: heads * float64(latent.Nope+latent.Value), UpK: rank, Up: d.Weights[arch.AttentionProj],
 	}
 	return r
 }
@@ -124,9 +124,9 @@ func (d *Deployment) latentRates(l *arch.Layer) Rates {
 // linearRates returns the rates of linear attention. Each sequence reads and writes its state once,
 // and new tokens are processed in chunks.
 func (d *Deployment) linearRates(l *arch.Layer) Rates {
-	const fp32, chunked = 4, 8 // bytes; FLOPs per state element and token
-	state := share(l.Attention.Linear.State(), d.Layout.TP)
-	return Rates{Times: l.Count, State: Rate{Class: LinearState, TokenFLOPs: chunked * state, SequenceBytes: 2 * fp32 * state}}
+	const fp32Bytes, chunkedFLOPs = 4, 8 // bytes; FLOPs per state element and token
+	state := shardSize(l.Attention.Linear.State(), d.Layout.TP)
+	return Rates{Times: l.Count, State: Rate{Class: LinearState, TokenFLOPs: chunkedFLOPs * state, SequenceBytes: 2 * fp32Bytes * state}}
 }
 
 // HeadFamily returns the kernel family for a head size.
@@ -156,47 +156,47 @@ func (o *Op) Family() string {
 }
 
 // AttentionOps appends the operators that read the cache.
-func (d *Deployment) AttentionOps(p *Sums, dst []Op) []Op {
+func (d *Deployment) AttentionOps(sums *Sums, dst []Op) []Op {
 	for _, l := range d.Model.Caches() {
-		r := d.rates(&l)
-		dst = d.ops(&r, &l.Attention, p, dst)
+		r := d.layerRates(&l)
+		dst = d.layerAttentionOps(&r, &l.Attention, sums, dst)
 	}
 	return dst
 }
 
-// ops appends the attention operators of one layer group.
-func (d *Deployment) ops(r *Rates, a *arch.Attention, p *Sums, dst []Op) []Op {
-	in := p.Within(r.Window)
+// layerAttentionOps appends the attention operators of one layer group.
+func (d *Deployment) layerAttentionOps(r *Rates, a *arch.Attention, sums *Sums, dst []Op) []Op {
+	reach := sums.Within(r.Window)
 	if r.State.Class == LinearState {
 		return append(dst, Op{
 			Name: "linear-state", Class: LinearState, Times: r.Times,
-			FLOPs: r.State.TokenFLOPs * p.Tokens(), Cache: r.State.SequenceBytes * p.States(),
+			FLOPs: r.State.TokenFLOPs * sums.Tokens(), Cache: r.State.SequenceBytes * sums.States(),
 		})
 	}
-	if p.PrefillNew > 0 {
+	if sums.PrefillNew > 0 {
 		if r.UpN > 0 {
-			dst = append(dst, gemm("expand", r.Up, r.Times, in.Prefill, r.UpN, r.UpK))
+			dst = append(dst, gemm("expand", r.Up, r.Times, reach.Prefill, r.UpN, r.UpK))
 		}
-		o := r.Context.op("context-attention", r.Times, in.Pairs, in.Prefill, p.PrefillNew)
-		o.Shape = d.attentionShape(a, p.PrefillSeqs, p.PrefillNew, p.PrefillBefore)
-		o.Shape.Pairs, o.Shape.Deepest = in.Pairs, p.Deepest(r.Window)
+		o := r.Context.op("context-attention", r.Times, reach.Pairs, reach.Prefill, sums.PrefillNew)
+		o.Shape = d.attentionShape(a, sums.PrefillSeqs, sums.PrefillNew, sums.PrefillBefore)
+		o.Shape.Pairs, o.Shape.Deepest = reach.Pairs, sums.Deepest(r.Window)
 		dst = append(dst, o)
 	}
-	if p.DecodeNew > 0 {
+	if sums.DecodeNew > 0 {
 		if r.UpN > 0 {
-			dst = append(dst, gemm("absorb", r.Up, r.Times, p.DecodeNew, r.UpN, r.UpK))
+			dst = append(dst, gemm("absorb", r.Up, r.Times, sums.DecodeNew, r.UpN, r.UpK))
 		}
-		o := r.Decode.op("decode-attention", r.Times, p.DecodePairs(in.Decode), in.Decode, p.DecodeNew)
-		if p.PrefillNew > 0 {
+		o := r.Decode.op("decode-attention", r.Times, sums.DecodePairs(reach.Decode), reach.Decode, sums.DecodeNew)
+		if sums.PrefillNew > 0 {
 			o.Cache *= r.Rereads
 		}
-		o.Shape = d.attentionShape(a, p.DecodeSeqs, p.DecodeNew, p.DecodeContext-p.DecodeNew)
-		o.Shape.Pairs, o.Shape.Deepest = in.Decode, p.Longest(r.Window)
+		o.Shape = d.attentionShape(a, sums.DecodeSeqs, sums.DecodeNew, sums.DecodeContext-sums.DecodeNew)
+		o.Shape.Pairs, o.Shape.Deepest = reach.Decode, sums.Longest(r.Window)
 		o.Shape.divideContext(r.Shards)
 		dst = append(dst, o)
 	}
 	if r.Index.Class == IndexScore {
-		dst = append(dst, r.Index.op("index-scores", r.Times, p.IndexPairs(r.QueryShards, r.Window), p.PrefillBefore+p.PrefillNew+p.DecodeContext, 0))
+		dst = append(dst, r.Index.op("index-scores", r.Times, sums.IndexPairs(r.QueryShards, r.Window), sums.PrefillBefore+sums.PrefillNew+sums.DecodeContext, 0))
 	}
 	return dst
 }
@@ -209,14 +209,14 @@ func (r *Rate) op(name string, times int, pairs, reads, tokens float64) Op {
 	}
 }
 
-// unpacked returns the cache reread factor of a kernel that does not pack query heads. It is the
+// rereadFactor returns the cache reread factor of a kernel that does not pack query heads. It is the
 // line through 1.7 at group size 4 and 3.0 at group size 8.
-func unpacked(group float64) float64 { return max(1, 0.4+float64(0.325*group)) }
+func rereadFactor(groupSize float64) float64 { return max(1, 0.4+float64(0.325*groupSize)) }
 
 // attentionShape returns the lookup key for measured attention tables.
 func (d *Deployment) attentionShape(a *arch.Attention, seqs, tokens, before float64) Shape {
 	s := Shape{
-		Heads: int(share(a.Heads, d.Layout.TP)), HeadDim: a.HeadDim, Window: a.Window,
+		Heads: int(shardSize(a.Heads, d.Layout.TP)), HeadDim: a.HeadDim, Window: a.Window,
 		Seqs: seqs, New: tokens / seqs, Before: before / seqs,
 	}
 	if a.Latent == nil {

@@ -25,7 +25,7 @@ func (d *Deployment) IndexShards(a *arch.Attention) int {
 
 // kvHeads returns the KV heads of a GPU. The GPUs that divide a context have the same ones.
 func (d *Deployment) kvHeads(a *arch.Attention) float64 {
-	return share(a.KVHeads, d.Layout.TP/d.ContextShards(a))
+	return shardSize(a.KVHeads, d.Layout.TP/d.ContextShards(a))
 }
 
 // divideContext adjusts the rates for DCP. A GPU attends with the heads of all shards to its share of
@@ -52,9 +52,9 @@ func (s *Shape) divideContext(n int) {
 	s.Deepest /= float64(n)
 }
 
-// dividedPrompt is the number of prompt tokens from which a pass is divided (vLLM 0.35
+// minDividedPromptTokens is the number of prompt tokens from which a pass is divided (vLLM 0.35
 // sparse_mla_shard_q_min_tokens).
-const dividedPrompt = 1024
+const minDividedPromptTokens = 1024
 
 // dividesQueries reports whether the GPUs can divide the prompt tokens of a layer.
 func (d *Deployment) dividesQueries(a *arch.Attention) bool {
@@ -64,7 +64,7 @@ func (d *Deployment) dividesQueries(a *arch.Attention) bool {
 // worthDividing reports whether the pass has enough prompt tokens, and one of them more context than the
 // topK tokens that it attends to (vLLM 0.35 build_shardq_split).
 func (s *Sums) worthDividing(topK int) bool {
-	return s.PrefillNew >= dividedPrompt && s.Deepest(0) > float64(topK)
+	return s.PrefillNew >= minDividedPromptTokens && s.Deepest(0) > float64(topK)
 }
 
 // IndexPairs returns the (query, key) pairs that a GPU's indexer scores. queryShards and topK are
@@ -88,15 +88,15 @@ func (d *Deployment) DividesTokens() bool {
 }
 
 // AttentionMessages appends the collectives inside attention.
-func (d *Deployment) AttentionMessages(p *Sums, dst []Op) []Op {
+func (d *Deployment) AttentionMessages(sums *Sums, dst []Op) []Op {
 	for i := range d.Model.Layers {
 		l := &d.Model.Layers[i]
-		divided := d.dividesQueries(&l.Attention) && p.worthDividing(l.Attention.Reach())
+		divided := d.dividesQueries(&l.Attention) && sums.worthDividing(l.Attention.Reach())
 		if divided {
-			dst = d.queryMessages(l, p.PrefillNew, dst)
+			dst = d.queryMessages(l, sums.PrefillNew, dst)
 		}
 		if d.ContextShards(&l.Attention) > 1 {
-			dst = d.contextMessages(l, p, divided, dst)
+			dst = d.contextMessages(l, sums, divided, dst)
 		}
 	}
 	return dst
@@ -104,11 +104,11 @@ func (d *Deployment) AttentionMessages(p *Sums, dst []Op) []Op {
 
 // headBytes returns the bytes of a token's queries and of its outputs, in the heads of one GPU.
 func (d *Deployment) headBytes(a *arch.Attention) (query, output float64) {
-	heads := bf16 * share(a.Heads, d.Layout.TP)
+	bytesPerDim := bf16Bytes * shardSize(a.Heads, d.Layout.TP)
 	if v := a.Latent; v != nil {
-		return heads * float64(v.KVRank+v.Rope), heads * float64(v.KVRank)
+		return bytesPerDim * float64(v.KVRank+v.Rope), bytesPerDim * float64(v.KVRank)
 	}
-	return heads * float64(a.HeadDim), heads * float64(a.HeadDim)
+	return bytesPerDim * float64(a.HeadDim), bytesPerDim * float64(a.HeadDim)
 }
 
 // queryMessages appends the two all-to-alls that give each GPU all heads of its share of t prompt tokens,
@@ -127,32 +127,32 @@ func (d *Deployment) queryMessages(l *arch.Layer, t float64, dst []Op) []Op {
 // softmax sums, as under the backend a2a, SGLang's default; ag_rs moves as many bytes in two collectives.
 // The prompts of latent attention gather the cached context instead. divided says that each GPU has
 // only its share of the prompt tokens.
-func (d *Deployment) contextMessages(l *arch.Layer, p *Sums, divided bool, dst []Op) []Op {
-	const fp32, candidate = 4, 8 // bytes; a candidate is a score and a position
+func (d *Deployment) contextMessages(l *arch.Layer, sums *Sums, divided bool, dst []Op) []Op {
+	const fp32Bytes, candidateBytes = 4, 8 // bytes; a candidate is a score and a position
 	a := &l.Attention
-	n := d.ContextShards(a)
+	shards := d.ContextShards(a)
 	gather := func(name string, shardBytes float64) {
 		if shardBytes > 0 {
-			dst = append(dst, Op{Name: name, Class: AllGather, Times: l.Count, Message: shardBytes * float64(n), Ranks: n})
+			dst = append(dst, Op{Name: name, Class: AllGather, Times: l.Count, Message: shardBytes * float64(shards), Ranks: shards})
 		}
 	}
-	attending := p.Tokens()
+	attendingTokens := sums.Tokens()
 	if a.Latent != nil {
-		attending = p.DecodeNew
-		gather("gather-context", p.PrefillBefore/float64(n)*float64(a.CachedPerToken())*a.Entries()*d.Cache.Bytes)
+		attendingTokens = sums.DecodeNew
+		gather("gather-context", sums.PrefillBefore/float64(shards)*float64(a.CachedPerToken())*a.Entries()*d.Cache.Bytes)
 	}
 	if a.Index.Scores() && d.IndexShards(a) > 1 { // the best tokens of each shard are merged (sparse_attn_indexer.py)
-		selecting := p.Tokens()
+		selectingTokens := sums.Tokens()
 		if divided {
-			selecting = p.DecodeNew
+			selectingTokens = sums.DecodeNew
 		}
-		gather("gather-candidates", selecting*float64(a.Index.TopK/max(1, a.Index.Pool))*candidate)
+		gather("gather-candidates", selectingTokens*float64(a.Index.TopK/max(1, a.Index.Pool))*candidateBytes)
 	}
 	query, output := d.headBytes(a)
-	gather("gather-queries", attending*query)
-	if attending > 0 {
-		partial := float64(output) + float64(fp32*share(a.Heads, d.Layout.TP))
-		dst = append(dst, Op{Name: "merge-outputs", Class: AllToAll, Times: l.Count, Message: attending * partial * float64(n-1), Ranks: n})
+	gather("gather-queries", attendingTokens*query)
+	if attendingTokens > 0 {
+		partialBytes := float64(output) + float64(fp32Bytes*shardSize(a.Heads, d.Layout.TP))
+		dst = append(dst, Op{Name: "merge-outputs", Class: AllToAll, Times: l.Count, Message: attendingTokens * partialBytes * float64(shards-1), Ranks: shards})
 	}
 	return dst
 }

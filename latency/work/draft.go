@@ -21,25 +21,25 @@ func (d *Deployment) Drafter(draft latency.Draft) *Deployment {
 	if draft.Tokens < 1 || draftDepths[draft.Method] == 0 {
 		return nil
 	}
-	own, model := *d, *d.Model
+	drafter, model := *d, *d.Model
 	model.Layers = []arch.Layer{draftLayer(&model, draft.Method)}
 	if draft.Method == "eagle" {
 		model.Vocab = min(model.Vocab, eagleVocab)
 	}
 	model.CheckpointBytes = 0
 	if draft.Method != "mtp" { // its own checkpoint is not quantized with the target
-		own.Weights = arch.Uniform(precision.BF16)
+		drafter.Weights = arch.Uniform(precision.BF16)
 		model.Bits = [arch.Components]float64{}
 	}
-	own.Model = &model
-	own.Layout.PP = 1
-	own.Placement = nil
-	own.Indexer.DividesQueries = false // vLLM 0.35 shardq_eligible
+	drafter.Model = &model
+	drafter.Layout.PP = 1
+	drafter.Placement = nil
+	drafter.Indexer.DividesQueries = false // vLLM 0.35 shardq_eligible
 	if d.ReplicatesDraft {
-		own.Layout.DCP = 0
+		drafter.Layout.DCP = 0
 	}
-	made, _ := New(own) // the layout fits a layer of the target
-	return made
+	built, _ := New(drafter) // the layout fits a layer of the target
+	return built
 }
 
 // draftLayer returns a layer with the target model's full attention and its MLP or experts. Except

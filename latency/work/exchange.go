@@ -31,8 +31,8 @@ func FindExchange(name string) (Exchange, bool) {
 	return Gather, false
 }
 
-// in returns the kernels that a step with or without prompts uses.
-func (x Exchange) in(prompts bool) Exchange {
+// forStep returns the kernels that a step with or without prompts uses.
+func (x Exchange) forStep(prompts bool) Exchange {
 	switch {
 	case x != DeepEP:
 		return x
@@ -57,13 +57,13 @@ func (d *Deployment) ExchangeOps(t float64, prompts bool, dst []Op) []Op {
 	l, layers := d.Layout, MixtureOf(d.Model).Layers
 	n := l.StageGPUs()
 	if d.Exchange == Gather {
-		all := bf16 * t * float64(d.Model.Hidden) * float64(l.DP)
+		totalBytes := bf16Bytes * t * float64(d.Model.Hidden) * float64(l.DP)
 		return append(dst,
-			Op{Name: "gather-tokens", Class: AllGather, Times: layers, Message: all, Ranks: n},
-			Op{Name: "scatter-sums", Class: ReduceScatter, Times: layers, Message: all, Ranks: n})
+			Op{Name: "gather-tokens", Class: AllGather, Times: layers, Message: totalBytes, Ranks: n},
+			Op{Name: "scatter-sums", Class: ReduceScatter, Times: layers, Message: totalBytes, Ranks: n})
 	}
 	f := d.Model.Routed()
-	route := Route{Method: d.Exchange.in(prompts), GPUs: n, Domain: d.Domain, Experts: f.Experts, TopK: f.TopK}
+	route := Route{Method: d.Exchange.forStep(prompts), GPUs: n, Domain: d.Domain, Experts: f.Experts, TopK: f.TopK}
 	elements := t / float64(l.TP) * float64(f.ExpertInput(d.Model.Hidden)) // the GPUs of a rank share its tokens
 	dispatch, combine := route.Ops(elements, d.Weights[arch.Experts])
 	dispatch.Times, combine.Times = layers, layers
@@ -80,44 +80,44 @@ type Route struct {
 // Ops returns the dispatch and the combine of a GPU whose tokens have the given number of elements
 // together. Tokens are quantised for experts in format f before they are sent; results are bf16.
 func (r Route) Ops(elements float64, f precision.Format) (dispatch, combine Op) {
-	size := float64(bf16)
+	elementBytes := float64(bf16Bytes)
 	// The one-sided kernels carry no block scales (TensorRT-LLM's blog on them, "Post-Quant Dispatch").
 	if f.Quantizes && (r.Method != OneSided || f != precision.FP8Block) {
-		size = f.Input
+		elementBytes = f.Input
 		if f.Unit == precision.FP8Unit {
-			size += 4.0 / 128 // scales
+			elementBytes += 4.0 / 128 // scales
 		}
 	}
-	near, far := r.copies()
+	local, remote := r.copiesPerToken()
 	op := func(c Class, bytes float64) Op {
-		return Op{Name: c.String(), Class: c, Times: 1, Method: r.Method, Ranks: r.GPUs, Message: near * bytes, Remote: far * bytes}
+		return Op{Name: c.String(), Class: c, Times: 1, Method: r.Method, Ranks: r.GPUs, Message: local * bytes, Remote: remote * bytes}
 	}
-	return op(Dispatch, size*elements), op(Combine, bf16*elements)
+	return op(Dispatch, elementBytes*elements), op(Combine, bf16Bytes*elements)
 }
 
-// copies returns the expected copies of a token that a GPU sends inside its domain and out of it.
-func (r Route) copies() (near, far float64) {
-	n, inside := float64(r.GPUs), float64(r.GPUs)
+// copiesPerToken returns the expected copies of a token that a GPU sends inside its domain and out of it.
+func (r Route) copiesPerToken() (local, remote float64) {
+	n, domainGPUs := float64(r.GPUs), float64(r.GPUs)
 	if r.Domain > 0 {
-		inside = min(n, float64(r.Domain))
+		domainGPUs = min(n, float64(r.Domain))
 	}
 	switch {
 	case r.Method == LowLatency:
-		return float64(r.TopK) * (inside - 1) / n, float64(r.TopK) * (n - inside) / n
-	case inside == n:
-		return (n - 1) * r.reached(1/n), 0
+		return float64(r.TopK) * (domainGPUs - 1) / n, float64(r.TopK) * (n - domainGPUs) / n
+	case domainGPUs == n:
+		return (n - 1) * r.hitProbability(1/n), 0
 	}
 	// A token crosses the network once for each other node, where the receiving GPU forwards it.
-	nodes := n / inside
-	return nodes * (inside - 1) * r.reached(1/n), (nodes - 1) * r.reached(1/nodes)
+	nodes := n / domainGPUs
+	return nodes * (domainGPUs - 1) * r.hitProbability(1/n), (nodes - 1) * r.hitProbability(1/nodes)
 }
 
-// reached returns the probability that a token selects an expert from a given share of all.
-func (r Route) reached(share float64) float64 {
-	missed, all := 1.0, float64(r.Experts)
-	others := float64(all * (1 - share))
+// hitProbability returns the probability that a token selects an expert from a given share of all.
+func (r Route) hitProbability(fraction float64) float64 {
+	missProbability, experts := 1.0, float64(r.Experts)
+	others := float64(experts * (1 - fraction))
 	for i := range r.TopK {
-		missed *= max(0, others-float64(i)) / (all - float64(i))
+		missProbability *= max(0, others-float64(i)) / (experts - float64(i))
 	}
-	return 1 - float64(missed)
+	return 1 - float64(missProbability)
 }

@@ -27,30 +27,30 @@ func (d *Deployment) ExpertOps(prefill, decode float64, dst []Op) []Op {
 // determines the layer's time. It assumes equally loaded attention data-parallel ranks.
 func (d *Deployment) ExpertLoad(prefill, decode float64) (pairs, distinct float64) {
 	f := d.Model.Routed()
-	ranks := float64(d.Layout.DP)
-	parts := float64(d.Layout.ExpertEP)
-	tokens := (prefill + decode) * ranks
-	pairs = straggler(tokens*float64(f.TopK)/parts, d.spread, math.Inf(1))
-	if parts > 1 { // popular experts skew the load at any batch size
-		skewed := float64(prefill*variation(d.Routing.Prefill)) + float64(decode*variation(d.Routing.Decode))
-		pairs += float64(skewed * ranks * float64(f.TopK) / parts * math.Sqrt(d.spread*parts/float64(f.Experts)))
+	dpRanks := float64(d.Layout.DP)
+	epRanks := float64(d.Layout.ExpertEP)
+	tokens := (prefill + decode) * dpRanks
+	pairs = stragglerCount(tokens*float64(f.TopK)/epRanks, d.stragglerSpread, math.Inf(1))
+	if epRanks > 1 { // popular experts skew the load at any batch size
+		skewed := float64(prefill*popularityVariation(d.Routing.Prefill)) + float64(decode*popularityVariation(d.Routing.Decode))
+		pairs += float64(skewed * dpRanks * float64(f.TopK) / epRanks * math.Sqrt(d.stragglerSpread*epRanks/float64(f.Experts)))
 	}
-	distinct = straggler(d.Distinct(prefill*ranks, decode*ranks)/parts, d.spread, float64(f.Experts)/parts)
+	distinct = stragglerCount(d.Distinct(prefill*dpRanks, decode*dpRanks)/epRanks, d.stragglerSpread, float64(f.Experts)/epRanks)
 	return pairs, distinct
 }
 
-// variation returns the coefficient of variation of expert popularity for the [Routing] exponent a.
+// popularityVariation returns the coefficient of variation of expert popularity for the [Routing] exponent a.
 // It approximates √(a/2 · coth(a/2) − 1) within 14 %.
-func variation(a float64) float64 {
+func popularityVariation(a float64) float64 {
 	if a < 4 {
 		return a / 4
 	}
 	return math.Sqrt(float64(a/2) - 1)
 }
 
-// straggler estimates the maximum of n binomial counts with the given mean and upper limit as mean +
+// stragglerCount estimates the maximum of n binomial counts with the given mean and upper limit as mean +
 // √(spread · variance), where spread is squaredMaximum(n).
-func straggler(mean, spread, limit float64) float64 {
+func stragglerCount(mean, spread, limit float64) float64 {
 	variance := mean * (1 - min(1, mean/limit))
 	return min(limit, mean+math.Sqrt(spread*variance))
 }
@@ -85,30 +85,30 @@ func lnRanks(n float64) float64 {
 // distinct experts.
 func (d *Deployment) ExpertLayer(pairs, distinct float64) Op {
 	f := d.Model.Routed()
-	return fused(d.Weights[arch.Experts], float64(f.Matrices), float64(f.ExpertInput(d.Model.Hidden)), share(f.ExpertWidth, d.Layout.ExpertTP), pairs, Shape{
+	return fusedExpertOp(d.Weights[arch.Experts], float64(f.Matrices), float64(f.ExpertInput(d.Model.Hidden)), shardSize(f.ExpertWidth, d.Layout.ExpertTP), pairs, Shape{
 		Hidden: d.Model.Hidden, Width: f.ExpertWidth, Experts: f.Experts, TopK: f.TopK,
 		GPUs: d.Layout.ExpertTP, Parts: d.Layout.ExpertEP, Distinct: distinct,
 	})
 }
 
-// fused returns a fused MoE operator. Side covers permuting tokens by expert and combining them.
-func fused(f precision.Format, matrices, hidden, width, pairs float64, s Shape) Op {
+// fusedExpertOp returns a fused MoE operator. Side covers permuting tokens by expert and combining them.
+func fusedExpertOp(f precision.Format, matrices, hidden, width, pairs float64, s Shape) Op {
 	return Op{
 		Name: "experts", Class: Experts, Format: f, Times: 1,
 		FLOPs:   2 * matrices * pairs * hidden * width,
 		Weights: s.Distinct * matrices * hidden * width * f.Bytes,
-		Moved:   bf16 * pairs * (float64(2*hidden) + float64(matrices*width)),
-		Side:    2 * bf16 * pairs * hidden,
+		Moved:   bf16Bytes * pairs * (float64(2*hidden) + float64(matrices*width)),
+		Side:    2 * bf16Bytes * pairs * hidden,
 		Shape:   s,
 	}
 }
 
-// valueExperts returns the routed value projections of t tokens as one GEMM with the same FLOPs
+// valueExpertsOp returns the routed value projections of t tokens as one GEMM with the same FLOPs
 // and weight reads. It assumes uniform routing.
-func (d *Deployment) valueExperts(l *arch.Layer, t float64) Op {
+func (d *Deployment) valueExpertsOp(l *arch.Layer, t float64) Op {
 	a := &l.Attention
 	experts, topK := float64(a.ValueExperts), float64(a.ValueTopK)
-	touched := experts * (1 - raised(1-topK/experts, int64(math.Ceil(t))))
-	width := share(a.KVHeads, d.Layout.TP) * float64(a.HeadDim)
+	touched := experts * (1 - powProbability(1-topK/experts, int64(math.Ceil(t))))
+	width := shardSize(a.KVHeads, d.Layout.TP) * float64(a.HeadDim)
 	return gemm("value-experts", d.Weights[arch.AttentionProj], l.Count, t*topK/touched, touched*width, float64(d.Model.Hidden))
 }

@@ -84,54 +84,54 @@ type Deployment struct {
 	// ReplicatesDraft is set if [Layout.DCP] does not apply to a draft model.
 	ReplicatesDraft bool
 
-	prefill, decode *distinct
-	spread          float64 // squaredMaximum(ExpertEP)
-	replayShare     float64 // fraction of layers that prefill only the last replayWindow tokens
-	replayWindow    int64
+	prefillDistinct, decodeDistinct *distinctTable
+	stragglerSpread                 float64 // squaredMaximum(ExpertEP)
+	replayFraction                  float64 // fraction of layers that prefill only the last replayWindow tokens
+	replayWindow                    int64
 }
 
 // New validates the layout against the model and precomputes the routing tables.
 func New(d Deployment) (*Deployment, error) {
-	if err := d.check(); err != nil {
+	if err := d.validate(); err != nil {
 		return nil, err
 	}
 	if d.Model.MoE() {
 		f := d.Model.Routed()
-		d.prefill = distinctOf(f.Experts, f.TopK, d.Routing.Prefill)
-		d.decode = d.prefill
+		d.prefillDistinct = cachedDistinctTable(f.Experts, f.TopK, d.Routing.Prefill)
+		d.decodeDistinct = d.prefillDistinct
 		if d.Routing.Decode != d.Routing.Prefill {
-			d.decode = distinctOf(f.Experts, f.TopK, d.Routing.Decode)
+			d.decodeDistinct = cachedDistinctTable(f.Experts, f.TopK, d.Routing.Decode)
 		}
-		d.spread = squaredMaximum(d.Layout.ExpertEP)
+		d.stragglerSpread = squaredMaximum(d.Layout.ExpertEP)
 	}
-	replayed := 0
+	replayLayers := 0
 	for i := range d.Model.Layers {
 		if l := &d.Model.Layers[i]; l.Attention.Compression.Replay {
-			replayed, d.replayWindow = replayed+l.Count, int64(l.Attention.Compression.Recent)
+			replayLayers, d.replayWindow = replayLayers+l.Count, int64(l.Attention.Compression.Recent)
 		}
 	}
-	d.replayShare = float64(replayed) / float64(d.Model.Depth())
+	d.replayFraction = float64(replayLayers) / float64(d.Model.Depth())
 	return &d, nil
 }
 
-// badSize refuses a parallel size. The format continues "KEY must".
-func badSize(key string, size int, format string, args ...any) error {
+// parallelSizeError refuses a parallel size. The format continues "KEY must".
+func parallelSizeError(key string, size int, format string, args ...any) error {
 	rule := fmt.Sprintf(format, args...)
 	return &invalid.Layout{Key: key, Wording: usererr.New("%s must %s, but is %d", usererr.This, rule, size)}
 }
 
-// checkRanges refuses a parallel size that no model can have.
-func (l Layout) checkRanges() error {
+// validateRanges refuses a parallel size that no model can have.
+func (l Layout) validateRanges() error {
 	const rule = "be from 1 to 4,096"
 	isOutside := func(size int) bool { return size < 1 || size > 1<<12 }
 
 	switch {
 	case isOutside(l.TP):
-		return badSize("engine.tensor_parallel_size", l.TP, rule)
+		return parallelSizeError("engine.tensor_parallel_size", l.TP, rule)
 	case isOutside(l.DP):
-		return badSize("engine.dp_size", l.DP, rule)
+		return parallelSizeError("engine.dp_size", l.DP, rule)
 	case isOutside(l.PP):
-		return badSize("latency.pipeline_parallel_size", l.PP, rule)
+		return parallelSizeError("latency.pipeline_parallel_size", l.PP, rule)
 	case isOutside(l.ExpertTP) || isOutside(l.ExpertEP): // they may follow from the others
 		return usererr.New("each parallel size must %s, but the layout has TP %d, DP %d, PP %d, EP %d and expert TP %d",
 			rule, l.TP, l.DP, l.PP, l.ExpertEP, l.ExpertTP)
@@ -139,29 +139,29 @@ func (l Layout) checkRanges() error {
 	return nil
 }
 
-// check returns an error if the layout cannot shard the model.
-func (d *Deployment) check() error {
+// validate returns an error if the layout cannot shard the model.
+func (d *Deployment) validate() error {
 	l := d.Layout
-	if err := l.checkRanges(); err != nil {
+	if err := l.validateRanges(); err != nil {
 		return err
 	}
 	if l.DCP < 0 || l.TP%l.BlockSpan() != 0 {
-		return badSize("engine.decode_context_parallel_size", l.DCP, "divide the tensor-parallel size of %d", l.TP)
+		return parallelSizeError("engine.decode_context_parallel_size", l.DCP, "divide the tensor-parallel size of %d", l.TP)
 	}
 	moe := d.Model.MoE()
 	if moe && l.ExpertTP*l.ExpertEP != l.StageGPUs() {
-		return badSize("latency.expert_parallel_size", l.ExpertEP, "divide the number of GPUs, %d (TP %d × DP %d)", l.StageGPUs(), l.TP, l.DP)
+		return parallelSizeError("latency.expert_parallel_size", l.ExpertEP, "divide the number of GPUs, %d (TP %d × DP %d)", l.StageGPUs(), l.TP, l.DP)
 	}
 	if depth := d.Model.Depth(); depth < l.PP {
-		return badSize("latency.pipeline_parallel_size", l.PP, "be at most the %d layers of %s", depth, d.Model.Name)
+		return parallelSizeError("latency.pipeline_parallel_size", l.PP, "be at most the %d layers of %s", depth, d.Model.Name)
 	}
 	for i := range d.Model.Layers {
 		a, f := &d.Model.Layers[i].Attention, &d.Model.Layers[i].FFN
 		if h := a.QueryHeads(); h%l.TP != 0 {
-			return badSize("engine.tensor_parallel_size", l.TP, "divide the %d attention heads of %s", h, d.Model.Name)
+			return parallelSizeError("engine.tensor_parallel_size", l.TP, "divide the %d attention heads of %s", h, d.Model.Name)
 		}
 		if f.Experts > 0 && f.Experts < l.ExpertEP {
-			return badSize("latency.expert_parallel_size", l.ExpertEP, "be at most the %d experts of %s", f.Experts, d.Model.Name)
+			return parallelSizeError("latency.expert_parallel_size", l.ExpertEP, "be at most the %d experts of %s", f.Experts, d.Model.Name)
 		}
 	}
 	return nil

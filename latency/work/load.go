@@ -17,10 +17,10 @@ type Placement struct {
 	About string  // short description of routing and placement
 	Host  float64 // bytes/s at which a GPU reads host memory
 
-	ranks           int
-	replicas        []replica // layer by layer
-	ends            []int     // end offset of each layer in replicas
-	prefill, decode selection
+	numRanks        int
+	replicas        []expertReplica // layer by layer
+	layerEnds       []int           // end offset of each layer in replicas
+	prefill, decode selectionTable
 }
 
 // Load is the work of one rank in one layer of a pass.
@@ -36,38 +36,38 @@ func (x Mixture) Place(layers []LayerPlacement, ranks int, shares *latency.Routi
 	if len(layers) != 1 && len(layers) != x.Layers {
 		return nil, usererr.New("the placement must have 1 layer or the model's %d, but has %d", x.Layers, len(layers))
 	}
-	p := &Placement{Mixture: x, ranks: ranks}
+	p := &Placement{Mixture: x, numRanks: ranks}
 	for l := range x.Layers {
-		own, err := x.replicas(&layers[l%len(layers)], l, ranks)
+		replicas, err := x.layerReplicas(&layers[l%len(layers)], l, ranks)
 		if err != nil {
 			return nil, fmt.Errorf("layers[%d]: %w", l, err)
 		}
-		p.replicas = append(p.replicas, own...)
-		p.ends = append(p.ends, len(p.replicas))
+		p.replicas = append(p.replicas, replicas...)
+		p.layerEnds = append(p.layerEnds, len(p.replicas))
 	}
 	p.prefill.init(p.replicas, slices.Concat(shares.Prefill...))
 	p.decode.init(p.replicas, slices.Concat(shares.Decode...))
 	return p, nil
 }
 
-// selection holds the replica selection probabilities of one phase.
-type selection struct {
-	chance []float64 // π of each replica
-	// missed[k][d] lazily computes (1 − π)^(d·16^k) for each replica. A power then costs one
+// selectionTable holds the replica selection probabilities of one phase.
+type selectionTable struct {
+	probabilities []float64 // π of each replica
+	// missPowers[k][d] lazily computes (1 − π)^(d·16^k) for each replica. A power then costs one
 	// multiplication per hexadecimal digit and is bit-identical on every CPU.
-	missed [16][16]func() []float64
+	missPowers [16][16]func() []float64
 }
 
-func (c *selection) init(replicas []replica, byExpert []float64) {
+func (t *selectionTable) init(replicas []expertReplica, byExpert []float64) {
 	for _, r := range replicas {
-		c.chance = append(c.chance, byExpert[r.expert]*r.share)
+		t.probabilities = append(t.probabilities, byExpert[r.expert]*r.tokenFraction)
 	}
-	for k := range c.missed {
-		for d := range c.missed[k] {
-			c.missed[k][d] = sync.OnceValue(func() []float64 {
-				table := make([]float64, len(c.chance))
-				for i, chance := range c.chance {
-					table[i] = raised(1-chance, int64(d)<<(4*k))
+	for k := range t.missPowers {
+		for d := range t.missPowers[k] {
+			t.missPowers[k][d] = sync.OnceValue(func() []float64 {
+				table := make([]float64, len(t.probabilities))
+				for i, chance := range t.probabilities {
+					table[i] = powProbability(1-chance, int64(d)<<(4*k))
 				}
 				return table
 			})
@@ -75,21 +75,21 @@ func (c *selection) init(replicas []replica, byExpert []float64) {
 	}
 }
 
-// factors appends the tables whose product is the chance that all tokens miss a replica.
-func (c *selection) factors(dst [][]float64, tokens int64) [][]float64 {
+// appendMissFactors appends the tables whose product is the chance that all tokens miss a replica.
+func (t *selectionTable) appendMissFactors(dst [][]float64, tokens int64) [][]float64 {
 	for k := 0; tokens > 0; k, tokens = k+1, tokens>>4 {
 		if d := tokens & 15; d > 0 {
-			dst = append(dst, c.missed[k][d]())
+			dst = append(dst, t.missPowers[k][d]())
 		}
 	}
 	return dst
 }
 
-// raised returns the probability p to the power of n.
-func raised(p float64, n int64) float64 {
+// powProbability returns the probability p to the power of n.
+func powProbability(p float64, n int64) float64 {
 	result := 1.0
 	for ; n > 0; n, p = n>>1, float64(p*p) {
-		if p < negligible {
+		if p < negligibleProbability {
 			return 0
 		}
 		if n&1 == 1 {
@@ -107,24 +107,24 @@ func raised(p float64, n int64) float64 {
 //
 // counts, unless nil, adds tokens with known experts as in [latency.Routed].
 func (p *Placement) Loads(prefill, decode int64, counts []int32, visit func(ranks []Load)) {
-	factors := p.decode.factors(p.prefill.factors(nil, prefill), decode)
-	loads, i := make([]Load, p.ranks), 0
-	for _, end := range p.ends {
+	factors := p.decode.appendMissFactors(p.prefill.appendMissFactors(nil, prefill), decode)
+	loads, i := make([]Load, p.numRanks), 0
+	for _, end := range p.layerEnds {
 		for clear(loads); i < end; i++ {
-			r, missed := &p.replicas[i], 1.0
+			r, missProbability := &p.replicas[i], 1.0
 			for _, f := range factors {
-				missed = float64(missed * f[i])
+				missProbability = float64(missProbability * f[i])
 			}
-			pairs := float64(float64(prefill)*p.prefill.chance[i]) + float64(float64(decode)*p.decode.chance[i])
+			pairs := float64(float64(prefill)*p.prefill.probabilities[i]) + float64(float64(decode)*p.decode.probabilities[i])
 			if counts != nil && counts[r.expert] > 0 {
-				pairs += float64(float64(counts[r.expert]) * r.share)
-				missed = float64(missed * raised(1-r.share, int64(counts[r.expert])))
+				pairs += float64(float64(counts[r.expert]) * r.tokenFraction)
+				missProbability = float64(missProbability * powProbability(1-r.tokenFraction, int64(counts[r.expert])))
 			}
 			load := &loads[r.rank]
 			load.Pairs += pairs
-			load.Distinct += 1 - missed
-			if r.host {
-				load.Host += 1 - missed
+			load.Distinct += 1 - missProbability
+			if r.inHostMemory {
+				load.Host += 1 - missProbability
 			}
 		}
 		visit(loads)
@@ -133,11 +133,11 @@ func (p *Placement) Loads(prefill, decode int64, counts []int32, visit func(rank
 
 // Unlucky returns the expected load of the busiest of equally popular ranks. Mean loads miss this
 // random imbalance, which matters in small batches.
-func (d *Deployment) Unlucky(ranks []Load) (l Load) {
+func (d *Deployment) Unlucky(ranks []Load) (total Load) {
 	p, n := d.Placement, float64(len(ranks))
 	for _, r := range ranks {
-		l = Load{l.Pairs + r.Pairs, l.Distinct + r.Distinct, l.Host + r.Host}
+		total = Load{total.Pairs + r.Pairs, total.Distinct + r.Distinct, total.Host + r.Host}
 	}
-	most := float64(len(p.replicas)) / float64(p.Layers) / n
-	return Load{straggler(l.Pairs/n, d.spread, math.Inf(1)), straggler(l.Distinct/n, d.spread, most), l.Host / n}
+	replicasPerRank := float64(len(p.replicas)) / float64(p.Layers) / n
+	return Load{stragglerCount(total.Pairs/n, d.stragglerSpread, math.Inf(1)), stragglerCount(total.Distinct/n, d.stragglerSpread, replicasPerRank), total.Host / n}
 }

@@ -97,19 +97,19 @@ func (o *Op) Unit() precision.Unit {
 	return precision.BF16Unit
 }
 
-// bf16 is the size of an activation in bytes.
-const bf16 = 2
+// bf16Bytes is the size of an activation in bytes.
+const bf16Bytes = 2
 
 // gemm returns an m × n × k GEMM with weights in format f. Tensor cores pad m to at least 16.
 func gemm(name string, f precision.Format, times int, m, n, k float64) Op {
 	rows := max(m, 16)
 	o := Op{
 		Name: name, Class: GEMM, Format: f, Times: times,
-		FLOPs: 2 * rows * n * k, Weights: f.Bytes * n * k, Moved: float64(f.Input*rows*k) + float64(bf16*rows*n),
+		FLOPs: 2 * rows * n * k, Weights: f.Bytes * n * k, Moved: float64(f.Input*rows*k) + float64(bf16Bytes*rows*n),
 		Shape: Shape{M: m, N: n, K: k},
 	}
 	if f.Quantizes {
-		o.Side = (bf16 + f.Input) * m * k
+		o.Side = (bf16Bytes + f.Input) * m * k
 	}
 	return o
 }
@@ -119,6 +119,6 @@ func GEMMOp(f precision.Format, m, n, k float64) Op { return gemm("gemm", f, 1, 
 
 // ExpertOp returns one fused layer of gated experts with shape s and evenly balanced tokens.
 func ExpertOp(f precision.Format, s Shape) Op {
-	width := share(s.Width, s.GPUs)
-	return fused(f, 3, float64(s.Hidden), width, s.Tokens*float64(s.TopK)/float64(s.Parts), s)
+	width := shardSize(s.Width, s.GPUs)
+	return fusedExpertOp(f, 3, float64(s.Hidden), width, s.Tokens*float64(s.TopK)/float64(s.Parts), s)
 }

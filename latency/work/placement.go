@@ -18,17 +18,17 @@ type LayerPlacement struct {
 
 // Arrange places every layer's experts on ranks according to e, which must be valid. use comes from
 // [Mixture.Probabilities] and gives expert popularity, with both phases weighted equally.
-func (x Mixture) Arrange(e *latency.Experts, ranks int, use *latency.RoutingProfile) []LayerPlacement {
+func (x Mixture) Arrange(e *latency.Experts, ranks int, usage *latency.RoutingProfile) []LayerPlacement {
 	layers := make([]LayerPlacement, x.Layers)
 	for l := range layers {
-		weights := slices.Clone(use.Prefill[l])
-		for j, v := range use.Decode[l] {
+		weights := slices.Clone(usage.Prefill[l])
+		for j, v := range usage.Decode[l] {
 			weights[j] += v
 		}
-		order, p := descending(weights), &layers[l]
+		order, p := descendingOrder(weights), &layers[l]
 		p.Host = order[x.Experts-e.InHost:]
 		if e.Placement == "balanced" {
-			p.Ranks = balance(weights, ranks, e.Redundant)
+			p.Ranks = balanceExperts(weights, ranks, e.Redundant)
 			continue
 		}
 		p.Ranks = make([][]int, ranks)
@@ -46,43 +46,43 @@ func (x Mixture) Arrange(e *latency.Experts, ranks int, use *latency.RoutingProf
 	return layers
 }
 
-// balance follows the global policy of DeepSeek's EPLB. It replicates the experts with the highest
+// balanceExperts follows the global policy of DeepSeek's EPLB. It replicates the experts with the highest
 // load per replica, then assigns replicas, heaviest first, to the least loaded rank with room.
-func balance(weights []float64, ranks, redundant int) [][]int {
-	copies, each := slices.Repeat([]int{1}, len(weights)), slices.Clone(weights)
+func balanceExperts(weights []float64, ranks, redundant int) [][]int {
+	copies, loadPerReplica := slices.Repeat([]int{1}, len(weights)), slices.Clone(weights)
 	for range redundant {
-		j := slices.Index(each, slices.Max(each))
+		j := slices.Index(loadPerReplica, slices.Max(loadPerReplica))
 		copies[j]++
-		each[j] = weights[j] / float64(copies[j])
+		loadPerReplica[j] = weights[j] / float64(copies[j])
 	}
-	held := make([][]int, ranks)
+	expertsByRank := make([][]int, ranks)
 	loads := make([]float64, ranks)
-	room := (len(weights) + redundant + ranks - 1) / ranks
-	for _, j := range descending(each) {
+	maxPerRank := (len(weights) + redundant + ranks - 1) / ranks
+	for _, j := range descendingOrder(loadPerReplica) {
 		for range copies[j] {
 			best := -1
-			for r := range held {
-				if len(held[r]) < room && (best < 0 || loads[r] < loads[best]) {
+			for r := range expertsByRank {
+				if len(expertsByRank[r]) < maxPerRank && (best < 0 || loads[r] < loads[best]) {
 					best = r
 				}
 			}
-			held[best] = append(held[best], j)
-			loads[best] += each[j]
+			expertsByRank[best] = append(expertsByRank[best], j)
+			loads[best] += loadPerReplica[j]
 		}
 	}
-	return held
+	return expertsByRank
 }
 
-// replica is one copy of an expert.
-type replica struct {
-	expert int32 // index across all layers
-	rank   int32
-	host   bool
-	share  float64 // fraction of the expert's tokens
+// expertReplica is one copy of an expert.
+type expertReplica struct {
+	expert        int32 // index across all layers
+	rank          int32
+	inHostMemory  bool
+	tokenFraction float64 // fraction of the expert's tokens
 }
 
-// replicas validates a layer's placement and returns its replicas.
-func (x Mixture) replicas(p *LayerPlacement, layer, ranks int) (all []replica, err error) {
+// layerReplicas validates a layer's placement and returns its replicas.
+func (x Mixture) layerReplicas(p *LayerPlacement, layer, ranks int) (replicas []expertReplica, err error) {
 	if len(p.Ranks) != ranks {
 		return nil, usererr.New("ranks must have as many lists as the expert_parallel_size, %d, but has %d", ranks, len(p.Ranks))
 	}
@@ -98,12 +98,12 @@ func (x Mixture) replicas(p *LayerPlacement, layer, ranks int) (all []replica, e
 	if j := slices.Index(copies, 0); j >= 0 {
 		return nil, usererr.New("expert %d is on no rank", j).Remedy("Add it to one of the lists in ranks.")
 	}
-	for rank, held := range p.Ranks {
-		for _, j := range held {
-			all = append(all, replica{int32(layer*x.Experts + j), int32(rank), slices.Contains(p.Host, j), 1 / float64(copies[j])})
+	for rank, experts := range p.Ranks {
+		for _, j := range experts {
+			replicas = append(replicas, expertReplica{int32(layer*x.Experts + j), int32(rank), slices.Contains(p.Host, j), 1 / float64(copies[j])})
 		}
 	}
-	return all, nil
+	return replicas, nil
 }
 
 // Resident returns the number of experts in GPU memory on the fullest rank, relative to an even
@@ -112,11 +112,11 @@ func (p *Placement) Resident() float64 {
 	if p == nil {
 		return 1
 	}
-	held := make([]int, p.ranks)
+	residentByRank := make([]int, p.numRanks)
 	for _, r := range p.replicas {
-		if !r.host {
-			held[r.rank]++
+		if !r.inHostMemory {
+			residentByRank[r.rank]++
 		}
 	}
-	return float64(slices.Max(held)*p.ranks) / float64(p.Layers*p.Experts)
+	return float64(slices.Max(residentByRank)*p.numRanks) / float64(p.Layers*p.Experts)
 }

@@ -33,118 +33,118 @@ func (r Routing) String() string {
 	return fmt.Sprintf("prefill %v, decode %v", r.Prefill, r.Decode)
 }
 
-// distinct tabulates the expected number of a layer's experts that T tokens touch:
+// distinctTable tabulates the expected number of a layer's experts that T tokens touch:
 //
 //	D(T) = Σ over experts of 1 − (1 − π)^T
-type distinct struct {
-	experts float64
+type distinctTable struct {
+	numExperts float64
 	// points holds D at 0, 1, …, 2·octave tokens, then at octave points per doubling. The last value
 	// applies to all larger T. The interpolation error is below experts / (14·octave²).
 	points []float64
 }
 
-// octave is a power of two with bit length octaveBits. The table covers 32,768 tokens.
-const octave, octaveBits, doublings = 512, 10, 6
+// pointsPerOctave is a power of two with bit length octaveBits. The table covers 32,768 tokens.
+const pointsPerOctave, octaveBits, numDoublings = 512, 10, 6
 
-// tables holds the latest results of distinctOf. Resolving and checking one configuration asks for the
+// distinctCache holds the latest results of cachedDistinctTable. Resolving and checking one configuration asks for the
 // same table many times.
-var tables struct {
+var distinctCache struct {
 	sync.Mutex
-	of map[[3]float64]*distinct
+	byParams map[[3]float64]*distinctTable
 }
 
-// distinctOf is [newDistinct] with a small cache.
-func distinctOf(experts, topK int, a float64) *distinct {
-	const most = 64
-	tables.Lock()
-	defer tables.Unlock()
-	key := [3]float64{float64(experts), float64(topK), a}
-	if tables.of[key] == nil {
-		if len(tables.of)%most == 0 {
-			tables.of = map[[3]float64]*distinct{}
+// cachedDistinctTable is [newDistinctTable] with a small cache.
+func cachedDistinctTable(experts, topK int, skew float64) *distinctTable {
+	const maxEntries = 64
+	distinctCache.Lock()
+	defer distinctCache.Unlock()
+	key := [3]float64{float64(experts), float64(topK), skew}
+	if distinctCache.byParams[key] == nil {
+		if len(distinctCache.byParams)%maxEntries == 0 {
+			distinctCache.byParams = map[[3]float64]*distinctTable{}
 		}
-		tables.of[key] = newDistinct(experts, topK, a)
+		distinctCache.byParams[key] = newDistinctTable(experts, topK, skew)
 	}
-	return tables.of[key]
+	return distinctCache.byParams[key]
 }
 
-// newDistinct builds the table by repeated multiplication, so it is bit-identical on every CPU.
-func newDistinct(experts, topK int, a float64) *distinct {
-	missing := popularity(experts, topK, a) // becomes (1 − π)^step
-	for i, p := range missing {
-		missing[i] = 1 - p
+// newDistinctTable builds the table by repeated multiplication, so it is bit-identical on every CPU.
+func newDistinctTable(experts, topK int, skew float64) *distinctTable {
+	missPerStep := popularityCurve(experts, topK, skew) // becomes (1 − π)^step
+	for i, p := range missPerStep {
+		missPerStep[i] = 1 - p
 	}
-	power := make([]float64, experts)
-	for i := range power {
-		power[i] = 1
+	untouched := make([]float64, experts)
+	for i := range untouched {
+		untouched[i] = 1
 	}
-	d := &distinct{experts: float64(experts), points: []float64{0}}
-	d.add(octave, power, missing)
-	for range doublings {
-		if !d.add(octave, power, missing) {
+	d := &distinctTable{numExperts: float64(experts), points: []float64{0}}
+	d.appendPoints(pointsPerOctave, untouched, missPerStep)
+	for range numDoublings {
+		if !d.appendPoints(pointsPerOctave, untouched, missPerStep) {
 			break
 		}
-		for i, m := range missing {
-			missing[i] = float64(m * m)
+		for i, m := range missPerStep {
+			missPerStep[i] = float64(m * m)
 		}
 	}
 	return d
 }
 
-// add appends equally spaced points. Each step multiplies power[i], the probability that expert i is
+// appendPoints appends equally spaced points. Each step multiplies power[i], the probability that expert i is
 // untouched, by missing[i]. It returns false once all experts are touched.
-func (d *distinct) add(points int, power, missing []float64) bool {
-	for range points {
+func (d *distinctTable) appendPoints(numPoints int, untouched, missPerStep []float64) bool {
+	for range numPoints {
 		sum := 0.0
-		for i := range power {
-			power[i] = float64(power[i] * missing[i])
-			if power[i] < negligible { // avoid slow subnormal arithmetic
-				power[i] = 0
+		for i := range untouched {
+			untouched[i] = float64(untouched[i] * missPerStep[i])
+			if untouched[i] < negligibleProbability { // avoid slow subnormal arithmetic
+				untouched[i] = 0
 			}
-			sum += 1 - power[i]
+			sum += 1 - untouched[i]
 		}
 		d.points = append(d.points, sum)
-		if d.experts-sum < 1e-6 {
+		if d.numExperts-sum < 1e-6 {
 			return false
 		}
 	}
 	return true
 }
 
-// negligible is small enough that 1 − negligible rounds to 1.
-const negligible = 1e-20
+// negligibleProbability is small enough that 1 − negligible rounds to 1.
+const negligibleProbability = 1e-20
 
-// popularity returns each expert's selection probability. They sum to topK and none exceeds 1.
-func popularity(experts, topK int, a float64) []float64 {
+// popularityCurve returns each expert's selection probability. They sum to topK and none exceeds 1.
+func popularityCurve(experts, topK int, skew float64) []float64 {
 	weight := make([]float64, experts)
-	factor, w := decay(a/float64(experts)), 1.0
+	factor, w := expNegative(skew/float64(experts)), 1.0
 	for i := range weight {
 		weight[i] = w
 		w *= factor
 	}
-	return cappedShares(weight, topK)
+	return cappedProbabilities(weight, topK)
 }
 
-// cappedShares scales descending weights to a sum of topK, with none above 1.
-func cappedShares(weight []float64, topK int) []float64 {
+// cappedProbabilities scales descending weights to a sum of topK, with none above 1.
+func cappedProbabilities(weight []float64, topK int) []float64 {
 	p := make([]float64, len(weight))
-	for capped := 0; ; { // cap the largest at 1 and redistribute the excess
-		share := float64(topK-capped) / lists.Sum(weight[capped:])
-		if float64(share*weight[capped]) <= 1 || capped == topK-1 {
+	for numCapped := 0; ; { // cap the largest at 1 and redistribute the excess
+		scale := float64(topK-numCapped) / lists.Sum(weight[numCapped:])
+		if float64(scale*weight[numCapped]) <= 1 || numCapped == topK-1 {
 			for i := range p {
 				p[i] = 1
-				if i >= capped {
-					p[i] = min(1, share*weight[i])
+				if i >= numCapped {
+					p[i] = min(1, scale*weight[i])
 				}
 			}
 			return p
 		}
-		capped++
+		numCapped++
 	}
 }
 
-// decay computes exp(−x) for x up to a few tens by its series, bit-identically on every CPU.
-func decay(x float64) float64 {
+// expNegative computes exp(−x) for x up to a few tens by its series, bit-identically on every CPU.
+func expNegative(x float64) float64 {
 	halvings := 0
 	for x > 0.5 {
 		x /= 2
@@ -161,11 +161,11 @@ func decay(x float64) float64 {
 	return sum
 }
 
-// at returns D(t) by linear interpolation.
-func (d *distinct) at(t float64) float64 {
+// interpolate returns D(t) by linear interpolation.
+func (d *distinctTable) interpolate(t float64) float64 {
 	last := len(d.points) - 1
 	doubled := max(0, bits.Len64(uint64(t))-octaveBits)
-	t = float64(octave*doubled) + t/float64(uint64(1)<<doubled)
+	t = float64(pointsPerOctave*doubled) + t/float64(uint64(1)<<doubled)
 	if t >= float64(last) {
 		return d.points[last]
 	}
@@ -177,6 +177,6 @@ func (d *distinct) at(t float64) float64 {
 // Distinct returns the expected number of a layer's experts that a pass touches. Prefill and decode
 // tokens are routed independently, each by its own profile.
 func (d *Deployment) Distinct(prefill, decode float64) float64 {
-	p, q := d.prefill.at(prefill), d.decode.at(decode)
-	return p + q - float64(p*(q/d.prefill.experts))
+	p, q := d.prefillDistinct.interpolate(prefill), d.decodeDistinct.interpolate(decode)
+	return p + q - float64(p*(q/d.prefillDistinct.numExperts))
 }

@@ -27,7 +27,7 @@ func TestAttentionReadsOnlyItsWindow(t *testing.T) {
 		o := Op{Class: DecodeAttention, Shape: Shape{Heads: heads, KVHeads: 2, HeadDim: 128}}
 		expect.Same(t, heads, o.Family(), want)
 	}
-	expect.Same(t, "rereads", fmt.Sprintf("%.1f", []float64{unpacked(1), unpacked(4), unpacked(8)}), "[1.0 1.7 3.0]")
+	expect.Same(t, "rereads", fmt.Sprintf("%.1f", []float64{rereadFactor(1), rereadFactor(4), rereadFactor(8)}), "[1.0 1.7 3.0]")
 }
 
 func TestADividedContextExchangesQueriesAndOutputs(t *testing.T) {
@@ -118,7 +118,7 @@ func TestSharesOfExpertsMustFitTheModel(t *testing.T) {
 	for want, rows := range map[string][][]float64{
 		"": {{0, 1, 1}}, "1 layer*but has 2": {{1}, {1}}, "[0][1] must*but is -1": {{1, -1, 1}}, "3 experts, but lists 2": {{1, 1}}, "above 0, but has 1": {{0, 0, 1}},
 	} {
-		_, err := x.phase("decode", rows, nil)
+		_, err := x.phaseProbabilities("decode", rows, nil)
 		expect.Says(t, rows, err, want)
 	}
 	even := slices.Repeat([][]float64{{1, 1, 1}}, 3)

@@ -37,13 +37,13 @@ func (x Mixture) String() string {
 // pseudo-random expert order, because real and random tokens favour unrelated experts.
 func (x Mixture) Curve(r Routing) *latency.RoutingProfile {
 	s := &latency.RoutingProfile{}
-	prefill, decode := popularity(x.Experts, x.TopK, r.Prefill), popularity(x.Experts, x.TopK, r.Decode)
+	prefill, decode := popularityCurve(x.Experts, x.TopK, r.Prefill), popularityCurve(x.Experts, x.TopK, r.Decode)
 	for l := range x.Layers {
 		p, d := make([]float64, x.Experts), make([]float64, x.Experts)
 		for j := range p {
 			p[j] = float64(xxh3.HashStringSeed(r.String(), uint64(l*x.Experts+j)))
 		}
-		for place, j := range descending(p) {
+		for place, j := range descendingOrder(p) {
 			p[j], d[j] = prefill[place], decode[place]
 		}
 		s.Prefill, s.Decode = append(s.Prefill, p), append(s.Decode, d)
@@ -51,8 +51,8 @@ func (x Mixture) Curve(r Routing) *latency.RoutingProfile {
 	return s
 }
 
-// descending returns the indices of values, sorted by decreasing value.
-func descending(values []float64) []int {
+// descendingOrder returns the indices of values, sorted by decreasing value.
+func descendingOrder(values []float64) []int {
 	order := make([]int, len(values))
 	for i := range order {
 		order[i] = i
@@ -65,49 +65,49 @@ func descending(values []float64) []int {
 // per layer and phase. A missing phase copies the other phase.
 func (x Mixture) Probabilities(s *latency.RoutingProfile) (_ *latency.RoutingProfile, err error) {
 	p := &latency.RoutingProfile{}
-	p.Prefill, err = x.phase("prefill", s.Prefill, s.Decode)
+	p.Prefill, err = x.phaseProbabilities("prefill", s.Prefill, s.Decode)
 	if err == nil {
-		p.Decode, err = x.phase("decode", s.Decode, s.Prefill)
+		p.Decode, err = x.phaseProbabilities("decode", s.Decode, s.Prefill)
 	}
 	return p, err
 }
 
-func (x Mixture) phase(name string, rows, other [][]float64) (out [][]float64, err error) {
+func (x Mixture) phaseProbabilities(name string, rows, otherPhase [][]float64) (probabilities [][]float64, err error) {
 	if len(rows) == 0 {
-		rows = other
+		rows = otherPhase
 	}
 	if len(rows) != 1 && len(rows) != x.Layers {
 		return nil, usererr.New("%s must have 1 layer or the model's %d, but has %d", name, x.Layers, len(rows))
 	}
 	for l := range x.Layers {
-		row, used := rows[l%len(rows)], 0
+		row, numUsed := rows[l%len(rows)], 0
 		for j, v := range row {
 			if !(v >= 0 && v <= math.MaxFloat32) {
 				return nil, usererr.Invalid(fmt.Sprintf("%s[%d][%d]", name, l, j), v, "a share or a count of at least 0")
 			}
 			if v > math.SmallestNonzeroFloat32 {
-				used++
+				numUsed++
 			}
 		}
 		if len(row) != x.Experts {
 			return nil, usererr.New("%s[%d] must list the model's %d experts, but lists %d", name, l, x.Experts, len(row))
 		}
-		if used < x.TopK {
-			return nil, usererr.New("%s[%d] must have at least %d experts above 0, but has %d", name, l, x.TopK, used)
+		if numUsed < x.TopK {
+			return nil, usererr.New("%s[%d] must have at least %d experts above 0, but has %d", name, l, x.TopK, numUsed)
 		}
-		out = append(out, inclusion(row, x.TopK))
+		probabilities = append(probabilities, selectionProbabilities(row, x.TopK))
 	}
-	return out, nil
+	return probabilities, nil
 }
 
-// inclusion scales weights to a sum of topK, with none above 1.
-func inclusion(weights []float64, topK int) []float64 {
-	order := descending(weights)
+// selectionProbabilities scales weights to a sum of topK, with none above 1.
+func selectionProbabilities(weights []float64, topK int) []float64 {
+	order := descendingOrder(weights)
 	sorted, p := make([]float64, len(order)), make([]float64, len(order))
 	for place, j := range order {
 		sorted[place] = weights[j]
 	}
-	for place, v := range cappedShares(sorted, topK) {
+	for place, v := range cappedProbabilities(sorted, topK) {
 		p[order[place]] = v
 	}
 	return p

@@ -14,13 +14,13 @@ type Indexer struct {
 	DividesQueries bool // the GPUs of a rank divide the prompt tokens of large passes among them
 }
 
-// sparse adjusts attention rates for an indexer and a compressed cache.
-func (d *Deployment) sparse(a *arch.Attention, r Rates) Rates {
+// applySparsity adjusts attention rates for an indexer and a compressed cache.
+func (d *Deployment) applySparsity(a *arch.Attention, r Rates) Rates {
 	r.Window = a.Reach()
 	if x := a.Index; x.Scores() {
 		heads := float64(x.Heads)
 		if a.Latent == nil { // indexer heads are sharded with the KV heads
-			heads = share(x.Heads, d.Layout.TP)
+			heads = shardSize(x.Heads, d.Layout.TP)
 		}
 		r.Index = Rate{Class: IndexScore, PairFLOPs: 2 * heads * float64(x.Dim) / float64(max(1, x.Pool)), ReadBytes: a.IndexBytes()}
 		if d.Indexer.FP8 && a.Latent != nil {
@@ -42,20 +42,20 @@ func (d *Deployment) sparse(a *arch.Attention, r Rates) Rates {
 func (d *Deployment) keyWidth(a *arch.Attention) float64 {
 	width := float64(d.kvHeads(a) * float64(a.KVProjections()*a.HeadDim))
 	if x := a.Index; x.Scores() {
-		width += float64((share(x.Heads, d.Layout.TP) + 1) * float64(x.Dim))
+		width += float64((shardSize(x.Heads, d.Layout.TP) + 1) * float64(x.Dim))
 	}
 	return width
 }
 
-// latentOutput appends the MLA output projection, preceded by the per-group projection if any.
-func (d *Deployment) latentOutput(l *arch.Layer, t float64, dst []Op) []Op {
+// latentOutputOps appends the MLA output projection, preceded by the per-group projection if any.
+func (d *Deployment) latentOutputOps(l *arch.Layer, t float64, dst []Op) []Op {
 	v, f := l.Attention.Latent, d.Weights[arch.AttentionProj]
-	width := share(l.Attention.Heads, d.Layout.TP) * float64(v.Value)
+	width := shardSize(l.Attention.Heads, d.Layout.TP) * float64(v.Value)
 	if l.Attention.Gated {
 		dst = append(dst, gemm("output-gate", f, l.Count, t, width, float64(d.Model.Hidden)))
 	}
 	if v.OutGroups > 0 {
-		groups := share(v.OutGroups, d.Layout.TP)
+		groups := shardSize(v.OutGroups, d.Layout.TP)
 		dst = append(dst, gemm("output-groups", f, l.Count, t, groups*float64(v.OutRank), width/groups))
 		width = groups * float64(v.OutRank)
 	}
@@ -65,8 +65,8 @@ func (d *Deployment) latentOutput(l *arch.Layer, t float64, dst []Op) []Op {
 // SkippedPrefill returns the prefill tokens of p that replay layers skip (see [arch.Compression]),
 // averaged over all layers. vLLM (swa_bounded_replay) and SGLang skip them by default.
 func (d *Deployment) SkippedPrefill(p *latency.Pass) int64 {
-	if d.replayShare == 0 {
+	if d.replayFraction == 0 {
 		return 0
 	}
-	return int64(d.replayShare * float64(max(0, p.PrefillNew-d.replayWindow*p.PrefillSeqs)))
+	return int64(d.replayFraction * float64(max(0, p.PrefillNew-d.replayWindow*p.PrefillSeqs)))
 }

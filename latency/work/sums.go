@@ -20,7 +20,7 @@ type Sums struct {
 	window                                    int
 	windowPairs, windowPrefill, windowDecodes float64
 
-	deepest float64 // per chunk, so never split
+	prefillDeepest float64 // per chunk, so never split
 }
 
 // Of returns the totals of one of n equal parts of a pass.
@@ -33,7 +33,7 @@ func Of(p *latency.Pass, n int) Sums {
 		Sampled: float64(p.Logits()),
 		window:  int(p.Window), windowPairs: float64(p.WindowPairs),
 		windowPrefill: float64(p.WindowPrefill), windowDecodes: float64(p.WindowDecodes),
-		deepest: float64(p.PrefillDeepest),
+		prefillDeepest: float64(p.PrefillDeepest),
 	}
 	if n > 1 {
 		s.divide(float64(n))
@@ -73,7 +73,7 @@ func (s *Sums) States() float64 {
 // Deepest returns the longest context of any prefill chunk, capped at window unless that is 0. It
 // uses the mean if the pass did not record the maximum.
 func (s *Sums) Deepest(window int) float64 {
-	keys := s.deepest
+	keys := s.prefillDeepest
 	if keys == 0 && s.PrefillSeqs > 0 {
 		keys = (s.PrefillBefore + s.PrefillNew) / s.PrefillSeqs
 	}
@@ -104,8 +104,8 @@ func (s *Sums) DecodePairs(reads float64) float64 {
 	return reads
 }
 
-// decodes returns the padded decode token count, which all operators except attention use.
-func (s *Sums) decodes() float64 {
+// paddedDecodes returns the padded decode token count, which all operators except attention use.
+func (s *Sums) paddedDecodes() float64 {
 	if s.Padded > 0 {
 		return s.Padded
 	}
@@ -118,9 +118,9 @@ func (s *Sums) Chunk() (tokens, before float64) {
 	if s.PrefillNew <= 0 {
 		return 0, 0
 	}
-	own := float64(s.PrefillNew * (s.PrefillNew + 1) / 2)
-	if s.PrefillPairs >= own {
-		return s.PrefillNew, (s.PrefillPairs - own) / s.PrefillNew
+	chunkPairs := float64(s.PrefillNew * (s.PrefillNew + 1) / 2)
+	if s.PrefillPairs >= chunkPairs {
+		return s.PrefillNew, (s.PrefillPairs - chunkPairs) / s.PrefillNew
 	}
 	return math.Sqrt(2 * s.PrefillPairs), 0
 }
@@ -135,32 +135,32 @@ type Reach struct {
 // Within returns the reach inside a sliding window. It is exact for the window that the pass
 // recorded and otherwise assumes sequences of equal length.
 func (s *Sums) Within(window int) Reach {
-	all := Reach{s.PrefillPairs, s.PrefillBefore + s.PrefillNew, s.DecodeContext}
+	full := Reach{s.PrefillPairs, s.PrefillBefore + s.PrefillNew, s.DecodeContext}
 	if window == 0 {
-		return all
+		return full
 	}
 	if window == s.window {
 		return Reach{s.windowPairs, s.windowPrefill, s.windowDecodes}
 	}
-	w, in := float64(window), Reach{}
+	w, reach := float64(window), Reach{}
 	if s.DecodeSeqs > 0 {
-		in.Decode = min(s.DecodeContext, float64(w*s.DecodeSeqs))
+		reach.Decode = min(s.DecodeContext, float64(w*s.DecodeSeqs))
 	}
 	if s.PrefillSeqs > 0 {
-		q, x := s.PrefillNew/s.PrefillSeqs, s.PrefillBefore/s.PrefillSeqs
-		in.Pairs = min(float64(s.PrefillSeqs*windowPairs(q, x, w)), all.Pairs)
-		in.Prefill = float64(s.PrefillSeqs * min(x+q, q+w-1))
+		newTokens, cached := s.PrefillNew/s.PrefillSeqs, s.PrefillBefore/s.PrefillSeqs
+		reach.Pairs = min(float64(s.PrefillSeqs*windowPairs(newTokens, cached, w)), full.Pairs)
+		reach.Prefill = float64(s.PrefillSeqs * min(cached+newTokens, newTokens+w-1))
 	}
-	return in
+	return reach
 }
 
 // windowPairs counts the (query, key) pairs of q new tokens after x cached tokens in window w.
 func windowPairs(q, x, w float64) float64 {
-	switch a := w - x; {
+	switch inside := w - x; {
 	case x >= w:
 		return q * w
 	case x+q > w:
-		return float64(a*x) + float64(a*(a+1)/2) + float64((q-a)*w)
+		return float64(inside*x) + float64(inside*(inside+1)/2) + float64((q-inside)*w)
 	}
 	return float64(q*x) + float64(q*(q+1)/2)
 }

@@ -116,7 +116,7 @@ func TestWorkMatchesWorkedExamples(t *testing.T) {
 
 // With uniform top-8 routing, 32 tokens touch 111.77 of 128 experts. The table is for top 8 of 256.
 func TestDistinctExpertsMatchReferenceValues(t *testing.T) {
-	if got := newDistinct(128, 8, 0).at(32); math.Abs(got-111.77) > 0.005 {
+	if got := newDistinctTable(128, 8, 0).interpolate(32); math.Abs(got-111.77) > 0.005 {
 		t.Errorf("128 experts, uniform: %v", got)
 	}
 	batches := []float64{1, 2, 4, 8, 16, 32, 64, 128}
@@ -128,9 +128,9 @@ func TestDistinctExpertsMatchReferenceValues(t *testing.T) {
 		{4.56, []float64{8, 15.4, 28.7, 50.4, 80.9, 116.4, 152.2, 185.9}},
 		{6.70, []float64{8, 15.2, 27.4, 45.9, 69.5, 95.0, 120.9, 146.6}},
 	} {
-		d := newDistinct(256, 8, c.a)
+		d := newDistinctTable(256, 8, c.a)
 		for i, want := range c.want {
-			if got := d.at(batches[i]); math.Abs(got/want-1) > 0.01 {
+			if got := d.interpolate(batches[i]); math.Abs(got/want-1) > 0.01 {
 				t.Errorf("a = %v, batch %v: %.2f, want %v", c.a, batches[i], got, want)
 			}
 		}
@@ -144,15 +144,15 @@ func TestDistinctExpertsStartAtTopKAndEndAtAll(t *testing.T) {
 		k := rapid.IntRange(1, e).Draw(t, "top k")
 		a := rapid.Float64Range(0, 20).Draw(t, "a")
 		sum := 0.0
-		for _, p := range popularity(e, k, a) {
+		for _, p := range popularityCurve(e, k, a) {
 			if p < 0 || p > 1+1e-12 {
 				t.Fatalf("probability %v", p)
 			}
 			sum += p
 		}
-		d := newDistinct(e, k, a)
-		if math.Abs(sum-float64(k)) > 1e-9*float64(k) || math.Abs(d.at(1)-float64(k)) > 1e-9*float64(k) {
-			t.Fatalf("Σπ = %v, D(1) = %v, want %d", sum, d.at(1), k)
+		d := newDistinctTable(e, k, a)
+		if math.Abs(sum-float64(k)) > 1e-9*float64(k) || math.Abs(d.interpolate(1)-float64(k)) > 1e-9*float64(k) {
+			t.Fatalf("Σπ = %v, D(1) = %v, want %d", sum, d.interpolate(1), k)
 		}
 		for i := 1; i < len(d.points); i++ {
 			if d.points[i] < d.points[i-1] || d.points[i] > float64(e)+1e-9 {
@@ -170,10 +170,10 @@ func TestDistinctExpertsFollowTheirDefinition(t *testing.T) {
 		a := rapid.Float64Range(0, 20).Draw(t, "a")
 		tokens := rapid.OneOf(rapid.IntRange(1, 2000), rapid.IntRange(1, 32768)).Draw(t, "tokens")
 		want := 0.0
-		for _, p := range popularity(e, k, a) {
+		for _, p := range popularityCurve(e, k, a) {
 			want += 1 - math.Pow(1-min(1, p), float64(tokens))
 		}
-		if got := newDistinct(e, k, a).at(float64(tokens)); math.Abs(got-want) > 1e-6*float64(e)+1e-6 {
+		if got := newDistinctTable(e, k, a).interpolate(float64(tokens)); math.Abs(got-want) > 1e-6*float64(e)+1e-6 {
 			t.Fatalf("D(%d) = %v, want %v", tokens, got, want)
 		}
 	})

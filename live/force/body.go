@@ -5,17 +5,17 @@ import (
 	"strconv"
 )
 
-// object builds a JSON object by appending. It formats ids directly, because a prompt of 100,000
+// jsonObject builds a JSON object by appending. It formats ids directly, because a prompt of 100,000
 // ids is half a megabyte.
-type object struct {
+type jsonObject struct {
 	text     []byte
 	nonEmpty bool
 }
 
-// begin opens an object.
-func begin(dst []byte) object { return object{text: append(dst, '{')} }
+// beginObject opens an object.
+func beginObject(dst []byte) jsonObject { return jsonObject{text: append(dst, '{')} }
 
-func (o *object) key(name string) {
+func (o *jsonObject) addKey(name string) {
 	if o.nonEmpty {
 		o.text = append(o.text, ',')
 	}
@@ -23,38 +23,38 @@ func (o *object) key(name string) {
 	o.text = append(strconv.AppendQuote(o.text, name), ':')
 }
 
-func (o *object) raw(name, value string) {
-	o.key(name)
+func (o *jsonObject) addRaw(name, value string) {
+	o.addKey(name)
 	o.text = append(o.text, value...)
 }
 
-// members adds encoded members, if there are any, after the first.
-func (o *object) members(text []byte) {
+// addMembers adds encoded members, if there are any, after the first.
+func (o *jsonObject) addMembers(text []byte) {
 	if text != nil {
 		o.text = append(append(o.text, ','), text...)
 	}
 }
 
-func (o *object) int(name string, value int) {
-	o.key(name)
+func (o *jsonObject) addInt(name string, value int) {
+	o.addKey(name)
 	o.text = strconv.AppendInt(o.text, int64(value), 10)
 }
 
-func (o *object) bool(name string, value bool) {
-	o.key(name)
+func (o *jsonObject) addBool(name string, value bool) {
+	o.addKey(name)
 	o.text = strconv.AppendBool(o.text, value)
 }
 
-func (o *object) string(name, value string) { o.raw(name, quoted(value)) }
+func (o *jsonObject) addString(name, value string) { o.addRaw(name, jsonString(value)) }
 
-// quoted returns a JSON string.
-func quoted(value string) string {
+// jsonString returns a JSON string.
+func jsonString(value string) string {
 	text, _ := json.Marshal(value) // marshaling a string cannot fail
 	return string(text)
 }
 
-func (o *object) ids(name string, ids []uint32) {
-	o.key(name)
+func (o *jsonObject) addIDs(name string, ids []uint32) {
+	o.addKey(name)
 	o.text = append(o.text, '[')
 	for i, id := range ids {
 		if i > 0 {
@@ -65,14 +65,14 @@ func (o *object) ids(name string, ids []uint32) {
 	o.text = append(o.text, ']')
 }
 
-// open starts a nested object, which close ends.
-func (o *object) open(name string) object {
-	o.key(name)
-	return begin(o.text)
+// openNested starts a nested object, which close ends.
+func (o *jsonObject) openNested(name string) jsonObject {
+	o.addKey(name)
+	return beginObject(o.text)
 }
 
-// close ends a nested object and resumes o.
-func (o *object) close(inner object) { o.text = append(inner.text, '}') }
+// closeNested ends a nested object and resumes o.
+func (o *jsonObject) closeNested(inner jsonObject) { o.text = append(inner.text, '}') }
 
 // end closes the object.
-func (o *object) end() []byte { return append(o.text, '}') }
+func (o *jsonObject) end() []byte { return append(o.text, '}') }

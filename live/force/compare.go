@@ -21,12 +21,12 @@ func (d Difference) String() string {
 	return fmt.Sprintf("%s %d: expected %s, got %s", d.What, d.Position, d.Want, d.Got)
 }
 
-func differs(what string, position int, want, got any) Difference {
+func newDifference(what string, position int, want, got any) Difference {
 	return Difference{what, position, fmt.Sprint(want), fmt.Sprint(got)}
 }
 
 // Differences implements [Mode].
-func (m mode) Differences(c *Call, a *wire.Answer) (d []Difference) {
+func (m styledMode) Differences(c *Call, a *wire.Answer) (d []Difference) {
 	if m.level >= Tokens {
 		d = m.compareTokens(c, a)
 	}
@@ -38,25 +38,25 @@ func (m mode) Differences(c *Call, a *wire.Answer) (d []Difference) {
 	}
 	d = append(d, m.compareEnd(c, a)...)
 	if got := int(a.Tokens()); m.level < Tokens && got != c.N {
-		d = append(d, differs("output length", -1, c.N, got))
+		d = append(d, newDifference("output length", -1, c.N, got))
 	}
 	return d
 }
 
 // compareTokens verifies the ids of a response with forced tokens.
-func (m mode) compareTokens(c *Call, a *wire.Answer) []Difference {
+func (m styledMode) compareTokens(c *Call, a *wire.Answer) []Difference {
 	var d []Difference
-	if at := m.firstWrong(c.Output, a.IDs); at >= 0 {
-		d = append(d, differs("output token", at, c.Output[at], a.IDs[at]))
+	if i := m.firstMismatch(c.Output, a.IDs); i >= 0 {
+		d = append(d, newDifference("output token", i, c.Output[i], a.IDs[i]))
 	}
 	if len(a.IDs) != c.N {
-		d = append(d, differs("output ids", -1, c.N, len(a.IDs)))
+		d = append(d, newDifference("output ids", -1, c.N, len(a.IDs)))
 	}
 	return d
 }
 
-// firstWrong returns the first index within both slices at which they differ, or −1.
-func (m mode) firstWrong(want []uint32, got []int32) int {
+// firstMismatch returns the first index within both slices at which they differ, or −1.
+func (m styledMode) firstMismatch(want []uint32, got []int32) int {
 	for i := range min(len(want), len(got)) {
 		omitted := m.Forcer != nil && got[i] < 0 // llama.cpp streams no id that ends inside a character
 		if !omitted && int64(want[i]) != int64(got[i]) {
@@ -78,13 +78,13 @@ func Verified(c *Call, a *wire.Answer) (n int) {
 
 // compareEnd verifies the output count and finish reason of a response with a forced length. Missing
 // usage is not a difference.
-func (m mode) compareEnd(c *Call, a *wire.Answer) (d []Difference) {
+func (m styledMode) compareEnd(c *Call, a *wire.Answer) (d []Difference) {
 	if a.Usage != nil && int(a.Usage.CompletionTokens) != c.N {
-		d = append(d, differs("usage.completion_tokens", -1, c.N, a.Usage.CompletionTokens))
+		d = append(d, newDifference("usage.completion_tokens", -1, c.N, a.Usage.CompletionTokens))
 	}
 	atEndToken := m.Forcer != nil && a.Finish == "stop" // on llama.cpp (Forcer), a forced output may end with its end token
 	if a.Finish != "length" && !atEndToken {
-		d = append(d, differs("finish_reason", -1, "length", a.Finish))
+		d = append(d, newDifference("finish_reason", -1, "length", a.Finish))
 	}
 	return d
 }
@@ -94,5 +94,5 @@ func comparePrompt(c *Call, a *wire.Answer) []Difference {
 	if a.Usage == nil || int(a.Usage.PromptTokens) == len(c.Prompt) {
 		return nil
 	}
-	return []Difference{differs("usage.prompt_tokens", -1, len(c.Prompt), a.Usage.PromptTokens)}
+	return []Difference{newDifference("usage.prompt_tokens", -1, len(c.Prompt), a.Usage.PromptTokens)}
 }

@@ -30,23 +30,23 @@ func IDs(s *token.Seq) []uint32 {
 // tokens of the prompt come from an earlier call, and are skipped. The nodes together cover all tokens of a task.
 func Largest(n *trace.Node) int64 {
 	largest := int64(-1)
-	look := func(ids []uint32) {
+	updateLargest := func(ids []uint32) {
 		if len(ids) > 0 {
 			largest = max(largest, int64(slices.Max(ids)))
 		}
 	}
-	own := int(n.InputTokens - n.Keep) // prompt tokens still to look at, from the end
+	remaining := int(n.InputTokens - n.Keep) // prompt tokens still to look at, from the end
 	if n.Extends < 0 {
-		own = int(n.InputTokens)
+		remaining = int(n.InputTokens)
 	}
-	for s := n.Input; s != nil && own > 0; {
+	for s := n.Input; s != nil && remaining > 0; {
 		l := s.Leaf()
-		look(l.Tokens)
-		own -= l.Length
+		updateLargest(l.Tokens)
+		remaining -= l.Length
 		s, _ = s.Parent()
 	}
 	if n.Output != nil {
-		look(n.Output.Leaf().Tokens)
+		updateLargest(n.Output.Leaf().Tokens)
 	}
 	return largest
 }
@@ -55,22 +55,22 @@ func Largest(n *trace.Node) int64 {
 // ids wherever they appear, and all other ids are pseudo-random, so a server's prefix cache sees
 // the sharing that the trace describes.
 type Filler struct {
-	from, n uint64 // it generates ids in [from, from+n)
+	firstID, numIDs uint64 // it generates ids in [from, from+n)
 }
 
 // NewFiller returns a Filler for a vocabulary size (0 if unknown). It avoids both ends of the
 // vocabulary, which hold single bytes and special tokens.
 func NewFiller(vocabulary int) Filler {
-	const common = 32_000 // commonly served models have at least this many
+	const defaultVocabulary = 32_000 // commonly served models have at least this many
 	if vocabulary <= 0 {
-		vocabulary = common
+		vocabulary = defaultVocabulary
 	}
 	from, to := uint64(min(256, vocabulary/4)), uint64(vocabulary-vocabulary/10)
 	return Filler{from, max(1, to-from)}
 }
 
 // Largest returns the largest id that f generates.
-func (f Filler) Largest() uint32 { return uint32(f.from + f.n - 1) }
+func (f Filler) Largest() uint32 { return uint32(f.firstID + f.numIDs - 1) }
 
 // Append appends the ids of n's prompt. If only its length is known, they derive from the node id.
 func (f Filler) Append(dst []uint32, n *trace.Node) []uint32 {
@@ -84,11 +84,11 @@ func (f Filler) Append(dst []uint32, n *trace.Node) []uint32 {
 			dst = append(dst, l.Tokens[:k]...)
 		case l.BlockIDs != nil:
 			for j := range k {
-				dst = append(dst, f.id(l.Scope, l.BlockIDs[j/l.BlockSize], uint64(j%l.BlockSize)))
+				dst = append(dst, f.syntheticID(l.Scope, l.BlockIDs[j/l.BlockSize], uint64(j%l.BlockSize)))
 			}
 		default:
 			for j := range k {
-				dst = append(dst, f.id(0, l.Stream, uint64(j)))
+				dst = append(dst, f.syntheticID(0, l.Stream, uint64(j)))
 			}
 		}
 	})
@@ -100,18 +100,18 @@ func (f Filler) Append(dst []uint32, n *trace.Node) []uint32 {
 func (f Filler) Fold(ids []uint32, vocabulary int) {
 	for i, id := range ids {
 		if vocabulary > 0 && int64(id) >= int64(vocabulary) {
-			ids[i] = f.id(0, uint64(id), 0)
+			ids[i] = f.syntheticID(0, uint64(id), 0)
 		}
 	}
 }
 
-// id returns the synthetic id of token j of a block or stream.
-func (f Filler) id(scope, of, j uint64) uint32 {
-	return uint32(f.from + mix(scope+mix(of+mix(j)))%f.n)
+// syntheticID returns the synthetic id of token j of a block or stream.
+func (f Filler) syntheticID(scope, source, j uint64) uint32 {
+	return uint32(f.firstID + mix64(scope+mix64(source+mix64(j)))%f.numIDs)
 }
 
-// mix is the finaliser of SplitMix64: a bijection that spreads every bit.
-func mix(z uint64) uint64 {
+// mix64 is the finaliser of SplitMix64: a bijection that spreads every bit.
+func mix64(z uint64) uint64 {
 	z += 0x9E3779B97F4A7C15
 	z = (z ^ z>>30) * 0xBF58476D1CE4E5B9
 	z = (z ^ z>>27) * 0x94D049BB133111EB

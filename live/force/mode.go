@@ -80,11 +80,11 @@ const (
 
 // modes lists the modes, strongest first, in the style of vLLM. A probe adapts them to other servers.
 var modes = []Mode{
-	mode{Native, Tokens, Style{Endpoint: dialect.VLLM.Native[0]}},
-	mode{Plugin, Tokens, Style{Endpoint: dialect.Completions}},
-	mode{Length, Lengths, Style{Endpoint: dialect.Completions}},
-	mode{Text, Texts, Style{Endpoint: dialect.Completions, Text: Spellings[0]}},
-	mode{None, Floating, Style{Endpoint: dialect.Completions}},
+	styledMode{Native, Tokens, Style{Endpoint: dialect.VLLM.Native[0]}},
+	styledMode{Plugin, Tokens, Style{Endpoint: dialect.Completions}},
+	styledMode{Length, Lengths, Style{Endpoint: dialect.Completions}},
+	styledMode{Text, Texts, Style{Endpoint: dialect.Completions, Text: Spellings[0]}},
+	styledMode{None, Floating, Style{Endpoint: dialect.Completions}},
 }
 
 // Modes returns all modes, strongest first.

@@ -32,32 +32,32 @@ func (r *Refusal) Error() string {
 
 // Refuse validates a call before anything is sent and returns a [*Refusal] or nil. It catches every
 // known case of silent truncation (vLLM 0.32).
-func Refuse(m Mode, n *trace.Node, l Limits) error {
+func Refuse(m Mode, n *trace.Node, limits Limits) error {
 	refuse := func(why metrics.Reason, format string, args ...any) error {
 		return &Refusal{n.ID, n.Line, why, fmt.Sprintf(format, args...)}
 	}
-	sum := int64(n.InputTokens) + int64(n.OutputTokens)
+	totalTokens := int64(n.InputTokens) + int64(n.OutputTokens)
 	switch {
 	case n.InputTokens == 0:
 		return refuse(metrics.EmptyPrompt, "the prompt has no tokens")
 	case n.OutputTokens == 0:
 		return refuse(metrics.EmptyOutput, "the output has no tokens")
-	case l.MaxModelLen > 0 && sum > int64(l.MaxModelLen):
+	case limits.MaxModelLen > 0 && totalTokens > int64(limits.MaxModelLen):
 		return refuse(metrics.MaxModelLen, "%d prompt and %d output tokens exceed the server's context of %d",
-			n.InputTokens, n.OutputTokens, l.MaxModelLen)
-	case l.MaxPrompt > 0 && int(n.InputTokens) > l.MaxPrompt:
-		return refuse(metrics.MaxModelLen, "a prompt of %d tokens exceeds the server's limit of %d", n.InputTokens, l.MaxPrompt)
+			n.InputTokens, n.OutputTokens, limits.MaxModelLen)
+	case limits.MaxPrompt > 0 && int(n.InputTokens) > limits.MaxPrompt:
+		return refuse(metrics.MaxModelLen, "a prompt of %d tokens exceeds the server's limit of %d", n.InputTokens, limits.MaxPrompt)
 	case m.Level() >= Tokens && !Known(n.Input):
 		return refuse(metrics.UnknownTokens, "the ids of the prompt are not in the trace (%s)", lengthAdvice(m))
 	case m.Level() >= Tokens && !Known(n.Output):
 		return refuse(metrics.UnknownTokens, "the ids of the output are not in the trace (%s)", lengthAdvice(m))
 	}
-	if l.Vocabulary > 0 && !l.FoldIDs {
-		if id := Largest(n); id >= int64(l.Vocabulary) {
-			return refuse(metrics.OutsideVocabulary, "token id %d is outside the server's vocabulary of %d", id, l.Vocabulary)
+	if limits.Vocabulary > 0 && !limits.FoldIDs {
+		if id := Largest(n); id >= int64(limits.Vocabulary) {
+			return refuse(metrics.OutsideVocabulary, "token id %d is outside the server's vocabulary of %d", id, limits.Vocabulary)
 		}
 	}
-	s, err := SamplingOf(n, l)
+	s, err := SamplingOf(n, limits)
 	if err != nil {
 		return refuse(metrics.Unsupported, "%v", err)
 	}

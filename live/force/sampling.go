@@ -9,33 +9,33 @@ import (
 	"strings"
 )
 
-// use classifies a recorded parameter, which determines the modes that send it.
-type use uint8
+// paramKind classifies a recorded parameter, which determines the modes that send it.
+type paramKind uint8
 
 const (
-	shape       use = 1 << iota // shapes the distribution; always sent, to keep the work the same
-	seed                        // sent unless tokens are forced
-	end                         // stop conditions; sent unless the length is forced
-	grammar                     // output constraints, which conflict with forcing
-	extraOutput                 // extra choices or prompt echo; refused unless disabled
-	unused                      // API options and server state, which token ids make redundant
+	distributionParam paramKind = 1 << iota // shapes the distribution; always sent, to keep the work the same
+	seedParam                               // sent unless tokens are forced
+	stopParam                               // stop conditions; sent unless the length is forced
+	grammarParam                            // output constraints, which conflict with forcing
+	extraOutputParam                        // extra choices or prompt echo; refused unless disabled
+	unusedParam                             // API options and server state, which token ids make redundant
 )
 
-// parameters classifies the parameters of the serving APIs (vLLM 0.32, llama.cpp b9222).
-var parameters = map[string]use{
-	"temperature": shape, "top_p": shape, "top_k": shape, "min_p": shape, "frequency_penalty": shape, "presence_penalty": shape,
-	"repetition_penalty": shape, "logit_bias": shape, "allowed_token_ids": shape, "logprobs": shape,
-	"seed": seed,
-	"stop": end, "stop_token_ids": end, "min_tokens": end, "ignore_eos": end,
-	"response_format": grammar, "structured_outputs": grammar, "guided_json": grammar, "guided_regex": grammar, "guided_choice": grammar,
-	"guided_grammar": grammar, "text": grammar, "tool_choice": grammar, "bad_words": grammar, "repetition_detection": grammar,
-	"thinking_token_budget": grammar, "grammar": grammar, "json_schema": grammar,
-	"n": extraOutput, "best_of": extraOutput, "use_beam_search": extraOutput, "echo": extraOutput, "suffix": extraOutput, "prompt_logprobs": extraOutput,
-	"max_tokens": unused, "max_completion_tokens": unused, "max_output_tokens": unused, "stop_sequences": unused, "top_logprobs": unused,
-	"length_penalty": unused, "parallel_tool_calls": unused, "reasoning_effort": unused, "reasoning": unused, "thinking": unused,
-	"stream": unused, "stream_options": unused, "skip_special_tokens": unused, "spaces_between_special_tokens": unused,
-	"truncate_prompt_tokens": unused, "truncation": unused, "cache_salt": unused, "priority": unused, "detokenize": unused,
-	"return_token_ids": unused, "user": unused,
+// paramKinds classifies the parameters of the serving APIs (vLLM 0.32, llama.cpp b9222).
+var paramKinds = map[string]paramKind{
+	"temperature": distributionParam, "top_p": distributionParam, "top_k": distributionParam, "min_p": distributionParam, "frequency_penalty": distributionParam, "presence_penalty": distributionParam,
+	"repetition_penalty": distributionParam, "logit_bias": distributionParam, "allowed_token_ids": distributionParam, "logprobs": distributionParam,
+	"seed": seedParam,
+	"stop": stopParam, "stop_token_ids": stopParam, "min_tokens": stopParam, "ignore_eos": stopParam,
+	"response_format": grammarParam, "structured_outputs": grammarParam, "guided_json": grammarParam, "guided_regex": grammarParam, "guided_choice": grammarParam,
+	"guided_grammar": grammarParam, "text": grammarParam, "tool_choice": grammarParam, "bad_words": grammarParam, "repetition_detection": grammarParam,
+	"thinking_token_budget": grammarParam, "grammar": grammarParam, "json_schema": grammarParam,
+	"n": extraOutputParam, "best_of": extraOutputParam, "use_beam_search": extraOutputParam, "echo": extraOutputParam, "suffix": extraOutputParam, "prompt_logprobs": extraOutputParam,
+	"max_tokens": unusedParam, "max_completion_tokens": unusedParam, "max_output_tokens": unusedParam, "stop_sequences": unusedParam, "top_logprobs": unusedParam,
+	"length_penalty": unusedParam, "parallel_tool_calls": unusedParam, "reasoning_effort": unusedParam, "reasoning": unusedParam, "thinking": unusedParam,
+	"stream": unusedParam, "stream_options": unusedParam, "skip_special_tokens": unusedParam, "spaces_between_special_tokens": unusedParam,
+	"truncate_prompt_tokens": unusedParam, "truncation": unusedParam, "cache_salt": unusedParam, "priority": unusedParam, "detokenize": unusedParam,
+	"return_token_ids": unusedParam, "user": unusedParam,
 }
 
 // Sampling holds a call's recorded sampling parameters.
@@ -49,7 +49,7 @@ func ParseSampling(recorded json.RawMessage) (*Sampling, error) {
 	s := &Sampling{}
 	if len(recorded) > 0 {
 		if json.Unmarshal(recorded, &s.values) != nil {
-			return nil, fmt.Errorf("sampling must be an object, but is %s", short(recorded))
+			return nil, fmt.Errorf("sampling must be an object, but is %s", excerpt(recorded))
 		}
 	}
 	if penalty := s.values["repeat_penalty"]; penalty != nil { // llama.cpp's name
@@ -63,7 +63,7 @@ func ParseSampling(recorded json.RawMessage) (*Sampling, error) {
 // Unknown lists parameters that Reprise does not know and does not send.
 func (s *Sampling) Unknown() (names []string) {
 	for _, name := range s.names {
-		if _, known := parameters[name]; !known {
+		if _, known := paramKinds[name]; !known {
 			names = append(names, name)
 		}
 	}
@@ -72,20 +72,20 @@ func (s *Sampling) Unknown() (names []string) {
 
 // WithoutGrammar returns s without output constraints.
 func (s *Sampling) WithoutGrammar() *Sampling {
-	free := &Sampling{values: s.values}
+	unconstrained := &Sampling{values: s.values}
 	for _, name := range s.names {
-		if parameters[name] != grammar {
-			free.names = append(free.names, name)
+		if paramKinds[name] != grammarParam {
+			unconstrained.names = append(unconstrained.names, name)
 		}
 	}
-	return free
+	return unconstrained
 }
 
-// each visits the parameters of the given uses, skipping no-op values.
-func (s *Sampling) each(uses use, visit func(name, value string)) {
+// eachParam visits the parameters of the given uses, skipping no-op values.
+func (s *Sampling) eachParam(kinds paramKind, visit func(name, value string)) {
 	for _, name := range s.names {
 		switch value := s.values[name]; {
-		case parameters[name]&uses == 0, isNeutral(name, value):
+		case paramKinds[name]&kinds == 0, isNeutral(name, value):
 		case name == "logprobs" && string(value) == "true":
 			visit(name, strconv.Itoa(s.topLogprobs()))
 		default:
@@ -97,7 +97,7 @@ func (s *Sampling) each(uses use, visit func(name, value string)) {
 // Merge adds to s the seed and the distribution parameters of other that s does not have yet. Merging all calls gives
 // one set of parameters, with which a single probe can ask a server about the whole trace.
 func (s *Sampling) Merge(other *Sampling) {
-	other.each(shape|seed, func(name, value string) {
+	other.eachParam(distributionParam|seedParam, func(name, value string) {
 		if s.values[name] == nil {
 			if s.values == nil {
 				s.values = map[string]json.RawMessage{}
@@ -126,50 +126,50 @@ func (s *Sampling) topLogprobs() (n int) {
 // maxTokens returns the recorded output limit, or n if there is none.
 func (s *Sampling) maxTokens(n int) int {
 	for _, name := range []string{"max_tokens", "max_completion_tokens", "max_output_tokens"} {
-		var most int
-		if json.Unmarshal(s.values[name], &most) == nil && most > 0 {
-			return most
+		var limit int
+		if json.Unmarshal(s.values[name], &limit) == nil && limit > 0 {
+			return limit
 		}
 	}
 	return n
 }
 
-// refuseForced describes the first parameter that conflicts with forcing the tokens or the length, or returns "".
-func (s *Sampling) refuseForced() string {
+// forcedRejectReason describes the first parameter that conflicts with forcing the tokens or the length, or returns "".
+func (s *Sampling) forcedRejectReason() string {
 	for _, name := range s.names {
 		value := s.values[name]
-		switch u := parameters[name]; {
-		case u == extraOutput && !isNeutral(name, value):
+		switch kind := paramKinds[name]; {
+		case kind == extraOutputParam && !isNeutral(name, value):
 			return notNeutralReason(name, value)
-		case u == grammar && !isNeutral(name, value):
-			return fmt.Sprintf("sampling.%s constrains the output to %s, unless --ignore-grammar drops it", name, short(value))
-		case u == shape && !isNumeric(name, value):
+		case kind == grammarParam && !isNeutral(name, value):
+			return fmt.Sprintf("sampling.%s constrains the output to %s, unless --ignore-grammar drops it", name, excerpt(value))
+		case kind == distributionParam && !isNumeric(name, value):
 			return notNumericReason(name, value)
 		}
 	}
 	return ""
 }
 
-// refuseFree is for the mode that forces nothing. It describes the first parameter that a completion request cannot
+// unforcedRejectReason is for the mode that forces nothing. It describes the first parameter that a completion request cannot
 // express, or that was redacted in the recording, or returns "".
-func (s *Sampling) refuseFree() string {
+func (s *Sampling) unforcedRejectReason() string {
 	for _, name := range s.names {
 		notInCompletions := name == "tool_choice" || name == "text"
 		value := s.values[name]
-		switch u := parameters[name]; {
-		case (u == extraOutput || notInCompletions) && !isNeutral(name, value):
+		switch kind := paramKinds[name]; {
+		case (kind == extraOutputParam || notInCompletions) && !isNeutral(name, value):
 			return notNeutralReason(name, value)
-		case u&(shape|seed|end|grammar) != 0 && isRedacted(value):
+		case kind&(distributionParam|seedParam|stopParam|grammarParam) != 0 && isRedacted(value):
 			return fmt.Sprintf("sampling.%s was redacted, so it cannot be sent as recorded", name)
-		case u&(shape|seed) != 0 && !isNumeric(name, value):
+		case kind&(distributionParam|seedParam) != 0 && !isNumeric(name, value):
 			return notNumericReason(name, value)
 		}
 	}
 	return ""
 }
 
-// neutral lists the values for which a parameter has no effect.
-var neutral = map[string][]string{
+// neutralValues lists the values for which a parameter has no effect.
+var neutralValues = map[string][]string{
 	"n": {"1"}, "best_of": {"1"}, "use_beam_search": {"false"}, "echo": {"false"}, "suffix": {`""`},
 	"response_format": {`{"type":"text"}`}, "text": {`{"format":{"type":"text"}}`, `{}`, `{"verbosity":"medium"}`},
 	"tool_choice": {`"auto"`, `"none"`}, "bad_words": {"[]"}, "logprobs": {"false"}, "grammar": {`""`},
@@ -178,14 +178,14 @@ var neutral = map[string][]string{
 // notNeutralReason refuses a parameter that a replay supports only with a value that has no effect.
 func notNeutralReason(name string, value json.RawMessage) string {
 	supported := "absent"
-	if values := neutral[name]; len(values) > 0 {
+	if values := neutralValues[name]; len(values) > 0 {
 		supported = values[0]
 	}
-	return fmt.Sprintf("sampling.%s must be %s in a replay, but is %s", name, supported, short(value))
+	return fmt.Sprintf("sampling.%s must be %s in a replay, but is %s", name, supported, excerpt(value))
 }
 
 func notNumericReason(name string, value json.RawMessage) string {
-	return fmt.Sprintf("sampling.%s must be numeric, but is %s", name, short(value))
+	return fmt.Sprintf("sampling.%s must be numeric, but is %s", name, excerpt(value))
 }
 
 // isNeutral reports whether the value has no effect.
@@ -194,7 +194,7 @@ func isNeutral(name string, value json.RawMessage) bool {
 		return true
 	}
 	compact := strings.NewReplacer(" ", "", "\n", "", "\t", "").Replace(string(value))
-	return slices.Contains(neutral[name], compact)
+	return slices.Contains(neutralValues[name], compact)
 }
 
 func isNull(value json.RawMessage) bool { return string(value) == "null" }
@@ -209,11 +209,11 @@ func isNumeric(name string, value json.RawMessage) bool {
 	return !strings.ContainsRune(string(value), '"')
 }
 
-// short truncates a value for an error message.
-func short(value json.RawMessage) string {
-	const most = 60
-	if len(value) > most {
-		return string(value[:most]) + "…"
+// excerpt truncates a value for an error message.
+func excerpt(value json.RawMessage) string {
+	const maxBytes = 60
+	if len(value) > maxBytes {
+		return string(value[:maxBytes]) + "…"
 	}
 	return string(value)
 }

@@ -17,7 +17,7 @@ type Spelling struct {
 // Spellings need no tokenizer. A subword tokenizer makes one token of each word, and one that works
 // on bytes makes one of each letter.
 var Spellings = []*Spelling{
-	{Name: "made-up words", words: spaced(`the of and to in is that for it as with was on be at by this had not are but from or have an
+	{Name: "made-up words", words: spacePrefixedWords(`the of and to in is that for it as with was on be at by this had not are but from or have an
 		they which one you were all we can her has there been if more when will would who so no out up into do any your what
 		some them time only new like then now over such our man me even most made after also did many before must through back
 		years where much way well down should because each just those people how too little state good very make world still own
@@ -26,8 +26,8 @@ var Spellings = []*Spelling{
 	{Name: "made-up letters", words: strings.Split("abcdefghijklmnopqrstuvwxyz", "")},
 }
 
-// spaced returns the words of a text, each after a space.
-func spaced(text string) (words []string) {
+// spacePrefixedWords returns the words of a text, each after a space.
+func spacePrefixedWords(text string) (words []string) {
 	for word := range strings.FieldsSeq(text) {
 		words = append(words, " "+word)
 	}
@@ -46,14 +46,14 @@ func Decoded(m *tokenize.Model) *Spelling {
 	return s
 }
 
-// of returns the text of a call's prompt.
-func (s *Spelling) of(c *Call) string {
+// promptText returns the text of a call's prompt.
+func (s *Spelling) promptText(c *Call) string {
 	text := make([]byte, 0, 5*len(c.Prompt))
 	for _, id := range c.Prompt {
 		if s.tokenizer != nil && !c.MadeUp && int(id) < s.tokenizer.Vocabulary() {
 			text = s.tokenizer.AppendPiece(text, id)
 		} else {
-			text = append(text, s.words[mix(uint64(id))%uint64(len(s.words))]...)
+			text = append(text, s.words[mix64(uint64(id))%uint64(len(s.words))]...)
 		}
 	}
 	return string(text)

@@ -15,45 +15,45 @@ type Style struct {
 	Context  int       // the server's limit for prompt and output; 0 if unknown
 	Text     *Spelling // nil: the prompt is sent as ids
 	// Detokenize keeps the server's detokenizer on where the mode would turn it off.
-	Detokenize bool
-	Forcer     *llamacpp.Forcer // only for llama.cpp, where a grammar of token ids forces the output
-	omit       string           // optional fields that are not sent, sorted; a string, to keep Style comparable
+	Detokenize    bool
+	Forcer        *llamacpp.Forcer // only for llama.cpp, where a grammar of token ids forces the output
+	omittedFields string           // optional fields that are not sent, sorted; a string, to keep Style comparable
 }
 
-// mode is a forcing method in one server's style.
-type mode struct {
+// styledMode is a forcing method in one server's style.
+type styledMode struct {
 	name  string
 	level Level
 	Style
 }
 
-func (m mode) Name() string { return m.name }
-func (m mode) Level() Level { return m.level }
-func (m mode) Path() string { return m.Endpoint.Path }
+func (m styledMode) Name() string { return m.name }
+func (m styledMode) Level() Level { return m.level }
+func (m styledMode) Path() string { return m.Endpoint.Path }
 
 // Refuses implements [Mode].
-func (m mode) Refuses(s *Sampling) string {
+func (m styledMode) Refuses(s *Sampling) string {
 	if m.level == Floating {
-		return s.refuseFree()
+		return s.unforcedRejectReason()
 	}
-	return s.refuseForced()
+	return s.forcedRejectReason()
 }
 
 // StyleOf returns the style of a mode of this package.
-func StyleOf(m Mode) Style { return m.(mode).Style }
+func StyleOf(m Mode) Style { return m.(styledMode).Style }
 
 // In returns m in another style.
-func In(m Mode, s Style) Mode { return mode{m.Name(), m.Level(), s} }
+func In(m Mode, s Style) Mode { return styledMode{m.Name(), m.Level(), s} }
 
 // Omitted lists the optional fields that s leaves out.
-func (s Style) Omitted() []string { return strings.Fields(s.omit) }
+func (s Style) Omitted() []string { return strings.Fields(s.omittedFields) }
 
 // Without returns a mode like m that also omits the given [Optional] fields.
 func Without(m Mode, fields ...string) Mode {
 	s := StyleOf(m)
-	all := append(s.Omitted(), fields...)
-	slices.Sort(all)
-	s.omit = strings.Join(slices.Compact(all), " ")
+	omitted := append(s.Omitted(), fields...)
+	slices.Sort(omitted)
+	s.omittedFields = strings.Join(slices.Compact(omitted), " ")
 	return In(m, s)
 }
 
@@ -65,9 +65,9 @@ const (
 
 // Optional lists the fields of a call's request that a server may refuse without ruling out the mode.
 func Optional(m Mode, c *Call) []string {
-	w := writer{mode: m.(mode), call: c}
+	w := requestWriter{styledMode: m.(styledMode), call: c}
 	w.write(nil)
-	return w.optional
+	return w.optionalFields
 }
 
 // TellsLength reports whether the max_tokens of a request gives away its output length, which the recorded request
@@ -83,118 +83,120 @@ func TellsLength(m Mode, limited bool) bool {
 }
 
 // Append implements [Mode].
-func (m mode) Append(dst []byte, c *Call) []byte {
-	w := writer{mode: m, call: c}
+func (m styledMode) Append(dst []byte, c *Call) []byte {
+	w := requestWriter{styledMode: m, call: c}
 	return w.write(dst)
 }
 
-// writer writes one request.
-type writer struct {
-	mode
-	call     *Call
-	optional []string // the optional fields written
+// requestWriter writes one request.
+type requestWriter struct {
+	styledMode
+	call           *Call
+	optionalFields []string // the optional fields written
 }
 
-func (w *writer) write(dst []byte) []byte {
-	o := begin(dst)
-	c := w.call
-	e := w.Endpoint
-	o.string("model", c.Model)
+func (w *requestWriter) write(dst []byte) []byte {
+	body := beginObject(dst)
+	call := w.call
+	endpoint := w.Endpoint
+	body.addString("model", call.Model)
 	if w.Text != nil {
-		o.string(e.Prompt, w.Text.of(c))
+		body.addString(endpoint.Prompt, w.Text.promptText(call))
 	} else {
-		o.ids(e.Prompt, c.Prompt)
+		body.addIDs(endpoint.Prompt, call.Prompt)
 	}
-	for _, option := range e.Options {
-		w.offer(&o, option.Name, option.Value)
+	for _, option := range endpoint.Options {
+		w.writeOptional(&body, option.Name, option.Value)
 	}
-	if e.Experts != "" && (c.Experts || c.Routes != "") {
-		w.offer(&o, e.Experts, "true")
+	if endpoint.Experts != "" && (call.Experts || call.Routes != "") {
+		w.writeOptional(&body, endpoint.Experts, "true")
 	}
-	o.bool("stream", c.Stream)
-	if c.Stream && e.Usage {
-		w.offer(&o, UsageField, `{"include_usage":true}`)
+	body.addBool("stream", call.Stream)
+	if call.Stream && endpoint.Usage {
+		w.writeOptional(&body, UsageField, `{"include_usage":true}`)
 	}
-	if c.Salt != "" {
-		w.offer(&o, SaltField, quoted(c.Salt))
+	if call.Salt != "" {
+		w.writeOptional(&body, SaltField, jsonString(call.Salt))
 	}
-	if c.Priority != 0 {
-		o.int("priority", int(c.Priority))
+	if call.Priority != 0 {
+		body.addInt("priority", int(call.Priority))
 	}
-	if e.Params == "" { // this endpoint has no nested object for the sampling parameters
-		w.parameters(&o)
-		return o.end()
+	if endpoint.Params == "" { // this endpoint has no nested object for the sampling parameters
+		w.writeParameters(&body)
+		return body.end()
 	}
-	p := o.open(e.Params)
-	w.parameters(&p)
-	o.close(p)
-	return o.end()
+	params := body.openNested(endpoint.Params)
+	w.writeParameters(&params)
+	body.closeNested(params)
+	return body.end()
 }
 
 // nameOf returns a parameter's name at the endpoint, or "" if it is not sent there.
-func (w *writer) nameOf(parameter string) string {
+func (w *requestWriter) nameOf(parameter string) string {
 	if name, renamed := w.Endpoint.Renamed[parameter]; renamed {
 		return name
 	}
 	return parameter
 }
 
-// offer writes an optional field, unless it is omitted.
-func (w *writer) offer(o *object, field, value string) {
+// writeOptional writes an optional field, unless it is omitted.
+func (w *requestWriter) writeOptional(o *jsonObject, field, value string) {
 	name := w.nameOf(field)
-	if name == "" || w.omit != "" && slices.Contains(w.Omitted(), field) {
+	if name == "" || w.omittedFields != "" && slices.Contains(w.Omitted(), field) {
 		return
 	}
-	if same, other := w.Endpoint.Values[dialect.Member{Name: field, Value: value}]; other {
-		value = same
+	if equivalent, ok := w.Endpoint.Values[dialect.Member{Name: field, Value: value}]; ok {
+		value = equivalent
 	}
-	o.raw(name, value)
-	w.optional = append(w.optional, field)
+	o.addRaw(name, value)
+	w.optionalFields = append(w.optionalFields, field)
 }
 
-// parameters writes the sampling parameters, the limit and what forces the output.
-func (w *writer) parameters(o *object) {
-	c, limit := w.call, w.nameOf("max_tokens")
-	sampling := func(uses use) { c.Sampling.each(uses, func(name, value string) { w.offer(o, name, value) }) }
+// writeParameters writes the sampling parameters, the limit and what forces the output.
+func (w *requestWriter) writeParameters(o *jsonObject) {
+	call, limitField := w.call, w.nameOf("max_tokens")
+	writeSampling := func(kinds paramKind) {
+		call.Sampling.eachParam(kinds, func(name, value string) { w.writeOptional(o, name, value) })
+	}
 	if w.Forcer != nil {
-		sampling(shape)
-		o.int(limit, c.N)
-		o.members(w.Forcer.Members(c.Output))
+		writeSampling(distributionParam)
+		o.addInt(limitField, call.N)
+		o.addMembers(w.Forcer.Members(call.Output))
 		return
 	}
 	switch w.name {
 	case Native: // vLLM truncates the ids to max_tokens, 16 by default in some versions
-		o.int("n", 1)
-		sampling(shape)
-		o.int(limit, c.N)
-		o.bool("ignore_eos", true)
+		o.addInt("n", 1)
+		writeSampling(distributionParam)
+		o.addInt(limitField, call.N)
+		o.addBool("ignore_eos", true)
 		if name := w.Endpoint.Detokenize; name != "" {
-			o.bool(name, w.Detokenize)
+			o.addBool(name, w.Detokenize)
 		}
-		o.ids("trace_decode_token_ids", c.Output)
-		w.arguments(o, nil)
+		o.addIDs("trace_decode_token_ids", call.Output)
+		w.writePluginArgs(o, nil)
 	case Plugin:
-		sampling(shape)
-		o.int(limit, w.pluginLimit())
-		if w.Endpoint.OpenLimit && string(c.Sampling.values["ignore_eos"]) == "true" { // it changes what the scheduler reserves
-			o.bool("ignore_eos", true)
+		writeSampling(distributionParam)
+		o.addInt(limitField, w.pluginLimit())
+		if w.Endpoint.OpenLimit && string(call.Sampling.values["ignore_eos"]) == "true" { // it changes what the scheduler reserves
+			o.addBool("ignore_eos", true)
 		}
-		w.arguments(o, c.Output)
+		w.writePluginArgs(o, call.Output)
 	case Length, Text:
-		sampling(shape | seed)
-		o.int(limit, c.N)
-		w.offer(o, "min_tokens", strconv.Itoa(c.N))
-		o.bool("ignore_eos", true)
+		writeSampling(distributionParam | seedParam)
+		o.addInt(limitField, call.N)
+		w.writeOptional(o, "min_tokens", strconv.Itoa(call.N))
+		o.addBool("ignore_eos", true)
 	case None:
-		sampling(shape | seed | end | grammar)
-		o.int(limit, Most(w.mode, c))
+		writeSampling(distributionParam | seedParam | stopParam | grammarParam)
+		o.addInt(limitField, Most(w.styledMode, call))
 	}
 }
 
 // pluginLimit returns the max_tokens of a request to the plug-in. That is the output length, unless the plug-in ends
 // the request itself (OpenLimit). Then it is the recorded limit, or without one the room left in the context. The limit
 // is cut to that room, but is never below the output length.
-func (w *writer) pluginLimit() int {
+func (w *requestWriter) pluginLimit() int {
 	c := w.call
 	switch room := w.Context - len(c.Prompt); {
 	case !w.Endpoint.OpenLimit:
@@ -205,17 +207,17 @@ func (w *writer) pluginLimit() int {
 	return max(c.N, c.Sampling.maxTokens(c.N))
 }
 
-// arguments writes the plug-in's arguments, if there are any.
-func (w *writer) arguments(o *object, tokens []uint32) {
+// writePluginArgs writes the plug-in's arguments, if there are any.
+func (w *requestWriter) writePluginArgs(o *jsonObject, tokens []uint32) {
 	if len(tokens) == 0 && w.call.Routes == "" {
 		return
 	}
-	x := o.open(w.Endpoint.Arguments)
+	args := o.openNested(w.Endpoint.Arguments)
 	if len(tokens) > 0 {
-		x.ids("reprise_tokens", tokens)
+		args.addIDs("reprise_tokens", tokens)
 	}
 	if w.call.Routes != "" {
-		x.string("reprise_routes", w.call.Routes)
+		args.addString("reprise_routes", w.call.Routes)
 	}
-	o.close(x)
+	o.closeNested(args)
 }

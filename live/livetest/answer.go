@@ -9,139 +9,139 @@ import (
 	"time"
 )
 
-// answer builds the JSON response of a job.
-type answer struct {
-	server       *Server
-	job          *job
-	began, first time.Time
-	written      int
+// responseBuilder builds the JSON response of a job.
+type responseBuilder struct {
+	server                  *Server
+	job                     *job
+	startedAt, firstTokenAt time.Time
+	writtenTokens           int
 }
 
 // chunk returns one stream chunk.
-func (a *answer) chunk(ids []int32, last bool) map[string]any {
-	a.written += len(ids)
+func (b *responseBuilder) chunk(ids []int32, last bool) map[string]any {
+	b.writtenTokens += len(ids)
 	c := map[string]any{"index": 0, "finish_reason": nil}
-	if last && !a.job.faults.NoFinish {
-		c["finish_reason"] = a.job.finished
+	if last && !b.job.faults.NoFinish {
+		c["finish_reason"] = b.job.finishReason
 	}
-	a.tokens(c, ids)
+	b.addTokens(c, ids)
 	if last {
-		a.experts(c)
+		b.addExperts(c)
 	}
-	return map[string]any{"id": "x", "model": a.server.options.Model, "choices": []any{c}}
+	return map[string]any{"id": "x", "model": b.server.options.Model, "choices": []any{c}}
 }
 
-// last returns the usage event that follows the tokens.
-func (a *answer) last() map[string]any {
-	m := map[string]any{"id": "x", "choices": []any{}, "usage": a.usage()}
-	a.times(m)
+// usageEvent returns the usage event that follows the tokens.
+func (b *responseBuilder) usageEvent() map[string]any {
+	m := map[string]any{"id": "x", "choices": []any{}, "usage": b.usage()}
+	b.addTimings(m)
 	return m
 }
 
-// whole returns a non-streaming response.
-func (a *answer) whole(ids []int32) map[string]any {
-	m := a.chunk(ids, true)
-	if !a.job.faults.NoUsage {
-		m["usage"] = a.usage()
+// nonStreaming returns a non-streaming response.
+func (b *responseBuilder) nonStreaming(ids []int32) map[string]any {
+	m := b.chunk(ids, true)
+	if !b.job.faults.NoUsage {
+		m["usage"] = b.usage()
 	}
-	a.times(m)
+	b.addTimings(m)
 	return m
 }
 
-// tokens adds ids to a choice if they were requested, and text on the completions endpoint.
-func (a *answer) tokens(c map[string]any, ids []int32) {
-	if a.job.ids {
+// addTokens adds ids to a choice if they were requested, and text on the completions endpoint.
+func (b *responseBuilder) addTokens(c map[string]any, ids []int32) {
+	if b.job.returnIDs {
 		c["token_ids"] = ids
 	}
-	if a.job.path == "/v1/completions" {
+	if b.job.path == "/v1/completions" {
 		c["text"] = strings.Repeat("x", len(ids))
 	}
 }
 
-func (a *answer) usage() map[string]any {
-	in := int32(len(a.job.prompt)) + a.job.faults.ExtraPrompt
-	u := map[string]any{"prompt_tokens": in, "completion_tokens": a.written, "total_tokens": int(in) + a.written}
-	if a.server.options.CachedCount {
-		u["prompt_tokens_details"] = map[string]any{"cached_tokens": int(a.job.cached) + a.job.faults.ExtraCached}
+func (b *responseBuilder) usage() map[string]any {
+	promptTokens := int32(len(b.job.prompt)) + b.job.faults.ExtraPrompt
+	u := map[string]any{"prompt_tokens": promptTokens, "completion_tokens": b.writtenTokens, "total_tokens": int(promptTokens) + b.writtenTokens}
+	if b.server.options.CachedCount {
+		u["prompt_tokens_details"] = map[string]any{"cached_tokens": int(b.job.cachedTokens) + b.job.faults.ExtraCached}
 	} else {
 		u["prompt_tokens_details"] = nil
 	}
 	return u
 }
 
-// times adds the server's timing metrics, which the token endpoint lacks (vLLM 0.32).
-func (a *answer) times(m map[string]any) {
-	if !a.server.options.Times || a.job.path != "/v1/completions" {
+// addTimings adds the server's timing metrics, which the token endpoint lacks (vLLM 0.32).
+func (b *responseBuilder) addTimings(m map[string]any) {
+	if !b.server.options.Times || b.job.path != "/v1/completions" {
 		m["metrics"] = nil
 		return
 	}
 	m["metrics"] = map[string]any{
-		"queue_time_ms": 0.0, "time_to_first_token_ms": ms(a.first.Sub(a.began)), "generation_time_ms": ms(time.Since(a.first)),
+		"queue_time_ms": 0.0, "time_to_first_token_ms": durationMs(b.firstTokenAt.Sub(b.startedAt)), "generation_time_ms": durationMs(time.Since(b.firstTokenAt)),
 	}
 }
 
-func ms(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }
+func durationMs(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }
 
-// experts adds the experts that were used.
-func (a *answer) experts(c map[string]any) {
-	e := a.server.options.Experts
+// addExperts adds the experts that were used.
+func (b *responseBuilder) addExperts(c map[string]any) {
+	e := b.server.options.Experts
 	if e == nil {
 		return
 	}
-	used := a.server.used(a.job, a.written)
-	if a.job.routes != nil {
-		a.server.mu.Lock()
-		a.server.counters.ExpertsForced += a.job.routes.forced()
-		a.server.mu.Unlock()
+	used := b.server.usedExperts(b.job, b.writtenTokens)
+	if b.job.forcedExperts != nil {
+		b.server.mu.Lock()
+		b.server.counters.ExpertsForced += b.job.forcedExperts.numForced()
+		b.server.mu.Unlock()
 	}
 	if e.Return {
-		c["routed_experts"] = base64.StdEncoding.EncodeToString(used.npy())
+		c["routed_experts"] = base64.StdEncoding.EncodeToString(used.encodeNPY())
 	}
 }
 
-// output writes a stream.
-type output struct {
+// streamWriter writes a stream.
+type streamWriter struct {
 	w      http.ResponseWriter
 	flush  func()
 	faults Faults
 }
 
-func newOutput(w http.ResponseWriter, f Faults) *output {
+func newStreamWriter(w http.ResponseWriter, f Faults) *streamWriter {
 	w.Header().Set("Content-Type", "text/event-stream; charset=utf-8")
 	w.WriteHeader(http.StatusOK)
-	o := &output{w: w, flush: func() {}, faults: f}
+	out := &streamWriter{w: w, flush: func() {}, faults: f}
 	if flusher, ok := w.(http.Flusher); ok {
-		o.flush = flusher.Flush
+		out.flush = flusher.Flush
 	}
-	o.flush()
-	return o
+	out.flush()
+	return out
 }
 
-// event writes an object.
-func (o *output) event(v any) {
+// writeEvent writes an object.
+func (s *streamWriter) writeEvent(v any) {
 	text, err := json.Marshal(v)
 	if err != nil {
 		panic(err) // maps of plain values
 	}
-	o.text("data: " + string(text) + "\n\n")
+	s.writeText("data: " + string(text) + "\n\n")
 }
 
-func (o *output) done() { o.text("data: [DONE]\n\n") }
+func (s *streamWriter) writeDone() { s.writeText("data: [DONE]\n\n") }
 
-// text writes and flushes text, applying the framing faults.
-func (o *output) text(text string) {
+// writeText writes and flushes text, applying the framing faults.
+func (s *streamWriter) writeText(text string) {
 	raw := []byte(text)
-	if o.faults.CRLF {
+	if s.faults.CRLF {
 		raw = bytes.ReplaceAll(raw, []byte("\n"), []byte("\r\n"))
 	}
 	step := len(raw)
-	if o.faults.SplitFrames {
+	if s.faults.SplitFrames {
 		step = 3
 	}
 	for len(raw) > 0 {
 		n := min(step, len(raw))
-		o.w.Write(raw[:n]) // the client may be gone
-		o.flush()
+		s.w.Write(raw[:n]) // the client may be gone
+		s.flush()
 		raw = raw[n:]
 	}
 }

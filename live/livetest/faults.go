@@ -40,24 +40,24 @@ type Faults struct {
 	Garbage     int  // send invalid JSON after this many tokens
 }
 
-// refuse writes an error response if a fault calls for one, and reports whether it did.
-func (f *Faults) refuse(w http.ResponseWriter, in *Received) bool {
+// injectError writes an error response if a fault calls for one, and reports whether it did.
+func (f *Faults) injectError(w http.ResponseWriter, received *Received) bool {
 	switch {
-	case in.Attempt <= f.Unavailable:
+	case received.Attempt <= f.Unavailable:
 		if f.RetryAfter != "" {
 			w.Header().Set("Retry-After", f.RetryAfter)
 		}
-		refuse(w, http.StatusServiceUnavailable, "the server is overloaded")
+		writeError(w, http.StatusServiceUnavailable, "the server is overloaded")
 	case f.Refuse != "":
-		refuse(w, http.StatusBadRequest, f.Refuse)
+		writeError(w, http.StatusBadRequest, f.Refuse)
 	default:
 		return false
 	}
 	return true
 }
 
-// refuse responds with an error object.
-func refuse(w http.ResponseWriter, status int, text string) {
+// writeError responds with an error object.
+func writeError(w http.ResponseWriter, status int, text string) {
 	writeJSON(w, status, errorObject(status, text))
 }
 

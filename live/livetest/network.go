@@ -12,15 +12,15 @@ import (
 // testing/synctest.
 type Network struct {
 	mu      sync.Mutex
-	servers map[string]*listener // by host
+	servers map[string]*memoryListener // by host
 }
 
 // NewNetwork returns an empty network.
-func NewNetwork() *Network { return &Network{servers: map[string]*listener{}} }
+func NewNetwork() *Network { return &Network{servers: map[string]*memoryListener{}} }
 
 // Serve serves h at http://host until stop is called.
 func (n *Network) Serve(host string, h http.Handler) (stop func()) {
-	l := &listener{host: host, connections: make(chan net.Conn), closed: make(chan struct{})}
+	l := &memoryListener{host: host, connections: make(chan net.Conn), closed: make(chan struct{})}
 	n.mu.Lock()
 	n.servers[host] = l
 	n.mu.Unlock()
@@ -62,15 +62,15 @@ func (n *Network) Dial(ctx context.Context, _, address string) (net.Conn, error)
 	}
 }
 
-// listener is an in-memory [net.Listener].
-type listener struct {
+// memoryListener is an in-memory [net.Listener].
+type memoryListener struct {
 	host        string
 	connections chan net.Conn
 	closed      chan struct{}
 	once        sync.Once
 }
 
-func (l *listener) Accept() (net.Conn, error) {
+func (l *memoryListener) Accept() (net.Conn, error) {
 	select {
 	case c := <-l.connections:
 		return c, nil
@@ -79,12 +79,12 @@ func (l *listener) Accept() (net.Conn, error) {
 	}
 }
 
-func (l *listener) Close() error {
+func (l *memoryListener) Close() error {
 	l.once.Do(func() { close(l.closed) })
 	return nil
 }
 
-func (l *listener) Addr() net.Addr { return memoryAddr(l.host) }
+func (l *memoryListener) Addr() net.Addr { return memoryAddr(l.host) }
 
 type memoryAddr string
 

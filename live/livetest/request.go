@@ -48,123 +48,123 @@ type samplingParams struct {
 
 // job is a parsed request.
 type job struct {
-	path      string
-	prompt    []int32
-	forced    []int32 // nil: the model decides
-	maxTokens int     // output tokens
-	noEOS     bool
-	stream    bool
-	usage     bool
-	ids       bool // return token ids
-	salt      string
-	routes    *table // the experts to force; nil lets the model choose
-	faults    Faults
-	cached    int
-	finished  string
+	path          string
+	prompt        []int32
+	forcedIDs     []int32 // nil: the model decides
+	maxTokens     int     // output tokens
+	ignoreEOS     bool
+	stream        bool
+	includeUsage  bool
+	returnIDs     bool // return token ids
+	salt          string
+	forcedExperts *expertTable // the experts to force; nil lets the model choose
+	faults        Faults
+	cachedTokens  int
+	finishReason  string
 }
 
-// refusal is an error response.
-type refusal struct {
+// apiError is an error response.
+type apiError struct {
 	status int
 	text   string
 }
 
-func bad(format string, args ...any) *refusal {
-	return &refusal{http.StatusBadRequest, fmt.Sprintf(format, args...)}
+func badRequest(format string, args ...any) *apiError {
+	return &apiError{http.StatusBadRequest, fmt.Sprintf(format, args...)}
 }
 
-func (s *Server) completions(w http.ResponseWriter, r *http.Request) {
-	q := &completionRequest{}
-	s.call(w, r, q, &q.Stream, func(Faults) (*job, *refusal) { return s.completionJob(q) })
+func (s *Server) handleCompletions(w http.ResponseWriter, r *http.Request) {
+	req := &completionRequest{}
+	s.handleCall(w, r, req, &req.Stream, func(Faults) (*job, *apiError) { return s.completionJob(req) })
 }
 
-func (s *Server) generate(w http.ResponseWriter, r *http.Request) {
-	q := &generateRequest{}
-	s.call(w, r, q, &q.Stream, func(f Faults) (*job, *refusal) { return s.generateJob(q, f) })
+func (s *Server) handleGenerate(w http.ResponseWriter, r *http.Request) {
+	req := &generateRequest{}
+	s.handleCall(w, r, req, &req.Stream, func(f Faults) (*job, *apiError) { return s.generateJob(req, f) })
 }
 
-// call decodes a request into q and runs its job, injecting any faults.
-func (s *Server) call(w http.ResponseWriter, r *http.Request, q any, stream *bool, parse func(Faults) (*job, *refusal)) {
+// handleCall decodes a request into req and runs its job, injecting any faults.
+func (s *Server) handleCall(w http.ResponseWriter, r *http.Request, req any, stream *bool, parse func(Faults) (*job, *apiError)) {
 	body, err := io.ReadAll(r.Body)
 	if err != nil {
 		return
 	}
-	in := s.record(r, body)
-	f := s.faults(in)
-	if f.refuse(w, in) {
+	received := s.recordRequest(r, body)
+	f := s.faultsFor(received)
+	if f.injectError(w, received) {
 		return
 	}
-	if err := json.Unmarshal(body, q); err != nil {
-		refuse(w, http.StatusBadRequest, err.Error())
+	if err := json.Unmarshal(body, req); err != nil {
+		writeError(w, http.StatusBadRequest, err.Error())
 		return
 	}
-	j, no := parse(f)
-	if no != nil {
-		s.refuse(w, *stream, no)
+	j, apiErr := parse(f)
+	if apiErr != nil {
+		s.sendError(w, *stream, apiErr)
 		return
 	}
-	j.path, j.faults = in.Path, f
-	s.run(w, r, j)
+	j.path, j.faults = received.Path, f
+	s.runJob(w, r, j)
 }
 
 // completionJob validates a completion request.
-func (s *Server) completionJob(q *completionRequest) (*job, *refusal) {
-	j := &job{prompt: q.Prompt, maxTokens: 16, noEOS: q.IgnoreEOS, stream: q.Stream, usage: q.StreamOptions.IncludeUsage || !q.Stream,
-		ids: q.ReturnTokenIDs && !s.options.NoTokenIDs, salt: q.CacheSalt}
-	if q.MaxTokens != nil {
-		j.maxTokens = *q.MaxTokens
+func (s *Server) completionJob(req *completionRequest) (*job, *apiError) {
+	j := &job{prompt: req.Prompt, maxTokens: 16, ignoreEOS: req.IgnoreEOS, stream: req.Stream, includeUsage: req.StreamOptions.IncludeUsage || !req.Stream,
+		returnIDs: req.ReturnTokenIDs && !s.options.NoTokenIDs, salt: req.CacheSalt}
+	if req.MaxTokens != nil {
+		j.maxTokens = *req.MaxTokens
 	}
-	if no := s.admit(j, q.Model, q.N); no != nil {
-		return nil, no
+	if apiErr := s.validateJob(j, req.Model, req.N); apiErr != nil {
+		return nil, apiErr
 	}
 	j.maxTokens = min(j.maxTokens, s.options.MaxModelLen-len(j.prompt)) // vLLM lowers it silently
-	if ids, forced := q.XArgs["reprise_tokens"]; forced && s.options.Plugin {
+	if ids, forced := req.XArgs["reprise_tokens"]; forced && s.options.Plugin {
 		if s.options.TraceReplay {
-			return nil, bad("reprise: reprise_tokens is for the V1 runner; this server runs V2")
+			return nil, badRequest("reprise: reprise_tokens is for the V1 runner; this server runs V2")
 		}
-		j.forced = intsOf(ids)
-		if len(j.forced) == 0 {
-			return nil, bad("reprise: reprise_tokens must be a non-empty list of integers")
+		j.forcedIDs = intsOf(ids)
+		if len(j.forcedIDs) == 0 {
+			return nil, badRequest("reprise: reprise_tokens must be a non-empty list of integers")
 		}
-		if j.maxTokens != len(j.forced) {
-			return nil, bad("reprise: max_tokens is %d, must equal the %d recorded tokens", j.maxTokens, len(j.forced))
+		if j.maxTokens != len(j.forcedIDs) {
+			return nil, badRequest("reprise: max_tokens is %d, must equal the %d recorded tokens", j.maxTokens, len(j.forcedIDs))
 		}
-		if no := s.inVocabulary(j.forced); no != nil {
-			return nil, no
+		if apiErr := s.checkVocabulary(j.forcedIDs); apiErr != nil {
+			return nil, apiErr
 		}
 	}
-	return j, s.route(j, q.XArgs)
+	return j, s.loadRouteTable(j, req.XArgs)
 }
 
 // generateJob validates a request to the token endpoint.
-func (s *Server) generateJob(q *generateRequest, f Faults) (*job, *refusal) {
+func (s *Server) generateJob(req *generateRequest, f Faults) (*job, *apiError) {
 	if !s.options.ScaleOut {
-		return nil, &refusal{http.StatusForbidden, "Scale-out endpoints are disabled. Start the server with --enable-scale-out."}
+		return nil, &apiError{http.StatusForbidden, "Scale-out endpoints are disabled. Start the server with --enable-scale-out."}
 	}
-	p := &q.Sampling
-	if p.Trace != nil && !s.options.TraceReplay {
-		return nil, bad("trace_decode_token_ids is set but trace replay is not enabled. Start the server with --enable-trace-replay.")
+	params := &req.Sampling
+	if params.Trace != nil && !s.options.TraceReplay {
+		return nil, badRequest("trace_decode_token_ids is set but trace replay is not enabled. Start the server with --enable-trace-replay.")
 	}
-	conflictsWithTrace := len(p.BadWords) > 0 || p.N != nil && *p.N != 1
-	if p.Trace != nil && (len(p.Trace) == 0 || conflictsWithTrace) {
-		return nil, &refusal{http.StatusInternalServerError, ""}
+	conflictsWithTrace := len(params.BadWords) > 0 || params.N != nil && *params.N != 1
+	if params.Trace != nil && (len(params.Trace) == 0 || conflictsWithTrace) {
+		return nil, &apiError{http.StatusInternalServerError, ""}
 	}
-	j := &job{prompt: q.TokenIDs, maxTokens: s.options.MaxModelLen - len(q.TokenIDs), stream: q.Stream,
-		usage: q.StreamOptions.IncludeUsage || !q.Stream, ids: true, salt: q.CacheSalt}
-	if p.MaxTokens != nil {
-		j.maxTokens = *p.MaxTokens
+	j := &job{prompt: req.TokenIDs, maxTokens: s.options.MaxModelLen - len(req.TokenIDs), stream: req.Stream,
+		includeUsage: req.StreamOptions.IncludeUsage || !req.Stream, returnIDs: true, salt: req.CacheSalt}
+	if params.MaxTokens != nil {
+		j.maxTokens = *params.MaxTokens
 	}
-	if no := s.admit(j, q.Model, p.N); no != nil {
-		return nil, no
+	if apiErr := s.validateJob(j, req.Model, params.N); apiErr != nil {
+		return nil, apiErr
 	}
-	if p.Trace != nil {
-		if no := s.inVocabulary(p.Trace); no != nil {
-			return nil, no
+	if params.Trace != nil {
+		if apiErr := s.checkVocabulary(params.Trace); apiErr != nil {
+			return nil, apiErr
 		}
-		j.forced = s.truncate(p, j, f)
-		j.maxTokens = len(j.forced)
+		j.forcedIDs = s.truncate(params, j, f)
+		j.maxTokens = len(j.forcedIDs)
 	}
-	return j, s.route(j, p.ExtraArgs)
+	return j, s.loadRouteTable(j, params.ExtraArgs)
 }
 
 // truncate silently cuts the forced ids to max_tokens and the context, as vLLM does.
@@ -178,67 +178,67 @@ func (s *Server) truncate(p *samplingParams, j *job, f Faults) []int32 {
 	return p.Trace[:min(n, max(s.options.MaxModelLen-len(j.prompt), 1))]
 }
 
-// admit runs the checks that both endpoints share.
-func (s *Server) admit(j *job, model string, n *int) *refusal {
+// validateJob runs the checks that both endpoints share.
+func (s *Server) validateJob(j *job, model string, n *int) *apiError {
 	switch {
 	case model != "" && model != s.options.Model:
-		return &refusal{http.StatusNotFound, fmt.Sprintf("The model `%s` does not exist.", model)}
+		return &apiError{http.StatusNotFound, fmt.Sprintf("The model `%s` does not exist.", model)}
 	case len(j.prompt) == 0:
-		return bad("the prompt is empty")
+		return badRequest("the prompt is empty")
 	case len(j.prompt) >= s.options.MaxModelLen:
-		return bad("This model's maximum context length is %d tokens. However, your prompt contains %d tokens.", s.options.MaxModelLen, len(j.prompt))
+		return badRequest("This model's maximum context length is %d tokens. However, your prompt contains %d tokens.", s.options.MaxModelLen, len(j.prompt))
 	case j.maxTokens < 1:
-		return bad("max_tokens must be at least 1, got %d.", j.maxTokens)
+		return badRequest("max_tokens must be at least 1, got %d.", j.maxTokens)
 	case n != nil && *n != 1:
-		return bad("n must be 1")
+		return badRequest("n must be 1")
 	case len(j.salt) > 128 || strings.ContainsAny(j.salt, "@/\\\x00"):
-		return bad("Parameter 'cache_salt' must be at most 128 characters and must not contain '@', '/', '\\\\', or NUL.")
+		return badRequest("Parameter 'cache_salt' must be at most 128 characters and must not contain '@', '/', '\\\\', or NUL.")
 	}
-	return s.inVocabulary(j.prompt)
+	return s.checkVocabulary(j.prompt)
 }
 
-// inVocabulary refuses an id that the model does not have.
-func (s *Server) inVocabulary(ids []int32) *refusal {
+// checkVocabulary refuses an id that the model does not have.
+func (s *Server) checkVocabulary(ids []int32) *apiError {
 	for _, id := range ids {
 		if id < 0 || int(id) >= s.options.Vocabulary {
-			return bad("Token id %d is out of vocabulary", id)
+			return badRequest("Token id %d is out of vocabulary", id)
 		}
 	}
 	return nil
 }
 
-// route opens the table of experts that a call names.
-func (s *Server) route(j *job, arguments map[string]any) *refusal {
+// loadRouteTable opens the table of experts that a call names.
+func (s *Server) loadRouteTable(j *job, arguments map[string]any) *apiError {
 	name, named := arguments["reprise_routes"].(string)
 	e := s.options.Experts
 	switch {
 	case !named || !s.options.Plugin:
 		return nil
 	case e == nil:
-		return bad("reprise: this model has no experts")
+		return badRequest("reprise: this model has no experts")
 	case e.RoutesDir == "":
-		return bad("reprise: this server forces no experts: it was started without REPRISE_ROUTES_DIR")
+		return badRequest("reprise: this server forces no experts: it was started without REPRISE_ROUTES_DIR")
 	}
 	t, err := readTable(e.RoutesDir, name)
 	if err != nil {
-		return bad("reprise: no route table %q can be read: %v", name, err)
+		return badRequest("reprise: no route table %q can be read: %v", name, err)
 	}
 	if want := [3]int{len(j.prompt) + j.maxTokens - 1, e.Layers, e.TopK}; t.shape != want {
-		return bad("reprise: route table %q has shape %v, this call needs %v", name, t.shape, want)
+		return badRequest("reprise: route table %q has shape %v, this call needs %v", name, t.shape, want)
 	}
-	j.routes = t
+	j.forcedExperts = t
 	return nil
 }
 
-// refuse sends an error. A streaming request gets a 400 inside the stream (vLLM 0.32).
-func (s *Server) refuse(w http.ResponseWriter, stream bool, no *refusal) {
-	if !stream || no.status != http.StatusBadRequest {
-		refuse(w, no.status, no.text)
+// sendError sends an error. A streaming request gets a 400 inside the stream (vLLM 0.32).
+func (s *Server) sendError(w http.ResponseWriter, stream bool, apiErr *apiError) {
+	if !stream || apiErr.status != http.StatusBadRequest {
+		writeError(w, apiErr.status, apiErr.text)
 		return
 	}
-	o := newOutput(w, Faults{})
-	o.event(errorObject(no.status, no.text))
-	o.done()
+	out := newStreamWriter(w, Faults{})
+	out.writeEvent(errorObject(apiErr.status, apiErr.text))
+	out.writeDone()
 }
 
 // intsOf converts a JSON list of integers to ids. It returns nil for any other value.

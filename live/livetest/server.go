@@ -57,18 +57,18 @@ type Server struct {
 	options Options
 	mux     *http.ServeMux
 
-	mu       sync.Mutex
-	received []*Received
-	attempts map[string]int
-	cached   map[uint64]bool // block keys
-	counters counters
-	running  int
-	// preempted accumulates Options.Preempts.
-	preempted int
+	mu             sync.Mutex
+	requests       []*Received
+	attemptsByBody map[string]int
+	cachedBlocks   map[uint64]bool // block keys
+	counters       pluginCounters
+	numRunning     int
+	// numPreemptions accumulates Options.Preempts.
+	numPreemptions int
 }
 
-// counters mirrors the plug-in's counters.
-type counters struct {
+// pluginCounters mirrors the plug-in's counters.
+type pluginCounters struct {
 	CallsForced    int `json:"calls_forced"`
 	TokensForced   int `json:"tokens_forced"`
 	TokensVerified int `json:"tokens_verified"`
@@ -93,21 +93,21 @@ func New(o Options) *Server {
 	if o.BlockSize == 0 {
 		o.BlockSize = 16
 	}
-	s := &Server{options: o, mux: http.NewServeMux(), attempts: map[string]int{}, cached: map[uint64]bool{}}
-	s.mux.HandleFunc("POST /v1/completions", s.completions)
-	s.mux.HandleFunc("POST /inference/v1/generate", s.generate)
-	s.mux.HandleFunc("GET /version", s.static(map[string]any{"version": "0.32.0+livetest"}))
-	s.mux.HandleFunc("GET /health", s.static(map[string]any{}))
-	s.mux.HandleFunc("GET /v1/models", s.static(map[string]any{"object": "list", "data": []any{
+	s := &Server{options: o, mux: http.NewServeMux(), attemptsByBody: map[string]int{}, cachedBlocks: map[uint64]bool{}}
+	s.mux.HandleFunc("POST /v1/completions", s.handleCompletions)
+	s.mux.HandleFunc("POST /inference/v1/generate", s.handleGenerate)
+	s.mux.HandleFunc("GET /version", s.staticHandler(map[string]any{"version": "0.32.0+livetest"}))
+	s.mux.HandleFunc("GET /health", s.staticHandler(map[string]any{}))
+	s.mux.HandleFunc("GET /v1/models", s.staticHandler(map[string]any{"object": "list", "data": []any{
 		map[string]any{"id": o.Model, "object": "model", "max_model_len": o.MaxModelLen},
 	}}))
-	s.mux.HandleFunc("GET /openapi.json", s.openapi)
-	s.mux.HandleFunc("GET /metrics", s.metrics)
+	s.mux.HandleFunc("GET /openapi.json", s.handleOpenAPI)
+	s.mux.HandleFunc("GET /metrics", s.handleMetrics)
 	if o.Detokenize != nil {
-		s.mux.HandleFunc("POST /detokenize", s.detokenize)
+		s.mux.HandleFunc("POST /detokenize", s.handleDetokenize)
 	}
 	if o.Plugin {
-		s.mux.HandleFunc("GET /reprise/v1/status", s.status)
+		s.mux.HandleFunc("GET /reprise/v1/status", s.handleStatus)
 	}
 	return s
 }
@@ -119,60 +119,60 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) { s.mux.Serve
 func (s *Server) Received() []*Received {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return append([]*Received(nil), s.received...)
+	return append([]*Received(nil), s.requests...)
 }
 
 // Forget empties the prefix cache and the list of requests.
 func (s *Server) Forget() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.received = nil
-	clear(s.attempts)
-	clear(s.cached)
+	s.requests = nil
+	clear(s.attemptsByBody)
+	clear(s.cachedBlocks)
 }
 
-// record logs a request. Retries differ only in their headers and request_id.
-func (s *Server) record(r *http.Request, body []byte) *Received {
-	in := &Received{Path: r.URL.Path, ID: r.Header.Get("X-Request-Id"), Header: r.Header.Clone(), Body: body}
+// recordRequest logs a request. Retries differ only in their headers and request_id.
+func (s *Server) recordRequest(r *http.Request, body []byte) *Received {
+	received := &Received{Path: r.URL.Path, ID: r.Header.Get("X-Request-Id"), Header: r.Header.Clone(), Body: body}
 	var fields map[string]json.RawMessage
 	if json.Unmarshal(body, &fields) == nil {
 		delete(fields, "request_id")
 	}
-	same, err := json.Marshal(fields)
+	key, err := json.Marshal(fields)
 	if err != nil {
 		panic(err) // fields was just parsed
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.attempts[string(same)]++
-	in.Attempt = s.attempts[string(same)]
-	s.received = append(s.received, in)
-	return in
+	s.attemptsByBody[string(key)]++
+	received.Attempt = s.attemptsByBody[string(key)]
+	s.requests = append(s.requests, received)
+	return received
 }
 
-func (s *Server) faults(in *Received) Faults {
+func (s *Server) faultsFor(received *Received) Faults {
 	if s.options.Faults == nil {
 		return Faults{}
 	}
-	return s.options.Faults(in)
+	return s.options.Faults(received)
 }
 
-func (s *Server) static(v any) http.HandlerFunc {
+func (s *Server) staticHandler(v any) http.HandlerFunc {
 	return func(w http.ResponseWriter, _ *http.Request) { writeJSON(w, http.StatusOK, v) }
 }
 
-func (s *Server) detokenize(w http.ResponseWriter, r *http.Request) {
+func (s *Server) handleDetokenize(w http.ResponseWriter, r *http.Request) {
 	var q struct {
 		Tokens []uint32 `json:"tokens"`
 	}
 	if err := json.NewDecoder(r.Body).Decode(&q); err != nil {
-		refuse(w, http.StatusBadRequest, err.Error())
+		writeError(w, http.StatusBadRequest, err.Error())
 		return
 	}
 	writeJSON(w, http.StatusOK, map[string]string{"prompt": s.options.Detokenize(q.Tokens)})
 }
 
-func (s *Server) openapi(w http.ResponseWriter, _ *http.Request) {
+func (s *Server) handleOpenAPI(w http.ResponseWriter, _ *http.Request) {
 	paths := map[string]any{"/v1/completions": struct{}{}}
 	if s.options.ScaleOut {
 		paths["/inference/v1/generate"] = struct{}{}
@@ -180,7 +180,7 @@ func (s *Server) openapi(w http.ResponseWriter, _ *http.Request) {
 	writeJSON(w, http.StatusOK, map[string]any{"openapi": "3.1.0", "paths": paths})
 }
 
-func (s *Server) metrics(w http.ResponseWriter, _ *http.Request) {
+func (s *Server) handleMetrics(w http.ResponseWriter, _ *http.Request) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	w.Header().Set("Content-Type", "text/plain; version=0.0.4; charset=utf-8")
@@ -203,16 +203,16 @@ vllm:e2e_request_latency_seconds_sum{model_name=%q} 1.5
 vllm:e2e_request_latency_seconds_count{model_name=%q} %d
 # TYPE python_gc_objects_collected_total counter
 python_gc_objects_collected_total{generation="0"} 4811
-`, s.options.Model, s.running, s.options.Model, s.options.Model, s.options.Model, s.preempted,
-		s.options.Model, s.counters.Passes, s.options.Model, len(s.received), s.options.Model, s.options.Model, len(s.received))
+`, s.options.Model, s.numRunning, s.options.Model, s.options.Model, s.options.Model, s.numPreemptions,
+		s.options.Model, s.counters.Passes, s.options.Model, len(s.requests), s.options.Model, s.options.Model, len(s.requests))
 }
 
-func (s *Server) status(w http.ResponseWriter, _ *http.Request) {
+func (s *Server) handleStatus(w http.ResponseWriter, _ *http.Request) {
 	runner := "v1"
 	if s.options.TraceReplay {
 		runner = "v2"
 	}
-	about := map[string]any{
+	status := map[string]any{
 		"package": "reprise-vllm", "version": "0.1.0", "vllm": "0.32.0", "runner": runner,
 		"armed": map[string]any{
 			"tokens":  runner == "v1",
@@ -223,12 +223,12 @@ func (s *Server) status(w http.ResponseWriter, _ *http.Request) {
 		"max_model_len":  s.options.MaxModelLen, "vocabulary": s.options.Vocabulary,
 	}
 	if e := s.options.Experts; e != nil {
-		about["moe"] = map[string]any{"layers": e.Layers, "hidden_layers": e.Layers, "top_k": e.TopK, "experts": e.Count, "modular": true}
+		status["moe"] = map[string]any{"layers": e.Layers, "hidden_layers": e.Layers, "top_k": e.TopK, "experts": e.Count, "modular": true}
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	about["counters"] = s.counters
-	writeJSON(w, http.StatusOK, about)
+	status["counters"] = s.counters
+	writeJSON(w, http.StatusOK, status)
 }
 
 func writeJSON(w http.ResponseWriter, status int, v any) {

@@ -9,50 +9,50 @@ import (
 	"github.com/reprise-sim/reprise/live/force"
 )
 
-// patterned returns a fixed prompt of n ids, made from those of trialPrompt.
-func patterned(n int) (prompt []uint32) {
+// patternedPrompt returns a fixed prompt of n ids, made from those of trialPrompt.
+func patternedPrompt(n int) (prompt []uint32) {
 	for i := range n {
 		prompt = append(prompt, trialPrompt[(i+i/7)%len(trialPrompt)])
 	}
 	return prompt
 }
 
-// cacheTrial returns the prompt length with which to test the prefix cache. It is longer than any KV block, if the
+// cacheTrialTokens returns the prompt length with which to test the prefix cache. It is longer than any KV block, if the
 // context allows, because only full blocks are cached.
-func (c *Capabilities) cacheTrial() int {
-	longer := 300
+func (c *Capabilities) cacheTrialTokens() int {
+	tokens := 300
 	if c.Dialect == dialect.LlamaCpp { // llama.cpp has no KV blocks, and often runs on a CPU
-		longer = 16
+		tokens = 16
 	}
 	if c.MaxModelLen == 0 {
-		return longer
+		return tokens
 	}
-	return Smaller(max(1, min(longer, c.MaxModelLen-len(trialOutput)-1)), c.MaxPrompt)
+	return Smaller(max(1, min(tokens, c.MaxModelLen-len(trialOutput)-1)), c.MaxPrompt)
 }
 
-// cached sends a prompt and returns its cached tokens, if the server reports them.
-func (p *Prober) cached(ctx context.Context, c *Capabilities, m force.Mode, prompt []uint32, salt string) (tokens int, reported bool) {
-	call := p.call(c.Model, prompt, trialOutput[:1])
+// measureCacheHit sends a prompt and returns its cached tokens, if the server reports them.
+func (p *Prober) measureCacheHit(ctx context.Context, c *Capabilities, m force.Mode, prompt []uint32, salt string) (tokens int, reported bool) {
+	call := p.newTrialCall(c.Model, prompt, trialOutput[:1])
 	call.Salt = salt
 	n, reported := p.send(ctx, m, call).Usage.Cached()
 	return int(n), reported
 }
 
-// cache tests the prefix cache by sending the same prompt twice, and then under a salt that no run has used.
-func (p *Prober) cache(ctx context.Context, c *Capabilities) {
-	m := c.weakest()
+// probeCache tests the prefix cache by sending the same prompt twice, and then under a salt that no run has used.
+func (p *Prober) probeCache(ctx context.Context, c *Capabilities) {
+	m := c.weakestMode()
 	if m == nil {
 		return
 	}
-	prompt := patterned(c.cacheTrial())
+	prompt := patternedPrompt(c.cacheTrialTokens())
 	for range 2 {
-		cached, reported := p.cached(ctx, c, m, prompt, p.Salt)
+		cached, reported := p.measureCacheHit(ctx, c, m, prompt, p.Salt)
 		c.CachedTokens, c.PrefixCache = reported, reported && cached > 0
 	}
 	if !c.PrefixCache {
 		return
 	}
-	if cached, reported := p.cached(ctx, c, m, prompt, rand.Text()); reported {
+	if cached, reported := p.measureCacheHit(ctx, c, m, prompt, rand.Text()); reported {
 		c.IgnoresSalt = cached > 0
 	}
 }

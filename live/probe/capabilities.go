@@ -33,7 +33,7 @@ type Capabilities struct {
 	// IgnoresSalt is set if a prompt hit the cache under another salt.
 	IgnoresSalt bool
 
-	spellsBytes bool // the vocabulary has tokens for single bytes, which forcing by grammar needs
+	hasByteTokens bool // the vocabulary has tokens for single bytes, which forcing by grammar needs
 }
 
 // Smaller returns the smaller of two limits, where 0 means unknown.
@@ -47,8 +47,8 @@ func Smaller(a, b int) int {
 // countWorkers reads a gateway's list of its workers.
 func (c *Capabilities) countWorkers(page gjson.Result) { c.Workers = len(page.Get("workers").Array()) }
 
-// inherit completes a gateway's description from those of its workers.
-func (c *Capabilities) inherit(workers []*Capabilities) {
+// inheritFromWorkers completes a gateway's description from those of its workers.
+func (c *Capabilities) inheritFromWorkers(workers []*Capabilities) {
 	c.Workers = max(c.Workers, len(workers))
 	for _, w := range workers {
 		if c.Dialect == dialect.OpenAI { // OpenAI stands for a server that is not identified yet
@@ -77,7 +77,7 @@ type Way struct {
 	Experts bool // responses include routed experts
 	Repeats bool // every chunk repeats the output so far
 
-	untried bool // the mode is only probed on request; its advice is shown only if a replay could use it
+	isSkipped bool // the mode is only probed on request; its advice is shown only if a replay could use it
 }
 
 // Way returns the probe's result for a mode, or nil if it was not tried.
@@ -109,7 +109,7 @@ func (c *Capabilities) Lines() []string {
 	for i := range c.Ways {
 		lines = append(lines, "  "+c.Ways[i].line())
 	}
-	lines = append(lines, "  experts  "+c.experts(), "  cache    "+c.cache())
+	lines = append(lines, "  experts  "+c.describeExperts(), "  cache    "+c.describeCache())
 	return lines
 }
 
@@ -134,13 +134,13 @@ func (w *Way) line() string {
 		return line
 	}
 	line += "no: " + w.Why
-	if w.Advice != "" && !w.untried {
+	if w.Advice != "" && !w.isSkipped {
 		line += " (" + w.Advice + ")"
 	}
 	return line
 }
 
-func (c *Capabilities) experts() string {
+func (c *Capabilities) describeExperts() string {
 	returned := false
 	for i := range c.Ways {
 		returned = returned || c.Ways[i].Experts
@@ -169,7 +169,7 @@ func (c *Capabilities) PluginAdvice() string {
 	return "vLLM or SGLang with a plug-in from integrations"
 }
 
-func (c *Capabilities) cache() string {
+func (c *Capabilities) describeCache() string {
 	switch flag := c.dialect().Advice.Cached; {
 	case !c.CachedTokens && flag != "":
 		return "hits are not reported (" + flag + ")"

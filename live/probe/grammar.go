@@ -15,25 +15,25 @@ import (
 // tryNative tries the server's own way to force tokens. On llama.cpp that is a grammar, which can abort the server. So
 // it is sent only if the user demands every token, and the server has described its vocabulary.
 func (p *Prober) tryNative(ctx context.Context, c *Capabilities) Way {
-	m := mode(force.Native)
+	m := mustFindMode(force.Native)
 	switch {
 	case c.Dialect.ByGrammar == nil:
-		return p.tryEach(ctx, c, force.Native, func(d *dialect.Dialect) []*dialect.Endpoint { return d.Native })
+		return p.tryEndpoints(ctx, c, force.Native, func(d *dialect.Dialect) []*dialect.Endpoint { return d.Native })
 	case !p.Exact:
-		return Way{Mode: m, untried: true, Why: "not tried", Advice: "--tokens exact forces every token with a grammar"}
-	case !c.spellsBytes:
+		return Way{Mode: m, isSkipped: true, Why: "not tried", Advice: "--tokens exact forces every token with a grammar"}
+	case !c.hasByteTokens:
 		return Way{Mode: m, Why: "/v1/models shows neither a BPE nor a SentencePiece vocabulary"}
 	}
-	forcer, err := llamacpp.New(ctx, p.poster(c.Model), c.Vocabulary)
+	forcer, err := llamacpp.New(ctx, p.postFunc(c.Model), c.Vocabulary)
 	if err != nil {
-		return Way{Mode: m, Why: brief(err.Error())}
+		return Way{Mode: m, Why: shortenMessage(err.Error())}
 	}
-	w, _ := p.try(ctx, c, force.In(m, force.Style{Endpoint: c.Dialect.ByGrammar, Forcer: forcer}))
+	w, _ := p.tryMode(ctx, c, force.In(m, force.Style{Endpoint: c.Dialect.ByGrammar, Forcer: forcer}))
 	return w
 }
 
-// poster returns the function that sends a forcer's lookups.
-func (p *Prober) poster(model string) llamacpp.Post {
+// postFunc returns the function that sends a forcer's lookups.
+func (p *Prober) postFunc(model string) llamacpp.Post {
 	return func(ctx context.Context, path string, request map[string]any, answer any) error {
 		request["model"] = model
 		body, _ := json.Marshal(request) // strings and numbers cannot fail

@@ -42,7 +42,7 @@ type Counters struct {
 
 // Astray describes where the server failed to force a call.
 func (c *Counters) Astray() (lines []string) {
-	for _, one := range []struct {
+	for _, counter := range []struct {
 		n    int64
 		what string
 	}{
@@ -50,8 +50,8 @@ func (c *Counters) Astray() (lines []string) {
 		{c.CallsLost, "calls ran without their experts, whose tables were gone"},
 		{c.ExpertsUnrouted, "choices of experts were not forced: a kernel made them by itself"},
 	} {
-		if one.n > 0 {
-			lines = append(lines, fmt.Sprintf("%d %s", one.n, one.what))
+		if counter.n > 0 {
+			lines = append(lines, fmt.Sprintf("%d %s", counter.n, counter.what))
 		}
 	}
 	return lines

@@ -37,32 +37,32 @@ func (p *Prober) Ask(ctx context.Context) (*Capabilities, error) {
 	if err != nil {
 		return nil, err
 	}
-	c.countWorkers(p.page(ctx, dialect.WorkersPage))
-	c.inherit(p.Workers)
+	c.countWorkers(p.fetchPage(ctx, dialect.WorkersPage))
+	c.inheritFromWorkers(p.Workers)
 	p.tryModes(ctx, c)
-	p.cache(ctx, c)
+	p.probeCache(ctx, c)
 	return c, ctx.Err()
 }
 
 // Describe reads what the server says about itself, and generates nothing.
 func (p *Prober) Describe(ctx context.Context) (*Capabilities, error) {
 	c := &Capabilities{URL: p.URL}
-	about, err := p.model(ctx, c)
+	about, err := p.selectModel(ctx, c)
 	if err != nil {
 		return nil, err
 	}
 	p.identify(ctx, c, &about)
 	c.Server = about.Version
-	c.takeLimits(about)
-	return c, p.plugin(ctx, c)
+	c.setLimits(about)
+	return c, p.readPluginStatus(ctx, c)
 }
 
-// takeLimits keeps what a server says of its model.
-func (c *Capabilities) takeLimits(about dialect.About) {
+// setLimits keeps what a server says of its model.
+func (c *Capabilities) setLimits(about dialect.About) {
 	c.MaxModelLen = cmp.Or(about.Context, c.MaxModelLen)
 	c.MaxPrompt = cmp.Or(about.Prompt, c.MaxPrompt)
 	c.Vocabulary = about.Vocabulary
-	c.spellsBytes = about.SpellsBytes
+	c.hasByteTokens = about.SpellsBytes
 }
 
 // describeLoaded asks llama.cpp for the model again. With --models-dir, it describes one only once a call has loaded it.
@@ -70,8 +70,8 @@ func (p *Prober) describeLoaded(ctx context.Context, c *Capabilities) {
 	if c.Dialect != dialect.LlamaCpp || c.Vocabulary > 0 {
 		return
 	}
-	if about, err := p.model(ctx, &Capabilities{}); err == nil {
-		c.takeLimits(about)
+	if about, err := p.selectModel(ctx, &Capabilities{}); err == nil {
+		c.setLimits(about)
 	}
 }
 
@@ -79,7 +79,7 @@ func (p *Prober) describeLoaded(ctx context.Context, c *Capabilities) {
 func (p *Prober) identify(ctx context.Context, c *Capabilities, about *dialect.About) {
 	for _, d := range c.Dialect.Candidates() {
 		for _, path := range d.Pages {
-			if d.Describe(p.page(ctx, path), about) {
+			if d.Describe(p.fetchPage(ctx, path), about) {
 				c.Dialect = d
 				return
 			}
@@ -87,17 +87,17 @@ func (p *Prober) identify(ctx context.Context, c *Capabilities, about *dialect.A
 	}
 }
 
-// page returns a JSON page, or an empty result.
-func (p *Prober) page(ctx context.Context, path string) gjson.Result {
+// fetchPage returns a JSON page, or an empty result.
+func (p *Prober) fetchPage(ctx context.Context, path string) gjson.Result {
 	var text json.RawMessage
-	if p.get(ctx, path, &text) != nil {
+	if p.getJSON(ctx, path, &text) != nil {
 		return gjson.Result{}
 	}
 	return gjson.ParseBytes(text)
 }
 
-// get fetches and decodes a JSON object.
-func (p *Prober) get(ctx context.Context, path string, into any) error {
+// getJSON fetches and decodes a JSON object.
+func (p *Prober) getJSON(ctx context.Context, path string, into any) error {
 	text, status, err := p.Client.Get(ctx, p.URL+path, p.Header)
 	switch {
 	case err != nil:
@@ -111,8 +111,8 @@ func (p *Prober) get(ctx context.Context, path string, into any) error {
 	return nil
 }
 
-// model selects the model, and returns what its entry says about the server.
-func (p *Prober) model(ctx context.Context, c *Capabilities) (about dialect.About, err error) {
+// selectModel selects the model, and returns what its entry says about the server.
+func (p *Prober) selectModel(ctx context.Context, c *Capabilities) (about dialect.About, err error) {
 	var list struct {
 		Data []struct {
 			ID          string          `json:"id"`
@@ -121,7 +121,7 @@ func (p *Prober) model(ctx context.Context, c *Capabilities) (about dialect.Abou
 			Meta        json.RawMessage `json:"meta"`
 		} `json:"data"`
 	}
-	if err := p.get(ctx, "/v1/models", &list); err != nil {
+	if err := p.getJSON(ctx, "/v1/models", &list); err != nil {
 		return about, err
 	}
 	var served []string
@@ -136,15 +136,15 @@ func (p *Prober) model(ctx context.Context, c *Capabilities) (about dialect.Abou
 		}
 		return about, nil
 	}
-	at := slices.Index(served, cmp.Or(p.Model, p.Recorded))
+	index := slices.Index(served, cmp.Or(p.Model, p.Recorded))
 	switch {
 	case len(served) == 0:
 		return about, usererr.New("the server at %s lists no model in /v1/models", p.URL).
 			Remedy("Load a model, or wait until the workers behind a gateway are ready.")
-	case at < 0 && (p.Model != "" || len(served) > 1):
+	case index < 0 && (p.Model != "" || len(served) > 1):
 		return about, p.modelError(served)
 	}
-	entry := list.Data[max(at, 0)]
+	entry := list.Data[max(index, 0)]
 	c.Model = entry.ID
 	c.Dialect = dialect.OwnedBy(entry.Owner)
 	about.Context = entry.MaxModelLen
@@ -152,25 +152,25 @@ func (p *Prober) model(ctx context.Context, c *Capabilities) (about dialect.Abou
 	return about, nil
 }
 
-// plugin reads the plug-in's status, if it is installed.
-func (p *Prober) plugin(ctx context.Context, c *Capabilities) error {
-	about := &Package{}
-	if p.get(ctx, packagePath, about) != nil {
+// readPluginStatus reads the plug-in's status, if it is installed.
+func (p *Prober) readPluginStatus(ctx context.Context, c *Capabilities) error {
+	status := &Package{}
+	if p.getJSON(ctx, pluginStatusPath, status) != nil {
 		return ctx.Err()
 	}
-	c.Package, c.Vocabulary = about, about.Vocabulary
-	c.MaxModelLen = Smaller(c.MaxModelLen, about.MaxModelLen)
+	c.Package, c.Vocabulary = status, status.Vocabulary
+	c.MaxModelLen = Smaller(c.MaxModelLen, status.MaxModelLen)
 	return nil
 }
 
-// packagePath is the plug-in's status endpoint.
-const packagePath = "/reprise/v1/status"
+// pluginStatusPath is the plug-in's status endpoint.
+const pluginStatusPath = "/reprise/v1/status"
 
 // Counters returns the plug-in's counters, or nil without the plug-in.
 func (p *Prober) Counters(ctx context.Context) *Counters {
-	about := &Package{}
-	if p.get(ctx, packagePath, about) != nil {
+	status := &Package{}
+	if p.getJSON(ctx, pluginStatusPath, status) != nil {
 		return nil
 	}
-	return about.Counters
+	return status.Counters
 }

@@ -34,50 +34,50 @@ func (p *Prober) Routing(ctx context.Context, c *Capabilities, m force.Mode, sal
 	if c.Workers == 1 || looksLikeEngine || !c.CachedTokens {
 		return r
 	}
-	plain, salt := force.Without(c.weakest(), dialect.ReturnTokenIDs), ""
+	plain, salt := force.Without(c.weakestMode(), dialect.ReturnTokenIDs), ""
 	if salted {
 		salt = rand.Text()
 	}
-	if !c.PrefixCache && !p.hits(ctx, c, plain) { // most likely the cache is off
+	if !c.PrefixCache && !p.repeatHitsCache(ctx, c, plain) { // most likely the cache is off
 		return r
 	}
-	n := p.misses(ctx, c, m, salt)
+	misses := p.countRepeatMisses(ctx, c, m, salt)
 	switch {
-	case n < 2 || p.misses(ctx, c, plain, "") > 0: // too few to tell, or plain requests miss too
+	case misses < 2 || p.countRepeatMisses(ctx, c, plain, "") > 0: // too few to tell, or plain requests miss too
 	case salted: // test the salt and the fields separately
-		r.BySalt, r.ByFields = p.misses(ctx, c, plain, salt), p.misses(ctx, c, m, "")
+		r.BySalt, r.ByFields = p.countRepeatMisses(ctx, c, plain, salt), p.countRepeatMisses(ctx, c, m, "")
 	default:
-		r.ByFields = n
+		r.ByFields = misses
 	}
 	return r
 }
 
-// hits reports whether a prompt without a salt finds its prefix when it is repeated.
-func (p *Prober) hits(ctx context.Context, c *Capabilities, m force.Mode) bool {
-	prompt := c.fresh()
-	p.cached(ctx, c, m, prompt, "")
+// repeatHitsCache reports whether a prompt without a salt finds its prefix when it is repeated.
+func (p *Prober) repeatHitsCache(ctx context.Context, c *Capabilities, m force.Mode) bool {
+	prompt := c.uncachedPrompt()
+	p.measureCacheHit(ctx, c, m, prompt, "")
 	pause(ctx, beforeRepeats)
-	cached, _ := p.cached(ctx, c, m, prompt, "")
+	cached, _ := p.measureCacheHit(ctx, c, m, prompt, "")
 	return cached > 0
 }
 
-// misses sends new prompts while a long call occupies one worker, and repeats them once that call has ended. It counts
+// countRepeatMisses sends new prompts while a long call occupies one worker, and repeats them once that call has ended. It counts
 // the repeats that find less than a quarter of their prompt cached. An idle router would send everything to the same
 // worker, whether or not it looks at caches.
-func (p *Prober) misses(ctx context.Context, c *Capabilities, m force.Mode, salt string) (n int) {
+func (p *Prober) countRepeatMisses(ctx context.Context, c *Capabilities, m force.Mode, salt string) (n int) {
 	prompts := make([][]uint32, RoutingTrials)
 	pause(ctx, betweenTrials) // the previous call might still count as load, and divert the long call
-	release := p.occupy(ctx, c)
+	release := p.occupyWorker(ctx, c)
 	for i := range prompts {
-		prompts[i] = c.fresh()
+		prompts[i] = c.uncachedPrompt()
 		pause(ctx, betweenTrials)
-		p.cached(ctx, c, m, prompts[i], salt)
+		p.measureCacheHit(ctx, c, m, prompts[i], salt)
 	}
 	release()
 	pause(ctx, beforeRepeats)
 	for _, prompt := range slices.Backward(prompts) { // in the same order, even round robin could hit every prefix
 		pause(ctx, betweenTrials)
-		if cached, reported := p.cached(ctx, c, m, prompt, salt); reported && cached < len(prompt)/4 {
+		if cached, reported := p.measureCacheHit(ctx, c, m, prompt, salt); reported && cached < len(prompt)/4 {
 			n++
 		}
 	}
@@ -94,22 +94,22 @@ func pause(ctx context.Context, d time.Duration) {
 	}
 }
 
-// fresh returns a prompt that no cache has.
-func (c *Capabilities) fresh() []uint32 {
-	prompt := patterned(c.cacheTrial())
+// uncachedPrompt returns a prompt that no cache has.
+func (c *Capabilities) uncachedPrompt() []uint32 {
+	prompt := patternedPrompt(c.cacheTrialTokens())
 	for i, letter := range rand.Text()[:min(16, len(prompt))] {
 		prompt[i] = uint32(letter)
 	}
 	return prompt
 }
 
-// occupy starts a long call and waits for its first token. release cancels it.
-func (p *Prober) occupy(ctx context.Context, c *Capabilities) (release func()) {
+// occupyWorker starts a long call and waits for its first token. release cancels it.
+func (p *Prober) occupyWorker(ctx context.Context, c *Capabilities) (release func()) {
 	ctx, cancel := context.WithCancel(ctx)
-	m := c.weakest()
-	call := p.call(c.Model, trialPrompt, slices.Repeat(trialOutput[:1], max(1, c.cacheTrial()-len(trialPrompt))))
+	m := c.weakestMode()
+	call := p.newTrialCall(c.Model, trialPrompt, slices.Repeat(trialOutput[:1], max(1, c.cacheTrialTokens()-len(trialPrompt))))
 	begun, ended := make(chan struct{}), make(chan struct{})
-	request := p.request(m, call)
+	request := p.newRequest(m, call)
 	begin := sync.OnceFunc(func() { close(begun) })
 	request.Tokens = func(int32, float64) { begin() }
 	go func() {

@@ -23,7 +23,7 @@ func (p *Prober) Text(ctx context.Context, c *Capabilities, ids []uint32) (text 
 		}
 	}
 	echo := func(ids []uint32) string {
-		return p.complete(ctx, c, slices.Concat(trialPrompt[:1], ids), "echo").Get("text").Str
+		return p.postCompletion(ctx, c, slices.Concat(trialPrompt[:1], ids), "echo").Get("text").Str
 	}
 	// A server that ignores echo also returns text, but none that grows with the prompt.
 	text = echo(ids)
@@ -39,7 +39,7 @@ func (p *Prober) Text(ctx context.Context, c *Capabilities, ids []uint32) (text 
 func (p *Prober) IDs(ctx context.Context, c *Capabilities, text string) (ids []uint32) {
 	list := p.post(ctx, "/tokenize", map[string]any{"model": c.Model, "prompt": text, "content": text, "add_special_tokens": false}).Get("tokens")
 	if len(list.Array()) == 0 {
-		list = p.complete(ctx, c, "\n"+text, "return_token_ids").Get("prompt_token_ids")
+		list = p.postCompletion(ctx, c, "\n"+text, "return_token_ids").Get("prompt_token_ids")
 	}
 	if json.Unmarshal([]byte(list.Raw), &ids) != nil {
 		return nil
@@ -47,16 +47,16 @@ func (p *Prober) IDs(ctx context.Context, c *Capabilities, text string) (ids []u
 	return ids
 }
 
-// complete sends a completion with one option set and returns its first choice. vLLM 0.32 echoes no
+// postCompletion sends a completion with one option set and returns its first choice. vLLM 0.32 echoes no
 // text if return_token_ids is set too (entrypoints/openai/completion/serving.py).
-func (p *Prober) complete(ctx context.Context, c *Capabilities, prompt any, option string) gjson.Result {
+func (p *Prober) postCompletion(ctx context.Context, c *Capabilities, prompt any, option string) gjson.Result {
 	return p.post(ctx, "/v1/completions", map[string]any{"model": c.Model, "prompt": prompt, "max_tokens": 1,
 		"add_special_tokens": false, "cache_salt": cmp.Or(p.Salt, "probe"), option: true}).Get("choices.0")
 }
 
 // post returns the JSON response, or an empty result unless the status is 200.
-func (p *Prober) post(ctx context.Context, path string, question map[string]any) gjson.Result {
-	body, _ := json.Marshal(question) // strings and numbers cannot fail
+func (p *Prober) post(ctx context.Context, path string, request map[string]any) gjson.Result {
+	body, _ := json.Marshal(request) // strings and numbers cannot fail
 	answer, status, err := p.Client.Post(ctx, p.URL+path, p.Header, body)
 	if err != nil || status != http.StatusOK || !json.Valid(answer) {
 		return gjson.Result{}

@@ -15,7 +15,7 @@ import (
 
 // Knows reports whether id is in the model's vocabulary. It assumes so unless the server objects.
 func (p *Prober) Knows(ctx context.Context, c *Capabilities, id uint32) bool {
-	m := c.weakest()
+	m := c.weakestMode()
 	if m == nil || force.StyleOf(m).Text != nil {
 		return true
 	}
@@ -24,8 +24,8 @@ func (p *Prober) Knows(ctx context.Context, c *Capabilities, id uint32) bool {
 	if !c.dialect().ChecksIDs && p.refusesBias(ctx, c, id) && !p.refusesBias(ctx, c, trialPrompt[0]) {
 		return false
 	}
-	a := p.send(ctx, m, p.call(c.Model, []uint32{id}, trialOutput[:1]))
-	return a.Failure == nil || a.Failure.Kind != metrics.ServerRefused || !strings.Contains(a.Failure.Detail, "vocab")
+	answer := p.send(ctx, m, p.newTrialCall(c.Model, []uint32{id}, trialOutput[:1]))
+	return answer.Failure == nil || answer.Failure.Kind != metrics.ServerRefused || !strings.Contains(answer.Failure.Detail, "vocab")
 }
 
 // refusesBias reports whether the server refuses a logit bias for id. SGLang 1.0.1 checks those ids
@@ -38,6 +38,6 @@ func (p *Prober) refusesBias(ctx context.Context, c *Capabilities, id uint32) bo
 }
 
 // Vocabulary finds the vocabulary size by binary search, given an id outside it.
-func (p *Prober) Vocabulary(ctx context.Context, c *Capabilities, lacks uint32) int {
-	return sort.Search(int(lacks), func(id int) bool { return !p.Knows(ctx, c, uint32(id)) })
+func (p *Prober) Vocabulary(ctx context.Context, c *Capabilities, unknownID uint32) int {
+	return sort.Search(int(unknownID), func(id int) bool { return !p.Knows(ctx, c, uint32(id)) })
 }

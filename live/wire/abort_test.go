@@ -23,11 +23,11 @@ func TestACallThatTheServerAbortsHasFailed(t *testing.T) {
 	for _, format := range responses {
 		for reason, want := range failureByReason {
 			response := fmt.Sprintf(format, reason)
-			r := receiver{answer: &Answer{Status: 200}, request: &Request{}, now: func() float64 { return 0 }}
-			err := r.stream(strings.NewReader("data: " + response + "\n\ndata: [DONE]\n\n"))
+			r := responseReader{answer: &Answer{Status: 200}, request: &Request{}, now: func() float64 { return 0 }}
+			err := r.readStream(strings.NewReader("data: " + response + "\n\ndata: [DONE]\n\n"))
 
 			var got metrics.Reason
-			if failure := r.end(t.Context(), err); failure != nil {
+			if failure := r.finalFailure(t.Context(), err); failure != nil {
 				got = failure.Kind
 			}
 			expect.Equal(t, response, got, want)

@@ -35,7 +35,7 @@ type Options struct {
 type Client struct {
 	http     *http.Client
 	options  Options
-	hide     *strings.Replacer
+	masker   *strings.Replacer
 	draining sync.WaitGroup // goroutines that drain completed responses
 }
 
@@ -65,7 +65,7 @@ func NewClient(o Options) *Client {
 			WriteBufferSize:     64 << 10,
 		}}},
 		options: o,
-		hide:    newMasker(o.Secrets),
+		masker:  newMasker(o.Secrets),
 	}
 }
 
@@ -96,7 +96,7 @@ func newMasker(secrets []string) *strings.Replacer {
 }
 
 // sanitize masks secrets in a server's text and makes it safe to print.
-func (c *Client) sanitize(text string) string { return Line(c.hide.Replace(text)) }
+func (c *Client) sanitize(text string) string { return Line(c.masker.Replace(text)) }
 
 // Close closes idle connections. No call may be running. The client remains usable.
 func (c *Client) Close() {
@@ -118,50 +118,50 @@ type Request struct {
 
 // Do sends a request and reads the whole response. If ctx is cancelled, the failure's kind is
 // metrics.Interrupted.
-func (c *Client) Do(ctx context.Context, q *Request) *Answer {
-	a := &Answer{SendMs: c.options.Now(), promptTokens: q.PromptTokens}
-	a.Failure = c.do(ctx, q, a)
+func (c *Client) Do(ctx context.Context, req *Request) *Answer {
+	a := &Answer{SendMs: c.options.Now(), promptTokens: req.PromptTokens}
+	a.Failure = c.do(ctx, req, a)
 	a.LastByteMs = c.options.Now()
 	a.completeUsage()
 	if f := a.Failure; f != nil {
 		f.Detail = c.sanitize(f.Detail)
 	}
-	a.Times = a.Times.plausible(a.LastByteMs - a.SendMs)
+	a.Times = a.Times.dropImplausible(a.LastByteMs - a.SendMs)
 	return a
 }
 
 // do fills in a, and returns the call's failure or nil. After [DONE] it returns at once and leaves the rest of the body
 // to a goroutine, so that the wait for EOF is no part of the call's latency.
-func (c *Client) do(ctx context.Context, q *Request, a *Answer) *Failure {
-	ctx, watch, stop := c.limit(ctx)
-	followed, trip := keepalive.Follow(ctx, c.options.Now)
+func (c *Client) do(ctx context.Context, req *Request, a *Answer) *Failure {
+	ctx, watch, stop := c.withTimeouts(ctx)
+	tracedCtx, trip := keepalive.Follow(ctx, c.options.Now)
 	defer func() {
 		a.Reused = trip.Reused()
 		a.WrittenMs = trip.WrittenMs()
 		a.FirstByteMs = trip.FirstByteMs()
 	}()
-	response, err := c.http.Do(request(followed, q))
+	response, err := c.http.Do(newHTTPRequest(tracedCtx, req))
 	if err != nil {
 		defer stop()
 		return networkFailure(ctx, err, metrics.Unreachable, 0)
 	}
 	watch.touch()
 	body := response.Body
-	response.Body = watched{body, watch}
-	r := &receiver{answer: a, request: q, now: c.options.Now}
+	response.Body = watchedBody{body, watch}
+	r := &responseReader{answer: a, request: req, now: c.options.Now}
 	failure := r.receive(ctx, response)
-	end := func() {
+	cleanUp := func() {
 		body.Close()
 		stop()
 	}
-	if !r.done {
-		end()
+	if !r.sawDone {
+		cleanUp()
 		return failure
 	}
 	c.draining.Go(func() {
-		defer end()
+		defer cleanUp()
 		defer time.AfterFunc(drainTimeout, stop).Stop()
-		io.Copy(io.Discard, io.LimitReader(body, maxRefusal)) // drain, to reuse the connection
+		io.Copy(io.Discard, io.LimitReader(body, maxErrorBytes)) // drain, to reuse the connection
 	})
 	return failure
 }
@@ -170,13 +170,13 @@ func (c *Client) do(ctx context.Context, q *Request, a *Answer) *Failure {
 // a busy server delays and some servers never send.
 const drainTimeout = 5 * time.Second
 
-// request converts q to an HTTP request.
-func request(ctx context.Context, q *Request) *http.Request {
-	r, err := http.NewRequestWithContext(ctx, http.MethodPost, q.URL, bytes.NewReader(q.Body))
+// newHTTPRequest converts req to an HTTP request.
+func newHTTPRequest(ctx context.Context, req *Request) *http.Request {
+	r, err := http.NewRequestWithContext(ctx, http.MethodPost, req.URL, bytes.NewReader(req.Body))
 	if err != nil {
 		panic(err) // target URLs are validated earlier
 	}
-	setHeader(r, q.Header)
+	setHeader(r, req.Header)
 	r.Header.Set("Content-Type", "application/json")
 	return r
 }

@@ -6,29 +6,29 @@ import (
 	"github.com/tidwall/gjson"
 )
 
-// completion holds the members that llama.cpp's /completion has in place of a choice.
-type completion struct {
-	tokens    gjson.Result
-	predicted int64 // output tokens so far
-	stopType  string
+// llamaCompletion holds the members that llama.cpp's /completion has in place of a choice.
+type llamaCompletion struct {
+	tokens       gjson.Result
+	outputTokens int64 // output tokens so far
+	stopType     string
 }
 
-// maxOmitted bounds the ids that a stream may omit in a row.
-const maxOmitted = 1 << 12
+// maxOmittedIDs bounds the ids that a stream may omit in a row.
+const maxOmittedIDs = 1 << 12
 
 // addCompletion turns llama.cpp's members into an OpenAI choice, so that the rest of the package reads both alike.
 // earlier counts the ids of earlier chunks. A stream omits each id that ends inside a character, and −1 takes its
 // place.
-func (m *message) addCompletion(earlier int) error {
-	own := &m.completion
-	if own.predicted <= 0 || len(m.Choices) > 0 {
+func (m *message) addCompletion(numEarlierIDs int) error {
+	native := &m.completion
+	if native.outputTokens <= 0 || len(m.Choices) > 0 {
 		return nil
 	}
-	c := m.next()
-	c.FinishReason = finishReasons[own.stopType]
-	err := c.ids(own.tokens)
-	omitted := own.predicted - int64(earlier+len(c.TokenIDs))
-	if omitted > 0 && omitted <= maxOmitted && len(c.TokenIDs) > 0 {
+	c := m.appendChoice()
+	c.FinishReason = finishReasons[native.stopType]
+	err := c.parseIDs(native.tokens)
+	omitted := native.outputTokens - int64(numEarlierIDs+len(c.TokenIDs))
+	if omitted > 0 && omitted <= maxOmittedIDs && len(c.TokenIDs) > 0 {
 		c.TokenIDs = append(slices.Repeat([]int32{-1}, int(omitted)), c.TokenIDs...)
 	}
 	return err

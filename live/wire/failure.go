@@ -37,24 +37,24 @@ func (f *Failure) Error() string {
 
 // Line makes untrusted text safe to print: one line, without control characters, and truncated.
 func Line(text string) string {
-	const most = 500
+	const maxRunes = 500
 	text = strings.Join(strings.FieldsFunc(text, func(r rune) bool { return unicode.IsSpace(r) || unicode.IsControl(r) }), " ")
-	if runes := []rune(text); len(runes) > most {
-		return string(runes[:most]) + "…"
+	if runes := []rune(text); len(runes) > maxRunes {
+		return string(runes[:maxRunes]) + "…"
 	}
 	return text
 }
 
-// maxRefusal limits how much of an error body is read.
-const maxRefusal = 1 << 16
+// maxErrorBytes limits how much of an error body is read.
+const maxErrorBytes = 1 << 16
 
-// refusal converts a non-200 response to a Failure.
-func refusal(ctx context.Context, r *http.Response) *Failure {
-	text, err := io.ReadAll(io.LimitReader(r.Body, maxRefusal))
+// responseFailure converts a non-200 response to a Failure.
+func responseFailure(ctx context.Context, r *http.Response) *Failure {
+	text, err := io.ReadAll(io.LimitReader(r.Body, maxErrorBytes))
 	if err != nil {
 		return networkFailure(ctx, err, metrics.BrokenStream, r.StatusCode)
 	}
-	f := statusFailure(r.StatusCode, reasonIn(text))
+	f := statusFailure(r.StatusCode, errorMessageIn(text))
 	if to := redirectTarget(r); to != "" {
 		f.Detail = "moved to " + to
 	}
@@ -62,10 +62,10 @@ func refusal(ctx context.Context, r *http.Response) *Failure {
 	return f
 }
 
-// reasonIn returns the message in an error body, or the whole body if its format is unknown.
-func reasonIn(text []byte) string {
+// errorMessageIn returns the message in an error body, or the whole body if its format is unknown.
+func errorMessageIn(text []byte) string {
 	var m message
-	if m.read(text) != nil {
+	if m.parse(text) != nil {
 		return string(bytes.TrimSpace(text))
 	}
 	if inner := m.failure(0); inner != nil {

@@ -9,12 +9,12 @@ import (
 	"net/http"
 )
 
-// maxPage limits the response size of Get and Post. API descriptions can be large.
-const maxPage = 64 << 20
+// maxPageBytes limits the response size of Get and Post. API descriptions can be large.
+const maxPageBytes = 64 << 20
 
 // Reason extracts a printable message from an error response.
 func (c *Client) Reason(text []byte) string {
-	return cmp.Or(c.sanitize(reasonIn(text)), "no reason given")
+	return cmp.Or(c.sanitize(errorMessageIn(text)), "no reason given")
 }
 
 // Get sends a GET request and returns the body and status.
@@ -28,7 +28,7 @@ func (c *Client) Post(ctx context.Context, url string, header http.Header, body 
 }
 
 func (c *Client) fetch(ctx context.Context, method, url string, header http.Header, body []byte) (text []byte, status int, err error) {
-	ctx, watch, stop := c.limit(ctx)
+	ctx, watch, stop := c.withTimeouts(ctx)
 	defer stop()
 	defer func() {
 		if cause := context.Cause(ctx); err != nil && cause != nil {
@@ -51,6 +51,6 @@ func (c *Client) fetch(ctx context.Context, method, url string, header http.Head
 	if to := redirectTarget(response); to != "" {
 		return nil, response.StatusCode, fmt.Errorf("the page has moved to %s (status %d)", to, response.StatusCode)
 	}
-	text, err = io.ReadAll(io.LimitReader(watched{response.Body, watch}, maxPage))
+	text, err = io.ReadAll(io.LimitReader(watchedBody{response.Body, watch}, maxPageBytes))
 	return text, response.StatusCode, err
 }

@@ -17,44 +17,44 @@ func Decode(text []byte, into any) error { return jsonError(jsonfield.Unmarshal(
 
 // jsonError rewords an unmarshal type error in JSON terms.
 func jsonError(err error) error {
-	var wrong *json.UnmarshalTypeError
-	if !errors.As(err, &wrong) {
+	var typeErr *json.UnmarshalTypeError
+	if !errors.As(err, &typeErr) {
 		return err
 	}
-	return mismatch(wrong.Field, wrong.Value, jsonfield.ValidValues(wrong.Type))
+	return typeMismatchError(typeErr.Field, typeErr.Value, jsonfield.ValidValues(typeErr.Type))
 }
 
-// within prefixes the field path of a type error with member.
-func within(member string, err error) error {
-	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
-		wrong.Field = strings.TrimSuffix(member+"."+wrong.Field, ".")
+// prefixFieldPath prefixes the field path of a type error with member.
+func prefixFieldPath(member string, err error) error {
+	if typeErr, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
+		typeErr.Field = strings.TrimSuffix(member+"."+typeErr.Field, ".")
 	}
 	return err
 }
 
-// unexpected returns the error for a value of the wrong type.
-func unexpected(field string, v gjson.Result, want string) error {
-	found := strings.ToLower(v.Type.String())
+// wrongTypeError returns the error for a value of the wrong type.
+func wrongTypeError(field string, v gjson.Result, want string) error {
+	got := strings.ToLower(v.Type.String())
 	switch {
 	case v.IsArray():
-		found = "array"
+		got = "array"
 	case v.IsObject():
-		found = "object"
+		got = "object"
 	case v.Type == gjson.Number:
-		found = "number " + v.Raw
+		got = "number " + v.Raw
 	}
-	return mismatch(field, found, want)
+	return typeMismatchError(field, got, want)
 }
 
-func mismatch(field, found, want string) error {
-	return fmt.Errorf("%s must be %s, but is a JSON %s", cmp.Or(field, "the response"), want, found)
+func typeMismatchError(field, got, want string) error {
+	return fmt.Errorf("%s must be %s, but is a JSON %s", cmp.Or(field, "the response"), want, got)
 }
 
 // excerpt quotes the start of text for an error message.
 func excerpt(text []byte) string {
-	const most = 200
-	if len(text) > most {
-		return fmt.Sprintf("%q…", text[:most])
+	const maxBytes = 200
+	if len(text) > maxBytes {
+		return fmt.Sprintf("%q…", text[:maxBytes])
 	}
 	return fmt.Sprintf("%q", text)
 }

@@ -16,13 +16,13 @@ var (
 	errTimedOut = errors.New("the call took more than")
 )
 
-// limit applies the total and stall timeouts to ctx. The caller must call stop.
-func (c *Client) limit(ctx context.Context) (limited context.Context, w *watchdog, stop func()) {
+// withTimeouts applies the total and stall timeouts to ctx. The caller must call stop.
+func (c *Client) withTimeouts(ctx context.Context) (limited context.Context, w *watchdog, stop func()) {
 	ctx, cancel := context.WithCancelCause(ctx)
-	whole := newWatchdog(c.options.Timeout, func() { cancel(fmt.Errorf("%w %v", errTimedOut, c.options.Timeout)) })
+	total := newWatchdog(c.options.Timeout, func() { cancel(fmt.Errorf("%w %v", errTimedOut, c.options.Timeout)) })
 	w = newWatchdog(c.options.Stall, func() { cancel(fmt.Errorf("%w %v", errStalled, c.options.Stall)) })
 	return ctx, w, func() {
-		whole.stop()
+		total.stop()
 		w.stop()
 		cancel(nil)
 	}
@@ -31,19 +31,19 @@ func (c *Client) limit(ctx context.Context) (limited context.Context, w *watchdo
 // watchdog calls expire if it is not touched within its limit. A touch only stores the time, which
 // the timer checks when it fires.
 type watchdog struct {
-	timer   *time.Timer // nil: there is no limit
-	began   time.Time
-	touched atomic.Int64 // ns since it began
+	timer       *time.Timer // nil: there is no limit
+	startedAt   time.Time
+	lastTouchNs atomic.Int64 // ns since it began
 }
 
 func newWatchdog(limit time.Duration, expire func()) *watchdog {
-	w := &watchdog{began: time.Now()}
+	w := &watchdog{startedAt: time.Now()}
 	if limit <= 0 {
 		return w
 	}
 	// The timer is armed only once w.timer is set, because its function reads that field.
 	w.timer = time.AfterFunc(math.MaxInt64, func() {
-		if left := limit - (time.Since(w.began) - time.Duration(w.touched.Load())); left > 0 {
+		if left := limit - (time.Since(w.startedAt) - time.Duration(w.lastTouchNs.Load())); left > 0 {
 			w.timer.Reset(left)
 			return
 		}
@@ -53,7 +53,7 @@ func newWatchdog(limit time.Duration, expire func()) *watchdog {
 	return w
 }
 
-func (w *watchdog) touch() { w.touched.Store(int64(time.Since(w.began))) }
+func (w *watchdog) touch() { w.lastTouchNs.Store(int64(time.Since(w.startedAt))) }
 
 func (w *watchdog) stop() {
 	if w.timer != nil {
@@ -61,13 +61,13 @@ func (w *watchdog) stop() {
 	}
 }
 
-// watched is a response body that touches a watchdog whenever bytes arrive.
-type watched struct {
+// watchedBody is a response body that touches a watchdog whenever bytes arrive.
+type watchedBody struct {
 	io.ReadCloser
 	watch *watchdog
 }
 
-func (w watched) Read(into []byte) (int, error) {
+func (w watchedBody) Read(into []byte) (int, error) {
 	n, err := w.ReadCloser.Read(into)
 	if n > 0 {
 		w.watch.touch()

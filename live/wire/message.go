@@ -26,7 +26,7 @@ type message struct {
 	Detail   errorFallback // error text of some gateways
 	Own      dialect.Reply // server-specific fields outside OpenAI's API (own.go)
 
-	completion completion
+	completion llamaCompletion
 }
 
 // choice is one element of a message's choices.
@@ -38,18 +38,18 @@ type choice struct {
 	RoutedExperts string
 }
 
-// read parses text into m, reusing its buffers. Thousands of chunks arrive per second, nearly all
+// parse parses text into m, reusing its buffers. Thousands of chunks arrive per second, nearly all
 // with just one choice, so it makes a single pass; encoding/json takes three times as long.
-func (m *message) read(text []byte) error {
-	if err := m.walk(text); err != nil {
+func (m *message) parse(text []byte) error {
+	if err := m.parseObject(text); err != nil {
 		return fmt.Errorf("%w in %s", jsonError(err), excerpt(text))
 	}
 	return nil
 }
 
-// walk resets m and reads the members of one JSON object. gjson only says whether a text is valid, so the error message
+// parseObject resets m and reads the members of one JSON object. gjson only says whether a text is valid, so the error message
 // for invalid JSON comes from encoding/json.
-func (m *message) walk(text []byte) (err error) {
+func (m *message) parseObject(text []byte) (err error) {
 	*m = message{Choices: m.Choices[:0]}
 	if !jsondepth.OK(text) {
 		return fmt.Errorf("the JSON is nested deeper than %d levels", jsondepth.Max)
@@ -61,22 +61,22 @@ func (m *message) walk(text []byte) (err error) {
 	}
 	root := gjson.ParseBytes(text)
 	if !root.IsObject() {
-		return unexpected("", root, "an object")
+		return wrongTypeError("", root, "an object")
 	}
 	root.ForEach(func(name, value gjson.Result) bool {
-		err = m.member(name.Str, value)
+		err = m.parseMember(name.Str, value)
 		return err == nil
 	})
 	return err
 }
 
-func (m *message) member(name string, v gjson.Result) error {
+func (m *message) parseMember(name string, v gjson.Result) error {
 	if v.Type == gjson.Null {
 		return nil
 	}
 	switch name {
 	case "choices":
-		return m.choices(v)
+		return m.parseChoices(v)
 	case "object":
 		m.Object = v.Str
 	case "message":
@@ -85,11 +85,11 @@ func (m *message) member(name string, v gjson.Result) error {
 		m.Type = v.Str
 	case "usage":
 		m.Reported = v
-		return within(name, jsonfield.Unmarshal([]byte(v.Raw), &m.Usage))
+		return prefixFieldPath(name, jsonfield.Unmarshal([]byte(v.Raw), &m.Usage))
 	case "metrics":
-		return within(name, jsonfield.Unmarshal([]byte(v.Raw), &m.Metrics))
+		return prefixFieldPath(name, jsonfield.Unmarshal([]byte(v.Raw), &m.Metrics))
 	case "error":
-		return within(name, jsonfield.Unmarshal([]byte(v.Raw), &m.Error))
+		return prefixFieldPath(name, jsonfield.Unmarshal([]byte(v.Raw), &m.Error))
 	case "code":
 		return m.Code.UnmarshalJSON([]byte(v.Raw))
 	case "detail":
@@ -97,7 +97,7 @@ func (m *message) member(name string, v gjson.Result) error {
 	case "tokens":
 		m.completion.tokens = v
 	case "tokens_predicted":
-		m.completion.predicted = v.Int()
+		m.completion.outputTokens = v.Int()
 	case "stop_type":
 		m.completion.stopType = v.Str
 	default:
@@ -106,18 +106,18 @@ func (m *message) member(name string, v gjson.Result) error {
 	return nil
 }
 
-func (m *message) choices(list gjson.Result) (err error) {
+func (m *message) parseChoices(list gjson.Result) (err error) {
 	if !list.IsArray() {
-		return unexpected("choices", list, "a list")
+		return wrongTypeError("choices", list, "a list")
 	}
 	list.ForEach(func(_, v gjson.Result) bool {
 		if !v.IsObject() {
-			err = unexpected("each of choices", v, "an object")
+			err = wrongTypeError("each of choices", v, "an object")
 			return false
 		}
-		c := m.next()
+		c := m.appendChoice()
 		v.ForEach(func(name, value gjson.Result) bool {
-			err = c.member(name.Str, value)
+			err = c.parseMember(name.Str, value)
 			return err == nil
 		})
 		return err == nil
@@ -125,8 +125,8 @@ func (m *message) choices(list gjson.Result) (err error) {
 	return err
 }
 
-// next appends an empty choice, reusing an earlier message's buffer.
-func (m *message) next() *choice {
+// appendChoice appends an empty choice, reusing an earlier message's buffer.
+func (m *message) appendChoice() *choice {
 	n := len(m.Choices)
 	if n == cap(m.Choices) {
 		m.Choices = append(m.Choices, choice{})
@@ -138,12 +138,12 @@ func (m *message) next() *choice {
 	return c
 }
 
-func (c *choice) member(name string, v gjson.Result) (err error) {
+func (c *choice) parseMember(name string, v gjson.Result) (err error) {
 	switch name {
 	case "index":
 		c.Index = v.Int()
 	case "token_ids":
-		return c.ids(v)
+		return c.parseIDs(v)
 	case "text":
 		c.HasText = c.HasText || v.Str != ""
 	case "delta", "message": // chat API
@@ -157,16 +157,16 @@ func (c *choice) member(name string, v gjson.Result) (err error) {
 	return nil
 }
 
-func (c *choice) ids(list gjson.Result) (err error) {
+func (c *choice) parseIDs(list gjson.Result) (err error) {
 	if list.Type == gjson.Null {
 		return nil
 	}
 	if !list.IsArray() {
-		return unexpected("choices.token_ids", list, "a list")
+		return wrongTypeError("choices.token_ids", list, "a list")
 	}
 	list.ForEach(func(_, v gjson.Result) bool {
 		if v.Type != gjson.Number || v.Num != math.Trunc(v.Num) || math.Abs(v.Num) > math.MaxInt32 {
-			err = unexpected("each of choices.token_ids", v, "a whole number below 2^31")
+			err = wrongTypeError("each of choices.token_ids", v, "a whole number below 2^31")
 			return false
 		}
 		c.TokenIDs = append(c.TokenIDs, int32(v.Num))

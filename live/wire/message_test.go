@@ -15,12 +15,12 @@ func FuzzMessage(f *testing.F) {
 	f.Add([]byte(`{"choices":[],"sglext":{"routed_experts":"AQAAAA=="},"timings":{"cache_n":1,"prompt_n":2,"predicted_n":3}}`))
 	f.Fuzz(func(t *testing.T, text []byte) {
 		var m message
-		if m.read(text) != nil {
+		if m.parse(text) != nil {
 			return
 		}
 		a := &Answer{Status: 200}
 		before := len(a.IDs)
-		if failure := a.take(&m, 1); failure != nil && failure.Kind == "" {
+		if failure := a.addMessage(&m, 1); failure != nil && failure.Kind == "" {
 			t.Fatal("failure without a kind")
 		}
 		if a.Tokens() < 0 && a.Usage == nil || len(a.IDs) < before {
@@ -38,14 +38,14 @@ func TestImpossibleServerValuesAreDropped(t *testing.T) {
 		`{"usage":{"prompt_tokens":10,"prompt_tokens_details":{}},"metrics":{"queue_time_ms":-2,"generation_time_ms":-1}}`:                "0 false, 0 tokens, no times",
 	} {
 		var m message
-		if err := m.read([]byte(text)); err != nil {
+		if err := m.parse([]byte(text)); err != nil {
 			t.Fatal(err)
 		}
 		a := &Answer{Status: 200}
-		if f := a.take(&m, 1); f != nil {
+		if f := a.addMessage(&m, 1); f != nil {
 			t.Fatal(f)
 		}
-		a.Times = a.Times.plausible(100)
+		a.Times = a.Times.dropImplausible(100)
 		cached, known := a.Usage.Cached()
 		got := fmt.Sprintf("%d %v, %d tokens, no times", cached, known, a.Tokens())
 		if a.Times != nil {
@@ -64,14 +64,14 @@ func TestErrorsNameJSONTypes(t *testing.T) {
 		`{"usage":{"prompt_tokens":99999999999}}`: `usage.prompt_tokens must be a whole number below 2^31, but is a JSON number 99999999999 in "{\"usage\":{\"prompt_tokens\":99999999999}}"`,
 		`{"usage":`: `unexpected end of JSON input in "{\"usage\":"`,
 	} {
-		if err := new(message).read([]byte(text)); err == nil || err.Error() != want {
+		if err := new(message).parse([]byte(text)); err == nil || err.Error() != want {
 			t.Errorf("%s: %v, want %s", text, err, want)
 		}
 	}
 }
 
 func TestDeepNestingFailsOneAnswerOnly(t *testing.T) {
-	if err := new(message).read([]byte(`{"a":` + strings.Repeat("[", 16<<20))); err == nil {
+	if err := new(message).parse([]byte(`{"a":` + strings.Repeat("[", 16<<20))); err == nil {
 		t.Error("no error")
 	}
 }
@@ -79,7 +79,7 @@ func TestDeepNestingFailsOneAnswerOnly(t *testing.T) {
 // A server may send "token_ids": null instead of omitting the field.
 func TestNullTokenIDsMeanNone(t *testing.T) {
 	var m message
-	err := m.read([]byte(`{"choices":[{"text":"a","token_ids":null}]}`))
+	err := m.parse([]byte(`{"choices":[{"text":"a","token_ids":null}]}`))
 	if err != nil || len(m.Choices[0].TokenIDs) != 0 || !m.Choices[0].HasText {
 		t.Errorf("choices %+v, %v; want text without ids", m.Choices, err)
 	}
@@ -101,10 +101,10 @@ func TestStreamsWithoutChoicesAreRead(t *testing.T) {
 		a, got := &Answer{Status: 200}, ""
 		for i, text := range events {
 			var m message
-			if err := m.read([]byte(text)); err != nil {
+			if err := m.parse([]byte(text)); err != nil {
 				t.Fatal(err)
 			}
-			if f := a.take(&m, float64(i)); f != nil {
+			if f := a.addMessage(&m, float64(i)); f != nil {
 				got = f.Error()
 			}
 		}

@@ -11,53 +11,53 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// takeOwn adds what a message says in a server's own members: JSON fields that OpenAI's API does not have. bare is set
+// addNativeFields adds what a message says in a server's own members: JSON fields that OpenAI's API does not have. bare is set
 // if the message has no choices, and then those members hold its tokens.
-func (a *Answer) takeOwn(r *dialect.Reply, bare bool, atMs float64) *Failure {
-	a.From = r.From
-	if r.Counted {
-		if a.own == nil {
-			a.own = &usage.Tokens{}
+func (a *Answer) addNativeFields(reply *dialect.Reply, hasNoChoices bool, atMs float64) *Failure {
+	a.From = reply.From
+	if reply.Counted {
+		if a.nativeCounts == nil {
+			a.nativeCounts = &usage.Tokens{}
 		}
-		before := a.own.Output
-		*a.own = usage.Tokens{Prompt: r.Prompt, Output: r.Output, Cached: r.Cached}
-		if fresh := r.Output - max(0, before); bare && fresh > 0 { // the count is cumulative
-			if err := a.takeLast(r.OutputIDs.Raw, int(fresh), atMs); err != nil {
+		before := a.nativeCounts.Output
+		*a.nativeCounts = usage.Tokens{Prompt: reply.Prompt, Output: reply.Output, Cached: reply.Cached}
+		if newTokens := reply.Output - max(0, before); hasNoChoices && newTokens > 0 { // the count is cumulative
+			if err := a.addLastIDs(reply.OutputIDs.Raw, int(newTokens), atMs); err != nil {
 				return &Failure{Kind: metrics.BrokenStream, Status: a.Status, Detail: err.Error()}
 			}
 		}
 	}
-	if r.Finish != "" {
-		a.Finish = strings.Clone(r.Finish) // do not retain the whole message
+	if reply.Finish != "" {
+		a.Finish = strings.Clone(reply.Finish) // do not retain the whole message
 	}
-	if r.Experts != "" {
-		a.FlatExperts = r.Experts
+	if reply.Experts != "" {
+		a.FlatExperts = reply.Experts
 	}
-	if r.Drafted {
-		a.AcceptedDrafts = new(r.Accepted)
+	if reply.Drafted {
+		a.AcceptedDrafts = new(reply.Accepted)
 	}
-	if r.Timed {
+	if reply.Timed {
 		a.Times = &ServerTimes{
-			QueueMs: optional.Finite(r.QueueMs), PrefillMs: optional.Finite(r.PrefillMs), DecodeMs: optional.Finite(r.DecodeMs),
+			QueueMs: optional.Finite(reply.QueueMs), PrefillMs: optional.Finite(reply.PrefillMs), DecodeMs: optional.Finite(reply.DecodeMs),
 		}
 	}
 	return nil
 }
 
-// takeLast adds a chunk with the last n ids of a JSON list, or with fewer if the list is shorter. A
+// addLastIDs adds a chunk with the last n ids of a JSON list, or with fewer if the list is shorter. A
 // stream may repeat the whole output in every chunk, so the list is read from its end.
-func (a *Answer) takeLast(list string, n int, atMs float64) error {
+func (a *Answer) addLastIDs(list string, n int, atMs float64) error {
 	list = strings.Trim(list, "[] \t\r\n")
-	from, found := len(list), 0
-	for ; found < n && from > 0; found++ {
-		from = strings.LastIndexByte(list[:from], ',')
+	comma, numIDs := len(list), 0
+	for ; numIDs < n && comma > 0; numIDs++ {
+		comma = strings.LastIndexByte(list[:comma], ',')
 	}
-	a.Repeats = a.Repeats || from > 0 // the list has older ids before the new ones
-	a.Chunks = append(a.Chunks, Chunk{atMs, int32(found)})
-	if found == 0 {
+	a.Repeats = a.Repeats || comma > 0 // the list has older ids before the new ones
+	a.Chunks = append(a.Chunks, Chunk{atMs, int32(numIDs)})
+	if numIDs == 0 {
 		return nil
 	}
-	for text := range strings.SplitSeq(list[from+1:], ",") {
+	for text := range strings.SplitSeq(list[comma+1:], ",") {
 		id, err := strconv.ParseInt(strings.TrimSpace(text), 10, 32)
 		if err != nil {
 			return fmt.Errorf("%w: output_ids must hold whole numbers below 2^31, but holds %s", errMalformed, excerpt([]byte(text)))
@@ -70,10 +70,10 @@ func (a *Answer) takeLast(list string, n int, atMs float64) error {
 // completeUsage fills in the counts that only the server's own members have.
 func (a *Answer) completeUsage() {
 	switch {
-	case a.own == nil:
-	case a.Usage == nil && a.own.Prompt >= 0 && a.own.Output >= 0:
-		a.Usage = usageOf(*a.own)
+	case a.nativeCounts == nil:
+	case a.Usage == nil && a.nativeCounts.Prompt >= 0 && a.nativeCounts.Output >= 0:
+		a.Usage = usageOf(*a.nativeCounts)
 	case a.Usage != nil && a.Usage.Details == nil:
-		a.Usage.Details = usageOf(*a.own).Details
+		a.Usage.Details = usageOf(*a.nativeCounts).Details
 	}
 }

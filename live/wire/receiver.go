@@ -13,33 +13,33 @@ import (
 	"github.com/reprise-sim/reprise/sse"
 )
 
-// receiver reads one response.
-type receiver struct {
+// responseReader reads one response.
+type responseReader struct {
 	answer  *Answer
 	request *Request
 	now     func() float64
 	chunk   message // most recent message
-	done    bool    // [DONE] was received
+	sawDone bool    // [DONE] was received
 }
 
 // errMalformed marks a response that cannot be parsed.
 var errMalformed = errors.New("the response makes no sense")
 
 // receive reads a response into the answer, as a stream or whole by its Content-Type, and returns its failure or nil.
-func (r *receiver) receive(ctx context.Context, response *http.Response) *Failure {
+func (r *responseReader) receive(ctx context.Context, response *http.Response) *Failure {
 	r.answer.Status = response.StatusCode
 	if response.StatusCode != http.StatusOK {
-		return refusal(ctx, response)
+		return responseFailure(ctx, response)
 	}
-	read := r.whole
+	read := r.readNonStreaming
 	if kind, _, err := mime.ParseMediaType(response.Header.Get("Content-Type")); err == nil && kind == "text/event-stream" {
-		read = r.stream
+		read = r.readStream
 	}
-	return r.end(ctx, read(response.Body))
+	return r.finalFailure(ctx, read(response.Body))
 }
 
-// stream reads events until [DONE] or EOF.
-func (r *receiver) stream(body io.Reader) error {
+// readStream reads events until [DONE] or EOF.
+func (r *responseReader) readStream(body io.Reader) error {
 	events := sse.NewReader(body, sse.MaxEvent)
 	for {
 		text, err := events.Next()
@@ -50,34 +50,34 @@ func (r *receiver) stream(body io.Reader) error {
 			return err
 		}
 		if string(text) == "[DONE]" {
-			r.done = true
+			r.sawDone = true
 			return nil
 		}
-		if err := r.message(text); err != nil {
+		if err := r.handleMessage(text); err != nil {
 			return err
 		}
 	}
 }
 
-// whole reads a non-streaming response.
-func (r *receiver) whole(body io.Reader) error {
+// readNonStreaming reads a non-streaming response.
+func (r *responseReader) readNonStreaming(body io.Reader) error {
 	text, err := io.ReadAll(io.LimitReader(body, sse.MaxEvent))
 	if err != nil {
 		return err
 	}
-	return r.message(text)
+	return r.handleMessage(text)
 }
 
-// message handles one JSON object.
-func (r *receiver) message(text []byte) error {
-	at, before := r.now(), len(r.answer.Chunks)
-	if err := cmp.Or(r.chunk.read(text), r.chunk.addCompletion(len(r.answer.IDs))); err != nil {
+// handleMessage handles one JSON object.
+func (r *responseReader) handleMessage(text []byte) error {
+	atMs, chunksBefore := r.now(), len(r.answer.Chunks)
+	if err := cmp.Or(r.chunk.parse(text), r.chunk.addCompletion(len(r.answer.IDs))); err != nil {
 		return fmt.Errorf("%w: %w", errMalformed, err)
 	}
-	if f := r.answer.take(&r.chunk, at); f != nil {
+	if f := r.answer.addMessage(&r.chunk, atMs); f != nil {
 		return f
 	}
-	if len(r.answer.Chunks) == before {
+	if len(r.answer.Chunks) == chunksBefore {
 		return nil
 	}
 	n := max(int32(len(r.answer.IDs)), int32(len(r.answer.Chunks))) // without ids, a chunk counts as one token
@@ -85,7 +85,7 @@ func (r *receiver) message(text []byte) error {
 		return &Failure{Kind: metrics.BrokenStream, Status: r.answer.Status, Detail: fmt.Sprintf("the output goes on after %d tokens, %d were asked for", n, asked)}
 	}
 	if r.request.Tokens != nil {
-		r.request.Tokens(n, at)
+		r.request.Tokens(n, atMs)
 	}
 	return nil
 }
@@ -94,8 +94,8 @@ func (r *receiver) message(text []byte) error {
 // might never end.
 const runawaySlack = 1000
 
-// end returns the response's failure, if any. err is the error that stopped reading.
-func (r *receiver) end(ctx context.Context, err error) *Failure {
+// finalFailure returns the response's failure, if any. err is the error that stopped reading.
+func (r *responseReader) finalFailure(ctx context.Context, err error) *Failure {
 	a := r.answer
 	var f *Failure
 	switch {

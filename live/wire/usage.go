@@ -40,9 +40,9 @@ type ServerTimes struct {
 	TokensPerS *float64 `json:"tokens_per_second,omitempty"`
 }
 
-// plausible drops negative server times. It returns nil if none remain, or if their sum exceeds the
+// dropImplausible drops negative server times. It returns nil if none remain, or if their sum exceeds the
 // client's duration by more than clock drift explains.
-func (t *ServerTimes) plausible(tookMs float64) *ServerTimes {
+func (t *ServerTimes) dropImplausible(tookMs float64) *ServerTimes {
 	if t == nil {
 		return nil
 	}

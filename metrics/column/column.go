@@ -8,28 +8,28 @@ const PageLen = 1 << 16
 // Column is a multiset of samples. Samples must not be NaN. A column is unusable after an error. A
 // column is not safe for concurrent use, nor are different columns of one Spill.
 type Column struct {
-	spill    *Spill
-	values   []float64 // in-memory samples
-	runs     []run     // their weights
-	pages    []page    // spilled samples
-	weight   int64
-	min, max float64
+	spill       *Spill
+	values      []float64     // in-memory samples
+	runs        []weightRun   // their weights
+	pages       []spilledPage // spilled samples
+	totalWeight int64
+	min, max    float64
 }
 
-// run is the weight of n consecutive samples.
-type run struct{ n, weight int64 }
+// weightRun is the weight of n consecutive samples.
+type weightRun struct{ n, weight int64 }
 
-// page locates PageLen samples in the file, followed by their runs.
-type page struct {
-	offset int64
-	runs   int
+// spilledPage locates PageLen samples in the file, followed by their runs.
+type spilledPage struct {
+	offset  int64
+	numRuns int
 }
 
 // New returns an empty column.
 func New(s *Spill) *Column { return &Column{spill: s} }
 
 // Len returns the total weight of the samples.
-func (c *Column) Len() int64 { return c.weight }
+func (c *Column) Len() int64 { return c.totalWeight }
 
 // Min returns the smallest sample of a column that is not empty.
 func (c *Column) Min() float64 { return c.min }
@@ -39,13 +39,13 @@ func (c *Column) Max() float64 { return c.max }
 
 // Add adds a sample.
 func (c *Column) Add(v float64) error {
-	if c.weight == 0 {
+	if c.totalWeight == 0 {
 		c.min, c.max = v, v
 	}
 	c.min, c.max = min(c.min, v), max(c.max, v)
 	c.reserve(1)
 	c.values = append(c.values, v)
-	return c.weigh(1, 1)
+	return c.recordWeight(1, 1)
 }
 
 // AddEqual adds samples that count weight times each, weight > 0.
@@ -54,7 +54,7 @@ func (c *Column) AddEqual(values []float64, weight int64) error {
 		return nil
 	}
 	lo, hi := c.min, c.max
-	if c.weight == 0 {
+	if c.totalWeight == 0 {
 		lo, hi = values[0], values[0]
 	}
 	for _, v := range values {
@@ -67,7 +67,7 @@ func (c *Column) AddEqual(values []float64, weight int64) error {
 		n := min(len(values), c.spill.pageLen-len(c.values))
 		c.reserve(n)
 		c.values = append(c.values, values[:n]...)
-		if err := c.weigh(n, weight); err != nil {
+		if err := c.recordWeight(n, weight); err != nil {
 			return err
 		}
 		values = values[n:]
@@ -82,25 +82,25 @@ func (c *Column) reserve(n int) {
 	}
 }
 
-// weigh records the weight of the last n values and moves the page to the file if it is full.
-func (c *Column) weigh(n int, weight int64) error {
-	c.weight += int64(n) * weight
+// recordWeight records the weight of the last n values and moves the page to the file if it is full.
+func (c *Column) recordWeight(n int, weight int64) error {
+	c.totalWeight += int64(n) * weight
 	if last := len(c.runs) - 1; last >= 0 && c.runs[last].weight == weight {
 		c.runs[last].n += int64(n)
 	} else {
-		c.runs = append(c.runs, run{int64(n), weight})
+		c.runs = append(c.runs, weightRun{int64(n), weight})
 	}
 	if len(c.values) < c.spill.pageLen {
 		return nil
 	}
-	at, err := write(c.spill, c.values)
+	offset, err := writeItems(c.spill, c.values)
 	if err != nil {
 		return err
 	}
-	if _, err := write(c.spill, c.runs); err != nil {
+	if _, err := writeItems(c.spill, c.runs); err != nil {
 		return err
 	}
-	c.pages = append(c.pages, page{at, len(c.runs)})
+	c.pages = append(c.pages, spilledPage{offset, len(c.runs)})
 	c.values, c.runs = c.values[:0], c.runs[:0]
 	return nil
 }
@@ -108,25 +108,25 @@ func (c *Column) weigh(n int, weight int64) error {
 // Values calls visit for all samples, in the order in which they were added, in
 // pieces of equal weight. visit must not keep or change them.
 func (c *Column) Values(visit func(values []float64, weight int64)) error {
-	return c.each(new(buffer), visit)
+	return c.visitValues(new(pageBuffer), visit)
 }
 
-// buffer holds a page read from the file.
-type buffer struct {
+// pageBuffer holds a page read from the file.
+type pageBuffer struct {
 	values []float64
-	runs   []run
+	runs   []weightRun
 }
 
-// each is like Values but reuses b, which grows on demand.
-func (c *Column) each(b *buffer, visit func(values []float64, weight int64)) error {
+// visitValues is like Values but reuses b, which grows on demand.
+func (c *Column) visitValues(b *pageBuffer, visit func(values []float64, weight int64)) error {
 	for _, p := range c.pages {
 		n := c.spill.pageLen
 		b.values = slices.Grow(b.values[:0], n)[:n]
-		b.runs = slices.Grow(b.runs[:0], p.runs)[:p.runs]
-		if err := read(c.spill, p.offset, b.values); err != nil {
+		b.runs = slices.Grow(b.runs[:0], p.numRuns)[:p.numRuns]
+		if err := readItems(c.spill, p.offset, b.values); err != nil {
 			return err
 		}
-		if err := read(c.spill, p.offset+8*int64(n), b.runs); err != nil {
+		if err := readItems(c.spill, p.offset+8*int64(n), b.runs); err != nil {
 			return err
 		}
 		visitRuns(b.values, b.runs, visit)
@@ -135,7 +135,7 @@ func (c *Column) each(b *buffer, visit func(values []float64, weight int64)) err
 	return nil
 }
 
-func visitRuns(values []float64, runs []run, visit func(values []float64, weight int64)) {
+func visitRuns(values []float64, runs []weightRun, visit func(values []float64, weight int64)) {
 	for _, r := range runs {
 		visit(values[:r.n], r.weight)
 		values = values[r.n:]

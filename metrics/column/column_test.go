@@ -64,7 +64,7 @@ func TestRanksMatchSortedSamples(t *testing.T) {
 		got, err := AtRanks(ranks, columns...)
 		must(rt, err)
 		for i, r := range ranks {
-			if key(got[i]) != key(all[r]) {
+			if sortKey(got[i]) != sortKey(all[r]) {
 				rt.Fatalf("rank %d of %d is %v, want %v", r, len(all), got[i], all[r])
 			}
 		}
@@ -80,7 +80,7 @@ func TestRanksAtTheEdgesOfTheKeys(t *testing.T) {
 		}
 		got, err := AtRanks([]int64{0, 5}, c)
 		must(t, err)
-		if key(got[0]) != key(pair[0]) || key(got[1]) != key(pair[1]) {
+		if sortKey(got[0]) != sortKey(pair[0]) || sortKey(got[1]) != sortKey(pair[1]) {
 			t.Errorf("got %v, want %v", got, pair)
 		}
 	}
@@ -88,9 +88,9 @@ func TestRanksAtTheEdgesOfTheKeys(t *testing.T) {
 
 func byKey(a, b float64) int {
 	switch {
-	case key(a) < key(b):
+	case sortKey(a) < sortKey(b):
 		return -1
-	case key(a) > key(b):
+	case sortKey(a) > sortKey(b):
 		return 1
 	}
 	return 0
@@ -99,10 +99,10 @@ func byKey(a, b float64) int {
 func TestKeysKeepTheOrderOfFloats(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		a, b := sampleGen().Draw(rt, "a"), sampleGen().Draw(rt, "b")
-		if a < b != (key(a) < key(b)) && a != b {
+		if a < b != (sortKey(a) < sortKey(b)) && a != b {
 			rt.Fatalf("%v and %v", a, b)
 		}
-		if back := value(key(a)); math.Float64bits(back) != math.Float64bits(a) {
+		if back := valueOfKey(sortKey(a)); math.Float64bits(back) != math.Float64bits(a) {
 			rt.Fatalf("%v came back as %v", a, back)
 		}
 	})

@@ -14,110 +14,110 @@ import (
 // gathers and sorts only the bins that hold a wanted rank. A bin too full to be gathered is counted
 // again, more finely, in that same pass. So memory is bounded whatever the samples are.
 func AtRanks(ranks []int64, columns ...*Column) ([]float64, error) {
-	s := selection{columns: columns, out: make([]float64, len(ranks))}
-	all := interval{lo: math.MaxUint64}
-	samples := 0
+	s := radixSelection{columns: columns, results: make([]float64, len(ranks))}
+	fullRange := keyInterval{lo: math.MaxUint64}
+	numSamples := 0
 	for _, c := range columns {
-		s.room = int64(c.spill.pageLen)
-		samples += len(c.pages)*c.spill.pageLen + len(c.values)
-		if c.weight > 0 {
-			all.lo, all.hi = min(all.lo, key(c.min)), max(all.hi, key(c.max))
+		s.maxGathered = int64(c.spill.pageLen)
+		numSamples += len(c.pages)*c.spill.pageLen + len(c.values)
+		if c.totalWeight > 0 {
+			fullRange.lo, fullRange.hi = min(fullRange.lo, sortKey(c.min)), max(fullRange.hi, sortKey(c.max))
 		}
 	}
-	s.bits = min(max(bits.Len(uint(samples))-3, minBinBits), binBits)
+	s.bitsPerPass = min(max(bits.Len(uint(numSamples))-3, minBinBits), maxBinBits)
 	for i, r := range ranks {
-		all.wanted = append(all.wanted, wanted{r, i})
+		fullRange.queries = append(fullRange.queries, rankQuery{r, i})
 	}
-	slices.SortFunc(all.wanted, func(a, b wanted) int { return cmp.Compare(a.rank, b.rank) })
-	for open := s.plan(nil, all, false); len(open) > 0; open = s.narrow(open) {
-		if err := s.scan(open); err != nil {
+	slices.SortFunc(fullRange.queries, func(a, b rankQuery) int { return cmp.Compare(a.rank, b.rank) })
+	for pending := s.scheduleInterval(nil, fullRange, false); len(pending) > 0; pending = s.narrow(pending) {
+		if err := s.scan(pending); err != nil {
 			return nil, err
 		}
 	}
-	return s.out, nil
+	return s.results, nil
 }
 
-// One counting pass decides up to binBits bits of a key; few samples get fewer bins. Later passes
+// One counting pass decides up to maxBinBits bits of a key; few samples get fewer bins. Later passes
 // count several intervals at once.
 const (
 	minBinBits   = 6
-	binBits      = 14
+	maxBinBits   = 14
 	laterBinBits = 11
 )
 
-// selection is one call of AtRanks.
-type selection struct {
-	columns []*Column
-	out     []float64
-	room    int64 // maximum samples gathered at once
-	buffer  buffer
-	bits    int // key bits resolved per counting pass
+// radixSelection is one call of AtRanks.
+type radixSelection struct {
+	columns     []*Column
+	results     []float64
+	maxGathered int64 // maximum samples gathered at once
+	buffer      pageBuffer
+	bitsPerPass int // key bits resolved per counting pass
 }
 
-// interval is an inclusive range of keys and the ranks to be found in it, ascending, counted from
+// keyInterval is an inclusive range of keys and the ranks to be found in it, ascending, counted from
 // the interval's smallest sample.
-type interval struct {
-	lo, hi uint64
-	wanted []wanted
+type keyInterval struct {
+	lo, hi  uint64
+	queries []rankQuery
 
 	// A pass counts its samples in bins of 1<<shift keys. Without bins, it gathers them.
-	bins  []bin
-	shift uint8
-	found []sample
+	bins    []bin
+	shift   uint8
+	samples []weightedSample
 }
 
-// wanted is a rank and the index of its result.
-type wanted struct {
-	rank int64
-	out  int
+// rankQuery is a rank and the index of its result.
+type rankQuery struct {
+	rank        int64
+	resultIndex int
 }
 
 // bin counts the samples of a range of keys.
 type bin struct{ samples, weight int64 }
 
-// plan adds an interval to those of the next pass, unless its ranks are resolved without one.
-func (s *selection) plan(open []interval, iv interval, gathers bool) []interval {
-	if iv.lo == iv.hi || len(iv.wanted) == 0 {
-		for _, w := range iv.wanted {
-			s.out[w.out] = value(iv.lo)
+// scheduleInterval adds an interval to those of the next pass, unless its ranks are resolved without one.
+func (s *radixSelection) scheduleInterval(pending []keyInterval, iv keyInterval, gathers bool) []keyInterval {
+	if iv.lo == iv.hi || len(iv.queries) == 0 {
+		for _, query := range iv.queries {
+			s.results[query.resultIndex] = valueOfKey(iv.lo)
 		}
-		return open
+		return pending
 	}
 	if !gathers {
-		iv.shift = uint8(max(0, bits.Len64(iv.hi-iv.lo)-s.bits))
+		iv.shift = uint8(max(0, bits.Len64(iv.hi-iv.lo)-s.bitsPerPass))
 		iv.bins = make([]bin, (iv.hi-iv.lo)>>iv.shift+1)
 	}
-	return append(open, iv)
+	return append(pending, iv)
 }
 
 // scan makes one pass over all samples for ascending intervals. Consecutive samples mostly lie in the
 // same interval, or between the same two.
-func (s *selection) scan(open []interval) error {
-	return s.each(func(values []float64, weight int64) {
+func (s *radixSelection) scan(pending []keyInterval) error {
+	return s.visitValues(func(values []float64, weight int64) {
 		for len(values) > 0 {
-			k, i := key(values[0]), 0
-			for i < len(open) && open[i].hi < k {
+			k, i := sortKey(values[0]), 0
+			for i < len(pending) && pending[i].hi < k {
 				i++
 			}
-			if i < len(open) && open[i].lo <= k {
-				values = values[open[i].take(values, weight):]
+			if i < len(pending) && pending[i].lo <= k {
+				values = values[pending[i].consume(values, weight):]
 				continue
 			}
 			lo, hi := uint64(0), uint64(math.MaxUint64)
 			if i > 0 {
-				lo = open[i-1].hi + 1
+				lo = pending[i-1].hi + 1
 			}
-			if i < len(open) {
-				hi = open[i].lo - 1
+			if i < len(pending) {
+				hi = pending[i].lo - 1
 			}
-			values = values[leading(values, lo, hi):]
+			values = values[countLeading(values, lo, hi):]
 		}
 	})
 }
 
-// leading counts the leading values that have keys from lo to hi, as the first has, and its sign.
+// countLeading counts the leading values that have keys from lo to hi, as the first has, and its sign.
 // The keys of one sign are a range of bit patterns, so no other key has to be computed.
-func leading(values []float64, lo, hi uint64) int {
+func countLeading(values []float64, lo, hi uint64) int {
 	if math.Signbit(values[0]) {
 		lo, hi = ^min(hi, 1<<63-1), ^lo
 	} else {
@@ -132,104 +132,104 @@ func leading(values []float64, lo, hi uint64) int {
 	return len(values)
 }
 
-// take counts or gathers leading values that lie in the interval, as the first does, and returns their number.
-func (iv *interval) take(values []float64, weight int64) (n int) {
+// consume counts or gathers leading values that lie in the interval, as the first does, and returns their number.
+func (iv *keyInterval) consume(values []float64, weight int64) (n int) {
 	if iv.bins == nil {
-		n = leading(values, iv.lo, iv.hi)
+		n = countLeading(values, iv.lo, iv.hi)
 		for _, v := range values[:n] {
-			iv.found = append(iv.found, sample{v, weight})
+			iv.samples = append(iv.samples, weightedSample{v, weight})
 		}
 		return n
 	}
 	bins := iv.bins
-	first := iv.lo
+	firstKey := iv.lo
 	span := iv.hi - iv.lo
 	shift := iv.shift % 64
-	for n < len(values) && key(values[n])-first <= span {
-		i, same := (key(values[n])-first)>>shift, 1
-		if n+3 < len(values) && (key(values[n+3])-first)>>shift == i { // probably a run, which is faster to count at once
-			lo, hi := iv.keys(i)
-			same = leading(values[n:], lo, hi)
+	for n < len(values) && sortKey(values[n])-firstKey <= span {
+		i, numInBin := (sortKey(values[n])-firstKey)>>shift, 1
+		if n+3 < len(values) && (sortKey(values[n+3])-firstKey)>>shift == i { // probably a run, which is faster to count at once
+			lo, hi := iv.binKeys(i)
+			numInBin = countLeading(values[n:], lo, hi)
 		}
-		bins[i].samples += int64(same)
-		bins[i].weight += int64(same) * weight
-		n += same
+		bins[i].samples += int64(numInBin)
+		bins[i].weight += int64(numInBin) * weight
+		n += numInBin
 	}
 	return n
 }
 
-// keys returns the first and last key of a bin.
-func (iv *interval) keys(bin uint64) (lo, hi uint64) {
+// binKeys returns the first and last key of a bin.
+func (iv *keyInterval) binKeys(bin uint64) (lo, hi uint64) {
 	return iv.lo + bin<<iv.shift, iv.lo + min(iv.hi-iv.lo, (bin+1)<<iv.shift-1)
 }
 
 // narrow resolves the ranks of the intervals that a pass has gathered. It returns the bins of the others
-// that hold wanted ranks. Together, those to be gathered hold at most s.room samples.
-func (s *selection) narrow(scanned []interval) (open []interval) {
-	room := s.room
-	s.bits = min(s.bits, laterBinBits)
+// that hold wanted ranks. Together, those to be gathered hold at most s.maxGathered samples.
+func (s *radixSelection) narrow(scanned []keyInterval) (pending []keyInterval) {
+	room := s.maxGathered
+	s.bitsPerPass = min(s.bitsPerPass, laterBinBits)
 	for _, iv := range scanned {
 		if iv.bins == nil {
-			s.pick(iv.found, iv.wanted)
+			s.resolveRanks(iv.samples, iv.queries)
 		}
-		below, left := int64(0), iv.wanted
+		weightBelow, remaining := int64(0), iv.queries
 		for i, b := range iv.bins {
-			var in []wanted
-			for ; len(left) > 0 && left[0].rank < below+b.weight; left = left[1:] {
-				in = append(in, wanted{left[0].rank - below, left[0].out})
+			var inBin []rankQuery
+			for ; len(remaining) > 0 && remaining[0].rank < weightBelow+b.weight; remaining = remaining[1:] {
+				inBin = append(inBin, rankQuery{remaining[0].rank - weightBelow, remaining[0].resultIndex})
 			}
-			below += b.weight
-			if in == nil {
+			weightBelow += b.weight
+			if inBin == nil {
 				continue
 			}
-			sub := interval{wanted: in}
-			sub.lo, sub.hi = iv.keys(uint64(i))
-			gathers := iv.shift > 0 && b.samples <= min(room, s.room/8)
+			sub := keyInterval{queries: inBin}
+			sub.lo, sub.hi = iv.binKeys(uint64(i))
+			gathers := iv.shift > 0 && b.samples <= min(room, s.maxGathered/8)
 			if gathers {
-				room, sub.found = room-b.samples, make([]sample, 0, b.samples)
+				room, sub.samples = room-b.samples, make([]weightedSample, 0, b.samples)
 			}
-			open = s.plan(open, sub, gathers)
+			pending = s.scheduleInterval(pending, sub, gathers)
 		}
 	}
-	return open
+	return pending
 }
 
-// sample is a value that counts weight times.
-type sample struct {
+// weightedSample is a value that counts weight times.
+type weightedSample struct {
 	value  float64
 	weight int64
 }
 
-// pick resolves the ranks of an interval from all its samples.
-func (s *selection) pick(found []sample, left []wanted) {
-	slices.SortFunc(found, func(a, b sample) int { return cmp.Compare(key(a.value), key(b.value)) })
-	below := int64(0)
-	for _, f := range found {
-		for len(left) > 0 && left[0].rank < below+f.weight {
-			s.out[left[0].out] = f.value
-			left = left[1:]
+// resolveRanks resolves the ranks of an interval from all its samples.
+func (s *radixSelection) resolveRanks(samples []weightedSample, queries []rankQuery) {
+	slices.SortFunc(samples, func(a, b weightedSample) int { return cmp.Compare(sortKey(a.value), sortKey(b.value)) })
+	weightBelow := int64(0)
+	for _, sample := range samples {
+		for len(queries) > 0 && queries[0].rank < weightBelow+sample.weight {
+			s.results[queries[0].resultIndex] = sample.value
+			queries = queries[1:]
 		}
-		below += f.weight
+		weightBelow += sample.weight
 	}
 }
 
-// each calls visit for the samples of all columns.
-func (s *selection) each(visit func(values []float64, weight int64)) error {
+// visitValues calls visit for the samples of all columns.
+func (s *radixSelection) visitValues(visit func(values []float64, weight int64)) error {
 	for _, c := range s.columns {
-		if err := c.each(&s.buffer, visit); err != nil {
+		if err := c.visitValues(&s.buffer, visit); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// key maps floats to integers, preserving order.
-func key(v float64) uint64 {
+// sortKey maps floats to integers, preserving order.
+func sortKey(v float64) uint64 {
 	b := math.Float64bits(v)
 	return b ^ (uint64(int64(b)>>63) | 1<<63)
 }
 
-// value returns the float of a key.
-func value(k uint64) float64 {
+// valueOfKey returns the float of a key.
+func valueOfKey(k uint64) float64 {
 	return math.Float64frombits(k ^ (uint64(int64(^k)>>63) | 1<<63))
 }

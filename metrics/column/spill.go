@@ -15,11 +15,11 @@ var ErrStorage = errors.New("resource limited: samples could not be kept in a te
 // and unlinked at once, so it disappears however the process ends. A Spill is not safe for
 // concurrent use.
 type Spill struct {
-	dir     string
-	file    *os.File
-	name    string // set if the system cannot unlink an open file
-	size    int64
-	pageLen int // PageLen, except in tests
+	dir          string
+	file         *os.File
+	pathToRemove string // set if the system cannot unlink an open file
+	size         int64
+	pageLen      int // PageLen, except in tests
 }
 
 // NewSpill returns a spill whose file goes in dir, or in the default temporary folder if dir is "".
@@ -31,15 +31,15 @@ func (s *Spill) Close() error {
 		return nil
 	}
 	err := s.file.Close()
-	if s.name != "" {
-		err = errors.Join(err, os.Remove(s.name))
+	if s.pathToRemove != "" {
+		err = errors.Join(err, os.Remove(s.pathToRemove))
 	}
 	s.file = nil
 	return err
 }
 
-// write appends items to the file and returns their offset.
-func write[T float64 | run](s *Spill, items []T) (offset int64, err error) {
+// writeItems appends items to the file and returns their offset.
+func writeItems[T float64 | weightRun](s *Spill, items []T) (offset int64, err error) {
 	if s.file == nil {
 		err = s.open()
 	}
@@ -55,8 +55,8 @@ func write[T float64 | run](s *Spill, items []T) (offset int64, err error) {
 	return offset, nil
 }
 
-// read fills items from the file at offset.
-func read[T float64 | run](s *Spill, offset int64, items []T) error {
+// readItems fills items from the file at offset.
+func readItems[T float64 | weightRun](s *Spill, offset int64, items []T) error {
 	if _, err := s.file.ReadAt(rawBytes(items), offset); err != nil {
 		return usererr.New("%w, because it cannot be read back (%w)", ErrStorage, err)
 	}
@@ -70,7 +70,7 @@ func (s *Spill) open() error {
 		return err
 	}
 	if os.Remove(f.Name()) != nil {
-		s.name = f.Name()
+		s.pathToRemove = f.Name()
 	}
 	s.file = f
 	return nil
@@ -78,6 +78,6 @@ func (s *Spill) open() error {
 
 // rawBytes returns the raw bytes of a non-empty slice. Only this process reads the file, so byte
 // order does not matter.
-func rawBytes[T float64 | run](items []T) []byte {
+func rawBytes[T float64 | weightRun](items []T) []byte {
 	return unsafe.Slice((*byte)(unsafe.Pointer(&items[0])), len(items)*int(unsafe.Sizeof(items[0])))
 }

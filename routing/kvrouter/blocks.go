@@ -12,117 +12,117 @@ import (
 //
 // An account counts a block once, however many of its requests share it. A run leaves the tree with its last holder.
 type blockTree struct {
-	children map[edge]*run
-	spare    []*run
+	children  map[childKey]*blockNode
+	freeNodes []*blockNode
 }
 
-// edge leads from a run, nil for the root, to the child that begins with a word.
-type edge struct {
-	parent *run
-	word   uint64
+// childKey leads from a run, nil for the root, to the child that begins with a word.
+type childKey struct {
+	parent    *blockNode
+	firstHash uint64
 }
 
-// run is a node: consecutive blocks that the same requests hold.
-type run struct {
-	parent  *run
+// blockNode is a node: consecutive blocks that the same requests hold.
+type blockNode struct {
+	parent  *blockNode
 	lo, hi  int // it covers blocks [lo, hi) of the prompts
-	words   token.Packed
+	hashes  token.Packed
 	holders []holder
 }
 
 // holder counts the requests of one account whose prompts contain a run.
 type holder struct {
-	account  *rankLoad
-	requests int32
+	load        *rankLoad
+	numRequests int32
 }
 
-func newBlockTree() blockTree { return blockTree{children: map[edge]*run{}} }
+func newBlockTree() blockTree { return blockTree{children: map[childKey]*blockNode{}} }
 
 // child returns the child of parent in which a prompt continues at the given block, or nil, and the first block that
 // does not match that child.
-func (t *blockTree) child(parent *run, words token.Packed, block int) (r *run, end int) {
-	r = t.children[edge{parent, words.At(block)}]
-	if r == nil {
+func (t *blockTree) child(parent *blockNode, hashes token.Packed, block int) (node *blockNode, end int) {
+	node = t.children[childKey{parent, hashes.At(block)}]
+	if node == nil {
 		return nil, block
 	}
-	return r, words.Mismatch(r.words, block, min(words.Len(), r.hi))
+	return node, hashes.Mismatch(node.hashes, block, min(hashes.Len(), node.hi))
 }
 
-// match sets account.shared to the number of the prompt's leading blocks that the account holds, unless it holds none.
-func (t *blockTree) match(words token.Packed) {
-	var at *run
-	for depth := 0; depth < words.Len(); {
-		at, depth = t.child(at, words, depth)
-		if at == nil {
+// countSharedBlocks sets account.shared to the number of the prompt's leading blocks that the account holds, unless it holds none.
+func (t *blockTree) countSharedBlocks(hashes token.Packed) {
+	var node *blockNode
+	for depth := 0; depth < hashes.Len(); {
+		node, depth = t.child(node, hashes, depth)
+		if node == nil {
 			return
 		}
-		for _, h := range at.holders {
-			h.account.shared = int64(depth)
+		for _, h := range node.holders {
+			h.load.sharedBlocks = int64(depth)
 		}
-		if depth < at.hi {
+		if depth < node.hi {
 			return
 		}
 	}
 }
 
-// hold adds a prompt to an account and returns the run in which it ends.
-func (t *blockTree) hold(words token.Packed, a *rankLoad) (at *run) {
-	for depth := 0; depth < words.Len(); depth = at.hi {
-		r, end := t.child(at, words, depth)
-		if r == nil {
-			r = t.add(at, words, depth, words.Len())
-		} else if end < r.hi {
-			r = t.split(r, end)
+// addPrompt adds a prompt to an account and returns the run in which it ends.
+func (t *blockTree) addPrompt(hashes token.Packed, load *rankLoad) (last *blockNode) {
+	for depth := 0; depth < hashes.Len(); depth = last.hi {
+		node, end := t.child(last, hashes, depth)
+		if node == nil {
+			node = t.addNode(last, hashes, depth, hashes.Len())
+		} else if end < node.hi {
+			node = t.split(node, end)
 		}
-		if i := r.holder(a); i >= 0 {
-			r.holders[i].requests++
+		if i := node.holderIndex(load); i >= 0 {
+			node.holders[i].numRequests++
 		} else {
-			r.holders = append(r.holders, holder{a, 1})
-			a.blocks += int64(r.hi - r.lo)
+			node.holders = append(node.holders, holder{load, 1})
+			load.activeBlocks += int64(node.hi - node.lo)
 		}
-		at = r
+		last = node
 	}
-	return at
+	return last
 }
 
-// release undoes the call of hold that returned r, from that run up to the root.
-func (t *blockTree) release(r *run, a *rankLoad) {
-	for ; r != nil; r = r.parent {
-		i := r.holder(a)
-		r.holders[i].requests--
-		if r.holders[i].requests > 0 {
+// removePrompt undoes the call of hold that returned node, from that run up to the root.
+func (t *blockTree) removePrompt(node *blockNode, load *rankLoad) {
+	for ; node != nil; node = node.parent {
+		i := node.holderIndex(load)
+		node.holders[i].numRequests--
+		if node.holders[i].numRequests > 0 {
 			continue
 		}
-		a.blocks -= int64(r.hi - r.lo)
-		r.holders = slices.Delete(r.holders, i, i+1)
-		if len(r.holders) == 0 {
-			delete(t.children, edge{r.parent, r.words.At(r.lo)})
-			t.spare = append(t.spare, r)
+		load.activeBlocks -= int64(node.hi - node.lo)
+		node.holders = slices.Delete(node.holders, i, i+1)
+		if len(node.holders) == 0 {
+			delete(t.children, childKey{node.parent, node.hashes.At(node.lo)})
+			t.freeNodes = append(t.freeNodes, node)
 		}
 	}
 }
 
-// add stores blocks [lo, hi) of words as a child of parent.
-func (t *blockTree) add(parent *run, words token.Packed, lo, hi int) *run {
-	r := reuse(&t.spare)
-	r.parent = parent
-	r.lo = lo
-	r.hi = hi
-	r.words = append(r.words[:0], words.Runs(lo, hi)...)
-	t.children[edge{parent, words.At(lo)}] = r
-	return r
+// addNode stores blocks [lo, hi) of words as a child of parent.
+func (t *blockTree) addNode(parent *blockNode, hashes token.Packed, lo, hi int) *blockNode {
+	node := popOrNew(&t.freeNodes)
+	node.parent = parent
+	node.lo = lo
+	node.hi = hi
+	node.hashes = append(node.hashes[:0], hashes.Runs(lo, hi)...)
+	t.children[childKey{parent, hashes.At(lo)}] = node
+	return node
 }
 
-// split moves the blocks of r before the given one into a new parent, which it returns. Requests and
-// children that refer to the end of r stay valid.
-func (t *blockTree) split(r *run, block int) *run {
-	head := t.add(r.parent, r.words, r.lo, block)
-	head.holders = append(head.holders, r.holders...)
-	r.parent, r.lo = head, block
-	t.children[edge{head, r.words.At(block)}] = r
+// split moves the blocks of node before the given one into a new parent, which it returns. Requests and
+// children that refer to the end of node stay valid.
+func (t *blockTree) split(node *blockNode, block int) *blockNode {
+	head := t.addNode(node.parent, node.hashes, node.lo, block)
+	head.holders = append(head.holders, node.holders...)
+	node.parent, node.lo = head, block
+	t.children[childKey{head, node.hashes.At(block)}] = node
 	return head
 }
 
-func (r *run) holder(a *rankLoad) int {
-	return slices.IndexFunc(r.holders, func(h holder) bool { return h.account == a })
+func (n *blockNode) holderIndex(load *rankLoad) int {
+	return slices.IndexFunc(n.holders, func(h holder) bool { return h.load == load })
 }

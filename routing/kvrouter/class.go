@@ -8,27 +8,27 @@ import (
 	"github.com/reprise-sim/reprise/routing"
 )
 
-// class is the queue of one traffic class.
-type class struct {
+// classQueue is the queue of one traffic class.
+type classQueue struct {
 	routing.Class
 	quantum   int64   // tokens that each turn adds to the deficit
 	busyAbove float64 // active prefill tokens above which a rank is busy; +Inf: the class never queues
 
-	waiting        requestHeap
-	tokens, cached int64 // prompt tokens of the waiting requests, and the cached ones among them
-	deficit        int64 // tokens that the class may still dispatch
+	waiting                    requestHeap
+	promptTokens, cachedTokens int64 // prompt tokens of the waiting requests, and the cached ones among them
+	deficit                    int64 // tokens that the class may still dispatch
 }
 
 // newClasses returns the configured classes and the default one. A class without a busy threshold of its own takes the
 // router's queue_threshold. If a class gives both tokens and a fraction of batchTokens, the lower threshold holds.
-func newClasses(s *routing.KVSettings, batchTokens int) []*class {
-	all := s.Classes()
-	if !slices.ContainsFunc(all, func(c routing.Class) bool { return c.Name == routing.DefaultClass }) {
-		all = append(slices.Clone(all), routing.Class{Name: routing.DefaultClass})
+func newClasses(s *routing.KVSettings, batchTokens int) []*classQueue {
+	configs := s.Classes()
+	if !slices.ContainsFunc(configs, func(c routing.Class) bool { return c.Name == routing.DefaultClass }) {
+		configs = append(slices.Clone(configs), routing.Class{Name: routing.DefaultClass})
 	}
-	var classes []*class
-	for _, settings := range all {
-		c := &class{Class: settings, quantum: 1, busyAbove: math.Inf(1)}
+	var classes []*classQueue
+	for _, settings := range configs {
+		c := &classQueue{Class: settings, quantum: 1, busyAbove: math.Inf(1)}
 		c.QueuePolicy = cmp.Or(c.QueuePolicy, s.QueuePolicy)
 		if c.Quantum != nil {
 			c.quantum = int64(*c.Quantum)
@@ -46,15 +46,15 @@ func newClasses(s *routing.KVSettings, batchTokens int) []*class {
 	return classes
 }
 
-// full reports whether the class's queue has reached one of its limits, which are per rank, and so rejects an arrival.
-func (c *class) full(ranks int) bool {
-	reached := func(limit *int, n int64) bool { return limit != nil && n >= int64(*limit)*int64(ranks) }
-	return reached(c.RequestLimit, int64(len(c.waiting))) || reached(c.TokenLimit, c.tokens) || reached(c.CachedTokenLimit, c.cached)
+// isFull reports whether the class's queue has reached one of its limits, which are per rank, and so rejects an arrival.
+func (c *classQueue) isFull(numRanks int) bool {
+	reached := func(limit *int, n int64) bool { return limit != nil && n >= int64(*limit)*int64(numRanks) }
+	return reached(c.RequestLimit, int64(len(c.waiting))) || reached(c.TokenLimit, c.promptTokens) || reached(c.CachedTokenLimit, c.cachedTokens)
 }
 
 // score orders requests of equal strict priority, highest first. Under fcfs (oldest first) and lcfs (newest first), a
 // priority is a head start in seconds. Under wspt (fewest uncached tokens first), it is a weight.
-func (c *class) score(priority int32, cost int64, nowMs float64) float64 {
+func (c *classQueue) score(priority int32, cost int64, nowMs float64) float64 {
 	boost := float64(max(priority, 0))
 	switch c.QueuePolicy {
 	case "lcfs":
@@ -65,8 +65,10 @@ func (c *class) score(priority int32, cost int64, nowMs float64) float64 {
 	return boost - nowMs/1000
 }
 
-// affords reports whether the deficit covers the first waiting request.
-func (c *class) affords() bool { return len(c.waiting) > 0 && c.waiting[0].cost <= c.deficit }
+// canAffordNext reports whether the deficit covers the first waiting request.
+func (c *classQueue) canAffordNext() bool {
+	return len(c.waiting) > 0 && c.waiting[0].cost <= c.deficit
+}
 
 // requestHeap is a heap of waiting requests.
 type requestHeap []*request
@@ -75,18 +77,18 @@ func (l requestHeap) Len() int { return len(l) }
 
 func (l requestHeap) Less(i, j int) bool {
 	a, b := l[i], l[j]
-	return cmp.Or(cmp.Compare(b.strict, a.strict), cmp.Compare(b.score, a.score), cmp.Compare(a.number, b.number)) < 0
+	return cmp.Or(cmp.Compare(b.strictPriority, a.strictPriority), cmp.Compare(b.score, a.score), cmp.Compare(a.arrivalOrder, b.arrivalOrder)) < 0
 }
 
 func (l requestHeap) Swap(i, j int) {
 	l[i], l[j] = l[j], l[i]
-	l[i].index, l[j].index = i, j
+	l[i].heapIndex, l[j].heapIndex = i, j
 }
 
 func (l *requestHeap) Push(q any) { *l = append(*l, q.(*request)) }
 
 func (l *requestHeap) Pop() any {
-	q := (*l)[len(*l)-1]
+	req := (*l)[len(*l)-1]
 	*l = (*l)[:len(*l)-1]
-	return q
+	return req
 }

@@ -9,70 +9,70 @@ import (
 	"github.com/reprise-sim/reprise/routing"
 )
 
-// choose picks the target of a request, whose block hashes must be in k.words, by the cost
+// chooseTarget picks the target of a request, whose block hashes must be in k.words, by the cost
 //
 //	cost = prefill_load_scale × max(prefill blocks − credit, 0) + decode blocks
 //	       + decode_active_request_weight × active requests
-func (k *router) choose(q *request, nowMs float64) (*rankLoad, string) {
-	candidates := k.candidates(q.rank)
-	least := int64(math.MaxInt64)
-	for _, a := range candidates {
-		a.shared = 0 // match sets it only where blocks are shared
-		least = min(least, a.prefillTokens(nowMs))
+func (k *router) chooseTarget(req *request, nowMs float64) (*rankLoad, string) {
+	candidates := k.candidates(req.rank)
+	minPrefillTokens := int64(math.MaxInt64)
+	for _, load := range candidates {
+		load.sharedBlocks = 0 // match sets it only where blocks are shared
+		minPrefillTokens = min(minPrefillTokens, load.prefillTokensAt(nowMs))
 	}
-	k.blocks.match(k.blockHashes)
+	k.blockTree.countSharedBlocks(k.blockHashes)
 	k.costs = k.costs[:0]
-	for _, a := range candidates {
-		t := k.terms(q, a, a.prefillTokens(nowMs), least)
+	for _, load := range candidates {
+		t := k.costTerms(req, load, load.prefillTokensAt(nowMs), minPrefillTokens)
 		cost := float64(k.PrefillLoadScale*max(t.PrefillBlocks-t.Credit, 0)) + float64(t.DecodeBlocks)
 		cost += float64(k.DecodeActiveRequestWeight * float64(t.Requests))
 		k.costs = append(k.costs, cost)
-		q.decision.Weigh(int(a.target), cost, t)
+		req.decision.Weigh(int(load.target), cost, t)
 	}
 	if k.Temperature > 0 {
-		return candidates[k.sample()], "sampled_by_cost"
+		return candidates[k.sampleByCost()], "sampled_by_cost"
 	}
-	return candidates[k.lowest()], "lowest_cost"
+	return candidates[k.lowestCostIndex()], "lowest_cost"
 }
 
-// terms returns the cost terms of a target. active is its prefill load in tokens, and least is the
+// costTerms returns the cost terms of a target. active is its prefill load in tokens, and least is the
 // minimum over all candidates.
-func (k *router) terms(q *request, a *rankLoad, active, least int64) routing.Terms {
-	size := int64(k.env.BlockSize)
-	t := routing.Terms{PrefillTokens: active, Requests: a.requests}
+func (k *router) costTerms(req *request, load *rankLoad, prefillTokens, minPrefillTokens int64) routing.Terms {
+	blockSize := int64(k.env.BlockSize)
+	terms := routing.Terms{PrefillTokens: prefillTokens, Requests: load.activeRequests}
 	if k.TrackPrefillTokens {
-		t.PrefillBlocks = float64(active+q.tokens) / float64(size)
+		terms.PrefillBlocks = float64(prefillTokens+req.promptTokens) / float64(blockSize)
 	}
 	if k.TrackActiveBlocks {
-		t.DecodeBlocks = a.blocks + q.tokens/size - a.shared // the rank's active blocks, plus the prompt's new ones
+		terms.DecodeBlocks = load.activeBlocks + req.promptTokens/blockSize - load.sharedBlocks // the rank's active blocks, plus the prompt's new ones
 	}
 	if k.OverlapScoreCredit > 0 {
-		t.Overlap = q.overlapOn(a)
+		terms.Overlap = req.overlapOn(load)
 	}
 	decay := 1.0
-	if k.OverlapScoreCreditDecay > 0 && t.Overlap > 0 { // a rank with a longer prefill backlog gets less credit
-		promptBlocks := (q.tokens + size - 1) / size
-		excess := float64(active-least) / float64(size) / float64(promptBlocks)
+	if k.OverlapScoreCreditDecay > 0 && terms.Overlap > 0 { // a rank with a longer prefill backlog gets less credit
+		promptBlocks := (req.promptTokens + blockSize - 1) / blockSize
+		excess := float64(prefillTokens-minPrefillTokens) / float64(blockSize) / float64(promptBlocks)
 		decay = 1 / (1 + float64(k.OverlapScoreCreditDecay*excess))
 	}
-	t.HostOverlap = q.hostOverlapOn(a)
-	t.Credit = float64(k.OverlapScoreCredit*decay*float64(t.Overlap)) + float64(k.HostCacheHitWeight*float64(t.HostOverlap))
-	return t
+	terms.HostOverlap = req.hostOverlapOn(load)
+	terms.Credit = float64(k.OverlapScoreCredit*decay*float64(terms.Overlap)) + float64(k.HostCacheHitWeight*float64(terms.HostOverlap))
+	return terms
 }
 
-// lowest returns the index of the lowest cost. Unless ties go to the lowest id, the n-th equal cost replaces the best
+// lowestCostIndex returns the index of the lowest cost. Unless ties go to the lowest id, the n-th equal cost replaces the best
 // with probability 1/n (reservoir sampling), so that each is equally likely.
-func (k *router) lowest() int {
+func (k *router) lowestCostIndex() int {
 	best := 0
-	ties := uint64(1)
-	draw := k.Ties != "lowest_id"
+	numTied := uint64(1)
+	randomTies := k.Ties != "lowest_id"
 	for i := 1; i < len(k.costs); i++ {
 		switch {
 		case k.costs[i] < k.costs[best]:
-			best, ties = i, 1
-		case k.costs[i] == k.costs[best] && draw:
-			ties++
-			if k.draws.below(ties) == 0 {
+			best, numTied = i, 1
+		case k.costs[i] == k.costs[best] && randomTies:
+			numTied++
+			if k.rng.below(numTied) == 0 {
 				best = i
 			}
 		}
@@ -80,8 +80,8 @@ func (k *router) lowest() int {
 	return best
 }
 
-// sample draws an index from the softmax of −cost ÷ (range of costs × temperature).
-func (k *router) sample() int {
+// sampleByCost draws an index from the softmax of −cost ÷ (range of costs × temperature).
+func (k *router) sampleByCost() int {
 	low, high := slices.Min(k.costs), slices.Max(k.costs)
 	for i, cost := range k.costs {
 		k.costs[i] = 0
@@ -89,7 +89,7 @@ func (k *router) sample() int {
 			k.costs[i] = (low - cost) / (high - low) / k.Temperature
 		}
 	}
-	uniform := float64(k.draws.next()>>11) / (1 << 53) // in [0, 1)
+	uniform := float64(k.rng.next()>>11) / (1 << 53) // in [0, 1)
 	return arrival.Softmax(k.costs, uniform)
 }
 

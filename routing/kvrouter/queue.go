@@ -8,102 +8,102 @@ import (
 	"github.com/reprise-sim/reprise/routing"
 )
 
-// queue holds requests while all ranks are busy. Its classes take turns by deficit
+// admissionQueue holds requests while all ranks are busy. Its classes take turns by deficit
 // round robin (Shreedhar and Varghese, 1996), where a request costs its uncached tokens.
-type queue struct {
-	classes []*class
-	cursor  int   // class whose turn is next
-	n       int   // waiting requests
-	pushed  int64 // requests ever queued
-	open    []int // scratch for pop: the classes that have room but too small a deficit
+type admissionQueue struct {
+	classes     []*classQueue
+	cursor      int   // class whose turn is next
+	numWaiting  int   // waiting requests
+	numPushed   int64 // requests ever queued
+	underfunded []int // scratch for pop: the classes that have room but too small a deficit
 }
 
-// ticket is a request's position in the queue.
-type ticket struct {
-	class        *class  // nil: not queued
-	index        int     // in the class's heap
-	number       int64   // order of arrival, which breaks ties
-	strict       int32   // strict priority, which goes before the score
-	score        float64 // see [class.score]
-	cost, cached int64   // uncached and cached prompt tokens, on arrival
+// queueEntry is a request's position in the queue.
+type queueEntry struct {
+	class              *classQueue // nil: not queued
+	heapIndex          int         // in the class's heap
+	arrivalOrder       int64       // order of arrival, which breaks ties
+	strictPriority     int32       // strict priority, which goes before the score
+	score              float64     // see [classQueue.score]
+	cost, cachedTokens int64       // uncached and cached prompt tokens, on arrival
 }
 
-// class returns the named class, or the default class.
-func (u *queue) class(name string) *class {
-	for _, c := range u.classes {
+// classByName returns the named class, or the default class.
+func (q *admissionQueue) classByName(name string) *classQueue {
+	for _, c := range q.classes {
 		if c.Name == name {
 			return c
 		}
 	}
-	return u.class(routing.DefaultClass)
+	return q.classByName(routing.DefaultClass)
 }
 
-func (u *queue) push(c *class, q *request, r *routing.Request, cached int64, nowMs float64) {
-	cost := max(q.tokens-cached, 1)
-	q.ticket = ticket{
-		class: c, index: len(c.waiting), number: u.pushed,
-		strict: r.StrictPriority, score: c.score(r.Priority, cost, nowMs), cost: cost, cached: cached,
+func (q *admissionQueue) push(c *classQueue, req *request, r *routing.Request, cached int64, nowMs float64) {
+	cost := max(req.promptTokens-cached, 1)
+	req.queueEntry = queueEntry{
+		class: c, heapIndex: len(c.waiting), arrivalOrder: q.numPushed,
+		strictPriority: r.StrictPriority, score: c.score(r.Priority, cost, nowMs), cost: cost, cachedTokens: cached,
 	}
-	heap.Push(&c.waiting, q)
-	c.tokens += q.tokens
-	c.cached += cached
-	u.n++
-	u.pushed++
+	heap.Push(&c.waiting, req)
+	c.promptTokens += req.promptTokens
+	c.cachedTokens += cached
+	q.numWaiting++
+	q.numPushed++
 }
 
-func (u *queue) remove(q *request) {
-	c := q.class
-	heap.Remove(&c.waiting, q.index)
-	c.tokens -= q.tokens
-	c.cached -= q.cached
+func (q *admissionQueue) remove(req *request) {
+	c := req.class
+	heap.Remove(&c.waiting, req.heapIndex)
+	c.promptTokens -= req.promptTokens
+	c.cachedTokens -= req.cachedTokens
 	if len(c.waiting) == 0 {
 		c.deficit = 0
 	}
-	q.class = nil
-	u.n--
+	req.class = nil
+	q.numWaiting--
 }
 
 // pop dequeues the next request from the classes that have room, or returns nil. A class whose deficit does not cover
 // its first request gets one quantum. If no class can afford its request even then, pop adds at once as many rounds of
 // quanta as the first class to afford one needs, instead of looping.
-func (u *queue) pop(hasRoom func(*class) bool) *request {
-	u.open = u.open[:0]
+func (q *admissionQueue) pop(hasRoom func(*classQueue) bool) *request {
+	q.underfunded = q.underfunded[:0]
 	rounds := int64(math.MaxInt64)
-	for offset := range u.classes {
-		i := (u.cursor + offset) % len(u.classes)
-		c := u.classes[i]
+	for offset := range q.classes {
+		i := (q.cursor + offset) % len(q.classes)
+		c := q.classes[i]
 		if len(c.waiting) == 0 || !hasRoom(c) {
 			continue
 		}
-		if !c.affords() {
+		if !c.canAffordNext() {
 			c.deficit += c.quantum
 		}
-		if c.affords() {
-			return u.serve(i)
+		if c.canAffordNext() {
+			return q.popFromClass(i)
 		}
-		u.open = append(u.open, i)
-		lacking := c.waiting[0].cost - c.deficit
-		rounds = min(rounds, (lacking+c.quantum-1)/c.quantum)
+		q.underfunded = append(q.underfunded, i)
+		shortfall := c.waiting[0].cost - c.deficit
+		rounds = min(rounds, (shortfall+c.quantum-1)/c.quantum)
 	}
-	if len(u.open) == 0 {
+	if len(q.underfunded) == 0 {
 		return nil
 	}
-	for _, i := range u.open {
-		u.classes[i].deficit += rounds * u.classes[i].quantum
+	for _, i := range q.underfunded {
+		q.classes[i].deficit += rounds * q.classes[i].quantum
 	}
-	first := slices.IndexFunc(u.open, func(i int) bool { return u.classes[i].affords() })
-	return u.serve(u.open[first])
+	first := slices.IndexFunc(q.underfunded, func(i int) bool { return q.classes[i].canAffordNext() })
+	return q.popFromClass(q.underfunded[first])
 }
 
-// serve dequeues the first request of class i, which keeps its turn while its deficit lasts.
-func (u *queue) serve(i int) *request {
-	c := u.classes[i]
-	q := c.waiting[0]
-	c.deficit -= q.cost
-	u.remove(q)
-	u.cursor = i
-	if !c.affords() {
-		u.cursor++
+// popFromClass dequeues the first request of class i, which keeps its turn while its deficit lasts.
+func (q *admissionQueue) popFromClass(i int) *request {
+	c := q.classes[i]
+	req := c.waiting[0]
+	c.deficit -= req.cost
+	q.remove(req)
+	q.cursor = i
+	if !c.canAffordNext() {
+		q.cursor++
 	}
-	return q
+	return req
 }

@@ -31,8 +31,8 @@ func init() {
 			"track_prefill_tokens", "track_active_blocks", "assume_kv_reuse", "prefill_load_model", "kv_event_lag_ms",
 			"queue_threshold", "queue_policy", "policy_classes",
 		},
-		New: func(s routing.Settings, draws *arrival.Rand) routing.Placement {
-			k := &router{KVSettings: s.KVSettings, draws: wyrand{seed: draws}, requests: map[int32]*request{}, blocks: newBlockTree()}
+		New: func(s routing.Settings, rng *arrival.Rand) routing.Placement {
+			k := &router{KVSettings: s.KVSettings, rng: wyrand{seed: rng}, requestsByRow: map[int32]*request{}, blockTree: newBlockTree()}
 			k.Prepare(routing.Environment{})
 			return k
 		},
@@ -44,53 +44,53 @@ func init() {
 // bookings.
 type router struct {
 	routing.KVSettings
-	env   routing.Environment
-	draws wyrand
+	env routing.Environment
+	rng wyrand
 
-	ready    []*rankLoad // ranks that take requests, by ascending target
-	blocks   blockTree
-	queue    queue
-	requests map[int32]*request // queued and active ones, by row
+	readyRanks    []*rankLoad // ranks that take requests, by ascending target
+	blockTree     blockTree
+	queue         admissionQueue
+	requestsByRow map[int32]*request // queued and active ones, by row
 
-	spare       []*request
-	scratch     token.Scratch
-	blockHashes token.Packed // scratch: the block hashes of the prompt that is being admitted
-	eligible    []*rankLoad  // scratch space for candidates
-	costs       []float64    // scratch space for choose
+	freeRequests []*request
+	scratch      token.Scratch
+	blockHashes  token.Packed // scratch: the block hashes of the prompt that is being admitted
+	eligible     []*rankLoad  // scratch space for candidates
+	costs        []float64    // scratch space for choose
 }
 
 // request is a request from its arrival at the router to its end.
 type request struct {
-	row, rank int32
-	tokens    int64
-	prompt    *token.Seq
-	overlap   []int32 // by target: the prompt's leading blocks in its GPU cache, at arrival
-	withHost  []int32 // the same with the blocks that follow in host memory; empty without it
-	decision  *routing.Decision
-	ticket    // while it is queued
-	booking   // once it is placed
+	row, rank       int32
+	promptTokens    int64
+	prompt          *token.Seq
+	overlap         []int32 // by target: the prompt's leading blocks in its GPU cache, at arrival
+	overlapWithHost []int32 // the same with the blocks that follow in host memory; empty without it
+	decision        *routing.Decision
+	queueEntry      // while it is queued
+	requestLoad     // once it is placed
 }
 
 // overlapOn returns the request's cached blocks on a target, or 0 if the target started after the request arrived.
-func (q *request) overlapOn(a *rankLoad) int32 {
-	if int(a.target) < len(q.overlap) {
-		return q.overlap[a.target]
+func (q *request) overlapOn(load *rankLoad) int32 {
+	if int(load.target) < len(q.overlap) {
+		return q.overlap[load.target]
 	}
 	return 0
 }
 
 // hostOverlapOn returns the blocks that follow the overlap in a target's host memory.
-func (q *request) hostOverlapOn(a *rankLoad) int32 {
-	if int(a.target) < len(q.withHost) {
-		return q.withHost[a.target] - q.overlap[a.target]
+func (q *request) hostOverlapOn(load *rankLoad) int32 {
+	if int(load.target) < len(q.overlapWithHost) {
+		return q.overlapWithHost[load.target] - q.overlap[load.target]
 	}
 	return 0
 }
 
 // cachedTokens estimates how many prompt tokens a target saves. Blocks in host memory count in part
 // (Dynamo's cache_hit_estimates_from_tiered_matches).
-func (k *router) cachedTokens(q *request, a *rankLoad) int64 {
-	blocks := float64(q.overlapOn(a)) + float64(k.HostCacheHitWeight*float64(q.hostOverlapOn(a)))
+func (k *router) cachedTokens(req *request, load *rankLoad) int64 {
+	blocks := float64(req.overlapOn(load)) + float64(k.HostCacheHitWeight*float64(req.hostOverlapOn(load)))
 	return int64(math.Round(blocks * float64(k.env.BlockSize)))
 }
 
@@ -103,15 +103,15 @@ func (k *router) Needs() routing.Needs {
 	if k.sharesBlocks() {
 		needs |= routing.Keys
 	}
-	if k.decays() {
+	if k.prefillLoadDecays() {
 		needs |= routing.Prices
 	}
 	return needs
 }
 
 // sharesBlocks reports whether a block that several active requests share counts once.
-func (k *router) sharesBlocks() bool { return k.TrackActiveBlocks && k.AssumeKVReuse }
-func (k *router) decays() bool       { return k.PrefillLoadModel == "latency" }
+func (k *router) sharesBlocks() bool      { return k.TrackActiveBlocks && k.AssumeKVReuse }
+func (k *router) prefillLoadDecays() bool { return k.PrefillLoadModel == "latency" }
 
 // KVEvents implements [routing.Subscriber].
 func (k *router) KVEvents() (float64, bool) {
@@ -122,133 +122,133 @@ func (k *router) KVEvents() (float64, bool) {
 func (k *router) Prepare(env routing.Environment) {
 	const unknownBudget = 10_000_000 // Dynamo's DEFAULT_MAX_BATCHED_TOKENS
 	k.env = env
-	k.queue = queue{classes: newClasses(&k.KVSettings, cmp.Or(env.BatchTokens, unknownBudget))}
+	k.queue = admissionQueue{classes: newClasses(&k.KVSettings, cmp.Or(env.BatchTokens, unknownBudget))}
 }
 
 // Place implements [routing.Placement]. Placing a row again replaces its booking.
 func (k *router) Place(r *routing.Request, v routing.View, nowMs float64) (routing.Choice, bool, error) {
-	if old := k.requests[r.Row]; old != nil {
-		k.forget(old, nowMs)
+	if old := k.requestsByRow[r.Row]; old != nil {
+		k.removeRequest(old, nowMs)
 	}
 	if len(k.candidates(r.Rank)) == 0 {
 		return routing.Choice{}, false, fmt.Errorf("request %d: no instance takes requests", r.Row)
 	}
-	q := k.open(r, v)
-	c := k.queue.class(r.Class)
+	req := k.newRequest(r, v)
+	class := k.queue.classByName(r.Class)
 	if k.PolicyClasses != nil {
-		r.Decision.Classify(c.Name)
+		r.Decision.Classify(class.Name)
 	}
 	switch {
-	case len(c.waiting) == 0 && k.hasRoom(c, q, nowMs): // an arrival must not overtake its class's queue
-		return k.admit(q, nowMs), false, nil
-	case c.full(len(k.ready)):
-		k.forget(q, nowMs)
+	case len(class.waiting) == 0 && k.hasRoom(class, req, nowMs): // an arrival must not overtake its class's queue
+		return k.admit(req, nowMs), false, nil
+	case class.isFull(len(k.readyRanks)):
+		k.removeRequest(req, nowMs)
 		return routing.Choice{Row: r.Row, Target: -1, Reason: metrics.QueueFull, Rejected: true}, false, nil
 	}
 	cached := int64(0)
-	for _, a := range k.candidates(q.rank) {
-		cached = max(cached, k.cachedTokens(q, a))
+	for _, load := range k.candidates(req.rank) {
+		cached = max(cached, k.cachedTokens(req, load))
 	}
-	k.queue.push(c, q, r, cached, nowMs)
+	k.queue.push(class, req, r, cached, nowMs)
 	return routing.Choice{}, true, nil
 }
 
-// open records an arriving request with its overlap on each target. The overlap is not refreshed while the request
+// newRequest records an arriving request with its overlap on each target. The overlap is not refreshed while the request
 // waits.
-func (k *router) open(r *routing.Request, v routing.View) *request {
+func (k *router) newRequest(r *routing.Request, v routing.View) *request {
 	if k.env.BlockSize == 0 {
 		k.env.BlockSize = max(v.BlockSize(), 1)
 	}
-	q := reuse(&k.spare)
-	q.row = r.Row
-	q.rank = r.Rank
-	q.tokens = int64(r.InputTokens)
-	q.prompt = r.Prompt
-	q.decision = r.Decision
+	req := popOrNew(&k.freeRequests)
+	req.row = r.Row
+	req.rank = r.Rank
+	req.promptTokens = int64(r.InputTokens)
+	req.prompt = r.Prompt
+	req.decision = r.Decision
 	if o, ok := v.(routing.Overlapping); ok {
-		q.overlap = append(q.overlap, o.Overlap()...)
+		req.overlap = append(req.overlap, o.Overlap()...)
 	}
 	if o, ok := v.(routing.Offloading); ok && k.HostCacheHitWeight > 0 {
-		q.withHost = append(q.withHost, o.OverlapWithHost()...)
+		req.overlapWithHost = append(req.overlapWithHost, o.OverlapWithHost()...)
 	}
-	k.requests[q.row] = q
-	return q
+	k.requestsByRow[req.row] = req
+	return req
 }
 
-// reuse pops a value from a free list, or allocates one.
-func reuse[T any](spare *[]*T) *T {
-	n := len(*spare)
+// popOrNew pops a value from a free list, or allocates one.
+func popOrNew[T any](freeList *[]*T) *T {
+	n := len(*freeList)
 	if n == 0 {
 		return new(T)
 	}
-	v := (*spare)[n-1]
-	*spare = (*spare)[:n-1]
+	v := (*freeList)[n-1]
+	*freeList = (*freeList)[:n-1]
 	return v
 }
 
-// forget removes a request from the queue or from its account.
-func (k *router) forget(q *request, nowMs float64) {
-	if q.class != nil {
-		k.queue.remove(q)
+// removeRequest removes a request from the queue or from its account.
+func (k *router) removeRequest(req *request, nowMs float64) {
+	if req.class != nil {
+		k.queue.remove(req)
 	}
-	if q.account != nil {
-		k.unbook(q, nowMs)
+	if req.placedOn != nil {
+		k.removeLoad(req, nowMs)
 	}
-	delete(k.requests, q.row)
-	*q = request{overlap: q.overlap[:0], withHost: q.withHost[:0]}
-	k.spare = append(k.spare, q)
+	delete(k.requestsByRow, req.row)
+	*req = request{overlap: req.overlap[:0], overlapWithHost: req.overlapWithHost[:0]}
+	k.freeRequests = append(k.freeRequests, req)
 }
 
 // candidates returns the ready targets with the given rank, or all of them if rank is −1.
 func (k *router) candidates(rank int32) []*rankLoad {
 	if rank < 0 {
-		return k.ready
+		return k.readyRanks
 	}
 	k.eligible = k.eligible[:0]
-	for _, a := range k.ready {
-		if a.rank == rank {
-			k.eligible = append(k.eligible, a)
+	for _, load := range k.readyRanks {
+		if load.rank == rank {
+			k.eligible = append(k.eligible, load)
 		}
 	}
 	return k.eligible
 }
 
-func (k *router) bestOverlap(q *request) (best int32) {
-	for _, a := range k.candidates(q.rank) {
-		best = max(best, q.overlapOn(a))
+func (k *router) bestOverlap(req *request) (best int32) {
+	for _, load := range k.candidates(req.rank) {
+		best = max(best, req.overlapOn(load))
 	}
 	return best
 }
 
 // hasRoom reports whether some candidate is not busy for the class.
-func (k *router) hasRoom(c *class, q *request, nowMs float64) bool {
-	return slices.ContainsFunc(k.candidates(q.rank), func(a *rankLoad) bool { return float64(a.prefillTokens(nowMs)) <= c.busyAbove })
+func (k *router) hasRoom(c *classQueue, req *request, nowMs float64) bool {
+	return slices.ContainsFunc(k.candidates(req.rank), func(load *rankLoad) bool { return float64(load.prefillTokensAt(nowMs)) <= c.busyAbove })
 }
 
 // admit chooses the target of a request and books its load there.
-func (k *router) admit(q *request, nowMs float64) routing.Choice {
+func (k *router) admit(req *request, nowMs float64) routing.Choice {
 	k.blockHashes = k.blockHashes[:0]
-	if k.sharesBlocks() && q.prompt != nil {
-		k.blockHashes = q.prompt.Pack(&k.scratch, k.blockHashes, k.env.BlockSize)
+	if k.sharesBlocks() && req.prompt != nil {
+		k.blockHashes = req.prompt.Pack(&k.scratch, k.blockHashes, k.env.BlockSize)
 	}
-	a, reason := k.choose(q, nowMs)
-	if q.decision != nil {
-		q.decision.Overlaps(q.overlapOn(a), k.bestOverlap(q))
+	load, reason := k.chooseTarget(req, nowMs)
+	if req.decision != nil {
+		req.decision.Overlaps(req.overlapOn(load), k.bestOverlap(req))
 	}
-	k.addLoad(q, a, nowMs)
-	return routing.Choice{Row: q.row, Target: a.target, Reason: reason}
+	k.addLoad(req, load, nowMs)
+	return routing.Choice{Row: req.row, Target: load.target, Reason: reason}
 }
 
 // Tell implements [routing.Placement]. A first token or an end lowers a rank's load, which may release queued
 // requests.
 func (k *router) Tell(n routing.Notice, nowMs float64, released []routing.Choice) []routing.Choice {
-	switch q := k.requests[n.Row]; {
-	case q == nil || q.account == nil:
+	switch req := k.requestsByRow[n.Row]; {
+	case req == nil || req.placedOn == nil:
 		return released
 	case n.Kind == engine.Finished:
-		k.forget(q, nowMs)
+		k.removeRequest(req, nowMs)
 	case n.Kind == engine.First && !n.Last: // after a last token, wait for the Finished that follows
-		q.account.endPrefill(q, nowMs)
+		req.placedOn.endPrefill(req, nowMs)
 	default:
 		return released
 	}
@@ -258,23 +258,23 @@ func (k *router) Tell(n routing.Notice, nowMs float64, released []routing.Choice
 // Topology implements [routing.Placement].
 func (k *router) Topology(c routing.Change, _ float64, released []routing.Choice) []routing.Choice {
 	if c.State != routing.Ready {
-		k.ready = slices.DeleteFunc(k.ready, func(a *rankLoad) bool { return a.worker == c.Worker })
+		k.readyRanks = slices.DeleteFunc(k.readyRanks, func(load *rankLoad) bool { return load.worker == c.Worker })
 		return released
 	}
 	for rank, target := range c.Targets {
-		at, known := slices.BinarySearchFunc(k.ready, target, func(a *rankLoad, t int32) int { return cmp.Compare(a.target, t) })
+		i, known := slices.BinarySearchFunc(k.readyRanks, target, func(load *rankLoad, t int32) int { return cmp.Compare(load.target, t) })
 		if !known {
-			k.ready = slices.Insert(k.ready, at, k.accountOf(c.Worker, int32(rank), target))
+			k.readyRanks = slices.Insert(k.readyRanks, i, k.rankLoadFor(c.Worker, int32(rank), target))
 		}
 	}
 	return released
 }
 
-// accountOf returns a new account, or the existing one if the target rejoins with active requests.
-func (k *router) accountOf(worker, rank, target int32) *rankLoad {
-	for _, q := range k.requests {
-		if q.account != nil && q.account.target == target {
-			return q.account
+// rankLoadFor returns a new account, or the existing one if the target rejoins with active requests.
+func (k *router) rankLoadFor(worker, rank, target int32) *rankLoad {
+	for _, req := range k.requestsByRow {
+		if req.placedOn != nil && req.placedOn.target == target {
+			return req.placedOn
 		}
 	}
 	return &rankLoad{worker: worker, rank: rank, target: target}
@@ -282,25 +282,25 @@ func (k *router) accountOf(worker, rank, target int32) *rankLoad {
 
 // Settled implements [routing.Placement]: it admits queued requests while there is room.
 func (k *router) Settled(nowMs float64, released []routing.Choice) []routing.Choice {
-	for k.queue.n > 0 {
-		q := k.queue.pop(func(c *class) bool { return k.hasRoom(c, c.waiting[0], nowMs) })
-		if q == nil {
+	for k.queue.numWaiting > 0 {
+		req := k.queue.pop(func(c *classQueue) bool { return k.hasRoom(c, c.waiting[0], nowMs) })
+		if req == nil {
 			break
 		}
-		released = append(released, k.admit(q, nowMs))
+		released = append(released, k.admit(req, nowMs))
 	}
 	return released
 }
 
 // Cancel implements [routing.Placement].
 func (k *router) Cancel(row int32) bool {
-	q := k.requests[row]
-	if q == nil || q.class == nil {
+	req := k.requestsByRow[row]
+	if req == nil || req.class == nil {
 		return false
 	}
-	k.forget(q, 0)
+	k.removeRequest(req, 0)
 	return true
 }
 
 // Pending implements [routing.Placement].
-func (k *router) Pending() int { return k.queue.n }
+func (k *router) Pending() int { return k.queue.numWaiting }

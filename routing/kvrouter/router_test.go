@@ -99,7 +99,7 @@ func TestCostVectors(t *testing.T) {
 	t.Run("prefill load decays", func(t *testing.T) {
 		g := newRig(1, 1, func(s *routing.Settings) { s.PrefillLoadModel = "latency" })
 		g.send(1, 64)
-		at := g.ready[0].prefillTokens
+		at := g.readyRanks[0].prefillTokensAt
 		want(t, []int64{at(0), at(5000), at(10_000)}, 64, 32, 0)
 		g.send(2, 128)
 		want(t, []int64{at(15_000)}, 96)
@@ -127,7 +127,7 @@ func TestCostVectors(t *testing.T) {
 			g.PrefillLoadScale, g.OverlapScoreCredit = c.scale, c.credit
 			to := g.place(routing.Request{Row: 3, InputTokens: 640, Prompt: long.Extend(4*64, token.Stream(2, 6*64))}, 6, 0)
 			want(t, []float64{*g.log.Instances[0].Score, *g.log.Instances[1].Score}, c.first, c.second)
-			want(t, []int64{int64(to), int64(*g.log.Regret), g.ready[1].prefill, g.ready[1].blocks}, 1, 6, 640, 30)
+			want(t, []int64{int64(to), int64(*g.log.Regret), g.readyRanks[1].prefillTokens, g.readyRanks[1].activeBlocks}, 1, 6, 640, 30)
 		}
 	})
 }
@@ -165,7 +165,7 @@ func TestQueueVectors(t *testing.T) {
 		g.send(0, 64)
 		for overlap, score := range map[int32]float64{60: 1. / 64, 1: 1. / 1008, 64: 1} {
 			g.send(overlap, 1024, overlap)
-			want(t, []float64{g.requests[overlap].score}, score)
+			want(t, []float64{g.requestsByRow[overlap].score}, score)
 		}
 	})
 }
@@ -237,7 +237,7 @@ func TestDecodeBlocksAreTheDistinctBlocksOfActivePrompts(t *testing.T) {
 		for row := range int32(10) {
 			g.tell(engine.Finished, row)
 		}
-		if n := len(g.blocks.children) + len(g.requests); n != 0 {
+		if n := len(g.blockTree.children) + len(g.requestsByRow); n != 0 {
 			t.Fatalf("%d runs and requests are left", n)
 		}
 	})

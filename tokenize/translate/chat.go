@@ -7,22 +7,22 @@ import (
 	"strings"
 )
 
-// turn is a message of the chat API.
-type turn struct {
-	Role      string  `json:"role"`
-	Reasoning *string `json:"reasoning,omitempty"`
-	Content   any     `json:"content,omitempty"` // a string or a list of parts
-	Calls     []call  `json:"tool_calls,omitempty"`
-	Answers   string  `json:"tool_call_id,omitempty"`
+// chatMessage is a message of the chat API.
+type chatMessage struct {
+	Role      string     `json:"role"`
+	Reasoning *string    `json:"reasoning,omitempty"`
+	Content   any        `json:"content,omitempty"` // a string or a list of parts
+	Calls     []toolCall `json:"tool_calls,omitempty"`
+	Answers   string     `json:"tool_call_id,omitempty"`
 }
 
-type call struct {
-	ID       string   `json:"id"`
-	Type     string   `json:"type"`
-	Function function `json:"function"`
+type toolCall struct {
+	ID       string       `json:"id"`
+	Type     string       `json:"type"`
+	Function functionCall `json:"function"`
 }
 
-type function struct {
+type functionCall struct {
 	Name      string `json:"name"`
 	Arguments string `json:"arguments"` // JSON
 }
@@ -33,13 +33,13 @@ type textPart struct {
 	Text string `json:"text"`
 }
 
-// tool is a tool definition in the chat API.
-type tool struct {
-	Type     string     `json:"type"`
-	Function definition `json:"function"`
+// chatTool is a tool definition in the chat API.
+type chatTool struct {
+	Type     string             `json:"type"`
+	Function functionDefinition `json:"function"`
 }
 
-type definition struct {
+type functionDefinition struct {
 	Name        string          `json:"name"`
 	Description *string         `json:"description,omitempty"`
 	Parameters  json.RawMessage `json:"parameters,omitempty"` // a JSON schema
@@ -66,11 +66,11 @@ func (u *union[T]) UnmarshalJSON(raw []byte) error {
 	return nil
 }
 
-// chat assembles a Chat.
-func chat(turns []turn, tools []tool, arguments json.RawMessage, effort string) *Chat {
-	c := &Chat{Messages: marshal(turns), Arguments: Arguments(arguments, effort, nil)}
+// newChat assembles a Chat.
+func newChat(messages []chatMessage, tools []chatTool, arguments json.RawMessage, effort string) *Chat {
+	c := &Chat{Messages: mustMarshal(messages), Arguments: Arguments(arguments, effort, nil)}
 	if tools != nil {
-		c.Tools = marshal(tools)
+		c.Tools = mustMarshal(tools)
 	}
 	return c
 }
@@ -82,23 +82,23 @@ func Arguments(kwargs json.RawMessage, effort string, documents json.RawMessage)
 	if effort == "" && !hasDocuments {
 		return kwargs
 	}
-	given := map[string]json.RawMessage{}
-	if json.Unmarshal(kwargs, &given) != nil || given == nil {
-		given = map[string]json.RawMessage{}
+	merged := map[string]json.RawMessage{}
+	if json.Unmarshal(kwargs, &merged) != nil || merged == nil {
+		merged = map[string]json.RawMessage{}
 	}
 	if hasDocuments {
-		given["documents"] = documents
+		merged["documents"] = documents
 	}
 	if effort != "" {
-		given["reasoning_effort"] = marshal(effort)
-		if _, ok := given["enable_thinking"]; !ok {
-			given["enable_thinking"] = marshal(effort != "none")
+		merged["reasoning_effort"] = mustMarshal(effort)
+		if _, ok := merged["enable_thinking"]; !ok {
+			merged["enable_thinking"] = mustMarshal(effort != "none")
 		}
 	}
-	return marshal(given)
+	return mustMarshal(merged)
 }
 
-func marshal(v any) json.RawMessage {
+func mustMarshal(v any) json.RawMessage {
 	var b bytes.Buffer
 	e := json.NewEncoder(&b)
 	e.SetEscapeHTML(false)
@@ -108,11 +108,11 @@ func marshal(v any) json.RawMessage {
 	return bytes.TrimSpace(b.Bytes())
 }
 
-// join maps list to strings and joins them.
-func join[T any](list []T, between string, text func(*T) string) string {
+// joinTexts maps list to strings and joins them.
+func joinTexts[T any](list []T, separator string, text func(*T) string) string {
 	texts := make([]string, len(list))
 	for i := range list {
 		texts[i] = text(&list[i])
 	}
-	return strings.Join(texts, between)
+	return strings.Join(texts, separator)
 }

@@ -61,31 +61,31 @@ func (q *Messages) Chat(systemFirst bool) (*Chat, error) {
 	} else {
 		system = systemText(&q.System)
 	}
-	var turns []turn
+	var messages []chatMessage
 	for i := range q.Turns {
 		m := &q.Turns[i]
 		if m.Role != "system" {
-			more, err := m.turns()
+			converted, err := m.toChatMessages()
 			if err != nil {
 				return nil, fieldError("messages", "[%d]: %v", i, err)
 			}
-			turns = append(turns, more...)
+			messages = append(messages, converted...)
 			continue
 		}
 		switch text := systemText(&m.Content); {
 		case systemFirst:
 			system += text
 		case text != "":
-			turns = append(turns, turn{Role: "system", Content: text})
+			messages = append(messages, chatMessage{Role: "system", Content: text})
 		}
 	}
 	if system != "" {
-		turns = append([]turn{{Role: "system", Content: system}}, turns...)
+		messages = append([]chatMessage{{Role: "system", Content: system}}, messages...)
 	}
-	if turns == nil {
+	if messages == nil {
 		return nil, fieldError("messages", " must hold at least one message")
 	}
-	tools, err := q.functions()
+	tools, err := q.chatTools()
 	if err != nil {
 		return nil, err
 	}
@@ -93,7 +93,7 @@ func (q *Messages) Chat(systemFirst bool) (*Chat, error) {
 	if q.Thinking.Type == "disabled" {
 		effort = "none"
 	}
-	return chat(turns, tools, q.Arguments, effort), nil
+	return newChat(messages, tools, q.Arguments, effort), nil
 }
 
 // systemText concatenates the text of a system prompt, without the billing header.
@@ -101,7 +101,7 @@ func systemText(content *union[block]) string {
 	if content.text != nil {
 		content = &union[block]{list: []block{{Type: "text", Text: *content.text}}}
 	}
-	return join(content.list, "", func(b *block) string {
+	return joinTexts(content.list, "", func(b *block) string {
 		if b.Type != "text" || strings.HasPrefix(b.Text, Billing) {
 			return ""
 		}
@@ -109,16 +109,16 @@ func systemText(content *union[block]) string {
 	})
 }
 
-// turns converts a message to chat messages. Each tool result becomes its own message, before the
+// toChatMessages converts a message to chat messages. Each tool result becomes its own message, before the
 // user's other content.
-func (m *message) turns() (list []turn, err error) {
+func (m *message) toChatMessages() (messages []chatMessage, err error) {
 	if m.Role != "user" && m.Role != "assistant" {
 		return nil, fmt.Errorf("role must be user, assistant or system, but is %q", m.Role)
 	}
-	own := turn{Role: m.Role}
+	converted := chatMessage{Role: m.Role}
 	if m.Content.text != nil {
-		own.Content = *m.Content.text
-		return []turn{own}, nil
+		converted.Content = *m.Content.text
+		return []chatMessage{converted}, nil
 	}
 	var parts []textPart
 	for i := range m.Content.list {
@@ -129,19 +129,19 @@ func (m *message) turns() (list []turn, err error) {
 			}
 		case b.Type == "thinking":
 			thoughts := b.Thinking
-			if own.Reasoning != nil {
-				thoughts = *own.Reasoning + thoughts
+			if converted.Reasoning != nil {
+				thoughts = *converted.Reasoning + thoughts
 			}
-			own.Reasoning = &thoughts
+			converted.Reasoning = &thoughts
 		case b.Type == "redacted_thinking": // encrypted; ignored
 		case b.Type == "tool_use":
-			own.Calls = append(own.Calls, call{b.ID, "function", function{b.Name, object(b.Input)}})
+			converted.Calls = append(converted.Calls, toolCall{b.ID, "function", functionCall{b.Name, argumentsJSON(b.Input)}})
 		case b.Type == "tool_result" && m.Role == "user":
-			text, err := b.result()
+			text, err := b.resultText()
 			if err != nil {
 				return nil, err
 			}
-			list = append(list, turn{Role: "tool", Content: text, Answers: b.Answers})
+			messages = append(messages, chatMessage{Role: "tool", Content: text, Answers: b.Answers})
 		default:
 			return nil, fmt.Errorf("content has a block of type %q, which the role %s does not support here; send it as text", b.Type, m.Role)
 		}
@@ -149,18 +149,18 @@ func (m *message) turns() (list []turn, err error) {
 	switch len(parts) {
 	case 0:
 		if m.Role == "user" {
-			return list, nil
+			return messages, nil
 		}
 	case 1:
-		own.Content = parts[0].Text
+		converted.Content = parts[0].Text
 	default:
-		own.Content = parts
+		converted.Content = parts
 	}
-	return append(list, own), nil
+	return append(messages, converted), nil
 }
 
-// result returns the text of a tool's result.
-func (b *block) result() (string, error) {
+// resultText returns the text of a tool's result.
+func (b *block) resultText() (string, error) {
 	if b.Content.text != nil {
 		return *b.Content.text, nil
 	}
@@ -169,38 +169,38 @@ func (b *block) result() (string, error) {
 			return "", fmt.Errorf("a tool result has a block of type %s, but only text is supported", part.Type)
 		}
 	}
-	return join(b.Content.list, "\n", func(part *block) string { return part.Text }), nil
+	return joinTexts(b.Content.list, "\n", func(part *block) string { return part.Text }), nil
 }
 
-// object returns the arguments of a tool call, or "{}" if they are missing.
-func object(raw json.RawMessage) string {
+// argumentsJSON returns the arguments of a tool call, or "{}" if they are missing.
+func argumentsJSON(raw json.RawMessage) string {
 	if len(raw) == 0 || string(raw) == "null" {
 		return "{}"
 	}
 	return string(raw)
 }
 
-// functions converts the tools. It returns nil if there are none.
-func (q *Messages) functions() (list []tool, err error) {
+// chatTools converts the tools. It returns nil if there are none.
+func (q *Messages) chatTools() (list []chatTool, err error) {
 	for _, t := range q.Tools {
 		var schema map[string]json.RawMessage
 		if json.Unmarshal(t.Schema, &schema) != nil || schema == nil {
 			return nil, fieldError("tools", ": the input_schema of %s must be an object", t.Name)
 		}
 		if _, ok := schema["type"]; !ok {
-			t.Schema = withType(t.Schema, len(schema) == 0)
+			t.Schema = withObjectType(t.Schema, len(schema) == 0)
 		}
-		list = append(list, tool{"function", definition{t.Name, t.Description, t.Schema, t.Strict}})
+		list = append(list, chatTool{"function", functionDefinition{t.Name, t.Description, t.Schema, t.Strict}})
 	}
 	return list, nil
 }
 
-// withType appends "type":"object" to a schema.
-func withType(schema json.RawMessage, empty bool) json.RawMessage {
-	const kind = `"type":"object"}`
+// withObjectType appends "type":"object" to a schema.
+func withObjectType(schema json.RawMessage, empty bool) json.RawMessage {
+	const typeMember = `"type":"object"}`
 	inner := strings.TrimSuffix(strings.TrimSpace(string(schema)), "}")
 	if !empty {
 		inner += ","
 	}
-	return json.RawMessage(inner + kind)
+	return json.RawMessage(inner + typeMember)
 }

@@ -34,21 +34,21 @@ type item struct {
 
 // Chat converts the request. It merges consecutive assistant items into one message where possible.
 func (q *Responses) Chat() (*Chat, error) {
-	var list []turn
+	var messages []chatMessage
 	if q.Instructions != "" {
-		list = append(list, turn{Role: "system", Content: q.Instructions})
+		messages = append(messages, chatMessage{Role: "system", Content: q.Instructions})
 	}
 	input := cmp.Or(q.Input, &union[item]{})
 	if input.text != nil {
-		list = append(list, turn{Role: "user", Content: *input.text})
+		messages = append(messages, chatMessage{Role: "user", Content: *input.text})
 	}
 	for i := range input.list {
-		next, err := input.list[i].turn()
+		next, err := input.list[i].toChatMessage()
 		if err != nil {
 			return nil, fieldError("input", "[%d]: %v", i, err)
 		}
-		if n := len(list); n == 0 || !list[n-1].merge(&next) {
-			list = append(list, next)
+		if n := len(messages); n == 0 || !messages[n-1].merge(&next) {
+			messages = append(messages, next)
 		}
 	}
 	if n := len(input.list); n > 0 {
@@ -56,48 +56,48 @@ func (q *Responses) Chat() (*Chat, error) {
 			return nil, fieldError("input", "[%d] has the status %s, but an output cannot be continued", n-1, s)
 		}
 	}
-	if list == nil {
+	if messages == nil {
 		return nil, fieldError("input", " must hold at least one message")
 	}
-	tools, err := functions(nil, "", q.Tools)
+	tools, err := appendTools(nil, "", q.Tools)
 	if err != nil {
 		return nil, err
 	}
-	return chat(list, tools, q.Arguments, q.Reasoning.Effort), nil
+	return newChat(messages, tools, q.Arguments, q.Reasoning.Effort), nil
 }
 
-// merge merges the assistant message next into t and reports whether that was possible.
-func (t *turn) merge(next *turn) bool {
+// merge merges the assistant message next into m and reports whether that was possible.
+func (m *chatMessage) merge(next *chatMessage) bool {
 	switch {
-	case t.Role != "assistant" || next.Role != "assistant":
+	case m.Role != "assistant" || next.Role != "assistant":
 		return false
 	case next.Calls != nil:
-		t.Calls = append(t.Calls, next.Calls...)
-	case next.Reasoning != nil && t.Reasoning == nil:
-		t.Reasoning = next.Reasoning
-	case next.Content != nil && t.Content == nil:
-		t.Content = next.Content
+		m.Calls = append(m.Calls, next.Calls...)
+	case next.Reasoning != nil && m.Reasoning == nil:
+		m.Reasoning = next.Reasoning
+	case next.Content != nil && m.Content == nil:
+		m.Content = next.Content
 	default:
 		return false
 	}
 	return true
 }
 
-// turn converts an item to a chat message.
-func (it *item) turn() (t turn, err error) {
+// toChatMessage converts an item to a chat message.
+func (it *item) toChatMessage() (msg chatMessage, err error) {
 	switch it.Type {
 	case "", "message":
 		if it.Role == "" {
-			return t, errors.New("the message has no role")
+			return msg, errors.New("the message has no role")
 		}
-		t = turn{Role: it.Role}
-		t.Content, err = text(&it.Content)
+		msg = chatMessage{Role: it.Role}
+		msg.Content, err = convertContent(&it.Content)
 		if parts := it.Content.list; it.Role == "assistant" && len(parts) > 0 {
-			t.Content = parts[0].Text // vLLM reads only the first part
+			msg.Content = parts[0].Text // vLLM reads only the first part
 		}
 	case "reasoning":
 		if it.Encrypted != "" {
-			return t, errors.New("encrypted_content is not supported")
+			return msg, errors.New("encrypted_content is not supported")
 		}
 		thoughts := ""
 		for _, parts := range [][]textPart{it.Summary, it.Content.list} {
@@ -105,27 +105,27 @@ func (it *item) turn() (t turn, err error) {
 				thoughts = parts[0].Text
 			}
 		}
-		t = turn{Role: "assistant", Reasoning: &thoughts}
+		msg = chatMessage{Role: "assistant", Reasoning: &thoughts}
 	case "function_call":
-		t = toolCallTurn(it.CallID, inNamespace(it.Namespace, it.Name), it.Arguments)
+		msg = toolCallMessage(it.CallID, qualifiedName(it.Namespace, it.Name), it.Arguments)
 	case "custom_tool_call":
-		t = toolCallTurn(it.CallID, it.Name, string(marshal(map[string]string{"input": it.Input})))
+		msg = toolCallMessage(it.CallID, it.Name, string(mustMarshal(map[string]string{"input": it.Input})))
 	case "function_call_output", "custom_tool_call_output":
-		t = turn{Role: "tool", Answers: it.CallID}
-		t.Content, err = text(&it.Output)
+		msg = chatMessage{Role: "tool", Answers: it.CallID}
+		msg.Content, err = convertContent(&it.Output)
 	default:
 		err = fmt.Errorf("the item has the type %s, but only messages, function calls and their outputs are supported", it.Type)
 	}
-	return t, err
+	return msg, err
 }
 
-// toolCallTurn returns an assistant message that calls a tool.
-func toolCallTurn(id, name, arguments string) turn {
-	return turn{Role: "assistant", Calls: []call{{id, "function", function{name, arguments}}}}
+// toolCallMessage returns an assistant message that calls a tool.
+func toolCallMessage(id, name, arguments string) chatMessage {
+	return chatMessage{Role: "assistant", Calls: []toolCall{{id, "function", functionCall{name, arguments}}}}
 }
 
-// text converts content to a string or a list of text parts.
-func text(content *union[textPart]) (any, error) {
+// convertContent converts content to a string or a list of text parts.
+func convertContent(content *union[textPart]) (any, error) {
 	if content.text != nil {
 		return *content.text, nil
 	}
@@ -153,35 +153,35 @@ type responsesTool struct {
 	} `json:"format"` // input format of a custom tool
 }
 
-// freeform is the schema of a tool that takes any text.
-const freeform = `{"type":"object","properties":{"input":{"type":"string","description":"The freeform text payload for this tool."}},` +
+// freeformSchema is the schema of a tool that takes any text.
+const freeformSchema = `{"type":"object","properties":{"input":{"type":"string","description":"The freeform text payload for this tool."}},` +
 	`"required":["input"],"additionalProperties":false}`
 
-// functions appends the function and custom tools to list, prefixed with their namespace. It skips
+// appendTools appends the function and custom tools to list, prefixed with their namespace. It skips
 // built-in tools, which the server runs itself.
-func functions(list []tool, namespace string, tools []responsesTool) ([]tool, error) {
+func appendTools(list []chatTool, namespace string, tools []responsesTool) ([]chatTool, error) {
 	for _, t := range tools {
-		name := inNamespace(namespace, t.Name)
+		name := qualifiedName(namespace, t.Name)
 		switch {
 		case t.Type == "namespace" && namespace == "":
 			var err error
-			list, err = functions(list, t.Name, t.Tools)
+			list, err = appendTools(list, t.Name, t.Tools)
 			if err != nil {
 				return nil, err
 			}
 		case t.Type == "custom" && t.Format.Type == "grammar":
 			return nil, fieldError("tools", ": the custom tool %s has a grammar as its format, which is not supported", t.Name)
 		case t.Type == "custom" && namespace == "":
-			list = append(list, tool{"function", definition{name, t.Description, json.RawMessage(freeform), nil}})
+			list = append(list, chatTool{"function", functionDefinition{name, t.Description, json.RawMessage(freeformSchema), nil}})
 		case t.Type == "function":
-			list = append(list, tool{"function", definition{name, t.Description, t.Parameters, t.Strict}})
+			list = append(list, chatTool{"function", functionDefinition{name, t.Description, t.Parameters, t.Strict}})
 		}
 	}
 	return list, nil
 }
 
-// inNamespace returns the qualified tool name that the model sees.
-func inNamespace(namespace, name string) string {
+// qualifiedName returns the qualified tool name that the model sees.
+func qualifiedName(namespace, name string) string {
 	if namespace == "" {
 		return name
 	}

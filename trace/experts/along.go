@@ -11,50 +11,52 @@ import (
 // Along wraps dst so that writing a task also copies its expert ids from from to a new file at path.
 // Closing the result closes from.
 func Along(dst trace.Sink, path string, from *File) (trace.Sink, error) {
-	to, err := Create(filepath.Join(filepath.Dir(path), ".new."+filepath.Base(path)))
+	writer, err := Create(filepath.Join(filepath.Dir(path), ".new."+filepath.Base(path)))
 	if err != nil {
 		return nil, errors.Join(err, from.Close())
 	}
-	return &along{dst, path, from, to}, nil
+	return &copyingSink{dst, path, from, writer}, nil
 }
 
-type along struct {
+type copyingSink struct {
 	trace.Sink
-	path string
-	from *File
-	to   *Writer
+	path   string
+	source *File
+	writer *Writer
 }
 
-func (a *along) Write(t *trace.Task) error {
+func (s *copyingSink) Write(t *trace.Task) error {
 	for i := range t.Nodes {
 		d := t.Nodes[i].Details
 		if d == nil || d.Experts == nil {
 			continue
 		}
-		_, known := a.from.tables[d.Experts.Key]
-		if _, written := a.to.tensors[d.Experts.Key]; !known || written {
+		_, known := s.source.tables[d.Experts.Key]
+		if _, written := s.writer.tensors[d.Experts.Key]; !known || written {
 			continue
 		}
-		table, err := a.from.Table(d.Experts.Key)
+		table, err := s.source.Table(d.Experts.Key)
 		if err == nil {
-			err = a.to.Add(d.Experts.Key, table)
+			err = s.writer.Add(d.Experts.Key, table)
 		}
 		if err != nil {
 			return err
 		}
 	}
-	return a.Sink.Write(t)
+	return s.Sink.Write(t)
 }
 
 // Close commits both files or neither. Earlier ones stay until both are whole.
-func (a *along) Close() error {
-	if err := errors.Join(a.to.Close(), a.from.Close()); err != nil {
-		return errors.Join(err, a.Sink.Abort())
+func (s *copyingSink) Close() error {
+	if err := errors.Join(s.writer.Close(), s.source.Close()); err != nil {
+		return errors.Join(err, s.Sink.Abort())
 	}
-	if err := a.Sink.Close(); err != nil {
-		return errors.Join(err, os.Remove(a.to.path))
+	if err := s.Sink.Close(); err != nil {
+		return errors.Join(err, os.Remove(s.writer.path))
 	}
-	return os.Rename(a.to.path, a.path)
+	return os.Rename(s.writer.path, s.path)
 }
 
-func (a *along) Abort() error { return errors.Join(a.to.Abort(), a.from.Close(), a.Sink.Abort()) }
+func (s *copyingSink) Abort() error {
+	return errors.Join(s.writer.Abort(), s.source.Close(), s.Sink.Abort())
+}

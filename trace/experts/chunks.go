@@ -37,7 +37,7 @@ func Join(chunks []Chunk, first, prompt int) (*Table, error) {
 		rows += parts[i].Rows
 		ends[i] = rows
 	}
-	if last := chunks[len(chunks)-1].Outputs; len(chunks) > 1 && prompt > 0 && last > 0 && rows != prompt+last-1 && rows != prompt+last {
+	if numOutputs := chunks[len(chunks)-1].Outputs; len(chunks) > 1 && prompt > 0 && numOutputs > 0 && rows != prompt+numOutputs-1 && rows != prompt+numOutputs {
 		for i, c := range chunks {
 			ends[i] = max(parts[i].Rows, prompt+c.Outputs-1)
 		}
@@ -47,13 +47,13 @@ func Join(chunks []Chunk, first, prompt int) (*Table, error) {
 	if rows > maxIDs/max(1, parts[0].rowLen()) {
 		return nil, fmt.Errorf("the experts of %d positions exceed the limit of %s ids", rows, human.Count(maxIDs))
 	}
-	all := NewTable(rows, parts[0].Layers, parts[0].TopK)
+	joined := NewTable(rows, parts[0].Layers, parts[0].TopK)
 	for i, part := range parts {
-		if err := all.Fill(part, ends[i]-part.Rows, rows); err != nil {
+		if err := joined.Fill(part, ends[i]-part.Rows, rows); err != nil {
 			return nil, err
 		}
 	}
-	return all, nil
+	return joined, nil
 }
 
 // DropImpossible turns top-k choices with a duplicate expert into holes. Routers never produce these,
@@ -61,20 +61,20 @@ func Join(chunks []Chunk, first, prompt int) (*Table, error) {
 // dense layer if other layers have real choices, and so is a layer with nothing but holes.
 func (t *Table) DropImpossible() {
 	t.zeroEmptyLayers()
-	routed := make([]bool, t.Layers)
+	isMoELayer := make([]bool, t.Layers)
 	for i, id := range t.IDs {
 		if id != 0 && id != Hole {
-			routed[i/t.TopK%t.Layers] = true
+			isMoELayer[i/t.TopK%t.Layers] = true
 		}
 	}
-	some, n := slices.Contains(routed, true), 0
+	hasMoELayer, choiceIndex := slices.Contains(isMoELayer, true), 0
 	for choice := range t.Choices() {
-		if (routed[n%t.Layers] || !some) && hasDuplicate(choice) {
+		if (isMoELayer[choiceIndex%t.Layers] || !hasMoELayer) && hasDuplicate(choice) {
 			for i := range choice {
 				choice[i] = Hole
 			}
 		}
-		n++
+		choiceIndex++
 	}
 }
 

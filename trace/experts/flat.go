@@ -35,23 +35,23 @@ func DecodeFlat(text string, rows, topK int) (*Table, error) {
 // router picks distinct experts, while a group that spans layers soon repeats one. Zeros prove
 // nothing: they also fill dense layers.
 func inferTopK(ids []uint16, rows int) int {
-	const largest, sampled = 64, 256
+	const maxTopK, maxSampledRows = 64, 256
 	width := len(ids) / rows
-	rows = min(rows, sampled)
-	for k := min(width, largest); k > 1; k-- {
+	rows = min(rows, maxSampledRows)
+	for k := min(width, maxTopK); k > 1; k-- {
 		if width%k != 0 {
 			continue
 		}
-		repeating := 0
+		rowsWithRepeats := 0
 		for row := range slices.Chunk(ids[len(ids)-rows*width:], width) {
 			for group := range slices.Chunk(row, k) {
 				if hasDuplicate(slices.DeleteFunc(slices.Clone(group), func(id uint16) bool { return id == 0 })) {
-					repeating++
+					rowsWithRepeats++
 					break
 				}
 			}
 		}
-		if 4*repeating < rows {
+		if 4*rowsWithRepeats < rows {
 			return k
 		}
 	}

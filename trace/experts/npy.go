@@ -33,34 +33,34 @@ func DecodeNPY(file []byte) (*Table, error) {
 	if err != nil {
 		return nil, err
 	}
-	kind, shape, err := parseNPY(string(header))
+	dtype, shape, err := parseNPYHeader(string(header))
 	if err != nil {
 		return nil, err
 	}
-	width := int(kind[2] - '0')
+	width := int(dtype[2] - '0')
 	count := 1
-	for _, side := range shape {
-		if side > 0 && count > npyMaxDim/side {
+	for _, dim := range shape {
+		if dim > 0 && count > npyMaxDim/dim {
 			return nil, fmt.Errorf("the .npy array of shape %v exceeds the limit of %s numbers", shape, human.Count(npyMaxDim))
 		}
-		count *= side
+		count *= dim
 	}
 	if len(data) != count*width {
 		return nil, fmt.Errorf("the .npy array has %d bytes of data, but its shape %v needs %d", len(data), shape, count*width)
 	}
-	ids, err := decodeIDs(data, kind)
+	ids, err := decodeIDs(data, dtype)
 	if err != nil {
 		return nil, err
 	}
 	return &Table{Rows: shape[0], Layers: shape[1], TopK: shape[2], IDs: ids}, nil
 }
 
-// decodeIDs reads numbers of a type that parseNPY allows. Negative ones are holes.
-func decodeIDs(data []byte, kind string) ([]uint16, error) {
-	width := int(kind[2] - '0')
+// decodeIDs reads numbers of a type that parseNPYHeader allows. Negative ones are holes.
+func decodeIDs(data []byte, dtype string) ([]uint16, error) {
+	width := int(dtype[2] - '0')
 	ids := make([]uint16, len(data)/width)
 	for i := range ids {
-		switch v := decodeNumber(data[i*width:], kind); {
+		switch v := decodeNumber(data[i*width:], dtype); {
 		case v >= Hole:
 			return nil, idTooLarge(int64(v))
 		case v < 0:
@@ -94,26 +94,26 @@ func splitNPY(file []byte) (header, data []byte, err error) {
 	return rest[:size], rest[size:], nil
 }
 
-// parseNPY returns the dtype, such as "<u2", and the three dimensions.
-func parseNPY(header string) (kind string, shape []int, err error) {
+// parseNPYHeader returns the dtype, such as "<u2", and the three dimensions.
+func parseNPYHeader(header string) (dtype string, shape []int, err error) {
 	find := func(re *regexp.Regexp) string {
 		if m := re.FindStringSubmatch(header); m != nil {
 			return m[1]
 		}
 		return ""
 	}
-	kind = find(npyType)
-	switch kind {
+	dtype = find(npyType)
+	switch dtype {
 	case "|u1", "|i1", "<u2", "<i2", "<u4", "<i4":
 	default:
-		return "", nil, fmt.Errorf("the .npy array has numbers of type %q, but needs integers of 1, 2 or 4 bytes", kind)
+		return "", nil, fmt.Errorf("the .npy array has numbers of type %q, but needs integers of 1, 2 or 4 bytes", dtype)
 	}
 	if order := find(npyOrder); order != "False" {
 		return "", nil, fmt.Errorf("the .npy array has fortran_order %q, but needs False", order)
 	}
 	text := find(npyShape)
-	for side := range strings.SplitSeq(strings.TrimSuffix(strings.TrimSpace(text), ","), ",") {
-		n, err := strconv.Atoi(strings.TrimSpace(side))
+	for dim := range strings.SplitSeq(strings.TrimSuffix(strings.TrimSpace(text), ","), ",") {
+		n, err := strconv.Atoi(strings.TrimSpace(dim))
 		if err != nil || n < 0 || n > npyMaxDim {
 			return "", nil, fmt.Errorf("the .npy array has the shape (%s), but needs three dimensions", text)
 		}
@@ -122,12 +122,12 @@ func parseNPY(header string) (kind string, shape []int, err error) {
 	if len(shape) != 3 {
 		return "", nil, fmt.Errorf("the .npy array has the shape (%s), but needs three dimensions", text)
 	}
-	return kind, shape, nil
+	return dtype, shape, nil
 }
 
-// decodeNumber reads one number of a type that parseNPY allows.
-func decodeNumber(b []byte, kind string) int64 {
-	switch kind {
+// decodeNumber reads one number of a type that parseNPYHeader allows.
+func decodeNumber(b []byte, dtype string) int64 {
+	switch dtype {
 	case "|u1":
 		return int64(b[0])
 	case "|i1":
@@ -153,15 +153,15 @@ func (t *Table) AppendNPY(dst []byte) []byte {
 		}
 	}
 	header := fmt.Sprintf("{'descr': '<i%d', 'fortran_order': False, 'shape': (%d, %d, %d), }", width, t.Rows, t.Layers, t.TopK)
-	const align, before = 64, len(npyMagic) + 4
-	header += strings.Repeat(" ", align-1-(before+len(header))%align) + "\n"
+	const align, prefixBytes = 64, len(npyMagic) + 4
+	header += strings.Repeat(" ", align-1-(prefixBytes+len(header))%align) + "\n"
 	dst = append(append(dst, npyMagic...), 1, 0)
 	dst = append(binary.LittleEndian.AppendUint16(dst, uint16(len(header))), header...)
 	for choice := range t.Choices() {
-		whole := !slices.Contains(choice, Hole)
+		isComplete := !slices.Contains(choice, Hole)
 		for _, id := range choice {
 			number := int32(-1)
-			if whole {
+			if isComplete {
 				number = int32(id)
 			}
 			if width == 2 {

@@ -18,38 +18,38 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// maxHeader limits the header size, as the safetensors library does.
-const maxHeader = 100 << 20
+// maxHeaderBytes limits the header size, as the safetensors library does.
+const maxHeaderBytes = 100 << 20
 
 // File is an open expert file. It is safe for concurrent reads.
 type File struct {
-	tables map[string]stored
+	tables map[string]storedTable
 	close  func() error
 }
 
-// stored locates a table in its file.
-type stored struct {
-	tensor
-	path string
-	data io.ReaderAt
-	base int64 // offset of the data section
+// storedTable locates a table in its file.
+type storedTable struct {
+	tensorEntry
+	path       string
+	data       io.ReaderAt
+	dataOffset int64 // offset of the data section
 }
 
 // OpenAll opens several expert files as one. marks holds their id prefixes ([trace.File]).
 func OpenAll(paths, marks []string) (*File, error) {
-	all := &File{tables: map[string]stored{}, close: func() error { return nil }}
+	merged := &File{tables: map[string]storedTable{}, close: func() error { return nil }}
 	for i, path := range paths {
 		f, err := Open(path)
 		if err != nil {
-			return nil, errors.Join(err, all.Close())
+			return nil, errors.Join(err, merged.Close())
 		}
 		for key, table := range f.tables {
-			all.tables[marks[i]+key] = table
+			merged.tables[marks[i]+key] = table
 		}
-		others := all.close
-		all.close = func() error { return errors.Join(others(), f.Close()) }
+		closeOthers := merged.close
+		merged.close = func() error { return errors.Join(closeOthers(), f.Close()) }
 	}
-	return all, nil
+	return merged, nil
 }
 
 // Open opens an expert file and validates its header. It detects zstd compression by content.
@@ -70,7 +70,7 @@ func Open(path string) (*File, error) {
 	if err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
-	tables, err := read(path, f, info.Size())
+	tables, err := readHeader(path, f, info.Size())
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("%s: %w", path, err), f.Close())
 	}
@@ -95,17 +95,17 @@ func decompress(f *os.File) (*os.File, error) {
 	return t, nil
 }
 
-// read reads the header of a file of size bytes.
-func read(path string, r io.ReaderAt, size int64) (map[string]stored, error) {
+// readHeader reads the header of a file of size bytes.
+func readHeader(path string, r io.ReaderAt, size int64) (map[string]storedTable, error) {
 	var length [8]byte
 	if _, err := r.ReadAt(length[:], 0); err != nil {
 		return nil, usererr.New("the file has only %d bytes, too few for a safetensors file", size)
 	}
-	n := binary.LittleEndian.Uint64(length[:])
-	if n > maxHeader || int64(n) > size-8 {
-		return nil, usererr.New("the safetensors file is damaged, because it states a header of %d bytes and has %d in all", n, size)
+	headerBytes := binary.LittleEndian.Uint64(length[:])
+	if headerBytes > maxHeaderBytes || int64(headerBytes) > size-8 {
+		return nil, usererr.New("the safetensors file is damaged, because it states a header of %d bytes and has %d in all", headerBytes, size)
 	}
-	text := make([]byte, n)
+	text := make([]byte, headerBytes)
 	if _, err := r.ReadAt(text, 8); err != nil {
 		return nil, err
 	}
@@ -113,24 +113,24 @@ func read(path string, r io.ReaderAt, size int64) (map[string]stored, error) {
 	if err := jsonfield.UnmarshalText(text, &members); err != nil {
 		return nil, usererr.New("the safetensors header is damaged: %w", err)
 	}
-	delete(members, metadata)
-	tables, base := map[string]stored{}, 8+int64(n)
+	delete(members, metadataKey)
+	tables, base := map[string]storedTable{}, 8+int64(headerBytes)
 	for _, key := range slices.Sorted(maps.Keys(members)) {
 		t, err := parseTensor(members[key], size-base)
 		if err != nil {
 			return nil, fmt.Errorf("tensor %q: %w", key, err)
 		}
-		tables[key] = stored{t, path, r, base}
+		tables[key] = storedTable{t, path, r, base}
 	}
 	return tables, nil
 }
 
 // parseTensor parses a tensor's header entry and checks that its data lies within the file.
-func parseTensor(text []byte, room int64) (t tensor, err error) {
+func parseTensor(text []byte, dataBytes int64) (t tensorEntry, err error) {
 	if err := jsonfield.UnmarshalText(text, &t); err != nil {
 		return t, err
 	}
-	width, ok := widths[t.DType]
+	width, ok := bytesByDType[t.DType]
 	if !ok {
 		return t, usererr.Invalid("dtype", t.DType, "U8, U16 or U32")
 	}
@@ -138,20 +138,20 @@ func parseTensor(text []byte, room int64) (t tensor, err error) {
 		return t, usererr.Invalid("shape", t.Shape, "[positions, layers, experts]")
 	}
 	size := width
-	for _, side := range t.Shape {
-		if side < 0 || side > 0 && size > room/int64(side) {
-			return t, usererr.New("the shape %v does not fit the %d bytes of the file", t.Shape, room)
+	for _, dim := range t.Shape {
+		if dim < 0 || dim > 0 && size > dataBytes/int64(dim) {
+			return t, usererr.New("the shape %v does not fit the %d bytes of the file", t.Shape, dataBytes)
 		}
-		size *= int64(side)
+		size *= int64(dim)
 	}
-	if from, to := t.Offsets[0], t.Offsets[1]; from < 0 || to > room || to-from != size {
-		return t, usererr.Invalid("data_offsets", t.Offsets, fmt.Sprintf("a range of %d bytes within the file's %d", size, room))
+	if from, to := t.Offsets[0], t.Offsets[1]; from < 0 || to > dataBytes || to-from != size {
+		return t, usererr.Invalid("data_offsets", t.Offsets, fmt.Sprintf("a range of %d bytes within the file's %d", size, dataBytes))
 	}
 	return t, nil
 }
 
-// widths maps a dtype to its size in bytes.
-var widths = map[string]int64{"U8": 1, "U16": 2, "U32": 4}
+// bytesByDType maps a dtype to its size in bytes.
+var bytesByDType = map[string]int64{"U8": 1, "U16": 2, "U32": 4}
 
 // Close closes the file.
 func (f *File) Close() error { return f.close() }
@@ -161,21 +161,21 @@ func (f *File) Keys() []string { return slices.Sorted(maps.Keys(f.tables)) }
 
 // Table reads the rows stored under key. Unlike [File.Own], it does not mark holes.
 func (f *File) Table(key string) (*Table, error) {
-	d, ok := f.tables[key]
+	stored, ok := f.tables[key]
 	if !ok {
 		return nil, usererr.New("the file of experts has no table %q", key)
 	}
-	data := make([]byte, d.Offsets[1]-d.Offsets[0])
-	if _, err := d.data.ReadAt(data, d.base+d.Offsets[0]); err != nil {
-		return nil, usererr.New("the experts of %q cannot be read: %w", key, err).At(d.path)
+	data := make([]byte, stored.Offsets[1]-stored.Offsets[0])
+	if _, err := stored.data.ReadAt(data, stored.dataOffset+stored.Offsets[0]); err != nil {
+		return nil, usererr.New("the experts of %q cannot be read: %w", key, err).At(stored.path)
 	}
-	t := &Table{Rows: d.Shape[0], Layers: d.Shape[1], TopK: d.Shape[2]}
+	t := &Table{Rows: stored.Shape[0], Layers: stored.Shape[1], TopK: stored.Shape[2]}
 	t.IDs = make([]uint16, t.Rows*t.rowLen())
-	kind := map[string]string{"U8": "|u1", "U16": "<u2", "U32": "<u4"}[d.DType]
+	dtype := map[string]string{"U8": "|u1", "U16": "<u2", "U32": "<u4"}[stored.DType]
 	for i := range t.IDs {
-		v := decodeNumber(data[int64(i)*widths[d.DType]:], kind)
+		v := decodeNumber(data[int64(i)*bytesByDType[stored.DType]:], dtype)
 		if v >= Hole {
-			return nil, usererr.New("in the table %q, %w", key, idTooLarge(int64(v))).At(d.path)
+			return nil, usererr.New("in the table %q, %w", key, idTooLarge(int64(v))).At(stored.path)
 		}
 		t.IDs[i] = uint16(v)
 	}
@@ -207,19 +207,19 @@ func (f *File) Own(n *trace.Node) (*Table, error) {
 // rows from the calls that its prompt extends, within the kept prefix. It returns nil if none of these
 // calls has experts.
 func (f *File) Whole(t *trace.Task, node int) (*Table, error) {
-	var whole *Table
+	var joined *Table
 	upTo := Positions(&t.Nodes[node])
 	for i := int32(node); i >= 0; i = t.Nodes[i].Extends {
 		n := &t.Nodes[i]
 		if n.Details != nil && n.Details.Experts != nil {
-			own, err := f.Own(n)
+			nodeRows, err := f.Own(n)
 			if err != nil {
 				return nil, err
 			}
-			if whole == nil {
-				whole = NewTable(Positions(&t.Nodes[node]), own.Layers, own.TopK)
+			if joined == nil {
+				joined = NewTable(Positions(&t.Nodes[node]), nodeRows.Layers, nodeRows.TopK)
 			}
-			if err := whole.Fill(own, int(n.Details.Experts.From), upTo); err != nil {
+			if err := joined.Fill(nodeRows, int(n.Details.Experts.From), upTo); err != nil {
 				return nil, fmt.Errorf("node %s: %w", n.ID, err)
 			}
 		}
@@ -227,5 +227,5 @@ func (f *File) Whole(t *trace.Task, node int) (*Table, error) {
 			upTo = min(upTo, int(n.Keep))
 		}
 	}
-	return whole, nil
+	return joined, nil
 }

@@ -44,7 +44,7 @@ func (t *Table) Holes(base int32) (holes [][2]int32) {
 	for i := range t.Rows {
 		p := base + int32(i)
 		switch n := len(holes); {
-		case t.known(i):
+		case t.isRowKnown(i):
 		case n > 0 && holes[n-1][1] == p:
 			holes[n-1][1]++
 		default:
@@ -57,21 +57,21 @@ func (t *Table) Holes(base int32) (holes [][2]int32) {
 // Known returns the number of rows without holes.
 func (t *Table) Known() (n int) {
 	for i := range t.Rows {
-		if t.known(i) {
+		if t.isRowKnown(i) {
 			n++
 		}
 	}
 	return n
 }
 
-func (t *Table) known(row int) bool {
+func (t *Table) isRowKnown(row int) bool {
 	return !slices.Contains(t.Row(row), Hole)
 }
 
 // Fill copies ids from u into the holes of t below row upTo. Row 0 of u maps to row at, which may be
 // negative.
 func (t *Table) Fill(u *Table, at, upTo int) error {
-	if err := t.sameShape(u); err != nil {
+	if err := t.checkSameShape(u); err != nil {
 		return err
 	}
 	n := t.rowLen()
@@ -83,8 +83,8 @@ func (t *Table) Fill(u *Table, at, upTo int) error {
 	return nil
 }
 
-// sameShape checks that t and u have the same layer count and top-k.
-func (t *Table) sameShape(u *Table) error {
+// checkSameShape checks that t and u have the same layer count and top-k.
+func (t *Table) checkSameShape(u *Table) error {
 	if t.Layers != u.Layers || t.TopK != u.TopK {
 		return fmt.Errorf("a table has %d layers × %d experts, but an earlier one has %d × %d", u.Layers, u.TopK, t.Layers, t.TopK)
 	}

@@ -18,24 +18,24 @@ import (
 
 // Suffixes appended to a trace's file name to name its expert file.
 const (
-	suffix     = ".experts.safetensors"
-	compressed = ".zst"
+	fileSuffix = ".experts.safetensors"
+	zstdSuffix = ".zst"
 )
 
 // Path returns the expert file name for a trace. A zstd trace gets a zstd expert file.
 func Path(tracePath string) string {
-	if strings.HasSuffix(tracePath, compressed) {
-		return tracePath + suffix + compressed
+	if strings.HasSuffix(tracePath, zstdSuffix) {
+		return tracePath + fileSuffix + zstdSuffix
 	}
-	return tracePath + suffix
+	return tracePath + fileSuffix
 }
 
 // Suffixes returns what an expert file may add to the name of its trace.
-func Suffixes() []string { return []string{suffix, suffix + compressed} }
+func Suffixes() []string { return []string{fileSuffix, fileSuffix + zstdSuffix} }
 
 // Find returns the path of a trace's existing expert file, compressed or not, or else [Path].
 func Find(tracePath string) string {
-	for _, path := range []string{tracePath + suffix, tracePath + suffix + compressed} {
+	for _, path := range []string{tracePath + fileSuffix, tracePath + fileSuffix + zstdSuffix} {
 		if _, err := input.Stat(path); err == nil {
 			return path
 		}
@@ -45,13 +45,13 @@ func Find(tracePath string) string {
 
 // Metadata that identifies an expert file.
 const (
-	formatKey  = "format"
-	formatName = "reprise.experts"
-	metadata   = "__metadata__"
+	formatKey   = "format"
+	formatName  = "reprise.experts"
+	metadataKey = "__metadata__"
 )
 
-// tensor is an entry of a safetensors header.
-type tensor struct {
+// tensorEntry is an entry of a safetensors header.
+type tensorEntry struct {
 	DType   string   `json:"dtype"`
 	Shape   []int    `json:"shape"`
 	Offsets [2]int64 `json:"data_offsets"`
@@ -60,12 +60,12 @@ type tensor struct {
 // Writer writes an expert file. It buffers tensors in a temporary file and creates the final file
 // atomically on Close.
 type Writer struct {
-	path    string
-	data    *os.File
-	buf     *bufio.Writer
-	size    int64
-	tensors map[string]tensor
-	layers  *Table // shape shared by all tables
+	path     string
+	tempFile *os.File
+	buf      *bufio.Writer
+	size     int64
+	tensors  map[string]tensorEntry
+	shape    *Table // shape shared by all tables
 }
 
 // Create starts a file. A path that ends in .zst is compressed.
@@ -74,19 +74,19 @@ func Create(path string) (*Writer, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Writer{path: path, data: data, buf: bufio.NewWriterSize(data, 1<<16), tensors: map[string]tensor{}}, nil
+	return &Writer{path: path, tempFile: data, buf: bufio.NewWriterSize(data, 1<<16), tensors: map[string]tensorEntry{}}, nil
 }
 
 // Add stores a call's rows under key, in 1 or 2 bytes per id depending on the largest id. Holes are
 // stored as 0; the trace records their positions.
 func (w *Writer) Add(key string, t *Table) error {
-	if _, ok := w.tensors[key]; ok || key == metadata {
+	if _, ok := w.tensors[key]; ok || key == metadataKey {
 		return fmt.Errorf("the key %q is taken in the file of experts", key)
 	}
-	if w.layers == nil {
-		w.layers = &Table{Layers: t.Layers, TopK: t.TopK}
+	if w.shape == nil {
+		w.shape = &Table{Layers: t.Layers, TopK: t.TopK}
 	}
-	if err := w.layers.sameShape(t); err != nil {
+	if err := w.shape.checkSameShape(t); err != nil {
 		return fmt.Errorf("key %q: %w", key, err)
 	}
 	dtype, width := "U8", 1
@@ -106,7 +106,7 @@ func (w *Writer) Add(key string, t *Table) error {
 		}
 	}
 	end := w.size + int64(len(t.IDs)*width)
-	w.tensors[key] = tensor{dtype, []int{t.Rows, t.Layers, t.TopK}, [2]int64{w.size, end}}
+	w.tensors[key] = tensorEntry{dtype, []int{t.Rows, t.Layers, t.TopK}, [2]int64{w.size, end}}
 	w.size = end
 	if w.buf.Available() < 1<<12 {
 		return w.buf.Flush()
@@ -118,18 +118,20 @@ func (w *Writer) Add(key string, t *Table) error {
 func (w *Writer) Close() error {
 	err := w.buf.Flush()
 	if err == nil {
-		err = w.write()
+		err = w.writeFile()
 	}
-	return errors.Join(err, w.drop())
+	return errors.Join(err, w.removeTempFile())
 }
 
 // Abort discards the file.
-func (w *Writer) Abort() error { return w.drop() }
+func (w *Writer) Abort() error { return w.removeTempFile() }
 
-func (w *Writer) drop() error { return errors.Join(w.data.Close(), os.Remove(w.data.Name())) }
+func (w *Writer) removeTempFile() error {
+	return errors.Join(w.tempFile.Close(), os.Remove(w.tempFile.Name()))
+}
 
-// write writes the header and data to a temporary file and renames it.
-func (w *Writer) write() error {
+// writeFile writes the header and data to a temporary file and renames it.
+func (w *Writer) writeFile() error {
 	out, err := os.CreateTemp(filepath.Dir(w.path), "."+filepath.Base(w.path)+".*")
 	if err != nil {
 		return err
@@ -149,10 +151,10 @@ func (w *Writer) copyTo(out *os.File) error {
 	if err != nil {
 		return err
 	}
-	if _, err := w.data.Seek(0, io.SeekStart); err != nil {
+	if _, err := w.tempFile.Seek(0, io.SeekStart); err != nil {
 		return err
 	}
-	if err := pack(out, io.MultiReader(strings.NewReader(head), w.data), strings.HasSuffix(w.path, compressed)); err != nil {
+	if err := pack(out, io.MultiReader(strings.NewReader(head), w.tempFile), strings.HasSuffix(w.path, zstdSuffix)); err != nil {
 		return err
 	}
 	return out.Sync()
@@ -160,7 +162,7 @@ func (w *Writer) copyTo(out *os.File) error {
 
 // header returns the safetensors header: an 8-byte length, then JSON padded to a multiple of 8.
 func (w *Writer) header() (string, error) {
-	members := map[string]any{metadata: map[string]string{formatKey: formatName, "version": "1"}}
+	members := map[string]any{metadataKey: map[string]string{formatKey: formatName, "version": "1"}}
 	for key, t := range w.tensors {
 		members[key] = t
 	}

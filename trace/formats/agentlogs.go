@@ -16,44 +16,44 @@ import (
 func init() {
 	over := []string{mooncake.Name, aiperf.Name}
 	registerReader(Format{
-		Name: agentlog.Claude, Over: over, signs: isClaude,
+		Name: agentlog.Claude, Over: over, matchFields: isClaude,
 		About: "Claude Code's session logs, with tools, sub-agents and forks",
 		Looks: "rows with type, sessionId, uuid and message",
 	}, agentlog.OpenClaude)
 	registerReader(Format{
-		Name: agentlog.Codex, Over: over, signs: isCodex,
+		Name: agentlog.Codex, Over: over, matchFields: isCodex,
 		About: "Codex's session logs (rollouts), with tools, sub-agents and forks",
 		Looks: "rows with a payload and a type such as session_meta",
 	}, agentlog.OpenCodex)
 }
 
-func isClaude(s *leadingFields) bool {
-	return s.has("type", "isSidechain") || s.has("type", "sessionId", "uuid", "message", ".role") ||
-		slices.Contains(agentlog.ClaudeBookkeeping, s.top["type"]) && s.has("sessionId|leafUuid|snapshot")
+func isClaude(fields *leadingFields) bool {
+	return fields.has("type", "isSidechain") || fields.has("type", "sessionId", "uuid", "message", ".role") ||
+		slices.Contains(agentlog.ClaudeBookkeeping, fields.topLevel["type"]) && fields.has("sessionId|leafUuid|snapshot")
 }
 
-func isCodex(s *leadingFields) bool {
-	return s.has("payload") && slices.Contains(agentlog.CodexTypes, s.top["type"])
+func isCodex(fields *leadingFields) bool {
+	return fields.has("payload") && slices.Contains(agentlog.CodexTypes, fields.topLevel["type"])
 }
 
 func isAgentLog(in *trace.Input) bool {
 	head, _ := in.Head() // format detection reports an unreadable file
-	s := signsOf(head[:min(len(head), 1<<14)])
-	return isClaude(s) || isCodex(s)
+	fields := scanLeadingFields(head[:min(len(head), 1<<14)])
+	return isClaude(fields) || isCodex(fields)
 }
 
 // openAgentFolders opens folders of session logs without the indexes, settings and saved tool results
 // that agents keep beside them: the .json files and the files of no known format. It returns nil if the
 // folders hold no logs or nothing else. given are the paths that the user named.
-func openAgentFolders(inputs []*trace.Input, given []string, o Options) (trace.Trace, error) {
+func openAgentFolders(inputs []*trace.Input, userPaths []string, o Options) (trace.Trace, error) {
 	if !slices.ContainsFunc(inputs, isAgentLog) {
 		return nil, nil
 	}
-	var kept []*trace.Input
+	var logs []*trace.Input
 	var skipped []string
 	for _, in := range inputs {
-		if slices.Contains(given, in.Path()) || isAgentLog(in) || !isSideFile(in) {
-			kept = append(kept, in)
+		if slices.Contains(userPaths, in.Path()) || isAgentLog(in) || !isSideFile(in) {
+			logs = append(logs, in)
 		} else {
 			skipped = append(skipped, human.Printable(filepath.Base(in.Path())))
 		}
@@ -61,11 +61,11 @@ func openAgentFolders(inputs []*trace.Input, given []string, o Options) (trace.T
 	if len(skipped) == 0 {
 		return nil, nil
 	}
-	f, err := choose(kept, o.Format)
+	f, err := chooseFormat(logs, o.Format)
 	if err != nil {
 		return nil, err
 	}
-	t, err := f.Open(kept, o)
+	t, err := f.Open(logs, o)
 	if err != nil {
 		return nil, err
 	}
@@ -78,6 +78,6 @@ func isSideFile(in *trace.Input) bool {
 	if filepath.Ext(in.Path()) == ".json" {
 		return true
 	}
-	_, err := recognise(in, nil)
+	_, err := detectFormat(in, nil)
 	return err != nil
 }

@@ -17,44 +17,44 @@ import (
 
 // Files with fewer lines and bytes than these may be equal by chance, as two that hold only a header are.
 const (
-	telltaleLines = 3
-	telltaleBytes = 4096
+	minCopyLines = 3
+	minCopyBytes = 4096
 )
 
 // withoutCopies leaves out each file of a folder that has the text of an earlier one, as a.csv.gz beside
 // a.csv may. It keeps those in paths, which the user named. The note is empty if there are no copies.
-func withoutCopies(inputs []*trace.Input, paths []string) (kept []*trace.Input, note trace.Note) {
-	if len(inputs) == len(paths) { // no folder with several files
+func withoutCopies(inputs []*trace.Input, userPaths []string) (distinct []*trace.Input, note trace.Note) {
+	if len(inputs) == len(userPaths) { // no folder with several files
 		return inputs, trace.Note{}
 	}
-	type start struct {
+	type headKey struct {
 		head       uint64
 		partitions string // under another NAME=VALUE, the same text means other rows
 	}
 	seed := maphash.MakeSeed()
-	earlier := map[start][]*trace.Input{}
+	earlierByHead := map[headKey][]*trace.Input{}
 	example := ""
 	for _, in := range inputs {
 		head, err := in.Head()
-		isTiny := len(head) < telltaleBytes && bytes.Count(head, []byte("\n")) < telltaleLines
+		isTiny := len(head) < minCopyBytes && bytes.Count(head, []byte("\n")) < minCopyLines
 		if err != nil || isTiny { // validation reports the error
-			kept = append(kept, in)
+			distinct = append(distinct, in)
 			continue
 		}
-		key := start{maphash.Bytes(seed, head), fmt.Sprint(readerkit.PartitionsOf(in.Path()))}
-		isOriginal := func(other *trace.Input) bool { return !slices.Contains(paths, in.Path()) && sameText(other, in) }
-		if i := slices.IndexFunc(earlier[key], isOriginal); i >= 0 {
-			example = fmt.Sprintf("%s repeats %s", in.Name(), earlier[key][i].Name())
+		key := headKey{maphash.Bytes(seed, head), fmt.Sprint(readerkit.PartitionsOf(in.Path()))}
+		isOriginal := func(other *trace.Input) bool { return !slices.Contains(userPaths, in.Path()) && sameText(other, in) }
+		if i := slices.IndexFunc(earlierByHead[key], isOriginal); i >= 0 {
+			example = fmt.Sprintf("%s repeats %s", in.Name(), earlierByHead[key][i].Name())
 			continue
 		}
-		earlier[key] = append(earlier[key], in)
-		kept = append(kept, in)
+		earlierByHead[key] = append(earlierByHead[key], in)
+		distinct = append(distinct, in)
 	}
 	if example == "" {
-		return kept, trace.Note{}
+		return distinct, trace.Note{}
 	}
-	text := fmt.Sprintf("%s left out as a copy: %s (remove it; %s)", human.Plural(len(inputs)-len(kept), "file"), example, readBoth)
-	return kept, trace.Note{Text: text, Advice: readBoth}
+	text := fmt.Sprintf("%s left out as a copy: %s (remove it; %s)", human.Plural(len(inputs)-len(distinct), "file"), example, readBothAdvice)
+	return distinct, trace.Note{Text: text, Advice: readBothAdvice}
 }
 
 // sameText reports whether two files can be read, and are equal once they are unpacked.
@@ -84,4 +84,4 @@ func textDigest(in *trace.Input) []byte {
 	return h.Sum(nil)
 }
 
-var readBoth = advice.On("trace.rows", "to read both, name the files and add --rows plain")
+var readBothAdvice = advice.On("trace.rows", "to read both, name the files and add --rows plain")

@@ -57,7 +57,7 @@ func TestDeltasAreGuessedOnlyOnClearEvidence(t *testing.T) {
 		"partial blocks only": {edit(`600,"output_length":50,"hash_ids":[1,2]`, `500,"output_length":50,"hash_ids":[1]`), Options{}, whole - 100},
 	} {
 		r := openText(t, c.text, c.options).Report()
-		if r.InputTokens != c.tokens || slices.Contains(r.Notes, deltaGuess) != (c.tokens == added) {
+		if r.InputTokens != c.tokens || slices.Contains(r.Notes, deltaGuessNote) != (c.tokens == added) {
 			t.Errorf("%s: %d input tokens and notes %q, want %d", name, r.InputTokens, r.Notes, c.tokens)
 		}
 	}
@@ -67,7 +67,7 @@ func TestWrittenPromptsAreNotMistakenForDeltas(t *testing.T) {
 	for _, mode := range []string{trace.PromptsWhole, trace.PromptsAdded} {
 		original := openText(t, undeclaredDeltas, Options{Prompts: mode})
 		var text strings.Builder
-		f, _ := named("mooncake")
+		f, _ := formatByName("mooncake")
 		sink, err := f.Write(&text, original.Header())
 		if err == nil {
 			err = errors.Join(trace.Each(original, sink.Write), sink.Close())

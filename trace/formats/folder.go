@@ -41,15 +41,15 @@ func holdsResults(folder string) bool {
 	return isStudy || has("run.json") && has("instances.csv")
 }
 
-// expand replaces each directory by the trace files in and below it, sorted by name. It also returns the
+// expandFolders replaces each directory by the trace files in and below it, sorted by name. It also returns the
 // hidden folders, which it skips. Results are skipped in silence, so that they do not change the next run.
-func expand(paths []string) (files, skipped []string, err error) {
+func expandFolders(paths []string) (files, skipped []string, err error) {
 	for _, path := range paths {
 		if info, err := os.Stat(path); err != nil || !info.IsDir() || path == "-" {
 			files = append(files, path)
 			continue
 		}
-		before, root := len(files), path+string(filepath.Separator)
+		numBefore, root := len(files), path+string(filepath.Separator)
 		err := filepath.WalkDir(root, func(file string, e os.DirEntry, err error) error {
 			switch {
 			case err != nil || file == root:
@@ -69,15 +69,15 @@ func expand(paths []string) (files, skipped []string, err error) {
 		if err != nil {
 			return nil, nil, err
 		}
-		if len(files) == before {
-			return nil, nil, usererr.New("the folder %s holds no trace%s", path, outside(skipped)).
+		if len(files) == numBefore {
+			return nil, nil, usererr.New("the folder %s holds no trace%s", path, hiddenFoldersClause(skipped)).
 				Remedy("Name a trace file, or a folder with .json, .jsonl, .traj, .csv or .parquet files.")
 		}
 	}
 	return files, skipped, nil
 }
 
-func outside(skipped []string) string {
+func hiddenFoldersClause(skipped []string) string {
 	if skipped == nil {
 		return ""
 	}

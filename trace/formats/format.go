@@ -39,7 +39,7 @@ type Options struct {
 
 	Columns sheet.Columns // for request logs, the columns that the user named
 
-	milliseconds bool // the log has Mooncake's field names, and so its unit
+	timesInMs bool // the log has Mooncake's field names, and so its unit
 }
 
 // RowsPlain takes every row as a request with its counts as written, and by default rebuilds no
@@ -66,28 +66,28 @@ type Format struct {
 	// Needs lists the required fields, most distinctive first. The error for a near match uses them.
 	Needs []string
 
-	signs func(*leadingFields) bool // like Sniff, on fields collected once for all formats
-	table bool                      // skip Sniff for JSON input
-	takes option
+	matchFields     func(*leadingFields) bool // like Sniff, on fields collected once for all formats
+	isTable         bool                      // skip Sniff for JSON input
+	acceptedOptions optionSet
 	// dialectOf names the general format that reads this one's files in a mixed set.
 	dialectOf string
 }
 
-// all holds the registered formats, sorted by name.
-var all []Format
+// registry holds the registered formats, sorted by name.
+var registry []Format
 
 func register(f Format) {
-	i, _ := slices.BinarySearchFunc(all, f.Name, func(f Format, name string) int { return strings.Compare(f.Name, name) })
-	all = slices.Insert(all, i, f)
+	i, _ := slices.BinarySearchFunc(registry, f.Name, func(f Format, name string) int { return strings.Compare(f.Name, name) })
+	registry = slices.Insert(registry, i, f)
 }
 
 // All returns the readable formats, sorted by name.
-func All() []Format { return slices.Clone(all) }
+func All() []Format { return slices.Clone(registry) }
 
 // Names returns the names of the readable formats.
 func Names() []string {
-	names := make([]string, len(all))
-	for i, f := range all {
+	names := make([]string, len(registry))
+	for i, f := range registry {
 		names[i] = f.Name
 	}
 	return names
@@ -99,7 +99,7 @@ func Open(paths []string, o Options) (trace.Trace, error) {
 	if len(paths) == 0 {
 		return nil, usererr.Missing("trace file")
 	}
-	files, skipped, err := expand(paths)
+	files, skipped, err := expandFolders(paths)
 	if err != nil {
 		return nil, err
 	}
@@ -107,20 +107,20 @@ func Open(paths []string, o Options) (trace.Trace, error) {
 	if err != nil {
 		return nil, err
 	}
-	t, err := open(inputs, paths, o)
+	t, err := detectAndOpen(inputs, paths, o)
 	if err == nil {
 		noteFolders(t, skipped)
-	} else if _, unknown := choose(inputs, Auto); unknown != nil {
+	} else if _, detectErr := chooseFormat(inputs, Auto); detectErr != nil {
 		err = &tasks.UnknownFormatError{Inputs: inputs, Err: err}
 	}
 	return t, err
 }
 
-// open reads the inputs. paths are those that the user gave.
-func open(inputs []*trace.Input, paths []string, o Options) (trace.Trace, error) {
-	f, err := choose(inputs, o.Format)
-	if o.namesLog(f, err) {
-		f, err = named(sheet.Name)
+// detectAndOpen reads the inputs. paths are those that the user gave.
+func detectAndOpen(inputs []*trace.Input, paths []string, o Options) (trace.Trace, error) {
+	f, err := chooseFormat(inputs, o.Format)
+	if o.columnsImplyLog(f, err) {
+		f, err = formatByName(sheet.Name)
 	}
 	if err != nil || o.Format == agentlog.Claude || o.Format == agentlog.Codex {
 		if t, err := openAgentFolders(inputs, paths, o); t != nil || err != nil {
@@ -130,13 +130,13 @@ func open(inputs []*trace.Input, paths []string, o Options) (trace.Trace, error)
 	if err != nil {
 		return nil, err
 	}
-	var copies trace.Note
+	var copiesNote trace.Note
 	if f.Name != agentlog.Claude && f.Name != agentlog.Codex { // these count a repeated call once
-		inputs, copies = withoutCopies(inputs, paths)
+		inputs, copiesNote = withoutCopies(inputs, paths)
 	}
 	t, err := openAs(f, inputs, o)
-	if err == nil && copies.Text != "" {
-		t.Report().AddNote(copies)
+	if err == nil && copiesNote.Text != "" {
+		t.Report().AddNote(copiesNote)
 	}
 	return t, err
 }
@@ -145,11 +145,11 @@ func open(inputs []*trace.Input, paths []string, o Options) (trace.Trace, error)
 func openAs(f *Format, inputs []*trace.Input, o Options) (t trace.Trace, err error) {
 	statesAddedPrompts := f.Name == mooncake.Name && o.Prompts == trace.PromptsAdded
 	if statesAddedPrompts || f.Name == aiperf.Name && hasLengths(inputs[0]) {
-		f, _ = named(delta.Name)
+		f, _ = formatByName(delta.Name)
 	}
 	if f.Name == mooncake.Name && o.readsAsLog(inputs) {
-		f, _ = named(sheet.JSONName)
-		o.milliseconds = true
+		f, _ = formatByName(sheet.JSONName)
+		o.timesInMs = true
 	}
 	var note trace.Note
 	defer func() {
@@ -158,18 +158,18 @@ func openAs(f *Format, inputs []*trace.Input, o Options) (t trace.Trace, err err
 		}
 	}()
 	if f.Name == mooncake.Name {
-		t, note = o.logWithGaps(inputs)
+		t, note = o.tryLogWithGaps(inputs)
 		if t != nil {
 			return t, nil
 		}
 	}
-	checked := o
+	toValidate := o
 	if f.Name == mooncake.Name { // [sheet.WithTimes] reads these columns
-		checked.Columns.TTFT = ""
-		checked.Columns.Latency = ""
-		checked.Columns.Instance = ""
+		toValidate.Columns.TTFT = ""
+		toValidate.Columns.Latency = ""
+		toValidate.Columns.Instance = ""
 	}
-	if err := (f.takes | blockSize | idRules).check(f.Name, checked); err != nil { // f.Open checks these two
+	if err := (f.acceptedOptions | optBlockSize | optIDRules).validate(f.Name, toValidate); err != nil { // f.Open checks these two
 		return nil, err
 	}
 	if f.Name == delta.Name && o.guessesPrompts() && !slices.ContainsFunc(inputs, declaresMode) {
@@ -181,7 +181,7 @@ func openAs(f *Format, inputs []*trace.Input, o Options) (t trace.Trace, err err
 // Create starts writing a trace in a format. "-" is standard output; another path
 // that ends in .gz or .zst is compressed.
 func Create(format, path string, h trace.Header) (trace.Sink, error) {
-	f, err := named(format)
+	f, err := formatByName(format)
 	switch {
 	case err != nil:
 		return nil, err
@@ -194,24 +194,24 @@ func Create(format, path string, h trace.Header) (trace.Sink, error) {
 	return f.Create(path, h)
 }
 
-// named looks up a format by name.
-func named(name string) (*Format, error) {
-	i := slices.IndexFunc(all, func(f Format) bool { return f.Name == name })
+// formatByName looks up a format by name.
+func formatByName(name string) (*Format, error) {
+	i := slices.IndexFunc(registry, func(f Format) bool { return f.Name == name })
 	if i < 0 {
-		return nil, usererr.Unknown("", "format", name, Names()).Remedy(listFormats)
+		return nil, usererr.Unknown("", "format", name, Names()).Remedy(listFormatsRemedy)
 	}
-	return &all[i], nil
+	return &registry[i], nil
 }
 
-// choose returns the requested format, or else the format that matches all inputs.
-func choose(inputs []*trace.Input, asked string) (*Format, error) {
-	if asked != "" && asked != Auto {
-		return named(asked)
+// chooseFormat returns the requested format, or else the format that matches all inputs.
+func chooseFormat(inputs []*trace.Input, requested string) (*Format, error) {
+	if requested != "" && requested != Auto {
+		return formatByName(requested)
 	}
 	var chosen *Format
 	var first *trace.Input
 	for _, in := range inputs {
-		f, err := recognise(in, chosen)
+		f, err := detectFormat(in, chosen)
 		switch {
 		case err != nil:
 			return nil, err
@@ -219,13 +219,13 @@ func choose(inputs []*trace.Input, asked string) (*Format, error) {
 		case chosen == nil:
 			chosen, first = f, in
 		case chosen != f:
-			both := common(chosen, f)
-			if both == nil {
+			general := commonFormat(chosen, f)
+			if general == nil {
 				return nil, usererr.New("the files of a trace must have one format, but %s looks like %s and %s like %s",
 					first.Name(), chosen.Name, in.Name(), f.Name).
 					Remedy("Name files of one format, or merge them first with reprise trace mix.")
 			}
-			chosen = both
+			chosen = general
 		}
 	}
 	if chosen == nil {
@@ -235,13 +235,13 @@ func choose(inputs []*trace.Input, asked string) (*Format, error) {
 	return chosen, nil
 }
 
-// common returns the general format that reads both a and b, or nil.
-func common(a, b *Format) *Format {
+// commonFormat returns the general format that reads both a and b, or nil.
+func commonFormat(a, b *Format) *Format {
 	general := cmp.Or(a.dialectOf, a.Name)
 	if general != cmp.Or(b.dialectOf, b.Name) {
 		return nil
 	}
-	f, _ := named(general)
+	f, _ := formatByName(general)
 	return f
 }
 

@@ -16,14 +16,14 @@ import (
 
 func init() {
 	register(Format{
-		Name:  sheet.JSONName,
-		About: "request logs as JSON objects, with the field names and times of csv",
-		Looks: "objects with prompt_tokens and completion_tokens, or names like these",
-		Over:  []string{mooncake.Name},
-		Sniff: sniffJSONLog,
-		takes: ofLogs,
+		Name:            sheet.JSONName,
+		About:           "request logs as JSON objects, with the field names and times of csv",
+		Looks:           "objects with prompt_tokens and completion_tokens, or names like these",
+		Over:            []string{mooncake.Name},
+		Sniff:           sniffJSONLog,
+		acceptedOptions: logOptions,
 		Open: func(inputs []*trace.Input, o Options) (trace.Trace, error) {
-			tables, _ := named(sheet.Name)
+			tables, _ := formatByName(sheet.Name)
 			return tables.Open(inputs, o)
 		},
 	})
@@ -34,8 +34,8 @@ func sniffJSONLog(head []byte) bool {
 	if !sheet.SniffJSON(head) {
 		return false
 	}
-	s := signsOf(head)
-	return !s.has("schema|.schema") && !slices.ContainsFunc(all, func(f Format) bool { return f.signs != nil && f.signs(s) })
+	fields := scanLeadingFields(head)
+	return !fields.has("schema|.schema") && !slices.ContainsFunc(registry, func(f Format) bool { return f.matchFields != nil && f.matchFields(fields) })
 }
 
 // readsAsLog reports whether rows with Mooncake's field names need the reader of request logs,
@@ -44,7 +44,7 @@ func (o Options) readsAsLog(inputs []*trace.Input) bool {
 	if o.Format != "" && o.Format != Auto {
 		return false
 	}
-	needed := chosen(o.Sharing) != "" || o.Columns != sheet.Columns{} || o.SharedPrefix > 0 || o.OnlyModel != "" || o.ClassColumn != ""
+	needed := withoutAuto(o.Sharing) != "" || o.Columns != sheet.Columns{} || o.SharedPrefix > 0 || o.OnlyModel != "" || o.ClassColumn != ""
 	for _, in := range inputs {
 		head, _ := in.Head() // format detection has reported any error
 		isLog, saysMore := sheet.SniffLog(head)
@@ -56,21 +56,21 @@ func (o Options) readsAsLog(inputs []*trace.Input) bool {
 	return needed
 }
 
-// logWithGaps reads rows with input_tokens, a name that both Mooncake's reader and gateways use, as a request log. It
+// tryLogWithGaps reads rows with input_tokens, a name that both Mooncake's reader and gateways use, as a request log. It
 // returns nil unless they are one with gaps to fill or with failed requests. Rows with sessions are Mooncake's
 // dependent turns unless they have Unix times, and a log in any case if those are seconds.
 // Any single row can decide this, so a note says where the choice changes how the others are read.
-func (o Options) logWithGaps(inputs []*trace.Input) (t trace.Trace, note trace.Note) {
-	if chosen(o.Format) != "" || chosen(o.Rows) != "" || ofLogs.check(sheet.JSONName, o) != nil {
+func (o Options) tryLogWithGaps(inputs []*trace.Input) (t trace.Trace, note trace.Note) {
+	if withoutAuto(o.Format) != "" || withoutAuto(o.Rows) != "" || logOptions.validate(sheet.JSONName, o) != nil {
 		return nil, trace.Note{}
 	}
 	const earliestUnixS, latestUnixS = 1e9, 1e10
 	inSeconds := false
 	for _, in := range inputs {
 		head, _ := in.Head() // format detection has reported any error
-		first := gjson.GetBytes(head, "timestamp").Float()
-		inSeconds = first >= earliestUnixS && first < latestUnixS
-		hasTurns := bytes.Contains(head, []byte(`"session_id"`)) && first < earliestUnixS
+		firstTimestamp := gjson.GetBytes(head, "timestamp").Float()
+		inSeconds = firstTimestamp >= earliestUnixS && firstTimestamp < latestUnixS
+		hasTurns := bytes.Contains(head, []byte(`"session_id"`)) && firstTimestamp < earliestUnixS
 		if !bytes.Contains(head, []byte(`"input_tokens"`)) || hasTurns {
 			return nil, trace.Note{}
 		}
@@ -78,11 +78,11 @@ func (o Options) logWithGaps(inputs []*trace.Input) (t trace.Trace, note trace.N
 			return nil, trace.Note{}
 		}
 	}
-	o.milliseconds = !inSeconds
+	o.timesInMs = !inSeconds
 	t, err := sheet.OpenWith(inputs, o.forLog())
 	if err != nil {
 		const text = "the rows are read as Mooncake's, with times in ms and without their status, because they are no valid request log"
-		return nil, trace.Note{Text: text + askWhy.Text, Advice: askWhy}
+		return nil, trace.Note{Text: text + askWhyAdvice.Text, Advice: askWhyAdvice}
 	}
 	hasFailed := func(l trace.LeftOut) bool { return l.Reason == tasks.FailedRequest || l.Reason == tasks.ClientError }
 	if r := t.Report(); !inSeconds && !r.Filled && !slices.ContainsFunc(r.LeftOut, hasFailed) {
@@ -91,33 +91,33 @@ func (o Options) logWithGaps(inputs []*trace.Input) (t trace.Trace, note trace.N
 	if !inSeconds && hasSessions(t) {
 		const text = "some rows failed or have gaps, so all are read as a request log: " +
 			"the turns of a session start at their logged times, and do not wait for each other"
-		note = trace.Note{Text: text + confirmLog.Text, Advice: confirmLog}
+		note = trace.Note{Text: text + confirmLogAdvice.Text, Advice: confirmLogAdvice}
 	}
 	return t, note
 }
 
 // hasSessions reports whether a request of a log names its session.
 func hasSessions(t trace.Trace) bool {
-	found := errors.New("found")
+	errFound := errors.New("found")
 	return errors.Is(trace.Each(t, func(task *trace.Task) error {
 		if task.Nodes[0].Session != "" {
-			return found
+			return errFound
 		}
 		return nil
-	}), found)
+	}), errFound)
 }
 
-// namesLog reports whether the user's names of columns make the files a request log, although detection
+// columnsImplyLog reports whether the user's names of columns make the files a request log, although detection
 // found another format or failed with err. Rows with Mooncake's names are left to [Options.readsAsLog].
-func (o Options) namesLog(found *Format, err error) bool {
-	if chosen(o.Format) != "" || o.Columns == (sheet.Columns{}) {
+func (o Options) columnsImplyLog(detected *Format, err error) bool {
+	if withoutAuto(o.Format) != "" || o.Columns == (sheet.Columns{}) {
 		return false
 	}
 	namesCounts := o.Columns.Input != "" || o.Columns.Output != ""
-	return err != nil || namesCounts && found.Name != mooncake.Name && found.Name != trace.Native
+	return err != nil || namesCounts && detected.Name != mooncake.Name && detected.Name != trace.Native
 }
 
 var (
-	askWhy     = advice.On("trace.format", " (--format json-log says why)")
-	confirmLog = advice.On("trace.format", " (--format json-log confirms this, and --format mooncake makes them wait)")
+	askWhyAdvice     = advice.On("trace.format", " (--format json-log says why)")
+	confirmLogAdvice = advice.On("trace.format", " (--format json-log confirms this, and --format mooncake makes them wait)")
 )

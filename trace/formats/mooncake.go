@@ -14,19 +14,19 @@ import (
 
 func init() {
 	register(Format{
-		Name:   mooncake.Name,
-		About:  "Mooncake's request logs: arrival in ms, lengths, ids of prompt blocks, optional sessions",
-		Looks:  "a row with output_length and input_length or hash_ids",
-		Sniff:  mooncake.Sniff,
-		takes:  prompts | timeUnit,
-		Open:   openMooncake,
-		Create: func(path string, h trace.Header) (trace.Sink, error) { return mooncake.Create(path, h) },
-		Write:  func(w io.Writer, h trace.Header) (trace.Sink, error) { return mooncake.NewWriter(w, h), nil },
+		Name:            mooncake.Name,
+		About:           "Mooncake's request logs: arrival in ms, lengths, ids of prompt blocks, optional sessions",
+		Looks:           "a row with output_length and input_length or hash_ids",
+		Sniff:           mooncake.Sniff,
+		acceptedOptions: optPrompts | optTimeUnit,
+		Open:            openMooncake,
+		Create:          func(path string, h trace.Header) (trace.Sink, error) { return mooncake.Create(path, h) },
+		Write:           func(w io.Writer, h trace.Header) (trace.Sink, error) { return mooncake.NewWriter(w, h), nil },
 	})
 }
 
-// deltaGuess tells the user that undeclared rows were read as deltas.
-var deltaGuess = "later turns never repeat their session's prefix: each is appended to its history, as in AIPerf " + readWhole.Text
+// deltaGuessNote tells the user that undeclared rows were read as deltas.
+var deltaGuessNote = "later turns never repeat their session's prefix: each is appended to its history, as in AIPerf " + wholePromptsAdvice.Text
 
 // guessesPrompts reports whether the user chose neither the format nor the meaning of a turn.
 func (o Options) guessesPrompts() bool {
@@ -50,20 +50,20 @@ func openMooncake(inputs []*trace.Input, o Options) (trace.Trace, error) {
 }
 
 func openGuessedDeltas(inputs []*trace.Input, o Options) (trace.Trace, error) {
-	f, _ := named(delta.Name)
+	f, _ := formatByName(delta.Name)
 	t, err := f.Open(inputs, o)
 	if err != nil {
-		return nil, usererr.Of(err).Advise(readWhole.Key,
+		return nil, usererr.Of(err).Advise(wholePromptsAdvice.Key,
 			"If the rows hold whole prompts, add --prompts whole. They were read as added tokens, because %v.", mooncake.ErrDeltas)
 	}
-	t.Report().AddNote(trace.Note{Text: deltaGuess, Advice: readWhole})
+	t.Report().AddNote(trace.Note{Text: deltaGuessNote, Advice: wholePromptsAdvice})
 	return t, nil
 }
 
 // declaresMode reports whether the first rows of an input say what a turn holds.
 func declaresMode(in *trace.Input) bool {
 	head, _ := in.Head() // format detection has reported any error
-	return signsOf(head).has("context_mode|message_mode")
+	return scanLeadingFields(head).has("context_mode|message_mode")
 }
 
-var readWhole = advice.On("trace.prompts", "(--prompts whole overrides this)")
+var wholePromptsAdvice = advice.On("trace.prompts", "(--prompts whole overrides this)")

@@ -31,7 +31,7 @@ func openNative(inputs []*trace.Input, o Options) (trace.Trace, error) {
 	if err != nil {
 		return nil, err
 	}
-	for _, note := range unreadInNative(inputs) {
+	for _, note := range unreadFieldNotes(inputs) {
 		t.Report().AddNote(note)
 	}
 	return t, nil
@@ -40,17 +40,17 @@ func openNative(inputs []*trace.Input, o Options) (trace.Trace, error) {
 // nativeFields matches the fields of the format that are, or may hold, counts of tokens, models or sessions.
 var nativeFields = regexp.MustCompile(`^(session|model|tokenizer|source|server|drafts|input|output|sampling|args|result|messages|recorded|experts)$`)
 
-// unreadInNative returns the doubts about fields that another program added to the first rows.
-func unreadInNative(inputs []*trace.Input) []trace.Note {
+// unreadFieldNotes returns the doubts about fields that another program added to the first rows.
+func unreadFieldNotes(inputs []*trace.Input) []trace.Note {
 	unread := readerkit.Unread{Known: nativeFields, Sampled: true}
-	rows := 0
+	numRows := 0
 	for _, in := range inputs {
 		head, _ := in.Head() // validation has reported any error
 		for row := range trace.HeadRows(head) {
-			if !readerkit.InSample(rows) {
+			if !readerkit.InSample(numRows) {
 				return unread.Notes(trace.Native, readerkit.SplitByModel)
 			}
-			rows++
+			numRows++
 			for key, value := range gjson.ParseBytes(row).ForEach {
 				unread.See(key.Str, []byte(value.Raw))
 			}

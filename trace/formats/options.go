@@ -9,32 +9,32 @@ import (
 	"github.com/reprise-sim/reprise/trace/sheet"
 )
 
-// option is a bit set of the [Options] that a format accepts.
-type option uint8
+// optionSet is a bit set of the [Options] that a format accepts.
+type optionSet uint8
 
 const (
-	blockSize option = 1 << iota
-	idRules          // IDs and IDsCover
-	prompts
-	sessions
-	outputTokens
-	timeUnit
-	logRules // Sharing, SharedPrefix, OnlyModel, ClassColumn and Columns
+	optBlockSize optionSet = 1 << iota
+	optIDRules             // IDs and IDsCover
+	optPrompts
+	optSessions
+	optOutputTokens
+	optTimeUnit
+	optLogRules // Sharing, SharedPrefix, OnlyModel, ClassColumn and Columns
 
-	ofLogs = timeUnit | logRules
+	logOptions = optTimeUnit | optLogRules
 )
 
-// chosen returns a setting with Auto replaced by "".
-func chosen(word string) string {
-	if word == Auto {
+// withoutAuto returns a setting with Auto replaced by "".
+func withoutAuto(value string) string {
+	if value == Auto {
 		return ""
 	}
-	return word
+	return value
 }
 
 // forReader returns the options with Auto replaced by "".
 func (o Options) forReader() readerkit.Options {
-	return readerkit.Options{BlockSize: o.BlockSize, IDs: chosen(o.IDs), IDsCover: chosen(o.IDsCover), Prompts: chosen(o.Prompts),
+	return readerkit.Options{BlockSize: o.BlockSize, IDs: withoutAuto(o.IDs), IDsCover: withoutAuto(o.IDsCover), Prompts: withoutAuto(o.Prompts),
 		Sessions: o.Sessions, OutputTokens: o.OutputTokens, Plain: o.Rows == RowsPlain}
 }
 
@@ -43,15 +43,15 @@ func TimeUnits() []string { return []string{"s", "ms", "us", "ns"} }
 
 // forLog returns the options of a request log.
 func (o Options) forLog() sheet.Options {
-	return sheet.Options{Sharing: chosen(o.Sharing), SharedPrefix: o.SharedPrefix, OnlyModel: o.OnlyModel, ClassColumn: o.ClassColumn, Columns: o.Columns,
-		TimeUnit: o.TimeUnit, Plain: o.Rows == RowsPlain, Logged: o.Rows == RowsLogged, Milliseconds: o.milliseconds}
+	return sheet.Options{Sharing: withoutAuto(o.Sharing), SharedPrefix: o.SharedPrefix, OnlyModel: o.OnlyModel, ClassColumn: o.ClassColumn, Columns: o.Columns,
+		TimeUnit: o.TimeUnit, Plain: o.Rows == RowsPlain, Logged: o.Rows == RowsLogged, Milliseconds: o.timesInMs}
 }
 
-// check returns setting errors for the options that a format does not accept.
-func (takes option) check(format string, o Options) error {
-	var p setting.Problems
-	refuseUnless := func(needed option, isSet bool, field string, value any) {
-		if !isSet || takes&needed != 0 {
+// validate returns setting errors for the options that a format does not accept.
+func (accepted optionSet) validate(format string, o Options) error {
+	var problems setting.Problems
+	rejectUnless := func(needed optionSet, isSet bool, field string, value any) {
+		if !isSet || accepted&needed != 0 {
 			return
 		}
 
@@ -59,22 +59,22 @@ func (takes option) check(format string, o Options) error {
 		if field == "column" {
 			message = message.Advise("trace.format", "Or read the rows as a request log with --format csv.")
 		}
-		p.Add(invalid.Setting(field, value, message))
+		problems.Add(invalid.Setting(field, value, message))
 	}
 
-	refuseUnless(blockSize, o.BlockSize != 0, "block_size", o.BlockSize)
-	refuseUnless(idRules, chosen(o.IDs) != "", "ids", o.IDs)
-	refuseUnless(idRules, chosen(o.IDsCover) != "", "ids_cover", o.IDsCover)
-	refuseUnless(prompts, chosen(o.Prompts) != "", "prompts", o.Prompts)
-	refuseUnless(sessions, o.Sessions, "sessions", o.Sessions)
-	refuseUnless(outputTokens, o.OutputTokens != 0, "output_tokens", o.OutputTokens)
-	refuseUnless(timeUnit, o.TimeUnit != "", "time_unit", o.TimeUnit)
-	refuseUnless(logRules, chosen(o.Sharing) != "", "sharing", o.Sharing)
-	refuseUnless(logRules, o.SharedPrefix != 0, "shared_prefix", o.SharedPrefix)
-	refuseUnless(logRules, o.OnlyModel != "", "only_model", o.OnlyModel)
-	refuseUnless(logRules, o.ClassColumn != "", "class_column", o.ClassColumn)
-	refuseUnless(logRules, o.Columns != sheet.Columns{}, "column", o.Columns)
-	return p.Err()
+	rejectUnless(optBlockSize, o.BlockSize != 0, "block_size", o.BlockSize)
+	rejectUnless(optIDRules, withoutAuto(o.IDs) != "", "ids", o.IDs)
+	rejectUnless(optIDRules, withoutAuto(o.IDsCover) != "", "ids_cover", o.IDsCover)
+	rejectUnless(optPrompts, withoutAuto(o.Prompts) != "", "prompts", o.Prompts)
+	rejectUnless(optSessions, o.Sessions, "sessions", o.Sessions)
+	rejectUnless(optOutputTokens, o.OutputTokens != 0, "output_tokens", o.OutputTokens)
+	rejectUnless(optTimeUnit, o.TimeUnit != "", "time_unit", o.TimeUnit)
+	rejectUnless(optLogRules, withoutAuto(o.Sharing) != "", "sharing", o.Sharing)
+	rejectUnless(optLogRules, o.SharedPrefix != 0, "shared_prefix", o.SharedPrefix)
+	rejectUnless(optLogRules, o.OnlyModel != "", "only_model", o.OnlyModel)
+	rejectUnless(optLogRules, o.ClassColumn != "", "class_column", o.ClassColumn)
+	rejectUnless(optLogRules, o.Columns != sheet.Columns{}, "column", o.Columns)
+	return problems.Err()
 }
 
 // registerReader registers a format built on package readerkit. By default, the format is detected by
@@ -85,17 +85,17 @@ func registerReader(f Format, open func([]*trace.Input, readerkit.Options) (trac
 
 // registerOpener is [registerReader] for a format that needs all options.
 func registerOpener(f Format, open func([]*trace.Input, Options) (trace.Trace, error)) {
-	if f.signs == nil && f.Needs != nil {
-		f.signs = func(s *leadingFields) bool { return s.has(f.Needs...) }
+	if f.matchFields == nil && f.Needs != nil {
+		f.matchFields = func(fields *leadingFields) bool { return fields.has(f.Needs...) }
 	}
-	if isTable := f.Sniff; f.signs != nil {
-		f.Sniff = func(head []byte) bool { return f.table && isTable(head) || f.signs(signsOf(head)) }
+	if sniffTable := f.Sniff; f.matchFields != nil {
+		f.Sniff = func(head []byte) bool { return f.isTable && sniffTable(head) || f.matchFields(scanLeadingFields(head)) }
 	}
 	f.Open = func(inputs []*trace.Input, o Options) (trace.Trace, error) {
 		if o.BlockSize < 0 {
 			return nil, &setting.Error{Field: "block_size", Value: o.BlockSize, Want: "a number of tokens above 0"}
 		}
-		if err := f.takes.check(f.Name, o); err != nil {
+		if err := f.acceptedOptions.validate(f.Name, o); err != nil {
 			return nil, err
 		}
 		return open(inputs, o)

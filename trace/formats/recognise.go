@@ -18,74 +18,74 @@ import (
 	"github.com/reprise-sim/reprise/trace/sheet"
 )
 
-// recognise detects an input's format. It returns nil for empty input. If several formats match, one
+// detectFormat detects an input's format. It returns nil for empty input. If several formats match, one
 // that appears in the file name wins. likely is the format of the previous files, or nil; a short
 // prefix is enough to confirm it.
-func recognise(in *trace.Input, likely *Format) (*Format, error) {
+func detectFormat(in *trace.Input, likely *Format) (*Format, error) {
 	head, numSkippedLines, err := in.HeadAt()
 	if err != nil || len(head) == 0 {
 		return nil, err
 	}
-	if short := head[:min(len(head), 1<<14)]; likely != nil && slices.Equal(candidates(short, signsOf(short)), []*Format{likely}) {
+	if short := head[:min(len(head), 1<<14)]; likely != nil && slices.Equal(matchingFormats(short, scanLeadingFields(short)), []*Format{likely}) {
 		return likely, nil
 	}
-	s := signsOf(head)
-	alike := candidates(head, s)
-	inName := slices.DeleteFunc(slices.Clone(alike), func(f *Format) bool {
+	fields := scanLeadingFields(head)
+	matches := matchingFormats(head, fields)
+	inFileName := slices.DeleteFunc(slices.Clone(matches), func(f *Format) bool {
 		return !strings.Contains(strings.ToLower(filepath.Base(in.Path())), f.Name)
 	})
 	switch {
-	case len(alike) == 0:
-		return nil, diagnose(in.Name(), int(numSkippedLines)+1, head, s)
-	case len(alike) == 1:
-		return alike[0], nil
-	case len(inName) == 1:
-		return inName[0], nil
+	case len(matches) == 0:
+		return nil, explainUnknownFormat(in.Name(), int(numSkippedLines)+1, head, fields)
+	case len(matches) == 1:
+		return matches[0], nil
+	case len(inFileName) == 1:
+		return inFileName[0], nil
 	}
 	var names []string
-	for _, f := range alike {
+	for _, f := range matches {
 		names = append(names, f.Name)
 	}
 	return nil, usererr.New("the file fits the formats %s alike", usererr.And(names)).At(in.Name()).
 		Advise("", "Say which it is, such as --format %s.", names[0])
 }
 
-// candidates returns the formats that match head and are not overridden by another match.
-func candidates(head []byte, s *leadingFields) (alike []*Format) {
-	if s.has("schema") && trace.SniffNative(head) {
-		f, _ := named(trace.Native)
+// matchingFormats returns the formats that match head and are not overridden by another match.
+func matchingFormats(head []byte, fields *leadingFields) (matches []*Format) {
+	if fields.has("schema") && trace.SniffNative(head) {
+		f, _ := formatByName(trace.Native)
 		return []*Format{f}
 	}
-	if sheet.SniffExport(head, maps.Keys(s.top)) {
-		f, _ := named(sheet.JSONName)
+	if sheet.SniffExport(head, maps.Keys(fields.topLevel)) {
+		f, _ := formatByName(sheet.JSONName)
 		return []*Format{f}
 	}
-	if s.has("aiperf_version", ".avg") || s.has("load_summary", "successes") { // a summary, whose averages have the names of token counts
+	if fields.has("aiperf_version", ".avg") || fields.has("load_summary", "successes") { // a summary, whose averages have the names of token counts
 		return nil
 	}
-	beaten := func(f *Format) bool {
-		return slices.ContainsFunc(alike, func(other *Format) bool { return slices.Contains(other.Over, f.Name) })
+	isOverridden := func(f *Format) bool {
+		return slices.ContainsFunc(matches, func(other *Format) bool { return slices.Contains(other.Over, f.Name) })
 	}
-	for i := range all {
-		if f := &all[i]; f.signs != nil && f.signs(s) {
-			alike = append(alike, f)
+	for i := range registry {
+		if f := &registry[i]; f.matchFields != nil && f.matchFields(fields) {
+			matches = append(matches, f)
 		}
 	}
-	isJSON := len(s.top) > 0 && (head[0] == '{' || head[0] == '[')
-	if isJSON && slices.ContainsFunc(alike, func(f *Format) bool { return slices.Contains(f.Over, mooncake.Name) }) {
-		return slices.DeleteFunc(slices.Clone(alike), beaten) // the general formats need not parse the head
+	isJSON := len(fields.topLevel) > 0 && (head[0] == '{' || head[0] == '[')
+	if isJSON && slices.ContainsFunc(matches, func(f *Format) bool { return slices.Contains(f.Over, mooncake.Name) }) {
+		return slices.DeleteFunc(slices.Clone(matches), isOverridden) // the general formats need not parse the head
 	}
-	for i := range all {
-		f := &all[i]
-		needsSniff := f.signs == nil
-		if f.table {
+	for i := range registry {
+		f := &registry[i]
+		needsSniff := f.matchFields == nil
+		if f.isTable {
 			needsSniff = !isJSON
 		}
-		if needsSniff && !slices.Contains(alike, f) && !beaten(f) && f.Sniff(head) {
-			alike = append(alike, f)
+		if needsSniff && !slices.Contains(matches, f) && !isOverridden(f) && f.Sniff(head) {
+			matches = append(matches, f)
 		}
 	}
-	return slices.DeleteFunc(slices.Clone(alike), beaten)
+	return slices.DeleteFunc(slices.Clone(matches), isOverridden)
 }
 
 // nonTraces lists files commonly mistaken for traces, each with a pattern for its first bytes.
@@ -101,15 +101,15 @@ var nonTraces = []struct{ pattern, is, remedy string }{
 	{`^\{\s*"\d+":\s*\{\s*"\w+":\s*"\{`, "ServeGen length distributions",
 		"Give the -trace.csv beside it to reprise trace generate --servegen."},
 	{`^[^{\n]*\b(time_us|prompt_time|token_time)\b`, "a profile of measured kernel or forward-pass times",
-		nameRequestLog},
+		requestLogRemedy},
 	{`^[^{\n]*\brunning\b.*\bwaiting\b`, "a time series of server metrics",
-		nameRequestLog},
+		requestLogRemedy},
 	{`(?m)^=+ record \d+ =+`, "a pretty-printed session log with separator lines",
 		"Name a trace, such as TraceLab's round_trace.jsonl."},
 	{`"engine_kwargs"\s*:`, "the settings of a measured run",
 		"Name the run's requests, such as its requests.jsonl."},
 	{`"(calls|runs)"\s*:\s*\[(?s:.*)"first_token_ms"`, "the results of a run",
-		nameRequestLog},
+		requestLogRemedy},
 	{`"load_summary"\s*:`, "inference-perf's summary",
 		"Give it to reprise explain or reprise fit, or simulate its mean lengths with --input and --output."},
 	{`"aiperf_version"\s*:`, "AIPerf's summary",
@@ -134,12 +134,12 @@ var nonTraces = []struct{ pattern, is, remedy string }{
 
 // Remedies for a file that is no trace.
 const (
-	nameRequestLog = "Name a file that has a row for each request, with its input and output tokens."
-	listFormats    = "List the known formats: reprise catalog formats"
+	requestLogRemedy  = "Name a file that has a row for each request, with its input and output tokens."
+	listFormatsRemedy = "List the known formats: reprise catalog formats"
 )
 
-// diagnose explains why a file matches no format. head begins at firstLine.
-func diagnose(file string, firstLine int, head []byte, s *leadingFields) *usererr.Error {
+// explainUnknownFormat explains why a file matches no format. head begins at firstLine.
+func explainUnknownFormat(file string, firstLine int, head []byte, fields *leadingFields) *usererr.Error {
 	for _, other := range nonTraces {
 		if regexp.MustCompile(other.pattern).Match(head[:min(len(head), 4096)]) {
 			return usererr.New("the file holds %s, and cannot be read as a trace", other.is).At(file).Remedy("%s", other.remedy)
@@ -152,24 +152,24 @@ func diagnose(file string, firstLine int, head []byte, s *leadingFields) *userer
 	}
 
 	message := usererr.New("the file has no known format").At(file)
-	for _, f := range all {
-		if lacks := s.lacks(f.Needs); len(lacks) == 1 && len(f.Needs) > 1 && lacks[0] != f.Needs[0] {
-			field := strings.NewReplacer("|", " or ", ".", "").Replace(lacks[0])
+	for _, f := range registry {
+		if missing := fields.missing(f.Needs); len(missing) == 1 && len(f.Needs) > 1 && missing[0] != f.Needs[0] {
+			field := strings.NewReplacer("|", " or ", ".", "").Replace(missing[0])
 			message = message.Remedy("Add the field %s if this is the format %s, which it resembles.", field, f.Name)
 			break
 		}
 	}
 
-	if onColumns := strings.TrimSpace(sheet.Found(head)); onColumns != "" {
-		message = message.Advise("trace.column", "%s", strings.ReplaceAll(onColumns, "\n", "\n  "))
+	if columnAdvice := strings.TrimSpace(sheet.Found(head)); columnAdvice != "" {
+		message = message.Advise("trace.column", "%s", strings.ReplaceAll(columnAdvice, "\n", "\n  "))
 	}
 	if message.Remedies() == nil {
 		if broken := brokenJSON(file, firstLine, head); broken != nil {
 			return broken
 		}
-		message = message.Remedy(nameRequestLog).Remedy("A CSV file with the columns timestamp, input_tokens and output_tokens will do.")
+		message = message.Remedy(requestLogRemedy).Remedy("A CSV file with the columns timestamp, input_tokens and output_tokens will do.")
 	}
-	return message.Remedy(listFormats)
+	return message.Remedy(listFormatsRemedy)
 }
 
 var (

@@ -29,10 +29,12 @@ func init() {
 		Looks: "an object with input_lens and output_lens",
 	}, results.OpenVLLMBench)
 	registerReader(Format{
-		Name: vcr.Name, takes: blockSize | sessions,
+		Name: vcr.Name, acceptedOptions: optBlockSize | optSessions,
 		About: "vllm-vcr captures: measured requests with block hashes",
 		Looks: `a first line {"meta": …}, then rows with prompt_tokens`,
-		signs: func(s *leadingFields) bool { return s.has("prompt_tokens", "meta|block_hashes|itl_ms|itl_summary") },
-		Over:  []string{mooncake.Name},
+		matchFields: func(fields *leadingFields) bool {
+			return fields.has("prompt_tokens", "meta|block_hashes|itl_ms|itl_summary")
+		},
+		Over: []string{mooncake.Name},
 	}, vcr.Open)
 }

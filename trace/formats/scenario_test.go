@@ -21,7 +21,7 @@ import (
 
 // TestScenarios runs the readers on small files. The command
 //
-//	load [files=(a.yaml,a.csv)] [format=NAME] [block=N] [prompts=added] [sessions]
+//	load [files=(a.yaml,a.csv)] [format=NAME] [block=N] [prompts=added] [optSessions]
 //
 // opens its input, in which a line "==" separates files, and prints the report and all tasks, or the
 // refusal.

@@ -19,23 +19,23 @@ import (
 func init() {
 	overMooncake := []string{mooncake.Name}
 	registerReader(Format{
-		Name: delta.Name, Over: overMooncake, takes: blockSize | idRules | prompts,
+		Name: delta.Name, Over: overMooncake, acceptedOptions: optBlockSize | optIDRules | optPrompts,
 		About: "Mooncake rows whose turns hold only the tokens that they add to a session",
 		Looks: "Mooncake rows with context_mode: deltas_… or message_mode: delta",
-		signs: func(s *leadingFields) bool {
-			mode := strings.ToLower(s.top["context_mode"] + s.top["message_mode"])
+		matchFields: func(fields *leadingFields) bool {
+			mode := strings.ToLower(fields.topLevel["context_mode"] + fields.topLevel["message_mode"])
 			if mode == "" {
-				return s.has("group_id", "session_id", "hash_ids") && delta.Synthesized(s.head)
+				return fields.has("group_id", "session_id", "hash_ids") && delta.Synthesized(fields.head)
 			}
-			return s.has("input_length|input_tokens|hash_ids") && mode != "history" && mode != readerkit.WholeTurns
+			return fields.has("input_length|input_tokens|hash_ids") && mode != "history" && mode != readerkit.WholeTurns
 		},
 	}, delta.Open)
 	registerReader(Format{
-		Name: agentic.Name, Over: overMooncake, takes: blockSize | idRules,
+		Name: agentic.Name, Over: overMooncake, acceptedOptions: optBlockSize | optIDRules,
 		About: "Dynamo's agent graphs: Mooncake rows with dependencies",
 		Looks: "a header with the schema " + agentic.Schema + ", or rows with wait_for",
-		signs: func(s *leadingFields) bool {
-			return s.top["schema"] == agentic.Schema || s.has("wait_for") || s.has("play_id", "dependencies")
+		matchFields: func(fields *leadingFields) bool {
+			return fields.topLevel["schema"] == agentic.Schema || fields.has("wait_for") || fields.has("play_id", "dependencies")
 		},
 	}, agentic.Open)
 	registerReader(Format{
@@ -44,21 +44,21 @@ func init() {
 		Looks: "rows with num_turns and tool_call_latency",
 	}, appliedcompute.Open)
 	registerReader(Format{
-		Name: bailian.Name, Needs: []string{"parent_chat_id", "chat_id"}, Over: overMooncake, takes: blockSize | idRules,
-		About: "Qwen-Bailian usage traces: conversations with branches, ids of 16-token blocks",
-		Looks: "rows with chat_id and parent_chat_id",
-		signs: func(s *leadingFields) bool { return s.has("chat_id", "parent_chat_id|hash_ids") },
+		Name: bailian.Name, Needs: []string{"parent_chat_id", "chat_id"}, Over: overMooncake, acceptedOptions: optBlockSize | optIDRules,
+		About:       "Qwen-Bailian usage traces: conversations with branches, ids of 16-token blocks",
+		Looks:       "rows with chat_id and parent_chat_id",
+		matchFields: func(fields *leadingFields) bool { return fields.has("chat_id", "parent_chat_id|hash_ids") },
 	}, bailian.Open)
 	registerReader(Format{
-		Name: dynamo.Name, takes: blockSize | idRules,
+		Name: dynamo.Name, acceptedOptions: optBlockSize | optIDRules,
 		About: "Dynamo request traces: request and tool events, sessions and sub-agents",
 		Looks: "events with the schema " + dynamo.Schema,
-		signs: func(s *leadingFields) bool {
-			return strings.HasPrefix(cmp.Or(s.top["schema"], s.nested["schema"]), "dynamo.request.trace")
+		matchFields: func(fields *leadingFields) bool {
+			return strings.HasPrefix(cmp.Or(fields.topLevel["schema"], fields.nested["schema"]), "dynamo.request.trace")
 		},
 	}, dynamo.Open)
 	registerReader(Format{
-		Name: weka.Name, Needs: []string{"hash_id_scope|block_size", "requests"}, Over: overMooncake, takes: blockSize,
+		Name: weka.Name, Needs: []string{"hash_id_scope|block_size", "requests"}, Over: overMooncake, acceptedOptions: optBlockSize,
 		About: "WEKA's coding-agent conversations with sub-agents (kv-cache-tester)",
 		Looks: "an object with hash_id_scope and requests",
 	}, weka.Open)

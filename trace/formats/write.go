@@ -8,10 +8,10 @@ import (
 	"github.com/reprise-sim/reprise/trace/internal/linefile"
 )
 
-type newWriter func(flat.Output, trace.Header) trace.Sink
+type writerFactory func(flat.Output, trace.Header) trace.Sink
 
 // toFile adapts a writer to [Format.Create].
-func toFile(writer newWriter) func(string, trace.Header) (trace.Sink, error) {
+func toFile(writer writerFactory) func(string, trace.Header) (trace.Sink, error) {
 	return func(path string, h trace.Header) (trace.Sink, error) {
 		out, err := linefile.Create(path)
 		if err != nil {
@@ -22,6 +22,6 @@ func toFile(writer newWriter) func(string, trace.Header) (trace.Sink, error) {
 }
 
 // toStream adapts a writer to [Format.Write].
-func toStream(writer newWriter) func(io.Writer, trace.Header) (trace.Sink, error) {
+func toStream(writer writerFactory) func(io.Writer, trace.Header) (trace.Sink, error) {
 	return func(w io.Writer, h trace.Header) (trace.Sink, error) { return writer(flat.Stream(w), h), nil }
 }

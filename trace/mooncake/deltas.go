@@ -17,13 +17,15 @@ const minShortTurns = 2
 // session's history (its manual, "Conversation Context Mode"). Only files laid out like
 // AIPerf's qualify: blocks of 512 tokens, and later turns that are not paced by timestamps.
 type deltaEvidence struct {
-	declared  bool // some row declares whole prompts
-	refuted   bool // some later turn does not look like a delta from AIPerf
-	short     int  // later turns too short to hold the previous turn, after a full block was sent
-	unrelated int  // later turns that do not start with the previous turn's first block
+	declaresWholePrompts bool // some row declares whole prompts
+	hasCounterexample    bool // some later turn does not look like a delta from AIPerf
+	numShortTurns        int  // later turns too short to hold the previous turn, after a full block was sent
+	numUnrelatedTurns    int  // later turns that do not start with the previous turn's first block
 }
 
-func (d *deltaEvidence) conclusive() bool { return !d.refuted && d.short >= minShortTurns }
+func (d *deltaEvidence) conclusive() bool {
+	return !d.hasCounterexample && d.numShortTurns >= minShortTurns
+}
 
 // convertedByReprise recognizes a later turn in the layout of [Writer], which writes only whole
 // prompts. Its first release did not declare that.
@@ -35,24 +37,24 @@ func convertedByReprise(line []byte) bool {
 // addSession examines the rows of one session in turn order.
 func (d *deltaEvidence) addSession(rows []row, order []int) {
 	previous := &rows[order[0]]
-	d.declared = d.declared || previous.whole
-	starts := map[uint64]bool{}
-	fullBlock := false // a partial block gets a new id when it grows, so it proves nothing
+	d.declaresWholePrompts = d.declaresWholePrompts || previous.declaresWholePrompt
+	isFirstBlock := map[uint64]bool{}
+	sawFullBlock := false // a partial block gets a new id when it grows, so it proves nothing
 	for _, i := range order[1:] {
-		w := &rows[i]
-		if len(previous.ids) > 0 && !d.refuted {
-			starts[previous.ids[0]] = true
+		current := &rows[i]
+		if len(previous.blockIDs) > 0 && !d.hasCounterexample {
+			isFirstBlock[previous.blockIDs[0]] = true
 		}
-		if len(previous.ids) > 1 && len(w.ids) > 0 && previous.ids[0] != w.ids[0] {
-			d.unrelated++
+		if len(previous.blockIDs) > 1 && len(current.blockIDs) > 0 && previous.blockIDs[0] != current.blockIDs[0] {
+			d.numUnrelatedTurns++
 		}
-		fullBlock = fullBlock || len(previous.ids) > 0 && previous.input >= DefaultBlockSize
+		sawFullBlock = sawFullBlock || len(previous.blockIDs) > 0 && previous.inputTokens >= DefaultBlockSize
 		switch {
-		case w.converted, len(w.ids) == 0, starts[w.ids[0]], math.IsNaN(w.delayMs) && !math.IsNaN(w.timeMs):
-			d.refuted = true
-		case fullBlock && w.input-previous.input < previous.output:
-			d.short++
+		case current.hasWriterLayout, len(current.blockIDs) == 0, isFirstBlock[current.blockIDs[0]], math.IsNaN(current.delayMs) && !math.IsNaN(current.timeMs):
+			d.hasCounterexample = true
+		case sawFullBlock && current.inputTokens-previous.inputTokens < previous.outputTokens:
+			d.numShortTurns++
 		}
-		d.declared, previous = d.declared || w.whole, w
+		d.declaresWholePrompts, previous = d.declaresWholePrompts || current.declaresWholePrompt, current
 	}
 }

@@ -33,19 +33,19 @@ type Options struct {
 	TimeUnit string
 }
 
-// unitMs holds the milliseconds of each [Options.TimeUnit].
-var unitMs = map[string]float64{"": 1, "s": 1e3, "ms": 1, "us": 1e-3, "ns": 1e-6}
+// msPerUnit holds the milliseconds of each [Options.TimeUnit].
+var msPerUnit = map[string]float64{"": 1, "s": 1e3, "ms": 1, "us": 1e-3, "ns": 1e-6}
 
 // Open validates the files and returns their trace.
 func Open(inputs []*trace.Input, o Options) (trace.Trace, error) {
-	f := &format{asked: o, blockSize: o.BlockSize, ids: o.IDs, cover: o.IDsCover, sheets: mooncaketable.Files{}}
-	f.unitMs = unitMs[o.TimeUnit]
+	f := &rowFormat{userOptions: o, blockSize: o.BlockSize, idScope: o.IDs, idsCover: o.IDsCover, sheets: mooncaketable.Files{}}
+	f.unitMs = msPerUnit[o.TimeUnit]
 	if f.unitMs == 0 {
 		return nil, usererr.Invalid("time_unit", o.TimeUnit, "s, ms, us or ns")
 	}
 	var declared mooncaketable.Declared
 	for _, in := range inputs {
-		if err := f.peek(in, &declared); err != nil {
+		if err := f.peekFirstRow(in, &declared); err != nil {
 			return nil, err
 		}
 	}
@@ -56,31 +56,31 @@ func Open(inputs []*trace.Input, o Options) (trace.Trace, error) {
 	if f.blockSize < 0 {
 		return nil, usererr.Invalid("block_size", o.BlockSize, "a number of tokens above 0")
 	}
-	if auto(o.IDs) {
-		f.ids = trace.IDsGlobal
+	if isAuto(o.IDs) {
+		f.idScope = trace.IDsGlobal
 	}
-	if auto(f.cover) {
-		f.cover = trace.CoverStarted
+	if isAuto(f.idsCover) {
+		f.idsCover = trace.CoverStarted
 	}
-	if err := oneOf("ids", f.ids, trace.IDsGlobal, trace.IDsFile, trace.IDsSession); err != nil {
+	if err := validateOneOf("ids", f.idScope, trace.IDsGlobal, trace.IDsFile, trace.IDsSession); err != nil {
 		return nil, err
 	}
-	if err := oneOf("ids_cover", f.cover, trace.CoverStarted, trace.CoverFull); err != nil {
+	if err := validateOneOf("ids_cover", f.idsCover, trace.CoverStarted, trace.CoverFull); err != nil {
 		return nil, err
 	}
 	t, err := trace.OpenRows(inputs, f)
-	if err != nil && f.checker != nil && f.checker.sizes.misfitRows > 0 {
-		err = f.checker.sizes.withRemedy(err)
+	if err != nil && f.validationReader != nil && f.validationReader.sizeSearch.misfitRows > 0 {
+		err = f.validationReader.sizeSearch.withRemedy(err)
 	}
 	return t, err
 }
 
-// peek detects a table and reads block_size and ids_cover from the first row. Options take
+// peekFirstRow detects a table and reads block_size and ids_cover from the first row. Options take
 // precedence; a row that contradicts them is refused later.
-func (f *format) peek(in *trace.Input, declared *mooncaketable.Declared) error {
+func (f *rowFormat) peekFirstRow(in *trace.Input, declared *mooncaketable.Declared) error {
 	row, err := f.sheets.Add(in)
-	if auto(f.cover) && gjson.GetBytes(row, "ids_cover").Str == trace.CoverFull {
-		f.cover = trace.CoverFull
+	if isAuto(f.idsCover) && gjson.GetBytes(row, "ids_cover").Str == trace.CoverFull {
+		f.idsCover = trace.CoverFull
 	}
 	return cmp.Or(err, declared.Add(in, row))
 }
@@ -90,39 +90,39 @@ func (o *Options) checkUnused() error {
 	return readerkit.RefuseBlockOptions(o.BlockSize, o.IDs, o.IDsCover, "no row has hash_ids")
 }
 
-func auto(word string) bool { return word == "" || word == "auto" }
+func isAuto(option string) bool { return option == "" || option == "auto" }
 
-func oneOf(key, value string, known ...string) error {
+func validateOneOf(key, value string, known ...string) error {
 	if slices.Contains(known, value) {
 		return nil
 	}
 	return usererr.Invalid(key, value, "auto, "+usererr.Or(known))
 }
 
-// format implements [trace.RowFormat] with resolved options.
-type format struct {
-	asked      Options
-	blockSize  int
-	unitMs     float64
-	ids, cover string
-	sheets     mooncaketable.Files
-	checker    *reader // the validation pass, which sees every row
+// rowFormat implements [trace.RowFormat] with resolved options.
+type rowFormat struct {
+	userOptions       Options
+	blockSize         int
+	unitMs            float64
+	idScope, idsCover string
+	sheets            mooncaketable.Files
+	validationReader  *reader // the validation pass, which sees every row
 }
 
-func (f *format) Name() string { return Name }
+func (f *rowFormat) Name() string { return Name }
 
 // Begin returns false: the format has no header.
-func (f *format) Begin([]byte, trace.Place) (bool, error) { return false, nil }
+func (f *rowFormat) Begin([]byte, trace.Place) (bool, error) { return false, nil }
 
 // Cut lets a quoted cell of a table span lines.
-func (f *format) Cut(head []byte) trace.Cut {
+func (f *rowFormat) Cut(head []byte) trace.Cut {
 	return mooncaketable.Cut(head)
 }
 
-func (f *format) NewReader() trace.RowReader[row] {
-	r := &reader{format: f, sizes: newSizeSearch()}
-	if f.checker == nil {
-		f.checker = r
+func (f *rowFormat) NewReader() trace.RowReader[row] {
+	r := &reader{format: f, sizeSearch: newSizeSearch()}
+	if f.validationReader == nil {
+		f.validationReader = r
 	}
 	return r
 }
@@ -133,34 +133,34 @@ func Sniff(head []byte) bool {
 	if mooncaketable.Sniff(head) {
 		return true
 	}
-	var s jsonrow.Scanner
-	bad := false
+	var scanner jsonrow.Scanner
+	hasMalformedRow := false
 	for line := range trace.HeadRows(head) {
-		prompt, output := false, false
-		s.Reset(bytes.TrimSpace(line))
-		for s.Open(); ; {
-			key, ok := s.Key()
+		hasPrompt, hasOutput := false, false
+		scanner.Reset(bytes.TrimSpace(line))
+		for scanner.Open(); ; {
+			key, ok := scanner.Key()
 			if !ok {
 				break
 			}
 			switch name := string(key); name {
 			case "input_length", "input_tokens", "hash_ids":
-				prompt = true
+				hasPrompt = true
 			case "output_length", "output_tokens":
-				output = true
+				hasOutput = true
 			default:
 				if slices.Contains(mooncaketable.Foreign, name) {
 					return false
 				}
 			}
-			s.Skip()
+			scanner.Skip()
 		}
-		if prompt && output {
+		if hasPrompt && hasOutput {
 			return true
 		}
-		bad = bad || s.Fault() != nil && mentionsLengths(line)
+		hasMalformedRow = hasMalformedRow || scanner.Fault() != nil && mentionsLengths(line)
 	}
-	return bad
+	return hasMalformedRow
 }
 
 // mentionsLengths reports whether a malformed line contains both a prompt and an output field name.

@@ -15,23 +15,23 @@ import (
 
 // row is one parsed request.
 type row struct {
-	at                  trace.Place
+	place               trace.Place
 	timeMs              float64 // NaN if there is none
 	delayMs             float64 // NaN if there is none
-	input               int32
-	output              int32
-	ids                 []uint64 // nil if there are none
+	inputTokens         int32
+	outputTokens        int32
+	blockIDs            []uint64 // nil if there are none
 	outputIDs           []uint32 // nil if there are none
-	session             string
-	request             string
+	sessionID           string
+	requestID           string
 	priority            int32
 	hasPriority         bool
-	strict              uint32
+	strictPriority      uint32
 	class               string
-	rank                *int32
+	dpRank              *int32
 	images, imageTokens int32
-	converted           bool // the row has the layout of Writer
-	whole               bool // the row declares that it holds a whole prompt
+	hasWriterLayout     bool // the row has the layout of Writer
+	declaresWholePrompt bool // the row declares that it holds a whole prompt
 }
 
 // Expected values, for error messages.
@@ -45,11 +45,11 @@ const (
 	wantUint32  = "a whole number from 0 to 4,294,967,295"
 )
 
-// fields is a bit set that detects duplicate fields, aliases included.
-type fields uint16
+// fieldSet is a bit set that detects duplicate fields, aliases included.
+type fieldSet uint16
 
 const (
-	timeField fields = 1 << iota
+	timeField fieldSet = 1 << iota
 	inputField
 	outputField
 	idsField
@@ -65,8 +65,8 @@ const (
 	rankField
 )
 
-// field returns the field for a key or its alias, or 0.
-func field(key []byte) fields {
+// fieldForKey returns the field for a key or its alias, or 0.
+func fieldForKey(key []byte) fieldSet {
 	switch string(key) {
 	case "timestamp", "created_time":
 		return timeField
@@ -101,75 +101,75 @@ func field(key []byte) fields {
 }
 
 // Parse reads one line.
-func (r *reader) Parse(line []byte, at trace.Place, w *row, slab *trace.Slab) (err error) {
+func (r *reader) Parse(line []byte, at trace.Place, request *row, slab *trace.Slab) (err error) {
 	line, err = r.format.sheets.JSON(line, at)
 	if err != nil {
 		return err
 	}
-	w.at = at
-	w.timeMs = trace.Untimed()
-	w.delayMs = math.NaN()
-	s := &r.scan
+	request.place = at
+	request.timeMs = trace.Untimed()
+	request.delayMs = math.NaN()
+	s := &r.scanner
 	s.Reset(line)
-	seen := fields(0)
+	seen := fieldSet(0)
 	for s.Open(); ; {
 		key, ok := s.Key()
 		if !ok {
 			break
 		}
-		f := field(key)
+		f := fieldForKey(key)
 		if f&(inputField|outputField) == 0 && s.Null() {
 			continue
 		}
 		if f == 0 {
-			r.skipUnknown(string(key), w)
+			r.skipUnknown(string(key), request)
 			continue
 		}
 		if seen&f != 0 {
 			s.Duplicate()
 		}
 		seen |= f
-		r.value(f, w, slab)
+		r.parseValue(f, request, slab)
 	}
 	s.Close()
-	w.converted = !math.IsNaN(w.delayMs) && convertedByReprise(line)
-	r.validate(seen, w)
+	request.hasWriterLayout = !math.IsNaN(request.delayMs) && convertedByReprise(line)
+	r.validate(seen, request)
 	if f := s.Fault(); f != nil {
 		return at.Fault(f.Field, f.Value, f.Want).Worded(f.Wording())
 	}
 	return nil
 }
 
-// value reads the value of field f into w.
-func (r *reader) value(f fields, w *row, slab *trace.Slab) {
-	switch s := &r.scan; f {
+// parseValue reads the value of field f into request.
+func (r *reader) parseValue(f fieldSet, request *row, slab *trace.Slab) {
+	switch s := &r.scanner; f {
 	case timeField:
-		w.timeMs = r.time()
+		request.timeMs = r.parseTimeMs()
 	case inputField:
-		w.input = s.Count(wantTokens)
+		request.inputTokens = s.Count(wantTokens)
 	case outputField:
-		w.output = s.Count(wantTokens)
+		request.outputTokens = s.Count(wantTokens)
 	case idsField:
-		r.ids = s.Uint64s(r.ids[:0], wantBlockID)
-		w.ids = slab.IDs(r.ids)
+		r.idBuf = s.Uint64s(r.idBuf[:0], wantBlockID)
+		request.blockIDs = slab.IDs(r.idBuf)
 	case outputIDsField:
-		r.tokens = s.Uint32s(r.tokens[:0], wantTokenID)
-		w.outputIDs = slab.Tokens(r.tokens)
+		r.tokenBuf = s.Uint32s(r.tokenBuf[:0], wantTokenID)
+		request.outputIDs = slab.Tokens(r.tokenBuf)
 	case sessionField:
-		w.session = slab.Text(s.Name(wantText))
+		request.sessionID = slab.Text(s.Name(wantText))
 	case requestField:
-		w.request = slab.Text(s.Name(wantText))
+		request.requestID = slab.Text(s.Name(wantText))
 	case delayField:
-		w.delayMs = r.time()
+		request.delayMs = r.parseTimeMs()
 	case priorityField:
-		w.priority = int32(s.Int(math.MinInt32, math.MaxInt32, wantInt32))
-		w.hasPriority = true
+		request.priority = int32(s.Int(math.MinInt32, math.MaxInt32, wantInt32))
+		request.hasPriority = true
 	case strictField:
-		w.strict = uint32(s.Int(0, math.MaxUint32, wantUint32))
+		request.strictPriority = uint32(s.Int(0, math.MaxUint32, wantUint32))
 	case classField:
-		w.class = slab.Text(s.Name(wantText))
+		request.class = slab.Text(s.Name(wantText))
 	case rankField:
-		w.rank = new(s.Count("a data-parallel rank of 0 or more"))
+		request.dpRank = new(s.Count("a data-parallel rank of 0 or more"))
 	case blockSizeField:
 		if size := s.Count(wantTokens); int(size) != r.format.blockSize {
 			message := usererr.Invalid(usererr.This, size, fmt.Sprintf("%d, the block size of the trace", r.format.blockSize)).
@@ -178,36 +178,36 @@ func (r *reader) value(f fields, w *row, slab *trace.Slab) {
 			s.Refuse("", fmt.Sprint(size), message.Expectation(), message)
 		}
 	case coverField:
-		if cover := s.Text(wantText); string(cover) != r.format.cover {
-			s.Fail("", jsonrow.Excerpt(cover), r.format.cover+", as --ids-cover or the first row says")
+		if cover := s.Text(wantText); string(cover) != r.format.idsCover {
+			s.Fail("", jsonrow.Excerpt(cover), r.format.idsCover+", as --ids-cover or the first row says")
 		}
 	}
 }
 
-// time reads a time or a pause, in ms.
-func (r *reader) time() float64 {
+// parseTimeMs reads a time or a pause, in ms.
+func (r *reader) parseTimeMs() float64 {
 	unitMs := r.format.unitMs
 	if unitMs == 1 {
-		return r.scan.Time(wantTime)
+		return r.scanner.Time(wantTime)
 	}
-	text := r.scan.Raw()
+	text := r.scanner.Raw()
 	v, err := strconv.ParseFloat(string(text), 64)
 	if err != nil || !(v >= 0 && v*unitMs <= trace.MaxMs) {
-		r.scan.Fail("", jsonrow.Excerpt(text), "a time of 0 "+r.format.asked.TimeUnit+" or more")
+		r.scanner.Fail("", jsonrow.Excerpt(text), "a time of 0 "+r.format.userOptions.TimeUnit+" or more")
 	}
 	return jsonrow.Micros(v * unitMs)
 }
 
 // skipUnknown handles a field that Mooncake lacks, and fails if it belongs to another format.
-func (r *reader) skipUnknown(name string, w *row) {
-	s := &r.scan
+func (r *reader) skipUnknown(name string, request *row) {
+	s := &r.scanner
 	switch value := s.Raw(); name {
 	case "chat_id", "parent_chat_id":
 		s.Refuse("", jsonrow.Excerpt(value), "no such field", readerkit.OfOtherFormat("bailian"))
 	case "wait_for", "dependencies":
 		s.Refuse("", jsonrow.Excerpt(value), "no such field", readerkit.OfOtherFormat("agentic-mooncake"))
 	case "context_mode", "message_mode":
-		w.whole = true
+		request.declaresWholePrompt = true
 		if !bytes.HasPrefix(value, []byte(`"message_array`)) && string(value) != `"history"` {
 			mode := jsonrow.Excerpt(value)
 			message := usererr.Invalid(usererr.This, usererr.Words("%s", mode), "a mode with whole prompts").
@@ -215,11 +215,11 @@ func (r *reader) skipUnknown(name string, w *row) {
 			s.Refuse("", mode, message.Expectation(), message)
 		}
 	case "num_images", "images":
-		w.images = r.countOrUnread(name, value)
+		request.images = r.countOrUnread(name, value)
 	case "image_tokens":
-		w.imageTokens = r.countOrUnread(name, value)
+		request.imageTokens = r.countOrUnread(name, value)
 	default:
-		r.unread.See(name, value)
+		r.unreadFields.See(name, value)
 	}
 }
 
@@ -227,77 +227,77 @@ func (r *reader) skipUnknown(name string, w *row) {
 func (r *reader) countOrUnread(name string, value []byte) int32 {
 	n, err := strconv.ParseUint(string(bytes.TrimSuffix(value, []byte(".0"))), 10, 31)
 	if err != nil {
-		r.unread.See(name, value)
+		r.unreadFields.See(name, value)
 		return 0
 	}
 	return int32(n)
 }
 
 // validate checks that required fields are present and that lengths match ids.
-func (r *reader) validate(seen fields, w *row) {
-	s := &r.scan
+func (r *reader) validate(seen fieldSet, request *row) {
+	s := &r.scanner
 	if seen&outputField == 0 {
 		s.Missing("output_length", wantTokens)
 	}
-	if seen&outputIDsField != 0 && len(w.outputIDs) != int(w.output) {
-		message := jsonrow.WrongLength(len(w.outputIDs), "id", int(w.output), "as output_length says")
-		s.Refuse("output_token_ids", human.Plural(len(w.outputIDs), "id"), human.Plural(w.output, "id"), message)
+	if seen&outputIDsField != 0 && len(request.outputIDs) != int(request.outputTokens) {
+		message := jsonrow.WrongLength(len(request.outputIDs), "id", int(request.outputTokens), "as output_length says")
+		s.Refuse("output_token_ids", human.Plural(len(request.outputIDs), "id"), human.Plural(request.outputTokens, "id"), message)
 	}
 	if seen&inputField == 0 {
-		if len(w.ids) == 0 {
+		if len(request.blockIDs) == 0 {
 			s.Missing("input_length", wantTokens+", unless the row has hash_ids")
 			return
 		}
-		tokens := int64(len(w.ids)) * int64(r.format.blockSize)
+		tokens := int64(len(request.blockIDs)) * int64(r.format.blockSize)
 		if tokens > math.MaxInt32 {
-			s.Fail("hash_ids", human.Plural(len(w.ids), "id"), "short enough for a prompt of at most 2,147,483,647 tokens")
+			s.Fail("hash_ids", human.Plural(len(request.blockIDs), "id"), "short enough for a prompt of at most 2,147,483,647 tokens")
 			return
 		}
-		w.input = int32(tokens)
+		request.inputTokens = int32(tokens)
 	}
 	if seen&idsField != 0 {
-		r.checkBlockCount(w)
+		r.checkBlockCount(request)
 	}
 }
 
 // checkBlockCount requires one id per prompt block. The format has no empty lists, so an empty prompt
 // may carry one dummy id.
-func (r *reader) checkBlockCount(w *row) {
+func (r *reader) checkBlockCount(request *row) {
 	size := int64(r.format.blockSize)
-	blocks, which := (int64(w.input)+size-1)/size, "started"
-	if r.format.cover == trace.CoverFull {
-		blocks, which = int64(w.input)/size, "full"
+	blocks, blockKind := (int64(request.inputTokens)+size-1)/size, "started"
+	if r.format.idsCover == trace.CoverFull {
+		blocks, blockKind = int64(request.inputTokens)/size, "full"
 	}
-	if w.input == 0 && len(w.ids) == 1 {
-		w.ids = w.ids[:0]
+	if request.inputTokens == 0 && len(request.blockIDs) == 1 {
+		request.blockIDs = request.blockIDs[:0]
 	}
-	if r.scan.Fault() != nil {
+	if r.scanner.Fault() != nil {
 		return
 	}
-	r.sizes.addRow(w.at.File, int64(w.input), int64(len(w.ids)))
-	if int64(len(w.ids)) != blocks {
-		r.sizes.misfitRows++
-		message := jsonrow.WrongBlockCount(len(w.ids), w.input, blocks, which, size)
-		r.scan.Refuse("hash_ids", human.Plural(len(w.ids), "id"), human.Plural(blocks, "id"), message)
+	r.sizeSearch.addRow(request.place.File, int64(request.inputTokens), int64(len(request.blockIDs)))
+	if int64(len(request.blockIDs)) != blocks {
+		r.sizeSearch.misfitRows++
+		message := jsonrow.WrongBlockCount(len(request.blockIDs), request.inputTokens, blocks, blockKind, size)
+		r.scanner.Refuse("hash_ids", human.Plural(len(request.blockIDs), "id"), human.Plural(blocks, "id"), message)
 	}
 }
 
 // Label returns a row's session and time.
-func (r *reader) Label(w *row) trace.Label {
-	return trace.Label{Task: w.session, Named: w.request != "", TimeMs: w.timeMs}
+func (r *reader) Label(request *row) trace.Label {
+	return trace.Label{Task: request.sessionID, Named: request.requestID != "", TimeMs: request.timeMs}
 }
 
 // reader reads the rows of one pass.
 type reader struct {
-	format *format
-	scan   jsonrow.Scanner
-	ids    []uint64
-	tokens []uint32
-	name   []byte
-	order  []int
-	times  []float64
-	counts counts
-	unread readerkit.Unread
-	deltas deltaEvidence
-	sizes  sizeSearch
+	format       *rowFormat
+	scanner      jsonrow.Scanner
+	idBuf        []uint64
+	tokenBuf     []uint32
+	nameBuf      []byte
+	turnOrder    []int
+	turnTimesMs  []float64
+	stats        readStats
+	unreadFields readerkit.Unread
+	deltas       deltaEvidence
+	sizeSearch   sizeSearch
 }

@@ -21,21 +21,21 @@ const tokenBlockSize = 16
 type Writer struct {
 	flat flat.Writer
 
-	blockSize int  // 0 if prompts have no content
-	full      bool // only full blocks get ids
-	derive    bool // ids are hashes of the content, not the trace's own ids
+	blockSize      int  // 0 if prompts have no content
+	fullBlocksOnly bool // only full blocks get ids
+	derivesIDs     bool // ids are hashes of the content, not the trace's own ids
 
-	prioritized bool // a priority of 0 is written
+	writesZeroPriority bool // a priority of 0 is written
 
-	rows int64
-	line jsonrow.Line
+	numRows int64
+	line    jsonrow.Line
 }
 
 func newWriter(h trace.Header, out flat.Output) *Writer {
-	w := &Writer{flat: flat.Writer{Output: out, Holds: []string{"images"}}, blockSize: h.BlockSize, prioritized: h.Prioritized}
-	w.derive = h.Depth == trace.Tokens || h.Extended || h.IDs == trace.IDsFile || h.IDs == trace.IDsSession
-	w.full = !w.derive && h.IDsCover == trace.CoverFull
-	if w.derive && w.blockSize == 0 {
+	w := &Writer{flat: flat.Writer{Output: out, Holds: []string{"images"}}, blockSize: h.BlockSize, writesZeroPriority: h.Prioritized}
+	w.derivesIDs = h.Depth == trace.Tokens || h.Extended || h.IDs == trace.IDsFile || h.IDs == trace.IDsSession
+	w.fullBlocksOnly = !w.derivesIDs && h.IDsCover == trace.CoverFull
+	if w.derivesIDs && w.blockSize == 0 {
 		w.blockSize = tokenBlockSize
 	}
 	return w
@@ -66,14 +66,14 @@ func (w *Writer) Write(t *trace.Task) error {
 	if err := flat.CheckIDs(t, w.blockSize); err != nil {
 		return err
 	}
-	declare := w.resemblesDeltas(t)
-	for u := range w.flat.Flatten(t) {
-		w.rows++
-		w.row(u)
-		if declare { // AIPerf requires the mode on every row of a session
+	declaresMode := w.resemblesDeltas(t)
+	for turn := range w.flat.Flatten(t) {
+		w.numRows++
+		w.buildRow(turn)
+		if declaresMode { // AIPerf requires the mode on every row of a session
 			w.line.Text("context_mode", readerkit.WholeTurns)
 		}
-		if err := w.flat.Put(&w.line, u.Node); err != nil {
+		if err := w.flat.Put(&w.line, turn.Node); err != nil {
 			return err
 		}
 	}
@@ -85,45 +85,45 @@ func (w *Writer) resemblesDeltas(t *trace.Task) bool {
 	if w.blockSize != DefaultBlockSize || len(t.Nodes) == 1 {
 		return false
 	}
-	last, fullBlock := map[string]*trace.Node{}, false
+	lastBySession, sawFullBlock := map[string]*trace.Node{}, false
 	for i := range t.Nodes {
 		n := &t.Nodes[i]
 		if n.Kind != trace.LLM {
 			continue
 		}
-		if p := last[n.Session]; p != nil && fullBlock && n.InputTokens-p.InputTokens < p.OutputTokens {
-			before, _ := w.blockIDs(p)
-			if ids, _ := w.blockIDs(n); len(ids) > 0 && len(before) > 0 && ids[0] != before[0] {
+		if previous := lastBySession[n.Session]; previous != nil && sawFullBlock && n.InputTokens-previous.InputTokens < previous.OutputTokens {
+			previousIDs, _ := w.blockIDs(previous)
+			if ids, _ := w.blockIDs(n); len(ids) > 0 && len(previousIDs) > 0 && ids[0] != previousIDs[0] {
 				return true
 			}
 		}
-		last[n.Session], fullBlock = n, fullBlock || n.InputTokens >= DefaultBlockSize
+		lastBySession[n.Session], sawFullBlock = n, sawFullBlock || n.InputTokens >= DefaultBlockSize
 	}
 	return false
 }
 
-// row builds the line of a turn.
-func (w *Writer) row(u *flat.Turn) {
-	n := u.Node
+// buildRow builds the line of a turn.
+func (w *Writer) buildRow(turn *flat.Turn) {
+	n := turn.Node
 	w.line.Begin()
-	if !math.IsNaN(u.TimeMs) {
-		w.line.Time("timestamp", u.TimeMs)
+	if !math.IsNaN(turn.TimeMs) {
+		w.line.Time("timestamp", turn.TimeMs)
 	}
 	w.line.Int("input_length", int64(n.InputTokens))
 	w.line.Int("output_length", int64(n.OutputTokens))
-	w.content(n)
-	implied := "request_" + strconv.FormatInt(w.rows, 10)
-	if u.Session != "" {
-		w.line.Text("session_id", u.Session)
-		implied = u.Session + ":" + strconv.Itoa(u.Number)
+	w.writeIDs(n)
+	impliedID := "request_" + strconv.FormatInt(w.numRows, 10)
+	if turn.Session != "" {
+		w.line.Text("session_id", turn.Session)
+		impliedID = turn.Session + ":" + strconv.Itoa(turn.Number)
 	}
-	if n.ID != implied {
+	if n.ID != impliedID {
 		w.line.Text("request_id", n.ID)
 	}
-	if u.Previous != nil && !u.Implied {
-		w.line.Time("delay", u.PauseMs)
+	if turn.Previous != nil && !turn.Implied {
+		w.line.Time("delay", turn.PauseMs)
 	}
-	if n.Priority != 0 || w.prioritized && !n.NoPriority {
+	if n.Priority != 0 || w.writesZeroPriority && !n.NoPriority {
 		w.line.Int("priority", int64(n.Priority))
 	}
 	if d := n.Details; d != nil {
@@ -138,12 +138,12 @@ func (w *Writer) row(u *flat.Turn) {
 	}
 }
 
-// content writes block ids and output ids.
-func (w *Writer) content(n *trace.Node) {
+// writeIDs writes block ids and output ids.
+func (w *Writer) writeIDs(n *trace.Node) {
 	ids, derived := w.blockIDs(n)
 	if derived {
 		w.flat.Lose(n.Input.Leaf().Tokens != nil, "input.tokens")
-		w.flat.Lose(n.Extends >= 0 || !w.derive, "input.extends")
+		w.flat.Lose(n.Extends >= 0 || !w.derivesIDs, "input.extends")
 	}
 	if len(ids) > 0 {
 		jsonrow.List(&w.line, "hash_ids", ids)
@@ -151,7 +151,7 @@ func (w *Writer) content(n *trace.Node) {
 	if w.blockSize != DefaultBlockSize {
 		w.line.Count("block_size", int64(w.blockSize))
 	}
-	if w.full {
+	if w.fullBlocksOnly {
 		w.line.Text("ids_cover", trace.CoverFull)
 	}
 	if n.Output == nil {
@@ -166,15 +166,15 @@ func (w *Writer) content(n *trace.Node) {
 
 // blockIDs returns the hash_ids of a prompt, and whether they were derived from its content.
 func (w *Writer) blockIDs(n *trace.Node) (ids []uint64, derived bool) {
-	ids, own := w.ownIDs(n)
-	if !own || w.derive && n.Input != nil {
-		return flat.DerivedIDs(n.Input, w.blockSize, w.full), true
+	ids, isUsable := w.originalIDs(n)
+	if !isUsable || w.derivesIDs && n.Input != nil {
+		return flat.DerivedIDs(n.Input, w.blockSize, w.fullBlocksOnly), true
 	}
 	return ids, false
 }
 
-// ownIDs returns a prompt's original block ids, and whether they can be written unchanged.
-func (w *Writer) ownIDs(n *trace.Node) ([]uint64, bool) {
+// originalIDs returns a prompt's original block ids, and whether they can be written unchanged.
+func (w *Writer) originalIDs(n *trace.Node) ([]uint64, bool) {
 	if n.Input == nil {
 		return nil, true
 	}
@@ -189,7 +189,7 @@ func (w *Writer) ownIDs(n *trace.Node) ([]uint64, bool) {
 	if parent, _ := covered.Parent(); parent != nil || l.BlockIDs == nil || l.Scope != 0 || l.BlockSize != w.blockSize {
 		return nil, length == 0
 	}
-	if w.full {
+	if w.fullBlocksOnly {
 		length -= length % w.blockSize
 	}
 	return l.BlockIDs, l.Length == length

@@ -13,115 +13,115 @@ import (
 	"github.com/reprise-sim/reprise/trace/internal/readerkit"
 )
 
-// isChosen leaves out the rows and the runs of other models than the one that the user named.
-func (f *format) isChosen(w *row) error {
+// filterByModel leaves out the rows and the runs of other models than the one that the user named.
+func (f *logFormat) filterByModel(row *logRow) error {
 	only := f.options.OnlyModel
 	if only == "" {
 		return nil
 	}
-	hadRuns := w.runs != nil
-	w.runs = slices.DeleteFunc(w.runs, func(run usage.Run) bool { return run.Model != only })
-	if len(w.runs) > 0 || !hadRuns && w.model == only {
+	hadRuns := row.modelRuns != nil
+	row.modelRuns = slices.DeleteFunc(row.modelRuns, func(run usage.Run) bool { return run.Model != only })
+	if len(row.modelRuns) > 0 || !hadRuns && row.model == only {
 		return nil
 	}
-	if !f.checked {
-		f.otherModels.Add(w.model)
+	if !f.isValidated {
+		f.otherModels.Add(row.model)
 	}
 	return trace.LeaveOut(trace.OtherModel)
 }
 
-// isFirst leaves out a row that repeats an earlier one. Validation reads the rows in order, so it
+// filterDuplicate leaves out a row that repeats an earlier one. Validation reads the rows in order, so it
 // meets the first of them first.
-func (f *format) isFirst(w *row) error {
-	first, repeated := f.repeated[w.identity]
+func (f *logFormat) filterDuplicate(row *logRow) error {
+	first, isRepeated := f.firstRowByIdentity[row.identityHash]
 	switch {
-	case !repeated || first == w.at:
+	case !isRepeated || first == row.place:
 	case first.File == nil:
-		f.repeated[w.identity] = w.at
+		f.firstRowByIdentity[row.identityHash] = row.place
 	default:
 		return trace.LeaveOut(trace.Duplicate)
 	}
 	return nil
 }
 
-// census counts what the optional columns say of the requests, during validation.
-type census struct {
-	identities, sessions []uint64 // a hash for each row that has one
-	models               readerkit.Models
-	evidence             map[string]*usage.Evidence // by model
-	traces               []uint64                   // the first different ones, up to manyTraces
-	overlaps             overlaps
-	exports              exports
-	images               imageCensus
-	stamps               stamps
-	ticks                fileTicks
-	firstHits            firstHits
-	awaited              lenders
-	unsized              int // rows
-	calls                int
-	oddCacheStatus       string // a value that says neither hit nor miss
-	wordyPriority        bool   // some priority is no whole number
+// logStats counts what the optional columns say of the requests, during validation.
+type logStats struct {
+	identityHashes, sessionHashes []uint64 // a hash for each row that has one
+	models                        readerkit.Models
+	evidenceByModel               map[string]*usage.Evidence // by model
+	traceIDs                      []uint64                   // the first different ones, up to manyTraces
+	overlaps                      overlapCounts
+	exports                       exportsByFile
+	images                        imageStats
+	timings                       timingSamples
+	ticks                         fileTicks
+	firstHits                     firstHits
+	pendingLenders                lenderPool
+	numLackingCounts              int // rows
+	numCalls                      int
+	unknownCacheStatus            string // a value that says neither hit nor miss
+	hasNonIntegerPriority         bool   // some priority is no whole number
 
-	moreInput, moreOutput, fromTotal int // rows, as in [row]
-	split                            int // rows with several runs of a model
-	failed                           int // rows that have a part of their answer
-	logged                           int // rows that state their cached tokens
-	cachedTokens                     int64
+	numAddedCached, numAddedReasoning, numReasoningFromTotal int // rows, as in [logRow]
+	numMultiRunRows                                          int // rows with several runs of a model
+	numFailedAnswers                                         int // rows that have a part of their answer
+	numWithCachedCount                                       int // rows that state their cached tokens
+	cachedTokens                                             int64
 }
 
 // manyTraces is the number of traces from which one session for all of them is no conversation.
 const manyTraces = 3
 
-func newCensus() census {
-	return census{exports: exports{}, models: readerkit.Models{}, evidence: map[string]*usage.Evidence{},
-		ticks: fileTicks{}, firstHits: firstHits{ofSessions: map[uint64]firstHit{}, alone: map[int32]int{}}, awaited: newLenders(),
-		overlaps: overlaps{countedTwice: map[string]int{}, totalTooLow: map[string]int{}}}
+func newLogStats() logStats {
+	return logStats{exports: exportsByFile{}, models: readerkit.Models{}, evidenceByModel: map[string]*usage.Evidence{},
+		ticks: fileTicks{}, firstHits: firstHits{bySession: map[uint64]firstHit{}, sessionlessByHit: map[int32]int{}}, pendingLenders: newLenders(),
+		overlaps: overlapCounts{countedTwice: map[string]int{}, totalTooLow: map[string]int{}}}
 }
 
-func (c *census) add(w *row) {
-	if w.identity != 0 {
-		c.identities = append(c.identities, w.identity)
+func (s *logStats) add(row *logRow) {
+	if row.identityHash != 0 {
+		s.identityHashes = append(s.identityHashes, row.identityHash)
 	}
-	if w.session != "" {
-		c.sessions = append(c.sessions, token.Identity(w.session))
+	if row.session != "" {
+		s.sessionHashes = append(s.sessionHashes, token.Identity(row.session))
 	}
-	c.calls++
-	c.models.Add(w.model)
-	c.overlaps.add(w)
-	c.images.add(&w.images)
-	if w.traceID != 0 && len(c.traces) < manyTraces && !slices.Contains(c.traces, w.traceID) {
-		c.traces = append(c.traces, w.traceID)
+	s.numCalls++
+	s.models.Add(row.model)
+	s.overlaps.add(row)
+	s.images.add(&row.images)
+	if row.traceID != 0 && len(s.traceIDs) < manyTraces && !slices.Contains(s.traceIDs, row.traceID) {
+		s.traceIDs = append(s.traceIDs, row.traceID)
 	}
-	if w.evidence.Cached > 0 {
-		if c.evidence[w.model] == nil {
-			c.evidence[w.model] = &usage.Evidence{}
+	if row.cacheEvidence.Cached > 0 {
+		if s.evidenceByModel[row.model] == nil {
+			s.evidenceByModel[row.model] = &usage.Evidence{}
 		}
-		c.evidence[w.model].Add(w.evidence)
+		s.evidenceByModel[row.model].Add(row.cacheEvidence)
 	}
-	if w.cached >= 0 {
-		c.logged, c.cachedTokens = c.logged+1, c.cachedTokens+int64(min(w.cached, w.input))
+	if row.cachedTokens >= 0 {
+		s.numWithCachedCount, s.cachedTokens = s.numWithCachedCount+1, s.cachedTokens+int64(min(row.cachedTokens, row.inputTokens))
 	}
-	if w.unsized {
-		c.unsized++
-		c.awaited.await(w)
-	} else if w.cached >= 0 {
-		c.firstHits.add(w)
+	if row.lacksCounts {
+		s.numLackingCounts++
+		s.pendingLenders.addBorrower(row)
+	} else if row.cachedTokens >= 0 {
+		s.firstHits.add(row)
 	}
-	if w.result.finish == trace.FinishFailed {
-		c.failed++
+	if row.result.finish == trace.FinishFailed {
+		s.numFailedAnswers++
 	}
-	if w.moreInput {
-		c.moreInput++
+	if row.addedCached {
+		s.numAddedCached++
 	}
-	if w.fromTotal {
-		c.fromTotal++
-	} else if w.moreOutput {
-		c.moreOutput++
+	if row.reasoningFromTotal {
+		s.numReasoningFromTotal++
+	} else if row.addedReasoning {
+		s.numAddedReasoning++
 	}
 }
 
-// repeats sorts hashes and counts those that occur more than once.
-func repeats(hashes []uint64) map[uint64]int32 {
+// countDuplicates sorts hashes and counts those that occur more than once.
+func countDuplicates(hashes []uint64) map[uint64]int32 {
 	slices.Sort(hashes)
 	counts := map[uint64]int32{}
 	for i := 1; i < len(hashes); i++ {
@@ -132,60 +132,60 @@ func repeats(hashes []uint64) map[uint64]int32 {
 	return counts
 }
 
-// learn applies what only all rows together show, and asks for another pass if that changes any.
-func (f *format) learn(c *census) {
-	f.learnEnds(c.stamps)
-	for name, e := range c.evidence {
-		if e.CacheApart() && e.Corrected < e.Cached && !f.cacheApart[name] {
-			f.cacheApart[name] = true
-			f.repeated = nil // identities hold the counts
-			f.reread = true
+// applyStats applies what only all rows together show, and asks for another pass if that changes any.
+func (f *logFormat) applyStats(stats *logStats) {
+	f.detectEndStamps(stats.timings)
+	for model, evidence := range stats.evidenceByModel {
+		if evidence.CacheApart() && evidence.Corrected < evidence.Cached && !f.inputLacksCached[model] {
+			f.inputLacksCached[model] = true
+			f.firstRowByIdentity = nil // identities hold the counts
+			f.needsReread = true
 		}
 	}
-	f.distrustTotals(&c.overlaps)
-	if c.wordyPriority {
-		for _, one := range f.files {
-			one.wordyPriority = true
-			one.resolve()
+	f.distrustTotals(&stats.overlaps)
+	if stats.hasNonIntegerPriority {
+		for _, file := range f.files {
+			file.hasNonIntegerPriority = true
+			file.resolveColumns()
 		}
-		f.reread = true
+		f.needsReread = true
 	}
-	if f.copies == nil && !f.reread { // the counts and the times are final
-		f.findCopies(c.exports)
-		f.reread = len(f.copies) > 0
+	if f.crossFileCopies == nil && !f.needsReread { // the counts and the times are final
+		f.findCopies(stats.exports)
+		f.needsReread = len(f.crossFileCopies) > 0
 	}
-	oneSession := len(c.sessions) == c.calls && slices.Min(c.sessions) == slices.Max(c.sessions)
-	if oneSession && len(c.traces) == manyTraces && f.options.Sharing != SharingSessions {
-		for _, one := range f.files {
-			one.oneSession = true
-			one.resolve()
+	oneSession := len(stats.sessionHashes) == stats.numCalls && slices.Min(stats.sessionHashes) == slices.Max(stats.sessionHashes)
+	if oneSession && len(stats.traceIDs) == manyTraces && f.options.Sharing != SharingSessions {
+		for _, file := range f.files {
+			file.hasSingleSession = true
+			file.resolveColumns()
 		}
-		f.reread = true
+		f.needsReread = true
 	}
-	f.learnLenders(c)
+	f.advanceLenderPasses(stats)
 }
 
-// describeEvidence notes the cached tokens that were added although no name asked for it.
-func (c *census) describeEvidence(report *trace.Report) {
-	corrected := 0
-	for _, name := range slices.Sorted(maps.Keys(c.evidence)) {
-		e, lesser := c.evidence[name], &report.Minor
-		if !e.CacheApart() {
-			corrected += int(e.Corrected)
+// noteCacheEvidence notes the cached tokens that were added although no name asked for it.
+func (s *logStats) noteCacheEvidence(report *trace.Report) {
+	numCorrected := 0
+	for _, model := range slices.Sorted(maps.Keys(s.evidenceByModel)) {
+		evidence, noteList := s.evidenceByModel[model], &report.Minor
+		if !evidence.CacheApart() {
+			numCorrected += int(evidence.Corrected)
 			continue
 		}
 		whose := "the log"
-		if name != "" {
-			whose = "the model " + human.Printable(name)
+		if model != "" {
+			whose = "the model " + human.Printable(model)
 		}
-		if !e.Sure() {
-			lesser = nil
+		if !evidence.Sure() {
+			noteList = nil
 		}
-		addNote(report, lesser, fmt.Sprintf("cached tokens are added to the prompt in %s of %s, since the counts in %s show that the input lacks them",
-			human.Plural(e.Cached, "row"), whose, human.Plural(e.Corrected, "row")))
+		addNote(report, noteList, fmt.Sprintf("cached tokens are added to the prompt in %s of %s, since the counts in %s show that the input lacks them",
+			human.Plural(evidence.Cached, "row"), whose, human.Plural(evidence.Corrected, "row")))
 	}
-	if corrected > 0 {
-		report.NoteOnRows(corrected, fmt.Sprintf("cached tokens are added to the prompt in %s whose counts show that it lacks them, but not in other rows", human.Plural(corrected, "row")))
+	if numCorrected > 0 {
+		report.NoteOnRows(numCorrected, fmt.Sprintf("cached tokens are added to the prompt in %s whose counts show that it lacks them, but not in other rows", human.Plural(numCorrected, "row")))
 	}
 }
 
@@ -193,40 +193,40 @@ func failedNote(rows int) string {
 	return human.Plural(rows, "request") + " failed during the output, as by a timeout, and only the logged part is replayed, so the whole outputs would take longer"
 }
 
-// describe notes the models, and the counts that differ from the file's.
-func (c *census) describe(report *trace.Report) {
+// addNotes notes the models, and the counts that differ from the file's.
+func (s *logStats) addNotes(report *trace.Report) {
 	switch {
-	case len(c.models) > 1:
-		addNote(report, nil, readerkit.SeveralModels+c.models.String()+"; "+readerkit.PickModel)
-	case len(c.models) == 1:
-		addNote(report, &report.Minor, fmt.Sprintf("model: %v", c.models))
+	case len(s.models) > 1:
+		addNote(report, nil, readerkit.SeveralModels+s.models.String()+"; "+readerkit.PickModel)
+	case len(s.models) == 1:
+		addNote(report, &report.Minor, fmt.Sprintf("model: %v", s.models))
 	}
-	if c.moreInput > 0 {
-		addNote(report, &report.Minor, fmt.Sprintf("cached tokens are added to the prompt in %s, as the provider counts them separately", human.Plural(c.moreInput, "row")))
+	if s.numAddedCached > 0 {
+		addNote(report, &report.Minor, fmt.Sprintf("cached tokens are added to the prompt in %s, as the provider counts them separately", human.Plural(s.numAddedCached, "row")))
 	}
-	if c.stamps.areEnds() {
+	if s.timings.suggestEndStamps() {
 		report.AddNote(trace.Note{Code: tasks.StampedAtEnd, OnArrivals: true,
 			Text: "the measured times suggest that the timestamps are the ends of the requests, whose bursts differ from those of the arrivals: " +
 				"subtract each latency, or rename the column to start_time if it holds starts"})
 	}
-	c.describeEvidence(report)
-	c.overlaps.describe(report)
-	c.images.describe(report)
-	if c.split > 0 {
-		addNote(report, &report.Minor, human.Plural(c.split, "response")+" with several runs of a model: each run is a call")
+	s.noteCacheEvidence(report)
+	s.overlaps.addNotes(report)
+	s.images.addNotes(report)
+	if s.numMultiRunRows > 0 {
+		addNote(report, &report.Minor, human.Plural(s.numMultiRunRows, "response")+" with several runs of a model: each run is a call")
 	}
-	if c.failed > 0 {
-		report.NoteOnRows(c.failed, failedNote(c.failed))
+	if s.numFailedAnswers > 0 {
+		report.NoteOnRows(s.numFailedAnswers, failedNote(s.numFailedAnswers))
 	}
-	if c.oddCacheStatus != "" {
-		addNote(report, nil, "the cache status "+c.oddCacheStatus+" is not known, so its rows count as load: remove them if the gateway answered them itself")
+	if s.unknownCacheStatus != "" {
+		addNote(report, nil, "the cache status "+s.unknownCacheStatus+" is not known, so its rows count as load: remove them if the gateway answered them itself")
 	}
-	if c.fromTotal > 0 {
+	if s.numReasoningFromTotal > 0 {
 		text := fmt.Sprintf("the total exceeds prompt and output in %s: the rest is added to the output as reasoning %s",
-			human.Plural(c.fromTotal, "row"), keepCounts)
-		report.AddNote(trace.Note{Text: text, Rows: new(c.fromTotal), Advice: keepCounts})
+			human.Plural(s.numReasoningFromTotal, "row"), keepCountsAdvice)
+		report.AddNote(trace.Note{Text: text, Rows: new(s.numReasoningFromTotal), Advice: keepCountsAdvice})
 	}
-	if c.moreOutput > 0 {
-		addNote(report, &report.Minor, fmt.Sprintf("reasoning tokens are added to the output in %s, as the provider counts them separately", human.Plural(c.moreOutput, "row")))
+	if s.numAddedReasoning > 0 {
+		addNote(report, &report.Minor, fmt.Sprintf("reasoning tokens are added to the output in %s, as the provider counts them separately", human.Plural(s.numAddedReasoning, "row")))
 	}
 }

@@ -16,93 +16,93 @@ import (
 	"github.com/reprise-sim/reprise/trace/internal/readerkit"
 )
 
-// origin says where a column's cells come from. Of two columns for one thing, the earlier origin wins.
-type origin uint8
+// columnOrigin says where a column's cells come from. Of two columns for one thing, the earlier origin wins.
+type columnOrigin uint8
 
 const (
-	inRow      origin = iota // a table's own column, or a field of the first JSON rows
-	inLaterRow               // a field that validation came upon
-	inCell                   // a field of the JSON in a cell or a string
-	inPath                   // the name of a folder
-	awaited                  // a field that no row has shown yet
+	inRow      columnOrigin = iota // a table's own column, or a field of the first JSON rows
+	inLaterRow                     // a field that validation came upon
+	inCell                         // a field of the JSON in a cell or a string
+	inPath                         // the name of a folder
+	notYetSeen                     // a field that no row has shown yet
 )
 
-// columns holds a file's columns and what they mean. A table's own come first, then those of its
+// columnSet holds a file's columns and what they mean. A table's own come first, then those of its
 // path, then the fields of its JSON.
-type columns struct {
+type columnSet struct {
 	*table.Header // the header of a table's own columns
 	options       *Options
 
-	Names, Keys []string // names and keys of all columns
-	origins     []origin
-	constants   []string     // the cells of the columns in the path
-	root        *field       // the top field of a JSON row; nil for a table
-	ownFields   []*field     // the fields of a table's own columns
-	fields      []*field     // all others
-	objects     map[int]bool // the columns of fields that hold objects, and so no cells
-	resolved    bool         // the meanings have been found
-	grown       bool         // and columns have turned up since
+	Names, Keys   []string // names and keys of all columns
+	origins       []columnOrigin
+	pathCells     []string     // the cells of the columns in the path
+	jsonRoot      *jsonField   // the top field of a JSON row; nil for a table
+	tableFields   []*jsonField // the fields of a table's own columns
+	jsonFields    []*jsonField // all others
+	objectColumns map[int]bool // the columns of fields that hold objects, and so no cells
+	isResolved    bool         // the meanings have been found
+	hasNewColumns bool         // and columns have turned up since
 
-	parents   string // those of the prompt tokens, such as "ai.proxy.usage.", if no known name has them
-	lacksTime bool   // only a field under those may hold the arrival
+	parentPrefix string // those of the prompt tokens, such as "ai.proxy.usage.", if no known name has them
+	lacksTime    bool   // only a field under those may hold the arrival
 
-	exporter *exporter
-	named    map[string]int // by the keys of [Columns] that are set; -1 for none
-	fits     [roles][]int   // candidate columns for each role, best first
-	day      int            // separate date column, or -1
-	elapsed  int            // column request_time if it holds durations, or -1
-	id       int            // request_id column of a per_request.csv, or -1
-	class    int            // column of the requests' classes, or -1
-	ownID    int            // column of the ids that parents are named by, or -1
-	stated   *unit          // arrival unit from the header or the user, or nil
-	guessed  *unit          // unit of times from the start, unless one is stated
+	exporter       *exporterSpec
+	userColumns    map[string]int  // by the keys of [Columns] that are set; -1 for none
+	byRole         [numRoles][]int // candidate columns for each role, best first
+	dateColumn     int             // separate date column, or -1
+	elapsedColumn  int             // column request_time if it holds durations, or -1
+	resultIDColumn int             // request_id column of a per_request.csv, or -1
+	classColumn    int             // column of the requests' classes, or -1
+	spanIDColumn   int             // column of the ids that parents are named by, or -1
+	explicitUnit   *timeUnit       // arrival unit from the header or the user, or nil
+	defaultUnit    *timeUnit       // unit of times from the start, unless one is stated
 
-	means         [meanings][]int // columns of each meaning, best first
-	oneSession    bool            // the column of sessions names the whole log, and is not read
-	wordyPriority bool            // the column of priorities holds other things than whole numbers, and is not read
-	counts        []count
-	parts         [roles][]int // the columns that add up to a role; nil if its own is the whole
-	cachedParts   []int        // those of them that are cached tokens
-	inputField    usage.Field
-	measuring     *measuring // nil without measured times and outcomes
+	byMeaning             [numMeanings][]int // columns of each meaning, best first
+	hasSingleSession      bool               // the column of sessions names the whole log, and is not read
+	hasNonIntegerPriority bool               // the column of priorities holds other things than whole numbers, and is not read
+	usageColumns          []usageColumn
+	partColumns           [numRoles][]int // the columns that add up to a role; nil if its own is the whole
+	cachedParts           []int           // those of them that are cached tokens
+	inputField            usage.Field
+	measures              *measureColumns // nil without measured times and outcomes
 
-	suspicions []suspicion
-	borneOut   map[int]bool // by column: a value fits the suspicion
-	disputed   [roles]bool  // the best two columns differ in some row
+	suspectColumns     []suspectColumn
+	confirmedSuspects  map[int]bool   // by column: a value fits the suspicion
+	candidatesDisagree [numRoles]bool // the best two columns differ in some row
 }
 
 // jsonSyntax is how the cells are written that are no table's own.
 var jsonSyntax = &table.Header{Separator: ',', Decimal: '.'}
 
 // findColumns reads the columns at the start of a file. It returns nil if there are none.
-func findColumns(head []byte, o *Options, partitions []readerkit.Partition) *columns {
-	c := &columns{options: o, exporter: general, guessed: seconds, objects: map[int]bool{}, borneOut: map[int]bool{}}
+func findColumns(head []byte, options *Options, partitions []readerkit.Partition) *columnSet {
+	c := &columnSet{options: options, exporter: genericExporter, defaultUnit: seconds, objectColumns: map[int]bool{}, confirmedSuspects: map[int]bool{}}
 	if isJSON(head) {
 		c.Header = jsonSyntax
-		c.root = &field{column: -1}
+		c.jsonRoot = &jsonField{column: -1}
 	} else {
-		c.Header = findHeader(head, o)
+		c.Header = findHeader(head, options)
 		if c.Header == nil {
 			return nil
 		}
 	}
 	for _, name := range c.Header.Names {
-		c.ownFields = append(c.ownFields, &field{name: name, column: c.addColumn(name, inRow), depth: 1})
+		c.tableFields = append(c.tableFields, &jsonField{name: name, column: c.addColumn(name, inRow), depth: 1})
 	}
 	for _, p := range withDate(partitions) {
 		c.addColumn(p.Name, inPath)
-		c.constants = append(c.constants, p.Value)
+		c.pathCells = append(c.pathCells, p.Value)
 	}
-	c.explore(head)
-	c.elapsed = c.findElapsed(head)
-	c.resolve()
+	c.discoverFields(head)
+	c.elapsedColumn = c.findElapsed(head)
+	c.resolveColumns()
 	return c
 }
 
 func findHeader(head []byte, o *Options) *table.Header {
-	isKnown := known
+	isKnown := isRoleKey
 	if o.Columns != (Columns{}) {
-		isKnown = func(key string) bool { return known(key) || o.names(key) }
+		isKnown = func(key string) bool { return isRoleKey(key) || o.namesColumn(key) }
 	}
 	if h := table.FindHeader(head, isKnown); h != nil {
 		return h
@@ -126,111 +126,111 @@ func withDate(partitions []readerkit.Partition) []readerkit.Partition {
 	return append(partitions, readerkit.Partition{Name: "date", Value: day})
 }
 
-func (c *columns) addColumn(name string, from origin) int {
+func (c *columnSet) addColumn(name string, origin columnOrigin) int {
 	c.Names = append(c.Names, name)
 	c.Keys = append(c.Keys, c.keyOf(name))
-	c.origins = append(c.origins, from)
+	c.origins = append(c.origins, origin)
 	return len(c.Names) - 1
 }
 
-// resolve decides what the columns mean. It runs again when more of them have turned up.
-func (c *columns) resolve() {
+// resolveColumns decides what the columns mean. It runs again when more of them have turned up.
+func (c *columnSet) resolveColumns() {
 	c.exporter = exporterOf(c.Keys)
-	c.findNamed()
-	c.findParents()
-	c.class = c.lookUp(c.options.ClassColumn)
-	c.id = -1
-	if c.root == nil && c.Column("task_id") >= 0 && c.Column("arrival_ms") >= 0 {
-		c.id = c.Column("request_id")
+	c.findUserColumns()
+	c.findParentPrefix()
+	c.classColumn = c.lookUpColumn(c.options.ClassColumn)
+	c.resultIDColumn = -1
+	if c.jsonRoot == nil && c.Column("task_id") >= 0 && c.Column("arrival_ms") >= 0 {
+		c.resultIDColumn = c.Column("request_id")
 	}
-	c.fits[input] = c.findRole(input)
-	c.fits[output] = c.findRole(output)
-	if !c.resolved { // the clock is found once
+	c.byRole[roleInput] = c.findRole(roleInput)
+	c.byRole[roleOutput] = c.findRole(roleOutput)
+	if !c.isResolved { // the clock is found once
 		c.findArrival()
 	}
 	c.findMeanings()
-	c.suspicions = nil
-	wanted := c.read()
+	c.suspectColumns = nil
+	wanted := c.usedColumns()
 	for i, key := range c.Keys {
 		if !slices.Contains(wanted, i) {
-			c.suspect(i)
+			c.watchIfSuspect(i)
 		}
-		if len(c.fields) > 0 && (isMeasure(key) || c.exporter.knows(key) || i == c.elapsed) {
+		if len(c.jsonFields) > 0 && (isMeasure(key) || c.exporter.knowsKey(key) || i == c.elapsedColumn) {
 			wanted = append(wanted, i)
 		}
 	}
-	for _, s := range c.suspicions {
+	for _, s := range c.suspectColumns {
 		wanted = append(wanted, s.column)
 	}
-	c.markWanted(slices.AppendSeq(wanted, maps.Values(c.named)))
-	c.resolved = true
-	c.grown = false
+	c.markWanted(slices.AppendSeq(wanted, maps.Values(c.userColumns)))
+	c.isResolved = true
+	c.hasNewColumns = false
 }
 
-// ranked returns the columns that have a rank, best first.
-func (c *columns) ranked(rankOf func(column int) int) (found []int) {
+// rankedColumns returns the columns that have a rank, best first.
+func (c *columnSet) rankedColumns(rankOf func(column int) int) (columns []int) {
 	ranks := make([]int, len(c.Keys))
 	for i, key := range c.Keys {
 		ranks[i] = rankOf(i)
-		if ranks[i] >= 0 && c.hasCells(i) && !matches(c.exporter.misleads, key) {
-			found = append(found, i)
+		if ranks[i] >= 0 && c.hasCells(i) && !matchesKey(c.exporter.misleadingKeys, key) {
+			columns = append(columns, i)
 		}
 	}
-	slices.SortStableFunc(found, func(a, b int) int { return cmp.Or(cmp.Compare(c.origins[a], c.origins[b]), ranks[a]-ranks[b]) })
-	return found
+	slices.SortStableFunc(columns, func(a, b int) int { return cmp.Or(cmp.Compare(c.origins[a], c.origins[b]), ranks[a]-ranks[b]) })
+	return columns
 }
 
 // findRole returns the columns of a role, best first.
-func (c *columns) findRole(r role) []int {
-	found := c.exported(roleWords[r])
-	if found == nil {
-		found = c.ranked(func(i int) int { return c.rank(r, i) })
+func (c *columnSet) findRole(r columnRole) []int {
+	columns := c.exporterColumns(roleSettingKeys[r])
+	if columns == nil {
+		columns = c.rankedColumns(func(i int) int { return c.roleRank(r, i) })
 	}
-	if len(found) > 0 && (r == arrival || c.origins[found[0]] != inPath) { // a folder's name holds at most the day
-		found = slices.DeleteFunc(found, func(i int) bool { return c.origins[i] == inPath })
+	if len(columns) > 0 && (r == roleArrival || c.origins[columns[0]] != inPath) { // a folder's name holds at most the day
+		columns = slices.DeleteFunc(columns, func(i int) bool { return c.origins[i] == inPath })
 	}
 	isBytes := func(i int) bool { return strings.Contains(c.Keys[i], "responselen") }
-	if slices.ContainsFunc(found, func(i int) bool { return !isBytes(i) }) { // verl counts tokens under that name, but access logs do not
-		found = slices.DeleteFunc(found, isBytes)
+	if slices.ContainsFunc(columns, func(i int) bool { return !isBytes(i) }) { // verl counts tokens under that name, but access logs do not
+		columns = slices.DeleteFunc(columns, isBytes)
 	}
-	if name := c.exporter.awaits[r]; len(found) == 0 && name != "" {
-		if c.lookUp(name) < 0 {
-			c.addColumn(name, awaited)
+	if name := c.exporter.expectedCounts[r]; len(columns) == 0 && name != "" {
+		if c.lookUpColumn(name) < 0 {
+			c.addColumn(name, notYetSeen)
 		}
-		found = []int{c.lookUp(name)}
+		columns = []int{c.lookUpColumn(name)}
 	}
-	return c.choose(roleWords[r], found)
+	return c.applyUserChoice(roleSettingKeys[r], columns)
 }
 
 // findArrival finds the columns of the arrival, and the unit that they state.
-func (c *columns) findArrival() {
-	c.fits[arrival] = slices.DeleteFunc(c.findRole(arrival), func(i int) bool { return i == c.elapsed })
-	if !c.has(arrival) {
-		c.fits[arrival] = c.endColumns()
+func (c *columnSet) findArrival() {
+	c.byRole[roleArrival] = slices.DeleteFunc(c.findRole(roleArrival), func(i int) bool { return i == c.elapsedColumn })
+	if !c.hasRole(roleArrival) {
+		c.byRole[roleArrival] = c.endColumns()
 	}
-	c.day = -1
-	if sent := c.Column("submit_ms"); sent >= 0 && c.Column("lag_ms") >= 0 && !c.isNamed("time") { // per_request.csv of a live run
-		c.fits[arrival] = slices.Insert(c.fits[arrival], 0, sent)
-		c.stated = milliseconds
+	c.dateColumn = -1
+	if sent := c.Column("submit_ms"); sent >= 0 && c.Column("lag_ms") >= 0 && !c.isUserNamed("time") { // per_request.csv of a live run
+		c.byRole[roleArrival] = slices.Insert(c.byRole[roleArrival], 0, sent)
+		c.explicitUnit = milliseconds
 		return
 	}
-	if !c.has(arrival) {
+	if !c.hasRole(roleArrival) {
 		return
 	}
-	i := c.at(arrival)
-	_, c.stated = match(arrival, c.Keys[i])
-	if c.isNamed("time") || namesEnd(c.Keys[i]) {
-		c.stated = cmp.Or(c.stated, unitOfName(c.Names[i]))
+	i := c.roleColumn(roleArrival)
+	_, c.explicitUnit = matchRole(roleArrival, c.Keys[i])
+	if c.isUserNamed("time") || isEndTimeKey(c.Keys[i]) {
+		c.explicitUnit = cmp.Or(c.explicitUnit, unitOfName(c.Names[i]))
 	}
-	c.stated = cmp.Or(c.stated, c.unitBelow(i))
-	if days := c.choose("date", []int{c.Column("date")}); len(days) > 0 && days[0] != i {
-		c.day = days[0]
-		c.fits[arrival] = slices.DeleteFunc(c.fits[arrival], func(i int) bool { return i == c.day })
+	c.explicitUnit = cmp.Or(c.explicitUnit, c.unitBelow(i))
+	if days := c.applyUserChoice("date", []int{c.Column("date")}); len(days) > 0 && days[0] != i {
+		c.dateColumn = days[0]
+		c.byRole[roleArrival] = slices.DeleteFunc(c.byRole[roleArrival], func(i int) bool { return i == c.dateColumn })
 	}
 }
 
 // unitBelow returns the unit of a column in a table's row of units, or nil.
-func (c *columns) unitBelow(column int) *unit {
+func (c *columnSet) unitBelow(column int) *timeUnit {
 	if column < len(c.Units) {
 		return unitNamed(c.Units[column])
 	}
@@ -238,7 +238,7 @@ func (c *columns) unitBelow(column int) *unit {
 }
 
 // Column returns the index of the first of these names that the file has, or -1.
-func (c *columns) Column(names ...string) int {
+func (c *columnSet) Column(names ...string) int {
 	for _, name := range names {
 		if i := slices.Index(c.Keys, table.Key(name)); i >= 0 && c.hasCells(i) {
 			return i
@@ -248,52 +248,54 @@ func (c *columns) Column(names ...string) int {
 }
 
 // hasCells reports whether some row may have a value in a column.
-func (c *columns) hasCells(column int) bool {
-	return c.origins[column] != awaited && !c.objects[column]
+func (c *columnSet) hasCells(column int) bool {
+	return c.origins[column] != notYetSeen && !c.objectColumns[column]
 }
 
-// syntax returns how the numbers of a column are written.
-func (c *columns) syntax(column int) *table.Header {
-	if column < len(c.ownFields) {
+// numberSyntax returns how the numbers of a column are written.
+func (c *columnSet) numberSyntax(column int) *table.Header {
+	if column < len(c.tableFields) {
 		return c.Header
 	}
 	return jsonSyntax
 }
 
 // Whole parses a cell as an integer.
-func (c *columns) Whole(cell string, column int) (int64, bool) {
-	return c.syntax(column).Whole(unlisted(cell), column)
+func (c *columnSet) Whole(cell string, column int) (int64, bool) {
+	return c.numberSyntax(column).Whole(unwrapList(cell), column)
 }
 
-// unlisted returns the content of a cell such as [4471]. Azure OpenAI logs a number as a list of one.
-func unlisted(cell string) string {
+// unwrapList returns the content of a cell such as [4471]. Azure OpenAI logs a number as a list of one.
+func unwrapList(cell string) string {
 	if !strings.HasPrefix(cell, "[") || !strings.HasSuffix(cell, "]") || strings.Contains(cell, ",") {
 		return cell
 	}
 	return strings.TrimSpace(cell[1 : len(cell)-1])
 }
 
-// written returns the cells that a row holds itself.
-func (c *columns) written(cells []string) []string {
-	if c.root != nil {
-		return cells[len(c.constants):]
+// cellsInRow returns the cells that a row holds itself.
+func (c *columnSet) cellsInRow(cells []string) []string {
+	if c.jsonRoot != nil {
+		return cells[len(c.pathCells):]
 	}
-	return cells[:len(c.ownFields)]
+	return cells[:len(c.tableFields)]
 }
 
-func (c *columns) rank(r role, column int) int {
-	rank, _ := match(r, c.Keys[column])
+func (c *columnSet) roleRank(r columnRole, column int) int {
+	rank, _ := matchRole(r, c.Keys[column])
 	return rank
 }
 
-func (c *columns) has(r role) bool    { return len(c.fits[r]) > 0 }
-func (c *columns) at(r role) int      { return c.fits[r][0] }
-func (c *columns) name(r role) string { return human.Printable(c.Names[c.at(r)]) }
+func (c *columnSet) hasRole(r columnRole) bool   { return len(c.byRole[r]) > 0 }
+func (c *columnSet) roleColumn(r columnRole) int { return c.byRole[r][0] }
+func (c *columnSet) roleColumnName(r columnRole) string {
+	return human.Printable(c.Names[c.roleColumn(r)])
+}
 
-// list formats the column names for a message.
-func (c *columns) list() string { return c.join(string(c.Separator)) }
+// nameList formats the column names for a message.
+func (c *columnSet) nameList() string { return c.joinNames(string(c.Separator)) }
 
-func (c *columns) join(separator string) string {
+func (c *columnSet) joinNames(separator string) string {
 	var names []string
 	for i, name := range c.Names {
 		if c.hasCells(i) {
@@ -303,8 +305,10 @@ func (c *columns) join(separator string) string {
 	return readerkit.Brief(table.Shown(names), separator)
 }
 
-// describe names the columns in a sentence.
-func (c *columns) describe() string { return "The file has these columns: " + c.join(", ") + "." }
+// describeColumns names the columns in a sentence.
+func (c *columnSet) describeColumns() string {
+	return "The file has these columns: " + c.joinNames(", ") + "."
+}
 
 // Sniff reports whether head, the start of a file, is a table that names two of
 // arrival, input and output. Mooncake tables are excluded.
@@ -312,37 +316,37 @@ func Sniff(head []byte) bool {
 	if isJSON(head) {
 		return false
 	}
-	c, found := findColumns(head, &Options{}, nil), 0
+	c, numFound := findColumns(head, &Options{}, nil), 0
 	if c == nil || mooncaketable.Matches(c.Header) {
 		return false
 	}
-	for r := range roles {
-		if c.has(r) {
-			found++
+	for r := range numRoles {
+		if c.hasRole(r) {
+			numFound++
 		}
 	}
-	return found >= 2
+	return numFound >= 2
 }
 
-// check refuses a header that lacks token counts or is ambiguous.
-func (c *columns) check(at trace.Place, head []byte) error {
+// validateHeader refuses a header that lacks token counts or is ambiguous.
+func (c *columnSet) validateHeader(place trace.Place, head []byte) error {
 	if c.Column("hash_ids") >= 0 && !c.options.timesOnly {
-		return at.Fault("hash_ids", "block ids", "no such column").Worded(readerkit.OfOtherFormat("mooncake"))
+		return place.Fault("hash_ids", "block ids", "no such column").Worded(readerkit.OfOtherFormat("mooncake"))
 	}
-	for r := range roles {
-		switch fits := c.fits[r]; {
-		case len(fits) == 0 && r != arrival:
-			message := usererr.New("no column is known to hold the %s tokens", roleWords[r]).
-				Remedy("Say which column is which: %s", c.propose(head)).
-				Remedy("Or add a column named %s.", wanted[r]).
-				Remedy("%s", c.describe())
-			return at.Fault("", c.list(), "a column "+wanted[r]).Worded(message)
-		case len(fits) < 2 || c.exporter != general || c.rank(r, fits[0]) < 0 || c.origins[fits[0]] != c.origins[fits[1]]:
-		case c.rank(r, fits[0]) == c.rank(r, fits[1]) && (r == arrival || c.Keys[fits[0]] == c.Keys[fits[1]]):
-			message := usererr.New("the columns %q and %q both look like the request's %s", c.Names[fits[0]], c.Names[fits[1]], roleWords[r]).
+	for r := range numRoles {
+		switch candidates := c.byRole[r]; {
+		case len(candidates) == 0 && r != roleArrival:
+			message := usererr.New("no column is known to hold the %s tokens", roleSettingKeys[r]).
+				Remedy("Say which column is which: %s", c.suggestFlags(head)).
+				Remedy("Or add a column named %s.", roleNameExamples[r]).
+				Remedy("%s", c.describeColumns())
+			return place.Fault("", c.nameList(), "a column "+roleNameExamples[r]).Worded(message)
+		case len(candidates) < 2 || c.exporter != genericExporter || c.roleRank(r, candidates[0]) < 0 || c.origins[candidates[0]] != c.origins[candidates[1]]:
+		case c.roleRank(r, candidates[0]) == c.roleRank(r, candidates[1]) && (r == roleArrival || c.Keys[candidates[0]] == c.Keys[candidates[1]]):
+			message := usererr.New("the columns %q and %q both look like the request's %s", c.Names[candidates[0]], c.Names[candidates[1]], roleSettingKeys[r]).
 				Remedy("Remove one of them.").
-				Advise("", "Or choose one, as with %s.", flagFor(roleWords[r], c.Names[fits[0]]))
-			return at.Fault("", c.list(), "one column "+wanted[r]).Worded(message)
+				Advise("", "Or choose one, as with %s.", flagFor(roleSettingKeys[r], c.Names[candidates[0]]))
+			return place.Fault("", c.nameList(), "one column "+roleNameExamples[r]).Worded(message)
 		}
 	}
 	return nil
@@ -351,25 +355,25 @@ func (c *columns) check(at trace.Place, head []byte) error {
 // noteChoices reports missing times and the choices between candidate columns. A choice is a doubt
 // unless the exporter defines it or the columns agree.
 func (f *fileLayout) noteChoices(report *trace.Report) {
-	what := [roles]string{"arrival times", "input tokens", "output tokens"}
+	subjects := [numRoles]string{"arrival times", "input tokens", "output tokens"}
 	switch {
-	case f.has(arrival):
-		hasSentName := f.rank(arrival, f.at(arrival)) < len(strings.Fields(sentNames))
-		if hasSentName && !f.isNamed("time") && !namesEnd(f.Keys[f.at(arrival)]) {
-			what[arrival] = "arrival times are the real send times: they"
+	case f.hasRole(roleArrival):
+		hasSentName := f.roleRank(roleArrival, f.roleColumn(roleArrival)) < len(strings.Fields(sendTimeNames))
+		if hasSentName && !f.isUserNamed("time") && !isEndTimeKey(f.Keys[f.roleColumn(roleArrival)]) {
+			subjects[roleArrival] = "arrival times are the real send times: they"
 		}
-	case !f.isNamed("time"):
-		addNote(report, &report.OnArrivals, fmt.Sprintf("no arrival times: the columns are %s; known names include %s, and %s names another", f.list(), wanted[arrival], f.timeFlag))
+	case !f.isUserNamed("time"):
+		addNote(report, &report.OnArrivals, fmt.Sprintf("no arrival times: the columns are %s; known names include %s, and %s names another", f.nameList(), roleNameExamples[roleArrival], f.suggestedTimeFlag))
 	}
-	for r, fits := range f.fits {
-		if len(fits) < 2 || role(r) == arrival && f.measuring != nil && f.measuring.fromEnds {
+	for r, candidates := range f.byRole {
+		if len(candidates) < 2 || columnRole(r) == roleArrival && f.measures != nil && f.measures.stampsAreEnds {
 			continue
 		}
-		lesser := &report.Minor
-		rivals := role(r) == arrival && f.origins[fits[0]] == f.origins[fits[1]]
-		if f.exporter == general && (rivals || f.disputed[r]) {
-			lesser = nil
+		noteList := &report.Minor
+		areRivals := columnRole(r) == roleArrival && f.origins[candidates[0]] == f.origins[candidates[1]]
+		if f.exporter == genericExporter && (areRivals || f.candidatesDisagree[r]) {
+			noteList = nil
 		}
-		addNote(report, lesser, fmt.Sprintf("%s come from column %s, not from %s", what[r], f.name(role(r)), human.Printable(f.Names[fits[1]])))
+		addNote(report, noteList, fmt.Sprintf("%s come from column %s, not from %s", subjects[r], f.roleColumnName(columnRole(r)), human.Printable(f.Names[candidates[1]])))
 	}
 }

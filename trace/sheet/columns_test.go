@@ -68,7 +68,7 @@ func checkLogs(t *testing.T, cases []logCase) {
 	}
 }
 
-func columnsOf(head string) *columns { return findColumns([]byte(head), &Options{}, nil) }
+func columnsOf(head string) *columnSet { return findColumns([]byte(head), &Options{}, nil) }
 
 func TestAChoiceBetweenColumnsIsADoubtUnlessTheyAgree(t *testing.T) {
 	checkLogs(t, []logCase{
@@ -141,7 +141,7 @@ func TestAFolderGivesTheDayTheModelOrTheSession(t *testing.T) {
 func TestANamedColumnIsFoundByItsSpellingOrRefused(t *testing.T) {
 	c := columnsOf("A b,a_b,took (ms),isl,osl,%\n")
 	for given, want := range map[string]int{"a_b": 1, "A b": 0, "AB": 0, "took": 2, "%": 5, "#": -1, "": -1} {
-		expect.Same(t, given, c.lookUp(given), want)
+		expect.Same(t, given, c.lookUpColumn(given), want)
 	}
 	expect.Same(t, "other spellings, and names without letters", fmt.Sprint(sameName("Took_MS", "took ms"), sameName("%", "%"), sameName("%", "#")), "true true false")
 	expect.Same(t, "as typed", Columns{Input: "a", Output: "b"}, "input=a output=b")
@@ -193,15 +193,15 @@ func TestFieldsAreSearchedWithinLimits(t *testing.T) {
 		return "{" + strings.ReplaceAll(lines(n, func(i int) string { return fmt.Sprintf(`"k%d":1,`, i) }), "\n", "") + more + "}"
 	}
 	expect.Same(t, "five levels", columnsOf(`{"a":{"b":{"c":{"d":{"e":{"f":1}}}}}}`).Names, "[a a.b a.b.c a.b.c.d a.b.c.d.e]")
-	expect.Same(t, "500 members of an object", len(columnsOf(`{"a":`+object(500, `"z":1`)+"}").fields), 1+500)
+	expect.Same(t, "500 members of an object", len(columnsOf(`{"a":`+object(500, `"z":1`)+"}").jsonFields), 1+500)
 	wide := columnsOf(object(501, `"isl":1`))
-	expect.Same(t, "500 columns, and those that promise more", fmt.Sprint(len(wide.Names), wide.has(input), len(wide.fields)), "501 true 502")
+	expect.Same(t, "500 columns, and those that promise more", fmt.Sprint(len(wide.Names), wide.hasRole(roleInput), len(wide.jsonFields)), "501 true 502")
 	expect.Same(t, "one column for two spellings", columnsOf(`{"a.b":1,"a":{"b":2}}`).Names, "[a.b a]")
 
 	rows := func(n int) string { return strings.Repeat(`{"a":1}`+"\n", n) + `{"b":1}` + "\n" }
 	expect.Same(t, "the first 2,000 rows", fmt.Sprint(columnsOf(rows(1999)).Names, columnsOf(rows(2000)).Names), "[a b] [a]")
 	for cell, want := range map[string]string{"[ 7 ]": "7", "[7": "[7", "7]": "7]", "[7,8]": "[7,8]"} {
-		expect.Same(t, cell, unlisted(cell), want)
+		expect.Same(t, cell, unwrapList(cell), want)
 	}
 }
 
@@ -253,9 +253,9 @@ func TestAnUnreadColumnIsADoubtIfItCouldChangeTheResult(t *testing.T) {
 func TestTheParentsOfThePromptAreLeftOutOfItsNeighboursNames(t *testing.T) {
 	c := columnsOf(`{"ts":1,"gw":{"prompt_tokens":5,"model":"m","latency":1,"created":2,"other":1},"model_id":"x"}`)
 	expect.Same(t, "keys", c.Keys, "[ts gw prompttokens model latency gwcreated gwother modelid]")
-	expect.Same(t, "a time, if the row has none", columnsOf(`{"gw":{"prompt_tokens":5,"created":2}}`).has(arrival), true)
-	expect.Same(t, "a length may be a setting", columnsOf(`{"gw":{"input_len":5}}`).has(input), false)
-	expect.Same(t, "known parents stay", columnsOf(`{"usage":{"prompt_tokens":5},"meta":{"model":"m"}}`).parents, "")
+	expect.Same(t, "a time, if the row has none", columnsOf(`{"gw":{"prompt_tokens":5,"created":2}}`).hasRole(roleArrival), true)
+	expect.Same(t, "a length may be a setting", columnsOf(`{"gw":{"input_len":5}}`).hasRole(roleInput), false)
+	expect.Same(t, "known parents stay", columnsOf(`{"usage":{"prompt_tokens":5},"meta":{"model":"m"}}`).parentPrefix, "")
 	expect.Same(t, "as logged", findColumns([]byte(`{"gw":{"prompt_tokens":5,"cache_status":"a"}}`), &Options{Logged: true}, nil).Keys, "[gw gwprompttokens gwcachestatus]")
 }
 
@@ -272,5 +272,5 @@ func TestAnExporterSaysWhatItsColumnsMean(t *testing.T) {
 		{text: "run_type,start_time,prompt_tokens,completion_tokens,session_id\nllm,0,5,1,p\ntool,,many,x,p", says: "[5/1]", not: "looks like"},
 		{text: "ts_s,isl,osl\n0,5,1", says: "[5/1]", not: "export"},
 	})
-	expect.Same(t, "what LiteLLM knows", fmt.Sprint(exporterList[0].knows("traceid"), exporterList[0].knows("x"), exporterList[1].knows("promptaudiotokens")), "true false true")
+	expect.Same(t, "what LiteLLM knows", fmt.Sprint(knownExporters[0].knowsKey("traceid"), knownExporters[0].knowsKey("x"), knownExporters[1].knowsKey("promptaudiotokens")), "true false true")
 }

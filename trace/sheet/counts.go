@@ -15,36 +15,36 @@ import (
 	"github.com/reprise-sim/reprise/trace/internal/jsonrow"
 )
 
-// count is a column of tokens beside those of input and output.
-type count struct {
+// usageColumn is a column of tokens beside those of input and output.
+type usageColumn struct {
 	column int
 	field  usage.Field
 }
 
-// findCounts finds the columns that the rules of package usage apply to.
-func (c *columns) findCounts() {
-	c.counts = nil
+// findUsageColumns finds the columns that the rules of package usage apply to.
+func (c *columnSet) findUsageColumns() {
+	c.usageColumns = nil
 	c.cachedParts = nil
-	c.parts = [roles][]int{input: c.findParts(input), output: c.findParts(output)}
-	for _, m := range []meaning{cacheRead, cacheWrite, reasoning, total} {
-		for _, i := range c.means[m] {
-			switch isPart := slices.Contains(c.parts[input], i) || slices.Contains(c.parts[output], i); {
+	c.partColumns = [numRoles][]int{roleInput: c.findParts(roleInput), roleOutput: c.findParts(roleOutput)}
+	for _, m := range []columnMeaning{colCacheRead, colCacheWrite, colReasoning, colTotal} {
+		for _, i := range c.byMeaning[m] {
+			switch isPart := slices.Contains(c.partColumns[roleInput], i) || slices.Contains(c.partColumns[roleOutput], i); {
 			case !isPart:
-				c.counts = append(c.counts, count{i, usageField(m, c.Keys[i])})
-			case m == cacheRead:
+				c.usageColumns = append(c.usageColumns, usageColumn{i, usageField(m, c.Keys[i])})
+			case m == colCacheRead:
 				c.cachedParts = append(c.cachedParts, i)
 			}
 		}
 	}
-	c.inputField = wholePrompt
-	if c.has(input) && c.parts[input] == nil {
-		c.inputField = inputField(c.Keys[c.at(input)])
+	c.inputField = plainPromptField
+	if c.hasRole(roleInput) && c.partColumns[roleInput] == nil {
+		c.inputField = inputField(c.Keys[c.roleColumn(roleInput)])
 	}
 }
 
 var (
-	wholePrompt = usage.Named("promptTokenCount") // a plain count, whose name implies no rule
-	outputField = usage.Named("completion_tokens")
+	plainPromptField = usage.Named("promptTokenCount") // a plain count, whose name implies no rule
+	outputField      = usage.Named("completion_tokens")
 )
 
 // inputField returns the provider's field that a column of input tokens is named after.
@@ -56,81 +56,81 @@ func inputField(key string) usage.Field {
 	case strings.HasSuffix(key, "inputtokens"), strings.HasSuffix(key, "inputtokencount"):
 		return usage.Named("input_tokens")
 	}
-	return wholePrompt
+	return plainPromptField
 }
 
 // usageField is [inputField] for the other counts. Unless a name is that of a provider that counts
 // apart, it follows OpenAI's rules.
-func usageField(m meaning, key string) usage.Field {
-	apart := strings.Contains(key, "cachereadinput") || strings.Contains(key, "cachecreationinput") || strings.Contains(key, "cachewriteinput")
+func usageField(m columnMeaning, key string) usage.Field {
+	isSeparate := strings.Contains(key, "cachereadinput") || strings.Contains(key, "cachecreationinput") || strings.Contains(key, "cachewriteinput")
 	switch {
-	case m == cacheRead && apart:
+	case m == colCacheRead && isSeparate:
 		return usage.Named("cache_read_input_tokens")
-	case m == cacheRead:
+	case m == colCacheRead:
 		return usage.Named("prompt_tokens_details.cached_tokens")
-	case m == cacheWrite && apart:
+	case m == colCacheWrite && isSeparate:
 		return usage.Named("cache_creation_input_tokens")
-	case m == cacheWrite:
+	case m == colCacheWrite:
 		return usage.Named("prompt_tokens_details.cache_write_tokens")
-	case m == reasoning && strings.Contains(key, "thoughts"):
+	case m == colReasoning && strings.Contains(key, "thoughts"):
 		return usage.Named("thoughtsTokenCount")
-	case m == reasoning:
+	case m == colReasoning:
 		return usage.Named("completion_tokens_details.reasoning_tokens")
 	}
 	return usage.Named("total_tokens")
 }
 
-// lengths reads a row's token counts. They are 0 if it has none, which hasCounts reports.
-func (r *reader) lengths(f *fileLayout, w *row) (hasCounts bool, err error) {
-	w.cached = -1
-	in, out := f.filled(input, r.cells), f.filled(output, r.cells)
-	if isMissing(r.cells[in]) && isMissing(r.cells[out]) {
+// readCounts reads a row's token counts. They are 0 if it has none, which hasCounts reports.
+func (r *rowReader) readCounts(file *fileLayout, row *logRow) (hasCounts bool, err error) {
+	row.cachedTokens = -1
+	inputColumn, outputColumn := file.nonEmptyColumn(roleInput, r.cells), file.nonEmptyColumn(roleOutput, r.cells)
+	if isMissing(r.cells[inputColumn]) && isMissing(r.cells[outputColumn]) {
 		return false, nil
 	}
-	lenient := !f.isCallKind(r.cells) // such as an embedding, which has no output
-	w.input, err = r.length(f, input, in, w.at)
+	lenient := !file.isCallKind(r.cells) // such as an embedding, which has no output
+	row.inputTokens, err = r.readLength(file, roleInput, inputColumn, row.place)
 	if err != nil && !lenient {
 		return true, err
 	}
-	w.output, err = r.length(f, output, out, w.at)
+	row.outputTokens, err = r.readLength(file, roleOutput, outputColumn, row.place)
 	if err != nil && !lenient {
 		return true, err
 	}
-	r.dropOverlap(f, w)
-	if f.counts != nil {
-		if err := r.applyUsage(f, w); err != nil {
+	r.dropOverlap(file, row)
+	if file.usageColumns != nil {
+		if err := r.applyUsage(file, row); err != nil {
 			return true, err
 		}
 	}
-	if f.cachedParts != nil {
-		cached, err := r.sum(f, f.cachedParts, w.at)
-		w.cached = max(w.cached, cached)
+	if file.cachedParts != nil {
+		cached, err := r.sumTokens(file, file.cachedParts, row.place)
+		row.cachedTokens = max(row.cachedTokens, cached)
 		return true, err
 	}
 	return true, nil
 }
 
-// filled returns the column of a role in one row. An exporter may leave its best column empty.
-func (c *columns) filled(r role, cells []string) int {
-	if c.exporter != general {
-		for _, columns := range [...][]int{c.fits[r], c.parts[r]} {
-			if at := slices.IndexFunc(columns, func(i int) bool { return !isMissing(cells[i]) }); at >= 0 {
-				return columns[at]
+// nonEmptyColumn returns the column of a role in one row. An exporter may leave its best column empty.
+func (c *columnSet) nonEmptyColumn(r columnRole, cells []string) int {
+	if c.exporter != genericExporter {
+		for _, columns := range [...][]int{c.byRole[r], c.partColumns[r]} {
+			if first := slices.IndexFunc(columns, func(i int) bool { return !isMissing(cells[i]) }); first >= 0 {
+				return columns[first]
 			}
 		}
 	}
-	return c.at(r)
+	return c.roleColumn(r)
 }
 
-// length reads the prompt or the output of a row, from one column or from its parts.
-func (r *reader) length(f *fileLayout, what role, column int, at trace.Place) (int32, error) {
-	if f.parts[what] != nil {
-		return r.sum(f, f.parts[what], at)
+// readLength reads the prompt or the output of a row, from one column or from its parts.
+func (r *rowReader) readLength(file *fileLayout, role columnRole, column int, place trace.Place) (int32, error) {
+	if file.partColumns[role] != nil {
+		return r.sumTokens(file, file.partColumns[role], place)
 	}
-	if f.options.guesses() && isEmpty(r.cells[column]) {
+	if file.options.fillsGaps() && isEmpty(r.cells[column]) {
 		return 0, nil
 	}
-	return r.tokens(f, column, at)
+	return r.parseTokens(file, column, place)
 }
 
 // isEmpty reports whether a cell is a null as databases and access logs write it. NaN and N/A are text.
@@ -138,14 +138,14 @@ func isEmpty(cell string) bool {
 	return slices.Contains([]string{"", "null", "NULL", "None", `\N`, "-"}, cell)
 }
 
-// sum adds up cells of tokens, which may be empty.
-func (r *reader) sum(f *fileLayout, columns []int, at trace.Place) (int32, error) {
+// sumTokens adds up cells of tokens, which may be empty.
+func (r *rowReader) sumTokens(file *fileLayout, columns []int, place trace.Place) (int32, error) {
 	var sum int64
 	for _, i := range columns {
-		if isUnknown(r.cells[i]) {
+		if isUnknownCount(r.cells[i]) {
 			continue
 		}
-		n, err := r.tokens(f, i, at)
+		n, err := r.parseTokens(file, i, place)
 		if err != nil {
 			return 0, err
 		}
@@ -154,124 +154,124 @@ func (r *reader) sum(f *fileLayout, columns []int, at trace.Place) (int32, error
 	return int32(min(sum, math.MaxInt32)), nil
 }
 
-func isUnknown(count string) bool { return count == "-1" || isMissing(count) }
+func isUnknownCount(count string) bool { return count == "-1" || isMissing(count) }
 
 // applyUsage reads a row's cached and reasoning tokens, and adds them where the provider counts them
 // apart.
-func (r *reader) applyUsage(f *fileLayout, w *row) error {
-	report := usage.Report{CacheApart: r.format.cacheApart[w.model]}
-	lacksPrompt := f.parts[input] == nil && isMissing(r.cells[f.filled(input, r.cells)])
-	if lacksPrompt && f.options.guesses() { // the other counts would pass for it
+func (r *rowReader) applyUsage(file *fileLayout, row *logRow) error {
+	report := usage.Report{CacheApart: r.format.inputLacksCached[row.model]}
+	lacksPrompt := file.partColumns[roleInput] == nil && isMissing(r.cells[file.nonEmptyColumn(roleInput, r.cells)])
+	if lacksPrompt && file.options.fillsGaps() { // the other counts would pass for it
 		return nil
 	}
-	report.Set(f.inputField, w.input)
-	report.Set(outputField, w.output)
-	for _, c := range f.counts {
-		if isUnknown(r.cells[c.column]) {
+	report.Set(file.inputField, row.inputTokens)
+	report.Set(outputField, row.outputTokens)
+	for _, c := range file.usageColumns {
+		if isUnknownCount(r.cells[c.column]) {
 			continue
 		}
-		n, err := r.tokens(f, c.column, w.at)
+		n, err := r.parseTokens(file, c.column, row.place)
 		if err != nil {
 			return err
 		}
 		report.Set(c.field, n)
 	}
-	t := report.Tokens()
-	w.cached = t.Cached
+	tokens := report.Tokens()
+	row.cachedTokens = tokens.Cached
 	if !r.format.options.Plain {
-		w.evidence = report.Evidence()
-		w.moreInput = t.Prompt > w.input && w.evidence.Cached == 0
-		w.moreOutput = t.Output > w.output
-		w.fromTotal = w.moreOutput && !f.says(reasoning)
-		w.input = t.Prompt
-		w.output = t.Output
+		row.cacheEvidence = report.Evidence()
+		row.addedCached = tokens.Prompt > row.inputTokens && row.cacheEvidence.Cached == 0
+		row.addedReasoning = tokens.Output > row.outputTokens
+		row.reasoningFromTotal = row.addedReasoning && !file.hasMeaning(colReasoning)
+		row.inputTokens = tokens.Prompt
+		row.outputTokens = tokens.Output
 	}
 	return nil
 }
 
 // readRuns reads the runs of a response that has several, in place of the counts that sum them.
-func (r *reader) readRuns(f *fileLayout, w *row) {
-	for _, run := range usage.Runs(gjson.Parse(f.textOf(runs, r.cells))) {
-		run.Model = cmp.Or(run.Model, w.model)
-		w.runs = append(w.runs, run)
+func (r *rowReader) readRuns(file *fileLayout, row *logRow) {
+	for _, run := range usage.Runs(gjson.Parse(file.cellFor(colModelRuns, r.cells))) {
+		run.Model = cmp.Or(run.Model, row.model)
+		row.modelRuns = append(row.modelRuns, run)
 	}
 }
 
 // checkLengths leaves out a row without a prompt or an output, and refuses one that no model can have served.
-func (r *reader) checkLengths(f *fileLayout, w *row) error {
-	longest, what := max(w.input, w.output), input
-	if w.output > w.input {
-		what = output
+func (r *rowReader) checkLengths(file *fileLayout, row *logRow) error {
+	longest, role := max(row.inputTokens, row.outputTokens), roleInput
+	if row.outputTokens > row.inputTokens {
+		role = roleOutput
 	}
-	if w.runs != nil {
+	if row.modelRuns != nil {
 		longest = 0
-		for _, run := range w.runs {
+		for _, run := range row.modelRuns {
 			longest = max(longest, run.Prompt, run.Output)
 		}
 	}
-	switch absurd := longest > jsonrow.MaxTokens; {
-	case absurd && w.labelled:
-		return trace.LeaveOut(rowOfTotals)
-	case absurd && f.says(parentID) && r.format.spans.sums == nil: // the next pass knows whether it is a sum
-		r.format.reread = true
-		return trace.LeaveOut(rowOfTotals)
-	case absurd:
-		return w.at.Fault(r.largest(f, what), strconv.Itoa(int(longest)), jsonrow.WantFewerTokens)
-	case w.unsized:
-	case w.input == 0 && w.output == 0:
+	switch isTooLong := longest > jsonrow.MaxTokens; {
+	case isTooLong && row.hasTotalLabel:
+		return trace.LeaveOut(reasonRowOfTotals)
+	case isTooLong && file.hasMeaning(colParentID) && r.format.spans.sumRowIDs == nil: // the next pass knows whether it is a sum
+		r.format.needsReread = true
+		return trace.LeaveOut(reasonRowOfTotals)
+	case isTooLong:
+		return row.place.Fault(r.largestColumnName(file, role), strconv.Itoa(int(longest)), jsonrow.WantFewerTokens)
+	case row.lacksCounts:
+	case row.inputTokens == 0 && row.outputTokens == 0:
 		return trace.LeaveOut("no input tokens")
-	case w.input == 0:
-		return w.at.Fault(f.name(input), "0", "at least 1 in a row with output tokens")
-	case w.output == 0:
+	case row.inputTokens == 0:
+		return row.place.Fault(file.roleColumnName(roleInput), "0", "at least 1 in a row with output tokens")
+	case row.outputTokens == 0:
 		return trace.LeaveOut("no output tokens")
 	}
 	return nil
 }
 
-// largest names the column that adds most to a row's prompt or output.
-func (r *reader) largest(f *fileLayout, what role) string {
-	others := [roles][]int{input: slices.Concat(f.means[cacheRead], f.means[cacheWrite]), output: f.means[reasoning]}
+// largestColumnName names the column that adds most to a row's prompt or output.
+func (r *rowReader) largestColumnName(file *fileLayout, role columnRole) string {
+	others := [numRoles][]int{roleInput: slices.Concat(file.byMeaning[colCacheRead], file.byMeaning[colCacheWrite]), roleOutput: file.byMeaning[colReasoning]}
 	size := func(i int) int64 {
-		n, _ := f.Whole(r.cells[i], i)
+		n, _ := file.Whole(r.cells[i], i)
 		return n
 	}
 	bySize := func(a, b int) int { return cmp.Compare(size(a), size(b)) }
-	column := slices.MaxFunc(slices.Concat(f.fits[what][:1], f.parts[what], others[what]), bySize)
-	return human.Printable(f.Names[column])
+	column := slices.MaxFunc(slices.Concat(file.byRole[role][:1], file.partColumns[role], others[role]), bySize)
+	return human.Printable(file.Names[column])
 }
 
-// findThousands gives a table that shows no decimal mark one way to write numbers. The mark in a count such as
+// inferDecimalMark gives a table that shows no decimal mark one way to write numbers. The mark in a count such as
 // 4.668 separates thousands, and so does that in a column of milliseconds such as 470 and 4.933.
-func (c *columns) findThousands(head []byte) {
+func (c *columnSet) inferDecimalMark(head []byte) {
 	if c.Decimal != 0 || c.options.Logged {
 		return
 	}
-	isWhole := map[int]bool{c.at(input): true, c.at(output): true}
-	marks := make([]byte, len(c.ownFields))
+	isInteger := map[int]bool{c.roleColumn(roleInput): true, c.roleColumn(roleOutput): true}
+	marks := make([]byte, len(c.tableFields))
 	for _, cells := range c.Rows(head) {
 		for i, cell := range cells {
 			if c.Ambiguous(cell, i) {
 				marks[i] = cell[len(cell)-len(".000")]
 			} else if len(cell) == len("470") && strings.Trim(cell, "0123456789") == "" {
-				isWhole[i] = true
+				isInteger[i] = true
 			}
 		}
 	}
 	for i, mark := range marks {
-		what, _, stated := measureOf(c.Keys[i])
-		isMs := stated == milliseconds && what != tpot && c.Separator == ';'
-		isRead := i == c.at(input) || i == c.at(output) || isMs
-		if mark != 0 && isWhole[i] && isRead {
+		measure, _, unit := measureOf(c.Keys[i])
+		isMs := unit == milliseconds && measure != measureTPOT && c.Separator == ';'
+		isRead := i == c.roleColumn(roleInput) || i == c.roleColumn(roleOutput) || isMs
+		if mark != 0 && isInteger[i] && isRead {
 			c.Decimal = map[byte]byte{'.': ',', ',': '.'}[mark]
 			return
 		}
 	}
 }
 
-// tokens reads a cell of tokens.
-func (r *reader) tokens(f *fileLayout, column int, at trace.Place) (int32, error) {
+// parseTokens reads a cell of tokens.
+func (r *rowReader) parseTokens(file *fileLayout, column int, place trace.Place) (int32, error) {
 	text := r.cells[column]
-	n, ok := f.Whole(text, column)
+	n, ok := file.Whole(text, column)
 	if ok && n >= 0 && n <= math.MaxInt32 {
 		return int32(n), nil
 	}
@@ -279,5 +279,5 @@ func (r *reader) tokens(f *fileLayout, column int, at trace.Place) (int32, error
 	if mark := strings.LastIndexAny(text, ".,"); mark > 0 && mark == len(text)-4 {
 		want = "a whole number of tokens without a thousands separator, from 0 to 2147483647"
 	}
-	return 0, at.Fault(human.Printable(f.Names[column]), quote(text), want)
+	return 0, place.Fault(human.Printable(file.Names[column]), quoteCell(text), want)
 }

@@ -9,22 +9,22 @@ import (
 	"github.com/reprise-sim/reprise/internal/files/table"
 )
 
-// exporter holds what a gateway or a tracing service means by its columns, where their names do not
+// exporterSpec holds what a gateway or a tracing service means by its columns, where their names do not
 // say it or mislead. Its patterns match the [table.Key] of a column.
-type exporter struct {
+type exporterSpec struct {
 	name string
-	// signs recognize it: a file has all keys of one list. The first is a field of the row itself.
-	signs [][]string
+	// signatures recognize it: a file has all keys of one list. The first is a field of the row itself.
+	signatures [][]string
 	// columns lists its columns by the keys of [Columns], best first. They win over the general names.
 	columns map[string][]string
-	// misleads matches columns that have a general name and another meaning.
-	misleads *regexp.Regexp
-	// parts matches the columns that add up to the prompt and to the output.
-	parts [roles]*regexp.Regexp
-	// awaits names the counts of a file whose first rows have none.
-	awaits [roles]string
-	// repeats matches the counts that only repeat or break down those that are read.
-	repeats *regexp.Regexp
+	// misleadingKeys matches columns that have a general name and another meaning.
+	misleadingKeys *regexp.Regexp
+	// partKeys matches the columns that add up to the prompt and to the output.
+	partKeys [numRoles]*regexp.Regexp
+	// expectedCounts names the counts of a file whose first rows have none.
+	expectedCounts [numRoles]string
+	// redundantKeys matches the counts that only repeat or break down those that are read.
+	redundantKeys *regexp.Regexp
 
 	callKind        string                 // the value in the column kind of a model's call; "" if all rows are calls
 	parentsSum      bool                   // a row's counts include those of all rows below it
@@ -35,24 +35,24 @@ type exporter struct {
 // namesOriginal reports whether a cell holds the id of the request whose answer was repeated.
 func namesOriginal(cell string) bool { return strings.Trim(cell, "0-") != "" }
 
-// general is the exporter of all other logs.
-var general = &exporter{}
+// genericExporter is the exporter of all other logs.
+var genericExporter = &exporterSpec{}
 
-var exporterList = []*exporter{
+var knownExporters = []*exporterSpec{
 	// LiteLLM 1.114: the table LiteLLM_SpendLogs in proxy/schema.prisma, and StandardLoggingPayload in
 	// types/utils.py. prompt_tokens includes the cached tokens, which only metadata has. model_id
 	// names a deployment. A payload has its session in trace_id, and the response_time of a stream ends
 	// with the first token (litellm_core_utils/litellm_logging.py).
 	{
-		name:  "LiteLLM",
-		signs: [][]string{keys(`call_type startTime prompt_tokens`), keys(`startTime prompt_tokens metadata.usage_object`), keys(`startTime prompt_tokens model_group`)},
+		name:       "LiteLLM",
+		signatures: [][]string{columnKeys(`call_type startTime prompt_tokens`), columnKeys(`startTime prompt_tokens metadata.usage_object`), columnKeys(`startTime prompt_tokens model_group`)},
 		columns: map[string][]string{
-			"time": keys(`startTime`), "input": keys(`prompt_tokens`), "output": keys(`completion_tokens`), "cache_hit": keys(`cache_hit`),
-			"session": keys(`session_id trace_id`),
+			"time": columnKeys(`startTime`), "input": columnKeys(`prompt_tokens`), "output": columnKeys(`completion_tokens`), "cache_hit": columnKeys(`cache_hit`),
+			"session": columnKeys(`session_id trace_id`),
 		},
-		misleads: regexp.MustCompile(`modelid$|^responsetime$`),
-		repeats:  regexp.MustCompile(`^(metadata(usageobject|additionalusagevalues)|modelmapinformation|hiddenparams|costbreakdown|response|proxyserverrequest|messages|modelparameters)`),
-		isHit:    isTrue,
+		misleadingKeys: regexp.MustCompile(`modelid$|^responsetime$`),
+		redundantKeys:  regexp.MustCompile(`^(metadata(usageobject|additionalusagevalues)|modelmapinformation|hiddenparams|costbreakdown|response|proxyserverrequest|messages|modelparameters)`),
+		isHit:          isTrue,
 
 		makesUpSessions: true,
 	},
@@ -60,95 +60,95 @@ var exporterList = []*exporter{
 	// and reasoning and audio out of completion_tokens. total_tokens adds up only what is left.
 	{
 		name: "Helicone",
-		signs: [][]string{keys(`request_created_at prompt_cache_read_tokens`), keys(`response_created_at prompt_cache_read_tokens`),
-			keys(`request_created_at helicone_user`), keys(`request_created_at response_created_at`), keys(`prompt_cache_read_tokens cache_reference_id`),
-			keys(`prompt_tokens properties.Helicone-Session-Id`), keys(`request_created_at request_model prompt_tokens`)},
+		signatures: [][]string{columnKeys(`request_created_at prompt_cache_read_tokens`), columnKeys(`response_created_at prompt_cache_read_tokens`),
+			columnKeys(`request_created_at helicone_user`), columnKeys(`request_created_at response_created_at`), columnKeys(`prompt_cache_read_tokens cache_reference_id`),
+			columnKeys(`prompt_tokens properties.Helicone-Session-Id`), columnKeys(`request_created_at request_model prompt_tokens`)},
 		columns: map[string][]string{
-			"time": keys(`request_created_at`), "input": keys(`prompt_tokens`), "output": keys(`completion_tokens`), "cached": keys(`prompt_cache_read_tokens`),
-			"session": keys(`properties.Helicone-Session-Id request_properties.Helicone-Session-Id Helicone-Session-Id`),
-			"model":   keys(`model_override response_model request_model model`), "cache_hit": keys(`cache_reference_id`),
-			"latency": keys(`delay_ms`),
+			"time": columnKeys(`request_created_at`), "input": columnKeys(`prompt_tokens`), "output": columnKeys(`completion_tokens`), "cached": columnKeys(`prompt_cache_read_tokens`),
+			"session": columnKeys(`properties.Helicone-Session-Id request_properties.Helicone-Session-Id Helicone-Session-Id`),
+			"model":   columnKeys(`model_override response_model request_model model`), "cache_hit": columnKeys(`cache_reference_id`),
+			"latency": columnKeys(`delay_ms`),
 		},
-		misleads: regexp.MustCompile(`^totaltokens$`),
-		parts: [roles]*regexp.Regexp{
-			input:  regexp.MustCompile(`^prompt(cacheread|cachewrite|audio)?tokens$`),
-			output: regexp.MustCompile(`^(completion|completionaudio|reasoning)tokens$`),
+		misleadingKeys: regexp.MustCompile(`^totaltokens$`),
+		partKeys: [numRoles]*regexp.Regexp{
+			roleInput:  regexp.MustCompile(`^prompt(cacheread|cachewrite|audio)?tokens$`),
+			roleOutput: regexp.MustCompile(`^(completion|completionaudio|reasoning)tokens$`),
 		},
-		repeats: regexp.MustCompile(`^(requestbody|responsebody|llmschema|promptcachewrite)`),
-		isHit:   namesOriginal,
+		redundantKeys: regexp.MustCompile(`^(requestbody|responsebody|llmschema|promptcachewrite)`),
+		isHit:         namesOriginal,
 	},
 	// Langfuse: the fields of its export to blob storage, which its API writes in camel case. The keys of
 	// usage_details do not overlap, and those with "input" or "output" add up to the prompt or the
 	// output. model_id names a price.
 	{
-		name:  "Langfuse",
-		signs: [][]string{keys(`usage_details start_time`), keys(`provided_model_name start_time`), keys(`start_time usage_details.input`)},
+		name:       "Langfuse",
+		signatures: [][]string{columnKeys(`usage_details start_time`), columnKeys(`provided_model_name start_time`), columnKeys(`start_time usage_details.input`)},
 		columns: map[string][]string{
-			"time": keys(`start_time`), "input": keys(`usage_details.input`), "output": keys(`usage_details.output`), "total": keys(`usage_details.total`),
-			"cached": keys(`usage_details.input_cached_tokens usage_details.input_cache_read usage_details.cache_read_input_tokens usage_details.input_cached
+			"time": columnKeys(`start_time`), "input": columnKeys(`usage_details.input`), "output": columnKeys(`usage_details.output`), "total": columnKeys(`usage_details.total`),
+			"cached": columnKeys(`usage_details.input_cached_tokens usage_details.input_cache_read usage_details.cache_read_input_tokens usage_details.input_cached
 				usage_details.input_cache_read_tokens usage_details.cached_input_tokens`),
-			"model": keys(`provided_model_name model`), "id": keys(`id`), "kind": keys(`type`), "status": keys(`level`),
+			"model": columnKeys(`provided_model_name model`), "id": columnKeys(`id`), "kind": columnKeys(`type`), "status": columnKeys(`level`),
 		},
-		misleads: regexp.MustCompile(`^(modelid$|input|output)[^ut]|^modelid$|^(input|output)usage.`),
-		parts:    [roles]*regexp.Regexp{input: regexp.MustCompile(`^usagedetails.*input`), output: regexp.MustCompile(`^usagedetails.*output`)},
-		awaits:   [roles]string{input: "usage_details.input", output: "usage_details.output"},
-		repeats:  regexp.MustCompile(`^(input|output|total|metadata|providedusagedetails|modelparameters|tooldefinitions|usage(input|output|total))`),
-		callKind: "generation",
+		misleadingKeys: regexp.MustCompile(`^(modelid$|input|output)[^ut]|^modelid$|^(input|output)usage.`),
+		partKeys:       [numRoles]*regexp.Regexp{roleInput: regexp.MustCompile(`^usagedetails.*input`), roleOutput: regexp.MustCompile(`^usagedetails.*output`)},
+		expectedCounts: [numRoles]string{roleInput: "usage_details.input", roleOutput: "usage_details.output"},
+		redundantKeys:  regexp.MustCompile(`^(input|output|total|metadata|providedusagedetails|modelparameters|tooldefinitions|usage(input|output|total))`),
+		callKind:       "generation",
 	},
 	// LangSmith: Run in langsmith/schemas.py, version 0.18. session_id is the id of the project, and the
 	// metadata names the conversation. The details are parts of the counts.
 	{
-		name:  "LangSmith",
-		signs: [][]string{keys(`run_type start_time`), keys(`parent_run_id trace_id`), keys(`dotted_order`)},
+		name:       "LangSmith",
+		signatures: [][]string{columnKeys(`run_type start_time`), columnKeys(`parent_run_id trace_id`), columnKeys(`dotted_order`)},
 		columns: map[string][]string{
-			"time": keys(`start_time`), "input": keys(`prompt_tokens input_tokens`), "output": keys(`completion_tokens output_tokens`),
-			"cached": keys(`prompt_token_details.cache_read input_token_details.cache_read extra.metadata.usage_metadata.input_token_details.cache_read
+			"time": columnKeys(`start_time`), "input": columnKeys(`prompt_tokens input_tokens`), "output": columnKeys(`completion_tokens output_tokens`),
+			"cached": columnKeys(`prompt_token_details.cache_read input_token_details.cache_read extra.metadata.usage_metadata.input_token_details.cache_read
 				outputs.usage_metadata.input_token_details.cache_read`),
-			"session": keys(`thread_id extra.metadata.thread_id extra.metadata.session_id extra.metadata.conversation_id
+			"session": columnKeys(`thread_id extra.metadata.thread_id extra.metadata.session_id extra.metadata.conversation_id
 				metadata.thread_id metadata.session_id metadata.conversation_id`),
-			"model": keys(`extra.metadata.ls_model_name metadata.ls_model_name extra.invocation_params.model extra.invocation_params.model_name`),
-			"id":    keys(`id`), "kind": keys(`run_type`),
+			"model": columnKeys(`extra.metadata.ls_model_name metadata.ls_model_name extra.invocation_params.model extra.invocation_params.model_name`),
+			"id":    columnKeys(`id`), "kind": columnKeys(`run_type`),
 		},
-		misleads:   regexp.MustCompile(`^session(id|name)?$`),
-		repeats:    regexp.MustCompile(`^(inputs|outputs|serialized|extra(metadatausagemetadata|invocationparams)|(prompt|completion|input|output)tokendetails)`),
-		callKind:   "llm",
-		parentsSum: true,
+		misleadingKeys: regexp.MustCompile(`^session(id|name)?$`),
+		redundantKeys:  regexp.MustCompile(`^(inputs|outputs|serialized|extra(metadatausagemetadata|invocationparams)|(prompt|completion|input|output)tokendetails)`),
+		callKind:       "llm",
+		parentsSum:     true,
 	},
 	// OpenRouter: the CSV of its activity page, and GenerationResponseData in its Python SDK 1.3. The
 	// native counts are the provider's own.
 	{
-		name:  "OpenRouter",
-		signs: [][]string{keys(`model_permaslug`), keys(`native_tokens_prompt`), keys(`generation_id tokens_prompt`), keys(`data data.native_tokens_prompt`)},
+		name:       "OpenRouter",
+		signatures: [][]string{columnKeys(`model_permaslug`), columnKeys(`native_tokens_prompt`), columnKeys(`generation_id tokens_prompt`), columnKeys(`data data.native_tokens_prompt`)},
 		columns: map[string][]string{
-			"time":   inData(`created_at`),
-			"input":  inData(`native_tokens_prompt tokens_prompt`),
-			"output": inData(`native_tokens_completion tokens_completion`),
-			"cached": inData(`native_tokens_cached tokens_cached`), "reasoning": inData(`native_tokens_reasoning tokens_reasoning`),
-			"model": inData(`model_permaslug model`), "session": inData(`session_id`), "id": inData(`generation_id id`), "cache_hit": inData(`response_cache_source_id`),
+			"time":   keysWithDataPrefix(`created_at`),
+			"input":  keysWithDataPrefix(`native_tokens_prompt tokens_prompt`),
+			"output": keysWithDataPrefix(`native_tokens_completion tokens_completion`),
+			"cached": keysWithDataPrefix(`native_tokens_cached tokens_cached`), "reasoning": keysWithDataPrefix(`native_tokens_reasoning tokens_reasoning`),
+			"model": keysWithDataPrefix(`model_permaslug model`), "session": keysWithDataPrefix(`session_id`), "id": keysWithDataPrefix(`generation_id id`), "cache_hit": keysWithDataPrefix(`response_cache_source_id`),
 		},
-		repeats: regexp.MustCompile(`^(data)?(nativetokens|usage)`),
-		isHit:   namesOriginal,
+		redundantKeys: regexp.MustCompile(`^(data)?(nativetokens|usage)`),
+		isHit:         namesOriginal,
 	},
 }
 
-// inData returns the keys of fields that an API may wrap in an object named data.
-func inData(list string) (all []string) {
-	for _, key := range keys(list) {
-		all = append(all, key, "data"+key)
+// keysWithDataPrefix returns the keys of fields that an API may wrap in an object named data.
+func keysWithDataPrefix(list string) (keys []string) {
+	for _, key := range columnKeys(list) {
+		keys = append(keys, key, "data"+key)
 	}
-	return all
+	return keys
 }
 
 // exporterOf recognizes the exporter of a file by the keys of its columns.
-func exporterOf(columns []string) *exporter {
-	for _, e := range exporterList {
-		for _, signs := range e.signs {
-			if !slices.ContainsFunc(signs, func(key string) bool { return !slices.Contains(columns, key) }) {
+func exporterOf(columns []string) *exporterSpec {
+	for _, e := range knownExporters {
+		for _, signature := range e.signatures {
+			if !slices.ContainsFunc(signature, func(key string) bool { return !slices.Contains(columns, key) }) {
 				return e
 			}
 		}
 	}
-	return general
+	return genericExporter
 }
 
 // SniffExport reports whether head holds the JSON rows of a known exporter. They may hold whole
@@ -156,51 +156,51 @@ func exporterOf(columns []string) *exporter {
 func SniffExport(head []byte, fields iter.Seq[string]) bool {
 	for name := range fields {
 		key := table.Key(name)
-		startsSigns := func(e *exporter) bool {
-			return slices.ContainsFunc(e.signs, func(signs []string) bool { return signs[0] == key })
+		startsSignature := func(e *exporterSpec) bool {
+			return slices.ContainsFunc(e.signatures, func(signature []string) bool { return signature[0] == key })
 		}
-		if slices.ContainsFunc(exporterList, startsSigns) && isJSON(head) {
+		if slices.ContainsFunc(knownExporters, startsSignature) && isJSON(head) {
 			c := findColumns(head, &Options{}, nil)
-			return c.exporter != general && c.has(input) && c.has(output)
+			return c.exporter != genericExporter && c.hasRole(roleInput) && c.hasRole(roleOutput)
 		}
 	}
 	return false
 }
 
-func matches(pattern *regexp.Regexp, key string) bool {
+func matchesKey(pattern *regexp.Regexp, key string) bool {
 	return pattern != nil && pattern.MatchString(key)
 }
 
-// knows reports whether a column is among those that the exporter's description names.
-func (e *exporter) knows(key string) bool {
-	for _, all := range e.columns {
-		if slices.Contains(all, key) {
+// knowsKey reports whether a column is among those that the exporter's description names.
+func (e *exporterSpec) knowsKey(key string) bool {
+	for _, keys := range e.columns {
+		if slices.Contains(keys, key) {
 			return true
 		}
 	}
-	return matches(e.parts[input], key) || matches(e.parts[output], key)
+	return matchesKey(e.partKeys[roleInput], key) || matchesKey(e.partKeys[roleOutput], key)
 }
 
-// exported returns the columns that the exporter has for a thing, best first.
-func (c *columns) exported(word string) (found []int) {
-	for _, key := range c.exporter.columns[word] {
+// exporterColumns returns the columns that the exporter has for a thing, best first.
+func (c *columnSet) exporterColumns(settingKey string) (columns []int) {
+	for _, key := range c.exporter.columns[settingKey] {
 		for i := range c.Keys {
 			if c.Keys[i] == key && c.hasCells(i) {
-				found = append(found, i)
+				columns = append(columns, i)
 			}
 		}
 	}
-	return found
+	return columns
 }
 
 // findParts returns the columns that add up to a role, or nil if its own column is the whole.
-func (c *columns) findParts(r role) (parts []int) {
+func (c *columnSet) findParts(r columnRole) (parts []int) {
 	for i, key := range c.Keys {
-		if matches(c.exporter.parts[r], key) && c.origins[i] != inPath && !c.options.Plain {
+		if matchesKey(c.exporter.partKeys[r], key) && c.origins[i] != inPath && !c.options.Plain {
 			parts = append(parts, i)
 		}
 	}
-	if !c.has(r) || !slices.Contains(parts, c.at(r)) {
+	if !c.hasRole(r) || !slices.Contains(parts, c.roleColumn(r)) {
 		return nil
 	}
 	return parts

@@ -14,76 +14,76 @@ import (
 // time, counts and names. Such rows also agree by chance, as those of two servers under one benchmark do,
 // so they count once only if most rows of the period that both files cover agree.
 
-// export holds the rows of one file that have a time.
-type export struct {
+// fileExport holds the rows of one file that have a time.
+type fileExport struct {
 	file            *trace.Input
 	rows            []exportedRow
 	firstMs, lastMs float64
-	stepMs          float64 // the resolution of its clock, one of clockSteps
+	stepMs          float64 // the resolution of its clock, one of clockStepsMs
 	hasIDs          bool
 }
 
-// clockSteps lists the resolutions to which exports round their times, in milliseconds.
-var clockSteps = []float64{60_000, 1000, 1, 0.001}
+// clockStepsMs lists the resolutions to which exports round their times, in milliseconds.
+var clockStepsMs = []float64{60_000, 1000, 1, 0.001}
 
 type exportedRow struct {
-	content, request uint64 // hashes; the second is [row].request
-	timeMs           float64
-	line             int32
-	of               *export
+	contentHash, requestHash uint64 // hashes; the second is [logRow].request
+	timeMs                   float64
+	line                     int32
+	export                   *fileExport
 }
 
-func (r exportedRow) place() trace.Place { return trace.Place{File: r.of.file, Line: r.line} }
+func (r exportedRow) place() trace.Place { return trace.Place{File: r.export.file, Line: r.line} }
 
-// exports holds those of the files of a trace, during validation.
-type exports map[*trace.Input]*export
+// exportsByFile holds those of the files of a trace, during validation.
+type exportsByFile map[*trace.Input]*fileExport
 
-func (e exports) add(w *row) {
-	if math.IsNaN(w.timeMs) {
+func (e exportsByFile) add(row *logRow) {
+	if math.IsNaN(row.timeMs) {
 		return
 	}
-	one := e[w.at.File]
-	if one == nil {
-		one = &export{file: w.at.File, firstMs: w.timeMs, lastMs: w.timeMs, stepMs: clockSteps[0]}
-		e[w.at.File] = one
+	export := e[row.place.File]
+	if export == nil {
+		export = &fileExport{file: row.place.File, firstMs: row.timeMs, lastMs: row.timeMs, stepMs: clockStepsMs[0]}
+		e[row.place.File] = export
 	}
-	hash := token.Key(uint64(w.input)<<32 | uint64(w.output))
-	for _, name := range []string{w.session, w.model, w.class, w.result.instance} {
+	hash := token.Key(uint64(row.inputTokens)<<32 | uint64(row.outputTokens))
+	for _, name := range []string{row.session, row.model, row.class, row.result.instance} {
 		hash = token.Chain(hash, token.Identity(name))
 	}
-	one.rows = append(one.rows, exportedRow{uint64(hash), w.request, w.timeMs, w.at.Line, one})
-	for _, stepMs := range clockSteps[1:] {
-		if one.stepMs > stepMs && math.Abs(math.Remainder(w.timeMs-one.firstMs, one.stepMs)) > 0.0005 {
-			one.stepMs = stepMs
+	export.rows = append(export.rows, exportedRow{uint64(hash), row.requestHash, row.timeMs, row.place.Line, export})
+	for _, stepMs := range clockStepsMs[1:] {
+		if export.stepMs > stepMs && math.Abs(math.Remainder(row.timeMs-export.firstMs, export.stepMs)) > 0.0005 {
+			export.stepMs = stepMs
 		}
 	}
-	one.firstMs = min(one.firstMs, w.timeMs)
-	one.lastMs = max(one.lastMs, w.timeMs)
-	one.hasIDs = one.hasIDs || w.request != 0
+	export.firstMs = min(export.firstMs, row.timeMs)
+	export.lastMs = max(export.lastMs, row.timeMs)
+	export.hasIDs = export.hasIDs || row.requestHash != 0
 }
 
 // findCopies finds the rows that another file has too. The file with the finer clock keeps them, or else the earlier.
-func (f *format) findCopies(all exports) {
-	f.copies = map[trace.Place]bool{}
-	var files []*export
+func (f *logFormat) findCopies(exports exportsByFile) {
+	f.crossFileCopies = map[trace.Place]bool{}
+	var files []*fileExport
 	for _, in := range f.inputs {
-		if one := all[in]; one != nil {
-			files = append(files, one)
-			slices.SortFunc(one.rows, func(a, b exportedRow) int { return cmp.Compare(a.timeMs, b.timeMs) })
+		if export := exports[in]; export != nil {
+			files = append(files, export)
+			slices.SortFunc(export.rows, func(a, b exportedRow) int { return cmp.Compare(a.timeMs, b.timeMs) })
 		}
 	}
-	slices.SortStableFunc(files, func(a, b *export) int { return cmp.Compare(a.stepMs, b.stepMs) })
+	slices.SortStableFunc(files, func(a, b *fileExport) int { return cmp.Compare(a.stepMs, b.stepMs) })
 	f.findCopiesByID(files)
-	for i, later := range files {
-		for _, earlier := range files[:i] {
-			lines := later.common(earlier)
+	for i, export := range files {
+		for _, preferred := range files[:i] {
+			lines := export.commonLines(preferred)
 			// Under another NAME=VALUE the same text means other rows, and a file that is named twice is meant twice.
-			if lines == nil || later.file.Path() == earlier.file.Path() ||
-				fmt.Sprint(f.files[later.file].constants) != fmt.Sprint(f.files[earlier.file].constants) {
+			if lines == nil || export.file.Path() == preferred.file.Path() ||
+				fmt.Sprint(f.files[export.file].pathCells) != fmt.Sprint(f.files[preferred.file].pathCells) {
 				continue
 			}
 			for _, line := range lines {
-				f.copies[trace.Place{File: later.file, Line: line}] = true
+				f.crossFileCopies[trace.Place{File: export.file, Line: line}] = true
 			}
 		}
 	}
@@ -91,35 +91,35 @@ func (f *format) findCopies(all exports) {
 
 // findCopiesByID finds the rows that have the id and the counts of a row in another file. They are copies if
 // rounding explains the difference of their times, and are otherwise counted as namesakes.
-func (f *format) findCopiesByID(files []*export) {
+func (f *logFormat) findCopiesByID(files []*fileExport) {
 	var rows []exportedRow
-	for _, one := range files {
-		rows = append(rows, slices.DeleteFunc(slices.Clone(one.rows), func(r exportedRow) bool { return r.request == 0 })...)
+	for _, export := range files {
+		rows = append(rows, slices.DeleteFunc(slices.Clone(export.rows), func(r exportedRow) bool { return r.requestHash == 0 })...)
 	}
 	slices.SortStableFunc(rows, func(a, b exportedRow) int {
-		return cmp.Or(cmp.Compare(a.request, b.request), cmp.Compare(a.timeMs, b.timeMs))
+		return cmp.Or(cmp.Compare(a.requestHash, b.requestHash), cmp.Compare(a.timeMs, b.timeMs))
 	})
-	f.namesakes = 0
-	var kept exportedRow
+	f.numIDCollisions = 0
+	var original exportedRow
 	for _, r := range rows {
 		switch {
-		case r.request != kept.request, r.of == kept.of:
-			kept = r
-		case r.timeMs-kept.timeMs > max(r.of.stepMs, kept.of.stepMs):
-			f.namesakes++
-			kept = r
-		case r.of.stepMs < kept.of.stepMs:
-			f.copies[kept.place()] = true
-			kept = r
+		case r.requestHash != original.requestHash, r.export == original.export:
+			original = r
+		case r.timeMs-original.timeMs > max(r.export.stepMs, original.export.stepMs):
+			f.numIDCollisions++
+			original = r
+		case r.export.stepMs < original.export.stepMs:
+			f.crossFileCopies[original.place()] = true
+			original = r
 		default:
-			f.copies[r.place()] = true
+			f.crossFileCopies[r.place()] = true
 		}
 	}
 }
 
-// common returns the lines of the rows that another export, whose clock is at least as fine, has too.
+// commonLines returns the lines of the rows that another export, whose clock is at least as fine, has too.
 // It returns nil if they may agree by chance.
-func (e *export) common(other *export) (lines []int32) {
+func (e *fileExport) commonLines(other *fileExport) (lines []int32) {
 	slackMs := 0.0
 	if e.stepMs > other.stepMs {
 		slackMs = e.stepMs
@@ -128,47 +128,47 @@ func (e *export) common(other *export) (lines []int32) {
 	if fromMs > toMs+slackMs {
 		return nil
 	}
-	own, others := e.between(fromMs-slackMs, toMs+slackMs, other), other.between(fromMs-slackMs, toMs+slackMs, e)
-	possible := min(len(e.between(fromMs, toMs, other)), len(other.between(fromMs, toMs, e)))
+	rows, otherRows := e.rowsBetween(fromMs-slackMs, toMs+slackMs, other), other.rowsBetween(fromMs-slackMs, toMs+slackMs, e)
+	maxMatches := min(len(e.rowsBetween(fromMs, toMs, other)), len(other.rowsBetween(fromMs, toMs, e)))
 	contents := map[uint64]bool{}
-	for len(own) > 0 && len(others) > 0 {
-		order := cmp.Compare(own[0].content, others[0].content)
-		if order == 0 && math.Abs(own[0].timeMs-others[0].timeMs) > slackMs {
-			order = cmp.Compare(own[0].timeMs, others[0].timeMs)
+	for len(rows) > 0 && len(otherRows) > 0 {
+		order := cmp.Compare(rows[0].contentHash, otherRows[0].contentHash)
+		if order == 0 && math.Abs(rows[0].timeMs-otherRows[0].timeMs) > slackMs {
+			order = cmp.Compare(rows[0].timeMs, otherRows[0].timeMs)
 		}
 		if order == 0 {
-			lines = append(lines, own[0].line)
-			contents[own[0].content] = true
+			lines = append(lines, rows[0].line)
+			contents[rows[0].contentHash] = true
 		}
 		if order <= 0 {
-			own = own[1:]
+			rows = rows[1:]
 		}
 		if order >= 0 {
-			others = others[1:]
+			otherRows = otherRows[1:]
 		}
 	}
-	const telltaleRows = 3 // fewer may agree by chance, unless their times are exact
+	const minMatches = 3 // fewer may agree by chance, unless their times are exact
 	isExact := math.Mod(fromMs, 1000) != 0 || math.Mod(toMs, 1000) != 0
-	isTelling := len(lines) >= telltaleRows || isExact
+	isConclusive := len(lines) >= minMatches || isExact
 	if slackMs > 1 { // rounded times prove little, so the counts must vary
-		isTelling = len(contents) >= max(telltaleRows, len(lines)/10)
+		isConclusive = len(contents) >= max(minMatches, len(lines)/10)
 	}
-	if 10*len(lines) < 9*possible || !isTelling {
+	if 10*len(lines) < 9*maxMatches || !isConclusive {
 		return nil
 	}
 	return lines
 }
 
-// between returns the rows of a period that no id tells from those of another export, sorted by content and time.
-func (e *export) between(fromMs, toMs float64, other *export) []exportedRow {
-	at := func(ms float64) int {
+// rowsBetween returns the rows of a period that no id tells from those of another export, sorted by content and time.
+func (e *fileExport) rowsBetween(fromMs, toMs float64, other *fileExport) []exportedRow {
+	indexAt := func(ms float64) int {
 		i, _ := slices.BinarySearchFunc(e.rows, ms, func(r exportedRow, ms float64) int { return cmp.Compare(r.timeMs, ms) })
 		return i
 	}
-	rows := slices.Clone(e.rows[at(fromMs):max(at(fromMs), at(math.Nextafter(toMs, math.Inf(1))))])
-	rows = slices.DeleteFunc(rows, func(r exportedRow) bool { return r.request != 0 && other.hasIDs })
+	rows := slices.Clone(e.rows[indexAt(fromMs):max(indexAt(fromMs), indexAt(math.Nextafter(toMs, math.Inf(1))))])
+	rows = slices.DeleteFunc(rows, func(r exportedRow) bool { return r.requestHash != 0 && other.hasIDs })
 	slices.SortFunc(rows, func(a, b exportedRow) int {
-		return cmp.Or(cmp.Compare(a.content, b.content), cmp.Compare(a.timeMs, b.timeMs), cmp.Compare(a.line, b.line))
+		return cmp.Or(cmp.Compare(a.contentHash, b.contentHash), cmp.Compare(a.timeMs, b.timeMs), cmp.Compare(a.line, b.line))
 	})
 	return rows
 }

@@ -24,100 +24,100 @@ const (
 	maxMembers     = 500   // members of an object, whose keys may be data
 )
 
-// field is a name in a file's JSON: in a row, in a table's cell, or in a string that holds JSON.
-type field struct {
+// jsonField is a name in a file's JSON: in a row, in a table's cell, or in a string that holds JSON.
+type jsonField struct {
 	name     string // its path, such as usage.prompt_tokens
 	column   int    // -1 if it has none
 	depth    int
 	isObject bool // in some row
-	members  map[string]*field
+	members  map[string]*jsonField
 
-	wanted, hasWanted bool // its value is read, or that of a field in it
+	isWanted, hasWantedMember bool // its value is read, or that of a field in it
 
-	// broken is the first line on which its text starts like an object and is none.
-	broken       int32
-	brokenCounts bool // such a text mentions a number of tokens
+	// malformedLine is the first line on which its text starts like an object and is none.
+	malformedLine      int32
+	malformedHasCounts bool // such a text mentions a number of tokens
 }
 
-// splitter holds the state of turning rows into cells.
-type splitter struct {
-	explore bool  // visit all fields, and add the new ones. Only one splitter of a file may do so at a time.
-	all     bool  // fill the cells that are not wanted too
-	line    int32 // line number of the row
-	cells   []string
+// rowSplitter holds the state of turning rows into cells.
+type rowSplitter struct {
+	discoversFields bool  // visit all fields, and add the new ones. Only one splitter of a file may do so at a time.
+	fillsAllCells   bool  // fill the cells that are not wanted too
+	line            int32 // line number of the row
+	cells           []string
 
 	scanners [maxJSONDepth + 1]jsonrow.Scanner // by the depth at which a text starts
-	texts    [maxJSONDepth + 1][]byte
+	textBufs [maxJSONDepth + 1][]byte
 }
 
-// split returns a cell for each column, or none for a line that is no row. They are valid until the next call.
-func (c *columns) split(row []byte, p *splitter) ([]string, *table.Mismatch) {
-	if c.root == nil {
-		var bad *table.Mismatch
-		p.cells, bad = c.Cells(row, p.cells)
-		if len(p.cells) > 0 {
-			c.extend(p)
+// splitRow returns a cell for each column, or none for a line that is no row. They are valid until the next call.
+func (c *columnSet) splitRow(row []byte, state *rowSplitter) ([]string, *table.Mismatch) {
+	if c.jsonRoot == nil {
+		var mismatch *table.Mismatch
+		state.cells, mismatch = c.Cells(row, state.cells)
+		if len(state.cells) > 0 {
+			c.appendDerivedCells(state)
 		}
-		return p.cells, bad
+		return state.cells, mismatch
 	}
-	p.cells = p.cells[:0]
-	c.extend(p)
-	s := &p.scanners[0]
+	state.cells = state.cells[:0]
+	c.appendDerivedCells(state)
+	s := &state.scanners[0]
 	s.Reset(row)
-	c.object(s, c.root, false, p)
+	c.readObject(s, c.jsonRoot, false, state)
 	s.Close()
 	if f := s.Fault(); f != nil {
 		return nil, &table.Mismatch{Found: f.Value, Want: f.Want, Message: f.Wording()}
 	}
-	return p.cells, nil
+	return state.cells, nil
 }
 
-// extend adds to a table's own cells those of the path and of the JSON in them.
-func (c *columns) extend(p *splitter) {
-	own := len(p.cells)
-	if len(c.Names) > own {
-		p.cells = append(p.cells, c.constants...)
-		p.cells = append(p.cells, make([]string, len(c.Names)-len(p.cells))...)
-	} else if !p.explore {
+// appendDerivedCells adds to a table's own cells those of the path and of the JSON in them.
+func (c *columnSet) appendDerivedCells(state *rowSplitter) {
+	numTableCells := len(state.cells)
+	if len(c.Names) > numTableCells {
+		state.cells = append(state.cells, c.pathCells...)
+		state.cells = append(state.cells, make([]string, len(c.Names)-len(state.cells))...)
+	} else if !state.discoversFields {
 		return
 	}
-	for i, f := range c.ownFields {
-		if cell := p.cells[i]; strings.HasPrefix(cell, "{") && (p.explore || p.all || f.hasWanted) {
-			c.text(cell, f, p)
+	for i, f := range c.tableFields {
+		if cell := state.cells[i]; strings.HasPrefix(cell, "{") && (state.discoversFields || state.fillsAllCells || f.hasWantedMember) {
+			c.readEmbeddedObject(cell, f, state)
 		}
 	}
 }
 
-// object reads the members of the next object. inText says that it lies in a cell or a string.
-func (c *columns) object(s *jsonrow.Scanner, parent *field, inText bool, p *splitter) {
+// readObject reads the members of the next object. inText says that it lies in a cell or a string.
+func (c *columnSet) readObject(s *jsonrow.Scanner, parent *jsonField, inText bool, state *rowSplitter) {
 	for s.Open(); ; {
 		key, ok := s.Key()
 		if !ok {
 			return
 		}
-		f := parent.members[string(key)]
-		if f == nil && p.explore {
-			f = c.addField(parent, string(key), inText)
-			p.cells = append(p.cells, make([]string, len(c.Names)-len(p.cells))...)
+		field := parent.members[string(key)]
+		if field == nil && state.discoversFields {
+			field = c.addField(parent, string(key), inText)
+			state.cells = append(state.cells, make([]string, len(c.Names)-len(state.cells))...)
 		}
-		if f == nil {
+		if field == nil {
 			s.Skip()
 			continue
 		}
-		enters := f.depth < maxJSONDepth && (p.explore || p.all || f.hasWanted)
-		if enters && s.AtObject() {
-			if p.explore && !f.isObject {
-				f.isObject = true
-				c.objects[f.column] = true
+		descends := field.depth < maxJSONDepth && (state.discoversFields || state.fillsAllCells || field.hasWantedMember)
+		if descends && s.AtObject() {
+			if state.discoversFields && !field.isObject {
+				field.isObject = true
+				c.objectColumns[field.column] = true
 			}
-			c.object(s, f, inText, p)
+			c.readObject(s, field, inText, state)
 			continue
 		}
 		raw := s.Raw()
-		if enters && bytes.HasPrefix(raw, []byte(`"{`)) {
-			c.text(cellOf(raw), f, p)
-		} else if f.column >= 0 && (f.wanted || p.all) && p.cells[f.column] == "" {
-			p.cells[f.column] = cellOf(raw)
+		if descends && bytes.HasPrefix(raw, []byte(`"{`)) {
+			c.readEmbeddedObject(cellOf(raw), field, state)
+		} else if field.column >= 0 && (field.isWanted || state.fillsAllCells) && state.cells[field.column] == "" {
+			state.cells[field.column] = cellOf(raw)
 		}
 	}
 }
@@ -138,141 +138,143 @@ func cellOf(raw []byte) string {
 // mentionsTokens matches a count of tokens in a text that is almost JSON.
 var mentionsTokens = regexp.MustCompile(`(?i)tokens["']? ?[:=] ?\d`)
 
-// text reads the object in a cell or a string, as JSON or as Python prints it.
-func (c *columns) text(text string, f *field, p *splitter) {
-	s := &p.scanners[f.depth]
+// readEmbeddedObject reads the object in a cell or a string, as JSON or as Python prints it.
+func (c *columnSet) readEmbeddedObject(text string, f *jsonField, state *rowSplitter) {
+	s := &state.scanners[f.depth]
 	read := func(json []byte) bool {
 		s.Reset(json)
-		c.object(s, f, true, p)
+		c.readObject(s, f, true, state)
 		s.Close()
 		return s.Fault() == nil
 	}
-	p.texts[f.depth] = append(p.texts[f.depth][:0], text...)
-	if read(p.texts[f.depth]) || read(fromPython(textfile.UTF8(p.texts[f.depth]))) || !p.explore || f.brokenCounts {
+	state.textBufs[f.depth] = append(state.textBufs[f.depth][:0], text...)
+	if read(state.textBufs[f.depth]) || read(fromPython(textfile.UTF8(state.textBufs[f.depth]))) || !state.discoversFields || f.malformedHasCounts {
 		return
 	}
-	f.brokenCounts = mentionsTokens.MatchString(text)
-	if f.broken == 0 || f.brokenCounts {
-		f.broken = p.line
+	f.malformedHasCounts = mentionsTokens.MatchString(text)
+	if f.malformedLine == 0 || f.malformedHasCounts {
+		f.malformedLine = state.line
 	}
 }
 
 // addField adds a member that a row shows for the first time. It returns nil beyond the limits.
-func (c *columns) addField(parent *field, key string, inText bool) *field {
-	if len(c.fields) >= maxFields || len(parent.members) >= maxMembers && parent != c.root {
+func (c *columnSet) addField(parent *jsonField, key string, inText bool) *jsonField {
+	if len(c.jsonFields) >= maxFields || len(parent.members) >= maxMembers && parent != c.jsonRoot {
 		return nil
 	}
-	f := &field{name: key, depth: parent.depth + 1}
-	if parent != c.root {
-		f.name = parent.name + "." + key
+	field := &jsonField{name: key, depth: parent.depth + 1}
+	if parent != c.jsonRoot {
+		field.name = parent.name + "." + key
 	}
 	if parent.members == nil {
-		parent.members = map[string]*field{}
+		parent.members = map[string]*jsonField{}
 	}
-	parent.members[key] = f
-	c.fields = append(c.fields, f)
+	parent.members[key] = field
+	c.jsonFields = append(c.jsonFields, field)
 
-	from := inRow
+	origin := inRow
 	if inText {
-		from = inCell
-	} else if c.resolved {
-		from = inLaterRow
+		origin = inCell
+	} else if c.isResolved {
+		origin = inLaterRow
 	}
-	f.column = c.columnOf(f.name, from)
-	f.wanted = f.column >= 0 && c.resolved // until the next resolve, which knows better
-	return f
+	field.column = c.assignColumn(field.name, origin)
+	field.isWanted = field.column >= 0 && c.isResolved // until the next resolve, which knows better
+	return field
 }
 
-// columnOf returns the column of a new field, or -1 if it gets none.
-func (c *columns) columnOf(name string, from origin) int {
+// assignColumn returns the column of a new field, or -1 if it gets none.
+func (c *columnSet) assignColumn(name string, origin columnOrigin) int {
 	for i, other := range c.Names {
 		switch {
-		case c.origins[i] == awaited && sameName(name, other):
-			c.origins[i] = from
-			c.grown = true
+		case c.origins[i] == notYetSeen && sameName(name, other):
+			c.origins[i] = origin
+			c.hasNewColumns = true
 			return i
-		case other == name && c.origins[i] != inPath && i >= len(c.ownFields):
+		case other == name && c.origins[i] != inPath && i >= len(c.tableFields):
 			return i
 		}
 	}
-	if len(c.Names) >= maxJSONColumns || c.resolved {
+	if len(c.Names) >= maxJSONColumns || c.isResolved {
 		if len(c.Names) >= 2*maxJSONColumns || !c.isPromising(name) {
 			return -1
 		}
-		c.grown = true
+		c.hasNewColumns = true
 	}
-	i := c.addColumn(name, from)
-	if c.resolved {
-		c.suspect(i)
+	i := c.addColumn(name, origin)
+	if c.isResolved {
+		c.watchIfSuspect(i)
 	}
 	return i
 }
 
 // markWanted makes splitters fill the cells of these columns.
-func (c *columns) markWanted(columns []int) {
-	var mark func(f *field) bool
-	mark = func(f *field) bool {
-		f.wanted = slices.Contains(columns, f.column)
-		f.hasWanted = false
+func (c *columnSet) markWanted(columns []int) {
+	var mark func(f *jsonField) bool
+	mark = func(f *jsonField) bool {
+		f.isWanted = slices.Contains(columns, f.column)
+		f.hasWantedMember = false
 		for _, member := range f.members {
-			f.hasWanted = mark(member) || f.hasWanted
+			f.hasWantedMember = mark(member) || f.hasWantedMember
 		}
-		return f.wanted || f.hasWanted
+		return f.isWanted || f.hasWantedMember
 	}
-	if c.root != nil {
-		mark(c.root)
+	if c.jsonRoot != nil {
+		mark(c.jsonRoot)
 	}
-	for _, f := range c.ownFields {
+	for _, f := range c.tableFields {
 		mark(f)
 	}
 }
 
-// rows yields the cells of the well-formed rows in head.
-func (c *columns) rows(head []byte, p *splitter) iter.Seq[[]string] {
+// headRows yields the cells of the well-formed rows in head.
+func (c *columnSet) headRows(head []byte, state *rowSplitter) iter.Seq[[]string] {
 	return func(yield func([]string) bool) {
-		if c.root != nil {
+		if c.jsonRoot != nil {
 			for row := range trace.HeadRows(head) {
-				if cells, bad := c.split(row, p); bad == nil && !yield(cells) {
+				if cells, bad := c.splitRow(row, state); bad == nil && !yield(cells) {
 					return
 				}
 			}
 			return
 		}
 		for _, cells := range c.Rows(head) {
-			p.cells = append(p.cells[:0], cells...)
-			c.extend(p)
-			if !yield(p.cells) {
+			state.cells = append(state.cells[:0], cells...)
+			c.appendDerivedCells(state)
+			if !yield(state.cells) {
 				return
 			}
 		}
 	}
 }
 
-// sample yields the wanted cells of the rows in head.
-func (c *columns) sample(head []byte) iter.Seq[[]string] { return c.rows(head, &splitter{}) }
+// sampleRows yields the wanted cells of the rows in head.
+func (c *columnSet) sampleRows(head []byte) iter.Seq[[]string] {
+	return c.headRows(head, &rowSplitter{})
+}
 
-// explore adds the fields of the first rows. Validation finds those of the others.
-func (c *columns) explore(head []byte) {
-	const mostRows = 2000
+// discoverFields adds the fields of the first rows. Validation finds those of the others.
+func (c *columnSet) discoverFields(head []byte) {
+	const maxRows = 2000
 	if !bytes.Contains(head, []byte("{")) {
 		return
 	}
-	rows := 0
-	for range c.rows(head, &splitter{explore: true}) {
-		rows++
-		if rows == mostRows {
+	numRows := 0
+	for range c.headRows(head, &rowSplitter{discoversFields: true}) {
+		numRows++
+		if numRows == maxRows {
 			break
 		}
 	}
-	for _, f := range slices.Concat(c.ownFields, c.fields) { // the head may end inside a row
-		f.broken = 0
-		f.brokenCounts = false
+	for _, f := range slices.Concat(c.tableFields, c.jsonFields) { // the head may end inside a row
+		f.malformedLine = 0
+		f.malformedHasCounts = false
 	}
 }
 
-// mayBring reports whether a row may have a field of this name although the first rows do not.
-func (c *columns) mayBring(name string) bool {
-	return c.root != nil || slices.ContainsFunc(c.ownFields, func(f *field) bool {
+// mayAppearLater reports whether a row may have a field of this name although the first rows do not.
+func (c *columnSet) mayAppearLater(name string) bool {
+	return c.jsonRoot != nil || slices.ContainsFunc(c.tableFields, func(f *jsonField) bool {
 		return strings.HasPrefix(strings.ToLower(name), strings.ToLower(f.name)+".")
 	})
 }

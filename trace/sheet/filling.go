@@ -11,74 +11,74 @@ import (
 	"github.com/reprise-sim/reprise/trace/internal/jsonrow"
 )
 
-// filling holds the guesses that turn the rows of a log into traffic. The opposite of a guess is a copy with
+// gapFiller holds the guesses that turn the rows of a log into traffic. The opposite of a guess is a copy with
 // one field changed.
-type filling struct {
+type gapFiller struct {
 	rows trace.Trace
-	sharing
-	spreading
-	unsized      int  // rows that borrow lengths
-	tripleFailed bool // answers that failed are three times as long as the log says
-	startsWarm   bool // see [opening.warmed]
+	sharingRules
+	arrivalSpread
+	numLackingCounts     int  // rows that borrow lengths
+	triplesFailedOutputs bool // answers that failed are three times as long as the log says
+	startsWarm           bool // see [earlyCalls.withWarmStart]
 }
 
-// open starts a pass, whose calls go through r.
-func (g *filling) open(r *rebuilder) (trace.Source, error) {
+// open starts a pass, whose calls go through prompts.
+func (g *gapFiller) open(prompts *promptBuilder) (trace.Source, error) {
 	src, err := g.rows.Tasks()
 	if err != nil {
 		return nil, err
 	}
-	if g.spreading != (spreading{}) {
-		src = &spreader{Source: src, spreading: g.spreading}
+	if g.arrivalSpread != (arrivalSpread{}) {
+		src = &spreadSource{Source: src, arrivalSpread: g.arrivalSpread}
 	}
 	return tasks.Map(src, func(task *trace.Task) bool {
 		for i := range task.Nodes {
 			n := &task.Nodes[i]
-			if g.tripleFailed && n.Details != nil && n.Details.Finish == trace.FinishFailed {
+			if g.triplesFailedOutputs && n.Details != nil && n.Details.Finish == trace.FinishFailed {
 				n.OutputTokens = min(3*n.OutputTokens, jsonrow.MaxTokens)
 			}
-			r.call(n, task.ReleaseMs)
+			prompts.fillCall(n, task.ReleaseMs)
 		}
 		return true
 	}), nil
 }
 
 // apply returns the traffic, and what became of its logged hits.
-func (g filling) apply() (t *tasks.Derived, hits hitCounts, err error) {
-	t = &tasks.Derived{Head: g.rows.Header(), Counts: *g.rows.Report()}
-	if h := &t.Head; g.hasContent() {
+func (g gapFiller) apply() (traffic *tasks.Derived, hits hitCounts, err error) {
+	traffic = &tasks.Derived{Head: g.rows.Header(), Counts: *g.rows.Report()}
+	if h := &traffic.Head; g.hasContent() {
 		h.Depth = trace.Blocks
 		h.BlockSize = blockSize
 		h.IDs = trace.IDsFile
 		h.IDsCover = trace.CoverStarted
 	}
-	changesTotals := g.spreading != (spreading{}) || g.unsized > 0 || g.tripleFailed
-	followsSessions := g.limitsHits || g.guesses && g.source == SharingSessions
+	changesTotals := g.arrivalSpread != (arrivalSpread{}) || g.numLackingCounts > 0 || g.triplesFailedOutputs
+	followsSessions := g.limitsHits || g.fillsGaps && g.sharingSource == SharingSessions
 	if changesTotals || followsSessions {
-		hits, err = g.survey(&t.Counts)
+		hits, err = g.recountTotals(&traffic.Counts)
 	}
-	if followsSessions && t.Counts.Untimed == 0 && len(hits.early) > 0 {
+	if followsSessions && traffic.Counts.Untimed == 0 && len(hits.earlyCalls) > 0 {
 		if g.startsWarm {
-			hits.early = hits.early.warmed()
-		} else if g.source == SharingSessions {
-			hits.early.guessHistories()
+			hits.earlyCalls = hits.earlyCalls.withWarmStart()
+		} else if g.sharingSource == SharingSessions {
+			hits.earlyCalls.guessHistories()
 		}
-		hits.underWay, t.Counts.OpeningMs = hits.early.underWay()
+		hits.numOngoingSessions, traffic.Counts.OpeningMs = hits.earlyCalls.ongoingSessions()
 	}
-	if hits.underWay > 0 {
-		g.opening = hits.early
+	if hits.numOngoingSessions > 0 {
+		g.earlyCalls = hits.earlyCalls
 	}
-	g.infers = hits.continued > 0
-	t.Open = func() (trace.Source, error) { return g.open(newRebuilder(g.sharing)) }
-	return t, hits, err
+	g.infersSessions = hits.numInferredTurns > 0
+	traffic.Open = func() (trace.Source, error) { return g.open(newPromptBuilder(g.sharingRules)) }
+	return traffic, hits, err
 }
 
-// survey makes a pass without content, and corrects the totals and the span in a report.
-func (g *filling) survey(report *trace.Report) (hitCounts, error) {
-	r := newRebuilder(g.sharing)
-	r.onlyCounts = true
-	r.warmMs = report.FirstMs + recentMs
-	src, err := g.open(r)
+// recountTotals makes a pass without content, and corrects the totals and the span in a report.
+func (g *gapFiller) recountTotals(report *trace.Report) (hitCounts, error) {
+	prompts := newPromptBuilder(g.sharingRules)
+	prompts.onlyCounts = true
+	prompts.warmFromMs = report.FirstMs + hitWindowMs
+	src, err := g.open(prompts)
 	if err != nil {
 		return hitCounts{}, err
 	}
@@ -88,7 +88,7 @@ func (g *filling) survey(report *trace.Report) (hitCounts, error) {
 	for i := 0; ; i++ {
 		task, err := src.Next()
 		if err == io.EOF {
-			return r.hits, nil
+			return prompts.hits, nil
 		}
 		if err != nil {
 			return hitCounts{}, err
@@ -106,112 +106,112 @@ func (g *filling) survey(report *trace.Report) (hitCounts, error) {
 	}
 }
 
-// assume lists an assumption. oppose turns the guesses into its opposite.
-func (g filling) assume(report *trace.Report, name, note string, oppose func(*filling)) {
-	oppose(&g)
+// addAssumption lists an assumption. oppose turns the guesses into its opposite.
+func (g gapFiller) addAssumption(report *trace.Report, name, note string, invert func(*gapFiller)) {
+	invert(&g)
 	report.Assumptions = append(report.Assumptions, trace.Assumption{Name: name, Note: note, Opposite: func() (trace.Trace, error) {
 		t, _, err := g.apply()
 		return t, err
 	}})
 }
 
-// fill returns the traffic of the validated rows, with a report that states the guesses.
-func (f *format) fill(rows trace.Trace) (trace.Trace, error) {
-	g := f.filling
-	g.rows = rows
-	g.describeRows(rows.Report())
-	t, hits, err := g.apply()
-	if err != nil || !f.options.guesses() {
-		return t, err
+// fillGaps returns the traffic of the validated rows, with a report that states the guesses.
+func (f *logFormat) fillGaps(rows trace.Trace) (trace.Trace, error) {
+	filler := f.filler
+	filler.rows = rows
+	filler.describeRows(rows.Report())
+	traffic, hits, err := filler.apply()
+	if err != nil || !f.options.fillsGaps() {
+		return traffic, err
 	}
-	report := t.Report()
-	g.describeHits(report, hits)
-	if g.source == SharingSessions && report.Untimed == 0 && hits.mayStartWarm() {
-		g.assume(report, tasks.NewSessions, "", func(g *filling) { g.startsWarm = true })
+	report := traffic.Report()
+	filler.describeHits(report, hits)
+	if filler.sharingSource == SharingSessions && report.Untimed == 0 && hits.mayStartWarm() {
+		filler.addAssumption(report, tasks.NewSessions, "", func(g *gapFiller) { g.startsWarm = true })
 	}
-	if g.widthMs == minuteMs {
-		g.assume(report, tasks.WholeMinutes, wholeMinutes, func(g *filling) { g.widthMs /= 2 })
+	if filler.widthMs == minuteMs {
+		filler.addAssumption(report, tasks.WholeMinutes, wholeMinutesNote, func(g *gapFiller) { g.widthMs /= 2 })
 	}
-	if f.failedAnswers > 0 {
-		g.assume(report, tasks.FailedAnswers, failedNote(f.failedAnswers), func(g *filling) { g.tripleFailed = true })
+	if f.numFailedAnswers > 0 {
+		filler.addAssumption(report, tasks.FailedAnswers, failedNote(f.numFailedAnswers), func(g *gapFiller) { g.triplesFailedOutputs = true })
 	}
-	return t, nil
+	return traffic, nil
 }
 
-var wholeMinutes = "the times are whole minutes, so the arrivals of each are spread over it at random, and shorter bursts are unknown " + keepTimes.Text
+var wholeMinutesNote = "the times are whole minutes, so the arrivals of each are spread over it at random, and shorter bursts are unknown " + keepTimesAdvice.Text
 
-// summarize adds a guess to the few words on how the log was read.
-func summarize(report *trace.Report, guess string) {
+// addToSummary adds a guess to the few words on how the log was read.
+func addToSummary(report *trace.Report, guess string) {
 	report.Summary += "; " + guess
 	report.Filled = true
 }
 
 // describeRows states the guesses about times and lengths.
-func (g *filling) describeRows(report *trace.Report) {
+func (g *gapFiller) describeRows(report *trace.Report) {
 	switch g.widthMs {
 	case secondMs:
-		summarize(report, "arrivals spread over their whole seconds")
+		addToSummary(report, "arrivals spread over their whole seconds")
 		const text = "the times are whole seconds, so the arrivals of each are spread over it at random "
-		report.AddNote(trace.Note{Text: text + keepTimes.Text, Advice: keepTimes, Minor: true})
+		report.AddNote(trace.Note{Text: text + keepTimesAdvice.Text, Advice: keepTimesAdvice, Minor: true})
 	case minuteMs:
-		summarize(report, "arrivals spread over their whole minutes")
-		report.AddNote(trace.Note{Text: wholeMinutes, Advice: keepTimes, OnArrivals: true})
+		addToSummary(report, "arrivals spread over their whole minutes")
+		report.AddNote(trace.Note{Text: wholeMinutesNote, Advice: keepTimesAdvice, OnArrivals: true})
 	}
-	if g.unsized > 0 {
-		rows := human.Plural(g.unsized, "row")
-		summarize(report, "lengths borrowed for "+rows)
-		report.NoteOnRows(g.unsized, "token counts are missing in "+rows+" that did not fail, so each borrows the lengths of another row")
+	if g.numLackingCounts > 0 {
+		rows := human.Plural(g.numLackingCounts, "row")
+		addToSummary(report, "lengths borrowed for "+rows)
+		report.NoteOnRows(g.numLackingCounts, "token counts are missing in "+rows+" that did not fail, so each borrows the lengths of another row")
 	}
 	for _, left := range report.LeftOut {
-		if left.Reason == tornLine {
-			summarize(report, human.Plural(left.Rows, "cut-off line")+" left out")
+		if left.Reason == reasonTornLine {
+			addToSummary(report, human.Plural(left.Rows, "cut-off line")+" left out")
 		}
 	}
 }
 
 // describeHits states the guesses about the hits that no logged session explains.
-func (g *filling) describeHits(report *trace.Report, hits hitCounts) {
-	if hits.continued > 0 || hits.lost > 0 {
-		g.assume(report, tasks.UnexplainedHits, "", func(g *filling) { g.limitsHits = false })
+func (g *gapFiller) describeHits(report *trace.Report, hits hitCounts) {
+	if hits.numInferredTurns > 0 || hits.lostTokens > 0 {
+		g.addAssumption(report, tasks.UnexplainedHits, "", func(g *gapFiller) { g.limitsHits = false })
 	}
-	if hits.continued > 0 {
-		note := fmt.Sprintf("sessions are inferred from the cached tokens of %s; a column session_id would state them", human.Plural(hits.continued, "request"))
-		summarize(report, "sessions inferred")
-		report.NoteOnRows(hits.continued, note)
-		g.assume(report, tasks.InferredSessions, note, func(g *filling) { g.oldest = true })
+	if hits.numInferredTurns > 0 {
+		note := fmt.Sprintf("sessions are inferred from the cached tokens of %s; a column session_id would state them", human.Plural(hits.numInferredTurns, "request"))
+		addToSummary(report, "sessions inferred")
+		report.NoteOnRows(hits.numInferredTurns, note)
+		g.addAssumption(report, tasks.InferredSessions, note, func(g *gapFiller) { g.prefersOldest = true })
 	}
-	if hits.assumed > 0 {
-		rows := human.Plural(hits.assumed, "row")
-		summarize(report, "hits assumed for "+rows)
-		report.NoteOnRows(hits.assumed, "cached tokens are missing in "+rows+", so each is assumed to extend the latest shorter prompt of its session")
+	if hits.numAssumedHits > 0 {
+		rows := human.Plural(hits.numAssumedHits, "row")
+		addToSummary(report, "hits assumed for "+rows)
+		report.NoteOnRows(hits.numAssumedHits, "cached tokens are missing in "+rows+", so each is assumed to extend the latest shorter prompt of its session")
 	}
-	if hits.blank > 0 && g.reported != nil {
-		note := "cached tokens are missing in " + human.Plural(hits.blank, "row") + ", which is taken for no hit"
-		if g.reported.hasZeros {
-			report.NoteOnRows(hits.blank, note)
+	if hits.numAssumedMisses > 0 && g.reportedHits != nil {
+		note := "cached tokens are missing in " + human.Plural(hits.numAssumedMisses, "row") + ", which is taken for no hit"
+		if g.reportedHits.hasZeros {
+			report.NoteOnRows(hits.numAssumedMisses, note)
 		} else {
 			addNote(report, &report.Minor, note)
 		}
 	}
-	share := float64(hits.lost) / float64(report.InputTokens)
-	note := fmt.Sprintf("%s of the prompt tokens were hits on prompts that the log does not hold, and count as misses", human.Percent(share))
-	if hits.underWay > 0 {
-		sessions := human.Plural(hits.underWay, "session") + " began before the log"
-		summarize(report, sessions)
+	lostFraction := float64(hits.lostTokens) / float64(report.InputTokens)
+	note := fmt.Sprintf("%s of the prompt tokens were hits on prompts that the log does not hold, and count as misses", human.Percent(lostFraction))
+	if hits.numOngoingSessions > 0 {
+		sessions := human.Plural(hits.numOngoingSessions, "session") + " began before the log"
+		addToSummary(report, sessions)
 		text := sessions + "; simulated at the logged times, they find their history cached as often as later turns do "
-		report.AddNote(trace.Note{Text: text + startCold.Text, Advice: startCold, Minor: true})
+		report.AddNote(trace.Note{Text: text + startColdAdvice.Text, Advice: startColdAdvice, Minor: true})
 		note += " unless the fleet would have kept them from before its start"
 	}
-	const leastShare = 0.005
+	const minLostFraction = 0.005
 	switch {
-	case 10*hits.lostWhenWarm > hits.missedWhenWarm && share >= leastShare: // they add a tenth to the prefills
+	case 10*hits.warmLostTokens > hits.warmMissedTokens && lostFraction >= minLostFraction: // they add a tenth to the prefills
 		note += "; that goes on after ten minutes, as in a sample of rows, so export whole sessions"
 		addNote(report, nil, note)
-		g.assume(report, tasks.LostHits, note, func(g *filling) { g.sharing = sharing{source: SharingLogged} })
-	case hits.lost > 0:
+		g.addAssumption(report, tasks.LostHits, note, func(g *gapFiller) { g.sharingRules = sharingRules{sharingSource: SharingLogged} })
+	case hits.lostTokens > 0:
 		addNote(report, &report.Minor, note)
 	}
-	if share >= leastShare && hits.underWay == 0 {
-		summarize(report, fmt.Sprintf("hits on prompts outside the log (%s) count as misses", human.Percent(share)))
+	if lostFraction >= minLostFraction && hits.numOngoingSessions == 0 {
+		addToSummary(report, fmt.Sprintf("hits on prompts outside the log (%s) count as misses", human.Percent(lostFraction)))
 	}
 }

@@ -10,35 +10,35 @@ import (
 
 // firstHits collects the cached tokens with which sessions start, during validation.
 type firstHits struct {
-	ofSessions map[uint64]firstHit // by hashed session
-	alone      map[int32]int       // counts the rows without a session, by their hit
-	step       int32               // the greatest common divisor of the hits
-	hasZeros   bool                // some row states that it had no hit
+	bySession        map[uint64]firstHit // by hashed session
+	sessionlessByHit map[int32]int       // counts the rows without a session, by their hit
+	gcdTokens        int32               // the greatest common divisor of the hits
+	hasZeros         bool                // some row states that it had no hit
 }
 
 type firstHit struct {
-	timeMs        float64
-	input, cached int32
+	timeMs                    float64
+	inputTokens, cachedTokens int32
 }
 
-func (h *firstHits) add(w *row) {
-	h.hasZeros = h.hasZeros || w.cached == 0
-	if w.cached < w.input-1 { // a hit on a whole prompt ends at or before its last token, and not with a block
-		for n := w.cached; n > 0; {
-			rest := h.step % n
-			h.step = n
+func (h *firstHits) add(row *logRow) {
+	h.hasZeros = h.hasZeros || row.cachedTokens == 0
+	if row.cachedTokens < row.inputTokens-1 { // a hit on a whole prompt ends at or before its last token, and not with a block
+		for n := row.cachedTokens; n > 0; {
+			rest := h.gcdTokens % n
+			h.gcdTokens = n
 			n = rest
 		}
 	}
-	if w.session == "" {
-		h.alone[w.cached]++
+	if row.session == "" {
+		h.sessionlessByHit[row.cachedTokens]++
 		return
 	}
-	session := token.Identity(w.session)
-	first, seen := h.ofSessions[session]
-	isEarlier := cmp.Or(cmp.Compare(w.timeMs, first.timeMs), cmp.Compare(w.input, first.input)) < 0
+	session := token.Identity(row.session)
+	first, seen := h.bySession[session]
+	isEarlier := cmp.Or(cmp.Compare(row.timeMs, first.timeMs), cmp.Compare(row.inputTokens, first.inputTokens)) < 0
 	if !seen || isEarlier {
-		h.ofSessions[session] = firstHit{w.timeMs, w.input, w.cached}
+		h.bySession[session] = firstHit{row.timeMs, row.inputTokens, row.cachedTokens}
 	}
 }
 
@@ -48,27 +48,27 @@ func (h *firstHits) isUnreported(session string) bool {
 	if h == nil {
 		return false
 	}
-	_, reports := h.ofSessions[token.Identity(session)]
+	_, reports := h.bySession[token.Identity(session)]
 	return h.hasZeros || !reports
 }
 
-// systemPrompt returns the longest hit with which a twentieth of the sessions start, and at least ten. If no
+// systemPromptTokens returns the longest hit with which a twentieth of the sessions start, and at least ten. If no
 // hit is that common, it returns the shortest first hit above 0.
-func (h *firstHits) systemPrompt() int32 {
-	starts, sessions := map[int32]int{}, len(h.ofSessions)
-	for _, first := range h.ofSessions {
-		starts[first.cached-first.cached%blockSize]++
+func (h *firstHits) systemPromptTokens() int32 {
+	sessionsByHit, numSessions := map[int32]int{}, len(h.bySession)
+	for _, first := range h.bySession {
+		sessionsByHit[first.cachedTokens-first.cachedTokens%blockSize]++
 	}
-	for cached := range h.histories() {
-		delete(starts, cached)
+	for cached := range h.historyHits() {
+		delete(sessionsByHit, cached)
 	}
-	for cached, rows := range h.alone {
-		starts[cached-cached%blockSize] += rows
-		sessions += rows
+	for cached, rows := range h.sessionlessByHit {
+		sessionsByHit[cached-cached%blockSize] += rows
+		numSessions += rows
 	}
 	var longest, shortest int32
-	for cached, n := range starts {
-		isCommon := n >= 10 && 20*n >= sessions
+	for cached, n := range sessionsByHit {
+		isCommon := n >= 10 && 20*n >= numSessions
 		if isCommon {
 			longest = max(longest, cached)
 		}
@@ -79,109 +79,109 @@ func (h *firstHits) systemPrompt() int32 {
 	return cmp.Or(longest, shortest)
 }
 
-// histories counts the first hits, in whole blocks, that can only be those of sessions under way. They exceed the hits
+// historyHits counts the first hits, in whole blocks, that can only be those of sessions under way. They exceed the hits
 // of the last ten sessions, and most sessions start with one until they cease, within ten minutes. Unlike the hits
 // on a system prompt that has gone out of use, they differ.
-func (h *firstHits) histories() map[int32]int {
-	all := slices.SortedFunc(maps.Values(h.ofSessions), func(a, b firstHit) int {
-		return cmp.Or(cmp.Compare(a.timeMs, b.timeMs), cmp.Compare(a.cached, b.cached))
+func (h *firstHits) historyHits() map[int32]int {
+	hits := slices.SortedFunc(maps.Values(h.bySession), func(a, b firstHit) int {
+		return cmp.Or(cmp.Compare(a.timeMs, b.timeMs), cmp.Compare(a.cachedTokens, b.cachedTokens))
 	})
-	var lateBlocks int32
-	for _, first := range all[max(0, len(all)-leastUnderWay):] {
-		lateBlocks = max(lateBlocks, first.cached/blockSize)
+	var maxLateBlocks int32
+	for _, first := range hits[max(0, len(hits)-minOngoingSessions):] {
+		maxLateBlocks = max(maxLateBlocks, first.cachedTokens/blockSize)
 	}
-	longer := map[int32]int{}
-	var sessions, alike, last int
-	for i, first := range all {
-		if blocks := first.cached / blockSize; blocks > lateBlocks {
-			longer[blocks*blockSize]++
-			alike = max(alike, longer[blocks*blockSize])
-			sessions++
-			last = i
+	sessionsByHit := map[int32]int{}
+	var numSessions, maxWithSameHit, lastIndex int
+	for i, first := range hits {
+		if blocks := first.cachedTokens / blockSize; blocks > maxLateBlocks {
+			sessionsByHit[blocks*blockSize]++
+			maxWithSameHit = max(maxWithSameHit, sessionsByHit[blocks*blockSize])
+			numSessions++
+			lastIndex = i
 		}
 	}
-	crowdStart := sessions >= leastUnderWay && 2*sessions > last && all[last].timeMs < all[0].timeMs+recentMs
-	if !crowdStart || 2*alike >= sessions {
+	clusterAtStart := numSessions >= minOngoingSessions && 2*numSessions > lastIndex && hits[lastIndex].timeMs < hits[0].timeMs+hitWindowMs
+	if !clusterAtStart || 2*maxWithSameHit >= numSessions {
 		return nil
 	}
-	return longer
+	return sessionsByHit
 }
 
-// recentMs is how long after its arrival a call can be the source of a hit that names no session.
-const recentMs = 10 * minuteMs
+// hitWindowMs is how long after its arrival a call can be the source of a hit that names no session.
+const hitWindowMs = 10 * minuteMs
 
-// tip is the last call of an inferred session.
-type tip struct {
-	*context
-	session   string
-	turn      int32
-	timeMs    float64
-	continued bool
+// sessionTip is the last call of an inferred session.
+type sessionTip struct {
+	*callContext
+	session     string
+	turn        int32
+	timeMs      float64
+	isContinued bool
 }
 
-// ending holds the calls whose prompt or answer has so many whole blocks, oldest first.
-type ending struct {
-	blocks int32
-	tips   []*tip
+// tipBucket holds the calls whose prompt or answer has so many whole blocks, oldest first.
+type tipBucket struct {
+	numBlocks int32
+	tips      []*sessionTip
 }
 
 // trim drops the calls at both ends that can no longer be continued.
-func (e *ending) trim(nowMs float64) {
-	isGone := func(t *tip) bool { return t.continued || t.timeMs < nowMs-recentMs }
-	for len(e.tips) > 0 && isGone(e.tips[0]) {
-		e.tips = e.tips[1:]
+func (b *tipBucket) trim(nowMs float64) {
+	isGone := func(t *sessionTip) bool { return t.isContinued || t.timeMs < nowMs-hitWindowMs }
+	for len(b.tips) > 0 && isGone(b.tips[0]) {
+		b.tips = b.tips[1:]
 	}
-	for len(e.tips) > 0 && isGone(e.tips[len(e.tips)-1]) {
-		e.tips = e.tips[:len(e.tips)-1]
+	for len(b.tips) > 0 && isGone(b.tips[len(b.tips)-1]) {
+		b.tips = b.tips[:len(b.tips)-1]
 	}
 }
 
-// tips indexes the recent calls that no other has continued. It is sorted by blocks.
-type tips []*ending
+// tipIndex indexes the recent calls that no other has continued. It is sorted by blocks.
+type tipIndex []*tipBucket
 
-func (all tips) search(tokens int32) (int, bool) {
-	return slices.BinarySearchFunc(all, tokens/blockSize, func(e *ending, blocks int32) int { return cmp.Compare(e.blocks, blocks) })
+func (index tipIndex) search(tokens int32) (int, bool) {
+	return slices.BinarySearchFunc(index, tokens/blockSize, func(bucket *tipBucket, blocks int32) int { return cmp.Compare(bucket.numBlocks, blocks) })
 }
 
-func (all *tips) add(t *tip) {
-	for _, tokens := range []int32{t.input, t.length} {
-		i, found := all.search(tokens)
+func (index *tipIndex) add(t *sessionTip) {
+	for _, tokens := range []int32{t.inputTokens, t.totalTokens} {
+		i, found := index.search(tokens)
 		if !found {
-			*all = slices.Insert(*all, i, &ending{blocks: tokens / blockSize})
+			*index = slices.Insert(*index, i, &tipBucket{numBlocks: tokens / blockSize})
 		}
-		e := (*all)[i]
-		e.trim(t.timeMs)
-		e.tips = append(e.tips, t)
+		bucket := (*index)[i]
+		bucket.trim(t.timeMs)
+		bucket.tips = append(bucket.tips, t)
 	}
 }
 
 // take removes and returns the call that a hit continues, or nil. That is the latest or the oldest one whose
 // prompt or answer ended within a step of the cache after the hit, or else the shortest that is long enough.
-func (all *tips) take(cached, step int32, nowMs float64, oldest bool) (best *tip) {
-	i, _ := all.search(cached)
-	for i < len(*all) {
-		e := (*all)[i]
-		endsLater := e.blocks*blockSize >= cached+step
+func (index *tipIndex) take(cached, step int32, nowMs float64, prefersOldest bool) (best *sessionTip) {
+	i, _ := index.search(cached)
+	for i < len(*index) {
+		bucket := (*index)[i]
+		endsLater := bucket.numBlocks*blockSize >= cached+step
 		if endsLater && best != nil {
 			break
 		}
-		e.trim(nowMs)
-		if len(e.tips) == 0 {
-			*all = slices.Delete(*all, i, i+1)
+		bucket.trim(nowMs)
+		if len(bucket.tips) == 0 {
+			*index = slices.Delete(*index, i, i+1)
 			continue
 		}
-		t := e.tips[len(e.tips)-1]
-		if oldest {
-			t = e.tips[0]
+		t := bucket.tips[len(bucket.tips)-1]
+		if prefersOldest {
+			t = bucket.tips[0]
 		}
-		isBetter := best == nil || (oldest && t.id < best.id) || (!oldest && t.id > best.id)
+		isBetter := best == nil || (prefersOldest && t.id < best.id) || (!prefersOldest && t.id > best.id)
 		if isBetter {
 			best = t
 		}
 		i++
 	}
 	if best != nil {
-		best.continued = true
+		best.isContinued = true
 	}
 	return best
 }

@@ -23,14 +23,14 @@ func TestTheSystemPromptIsTheLongestHitOfATwentiethOfTheSessions(t *testing.T) {
 		{map[int32]int{0: 5, 32: 1, 320: 9}, 32},
 		{map[int32]int{64: 10, 320: 10, 640: 1}, 320},
 	} {
-		expect.Same(t, c.alone, (&firstHits{alone: c.alone}).systemPrompt(), c.want)
+		expect.Same(t, c.alone, (&firstHits{sessionlessByHit: c.alone}).systemPromptTokens(), c.want)
 	}
-	h := newCensus().firstHits
-	for _, w := range []row{{timeMs: 2, input: 100, cached: 16}, {timeMs: 1, input: 300, cached: 48}, {timeMs: 1, input: 200, cached: 70}, {timeMs: 1, input: 200, cached: 32}} {
+	h := newLogStats().firstHits
+	for _, w := range []logRow{{timeMs: 2, inputTokens: 100, cachedTokens: 16}, {timeMs: 1, inputTokens: 300, cachedTokens: 48}, {timeMs: 1, inputTokens: 200, cachedTokens: 70}, {timeMs: 1, inputTokens: 200, cachedTokens: 32}} {
 		w.session = "a"
 		h.add(&w)
 	}
-	expect.Same(t, "the earliest and shortest row of a session, in whole blocks", h.systemPrompt(), 64)
+	expect.Same(t, "the earliest and shortest row of a session, in whole blocks", h.systemPromptTokens(), 64)
 }
 
 func TestAHitContinuesTheLatestOrOldestCallThatEndsWithinAStep(t *testing.T) {
@@ -43,9 +43,9 @@ func TestAHitContinuesTheLatestOrOldestCallThatEndsWithinAStep(t *testing.T) {
 		{160, 32, 2, false, 2}, {160, 32, 2, true, 1}, {160, 33, 2, false, 3}, {160, 16, 2, true, 2}, {100, 16, 2, false, 2},
 		{176, 16, 600_000, false, 1}, {176, 16, 600_001, false, 3}, {208, 16, 2, false, 0},
 	} {
-		var all tips
+		var all tipIndex
 		for i, tokens := range []int32{176, 160, 192} {
-			all.add(&tip{context: &context{id: uint64(i + 1), input: tokens, length: tokens}, timeMs: float64(i)})
+			all.add(&sessionTip{callContext: &callContext{id: uint64(i + 1), inputTokens: tokens, totalTokens: tokens}, timeMs: float64(i)})
 		}
 		var got uint64
 		if best := all.take(c.cached, c.step, c.nowMs, c.oldest); best != nil {
@@ -56,24 +56,24 @@ func TestAHitContinuesTheLatestOrOldestCallThatEndsWithinAStep(t *testing.T) {
 }
 
 func TestASessionsHitComesFromTheCallThatFitsItBest(t *testing.T) {
-	h := &history{recent: []*context{{id: 1, input: 300, length: 320}, {id: 2, input: 448, length: 500}, {id: 3, input: 900, length: 900}, {id: 4, input: 90, length: 100}}}
+	h := &sessionHistory{recent: []*callContext{{id: 1, inputTokens: 300, totalTokens: 320}, {id: 2, inputTokens: 448, totalTokens: 500}, {id: 3, inputTokens: 900, totalTokens: 900}, {id: 4, inputTokens: 90, totalTokens: 100}}}
 	for cached, want := range map[int32]uint64{320: 2, 319: 1, 500: 2, 501: 3, 171: 3, 1801: 3} {
-		expect.Same(t, cached, h.source(cached).id, want)
+		expect.Same(t, cached, h.hitSource(cached).id, want)
 	}
-	expect.Same(t, "over twice the longest", h.source(1802) == nil, true)
+	expect.Same(t, "over twice the longest", h.hitSource(1802) == nil, true)
 	for input, want := range map[int32]int32{90: 0, 99: 90, 100: 100} {
-		_, tokens := h.extended(input)
+		_, tokens := h.contextToExtend(input)
 		expect.Same(t, input, tokens, want)
 	}
 
-	r := newRebuilder(sharing{limitsHits: true, systemPrompt: 100})
-	from, kept := r.hit(h, nil, 5000)
+	r := newPromptBuilder(sharingRules{limitsHits: true, systemPromptTokens: 100})
+	from, kept := r.resolveHit(h, nil, 5000)
 	expect.Same(t, "after missing rows, the last that is more than the system prompt", fmt.Sprint(from.id, kept), "3 900")
 
-	r = newRebuilder(sharing{})
-	r.longest = []*context{h.recent[2], h.recent[1]}
+	r = newPromptBuilder(sharingRules{})
+	r.longestContexts = []*callContext{h.recent[2], h.recent[1]}
 	for _, c := range [][3]int32{{500, 2, 500}, {16, 2, 16}, {1000, 3, 900}} {
-		from, kept := r.hit(nil, nil, c[0])
+		from, kept := r.resolveHit(nil, nil, c[0])
 		expect.Same(t, "on one common prefix", fmt.Sprint(from.id, kept), fmt.Sprint(c[1], c[2]))
 	}
 }
@@ -97,28 +97,28 @@ func TestInferredSessionsAreNamedAndNumbered(t *testing.T) {
 }
 
 func TestLostHitsAreThoseBeyondWhatIsKeptAndTheSystemPrompt(t *testing.T) {
-	r := newRebuilder(sharing{limitsHits: true, systemPrompt: 32})
-	r.warmMs = 10
-	r.count(500, 100, 16, 9)
-	r.count(500, 200, 50, 10)
-	r.count(500, 16, 16, 11)
-	expect.Same(t, "counts", r.hits, hitCounts{lost: 68 + 150, lostWhenWarm: 150, missedWhenWarm: 300 + 484})
+	r := newPromptBuilder(sharingRules{limitsHits: true, systemPromptTokens: 32})
+	r.warmFromMs = 10
+	r.countLostTokens(500, 100, 16, 9)
+	r.countLostTokens(500, 200, 50, 10)
+	r.countLostTokens(500, 16, 16, 11)
+	expect.Same(t, "counts", r.hits, hitCounts{lostTokens: 68 + 150, warmLostTokens: 150, warmMissedTokens: 300 + 484})
 
 	for _, c := range []struct {
 		hits              hitCounts // of 1,000 prompt tokens
 		assumptions, says string
 	}{
 		{hitCounts{}, "[]", "; ."},
-		{hitCounts{lost: 4, lostWhenWarm: 4}, "[unexplained_hits]", "; [0.4 % of the prompt tokens"},
-		{hitCounts{lost: 5, lostWhenWarm: 1, missedWhenWarm: 10}, "[unexplained_hits]", "outside the log (0.5 %) count as misses; [0.5 %"},
-		{hitCounts{lost: 5, lostWhenWarm: 2, missedWhenWarm: 19}, "[unexplained_hits lost_hits]", "count as misses; ."},
-		{hitCounts{lost: 5, underWay: 12}, "[unexplained_hits]", "12 sessions began before the log; [*unless the fleet would have kept them"},
-		{hitCounts{continued: 1}, "[unexplained_hits inferred_sessions]", "sessions inferred; ."},
-		{hitCounts{assumed: 2}, "[]", "hits assumed for 2 rows; ."},
-		{hitCounts{blank: 2}, "[]", "; [cached tokens are missing in 2 rows"},
+		{hitCounts{lostTokens: 4, warmLostTokens: 4}, "[unexplained_hits]", "; [0.4 % of the prompt tokens"},
+		{hitCounts{lostTokens: 5, warmLostTokens: 1, warmMissedTokens: 10}, "[unexplained_hits]", "outside the log (0.5 %) count as misses; [0.5 %"},
+		{hitCounts{lostTokens: 5, warmLostTokens: 2, warmMissedTokens: 19}, "[unexplained_hits lost_hits]", "count as misses; ."},
+		{hitCounts{lostTokens: 5, numOngoingSessions: 12}, "[unexplained_hits]", "12 sessions began before the log; [*unless the fleet would have kept them"},
+		{hitCounts{numInferredTurns: 1}, "[unexplained_hits inferred_sessions]", "sessions inferred; ."},
+		{hitCounts{numAssumedHits: 2}, "[]", "hits assumed for 2 rows; ."},
+		{hitCounts{numAssumedMisses: 2}, "[]", "; [cached tokens are missing in 2 rows"},
 	} {
 		report := &trace.Report{InputTokens: 1000}
-		(&filling{sharing: sharing{reported: &firstHits{}}}).describeHits(report, c.hits)
+		(&gapFiller{sharingRules: sharingRules{reportedHits: &firstHits{}}}).describeHits(report, c.hits)
 		expect.Same(t, c.hits, assumptionsOf(report), c.assumptions)
 		expect.Says(t, c.hits, strings.TrimSuffix(fmt.Sprint(report.Summary, "; ", report.Minor), "[]")+".", c.says)
 	}
@@ -153,13 +153,13 @@ func TestTheSourceOfSharedPrefixesIsStatedWithWhatItAssumes(t *testing.T) {
 		{text: head + "0,a,64,0,1\n1,a,96,64,1\n2,a,99,,1\n3,b,99,,1", says: "missing in 1 row, so each is assumed*! cached tokens are missing in 1 row, which is taken for no hit"},
 	})
 	for sessions, want := range map[int]bool{100: true, 99: false} {
-		c, s := newCensus(), sharing{turns: map[uint64]int32{1: 2}}
-		c.firstHits.step = 4096
+		c, s := newLogStats(), sharingRules{turnsBySession: map[uint64]int32{1: 2}}
+		c.firstHits.gcdTokens = 4096
 		for i := range uint64(sessions) {
-			c.firstHits.ofSessions[i] = firstHit{}
+			c.firstHits.bySession[i] = firstHit{}
 		}
 		c.limitHits(&s)
-		expect.Same(t, "one session in a hundred has turns", fmt.Sprint(s.madeUpSessions, s.cacheStep, s.reported == nil), fmt.Sprint(want, 2048, true))
+		expect.Same(t, "one session in a hundred has turns", fmt.Sprint(s.madeUpSessions, s.cacheStep, s.reportedHits == nil), fmt.Sprint(want, 2048, true))
 	}
 }
 
@@ -180,7 +180,7 @@ func TestSessionsAreUnderWayIfTenHistoriesCrowdTheStart(t *testing.T) {
 		"as many in the second half": {[]earlyCall{begun(49, 60), begun(50, 50)}, 5, "0 0"},
 		"fewer there":                {[]earlyCall{begun(49, 61), begun(50, 50)}, 5, "10 100"},
 	} {
-		expect.Same(t, name, fmt.Sprint(append(opening(slices.Repeat(c.calls, c.n)), end).underWay()), c.want)
+		expect.Same(t, name, fmt.Sprint(append(earlyCalls(slices.Repeat(c.calls, c.n)), end).ongoingSessions()), c.want)
 	}
 }
 
@@ -193,8 +193,8 @@ func TestAThirdOfTheEarlyPromptsMustBeLongToGetAHistory(t *testing.T) {
 		want         int32
 	}{{2, 10, 500 - 30}, {3, 10, 0}, {2, 9, 0}} {
 		// Two turns add 20 and 40 tokens. A third repeats only the system prompt.
-		o := opening{first(50, 500), {trace.History{Tokens: 80, AgeMs: 50}, 60, 100}, {trace.History{Tokens: 60, AgeMs: 5}, 60, 100}, {trace.History{Tokens: 16, Common: 16}, 60, 999}}
-		o = slices.Concat(o, slices.Repeat(opening{first(1, 100)}, c.short), slices.Repeat(opening{first(51, 100)}, c.later))
+		o := earlyCalls{first(50, 500), {trace.History{Tokens: 80, AgeMs: 50}, 60, 100}, {trace.History{Tokens: 60, AgeMs: 5}, 60, 100}, {trace.History{Tokens: 16, Common: 16}, 60, 999}}
+		o = slices.Concat(o, slices.Repeat(earlyCalls{first(1, 100)}, c.short), slices.Repeat(earlyCalls{first(51, 100)}, c.later))
 		o.guessHistories()
 		expect.Same(t, c, o[0].Tokens, c.want)
 	}
@@ -226,15 +226,15 @@ func TestHistoriesOfEqualLengthAreNoSystemPrompt(t *testing.T) {
 		"a prompt goes out of use":  {lengths: 1, later: 10, gapMs: 1000, want: 1600},
 		"the hits last for an hour": {lengths: 3, later: 10, gapMs: 120_000, want: 1920},
 	} {
-		h := newCensus().firstHits
+		h := newLogStats().firstHits
 		for i := range 30 + c.later {
-			w := row{session: fmt.Sprint(i), timeMs: float64(i) * c.gapMs, input: 2000, cached: c.laterHit}
+			w := logRow{session: fmt.Sprint(i), timeMs: float64(i) * c.gapMs, inputTokens: 2000, cachedTokens: c.laterHit}
 			if i < 30 {
-				w.cached = int32(1600 + 160*(i%c.lengths))
+				w.cachedTokens = int32(1600 + 160*(i%c.lengths))
 			}
 			h.add(&w)
 		}
-		expect.Equal(t, name, h.systemPrompt(), c.want)
+		expect.Equal(t, name, h.systemPromptTokens(), c.want)
 	}
 }
 

@@ -10,70 +10,70 @@ import (
 )
 
 // imageNamespace is what may precede the name of a count of images. Those of an answer are no part of the prompt.
-var imageNamespace = regexp.MustCompile(`^(` + exporters + `|usageobject|usagedetails|(prompt|input)(tokens?details)?)*$`)
+var imageNamespace = regexp.MustCompile(`^(` + exporterPrefixes + `|usageobject|usagedetails|(prompt|input)(tokens?details)?)*$`)
 
-// images holds what a row says of its images.
-type images struct {
+// rowImages holds what a row says of its images.
+type rowImages struct {
 	count, tokens int32
-	apart         bool   // the tokens exceeded the prompt, and were added to it
-	unread        string // the column of a value that is no count
+	addedToPrompt bool   // the tokens exceeded the prompt, and were added to it
+	invalidColumn string // the column of a value that is no count
 }
 
 // readImages reads the images of a row that has its lengths.
-func (r *reader) readImages(f *fileLayout, w *row) {
-	count := func(m meaning) int32 {
-		text := f.textOf(m, r.cells)
-		if isUnknown(text) || text == "[]" {
+func (r *rowReader) readImages(file *fileLayout, row *logRow) {
+	readCount := func(m columnMeaning) int32 {
+		text := file.cellFor(m, r.cells)
+		if isUnknownCount(text) || text == "[]" {
 			return 0
 		}
-		n, ok := f.Whole(text, f.means[m][0])
-		if !ok || n < 0 || n > math.MaxInt32-int64(w.input) {
-			w.images.unread = f.nameOf(m)
+		n, ok := file.Whole(text, file.byMeaning[m][0])
+		if !ok || n < 0 || n > math.MaxInt32-int64(row.inputTokens) {
+			row.images.invalidColumn = file.meaningColumnName(m)
 			return 0
 		}
 		return int32(n)
 	}
-	w.images.count = count(imageCount)
-	w.images.tokens = count(imageTokens)
-	if w.images.tokens > w.input && !w.unsized {
-		w.images.apart = true
-		w.input += w.images.tokens
+	row.images.count = readCount(colImageCount)
+	row.images.tokens = readCount(colImageTokens)
+	if row.images.tokens > row.inputTokens && !row.lacksCounts {
+		row.images.addedToPrompt = true
+		row.inputTokens += row.images.tokens
 	}
 }
 
 // attach gives a call the images.
-func (m *images) attach(n *trace.Node, slab *trace.Slab) {
-	if m.count == 0 && m.tokens == 0 {
+func (r *rowImages) attach(n *trace.Node, slab *trace.Slab) {
+	if r.count == 0 && r.tokens == 0 {
 		return
 	}
 	if n.Details == nil {
 		n.Details = slab.Details()
 	}
-	n.Details.Images = m.count
-	n.Details.ImageTokens = m.tokens
+	n.Details.Images = r.count
+	n.Details.ImageTokens = r.tokens
 }
 
-// imageCensus counts the rows whose images were not taken as they stand.
-type imageCensus struct {
-	apart, unread int
-	column        string
+// imageStats counts the rows whose images were not taken as they stand.
+type imageStats struct {
+	numAddedToPrompt, numInvalid int
+	invalidColumn                string
 }
 
-func (c *imageCensus) add(m *images) {
-	if m.apart {
-		c.apart++
+func (s *imageStats) add(m *rowImages) {
+	if m.addedToPrompt {
+		s.numAddedToPrompt++
 	}
-	if m.unread != "" {
-		c.unread++
-		c.column = m.unread
+	if m.invalidColumn != "" {
+		s.numInvalid++
+		s.invalidColumn = m.invalidColumn
 	}
 }
 
-func (c *imageCensus) describe(report *trace.Report) {
-	if c.apart > 0 {
-		report.NoteOnRows(c.apart, fmt.Sprintf("image tokens are added to the prompt in %s in which they exceed it, but not in other rows", human.Plural(c.apart, "row")))
+func (s *imageStats) addNotes(report *trace.Report) {
+	if s.numAddedToPrompt > 0 {
+		report.NoteOnRows(s.numAddedToPrompt, fmt.Sprintf("image tokens are added to the prompt in %s in which they exceed it, but not in other rows", human.Plural(s.numAddedToPrompt, "row")))
 	}
-	if c.unread > 0 {
-		report.NoteOnRows(c.unread, fmt.Sprintf("%s looks like images, but is no count in %s: give their number as num_images, or their tokens as image_tokens", c.column, human.Plural(c.unread, "row")))
+	if s.numInvalid > 0 {
+		report.NoteOnRows(s.numInvalid, fmt.Sprintf("%s looks like images, but is no count in %s: give their number as num_images, or their tokens as image_tokens", s.invalidColumn, human.Plural(s.numInvalid, "row")))
 	}
 }

@@ -20,27 +20,27 @@ func SniffJSON(head []byte) bool {
 		return false
 	}
 	c := findColumns(head, &Options{}, nil)
-	if !c.has(input) || !c.has(output) || c.Column("hash_ids") >= 0 {
+	if !c.hasRole(roleInput) || !c.hasRole(roleOutput) || c.Column("hash_ids") >= 0 {
 		return false
 	}
-	has := func(a, b string) bool { return slices.Contains(c.Names, a) || slices.Contains(c.Names, b) }
+	hasEither := func(a, b string) bool { return slices.Contains(c.Names, a) || slices.Contains(c.Names, b) }
 	switch {
-	case !has("input_length", "input_tokens") || !has("output_length", "output_tokens"):
+	case !hasEither("input_length", "input_tokens") || !hasEither("output_length", "output_tokens"):
 		return true
 	case slices.ContainsFunc(c.Names, func(name string) bool { return strings.HasPrefix(name, "hash_ids.") }): // RAGPulse's ids of passages
 		return true
-	case !c.has(arrival) || has("delay", "delay_ms"):
+	case !c.hasRole(roleArrival) || hasEither("delay", "delay_ms"):
 		return false
 	}
-	k := c.detectClock(head).clock
+	clock := c.detectClock(head).clock
 	switch {
-	case k.date:
+	case clock.isDate:
 		return true
-	case has("session_id", "output_token_ids"):
+	case hasEither("session_id", "output_token_ids"):
 		return false
 	}
-	hasOtherUnit := k.unix && k.unit != milliseconds
-	return !has("timestamp", "created_time") || hasOtherUnit && has("input_tokens", "")
+	hasOtherUnit := clock.isUnix && clock.unit != milliseconds
+	return !hasEither("timestamp", "created_time") || hasOtherUnit && hasEither("input_tokens", "")
 }
 
 // SniffLog reports whether head holds Mooncake rows that are also a request log, because they have
@@ -50,8 +50,8 @@ func SniffLog(head []byte) (isLog, saysMore bool) {
 		return false, false
 	}
 	c := findColumns(head, &Options{}, nil)
-	if !c.has(input) || !c.has(output) || c.Column("delay", "delay_ms", "output_token_ids", "context_mode", "message_mode", "strict_priority", "policy_class", "dp_rank") >= 0 {
+	if !c.hasRole(roleInput) || !c.hasRole(roleOutput) || c.Column("delay", "delay_ms", "output_token_ids", "context_mode", "message_mode", "strict_priority", "policy_class", "dp_rank") >= 0 {
 		return false, false
 	}
-	return true, slices.ContainsFunc([]meaning{cacheRead, cacheWrite, reasoning, responseCache, warmUp, requestCount, parentID, runs}, c.says)
+	return true, slices.ContainsFunc([]columnMeaning{colCacheRead, colCacheWrite, colReasoning, colResponseCache, colWarmUp, colRequestCount, colParentID, colModelRuns}, c.hasMeaning)
 }

@@ -15,54 +15,54 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// measure is what a column says about how a request was served. Such columns change no simulation,
+// measureKind is what a column says about how a request was served. Such columns change no simulation,
 // so a cell that cannot be read is unknown instead of a fault.
-type measure int
+type measureKind int
 
 const (
-	ttft       measure = iota // a duration
-	latency                   // a duration, to the end of the answer
-	tpot                      // a duration
-	firstToken                // a time on the clock of the arrivals
-	end                       // likewise
-	instance
-	status    // a word or an HTTP status
-	errorText // anything but nothing means a failure
-	succeeded // true or false
-	cancelled // true or false
-	measures  // number of measures
+	measureTTFT       measureKind = iota // a duration
+	measureLatency                       // a duration, to the end of the answer
+	measureTPOT                          // a duration
+	measureFirstToken                    // a time on the clock of the arrivals
+	measureEnd                           // likewise
+	measureInstance
+	measureStatus    // a word or an HTTP status
+	measureError     // anything but nothing means a failure
+	measureSucceeded // true or false
+	measureCancelled // true or false
+	numMeasures      // number of measures
 )
 
 // measureNames lists the known column names of each measure, best first. They come from benchmark
 // tools, OpenTelemetry's GenAI conventions, LiteLLM's spend tables, and the access logs of nginx and Envoy.
-var measureNames = [measures][]string{
-	ttft: keys(`ttft time_to_first_token time_to_first_chunk first_token_latency first_token_duration`),
-	latency: keys(`e2e e2el e2e_latency end_to_end_latency e2e_request_latency total_latency latency total_duration duration
+var measureNames = [numMeasures][]string{
+	measureTTFT: columnKeys(`ttft time_to_first_token time_to_first_chunk first_token_latency first_token_duration`),
+	measureLatency: columnKeys(`e2e e2el e2e_latency end_to_end_latency e2e_request_latency total_latency latency total_duration duration
 		response_time total_time elapsed elapsed_time time_to_last_token`),
-	tpot:       keys(`tpot time_per_output_token inter_token_latency`),
-	firstToken: keys(`completion_start_time first_token_time first_token_at first_token_timestamp`),
-	end:        keys(`end_time ended_at end_timestamp finished_at finish_time completed_at`),
-	instance:   keys(`instance instance_id instance_name pod pod_name upstream upstream_addr upstream_host replica`),
-	status:     keys(`status status_code http_status http_status_code response_code outcome finish_reason`),
-	errorText:  keys(`error error_type error_code error_message`),
-	succeeded:  keys(`success succeeded`),
-	cancelled:  keys(`cancelled canceled was_cancelled aborted`),
+	measureTPOT:       columnKeys(`tpot time_per_output_token inter_token_latency`),
+	measureFirstToken: columnKeys(`completion_start_time first_token_time first_token_at first_token_timestamp`),
+	measureEnd:        columnKeys(`end_time ended_at end_timestamp finished_at finish_time completed_at`),
+	measureInstance:   columnKeys(`instance instance_id instance_name pod pod_name upstream upstream_addr upstream_host replica`),
+	measureStatus:     columnKeys(`status status_code http_status http_status_code response_code outcome finish_reason`),
+	measureError:      columnKeys(`error error_type error_code error_message`),
+	measureSucceeded:  columnKeys(`success succeeded`),
+	measureCancelled:  columnKeys(`cancelled canceled was_cancelled aborted`),
 }
 
-var measureNamespace = regexp.MustCompile(`^(` + exporters + `|server|client|gateway|upstream|http|k8s|timings?)*$`)
+var measureNamespace = regexp.MustCompile(`^(` + exporterPrefixes + `|server|client|gateway|upstream|http|k8s|timings?)*$`)
 
 // measureOf returns the measure of a column's key, the rank of its name or else -1, and the unit that
 // the key states.
-func measureOf(key string) (m measure, rank int, stated *unit) {
-	for m := range measures {
+func measureOf(key string) (m measureKind, rank int, unit *timeUnit) {
+	for m := range numMeasures {
 		for rank, name := range measureNames[m] {
 			before, after, found := strings.Cut(key, name)
 			if !found || !measureNamespace.MatchString(before) {
 				continue
 			}
-			stated := unitNamed(strings.TrimPrefix(after, "in"))
-			if after == "" || stated != nil && m <= end {
-				return m, rank, stated
+			unit := unitNamed(strings.TrimPrefix(after, "in"))
+			if after == "" || unit != nil && m <= measureEnd {
+				return m, rank, unit
 			}
 		}
 	}
@@ -74,98 +74,98 @@ func isMeasure(key string) bool {
 	return rank >= 0
 }
 
-// measuring holds the columns of a file's measures. It is nil for a file without measured times and outcomes.
-type measuring struct {
-	columns [measures][]int // best first
-	units   [tpot + 1]*unit // units of the durations
-	guessed []measure       // the durations whose unit is not stated
+// measureColumns holds the columns of a file's measures. It is nil for a file without measured times and outcomes.
+type measureColumns struct {
+	columns         [numMeasures][]int         // best first
+	units           [measureTPOT + 1]*timeUnit // units of the durations
+	withGuessedUnit []measureKind              // the durations whose unit is not stated
 
-	mayStampEnds bool    // no column says whether the arrival column holds starts or ends
-	fromEnds     bool    // it holds ends, from which the latencies are subtracted
-	stepMs       float64 // the step of its clock, or 0
+	stampsMayBeEnds bool    // no column says whether the arrival column holds starts or ends
+	stampsAreEnds   bool    // it holds ends, from which the latencies are subtracted
+	stepMs          float64 // the step of its clock, or 0
 }
 
-func (m *measuring) has(what measure) bool { return len(m.columns[what]) > 0 }
+func (m *measureColumns) has(measure measureKind) bool { return len(m.columns[measure]) > 0 }
 
-func (m *measuring) isTimed() bool {
-	return m.has(ttft) || m.has(latency) || m.has(firstToken) || m.has(end)
+func (m *measureColumns) isTimed() bool {
+	return m.has(measureTTFT) || m.has(measureLatency) || m.has(measureFirstToken) || m.has(measureEnd)
 }
 
-// mentions reports whether a row has a value for one of some measures. m may be nil.
-func (m *measuring) mentions(cells []string, some ...measure) bool {
+// hasAnyValue reports whether a row has a value for one of some measures. m may be nil.
+func (m *measureColumns) hasAnyValue(cells []string, measures ...measureKind) bool {
 	isFilled := func(column int) bool { return !isMissing(cells[column]) && cells[column] != "0" }
-	return m != nil && slices.ContainsFunc(some, func(what measure) bool { return slices.ContainsFunc(m.columns[what], isFilled) })
+	return m != nil && slices.ContainsFunc(measures, func(measure measureKind) bool { return slices.ContainsFunc(m.columns[measure], isFilled) })
 }
 
-// measureColumns finds the columns of measures by their names.
-func (c *columns) measureColumns() *measuring {
-	m, ranks := &measuring{}, make([]int, len(c.Keys))
+// findMeasureColumns finds the columns of measures by their names.
+func (c *columnSet) findMeasureColumns() *measureColumns {
+	m, ranks := &measureColumns{}, make([]int, len(c.Keys))
 	for i, key := range c.Keys {
-		what, rank, _ := measureOf(key)
-		isArrival := c.has(arrival) && i == c.at(arrival)
-		if rank >= 0 && !isArrival && c.hasCells(i) && !matches(c.exporter.misleads, key) {
-			m.columns[what] = append(m.columns[what], i)
+		measure, rank, _ := measureOf(key)
+		isArrival := c.hasRole(roleArrival) && i == c.roleColumn(roleArrival)
+		if rank >= 0 && !isArrival && c.hasCells(i) && !matchesKey(c.exporter.misleadingKeys, key) {
+			m.columns[measure] = append(m.columns[measure], i)
 			ranks[i] = rank
 		}
 	}
-	for what := range measures {
-		slices.SortStableFunc(m.columns[what], func(a, b int) int { return cmp.Or(cmp.Compare(c.origins[a], c.origins[b]), ranks[a]-ranks[b]) })
-		if what == latency && c.elapsed >= 0 {
-			m.columns[what] = slices.Insert(m.columns[what], 0, c.elapsed)
+	for measure := range numMeasures {
+		slices.SortStableFunc(m.columns[measure], func(a, b int) int { return cmp.Or(cmp.Compare(c.origins[a], c.origins[b]), ranks[a]-ranks[b]) })
+		if measure == measureLatency && c.elapsedColumn >= 0 {
+			m.columns[measure] = slices.Insert(m.columns[measure], 0, c.elapsedColumn)
 		}
-		m.columns[what] = c.choose(measureWords[what], append(c.exported(measureWords[what]), m.columns[what]...))
+		m.columns[measure] = c.applyUserChoice(measureSettingKeys[measure], append(c.exporterColumns(measureSettingKeys[measure]), m.columns[measure]...))
 	}
-	if c.options.guesses() {
-		m.columns[status] = append(m.columns[status], c.exported("status")...)
+	if c.options.fillsGaps() {
+		m.columns[measureStatus] = append(m.columns[measureStatus], c.exporterColumns("status")...)
 	}
 	return m
 }
 
 // namesMeasuredTimes reports whether a column is named like a duration that was measured.
-func (c *columns) namesMeasuredTimes() bool {
-	if !c.has(arrival) {
+func (c *columnSet) namesMeasuredTimes() bool {
+	if !c.hasRole(roleArrival) {
 		return false
 	}
-	m := c.measureColumns()
-	return m.has(ttft) || m.has(latency)
+	m := c.findMeasureColumns()
+	return m.has(measureTTFT) || m.has(measureLatency)
 }
 
 // findMeasures finds the measured times of a file, whose clock must be known.
-func (f *fileLayout) findMeasures(head []byte) *measuring {
-	m := f.measureColumns()
-	if f.first == "" || !m.isTimed() {
-		return f.outcomesOf(m)
+func (f *fileLayout) findMeasures(head []byte) *measureColumns {
+	m := f.findMeasureColumns()
+	if f.firstTimeText == "" || !m.isTimed() {
+		return f.keepOnlyOutcomes(m)
 	}
 	var rows [][]string
-	for cells := range f.sample(head) {
+	for cells := range f.sampleRows(head) {
 		rows = append(rows, slices.Clone(cells))
-		if len(rows) == maxSample {
+		if len(rows) == maxSampleRows {
 			break
 		}
 	}
-	ends := slices.Clone(m.columns[end])
-	for _, what := range []measure{firstToken, end} {
-		m.columns[what] = slices.DeleteFunc(m.columns[what], func(column int) bool {
-			return !(median(rows, func(cells []string) float64 { return f.sinceArrival(cells, column, f.sampleOrder()) }) >= 0)
+	endColumns := slices.Clone(m.columns[measureEnd])
+	for _, measure := range []measureKind{measureFirstToken, measureEnd} {
+		m.columns[measure] = slices.DeleteFunc(m.columns[measure], func(column int) bool {
+			return !(median(rows, func(cells []string) float64 { return f.msSinceArrival(cells, column, f.sampleDateOrder()) }) >= 0)
 		})
 	}
 	if !m.isTimed() {
-		return f.outcomesOf(m)
+		return f.keepOnlyOutcomes(m)
 	}
 	f.findUnits(m, rows)
-	m.fromEnds = f.options.guesses() && f.stampsEnds(m, rows, ends)
-	m.mayStampEnds = !m.fromEnds && !m.has(firstToken) && !m.has(end) && !namesStart.MatchString(f.Keys[f.at(arrival)])
-	m.stepMs = f.findStep(rows)
+	m.stampsAreEnds = f.options.fillsGaps() && f.timestampsAreEnds(m, rows, endColumns)
+	m.stampsMayBeEnds = !m.stampsAreEnds && !m.has(measureFirstToken) && !m.has(measureEnd) && !startTimePattern.MatchString(f.Keys[f.roleColumn(roleArrival)])
+	m.stepMs = f.clockStepMs(rows)
 	return m
 }
 
-// sampleOrder returns the order in which the dates of the first rows can be read.
-func (f *fileLayout) sampleOrder() table.DateOrder { return cmp.Or(f.order, table.DayFirst) }
+// sampleDateOrder returns the order in which the dates of the first rows can be read.
+func (f *fileLayout) sampleDateOrder() table.DateOrder { return cmp.Or(f.dateOrder, table.DayFirst) }
 
-// outcomesOf returns only the columns that say whether a request failed, or nil.
-func (f *fileLayout) outcomesOf(m *measuring) *measuring {
-	clear(m.columns[:status])
-	if len(m.read()) == 0 || !f.options.guesses() {
+// keepOnlyOutcomes returns only the columns that say whether a request failed, or nil.
+func (f *fileLayout) keepOnlyOutcomes(m *measureColumns) *measureColumns {
+	clear(m.columns[:measureStatus])
+	if len(m.usedColumns()) == 0 || !f.options.fillsGaps() {
 		return nil
 	}
 	return m
@@ -174,19 +174,19 @@ func (f *fileLayout) outcomesOf(m *measuring) *measuring {
 // adoptOutcomes reads the instances and the outcomes that only later rows have. Times stay as they are, because the
 // first rows decide their units.
 func (f *fileLayout) adoptOutcomes() {
-	found := f.measureColumns()
-	if f.measuring == nil || !f.measuring.isTimed() {
-		f.measuring = f.outcomesOf(found)
+	current := f.findMeasureColumns()
+	if f.measures == nil || !f.measures.isTimed() {
+		f.measures = f.keepOnlyOutcomes(current)
 		return
 	}
-	copy(f.measuring.columns[instance:], found.columns[instance:])
+	copy(f.measures.columns[measureInstance:], current.columns[measureInstance:])
 }
 
 // median returns the median of a value of the rows, without NaN. It is NaN if none is left.
-func median(rows [][]string, of func(cells []string) float64) float64 {
+func median(rows [][]string, valueOf func(cells []string) float64) float64 {
 	var values []float64
 	for _, cells := range rows {
-		if v := of(cells); !math.IsNaN(v) {
+		if v := valueOf(cells); !math.IsNaN(v) {
 			values = append(values, v)
 		}
 	}
@@ -200,15 +200,15 @@ func median(rows [][]string, of func(cells []string) float64) float64 {
 // The shortest usual times. Each unit is a thousand times the next, so one unit puts a time between
 // such a bound and its thousandfold.
 const (
-	usualTokenMs = 1
-	usualFirstMs = 10
-	leastFirstMs = 2
+	minUsualTPOTMs = 1
+	minUsualTTFTMs = 10
+	minTTFTMs      = 2
 )
 
-// unitFor returns the smallest unit in which a number is at least leastMs, or else seconds.
-func unitFor(number, leastMs float64) *unit {
+// unitFor returns the smallest unit in which a number is at least minMs, or else seconds.
+func unitFor(number, minMs float64) *timeUnit {
 	for _, u := range slices.Backward(unixUnits) {
-		if number*u.ms >= leastMs {
+		if number*u.ms >= minMs {
 			return u
 		}
 	}
@@ -217,11 +217,11 @@ func unitFor(number, leastMs float64) *unit {
 
 // findUnits gives each duration the unit that its name states, or else the one in which it is usual.
 // A TTFT takes the unit of the latency if that is possible.
-func (f *fileLayout) findUnits(m *measuring, rows [][]string) {
-	typical := func(what measure, perToken bool) float64 {
+func (f *fileLayout) findUnits(m *measureColumns, rows [][]string) {
+	medianOf := func(measure measureKind, perToken bool) float64 {
 		return median(rows, func(cells []string) float64 {
-			number, ok := f.Number(cells[m.columns[what][0]])
-			tokens, _ := f.Whole(cells[f.at(output)], f.at(output))
+			number, ok := f.Number(cells[m.columns[measure][0]])
+			tokens, _ := f.Whole(cells[f.roleColumn(roleOutput)], f.roleColumn(roleOutput))
 			switch {
 			case !ok || number <= 0 || tokens <= 0:
 				return math.NaN()
@@ -231,40 +231,40 @@ func (f *fileLayout) findUnits(m *measuring, rows [][]string) {
 			return number
 		})
 	}
-	for _, what := range []measure{latency, tpot, ttft} {
-		if !m.has(what) {
+	for _, measure := range []measureKind{measureLatency, measureTPOT, measureTTFT} {
+		if !m.has(measure) {
 			continue
 		}
-		column := m.columns[what][0]
-		_, _, m.units[what] = measureOf(f.Keys[column])
-		m.units[what] = cmp.Or(m.units[what], unitOfName(f.Names[column]), f.unitBelow(column))
-		if m.units[what] != nil {
+		column := m.columns[measure][0]
+		_, _, m.units[measure] = measureOf(f.Keys[column])
+		m.units[measure] = cmp.Or(m.units[measure], unitOfName(f.Names[column]), f.unitBelow(column))
+		if m.units[measure] != nil {
 			continue
 		}
-		number := typical(what, what == latency)
-		m.units[what] = unitFor(number, usualTokenMs)
+		number := medianOf(measure, measure == measureLatency)
+		m.units[measure] = unitFor(number, minUsualTPOTMs)
 		if !math.IsNaN(number) { // otherwise the cells have units, or nothing
-			m.guessed = append(m.guessed, what)
+			m.withGuessedUnit = append(m.withGuessedUnit, measure)
 		}
-		if what != ttft {
+		if measure != measureTTFT {
 			continue
 		}
-		m.units[ttft] = unitFor(number, usualFirstMs)
-		if whole := m.units[latency]; whole != nil && number*whole.ms >= leastFirstMs && number <= typical(latency, false) {
-			m.units[ttft] = whole
+		m.units[measureTTFT] = unitFor(number, minUsualTTFTMs)
+		if latencyUnit := m.units[measureLatency]; latencyUnit != nil && number*latencyUnit.ms >= minTTFTMs && number <= medianOf(measureLatency, false) {
+			m.units[measureTTFT] = latencyUnit
 		}
 	}
 }
 
-// sinceArrival returns the ms from a row's arrival to the time in a column, or NaN.
-func (f *fileLayout) sinceArrival(cells []string, column int, order table.DateOrder) float64 {
-	if !f.clock.date {
-		from, _, _ := f.number(f.timeText(cells))
-		to, k, ok := f.number(cells[column])
-		if _, _, stated := measureOf(f.Keys[column]); stated != nil {
-			return stated.inMs(f.Plain(cells[column])) - from
+// msSinceArrival returns the ms from a row's arrival to the time in a column, or NaN.
+func (f *fileLayout) msSinceArrival(cells []string, column int, order table.DateOrder) float64 {
+	if !f.clock.isDate {
+		from, _, _ := f.parseNumericTime(f.timeText(cells))
+		to, clock, ok := f.parseNumericTime(cells[column])
+		if _, _, unit := measureOf(f.Keys[column]); unit != nil {
+			return unit.parseMs(f.Plain(cells[column])) - from
 		}
-		if !ok || k != f.clock {
+		if !ok || clock != f.clock {
 			return math.NaN()
 		}
 		return to - from
@@ -277,14 +277,14 @@ func (f *fileLayout) sinceArrival(cells []string, column int, order table.DateOr
 	return float64(to.Sub(from)) / float64(time.Millisecond)
 }
 
-// duration reads a cell such as 72, "72 ms" or "1m3.5s" in ms. It is NaN for any other.
-func (m *measuring) duration(f *fileLayout, what measure, cells []string) float64 {
-	if !m.has(what) {
+// durationMs reads a cell such as 72, "72 ms" or "1m3.5s" in ms. It is NaN for any other.
+func (m *measureColumns) durationMs(file *fileLayout, measure measureKind, cells []string) float64 {
+	if !m.has(measure) {
 		return math.NaN()
 	}
-	cell := unlisted(cells[m.columns[what][0]])
+	cell := unwrapList(cells[m.columns[measure][0]])
 	if !strings.HasSuffix(cell, "s") {
-		return m.units[what].inMs(f.Plain(cell))
+		return m.units[measure].parseMs(file.Plain(cell))
 	}
 	d, err := time.ParseDuration(strings.ReplaceAll(cell, " ", ""))
 	if err != nil {
@@ -300,73 +300,73 @@ type servingResult struct {
 	finish            string // "" if it completed
 }
 
-// measure reads how a row's request was served.
-func (r *reader) measure(f *fileLayout, w *row, slab *trace.Slab) {
-	m := f.measuring
+// readServingResult reads how a row's request was served.
+func (r *rowReader) readServingResult(file *fileLayout, row *logRow, slab *trace.Slab) {
+	m := file.measures
 	if m == nil {
 		return
 	}
-	known := func(what, at measure) float64 {
-		ms := m.duration(f, what, r.cells)
-		if !(ms > 0) && m.has(at) {
-			ms = f.sinceArrival(r.cells, m.columns[at][0], r.format.order)
+	readMs := func(duration, timestamp measureKind) float64 {
+		ms := m.durationMs(file, duration, r.cells)
+		if !(ms > 0) && m.has(timestamp) {
+			ms = file.msSinceArrival(r.cells, m.columns[timestamp][0], r.format.dateOrder)
 		}
 		if !(ms > 0 && ms < maxOffsetMs) { // logs write 0 or -1 for a time that they lack
 			return math.NaN()
 		}
 		return ms
 	}
-	s := &w.result
-	s.ttftMs = known(ttft, firstToken)
-	s.latencyMs = known(latency, end)
-	if perToken := m.duration(f, tpot, r.cells); math.IsNaN(s.latencyMs) && perToken > 0 && perToken < maxOffsetMs {
-		s.latencyMs = s.ttftMs + float64(perToken*float64(w.output-1))
+	result := &row.result
+	result.ttftMs = readMs(measureTTFT, measureFirstToken)
+	result.latencyMs = readMs(measureLatency, measureEnd)
+	if tpotMs := m.durationMs(file, measureTPOT, r.cells); math.IsNaN(result.latencyMs) && tpotMs > 0 && tpotMs < maxOffsetMs {
+		result.latencyMs = result.ttftMs + float64(tpotMs*float64(row.outputTokens-1))
 	}
-	f.backdate(w, s.latencyMs)
-	if w.unsized { // the times are not those of the borrowed lengths
-		s.ttftMs = math.NaN()
-		s.latencyMs = math.NaN()
+	file.backdate(row, result.latencyMs)
+	if row.lacksCounts { // the times are not those of the borrowed lengths
+		result.ttftMs = math.NaN()
+		result.latencyMs = math.NaN()
 	}
-	s.finish = m.finish(r.cells)
-	if m.has(instance) && !slices.Contains(missing, r.cells[m.columns[instance][0]]) {
-		s.instance = slab.Text(textfile.UTF8([]byte(lastTried(r.cells[m.columns[instance][0]]))))
+	result.finish = m.finishReason(r.cells)
+	if m.has(measureInstance) && !slices.Contains(nullSpellings, r.cells[m.columns[measureInstance][0]]) {
+		result.instance = slab.Text(textfile.UTF8([]byte(lastUpstream(r.cells[m.columns[measureInstance][0]]))))
 	}
 }
 
-// lastTried returns the server that answered. nginx's $upstream_addr lists all that it tried, with commas
+// lastUpstream returns the server that answered. nginx's $upstream_addr lists all that it tried, with commas
 // between those of one group and " : " between groups.
-func lastTried(cell string) string {
+func lastUpstream(cell string) string {
 	cell = strings.ReplaceAll(cell, " : ", ",")
 	return strings.TrimSpace(cell[strings.LastIndexByte(cell, ',')+1:])
 }
 
-// record gives a call its outcome, and in a timed log the times that its row measured.
-func (w *row) record(n *trace.Node, isTimed bool, slab *trace.Slab) {
-	if !isTimed && w.result.finish == "" {
+// attachResult gives a call its outcome, and in a timed log the times that its row measured.
+func (r *logRow) attachResult(n *trace.Node, isTimed bool, slab *trace.Slab) {
+	if !isTimed && r.result.finish == "" {
 		return
 	}
 	if n.Details == nil {
 		n.Details = slab.Details()
 	}
-	n.Details.Finish = w.result.finish
+	n.Details.Finish = r.result.finish
 	if !isTimed {
 		return
 	}
-	s, r := &w.result, slab.Recorded()
-	*r = trace.Recorded{
-		StartMs: w.timeMs, FirstTokenMs: w.timeMs + s.ttftMs, EndMs: w.timeMs + s.latencyMs,
-		Instance: s.instance, CachedTokens: max(0, min(w.cached, w.input)),
+	result, recorded := &r.result, slab.Recorded()
+	*recorded = trace.Recorded{
+		StartMs: r.timeMs, FirstTokenMs: r.timeMs + result.ttftMs, EndMs: r.timeMs + result.latencyMs,
+		Instance: result.instance, CachedTokens: max(0, min(r.cachedTokens, r.inputTokens)),
 	}
-	n.Details.Recorded = r
+	n.Details.Recorded = recorded
 }
 
-// read returns the columns of the measures that are read.
-func (m *measuring) read() (columns []int) {
+// usedColumns returns the columns of the measures that are read.
+func (m *measureColumns) usedColumns() (columns []int) {
 	if m == nil {
 		return nil
 	}
 	for what, list := range m.columns {
-		if measure(what) < status {
+		if measureKind(what) < measureStatus {
 			list = list[:min(1, len(list))]
 		}
 		columns = append(columns, list...)
@@ -376,18 +376,18 @@ func (m *measuring) read() (columns []int) {
 
 // noteMeasures says which columns hold the measured times, and which units were assumed.
 func (f *fileLayout) noteMeasures(report *trace.Report) {
-	m := f.measuring
+	m := f.measures
 	if m == nil || !m.isTimed() {
 		return
 	}
 	var names []string
-	for what := range instance {
-		if !m.has(what) {
+	for measure := range measureInstance {
+		if !m.has(measure) {
 			continue
 		}
-		name := human.Printable(f.Names[m.columns[what][0]])
-		if slices.Contains(m.guessed, what) {
-			name += fmt.Sprintf(" (without a unit: read as %s)", m.units[what].words[0])
+		name := human.Printable(f.Names[m.columns[measure][0]])
+		if slices.Contains(m.withGuessedUnit, measure) {
+			name += fmt.Sprintf(" (without a unit: read as %s)", m.units[measure].names[0])
 		}
 		names = append(names, name)
 	}

@@ -88,11 +88,11 @@ type timedRows []timedRow
 
 // readTimes reads the inputs as a request log, and notes in report which measurements they have.
 func readTimes(inputs []*trace.Input, o Options, report *trace.Report) (timedRows, error) {
-	logFormat, err := newFormat(inputs, o)
+	format, err := newFormat(inputs, o)
 	if err != nil {
 		return nil, err
 	}
-	log, err := logFormat.open(logFormat.order)
+	log, err := format.open(format.dateOrder)
 	if err != nil {
 		return nil, err
 	}
@@ -109,7 +109,7 @@ func readTimes(inputs []*trace.Input, o Options, report *trace.Report) (timedRow
 
 	report.Measured = log.Report().Measured
 	for _, in := range inputs {
-		if layout := logFormat.files[in]; layout != nil {
+		if layout := format.files[in]; layout != nil {
 			layout.noteMeasures(report)
 		}
 	}

@@ -40,11 +40,11 @@ type Columns struct {
 // NoColumn is the name in [Columns] of a thing that a log lacks, whatever its columns are called.
 const NoColumn = "none"
 
-// thing is a key of [Columns] with its value.
-type thing struct{ word, name string }
+// columnSetting is a key of [Columns] with its value.
+type columnSetting struct{ key, name string }
 
-func (n Columns) things() []thing {
-	return []thing{
+func (n Columns) settings() []columnSetting {
+	return []columnSetting{
 		{"time", n.Time}, {"date", n.Date}, {"input", n.Input}, {"output", n.Output}, {"cached", n.Cached}, {"cache_write", n.CacheWrite},
 		{"reasoning", n.Reasoning}, {"total", n.Total}, {"session", n.Session}, {"model", n.Model}, {"id", n.ID}, {"parent", n.Parent},
 		{"cache_hit", n.CacheHit}, {"warmup", n.WarmUp}, {"requests", n.Requests}, {"ttft", n.TTFT}, {"latency", n.Latency}, {"instance", n.Instance},
@@ -54,75 +54,75 @@ func (n Columns) things() []thing {
 
 // String returns the names as they are typed, such as "input=it output=ot".
 func (n Columns) String() string {
-	var given []string
-	for _, t := range n.things() {
-		if t.name != "" {
-			given = append(given, t.word+"="+t.name)
+	var pairs []string
+	for _, s := range n.settings() {
+		if s.name != "" {
+			pairs = append(pairs, s.key+"="+s.name)
 		}
 	}
-	return strings.Join(given, " ")
+	return strings.Join(pairs, " ")
 }
 
 // Keys lists the things that can be named.
 func (n Columns) Keys() (keys []string) {
-	for _, t := range n.things() {
-		keys = append(keys, t.word)
+	for _, s := range n.settings() {
+		keys = append(keys, s.key)
 	}
 	return keys
 }
 
 // The keys of [Columns] by role, meaning and measure.
 var (
-	roleWords    = [roles]string{arrival: "time", input: "input", output: "output"}
-	meaningWords = [meanings]string{session: "session", model: "model", cacheRead: "cached", cacheWrite: "cache_write", reasoning: "reasoning",
-		total: "total", requestID: "id", parentID: "parent", responseCache: "cache_hit", warmUp: "warmup", requestCount: "requests", priority: "priority"}
-	measureWords = [measures]string{ttft: "ttft", latency: "latency", instance: "instance"}
+	roleSettingKeys    = [numRoles]string{roleArrival: "time", roleInput: "input", roleOutput: "output"}
+	meaningSettingKeys = [numMeanings]string{colSession: "session", colModel: "model", colCacheRead: "cached", colCacheWrite: "cache_write", colReasoning: "reasoning",
+		colTotal: "total", colRequestID: "id", colParentID: "parent", colResponseCache: "cache_hit", colWarmUp: "warmup", colRequestCount: "requests", colPriority: "priority"}
+	measureSettingKeys = [numMeasures]string{measureTTFT: "ttft", measureLatency: "latency", measureInstance: "instance"}
 )
 
 // sameName reports whether a column has the name that the user gave, apart from case and punctuation.
-func sameName(name, given string) bool {
-	return given != "" && (name == given || table.Key(given) != "" && table.Key(name) == table.Key(given))
+func sameName(name, userName string) bool {
+	return userName != "" && (name == userName || table.Key(userName) != "" && table.Key(name) == table.Key(userName))
 }
 
-// names reports whether the user named a column.
-func (o *Options) names(column string) bool {
+// namesColumn reports whether the user named a column.
+func (o *Options) namesColumn(column string) bool {
 	return sameName(column, o.ClassColumn) ||
-		slices.ContainsFunc(o.Columns.things(), func(t thing) bool { return sameName(column, t.name) })
+		slices.ContainsFunc(o.Columns.settings(), func(s columnSetting) bool { return sameName(column, s.name) })
 }
 
-// lookUp returns the column that the user means by a name, or -1.
-func (c *columns) lookUp(given string) int {
-	if i := slices.Index(c.Names, given); i >= 0 && given != "" {
+// lookUpColumn returns the column that the user means by a name, or -1.
+func (c *columnSet) lookUpColumn(userName string) int {
+	if i := slices.Index(c.Names, userName); i >= 0 && userName != "" {
 		return i
 	}
-	if i := slices.IndexFunc(c.Names, func(name string) bool { return sameName(name, given) }); i >= 0 {
+	if i := slices.IndexFunc(c.Names, func(name string) bool { return sameName(name, userName) }); i >= 0 {
 		return i
 	}
 	return slices.IndexFunc(c.Names, func(name string) bool {
 		withoutUnit, _, _ := strings.Cut(name, " (")
-		return sameName(withoutUnit, given)
+		return sameName(withoutUnit, userName)
 	})
 }
 
-// findNamed finds the columns that the user named. One that a later row may bring is awaited.
-func (c *columns) findNamed() {
-	c.named = map[string]int{}
-	for _, t := range c.options.Columns.things() {
-		if t.name == "" {
+// findUserColumns finds the columns that the user named. One that a later row may bring is awaited.
+func (c *columnSet) findUserColumns() {
+	c.userColumns = map[string]int{}
+	for _, s := range c.options.Columns.settings() {
+		if s.name == "" {
 			continue
 		}
-		i := c.lookUp(t.name)
-		if i < 0 && t.name != NoColumn && c.mayBring(t.name) {
-			i = c.addColumn(t.name, awaited)
+		i := c.lookUpColumn(s.name)
+		if i < 0 && s.name != NoColumn && c.mayAppearLater(s.name) {
+			i = c.addColumn(s.name, notYetSeen)
 		}
-		c.named[t.word] = i
+		c.userColumns[s.key] = i
 	}
 }
 
-// choose returns the column that the user named for a thing, or else the candidates that are not
+// applyUserChoice returns the column that the user named for a thing, or else the candidates that are not
 // named for another.
-func (c *columns) choose(word string, candidates []int) []int {
-	i, named := c.named[word]
+func (c *columnSet) applyUserChoice(settingKey string, candidates []int) []int {
+	i, named := c.userColumns[settingKey]
 	switch {
 	case named && i < 0:
 		return nil
@@ -130,7 +130,7 @@ func (c *columns) choose(word string, candidates []int) []int {
 		return []int{i}
 	}
 	return slices.DeleteFunc(candidates, func(candidate int) bool {
-		for _, taken := range c.named {
+		for _, taken := range c.userColumns {
 			if taken == candidate {
 				return true
 			}
@@ -139,121 +139,121 @@ func (c *columns) choose(word string, candidates []int) []int {
 	})
 }
 
-func (c *columns) isNamed(word string) bool {
-	_, named := c.named[word]
+func (c *columnSet) isUserNamed(settingKey string) bool {
+	_, named := c.userColumns[settingKey]
 	return named
 }
 
-// checkNamed refuses the names that a file lacks. found reports whether an awaited one has turned up.
-func (f *fileLayout) checkNamed(found func(name string) bool) error {
-	var p setting.Problems
-	for _, t := range f.options.Columns.things() {
-		i, required := f.named[t.word], t.word == roleWords[input] || t.word == roleWords[output]
-		isAbsent := i < 0 && (t.name != NoColumn || required)
-		neverTurnedUp := i >= 0 && t.name != "" && f.origins[i] == awaited && !found(t.name)
+// validateUserColumns refuses the names that a file lacks. found reports whether an awaited one has turned up.
+func (f *fileLayout) validateUserColumns(hasAppeared func(name string) bool) error {
+	var problems setting.Problems
+	for _, s := range f.options.Columns.settings() {
+		i, required := f.userColumns[s.key], s.key == roleSettingKeys[roleInput] || s.key == roleSettingKeys[roleOutput]
+		isAbsent := i < 0 && (s.name != NoColumn || required)
+		neverTurnedUp := i >= 0 && s.name != "" && f.origins[i] == notYetSeen && !hasAppeared(s.name)
 		lacking := isAbsent || neverTurnedUp
 		if lacking {
-			p.Add(f.unknownColumn("column."+t.word, t.name))
+			problems.Add(f.unknownColumnError("column."+s.key, s.name))
 		}
 	}
-	return p.Err()
+	return problems.Err()
 }
 
-// unknownColumn refuses a setting that names a column which the file lacks.
-func (f *fileLayout) unknownColumn(field, name string) *setting.Error {
-	message := usererr.New("%s names the column %q, which %s does not have", usererr.This, name, f.header.File.Name()).
-		Remedy("Use one of its columns: %s", f.list())
+// unknownColumnError refuses a setting that names a column which the file lacks.
+func (f *fileLayout) unknownColumnError(field, name string) *setting.Error {
+	message := usererr.New("%s names the column %q, which %s does not have", usererr.This, name, f.headerPlace.File.Name()).
+		Remedy("Use one of its columns: %s", f.nameList())
 	return invalid.Setting(field, name, message)
 }
 
 // unitOfName returns the unit that ends the name of a column, as in elapsed_ms, or nil.
-func unitOfName(name string) *unit {
+func unitOfName(name string) *timeUnit {
 	if words := readerkit.Words(name); len(words) > 1 {
 		return unitNamed(words[len(words)-1])
 	}
 	return nil
 }
 
-// guesses match the words of names that may be those of a role, although the reader does not trust them.
-var guesses = [roles]*regexp.Regexp{
-	arrival: regexp.MustCompile(`time|date|stamp|start|arriv|\b(t|ts|at|when|sent|received|created|epoch|offset)\b`),
-	input:   regexp.MustCompile(`input|prompt|prefill|context|\b(in|it|inp|req|ctx|src)\b`),
-	output:  regexp.MustCompile(`output|completion|decode|generat|answer|\b(out|ot|res|resp|response|gen)\b`),
+// roleHintPatterns match the words of names that may be those of a role, although the reader does not trust them.
+var roleHintPatterns = [numRoles]*regexp.Regexp{
+	roleArrival: regexp.MustCompile(`time|date|stamp|start|arriv|\b(t|ts|at|when|sent|received|created|epoch|offset)\b`),
+	roleInput:   regexp.MustCompile(`input|prompt|prefill|context|\b(in|it|inp|req|ctx|src)\b`),
+	roleOutput:  regexp.MustCompile(`output|completion|decode|generat|answer|\b(out|ot|res|resp|response|gen)\b`),
 }
 
-// noGuess matches names that hold something else about the input or the output.
-var noGuess = regexp.MustCompile(`cost|price|cache|char|byte|latency|duration|ttft|\b(max|ms|id|time|status|code)\b`)
+// notTokensPattern matches names that hold something else about the input or the output.
+var notTokensPattern = regexp.MustCompile(`cost|price|cache|char|byte|latency|duration|ttft|\b(max|ms|id|time|status|code)\b`)
 
-// propose returns the flags that would name the roles that a file lacks. It guesses each from the names
+// suggestFlags returns the flags that would name the roles that a file lacks. It guesses each from the names
 // and the first values, and writes FIELD where it cannot.
-func (c *columns) propose(head []byte) string {
+func (c *columnSet) suggestFlags(head []byte) string {
 	values := c.firstValues(head)
 	var flags []string
-	for r := range roles {
-		if c.has(r) && c.origins[c.at(r)] != awaited {
+	for r := range numRoles {
+		if c.hasRole(r) && c.origins[c.roleColumn(r)] != notYetSeen {
 			continue
 		}
 		name := "FIELD"
-		if i := c.guess(r, values); i >= 0 {
+		if i := c.guessColumn(r, values); i >= 0 {
 			name = c.Names[i]
 			values[i] = ""
 		}
-		isOptional := r == arrival && name == "FIELD" && !(c.has(input) && c.has(output))
+		isOptional := r == roleArrival && name == "FIELD" && !(c.hasRole(roleInput) && c.hasRole(roleOutput))
 		if isOptional {
 			continue
 		}
-		flags = append(flags, flagFor(roleWords[r], name))
+		flags = append(flags, flagFor(roleSettingKeys[r], name))
 	}
 	return strings.Join(flags, " ")
 }
 
-// plainWord matches a name that a shell leaves alone.
-var plainWord = regexp.MustCompile(`^[\w.-]+$`)
+// shellSafePattern matches a name that a shell leaves alone.
+var shellSafePattern = regexp.MustCompile(`^[\w.-]+$`)
 
 // flagFor returns the flag that names a column, as it is typed.
-func flagFor(word, name string) string {
-	if !plainWord.MatchString(name) {
+func flagFor(settingKey, name string) string {
+	if !shellSafePattern.MatchString(name) {
 		name = "'" + strings.ReplaceAll(readerkit.Brief([]string{name}, ""), "'", `'\''`) + "'"
 	}
-	return "--column " + word + "=" + name
+	return "--column " + settingKey + "=" + name
 }
 
-// guess returns the likeliest column of a role, or -1. values holds a value of each column.
-func (c *columns) guess(r role, values []string) int {
-	best, most := -1, 0
+// guessColumn returns the likeliest column of a role, or -1. values holds a value of each column.
+func (c *columnSet) guessColumn(r columnRole, values []string) int {
+	best, bestScore := -1, 0
 	for i, name := range c.Names {
 		words := strings.Join(readerkit.Words(name), " ")
-		_, whole := c.Whole(values[i], i)
-		_, isNumber := c.syntax(i).Number(values[i])
+		_, isInteger := c.Whole(values[i], i)
+		_, isNumber := c.numberSyntax(i).Number(values[i])
 		_, isDate := table.Date(values[i], table.DayFirst)
 		score := 0
-		switch like := guesses[r].MatchString(words); {
-		case r == arrival && isDate:
+		switch nameFits := roleHintPatterns[r].MatchString(words); {
+		case r == roleArrival && isDate:
 			score = 2
-		case r == arrival && isNumber && like && !isMeasure(c.Keys[i]):
+		case r == roleArrival && isNumber && nameFits && !isMeasure(c.Keys[i]):
 			score = 1
-		case r != arrival && whole && like && !noGuess.MatchString(words):
+		case r != roleArrival && isInteger && nameFits && !notTokensPattern.MatchString(words):
 			score = 1 + strings.Count(words, "tok")
 		}
-		if score > most {
+		if score > bestScore {
 			best = i
-			most = score
+			bestScore = score
 		}
 	}
 	return best
 }
 
 // firstValues returns the first value of each column that has one.
-func (c *columns) firstValues(head []byte) []string {
-	values, rows := make([]string, len(c.Names)), 0
-	for cells := range c.rows(head, &splitter{all: true}) {
+func (c *columnSet) firstValues(head []byte) []string {
+	values, numRows := make([]string, len(c.Names)), 0
+	for cells := range c.headRows(head, &rowSplitter{fillsAllCells: true}) {
 		for i, cell := range cells {
-			if !slices.Contains(missing, cell) {
+			if !slices.Contains(nullSpellings, cell) {
 				values[i] = cmp.Or(values[i], cell)
 			}
 		}
-		rows++
-		if rows == maxJSONRows {
+		numRows++
+		if numRows == maxJSONRows {
 			break
 		}
 	}
@@ -268,14 +268,14 @@ func Found(head []byte) string {
 		return ""
 	}
 	remedy := "If this is a request log, name its columns timestamp, input_tokens and output_tokens."
-	if flags := c.propose(head); flags != "" {
+	if flags := c.suggestFlags(head); flags != "" {
 		remedy = "If this is a request log with token counts, say which column is which: " + flags
 	}
-	if slices.ContainsFunc(c.Names, meanColumn.MatchString) {
+	if slices.ContainsFunc(c.Names, meanColumnPattern.MatchString) {
 		remedy += "\nIf its rows sum up many requests, leave out the file, and give --input, --output and --rate."
 	}
 
-	remedy += "\n" + c.describe()
+	remedy += "\n" + c.describeColumns()
 	if !c.mayHaveTokenCounts(head) {
 		remedy += " If none holds token counts, add the columns input_tokens and output_tokens."
 	}
@@ -283,14 +283,14 @@ func Found(head []byte) string {
 }
 
 // mayHaveTokenCounts reports whether at least two columns begin with a whole number.
-func (c *columns) mayHaveTokenCounts(head []byte) bool {
-	numWhole := 0
+func (c *columnSet) mayHaveTokenCounts(head []byte) bool {
+	numIntegers := 0
 	for i, value := range c.firstValues(head) {
-		if _, isWhole := c.Whole(value, i); isWhole {
-			numWhole++
+		if _, isInteger := c.Whole(value, i); isInteger {
+			numIntegers++
 		}
 	}
-	return numWhole >= 2
+	return numIntegers >= 2
 }
 
 // Unknown returns the columns of a table whose arrival, input or output is not recognized, and the keys of [Columns]
@@ -300,9 +300,9 @@ func Unknown(head []byte) (names, lacking []string) {
 	if c == nil || !c.mayHaveTokenCounts(head) { // no choice would make it a request log
 		return nil, nil
 	}
-	for r := range roles {
-		if !c.has(r) || c.origins[c.at(r)] == awaited {
-			lacking = append(lacking, roleWords[r])
+	for r := range numRoles {
+		if !c.hasRole(r) || c.origins[c.roleColumn(r)] == notYetSeen {
+			lacking = append(lacking, roleSettingKeys[r])
 		}
 	}
 	for i, name := range c.Names {
@@ -313,5 +313,5 @@ func Unknown(head []byte) (names, lacking []string) {
 	return names, lacking
 }
 
-// meanColumn matches the name of a column that holds a mean.
-var meanColumn = regexp.MustCompile(`(?i)avg|average|mean`)
+// meanColumnPattern matches the name of a column that holds a mean.
+var meanColumnPattern = regexp.MustCompile(`(?i)avg|average|mean`)

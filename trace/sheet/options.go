@@ -36,37 +36,37 @@ type Options struct {
 	timesOnly bool // another reader takes the rows' hash_ids
 }
 
-// guesses reports whether gaps in the log are filled with their likeliest values.
-func (o *Options) guesses() bool { return !o.Plain && !o.Logged && !o.timesOnly }
+// fillsGaps reports whether gaps in the log are filled with their likeliest values.
+func (o *Options) fillsGaps() bool { return !o.Plain && !o.Logged && !o.timesOnly }
 
 // Idle returns a setting error for each block id option that is set: tables have no ids.
 func Idle(blockSize int, ids, cover string) error {
 	return readerkit.RefuseBlockOptions(blockSize, ids, cover, "a table has no block ids")
 }
 
-// check returns a setting error for each option that a file gives nothing to act on.
-func (o *Options) check(f *fileLayout) error {
-	var p setting.Problems
-	fileName := f.header.File.Name()
-	needColumn := func(isSet bool, field, value, column string, m meaning) {
-		if isSet && !f.says(m) {
+// validateFor returns a setting error for each option that a file gives nothing to act on.
+func (o *Options) validateFor(file *fileLayout) error {
+	var problems setting.Problems
+	fileName := file.headerPlace.File.Name()
+	needColumn := func(isSet bool, field, value, column string, m columnMeaning) {
+		if isSet && !file.hasMeaning(m) {
 			message := usererr.Needs(usererr.Words("%s %q", usererr.This, value), "a column "+column+", which "+fileName+" lacks").
-				Remedy("Name that column with %s, or remove %s.", flagFor(meaningWords[m], "FIELD"), usererr.This)
-			p.Add(invalid.Setting(field, value, message))
+				Remedy("Name that column with %s, or remove %s.", flagFor(meaningSettingKeys[m], "FIELD"), usererr.This)
+			problems.Add(invalid.Setting(field, value, message))
 		}
 	}
 
-	needColumn(o.Sharing == SharingLogged, "sharing", o.Sharing, "cached_tokens", cacheRead)
-	needColumn(o.Sharing == SharingSessions, "sharing", o.Sharing, "session_id", session)
-	needColumn(o.OnlyModel != "", "only_model", o.OnlyModel, "model", model)
-	if o.ClassColumn != "" && f.class < 0 {
-		p.Add(f.unknownColumn("class_column", o.ClassColumn))
+	needColumn(o.Sharing == SharingLogged, "sharing", o.Sharing, "cached_tokens", colCacheRead)
+	needColumn(o.Sharing == SharingSessions, "sharing", o.Sharing, "session_id", colSession)
+	needColumn(o.OnlyModel != "", "only_model", o.OnlyModel, "model", colModel)
+	if o.ClassColumn != "" && file.classColumn < 0 {
+		problems.Add(file.unknownColumnError("class_column", o.ClassColumn))
 	}
 
-	if o.TimeUnit != "" && (!f.has(arrival) || f.clock.date) {
+	if o.TimeUnit != "" && (!file.hasRole(roleArrival) || file.clock.isDate) {
 		message := usererr.New("%s applies only to times that are numbers, but %s has no such column", usererr.This, fileName).
 			Remedy("Remove it.")
-		p.Add(invalid.Setting("time_unit", o.TimeUnit, message))
+		problems.Add(invalid.Setting("time_unit", o.TimeUnit, message))
 	}
-	return p.Err()
+	return problems.Err()
 }

@@ -7,73 +7,73 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// overlap is what a row's total says of the parts that should add up to it. Not every client keeps
+// usageOverlap is what a row's total says of the parts that should add up to it. Not every client keeps
 // them apart: LiteLLM's callback for Langfuse leaves the tokens that were written to a cache in the
 // input, and its earlier versions also those that were read.
-type overlap uint8
+type usageOverlap uint8
 
 const (
-	noOverlap    overlap = iota
-	countedTwice         // the input or the output holds some of the other parts
-	totalTooLow          // they cannot hold the excess, so it is the total that lacks some parts
+	noOverlap    usageOverlap = iota
+	countedTwice              // the input or the output holds some of the other parts
+	totalTooLow               // they cannot hold the excess, so it is the total that lacks some parts
 )
 
 // dropOverlap takes out of a row's prompt and output what its total shows to be counted twice.
-func (r *reader) dropOverlap(f *fileLayout, w *row) {
-	if f.parts[input] == nil || !f.says(total) {
+func (r *rowReader) dropOverlap(file *fileLayout, row *logRow) {
+	if file.partColumns[roleInput] == nil || !file.hasMeaning(colTotal) {
 		return
 	}
-	number := func(column int) int64 {
-		n, _ := f.Whole(r.cells[column], column)
+	countIn := func(column int) int64 {
+		n, _ := file.Whole(r.cells[column], column)
 		return max(n, 0)
 	}
-	stated := number(f.means[total][0])
-	excess := int64(w.input) + int64(w.output) - stated
-	if stated == 0 || excess <= 0 {
+	loggedTotal := countIn(file.byMeaning[colTotal][0])
+	excess := int64(row.inputTokens) + int64(row.outputTokens) - loggedTotal
+	if loggedTotal == 0 || excess <= 0 {
 		return
 	}
-	in, out := number(f.at(input)), number(f.at(output))
-	inDetails, outDetails := int64(w.input)-in, int64(w.output)-out
+	in, out := countIn(file.roleColumn(roleInput)), countIn(file.roleColumn(roleOutput))
+	inDetails, outDetails := int64(row.inputTokens)-in, int64(row.outputTokens)-out
 	var fromOutput int64
 	if outDetails <= out && (excess == outDetails || excess == inDetails+outDetails) {
 		fromOutput = outDetails
 	}
 	fromInput := excess - fromOutput
-	if fromInput > min(in, inDetails) || r.format.lowTotals[w.model] {
-		w.overlap = totalTooLow
+	if fromInput > min(in, inDetails) || r.format.hasLowTotals[row.model] {
+		row.overlap = totalTooLow
 		return
 	}
-	w.overlap = countedTwice
-	w.input -= int32(fromInput)
-	w.output -= int32(fromOutput)
+	row.overlap = countedTwice
+	row.inputTokens -= int32(fromInput)
+	row.outputTokens -= int32(fromOutput)
 }
 
-// overlaps counts the rows whose parts exceed their total.
-type overlaps struct {
+// overlapCounts counts the rows whose parts exceed their total.
+type overlapCounts struct {
 	countedTwice, totalTooLow map[string]int // by model
 }
 
-func (o *overlaps) add(w *row) {
-	switch w.overlap {
+func (o *overlapCounts) add(row *logRow) {
+	switch row.overlap {
 	case countedTwice:
-		o.countedTwice[w.model]++
+		o.countedTwice[row.model]++
 	case totalTooLow:
-		o.totalTooLow[w.model]++
+		o.totalTooLow[row.model]++
 	}
 }
 
 // distrustTotals asks for another pass if a model's rows were corrected by totals that others disprove.
-func (f *format) distrustTotals(o *overlaps) {
-	for name := range o.totalTooLow {
-		if o.countedTwice[name] > 0 {
-			f.lowTotals[name] = true
-			f.repeated = nil // identities hold the counts
-			f.reread = true
+func (f *logFormat) distrustTotals(o *overlapCounts) {
+	for model := range o.totalTooLow {
+		if o.countedTwice[model] > 0 {
+			f.hasLowTotals[model] = true
+			f.firstRowByIdentity = nil // identities hold the counts
+			f.needsReread = true
 		}
 	}
 }
 
-func (o *overlaps) describe(report *trace.Report) {
+func (o *overlapCounts) addNotes(report *trace.Report) {
 	rows := func(byModel map[string]int) string {
 		sum := 0
 		for _, n := range byModel {
@@ -86,6 +86,6 @@ func (o *overlaps) describe(report *trace.Report) {
 	}
 	if len(o.totalTooLow) > 0 {
 		text := fmt.Sprintf("the parts of the usage add up to more than the total in %s: the parts are read ", rows(o.totalTooLow))
-		report.AddNote(trace.Note{Text: text + confirmParts.Text, Advice: confirmParts})
+		report.AddNote(trace.Note{Text: text + confirmPartsAdvice.Text, Advice: confirmPartsAdvice})
 	}
 }

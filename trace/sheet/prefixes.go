@@ -12,263 +12,263 @@ import (
 // blockSize is the tokens per block id of a rebuilt prompt: vLLM's default block.
 const blockSize = 16
 
-// maxRecent limits the contexts of a session that a later prompt can extend.
-const maxRecent = 32
+// maxRecentContexts limits the contexts of a session that a later prompt can extend.
+const maxRecentContexts = 32
 
-// context is the prompt and output of a call: the first blocks of an earlier context, and then
+// callContext is the prompt and output of a call: the first blocks of an earlier context, and then
 // tokens of its own. These all have one id, so a later prompt can include the output although that
 // starts inside a block.
-type context struct {
-	parent        *context
-	id            uint64
-	kept          int32 // blocks of the parent
-	input, length int32 // tokens of the prompt, and with the output
-	atMs          float64
+type callContext struct {
+	parent                   *callContext
+	id                       uint64
+	parentBlocks             int32 // blocks of the parent
+	inputTokens, totalTokens int32 // tokens of the prompt, and with the output
+	arrivalMs                float64
 }
 
 // blockIDs returns the ids of the context's prompt.
-func (c *context) blockIDs() []uint64 {
-	ids := make([]uint64, (int(c.input)+blockSize-1)/blockSize)
+func (c *callContext) blockIDs() []uint64 {
+	ids := make([]uint64, (int(c.inputTokens)+blockSize-1)/blockSize)
 	for end := len(ids); end > 0; c = c.parent {
-		for ; end > int(c.kept); end-- {
+		for ; end > int(c.parentBlocks); end-- {
 			ids[end-1] = c.id
 		}
 	}
 	return ids
 }
 
-// history holds the calls of a session so far.
-type history struct {
-	turns  int32
-	recent []*context // oldest first
+// sessionHistory holds the calls of a session so far.
+type sessionHistory struct {
+	numTurns int32
+	recent   []*callContext // oldest first
 }
 
-// latest returns the last of the contexts that fits, or nil.
-func latest(all []*context, fits func(*context) bool) *context {
-	for _, c := range slices.Backward(all) {
-		if fits(c) {
+// latestMatching returns the last of the contexts that fits, or nil.
+func latestMatching(contexts []*callContext, accept func(*callContext) bool) *callContext {
+	for _, c := range slices.Backward(contexts) {
+		if accept(c) {
 			return c
 		}
 	}
 	return nil
 }
 
-// rebuilder gives content to the calls of a log, in order of time.
-type rebuilder struct {
-	sharing
-	open   map[uint64]*history // by hashed session, until its last row
-	lastID uint64
-	// common is the source of hits that no session explains, such as those on a system prompt.
-	common *context
-	// longest holds the contexts that are longer than all later ones, oldest first.
-	longest []*context
-	tips    tips
+// promptBuilder gives content to the calls of a log, in order of time.
+type promptBuilder struct {
+	sharingRules
+	openSessions map[uint64]*sessionHistory // by hashed session, until its last row
+	lastID       uint64
+	// commonContext is the source of hits that no session explains, such as those on a system prompt.
+	commonContext *callContext
+	// longestContexts holds the contexts that are longer than all later ones, oldest first.
+	longestContexts []*callContext
+	tips            tipIndex
 
 	onlyCounts bool    // calls get no content
-	warmMs     float64 // from this time on, the log holds the recent calls
+	warmFromMs float64 // from this time on, the log holds the recent calls
 	hits       hitCounts
 }
 
 // hitCounts says what became of the logged hits.
 type hitCounts struct {
-	continued int   // calls whose session was inferred
-	lost      int64 // cached tokens that no row explains
+	numInferredTurns int   // calls whose session was inferred
+	lostTokens       int64 // cached tokens that no row explains
 	// Calls without a count of cached tokens extend their session, or else have no hit.
-	assumed, blank int
-	// The lost and the uncached tokens of the calls from [rebuilder].warmMs on.
-	lostWhenWarm, missedWhenWarm int64
-	early                        opening // the calls before that
-	underWay                     int     // sessions that began before the log
+	numAssumedHits, numAssumedMisses int
+	// The lost and the uncached tokens of the calls from [promptBuilder].warmFromMs on.
+	warmLostTokens, warmMissedTokens int64
+	earlyCalls                       earlyCalls // the calls before that
+	numOngoingSessions               int        // sessions that began before the log
 }
 
-func newRebuilder(s sharing) *rebuilder {
-	return &rebuilder{sharing: s, open: map[uint64]*history{}, common: &context{input: s.prefix, length: s.prefix}}
+func newPromptBuilder(s sharingRules) *promptBuilder {
+	return &promptBuilder{sharingRules: s, openSessions: map[uint64]*sessionHistory{}, commonContext: &callContext{inputTokens: s.sharedPrefixTokens, totalTokens: s.sharedPrefixTokens}}
 }
 
-// call sets the turn and the content of n. It takes the logged cached tokens from n.Keep.
-func (r *rebuilder) call(n *trace.Node, atMs float64) {
-	h, cached := r.enter(n), n.Keep
-	n.Keep = 0
-	if !r.hasContent() {
+// fillCall sets the turn and the content of node. It takes the logged cached tokens from node.Keep.
+func (b *promptBuilder) fillCall(node *trace.Node, arrivalMs float64) {
+	history, cached := b.enterSession(node), node.Keep
+	node.Keep = 0
+	if !b.hasContent() {
 		return
 	}
-	from, keep := r.common, min(r.prefix, n.InputTokens)
-	lacksSession := n.Session == "" || h == nil && r.madeUpSessions
-	infers := r.limitsHits && r.infers && lacksSession
-	source := r.source
+	parent, keepTokens := b.commonContext, min(b.sharedPrefixTokens, node.InputTokens)
+	lacksSession := node.Session == "" || history == nil && b.madeUpSessions
+	infersSession := b.limitsHits && b.infersSessions && lacksSession
+	source := b.sharingSource
 	if cached < 0 {
 		cached = 0
-		if n.Turn > 0 && r.reported.isUnreported(n.Session) {
+		if node.Turn > 0 && b.reportedHits.isUnreported(node.Session) {
 			source = SharingSessions
-			r.hits.assumed++
+			b.hits.numAssumedHits++
 		} else {
-			r.hits.blank++
+			b.hits.numAssumedMisses++
 		}
 	}
 	switch source {
 	case SharingLogged:
 		cached -= cached % blockSize
-		own := h.source(cached)
-		if infers {
-			own = r.infer(n, cached, atMs)
+		sessionContext := history.hitSource(cached)
+		if infersSession {
+			sessionContext = b.inferSession(node, cached, arrivalMs)
 		}
-		from, keep = r.hit(h, own, cached)
-		r.count(n.InputTokens, cached, keep, atMs)
+		parent, keepTokens = b.resolveHit(history, sessionContext, cached)
+		b.countLostTokens(node.InputTokens, cached, keepTokens, arrivalMs)
 	case SharingSessions:
-		c, tokens := h.extended(n.InputTokens)
-		if tokens > keep {
-			from, keep = c, tokens
+		c, tokens := history.contextToExtend(node.InputTokens)
+		if tokens > keepTokens {
+			parent, keepTokens = c, tokens
 		}
 	}
-	if r.onlyCounts && atMs < r.warmMs {
-		r.noteEarly(n, from, keep, cached, atMs)
+	if b.onlyCounts && arrivalMs < b.warmFromMs {
+		b.addEarlyCall(node, parent, keepTokens, cached, arrivalMs)
 	}
-	r.opening.mark(n, int(r.lastID))
-	r.lastID++
-	c := &context{
-		atMs: atMs, parent: from, id: r.lastID, kept: keep / blockSize, input: n.InputTokens,
-		length: max(n.InputTokens, n.InputTokens+n.OutputTokens),
+	b.earlyCalls.attachHistory(node, int(b.lastID))
+	b.lastID++
+	context := &callContext{
+		arrivalMs: arrivalMs, parent: parent, id: b.lastID, parentBlocks: keepTokens / blockSize, inputTokens: node.InputTokens,
+		totalTokens: max(node.InputTokens, node.InputTokens+node.OutputTokens),
 	}
-	for c.parent != nil && c.parent.kept >= c.kept { // it adds nothing to the kept blocks
-		c.parent = c.parent.parent
+	for context.parent != nil && context.parent.parentBlocks >= context.parentBlocks { // it adds nothing to the kept blocks
+		context.parent = context.parent.parent
 	}
-	if !r.onlyCounts {
-		n.Input = token.Blocks(c.blockIDs(), blockSize, int(n.InputTokens), 0)
-		n.Output = trace.BlockOutput(c.id, int(n.OutputTokens), 0)
+	if !b.onlyCounts {
+		node.Input = token.Blocks(context.blockIDs(), blockSize, int(node.InputTokens), 0)
+		node.Output = trace.BlockOutput(context.id, int(node.OutputTokens), 0)
 	}
-	if infers {
-		r.tips.add(&tip{context: c, session: strings.Clone(n.Session), turn: n.Turn, timeMs: atMs})
+	if infersSession {
+		b.tips.add(&sessionTip{callContext: context, session: strings.Clone(node.Session), turn: node.Turn, timeMs: arrivalMs})
 	}
-	if h != nil {
-		h.recent = append(h.recent[max(0, len(h.recent)+1-maxRecent):], c)
+	if history != nil {
+		history.recent = append(history.recent[max(0, len(history.recent)+1-maxRecentContexts):], context)
 	}
-	for len(r.longest) > 0 && r.longest[len(r.longest)-1].length <= c.length {
-		r.longest = r.longest[:len(r.longest)-1]
+	for len(b.longestContexts) > 0 && b.longestContexts[len(b.longestContexts)-1].totalTokens <= context.totalTokens {
+		b.longestContexts = b.longestContexts[:len(b.longestContexts)-1]
 	}
-	r.longest = append(r.longest, c)
+	b.longestContexts = append(b.longestContexts, context)
 }
 
-// noteEarly adds a call to the log's opening. It keeps some tokens of a context, and had others cached in the log.
-func (r *rebuilder) noteEarly(n *trace.Node, from *context, keep, cached int32, atMs float64) {
-	c := earlyCall{atMs: atMs - (r.warmMs - recentMs), input: n.InputTokens}
-	c.History = trace.History{Tokens: keep, Common: max(r.prefix, r.systemPrompt), BeforeLog: n.Turn == 0, AgeMs: atMs - from.atMs}
+// addEarlyCall adds a call to the log's opening. It keeps some tokens of a context, and had others cached in the log.
+func (b *promptBuilder) addEarlyCall(n *trace.Node, parent *callContext, keepTokens, cached int32, arrivalMs float64) {
+	c := earlyCall{offsetMs: arrivalMs - (b.warmFromMs - hitWindowMs), inputTokens: n.InputTokens}
+	c.History = trace.History{Tokens: keepTokens, Common: max(b.sharedPrefixTokens, b.systemPromptTokens), BeforeLog: n.Turn == 0, AgeMs: arrivalMs - parent.arrivalMs}
 	if c.BeforeLog {
-		c.AgeMs = c.atMs
+		c.AgeMs = c.offsetMs
 	}
-	if c.BeforeLog && r.limitsHits {
+	if c.BeforeLog && b.limitsHits {
 		c.Tokens = cached
 	}
-	r.hits.early = append(r.hits.early, c)
+	b.hits.earlyCalls = append(b.hits.earlyCalls, c)
 }
 
-// enter numbers a call in its session and returns the session's history, or nil if it is alone.
-func (r *rebuilder) enter(n *trace.Node) *history {
+// enterSession numbers a call in its session and returns the session's history, or nil if it is alone.
+func (b *promptBuilder) enterSession(n *trace.Node) *sessionHistory {
 	if n.Session == "" {
 		return nil
 	}
 	key := token.Identity(n.Session)
-	if r.turns[key] == 0 {
+	if b.turnsBySession[key] == 0 {
 		return nil
 	}
-	h := r.open[key]
+	h := b.openSessions[key]
 	if h == nil {
-		h = &history{}
-		r.open[key] = h
+		h = &sessionHistory{}
+		b.openSessions[key] = h
 	}
-	n.Turn = h.turns
-	h.turns++
-	if h.turns == r.turns[key] {
-		delete(r.open, key)
+	n.Turn = h.numTurns
+	h.numTurns++
+	if h.numTurns == b.turnsBySession[key] {
+		delete(b.openSessions, key)
 	}
 	return h
 }
 
-// infer puts a call into the session of the call that its hit continues, and returns that call. If there is none,
+// inferSession puts a call into the session of the call that its hit continues, and returns that call. If there is none,
 // it starts a session, and returns nil.
-func (r *rebuilder) infer(n *trace.Node, cached int32, atMs float64) *context {
+func (b *promptBuilder) inferSession(n *trace.Node, cached int32, arrivalMs float64) *callContext {
 	n.Session = cmp.Or(n.Session, n.ID)
-	if cached <= r.systemPrompt {
+	if cached <= b.systemPromptTokens {
 		return nil
 	}
-	t := r.tips.take(cached, r.cacheStep, atMs, r.oldest)
+	t := b.tips.take(cached, b.cacheStep, arrivalMs, b.prefersOldest)
 	if t == nil {
 		return nil
 	}
 	n.Session = t.session
 	n.Turn = t.turn + 1
-	r.hits.continued++
-	return t.context
+	b.hits.numInferredTurns++
+	return t.callContext
 }
 
-// count notes how many of a call's cached tokens it has kept.
-func (r *rebuilder) count(input, cached, kept int32, atMs float64) {
-	if !r.limitsHits {
+// countLostTokens notes how many of a call's cached tokens it has kept.
+func (b *promptBuilder) countLostTokens(input, cached, keepTokens int32, arrivalMs float64) {
+	if !b.limitsHits {
 		return
 	}
-	lost := int64(max(0, cached-max(kept, r.systemPrompt)))
-	r.hits.lost += lost
-	if atMs >= r.warmMs {
-		r.hits.lostWhenWarm += lost
-		r.hits.missedWhenWarm += int64(input - cached)
+	lost := int64(max(0, cached-max(keepTokens, b.systemPromptTokens)))
+	b.hits.lostTokens += lost
+	if arrivalMs >= b.warmFromMs {
+		b.hits.warmLostTokens += lost
+		b.hits.warmMissedTokens += int64(input - cached)
 	}
 }
 
-// hit returns the context that a logged hit came from, and how many of the cached tokens it has. own is the
+// resolveHit returns the context that a logged hit came from, and how many of the cached tokens it has. own is the
 // context of the call's session that explains the hit, or nil.
-func (r *rebuilder) hit(h *history, own *context, cached int32) (*context, int32) {
-	if own == nil && r.limitsHits && h != nil { // the rows between are missing
-		own = latest(h.recent, func(c *context) bool { return c.length > r.systemPrompt })
+func (b *promptBuilder) resolveHit(h *sessionHistory, sessionContext *callContext, cached int32) (*callContext, int32) {
+	if sessionContext == nil && b.limitsHits && h != nil { // the rows between are missing
+		sessionContext = latestMatching(h.recent, func(c *callContext) bool { return c.totalTokens > b.systemPromptTokens })
 	}
-	if own != nil {
-		return own, min(cached, own.length)
+	if sessionContext != nil {
+		return sessionContext, min(cached, sessionContext.totalTokens)
 	}
-	if r.limitsHits {
-		cached = min(cached, r.systemPrompt)
+	if b.limitsHits {
+		cached = min(cached, b.systemPromptTokens)
 	}
-	holds := func(c *context) bool { return c.length >= cached }
-	if !holds(r.common) && len(r.longest) > 0 {
-		r.common = latest(r.longest, holds)
-		if r.common == nil { // the hit is on a prompt from before the log
-			r.common = r.longest[0]
+	isLongEnough := func(c *callContext) bool { return c.totalTokens >= cached }
+	if !isLongEnough(b.commonContext) && len(b.longestContexts) > 0 {
+		b.commonContext = latestMatching(b.longestContexts, isLongEnough)
+		if b.commonContext == nil { // the hit is on a prompt from before the log
+			b.commonContext = b.longestContexts[0]
 		}
 	}
-	return r.common, min(cached, r.common.length)
+	return b.commonContext, min(cached, b.commonContext.totalTokens)
 }
 
-// cacheStep is the coarsest step in which caches commonly report hits: OpenAI's 128 tokens.
-const cacheStep = 128
+// coarseCacheStep is the coarsest step in which caches commonly report hits: OpenAI's 128 tokens.
+const coarseCacheStep = 128
 
-// source returns the context of the session that best explains a hit, or nil. A hit that ends
+// hitSource returns the context of the session that best explains a hit, or nil. A hit that ends
 // where a prompt or its output did continues that call, which tells interleaved sub-agents apart.
 // Otherwise it is the latest that is long enough, or the last if rows seem to be missing.
-func (h *history) source(cached int32) *context {
+func (h *sessionHistory) hitSource(cached int32) *callContext {
 	if h == nil {
 		return nil
 	}
-	for _, fits := range []func(*context) bool{
-		func(c *context) bool { return c.length >= cached && c.input-cacheStep <= cached },
-		func(c *context) bool { return c.length >= cached },
-		func(c *context) bool { return c.length >= cached/2 },
+	for _, accept := range []func(*callContext) bool{
+		func(c *callContext) bool { return c.totalTokens >= cached && c.inputTokens-coarseCacheStep <= cached },
+		func(c *callContext) bool { return c.totalTokens >= cached },
+		func(c *callContext) bool { return c.totalTokens >= cached/2 },
 	} {
-		if c := latest(h.recent, fits); c != nil {
+		if c := latestMatching(h.recent, accept); c != nil {
 			return c
 		}
 	}
 	return nil
 }
 
-// extended returns the latest context with a shorter prompt, and the tokens of it that a prompt of
+// contextToExtend returns the latest context with a shorter prompt, and the tokens of it that a prompt of
 // this length repeats: the output too if there is room for it.
-func (h *history) extended(input int32) (*context, int32) {
+func (h *sessionHistory) contextToExtend(input int32) (*callContext, int32) {
 	if h == nil {
 		return nil, 0
 	}
-	switch c := latest(h.recent, func(c *context) bool { return c.input < input }); {
+	switch c := latestMatching(h.recent, func(c *callContext) bool { return c.inputTokens < input }); {
 	case c == nil:
 		return nil, 0
-	case c.length <= input:
-		return c, c.length
+	case c.totalTokens <= input:
+		return c, c.totalTokens
 	default:
-		return c, c.input
+		return c, c.inputTokens
 	}
 }

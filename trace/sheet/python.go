@@ -5,21 +5,21 @@ import (
 	"regexp"
 )
 
-// pythonWord matches a name such as None, or the start of a call such as datetime.datetime(2026, 3, 1).
-var pythonWord = regexp.MustCompile(`^[A-Za-z_][\w.]*\(?`)
+// pythonNamePattern matches a name such as None, or the start of a call such as datetime.datetime(2026, 3, 1).
+var pythonNamePattern = regexp.MustCompile(`^[A-Za-z_][\w.]*\(?`)
 
 // fromPython turns the repr of a dict into JSON. pandas writes a column of dicts so, and ClickHouse
 // a map. Objects of other classes become null. Text that is no such repr stays invalid.
 func fromPython(text []byte) (json []byte) {
-	for at := 0; at < len(text); {
-		c := text[at]
-		inNumber := at > 0 && text[at-1]-'0' <= 9
+	for pos := 0; pos < len(text); {
+		c := text[pos]
+		inNumber := pos > 0 && text[pos-1]-'0' <= 9
 		switch {
 		case c == '\'' || c == '"':
-			json, at = appendPythonString(json, text, at)
+			json, pos = appendPythonString(json, text, pos)
 		case c|0x20-'a' < 26 && !inNumber:
-			word := pythonWord.Find(text[at:])
-			at += len(word)
+			word := pythonNamePattern.Find(text[pos:])
+			pos += len(word)
 			switch string(bytes.ToLower(word)) {
 			case "true", "false":
 				json = append(json, bytes.ToLower(word)...)
@@ -30,55 +30,55 @@ func fromPython(text []byte) (json []byte) {
 					return append(json, '?')
 				}
 				json = append(json, "null"...)
-				at = endOfCall(text, at)
+				pos = endOfCall(text, pos)
 			}
 		default:
 			json = append(json, c)
-			at++
+			pos++
 		}
 	}
 	return json
 }
 
 // appendPythonString appends the string that starts at a quote, and returns where it ends.
-func appendPythonString(json, text []byte, at int) ([]byte, int) {
-	quote := text[at]
+func appendPythonString(json, text []byte, pos int) ([]byte, int) {
+	quote := text[pos]
 	json = append(json, '"')
-	for at++; at < len(text); at++ {
-		switch c := text[at]; {
+	for pos++; pos < len(text); pos++ {
+		switch c := text[pos]; {
 		case c == quote:
-			return append(json, '"'), at + 1
+			return append(json, '"'), pos + 1
 		case c == '"':
 			json = append(json, `\"`...)
-		case c != '\\' || at+1 == len(text):
+		case c != '\\' || pos+1 == len(text):
 			json = append(json, max(c, ' '))
-		case text[at+1] == 'x':
+		case text[pos+1] == 'x':
 			json = append(json, `\u00`...)
-			at++
-		case text[at+1] == '\'' || text[at+1] == 'U': // JSON lacks these escapes
-			json = append(json, text[at+1])
-			at++
+			pos++
+		case text[pos+1] == '\'' || text[pos+1] == 'U': // JSON lacks these escapes
+			json = append(json, text[pos+1])
+			pos++
 		default:
-			json = append(json, c, text[at+1])
-			at++
+			json = append(json, c, text[pos+1])
+			pos++
 		}
 	}
-	return json, at
+	return json, pos
 }
 
 // endOfCall returns the position after the bracket that closes the arguments at at.
-func endOfCall(text []byte, at int) int {
-	for open := 1; open > 0 && at < len(text); {
-		switch text[at] {
+func endOfCall(text []byte, pos int) int {
+	for depth := 1; depth > 0 && pos < len(text); {
+		switch text[pos] {
 		case '\'', '"':
-			_, at = appendPythonString(nil, text, at)
+			_, pos = appendPythonString(nil, text, pos)
 			continue
 		case '(':
-			open++
+			depth++
 		case ')':
-			open--
+			depth--
 		}
-		at++
+		pos++
 	}
-	return at
+	return pos
 }

@@ -17,330 +17,330 @@ import (
 	"github.com/reprise-sim/reprise/trace/internal/readerkit"
 )
 
-// row is a request.
-type row struct {
-	at            trace.Place
-	id            string        // "" if the request is named after its line
-	timeMs        float64       // NaN if there is none
-	date          time.Duration // after the format's first date
-	input, output int32
-	labelled      bool // its first cell says "Total" or the like
-	unsized       bool // it was served, but lacks a count
+// logRow is a request.
+type logRow struct {
+	place                     trace.Place
+	id                        string        // "" if the request is named after its line
+	timeMs                    float64       // NaN if there is none
+	dateOffset                time.Duration // after the format's first date
+	inputTokens, outputTokens int32
+	hasTotalLabel             bool // its first cell says "Total" or the like
+	lacksCounts               bool // it was served, but lacks a count
 
 	session, model string
 	class          string
 	priority       int32
 	hasPriority    bool
-	cached         int32  // -1 if unknown
-	identity       uint64 // hash of its request id, time and counts; 0 without an id
-	request        uint64 // the same without the time
-	ownID          uint64 // hash of its request id alone
+	cachedTokens   int32  // -1 if unknown
+	identityHash   uint64 // hash of its request id, time and counts; 0 without an id
+	requestHash    uint64 // the same without the time
+	idHash         uint64 // hash of its request id alone
 	result         servingResult
 	traceID        uint64      // hashed; 0 without one
-	runs           []usage.Run // the calls of a response that has several
-	evidence       usage.Evidence
-	overlap        overlap
-	images         images
+	modelRuns      []usage.Run // the calls of a response that has several
+	cacheEvidence  usage.Evidence
+	overlap        usageOverlap
+	images         rowImages
 	// Cached and reasoning tokens were added to the counts, since the provider counts them apart.
-	// With fromTotal, only the row's total showed that.
-	moreInput, moreOutput, fromTotal bool
+	// With reasoningFromTotal, only the row's total showed that.
+	addedCached, addedReasoning, reasoningFromTotal bool
 }
 
-// reader reads the rows of one pass.
-type reader struct {
-	format *format
-	splitter
-	borrowing
-	name   []byte
-	sums   map[*trace.Input]*sums
-	ids    map[uint64]bool // hashes of the request ids, during validation
-	census census
+// rowReader reads the rows of one pass.
+type rowReader struct {
+	format *logFormat
+	rowSplitter
+	borrowState
+	idBuf      []byte
+	sumsByFile map[*trace.Input]*fileSums
+	seenIDs    map[uint64]bool // hashes of the request ids, during validation
+	stats      logStats
 	// isFirstPass is set for the reader that validates. Rows out of order are then read twice more.
 	isFirstPass bool
 
-	earliest, latest time.Duration // dates of the rows built so far
+	earliestDate, latestDate time.Duration // dates of the rows built so far
 
-	input *trace.Input // input of the last row; saves two map lookups per row
-	file  *fileLayout
-	total *sums
+	currentInput *trace.Input // input of the last row; saves two map lookups per row
+	file         *fileLayout
+	currentSums  *fileSums
 }
 
-// sums finds a row of totals in one file.
-type sums struct {
-	rows, labelled int
-	input, output  int64
-	largest        row
+// fileSums finds a row of totals in one file.
+type fileSums struct {
+	numRows, numTotalLabels   int
+	inputTokens, outputTokens int64
+	largestRow                logRow
 }
 
-// missing lists the spellings of a null value.
-var missing = []string{"", "null", "NULL", "None", "NaN", "nan", "NA", "N/A", "n/a", `\N`, "-"}
+// nullSpellings lists the spellings of a null value.
+var nullSpellings = []string{"", "null", "NULL", "None", "NaN", "nan", "NA", "N/A", "n/a", `\N`, "-"}
 
 // isMissing reports whether a cell is null. Most start with a digit.
 func isMissing(cell string) bool {
-	return (cell == "" || cell[0]-'0' > 9) && slices.Contains(missing, cell)
+	return (cell == "" || cell[0]-'0' > 9) && slices.Contains(nullSpellings, cell)
 }
 
-// noClass lists those of them that cannot be the name of a region or a tier.
-var noClass = []string{"", "null", "NULL", `\N`}
+// nullClassSpellings lists those of them that cannot be the name of a region or a tier.
+var nullClassSpellings = []string{"", "null", "NULL", `\N`}
 
-// enter switches to the given file.
-func (r *reader) enter(in *trace.Input) {
-	if in == r.input {
+// switchFile switches to the given file.
+func (r *rowReader) switchFile(in *trace.Input) {
+	if in == r.currentInput {
 		return
 	}
-	if r.sums[in] == nil {
-		r.sums[in] = &sums{}
+	if r.sumsByFile[in] == nil {
+		r.sumsByFile[in] = &fileSums{}
 	}
-	r.input = in
+	r.currentInput = in
 	r.file = r.format.files[in]
-	r.total = r.sums[in]
+	r.currentSums = r.sumsByFile[in]
 }
 
 // Parse reads one row.
-func (r *reader) Parse(line []byte, at trace.Place, w *row, slab *trace.Slab) error {
-	r.enter(at.File)
-	f := r.file
-	if f == nil || at.Line <= f.above {
+func (r *rowReader) Parse(line []byte, place trace.Place, row *logRow, slab *trace.Slab) error {
+	r.switchFile(place.File)
+	file := r.file
+	if file == nil || place.Line <= file.lastHeaderLine {
 		return trace.ErrNoRow
 	}
-	if at.Line == f.tornLine {
-		return trace.LeaveOut(tornLine)
+	if place.Line == file.tornLine {
+		return trace.LeaveOut(reasonTornLine)
 	}
-	r.line = at.Line
-	cells, bad := f.split(line, &r.splitter)
-	if bad != nil {
-		r.noteEnd(f.isTorn(line))
-		return at.Fault("", bad.Found, bad.Want).Worded(bad.Message)
+	r.line = place.Line
+	cells, mismatch := file.splitRow(line, &r.rowSplitter)
+	if mismatch != nil {
+		r.trackTornLine(file.isTorn(line))
+		return place.Fault("", mismatch.Found, mismatch.Want).Worded(mismatch.Message)
 	}
 	if len(cells) == 0 {
 		return trace.ErrNoRow
 	}
-	w.at = at
-	w.timeMs = trace.Untimed()
-	w.labelled = table.IsTotal(f.written(cells))
-	if r.format.keepIDs && f.id >= 0 && !table.Shortened(cells[f.id]) {
-		w.id = trace.CurrentID(nameIn(cells[f.id], slab))
+	row.place = place
+	row.timeMs = trace.Untimed()
+	row.hasTotalLabel = table.IsTotal(file.cellsInRow(cells))
+	if r.format.keepIDs && file.resultIDColumn >= 0 && !table.Shortened(cells[file.resultIDColumn]) {
+		row.id = trace.CurrentID(cellAsName(cells[file.resultIDColumn], slab))
 	}
-	if f.says(model) {
-		w.model = nameIn(f.textOf(model, cells), slab)
+	if file.hasMeaning(colModel) {
+		row.model = cellAsName(file.cellFor(colModel, cells), slab)
 	}
-	if f.class >= 0 && !slices.Contains(noClass, cells[f.class]) {
-		w.class = nameIn(cells[f.class], slab)
+	if file.classColumn >= 0 && !slices.Contains(nullClassSpellings, cells[file.classColumn]) {
+		row.class = cellAsName(cells[file.classColumn], slab)
 	}
-	timeErr := r.time(f, w)
-	r.noteEnd(timeErr != nil && f.endsInTornDate(cells))
-	if w.labelled && (timeErr != nil || r.format.totals[at]) {
-		return trace.LeaveOut(rowOfTotals)
+	timeErr := r.readArrival(file, row)
+	r.trackTornLine(timeErr != nil && file.endsInTornDate(cells))
+	if row.hasTotalLabel && (timeErr != nil || r.format.totalsRows[place]) {
+		return trace.LeaveOut(reasonRowOfTotals)
 	}
-	if timeErr != nil && f.isCallKind(cells) {
+	if timeErr != nil && file.isCallKind(cells) {
 		return timeErr
 	}
-	if err := r.call(f, w, line); err != nil {
+	if err := r.readCall(file, row, line); err != nil {
 		return err
 	}
 	if timeErr != nil { // --rows plain keeps rows of any kind
 		return timeErr
 	}
-	if r.explore {
-		f.watch(cells)
-		r.watchCacheStatus(f)
+	if r.discoversFields {
+		file.inspectUnreadCells(cells)
+		r.noteUnknownCacheStatus(file)
 	}
-	r.measure(f, w, slab)
-	return r.identify(f, w, slab)
+	r.readServingResult(file, row, slab)
+	return r.readIdentity(file, row, slab)
 }
 
-// rowOfTotals is the reason for leaving out the last row of a spreadsheet.
-const rowOfTotals = "a row of totals"
+// reasonRowOfTotals is the reason for leaving out the last row of a spreadsheet.
+const reasonRowOfTotals = "a row of totals"
 
-// nameIn returns a cell as the name of something.
-func nameIn(cell string, slab *trace.Slab) string {
+// cellAsName returns a cell as the name of something.
+func cellAsName(cell string, slab *trace.Slab) string {
 	return table.UnescapeFormula(slab.Text(textfile.UTF8([]byte(cell))))
 }
 
-// call reads a row's counts, and leaves it out if they are not those of a call.
-func (r *reader) call(f *fileLayout, w *row, line []byte) error {
-	hasCounts, err := r.lengths(f, w)
+// readCall reads a row's counts, and leaves it out if they are not those of a call.
+func (r *rowReader) readCall(file *fileLayout, row *logRow, line []byte) error {
+	hasCounts, err := r.readCounts(file, row)
 	if err != nil {
 		return err
 	}
-	if f.says(parentID) || f.says(kind) {
-		if err := r.isSpanCall(f, w); err != nil {
+	if file.hasMeaning(colParentID) || file.hasMeaning(colSpanKind) {
+		if err := r.checkSpanIsCall(file, row); err != nil {
 			return err
 		}
 	}
-	unanswered := !hasCounts || w.output == 0
-	if unanswered && f.measuring != nil && f.measuring.finish(r.cells) != "" {
-		return r.leaveOutFailure(f, w)
+	unanswered := !hasCounts || row.outputTokens == 0
+	if unanswered && file.measures != nil && file.measures.finishReason(r.cells) != "" {
+		return r.leaveOutFailure(file, row)
 	}
-	if hasCounts && f.says(runs) {
-		r.readRuns(f, w)
+	if hasCounts && file.hasMeaning(colModelRuns) {
+		r.readRuns(file, row)
 	}
-	w.unsized = (w.input == 0 || w.output == 0) && r.isUnsized(f, w, line)
-	if !hasCounts && !w.unsized {
+	row.lacksCounts = (row.inputTokens == 0 || row.outputTokens == 0) && r.wasServedWithoutCounts(file, row, line)
+	if !hasCounts && !row.lacksCounts {
 		return trace.LeaveOut("no token counts")
 	}
-	if f.says(imageCount) || f.says(imageTokens) {
-		r.readImages(f, w)
+	if file.hasMeaning(colImageCount) || file.hasMeaning(colImageTokens) {
+		r.readImages(file, row)
 	}
-	return r.checkLengths(f, w)
+	return r.checkLengths(file, row)
 }
 
-// identify reads a row's session and ids, and leaves it out if it is no request.
-func (r *reader) identify(f *fileLayout, w *row, slab *trace.Slab) error {
-	if f.says(session) {
-		w.session = nameIn(f.textOf(session, r.cells), slab)
-		if table.Shortened(w.session) {
-			return w.at.Fault(f.nameOf(session), quote(w.session), table.WantDigits).Worded(table.RoundedNumber(w.session))
+// readIdentity reads a row's session and ids, and leaves it out if it is no request.
+func (r *rowReader) readIdentity(file *fileLayout, row *logRow, slab *trace.Slab) error {
+	if file.hasMeaning(colSession) {
+		row.session = cellAsName(file.cellFor(colSession, r.cells), slab)
+		if table.Shortened(row.session) {
+			return row.place.Fault(file.meaningColumnName(colSession), quoteCell(row.session), table.WantDigits).Worded(table.RoundedNumber(row.session))
 		}
 	}
-	if id := f.textOf(traceID, r.cells); id != "" && f.exporter == general && !f.isNamed(meaningWords[session]) {
-		w.traceID = token.Identity(id)
+	if id := file.cellFor(colTraceID, r.cells); id != "" && file.exporter == genericExporter && !file.isUserNamed(meaningSettingKeys[colSession]) {
+		row.traceID = token.Identity(id)
 	}
-	if f.says(priority) {
-		if err := r.readPriority(f, w); err != nil {
+	if file.hasMeaning(colPriority) {
+		if err := r.readPriority(file, row); err != nil {
 			return err
 		}
 	}
-	if err := r.isRequest(f, w); err != nil {
+	if err := r.checkIsRequest(file, row); err != nil {
 		return err
 	}
-	if id := f.textOf(requestID, r.cells); id != "" {
-		w.ownID = token.Identity(id)
-		w.request = uint64(token.Chain(token.Key(w.ownID), uint64(w.input)<<32|uint64(w.output)))
-		w.identity = uint64(token.Chain(token.Key(w.request), token.Identity(f.timeText(r.cells))))
+	if id := file.cellFor(colRequestID, r.cells); id != "" {
+		row.idHash = token.Identity(id)
+		row.requestHash = uint64(token.Chain(token.Key(row.idHash), uint64(row.inputTokens)<<32|uint64(row.outputTokens)))
+		row.identityHash = uint64(token.Chain(token.Key(row.requestHash), token.Identity(file.timeText(r.cells))))
 	}
-	if r.format.copies[w.at] {
+	if r.format.crossFileCopies[row.place] {
 		return trace.LeaveOut(trace.Duplicate)
 	}
-	return cmp.Or(r.format.isEcho(w), r.format.isFirst(w))
+	return cmp.Or(r.format.filterUncountedDuplicate(row), r.format.filterDuplicate(row))
 }
 
-// time reads a row's arrival.
-func (r *reader) time(f *fileLayout, w *row) error {
-	if !f.has(arrival) {
+// readArrival reads a row's arrival.
+func (r *rowReader) readArrival(file *fileLayout, row *logRow) error {
+	if !file.hasRole(roleArrival) {
 		return nil
 	}
-	text := f.timeText(r.cells)
+	text := file.timeText(r.cells)
 	if table.Shortened(text) {
-		return w.at.Fault(f.name(arrival), quote(text), table.WantDigits).Worded(table.RoundedNumber(text))
+		return row.place.Fault(file.roleColumnName(roleArrival), quoteCell(text), table.WantDigits).Worded(table.RoundedNumber(text))
 	}
-	ms, k, ok := f.number(text)
+	ms, clock, ok := file.parseNumericTime(text)
 	if !ok {
-		t, ok := table.Date(text, r.format.order)
+		t, ok := table.Date(text, r.format.dateOrder)
 		if !ok {
-			return w.at.Fault(f.name(arrival), quote(text), wantTime)
+			return row.place.Fault(file.roleColumnName(roleArrival), quoteCell(text), wantTime)
 		}
-		w.date = t.Sub(r.format.firstDate)
-		ms, k = float64(w.date-r.format.origin)/1e6, clock{date: true}
-		if f.clock.date && w.date.Abs().Milliseconds() > maxOffsetMs { // such as 1970-01-01 for "unknown"
-			return readerkit.MixedClocks(w.at, f.name(arrival), quote(text), "a date within ten years of "+f.first)
+		row.dateOffset = t.Sub(r.format.firstDate)
+		ms, clock = float64(row.dateOffset-r.format.zeroOffset)/1e6, clockFormat{isDate: true}
+		if file.clock.isDate && row.dateOffset.Abs().Milliseconds() > maxOffsetMs { // such as 1970-01-01 for "unknown"
+			return readerkit.MixedClocks(row.place, file.roleColumnName(roleArrival), quoteCell(text), "a date within ten years of "+file.firstTimeText)
 		}
 	}
-	if f.first == "" { // no clock: the rows above are bad too
-		message := usererr.New("%s is %s, but no row in the first MiB of the file has a valid time", usererr.This, quote(text))
-		return w.at.Fault(f.name(arrival), quote(text), "a valid time in the first MiB of the file").Worded(message)
+	if file.firstTimeText == "" { // no clock: the rows above are bad too
+		message := usererr.New("%s is %s, but no row in the first MiB of the file has a valid time", usererr.This, quoteCell(text))
+		return row.place.Fault(file.roleColumnName(roleArrival), quoteCell(text), "a valid time in the first MiB of the file").Worded(message)
 	}
-	if k != f.clock {
-		return readerkit.MixedClocks(w.at, f.name(arrival), quote(text), fmt.Sprintf("%v like %s", f.clock, f.first))
+	if clock != file.clock {
+		return readerkit.MixedClocks(row.place, file.roleColumnName(roleArrival), quoteCell(text), fmt.Sprintf("%v like %s", file.clock, file.firstTimeText))
 	}
-	w.timeMs = ms
+	row.timeMs = ms
 	return nil
 }
 
 // clockMs returns what the log's clock showed at a row's arrival.
-func (r *reader) clockMs(w *row) float64 {
-	if r.file.clock.date {
-		return float64(r.format.firstDate.Add(w.date).UnixMicro()) / 1e3
+func (r *rowReader) clockMs(row *logRow) float64 {
+	if r.file.clock.isDate {
+		return float64(r.format.firstDate.Add(row.dateOffset).UnixMicro()) / 1e3
 	}
-	return w.timeMs
+	return row.timeMs
 }
 
-func quote(cell string) string { return strconv.Quote(jsonrow.Excerpt([]byte(cell))) }
+func quoteCell(cell string) string { return strconv.Quote(jsonrow.Excerpt([]byte(cell))) }
 
 // Label marks every row as a separate task.
-func (r *reader) Label(w *row) trace.Label { return trace.Label{TimeMs: w.timeMs} }
+func (r *rowReader) Label(row *logRow) trace.Label { return trace.Label{TimeMs: row.timeMs} }
 
 // Build converts a row to a task.
-func (r *reader) Build(rows []row, t *trace.Task, slab *trace.Slab) error {
-	w := &rows[0]
-	t.ID = w.id
-	t.ReleaseMs = w.timeMs
-	t.Nodes = slab.Nodes(max(1, len(w.runs)))
-	if t.ID == "" {
-		r.name = w.at.AppendTaskID(r.name[:0])
-		t.ID = slab.Text(r.name)
+func (r *rowReader) Build(rows []logRow, task *trace.Task, slab *trace.Slab) error {
+	row := &rows[0]
+	task.ID = row.id
+	task.ReleaseMs = row.timeMs
+	task.Nodes = slab.Nodes(max(1, len(row.modelRuns)))
+	if task.ID == "" {
+		r.idBuf = row.place.AppendTaskID(r.idBuf[:0])
+		task.ID = slab.Text(r.idBuf)
 	}
-	if r.format.keepIDs && !r.format.checked {
-		r.ids[token.Identity(t.ID)] = true
+	if r.format.keepIDs && !r.format.isValidated {
+		r.seenIDs[token.Identity(task.ID)] = true
 	}
-	r.enter(w.at.File)
-	if f := r.format; f.copies == nil && len(f.inputs) > 1 && !f.options.Plain && !f.keepIDs {
-		r.census.exports.add(w)
+	r.switchFile(row.place.File)
+	if f := r.format; f.crossFileCopies == nil && len(f.inputs) > 1 && !f.options.Plain && !f.keepIDs {
+		r.stats.exports.add(row)
 	}
-	r.earliest, r.latest = min(r.earliest, w.date), max(r.latest, w.date)
-	if !r.format.checked {
-		r.census.ticks.add(r.file, r.clockMs(w))
+	r.earliestDate, r.latestDate = min(r.earliestDate, row.dateOffset), max(r.latestDate, row.dateOffset)
+	if !r.format.isValidated {
+		r.stats.ticks.add(r.file, r.clockMs(row))
 	}
-	r.lend(w)
-	if w.runs == nil {
-		r.node(w, t.ID, &t.Nodes[0], slab)
-		if r.file.measuring != nil {
-			w.record(&t.Nodes[0], r.file.measuring.isTimed(), slab)
-			if !r.format.checked && r.file.measuring.mayStampEnds && !r.file.measuring.fromEnds {
-				r.census.stamps.add(w)
+	r.collectOrBorrowLengths(row)
+	if row.modelRuns == nil {
+		r.fillNode(row, task.ID, &task.Nodes[0], slab)
+		if r.file.measures != nil {
+			row.attachResult(&task.Nodes[0], r.file.measures.isTimed(), slab)
+			if !r.format.isValidated && r.file.measures.stampsMayBeEnds && !r.file.measures.stampsAreEnds {
+				r.stats.timings.add(row)
 			}
 		}
 		return nil
 	}
-	for i, run := range w.runs { // each waits for the one before
-		one := row{
-			at: w.at, timeMs: w.timeMs, session: w.session, class: w.class, priority: w.priority,
-			hasPriority: w.hasPriority, model: run.Model, input: run.Prompt, output: run.Output, cached: run.Cached,
-			images: w.images,
+	for i, run := range row.modelRuns { // each waits for the one before
+		runRow := logRow{
+			place: row.place, timeMs: row.timeMs, session: row.session, class: row.class, priority: row.priority,
+			hasPriority: row.hasPriority, model: run.Model, inputTokens: run.Prompt, outputTokens: run.Output, cachedTokens: run.Cached,
+			images: row.images,
 		}
 		if i == 0 {
-			one.identity = w.identity
-			r.node(&one, t.ID, &t.Nodes[i], slab)
+			runRow.identityHash = row.identityHash
+			r.fillNode(&runRow, task.ID, &task.Nodes[i], slab)
 		} else {
-			r.node(&one, t.ID+"/"+strconv.Itoa(i), &t.Nodes[i], slab)
-			t.Nodes[i].After = append(slab.Edges(1)[:0], trace.Edge{From: int32(i - 1)})
+			r.fillNode(&runRow, task.ID+"/"+strconv.Itoa(i), &task.Nodes[i], slab)
+			task.Nodes[i].After = append(slab.Edges(1)[:0], trace.Edge{From: int32(i - 1)})
 		}
 	}
-	r.census.split++
+	r.stats.numMultiRunRows++
 	return nil
 }
 
-// node fills in the call of a row, and counts it.
-func (r *reader) node(w *row, id string, n *trace.Node, slab *trace.Slab) {
-	n.ID = id
-	n.Line = w.at.Line
-	n.InputTokens = w.input
-	n.OutputTokens = w.output
-	n.Session = w.session
-	n.Priority = w.priority
-	n.NoPriority = !w.hasPriority
-	if w.class != "" {
-		n.Details = slab.Details()
-		n.Details.Class = w.class
+// fillNode fills in the call of a row, and counts it.
+func (r *rowReader) fillNode(row *logRow, id string, node *trace.Node, slab *trace.Slab) {
+	node.ID = id
+	node.Line = row.place.Line
+	node.InputTokens = row.inputTokens
+	node.OutputTokens = row.outputTokens
+	node.Session = row.session
+	node.Priority = row.priority
+	node.NoPriority = !row.hasPriority
+	if row.class != "" {
+		node.Details = slab.Details()
+		node.Details.Class = row.class
 	}
-	w.images.attach(n, slab)
-	if r.format.filling.source == SharingLogged {
-		n.Keep = min(w.cached, w.input) // for [rebuilder.call], which clears it
+	row.images.attach(node, slab)
+	if r.format.filler.sharingSource == SharingLogged {
+		node.Keep = min(row.cachedTokens, row.inputTokens) // for [promptBuilder.fillCall], which clears it
 	}
-	if !r.format.checked {
-		r.census.add(w)
+	if !r.format.isValidated {
+		r.stats.add(row)
 	}
-	r.total.add(w)
+	r.currentSums.add(row)
 }
 
-func (s *sums) add(w *row) {
-	s.rows = s.rows + 1
-	s.input = s.input + int64(w.input)
-	s.output = s.output + int64(w.output)
-	if w.labelled {
-		s.labelled++
+func (s *fileSums) add(row *logRow) {
+	s.numRows = s.numRows + 1
+	s.inputTokens = s.inputTokens + int64(row.inputTokens)
+	s.outputTokens = s.outputTokens + int64(row.outputTokens)
+	if row.hasTotalLabel {
+		s.numTotalLabels++
 	}
-	if w.input >= s.largest.input {
-		s.largest = *w
+	if row.inputTokens >= s.largestRow.inputTokens {
+		s.largestRow = *row
 	}
 }

@@ -7,82 +7,82 @@ import (
 	"github.com/reprise-sim/reprise/internal/files/table"
 )
 
-// role is the meaning of a column.
-type role int
+// columnRole is the meaning of a column.
+type columnRole int
 
 const (
-	arrival role = iota
-	input
-	output
-	roles // number of roles
+	roleArrival columnRole = iota
+	roleInput
+	roleOutput
+	numRoles // number of roles
 )
 
-// sentNames are the columns that hold real send times; they win over planned times.
-const sentNames = "actual_send_time actual_start_time actual_time send_time sent_time sent_at send_timestamp sent send"
+// sendTimeNames are the columns that hold real send times; they win over planned times.
+const sendTimeNames = "actual_send_time actual_start_time actual_time send_time sent_time sent_at send_timestamp sent send"
 
-// names lists the known column names of each role, best first. They come from public
+// roleNames lists the known column names of each role, best first. They come from public
 // traces (Azure, BurstGPT, Vidur), model APIs, gateways and OpenTelemetry exporters.
-var names = [roles][]string{
-	arrival: keys(sentNames + ` timestamp arrived_at arrival_time arrival arrival_timestamp start_time started_at start_timestamp
+var roleNames = [numRoles][]string{
+	roleArrival: columnKeys(sendTimeNames + ` timestamp arrived_at arrival_time arrival arrival_timestamp start_time started_at start_timestamp
 		request_start_time request_start request_timestamp request_created_at requested_at received_at created_time created_at created
 		time_generated event_time datetime ts start time request_time date unix_time epoch create_time
 		scheduled_send_time scheduled_time scheduled_at scheduled planned_send_time planned_time planned_at planned logging_time`),
-	input: keys(`context_tokens request_tokens prefill_tokens input_tokens input_length prompt_tokens prompt_length input_len prompt_len
+	roleInput: columnKeys(`context_tokens request_tokens prefill_tokens input_tokens input_length prompt_tokens prompt_length input_len prompt_len
 		input_token_count prompt_token_count token_count_prompt native_tokens_prompt tokens_prompt tokens_in tokens_input in_tokens
 		input_usage usage_input req_units prompt_eval_count input_sequence_length isl input_token prompt_token`),
-	output: keys(`generated_tokens response_tokens decode_tokens output_tokens output_length completion_tokens completion_length output_len
+	roleOutput: columnKeys(`generated_tokens response_tokens decode_tokens output_tokens output_length completion_tokens completion_length output_len
 		generation_tokens output_token_count completion_token_count candidates_token_count token_count_completion native_tokens_completion
 		tokens_completion tokens_out tokens_output out_tokens output_usage usage_output res_units eval_count output_sequence_length osl
 		response_length response_len output_token completion_token`),
 }
 
-// wanted is the short form of names for messages.
-var wanted = [roles]string{
-	arrival: "timestamp, arrival_time, start_time, created_at or timestamp_ms",
-	input:   "ContextTokens, Request tokens, num_prefill_tokens, input_tokens, input_length or prompt_tokens",
-	output:  "GeneratedTokens, Response tokens, num_decode_tokens, output_tokens, output_length or completion_tokens",
+// roleNameExamples is the short form of names for messages.
+var roleNameExamples = [numRoles]string{
+	roleArrival: "timestamp, arrival_time, start_time, created_at or timestamp_ms",
+	roleInput:   "ContextTokens, Request tokens, num_prefill_tokens, input_tokens, input_length or prompt_tokens",
+	roleOutput:  "GeneratedTokens, Response tokens, num_decode_tokens, output_tokens, output_length or completion_tokens",
 }
 
-func keys(list string) []string {
-	all := strings.Fields(list)
-	for i, name := range all {
-		all[i] = table.Key(name)
+func columnKeys(list string) []string {
+	keys := strings.Fields(list)
+	for i, name := range keys {
+		keys[i] = table.Key(name)
 	}
-	return all
+	return keys
 }
 
 var (
-	// namespace matches exporters' prefixes, as in gen_ai.usage.input_tokens.
-	namespace = regexp.MustCompile(`^(span|attributes|response|body|genai|llm|usage|metadata|metrics|input|output|num|n)*$`)
+	// roleNamespace matches exporters' prefixes, as in gen_ai.usage.input_tokens.
+	roleNamespace = regexp.MustCompile(`^(span|attributes|response|body|genai|llm|usage|metadata|metrics|input|output|num|n)*$`)
 	// timeSuffix matches the suffix of a time column's name and captures its unit.
 	timeSuffix = regexp.MustCompile(`^(?:in|unix|epoch|utc|iso(?:8601)?)*(.*)$`)
 )
 
-// match returns the rank of a column's key among the names of a role, or -1. For a
+// matchRole returns the rank of a column's key among the names of a role, or -1. For a
 // time it also returns the unit that the key states.
-func match(r role, key string) (rank int, stated *unit) {
-	for rank, name := range names[r] {
+func matchRole(r columnRole, key string) (rank int, unit *timeUnit) {
+	for rank, name := range roleNames[r] {
 		before, after, found := strings.Cut(key, name)
 		switch {
 		case !found:
-		case r != arrival:
-			if namespace.MatchString(before) && (after == "" || after == "tokens" || after == "count") {
+		case r != roleArrival:
+			if roleNamespace.MatchString(before) && (after == "" || after == "tokens" || after == "count") {
 				return rank, nil
 			}
 		case before == "" || before == "unix":
 			suffix := timeSuffix.FindStringSubmatch(after)[1]
-			stated = unitNamed(suffix)
-			if suffix == "" || stated != nil {
-				return rank, stated
+			unit = unitNamed(suffix)
+			if suffix == "" || unit != nil {
+				return rank, unit
 			}
 		}
 	}
 	return -1, nil
 }
 
-func known(key string) bool {
-	for r := range roles {
-		if rank, _ := match(r, key); rank >= 0 {
+func isRoleKey(key string) bool {
+	for r := range numRoles {
+		if rank, _ := matchRole(r, key); rank >= 0 {
 			return true
 		}
 	}

@@ -50,8 +50,8 @@ func TestEachRunOfAResponseIsACallThatWaitsForTheOneBefore(t *testing.T) {
 	task := tracetest.Tasks(t, mustRead(t, Options{}, usual))[0]
 	last := task.Nodes[2]
 	expect.Same(t, "names and edges", fmt.Sprint(task.Nodes[0].ID == task.ID, last.ID == task.ID+"/2", last.After[0].From), "true true 1")
-	f := &format{options: Options{OnlyModel: "a"}, checked: true}
-	expect.Says(t, "all of its runs are another model's", f.isChosen(&row{model: "a", runs: []usage.Run{{Model: "b"}}}), trace.OtherModel)
+	f := &logFormat{options: Options{OnlyModel: "a"}, isValidated: true}
+	expect.Says(t, "all of its runs are another model's", f.filterByModel(&logRow{model: "a", modelRuns: []usage.Run{{Model: "b"}}}), trace.OtherModel)
 }
 
 func TestCountsAreChangedOnlyWhereTheirNamesOrTheirValuesAskForIt(t *testing.T) {
@@ -121,7 +121,7 @@ func TestARowIsNoRequestIfItSumsWarmsUpOrWasAnsweredFromACache(t *testing.T) {
 		{text: "ts_s,id,isl,osl\n0,a,5,1\n0,a,5,1\n0,a,5,1\n0,a,5,2", says: "[5/1 5/2]"},
 		{text: "session_id,isl,osl\n1.23457E+15,5,1", says: "session_id is*which a spreadsheet has rounded"},
 	})
-	expect.Same(t, "repeats", repeats([]uint64{3, 1, 3, 2, 1, 3}), "map[1:2 3:3]")
+	expect.Same(t, "repeats", countDuplicates([]uint64{3, 1, 3, 2, 1, 3}), "map[1:2 3:3]")
 }
 
 func TestPrioritiesAreReadOnlyIfAllAreWholeNumbers(t *testing.T) {
@@ -148,12 +148,12 @@ func TestOneSessionWithThreeTracesIsNoConversation(t *testing.T) {
 
 func TestAStatusSaysWhetherARequestEndedAndWhoIsToBlame(t *testing.T) {
 	for _, c := range []struct {
-		what       measure
+		what       measureKind
 		cell, want string
 	}{
-		{status, "399", ""}, {status, "400 Bad Request", trace.FinishFailed}, {status, "timed out", trace.FinishFailed}, {status, "stop", ""},
-		{errorText, "stop", trace.FinishFailed}, {errorText, "None", ""}, {errorText, "{}", ""}, {errorText, "aborted", trace.FinishCancelled},
-		{succeeded, "false", trace.FinishFailed}, {succeeded, "true", ""}, {cancelled, "true", trace.FinishCancelled}, {cancelled, "false", ""}, {cancelled, "error", ""},
+		{measureStatus, "399", ""}, {measureStatus, "400 Bad Request", trace.FinishFailed}, {measureStatus, "timed out", trace.FinishFailed}, {measureStatus, "stop", ""},
+		{measureError, "stop", trace.FinishFailed}, {measureError, "None", ""}, {measureError, "{}", ""}, {measureError, "aborted", trace.FinishCancelled},
+		{measureSucceeded, "false", trace.FinishFailed}, {measureSucceeded, "true", ""}, {measureCancelled, "true", trace.FinishCancelled}, {measureCancelled, "false", ""}, {measureCancelled, "error", ""},
 	} {
 		expect.Same(t, c, finishOf(c.what, c.cell), c.want)
 	}
@@ -196,48 +196,48 @@ func TestARowWithoutCountsWasServedIfSomethingShowsThat(t *testing.T) {
 
 func TestALaterTurnAddsTheLendersNewTokensToItsContext(t *testing.T) {
 	for _, c := range []struct {
-		lender  size
+		lender  tokenCounts
 		context int32
-		want    size
+		want    tokenCounts
 	}{
-		{size{100, 7, 80}, 0, size{100, 7, 80}},
-		{size{100, 7, 80}, 50, size{70, 7, 50}},
-		{size{100, 7, 80}, 90, size{100, 7, 80}}, // no longer than the longest lender
-		{size{100, 7, 50}, 20, size{70, 7, 20}},
-		{size{100, 7, 49}, 20, size{100, 7, 49}}, // mostly a miss
-		{size{100, 7, 0}, 20, size{100, 7, 0}},
-		{size{100, 7, -1}, 20, size{21, 7, -1}},
-		{size{100, 7, 100}, 20, size{21, 7, 20}},
+		{tokenCounts{100, 7, 80}, 0, tokenCounts{100, 7, 80}},
+		{tokenCounts{100, 7, 80}, 50, tokenCounts{70, 7, 50}},
+		{tokenCounts{100, 7, 80}, 90, tokenCounts{100, 7, 80}}, // no longer than the longest lender
+		{tokenCounts{100, 7, 50}, 20, tokenCounts{70, 7, 20}},
+		{tokenCounts{100, 7, 49}, 20, tokenCounts{100, 7, 49}}, // mostly a miss
+		{tokenCounts{100, 7, 0}, 20, tokenCounts{100, 7, 0}},
+		{tokenCounts{100, 7, -1}, 20, tokenCounts{21, 7, -1}},
+		{tokenCounts{100, 7, 100}, 20, tokenCounts{21, 7, 20}},
 	} {
-		var w row
-		(&borrowing{loans: map[*reservoir]int{}}).borrow(&w, &reservoir{sizes: []size{c.lender}}, c.context)
-		expect.Same(t, c, size{w.input, w.output, w.cached}, c.want)
+		var w logRow
+		(&borrowState{numLoans: map[*reservoir]int{}}).borrowLengths(&w, &reservoir{counts: []tokenCounts{c.lender}}, c.context)
+		expect.Same(t, c, tokenCounts{w.inputTokens, w.outputTokens, w.cachedTokens}, c.want)
 	}
-	ten, b := &reservoir{}, &borrowing{loans: map[*reservoir]int{}}
+	ten, b := &reservoir{}, &borrowState{numLoans: map[*reservoir]int{}}
 	for i := range int32(10) {
-		ten.add(size{input: i})
+		ten.add(tokenCounts{input: i})
 	}
 	var places []int32
 	for range 3 {
-		var w row
-		b.borrow(&w, ten, 0)
-		places = append(places, w.input)
+		var w logRow
+		b.borrowLengths(&w, ten, 0)
+		places = append(places, w.inputTokens)
 	}
 	expect.Same(t, "the tenths of 1.62, 3.24 and 4.85", places, []int32{6, 2, 8})
 }
 
 func TestLendersAreAUniformSampleOfLimitedSize(t *testing.T) {
 	r := &reservoir{}
-	for i := range int32(4 * maxSizes) {
-		r.add(size{input: i / maxSizes})
+	for i := range int32(4 * reservoirSize) {
+		r.add(tokenCounts{input: i / reservoirSize})
 	}
-	early := len(slices.DeleteFunc(slices.Clone(r.sizes), func(s size) bool { return s.input > 0 }))
-	expect.Same(t, "size, and a quarter from the first quarter", fmt.Sprint(len(r.sizes), math.Round(20*float64(early)/maxSizes)), fmt.Sprint(maxSizes, 5))
+	early := len(slices.DeleteFunc(slices.Clone(r.counts), func(s tokenCounts) bool { return s.input > 0 }))
+	expect.Same(t, "size, and a quarter from the first quarter", fmt.Sprint(len(r.counts), math.Round(20*float64(early)/reservoirSize)), fmt.Sprint(reservoirSize, 5))
 	l := newLenders()
-	for i := range maxPeers + 5 {
-		l.add(&row{class: fmt.Sprint(i)}, false)
+	for i := range maxPeerGroups + 5 {
+		l.add(&logRow{class: fmt.Sprint(i)}, false)
 	}
-	expect.Same(t, "groups", len(l.samples), maxPeers)
+	expect.Same(t, "groups", len(l.samples), maxPeerGroups)
 }
 
 func TestASpanIsKnownByItsOwnIDWithinItsTrace(t *testing.T) {
@@ -280,10 +280,10 @@ func TestARowOfTwoExportsCountsOnce(t *testing.T) {
 }
 
 func TestNineInTenRowsOfTheCommonPeriodMustAgree(t *testing.T) {
-	exportOf := func(rows int, atMs func(i int) float64, input func(i int) int) *export {
-		all := exports{}
+	exportOf := func(rows int, atMs func(i int) float64, input func(i int) int) *fileExport {
+		all := exportsByFile{}
 		for i := range rows {
-			all.add(&row{at: trace.Place{Line: int32(i)}, timeMs: atMs(i), input: int32(input(i))})
+			all.add(&logRow{place: trace.Place{Line: int32(i)}, timeMs: atMs(i), inputTokens: int32(input(i))})
 		}
 		return all[nil]
 	}
@@ -292,7 +292,7 @@ func TestNineInTenRowsOfTheCommonPeriodMustAgree(t *testing.T) {
 	from := func(first int) func(int) int { return func(i int) int { return max(i, first) } }
 	kinds := func(n int) func(int) int { return func(i int) int { return i % n } }
 	for name, c := range map[string]struct {
-		own, other *export
+		own, other *fileExport
 		want       int
 	}{
 		"nine":                    {exportOf(10, whole, from(0)), exportOf(10, whole, from(1)), 9},
@@ -304,7 +304,7 @@ func TestNineInTenRowsOfTheCommonPeriodMustAgree(t *testing.T) {
 		"rounded up":              {exportOf(3, func(i int) float64 { return whole(i + 1) }, from(0)), exportOf(3, finer, from(0)), 3},
 		"a whole step apart":      {exportOf(3, whole, from(0)), exportOf(3, func(i int) float64 { return whole(i+1) - float64(i%2) }, from(0)), 3},
 	} {
-		expect.Same(t, name, len(c.own.common(c.other)), c.want)
+		expect.Same(t, name, len(c.own.commonLines(c.other)), c.want)
 	}
 	for stepMs, secondMs := range map[float64]float64{60_000: 120_000, 1000: 2000, 1: 2, 0.001: 0.002} {
 		expect.Same(t, "the step of a clock", exportOf(2, func(i int) float64 { return 7 + float64(i)*secondMs }, from(0)).stepMs, stepMs)

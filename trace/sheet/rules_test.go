@@ -31,21 +31,21 @@ func TestPythonsReprBecomesJSON(t *testing.T) {
 
 func TestAParentIsASumIfItsChildrenExplainItsCounts(t *testing.T) {
 	for _, c := range []struct {
-		parent node // of two calls with 30 tokens in and 3 out, below a row without counts
+		parent spanNode // of two calls with 30 tokens in and 3 out, below a row without counts
 		want   string
 	}{
-		{node{input: 30, output: 3, isCall: true}, "true 0 0"}, {node{input: 30, output: 4, isCall: true}, "false 0 1"}, {node{input: 31, output: 3, isCall: true}, "false 0 1"},
-		{node{input: 29, output: 9, isCall: true}, "false 0 0"}, {node{input: 29, output: 9, isCall: true, alwaysSums: true}, "true 0 0"},
-		{node{input: 30, output: 3}, "false 0 0"}, {node{isCall: true}, "true 0 0"}, {node{input: 5, isCall: true}, "false 0 0"},
+		{spanNode{inputTokens: 30, outputTokens: 3, isCall: true}, "true 0 0"}, {spanNode{inputTokens: 30, outputTokens: 4, isCall: true}, "false 0 1"}, {spanNode{inputTokens: 31, outputTokens: 3, isCall: true}, "false 0 1"},
+		{spanNode{inputTokens: 29, outputTokens: 9, isCall: true}, "false 0 0"}, {spanNode{inputTokens: 29, outputTokens: 9, isCall: true, alwaysSums: true}, "true 0 0"},
+		{spanNode{inputTokens: 30, outputTokens: 3}, "false 0 0"}, {spanNode{isCall: true}, "true 0 0"}, {spanNode{inputTokens: 5, isCall: true}, "false 0 0"},
 	} {
-		s := spans{byID: map[uint64]*node{1: &c.parent, 2: {parent: 1}, 3: {parent: 2, input: 10, output: 1, isCall: true}, 4: {parent: 2, input: 20, output: 2, isCall: true}}}
+		s := spanTree{byID: map[uint64]*spanNode{1: &c.parent, 2: {parent: 1}, 3: {parent: 2, inputTokens: 10, outputTokens: 1, isCall: true}, 4: {parent: 2, inputTokens: 20, outputTokens: 2, isCall: true}}}
 		changed := s.findSums()
-		expect.Same(t, c, fmt.Sprint(s.sums[1], s.childless, s.larger), c.want)
-		expect.Same(t, c, fmt.Sprint(changed, len(s.doubts())), fmt.Sprint(s.sums[1], s.larger))
+		expect.Same(t, c, fmt.Sprint(s.sumRowIDs[1], s.numChildlessSums, s.numPossibleSums), c.want)
+		expect.Same(t, c, fmt.Sprint(changed, len(s.warnings())), fmt.Sprint(s.sumRowIDs[1], s.numPossibleSums))
 	}
-	s := spans{byID: map[uint64]*node{1: {parent: 1, output: 1}}}
+	s := spanTree{byID: map[uint64]*spanNode{1: {parent: 1, outputTokens: 1}}}
 	s.findSums()
-	expect.Says(t, "a root alone", s.doubts(), "lacks the calls below 1 row")
+	expect.Says(t, "a root alone", s.warnings(), "lacks the calls below 1 row")
 	expect.Says(t, "a table", meant(t, Options{}, "id,parent_id,input_tokens,output_tokens\n7,,30,3\n8,7.0,10,1\n9,7.0,20,2\n"), "10/1*20/2*(1 "+trace.SumOfRows)
 }
 
@@ -68,11 +68,11 @@ func TestCountsThatNoModelHasServedAreRefused(t *testing.T) {
 
 func TestExportsShareRowsOnlyIfChanceCannotExplainThem(t *testing.T) {
 	// Each row is TIME:INPUT, in seconds.
-	exportOf := func(rows string) *export {
-		all := exports{}
+	exportOf := func(rows string) *fileExport {
+		all := exportsByFile{}
 		for i, text := range strings.Fields(rows) {
-			w := &row{at: trace.Place{Line: int32(i + 1)}}
-			fmt.Sscanf(text, "%g:%d", &w.timeMs, &w.input)
+			w := &logRow{place: trace.Place{Line: int32(i + 1)}}
+			fmt.Sscanf(text, "%g:%d", &w.timeMs, &w.inputTokens)
 			w.timeMs *= 1000
 			all.add(w)
 		}
@@ -88,7 +88,7 @@ func TestExportsShareRowsOnlyIfChanceCannotExplainThem(t *testing.T) {
 		{"1:1 2:2 3:3", "1.25:1 2.5:2 3.125:3", "[1 2 3]"},
 		{"1:1 2:1 3:3", "1.25:1 2.5:1 3.125:3", "[]"},
 	} {
-		expect.Same(t, c, slices.Sorted(slices.Values(exportOf(c[0]).common(exportOf(c[1])))), c[2])
+		expect.Same(t, c, slices.Sorted(slices.Values(exportOf(c[0]).commonLines(exportOf(c[1])))), c[2])
 	}
 }
 
@@ -119,7 +119,7 @@ func TestUnknownColumnsAreProposedAsFlags(t *testing.T) {
 		"when,x,y\n2026-03-01 10:00:00,1,2\n": "--column time=when --column input=FIELD --column output=FIELD",
 		"x,y\n1,2\n":                          "which: --column input=FIELD",
 	} {
-		expect.Says(t, head, Found([]byte(head)), strings.ReplaceAll(want, "time", roleWords[arrival]))
+		expect.Says(t, head, Found([]byte(head)), strings.ReplaceAll(want, "time", roleSettingKeys[roleArrival]))
 	}
 	expect.Same(t, "quoted", flagFor("input", "it's in"), `--column input='it'\''s in'`)
 }
@@ -132,17 +132,17 @@ func TestStampsAreEndsIfSlowTokensMeetThePromptsBeforeThem(t *testing.T) {
 	for i := range prompts {
 		prompts[i] = 100 + random.Int32N(900)
 	}
-	logged := func(n int, atEnd float64) (s stamps) {
+	logged := func(n int, atEnd float64) (s timingSamples) {
 		for i := range n {
-			s = append(s, stamped{prompt: prompts[i], output: 100_000 / prompts[i+1]})
+			s = append(s, timingSample{uncachedTokens: prompts[i], outputTokens: 100_000 / prompts[i+1]})
 			s[i].lastMs = 500 * float64(4+i%7*8)
 			s[i].firstMs = s[i].lastMs - 2000
 			s[i].stampMs = 1500*float64(i) - s[i].firstMs + atEnd*s[i].lastMs
 		}
 		return s
 	}
-	expect.Same(t, "starts, ends, few ends", []bool{logged(199, 0).areEnds(), logged(199, 1).areEnds(), logged(49, 1).areEnds()}, []bool{false, true, false})
-	expect.Same(t, "just enough ends", logged(50, 1).areEnds(), true)
+	expect.Same(t, "starts, ends, few ends", []bool{logged(199, 0).suggestEndStamps(), logged(199, 1).suggestEndStamps(), logged(49, 1).suggestEndStamps()}, []bool{false, true, false})
+	expect.Same(t, "just enough ends", logged(50, 1).suggestEndStamps(), true)
 }
 
 func TestMeasuredTimesJoinTheRowsOfAnotherReader(t *testing.T) {

@@ -33,8 +33,8 @@ func OpenWith(inputs []*trace.Input, o Options) (trace.Trace, error) {
 	if err != nil {
 		return nil, err
 	}
-	if f.unordered == nil || f.order != table.UnknownOrder {
-		return f.open(f.order)
+	if f.ambiguousDateFile == nil || f.dateOrder != table.UnknownOrder {
+		return f.open(f.dateOrder)
 	}
 	// A later row may rule one order out. Within one day the order does not matter.
 	byDay, dayErr := f.open(table.DayFirst)
@@ -46,133 +46,133 @@ func OpenWith(inputs []*trace.Input, o Options) (trace.Trace, error) {
 		return byDay, nil
 	}
 	message := usererr.New("%s has dates like %q, and no row shows whether the day or the month comes first",
-		usererr.This, f.unordered.first).Remedy("Write the dates like 2024-03-01.")
-	return nil, f.unordered.timeFault("dates like 2024-03-01", message)
+		usererr.This, f.ambiguousDateFile.firstTimeText).Remedy("Write the dates like 2024-03-01.")
+	return nil, f.ambiguousDateFile.timeColumnError("dates like 2024-03-01", message)
 }
 
 // fileLayout is the layout detected from the start of a file.
 type fileLayout struct {
-	*columns
-	times
-	header trace.Place
-	above  int32 // the last line that is not data
+	*columnSet
+	arrivalSample
+	headerPlace    trace.Place
+	lastHeaderLine int32 // the last line that is not data
 
-	timeFlag string // proposes a column of times, if it has none
+	suggestedTimeFlag string // proposes a column of times, if it has none
 
-	hasRows     bool  // validation has met a whole row
-	suspectLine int32 // the last line that validation has met, if it is torn
-	tornLine    int32 // the line that is left out for that
+	hasRows           bool  // validation has met a whole row
+	tornLineCandidate int32 // the last line that validation has met, if it is torn
+	tornLine          int32 // the line that is left out for that
 }
 
-// timeFault refuses the file's arrival column as a whole.
-func (f *fileLayout) timeFault(want string, message *usererr.Error) error {
-	return f.header.Fault(f.name(arrival), strconv.Quote(f.first), want).Worded(message)
+// timeColumnError refuses the file's arrival column as a whole.
+func (f *fileLayout) timeColumnError(want string, message *usererr.Error) error {
+	return f.headerPlace.Fault(f.roleColumnName(roleArrival), strconv.Quote(f.firstTimeText), want).Worded(message)
 }
 
-// format implements [trace.RowFormat] for the files of one trace.
-type format struct {
-	name      string
-	options   Options
-	inputs    []*trace.Input
-	files     map[*trace.Input]*fileLayout // without empty files
-	timed     *fileLayout                  // first file with dates, else first with times
-	mixed     bool                         // some have dates, others times from 0
-	unordered *fileLayout                  // a file with ambiguous dates like 01/02/2024
+// logFormat implements [trace.RowFormat] for the files of one trace.
+type logFormat struct {
+	name              string
+	options           Options
+	inputs            []*trace.Input
+	files             map[*trace.Input]*fileLayout // without empty files
+	clockFile         *fileLayout                  // first file with dates, else first with times
+	hasMixedClocks    bool                         // some have dates, others times from 0
+	ambiguousDateFile *fileLayout                  // a file with ambiguous dates like 01/02/2024
 
-	order     table.DateOrder
-	firstDate time.Time
-	origin    time.Duration        // time 0, relative to firstDate
-	totals    map[trace.Place]bool // rows that sum up the others
-	keepIDs   bool                 // requests keep the ids of a per_request.csv
-	begun     bool                 // validation has a reader
-	checked   bool                 // validation is complete
-	reread    bool                 // validation disproved an assumption
+	dateOrder      table.DateOrder
+	firstDate      time.Time
+	zeroOffset     time.Duration        // time 0, relative to firstDate
+	totalsRows     map[trace.Place]bool // rows that sum up the others
+	keepIDs        bool                 // requests keep the ids of a per_request.csv
+	hasFirstReader bool                 // validation has a reader
+	isValidated    bool                 // validation is complete
+	needsReread    bool                 // validation disproved an assumption
 
-	repeated    map[uint64]trace.Place // the first row of each identity that several rows have
-	copies      map[trace.Place]bool   // the rows that another file has too; nil until they are known
-	namesakes   int                    // rows with the id and the counts of a row in another file, at another time
-	otherModels readerkit.Models
-	spans       spans
-	cacheApart  map[string]bool // the models whose input counts lack the cached tokens
-	lowTotals   map[string]bool // the models whose totals lack some parts of the usage
-	collected   *lenders        // nil except during the pass that collects them
-	lenders     lenders
+	firstRowByIdentity map[uint64]trace.Place // the first row of each identity that several rows have
+	crossFileCopies    map[trace.Place]bool   // the rows that another file has too; nil until they are known
+	numIDCollisions    int                    // rows with the id and the counts of a row in another file, at another time
+	otherModels        readerkit.Models
+	spans              spanTree
+	inputLacksCached   map[string]bool // the models whose input counts lack the cached tokens
+	hasLowTotals       map[string]bool // the models whose totals lack some parts of the usage
+	pendingLenders     *lenderPool     // nil except during the pass that collects them
+	lenders            lenderPool
 
-	filling       filling
-	failures      []failure
-	failedAnswers int // rows that have a part of their answer
+	filler           gapFiller
+	failures         []failedRequest
+	numFailedAnswers int // rows that have a part of their answer
 }
 
 // newFormat reads the start of each file.
-func newFormat(inputs []*trace.Input, o Options) (*format, error) {
-	f := &format{options: o, inputs: inputs, files: map[*trace.Input]*fileLayout{}, name: Name}
+func newFormat(inputs []*trace.Input, o Options) (*logFormat, error) {
+	f := &logFormat{options: o, inputs: inputs, files: map[*trace.Input]*fileLayout{}, name: Name}
 	for _, in := range inputs {
-		if err := f.add(in); err != nil {
+		if err := f.addFile(in); err != nil {
 			return nil, err
 		}
 	}
 	return f, nil
 }
 
-// add reads the start of a file.
-func (f *format) add(in *trace.Input) error {
-	head, skipped, err := in.HeadAt()
+// addFile reads the start of a file.
+func (f *logFormat) addFile(in *trace.Input) error {
+	head, skippedLines, err := in.HeadAt()
 	if err != nil || len(head) == 0 {
 		return err
 	}
-	c := findColumns(head, &f.options, readerkit.PartitionsOf(in.Path()))
-	if c == nil {
+	columns := findColumns(head, &f.options, readerkit.PartitionsOf(in.Path()))
+	if columns == nil {
 		const header = "a header like timestamp,input_tokens,output_tokens"
 		message := usererr.New("the file has no column names").Remedy("Begin it with %s.", header)
-		return trace.Place{File: in, Line: skipped + 1}.Fault("", "no column names", header).Worded(message)
+		return trace.Place{File: in, Line: skippedLines + 1}.Fault("", "no column names", header).Worded(message)
 	}
-	one := &fileLayout{columns: c, header: trace.Place{File: in, Line: skipped + int32(max(c.Line, 1))}, above: skipped + int32(c.LastLine)}
-	f.keepIDs = f.keepIDs || c.id >= 0
-	f.files[in] = one
-	if c.root != nil {
-		f.name, one.above = JSONName, 0
+	file := &fileLayout{columnSet: columns, headerPlace: trace.Place{File: in, Line: skippedLines + int32(max(columns.Line, 1))}, lastHeaderLine: skippedLines + int32(columns.LastLine)}
+	f.keepIDs = f.keepIDs || columns.resultIDColumn >= 0
+	f.files[in] = file
+	if columns.jsonRoot != nil {
+		f.name, file.lastHeaderLine = JSONName, 0
 	}
-	if err := one.checkNamed(func(string) bool { return true }); err != nil {
+	if err := file.validateUserColumns(func(string) bool { return true }); err != nil {
 		return err
 	}
-	if err := c.check(one.header, head); err != nil {
+	if err := columns.validateHeader(file.headerPlace, head); err != nil {
 		return err
 	}
-	c.stated = cmp.Or(unitNamed(f.options.TimeUnit), c.stated)
+	columns.explicitUnit = cmp.Or(unitNamed(f.options.TimeUnit), columns.explicitUnit)
 	if f.options.Milliseconds {
-		c.guessed = milliseconds
+		columns.defaultUnit = milliseconds
 	}
-	c.findThousands(head)
-	if c.has(arrival) {
-		one.times = c.detectClock(head)
+	columns.inferDecimalMark(head)
+	if columns.hasRole(roleArrival) {
+		file.arrivalSample = columns.detectClock(head)
 	} else {
-		one.timeFlag = c.propose(head)
+		file.suggestedTimeFlag = columns.suggestFlags(head)
 	}
-	c.measuring = one.findMeasures(head)
-	if len(c.fields) == 0 && !bytes.Contains(head, []byte("{")) { // otherwise a later row may have what an option needs
-		if err := f.options.check(one); err != nil {
+	columns.measures = file.findMeasures(head)
+	if len(columns.jsonFields) == 0 && !bytes.Contains(head, []byte("{")) { // otherwise a later row may have what an option needs
+		if err := f.options.validateFor(file); err != nil {
 			return err
 		}
 	}
-	if one.first == "" {
+	if file.firstTimeText == "" {
 		return nil
 	}
-	f.timed, f.order = cmp.Or(f.timed, one), cmp.Or(f.order, one.order)
-	if one.needsOrder {
-		f.unordered = one
+	f.clockFile, f.dateOrder = cmp.Or(f.clockFile, file), cmp.Or(f.dateOrder, file.dateOrder)
+	if file.needsDateOrder {
+		f.ambiguousDateFile = file
 	}
-	switch other := f.timed.clock; {
-	case one.serial:
-		message := usererr.New("%s has times like %q, which may be a spreadsheet's serial dates or seconds", usererr.This, one.first).
+	switch other := f.clockFile.clock; {
+	case file.mayBeSerialDates:
+		message := usererr.New("%s has times like %q, which may be a spreadsheet's serial dates or seconds", usererr.This, file.firstTimeText).
 			Remedy("Name the column timestamp_days for serial dates, or timestamp_s for seconds.")
-		return one.timeFault("a unit", message)
-	case other.unix != one.clock.unix:
-		otherTimes := fmt.Sprintf("%v as in %s", other, f.timed.header.File.Name())
-		return readerkit.MixedClocks(one.header, one.name(arrival), strconv.Quote(one.first), otherTimes)
-	case other.date != one.clock.date:
-		f.mixed = true
-		if one.clock.date {
-			f.timed = one
+		return file.timeColumnError("a unit", message)
+	case other.isUnix != file.clock.isUnix:
+		otherTimes := fmt.Sprintf("%v as in %s", other, f.clockFile.headerPlace.File.Name())
+		return readerkit.MixedClocks(file.headerPlace, file.roleColumnName(roleArrival), strconv.Quote(file.firstTimeText), otherTimes)
+	case other.isDate != file.clock.isDate:
+		f.hasMixedClocks = true
+		if file.clock.isDate {
+			f.clockFile = file
 		}
 	}
 	return nil
@@ -180,77 +180,77 @@ func (f *format) add(in *trace.Input) error {
 
 // open checks all rows on a copy of f. It assumes that the first date is the earliest, that the first
 // rows show all columns, and that no row is a sum or a duplicate. It reads again until that is corrected.
-func (f format) open(order table.DateOrder) (trace.Trace, error) {
-	f.order, f.totals = order, map[trace.Place]bool{}
-	f.spans = spans{byID: map[uint64]*node{}}
-	f.cacheApart = map[string]bool{}
-	f.lowTotals = map[string]bool{}
-	if f.timed != nil {
-		f.firstDate, _ = table.Date(f.timed.first, order)
+func (f logFormat) open(order table.DateOrder) (trace.Trace, error) {
+	f.dateOrder, f.totalsRows = order, map[trace.Place]bool{}
+	f.spans = spanTree{byID: map[uint64]*spanNode{}}
+	f.inputLacksCached = map[string]bool{}
+	f.hasLowTotals = map[string]bool{}
+	if f.clockFile != nil {
+		f.firstDate, _ = table.Date(f.clockFile.firstTimeText, order)
 	}
 	for {
-		f.reread = false
-		f.begun = false
+		f.needsReread = false
+		f.hasFirstReader = false
 		f.otherModels = readerkit.Models{}
-		f.filling = filling{}
+		f.filler = gapFiller{}
 		f.failures = nil
-		t, err := trace.OpenRows(f.inputs, &f)
-		if f.adoptColumns() {
-			f.forget()
+		rows, err := trace.OpenRows(f.inputs, &f)
+		if f.resolveNewColumns() {
+			f.resetLearnedState()
 			continue
 		}
-		if f.spans.findSums() || f.reread || f.dropTornLines() {
+		if f.spans.findSums() || f.needsReread || f.dropTornLines() {
 			continue
 		}
-		if err := cmp.Or(f.checkOptions(), f.explain(err)); err != nil {
+		if err := cmp.Or(f.checkOptions(), f.explainError(err)); err != nil {
 			return nil, err
 		}
-		for _, note := range f.spans.doubts() {
-			t.Report().AddNote(note)
+		for _, note := range f.spans.warnings() {
+			rows.Report().AddNote(note)
 		}
-		f.checked = true
-		f.collected = nil
-		return f.fill(t)
+		f.isValidated = true
+		f.pendingLenders = nil
+		return f.fillGaps(rows)
 	}
 }
 
-// adoptColumns gives a meaning to the columns that validation came upon. It reports whether any is read.
-func (f *format) adoptColumns() (changed bool) {
-	for _, one := range f.files {
-		if one.grown {
-			before := one.read()
-			one.resolve()
-			one.adoptOutcomes()
-			changed = changed || !slices.Equal(before, one.read())
+// resolveNewColumns gives a meaning to the columns that validation came upon. It reports whether any is read.
+func (f *logFormat) resolveNewColumns() (changed bool) {
+	for _, file := range f.files {
+		if file.hasNewColumns {
+			before := file.usedColumns()
+			file.resolveColumns()
+			file.adoptOutcomes()
+			changed = changed || !slices.Equal(before, file.usedColumns())
 		}
 	}
 	return changed
 }
 
-// forget drops what was learned from rows that were read with too few columns.
-func (f *format) forget() {
-	f.spans = spans{byID: map[uint64]*node{}}
-	f.repeated = nil
-	f.copies = nil
-	f.collected = nil
-	f.lenders = lenders{}
-	clear(f.cacheApart)
-	clear(f.lowTotals)
+// resetLearnedState drops what was learned from rows that were read with too few columns.
+func (f *logFormat) resetLearnedState() {
+	f.spans = spanTree{byID: map[uint64]*spanNode{}}
+	f.firstRowByIdentity = nil
+	f.crossFileCopies = nil
+	f.pendingLenders = nil
+	f.lenders = lenderPool{}
+	clear(f.inputLacksCached)
+	clear(f.hasLowTotals)
 }
 
 // checkOptions refuses the options that have nothing to act on, once all columns are known.
-func (f *format) checkOptions() error {
-	found := func(name string) bool {
-		for _, one := range f.files {
-			if i := one.lookUp(name); i >= 0 && one.origins[i] != awaited {
+func (f *logFormat) checkOptions() error {
+	hasAppeared := func(name string) bool {
+		for _, file := range f.files {
+			if i := file.lookUpColumn(name); i >= 0 && file.origins[i] != notYetSeen {
 				return true
 			}
 		}
 		return false
 	}
 	for _, in := range f.inputs {
-		if one := f.files[in]; one != nil {
-			if err := cmp.Or(one.checkNamed(found), f.options.check(one)); err != nil {
+		if file := f.files[in]; file != nil {
+			if err := cmp.Or(file.validateUserColumns(hasAppeared), f.options.validateFor(file)); err != nil {
 				return err
 			}
 		}
@@ -258,39 +258,39 @@ func (f *format) checkOptions() error {
 	return nil
 }
 
-// explain adds to an error of validation why no row was left.
-func (f *format) explain(err error) error {
+// explainError adds to an error of validation why no row was left.
+func (f *logFormat) explainError(err error) error {
 	switch {
 	case !errors.Is(err, trace.ErrNoRequests):
 	case len(f.otherModels) > 0:
 		message := usererr.New("%s is %q, but no request of the log has that model", usererr.This, f.options.OnlyModel).
 			Remedy("Use one of the log's models: %s", f.otherModels.String())
 		return invalid.Setting("only_model", f.options.OnlyModel, message)
-	case f.spans.childless > 0:
+	case f.spans.numChildlessSums > 0:
 		return usererr.Of(err).Remedy("Export all runs, not only the roots: the log lacks the calls below %s with their sums.",
-			human.Plural(f.spans.childless, "row"))
+			human.Plural(f.spans.numChildlessSums, "row"))
 	}
 	return withRemedy(err)
 }
 
-func (f *format) Name() string { return f.name }
+func (f *logFormat) Name() string { return f.name }
 
 // Cut lets a quoted cell span lines.
-func (f *format) Cut(head []byte) trace.Cut {
+func (f *logFormat) Cut(head []byte) trace.Cut {
 	if isJSON(head) {
 		return trace.CutOf(head)
 	}
 	return trace.Records
 }
 
-// Begin leaves the header to [reader.Parse], because it may not be the first line.
-func (f *format) Begin([]byte, trace.Place) (bool, error) { return false, nil }
+// Begin leaves the header to [rowReader.Parse], because it may not be the first line.
+func (f *logFormat) Begin([]byte, trace.Place) (bool, error) { return false, nil }
 
-func (f *format) NewReader() trace.RowReader[row] {
-	isFirstPass := !f.begun
+func (f *logFormat) NewReader() trace.RowReader[logRow] {
+	isFirstPass := !f.hasFirstReader
 	if isFirstPass {
-		f.begun = true
+		f.hasFirstReader = true
 	}
-	return &reader{format: f, isFirstPass: isFirstPass, latest: math.MinInt64, sums: map[*trace.Input]*sums{}, ids: map[uint64]bool{}, census: newCensus(),
-		splitter: splitter{explore: !f.checked}, borrowing: borrowing{map[uint64]int32{}, map[*reservoir]int{}}}
+	return &rowReader{format: f, isFirstPass: isFirstPass, latestDate: math.MinInt64, sumsByFile: map[*trace.Input]*fileSums{}, seenIDs: map[uint64]bool{}, stats: newLogStats(),
+		rowSplitter: rowSplitter{discoversFields: !f.isValidated}, borrowState: borrowState{map[uint64]int32{}, map[*reservoir]int{}}}
 }

@@ -10,22 +10,22 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// spans holds the rows of a log in which a row may name another as its parent, as tracing services
+// spanTree holds the rows of a log in which a row may name another as its parent, as tracing services
 // write them. Such a parent often has the sum of the calls below it.
-type spans struct {
-	byID map[uint64]*node
-	sums map[uint64]bool // rows that pass for calls, and sum others
+type spanTree struct {
+	byID      map[uint64]*spanNode
+	sumRowIDs map[uint64]bool // rows that pass for calls, and sum others
 
-	childless int // rows that sum calls which the log lacks
-	larger    int // rows that are taken as calls, and may include those below them
+	numChildlessSums int // rows that sum calls which the log lacks
+	numPossibleSums  int // rows that are taken as calls, and may include those below them
 }
 
-// node is a row with its counts, which are 0 if it has none.
-type node struct {
-	parent        uint64
-	input, output int32
-	isCall        bool // by its kind
-	alwaysSums    bool
+// spanNode is a row with its counts, which are 0 if it has none.
+type spanNode struct {
+	parent                    uint64
+	inputTokens, outputTokens int32
+	isCall                    bool // by its kind
+	alwaysSums                bool
 
 	inputBelow, outputBelow int64
 }
@@ -39,97 +39,97 @@ func (f *fileLayout) spanID(id string, cells []string) uint64 {
 		return 0
 	}
 	// A data frame writes whole numbers as 7.0 in a column with empty cells.
-	return uint64(token.Chain(token.Key(token.Identity(f.textOf(traceID, cells))), token.Identity(strings.TrimSuffix(id, ".0"))))
+	return uint64(token.Chain(token.Key(token.Identity(f.cellFor(colTraceID, cells))), token.Identity(strings.TrimSuffix(id, ".0"))))
 }
 
 // isCallKind reports whether a row's kind is that of a model's call.
 func (f *fileLayout) isCallKind(cells []string) bool {
-	text := f.textOf(kind, cells)
+	text := f.cellFor(colSpanKind, cells)
 	return text == "" || strings.EqualFold(text, f.exporter.callKind) || table.Key(text) == f.exporter.callKind
 }
 
-// isSpanCall leaves out a row of a tree that is no call. Its counts must have been read.
-func (r *reader) isSpanCall(f *fileLayout, w *row) error {
-	s, isCall := &r.format.spans, f.isCallKind(r.cells) || r.format.options.Plain
-	id := uint64(token.Chain(token.Key(token.Identity(w.at.File.Path())), uint64(w.at.Line)))
-	if f.ownID >= 0 && r.cells[f.ownID] != "" {
-		id = f.spanID(r.cells[f.ownID], r.cells)
+// checkSpanIsCall leaves out a row of a tree that is no call. Its counts must have been read.
+func (r *rowReader) checkSpanIsCall(file *fileLayout, row *logRow) error {
+	tree, isCall := &r.format.spans, file.isCallKind(r.cells) || r.format.options.Plain
+	id := uint64(token.Chain(token.Key(token.Identity(row.place.File.Path())), uint64(row.place.Line)))
+	if file.spanIDColumn >= 0 && r.cells[file.spanIDColumn] != "" {
+		id = file.spanID(r.cells[file.spanIDColumn], r.cells)
 	}
-	if !r.format.checked {
-		s.byID[id] = &node{
-			parent: f.spanID(f.textOf(parentID, r.cells), r.cells), input: w.input,
-			output: w.output, isCall: isCall, alwaysSums: f.exporter.parentsSum,
+	if !r.format.isValidated {
+		tree.byID[id] = &spanNode{
+			parent: file.spanID(file.cellFor(colParentID, r.cells), r.cells), inputTokens: row.inputTokens,
+			outputTokens: row.outputTokens, isCall: isCall, alwaysSums: file.exporter.parentsSum,
 		}
 	}
 	switch {
-	case w.output == 0 && (!isCall || s.sums[id]):
+	case row.outputTokens == 0 && (!isCall || tree.sumRowIDs[id]):
 		return trace.LeaveOut(trace.NoCall)
-	case !isCall || s.sums[id]:
+	case !isCall || tree.sumRowIDs[id]:
 		return trace.LeaveOut(trace.SumOfRows)
 	}
 	return nil
 }
 
 // findSums finds the rows that pass for calls and sum others. It reports whether that changes any.
-func (s *spans) findSums() (changed bool) {
-	sums := map[uint64]bool{}
+func (s *spanTree) findSums() (changed bool) {
+	sumRowIDs := map[uint64]bool{}
 	for id, n := range s.byID {
-		above := n.parent
-		for steps := 0; n.output > 0 && above != id && s.byID[above] != nil && steps < maxAncestors; steps++ {
-			parent := s.byID[above]
-			if parent.output > 0 {
-				parent.inputBelow += int64(n.input)
-				parent.outputBelow += int64(n.output)
+		ancestorID := n.parent
+		for steps := 0; n.outputTokens > 0 && ancestorID != id && s.byID[ancestorID] != nil && steps < maxAncestors; steps++ {
+			parent := s.byID[ancestorID]
+			if parent.outputTokens > 0 {
+				parent.inputBelow += int64(n.inputTokens)
+				parent.outputBelow += int64(n.outputTokens)
 				break
 			}
-			if parent.isCall && parent.input == 0 { // it only groups calls, and is no failed one
-				sums[above] = true
+			if parent.isCall && parent.inputTokens == 0 { // it only groups calls, and is no failed one
+				sumRowIDs[ancestorID] = true
 			}
-			above = parent.parent
+			ancestorID = parent.parent
 		}
 	}
-	s.childless = 0
-	s.larger = 0
+	s.numChildlessSums = 0
+	s.numPossibleSums = 0
 	for id, n := range s.byID {
-		moreInput, moreOutput := int64(n.input)-n.inputBelow, int64(n.output)-n.outputBelow
+		extraInput, extraOutput := int64(n.inputTokens)-n.inputBelow, int64(n.outputTokens)-n.outputBelow
 		switch {
-		case n.output == 0:
+		case n.outputTokens == 0:
 		case !n.isCall && n.outputBelow == 0:
-			s.childless++
+			s.numChildlessSums++
 		case !n.isCall || n.outputBelow == 0:
-		case n.alwaysSums || moreInput == 0 && moreOutput == 0:
-			sums[id] = true
-		case moreInput >= 0 && moreOutput >= 0:
-			s.larger++
+		case n.alwaysSums || extraInput == 0 && extraOutput == 0:
+			sumRowIDs[id] = true
+		case extraInput >= 0 && extraOutput >= 0:
+			s.numPossibleSums++
 		}
 	}
-	changed = len(sums) != len(s.sums)
-	s.sums = sums
-	s.byID = map[uint64]*node{}
+	changed = len(sumRowIDs) != len(s.sumRowIDs)
+	s.sumRowIDs = sumRowIDs
+	s.byID = map[uint64]*spanNode{}
 	return changed
 }
 
-// doubts returns what the tree leaves open.
-func (s *spans) doubts() (notes []trace.Note) {
-	if s.childless > 0 {
-		text := fmt.Sprintf("the log lacks the calls below %s with their sums, so the load is too low: export all runs, not only the roots", human.Plural(s.childless, "row"))
+// warnings returns what the tree leaves open.
+func (s *spanTree) warnings() (notes []trace.Note) {
+	if s.numChildlessSums > 0 {
+		text := fmt.Sprintf("the log lacks the calls below %s with their sums, so the load is too low: export all runs, not only the roots", human.Plural(s.numChildlessSums, "row"))
 		notes = append(notes, trace.Note{Text: text})
 	}
-	if s.larger > 0 {
-		text := fmt.Sprintf("the counts of %s exceed those of their children, and are taken as calls of their own: remove them if they are sums ", human.Plural(s.larger, "parent"))
-		notes = append(notes, trace.Note{Text: text + confirmCalls.Text, Advice: confirmCalls})
+	if s.numPossibleSums > 0 {
+		text := fmt.Sprintf("the counts of %s exceed those of their children, and are taken as calls of their own: remove them if they are sums ", human.Plural(s.numPossibleSums, "parent"))
+		notes = append(notes, trace.Note{Text: text + confirmCallsAdvice.Text, Advice: confirmCallsAdvice})
 	}
 	return notes
 }
 
-// findOwnID returns the column of the ids by which rows name their parents, or -1.
-func (c *columns) findOwnID() int {
-	if c.says(parentID) && !c.isNamed(meaningWords[requestID]) {
-		if i := c.Column(strings.Replace(c.Keys[c.means[parentID][0]], "parent", "", 1), "id"); i >= 0 && i != c.means[parentID][0] {
+// findSpanIDColumn returns the column of the ids by which rows name their parents, or -1.
+func (c *columnSet) findSpanIDColumn() int {
+	if c.hasMeaning(colParentID) && !c.isUserNamed(meaningSettingKeys[colRequestID]) {
+		if i := c.Column(strings.Replace(c.Keys[c.byMeaning[colParentID][0]], "parent", "", 1), "id"); i >= 0 && i != c.byMeaning[colParentID][0] {
 			return i
 		}
 	}
-	if ids := c.candidates(requestID); len(ids) > 0 {
+	if ids := c.candidates(colRequestID); len(ids) > 0 {
 		return ids[0]
 	}
 	return -1

@@ -14,65 +14,65 @@ import (
 // tokens come more slowly the more prompts its server reads meanwhile, and that holds far better if
 // all requests are placed where they really ran.
 
-// namesStart matches the keys of the time columns that say which moment they hold.
-var namesStart = regexp.MustCompile(`start|arriv|sen[dt]|submit|receiv|schedul|plan|request`)
+// startTimePattern matches the keys of the time columns that say which moment they hold.
+var startTimePattern = regexp.MustCompile(`start|arriv|sen[dt]|submit|receiv|schedul|plan|request`)
 
-// stamped is a streamed or whole answer. Its tokens came between firstMs and lastMs after its start.
-type stamped struct {
-	stampMs, firstMs, lastMs float64
-	instance                 uint64 // hashed
-	prompt, output           int32
+// timingSample is a streamed or whole answer. Its tokens came between firstMs and lastMs after its start.
+type timingSample struct {
+	stampMs, firstMs, lastMs     float64
+	instance                     uint64 // hashed
+	uncachedTokens, outputTokens int32
 }
 
-// stamps holds the first completed requests of a log.
-type stamps []stamped
+// timingSamples holds the first completed requests of a log.
+type timingSamples []timingSample
 
-func (s *stamps) add(w *row) {
-	const most = 5000
-	times := &w.result
-	if len(*s) == most || !(times.latencyMs > 0) || times.finish != "" || w.output < 2 {
+func (s *timingSamples) add(row *logRow) {
+	const maxSamples = 5000
+	times := &row.result
+	if len(*s) == maxSamples || !(times.latencyMs > 0) || times.finish != "" || row.outputTokens < 2 {
 		return
 	}
-	one := stamped{w.timeMs, 0, times.latencyMs, token.Identity(times.instance), w.input - max(0, min(w.cached, w.input)), w.output}
+	sample := timingSample{row.timeMs, 0, times.latencyMs, token.Identity(times.instance), row.inputTokens - max(0, min(row.cachedTokens, row.inputTokens)), row.outputTokens}
 	if times.ttftMs < 0.99*times.latencyMs {
-		one.firstMs = times.ttftMs
+		sample.firstMs = times.ttftMs
 	}
-	*s = append(*s, one)
+	*s = append(*s, sample)
 }
 
-// areEnds reports whether the stamps explain the times clearly better as ends than as starts. The two
+// suggestEndStamps reports whether the stamps explain the times clearly better as ends than as starts. The two
 // correlations are compared by Fisher's z, which is at most 2.2 in 46 runs of real servers.
-func (s stamps) areEnds() bool {
-	const leastCorrelation, leastZ, fewest = 0.5, 4, 50
-	if len(s) < fewest {
+func (s timingSamples) suggestEndStamps() bool {
+	const minCorrelation, minZ, minSamples = 0.5, 4, 50
+	if len(s) < minSamples {
 		return false
 	}
-	earlier := slices.Clone(s)
-	for i := range earlier {
-		earlier[i].stampMs -= earlier[i].lastMs
+	backdated := slices.Clone(s)
+	for i := range backdated {
+		backdated[i].stampMs -= backdated[i].lastMs
 	}
-	asStarts, asEnds := s.correlation(), earlier.correlation()
-	return asEnds > leastCorrelation && (math.Atanh(asEnds)-math.Atanh(asStarts))*math.Sqrt(float64(len(s))/2) > leastZ
+	asStarts, asEnds := s.correlation(), backdated.correlation()
+	return asEnds > minCorrelation && (math.Atanh(asEnds)-math.Atanh(asStarts))*math.Sqrt(float64(len(s))/2) > minZ
 }
 
 // correlation returns Spearman's correlation of each request's time per token with the rate of the prompt
 // tokens that its instance read meanwhile, if the stamps are starts. It sorts s.
-func (s stamps) correlation() float64 {
-	order := func(a stamped, instance uint64, ms float64) int {
+func (s timingSamples) correlation() float64 {
+	compare := func(a timingSample, instance uint64, ms float64) int {
 		return cmp.Or(cmp.Compare(a.instance, instance), cmp.Compare(a.stampMs+a.firstMs, ms))
 	}
-	slices.SortStableFunc(s, func(a, b stamped) int { return order(a, b.instance, b.stampMs+b.firstMs) })
-	before := make([]int64, len(s)+1) // prompt tokens
-	for i, one := range s {
-		before[i+1] = before[i] + int64(one.prompt)
+	slices.SortStableFunc(s, func(a, b timingSample) int { return compare(a, b.instance, b.stampMs+b.firstMs) })
+	tokensBefore := make([]int64, len(s)+1) // prompt tokens
+	for i, sample := range s {
+		tokensBefore[i+1] = tokensBefore[i] + int64(sample.uncachedTokens)
 	}
-	var rates, tokensMs []float64
-	for i, one := range s {
-		next := sort.Search(len(s), func(j int) bool { return j > i && order(s[j], one.instance, one.stampMs+one.lastMs) >= 0 })
-		rates = append(rates, float64(before[next]-before[i+1])/(one.lastMs-one.firstMs))
-		tokensMs = append(tokensMs, (one.lastMs-one.firstMs)/float64(one.output-1))
+	var prefillRates, tpotsMs []float64
+	for i, sample := range s {
+		next := sort.Search(len(s), func(j int) bool { return j > i && compare(s[j], sample.instance, sample.stampMs+sample.lastMs) >= 0 })
+		prefillRates = append(prefillRates, float64(tokensBefore[next]-tokensBefore[i+1])/(sample.lastMs-sample.firstMs))
+		tpotsMs = append(tpotsMs, (sample.lastMs-sample.firstMs)/float64(sample.outputTokens-1))
 	}
-	x, y := centredRanks(rates), centredRanks(tokensMs)
+	x, y := centredRanks(prefillRates), centredRanks(tpotsMs)
 	var xy, xx, yy int64
 	for i := range x {
 		xy += x[i] * y[i]

@@ -18,24 +18,24 @@ func TestARequestTimeCountsUpFromTenRows(t *testing.T) {
 
 func TestTenSessionsWithEqualHitsShowASystemPrompt(t *testing.T) {
 	for sessions, want := range map[int]int32{9: 32, 10: 320} { // without one, the shortest hit stands for it
-		h := newCensus().firstHits
-		h.ofSessions[0] = firstHit{input: 500, cached: 32}
+		h := newLogStats().firstHits
+		h.bySession[0] = firstHit{inputTokens: 500, cachedTokens: 32}
 		for i := range sessions {
-			h.ofSessions[uint64(1+i)] = firstHit{timeMs: float64(1 + i), input: 500, cached: 320}
+			h.bySession[uint64(1+i)] = firstHit{timeMs: float64(1 + i), inputTokens: 500, cachedTokens: 320}
 		}
-		expect.Equal(t, sessions, h.systemPrompt(), want)
+		expect.Equal(t, sessions, h.systemPromptTokens(), want)
 	}
 }
 
 func TestThreeEqualRowsAtWholeSecondsShowThatExportsOverlap(t *testing.T) {
 	for rows, want := range map[int]int{2: 0, 3: 3} {
-		exported := func() *export {
-			all := exports{}
+		exported := func() *fileExport {
+			all := exportsByFile{}
 			for i := range rows {
-				all.add(&row{at: trace.Place{Line: int32(i)}, timeMs: float64(1000 * i), input: int32(i)})
+				all.add(&logRow{place: trace.Place{Line: int32(i)}, timeMs: float64(1000 * i), inputTokens: int32(i)})
 			}
 			return all[nil]
 		}
-		expect.Equal(t, rows, len(exported().common(exported())), want)
+		expect.Equal(t, rows, len(exported().commonLines(exported())), want)
 	}
 }

@@ -19,126 +19,126 @@ const (
 	minuteMs = 60 * secondMs
 )
 
-// ticks counts the rows of each whole second.
-type ticks map[float64]int
+// tickCounts counts the rows of each whole second.
+type tickCounts map[float64]int
 
 // fileTicks holds the ticks of each file, during validation. They are nil once a row has a finer time, or none.
-type fileTicks map[*fileLayout]ticks
+type fileTicks map[*fileLayout]tickCounts
 
-func (all fileTicks) add(f *fileLayout, ms float64) {
-	switch t, seen := all[f]; {
+func (byFile fileTicks) add(file *fileLayout, ms float64) {
+	switch t, seen := byFile[file]; {
 	case seen && t == nil:
 	case math.Mod(ms, secondMs) != 0:
-		all[f] = nil
+		byFile[file] = nil
 	case seen:
 		t[ms]++
 	default:
-		all[f] = ticks{ms: 1}
+		byFile[file] = tickCounts{ms: 1}
 	}
 }
 
 // zeroMs returns what a file's clock shows at time 0 of the trace.
-func (f *format) zeroMs(one *fileLayout) float64 {
-	if !one.clock.date {
+func (f *logFormat) zeroMs(file *fileLayout) float64 {
+	if !file.clock.isDate {
 		return 0
 	}
-	return float64(f.firstDate.Add(f.origin).UnixMicro()) / 1e3
+	return float64(f.firstDate.Add(f.zeroOffset).UnixMicro()) / 1e3
 }
 
 // stepMs returns the step to which a clock has cut the times, or 0 if the rows of one time came together.
 // Under a coarse clock many ticks follow each other directly, and a tenth of the rows share theirs with the row
 // before. Bursts of one size are deliberate, unless they may be a steady rate: inSeconds says that the log
 // has a wall clock which it writes without fractions.
-func (t ticks) stepMs(inSeconds bool) float64 {
-	const fewestSeconds, fewestMinutes = 10, 2 // ticks that follow another
+func (t tickCounts) stepMs(inSeconds bool) float64 {
+	const minSecondTicks, minMinuteTicks = 10, 2 // ticks that follow another
 	times := slices.Sorted(maps.Keys(t))
-	stepMs, fewest := float64(minuteMs), fewestMinutes
+	stepMs, minConsecutive := float64(minuteMs), minMinuteTicks
 	if slices.ContainsFunc(times, func(ms float64) bool { return math.Mod(ms, minuteMs) != 0 }) {
 		stepMs = secondMs
-		fewest = fewestSeconds
+		minConsecutive = minSecondTicks
 	}
-	rows := 0
-	following := 0
-	alike := 0
+	numRows := 0
+	numConsecutive := 0
+	numSameSize := 0
 	for _, ms := range times {
-		rows += t[ms]
+		numRows += t[ms]
 		if t[ms-stepMs] > 0 {
-			following++
+			numConsecutive++
 		}
 		if t[ms-stepMs] == t[ms] {
-			alike++
+			numSameSize++
 		}
 	}
-	isDense := following >= fewest && 10*(rows-len(times)) >= rows
+	isDense := numConsecutive >= minConsecutive && 10*(numRows-len(times)) >= numRows
 	mayBeSteady := inSeconds && stepMs == secondMs
-	isDeliberate := 4*alike >= 3*following && !mayBeSteady
+	isDeliberate := 4*numSameSize >= 3*numConsecutive && !mayBeSteady
 	if !isDense || isDeliberate {
 		return 0
 	}
 	return stepMs
 }
 
-// spreading moves groups of consecutive arrivals to random times, and keeps their order. The zero value moves none.
-type spreading struct {
+// arrivalSpread moves groups of consecutive arrivals to random times, and keeps their order. The zero value moves none.
+type arrivalSpread struct {
 	widthMs     float64 // the rows of one time are spread over so long
 	stepMs      float64 // the time between two ticks of the clock
 	phaseMs     float64 // how long after a tick the trace begins
 	newestFirst bool    // the log lists the rows of one time from the last to the first
 }
 
-// fraction matches a time that is written with parts of a second.
-var fraction = regexp.MustCompile(`(^\d+|:\d\d)[.,]\d`)
+// subsecondPattern matches a time that is written with parts of a second.
+var subsecondPattern = regexp.MustCompile(`(^\d+|:\d\d)[.,]\d`)
 
 // chooseSpreading returns the spreading that undoes a coarse clock. Published traces keep their times, and so do the
 // results of runs.
-func (f *format) chooseSpreading(all fileTicks, report *trace.Report) spreading {
-	var one *fileLayout // the first with whole seconds
-	t := ticks{}
+func (f *logFormat) chooseSpreading(byFile fileTicks, report *trace.Report) arrivalSpread {
+	var file *fileLayout // the first with whole seconds
+	ticks := tickCounts{}
 	for _, in := range f.inputs {
-		for ms, rows := range all[f.files[in]] {
-			one = cmp.Or(one, f.files[in])
-			t[ms] += rows
+		for ms, rows := range byFile[f.files[in]] {
+			file = cmp.Or(file, f.files[in])
+			ticks[ms] += rows
 		}
 	}
-	if one == nil || one.id >= 0 || !f.options.guesses() || f.options.Seconds {
-		return spreading{}
+	if file == nil || file.resultIDColumn >= 0 || !f.options.fillsGaps() || f.options.Seconds {
+		return arrivalSpread{}
 	}
-	isWallClock := one.clock.date || one.clock.unix
-	isFine := fraction.MatchString(one.first) || one.clock.unix && one.clock.unit != seconds
-	stepMs := t.stepMs(isWallClock && !isFine)
+	isWallClock := file.clock.isDate || file.clock.isUnix
+	isFine := subsecondPattern.MatchString(file.firstTimeText) || file.clock.isUnix && file.clock.unit != seconds
+	stepMs := ticks.stepMs(isWallClock && !isFine)
 	isMooncake := f.options.Milliseconds && !isWallClock
 	if stepMs == 0 || isMooncake {
-		return spreading{}
+		return arrivalSpread{}
 	}
 	stepsBack := report.OutOfOrder // a log that is sorted from its end has one for each tick
-	newestFirst := 2*stepsBack > len(t) && stepsBack < len(t)
-	return spreading{widthMs: stepMs, stepMs: stepMs, phaseMs: math.Mod(f.zeroMs(one), stepMs), newestFirst: newestFirst}
+	newestFirst := 2*stepsBack > len(ticks) && stepsBack < len(ticks)
+	return arrivalSpread{widthMs: stepMs, stepMs: stepMs, phaseMs: math.Mod(f.zeroMs(file), stepMs), newestFirst: newestFirst}
 }
 
 // tick returns the number of the last tick at or before a task's time, and whether that is its time. Only a file
 // with a finer clock has rows between the ticks.
-func (s spreading) tick(task *trace.Task) (number float64, exact bool) {
+func (s arrivalSpread) tick(task *trace.Task) (number float64, exact bool) {
 	const roundingMs = 0.01
 	ms := task.ReleaseMs + s.phaseMs + roundingMs
 	return math.Floor(ms / s.stepMs), math.Mod(ms, s.stepMs) < 2*roundingMs
 }
 
-// spreader is a source with a [spreading].
-type spreader struct {
+// spreadSource is a source with a [arrivalSpread].
+type spreadSource struct {
 	trace.Source
-	spreading
-	group []*trace.Task // moved, and not yet returned
-	ahead *trace.Task   // the first of the next group
-	ended bool
-	draws uint64
+	arrivalSpread
+	group      []*trace.Task // moved, and not yet returned
+	nextTask   *trace.Task   // the first of the next group
+	atEOF      bool
+	numSamples uint64
 }
 
-func (s *spreader) Next() (*trace.Task, error) {
+func (s *spreadSource) Next() (*trace.Task, error) {
 	if len(s.group) == 0 {
 		if err := s.readGroup(); err != nil {
 			return nil, err
 		}
-		s.moveGroup()
+		s.spreadGroup()
 	}
 	task := s.group[0]
 	s.group = s.group[1:]
@@ -146,18 +146,18 @@ func (s *spreader) Next() (*trace.Task, error) {
 }
 
 // readGroup reads at least one task, or returns an error.
-func (s *spreader) readGroup() (err error) {
-	for !s.ended {
-		if s.ahead != nil {
-			s.group = append(s.group, s.ahead)
+func (s *spreadSource) readGroup() (err error) {
+	for !s.atEOF {
+		if s.nextTask != nil {
+			s.group = append(s.group, s.nextTask)
 		}
-		s.ahead, err = s.Source.Next()
+		s.nextTask, err = s.Source.Next()
 		switch {
 		case err == io.EOF:
-			s.ended = true
+			s.atEOF = true
 		case err != nil:
 			return err
-		case s.isComplete():
+		case s.isGroupComplete():
 			return nil
 		}
 	}
@@ -167,17 +167,17 @@ func (s *spreader) readGroup() (err error) {
 	return nil
 }
 
-func (s *spreader) isComplete() bool {
+func (s *spreadSource) isGroupComplete() bool {
 	if len(s.group) == 0 {
 		return false
 	}
 	current, _ := s.tick(s.group[0])
-	next, _ := s.tick(s.ahead)
+	next, _ := s.tick(s.nextTask)
 	return next != current
 }
 
-// moveGroup draws whole milliseconds. The draws have no seed, so that all commands read a log alike.
-func (s *spreader) moveGroup() {
+// spreadGroup draws whole milliseconds. The draws have no seed, so that all commands read a log alike.
+func (s *spreadSource) spreadGroup() {
 	fromMs := s.group[0].ReleaseMs
 	moved := s.group
 	for len(moved) > 0 {
@@ -191,8 +191,8 @@ func (s *spreader) moveGroup() {
 	}
 	times := make([]float64, len(moved))
 	for i := range times {
-		s.draws++
-		times[i] = fromMs + float64(uint64(token.Chain(1, s.draws))%max(1, uint64(s.widthMs)))
+		s.numSamples++
+		times[i] = fromMs + float64(uint64(token.Chain(1, s.numSamples))%max(1, uint64(s.widthMs)))
 	}
 	slices.Sort(times)
 	for i, task := range moved {

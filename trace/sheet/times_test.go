@@ -29,11 +29,11 @@ func TestEveryUnitIsConvertedExactly(t *testing.T) {
 		"1234567890123456 us": 1234567890123.456, "1ex s": math.NaN(), ". s": math.NaN(), ". ns": math.NaN(), "1.2.3 s": math.NaN(),
 	} {
 		number, word, _ := strings.Cut(text, " ")
-		expect.Same(t, text, unitNamed(word).inMs(number), want)
+		expect.Same(t, text, unitNamed(word).parseMs(number), want)
 	}
-	_, short := shortDecimal("1234567890123456", 0)
+	_, short := parseShortDecimal("1234567890123456", 0)
 	expect.Same(t, "16 digits may be inexact", short, false)
-	expect.Same(t, "spans", []string{span(2 * 86400e3), span(47 * 3600e3), span(1500.4)}, "[2.0 days 47h0m0s 1.5s]")
+	expect.Same(t, "spans", []string{formatDuration(2 * 86400e3), formatDuration(47 * 3600e3), formatDuration(1500.4)}, "[2.0 days 47h0m0s 1.5s]")
 }
 
 func TestANumberWithoutAUnitIsReadByItsSize(t *testing.T) {
@@ -42,20 +42,20 @@ func TestANumberWithoutAUnitIsReadByItsSize(t *testing.T) {
 		"320000000": "3.2e+11 seconds from the start", "320000001": "", "1700000000000000": "1.7e+12 Unix time in microseconds", "0": "0 seconds from the start", "-1": "",
 	} {
 		got := ""
-		if ms, k, ok := c.number(text); ok {
+		if ms, k, ok := c.parseNumericTime(text); ok {
 			got = fmt.Sprint(ms, " ", k)
 		}
 		expect.Same(t, text, got, want)
 	}
 	for header, want := range map[string]string{"ts": "5 1.7e+12", "ts_s": "5000 1.7e+12"} {
 		c := columnsOf(header + ",isl,osl\n")
-		c.guessed = milliseconds
-		offset, _, _ := c.number("5")
-		unix, _, _ := c.number("1700000000")
+		c.defaultUnit = milliseconds
+		offset, _, _ := c.parseNumericTime("5")
+		unix, _, _ := c.parseNumericTime("1700000000")
 		expect.Same(t, "milliseconds are guessed only for offsets", fmt.Sprint(offset, unix), want)
 	}
 	for text, want := range map[string]bool{"1e15": true, "1.1e15": false} {
-		_, _, ok := columnsOf("ts_ms,isl,osl\n").number(text)
+		_, _, ok := columnsOf("ts_ms,isl,osl\n").parseNumericTime(text)
 		expect.Same(t, text, ok, want)
 	}
 }
@@ -65,15 +65,15 @@ func TestFineNumbersOfTheseYearsMayBeASpreadsheetsDays(t *testing.T) {
 		"45352.41668 45752": true, "45352.4166": false, "43000.00000": false, "50000.00000": false, "45000.00000 45400": false, "45400 45000.00001": true,
 	} {
 		head := "ts,isl,osl\n" + strings.ReplaceAll(times+" ", " ", ",1,1\n")
-		expect.Same(t, times, columnsOf(head).detectClock([]byte(head)).serial, want)
+		expect.Same(t, times, columnsOf(head).detectClock([]byte(head)).mayBeSerialDates, want)
 	}
 	const stated = "ts_s,isl,osl\n45352.41668,1,1\n"
-	expect.Same(t, "with a unit", columnsOf(stated).detectClock([]byte(stated)).serial, false)
+	expect.Same(t, "with a unit", columnsOf(stated).detectClock([]byte(stated)).mayBeSerialDates, false)
 
 	tied := "ts,isl,osl\n5,1,1\n1700000000,1,1\n"
-	expect.Same(t, "the first of two clocks", columnsOf(tied).detectClock([]byte(tied)).first, "5")
+	expect.Same(t, "the first of two clocks", columnsOf(tied).detectClock([]byte(tied)).firstTimeText, "5")
 	late := "ts,isl,osl\n" + strings.Repeat("5,1,1\n", 600) + strings.Repeat("1700000000,1,1\n", 700)
-	expect.Same(t, "the first thousand rows decide", columnsOf(late).detectClock([]byte(late)).first, "5")
+	expect.Same(t, "the first thousand rows decide", columnsOf(late).detectClock([]byte(late)).firstTimeText, "5")
 }
 
 func TestALaterRowMayShowWhetherTheDayOrTheMonthComesFirst(t *testing.T) {
@@ -114,8 +114,8 @@ func TestSecondsArePlausibleUpToGapsOfTwoOrWithFractionsOfTen(t *testing.T) {
 }
 
 func TestAClockIsCoarseIfItsTicksAreDenseAndUneven(t *testing.T) {
-	of := func(stepMs float64, rows string) ticks {
-		all := ticks{}
+	of := func(stepMs float64, rows string) tickCounts {
+		all := tickCounts{}
 		for i, digit := range rows {
 			if digit != '0' {
 				all[float64(i)*stepMs] = int(digit - '0')
@@ -144,47 +144,47 @@ func TestAClockIsCoarseIfItsTicksAreDenseAndUneven(t *testing.T) {
 	for _, ms := range []float64{1000, 1000, 2000} {
 		all.add(f, ms)
 	}
-	expect.Same(t, "rows by second", all[f], ticks{1000: 2, 2000: 1})
+	expect.Same(t, "rows by second", all[f], tickCounts{1000: 2, 2000: 1})
 	all.add(f, 2500)
 	all.add(f, 3000)
 	expect.Same(t, "a finer time", len(all[f]), 0)
 }
 
 func TestOnlyALogOfAServiceIsSpread(t *testing.T) {
-	uneven, steady := ticks{}, ticks{}
+	uneven, steady := tickCounts{}, tickCounts{}
 	for i := range 12 {
 		uneven[float64(1000*i)], steady[float64(1000*i)] = 1+i%2, 2
 	}
-	inSeconds, inMs := clock{unix: true, unit: seconds}, clock{unix: true, unit: milliseconds}
+	inSeconds, inMs := clockFormat{isUnix: true, unit: seconds}, clockFormat{isUnix: true, unit: milliseconds}
 	for _, c := range []struct {
 		o         Options
-		clock     clock
-		ticks     ticks
+		clock     clockFormat
+		ticks     tickCounts
 		stepsBack int
 		want      string
 	}{
 		{Options{}, inSeconds, steady, 0, "1000 false"},
 		{Options{}, inMs, steady, 0, "0 false"},
 		{Options{Milliseconds: true}, inMs, uneven, 6, "1000 false"},
-		{Options{Milliseconds: true}, clock{unit: milliseconds}, uneven, 0, "0 false"},
+		{Options{Milliseconds: true}, clockFormat{unit: milliseconds}, uneven, 0, "0 false"},
 		{Options{}, inMs, uneven, 7, "1000 true"},
 		{Options{}, inMs, uneven, 12, "1000 false"},
 	} {
-		one := &fileLayout{columns: &columns{id: -1}, times: times{clock: c.clock}}
-		f := &format{options: c.o, inputs: []*trace.Input{nil}, files: map[*trace.Input]*fileLayout{nil: one}}
+		one := &fileLayout{columnSet: &columnSet{resultIDColumn: -1}, arrivalSample: arrivalSample{clock: c.clock}}
+		f := &logFormat{options: c.o, inputs: []*trace.Input{nil}, files: map[*trace.Input]*fileLayout{nil: one}}
 		s := f.chooseSpreading(fileTicks{one: c.ticks}, &trace.Report{OutOfOrder: c.stepsBack})
 		expect.Same(t, c, fmt.Sprint(s.widthMs, s.newestFirst), c.want)
-		one.id = 0
-		expect.Same(t, "the result of a run", f.chooseSpreading(fileTicks{one: c.ticks}, &trace.Report{}), spreading{})
+		one.resultIDColumn = 0
+		expect.Same(t, "the result of a run", f.chooseSpreading(fileTicks{one: c.ticks}, &trace.Report{}), arrivalSpread{})
 	}
-	s := spreading{stepMs: 1000, phaseMs: 250}
+	s := arrivalSpread{stepMs: 1000, phaseMs: 250}
 	for ms, want := range map[float64]string{1749: "1 false", 1749.995: "2 true", 1750.005: "2 true", 1750.5: "2 false"} {
 		expect.Same(t, ms, fmt.Sprint(s.tick(&trace.Task{ReleaseMs: ms})), want)
 	}
 	fine := &trace.Task{ReleaseMs: 1800}
-	group := &spreader{spreading: s, group: []*trace.Task{{ReleaseMs: 1750}, fine}}
+	group := &spreadSource{arrivalSpread: s, group: []*trace.Task{{ReleaseMs: 1750}, fine}}
 	group.widthMs = 10
-	group.moveGroup()
+	group.spreadGroup()
 	expect.Same(t, "a finer time stays", fine.ReleaseMs, 1800)
 }
 
@@ -192,13 +192,13 @@ func TestAnEndIsMovedBackInTheStepsOfItsClock(t *testing.T) {
 	for _, c := range []struct{ stepMs, latencyMs, want float64 }{
 		{0, 1499, 8501}, {1000, 1499, 9000}, {1000, 1500, 8000}, {0, 20_000, 0}, {0, -1, 10_000}, {0, maxOffsetMs, 10_000},
 	} {
-		w := &row{timeMs: 10_000}
-		(&fileLayout{columns: &columns{measuring: &measuring{fromEnds: true, stepMs: c.stepMs}}}).backdate(w, c.latencyMs)
+		w := &logRow{timeMs: 10_000}
+		(&fileLayout{columnSet: &columnSet{measures: &measureColumns{stampsAreEnds: true, stepMs: c.stepMs}}}).backdate(w, c.latencyMs)
 		expect.Same(t, c, w.timeMs, c.want)
 	}
-	w := &row{timeMs: 10, date: time.Second}
-	(&fileLayout{columns: &columns{measuring: &measuring{fromEnds: true}}, times: times{clock: clock{date: true}}}).backdate(w, 12.5)
-	expect.Same(t, "a date", fmt.Sprint(w.timeMs, w.date), "-2.5 987.5ms")
+	w := &logRow{timeMs: 10, dateOffset: time.Second}
+	(&fileLayout{columnSet: &columnSet{measures: &measureColumns{stampsAreEnds: true}}, arrivalSample: arrivalSample{clock: clockFormat{isDate: true}}}).backdate(w, 12.5)
+	expect.Same(t, "a date", fmt.Sprint(w.timeMs, w.dateOffset), "-2.5 987.5ms")
 
 	for _, c := range []struct {
 		time string
@@ -208,7 +208,7 @@ func TestAnEndIsMovedBackInTheStepsOfItsClock(t *testing.T) {
 		{"2026-03-02 14:00:00", 10, minuteMs}, {"2026-03-02 14:00:00", 9, secondMs}, {"2026-03-02 14:00:01", 10, secondMs}, {"2026-03-02 14:00:00.0", 10, 0},
 		{"1772460000", 10, minuteMs}, {"1772460001", 10, secondMs}, {"1772460000000", 10, 0}, {"60", 10, 0},
 	} {
-		expect.Same(t, c, fileOf(t, "end_time,latency_ms,isl,osl\n"+strings.Repeat(c.time+",5,1,1\n", c.rows)).measuring.stepMs, c.want)
+		expect.Same(t, c, fileOf(t, "end_time,latency_ms,isl,osl\n"+strings.Repeat(c.time+",5,1,1\n", c.rows)).measures.stepMs, c.want)
 	}
 }
 
@@ -230,7 +230,7 @@ func TestARequestTimeIsADurationBesideAWallClock(t *testing.T) {
 		"no numbers":     {log(1, func(int) string { return "-,1772460000" }), -1},
 		"another column": {"request_time,expires,isl,osl\n4,1772460000,1,1\n", -1},
 	} {
-		expect.Same(t, name, columnsOf(c.head).elapsed, c.want)
+		expect.Same(t, name, columnsOf(c.head).elapsedColumn, c.want)
 	}
 	const ends = "holds the ends of the requests"
 	checkLogs(t, []logCase{
@@ -244,22 +244,22 @@ func TestARequestTimeIsADurationBesideAWallClock(t *testing.T) {
 
 func TestTimesPerTokenAreCorrelatedWithThePromptsOfTheSameInstance(t *testing.T) {
 	// On the first instance, the three answers meet 30, 20 and no prompt tokens in 10, 20 and 40 ms.
-	s := stamps{
-		{stampMs: 100, firstMs: 5, lastMs: 15, prompt: 999, output: 2}, {stampMs: 110, lastMs: 20, prompt: 30, output: 3},
-		{stampMs: 114, firstMs: 1, lastMs: 41, prompt: 20, output: 9}, {stampMs: 120, lastMs: 4, instance: 1, prompt: 999, output: 2},
+	s := timingSamples{
+		{stampMs: 100, firstMs: 5, lastMs: 15, uncachedTokens: 999, outputTokens: 2}, {stampMs: 110, lastMs: 20, uncachedTokens: 30, outputTokens: 3},
+		{stampMs: 114, firstMs: 1, lastMs: 41, uncachedTokens: 20, outputTokens: 9}, {stampMs: 120, lastMs: 4, instance: 1, uncachedTokens: 999, outputTokens: 2},
 	}
 	// The centred ranks are 3, 1, −2, −2 for the rates, and 2, 2, −1, −3 for 10, 10, 5 and 4 ms a token.
 	expect.Near(t, "correlation", s.correlation(), 16.0/18)
 
 	s = nil
-	for _, w := range []row{
-		{timeMs: 1, input: 50, cached: 20, output: 2, result: servingResult{ttftMs: 98, latencyMs: 100}},
-		{timeMs: 2, input: 50, cached: -1, output: 2, result: servingResult{ttftMs: 99, latencyMs: 100}},
-		{output: 1, result: servingResult{latencyMs: 100}}, {output: 2}, {output: 2, result: servingResult{latencyMs: 100, finish: trace.FinishFailed}},
+	for _, w := range []logRow{
+		{timeMs: 1, inputTokens: 50, cachedTokens: 20, outputTokens: 2, result: servingResult{ttftMs: 98, latencyMs: 100}},
+		{timeMs: 2, inputTokens: 50, cachedTokens: -1, outputTokens: 2, result: servingResult{ttftMs: 99, latencyMs: 100}},
+		{outputTokens: 1, result: servingResult{latencyMs: 100}}, {outputTokens: 2}, {outputTokens: 2, result: servingResult{latencyMs: 100, finish: trace.FinishFailed}},
 	} {
 		s.add(&w)
 	}
-	expect.Same(t, "streamed, whole, and no others", fmt.Sprint(len(s), s[0].firstMs, s[0].prompt, s[1].firstMs, s[1].prompt), "2 98 30 0 50")
+	expect.Same(t, "streamed, whole, and no others", fmt.Sprint(len(s), s[0].firstMs, s[0].uncachedTokens, s[1].firstMs, s[1].uncachedTokens), "2 98 30 0 50")
 }
 
 func TestALogWhoseTimesShowThatItIsStampedAtTheEndIsBackdated(t *testing.T) {
@@ -294,7 +294,7 @@ func TestADurationWithoutAUnitIsReadInTheOneThatMakesItUsual(t *testing.T) {
 	expect.Same(t, "an end of 0 ms", servedIn(t, "start,isl,osl,end_time\n1,5,1,1"), "NaN NaN")
 	expect.Same(t, "a latency before a TPOT, but no TPOT of 0", servedIn(t, "start,isl,osl,ttft_ms,tpot_ms,e2e_ms\n1,5,3,10,5,90\n2,5,3,10,0,"), "10 90, 10 NaN")
 	expect.Same(t, "a duration before a time", servedIn(t, "start,isl,osl,duration_ms,latency_ms,end_time\n1,5,1,30,20,2\n3,5,1,0,0,4"), "NaN 20, NaN 1000")
-	expect.Same(t, "the upper median", median([][]string{{"3"}, {"x"}, {"1"}, {"4"}, {"2"}}, func(cells []string) float64 { return milliseconds.inMs(cells[0]) }), 3)
+	expect.Same(t, "the upper median", median([][]string{{"3"}, {"x"}, {"1"}, {"4"}, {"2"}}, func(cells []string) float64 { return milliseconds.parseMs(cells[0]) }), 3)
 	for key, want := range map[string]bool{"endtimems": true, "podms": false, "latencyinms": true, "dblatency": false} {
 		expect.Same(t, key, isMeasure(key), want)
 	}

@@ -9,45 +9,45 @@ import (
 	"github.com/reprise-sim/reprise/internal/files/table"
 )
 
-// tornLine is the reason for leaving out the end of a log that was copied while it was written.
-const tornLine = "the last line is cut off"
+// reasonTornLine is the reason for leaving out the end of a log that was copied while it was written.
+const reasonTornLine = "the last line is cut off"
 
 // isTorn reports whether a malformed line is the beginning of a row.
 func (f *fileLayout) isTorn(line []byte) bool {
-	if f.root != nil {
+	if f.jsonRoot != nil {
 		return errors.Is(json.NewDecoder(bytes.NewReader(line)).Decode(new(json.RawMessage)), io.ErrUnexpectedEOF)
 	}
 	cells, closed := table.Split(line, f.Separator, nil)
 	holdsOtherRows := !closed && bytes.Contains(bytes.TrimSpace(line), []byte("\n"))
-	endsEarly := len(cells) < len(f.ownFields) || !closed && len(cells) == len(f.ownFields)
+	endsEarly := len(cells) < len(f.tableFields) || !closed && len(cells) == len(f.tableFields)
 	return !holdsOtherRows && endsEarly
 }
 
 // endsInTornDate reports whether a row whose date cannot be read ends with the beginning of one.
 func (f *fileLayout) endsInTornDate(cells []string) bool {
-	text := cells[f.at(arrival)]
-	isLast := f.at(arrival) == len(f.ownFields)-1
-	return isLast && f.clock.date && len(text) < len(f.first) && (text == "" || text[0]-'0' <= 9)
+	text := cells[f.roleColumn(roleArrival)]
+	isLast := f.roleColumn(roleArrival) == len(f.tableFields)-1
+	return isLast && f.clock.isDate && len(text) < len(f.firstTimeText) && (text == "" || text[0]-'0' <= 9)
 }
 
-// noteEnd notes whether the file would end in a torn line if it ended here.
-func (r *reader) noteEnd(isTorn bool) {
+// trackTornLine notes whether the file would end in a torn line if it ended here.
+func (r *rowReader) trackTornLine(isTorn bool) {
 	switch {
 	case !r.isFirstPass:
 	case isTorn:
-		r.file.suspectLine = r.line
+		r.file.tornLineCandidate = r.line
 	default:
-		r.file.suspectLine = 0
+		r.file.tornLineCandidate = 0
 		r.file.hasRows = true
 	}
 }
 
 // dropTornLines leaves out the torn lines that validation found no row after. It reports whether there are new ones.
-func (f *format) dropTornLines() (found bool) {
-	for _, one := range f.files {
-		if one.suspectLine > 0 && one.hasRows && f.options.guesses() {
-			found = found || one.tornLine != one.suspectLine
-			one.tornLine = one.suspectLine
+func (f *logFormat) dropTornLines() (found bool) {
+	for _, file := range f.files {
+		if file.tornLineCandidate > 0 && file.hasRows && f.options.fillsGaps() {
+			found = found || file.tornLine != file.tornLineCandidate
+			file.tornLine = file.tornLineCandidate
 		}
 	}
 	return found

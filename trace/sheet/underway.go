@@ -7,112 +7,112 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// leastUnderWay is the number of sessions that tells running traffic from chance.
-const leastUnderWay = 10
+// minOngoingSessions is the number of sessions that tells running traffic from chance.
+const minOngoingSessions = 10
 
 // earlyCall is a call of a log's first ten minutes.
 type earlyCall struct {
 	trace.History
-	atMs  float64 // since the first call
-	input int32
+	offsetMs    float64 // since the first call
+	inputTokens int32
 }
 
-// opening holds the early calls of a log, in their order.
-type opening []earlyCall
+// earlyCalls holds the early calls of a log, in their order.
+type earlyCalls []earlyCall
 
 // firstRows holds the first rows of the sessions in a log without cached tokens.
 type firstRows struct {
-	thinkMs     float64      // the p95 think time
-	added       int32        // the tokens that the mean later turn adds
-	early       []*earlyCall // within that think time
-	laterInputs []int32      // of the others, sorted
+	p95ThinkMs      float64      // the p95 think time
+	meanAddedTokens int32        // the tokens that the mean later turn adds
+	early           []*earlyCall // within that think time
+	laterInputs     []int32      // of the others, sorted
 }
 
 // firstRows is empty if no call continues a session.
-func (o opening) firstRows() (f firstRows) {
+func (e earlyCalls) firstRows() (rows firstRows) {
 	var gapsMs []float64
-	var added int64
-	for _, c := range o {
+	var addedTokens int64
+	for _, c := range e {
 		if !c.BeforeLog && c.Tokens > c.Common {
 			gapsMs = append(gapsMs, c.AgeMs)
-			added += int64(c.input - c.Tokens)
+			addedTokens += int64(c.inputTokens - c.Tokens)
 		}
 	}
 	if len(gapsMs) == 0 {
-		return f
+		return rows
 	}
 	slices.Sort(gapsMs)
-	f.thinkMs = gapsMs[len(gapsMs)*95/100]
-	f.added = int32(added / int64(len(gapsMs)))
-	for i, c := range o {
-		if c.BeforeLog && c.atMs <= f.thinkMs {
-			f.early = append(f.early, &o[i])
+	rows.p95ThinkMs = gapsMs[len(gapsMs)*95/100]
+	rows.meanAddedTokens = int32(addedTokens / int64(len(gapsMs)))
+	for i, c := range e {
+		if c.BeforeLog && c.offsetMs <= rows.p95ThinkMs {
+			rows.early = append(rows.early, &e[i])
 		} else if c.BeforeLog {
-			f.laterInputs = append(f.laterInputs, c.input)
+			rows.laterInputs = append(rows.laterInputs, c.inputTokens)
 		}
 	}
-	slices.Sort(f.laterInputs)
-	return f
+	slices.Sort(rows.laterInputs)
+	return rows
 }
 
 // guessHistories finds the sessions under way in a log without cached tokens. They appear within one think time,
 // and have longer prompts than the sessions that begin later. Each adds as many tokens as the mean later turn.
-func (o opening) guessHistories() {
-	f := o.firstRows()
-	if len(f.laterInputs) < leastUnderWay {
+func (e earlyCalls) guessHistories() {
+	rows := e.firstRows()
+	if len(rows.laterInputs) < minOngoingSessions {
 		return
 	}
-	long := slices.DeleteFunc(f.early, func(c *earlyCall) bool { return c.input <= f.laterInputs[len(f.laterInputs)*9/10] })
-	if 3*len(long) < len(f.early) { // a tenth of new sessions are that long too
+	long := slices.DeleteFunc(rows.early, func(c *earlyCall) bool { return c.inputTokens <= rows.laterInputs[len(rows.laterInputs)*9/10] })
+	if 3*len(long) < len(rows.early) { // a tenth of new sessions are that long too
 		return
 	}
 	for _, c := range long {
-		c.Tokens = c.input - f.added
+		c.Tokens = c.inputTokens - rows.meanAddedTokens
 	}
 }
 
-// warmed returns a copy in which sessions begin at a steady rate, if they appear at least twice as often in the first
+// withWarmStart returns a copy in which sessions begin at a steady rate, if they appear at least twice as often in the first
 // think time as later. The surplus, those with the longest prompts, is then under way. A load test that starts all
 // its users looks the same, so this is only the opposite of a guess.
-func (o opening) warmed() opening {
-	o = slices.Clone(o)
-	f := o.firstRows()
-	begun := 0
-	if later := len(f.laterInputs); later > 0 {
-		begun = int(float64(later) * f.thinkMs / (o[len(o)-1].atMs - f.thinkMs))
+func (e earlyCalls) withWarmStart() earlyCalls {
+	e = slices.Clone(e)
+	rows := e.firstRows()
+	expectedNew := 0
+	if later := len(rows.laterInputs); later > 0 {
+		expectedNew = int(float64(later) * rows.p95ThinkMs / (e[len(e)-1].offsetMs - rows.p95ThinkMs))
 	}
-	if 2*begun > len(f.early) {
-		return o
+	if 2*expectedNew > len(rows.early) {
+		return e
 	}
-	slices.SortStableFunc(f.early, func(a, b *earlyCall) int { return cmp.Compare(a.input, b.input) })
-	for _, c := range f.early[begun:] {
-		c.Tokens = c.input - f.added
+	slices.SortStableFunc(rows.early, func(a, b *earlyCall) int { return cmp.Compare(a.inputTokens, b.inputTokens) })
+	for _, c := range rows.early[expectedNew:] {
+		c.Tokens = c.inputTokens - rows.meanAddedTokens
 	}
-	return o
+	return e
 }
 
-// underWay returns how many sessions began before the log, and [trace.Report].OpeningMs. Both are 0 unless their
+// ongoingSessions returns how many sessions began before the log, and [trace.Report].OpeningMs. Both are 0 unless their
 // histories crowd the first half of the opening, and add a tenth to its prefills.
-func (o opening) underWay() (sessions int, openingMs float64) {
+func (e earlyCalls) ongoingSessions() (sessions int, openingMs float64) {
 	const thinkTimes = 4
-	var excess, prefills int64
-	spanMs := o[len(o)-1].atMs
-	for _, c := range o {
-		own := int64(c.Tokens - c.Common)
-		if !c.BeforeLog || own <= 0 {
-			own = 0
+	var excessTokens, prefillTokens int64
+	spanMs := e[len(e)-1].offsetMs
+	for _, c := range e {
+		historyTokens := int64(c.Tokens - c.Common)
+		if !c.BeforeLog || historyTokens <= 0 {
+			historyTokens = 0
 		} else {
 			sessions++
-			openingMs = min(spanMs, thinkTimes*c.atMs)
+			openingMs = min(spanMs, thinkTimes*c.offsetMs)
 		}
-		if 2*c.atMs < spanMs {
-			excess += own
-			prefills += int64(c.input - c.Tokens)
+		if 2*c.offsetMs < spanMs {
+			excessTokens += historyTokens
+			prefillTokens += int64(c.inputTokens - c.Tokens)
 		} else {
-			excess -= own
+			excessTokens -= historyTokens
 		}
 	}
-	if sessions < leastUnderWay || 10*excess <= prefills || openingMs == 0 {
+	if sessions < minOngoingSessions || 10*excessTokens <= prefillTokens || openingMs == 0 {
 		return 0, 0
 	}
 	return sessions, openingMs
@@ -120,22 +120,22 @@ func (o opening) underWay() (sessions int, openingMs float64) {
 
 // mayStartWarm reports whether the times of the first rows suggest sessions under way, although their lengths do not.
 func (h *hitCounts) mayStartWarm() bool {
-	if h.underWay > 0 || len(h.early) == 0 {
+	if h.numOngoingSessions > 0 || len(h.earlyCalls) == 0 {
 		return false
 	}
-	sessions, _ := h.early.warmed().underWay()
+	sessions, _ := h.earlyCalls.withWarmStart().ongoingSessions()
 	return sessions > 0
 }
 
-// mark gives call i of the log its history, if it is early and has one.
-func (o opening) mark(n *trace.Node, i int) {
-	if i >= len(o) || o[i].Tokens <= o[i].Common {
+// attachHistory gives call i of the log its history, if it is early and has one.
+func (e earlyCalls) attachHistory(n *trace.Node, i int) {
+	if i >= len(e) || e[i].Tokens <= e[i].Common {
 		return
 	}
 	details := trace.Details{}
 	if n.Details != nil {
 		details = *n.Details
 	}
-	details.History = &o[i].History
+	details.History = &e[i].History
 	n.Details = &details
 }

@@ -13,143 +13,143 @@ import (
 	"github.com/reprise-sim/reprise/trace/internal/readerkit"
 )
 
-// suspicion is an unread column whose name suggests that it would change a result.
-type suspicion struct {
+// suspectColumn is an unread column whose name suggests that it would change a result.
+type suspectColumn struct {
 	column int
 	look   readerkit.Look
 }
 
-// answers holds the meaning that a column of each look would have.
-var answers = map[readerkit.Look]meaning{
-	readerkit.LikeCached: cacheRead, readerkit.LikeReasoning: reasoning,
-	readerkit.LikeModel: model, readerkit.LikeSession: session,
+// meaningByLook holds the meaning that a column of each look would have.
+var meaningByLook = map[readerkit.Look]columnMeaning{
+	readerkit.LikeCached: colCacheRead, readerkit.LikeReasoning: colReasoning,
+	readerkit.LikeModel: colModel, readerkit.LikeSession: colSession,
 }
 
 // isPromising reports whether the reader may have a use for a field, or a doubt about it.
-func (c *columns) isPromising(name string) bool {
+func (c *columnSet) isPromising(name string) bool {
 	key := c.keyOf(name)
 	_, rank := meaningOf(key)
-	what, measureRank, _ := measureOf(key)
-	isOutcome := measureRank >= 0 && what >= instance
-	return rank >= 0 || isOutcome || known(key) || c.exporter.knows(key) || c.options.names(name) ||
+	measure, measureRank, _ := measureOf(key)
+	isOutcome := measureRank >= 0 && measure >= measureInstance
+	return rank >= 0 || isOutcome || isRoleKey(key) || c.exporter.knowsKey(key) || c.options.namesColumn(name) ||
 		readerkit.LookOf(name) != readerkit.LikeNothing
 }
 
-// suspect makes validation watch the values of an unread column, if its name gives a reason.
-func (c *columns) suspect(column int) {
+// watchIfSuspect makes validation watch the values of an unread column, if its name gives a reason.
+func (c *columnSet) watchIfSuspect(column int) {
 	look, key := readerkit.LookOf(c.Names[column]), c.Keys[column]
-	m, hasMeaning := answers[look]
-	sharingChosen := c.options.Sharing != "" && (m == session || m == cacheRead)
+	m, hasMeaning := meaningByLook[look]
+	sharingChosen := c.options.Sharing != "" && (m == colSession || m == colCacheRead)
 	_, rank := meaningOf(key)
 	switch {
-	case look == readerkit.LikeNothing || c.options.Plain || c.id >= 0: // a per_request.csv has counts of its run
+	case look == readerkit.LikeNothing || c.options.Plain || c.resultIDColumn >= 0: // a per_request.csv has counts of its run
 	case look.ChangesWork():
-		c.suspicions = append(c.suspicions, suspicion{column, look})
-	case look == readerkit.LikeParts && (c.says(cacheRead) || c.options.Sharing != ""):
-	case hasMeaning && (c.says(m) || c.isNamed(meaningWords[m]) || sharingChosen):
+		c.suspectColumns = append(c.suspectColumns, suspectColumn{column, look})
+	case look == readerkit.LikeParts && (c.hasMeaning(colCacheRead) || c.options.Sharing != ""):
+	case hasMeaning && (c.hasMeaning(m) || c.isUserNamed(meaningSettingKeys[m]) || sharingChosen):
 	case c.origins[column] == inPath && !hasMeaning:
-	case matches(c.exporter.misleads, key) || matches(c.exporter.repeats, key):
-	case rank >= 0 || known(key) || look == readerkit.LikeTokens && c.isCopy(column): // it is read, or another column is in its place
+	case matchesKey(c.exporter.misleadingKeys, key) || matchesKey(c.exporter.redundantKeys, key):
+	case rank >= 0 || isRoleKey(key) || look == readerkit.LikeTokens && c.isCopy(column): // it is read, or another column is in its place
 	default:
-		c.suspicions = append(c.suspicions, suspicion{column, look})
+		c.suspectColumns = append(c.suspectColumns, suspectColumn{column, look})
 	}
 }
 
 // isCopy reports whether a nested count has the name of one that is read, as in a logged response.
-func (c *columns) isCopy(column int) bool {
-	key := leaf(c.Names[column])
+func (c *columnSet) isCopy(column int) bool {
+	key := leafKey(c.Names[column])
 	m, rank := meaningOf(key)
 	isNested := key != c.Keys[column]
-	isTotal := rank >= 0 && m == total
-	return isNested && (known(key) && c.origins[column] == inCell || isTotal)
+	isTotal := rank >= 0 && m == colTotal
+	return isNested && (isRoleKey(key) && c.origins[column] == inCell || isTotal)
 }
 
-// watch looks at the unread cells of a row, during validation.
-func (c *columns) watch(cells []string) {
-	for _, s := range c.suspicions {
-		if !c.borneOut[s.column] && s.look.Fits(cells[s.column]) {
-			c.borneOut[s.column] = true
+// inspectUnreadCells looks at the unread cells of a row, during validation.
+func (c *columnSet) inspectUnreadCells(cells []string) {
+	for _, s := range c.suspectColumns {
+		if !c.confirmedSuspects[s.column] && s.look.Fits(cells[s.column]) {
+			c.confirmedSuspects[s.column] = true
 		}
 	}
-	for _, r := range []role{input, output} {
-		if fits := c.fits[r]; len(fits) > 1 && !c.disputed[r] && !slices.Contains(missing, cells[fits[1]]) {
-			c.disputed[r] = cells[fits[0]] != cells[fits[1]]
+	for _, r := range []columnRole{roleInput, roleOutput} {
+		if candidates := c.byRole[r]; len(candidates) > 1 && !c.candidatesDisagree[r] && !slices.Contains(nullSpellings, cells[candidates[1]]) {
+			c.candidatesDisagree[r] = cells[candidates[0]] != cells[candidates[1]]
 		}
 	}
 }
 
-// read lists the columns that the reader uses or has weighed.
-func (c *columns) read() []int {
-	return slices.Concat(slices.Concat(c.fits[:]...), slices.Concat(c.means[:]...), slices.Concat(c.parts[:]...),
-		[]int{c.day, c.id, c.class, c.ownID}, c.measuring.read())
+// usedColumns lists the columns that the reader uses or has weighed.
+func (c *columnSet) usedColumns() []int {
+	return slices.Concat(slices.Concat(c.byRole[:]...), slices.Concat(c.byMeaning[:]...), slices.Concat(c.partColumns[:]...),
+		[]int{c.dateColumn, c.resultIDColumn, c.classColumn, c.spanIDColumn}, c.measures.usedColumns())
 }
 
-// notRead lists the columns and fields that were not read. An object of which nothing is read stands for its fields.
-func (f *fileLayout) notRead() (names []string) {
-	read := slices.DeleteFunc(f.read(), func(i int) bool { // an endpoint only tells what a row without counts is
-		return i != f.class && slices.Contains(f.means[endpoint], i)
+// unreadNames lists the columns and fields that were not read. An object of which nothing is read stands for its fields.
+func (f *fileLayout) unreadNames() (names []string) {
+	used := slices.DeleteFunc(f.usedColumns(), func(i int) bool { // an endpoint only tells what a row without counts is
+		return i != f.classColumn && slices.Contains(f.byMeaning[colEndpoint], i)
 	})
 	// inner returns the unread names in a field, and whether anything in it is read.
-	var inner func(one *field) (unread []string, isRead bool)
-	inner = func(one *field) (unread []string, isRead bool) {
-		isRead = one.column >= 0 && slices.Contains(read, one.column)
-		for _, key := range slices.Sorted(maps.Keys(one.members)) {
-			more, holdsRead := inner(one.members[key])
+	var unreadIn func(field *jsonField) (unread []string, isRead bool)
+	unreadIn = func(field *jsonField) (unread []string, isRead bool) {
+		isRead = field.column >= 0 && slices.Contains(used, field.column)
+		for _, key := range slices.Sorted(maps.Keys(field.members)) {
+			more, holdsRead := unreadIn(field.members[key])
 			unread = append(unread, more...)
 			isRead = isRead || holdsRead
 		}
-		if !isRead && table.Key(one.name) != "" {
-			return []string{one.name}, false
+		if !isRead && table.Key(field.name) != "" {
+			return []string{field.name}, false
 		}
 		return unread, isRead
 	}
-	for _, one := range slices.Concat(f.ownFields, f.fields) {
-		if one.depth == 1 {
-			unread, _ := inner(one)
+	for _, field := range slices.Concat(f.tableFields, f.jsonFields) {
+		if field.depth == 1 {
+			unread, _ := unreadIn(field)
 			names = append(names, unread...)
 		}
 	}
 	for i, name := range f.Names {
-		if f.origins[i] == inPath && !slices.Contains(read, i) {
+		if f.origins[i] == inPath && !slices.Contains(used, i) {
 			names = append(names, name)
 		}
 	}
 	return names
 }
 
-// noteDoubts notes the unread columns that look as if they would change a result.
-func (f *fileLayout) noteDoubts(report *trace.Report) {
-	var doubts, work, flags []string
+// warnOfUnreadColumns notes the unread columns that look as if they would change a result.
+func (f *fileLayout) warnOfUnreadColumns(report *trace.Report) {
+	var warnings, workWarnings, flags []string
 	proposed := map[readerkit.Look]bool{}
-	for _, s := range f.suspicions {
-		if !f.borneOut[s.column] {
+	for _, s := range f.suspectColumns {
+		if !f.confirmedSuspects[s.column] {
 			continue
 		}
-		if doubt := fmt.Sprintf("%s looks like %v", f.Names[s.column], s.look); s.look.ChangesWork() {
-			work = append(work, doubt)
+		if warning := fmt.Sprintf("%s looks like %v", f.Names[s.column], s.look); s.look.ChangesWork() {
+			workWarnings = append(workWarnings, warning)
 		} else {
-			doubts = append(doubts, doubt)
+			warnings = append(warnings, warning)
 		}
-		if m, ok := answers[s.look]; ok && !proposed[s.look] {
-			flags = append(flags, flagFor(meaningWords[m], f.Names[s.column]))
+		if m, ok := meaningByLook[s.look]; ok && !proposed[s.look] {
+			flags = append(flags, flagFor(meaningSettingKeys[m], f.Names[s.column]))
 		}
 		proposed[s.look] = true
 	}
-	if work != nil {
-		report.AddNote(readerkit.WorkNote(work, proposed[readerkit.LikeSampling]))
+	if workWarnings != nil {
+		report.AddNote(readerkit.WorkNote(workWarnings, proposed[readerkit.LikeSampling]))
 	}
-	remedy := nameColumns
+	remedy := nameColumnsAdvice
 	if flags != nil {
 		remedy = advice.On("trace.column", "(use %s, or none in place of a name)", strings.Join(flags, " "))
 	}
-	if doubts != nil {
-		text := fmt.Sprintf("some columns are not read: %s %s", readerkit.Brief(doubts, ", "), remedy)
+	if warnings != nil {
+		text := fmt.Sprintf("some columns are not read: %s %s", readerkit.Brief(warnings, ", "), remedy)
 		report.AddNote(trace.Note{Text: text, Advice: remedy})
 	}
-	for _, one := range slices.Concat(f.ownFields, f.fields) {
-		if one.broken > 0 && (one.hasWanted || one.brokenCounts) && !f.options.Plain {
-			at := trace.Place{File: f.header.File, Line: one.broken}
-			addNote(report, nil, fmt.Sprintf("%v: %s is no whole JSON object, so what it says of such rows may be lost", at, human.Printable(one.name)))
+	for _, field := range slices.Concat(f.tableFields, f.jsonFields) {
+		if field.malformedLine > 0 && (field.hasWantedMember || field.malformedHasCounts) && !f.options.Plain {
+			place := trace.Place{File: f.headerPlace.File, Line: field.malformedLine}
+			addNote(report, nil, fmt.Sprintf("%v: %s is no whole JSON object, so what it says of such rows may be lost", place, human.Printable(field.name)))
 		}
 	}
 }

@@ -35,40 +35,40 @@ type Turn struct {
 }
 
 var (
-	turnNames = [...]string{"0", "1", "2", "3", "4", "5", "6", "7", "8", "9", "10-19", "20-49", "50+"}
-	lastTurns = []int32{0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 19, 49}
+	turnRangeNames = [...]string{"0", "1", "2", "3", "4", "5", "6", "7", "8", "9", "10-19", "20-49", "50+"}
+	turnRangeEnds  = []int32{0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 19, 49}
 )
 
-type agentCount struct {
+type agentCounter struct {
 	Agents
-	turns, depth, fanOut, growth, fresh, reused, critical, serial samples
-	byTurn                                                        [len(turnNames)]Turn
-	tools                                                         map[string]*samples
-	flights                                                       []flightEvent
+	turns, depth, fanOut, growth, newTokens, reusedTokens, criticalPathMs, serialMs sampleSet
+	byTurn                                                                          [len(turnRangeNames)]Turn
+	toolMsByName                                                                    map[string]*sampleSet
+	flightEvents                                                                    []flightEvent
 }
 
-type session struct {
-	calls, depth int
-	input        int32 // prompt length of its latest call
+type sessionState struct {
+	numCalls, depth int
+	lastInputTokens int32 // prompt length of its latest call
 }
 
-// tokens counts the prompt of a call.
-func (c *agentCount) tokens(n *trace.Node, reused int32) {
-	i, _ := slices.BinarySearch(lastTurns, n.Turn)
+// addPrompt counts the prompt of a call.
+func (c *agentCounter) addPrompt(n *trace.Node, reused int32) {
+	i, _ := slices.BinarySearch(turnRangeEnds, n.Turn)
 	t := &c.byTurn[i]
-	t.Turns = turnNames[i]
+	t.Turns = turnRangeNames[i]
 	t.Calls = t.Calls + 1
 	t.New = t.New + int64(n.InputTokens-reused)
 	t.Reused = t.Reused + int64(reused)
 	if n.Turn > 0 {
-		c.fresh.add(float64(n.InputTokens - reused))
-		c.reused.add(float64(reused))
+		c.newTokens.add(float64(n.InputTokens - reused))
+		c.reusedTokens.add(float64(reused))
 	}
 }
 
-// shape counts the sessions of a task and how they start each other.
-func (c *agentCount) shape(t *trace.Task) {
-	sessions, depth := map[string]session{}, 0
+// addSessions counts the sessions of a task and how they start each other.
+func (c *agentCounter) addSessions(t *trace.Task) {
+	sessions, depth := map[string]sessionState{}, 0
 	spawned, continued := make([]int, len(t.Nodes)), make([]int, len(t.Nodes))
 	for i := range t.Nodes {
 		n := &t.Nodes[i]
@@ -76,20 +76,20 @@ func (c *agentCount) shape(t *trace.Task) {
 			continue
 		}
 		s, known := sessions[n.Session]
-		switch from := parentCall(t, n); {
-		case from < 0:
+		switch parent := parentCall(t, n); {
+		case parent < 0:
 		case !known:
-			s.depth = sessions[t.Nodes[from].Session].depth + 1
-			spawned[from]++
+			s.depth = sessions[t.Nodes[parent].Session].depth + 1
+			spawned[parent]++
 			c.SubAgents++
-		case t.Nodes[from].Session == n.Session:
-			s.input = t.Nodes[from].InputTokens
-			continued[from]++
+		case t.Nodes[parent].Session == n.Session:
+			s.lastInputTokens = t.Nodes[parent].InputTokens
+			continued[parent]++
 		}
 		if known {
-			c.growth.add(float64(n.InputTokens - s.input))
+			c.growth.add(float64(n.InputTokens - s.lastInputTokens))
 		}
-		sessions[n.Session], depth = session{s.calls + 1, s.depth, n.InputTokens}, max(depth, s.depth)
+		sessions[n.Session], depth = sessionState{s.numCalls + 1, s.depth, n.InputTokens}, max(depth, s.depth)
 	}
 	for i, n := range spawned {
 		if continued[i] > 1 {
@@ -100,7 +100,7 @@ func (c *agentCount) shape(t *trace.Task) {
 		}
 	}
 	for _, s := range sessions {
-		c.turns.add(float64(s.calls))
+		c.turns.add(float64(s.numCalls))
 	}
 	c.depth.add(float64(depth))
 }
@@ -117,53 +117,53 @@ func parentCall(t *trace.Task, n *trace.Node) int32 {
 	return -1
 }
 
-// times counts the durations in a task.
-func (c *agentCount) times(t *trace.Task) {
-	serial := 0.0
+// addDurations counts the durations in a task.
+func (c *agentCounter) addDurations(t *trace.Task) {
+	serialMs := 0.0
 	for i := range t.Nodes {
 		n := &t.Nodes[i]
 		ms, known := tasks.Duration(n)
-		serial += ms
+		serialMs += ms
 		if !known {
 			c.UntimedCalls++
 		}
 		if n.Kind == trace.Tool {
-			if c.tools[n.Name] == nil {
-				c.tools[n.Name] = &samples{}
+			if c.toolMsByName[n.Name] == nil {
+				c.toolMsByName[n.Name] = &sampleSet{}
 			}
-			c.tools[n.Name].add(ms)
+			c.toolMsByName[n.Name].add(ms)
 		}
 	}
-	c.serial.add(serial)
-	c.critical.add(length(tasks.Schedule(t, false)))
-	if endMs := t.ReleaseMs + length(tasks.Schedule(t, true)); endMs > t.ReleaseMs {
-		c.flights = append(c.flights, flightEvent{t.ReleaseMs, 1}, flightEvent{endMs, -1})
+	c.serialMs.add(serialMs)
+	c.criticalPathMs.add(scheduleEndMs(tasks.Schedule(t, false)))
+	if endMs := t.ReleaseMs + scheduleEndMs(tasks.Schedule(t, true)); endMs > t.ReleaseMs {
+		c.flightEvents = append(c.flightEvents, flightEvent{t.ReleaseMs, 1}, flightEvent{endMs, -1})
 	}
 }
 
-func length(schedule []tasks.Interval) (ms float64) {
+func scheduleEndMs(schedule []tasks.Interval) (ms float64) {
 	for _, i := range schedule {
 		ms = max(ms, i.EndMs)
 	}
 	return ms
 }
 
-func (c *agentCount) agents(textOnly bool) *Agents {
+func (c *agentCounter) result(textOnly bool) *Agents {
 	a := c.Agents
 	a.Turns = c.turns.distribution()
 	a.Depth = c.depth.distribution()
 	a.FanOut = c.fanOut.distribution()
-	a.CriticalPath = c.critical.distribution()
-	a.Serial = c.serial.distribution()
-	a.InFlight = inFlight(c.flights)
+	a.CriticalPath = c.criticalPathMs.distribution()
+	a.Serial = c.serialMs.distribution()
+	a.InFlight = inFlight(c.flightEvents)
 	if !textOnly {
 		a.Growth = c.growth.distribution()
-		a.New = c.fresh.distribution()
-		a.Reused = c.reused.distribution()
+		a.New = c.newTokens.distribution()
+		a.Reused = c.reusedTokens.distribution()
 		a.ByTurn = slices.DeleteFunc(c.byTurn[:], func(t Turn) bool { return t.Calls == 0 })
 	}
 	a.Tools = map[string]*Distribution{}
-	for name, s := range c.tools {
+	for name, s := range c.toolMsByName {
 		a.Tools[name] = s.distribution()
 	}
 	return &a

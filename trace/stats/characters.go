@@ -9,8 +9,8 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// characters counts the text in the messages of a task, each message once.
-func characters(t *trace.Task) (total int) {
+// countCharacters counts the text in the messages of a task, each message once.
+func countCharacters(t *trace.Task) (total int) {
 	inPrompt := make([]bool, len(t.Nodes)) // a later call holds the node's result
 	for i := range slices.Backward(t.Nodes) {
 		n := &t.Nodes[i]

@@ -10,17 +10,17 @@ import (
 // Curve is the piecewise linear LRU hit count as a function of cache size.
 type Curve struct {
 	blocks int // total over all prompts
-	points []point
+	points []curvePoint
 }
 
-type point struct{ size, hits, slope int }
+type curvePoint struct{ size, hits, slope int }
 
 // newCurve integrates slopeChanges twice. It maps a cache size to the change, at that size, in hits per added block.
 func newCurve(slopeChanges map[int]int, blocks int) *Curve {
-	c := &Curve{blocks, []point{{slope: slopeChanges[0]}}}
+	c := &Curve{blocks, []curvePoint{{slope: slopeChanges[0]}}}
 	for _, size := range slices.Sorted(maps.Keys(slopeChanges)) {
 		if p := c.points[len(c.points)-1]; size > 0 && slopeChanges[size] != 0 {
-			c.points = append(c.points, point{size, p.hits + p.slope*(size-p.size), p.slope + slopeChanges[size]})
+			c.points = append(c.points, curvePoint{size, p.hits + p.slope*(size-p.size), p.slope + slopeChanges[size]})
 		}
 	}
 	return c
@@ -59,24 +59,24 @@ func (c *Curve) Bends(tolerance float64) []Cache {
 	return slices.Compact(append(kept, c.At(c.points[len(c.points)-1].size)))
 }
 
-// fenwick is an appendable Fenwick tree of counts.
-type fenwick []int
+// fenwickTree is an appendable Fenwick tree of counts.
+type fenwickTree []int
 
 // sum returns the total of the first n counts.
-func (f fenwick) sum(n int) (total int) {
+func (f fenwickTree) sum(n int) (total int) {
 	for ; n > 0; n &= n - 1 {
 		total += f[n-1]
 	}
 	return total
 }
 
-func (f fenwick) add(i, by int) {
+func (f fenwickTree) add(i, by int) {
 	for ; i < len(f); i |= i + 1 {
 		f[i] += by
 	}
 }
 
-func (f *fenwick) push(count int) {
+func (f *fenwickTree) push(count int) {
 	i := len(*f)
 	*f = append(*f, count+f.sum(i)-f.sum(i&(i+1)))
 }

@@ -33,44 +33,44 @@ type Bucket struct {
 	Count int     `json:"count"`
 }
 
-// samples collects the values of a distribution. Lengths repeat, so it counts the first distinct
+// sampleSet collects the values of a distribution. Lengths repeat, so it counts the first distinct
 // values, and lists only the others.
-type samples struct {
-	counts map[float64]int
-	others []float64
-	n      int
+type sampleSet struct {
+	countByValue map[float64]int
+	overflow     []float64
+	n            int
 }
 
-const maxCounted = 1 << 17
+const maxDistinctValues = 1 << 17
 
-func (s *samples) add(v float64) {
-	if s.counts == nil {
-		s.counts = map[float64]int{}
+func (s *sampleSet) add(v float64) {
+	if s.countByValue == nil {
+		s.countByValue = map[float64]int{}
 	}
 	s.n++
-	if len(s.counts) < maxCounted || s.counts[v] > 0 {
-		s.counts[v]++
+	if len(s.countByValue) < maxDistinctValues || s.countByValue[v] > 0 {
+		s.countByValue[v]++
 	} else {
-		s.others = append(s.others, v)
+		s.overflow = append(s.overflow, v)
 	}
 }
 
-// sorted returns all values.
-func (s *samples) sorted() []float64 {
-	all := make([]float64, 0, s.n)
-	for _, v := range slices.Sorted(maps.Keys(s.counts)) {
-		for range s.counts[v] {
-			all = append(all, v)
+// sortedValues returns all values.
+func (s *sampleSet) sortedValues() []float64 {
+	values := make([]float64, 0, s.n)
+	for _, v := range slices.Sorted(maps.Keys(s.countByValue)) {
+		for range s.countByValue[v] {
+			values = append(values, v)
 		}
 	}
-	all = append(all, s.others...)
-	slices.Sort(all)
-	return all
+	values = append(values, s.overflow...)
+	slices.Sort(values)
+	return values
 }
 
 // distribution sorts and summarises the values. It returns nil if there are none.
-func (s *samples) distribution() *Distribution {
-	v := s.sorted()
+func (s *sampleSet) distribution() *Distribution {
+	v := s.sortedValues()
 	if len(v) == 0 {
 		return nil
 	}
@@ -95,7 +95,7 @@ func percentile(v []float64, p float64) float64 {
 // buckets returns a histogram of sorted values with edges 0, 1, 2, 5, 10, 20, 50, …. It omits empty
 // buckets at both ends.
 func buckets(v []float64) []Bucket {
-	var all []Bucket
+	var histogram []Bucket
 	from, decade := min(0, v[0]), 1.0
 	for i := 0; len(v) > 0; i++ {
 		to := [...]float64{1, 2, 5}[i%3] * decade
@@ -103,10 +103,10 @@ func buckets(v []float64) []Bucket {
 			decade *= 10
 		}
 		n, _ := slices.BinarySearch(v, to)
-		if n > 0 || len(all) > 0 {
-			all = append(all, Bucket{from, to, n})
+		if n > 0 || len(histogram) > 0 {
+			histogram = append(histogram, Bucket{from, to, n})
 		}
 		from, v = to, v[n:]
 	}
-	return all
+	return histogram
 }

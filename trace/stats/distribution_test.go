@@ -3,8 +3,8 @@ package stats
 import "testing"
 
 func TestValuesBeyondTheCountedOnesAreKept(t *testing.T) {
-	const n = maxCounted + 1000
-	var s samples
+	const n = maxDistinctValues + 1000
+	var s sampleSet
 	for i := range 2 * n {
 		s.add(float64(n - i%n))
 	}

@@ -23,53 +23,53 @@ func defaultOrder(h trace.Header) string {
 	return ByTask
 }
 
-// prompt is a call queued by its start time.
-type prompt struct {
-	ms     float64
-	task   *trace.Task
-	node   *trace.Node
-	number int // position in the trace
+// queuedPrompt is a call queued by its start time.
+type queuedPrompt struct {
+	startMs    float64
+	task       *trace.Task
+	node       *trace.Node
+	traceIndex int // position in the trace
 }
 
-func (a prompt) Before(b prompt) bool {
-	return cmp.Or(cmp.Compare(a.ms, b.ms), cmp.Compare(a.node.Line, b.node.Line), a.number-b.number) < 0
+func (p queuedPrompt) Before(b queuedPrompt) bool {
+	return cmp.Or(cmp.Compare(p.startMs, b.startMs), cmp.Compare(p.node.Line, b.node.Line), p.traceIndex-b.traceIndex) < 0
 }
 
 // assumedTPOTMs times the calls that have no recorded duration. If they took no time, sessions without
 // think time would never overlap.
 const assumedTPOTMs = 20
 
-// prompts counts the prompts of a task, or queues them.
-func (c *collector) prompts(t *trace.Task) {
+// addPrompts counts the prompts of a task, or queues them.
+func (c *collector) addPrompts(t *trace.Task) {
 	if c.sharing.Order == ByTask || math.IsNaN(t.ReleaseMs) {
-		for i, blockHashes := range c.blocks.Of(t) {
-			c.prompt(t, &t.Nodes[i], blockHashes)
+		for i, blockHashes := range c.blockHasher.Of(t) {
+			c.addPrompt(t, &t.Nodes[i], blockHashes)
 		}
 		return
 	}
-	c.promptsBefore(t.ReleaseMs)
+	c.flushPromptsBefore(t.ReleaseMs)
 	for i, due := range tasks.ScheduleAt(t, true, assumedTPOTMs) {
-		p := prompt{t.ReleaseMs + due.StartMs, t, &t.Nodes[i], c.Calls + c.Tools + c.Waits - len(t.Nodes) + i}
+		p := queuedPrompt{t.ReleaseMs + due.StartMs, t, &t.Nodes[i], c.Calls + c.Tools + c.Waits - len(t.Nodes) + i}
 		if r := tasks.Recorded(p.node); r != nil && r.StartMs >= 0 {
-			p.ms = r.StartMs
+			p.startMs = r.StartMs
 		}
 		if p.node.Kind == trace.LLM {
-			c.queue.Push(p)
+			c.promptQueue.Push(p)
 		}
 	}
 }
 
-func (c *collector) promptsBefore(ms float64) {
-	for len(c.queue) > 0 && c.queue[0].ms < ms {
-		p := c.queue.Pop()
-		c.prompt(p.task, p.node, c.blocks.OfPrompt(p.node.Input))
+func (c *collector) flushPromptsBefore(ms float64) {
+	for len(c.promptQueue) > 0 && c.promptQueue[0].startMs < ms {
+		p := c.promptQueue.Pop()
+		c.addPrompt(p.task, p.node, c.blockHasher.OfPrompt(p.node.Input))
 	}
 }
 
-func (c *collector) prompt(t *trace.Task, n *trace.Node, blockHashes []uint64) {
+func (c *collector) addPrompt(t *trace.Task, n *trace.Node, blockHashes []uint64) {
 	blockHashes = tasks.SaltedBlocks(n, blockHashes)
 	reused := c.sharing.addPrompt(blockHashes, int(n.InputTokens), token.Identity(t.ID), token.Identity(cmp.Or(n.Session, t.ID)))
 	if c.agents != nil {
-		c.agents.tokens(n, max(n.Keep, int32(reused)))
+		c.agents.addPrompt(n, max(n.Keep, int32(reused)))
 	}
 }

@@ -19,17 +19,17 @@ type Rate struct {
 // maxWindows limits the number of time windows.
 const maxWindows = 60
 
-// rateCount counts arrivals by window. It is nil if the arrivals span no time.
-type rateCount struct {
-	tasks  int
-	spanMs float64
-	fromMs float64
-	window float64
-	counts []int
+// rateCounter counts arrivals by window. It is nil if the arrivals span no time.
+type rateCounter struct {
+	numTasks int
+	spanMs   float64
+	fromMs   float64
+	windowMs float64
+	counts   []int
 }
 
-// window returns the window length for a span: 1, 2 or 5 times a power of ten ms.
-func window(spanMs float64) float64 {
+// windowLengthMs returns the window length for a span: 1, 2 or 5 times a power of ten ms.
+func windowLengthMs(spanMs float64) float64 {
 	ms := 1.0
 	for i := 1; spanMs/ms >= maxWindows; i++ {
 		ms = [...]float64{1, 2, 5}[i%3] * math.Pow10(i/3)
@@ -37,32 +37,32 @@ func window(spanMs float64) float64 {
 	return ms
 }
 
-func newRate(r *trace.Report) *rateCount {
+func newRateCounter(r *trace.Report) *rateCounter {
 	span := r.LastMs - r.FirstMs
 	if r.Tasks-r.Untimed < 2 || span <= 0 {
 		return nil
 	}
-	c := &rateCount{tasks: r.Tasks - r.Untimed, spanMs: span, fromMs: r.FirstMs, window: window(span)}
-	c.counts = make([]int, int(span/c.window)+1)
+	c := &rateCounter{numTasks: r.Tasks - r.Untimed, spanMs: span, fromMs: r.FirstMs, windowMs: windowLengthMs(span)}
+	c.counts = make([]int, int(span/c.windowMs)+1)
 	return c
 }
 
 // add counts an arrival.
-func (c *rateCount) add(ms float64) {
+func (c *rateCounter) add(ms float64) {
 	if c != nil {
-		c.counts[int((ms-c.fromMs)/c.window)]++
+		c.counts[int((ms-c.fromMs)/c.windowMs)]++
 	}
 }
 
-func (c *rateCount) rate() *Rate {
+func (c *rateCounter) result() *Rate {
 	if c == nil {
 		return nil
 	}
-	r := &Rate{Mean: 1000 * float64(c.tasks-1) / c.spanMs, WindowMs: c.window, FromMs: c.fromMs, Peak: math.Inf(-1)}
+	r := &Rate{Mean: 1000 * float64(c.numTasks-1) / c.spanMs, WindowMs: c.windowMs, FromMs: c.fromMs, Peak: math.Inf(-1)}
 	for i, n := range c.counts {
-		perS := 1000 * float64(n) / c.window
+		perS := 1000 * float64(n) / c.windowMs
 		if perS > r.Peak {
-			r.Peak, r.PeakAtMs = perS, c.fromMs+float64(float64(i)*c.window)
+			r.Peak, r.PeakAtMs = perS, c.fromMs+float64(float64(i)*c.windowMs)
 		}
 		r.PerS = append(r.PerS, perS)
 	}

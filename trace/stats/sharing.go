@@ -39,7 +39,7 @@ type Cache struct {
 type sharingCounter struct {
 	Sharing
 	trie               tasks.Trie[blockUsage]
-	blocksByLastPrompt fenwick     // for each prompt, the number of its blocks that no later prompt has used
+	blocksByLastPrompt fenwickTree // for each prompt, the number of its blocks that no later prompt has used
 	slopeChanges       map[int]int // by cache size: the change in the hits that one more block of cache gains
 	hitRuns            []blockRun  // the hits of the current prompt, from its first block on
 }

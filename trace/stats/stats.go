@@ -92,42 +92,42 @@ func Of(t trace.Trace, o Options) (*Stats, error) {
 	if size := t.Header().BlockSize; size > 0 {
 		o.BlockSize = size
 	}
-	c := collector{rate: newRate(t.Report()), lastMs: math.NaN(), textOnly: t.Header().TextOnly}
-	c.blocks.Size = o.BlockSize
+	c := collector{rate: newRateCounter(t.Report()), lastMs: math.NaN(), textOnly: t.Header().TextOnly}
+	c.blockHasher.Size = o.BlockSize
 	c.sharing.BlockSize = o.BlockSize
 	c.sharing.slopeChanges = map[int]int{}
 	c.sharing.Order = cmp.Or(o.Order, defaultOrder(t.Header()))
 	if !t.Report().Independent {
-		c.agents = &agentCount{tools: map[string]*samples{}}
+		c.agents = &agentCounter{toolMsByName: map[string]*sampleSet{}}
 	}
 	for {
 		task, err := src.Next()
 		if err == io.EOF {
-			return c.stats(o), nil
+			return c.result(o), nil
 		}
 		if err != nil {
 			return nil, err
 		}
-		c.task(task)
+		c.addTask(task)
 	}
 }
 
 // collector accumulates statistics during the pass.
 type collector struct {
 	Stats
-	input, output, turns, pauses, tool, wait, gaps samples
-	images, imageTokens                            samples
-	rate                                           *rateCount
+	input, output, turns, pauses, tool, wait, gaps sampleSet
+	images, imageTokens                            sampleSet
+	rate                                           *rateCounter
 	sharing                                        sharingCounter
-	blocks                                         tasks.Blocks
-	queue                                          minheap.Of[prompt]
-	agents                                         *agentCount
+	blockHasher                                    tasks.Blocks
+	promptQueue                                    minheap.Of[queuedPrompt]
+	agents                                         *agentCounter
 	textOnly                                       bool
 	lastMs                                         float64 // release of the last timed task
 }
 
-// task counts one task.
-func (c *collector) task(t *trace.Task) {
+// addTask counts one task.
+func (c *collector) addTask(t *trace.Task) {
 	c.Tasks++
 	if math.IsNaN(t.ReleaseMs) {
 		c.Untimed++
@@ -139,21 +139,21 @@ func (c *collector) task(t *trace.Task) {
 		c.rate.add(t.ReleaseMs)
 	}
 	for i := range t.Nodes {
-		c.node(t, &t.Nodes[i])
+		c.addNode(t, &t.Nodes[i])
 	}
 	c.turns.add(float64(t.Calls()))
-	c.prompts(t)
+	c.addPrompts(t)
 	if c.agents != nil {
-		c.agents.shape(t)
-		c.agents.times(t)
+		c.agents.addSessions(t)
+		c.agents.addDurations(t)
 	}
 	if c.textOnly {
-		c.Characters += characters(t)
+		c.Characters += countCharacters(t)
 	}
 }
 
-// node counts one node.
-func (c *collector) node(t *trace.Task, n *trace.Node) {
+// addNode counts one node.
+func (c *collector) addNode(t *trace.Task, n *trace.Node) {
 	for _, e := range n.After {
 		c.Edges.add(e)
 	}
@@ -186,9 +186,9 @@ func (c *collector) node(t *trace.Task, n *trace.Node) {
 	}
 }
 
-// stats returns the final statistics.
-func (c *collector) stats(o Options) *Stats {
-	c.promptsBefore(math.Inf(1))
+// result returns the final statistics.
+func (c *collector) result(o Options) *Stats {
+	c.flushPromptsBefore(math.Inf(1))
 	s := c.Stats
 	s.Input = c.input.distribution()
 	s.Output = c.output.distribution()
@@ -199,10 +199,10 @@ func (c *collector) stats(o Options) *Stats {
 	s.Tool = c.tool.distribution()
 	s.Wait = c.wait.distribution()
 	s.Gaps = c.gaps.distribution()
-	s.Rate = c.rate.rate()
+	s.Rate = c.rate.result()
 	s.Sharing = c.sharing.result(o.CacheBlocks)
 	if c.agents != nil {
-		s.Agents = c.agents.agents(c.textOnly)
+		s.Agents = c.agents.result(c.textOnly)
 	}
 	if c.textOnly {
 		s.Input, s.Output = nil, nil

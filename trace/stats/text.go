@@ -12,27 +12,27 @@ import (
 //
 //	500 –   1,000  ██████████▌           12  (6.2 %)
 func (d *Distribution) Bars(width int) string {
-	most, edges := 0, 0
+	maxCount, edgeWidth := 0, 0
 	for _, b := range d.Buckets {
-		most = max(most, b.Count)
-		edges = max(edges, len(grouped(b.To)))
+		maxCount = max(maxCount, b.Count)
+		edgeWidth = max(edgeWidth, len(formatThousands(b.To)))
 	}
 	var text strings.Builder
 	for _, b := range d.Buckets {
-		bar := bar(float64(b.Count)/float64(most), width)
-		fmt.Fprintf(&text, "%*s – %*s  %s%s %7s  (%.1f %%)\n", edges, grouped(b.From), edges, grouped(b.To),
-			bar, strings.Repeat(" ", width-len([]rune(bar))), grouped(float64(b.Count)), 100*float64(b.Count)/float64(d.Count))
+		bar := renderBar(float64(b.Count)/float64(maxCount), width)
+		fmt.Fprintf(&text, "%*s – %*s  %s%s %7s  (%.1f %%)\n", edgeWidth, formatThousands(b.From), edgeWidth, formatThousands(b.To),
+			bar, strings.Repeat(" ", width-len([]rune(bar))), formatThousands(float64(b.Count)), 100*float64(b.Count)/float64(d.Count))
 	}
 	return text.String()
 }
 
 // Spark draws the rate over time, one character per window.
-func (r *Rate) Spark() string { return spark(r.PerS, r.Peak) }
+func (r *Rate) Spark() string { return sparkline(r.PerS, r.Peak) }
 
 // Spark draws the concurrent tasks over time, one character per window.
-func (f *InFlight) Spark() string { return spark(f.Windows, float64(f.Peak)) }
+func (f *InFlight) Spark() string { return sparkline(f.Windows, float64(f.Peak)) }
 
-func spark(values []float64, peak float64) string {
+func sparkline(values []float64, peak float64) string {
 	var text strings.Builder
 	for _, v := range values {
 		text.WriteRune([]rune(" ▁▂▃▄▅▆▇█")[int(math.Round(8*v/peak))])
@@ -40,10 +40,10 @@ func spark(values []float64, peak float64) string {
 	return text.String()
 }
 
-// bar draws share × width characters, in eighths. A non-zero share is always visible.
-func bar(share float64, width int) string {
-	eighths := int(math.Round(8 * share * float64(width)))
-	if share > 0 {
+// renderBar draws share × width characters, in eighths. A non-zero share is always visible.
+func renderBar(fraction float64, width int) string {
+	eighths := int(math.Round(8 * fraction * float64(width)))
+	if fraction > 0 {
 		eighths = max(eighths, 1)
 	}
 	bar := strings.Repeat("█", eighths/8)
@@ -53,8 +53,8 @@ func bar(share float64, width int) string {
 	return bar
 }
 
-// grouped formats an integer with thousands separators.
-func grouped(v float64) string {
+// formatThousands formats an integer with thousands separators.
+func formatThousands(v float64) string {
 	digits := strconv.FormatFloat(v, 'f', 0, 64)
 	for i := len(digits) - 3; i > 0 && digits[i-1] != '-'; i -= 3 {
 		digits = digits[:i] + "," + digits[i:]

@@ -8,35 +8,35 @@ import (
 	"github.com/reprise-sim/reprise/latency/roofline"
 )
 
-// bound holds the tightest floor and ceiling of a group among the cells that share all its terms.
-type bound struct {
+// factorBound holds the tightest floor and ceiling of a group among the cells that share all its terms.
+type factorBound struct {
 	cell, group    int
 	floor, ceiling float64
 }
 
-// addUnmeasured adds a cell for each probe on each GPU, so that bounds also hold where nothing
+// addUnmeasuredCells adds a cell for each probe on each GPU, so that bounds also hold where nothing
 // was measured.
-func (d *data) addUnmeasured() error {
-	for _, engine := range presets() {
+func (d *fitData) addUnmeasuredCells() error {
+	for _, engine := range calibratedPresets() {
 		for _, gpu := range hardware.All() {
-			for _, p := range append([]probe{{"llama-3.1-70b", "nvfp4", 1}, {"deepseek-v3", "nvfp4 attention=bf16", 1}}, probes...) {
+			for _, p := range append([]probeDeployment{{"llama-3.1-70b", "nvfp4", 1}, {"deepseek-v3", "nvfp4 attention=bf16", 1}}, probes...) {
 				p.tp = 1
 				s, err := p.setup(engine, gpu.Name)
 				if err != nil {
 					return err
 				}
 				scope := s.Scope()
-				d.timed(&s, scope, nil)
+				d.assignToCell(&s, scope, nil)
 				scope.Kind, scope.Format = "", "" // latency.calibration=engine
-				d.timed(&s, scope, nil)
+				d.assignToCell(&s, scope, nil)
 			}
 		}
 	}
 	return nil
 }
 
-// presets lists the engine presets that the calibration applies to.
-func presets() (names []string) {
+// calibratedPresets lists the engine presets that the calibration applies to.
+func calibratedPresets() (names []string) {
 	for _, e := range roofline.Engines() {
 		if e.GraphTokens > 0 {
 			names = append(names, e.Name)
@@ -45,18 +45,18 @@ func presets() (names []string) {
 	return names
 }
 
-// clamps reports whether a group's law is already that of the best kernel. Its factor then stops at 1 in this cell
+// clampsAtOne reports whether a group's law is already that of the best kernel. Its factor then stops at 1 in this cell
 // alone, where a barrier would hold up the factor of every GPU with the same terms.
-func (c *cell) clamps(group int) bool { return c.Floors[group] == 1 }
+func (c *scopeCell) clampsAtOne(group int) bool { return c.Floors[group] == 1 }
 
 // findBounds lists each distinct factor once.
-func (p *problem) findBounds() {
+func (p *jointFit) findBounds() {
 	p.bounds = nil
-	index := map[string]int{}
+	indexByKey := map[string]int{}
 	var key []byte
 	for c := range p.Cells {
 		for g, floor := range p.Cells[c].Floors {
-			if p.Cells[c].clamps(g) {
+			if p.Cells[c].clampsAtOne(g) {
 				continue
 			}
 			ceiling := cmp.Or(p.Cells[c].Ceilings[g], math.Inf(1))
@@ -66,10 +66,10 @@ func (p *problem) findBounds() {
 					key = append(key, byte(i), byte(i>>8))
 				}
 			}
-			if i, ok := index[string(key)]; ok {
+			if i, ok := indexByKey[string(key)]; ok {
 				p.bounds[i].floor, p.bounds[i].ceiling = max(p.bounds[i].floor, floor), min(p.bounds[i].ceiling, ceiling)
 			} else {
-				index[string(key)], p.bounds = len(p.bounds), append(p.bounds, bound{c, g, floor, ceiling})
+				indexByKey[string(key)], p.bounds = len(p.bounds), append(p.bounds, factorBound{c, g, floor, ceiling})
 			}
 		}
 	}
@@ -82,11 +82,11 @@ const barrierHeight, barrierWidth = 3, 0.01
 
 // addBarrier adds the quadratic approximation of the barrier at a floor (sign 1) or a ceiling (sign -1).
 // Beyond the limit it continues as a parabola.
-func (p *problem) addBarrier(e *equations, b *bound, limit, sign float64) {
+func (p *jointFit) addBarrier(e *normalEquations, b *factorBound, limit, sign float64) {
 	if !(sign*math.Log(p.factors[b.cell][b.group]/limit) < 10*barrierWidth) {
 		return
 	}
-	alone := timed{Cell: b.cell}
+	alone := groupTimes{Cell: b.cell}
 	alone.Parts[b.group] = 1 / limit
 	inside, slopes := p.lnTime(&alone, sign)
 	e.add(min(inside, 0)-barrierWidth, barrierHeight*math.Exp(-max(inside, 0)/barrierWidth)/(barrierWidth*barrierWidth), slopes)

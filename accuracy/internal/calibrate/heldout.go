@@ -10,48 +10,48 @@ import (
 	"github.com/reprise-sim/reprise/latency/roofline"
 )
 
-const folds = 5
+const numFolds = 5
 
-// reprice enters the predictions of the fit that each sample gets, from its recorded parts.
-func (d *data) reprice(way int, fitOf func(*sample) *problem) {
+// recordPredictions enters the predictions of the fit that each sample gets, from its recorded parts.
+func (d *fitData) recordPredictions(fitVariant int, fitOf func(*timeSample) *jointFit) {
 	var outcomes []accuracy.Outcome
 	for i := range d.Samples {
 		s := &d.Samples[i]
-		row, ratio := &d.Rows[s.Row], fitOf(s).predict(s, way == results.WithoutDeployment)/s.Ms
+		row, ratio := &d.Rows[s.Row], fitOf(s).predictMs(s, fitVariant == results.WithoutDeployment)/s.Ms
 		if row.Rate() {
 			ratio = 1 / ratio
 		}
 		outcomes = append(outcomes, accuracy.Outcome{Value: accuracy.Value{ID: row.ID, Value: s.Value}, Predicted: ratio * s.Value})
 	}
-	results.Enter(d.Rows, way, outcomes)
+	results.Enter(d.Rows, fitVariant, outcomes)
 }
 
-// withoutDeployments cross-validates by folds of deployments.
-func (d *data) withoutDeployments(all *problem) {
-	deployments := map[string]int{}
+// crossValidateDeployments cross-validates by folds of deployments.
+func (d *fitData) crossValidateDeployments(fullFit *jointFit) {
+	foldByDeployment := map[string]int{}
 	for i := range d.Samples {
-		deployments[d.Rows[d.Samples[i].Row].Group] = 0
+		foldByDeployment[d.Rows[d.Samples[i].Row].Group] = 0
 	}
-	for i, name := range slices.Sorted(maps.Keys(deployments)) {
-		deployments[name] = i % folds
+	for i, name := range slices.Sorted(maps.Keys(foldByDeployment)) {
+		foldByDeployment[name] = i % numFolds
 	}
-	var fits [folds]*problem
+	var fits [numFolds]*jointFit
 	for fold := range fits {
-		fits[fold] = all.without(func(r *results.Row) bool { return deployments[r.Group] == fold })
+		fits[fold] = fullFit.refitWithout(func(r *results.Row) bool { return foldByDeployment[r.Group] == fold })
 	}
-	d.reprice(results.WithoutDeployment, func(s *sample) *problem { return fits[deployments[d.Rows[s.Row].Group]] })
+	d.recordPredictions(results.WithoutDeployment, func(s *timeSample) *jointFit { return fits[foldByDeployment[d.Rows[s.Row].Group]] })
 }
 
-// withoutPublishers fits without each publisher in turn, and predicts that publisher's values. Those of
+// crossValidatePublishers fits without each publisher in turn, and predicts that publisher's values. Those of
 // cases come from new simulations, unless they are at saturation.
-func (d *data) withoutPublishers(all *problem, cases []*accuracy.Case) error {
-	fits := map[string]*problem{}
+func (d *fitData) crossValidatePublishers(fullFit *jointFit, cases []*accuracy.Case) error {
+	fits := map[string]*jointFit{}
 	for i := range d.Samples {
 		if publisher := d.Rows[d.Samples[i].Row].Source; fits[publisher] == nil {
-			fits[publisher] = all.without(func(r *results.Row) bool { return r.Source == publisher })
+			fits[publisher] = fullFit.refitWithout(func(r *results.Row) bool { return r.Source == publisher })
 		}
 	}
-	d.reprice(results.WithoutPublisher, func(s *sample) *problem { return fits[d.Rows[s.Row].Source] })
+	d.recordPredictions(results.WithoutPublisher, func(s *timeSample) *jointFit { return fits[d.Rows[s.Row].Source] })
 	cases = slices.DeleteFunc(slices.Clone(cases), func(c *accuracy.Case) bool { return fits[c.Origin()] == nil || c.Saturated() })
 	outcomes, err := accuracy.Predict(context.Background(), cases, accuracy.Options{Weigh: func(c *accuracy.Case, s *roofline.Setup) {
 		s.Weigh(fits[c.Origin()].terms(), s.Scope())

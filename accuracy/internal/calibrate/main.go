@@ -32,20 +32,20 @@ func main() {
 	fewer := flag.Bool("fewer", false, "fit even if some runs of the last fit are missing")
 	unseen := flag.String("unseen", "", "`PUBLISHERS`, separated by commas, whose runs are only predicted")
 	flag.Parse()
-	if err := run(&data{unseen: strings.Split(*unseen, ",")}, *rounds, *cache, *quick, *fewer); err != nil {
+	if err := run(&fitData{heldOutPublishers: strings.Split(*unseen, ",")}, *rounds, *cache, *quick, *fewer); err != nil {
 		fmt.Fprintln(os.Stderr, "calibrate:", err)
 		os.Exit(1)
 	}
 }
 
-func run(d *data, rounds int, cache string, quick, fewer bool) error {
+func run(d *fitData, rounds int, cache string, quick, allowMissing bool) error {
 	cases, err := results.Cases()
 	if err != nil {
 		return err
 	}
-	last, _ := results.Read(results.File) // there need be no earlier fit
-	if lacking := results.Lacking(last, cases); lacking != "" && !fewer {
-		return fmt.Errorf("%s; -fewer fits without them", lacking)
+	lastRows, _ := results.Read(results.File) // there need be no earlier fit
+	if missing := results.Lacking(lastRows, cases); missing != "" && !allowMissing {
+		return fmt.Errorf("%s; -fewer fits without them", missing)
 	}
 	priors, err := readFile(priorsFile, readPriors)
 	if err != nil {
@@ -55,41 +55,41 @@ func run(d *data, rounds int, cache string, quick, fewer bool) error {
 	if err != nil {
 		return err
 	}
-	all, err := d.fit(cases, priors, terms, rounds, cache)
+	fullFit, err := d.fit(cases, priors, terms, rounds, cache)
 	if err != nil {
 		return err
 	}
-	d.reprice(results.Shipped, func(*sample) *problem { return all })
+	d.recordPredictions(results.Shipped, func(*timeSample) *jointFit { return fullFit })
 	if quick {
 		cases = nil
 	}
-	d.withoutDeployments(all)
-	if err := d.withoutPublishers(all, cases); err != nil {
+	d.crossValidateDeployments(fullFit)
+	if err := d.crossValidatePublishers(fullFit, cases); err != nil {
 		return err
 	}
 	return errors.Join(
-		os.WriteFile(termsFile, all.table(), 0o666),
+		os.WriteFile(termsFile, fullFit.termsTable(), 0o666),
 		os.WriteFile(results.TableFolder+"region.csv", regionTable(d.Measured), 0o666),
 		os.WriteFile(results.File, results.Format(d.Rows), 0o666))
 }
 
 // fit records all cases under the terms, unless the cache has them, and fits. Each further round
 // simulates the cases that have moved, and fits again.
-func (d *data) fit(cases []*accuracy.Case, priors []prior, terms []calibration.Term, rounds int, cache string) (all *problem, err error) {
-	err = d.load(cache)
+func (d *fitData) fit(cases []*accuracy.Case, priors []prior, terms []calibration.Term, rounds int, cache string) (fullFit *jointFit, err error) {
+	err = d.loadCache(cache)
 	if err == nil && d.Rows == nil {
-		err = d.measure(cases, terms)
+		err = d.simulateCases(cases, terms)
 	}
 	for round := 1; ; round++ {
-		if err := errors.Join(err, d.save(cache), d.addOrders(terms), d.addUnmeasured()); err != nil {
+		if err := errors.Join(err, d.saveCache(cache), d.addOrderConstraints(terms), d.addUnmeasuredCells()); err != nil {
 			return nil, err
 		}
-		all = solve(d, priors)
+		fullFit = solve(d, priors)
 		if round >= rounds {
-			return all, nil
+			return fullFit, nil
 		}
-		terms = all.terms()
-		err = d.measure(d.moved(cases, all), terms)
+		terms = fullFit.terms()
+		err = d.simulateCases(d.driftedCases(cases, fullFit), terms)
 	}
 }
 

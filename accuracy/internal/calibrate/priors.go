@@ -15,26 +15,26 @@ type prior struct {
 	width float64
 }
 
-func readPriors(file string, text []byte) (list []prior, err error) {
+func readPriors(file string, text []byte) (priors []prior, err error) {
 	t, err := table.Read(file, bytes.NewReader(text))
 	if err != nil {
 		return nil, err
 	}
 	for r := range t.Rows() {
 		g := 0
-		for g < groups && groupName(g) != r.Text("group") {
+		for g < numGroups && groupName(g) != r.Text("group") {
 			g++
 		}
-		if g == groups {
+		if g == numGroups {
 			r.Fail("group", r.Text("group"), "a group of the roofline, or front")
 		}
 		for _, level := range t.Header()[1:] {
 			if width := r.Optional(level); width > 0 {
-				list = append(list, prior{g, level, width})
+				priors = append(priors, prior{g, level, width})
 			}
 		}
 	}
-	return list, t.Err()
+	return priors, t.Err()
 }
 
 // scope returns the scope of the term that covers d at this level, if there is one.

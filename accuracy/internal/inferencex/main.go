@@ -15,8 +15,8 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
-// result is one benchmark of the input.
-type result struct {
+// benchmarkResult is one benchmark of the input.
+type benchmarkResult struct {
 	Hardware, Framework, Model, Precision, Image, Date string
 
 	Speculation string `json:"spec_method"`
@@ -28,9 +28,9 @@ type result struct {
 	Metrics        map[string]float64 // times are in seconds
 }
 
-// wanted selects the runs of 2026 without speculation or pools. Those with long outputs take long to
+// isWanted selects the runs of 2026 without speculation or pools. Those with long outputs take long to
 // simulate, so two loads stand for them.
-func (r *result) wanted() bool {
+func (r *benchmarkResult) isWanted() bool {
 	isStack := strings.HasPrefix(r.Hardware, "mi") && r.Framework == "sglang" && r.Model == "dsr1"
 	isPlain := r.Speculation == "none" && !r.Disagg
 	isSampled := r.OSL <= 1024 || r.Conc == 4 || r.Conc == 32
@@ -40,30 +40,30 @@ func (r *result) wanted() bool {
 const header = "id,group,source,trust,hardware,n_gpus,model,engine,engine_version,mode,weight_dtype,kv_dtype,tp,pp,attn_dp,moe_ep," +
 	"arrival,isl,osl,length_spread,concurrency,max_num_batched_tokens,gpu_mem_util,extra,metric,stat,value,unit,measured_on"
 
-// cells returns the columns from group to extra. The server's flags are those of
+// csvCells returns the columns from group to extra. The server's flags are those of
 // benchmarks/single_node/fixed_seq_len in https://github.com/SemiAnalysisAI/InferenceX.
-func (r *result) cells() string {
+func (r *benchmarkResult) csvCells() string {
 	_, tag, _ := strings.Cut(r.Image, ":v")
 	version, _, _ := strings.Cut(tag, "-")
-	chunk := 131072
+	chunkTokens := 131072
 	if r.Hardware == "mi355x" {
-		chunk = 196608
+		chunkTokens = 196608
 	}
 	return fmt.Sprintf("ix-%s-%s-tp%d-%s,inferencex-amd,B,%[1]s,%[3]d,deepseek-ai/DeepSeek-R1,sglang,%[4]s,agg,%s,fp8,%[3]d,1,1,%[6]d,"+
 		`closed-loop,%d,%d,"uniform[0.8,1.0]",%d,%d,0.8,engine.sglang.max_prefill_tokens=131072`,
-		r.Hardware, r.Precision, r.TP, version, strings.Replace(r.Precision, "fp4", "mxfp4", 1), r.EP, r.ISL, r.OSL, r.Conc, chunk)
+		r.Hardware, r.Precision, r.TP, version, strings.Replace(r.Precision, "fp4", "mxfp4", 1), r.EP, r.ISL, r.OSL, r.Conc, chunkTokens)
 }
 
 func convert(in io.Reader, out io.Writer) error {
-	var all []result
-	if err := json.NewDecoder(in).Decode(&all); err != nil {
+	var results []benchmarkResult
+	if err := json.NewDecoder(in).Decode(&results); err != nil {
 		return err
 	}
 	lines := []string{header}
-	for _, r := range all {
+	for _, r := range results {
 		for _, metric := range []string{"ttft", "tpot"} {
-			if r.wanted() {
-				lines = append(lines, fmt.Sprintf("ia%04d,%s,%s,median,%.4g,ms,%s", len(lines)-1, r.cells(), metric, 1000*r.Metrics["median_"+metric], r.Date))
+			if r.isWanted() {
+				lines = append(lines, fmt.Sprintf("ia%04d,%s,%s,median,%.4g,ms,%s", len(lines)-1, r.csvCells(), metric, 1000*r.Metrics["median_"+metric], r.Date))
 			}
 		}
 	}

@@ -18,24 +18,24 @@ var capacityTargets = map[string][]float64{
 	calibration.TTFT: {500, 1000, 2000, 5000},
 }
 
-// slower is the factor on pass times behind the row "if slower" of a recommendation.
-const slower = 1.25
+// slowdownFactor is the factor on pass times behind the row "if slower" of a recommendation.
+const slowdownFactor = 1.25
 
-// capacity is the highest throughput of a deployment within a target, in any unit. It is 0 if even the
+// sloCapacity is the highest throughput of a deployment within a target, in any unit. It is 0 if even the
 // lightest measured load misses the target.
-type capacity struct{ measured, predicted, ifSlower float64 }
+type sloCapacity struct{ measured, predicted, ifSlower float64 }
 
-func (c capacity) relativeError() float64 { return math.Abs(c.measured/c.predicted - 1) }
+func (c sloCapacity) relativeError() float64 { return math.Abs(c.measured/c.predicted - 1) }
 
 // capacities answers each target that the predicted curve of a deployment crosses. In a closed loop, slower
 // passes multiply the latencies and divide the throughput, so nothing is simulated.
-func (c candidate) capacities(figure string) (list []capacity) {
-	for _, ms := range capacityTargets[figure] {
-		speed := 1000 / ms
-		predicted := 1 / c.predicted.cost(speed)
-		binds := slices.ContainsFunc(c.predicted, func(p point) bool { return p.speed < speed })
-		if predicted > 0 && binds {
-			list = append(list, capacity{1 / c.measured.cost(speed), predicted, 1 / (slower * c.predicted.cost(slower*speed))})
+func (c candidate) capacities(metric string) (list []sloCapacity) {
+	for _, targetMs := range capacityTargets[metric] {
+		speed := 1000 / targetMs
+		predicted := 1 / c.predictedCurve.minCostAt(speed)
+		targetLimitsLoad := slices.ContainsFunc(c.predictedCurve, func(p curvePoint) bool { return p.speed < speed })
+		if predicted > 0 && targetLimitsLoad {
+			list = append(list, sloCapacity{1 / c.measuredCurve.minCostAt(speed), predicted, 1 / (slowdownFactor * c.predictedCurve.minCostAt(slowdownFactor*speed))})
 		}
 	}
 	return list
@@ -43,37 +43,37 @@ func (c candidate) capacities(figure string) (list []capacity) {
 
 // capacityErrors returns the median error of a capacity, and the share of the servers that take less than
 // slower passes predict. Each publisher has the same weight.
-func capacityErrors(byPublisher map[string][]capacity) (median, belowSlower float64) {
-	var errors, below []published
+func capacityErrors(byPublisher map[string][]sloCapacity) (median, belowSlower float64) {
+	var errors, below []publisherValue
 	for _, publisher := range slices.Sorted(maps.Keys(byPublisher)) {
 		for _, c := range byPublisher[publisher] {
-			errors = append(errors, published{publisher, c.relativeError()})
-			below = append(below, published{publisher, oneIf(c.measured < c.ifSlower)})
+			errors = append(errors, publisherValue{publisher, c.relativeError()})
+			below = append(below, publisherValue{publisher, oneIf(c.measured < c.ifSlower)})
 		}
 	}
 	return quantileByPublisher(errors, 0.5), meanByPublisher(below)
 }
 
 // loopTimes sums the times of repeated runs of a closed loop, in ms.
-type loopTimes struct{ runs, tpot, ttft, perToken float64 } // perToken includes a token's part of TTFT
+type loopTimes struct{ numRuns, tpot, ttft, perToken float64 } // perToken includes a token's part of TTFT
 
 func (t *loopTimes) add(tpot, ttft float64, tokens int) {
-	t.runs++
+	t.numRuns++
 	t.tpot += tpot
 	t.ttft += ttft
 	t.perToken += tpot + ttft/float64(tokens)
 }
 
 // point has the inverse of a figure as its speed.
-func (t *loopTimes) point(clients int, figure string) point {
-	ms := map[string]float64{calibration.TPOT: t.tpot, calibration.TTFT: t.ttft}[figure]
-	return point{1000 * t.runs / ms, t.perToken / t.runs / float64(clients)}
+func (t *loopTimes) point(clients int, metric string) curvePoint {
+	ms := map[string]float64{calibration.TPOT: t.tpot, calibration.TTFT: t.ttft}[metric]
+	return curvePoint{1000 * t.numRuns / ms, t.perToken / t.numRuns / float64(clients)}
 }
 
-// figureOf returns the measured and the held-out value of a figure of a run, with its row, or zeros.
-func figureOf(c *accuracy.Case, index map[string]*results.Row, figure string) (measured, predicted float64, row *results.Row) {
+// metricOf returns the measured and the held-out value of a figure of a run, with its row, or zeros.
+func metricOf(c *accuracy.Case, rowsByID map[string]*results.Row, metric string) (measured, predicted float64, row *results.Row) {
 	for _, v := range c.Values {
-		if r := index[v.ID]; r != nil && r.Figure == figure {
+		if r := rowsByID[v.ID]; r != nil && r.Figure == metric {
 			return v.Value, v.Value * r.Ratios[results.WithoutPublisher], r
 		}
 	}
@@ -83,59 +83,59 @@ func figureOf(c *accuracy.Case, index map[string]*results.Row, figure string) (m
 // closedLoops returns the plain servers whose TPOT was measured with three or more numbers of clients. Unlike
 // [candidates], they need no price, and a TTFT only if that is the figure. The table of AMD's GPUs has to be made separately, and
 // is left out so that the figures do not depend on whether it is there.
-func closedLoops(cases []*accuracy.Case, all []results.Row, figure string) (list []candidate) {
-	index := byID(results.Held(all))
+func closedLoops(cases []*accuracy.Case, rows []results.Row, metric string) (list []candidate) {
+	rowsByID := indexByID(results.Held(rows))
 	loops := map[loadedDeployment]map[int][2]loopTimes{} // by clients: measured and predicted
 	for _, c := range cases {
-		tpot, predictedTPOT, r := figureOf(c, index, calibration.TPOT)
+		tpot, predictedTPOT, r := metricOf(c, rowsByID, calibration.TPOT)
 		isClosedLoop := c.Mode == "agg" && c.Arrival == "closed-loop"
 		if !isClosedLoop || r == nil || r.Feature != "" || r.Table == "inferencex-amd" {
 			continue
 		}
-		ttft, predictedTTFT, _ := figureOf(c, index, calibration.TTFT)
-		if figure == calibration.TTFT && ttft == 0 {
+		ttft, predictedTTFT, _ := metricOf(c, rowsByID, calibration.TTFT)
+		if metric == calibration.TTFT && ttft == 0 {
 			continue
 		}
-		at := loadedDeployment{
+		deployment := loadedDeployment{
 			workload{r.Source, c.Model, c.Input, c.Output},
 			servingStack{r.GPU, c.Engine + c.Version, c.Weights + c.Cache},
 			fmt.Sprint(c.GPUs, c.TP, c.PP, c.DP, c.ExpertEP),
 		}
-		if loops[at] == nil {
-			loops[at] = map[int][2]loopTimes{}
+		if loops[deployment] == nil {
+			loops[deployment] = map[int][2]loopTimes{}
 		}
-		times := loops[at][c.Concurrency]
+		times := loops[deployment][c.Concurrency]
 		times[0].add(tpot, ttft, c.Output)
 		times[1].add(predictedTPOT, predictedTTFT, c.Output)
-		loops[at][c.Concurrency] = times
+		loops[deployment][c.Concurrency] = times
 	}
-	for at, loop := range loops { // the figures do not depend on the order
-		one := candidate{loadedDeployment: at}
+	for deployment, loop := range loops { // the figures do not depend on the order
+		server := candidate{loadedDeployment: deployment}
 		for _, clients := range slices.Sorted(maps.Keys(loop)) {
 			times := loop[clients]
-			one.measured = append(one.measured, times[0].point(clients, figure))
-			one.predicted = append(one.predicted, times[1].point(clients, figure))
+			server.measuredCurve = append(server.measuredCurve, times[0].point(clients, metric))
+			server.predictedCurve = append(server.predictedCurve, times[1].point(clients, metric))
 		}
 		if len(loop) >= 3 {
-			list = append(list, one)
+			list = append(list, server)
 		}
 	}
 	return list
 }
 
 // addCapacity adds the figures on the error of a capacity, with the publisher left out.
-func addCapacity(p map[string]string, cases []*accuracy.Case, all []results.Row, figure string) {
-	byPublisher := map[string][]capacity{}
-	questions := 0
-	for _, one := range closedLoops(cases, all, figure) {
-		for _, c := range one.capacities(figure) {
-			byPublisher[one.publisher] = append(byPublisher[one.publisher], c)
-			questions++
+func addCapacity(parts map[string]string, cases []*accuracy.Case, rows []results.Row, metric string) {
+	byPublisher := map[string][]sloCapacity{}
+	numQuestions := 0
+	for _, server := range closedLoops(cases, rows, metric) {
+		for _, c := range server.capacities(metric) {
+			byPublisher[server.publisher] = append(byPublisher[server.publisher], c)
+			numQuestions++
 		}
 	}
 	median, belowSlower := capacityErrors(byPublisher)
-	name := strings.ToUpper(figure)
-	p[name+"Capacity"] = percent(median)
-	p[name+"BelowSlower"] = percent(belowSlower)
-	p[name+"Questions"] = fmt.Sprintf("%d questions of %d benchmark sources", questions, len(byPublisher))
+	name := strings.ToUpper(metric)
+	parts[name+"Capacity"] = formatPercent(median)
+	parts[name+"BelowSlower"] = formatPercent(belowSlower)
+	parts[name+"Questions"] = fmt.Sprintf("%d questions of %d benchmark sources", numQuestions, len(byPublisher))
 }

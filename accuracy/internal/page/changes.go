@@ -12,51 +12,51 @@ import (
 	"github.com/reprise-sim/reprise/internal/testkit/externaldata"
 )
 
-// clearChange is the measured factor from which a change has a direction.
-const clearChange = 1.1
+// minClearChange is the measured factor from which a change has a direction.
+const minClearChange = 1.1
 
 // changeScore holds the errors of some pairs. Each publisher has the same weight.
 type changeScore struct {
-	pairs, publishers int
-	clear             int     // pairs that have a direction
-	direction         float64 // the share of those with the right one
-	median, p90       float64 // the factor between the predicted and the measured ratio, less 1
-	level             float64 // the median error of a side by itself
+	numPairs, numPublishers int
+	numClear                int     // pairs that have a direction
+	rightFraction           float64 // the share of those with the right one
+	median, p90             float64 // the factor between the predicted and the measured ratio, less 1
+	singleRunError          float64 // the median error of a side by itself
 }
 
-func scoreChanges(pairs []pair) changeScore {
-	var errors, directions, levels []published
+func scoreChanges(pairs []runPair) changeScore {
+	var errors, directions, singleRunErrors []publisherValue
 	for _, p := range pairs {
 		measured := math.Log(p.measured[1] / p.measured[0])
 		predicted := math.Log(p.predicted[1] / p.predicted[0])
-		errors = append(errors, published{p.publisher, math.Expm1(math.Abs(predicted - measured))})
-		if math.Abs(measured) > math.Log(clearChange) {
-			directions = append(directions, published{p.publisher, oneIf(measured*predicted > 0)})
+		errors = append(errors, publisherValue{p.publisher, math.Expm1(math.Abs(predicted - measured))})
+		if math.Abs(measured) > math.Log(minClearChange) {
+			directions = append(directions, publisherValue{p.publisher, oneIf(measured*predicted > 0)})
 		}
 		for side := range p.measured {
-			levels = append(levels, published{p.publisher, math.Abs(p.predicted[side]/p.measured[side] - 1)})
+			singleRunErrors = append(singleRunErrors, publisherValue{p.publisher, math.Abs(p.predicted[side]/p.measured[side] - 1)})
 		}
 	}
 	return changeScore{
-		pairs: len(pairs), publishers: len(publisherWeights(errors)), clear: len(directions), direction: meanByPublisher(directions),
-		median: quantileByPublisher(errors, 0.5), p90: quantileByPublisher(errors, 0.9), level: quantileByPublisher(levels, 0.5),
+		numPairs: len(pairs), numPublishers: len(publisherWeights(errors)), numClear: len(directions), rightFraction: meanByPublisher(directions),
+		median: quantileByPublisher(errors, 0.5), p90: quantileByPublisher(errors, 0.9), singleRunError: quantileByPublisher(singleRunErrors, 0.5),
 	}
 }
 
-func (s changeScore) row(name string) string {
+func (s changeScore) tableRow(name string) string {
 	direction := "–"
-	if s.clear > 0 {
-		direction = percent(s.direction)
+	if s.numClear > 0 {
+		direction = formatPercent(s.rightFraction)
 	}
-	return fmt.Sprintf("| %s | %d | %d | %s | %s | %s | %s |", name, s.pairs, s.publishers, direction, percent(s.median), percent(s.p90), percent(s.level))
+	return fmt.Sprintf("| %s | %d | %d | %s | %s | %s | %s |", name, s.numPairs, s.numPublishers, direction, formatPercent(s.median), formatPercent(s.p90), formatPercent(s.singleRunError))
 }
 
-// splitFigures returns each pair's first throughput or TPOT, and all TTFTs.
-func splitFigures(pairs []pair) (speeds, ttfts []pair) {
+// splitByMetric returns each pair's first throughput or TPOT, and all TTFTs.
+func splitByMetric(pairs []runPair) (speeds, ttfts []runPair) {
 	seen := map[string]bool{}
 	for _, p := range pairs {
 		switch {
-		case strings.Contains(p.figure, "ttft"):
+		case strings.Contains(p.metric, "ttft"):
 			ttfts = append(ttfts, p)
 		case !seen[p.name]:
 			seen[p.name] = true
@@ -73,30 +73,30 @@ var kindNames = map[string]string{
 }
 
 // addChanges adds the errors on the published pairs of runs.
-func addChanges(p map[string]string) error {
+func addChanges(parts map[string]string) error {
 	pairs, err := simulatePairs(filepath.Join(externaldata.Folder(externaldata.MeasurementsVariable), "changes", "pairs.csv"))
 	if err != nil {
 		return err
 	}
-	speeds, ttfts := splitFigures(pairs)
-	byKind := map[string][]pair{}
-	for _, one := range speeds {
-		byKind[one.kind] = append(byKind[one.kind], one)
+	speeds, ttfts := splitByMetric(pairs)
+	byKind := map[string][]runPair{}
+	for _, pair := range speeds {
+		byKind[pair.kind] = append(byKind[pair.kind], pair)
 	}
 	var lines []string
 	for _, kind := range slices.Sorted(maps.Keys(byKind)) {
-		lines = append(lines, scoreChanges(byKind[kind]).row(cmp.Or(kindNames[kind], kind)))
+		lines = append(lines, scoreChanges(byKind[kind]).tableRow(cmp.Or(kindNames[kind], kind)))
 	}
-	lines = append(lines, scoreChanges(speeds).row("**all**"), scoreChanges(ttfts).row("all, by TTFT"))
+	lines = append(lines, scoreChanges(speeds).tableRow("**all**"), scoreChanges(ttfts).tableRow("all, by TTFT"))
 	pairs, err = simulatePairs(filepath.Join(externaldata.Folder(externaldata.HeldOutVariable), "pairs.csv"))
 	if err != nil {
 		return err
 	}
-	speeds, _ = splitFigures(pairs)
-	held := scoreChanges(speeds)
-	lines = append(lines, held.row("**held-out pairs**"))
-	p["Changes"] = rows("| what changed | pairs | sources | right direction | ratio: median error | ratio: P90 | one run: median error |", lines)
-	p["ChangeDirection"] = percent(held.direction)
-	p["ChangeError"] = percent(held.median)
+	speeds, _ = splitByMetric(pairs)
+	heldOut := scoreChanges(speeds)
+	lines = append(lines, heldOut.tableRow("**held-out pairs**"))
+	parts["Changes"] = markdownTable("| what changed | pairs | sources | right direction | ratio: median error | ratio: P90 | one run: median error |", lines)
+	parts["ChangeDirection"] = formatPercent(heldOut.rightFraction)
+	parts["ChangeError"] = formatPercent(heldOut.median)
 	return nil
 }

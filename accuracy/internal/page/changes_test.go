@@ -9,17 +9,17 @@ import (
 )
 
 func TestChangesCountEachPairAndEachPublisherOnce(t *testing.T) {
-	speeds, ttfts := splitFigures([]pair{
-		{name: "exact", publisher: "x", figure: "mean_ttft_ms"},
+	speeds, ttfts := splitByMetric([]runPair{
+		{name: "exact", publisher: "x", metric: "mean_ttft_ms"},
 		{name: "exact", publisher: "x", measured: [2]float64{1, 2}, predicted: [2]float64{1, 2}},
-		{name: "exact", publisher: "x", figure: "mean_tpot_ms"},
+		{name: "exact", publisher: "x", metric: "mean_tpot_ms"},
 		{name: "unclear", publisher: "x", measured: [2]float64{1, 1.05}, predicted: [2]float64{1, 1}},
 		{name: "tie", publisher: "x", measured: [2]float64{1, 3}, predicted: [2]float64{1, 1}},
 		{name: "loss", publisher: "y", measured: [2]float64{3, 1}, predicted: [2]float64{3, 1.5}},
 	})
 	s := scoreChanges(speeds)
-	expect.Same(t, "counts", [4]int{s.pairs, s.publishers, s.clear, len(ttfts)}, [4]int{4, 2, 3, 1})
-	expect.Near(t, "direction", s.direction, (0.5+1)/2)
+	expect.Same(t, "counts", [4]int{s.numPairs, s.numPublishers, s.numClear, len(ttfts)}, [4]int{4, 2, 3, 1})
+	expect.Near(t, "direction", s.rightFraction, (0.5+1)/2)
 	expect.Near(t, "median", s.median, 0.5)
 	expect.Near(t, "P90", s.p90, 2)
 }

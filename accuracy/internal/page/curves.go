@@ -33,9 +33,9 @@ type loadedDeployment struct {
 // candidate is a deployment that was measured with several numbers of clients.
 type candidate struct {
 	loadedDeployment
-	measured, predicted curve
-	version             string // of the engine
-	lastRunDay          string
+	measuredCurve, predictedCurve costCurve
+	version                       string // of the engine
+	lastRunDay                    string
 }
 
 // isOlderThan orders candidates by the day of their last run, and then by the text of their version.
@@ -46,14 +46,14 @@ func (c candidate) isOlderThan(other candidate) bool {
 	return c.version < other.version
 }
 
-// point is the speed of each user in tokens a second, and the cost of an output token in any unit.
-type point struct{ speed, cost float64 }
+// curvePoint is the speed of each user in tokens a second, and the cost of an output token in any unit.
+type curvePoint struct{ speed, cost float64 }
 
-// curve holds the points of a deployment by rising number of clients.
-type curve []point
+// costCurve holds the points of a deployment by rising number of clients.
+type costCurve []curvePoint
 
-// cost returns the lowest cost at a speed or above it, or infinity if the curve never reaches that speed.
-func (c curve) cost(speed float64) float64 {
+// minCostAt returns the lowest cost at a speed or above it, or infinity if the curve never reaches that speed.
+func (c costCurve) minCostAt(speed float64) float64 {
 	minCost := math.Inf(1)
 	for i, p := range c {
 		if p.speed >= speed {
@@ -67,14 +67,14 @@ func (c curve) cost(speed float64) float64 {
 }
 
 // interpolateCost returns the cost at a speed between two points, on a straight line in a log-log plot.
-func interpolateCost(faster, slower point, speed float64) float64 {
+func interpolateCost(faster, slower curvePoint, speed float64) float64 {
 	fraction := math.Log(speed/faster.speed) / math.Log(slower.speed/faster.speed)
 	return faster.cost * math.Pow(slower.cost/faster.cost, fraction)
 }
 
 // meanPoint returns the point of repeated runs, from the geometric means of their TTFT and TPOT, or false if either is
 // missing. Each measured value is first multiplied by its factor, and a factor of 0 leaves it out.
-func meanPoint(runs []*accuracy.Case, gpuPrice float64, factorOf func(valueID string) float64) (point, bool) {
+func meanPoint(runs []*accuracy.Case, gpuPrice float64, factorOf func(valueID string) float64) (curvePoint, bool) {
 	logsByMetric := map[string][]float64{}
 	for _, run := range runs {
 		for _, v := range run.Values {
@@ -92,21 +92,21 @@ func meanPoint(runs []*accuracy.Case, gpuPrice float64, factorOf func(valueID st
 	msPerToken := tpotMs + ttftMs/float64(run.Output)
 	tokensPerMs := float64(run.Concurrency) / msPerToken
 	cost := gpuPrice * float64(run.GPUs) / tokensPerMs
-	return point{speed: 1000 / tpotMs, cost: cost}, tokensPerMs > 0
+	return curvePoint{speed: 1000 / tpotMs, cost: cost}, tokensPerMs > 0
 }
 
 // candidates returns the deployments that were measured in a closed loop with at least three numbers of clients.
 // fitVariant, such as [results.Shipped], says which fit of the latency model gives the predictions.
 func candidates(cases []*accuracy.Case, resultRows []results.Row, fitVariant int) []candidate {
 	const minPoints = 3
-	rowsByID := byID(resultRows)
+	rowsByID := indexByID(resultRows)
 
 	// Of an engine's versions only the one that was measured last counts, because a user would not choose among them.
 	latest := map[loadedDeployment]candidate{}
 	for _, sweep := range groupIntoSweeps(cases, rowsByID) {
 		c := sweep.candidate
-		c.measured, c.predicted = sweep.curves(rowsByID, fitVariant)
-		if len(c.measured) >= minPoints && !c.isOlderThan(latest[c.loadedDeployment]) {
+		c.measuredCurve, c.predictedCurve = sweep.curves(rowsByID, fitVariant)
+		if len(c.measuredCurve) >= minPoints && !c.isOlderThan(latest[c.loadedDeployment]) {
 			latest[c.loadedDeployment] = c
 		}
 	}
@@ -123,7 +123,7 @@ type clientSweep struct {
 }
 
 // curves returns both curves of a sweep. To be comparable, both use only the values that have a prediction.
-func (s *clientSweep) curves(rowsByID map[string]*results.Row, fitVariant int) (measured, predicted curve) {
+func (s *clientSweep) curves(rowsByID map[string]*results.Row, fitVariant int) (measured, predicted costCurve) {
 	predictedOverMeasured := func(valueID string) float64 { return rowsByID[valueID].Ratios[fitVariant] }
 	oneIfPredicted := func(valueID string) float64 {
 		if predictedOverMeasured(valueID) > 0 {

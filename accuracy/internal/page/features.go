@@ -10,8 +10,8 @@ import (
 	"github.com/reprise-sim/reprise/latency/fit"
 )
 
-// features names the rows of the table of features.
-var features = map[string]string{
+// featureNames names the rows of the table of features.
+var featureNames = map[string]string{
 	"agents": "agents", "kv-routing": "KV-aware routing", "offload": "CPU offload", "storage": "a shared KV store", "speculation": "speculative decoding",
 	"pd": "P/D disaggregation, tensor-parallel decode", "pd-attention-dp": "P/D disaggregation, up to 8 decode DP ranks", "pd-wide-ep": "P/D disaggregation, 16 or more decode DP ranks",
 	"dcp": "decode context parallelism", "sparse": "sparse attention, with its indexer split across GPUs",
@@ -23,66 +23,66 @@ func featureName(r *results.Row) string {
 	if r.LeftOut != "" || strings.HasPrefix(r.Metric, "prefix_hit_rate") {
 		return ""
 	}
-	return features[r.Feature]
+	return featureNames[r.Feature]
 }
 
-// judged returns the values by which a feature is judged, and its TTFTs. Pools count by request
+// splitScoredRows returns the values by which a feature is judged, and its TTFTs. Pools count by request
 // latency, and the others by all that they have besides TTFT, if anything.
-func judged(some []*results.Row) (counted, ttfts []*results.Row) {
-	for _, r := range some {
+func splitScoredRows(rows []*results.Row) (scored, ttfts []*results.Row) {
+	for _, r := range rows {
 		if strings.HasPrefix(r.Metric, "ttft") {
 			ttfts = append(ttfts, r)
 		} else if !strings.HasPrefix(r.Feature, "pd") || strings.HasPrefix(r.Metric, "request_latency") {
-			counted = append(counted, r)
+			scored = append(scored, r)
 		}
 	}
-	if counted == nil {
-		counted = ttfts
+	if scored == nil {
+		scored = ttfts
 	}
-	return counted, ttfts
+	return scored, ttfts
 }
 
 // featureTable formats the errors of the runs with each feature.
-func featureTable(all []results.Row) string {
+func featureTable(rows []results.Row) string {
 	const header = "| feature | measured values | error as shipped | error, source left out | TTFT as shipped | TTFT, source left out | largest miss as shipped |"
-	return rows(header, grouped(all, featureName, func(some []*results.Row) string {
-		counted, ttfts := judged(some)
+	return markdownTable(header, groupedLines(rows, featureName, func(group []*results.Row) string {
+		scored, ttfts := splitScoredRows(group)
 		worst := 1.0
-		for _, r := range counted {
+		for _, r := range scored {
 			worst = max(worst, r.Ratios[results.Shipped], 1/r.Ratios[results.Shipped])
 		}
-		own := func(r *results.Row, fitVariant int) float64 { return r.Ratios[fitVariant] }
-		return fmt.Sprintf("%d | %s | %s | %.2f times", len(counted), medians(counted, own), medians(ttfts, own), worst)
+		ratioOf := func(r *results.Row, fitVariant int) float64 { return r.Ratios[fitVariant] }
+		return fmt.Sprintf("%d | %s | %s | %.2f times", len(scored), medianCells(scored, ratioOf), medianCells(ttfts, ratioOf), worst)
 	}))
 }
 
 // gainTable formats the errors of what each feature gains over the same run without it. A feature
 // without such pairs has no row.
-func gainTable(all []results.Row) string {
-	index := byID(all)
-	unpaired := func(r *results.Row) bool { return index[r.Baseline] == nil || index[r.Baseline].LeftOut != "" }
+func gainTable(rows []results.Row) string {
+	rowsByID := indexByID(rows)
+	unpaired := func(r *results.Row) bool { return rowsByID[r.Baseline] == nil || rowsByID[r.Baseline].LeftOut != "" }
 	gain := func(r *results.Row, fitVariant int) float64 {
-		return index[r.Baseline].Slower(fitVariant) / r.Slower(fitVariant)
+		return rowsByID[r.Baseline].Slower(fitVariant) / r.Slower(fitVariant)
 	}
 	const header = "| feature | error of the gain as shipped | error, source left out | right direction as shipped | right direction, source left out |"
-	return rows(header, grouped(all, featureName, func(some []*results.Row) string {
-		counted, _ := judged(some)
-		pairs := slices.DeleteFunc(counted, unpaired)
+	return markdownTable(header, groupedLines(rows, featureName, func(group []*results.Row) string {
+		scored, _ := splitScoredRows(group)
+		pairs := slices.DeleteFunc(scored, unpaired)
 		if len(pairs) == 0 {
 			return ""
 		}
-		return medians(pairs, gain) + " | " + directions(pairs)
+		return medianCells(pairs, gain) + " | " + directionCells(pairs)
 	}))
 }
 
-// medians formats two cells: the median absolute error of a ratio as shipped, and with the publisher left out.
-func medians(list []*results.Row, ratio func(*results.Row, int) float64) string {
-	if len(list) == 0 {
+// medianCells formats two cells: the median absolute error of a ratio as shipped, and with the publisher left out.
+func medianCells(rows []*results.Row, ratio func(*results.Row, int) float64) string {
+	if len(rows) == 0 {
 		return "– | –"
 	}
 	median := func(fitVariant int) float64 {
 		var errors []float64
-		for _, r := range list {
+		for _, r := range rows {
 			errors = append(errors, 100*math.Abs(ratio(r, fitVariant)-1))
 		}
 		return fit.Median(errors)
@@ -90,20 +90,20 @@ func medians(list []*results.Row, ratio func(*results.Row, int) float64) string 
 	return fmt.Sprintf("%.0f %% | %.0f %%", median(results.Shipped), median(results.WithoutPublisher))
 }
 
-// directions formats two cells: how many pairs have the right direction as shipped, and with the publisher left out.
-func directions(pairs []*results.Row) string {
-	var right [results.Ways]int
-	counted := 0
+// directionCells formats two cells: how many pairs have the right direction as shipped, and with the publisher left out.
+func directionCells(pairs []*results.Row) string {
+	var numRight [results.Ways]int
+	numClear := 0
 	for _, r := range pairs {
 		if r.Verdicts[results.Shipped] != 0 {
-			counted++
+			numClear++
 		}
 		for fitVariant, v := range r.Verdicts {
-			right[fitVariant] += max(v, 0)
+			numRight[fitVariant] += max(v, 0)
 		}
 	}
-	if counted == 0 {
+	if numClear == 0 {
 		return "– | –"
 	}
-	return fmt.Sprintf("%d of %d pairs | %d of %d pairs", right[results.Shipped], counted, right[results.WithoutPublisher], counted)
+	return fmt.Sprintf("%d of %d pairs | %d of %d pairs", numRight[results.Shipped], numClear, numRight[results.WithoutPublisher], numClear)
 }

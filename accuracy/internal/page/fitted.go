@@ -12,7 +12,7 @@ import (
 const fittedFile = "accuracy/fitted.csv"
 
 // addFitted adds the table of those errors, and that of a capacity.
-func addFitted(p map[string]string) error {
+func addFitted(parts map[string]string) error {
 	text, err := os.ReadFile(fittedFile)
 	if err != nil {
 		return err
@@ -21,12 +21,12 @@ func addFitted(p map[string]string) error {
 	if err != nil {
 		return err
 	}
-	p["Fitted"] = "| predicted after the fit | sweeps | sources | median error | P90 |\n|---|--:|--:|--:|--:|"
+	parts["Fitted"] = "| predicted after the fit | sweeps | sources | median error | P90 |\n|---|--:|--:|--:|--:|"
 	for r := range rows.Rows() {
 		median := r.Number("median_percent")
-		p["Fitted"] += fmt.Sprintf("\n| %s | %d | %d | %.1f %% | %.0f %% |", r.Text("question"), r.Int("sweeps"), r.Int("publishers"), median, r.Number("p90_percent"))
+		parts["Fitted"] += fmt.Sprintf("\n| %s | %d | %d | %.1f %% | %.0f %% |", r.Text("question"), r.Int("sweeps"), r.Int("publishers"), median, r.Number("p90_percent"))
 		if r.Text("question") == "capacity" {
-			p["FittedCapacity"] = fmt.Sprintf("%.0f %%", median)
+			parts["FittedCapacity"] = fmt.Sprintf("%.0f %%", median)
 		}
 	}
 	return rows.Err()

@@ -12,7 +12,7 @@ import (
 	"github.com/reprise-sim/reprise/latency/fit"
 )
 
-func byID(rows []results.Row) map[string]*results.Row {
+func indexByID(rows []results.Row) map[string]*results.Row {
 	index := map[string]*results.Row{}
 	for i := range rows {
 		index[rows[i].ID] = &rows[i]
@@ -21,23 +21,23 @@ func byID(rows []results.Row) map[string]*results.Row {
 }
 
 // bundledOutcomes returns the outcomes that the table holds for the cases.
-func bundledOutcomes(cases []*accuracy.Case, rows []results.Row) (list []accuracy.Outcome) {
-	index := byID(rows)
+func bundledOutcomes(cases []*accuracy.Case, rows []results.Row) (outcomes []accuracy.Outcome) {
+	rowsByID := indexByID(rows)
 	for _, c := range cases {
 		for _, v := range c.Values {
-			if r := index[v.ID]; r != nil {
-				list = append(list, accuracy.Outcome{
+			if r := rowsByID[v.ID]; r != nil {
+				outcomes = append(outcomes, accuracy.Outcome{
 					Case: c, Value: v, Predicted: r.Ratios[results.Shipped] * v.Value,
 					Experts: r.Kind == calibration.Mixture, LeftOut: r.LeftOut,
 				})
 			}
 		}
 	}
-	return list
+	return outcomes
 }
 
-// kindOf names the row of the summary that a value belongs to.
-func kindOf(r *results.Row) string {
+// summaryRowName names the row of the summary that a value belongs to.
+func summaryRowName(r *results.Row) string {
 	models := map[string]string{calibration.Dense: "dense", calibration.Mixture: "MoE"}[r.Kind]
 	name, served := map[string]string{calibration.TPOT: "TPOT", calibration.TTFT: "TTFT", calibration.Run: "duration of a benchmark"}[r.Figure]
 	switch {
@@ -51,11 +51,11 @@ func kindOf(r *results.Row) string {
 	return name + ", " + models
 }
 
-// grouped formats a line for each name that some rows have. The name "" drops a row, and empty cells drop a line.
-func grouped(list []results.Row, name func(*results.Row) string, cells func([]*results.Row) string) (lines []string) {
+// groupedLines formats a line for each name that some rows have. The name "" drops a row, and empty cells drop a line.
+func groupedLines(rows []results.Row, name func(*results.Row) string, cells func([]*results.Row) string) (lines []string) {
 	groups := map[string][]*results.Row{}
-	for i := range list {
-		groups[name(&list[i])] = append(groups[name(&list[i])], &list[i])
+	for i := range rows {
+		groups[name(&rows[i])] = append(groups[name(&rows[i])], &rows[i])
 	}
 	delete(groups, "")
 	for _, name := range slices.Sorted(maps.Keys(groups)) {
@@ -67,9 +67,9 @@ func grouped(list []results.Row, name func(*results.Row) string, cells func([]*r
 }
 
 // errorsOf summarises the errors of times.
-func errorsOf(list []*results.Row, fitVariant int) fit.Errors {
+func errorsOf(rows []*results.Row, fitVariant int) fit.Errors {
 	var errors []float64
-	for _, r := range list {
+	for _, r := range rows {
 		if r.Ratios[fitVariant] > 0 {
 			errors = append(errors, r.Slower(fitVariant)-1)
 		}
@@ -80,29 +80,29 @@ func errorsOf(list []*results.Row, fitVariant int) fit.Errors {
 // heldOutColumns is the header of heldOutCells.
 const heldOutColumns = "measured values | as shipped | deployment left out | source left out | bias, source left out"
 
-func heldOutCells(some []*results.Row) string {
+func heldOutCells(rows []*results.Row) string {
 	cell := func(fitVariant int) string {
-		e := errorsOf(some, fitVariant)
+		e := errorsOf(rows, fitVariant)
 		return fmt.Sprintf("%.0f %% (mean %.0f %%)", e.Median, e.MAPE)
 	}
-	count, bias := errorsOf(some, results.Shipped).Count, errorsOf(some, results.WithoutPublisher).Bias
+	count, bias := errorsOf(rows, results.Shipped).Count, errorsOf(rows, results.WithoutPublisher).Bias
 	return fmt.Sprintf("%d | %s | %s | %s | %+.0f %%", count, cell(results.Shipped), cell(results.WithoutDeployment), cell(results.WithoutPublisher), bias)
 }
 
 // heldOutTable formats the errors, grouped by name.
-func heldOutTable(list []results.Row, header string, name func(*results.Row) string) string {
-	return rows("| "+header+" | "+heldOutColumns+" |", grouped(list, name, heldOutCells))
+func heldOutTable(rows []results.Row, header string, name func(*results.Row) string) string {
+	return markdownTable("| "+header+" | "+heldOutColumns+" |", groupedLines(rows, name, heldOutCells))
 }
 
 // summaryTable formats the errors by figure, also with each publisher counted once.
-func summaryTable(list []results.Row) string {
-	cells := func(some []*results.Row) string {
-		medians := publisherMedians(some)
-		return fmt.Sprintf("%s | **%.0f %%** (of %d)", heldOutCells(some), fit.Median(medians), len(medians))
+func summaryTable(rows []results.Row) string {
+	cells := func(group []*results.Row) string {
+		medians := publisherMedians(group)
+		return fmt.Sprintf("%s | **%.0f %%** (of %d)", heldOutCells(group), fit.Median(medians), len(medians))
 	}
 
-	lines := slices.Concat(grouped(list, kindOf, cells), grouped(list, thinlyMeasuredKind, cells))
-	return rows("| figure | "+heldOutColumns+" | each source once |", lines)
+	lines := slices.Concat(groupedLines(rows, summaryRowName, cells), groupedLines(rows, thinlyMeasuredKind, cells))
+	return markdownTable("| figure | "+heldOutColumns+" | each source once |", lines)
 }
 
 // thinlyMeasuredKind names the further row of the summary in which the TPOT of a thinly measured model counts.
@@ -113,46 +113,46 @@ func thinlyMeasuredKind(r *results.Row) string {
 	return "TPOT, only " + calibration.ThinlyMeasuredModels
 }
 
-// coverage returns the cells that say how often the printed range of a figure holds.
-func coverage(held []results.Row, figure string) string {
-	var all, inside int
-	var shares []float64
-	counts := results.Coverage(held, figure)
+// coverageCells returns the cells that say how often the printed range of a figure holds.
+func coverageCells(heldOut []results.Row, metric string) string {
+	var total, inside int
+	var fractions []float64
+	counts := results.Coverage(heldOut, metric)
 	for _, publisher := range slices.Sorted(maps.Keys(counts)) {
 		n := counts[publisher]
-		all = all + n[0]
+		total = total + n[0]
 		inside = inside + n[1]
-		shares = append(shares, float64(n[1])/float64(n[0]))
+		fractions = append(fractions, float64(n[1])/float64(n[0]))
 	}
-	return fmt.Sprintf("%d | %.0f %% | %d | %.0f %%", all, 100*float64(inside)/float64(all), len(shares), 100*accuracy.Mean(shares))
+	return fmt.Sprintf("%d | %.0f %% | %d | %.0f %%", total, 100*float64(inside)/float64(total), len(fractions), 100*accuracy.Mean(fractions))
 }
 
 // rankingAccuracy describes how many pairs of bundled configurations the model ranks correctly. A pair
 // shares engine, model and load, differs in GPU, format or layout, and has TPOTs over 5 % apart.
-func rankingAccuracy(outcomes []accuracy.Outcome, held []results.Row) string {
-	index, alike := byID(held), map[string][]*accuracy.Outcome{}
+func rankingAccuracy(outcomes []accuracy.Outcome, heldOut []results.Row) string {
+	rowsByID, outcomesByLoad := indexByID(heldOut), map[string][]*accuracy.Outcome{}
 	setup := func(c *accuracy.Case) string { return fmt.Sprint(c.Hardware, c.Weights, c.TP, c.DP, c.PP, c.ExpertEP) }
-	var pairs float64
-	var right [results.Ways]float64
+	var numPairs float64
+	var numRight [results.Ways]float64
 	for i := range outcomes {
 		a, c := &outcomes[i], outcomes[i].Case
-		if r := index[a.Value.ID]; r == nil || r.Figure != calibration.TPOT {
+		if r := rowsByID[a.Value.ID]; r == nil || r.Figure != calibration.TPOT {
 			continue
 		}
 		key := fmt.Sprint(c.Engine, c.Model, c.Input, c.Output, c.Concurrency, c.Rate)
-		for _, b := range alike[key] {
+		for _, b := range outcomesByLoad[key] {
 			x, y := a.Value.Value, b.Value.Value
 			if setup(c) == setup(b.Case) || math.Max(x/y, y/x) <= 1.05 {
 				continue
 			}
-			pairs++
-			for fitVariant := range right {
-				if (x < y) == (x*index[a.Value.ID].Ratios[fitVariant] < y*index[b.Value.ID].Ratios[fitVariant]) {
-					right[fitVariant]++
+			numPairs++
+			for fitVariant := range numRight {
+				if (x < y) == (x*rowsByID[a.Value.ID].Ratios[fitVariant] < y*rowsByID[b.Value.ID].Ratios[fitVariant]) {
+					numRight[fitVariant]++
 				}
 			}
 		}
-		alike[key] = append(alike[key], a)
+		outcomesByLoad[key] = append(outcomesByLoad[key], a)
 	}
-	return fmt.Sprintf("%.1f %% of %.0f pairs (%.1f %% with the source left out)", 100*right[results.Shipped]/pairs, pairs, 100*right[results.WithoutPublisher]/pairs)
+	return fmt.Sprintf("%.1f %% of %.0f pairs (%.1f %% with the source left out)", 100*numRight[results.Shipped]/numPairs, numPairs, 100*numRight[results.WithoutPublisher]/numPairs)
 }

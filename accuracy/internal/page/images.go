@@ -17,55 +17,55 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// imageFigure holds the predicted over the measured values of one figure of the published runs with images.
-type imageFigure struct {
+// imageMetric holds the predicted over the measured values of one figure of the published runs with images.
+type imageMetric struct {
 	name, column string
-	of           func(*metrics.Summary) float64
+	fromSummary  func(*metrics.Summary) float64
 	ratios       []float64
 }
 
-func (f *imageFigure) medianError() float64 {
+func (m *imageMetric) medianError() float64 {
 	var errors []float64
-	for _, r := range f.ratios {
+	for _, r := range m.ratios {
 		errors = append(errors, math.Abs(r-1))
 	}
 	slices.Sort(errors)
 	return (errors[(len(errors)-1)/2] + errors[len(errors)/2]) / 2
 }
 
-// near counts the predictions within a factor of 1.5.
-func (f *imageFigure) near() int {
-	return len(slices.DeleteFunc(slices.Clone(f.ratios), func(r float64) bool { return max(r, 1/r) > 1.5 }))
+// countNear counts the predictions within a factor of 1.5.
+func (m *imageMetric) countNear() int {
+	return len(slices.DeleteFunc(slices.Clone(m.ratios), func(r float64) bool { return max(r, 1/r) > 1.5 }))
 }
 
-// imageFigures simulates the runs of images/runs.csv. With asText, their images are only tokens.
-func imageFigures(asText bool) ([]*imageFigure, error) {
+// imageMetrics simulates the runs of images/runs.csv. With asText, their images are only tokens.
+func imageMetrics(asText bool) ([]*imageMetric, error) {
 	path := filepath.Join(externaldata.Folder(externaldata.MeasurementsVariable), "images", "runs.csv")
 	t, err := readTable(path)
 	if err != nil {
 		return nil, err
 	}
-	figures := []*imageFigure{
-		{name: "mean TTFT", column: "ttft_mean_ms", of: func(s *metrics.Summary) float64 { return s.Latencies.TTFT.Mean }},
-		{name: "mean TPOT under load", column: "tpot_mean_ms", of: func(s *metrics.Summary) float64 { return s.Latencies.TPOT.Mean }},
-		{name: "throughput", column: "throughput_rps", of: func(s *metrics.Summary) float64 { return s.RequestRate }},
+	compared := []*imageMetric{
+		{name: "mean TTFT", column: "ttft_mean_ms", fromSummary: func(summary *metrics.Summary) float64 { return summary.Latencies.TTFT.Mean }},
+		{name: "mean TPOT under load", column: "tpot_mean_ms", fromSummary: func(summary *metrics.Summary) float64 { return summary.Latencies.TPOT.Mean }},
+		{name: "throughput", column: "throughput_rps", fromSummary: func(summary *metrics.Summary) float64 { return summary.RequestRate }},
 	}
 	for r := range t.Rows() {
 		if r.Int("images") == 0 {
 			continue
 		}
-		s, err := simulateImages(r, asText)
+		summary, err := simulateImages(r, asText)
 		if err != nil {
 			return nil, fmt.Errorf("%s:%d: %w", path, r.Line(), err)
 		}
-		for _, f := range figures {
-			loneDecode := f.column == "tpot_mean_ms" && r.OptionalInt("concurrency") == 1 // images do not change it
-			if measured := r.Optional(f.column); measured > 0 && !loneDecode {
-				f.ratios = append(f.ratios, f.of(s)/measured)
+		for _, metric := range compared {
+			loneDecode := metric.column == "tpot_mean_ms" && r.OptionalInt("concurrency") == 1 // images do not change it
+			if measured := r.Optional(metric.column); measured > 0 && !loneDecode {
+				metric.ratios = append(metric.ratios, metric.fromSummary(summary)/measured)
 			}
 		}
 	}
-	return figures, nil
+	return compared, nil
 }
 
 // imageOptions holds the setting that each word of the column options stands for, up to its value.
@@ -84,11 +84,11 @@ func simulateImages(r *table.Row, asText bool) (*metrics.Summary, error) {
 			set = append(set, k[1]+"="+value)
 		}
 	}
-	return summaryOf(config.Sources{Set: set, Traceless: true}, imageRequests(r, asText), nil)
+	return simulateSummary(config.Sources{Set: set, Traceless: true}, imageRequests(r, asText), nil)
 }
 
-// summaryOf simulates a configuration on a trace, or on its own if that is nil.
-func summaryOf(sources config.Sources, t trace.Trace, row func(*metrics.Row)) (*metrics.Summary, error) {
+// simulateSummary simulates a configuration on a trace, or on its own if that is nil.
+func simulateSummary(sources config.Sources, t trace.Trace, row func(*metrics.Row)) (*metrics.Summary, error) {
 	c, err := config.Load(sources)
 	if err != nil {
 		return nil, err
@@ -109,19 +109,19 @@ func imageRequests(r *table.Row, asText bool) trace.Trace {
 	count, spread := r.Int("requests"), r.Number("spread")
 	lengths := func(column string) []int32 {
 		random := arrival.NewRand(1, column)
-		all := make([]int32, count)
-		for i := range all {
+		shuffled := make([]int32, count)
+		for i := range shuffled {
 			k := random.Below(uint64(i + 1))
-			all[i] = all[k]
-			all[k] = int32(max(1, math.Round(r.Number(column)*(1+float64(spread*(float64(2*i+1)/float64(count)-1))))))
+			shuffled[i] = shuffled[k]
+			shuffled[k] = int32(max(1, math.Round(r.Number(column)*(1+float64(spread*(float64(2*i+1)/float64(count)-1))))))
 		}
-		return all
+		return shuffled
 	}
 	images := &trace.Details{Images: int32(r.Int("images")), ImageTokens: int32(r.Int("images") * r.Int("image_tokens"))}
 	outputs := lengths("output_tokens")
 	var tasks []*trace.Task
-	for i, text := range lengths("text_tokens") {
-		n := trace.Node{ID: fmt.Sprint(i), InputTokens: text + images.ImageTokens, OutputTokens: outputs[i], Extends: -1}
+	for i, textTokens := range lengths("text_tokens") {
+		n := trace.Node{ID: fmt.Sprint(i), InputTokens: textTokens + images.ImageTokens, OutputTokens: outputs[i], Extends: -1}
 		if !asText {
 			n.Details = images
 		}
@@ -132,17 +132,17 @@ func imageRequests(r *table.Row, asText bool) trace.Trace {
 
 // imageTable formats the errors of the runs with images.
 func imageTable() (string, error) {
-	asText, err := imageFigures(true)
+	asText, err := imageMetrics(true)
 	if err != nil {
 		return "", err
 	}
-	figures, err := imageFigures(false)
+	withImages, err := imageMetrics(false)
 	var lines []string
-	for i, f := range figures {
+	for i, metric := range withImages {
 		lines = append(lines, fmt.Sprintf("| %s | %d | %.0f %% | %d | %.2f to %.2f | %.0f %% |",
-			f.name, len(f.ratios), 100*f.medianError(), f.near(), slices.Min(f.ratios), slices.Max(f.ratios), 100*asText[i].medianError()))
+			metric.name, len(metric.ratios), 100*metric.medianError(), metric.countNear(), slices.Min(metric.ratios), slices.Max(metric.ratios), 100*asText[i].medianError()))
 	}
-	return rows("| figure | runs | median error | within a factor of 1.5 | predicted / measured | median error with images as text |", lines), err
+	return markdownTable("| figure | runs | median error | within a factor of 1.5 | predicted / measured | median error with images as text |", lines), err
 }
 
 // readTable reads a file of published measurements.

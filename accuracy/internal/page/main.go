@@ -63,12 +63,12 @@ func run(dir string, check bool) error {
 		return nil
 	}
 	if !check {
-		rows, err = update(rows)
+		rows, err = updateResults(rows)
 		if err != nil {
 			return err
 		}
 	}
-	files, err := files(dir, rows)
+	files, err := generateFiles(dir, rows)
 	if err != nil {
 		return err
 	}
@@ -82,17 +82,17 @@ func run(dir string, check bool) error {
 	return err
 }
 
-// simulate enters the errors of the cases that keep accepts.
-func simulate(rows []results.Row, keep func(n int, c *accuracy.Case) bool) error {
-	all, err := results.Cases()
+// resimulate enters the errors of the cases that keep accepts.
+func resimulate(rows []results.Row, keep func(n int, c *accuracy.Case) bool) error {
+	allCases, err := results.Cases()
 	if err != nil {
 		return err
 	}
-	if lacking := results.Lacking(rows, all); lacking != "" {
-		fmt.Printf("accuracy: skipped: %s: their errors stand as they were last simulated\n", lacking)
+	if missing := results.Lacking(rows, allCases); missing != "" {
+		fmt.Printf("accuracy: skipped: %s: their errors stand as they were last simulated\n", missing)
 	}
 	var cases []*accuracy.Case
-	for n, c := range all {
+	for n, c := range allCases {
 		if keep(n, c) {
 			cases = append(cases, c)
 		}
@@ -102,9 +102,9 @@ func simulate(rows []results.Row, keep func(n int, c *accuracy.Case) bool) error
 	return err
 }
 
-// update simulates all cases and rewrites the table.
-func update(rows []results.Row) ([]results.Row, error) {
-	if err := simulate(rows, func(_ int, c *accuracy.Case) bool { return !results.StandsIn(c) }); err != nil {
+// updateResults simulates all cases and rewrites the table.
+func updateResults(rows []results.Row) ([]results.Row, error) {
+	if err := resimulate(rows, func(_ int, c *accuracy.Case) bool { return !results.StandsIn(c) }); err != nil {
 		return nil, err
 	}
 	rows, err := withStandIns(rows)
@@ -126,61 +126,61 @@ func withStandIns(rows []results.Row) ([]results.Row, error) {
 	for fitVariant := range results.Ways {
 		results.Enter(fresh, fitVariant, outcomes)
 	}
-	renewed := byID(fresh)
+	renewed := indexByID(fresh)
 	return append(slices.DeleteFunc(rows, func(r results.Row) bool { return renewed[r.ID] != nil }), fresh...), err
 }
 
 // The check takes every few cases, and none with many clients or pipeline stages, so that it needs well under a minute.
 const (
 	sampleEvery = 3
-	mostClients = 512
+	maxClients  = 512
 )
 
 // checkSample compares a sample of the cases with the table.
 func checkSample(rows []results.Row) error {
-	now := slices.Clone(rows)
-	if err := simulate(now, func(n int, c *accuracy.Case) bool {
-		return n%sampleEvery == 0 && c.Concurrency <= mostClients && c.PP <= 1
+	resimulated := slices.Clone(rows)
+	if err := resimulate(resimulated, func(n int, c *accuracy.Case) bool {
+		return n%sampleEvery == 0 && c.Concurrency <= maxClients && c.PP <= 1
 	}); err != nil {
 		return err
 	}
 	for i := range rows {
-		if was, is := rows[i].Ratios[results.Shipped], now[i].Ratios[results.Shipped]; was != is {
-			return fmt.Errorf("%s is not up to date: %s is predicted at %g times its value, not %g: make accuracy", results.File, rows[i].ID, is, was)
+		if oldRatio, newRatio := rows[i].Ratios[results.Shipped], resimulated[i].Ratios[results.Shipped]; oldRatio != newRatio {
+			return fmt.Errorf("%s is not up to date: %s is predicted at %g times its value, not %g: make accuracy", results.File, rows[i].ID, newRatio, oldRatio)
 		}
 	}
 	return nil
 }
 
-// file is a generated file.
-type file struct {
+// generatedFile is a generated file.
+type generatedFile struct {
 	name string
 	text []byte
 }
 
-// files generates the pages, the plots and the tables of ranges.
-func files(docs string, rows []results.Row) ([]file, error) {
+// generateFiles generates the pages, the plots and the tables of ranges.
+func generateFiles(docs string, rows []results.Row) ([]generatedFile, error) {
 	cases, err := accuracy.Bundled()
 	if err != nil {
 		return nil, err
 	}
 	outcomes := bundledOutcomes(cases, rows)
-	p, err := parts(rows, outcomes)
+	parts, err := templateParts(rows, outcomes)
 	if err != nil {
 		return nil, err
 	}
-	p["Regret"], p["RegretHeadline"] = regretTable(cases, rows)
+	parts["Regret"], parts["RegretHeadline"] = regretTable(cases, rows)
 	published, err := results.Cases()
 	if err != nil {
 		return nil, err
 	}
 	for figure := range capacityTargets {
-		addCapacity(p, published, rows, figure)
+		addCapacity(parts, published, rows, figure)
 	}
-	if err := errors.Join(addFitted(p), addChanges(p), addMemory(p)); err != nil {
+	if err := errors.Join(addFitted(parts), addChanges(parts), addMemory(parts)); err != nil {
 		return nil, err
 	}
-	section, err := fill("readme", p)
+	section, err := renderTemplate("readme", parts)
 	if err != nil {
 		return nil, err
 	}
@@ -188,17 +188,17 @@ func files(docs string, rows []results.Row) ([]file, error) {
 	if err != nil {
 		return nil, err
 	}
-	summary, err := fill("accuracy.md", p)
+	summary, err := renderTemplate("accuracy.md", parts)
 	if err != nil {
 		return nil, err
 	}
-	details, err := fill("errors.md", p)
-	return []file{
+	details, err := renderTemplate("errors.md", parts)
+	return []generatedFile{
 		{filepath.Join(docs, "accuracy.md"), summary},
 		{"README.md", readme},
 		{"accuracy/errors.md", details},
-		{"accuracy/dense.svg", figure(outcomes, false)},
-		{"accuracy/experts.svg", figure(outcomes, true)},
+		{"accuracy/dense.svg", plotTPOT(outcomes, false)},
+		{"accuracy/experts.svg", plotTPOT(outcomes, true)},
 		{results.TableFolder + "ranges.csv", results.RangeTable(results.Ranged(rows))},
 		{results.TableFolder + "errors.csv", results.ErrorTable(results.Held(rows))},
 	}, err

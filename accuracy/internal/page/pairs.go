@@ -11,44 +11,44 @@ import (
 	"github.com/reprise-sim/reprise/config"
 )
 
-// pair is a figure of two published runs that differ in one thing, before and after that change.
-type pair struct {
+// runPair is a figure of two published runs that differ in one thing, before and after that change.
+type runPair struct {
 	name, publisher, kind string
-	figure                string // a key of the summary
+	metric                string // a key of the summary
 	measured, predicted   [2]float64
 }
 
 // simulatePairs reads a table of pairs, and predicts both sides of each. A side is `reprise simulate` with the
 // arguments in the column load, and those in a or b.
-func simulatePairs(path string) (pairs []pair, err error) {
+func simulatePairs(path string) (pairs []runPair, err error) {
 	t, err := readTable(path)
 	if err != nil {
 		return nil, err
 	}
-	summaries := map[string][]byte{}
+	summaryByArgs := map[string][]byte{}
 	for r := range t.Rows() {
-		p := pair{name: r.Text("pair"), publisher: r.Text("publisher"), kind: r.Text("kind"), figure: r.Text("figure")}
+		pair := runPair{name: r.Text("pair"), publisher: r.Text("publisher"), kind: r.Text("kind"), metric: r.Text("figure")}
 		for i, side := range []string{"a", "b"} {
 			args := r.Text("load") + " " + r.Text(side)
-			p.measured[i] = r.Number("measured_" + side)
-			if p.measured[i] <= 0 {
+			pair.measured[i] = r.Number("measured_" + side)
+			if pair.measured[i] <= 0 {
 				r.Fail("measured_"+side, r.Text("measured_"+side), "a number above 0")
 			}
 			if err := t.Err(); err != nil {
 				return nil, err
 			}
-			if summaries[args] == nil {
-				summaries[args], err = simulateArguments(args)
+			if summaryByArgs[args] == nil {
+				summaryByArgs[args], err = simulateArguments(args)
 			}
 			if err != nil {
 				return nil, fmt.Errorf("%s:%d: %s: %w", path, r.Line(), side, err)
 			}
-			p.predicted[i] = gjson.GetBytes(summaries[args], p.figure).Float()
-			if p.predicted[i] <= 0 {
-				r.Fail("figure", p.figure, "a key of the summary with a value above 0")
+			pair.predicted[i] = gjson.GetBytes(summaryByArgs[args], pair.metric).Float()
+			if pair.predicted[i] <= 0 {
+				r.Fail("figure", pair.metric, "a key of the summary with a value above 0")
 			}
 		}
-		pairs = append(pairs, p)
+		pairs = append(pairs, pair)
 	}
 	return pairs, t.Err()
 }
@@ -59,9 +59,9 @@ var pairFlags = map[string]string{
 	"concurrency": "arrival.concurrency", "rate": "arrival.rate", "limit": "limits.requests",
 }
 
-// sourcesOf returns what arguments of `reprise simulate` stand for.
-func sourcesOf(args string) (s config.Sources, err error) {
-	words, err := shell.Fields(args, func(string) string { return "" })
+// parseSimulateArgs returns what arguments of `reprise simulate` stand for.
+func parseSimulateArgs(args string) (s config.Sources, err error) {
+	argv, err := shell.Fields(args, func(string) string { return "" })
 	if err != nil {
 		return s, err
 	}
@@ -74,7 +74,7 @@ func sourcesOf(args string) (s config.Sources, err error) {
 			return nil
 		})
 	}
-	err = flags.Parse(words)
+	err = flags.Parse(argv)
 	if err == nil && flags.NArg() > 0 {
 		err = fmt.Errorf("%q is not a flag", flags.Arg(0))
 	}
@@ -83,11 +83,11 @@ func sourcesOf(args string) (s config.Sources, err error) {
 
 // simulateArguments returns the summary of a simulation as JSON.
 func simulateArguments(args string) ([]byte, error) {
-	sources, err := sourcesOf(args)
+	sources, err := parseSimulateArgs(args)
 	if err != nil {
 		return nil, err
 	}
-	summary, err := summaryOf(sources, nil, nil)
+	summary, err := simulateSummary(sources, nil, nil)
 	if err != nil {
 		return nil, err
 	}

@@ -13,43 +13,43 @@ import (
 )
 
 // publisherMedians returns the publishers' median errors in percent, each left out of the fit, in no order.
-func publisherMedians(list []*results.Row) (medians []float64) {
-	own := map[string][]*results.Row{}
-	for _, r := range list {
-		own[r.Source] = append(own[r.Source], r)
+func publisherMedians(rows []*results.Row) (medians []float64) {
+	byPublisher := map[string][]*results.Row{}
+	for _, r := range rows {
+		byPublisher[r.Source] = append(byPublisher[r.Source], r)
 	}
-	for some := range maps.Values(own) {
-		medians = append(medians, errorsOf(some, results.WithoutPublisher).Median)
+	for group := range maps.Values(byPublisher) {
+		medians = append(medians, errorsOf(group, results.WithoutPublisher).Median)
 	}
 	return medians
 }
 
-// selected returns the rows that keep accepts.
-func selected(list []results.Row, keep func(*results.Row) bool) (some []*results.Row) {
-	for i := range list {
-		if keep(&list[i]) {
-			some = append(some, &list[i])
+// filterRows returns the rows that keep accepts.
+func filterRows(rows []results.Row, keep func(*results.Row) bool) (matches []*results.Row) {
+	for i := range rows {
+		if keep(&rows[i]) {
+			matches = append(matches, &rows[i])
 		}
 	}
-	return some
+	return matches
 }
 
 // addHeadlines adds the figures that the texts quote, from the held-out runs without a feature.
-func addHeadlines(p map[string]string, plain []results.Row) {
+func addHeadlines(parts map[string]string, plain []results.Row) {
 	for _, name := range []string{"TPOT, dense", "TPOT, MoE"} {
-		some := selected(plain, func(r *results.Row) bool { return kindOf(r) == name })
-		p[name] = fmt.Sprintf("%.0f %%", fit.Median(publisherMedians(some)))
+		rows := filterRows(plain, func(r *results.Row) bool { return summaryRowName(r) == name })
+		parts[name] = fmt.Sprintf("%.0f %%", fit.Median(publisherMedians(rows)))
 	}
-	after := calibration.Corrected(false)
-	p["Corrected"] = fmt.Sprintf("%.2f to %.2f", after.Low, after.High)
+	corrected := calibration.Corrected(false)
+	parts["Corrected"] = fmt.Sprintf("%.2f to %.2f", corrected.Low, corrected.High)
 	for name, source := range map[string]string{"LongSpotChecks": "vllm-spot-checks", "LongGPUStack": "gpustack"} {
 		var ratios []float64
-		for _, r := range selected(plain, func(r *results.Row) bool { return kindOf(r) == "prompts above 8,192 tokens: TTFT" }) {
+		for _, r := range filterRows(plain, func(r *results.Row) bool { return summaryRowName(r) == "prompts above 8,192 tokens: TTFT" }) {
 			if r.Source == source && r.Kind == calibration.Mixture && r.Generation == "hopper" {
 				ratios = append(ratios, r.Slower(results.WithoutPublisher))
 			}
 		}
-		p[name] = fmt.Sprintf("%.2f times the measured one in %d", fit.Quantile(ratios, 0.5), len(ratios))
+		parts[name] = fmt.Sprintf("%.2f times the measured one in %d", fit.Quantile(ratios, 0.5), len(ratios))
 	}
 }
 

@@ -12,9 +12,9 @@ import (
 )
 
 func TestRegretIsTheRealExtraCostOfThePredictedBest(t *testing.T) {
-	line := func(cost float64) curve { return curve{{100, 4 * cost}, {25, cost}} } // twice the cost at 50 tokens a second
-	on := func(gpu string, measured, predicted curve) candidate {
-		return candidate{loadedDeployment: loadedDeployment{servingStack: servingStack{gpu: gpu}}, measured: measured, predicted: predicted}
+	line := func(cost float64) costCurve { return costCurve{{100, 4 * cost}, {25, cost}} } // twice the cost at 50 tokens a second
+	on := func(gpu string, measured, predicted costCurve) candidate {
+		return candidate{loadedDeployment: loadedDeployment{servingStack: servingStack{gpu: gpu}}, measuredCurve: measured, predictedCurve: predicted}
 	}
 	a, b := on("a", line(1), line(1)), on("b", line(1.5), line(2))
 	for name, c := range map[string]struct {
@@ -25,13 +25,13 @@ func TestRegretIsTheRealExtraCostOfThePredictedBest(t *testing.T) {
 	}{
 		"right choice":       {[]candidate{a, b}, 50, 0, true},
 		"wrong choice":       {[]candidate{a, on("b", line(1.5), line(0.9))}, 50, 0.5, true},
-		"between points":     {[]candidate{a, on("b", curve{{50, 3}, {40, 2.5}}, line(0.9))}, 50, 0.5, true},
-		"too slow":           {[]candidate{a, b, on("c", curve{{30, 1}}, line(0.1))}, 50, math.Inf(1), true},
+		"between points":     {[]candidate{a, on("b", costCurve{{50, 3}, {40, 2.5}}, line(0.9))}, 50, 0.5, true},
+		"too slow":           {[]candidate{a, b, on("c", costCurve{{30, 1}}, line(0.1))}, 50, math.Inf(1), true},
 		"no other GPU":       {[]candidate{a, a}, 50, 0, false},
 		"speed limits none":  {[]candidate{a, b}, 20, 0, false},
 		"speed out of reach": {[]candidate{a, b}, 200, 0, false},
 	} {
-		regret, asked := choice{gpu: true}.regret(c.rivals, c.speed)
+		regret, asked := deploymentChoice{gpu: true}.regret(c.rivals, c.speed)
 		if asked != c.asked || asked && regret != c.regret && math.Abs(regret-c.regret) > 1e-9 {
 			t.Errorf("%s: %v, %v", name, regret, asked)
 		}
@@ -47,9 +47,9 @@ func TestTheChoiceOfGPUAndLayoutGetsNoDearer(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	regrets := choice{gpu: true}.regrets(candidates(cases, all, results.Shipped))
+	regrets := deploymentChoice{gpu: true}.regrets(candidates(cases, all, results.Shipped))
 	if len(regrets) < 100 || percentile(regrets, 0.9) > 0.37 {
-		t.Errorf("%d questions, %s at P90", len(regrets), percent(percentile(regrets, 0.9)))
+		t.Errorf("%d questions, %s at P90", len(regrets), formatPercent(percentile(regrets, 0.9)))
 	}
 }
 

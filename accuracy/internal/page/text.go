@@ -22,8 +22,8 @@ import (
 //go:embed *.tmpl
 var templates embed.FS
 
-// fill executes a page template.
-func fill(name string, parts map[string]string) ([]byte, error) {
+// renderTemplate executes a page template.
+func renderTemplate(name string, parts map[string]string) ([]byte, error) {
 	t, err := template.ParseFS(templates, name+".tmpl")
 	if err != nil {
 		return nil, err
@@ -33,25 +33,25 @@ func fill(name string, parts map[string]string) ([]byte, error) {
 	return b.Bytes(), err
 }
 
-// parts returns the generated parts of both pages.
-func parts(all []results.Row, outcomes []accuracy.Outcome) (map[string]string, error) {
-	r, held := accuracy.Summarize(outcomes), results.Held(all)
-	ranged, _ := results.Ranged(all)
-	plain := slices.DeleteFunc(slices.Clone(held), func(r results.Row) bool { return r.Feature != "" })
-	p := map[string]string{
-		"HeldOut": summaryTable(plain), "Ordered": rankingAccuracy(outcomes, held), "Features": featureTable(all), "Gains": gainTable(all),
-		"Sources": heldOutTable(plain, "source | figure", func(r *results.Row) string { return r.Source + " | " + kindOf(r) }),
-		"Classes": heldOutTable(held, "runs | figure", func(r *results.Row) string {
+// templateParts returns the generated parts of both pages.
+func templateParts(rows []results.Row, outcomes []accuracy.Outcome) (map[string]string, error) {
+	report, heldOut := accuracy.Summarize(outcomes), results.Held(rows)
+	inRegion, _ := results.Ranged(rows)
+	plain := slices.DeleteFunc(slices.Clone(heldOut), func(r results.Row) bool { return r.Feature != "" })
+	parts := map[string]string{
+		"HeldOut": summaryTable(plain), "Ordered": rankingAccuracy(outcomes, heldOut), "Features": featureTable(rows), "Gains": gainTable(rows),
+		"Sources": heldOutTable(plain, "source | figure", func(r *results.Row) string { return r.Source + " | " + summaryRowName(r) }),
+		"Classes": heldOutTable(heldOut, "runs | figure", func(r *results.Row) string {
 			if r.Figure != calibration.TPOT && r.Figure != calibration.TTFT {
 				return ""
 			}
 			return r.Class().String() + " | " + strings.ToUpper(r.Figure)
 		}),
-		"CoveredTPOT": coverage(ranged, calibration.TPOT), "CoveredTTFT": coverage(ranged, calibration.TTFT),
-		"Totals": totalTable(r.Totals), "LeftOut": leftOutTable(r.LeftOut),
+		"CoveredTPOT": coverageCells(inRegion, calibration.TPOT), "CoveredTTFT": coverageCells(inRegion, calibration.TTFT),
+		"Totals": totalTable(report.Totals), "LeftOut": leftOutTable(report.LeftOut),
 	}
-	addHeadlines(p, plain)
-	if err := addTTFT(p, plain); err != nil {
+	addHeadlines(parts, plain)
+	if err := addTTFT(parts, plain); err != nil {
 		return nil, err
 	}
 	for name, folder := range map[string]string{"RTX4090": "rtx4090-llama-3.1-8b", "RTXPRO6000": "rtxpro6000-qwen3-32b-tp2"} {
@@ -59,35 +59,35 @@ func parts(all []results.Row, outcomes []accuracy.Outcome) (map[string]string, e
 		if err != nil {
 			return nil, err
 		}
-		p[name] = recordedTable(outcomes)
+		parts[name] = recordedTable(outcomes)
 	}
 	images, err := imageTable()
 	if err != nil {
 		return nil, err
 	}
-	p["Images"] = images
+	parts["Images"] = images
 	leftOut, err := os.ReadFile("accuracy/leaveout.csv")
 	if err == nil {
-		p["Kernels"], p["LongKernels"], err = kernelTable(leftOut)
+		parts["Kernels"], parts["LongKernels"], err = kernelTable(leftOut)
 	}
-	return p, err
+	return parts, err
 }
 
-// rows formats a Markdown table.
-func rows(header string, lines []string) string {
+// markdownTable formats a Markdown table.
+func markdownTable(header string, lines []string) string {
 	columns := strings.Count(header, "|") - 1
 	return header + "\n|" + strings.Repeat("---|", columns) + "\n" + strings.Join(lines, "\n")
 }
 
-func kind(experts bool) string {
+func modelKind(experts bool) string {
 	if experts {
 		return "experts"
 	}
 	return "dense"
 }
 
-// numbers formats the error columns.
-func numbers(e *fit.Errors) string {
+// errorCells formats the error columns.
+func errorCells(e *fit.Errors) string {
 	return fmt.Sprintf("%d | %.1f | %.1f | %.1f | %+.1f", e.Count, e.MAPE, e.Median, e.P90, e.Bias)
 }
 
@@ -95,9 +95,9 @@ func totalTable(list []accuracy.Group) string {
 	var lines []string
 	for i := range list {
 		g := &list[i]
-		lines = append(lines, fmt.Sprintf("| %s | %s | %s | %s | %s |", g.Metric, g.Source, kind(g.Experts), g.Trust, numbers(&g.Errors)))
+		lines = append(lines, fmt.Sprintf("| %s | %s | %s | %s | %s |", g.Metric, g.Source, modelKind(g.Experts), g.Trust, errorCells(&g.Errors)))
 	}
-	return rows("| figure | source | models | trust | figures | mean % | median % | P90 % | bias % |", lines)
+	return markdownTable("| figure | source | models | trust | figures | mean % | median % | P90 % | bias % |", lines)
 }
 
 // groups formats the selected groups by engine, model and GPU.
@@ -107,7 +107,7 @@ func recordedTable(outcomes []accuracy.Outcome) string {
 		o := &outcomes[i]
 		lines = append(lines, fmt.Sprintf("| %s | %.1f | %.1f | %+.1f |", o.Value.Name(), o.Value.Value, o.Predicted, 100*o.Error()))
 	}
-	return rows("| figure | measured, ms | simulated, ms | error % |", lines)
+	return markdownTable("| figure | measured, ms | simulated, ms | error % |", lines)
 }
 
 // kernelTable formats the held-out errors of the kernel tables. long gives the laws' errors on
@@ -115,12 +115,12 @@ func recordedTable(outcomes []accuracy.Outcome) string {
 func kernelTable(leaveOut []byte) (table, long string, err error) {
 	c := csv.NewReader(bytes.NewReader(leaveOut))
 	c.Comment = '#'
-	all, err := c.ReadAll()
+	records, err := c.ReadAll()
 	if err != nil {
 		return "", "", fmt.Errorf("leaveout.csv: %w", err)
 	}
 	var lines []string
-	for _, r := range all[1:] {
+	for _, r := range records[1:] {
 		cells := slices.Clone(r[:2])
 		for e := range slices.Chunk(r[2:], 3) { // count, median, P90
 			cells = append(cells, "–")
@@ -130,10 +130,10 @@ func kernelTable(leaveOut []byte) (table, long string, err error) {
 		}
 		lines = append(lines, "| "+strings.Join(cells, " | ")+" |")
 	}
-	return rows("| table | format | without the shape | without the point | formula | formula, from 8,192 tokens |", lines), longKernels(all[1:]), nil
+	return markdownTable("| table | format | without the shape | without the point | formula | formula, from 8,192 tokens |", lines), describeLongKernels(records[1:]), nil
 }
 
-func longKernels(records [][]string) string {
+func describeLongKernels(records [][]string) string {
 	var medians []float64
 	for _, r := range records {
 		long := r[len(r)-3:] // count, median, P90
@@ -152,5 +152,5 @@ func leftOutTable(list []accuracy.LeftOut) string {
 	for _, l := range list {
 		lines = append(lines, fmt.Sprintf("| %d | %s |", l.Figures, l.Reason))
 	}
-	return rows("| figures | why |", lines)
+	return markdownTable("| figures | why |", lines)
 }

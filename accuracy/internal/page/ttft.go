@@ -17,22 +17,22 @@ import (
 )
 
 // addTTFT adds one error of TTFT for all models. The sources differ too much for a finer figure.
-func addTTFT(p map[string]string, plain []results.Row) error {
-	timed, err := timedErrors(externaldata.Folder(externaldata.TimedRunsVariable))
+func addTTFT(parts map[string]string, plain []results.Row) error {
+	errorsBySource, err := timedErrors(externaldata.Folder(externaldata.TimedRunsVariable))
 	if err != nil {
 		return err
 	}
-	medians := publisherMedians(selected(plain, func(r *results.Row) bool {
+	medians := publisherMedians(filterRows(plain, func(r *results.Row) bool {
 		return r.Figure == calibration.TTFT && r.Prompt <= calibration.LongPrompt
 	}))
-	for _, errors := range timed {
+	for _, errors := range errorsBySource {
 		medians = append(medians, fit.Median(errors))
 	}
 	rounded := func(percent float64) float64 { return 5 * math.Round(percent/5) }
 	low, high := medianInterval(medians)
-	p["TTFT"] = fmt.Sprintf("about %.0f %%", rounded(fit.Median(medians)))
-	p["TTFTInterval"] = fmt.Sprintf("%.0f to %.0f %%", rounded(low), rounded(high))
-	p["TTFTSources"] = fmt.Sprint(len(medians))
+	parts["TTFT"] = fmt.Sprintf("about %.0f %%", rounded(fit.Median(medians)))
+	parts["TTFTInterval"] = fmt.Sprintf("%.0f to %.0f %%", rounded(low), rounded(high))
+	parts["TTFTSources"] = fmt.Sprint(len(medians))
 	return nil
 }
 
@@ -41,12 +41,12 @@ func medianInterval(values []float64) (low, high float64) {
 	values = slices.Sorted(slices.Values(values))
 	random := arrival.NewRand(1, "bootstrap")
 	medians := make([]float64, 10_000)
-	drawn := make([]float64, len(values))
+	resample := make([]float64, len(values))
 	for i := range medians {
-		for k := range drawn {
-			drawn[k] = values[random.Below(uint64(len(values)))]
+		for k := range resample {
+			resample[k] = values[random.Below(uint64(len(values)))]
 		}
-		medians[i] = fit.Median(drawn)
+		medians[i] = fit.Median(resample)
 	}
 	return fit.Quantile(medians, 0.05), fit.Quantile(medians, 0.95)
 }
@@ -70,8 +70,8 @@ func timedErrors(folder string) (map[string][]float64, error) {
 			sources.Set = append(sources.Set, "arrival.mode=concurrency", "arrival.concurrency="+clients)
 		}
 		var ttfts []float64 // the published medians are interpolated, unlike the summary's
-		keep := func(row *metrics.Row) { ttfts = append(ttfts, row.TTFTMs()) }
-		_, err := summaryOf(sources, trace.Of(trace.Header{}, requests[r.Text("run")]...), keep)
+		collectTTFT := func(row *metrics.Row) { ttfts = append(ttfts, row.TTFTMs()) }
+		_, err := simulateSummary(sources, trace.Of(trace.Header{}, requests[r.Text("run")]...), collectTTFT)
 		if err != nil {
 			return nil, fmt.Errorf("%s:%d: %w", path, r.Line(), err)
 		}

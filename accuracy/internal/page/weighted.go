@@ -6,17 +6,17 @@ import (
 	"slices"
 )
 
-// published is a figure of one publisher's run.
-type published struct {
+// publisherValue is a figure of one publisher's run.
+type publisherValue struct {
 	publisher string
 	value     float64
 }
 
 // publisherWeights returns the weight of each figure of a publisher, such that all publishers count equally.
-func publisherWeights(list []published) map[string]float64 {
+func publisherWeights(list []publisherValue) map[string]float64 {
 	weights := map[string]float64{}
-	for _, one := range list {
-		weights[one.publisher]++
+	for _, v := range list {
+		weights[v.publisher]++
 	}
 	for publisher, count := range weights {
 		weights[publisher] = 1 / count / float64(len(weights))
@@ -25,29 +25,29 @@ func publisherWeights(list []published) map[string]float64 {
 }
 
 // meanByPublisher returns the mean of the publishers' means.
-func meanByPublisher(list []published) (mean float64) {
+func meanByPublisher(list []publisherValue) (mean float64) {
 	weights := publisherWeights(list)
-	for _, one := range list {
-		mean += float64(weights[one.publisher] * one.value)
+	for _, v := range list {
+		mean += float64(weights[v.publisher] * v.value)
 	}
 	return mean
 }
 
 // quantileByPublisher returns the smallest value up to which the weights add up to q, or NaN without values.
-func quantileByPublisher(list []published, q float64) float64 {
+func quantileByPublisher(list []publisherValue, q float64) float64 {
 	weights := publisherWeights(list)
-	for _, one := range slices.SortedStableFunc(slices.Values(list), func(a, b published) int { return cmp.Compare(a.value, b.value) }) {
-		q -= weights[one.publisher]
+	for _, v := range slices.SortedStableFunc(slices.Values(list), func(a, b publisherValue) int { return cmp.Compare(a.value, b.value) }) {
+		q -= weights[v.publisher]
 		if q < 1e-9 {
-			return one.value
+			return v.value
 		}
 	}
 	return math.NaN()
 }
 
 // oneIf returns 1 or 0, so that a mean is a share.
-func oneIf(holds bool) float64 {
-	if holds {
+func oneIf(condition bool) float64 {
+	if condition {
 		return 1
 	}
 	return 0

@@ -32,40 +32,40 @@ func Cases() ([]*accuracy.Case, error) {
 	if err != nil || folder == "" {
 		return cases, err
 	}
-	top, _ := filepath.Glob(filepath.Join(folder, "*.csv")) // the patterns are valid
-	tiers, _ := filepath.Glob(filepath.Join(folder, "tiers", "tiers.csv"))
-	further, _ := filepath.Glob(filepath.Join(folder, "more", "*.csv"))
-	below, _ := filepath.Glob(filepath.Join(folder, "*", "measured.csv"))
-	if len(top)+len(below) == 0 {
+	topFiles, _ := filepath.Glob(filepath.Join(folder, "*.csv")) // the patterns are valid
+	tierFiles, _ := filepath.Glob(filepath.Join(folder, "tiers", "tiers.csv"))
+	moreFiles, _ := filepath.Glob(filepath.Join(folder, "more", "*.csv"))
+	nestedFiles, _ := filepath.Glob(filepath.Join(folder, "*", "measured.csv"))
+	if len(topFiles)+len(nestedFiles) == 0 {
 		return nil, usererr.Invalid(externaldata.MeasurementsVariable, folder, "a folder with tables of measurements")
 	}
-	more, err := accuracy.ReadFiles(slices.Concat(top, below, tiers, further))
-	bundled := map[string]bool{}
+	external, err := accuracy.ReadFiles(slices.Concat(topFiles, nestedFiles, tierFiles, moreFiles))
+	isBundled := map[string]bool{}
 	for _, c := range cases {
-		bundled[c.Values[0].ID] = true
+		isBundled[c.Values[0].ID] = true
 	}
-	return append(cases, slices.DeleteFunc(more, func(c *accuracy.Case) bool { return bundled[c.Values[0].ID] })...), err
+	return append(cases, slices.DeleteFunc(external, func(c *accuracy.Case) bool { return isBundled[c.Values[0].ID] })...), err
 }
 
 // Lacking says which predicted values of the rows are not among the cases, or returns "" if all are.
 func Lacking(rows []Row, cases []*accuracy.Case) string {
-	have, missing := map[string]bool{}, map[string]int{}
+	hasID, missingByTable := map[string]bool{}, map[string]int{}
 	for _, c := range cases {
 		for _, v := range c.Values {
-			have[v.ID] = true
+			hasID[v.ID] = true
 		}
 	}
 	for i := range rows {
-		if r := &rows[i]; !have[r.ID] && r.LeftOut == "" {
-			missing[r.Table]++
+		if r := &rows[i]; !hasID[r.ID] && r.LeftOut == "" {
+			missingByTable[r.Table]++
 		}
 	}
-	if len(missing) == 0 {
+	if len(missingByTable) == 0 {
 		return ""
 	}
 	var list []string
-	for _, source := range slices.Sorted(maps.Keys(missing)) {
-		list = append(list, fmt.Sprintf("%s (%d)", source, missing[source]))
+	for _, source := range slices.Sorted(maps.Keys(missingByTable)) {
+		list = append(list, fmt.Sprintf("%s (%d)", source, missingByTable[source]))
 	}
 	return fmt.Sprintf("%s lacks the values of %s, whose sources NOTICE names", externaldata.MeasurementsVariable, strings.Join(list, ", "))
 }
@@ -100,11 +100,11 @@ type Row struct {
 func (r *Row) Rate() bool { return strings.Contains(r.Metric, "throughput") }
 
 // Slower returns the predicted over the measured time.
-func (r *Row) Slower(way int) float64 {
+func (r *Row) Slower(fitVariant int) float64 {
 	if r.Rate() {
-		return 1 / r.Ratios[way]
+		return 1 / r.Ratios[fitVariant]
 	}
-	return r.Ratios[way]
+	return r.Ratios[fitVariant]
 }
 
 // Of describes the values of some outcomes, without their errors.
@@ -128,7 +128,7 @@ func Of(outcomes []accuracy.Outcome) []Row {
 		r.Deployment = o.Deployments[len(o.Deployments)-1]
 		r.Source = c.Origin()
 		if o.Calibrated && !StandsIn(c) {
-			r.Figure = figure(c, &o.Value)
+			r.Figure = representedMetric(c, &o.Value)
 		}
 		if c.Baseline != "" {
 			r.Baseline = ids[[3]string{c.Baseline, r.Metric, o.Value.Stage}]
@@ -141,9 +141,9 @@ func Of(outcomes []accuracy.Outcome) []Row {
 // range, so its errors are the same in all ways.
 func StandsIn(c *accuracy.Case) bool { return c.Extra["stand_in"] != "" }
 
-// figure returns the figure that v stands for, or "" if another value of its run does.
-func figure(c *accuracy.Case, v *accuracy.Value) string {
-	first := func(names ...string) string {
+// representedMetric returns the figure that v stands for, or "" if another value of its run does.
+func representedMetric(c *accuracy.Case, v *accuracy.Value) string {
+	firstMeasured := func(names ...string) string {
 		for _, name := range names {
 			if slices.ContainsFunc(c.Values, func(v accuracy.Value) bool { return v.Name() == name }) {
 				return name
@@ -151,16 +151,16 @@ func figure(c *accuracy.Case, v *accuracy.Value) string {
 		}
 		return ""
 	}
-	tpot, whole := first("tpot mean", "itl mean", "tpot median"), first("run_time total")
-	if tpot == "" && whole == "" {
-		whole = first("output_throughput total", "output_throughput_per_gpu total", "input_throughput total", "total_throughput value", "request_latency mean", "task_time mean")
+	tpot, wholeRun := firstMeasured("tpot mean", "itl mean", "tpot median"), firstMeasured("run_time total")
+	if tpot == "" && wholeRun == "" {
+		wholeRun = firstMeasured("output_throughput total", "output_throughput_per_gpu total", "input_throughput total", "total_throughput value", "request_latency mean", "task_time mean")
 	}
 	switch v.Name() {
 	case tpot:
 		return calibration.TPOT
-	case first("ttft mean", "ttft median"):
+	case firstMeasured("ttft mean", "ttft median"):
 		return calibration.TTFT
-	case whole:
+	case wholeRun:
 		return map[bool]string{false: calibration.Run, true: Saturation}[c.Saturated()]
 	}
 	return ""
@@ -168,7 +168,7 @@ func figure(c *accuracy.Case, v *accuracy.Value) string {
 
 // Enter records predicted / measured for the rows of some outcomes. An outcome's baseline must be
 // among them.
-func Enter(rows []Row, way int, outcomes []accuracy.Outcome) {
+func Enter(rows []Row, fitVariant int, outcomes []accuracy.Outcome) {
 	byID := map[string]*accuracy.Outcome{}
 	for i := range outcomes {
 		byID[outcomes[i].Value.ID] = &outcomes[i]
@@ -178,9 +178,9 @@ func Enter(rows []Row, way int, outcomes []accuracy.Outcome) {
 		if o == nil || o.Value.Value == 0 { // a measured 0 has no ratio
 			continue
 		}
-		r.Ratios[way], r.Verdicts[way] = math.Round(1000*o.Predicted/o.Value.Value)/1000, 0
+		r.Ratios[fitVariant], r.Verdicts[fitVariant] = math.Round(1000*o.Predicted/o.Value.Value)/1000, 0
 		if base := byID[r.Baseline]; base != nil && base.Predicted > 0 && o.Predicted > 0 {
-			r.Verdicts[way] = verdict(o.Value.Value/base.Value.Value, o.Predicted/base.Predicted)
+			r.Verdicts[fitVariant] = directionVerdict(o.Value.Value/base.Value.Value, o.Predicted/base.Predicted)
 		}
 	}
 }
@@ -195,12 +195,12 @@ func Renew(rows []Row, outcomes []accuracy.Outcome) {
 		reasons[outcomes[i].Value.ID] = outcomes[i].LeftOut
 	}
 	for i := range rows {
-		r, was := &rows[i], before[i].Ratios[Shipped]
-		if was == 0 || was == r.Ratios[Shipped] {
+		r, oldRatio := &rows[i], before[i].Ratios[Shipped]
+		if oldRatio == 0 || oldRatio == r.Ratios[Shipped] {
 			continue
 		}
-		for way := Shipped + 1; way < Ways; way++ {
-			r.Ratios[way] = math.Round(1000*r.Ratios[way]*r.Ratios[Shipped]/was) / 1000
+		for fitVariant := Shipped + 1; fitVariant < Ways; fitVariant++ {
+			r.Ratios[fitVariant] = math.Round(1000*r.Ratios[fitVariant]*r.Ratios[Shipped]/oldRatio) / 1000
 		}
 		r.LeftOut = reasons[r.ID]
 		if r.LeftOut != "" {
@@ -209,8 +209,8 @@ func Renew(rows []Row, outcomes []accuracy.Outcome) {
 	}
 }
 
-// verdict compares the changes of a value. A predicted change within 1 % is no verdict, and so wrong.
-func verdict(measured, predicted float64) int {
+// directionVerdict compares the changes of a value. A predicted change within 1 % is no verdict, and so wrong.
+func directionVerdict(measured, predicted float64) int {
 	switch {
 	case math.Abs(math.Log(measured)) <= 0.05:
 		return 0
@@ -220,21 +220,21 @@ func verdict(measured, predicted float64) int {
 	return -1
 }
 
-var wayColumns = [Ways]string{"shipped", "without_deployment", "without_publisher"}
+var fitVariantColumns = [Ways]string{"shipped", "without_deployment", "without_publisher"}
 
 // Format returns the table as a file. Writes to a buffer cannot fail.
 func Format(rows []Row) []byte {
 	var text bytes.Buffer
 	w := gzip.NewWriter(&text)
 	fmt.Fprint(w, "id,table,group,metric,trust,", calibration.DeploymentColumns, ",figure,feature,baseline")
-	for _, name := range wayColumns {
+	for _, name := range fitVariantColumns {
 		fmt.Fprintf(w, ",%s,%[1]s_verdict", name)
 	}
 	fmt.Fprintln(w, ",left_out")
 	for _, r := range rows {
 		fmt.Fprint(w, strings.Join([]string{r.ID, r.Table, r.Group, r.Metric, r.Trust, r.Cells(), r.Figure, r.Feature, r.Baseline}, ","))
-		for way := range Ways {
-			fmt.Fprintf(w, ",%g,%d", r.Ratios[way], r.Verdicts[way])
+		for fitVariant := range Ways {
+			fmt.Fprintf(w, ",%g,%d", r.Ratios[fitVariant], r.Verdicts[fitVariant])
 		}
 		fmt.Fprintf(w, ",\"%s\"\n", strings.ReplaceAll(r.LeftOut, `"`, `""`))
 	}
@@ -258,8 +258,8 @@ func Read(path string) (rows []Row, err error) {
 			Trust: r.Text("trust"), Deployment: calibration.ReadDeployment(r),
 			Figure: r.Text("figure"), Feature: r.Text("feature"), Baseline: r.Text("baseline"), LeftOut: r.Text("left_out"),
 		}
-		for way, name := range wayColumns {
-			row.Ratios[way], row.Verdicts[way] = r.Number(name), cmp.Compare(r.Number(name+"_verdict"), 0)
+		for fitVariant, name := range fitVariantColumns {
+			row.Ratios[fitVariant], row.Verdicts[fitVariant] = r.Number(name), cmp.Compare(r.Number(name+"_verdict"), 0)
 		}
 		rows = append(rows, row)
 	}

@@ -57,7 +57,7 @@ func TestAClassWithFewPublishersGetsTheRangeOfAWiderOne(t *testing.T) {
 	if r := RangeOf(rows, calibration.TPOT, rows[0].Class()); r.Low != 0.5 || r.High != 2 || r.Publishers != 5 {
 		t.Errorf("%+v", r)
 	}
-	for i := range fewestPublishers {
+	for i := range minPublishers {
 		add(fmt.Sprint(i), calibration.Ranks, 0.8)
 	}
 	if r := RangeOf(rows, calibration.TPOT, rows[0].Class()); r.Low != 1 || r.High != 1.25 {

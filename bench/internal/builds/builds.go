@@ -45,26 +45,26 @@ func IsFile(version string) bool {
 
 // Extract writes the source of a commit into a folder, and returns the commit's short hash.
 func Extract(version, source string) (string, error) {
-	commit, err := command(".", "git", "rev-parse", "--verify", "--short", "--end-of-options", version+"^{commit}")
+	commit, err := runTool(".", "git", "rev-parse", "--verify", "--short", "--end-of-options", version+"^{commit}")
 	if err != nil {
 		return "", fmt.Errorf("%q: want a commit or the path of a program: %w", version, err)
 	}
 	archive := filepath.Join(source, "source.tar")
-	if _, err := command(".", "git", "archive", "--output", archive, commit); err != nil {
+	if _, err := runTool(".", "git", "archive", "--output", archive, commit); err != nil {
 		return "", err
 	}
-	_, err = command(source, "tar", "-xf", archive)
+	_, err = runTool(source, "tar", "-xf", archive)
 	return commit, err
 }
 
 // compile builds the program of a source tree. With -trimpath, trees share their unchanged packages in Go's cache.
 func compile(source, program string) (string, error) {
-	_, err := command(source, "go", "build", "-trimpath", "-buildvcs=false", "-o", program, "./cmd/reprise")
+	_, err := runTool(source, "go", "build", "-trimpath", "-buildvcs=false", "-o", program, "./cmd/reprise")
 	return program, err
 }
 
-// command runs a tool in a folder, and returns what it printed.
-func command(dir, tool string, args ...string) (string, error) {
+// runTool runs a tool in a folder, and returns what it printed.
+func runTool(dir, tool string, args ...string) (string, error) {
 	cmd := exec.Command(tool, args...)
 	cmd.Dir = dir
 	cmd.Stderr = os.Stderr

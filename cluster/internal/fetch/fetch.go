@@ -15,18 +15,18 @@ import (
 
 // Load is a request that waits for blocks [FromBlock, ToBlock) of its prompt.
 type Load struct {
-	Row       int32
-	Target    int32    // the receiving rank, counted over the whole pool: instance × ranks + rank
-	Hashes    []uint64 // content hashes of the prompt's blocks
-	FromBlock int32    // the blocks before it were found in device memory
-	ToBlock   int32    // lowered to the first missing block if a holder has evicted some
-	Sources   []kvcache.Source
-	Stale     int32   // blocks that their holder no longer had
-	Skipped   []int32 // by source: leading blocks that the target had got meanwhile; nil: none
-	BeganMs   float64
-	Prefetch  bool // it fills the host memory before the engine gets the request
-	Cancelled bool // its request has been cancelled
-	left      int  // unfinished moves
+	Row          int32
+	Target       int32    // the receiving rank, counted over the whole pool: instance × ranks + rank
+	Hashes       []uint64 // content hashes of the prompt's blocks
+	FromBlock    int32    // the blocks before it were found in device memory
+	ToBlock      int32    // lowered to the first missing block if a holder has evicted some
+	Sources      []kvcache.Source
+	Stale        int32   // blocks that their holder no longer had
+	Skipped      []int32 // by source: leading blocks that the target had got meanwhile; nil: none
+	BeganMs      float64
+	Prefetch     bool // it fills the host memory before the engine gets the request
+	Cancelled    bool // its request has been cancelled
+	pendingMoves int  // unfinished moves
 }
 
 // Got returns how many usable blocks of a source the load has moved, and how many it has skipped.
@@ -47,7 +47,7 @@ type Move struct {
 	AskedMs, StartMs, EndMs float64
 	holder                  int32 // the target that sends the blocks, which may be the load's own
 	seq                     int   // submission order
-	index                   int   // among the load's sources
+	sourceIndex             int   // among the load's sources
 }
 
 // skip takes the first blocks out of a move.
@@ -59,7 +59,7 @@ func (m *Move) skip(blocks int32) {
 	if l.Skipped == nil {
 		l.Skipped = make([]int32, len(l.Sources))
 	}
-	l.Skipped[m.index] = blocks
+	l.Skipped[m.sourceIndex] = blocks
 	m.Source.From += blocks
 	m.Source.Blocks -= blocks
 }
@@ -94,13 +94,13 @@ type Network struct {
 	Started    func(*Move)                // may be nil
 	// Arrived counts the leading blocks of a source that have reached a load's target meanwhile, as through another
 	// request's load. decided says whether the instances have scheduled at nowMs.
-	Arrived func(l *Load, s kvcache.Source, nowMs float64, decided bool) int32
+	Arrived func(l *Load, s kvcache.Source, nowMs float64, afterScheduling bool) int32
 
-	lanes   [][tier.Count]lane // by target
-	outside lane               // stands for the far end of a [Route.Link]; nobody waits for it
-	asked   int                // moves ever queued
-	running []*Move
-	waiting []int32 // targets whose lanes may have a queue, ascending
+	lanes          [][tier.Count]lane // by target
+	storeLane      lane               // stands for the far end of a [Route.Link]; nobody waits for it
+	nextSeq        int                // moves ever queued
+	running        []*Move
+	waitingTargets []int32 // targets whose lanes may have a queue, ascending
 }
 
 // Grow adds targets.
@@ -117,12 +117,12 @@ func (n *Network) Ms(from tier.Tier, blocks int32) float64 {
 	return route.LatencyMs + n.Bytes(blocks)/(route.GBps*1e6)
 }
 
-// ends returns the lanes that a move occupies. Blocks from a store enter by the same lane as those from
+// lanesOf returns the lanes that a move occupies. Blocks from a store enter by the same lane as those from
 // other instances.
-func (n *Network) ends(m *Move) (from, to *lane) {
+func (n *Network) lanesOf(m *Move) (from, to *lane) {
 	t := m.Source.Tier()
 	if t == tier.Store {
-		return &n.outside, &n.lanes[m.Load.Target][tier.Remote]
+		return &n.storeLane, &n.lanes[m.Load.Target][tier.Remote]
 	}
 	return &n.lanes[m.holder][t], &n.lanes[m.Load.Target][t]
 }
@@ -142,15 +142,15 @@ func (n *Network) endMs(m *Move, startMs float64) float64 {
 // Enqueue queues the moves of a load, in block order.
 func (n *Network) Enqueue(l *Load, nowMs float64) {
 	l.BeganMs = nowMs
-	if at, listed := slices.BinarySearch(n.waiting, l.Target); !listed {
-		n.waiting = slices.Insert(n.waiting, at, l.Target)
+	if index, listed := slices.BinarySearch(n.waitingTargets, l.Target); !listed {
+		n.waitingTargets = slices.Insert(n.waitingTargets, index, l.Target)
 	}
 	for i, s := range l.Sources {
-		m := &Move{index: i, Load: l, Source: s, AskedMs: nowMs, holder: s.Holder(l.Target), seq: n.asked}
-		n.asked++
-		_, to := n.ends(m)
+		m := &Move{sourceIndex: i, Load: l, Source: s, AskedMs: nowMs, holder: s.Holder(l.Target), seq: n.nextSeq}
+		n.nextSeq++
+		_, to := n.lanesOf(m)
 		to.queue = append(to.queue, m)
-		l.left++
+		l.pendingMoves++
 	}
 }
 
@@ -161,7 +161,7 @@ func (n *Network) Backlog(from tier.Tier, holder int32, nowMs float64) float64 {
 	if m := n.lanes[holder][from].sending; m != nil {
 		ms = m.EndMs - nowMs
 	}
-	for _, target := range n.waiting {
+	for _, target := range n.waitingTargets {
 		for _, m := range n.lanes[target][from].queue {
 			if m.holder == holder && m.Source.Tier() == from {
 				ms += n.Ms(from, m.Source.Blocks)
@@ -173,28 +173,28 @@ func (n *Network) Backlog(from tier.Tier, holder int32, nowMs float64) float64 {
 
 // Start starts the moves whose lanes are free, oldest first.
 func (n *Network) Start(nowMs float64) {
-	if len(n.waiting) == 0 {
+	if len(n.waitingTargets) == 0 {
 		return
 	}
 	for m := n.oldestReady(); m != nil; m = n.oldestReady() {
-		n.launch(m, nowMs)
+		n.startMove(m, nowMs)
 	}
-	n.waiting = slices.DeleteFunc(n.waiting, func(target int32) bool {
+	n.waitingTargets = slices.DeleteFunc(n.waitingTargets, func(target int32) bool {
 		return !slices.ContainsFunc(n.lanes[target][:], func(p lane) bool { return len(p.queue) > 0 })
 	})
 }
 
 // oldestReady returns the oldest move that is first in its queue and has both ends free, or nil.
 func (n *Network) oldestReady() (oldest *Move) {
-	for _, target := range n.waiting {
+	for _, target := range n.waitingTargets {
 		for t := range tier.Count {
 			to := &n.lanes[target][t]
 			if to.receiving != nil || len(to.queue) == 0 {
 				continue
 			}
 			m := to.queue[0]
-			from, _ := n.ends(m)
-			free := from.sending == nil || from == &n.outside // a store serves many moves at once
+			from, _ := n.lanesOf(m)
+			free := from.sending == nil || from == &n.storeLane // a store serves many moves at once
 			if free && (oldest == nil || m.seq < oldest.seq) {
 				oldest = m
 			}
@@ -203,11 +203,11 @@ func (n *Network) oldestReady() (oldest *Move) {
 	return oldest
 }
 
-// launch starts a move, without the blocks that have reached its target meanwhile. If the holder has evicted a block,
+// startMove starts a move, without the blocks that have reached its target meanwhile. If the holder has evicted a block,
 // the move ends before that block, and the request's later blocks are not fetched.
-func (n *Network) launch(m *Move, nowMs float64) {
+func (n *Network) startMove(m *Move, nowMs float64) {
 	l := m.Load
-	from, to := n.ends(m)
+	from, to := n.lanesOf(m)
 	to.queue = slices.Delete(to.queue, 0, 1)
 	to.receiving = m
 	from.sending = m
@@ -242,7 +242,7 @@ func (n *Network) CancelQueued(l *Load) {
 		to := &n.lanes[l.Target][t]
 		queued := len(to.queue)
 		to.queue = slices.DeleteFunc(to.queue, func(m *Move) bool { return m.Load == l })
-		l.left -= queued - len(to.queue)
+		l.pendingMoves -= queued - len(to.queue)
 	}
 }
 
@@ -256,7 +256,7 @@ func (n *Network) NextMs() float64 {
 }
 
 // Finish ends the moves that end at nowMs, by (target, row, submission), and calls over for each completed load.
-func (n *Network) Finish(nowMs float64, over func(*Load)) {
+func (n *Network) Finish(nowMs float64, onDone func(*Load)) {
 	var ending []*Move
 	n.running = slices.DeleteFunc(n.running, func(m *Move) bool {
 		if m.EndMs <= nowMs {
@@ -268,28 +268,28 @@ func (n *Network) Finish(nowMs float64, over func(*Load)) {
 		return cmp.Or(cmp.Compare(a.Load.Target, b.Load.Target), cmp.Compare(a.Load.Row, b.Load.Row), cmp.Compare(a.seq, b.seq))
 	})
 	for _, m := range ending {
-		from, to := n.ends(m)
+		from, to := n.lanesOf(m)
 		from.sending = nil
 		to.receiving = nil
-		m.Load.endMove(over)
+		m.Load.endMove(onDone)
 	}
 	for _, m := range ending {
-		_, to := n.ends(m)
-		n.dropArrived(to, nowMs, over)
+		_, to := n.lanesOf(m)
+		n.dropArrived(to, nowMs, onDone)
 	}
 }
 
 // endMove counts a move as finished, and reports the load after its last one.
-func (l *Load) endMove(over func(*Load)) {
-	l.left--
-	if l.left == 0 {
-		over(l)
+func (l *Load) endMove(onDone func(*Load)) {
+	l.pendingMoves--
+	if l.pendingMoves == 0 {
+		onDone(l)
 	}
 }
 
 // dropArrived ends the moves at the head of a lane whose blocks have all reached the target through other loads.
 // Requests for the same prefix thus become ready together.
-func (n *Network) dropArrived(to *lane, nowMs float64, over func(*Load)) {
+func (n *Network) dropArrived(to *lane, nowMs float64, onDone func(*Load)) {
 	for len(to.queue) > 0 {
 		m := to.queue[0]
 		if n.Arrived(m.Load, m.Source, nowMs, false) < m.Source.Blocks {
@@ -297,32 +297,32 @@ func (n *Network) dropArrived(to *lane, nowMs float64, over func(*Load)) {
 		}
 		to.queue = to.queue[1:]
 		m.skip(m.Source.Blocks)
-		m.Load.endMove(over)
+		m.Load.endMove(onDone)
 	}
 }
 
-func (m *Move) touches(among func(target int32) bool) bool {
-	return among(m.Load.Target) || among(m.holder)
+func (m *Move) involves(matches func(target int32) bool) bool {
+	return matches(m.Load.Target) || matches(m.holder)
 }
 
 // Uses reports whether a move from or to one of some targets is running.
-func (n *Network) Uses(among func(target int32) bool) bool {
-	return slices.ContainsFunc(n.running, func(m *Move) bool { return m.touches(among) })
+func (n *Network) Uses(matches func(target int32) bool) bool {
+	return slices.ContainsFunc(n.running, func(m *Move) bool { return m.involves(matches) })
 }
 
 // Delay makes the running moves from and to some targets end later.
-func (n *Network) Delay(among func(target int32) bool, ms float64) {
+func (n *Network) Delay(matches func(target int32) bool, ms float64) {
 	for _, m := range n.running {
-		if m.touches(among) {
+		if m.involves(matches) {
 			m.EndMs += ms
 		}
 	}
 }
 
 // Abort ends the running moves from and to some targets at nowMs, without their blocks.
-func (n *Network) Abort(among func(target int32) bool, nowMs float64) {
+func (n *Network) Abort(matches func(target int32) bool, nowMs float64) {
 	for _, m := range n.running {
-		if m.touches(among) {
+		if m.involves(matches) {
 			lost := m.Moved
 			m.Moved = 0
 			m.EndMs = nowMs

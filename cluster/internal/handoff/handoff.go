@@ -60,9 +60,9 @@ var (
 
 // State is the progress of one hand-off. Set First and leave the rest zero.
 type State struct {
-	First  First
-	events Event
-	issued Action
+	First         First
+	events        Event
+	issuedActions Action
 }
 
 // Reached reports whether an event has been recorded.
@@ -74,8 +74,8 @@ func (s *State) Record(e Event) (Action, bool) {
 	s.events |= e
 	for _, rules := range [...][]rule{firstRules[s.First][:], commonRules[:]} {
 		for _, r := range rules {
-			if s.issued&r.action == 0 && s.events&r.after == r.after && !s.Reached(r.unless) {
-				s.issued |= r.action
+			if s.issuedActions&r.action == 0 && s.events&r.after == r.after && !s.Reached(r.unless) {
+				s.issuedActions |= r.action
 				return r.action, true
 			}
 		}

@@ -13,116 +13,116 @@ func (v *Service) place(c *Call) error {
 	row := &v.Rows[c.Row]
 	nan := math.NaN()
 	*row = Row{Bucket: -1, Instance: -1, SubmitMs: nan, AdmitMs: nan, EndMs: nan, Predicted: -1, L0: -1, L1: -1, Remote: -1, Miss: -1}
-	d := &routing.Decision{
+	decision := &routing.Decision{
 		TimeMs: v.nowMs, RequestID: c.ID, SessionID: c.Session, InputLength: int32(c.Prompt),
-		GlobalMode: v.s.Global.Mode, LocalMode: v.s.Local.Mode,
+		GlobalMode: v.settings.Global.Mode, LocalMode: v.settings.Local.Mode,
 	}
-	r := &routing.Request{Row: int32(c.Row), InputTokens: int32(c.Prompt), Session: c.Session, Prompt: c.Content, Rank: -1, Decision: d}
-	q := v.s.request(c, row)
+	r := &routing.Request{Row: int32(c.Row), InputTokens: int32(c.Prompt), Session: c.Session, Prompt: c.Content, Rank: -1, Decision: decision}
+	req := v.settings.newRequest(c, row)
 	var views []routing.BucketView
 	for _, b := range v.buckets {
-		views = append(views, b.seen(q, v.nowMs))
+		views = append(views, b.globalView(req, v.nowMs))
 	}
-	d.SeeBuckets(r, views)
+	decision.SeeBuckets(r, views)
 	home, err := routing.Home(r.InputTokens, views)
 	if err != nil {
 		return err
 	}
-	to, err := v.router.RouteBucket(r, views)
+	choice, err := v.router.RouteBucket(r, views)
 	if err != nil {
 		return err
 	}
-	d.ChooseBucket(to, home)
-	if to.Bucket < 0 {
+	decision.ChooseBucket(choice, home)
+	if choice.Bucket < 0 {
 		row.Status = "rejected"
-		row.Reason = to.Reason
+		row.Reason = choice.Reason
 		row.EndMs = v.nowMs
-	} else if err := v.placeIn(v.buckets[to.Bucket], views[to.Bucket], r, q); err != nil {
+	} else if err := v.placeIn(v.buckets[choice.Bucket], views[choice.Bucket], r, req); err != nil {
 		return err
 	}
-	v.Decisions = append(v.Decisions, string(d.AppendJSON(nil)))
+	v.Decisions = append(v.Decisions, string(decision.AppendJSON(nil)))
 	return nil
 }
 
-func (v *Service) placeIn(b *bucket, seen routing.BucketView, r *routing.Request, q *request) error {
-	q.row.Bucket = int(b.ID)
-	q.row.Predicted = int(seen.Predicted())
-	view := &view{b: b, q: q}
-	r.Decision.SeeInstances(view, v.s.Local.LoadAlpha)
-	c, _, err := b.placement.Place(r, view, v.nowMs)
+func (v *Service) placeIn(b *bucket, globalView routing.BucketView, r *routing.Request, req *request) error {
+	req.row.Bucket = int(b.ID)
+	req.row.Predicted = int(globalView.Predicted())
+	view := &localView{bucket: b, request: req}
+	r.Decision.SeeInstances(view, v.settings.Local.LoadAlpha)
+	choice, _, err := b.placement.Place(r, view, v.nowMs)
 	if err != nil {
 		return err
 	}
-	best := int32(0)
+	bestPrefix := int32(0)
 	for _, o := range v.buckets {
-		for _, n := range (&lookup{b: o, q: q}).prefix() {
-			best = max(best, n)
+		for _, n := range (&prefixLookup{bucket: o, request: req}).prefixByInstance() {
+			bestPrefix = max(bestPrefix, n)
 		}
 	}
-	r.Decision.ChooseInstance(c, best)
-	q.row.Instance = int(c.Target)
-	if c.DelayMs > 0 {
-		b.probing = append(b.probing, probing{q, int(c.Target), v.nowMs + c.DelayMs})
+	r.Decision.ChooseInstance(choice, bestPrefix)
+	req.row.Instance = int(choice.Target)
+	if choice.DelayMs > 0 {
+		b.inTransit = append(b.inTransit, delayedRequest{req, int(choice.Target), v.nowMs + choice.DelayMs})
 		return nil
 	}
-	b.instances[c.Target].submit(q, v.nowMs)
+	b.instances[choice.Target].submit(req, v.nowMs)
 	return nil
 }
 
-// request returns the request for a call, with a name for each of its blocks. A name spells out all tokens up to the
+// newRequest returns the request for a call, with a name for each of its blocks. A name spells out all tokens up to the
 // end of its block, and a token that is unknown gets a text that no other call has.
-func (s *Settings) request(c *Call, row *Row) *request {
-	q := &request{row: row, call: c, limit: c.Output}
+func (s *Settings) newRequest(c *Call, row *Row) *request {
+	req := &request{row: row, call: c, maxOutputs: c.Output}
 	if m := s.Engine.MaxModelLen; m != nil {
-		q.limit = max(0, min(q.limit, *m-c.Prompt))
+		req.maxOutputs = max(0, min(req.maxOutputs, *m-c.Prompt))
 	}
-	name := ""
+	hash := ""
 	for i := range c.Prompt + c.Output {
 		if i < len(c.Tokens) {
-			name += fmt.Sprint(c.Tokens[i], " ")
+			hash += fmt.Sprint(c.Tokens[i], " ")
 		} else {
-			name += fmt.Sprint("r", c.Row, ":", i, " ")
+			hash += fmt.Sprint("r", c.Row, ":", i, " ")
 		}
 		if (i+1)%s.Engine.BlockSize == 0 {
-			q.hashes = append(q.hashes, name)
+			req.hashes = append(req.hashes, hash)
 		}
 	}
-	return q
+	return req
 }
 
 // submit validates and queues a request that arrives at the instance.
-func (in *instance) submit(q *request, atMs float64) {
-	if reason := in.refuse(q); reason != "" {
-		q.row.Reason = reason
-		in.end(q, "rejected", atMs)
+func (in *instance) submit(req *request, atMs float64) {
+	if reason := in.rejectReason(req); reason != "" {
+		req.row.Reason = reason
+		in.endRequest(req, "rejected", atMs)
 		return
 	}
-	q.row.SubmitMs = atMs
-	in.wait(q, len(in.waiting))
-	in.due = true
+	req.row.SubmitMs = atMs
+	in.enqueue(req, len(in.waiting))
+	in.schedulerDue = true
 }
 
-// refuse returns why a request can never be served (docs/models.md).
-func (in *instance) refuse(q *request) string {
-	e := &in.s.Engine
-	last := in.ceil(q.call.Prompt + q.limit - 1) // the last token is never computed
+// rejectReason returns why a request can never be served (docs/models.md).
+func (in *instance) rejectReason(req *request) string {
+	e := &in.settings.Engine
+	maxBlocks := in.blocksFor(req.call.Prompt + req.maxOutputs - 1) // the last token is never computed
 	switch {
-	case q.call.Prompt == 0:
+	case req.call.Prompt == 0:
 		return "empty_prompt"
-	case q.call.Output == 0:
+	case req.call.Output == 0:
 		return "empty_output"
-	case e.MaxModelLen != nil && q.call.Prompt >= *e.MaxModelLen:
+	case e.MaxModelLen != nil && req.call.Prompt >= *e.MaxModelLen:
 		return metrics.MaxModelLen
-	case last > in.pool.size:
+	case maxBlocks > in.pool.capacity:
 		return metrics.NeedsBlocks
-	case !e.EnableChunkedPrefill && q.call.Prompt > in.s.budget():
+	case !e.EnableChunkedPrefill && req.call.Prompt > in.settings.tokenBudget():
 		return "needs_budget"
 	}
 	return ""
 }
 
 // admit records an admission. The first one also records the tiers of the prompt's blocks.
-func (r *Row) admit(nowMs float64, cached, blockSize int, q *request) {
+func (r *Row) admit(nowMs float64, cached, blockSize int, req *request) {
 	r.CachedMax = max(r.CachedMax, cached)
 	r.admissions++
 	if r.admissions > 1 {
@@ -133,18 +133,18 @@ func (r *Row) admit(nowMs float64, cached, blockSize int, q *request) {
 	r.L0 = cached / blockSize
 	r.L1 = 0
 	r.Remote = 0
-	if l := q.load; l != nil {
-		r.L0 = l.hits
+	if l := req.lastLoad; l != nil {
+		r.L0 = l.hitBlocks
 		for _, run := range l.runs {
-			n := max(0, min(run.from+run.n, l.usable)-run.from)
-			r.L0 += min(n, run.skipped)
-			n -= min(n, run.skipped)
-			if run.host {
+			n := max(0, min(run.from+run.numBlocks, l.usableBlocks)-run.from)
+			r.L0 += min(n, run.numSkipped)
+			n -= min(n, run.numSkipped)
+			if run.fromHost {
 				r.L1 += n
 			} else {
 				r.Remote += n
 			}
 		}
 	}
-	r.Miss = q.call.Prompt/blockSize - r.L0 - r.L1 - r.Remote
+	r.Miss = req.call.Prompt/blockSize - r.L0 - r.L1 - r.Remote
 }

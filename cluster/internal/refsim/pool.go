@@ -5,61 +5,61 @@ import "slices"
 // block is a KV block. Its name encodes the whole prefix through the block, and is empty until the
 // block is registered.
 type block struct {
-	name string
+	hash string
 	refs int
 }
 
-// pool is the blocks of one instance (docs/design/schedulers.md 1).
-type pool struct {
-	queue []*block            // free blocks in eviction order
-	named map[string][]*block // copies by name, in registration order
-	ready map[string]bool     // whether the block has been computed
-	size  int
-	lost  func(name string) // called when the last copy is evicted
+// blockPool is the blocks of one instance (docs/design/schedulers.md 1).
+type blockPool struct {
+	freeQueue    []*block            // free blocks in eviction order
+	copiesByHash map[string][]*block // copies by name, in registration order
+	isComputed   map[string]bool     // whether the block has been computed
+	capacity     int
+	onEvict      func(hash string) // called when the last copy is evicted
 }
 
-func newPool(size int) *pool {
-	p := &pool{named: map[string][]*block{}, ready: map[string]bool{}, size: size}
+func newBlockPool(size int) *blockPool {
+	p := &blockPool{copiesByHash: map[string][]*block{}, isComputed: map[string]bool{}, capacity: size}
 	for range size {
-		p.queue = append(p.queue, &block{})
+		p.freeQueue = append(p.freeQueue, &block{})
 	}
 	return p
 }
 
-func (p *pool) free() int { return len(p.queue) }
-func (p *pool) used() int { return p.size - len(p.queue) }
+func (p *blockPool) numFree() int { return len(p.freeQueue) }
+func (p *blockPool) numUsed() int { return p.capacity - len(p.freeQueue) }
 
-// take allocates n blocks and evicts their cached content.
-func (p *pool) take(n int) []*block {
+// allocate allocates n blocks and evicts their cached content.
+func (p *blockPool) allocate(n int) []*block {
 	var taken []*block
-	for _, b := range p.queue[:n] {
-		p.forget(b)
+	for _, b := range p.freeQueue[:n] {
+		p.evict(b)
 		taken = append(taken, &block{refs: 1})
 	}
-	p.queue = p.queue[n:]
+	p.freeQueue = p.freeQueue[n:]
 	return taken
 }
 
-func (p *pool) forget(b *block) {
-	if b.name == "" {
+func (p *blockPool) evict(b *block) {
+	if b.hash == "" {
 		return
 	}
-	name := b.name
-	at := slices.Index(p.named[b.name], b)
-	p.named[name] = slices.Delete(p.named[name], at, at+1)
-	b.name = ""
-	if len(p.named[name]) == 0 {
-		delete(p.ready, name)
-		p.lost(name)
+	hash := b.hash
+	index := slices.Index(p.copiesByHash[b.hash], b)
+	p.copiesByHash[hash] = slices.Delete(p.copiesByHash[hash], index, index+1)
+	b.hash = ""
+	if len(p.copiesByHash[hash]) == 0 {
+		delete(p.isComputed, hash)
+		p.onEvict(hash)
 	}
 }
 
-// hit adds a reference to each block.
-func (p *pool) hit(blocks []*block) {
+// addRefs adds a reference to each block.
+func (p *blockPool) addRefs(blocks []*block) {
 	for _, b := range blocks {
 		if b.refs == 0 {
-			at := slices.Index(p.queue, b)
-			p.queue = slices.Delete(p.queue, at, at+1)
+			index := slices.Index(p.freeQueue, b)
+			p.freeQueue = slices.Delete(p.freeQueue, index, index+1)
 		}
 		b.refs++
 	}
@@ -67,25 +67,25 @@ func (p *pool) hit(blocks []*block) {
 
 // release drops a reference to each block in reverse order. Cached blocks join the back of the free
 // queue, the others its front.
-func (p *pool) release(blocks []*block) {
+func (p *blockPool) release(blocks []*block) {
 	for _, b := range slices.Backward(blocks) {
 		b.refs--
 		if b.refs > 0 {
 			continue
 		}
-		if b.name != "" {
-			p.queue = append(p.queue, b)
+		if b.hash != "" {
+			p.freeQueue = append(p.freeQueue, b)
 		} else {
-			p.queue = slices.Insert(p.queue, 0, b)
+			p.freeQueue = slices.Insert(p.freeQueue, 0, b)
 		}
 	}
 }
 
-// find returns the longest cached prefix of names.
-func (p *pool) find(hashes []string) []*block {
+// findPrefix returns the longest cached prefix of names.
+func (p *blockPool) findPrefix(hashes []string) []*block {
 	var run []*block
-	for _, name := range hashes {
-		copies := p.named[name]
+	for _, hash := range hashes {
+		copies := p.copiesByHash[hash]
 		if len(copies) == 0 {
 			break
 		}
@@ -94,16 +94,16 @@ func (p *pool) find(hashes []string) []*block {
 	return run
 }
 
-// holds reports whether a computed copy is cached.
-func (p *pool) holds(name string) bool { return p.ready[name] }
+// hasComputed reports whether a computed copy is cached.
+func (p *blockPool) hasComputed(hash string) bool { return p.isComputed[hash] }
 
-func (p *pool) register(b *block, name string) {
-	b.name = name
-	p.named[name] = append(p.named[name], b)
+func (p *blockPool) register(b *block, hash string) {
+	b.hash = hash
+	p.copiesByHash[hash] = append(p.copiesByHash[hash], b)
 }
 
-// idle counts blocks without a reference.
-func idle(blocks []*block) int {
+// countEvictable counts blocks without a reference.
+func countEvictable(blocks []*block) int {
 	n := 0
 	for _, b := range blocks {
 		if b.refs == 0 {

@@ -92,7 +92,7 @@ func TestAPromptIsComputedAndPricedInChunks(t *testing.T) {
 	s.Engine.MaxNumBatchedTokens = 4
 	const promptMs = 400 + 404 + 108
 	expect.Same(t, "the last token of a prompt is no decode", play(t, s, "0:9/3").Rows[0].TokenMs, []float64{promptMs, promptMs + 10, promptMs + 10 + 11})
-	expect.Near(t, "price", s.price(9), promptMs)
+	expect.Near(t, "price", s.predictPrefillMs(9), promptMs)
 }
 
 func TestBlocksThatHaveArrivedMeanwhileAreNotFetchedAgain(t *testing.T) {
@@ -108,18 +108,18 @@ func TestBlocksThatHaveArrivedMeanwhileAreNotFetchedAgain(t *testing.T) {
 		{Row: 1, Instance: 1, Blocks: 4, Moved: 4, AskedMs: 1000, StartMs: 1000, EndMs: 1004},
 		{Row: 5, Instance: 1, From: 4, Blocks: 2, Moved: 2, AskedMs: 1000, StartMs: 1004, EndMs: 1006},
 	})
-	expect.Same(t, "no block stays in use", v.buckets[0].instances[1].pool.used(), 0)
+	expect.Same(t, "no block stays in use", v.buckets[0].instances[1].pool.numUsed(), 0)
 }
 
 func TestAHostMemoryEvictsItsOldestBlockThatIsNotPinned(t *testing.T) {
 	var lost []string
-	h := host{size: 2, pins: map[string]int{"a": 1}, lost: func(name string) { lost = append(lost, name) }}
+	h := hostCache{capacity: 2, pinsByHash: map[string]int{"a": 1}, onEvict: func(name string) { lost = append(lost, name) }}
 	for _, name := range []string{"a", "b", "c"} {
-		h.keep(name)
+		h.put(name)
 	}
-	h.pins["c"] = 1
-	h.keep("d")
-	h.keep("a")
+	h.pinsByHash["c"] = 1
+	h.put("d")
+	h.put("a")
 	expect.Same(t, "kept and lost", fmt.Sprint(h.blocks, lost), "[c a] [b]")
 }
 

@@ -40,29 +40,29 @@ func (s *Settings) remoteOn() bool { return s.RemoteGBps > 0 }
 
 func (s *Settings) byPriority() bool { return s.Engine.VLLM.Policy == "priority" }
 
-// budget and seqs return the limits on tokens per pass and on running requests (vLLM's
+// tokenBudget and seqs return the limits on tokens per pass and on running requests (vLLM's
 // SchedulerConfig).
-func (s *Settings) budget() int {
+func (s *Settings) tokenBudget() int {
 	if n := s.Engine.VLLM.MaxNumScheduledTokens; n != nil {
 		return *n
 	}
 	return s.Engine.MaxNumBatchedTokens
 }
 
-func (s *Settings) seqs() int {
+func (s *Settings) maxSeqs() int {
 	if n := s.Engine.VLLM.MaxNumActiveSeqs; n != nil {
 		return *n
 	}
 	return s.Engine.MaxNumSeqs
 }
 
-// price returns the time to prefill tokens (docs/design/buckets.md 3).
-func (s *Settings) price(tokens int64) float64 {
+// predictPrefillMs returns the time to prefill tokens (docs/design/buckets.md 3).
+func (s *Settings) predictPrefillMs(tokens int64) float64 {
 	ms := 0.0
 	budget := int64(s.Engine.MaxNumBatchedTokens)
-	for at := int64(0); at < tokens; at += budget {
+	for offset := int64(0); offset < tokens; offset += budget {
 		var p latency.Pass
-		p.AddPrefill(min(budget, tokens-at), at)
+		p.AddPrefill(min(budget, tokens-offset), offset)
 		d, err := s.Model.Cost(&p)
 		if err != nil {
 			panic(err)
@@ -120,42 +120,42 @@ type Service struct {
 	Rows      []Row
 	Decisions []string // as in routing_log.jsonl
 
-	s       *Settings
-	buckets []*bucket
-	router  routing.GlobalRouter
-	nowMs   float64
-	calls   []Call // not yet offered
+	settings     *Settings
+	buckets      []*bucket
+	router       routing.GlobalRouter
+	nowMs        float64
+	pendingCalls []Call // not yet offered
 }
 
 // bucket holds a pool's instances and shared state.
 type bucket struct {
 	routing.Bucket
-	s         *Settings
-	nowMs     float64
-	instances []*instance
-	store     *store
-	placement routing.Placement
-	probing   []probing
-	runs      []*run // queued or running, in submission order
-	asked     int
-	past      []snapshot
+	settings   *Settings
+	nowMs      float64
+	instances  []*instance
+	metaStore  *metaStore
+	placement  routing.Placement
+	inTransit  []delayedRequest
+	runs       []*blockRun // queued or running, in submission order
+	nextRunSeq int
+	snapshots  []snapshot
 	Account
 }
 
-// probing is a routed request in transit to its instance.
-type probing struct {
-	q     *request
-	to    int
-	dueMs float64
+// delayedRequest is a routed request in transit to its instance.
+type delayedRequest struct {
+	request  *request
+	instance int
+	dueMs    float64
 }
 
 // New returns an idle service.
 func New(s *Settings) *Service {
-	v := &Service{s: s, router: routing.NewGlobal(s.Global)}
+	v := &Service{settings: s, router: routing.NewGlobal(s.Global)}
 	for i, n := range s.Sizes {
 		b := &bucket{
-			Bucket: s.Buckets[i], s: s, placement: routing.New(s.Local, s.Seed), Account: Account{Passes: make([][]float64, n)},
-			store: &store{s.TTLMs, s.WithdrawMs, map[string]map[int]entry{}},
+			Bucket: s.Buckets[i], settings: s, placement: routing.New(s.Local, s.Seed), Account: Account{Passes: make([][]float64, n)},
+			metaStore: &metaStore{s.TTLMs, s.WithdrawMs, map[string]map[int]metaEntry{}},
 		}
 		for k := range n {
 			b.instances = append(b.instances, newInstance(s, b, k))
@@ -169,57 +169,57 @@ func New(s *Settings) *Service {
 
 // Run simulates the calls, which must be sorted by time.
 func (v *Service) Run(calls []Call) error {
-	v.calls = calls
+	v.pendingCalls = calls
 	v.Rows = make([]Row, len(calls))
 	for {
-		v.nowMs = v.next()
+		v.nowMs = v.nextEventMs()
 		if v.nowMs == inf {
 			return nil
 		}
 		for changed := true; changed; {
 			var err error
-			changed, err = v.round()
+			changed, err = v.runRound()
 			if err != nil {
 				return err
 			}
 		}
 		for _, b := range v.buckets {
-			b.remember()
+			b.saveSnapshot()
 		}
 	}
 }
 
-// next returns the time of the next event.
-func (v *Service) next() float64 {
+// nextEventMs returns the time of the next event.
+func (v *Service) nextEventMs() float64 {
 	next := inf
-	if len(v.calls) > 0 {
-		next = v.calls[0].AtMs
+	if len(v.pendingCalls) > 0 {
+		next = v.pendingCalls[0].AtMs
 	}
 	for _, b := range v.buckets {
 		for _, in := range b.instances {
-			if len(in.flight) > 0 {
-				next = min(next, in.flight[0].endMs)
+			if len(in.passesInFlight) > 0 {
+				next = min(next, in.passesInFlight[0].endMs)
 			}
 		}
 		for _, r := range b.runs {
-			if r.state == moving {
+			if r.state == runMoving {
 				next = min(next, r.endMs)
 			}
 		}
-		for _, p := range b.probing {
+		for _, p := range b.inTransit {
 			next = min(next, p.dueMs)
 		}
 	}
 	return next
 }
 
-// round goes once through the steps of an instant (docs/design/buckets.md 7).
-func (v *Service) round() (changed bool, err error) {
+// runRound goes once through the steps of an instant (docs/design/buckets.md 7).
+func (v *Service) runRound() (changed bool, err error) {
 	for _, b := range v.buckets {
 		b.nowMs = v.nowMs
 		for _, in := range b.instances {
-			if len(in.flight) > 0 && in.flight[0].endMs <= v.nowMs {
-				in.finish()
+			if len(in.passesInFlight) > 0 && in.passesInFlight[0].endMs <= v.nowMs {
+				in.finishPass()
 				changed = true
 			}
 		}
@@ -230,16 +230,16 @@ func (v *Service) round() (changed bool, err error) {
 	for _, b := range v.buckets {
 		changed = b.submitProbed() || changed
 	}
-	for len(v.calls) > 0 && v.calls[0].AtMs <= v.nowMs {
-		if err := v.place(&v.calls[0]); err != nil {
+	for len(v.pendingCalls) > 0 && v.pendingCalls[0].AtMs <= v.nowMs {
+		if err := v.place(&v.pendingCalls[0]); err != nil {
 			return false, err
 		}
-		v.calls = v.calls[1:]
+		v.pendingCalls = v.pendingCalls[1:]
 		changed = true
 	}
 	for _, b := range v.buckets {
 		for _, in := range b.instances {
-			changed = in.decide() || changed
+			changed = in.runScheduler() || changed
 		}
 	}
 	for _, b := range v.buckets {
@@ -250,15 +250,15 @@ func (v *Service) round() (changed bool, err error) {
 
 // submitProbed submits the requests whose probes have finished, in arrival order.
 func (b *bucket) submitProbed() bool {
-	before := len(b.probing)
-	b.probing = slices.DeleteFunc(b.probing, func(p probing) bool {
+	before := len(b.inTransit)
+	b.inTransit = slices.DeleteFunc(b.inTransit, func(p delayedRequest) bool {
 		if p.dueMs > b.nowMs {
 			return false
 		}
-		b.instances[p.to].submit(p.q, p.dueMs)
+		b.instances[p.instance].submit(p.request, p.dueMs)
 		return true
 	})
-	return len(b.probing) < before
+	return len(b.inTransit) < before
 }
 
 // Account lists a bucket's transfers and passes.
@@ -269,9 +269,9 @@ type Account struct {
 
 // Accounts returns one account per bucket.
 func (v *Service) Accounts() []Account {
-	var all []Account
+	var accounts []Account
 	for _, b := range v.buckets {
-		all = append(all, b.Account)
+		accounts = append(accounts, b.Account)
 	}
-	return all
+	return accounts
 }

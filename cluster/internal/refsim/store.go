@@ -2,36 +2,36 @@ package refsim
 
 import "slices"
 
-// store is the meta store of a bucket (docs/design/buckets.md 6.1).
-type store struct {
+// metaStore is the meta store of a bucket (docs/design/buckets.md 6.1).
+type metaStore struct {
 	ttlMs, withdrawMs float64
-	entries           map[string]map[int]entry // by name and instance
+	entries           map[string]map[int]metaEntry // by name and instance
 }
 
-type entry struct{ published, gone float64 } // when the entry was last renewed, and when it is withdrawn
+type metaEntry struct{ publishedMs, withdrawnMs float64 } // when the entry was last renewed, and when it is withdrawn
 
-func (s *store) publish(name string, instance int, nowMs float64) {
-	if s.entries[name] == nil {
-		s.entries[name] = map[int]entry{}
+func (s *metaStore) publish(hash string, instance int, nowMs float64) {
+	if s.entries[hash] == nil {
+		s.entries[hash] = map[int]metaEntry{}
 	}
-	s.entries[name][instance] = entry{nowMs, inf}
+	s.entries[hash][instance] = metaEntry{nowMs, inf}
 }
 
 // withdraw says that an instance has lost its last copy of a block.
-func (s *store) withdraw(name string, instance int, nowMs float64) {
-	if e, ok := s.entries[name][instance]; ok {
-		e.gone = min(e.gone, nowMs+s.withdrawMs)
-		s.entries[name][instance] = e
+func (s *metaStore) withdraw(hash string, instance int, nowMs float64) {
+	if e, ok := s.entries[hash][instance]; ok {
+		e.withdrawnMs = min(e.withdrawnMs, nowMs+s.withdrawMs)
+		s.entries[hash][instance] = e
 	}
 }
 
-func (s *store) visible(name string, instance int, atMs float64) bool {
-	e, ok := s.entries[name][instance]
-	return ok && atMs < e.published+s.ttlMs && atMs < e.gone
+func (s *metaStore) visible(hash string, instance int, atMs float64) bool {
+	e, ok := s.entries[hash][instance]
+	return ok && atMs < e.publishedMs+s.ttlMs && atMs < e.withdrawnMs
 }
 
 // prefix returns how many leading blocks an instance owns.
-func (s *store) prefix(hashes []string, instance int, atMs float64) int {
+func (s *metaStore) prefix(hashes []string, instance int, atMs float64) int {
 	n := 0
 	for n < len(hashes) && s.visible(hashes[n], instance, atMs) {
 		n++
@@ -39,8 +39,8 @@ func (s *store) prefix(hashes []string, instance int, atMs float64) int {
 	return n
 }
 
-// together returns how many leading blocks have some owner.
-func (s *store) together(hashes []string, instances int, atMs float64) int {
+// combinedPrefix returns how many leading blocks have some owner.
+func (s *metaStore) combinedPrefix(hashes []string, instances int, atMs float64) int {
 	n := 0
 	for ; n < len(hashes); n++ {
 		owned := false
@@ -54,50 +54,50 @@ func (s *store) together(hashes []string, instances int, atMs float64) int {
 	return n
 }
 
-// copied returns a deep copy.
-func (s *store) copied() *store {
-	c := &store{s.ttlMs, s.withdrawMs, map[string]map[int]entry{}}
-	for name, owners := range s.entries {
-		c.entries[name] = map[int]entry{}
+// clone returns a deep copy.
+func (s *metaStore) clone() *metaStore {
+	c := &metaStore{s.ttlMs, s.withdrawMs, map[string]map[int]metaEntry{}}
+	for hash, owners := range s.entries {
+		c.entries[hash] = map[int]metaEntry{}
 		for i, e := range owners {
-			c.entries[name][i] = e
+			c.entries[hash][i] = e
 		}
 	}
 	return c
 }
 
-// host is the host memory of an instance: blocks, the least recent first.
-type host struct {
-	size   int
-	blocks []string
-	pins   map[string]int // number of loads that need each block
-	lost   func(name string)
+// hostCache is the host memory of an instance: blocks, the least recent first.
+type hostCache struct {
+	capacity   int
+	blocks     []string
+	pinsByHash map[string]int // number of loads that need each block
+	onEvict    func(hash string)
 }
 
-func (h *host) has(name string) bool { return slices.Contains(h.blocks, name) }
+func (h *hostCache) has(hash string) bool { return slices.Contains(h.blocks, hash) }
 
 // touch makes a block the most recent one if it is there.
-func (h *host) touch(name string) {
-	if at := slices.Index(h.blocks, name); at >= 0 {
-		h.blocks = append(slices.Delete(h.blocks, at, at+1), name)
+func (h *hostCache) touch(hash string) {
+	if index := slices.Index(h.blocks, hash); index >= 0 {
+		h.blocks = append(slices.Delete(h.blocks, index, index+1), hash)
 	}
 }
 
-// keep stores a block, evicting the least recently used unpinned one if memory is full. If all are
+// put stores a block, evicting the least recently used unpinned one if memory is full. If all are
 // pinned, the block is not stored.
-func (h *host) keep(name string) {
-	if h.has(name) {
-		h.touch(name)
+func (h *hostCache) put(hash string) {
+	if h.has(hash) {
+		h.touch(hash)
 		return
 	}
-	if len(h.blocks) == h.size {
-		at := slices.IndexFunc(h.blocks, func(b string) bool { return h.pins[b] == 0 })
-		if at < 0 {
+	if len(h.blocks) == h.capacity {
+		index := slices.IndexFunc(h.blocks, func(b string) bool { return h.pinsByHash[b] == 0 })
+		if index < 0 {
 			return
 		}
-		gone := h.blocks[at]
-		h.blocks = slices.Delete(h.blocks, at, at+1)
-		h.lost(gone)
+		evicted := h.blocks[index]
+		h.blocks = slices.Delete(h.blocks, index, index+1)
+		h.onEvict(evicted)
 	}
-	h.blocks = append(h.blocks, name)
+	h.blocks = append(h.blocks, hash)
 }

@@ -10,113 +10,119 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// lookup queries a bucket's meta store for one prompt.
-type lookup struct {
-	b     *bucket
-	q     *request
-	store *store // nil: the current store
-	atMs  float64
+// prefixLookup queries a bucket's meta store for one prompt.
+type prefixLookup struct {
+	bucket  *bucket
+	request *request
+	store   *metaStore // nil: the current store
+	atMs    float64
 }
 
-func (l *lookup) prefix() []int32 {
+func (l *prefixLookup) prefixByInstance() []int32 {
 	var prefix []int32
-	for i := range l.b.instances {
-		prefix = append(prefix, int32(l.read().prefix(l.names(), i, l.atMs)))
+	for i := range l.bucket.instances {
+		prefix = append(prefix, int32(l.resolveStore().prefix(l.promptHashes(), i, l.atMs)))
 	}
 	return prefix
 }
 
-func (l *lookup) predicted() int32 {
-	if l.b.s.remoteOn() {
-		return int32(l.read().together(l.names(), len(l.b.instances), l.atMs))
+func (l *prefixLookup) predictedPrefix() int32 {
+	if l.bucket.settings.remoteOn() {
+		return int32(l.resolveStore().combinedPrefix(l.promptHashes(), len(l.bucket.instances), l.atMs))
 	}
-	return slices.Max(l.prefix())
+	return slices.Max(l.prefixByInstance())
 }
 
-func (l *lookup) read() *store {
+func (l *prefixLookup) resolveStore() *metaStore {
 	if l.store == nil {
-		l.store = l.b.store
-		l.atMs = l.b.nowMs
+		l.store = l.bucket.metaStore
+		l.atMs = l.bucket.nowMs
 	}
 	return l.store
 }
 
-// names returns the prompt's full blocks, excluding its last token. Unknown content matches
+// promptHashes returns the prompt's full blocks, excluding its last token. Unknown content matches
 // nothing.
-func (l *lookup) names() []string {
-	return l.q.hashes[:max(0, l.q.call.Prompt-1)/l.b.s.Engine.BlockSize]
+func (l *prefixLookup) promptHashes() []string {
+	return l.request.hashes[:max(0, l.request.call.Prompt-1)/l.bucket.settings.Engine.BlockSize]
 }
 
-// view is a bucket as its local router sees it.
-type view struct {
-	b *bucket
-	q *request
+// localView is a bucket as its local router sees it.
+type localView struct {
+	bucket  *bucket
+	request *request
 }
 
-var _ routing.View = (*view)(nil)
+var _ routing.View = (*localView)(nil)
 
-func (v *view) Len() int          { return len(v.b.instances) }
-func (v *view) Draining(int) bool { return false }
-func (v *view) BlockSize() int    { return v.b.s.Engine.BlockSize }
-func (v *view) Remote() bool      { return v.b.s.remoteOn() }
-func (v *view) Prefix() []int32   { return (&lookup{b: v.b, q: v.q}).prefix() }
-func (v *view) Predicted() int32  { return (&lookup{b: v.b, q: v.q}).predicted() }
+func (v *localView) Len() int          { return len(v.bucket.instances) }
+func (v *localView) Draining(int) bool { return false }
+func (v *localView) BlockSize() int    { return v.bucket.settings.Engine.BlockSize }
+func (v *localView) Remote() bool      { return v.bucket.settings.remoteOn() }
+func (v *localView) Prefix() []int32 {
+	return (&prefixLookup{bucket: v.bucket, request: v.request}).prefixByInstance()
+}
+func (v *localView) Predicted() int32 {
+	return (&prefixLookup{bucket: v.bucket, request: v.request}).predictedPrefix()
+}
 
-func (v *view) Load(i int) engine.Load {
-	l := v.b.instances[i].view()
-	for _, p := range v.b.probing {
-		if p.to == i {
+func (v *localView) Load(i int) engine.Load {
+	l := v.bucket.instances[i].engineLoad()
+	for _, p := range v.bucket.inTransit {
+		if p.instance == i {
 			l.Waiting++
-			l.PrefillTokens += p.q.call.Prompt
+			l.PrefillTokens += p.request.call.Prompt
 		}
 	}
 	return l
 }
 
-func (v *view) Keys(most int) []token.Key {
-	content := v.q.call.Content
+func (v *localView) Keys(maxKeys int) []token.Key {
+	content := v.request.call.Content
 	if content == nil {
-		content = trace.PrivatePrompt(v.q.call.ID, v.q.call.Prompt)
+		content = trace.PrivatePrompt(v.request.call.ID, v.request.call.Prompt)
 	}
 	keys := content.Keys(nil, v.BlockSize())
-	return keys[:min(most, len(keys))]
+	return keys[:min(maxKeys, len(keys))]
 }
 
 // Resident returns the cached prefix on the device, extended by host memory.
-func (v *view) Resident(i int, _ *token.Seq) int {
-	in := v.b.instances[i]
-	hashes := (&lookup{b: v.b, q: v.q}).names()
+func (v *localView) Resident(i int, _ *token.Seq) int {
+	in := v.bucket.instances[i]
+	hashes := (&prefixLookup{bucket: v.bucket, request: v.request}).promptHashes()
 	n := 0
-	if in.s.Engine.EnablePrefixCaching {
-		n = len(in.pool.find(hashes))
+	if in.settings.Engine.EnablePrefixCaching {
+		n = len(in.pool.findPrefix(hashes))
 	}
-	for n < len(hashes) && in.s.hostOn() && in.host.has(hashes[n]) {
+	for n < len(hashes) && in.settings.hostOn() && in.host.has(hashes[n]) {
 		n++
 	}
 	return n * v.BlockSize()
 }
 
-func (v *view) PrefillMs(tokens int64) (float64, bool) { return v.b.s.price(tokens), true }
+func (v *localView) PrefillMs(tokens int64) (float64, bool) {
+	return v.bucket.settings.predictPrefillMs(tokens), true
+}
 
-func (v *view) RemoteMs(blocks int32) float64 {
+func (v *localView) RemoteMs(blocks int32) float64 {
 	if blocks == 0 || !v.Remote() {
 		return 0
 	}
-	return v.b.s.remoteMs(int(blocks))
+	return v.bucket.settings.remoteMs(int(blocks))
 }
 
 // snapshot is a bucket at the end of an instant.
 type snapshot struct {
-	atMs   float64
-	counts routing.Counts
-	tokens int64
-	store  *store
+	atMs          float64
+	counts        routing.Counts
+	prefillTokens int64
+	store         *metaStore
 }
 
-// now returns the current state.
-func (b *bucket) now() snapshot {
-	s := snapshot{atMs: b.nowMs, store: b.store}
-	v := &view{b: b}
+// currentState returns the current state.
+func (b *bucket) currentState() snapshot {
+	s := snapshot{atMs: b.nowMs, store: b.metaStore}
+	v := &localView{bucket: b}
 	for i := range b.instances {
 		l := v.Load(i)
 		s.counts.Instances++
@@ -125,45 +131,45 @@ func (b *bucket) now() snapshot {
 		s.counts.Active += int32(l.Waiting + l.Running)
 		s.counts.BlocksUsed += int64(l.BlocksUsed)
 		s.counts.BlocksTotal += int64(l.BlocksTotal)
-		s.tokens += int64(l.PrefillTokens)
+		s.prefillTokens += int64(l.PrefillTokens)
 	}
 	return s
 }
 
-// remember saves the state at the end of an instant, if views are delayed.
-func (b *bucket) remember() {
-	if b.s.Global.ViewDelayMs > 0 {
-		s := b.now()
-		s.store = s.store.copied()
-		b.past = append(b.past, s)
+// saveSnapshot saves the state at the end of an instant, if views are delayed.
+func (b *bucket) saveSnapshot() {
+	if b.settings.Global.ViewDelayMs > 0 {
+		s := b.currentState()
+		s.store = s.store.clone()
+		b.snapshots = append(b.snapshots, s)
 	}
 }
 
 // bucketView is a bucket as the global router sees it.
 type bucketView struct {
 	snapshot
-	b     *bucket
-	q     *request
-	ageMs float64
+	bucket  *bucket
+	request *request
+	ageMs   float64
 }
 
 var _ routing.BucketView = (*bucketView)(nil)
 
-// seen returns the bucket's state at nowMs minus the view delay. It is empty before the first
+// globalView returns the bucket's state at nowMs minus the view delay. It is empty before the first
 // instant.
-func (b *bucket) seen(q *request, nowMs float64) *bucketView {
-	delay := b.s.Global.ViewDelayMs
-	v := &bucketView{b: b, q: q, ageMs: delay}
+func (b *bucket) globalView(req *request, nowMs float64) *bucketView {
+	delay := b.settings.Global.ViewDelayMs
+	v := &bucketView{bucket: b, request: req, ageMs: delay}
 	if delay == 0 {
-		v.snapshot = b.now()
+		v.snapshot = b.currentState()
 		return v
 	}
-	v.snapshot = snapshot{store: &store{ttlMs: b.s.TTLMs}}
+	v.snapshot = snapshot{store: &metaStore{ttlMs: b.settings.TTLMs}}
 	v.counts.Instances = int32(len(b.instances))
 	for _, in := range b.instances {
-		v.counts.BlocksTotal += int64(in.pool.size)
+		v.counts.BlocksTotal += int64(in.pool.capacity)
 	}
-	for _, s := range b.past {
+	for _, s := range b.snapshots {
 		if s.atMs <= nowMs-delay {
 			v.snapshot = s
 		}
@@ -172,15 +178,15 @@ func (b *bucket) seen(q *request, nowMs float64) *bucketView {
 	return v
 }
 
-func (v *bucketView) Bucket() *routing.Bucket { return &v.b.Bucket }
+func (v *bucketView) Bucket() *routing.Bucket { return &v.bucket.Bucket }
 func (v *bucketView) Counts() routing.Counts  { return v.counts }
 func (v *bucketView) AgeMs() float64          { return v.ageMs }
 
 func (v *bucketView) Predicted() int32 {
-	return (&lookup{b: v.b, q: v.q, store: v.store, atMs: v.atMs}).predicted()
+	return (&prefixLookup{bucket: v.bucket, request: v.request, store: v.store, atMs: v.atMs}).predictedPrefix()
 }
 
 func (v *bucketView) DrainMs() (float64, bool) {
-	each := math.Ceil(float64(v.tokens) / float64(len(v.b.instances)))
-	return v.b.s.price(int64(each)), true
+	tokensPerInstance := math.Ceil(float64(v.prefillTokens) / float64(len(v.bucket.instances)))
+	return v.bucket.settings.predictPrefillMs(int64(tokensPerInstance)), true
 }

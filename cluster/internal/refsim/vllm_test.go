@@ -51,7 +51,7 @@ type vllmEvent struct {
 
 // state describes an instance as the log does.
 func state(in *instance) string {
-	l := in.view()
+	l := in.engineLoad()
 	return fmt.Sprint(l.Running, l.Waiting, l.BlocksTotal-l.BlocksUsed)
 }
 
@@ -64,7 +64,7 @@ func follow(t *testing.T, e engine.Settings, requests []vllmRequest, log []vllmE
 	byID := map[string]*request{}
 	for row, r := range requests {
 		prompt := tokensOf(r.Prompt)
-		byID[r.ID] = s.request(&Call{
+		byID[r.ID] = s.newRequest(&Call{
 			Row: row, ID: r.ID, Priority: r.Priority, Arrival: *cmp.Or(r.ArrivalTime, new(float64(row))),
 			Prompt: len(prompt), Output: r.OutputLength, Tokens: append(prompt, tokensOf(r.Output)...),
 		}, &Row{})
@@ -78,19 +78,19 @@ func follow(t *testing.T, e engine.Settings, requests []vllmRequest, log []vllmE
 			p, _ := in.schedule()
 			var scheduled [][]any
 			for _, c := range p.chunks {
-				scheduled = append(scheduled, []any{c.q.call.ID, c.n})
+				scheduled = append(scheduled, []any{c.request.call.ID, c.newTokens})
 			}
 			expect.Same(t, line, scheduled, want.Scheduled)
 			for _, hit := range want.New {
 				expect.Same(t, line, byID[hit[0].(string)].row.Cached, hit[1])
 			}
 			if len(scheduled) > 0 {
-				in.start(p)
+				in.startPass(p)
 			}
 			queued = append(queued, len(scheduled) > 0)
 		} else {
 			if queued[0] {
-				in.finish()
+				in.finishPass()
 			}
 			queued = queued[1:]
 		}

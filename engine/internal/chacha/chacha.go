@@ -10,12 +10,12 @@ type Stream struct {
 	key     [8]uint32
 	counter uint64 // number of the next block
 	block   [8]uint64
-	used    int // numbers of block that have been returned
+	numUsed int // numbers of block that have been returned
 }
 
 // New expands a seed into a key with PCG32, as SeedableRng::seed_from_u64 does.
 func New(seed uint64) *Stream {
-	s := &Stream{used: 8}
+	s := &Stream{numUsed: 8}
 	for i := range s.key {
 		seed = seed*6364136223846793005 + 11634580027462260723
 		s.key[i] = bits.RotateLeft32(uint32((seed>>18^seed)>>27), -int(seed>>59))
@@ -25,11 +25,11 @@ func New(seed uint64) *Stream {
 
 // Uint64 returns the next number.
 func (s *Stream) Uint64() uint64 {
-	if s.used == len(s.block) {
+	if s.numUsed == len(s.block) {
 		s.refill()
 	}
-	s.used++
-	return s.block[s.used-1]
+	s.numUsed++
+	return s.block[s.numUsed-1]
 }
 
 // The words of "expand 32-byte k" (RFC 8439, section 2.3).
@@ -71,7 +71,7 @@ func (s *Stream) refill() {
 		join(x8+k[4], x9+k[5]), join(x10+k[6], x11+k[7]), join(x12+low, x13+high), join(x14, x15),
 	}
 	s.counter++
-	s.used = 0
+	s.numUsed = 0
 }
 
 func join(low, high uint32) uint64 { return uint64(high)<<32 | uint64(low) }

@@ -4,13 +4,13 @@ package lists
 import "slices"
 
 // Filter returns the items that have a property, or nil.
-func Filter[S ~[]T, T any](list S, holds func(T) bool) (kept S) {
+func Filter[S ~[]T, T any](list S, keep func(T) bool) (filtered S) {
 	for _, item := range list {
-		if holds(item) {
-			kept = append(kept, item)
+		if keep(item) {
+			filtered = append(filtered, item)
 		}
 	}
-	return kept
+	return filtered
 }
 
 // Sum adds numbers in their order.

@@ -21,14 +21,14 @@ type Limit struct {
 func (l Limit) String() string { return fmt.Sprintf("%s leaves %.1f GiB", l.Source, l.Bytes/(1<<30)) }
 
 // Available returns the limit as it was when it was first asked for.
-var Available = sync.OnceValue(func() Limit { return read(os.DirFS("/")) })
+var Available = sync.OnceValue(func() Limit { return readLimit(os.DirFS("/")) })
 
-// read returns the lowest of the limits in a file system.
-func read(root fs.FS) (lowest Limit) {
+// readLimit returns the lowest of the limits in a file system.
+func readLimit(root fs.FS) (lowest Limit) {
 	// after returns the number that follows the start of a line, or 0, as for "max" and "unlimited".
-	after := func(file, start string) float64 {
+	numberAfter := func(file, prefix string) float64 {
 		text, _ := fs.ReadFile(root, file) // a missing file sets no limit
-		_, rest, _ := strings.Cut("\n"+string(text), "\n"+start)
+		_, rest, _ := strings.Cut("\n"+string(text), "\n"+prefix)
 		line, _, _ := strings.Cut(strings.TrimSpace(rest), "\n")
 		word, _, _ := strings.Cut(line, " ")
 		n, _ := strconv.ParseFloat(word, 64)
@@ -39,16 +39,16 @@ func read(root fs.FS) (lowest Limit) {
 			lowest = Limit{bytes, source}
 		}
 	}
-	consider(1024*(after("proc/meminfo", "MemTotal:")+after("proc/meminfo", "SwapTotal:")), "this machine")
-	consider(after("sys/fs/cgroup/memory/memory.limit_in_bytes", ""), "the memory limit of the cgroup")
-	groups, _ := fs.ReadFile(root, "proc/self/cgroup")
-	_, own, _ := strings.Cut(string(groups), "0::")
-	for dir := path.Join("sys/fs/cgroup", strings.TrimSpace(own)); strings.HasPrefix(dir, "sys/fs/cgroup"); dir = path.Dir(dir) {
-		consider(after(dir+"/memory.max", ""), "the memory limit of the cgroup")
+	consider(1024*(numberAfter("proc/meminfo", "MemTotal:")+numberAfter("proc/meminfo", "SwapTotal:")), "this machine")
+	consider(numberAfter("sys/fs/cgroup/memory/memory.limit_in_bytes", ""), "the memory limit of the cgroup")
+	cgroups, _ := fs.ReadFile(root, "proc/self/cgroup")
+	_, cgroupPath, _ := strings.Cut(string(cgroups), "0::")
+	for dir := path.Join("sys/fs/cgroup", strings.TrimSpace(cgroupPath)); strings.HasPrefix(dir, "sys/fs/cgroup"); dir = path.Dir(dir) {
+		consider(numberAfter(dir+"/memory.max", ""), "the memory limit of the cgroup")
 	}
 	// Go reserves more than a GiB of addresses that hold no data.
-	reserved := float64(1024 * (after("proc/self/status", "VmSize:") - after("proc/self/status", "VmRSS:")))
-	consider(after("proc/self/limits", "Max address space")-reserved, "ulimit -v")
-	consider(after("proc/self/limits", "Max data size"), "ulimit -d")
+	reserved := float64(1024 * (numberAfter("proc/self/status", "VmSize:") - numberAfter("proc/self/status", "VmRSS:")))
+	consider(numberAfter("proc/self/limits", "Max address space")-reserved, "ulimit -v")
+	consider(numberAfter("proc/self/limits", "Max data size"), "ulimit -d")
 	return lowest
 }

@@ -7,7 +7,7 @@ import (
 
 func TestTheLowestLimitHolds(t *testing.T) {
 	root := fstest.MapFS{}
-	if l := read(root); l.Bytes != 0 {
+	if l := readLimit(root); l.Bytes != 0 {
 		t.Errorf("without the files of Linux: %v", l)
 	}
 	for _, c := range []struct{ file, text, want string }{
@@ -19,7 +19,7 @@ func TestTheLowestLimitHolds(t *testing.T) {
 		{"proc/self/limits", "Max data size  unlimited  unlimited  bytes\nMax address space  4294967296  unlimited  bytes\n", "ulimit -v leaves 2.5 GiB"},
 	} {
 		root[c.file] = &fstest.MapFile{Data: []byte(c.text)}
-		if got := read(root).String(); got != c.want {
+		if got := readLimit(root).String(); got != c.want {
 			t.Errorf("with %s: %s: want %s", c.file, got, c.want)
 		}
 	}

@@ -24,22 +24,22 @@ func (h *Of[T]) Pop() T { return h.Remove(0) }
 // Remove removes and returns the item at an index.
 func (h *Of[T]) Remove(i int) T {
 	item := (*h)[i]
-	heap.Remove((*order[T])(h), i)
+	heap.Remove((*heapAdapter[T])(h), i)
 	return item
 }
 
 // Fix moves the item at an index to its place, after it has changed.
-func (h *Of[T]) Fix(i int) { heap.Fix((*order[T])(h), i) }
+func (h *Of[T]) Fix(i int) { heap.Fix((*heapAdapter[T])(h), i) }
 
-// order implements [heap.Interface]. No item passes through its Push and Pop, because that would allocate.
-type order[T Item[T]] []T
+// heapAdapter implements [heap.Interface]. No item passes through its Push and Pop, because that would allocate.
+type heapAdapter[T Item[T]] []T
 
-func (o *order[T]) Len() int           { return len(*o) }
-func (o *order[T]) Less(i, j int) bool { return (*o)[i].Before((*o)[j]) }
-func (o *order[T]) Swap(i, j int)      { (*o)[i], (*o)[j] = (*o)[j], (*o)[i] }
-func (o *order[T]) Push(item any)      { *o = append(*o, item.(T)) }
+func (h *heapAdapter[T]) Len() int           { return len(*h) }
+func (h *heapAdapter[T]) Less(i, j int) bool { return (*h)[i].Before((*h)[j]) }
+func (h *heapAdapter[T]) Swap(i, j int)      { (*h)[i], (*h)[j] = (*h)[j], (*h)[i] }
+func (h *heapAdapter[T]) Push(item any)      { *h = append(*h, item.(T)) }
 
-func (o *order[T]) Pop() any {
-	*o = slices.Delete(*o, len(*o)-1, len(*o))
+func (h *heapAdapter[T]) Pop() any {
+	*h = slices.Delete(*h, len(*h)-1, len(*h))
 	return nil
 }

@@ -4,9 +4,9 @@ package optional
 import "math"
 
 // Or returns a value, or unset if it is missing.
-func Or[T any](value *T, unset T) T {
+func Or[T any](value *T, fallback T) T {
 	if value == nil {
-		return unset
+		return fallback
 	}
 	return *value
 }
@@ -20,9 +20,9 @@ func Finite(v float64) *float64 {
 }
 
 // IfNaN returns a number, or instead if it is NaN.
-func IfNaN(v, instead float64) float64 {
+func IfNaN(v, fallback float64) float64 {
 	if math.IsNaN(v) {
-		return instead
+		return fallback
 	}
 	return v
 }

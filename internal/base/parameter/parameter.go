@@ -18,7 +18,7 @@ type Parameter struct {
 	Value any
 }
 
-var kinds = []reflect.Kind{reflect.Float64, reflect.Int, reflect.Bool, reflect.String}
+var supportedKinds = []reflect.Kind{reflect.Float64, reflect.Int, reflect.Bool, reflect.String}
 
 // Of lists the fields of a struct, or of the one that v points to. nil has none. It panics unless each field
 // is exported, has a yaml tag, and is a float64, an int, a bool or a string.
@@ -33,7 +33,7 @@ func Of(v any) (list []Parameter) {
 	for i := range s.NumField() {
 		f := s.Type().Field(i)
 		name, _, _ := strings.Cut(f.Tag.Get("yaml"), ",")
-		if name == "" || !f.IsExported() || !slices.Contains(kinds, f.Type.Kind()) {
+		if name == "" || !f.IsExported() || !slices.Contains(supportedKinds, f.Type.Kind()) {
 			panic(fmt.Sprintf("Parameters: %T.%s must be an exported float64, int, bool or string with a yaml tag", v, f.Name))
 		}
 		list = append(list, Parameter{name, s.Field(i).Interface()})
@@ -64,27 +64,27 @@ func Section(list []Parameter) any {
 		}
 	}
 	section := reflect.New(reflect.StructOf(fields))
-	assign(section.Elem(), list)
+	assignFields(section.Elem(), list)
 	return section.Interface()
 }
 
 // Fill returns a copy of declared in which each field has the value of the same name and type in given, if
 // there is one. Both are arguments of [Of].
-func Fill(declared, given any) any {
+func Fill(declared, overrides any) any {
 	if declared == nil {
 		return nil
 	}
 	defaults := reflect.ValueOf(declared)
 	filled := reflect.New(reflect.Indirect(defaults).Type())
 	filled.Elem().Set(reflect.Indirect(defaults))
-	assign(filled.Elem(), Of(given))
+	assignFields(filled.Elem(), Of(overrides))
 	if defaults.Kind() == reflect.Pointer {
 		return filled.Interface()
 	}
 	return filled.Elem().Interface()
 }
 
-func assign(s reflect.Value, values []Parameter) {
+func assignFields(s reflect.Value, values []Parameter) {
 	for i, p := range Of(s.Interface()) {
 		if value := Find(values, p.Name); reflect.TypeOf(value) == s.Field(i).Type() {
 			s.Field(i).Set(reflect.ValueOf(value))

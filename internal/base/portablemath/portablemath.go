@@ -28,8 +28,8 @@ func Ln(x float64) float64 {
 	for i := 21; i >= 3; i -= 2 {
 		tail = float64(f2 * (1/float64(i) + tail))
 	}
-	small := float64(2*f) + float64(2*f*tail)
-	return float64(float64(k)*ln2High) + (small + float64(float64(k)*ln2Low))
+	lnMantissa := float64(2*f) + float64(2*f*tail)
+	return float64(float64(k)*ln2High) + (lnMantissa + float64(float64(k)*ln2Low))
 }
 
 // Exp returns e^x for a finite x or −Inf, to about 1 unit in the last place. With x = k·ln 2 + r, |r|

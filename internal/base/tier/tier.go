@@ -23,8 +23,8 @@ var names = [Count]struct{ key, label, place string }{
 }
 
 // Shown lists the tiers that a run's outputs name. The store is among them only if the run has one.
-func Shown(store bool) []Tier {
-	if store {
+func Shown(hasStore bool) []Tier {
+	if hasStore {
 		return []Tier{Device, Host, Store, Remote}
 	}
 	return []Tier{Device, Host, Remote}

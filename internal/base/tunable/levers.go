@@ -10,13 +10,13 @@ type Lever struct {
 	Condition string // what must hold for the saving to be real
 }
 
-const quality = "the quality is acceptable"
+const qualityCondition = "the quality is acceptable"
 
 // The levers.
 var (
-	FP8         = Lever{"fp8", Weights, "FP8", quality}
-	FP4         = Lever{"fp4", Weights, "FP4", quality}
-	FP8Cache    = Lever{"fp8-cache", KVCache, "FP8 KV", quality}
+	FP8         = Lever{"fp8", Weights, "FP8", qualityCondition}
+	FP4         = Lever{"fp4", Weights, "FP4", qualityCondition}
+	FP8Cache    = Lever{"fp8-cache", KVCache, "FP8 KV", qualityCondition}
 	MTP         = Lever{"mtp", Drafts, "MTP", "2 draft tokens are each accepted at 71 %"}
 	HostCache   = Lever{"host-cache", HostRatio, "offload", "CPU memory holds twice the KV cache"}
 	SharedStore = Lever{"store", Store, "KV store", "you run a shared store of 140 GiB per GPU"}

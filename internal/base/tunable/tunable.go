@@ -87,11 +87,11 @@ func Of(key string) Setting {
 	return settings[i]
 }
 
-var poolKey = regexp.MustCompile(`(?s)^(?:cluster\.)?(?:buckets\.(\d+)\.)?(?:(prefill|decode)\.)?(.*)$`)
+var poolKeyPattern = regexp.MustCompile(`(?s)^(?:cluster\.)?(?:buckets\.(\d+)\.)?(?:(prefill|decode)\.)?(.*)$`)
 
 // Split divides a key into the index of its bucket, the role of its pool, and the rest. The first two may be "".
 func Split(key string) (bucket, role, rest string) {
-	m := poolKey.FindStringSubmatch(key)
+	m := poolKeyPattern.FindStringSubmatch(key)
 	return m[1], m[2], m[3]
 }
 

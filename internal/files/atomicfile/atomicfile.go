@@ -43,24 +43,24 @@ func Bytes(data []byte) func(io.Writer) error {
 func Write(path string, content func(io.Writer) error) error {
 	info, err := os.Stat(path)
 	if err == nil && !info.Mode().IsRegular() { // such as /dev/stdout
-		return create(path, content, 0o666)
+		return createFile(path, content, 0o666)
 	}
 	target, mode := path, fs.FileMode(0o666)
 	if resolved, err := filepath.EvalSymlinks(path); err == nil && info != nil {
 		target, mode = resolved, info.Mode().Perm()
 	}
-	temporary := filepath.Join(filepath.Dir(target), ".reprise-"+rand.Text())
-	err = create(temporary, content, mode)
+	tempPath := filepath.Join(filepath.Dir(target), ".reprise-"+rand.Text())
+	err = createFile(tempPath, content, mode)
 	if err == nil {
-		err = os.Rename(temporary, target)
+		err = os.Rename(tempPath, target)
 	}
 	if err != nil {
-		_ = os.Remove(temporary) // it may not exist
+		_ = os.Remove(tempPath) // it may not exist
 	}
-	return about(path, err)
+	return errorWithPath(path, err)
 }
 
-func create(path string, content func(io.Writer) error, mode fs.FileMode) error {
+func createFile(path string, content func(io.Writer) error, mode fs.FileMode) error {
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, mode)
 	if err != nil {
 		return err
@@ -68,8 +68,8 @@ func create(path string, content func(io.Writer) error, mode fs.FileMode) error 
 	return cmp.Or(content(f), f.Close())
 }
 
-// about makes a file system error name path.
-func about(path string, err error) error {
+// errorWithPath makes a file system error name path.
+func errorWithPath(path string, err error) error {
 	if e, ok := errors.AsType[*fs.PathError](err); ok {
 		return &fs.PathError{Op: e.Op, Path: path, Err: e.Err}
 	}
@@ -116,16 +116,16 @@ func (s *Set) Explain(err error) error {
 	if cause, ok := errors.AsType[*fs.PathError](err); ok { // a front end rewords the cause where the text quotes it
 		cause.Path = strings.ReplaceAll(cause.Path, s.Path(), s.path)
 	}
-	return explained{err, text}
+	return rewordedError{err, text}
 }
 
-type explained struct {
+type rewordedError struct {
 	error
 	text string
 }
 
-func (e explained) Error() string { return e.text }
-func (e explained) Unwrap() error { return e.error }
+func (e rewordedError) Error() string { return e.text }
+func (e rewordedError) Unwrap() error { return e.error }
 
 // Unfinished returns the label of the nth result, from 1, that was not allowed to replace another.
 func Unfinished(n int) string {

@@ -115,7 +115,7 @@ func copyFile(from, to string) error {
 	}
 	defer source.Close()
 
-	return create(to, func(w io.Writer) error {
+	return createFile(to, func(w io.Writer) error {
 		_, err := io.Copy(w, source)
 		return err
 	}, 0o600)

@@ -14,17 +14,17 @@ import (
 )
 
 const (
-	member  = `,"file_crc32c":"`
-	trailer = len(member) + 8 + len(`"}`)
+	checksumPrefix = `,"file_crc32c":"`
+	trailerLen     = len(checksumPrefix) + 8 + len(`"}`)
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // Writer seals the lines of a file.
 type Writer struct {
-	Rows  int // as the first line states; 0: the file gets no seal
-	lines int
-	sum   uint32
+	Rows     int // as the first line states; 0: the file gets no seal
+	numLines int
+	crc      uint32
 }
 
 // Line returns the next line as it must be written. line is a non-empty object and a newline, and
@@ -33,42 +33,42 @@ func (w *Writer) Line(line []byte) []byte {
 	if w.Rows == 0 {
 		return line
 	}
-	w.lines++
-	if w.lines <= w.Rows {
-		w.sum = crc32.Update(w.sum, castagnoli, line[:len(line)-1])
+	w.numLines++
+	if w.numLines <= w.Rows {
+		w.crc = crc32.Update(w.crc, castagnoli, line[:len(line)-1])
 		return line
 	}
-	open := line[:len(line)-len("}\n")]
-	return fmt.Appendf(open, "%s%08x\"}\n", member, crc32.Update(w.sum, castagnoli, open))
+	unclosed := line[:len(line)-len("}\n")]
+	return fmt.Appendf(unclosed, "%s%08x\"}\n", checksumPrefix, crc32.Update(w.crc, castagnoli, unclosed))
 }
 
 // Check verifies the lines of a file.
 type Check struct {
-	Rows           int // as the first line states; 0 if it does not
-	lines          int
-	sum            uint32
-	sealed, intact bool // a line has a checksum; the latest line has the right one
+	Rows                         int // as the first line states; 0 if it does not
+	numLines                     int
+	crc                          uint32
+	hasChecksum, checksumMatches bool // a line has a checksum; the latest line has the right one
 }
 
 // Add takes the next line, without its end.
 func (c *Check) Add(line []byte) {
-	c.lines++
-	c.intact = false
-	if end := len(line) - trailer; end > 0 && bytes.HasPrefix(line[end:], []byte(member)) {
-		want := fmt.Sprintf("%s%08x\"}", member, crc32.Update(c.sum, castagnoli, line[:end]))
-		c.sealed, c.intact = true, string(line[end:]) == want
+	c.numLines++
+	c.checksumMatches = false
+	if end := len(line) - trailerLen; end > 0 && bytes.HasPrefix(line[end:], []byte(checksumPrefix)) {
+		want := fmt.Sprintf("%s%08x\"}", checksumPrefix, crc32.Update(c.crc, castagnoli, line[:end]))
+		c.hasChecksum, c.checksumMatches = true, string(line[end:]) == want
 	}
-	c.sum = crc32.Update(c.sum, castagnoli, line)
+	c.crc = crc32.Update(c.crc, castagnoli, line)
 }
 
 // Cut reports whether rows are missing.
-func (c *Check) Cut() bool { return c.lines-1 < c.Rows }
+func (c *Check) Cut() bool { return c.numLines-1 < c.Rows }
 
 // Problem says how the file differs from what was written, or returns "". A file without a seal has
 // no problem.
 func (c *Check) Problem() string {
-	switch rows := c.lines - 1; {
-	case c.intact || c.Rows == 0 && !c.sealed:
+	switch rows := c.numLines - 1; {
+	case c.checksumMatches || c.Rows == 0 && !c.hasChecksum:
 		return ""
 	case c.Cut():
 		return fmt.Sprintf("has %d of the %s that were recorded", rows, human.Plural(c.Rows, "row"))

@@ -7,13 +7,13 @@ import (
 	"strings"
 )
 
-// onlyVariable lists the files and folders that a confined process may read.
-const onlyVariable = "REPRISE_ONLY_FILES"
+// allowedPathsEnv lists the files and folders that a confined process may read.
+const allowedPathsEnv = "REPRISE_ONLY_FILES"
 
 // Confine returns the entry of the environment with which a child reads no input but some files, and those in some
 // folders. To that child no other file exists, whatever its inputs name.
 func Confine(paths ...string) string {
-	return onlyVariable + "=" + strings.Join(paths, "\n")
+	return allowedPathsEnv + "=" + strings.Join(paths, "\n")
 }
 
 type confinedError struct{}
@@ -25,7 +25,7 @@ func (confinedError) Is(target error) bool { return target == fs.ErrNotExist }
 // Check refuses a path or a URL that a confined process may not read. It does not touch the file. This package's
 // functions call it, and so must a reader that opens an input by other means.
 func Check(path string) error {
-	list, confined := os.LookupEnv(onlyVariable)
+	list, confined := os.LookupEnv(allowedPathsEnv)
 	if !confined {
 		return nil
 	}

@@ -12,8 +12,8 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// weights lists the extensions of the weights in a model's folder, which no run reads.
-var weights = []string{".safetensors", ".bin", ".pt", ".pth", ".gguf", ".onnx", ".h5", ".msgpack"}
+// weightExtensions lists the extensions of the weights in a model's folder, which no run reads.
+var weightExtensions = []string{".safetensors", ".bin", ".pt", ".pth", ".gguf", ".onnx", ".h5", ".msgpack"}
 
 // Digest returns the digest of what [Open] gives for a file. For a folder it covers the names and the
 // content of the files in it, without hidden ones, weights and subfolders.
@@ -23,32 +23,32 @@ func Digest(path string) (string, error) {
 		return "", err
 	}
 	if info.IsDir() {
-		return hashed(func(w io.Writer) error { return copyFolder(w, path) })
+		return hashContent(func(w io.Writer) error { return writeFolderDigests(w, path) })
 	}
-	return hashed(func(w io.Writer) error { return copyFile(w, Open, path) })
+	return hashContent(func(w io.Writer) error { return copyFile(w, Open, path) })
 }
 
 // DigestOnDisk returns the digest of a file that is no input, and so is neither kept nor watched.
 func DigestOnDisk(path string) (string, error) {
-	return hashed(func(w io.Writer) error { return copyFile(w, os.Open, path) })
+	return hashContent(func(w io.Writer) error { return copyFile(w, os.Open, path) })
 }
 
-func hashed(content func(io.Writer) error) (string, error) {
-	sum := xxh3.New() // fast enough for the program itself
-	err := content(sum)
-	digest := sum.Sum128().Bytes()
+func hashContent(content func(io.Writer) error) (string, error) {
+	hasher := xxh3.New() // fast enough for the program itself
+	err := content(hasher)
+	digest := hasher.Sum128().Bytes()
 	return hex.EncodeToString(digest[:]), err
 }
 
-func copyFolder(w io.Writer, dir string) error {
+func writeFolderDigests(w io.Writer, dir string) error {
 	entries, err := ReadDir(dir)
 	if err != nil {
 		return err
 	}
 	for _, e := range entries {
 		path := filepath.Join(dir, e.Name())
-		unread := e.Name()[0] == '.' || slices.Contains(weights, strings.ToLower(filepath.Ext(path)))
-		if info, err := Stat(path); unread || err != nil || !info.Mode().IsRegular() { // a model's folder may hold links
+		ignored := e.Name()[0] == '.' || slices.Contains(weightExtensions, strings.ToLower(filepath.Ext(path)))
+		if info, err := Stat(path); ignored || err != nil || !info.Mode().IsRegular() { // a model's folder may hold links
 			continue
 		}
 		digest, err := Digest(path)

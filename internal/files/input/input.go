@@ -18,8 +18,8 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
-// maxKept is the size from which a file is watched and not kept.
-const maxKept = 256 << 20
+// maxCachedBytes is the size from which a file is watched and not kept.
+const maxCachedBytes = 256 << 20
 
 // snapshot holds what has been seen of the file system.
 type snapshot struct {
@@ -50,19 +50,19 @@ func Freeze() (thaw func()) {
 	}
 }
 
-func current() *snapshot {
+func currentSnapshot() *snapshot {
 	frozen.RLock()
 	defer frozen.RUnlock()
 	return frozen.snapshot
 }
 
-// once returns what read returned when it was first called for a path.
-func once[T any](seen *sync.Map, path string, read func(string) (T, error)) (T, error) {
+// readOnce returns what read returned when it was first called for a path.
+func readOnce[T any](cache *sync.Map, path string, read func(string) (T, error)) (T, error) {
 	if path == "" { // which is not "."
 		return read(path)
 	}
-	first, _ := seen.LoadOrStore(filepath.Clean(path), sync.OnceValues(func() (T, error) { return read(path) }))
-	return first.(func() (T, error))()
+	result, _ := cache.LoadOrStore(filepath.Clean(path), sync.OnceValues(func() (T, error) { return read(path) }))
+	return result.(func() (T, error))()
 }
 
 // Stat is [os.Stat].
@@ -70,8 +70,8 @@ func Stat(path string) (fs.FileInfo, error) {
 	if err := Check(path); err != nil {
 		return nil, err
 	}
-	if s := current(); s != nil {
-		return once(&s.infos, path, os.Stat)
+	if s := currentSnapshot(); s != nil {
+		return readOnce(&s.infos, path, os.Stat)
 	}
 	return os.Stat(path)
 }
@@ -81,8 +81,8 @@ func ReadDir(path string) ([]fs.DirEntry, error) {
 	if err := Check(path); err != nil {
 		return nil, err
 	}
-	if s := current(); s != nil {
-		return once(&s.listings, path, os.ReadDir)
+	if s := currentSnapshot(); s != nil {
+		return readOnce(&s.listings, path, os.ReadDir)
 	}
 	return os.ReadDir(path)
 }
@@ -92,17 +92,17 @@ func Open(path string) (io.ReadCloser, error) {
 	if err := Check(path); err != nil {
 		return nil, err
 	}
-	s := current()
+	s := currentSnapshot()
 	if s == nil {
 		return os.Open(path)
 	}
-	if info, err := Stat(path); err == nil && info.Size() >= maxKept {
+	if info, err := Stat(path); err == nil && info.Size() >= maxCachedBytes {
 		Watch(path)
 	}
 	if _, watched := s.stamps.Load(filepath.Clean(path)); watched {
 		return os.Open(path)
 	}
-	content, err := once(&s.contents, path, readLimited)
+	content, err := readOnce(&s.contents, path, readLimited)
 	return io.NopCloser(bytes.NewReader(content)), err
 }
 
@@ -113,9 +113,9 @@ func readLimited(path string) ([]byte, error) {
 		return nil, err
 	}
 	defer f.Close()
-	content, err := io.ReadAll(io.LimitReader(f, maxKept))
-	if len(content) == maxKept {
-		return nil, usererr.New("the file must be smaller than %d MiB", maxKept>>20).At(path)
+	content, err := io.ReadAll(io.LimitReader(f, maxCachedBytes))
+	if len(content) == maxCachedBytes {
+		return nil, usererr.New("the file must be smaller than %d MiB", maxCachedBytes>>20).At(path)
 	}
 	return content, err
 }

@@ -7,8 +7,8 @@ import (
 	"sync"
 )
 
-// begun holds the pipes whose start [Peek] has read, by [streamKey].
-var begun sync.Map
+// peekedPipes holds the pipes whose start [Peek] has read, by [streamKey].
+var peekedPipes sync.Map
 
 func streamKey(path string) any {
 	if path == "-" {
@@ -19,7 +19,7 @@ func streamKey(path string) any {
 
 // Stream opens a file that is read once and not kept, or standard input for "-".
 func Stream(path string) (io.ReadCloser, error) {
-	if pipe, found := begun.LoadAndDelete(streamKey(path)); found {
+	if pipe, found := peekedPipes.LoadAndDelete(streamKey(path)); found {
 		return pipe.(io.ReadCloser), nil
 	}
 	if path == "-" {
@@ -44,7 +44,7 @@ func Peek(path string) []byte {
 		f.Close()
 		return head
 	}
-	begun.Store(streamKey(path), struct {
+	peekedPipes.Store(streamKey(path), struct {
 		io.Reader
 		io.Closer
 	}{io.MultiReader(bytes.NewReader(head), f), f})

@@ -24,19 +24,19 @@ func StampOf(path string) Stamp {
 
 // Changed reports whether the file has been written, replaced, created or removed since.
 func (s Stamp) Changed() bool {
-	was := s.info
-	is := StampOf(s.Path).info
-	if was == nil || is == nil {
-		return (was == nil) != (is == nil)
+	before := s.info
+	now := StampOf(s.Path).info
+	if before == nil || now == nil {
+		return (before == nil) != (now == nil)
 	}
-	return !os.SameFile(was, is) || was.Size() != is.Size() || !was.ModTime().Equal(is.ModTime())
+	return !os.SameFile(before, now) || before.Size() != now.Size() || !before.ModTime().Equal(now.ModTime())
 }
 
 // Watch makes [Unchanged] compare the file with the stamp, unless it is watched already. It does nothing
 // without [Freeze].
 func (s Stamp) Watch() {
-	if snapshot := current(); snapshot != nil {
-		_, _ = once(&snapshot.stamps, s.Path, func(string) (Stamp, error) { return s, nil })
+	if snapshot := currentSnapshot(); snapshot != nil {
+		_, _ = readOnce(&snapshot.stamps, s.Path, func(string) (Stamp, error) { return s, nil })
 	}
 }
 
@@ -47,9 +47,9 @@ func Watch(path string) { StampOf(path).Watch() }
 // Unchanged returns a [*ChangedError] if a watched file has changed. Otherwise all that was read since
 // [Freeze] belongs to one state of each file.
 func Unchanged() (err error) {
-	if s := current(); s != nil {
-		s.stamps.Range(func(_, first any) bool {
-			if stamp, _ := first.(func() (Stamp, error))(); stamp.Changed() {
+	if s := currentSnapshot(); s != nil {
+		s.stamps.Range(func(_, getStamp any) bool {
+			if stamp, _ := getStamp.(func() (Stamp, error))(); stamp.Changed() {
 				err = &ChangedError{stamp.Path}
 			}
 			return err == nil
@@ -64,7 +64,7 @@ func Seen() (paths []string) {
 		paths = append(paths, path.(string))
 		return true
 	}
-	if s := current(); s != nil {
+	if s := currentSnapshot(); s != nil {
 		s.contents.Range(collect)
 		s.stamps.Range(collect)
 	}

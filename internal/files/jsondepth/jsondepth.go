@@ -28,19 +28,19 @@ func OK(text []byte) bool {
 
 // ClosingQuote returns where the string that opens at a position ends, or the length of text. Prompts
 // are mostly strings, so it searches instead of reading each byte.
-func ClosingQuote(text []byte, at int) int {
+func ClosingQuote(text []byte, pos int) int {
 	for {
-		n := bytes.IndexByte(text[at+1:], '"')
+		n := bytes.IndexByte(text[pos+1:], '"')
 		if n < 0 {
 			return len(text)
 		}
-		at += n + 1
+		pos += n + 1
 		backslashes := 0
-		for text[at-1-backslashes] == '\\' {
+		for text[pos-1-backslashes] == '\\' {
 			backslashes++
 		}
 		if backslashes%2 == 0 {
-			return at
+			return pos
 		}
 	}
 }

@@ -22,12 +22,12 @@ func UnmarshalFile(file string, text []byte, into any) error {
 		return nil
 	}
 
-	place := file
+	location := file
 	if syntax, ok := errors.AsType[*json.SyntaxError](err); ok && !json.Valid(text) {
 		validText := text[:max(0, syntax.Offset-1)]
-		place = fmt.Sprintf("%s:%d", file, 1+bytes.Count(validText, []byte("\n")))
+		location = fmt.Sprintf("%s:%d", file, 1+bytes.Count(validText, []byte("\n")))
 	}
-	return usererr.Of(err).At(place)
+	return usererr.Of(err).At(location)
 }
 
 // UnmarshalText is [Unmarshal] with an error in the words of [Explain].

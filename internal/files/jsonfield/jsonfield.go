@@ -20,29 +20,29 @@ func Unmarshal(text []byte, into any) error { return Named(json.Unmarshal(text, 
 // Named returns the error of decoding text into a value. The field of a type error is then the keys that
 // lead to the wrong value, joined by dots.
 func Named(err error, text []byte, into any) error {
-	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
-		root := place{document: reflect.TypeOf(into).Elem(), wrong: wrong}
-		wrong.Field = strings.Join(root.keys(gjson.ParseBytes(text)), ".")
+	if typeErr, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
+		root := jsonPosition{rootType: reflect.TypeOf(into).Elem(), typeErr: typeErr}
+		typeErr.Field = strings.Join(root.pathToError(gjson.ParseBytes(text)), ".")
 	}
 	return err
 }
 
-// place is a position in a document that holds nothing else.
-type place struct {
-	document      reflect.Type
-	wrong         *json.UnmarshalTypeError
+// jsonPosition is a position in a document that holds nothing else.
+type jsonPosition struct {
+	rootType      reflect.Type
+	typeErr       *json.UnmarshalTypeError
 	before, after string
 }
 
-// errorOf returns the type error that a value causes here, or nil.
-func (p place) errorOf(value string) *json.UnmarshalTypeError {
-	err := json.Unmarshal([]byte(p.before+value+p.after), reflect.New(p.document).Interface())
-	found, _ := errors.AsType[*json.UnmarshalTypeError](err)
-	return found
+// typeErrorFor returns the type error that a value causes here, or nil.
+func (p jsonPosition) typeErrorFor(value string) *json.UnmarshalTypeError {
+	err := json.Unmarshal([]byte(p.before+value+p.after), reflect.New(p.rootType).Interface())
+	typeErr, _ := errors.AsType[*json.UnmarshalTypeError](err)
+	return typeErr
 }
 
-// keys returns the way from v to the first value within it that causes the same error by itself.
-func (p place) keys(v gjson.Result) []string {
+// pathToError returns the way from v to the first value within it that causes the same error by itself.
+func (p jsonPosition) pathToError(v gjson.Result) []string {
 	if v.Type != gjson.JSON {
 		return nil
 	}
@@ -50,22 +50,22 @@ func (p place) keys(v gjson.Result) []string {
 	if v.IsObject() {
 		brackets = "{}"
 	}
-	if p.errorOf(brackets) != nil {
+	if p.typeErrorFor(brackets) != nil {
 		return nil
 	}
 	for key, member := range v.ForEach {
-		var own []string
+		var path []string
 		inner := p
 		inner.before += brackets[:1]
 		inner.after = brackets[1:] + p.after
 		if v.IsObject() {
-			own = []string{key.Str}
+			path = []string{key.Str}
 			inner.before += key.Raw + ":"
 		} else if member.Type != gjson.JSON { // it has no keys, and may be one of a million token ids
 			continue
 		}
-		if found := inner.errorOf(member.Raw); found != nil && found.Type == p.wrong.Type {
-			return append(own, inner.keys(member)...)
+		if typeErr := inner.typeErrorFor(member.Raw); typeErr != nil && typeErr.Type == p.typeErr.Type {
+			return append(path, inner.pathToError(member)...)
 		}
 	}
 	return nil

@@ -31,16 +31,16 @@ func Create(path string, mode fs.FileMode) (*File, error) {
 	return &File{Disk: f}, nil
 }
 
-// Reopen continues a file that nobody is writing. d is its damage: a cut last line is removed.
-func Reopen(path string, d Damage) (*File, error) {
+// Reopen continues a file that nobody is writing. damage is its damage: a cut last line is removed.
+func Reopen(path string, damage Damage) (*File, error) {
 	f, err := os.OpenFile(path, os.O_WRONLY, 0)
 	if err != nil {
 		return nil, err
 	}
 	lock(f)
 	file := &File{Disk: f}
-	if d.Cut {
-		err = f.Truncate(d.CutAt)
+	if damage.Cut {
+		err = f.Truncate(damage.CutAt)
 	}
 	if err == nil {
 		file.Size, err = f.Seek(0, io.SeekEnd)

@@ -18,9 +18,9 @@ import (
 )
 
 const (
-	mark = `,"crc":"`
+	crcPrefix = `,"crc":"`
 	// Overhead is how many bytes Seal adds to an object, the line end included.
-	Overhead = len(mark) + 16 + len("\"\n")
+	Overhead = len(crcPrefix) + 16 + len("\"\n")
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -31,7 +31,7 @@ func Checksum(data []byte) uint32 { return crc32.Checksum(data, castagnoli) }
 // Seal turns a non-empty JSON object into a line. It reuses the object's memory.
 func Seal(object []byte) []byte {
 	body := bytes.TrimSuffix(bytes.TrimSpace(object), []byte("}"))
-	return fmt.Appendf(body, "%s%08x%08x\"}\n", mark, len(body), Checksum(body))
+	return fmt.Appendf(body, "%s%08x%08x\"}\n", crcPrefix, len(body), Checksum(body))
 }
 
 // Damage lists the lines that a reader had to skip.
@@ -43,12 +43,12 @@ type Damage struct {
 
 // String names the damaged lines; it is empty if there are none.
 func (d Damage) String() string {
-	const most = 10
+	const maxListed = 10
 	if len(d.Lines) == 0 {
 		return ""
 	}
-	list := strings.ReplaceAll(strings.Trim(fmt.Sprint(d.Lines[:min(most, len(d.Lines))]), "[]"), " ", ", ")
-	if len(d.Lines) > most {
+	list := strings.ReplaceAll(strings.Trim(fmt.Sprint(d.Lines[:min(maxListed, len(d.Lines))]), "[]"), " ", ", ")
+	if len(d.Lines) > maxListed {
 		list += ", …"
 	}
 	return fmt.Sprintf("the journal has %s: line %s", human.Plural(len(d.Lines), "damaged line"), list)
@@ -56,38 +56,38 @@ func (d Damage) String() string {
 
 // Read calls take for every intact object, and for every other line with verified set to false.
 // take reports whether it accepted the text, which is valid only during the call.
-func Read(r io.Reader, take func(object []byte, verified bool) bool) (d Damage, err error) {
-	return Scan(r, func(object []byte, _ int64, verified bool) bool { return take(object, verified) })
+func Read(r io.Reader, accept func(object []byte, verified bool) bool) (d Damage, err error) {
+	return Scan(r, func(object []byte, _ int64, verified bool) bool { return accept(object, verified) })
 }
 
 // Scan is like [Read], but also passes the offset of each object.
-func Scan(r io.Reader, take func(object []byte, at int64, verified bool) bool) (d Damage, err error) {
+func Scan(r io.Reader, accept func(object []byte, offset int64, verified bool) bool) (damage Damage, err error) {
 	lines := bufio.NewReaderSize(r, 1<<18)
-	var whole []byte
-	for n, at := 1, int64(0); err == nil; n, at = n+1, at+int64(len(whole)) {
-		whole, err = readLine(lines, whole[:0])
+	var rawLine []byte
+	for lineNumber, lineOffset := 1, int64(0); err == nil; lineNumber, lineOffset = lineNumber+1, lineOffset+int64(len(rawLine)) {
+		rawLine, err = readLine(lines, rawLine[:0])
 		if err != nil && err != io.EOF {
-			return d, err
+			return damage, err
 		}
-		line := bytes.TrimRight(whole, "\r\n")
+		line := bytes.TrimRight(rawLine, "\r\n")
 		if len(line) == 0 {
 			continue
 		}
-		objects, used := intact(line), 0
+		objects, acceptedBytes := intactObjects(line), 0
 		for _, object := range objects {
-			if take(object, at+int64(cap(line)-cap(object)), true) {
-				used += len(object)
+			if accept(object, lineOffset+int64(cap(line)-cap(object)), true) {
+				acceptedBytes += len(object)
 			}
 		}
 		switch {
-		case used == len(line) || objects == nil && take(line, at, false):
+		case acceptedBytes == len(line) || objects == nil && accept(line, lineOffset, false):
 		case err == io.EOF:
-			d.Cut, d.CutAt = true, at
+			damage.Cut, damage.CutAt = true, lineOffset
 		default:
-			d.Lines = append(d.Lines, n)
+			damage.Lines = append(damage.Lines, lineNumber)
 		}
 	}
-	return d, nil
+	return damage, nil
 }
 
 // readLine appends the next line to dst, with its line end.
@@ -101,22 +101,22 @@ func readLine(r *bufio.Reader, dst []byte) ([]byte, error) {
 	}
 }
 
-// intact returns the objects with valid checksums. A line has several if a newline was damaged.
-func intact(line []byte) (objects [][]byte) {
+// intactObjects returns the objects with valid checksums. A line has several if a newline was damaged.
+func intactObjects(line []byte) (objects [][]byte) {
 	for end := len(line); ; {
-		at := bytes.LastIndex(line[:end], []byte(mark))
-		if at < 0 {
+		bodyEnd := bytes.LastIndex(line[:end], []byte(crcPrefix))
+		if bodyEnd < 0 {
 			slices.Reverse(objects)
 			return objects
 		}
-		end = at
-		if at+Overhead > len(line) {
+		end = bodyEnd
+		if bodyEnd+Overhead > len(line) {
 			continue
 		}
-		both, err := strconv.ParseUint(string(line[at+len(mark):][:16]), 16, 64)
-		if size := both >> 32; err == nil && size <= uint64(at) && Checksum(line[at-int(size):at]) == uint32(both) {
+		sizeAndCRC, err := strconv.ParseUint(string(line[bodyEnd+len(crcPrefix):][:16]), 16, 64)
+		if size := sizeAndCRC >> 32; err == nil && size <= uint64(bodyEnd) && Checksum(line[bodyEnd-int(size):bodyEnd]) == uint32(sizeAndCRC) {
 			end -= int(size)
-			objects = append(objects, line[end:at+Overhead])
+			objects = append(objects, line[end:bodyEnd+Overhead])
 		}
 	}
 }

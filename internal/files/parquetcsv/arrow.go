@@ -10,24 +10,26 @@ import (
 
 // flatTable is a table of a FlatBuffer. Its methods panic on damaged data.
 type flatTable struct {
-	data []byte
-	at   int
+	data   []byte
+	offset int
 }
 
-func (t flatTable) uint16(at int) int { return int(binary.LittleEndian.Uint16(t.data[at:])) }
-func (t flatTable) int32(at int) int  { return int(int32(binary.LittleEndian.Uint32(t.data[at:]))) }
+func (t flatTable) uint16(offset int) int { return int(binary.LittleEndian.Uint16(t.data[offset:])) }
+func (t flatTable) int32(offset int) int {
+	return int(int32(binary.LittleEndian.Uint32(t.data[offset:])))
+}
 
 // field returns the position of the nth field, or 0 if it has its default.
 func (t flatTable) field(n int) int {
-	offsets := t.at - t.int32(t.at)
-	if slot := 4 + 2*n; slot < t.uint16(offsets) && t.uint16(offsets+slot) > 0 {
-		return t.at + t.uint16(offsets+slot)
+	vtable := t.offset - t.int32(t.offset)
+	if slot := 4 + 2*n; slot < t.uint16(vtable) && t.uint16(vtable+slot) > 0 {
+		return t.offset + t.uint16(vtable+slot)
 	}
 	return 0
 }
 
 // follow returns what the offset at a position points to.
-func (t flatTable) follow(at int) flatTable { return flatTable{t.data, at + t.int32(at)} }
+func (t flatTable) follow(offset int) flatTable { return flatTable{t.data, offset + t.int32(offset)} }
 
 // The numbers of fields and types in Message.fbs and Schema.fbs of apache/arrow.
 const (
@@ -46,26 +48,26 @@ func durationUnits(f *parquet.File) (units map[string]string) {
 	defer func() { _ = recover() }()
 	text, _ := f.Lookup("ARROW:schema")
 	data, err := base64.StdEncoding.DecodeString(text)
-	const prefix = 8 // a marker and the length
-	if err != nil || len(data) <= prefix {
+	const prefixLen = 8 // a marker and the length
+	if err != nil || len(data) <= prefixLen {
 		return nil
 	}
-	message := flatTable{data: data[prefix:]}.follow(0)
+	message := flatTable{data: data[prefixLen:]}.follow(0)
 	schema := message.follow(message.field(messageHeader))
 	fields := schema.follow(schema.field(schemaFields))
 	units = map[string]string{}
-	for i := range fields.int32(fields.at) {
-		one := fields.follow(fields.at + 4 + 4*i)
-		if id := one.field(fieldTypeID); id == 0 || one.data[id] != durationID {
+	for i := range fields.int32(fields.offset) {
+		field := fields.follow(fields.offset + 4 + 4*i)
+		if id := field.field(fieldTypeID); id == 0 || field.data[id] != durationID {
 			continue
 		}
-		name := one.follow(one.field(fieldName))
-		duration := one.follow(one.field(fieldType))
+		name := field.follow(field.field(fieldName))
+		duration := field.follow(field.field(fieldType))
 		unit := "ms"
-		if at := duration.field(durationUnit); at > 0 {
-			unit = []string{"s", "ms", "us", "ns"}[duration.uint16(at)]
+		if unitOffset := duration.field(durationUnit); unitOffset > 0 {
+			unit = []string{"s", "ms", "us", "ns"}[duration.uint16(unitOffset)]
 		}
-		units[string(name.data[name.at+4:][:name.int32(name.at)])] = unit
+		units[string(name.data[name.offset+4:][:name.int32(name.offset)])] = unit
 	}
 	return units
 }

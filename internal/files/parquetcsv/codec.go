@@ -6,22 +6,22 @@ import (
 	"github.com/parquet-go/parquet-go/format"
 )
 
-// emptyAware is a codec that takes no bytes as no values. Some writers store a version 2 page of nulls
+// emptyPageCodec is a codec that takes no bytes as no values. Some writers store a version 2 page of nulls
 // so, although no compressor would (datapage_v2_empty_datapage in apache/parquet-testing).
-type emptyAware struct{ compress.Codec }
+type emptyPageCodec struct{ compress.Codec }
 
-func (c emptyAware) Decode(dst, src []byte) ([]byte, error) {
+func (c emptyPageCodec) Decode(dst, src []byte) ([]byte, error) {
 	if len(src) == 0 {
 		return dst[:0], nil
 	}
 	return c.Codec.Decode(dst, src)
 }
 
-// codecs returns the option that makes every codec aware of empty pages.
-func codecs() parquet.FileOption {
-	var all []compress.Codec
+// codecOption returns the option that makes every codec aware of empty pages.
+func codecOption() parquet.FileOption {
+	var codecs []compress.Codec
 	for _, kind := range []format.CompressionCodec{format.Snappy, format.Gzip, format.Brotli, format.Lz4, format.Zstd, format.Lz4Raw} {
-		all = append(all, emptyAware{parquet.LookupCompressionCodec(kind)})
+		codecs = append(codecs, emptyPageCodec{parquet.LookupCompressionCodec(kind)})
 	}
-	return parquet.FileCompressionCodecs(all...)
+	return parquet.FileCompressionCodecs(codecs...)
 }

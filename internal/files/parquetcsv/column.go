@@ -9,13 +9,13 @@ import (
 	"github.com/parquet-go/parquet-go"
 )
 
-// column reads the cells of one column in order.
-type column struct {
-	name   string
-	pages  parquet.Pages // nil if the cells stay empty
-	list   bool
-	format formatter
-	mapped *column // for the keys of a map, its values
+// columnReader reads the cells of one column in order.
+type columnReader struct {
+	name      string
+	pages     parquet.Pages // nil if the cells stay empty
+	isList    bool
+	format    cellFormatter
+	mapValues *columnReader // for the keys of a map, its values
 
 	page   parquet.Page
 	values parquet.ValueReader // reads the current page; nil at its end
@@ -25,7 +25,7 @@ type column struct {
 }
 
 // columnsOf returns the columns below a record.
-func columnsOf(record *parquet.Column, prefix string) (all []*column) {
+func columnsOf(record *parquet.Column, prefix string) (columns []*columnReader) {
 	for _, field := range record.Columns() {
 		name, leaf := prefix+field.Name(), field
 		// A list wraps its element in a repeated group (Parquet's logical types).
@@ -37,29 +37,29 @@ func columnsOf(record *parquet.Column, prefix string) (all []*column) {
 		}
 		switch depth := leaf.MaxRepetitionLevel(); {
 		case leaf.Leaf() && depth <= 1:
-			all = append(all, &column{name: name, pages: leaf.Pages(), list: depth == 1, format: formatterOf(leaf.Type())})
-		case depth == 1 && isEntry(leaf):
+			columns = append(columns, &columnReader{name: name, pages: leaf.Pages(), isList: depth == 1, format: formatterOf(leaf.Type())})
+		case depth == 1 && isMapEntry(leaf):
 			keys, values := leaf.Columns()[0], leaf.Columns()[1]
-			all = append(all, &column{name: name, pages: keys.Pages(), format: formatterOf(keys.Type()),
-				mapped: &column{pages: values.Pages(), format: formatterOf(values.Type())}})
+			columns = append(columns, &columnReader{name: name, pages: keys.Pages(), format: formatterOf(keys.Type()),
+				mapValues: &columnReader{pages: values.Pages(), format: formatterOf(values.Type())}})
 		case leaf == field && !field.Repeated():
-			all = append(all, columnsOf(field, name+".")...)
+			columns = append(columns, columnsOf(field, name+".")...)
 		default:
-			all = append(all, &column{name: name})
+			columns = append(columns, &columnReader{name: name})
 		}
 	}
-	return all
+	return columns
 }
 
-// isEntry reports whether a repeated group is the entry of a map whose keys and values are plain.
-func isEntry(group *parquet.Column) bool {
+// isMapEntry reports whether a repeated group is the entry of a map whose keys and values are plain.
+func isMapEntry(group *parquet.Column) bool {
 	pair := group.Columns()
 	return len(pair) == 2 && pair[0].Name() == "key" && pair[1].Name() == "value" &&
 		!slices.ContainsFunc(pair, func(c *parquet.Column) bool { return !c.Leaf() || c.Repeated() })
 }
 
-// load makes the next values available. It returns io.EOF after the last one.
-func (c *column) load() (err error) {
+// loadValues makes the next values available. It returns io.EOF after the last one.
+func (c *columnReader) loadValues() (err error) {
 	for len(c.unread) == 0 {
 		if c.values == nil {
 			parquet.Release(c.page)
@@ -82,21 +82,21 @@ func (c *column) load() (err error) {
 }
 
 // appendCell appends the cell of the next row.
-func (c *column) appendCell(text []byte) ([]byte, error) {
+func (c *columnReader) appendCell(text []byte) ([]byte, error) {
 	if len(c.unread) == 0 {
 		if c.pages == nil {
 			return text, nil
 		}
-		if err := c.load(); err == io.EOF {
+		if err := c.loadValues(); err == io.EOF {
 			return nil, errors.New("there are fewer values than rows")
 		} else if err != nil {
 			return nil, err
 		}
 	}
-	if c.mapped != nil {
+	if c.mapValues != nil {
 		return c.appendMap(text)
 	}
-	if c.list {
+	if c.isList {
 		return c.appendList(text)
 	}
 	v := &c.unread[0]
@@ -108,7 +108,7 @@ func (c *column) appendCell(text []byte) ([]byte, error) {
 }
 
 // appendList appends the values up to the start of the next row, which has repetition level 0.
-func (c *column) appendList(text []byte) ([]byte, error) {
+func (c *columnReader) appendList(text []byte) ([]byte, error) {
 	c.cell = append(c.cell[:0], '[')
 	for more := true; more; {
 		if v := &c.unread[0]; v.IsNull() {
@@ -117,7 +117,7 @@ func (c *column) appendList(text []byte) ([]byte, error) {
 			c.cell = append(c.format(c.cell, v), ',')
 		}
 		c.unread = c.unread[1:]
-		err := c.load()
+		err := c.loadValues()
 		if err != nil && err != io.EOF {
 			return nil, err
 		}
@@ -131,21 +131,21 @@ func (c *column) appendList(text []byte) ([]byte, error) {
 }
 
 // appendMap appends the entries up to the start of the next row.
-func (c *column) appendMap(text []byte) ([]byte, error) {
+func (c *columnReader) appendMap(text []byte) ([]byte, error) {
 	c.cell = append(c.cell[:0], '{')
 	for more := true; more; {
-		if err := c.mapped.load(); err == io.EOF {
+		if err := c.mapValues.loadValues(); err == io.EOF {
 			return nil, errors.New("there are fewer values than keys")
 		} else if err != nil {
 			return nil, err
 		}
 		if key := &c.unread[0]; !key.IsNull() { // as that of an absent or empty map is
 			c.cell = append(c.appendJSON(c.cell, key, true), ':')
-			c.cell = append(c.mapped.appendJSON(c.cell, &c.mapped.unread[0], false), ',')
+			c.cell = append(c.mapValues.appendJSON(c.cell, &c.mapValues.unread[0], false), ',')
 		}
 		c.unread = c.unread[1:]
-		c.mapped.unread = c.mapped.unread[1:]
-		err := c.load()
+		c.mapValues.unread = c.mapValues.unread[1:]
+		err := c.loadValues()
 		if err != nil && err != io.EOF {
 			return nil, err
 		}
@@ -159,7 +159,7 @@ func (c *column) appendMap(text []byte) ([]byte, error) {
 }
 
 // appendJSON appends a value as JSON. asText quotes a number too.
-func (c *column) appendJSON(text []byte, v *parquet.Value, asText bool) []byte {
+func (c *columnReader) appendJSON(text []byte, v *parquet.Value, asText bool) []byte {
 	if v.IsNull() {
 		return append(text, "null"...)
 	}

@@ -20,30 +20,30 @@ import (
 // Is reports whether head starts a Parquet file.
 func Is(head []byte) bool { return bytes.HasPrefix(head, []byte("PAR1")) }
 
-// chunk is the amount of text that is prepared at a time, in bytes.
-const chunk = 1 << 15
+// chunkBytes is the amount of text that is prepared at a time, in bytes.
+const chunkBytes = 1 << 15
 
-type reader struct {
-	columns []*column
-	rows    int64 // still to be read
-	text    []byte
-	from    int // start of the unread text
-	err     error
+type csvReader struct {
+	columns    []*columnReader
+	rowsLeft   int64 // still to be read
+	text       []byte
+	readOffset int // start of the unread text
+	err        error
 }
 
 // NewReader returns the text of a Parquet file of the given size.
 func NewReader(stored io.ReaderAt, size int64) (_ io.Reader, err error) {
-	defer explain(&err)
-	f, err := parquet.OpenFile(stored, size, parquet.SkipPageIndex(true), parquet.SkipBloomFilters(true), codecs())
+	defer recoverAndExplain(&err)
+	f, err := parquet.OpenFile(stored, size, parquet.SkipPageIndex(true), parquet.SkipBloomFilters(true), codecOption())
 	if err != nil {
 		return nil, briefCause(err)
 	}
-	r := &reader{columns: columnsOf(f.Root(), "")}
+	r := &csvReader{columns: columnsOf(f.Root(), "")}
 	for _, group := range f.RowGroups() {
 		if group.NumRows() < 0 {
 			return nil, errors.New("its number of rows is negative")
 		}
-		r.rows += group.NumRows()
+		r.rowsLeft += group.NumRows()
 	}
 	readable, units := false, durationUnits(f)
 	for _, c := range r.columns {
@@ -66,8 +66,8 @@ func briefCause(err error) error {
 	return err
 }
 
-// explain names the format in an error. The library panics on some damaged files.
-func explain(err *error) {
+// recoverAndExplain names the format in an error. The library panics on some damaged files.
+func recoverAndExplain(err *error) {
 	if cause := recover(); cause != nil {
 		*err = fmt.Errorf("%v", cause)
 	}
@@ -77,24 +77,24 @@ func explain(err *error) {
 	}
 }
 
-func (r *reader) Read(p []byte) (int, error) {
-	if r.from == len(r.text) && r.err == nil {
-		r.text, r.from = r.text[:0], 0
+func (r *csvReader) Read(p []byte) (int, error) {
+	if r.readOffset == len(r.text) && r.err == nil {
+		r.text, r.readOffset = r.text[:0], 0
 		r.err = r.fill()
 	}
-	if r.from == len(r.text) {
+	if r.readOffset == len(r.text) {
 		return 0, r.err
 	}
-	n := copy(p, r.text[r.from:])
-	r.from += n
+	n := copy(p, r.text[r.readOffset:])
+	r.readOffset += n
 	return n, nil
 }
 
 // fill appends whole rows to the text.
-func (r *reader) fill() (err error) {
-	defer explain(&err)
-	for ; len(r.text) < chunk; r.rows-- {
-		if r.rows <= 0 {
+func (r *csvReader) fill() (err error) {
+	defer recoverAndExplain(&err)
+	for ; len(r.text) < chunkBytes; r.rowsLeft-- {
+		if r.rowsLeft <= 0 {
 			return io.EOF
 		}
 		text := r.text

@@ -13,26 +13,26 @@ import (
 	"github.com/parquet-go/parquet-go/format"
 )
 
-// formatter appends a value that is not null as a cell.
-type formatter func(text []byte, v *parquet.Value) []byte
+// cellFormatter appends a value that is not null as a cell.
+type cellFormatter func(text []byte, v *parquet.Value) []byte
 
 // formatterOf follows the logical types of apache/parquet-format.
-func formatterOf(t parquet.Type) formatter {
+func formatterOf(t parquet.Type) cellFormatter {
 	var logical format.LogicalTypeValue
 	if l := t.LogicalType(); l != nil {
 		logical = l.Value
 	}
 	switch l := logical.(type) {
 	case *format.TimestampType:
-		return times(l.Unit.Value.Duration(), time.RFC3339Nano)
+		return timeFormatter(l.Unit.Value.Duration(), time.RFC3339Nano)
 	case *format.TimeType:
-		return times(l.Unit.Value.Duration(), "15:04:05.999999999")
+		return timeFormatter(l.Unit.Value.Duration(), "15:04:05.999999999")
 	case *format.DateType:
 		return func(text []byte, v *parquet.Value) []byte {
-			return time.Unix(whole(v)*86400, 0).UTC().AppendFormat(text, time.DateOnly)
+			return time.Unix(intValue(v)*86400, 0).UTC().AppendFormat(text, time.DateOnly)
 		}
 	case *format.DecimalType:
-		return decimals(int(l.Scale))
+		return decimalFormatter(int(l.Scale))
 	case *format.IntType:
 		if !l.IsSigned {
 			return appendUnsigned
@@ -41,7 +41,7 @@ func formatterOf(t parquet.Type) formatter {
 	return appendPlain
 }
 
-func whole(v *parquet.Value) int64 {
+func intValue(v *parquet.Value) int64 {
 	if v.Kind() == parquet.Int32 {
 		return int64(v.Int32())
 	}
@@ -55,23 +55,23 @@ func appendUnsigned(text []byte, v *parquet.Value) []byte {
 	return strconv.AppendUint(text, v.Uint64(), 10)
 }
 
-// times formats counts of a unit since 1970 or since midnight.
-func times(unit time.Duration, layout string) formatter {
+// timeFormatter formats counts of a unit since 1970 or since midnight.
+func timeFormatter(unit time.Duration, layout string) cellFormatter {
 	perSecond := int64(time.Second / unit)
 	return func(text []byte, v *parquet.Value) []byte {
-		n := whole(v)
+		n := intValue(v)
 		return time.Unix(n/perSecond, n%perSecond*int64(unit)).UTC().AppendFormat(text, layout)
 	}
 }
 
-// decimals formats integers with scale digits after the point, without trailing zeros.
-func decimals(scale int) formatter {
+// decimalFormatter formats integers with scale digits after the point, without trailing zeros.
+func decimalFormatter(scale int) cellFormatter {
 	scale = min(max(scale, 0), 76) // the most that Arrow's decimals hold
 	divisor := new(big.Int).Exp(big.NewInt(10), big.NewInt(int64(scale)), nil)
 	return func(text []byte, v *parquet.Value) []byte {
 		n := new(big.Int)
 		if v.Kind() == parquet.Int32 || v.Kind() == parquet.Int64 {
-			n.SetInt64(whole(v))
+			n.SetInt64(intValue(v))
 		} else if b := v.ByteArray(); len(b) > 0 { // big-endian two's complement
 			n.SetBytes(b)
 			if b[0] >= 0x80 {
@@ -89,7 +89,7 @@ const julian1970 = 2440588
 func appendPlain(text []byte, v *parquet.Value) []byte {
 	switch v.Kind() {
 	case parquet.Int32, parquet.Int64:
-		return strconv.AppendInt(text, whole(v), 10)
+		return strconv.AppendInt(text, intValue(v), 10)
 	case parquet.Double:
 		return appendFloat(text, v.Double(), 64)
 	case parquet.Float:

@@ -18,11 +18,11 @@ const (
 )
 
 var (
-	// moment splits a cell into day, hour, minute, second, fraction, AM or PM, and zone.
-	moment = regexp.MustCompile(`(?i)^\[?(.+?\d)(?:T|:|,? +(?:@ |at )?)(\d\d?):(\d\d)(?::(\d\d)(?:[.,](\d+))?)?[ \x{202f}]?([AP]M)? ?` +
+	// dateTimePattern splits a cell into day, hour, minute, second, fraction, AM or PM, and zone.
+	dateTimePattern = regexp.MustCompile(`(?i)^\[?(.+?\d)(?:T|:|,? +(?:@ |at )?)(\d\d?):(\d\d)(?::(\d\d)(?:[.,](\d+))?)?[ \x{202f}]?([AP]M)? ?` +
 		`(?:Z|UTC|GMT)?(?:([+-])(\d\d?):?(\d\d)?(?: [A-Z]+)?)?\]?$`)
-	// yearLast matches the dates whose order of day and month differs between countries.
-	yearLast = regexp.MustCompile(`^\[?(\d\d?)[/-](\d\d?)[/-](\d{4}|\d\d)\b`)
+	// yearLastPattern matches the dates whose order of day and month differs between countries.
+	yearLastPattern = regexp.MustCompile(`^\[?(\d\d?)[/-](\d\d?)[/-](\d{4}|\d\d)\b`)
 )
 
 // dayLayouts are the unambiguous date layouts.
@@ -34,7 +34,7 @@ var dayLayouts = []string{
 // OrderOf infers the order from a day above 12. needed reports whether parsing the cell requires an
 // order.
 func OrderOf(cell string) (order DateOrder, needed bool) {
-	m := yearLast.FindStringSubmatch(cell)
+	m := yearLastPattern.FindStringSubmatch(cell)
 	switch {
 	case m == nil:
 		return UnknownOrder, false
@@ -49,35 +49,35 @@ func OrderOf(cell string) (order DateOrder, needed bool) {
 // Date reads a date with a time of day. It is in UTC unless it states an offset;
 // zone names other than UTC and GMT are refused, because they are not unique.
 func Date(cell string, order DateOrder) (time.Time, bool) {
-	if t, ok := isoDate(cell); ok {
+	if t, ok := parseISODate(cell); ok {
 		return t, true
 	}
-	m := moment.FindStringSubmatch(cell)
-	if m == nil {
+	match := dateTimePattern.FindStringSubmatch(cell)
+	if match == nil {
 		return time.Time{}, false
 	}
-	day, ok := parseDay(m[1], order)
-	hour := atoi(m[2])
-	minute := atoi(m[3])
-	second := atoi(m[4])
-	hasAMPM, offsetHours := m[6] != "", atoi(m[8])
+	day, ok := parseDay(match[1], order)
+	hour := atoi(match[2])
+	minute := atoi(match[3])
+	second := atoi(match[4])
+	hasAMPM, offsetHours := match[6] != "", atoi(match[8])
 	isTimeOfDay := hour <= 23 && minute <= 59 && second <= 60 // 60 is a leap second
 	if !ok || !isTimeOfDay || hasAMPM && hour > 12 || offsetHours > 14 {
 		return time.Time{}, false
 	}
 	if hasAMPM {
 		hour %= 12
-		if strings.EqualFold(m[6], "PM") {
+		if strings.EqualFold(match[6], "PM") {
 			hour += 12
 		}
 	}
-	minute += 60*(hour-atoi(m[7]+m[8])) - atoi(m[7]+m[9])
-	nanoseconds := atoi((m[5] + "000000000")[:9])
+	minute += 60*(hour-atoi(match[7]+match[8])) - atoi(match[7]+match[9])
+	nanoseconds := atoi((match[5] + "000000000")[:9])
 	return day.Add(time.Duration(60*minute+second)*time.Second + time.Duration(nanoseconds)), true
 }
 
-// isoDate is the fast path for RFC 3339, also with a space for the T or without a zone.
-func isoDate(cell string) (time.Time, bool) {
+// parseISODate is the fast path for RFC 3339, also with a space for the T or without a zone.
+func parseISODate(cell string) (time.Time, bool) {
 	const length = len(time.DateTime)
 	if len(cell) < length || cell[4] != '-' || cell[10] != ' ' && cell[10] != 'T' {
 		return time.Time{}, false
@@ -95,9 +95,9 @@ func isoDate(cell string) (time.Time, bool) {
 
 func parseDay(text string, order DateOrder) (time.Time, bool) {
 	layouts := dayLayouts
-	if proven, needed := OrderOf(text); needed {
+	if inferred, needed := OrderOf(text); needed {
 		if order == UnknownOrder {
-			order = proven
+			order = inferred
 		}
 		text = strings.ReplaceAll(text, "-", "/")
 		layouts = [...][]string{DayFirst: {"2/1/2006", "2/1/06"}, MonthFirst: {"1/2/2006", "1/2/06"}}[order]

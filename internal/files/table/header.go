@@ -26,8 +26,8 @@ type Header struct {
 	Keys      []string // the [Key] of each name
 	Units     []string // the [Key] of each cell in a row of units; nil without one
 
-	fractions []bool // by column: some number clearly has a decimal mark
-	padded    []bool // by column: whole numbers have three decimals, as in 52.000
+	hasFractions []bool // by column: some number clearly has a decimal mark
+	isZeroPadded []bool // by column: whole numbers have three decimals, as in 52.000
 }
 
 // maxPreamble limits the records above the header, excluding comments.
@@ -65,25 +65,25 @@ func Shown(names []string) []string {
 // accepts; a nil known accepts all. It returns nil if no record has such a key.
 func FindHeader(head []byte, known func(key string) bool) *Header {
 	var best *Header
-	most, seen := 0, 0
+	bestScore, numRecords := 0, 0
 	for line, record := range Records(head) {
-		comment := record[0] == '#'
-		if comment && known == nil || textfile.IsFence(record) {
+		isCommentLine := record[0] == '#'
+		if isCommentLine && known == nil || textfile.IsFence(record) {
 			continue
 		}
-		if !comment {
-			seen++
-			isConvincing := best != nil && (most > 1 || len(best.Names) == 1)
-			if seen > maxPreamble || isConvincing && best.isData(record) {
+		if !isCommentLine {
+			numRecords++
+			isConvincing := best != nil && (bestScore > 1 || len(best.Names) == 1)
+			if numRecords > maxPreamble || isConvincing && best.isData(record) {
 				break
 			}
 		}
 		for _, separator := range []byte(separators) {
 			h := newHeader(record, line, separator)
-			n := h.score(known)
-			isTie := n > 0 && n == most // in a tie, a header in a comment yields to a later line
-			if n > most || isTie && strings.HasPrefix(best.Names[0], "#") && h.Line > best.Line {
-				best, most = h, n
+			score := h.countNames(known)
+			isTie := score > 0 && score == bestScore // in a tie, a header in a comment yields to a later line
+			if score > bestScore || isTie && strings.HasPrefix(best.Names[0], "#") && h.Line > best.Line {
+				best, bestScore = h, score
 			}
 		}
 	}
@@ -100,7 +100,7 @@ func Unnamed(text []byte, names ...string) *Header {
 	for line, record := range Records(text) {
 		for _, separator := range []byte(separators) {
 			cells, _ := Split(record, separator, nil)
-			if len(cells) >= len(names) && slices.ContainsFunc(cells, numeric) && record[0] != '#' {
+			if len(cells) >= len(names) && slices.ContainsFunc(cells, looksNumeric) && record[0] != '#' {
 				h := &Header{LastLine: line - 1, Separator: separator, Names: names}
 				h.findDecimal(text)
 				return h
@@ -124,10 +124,10 @@ func newHeader(record []byte, line int, separator byte) *Header {
 	return h
 }
 
-// score counts the cells that look like column names.
-func (h *Header) score(known func(string) bool) (n int) {
+// countNames counts the cells that look like column names.
+func (h *Header) countNames(known func(string) bool) (n int) {
 	for i, key := range h.Keys {
-		if key != "" && !numeric(h.Names[i]) && (known == nil || known(key)) {
+		if key != "" && !looksNumeric(h.Names[i]) && (known == nil || known(key)) {
 			n++
 		}
 	}
@@ -137,28 +137,28 @@ func (h *Header) score(known func(string) bool) (n int) {
 // isData reports whether a record is a well-filled row of h with a number in it.
 func (h *Header) isData(record []byte) bool {
 	cells, _ := Split(record, h.Separator, nil)
-	return len(cells) == len(h.Names) && slices.ContainsFunc(cells, numeric) && 2*h.score(nil) > len(cells) &&
+	return len(cells) == len(h.Names) && slices.ContainsFunc(cells, looksNumeric) && 2*h.countNames(nil) > len(cells) &&
 		!strings.HasSuffix(cells[0], ":")
 }
 
-// unit matches the key of a cell in a row of units.
-var unit = regexp.MustCompile(`^([mun]?s(ec)?|(milli|micro|nano)?seconds|min(utes)?|h(ours)?|tok(ens?)?|count|utc|[kmgt]i?b(p?s)?|bytes|usd|eur)?$`)
+// unitPattern matches the key of a cell in a row of units.
+var unitPattern = regexp.MustCompile(`^([mun]?s(ec)?|(milli|micro|nano)?seconds|min(utes)?|h(ours)?|tok(ens?)?|count|utc|[kmgt]i?b(p?s)?|bytes|usd|eur)?$`)
 
 // findUnits treats the row below the names as units if it has no digits and most cells are units.
 // This also skips a Markdown table's delimiter row.
 func (h *Header) findUnits(head []byte) {
 	for line, cells := range h.Rows(head) {
-		units, others := make([]string, len(cells)), 0
+		units, numNonUnits := make([]string, len(cells)), 0
 		for i, cell := range cells {
 			if strings.ContainsFunc(cell, unicode.IsDigit) {
 				return
 			}
 			units[i] = Key(string(textfile.UTF8([]byte(cell))))
-			if !unit.MatchString(units[i]) {
-				others++
+			if !unitPattern.MatchString(units[i]) {
+				numNonUnits++
 			}
 		}
-		if 2*others < len(cells) {
+		if 2*numNonUnits < len(cells) {
 			h.Units, h.LastLine = units, line
 		}
 		return
@@ -209,37 +209,37 @@ func wrongCellCount(numCells, numColumns int) *Mismatch {
 // returns no cells for an empty row, a comment, a code fence or a repeated header.
 func (h *Header) Cells(record []byte, dst []string) ([]string, *Mismatch) {
 	cells, closed := Split(bytes.TrimPrefix(record, []byte("\ufeff")), h.Separator, dst[:0])
-	n := len(h.Names)
+	numColumns := len(h.Names)
 	switch {
-	case closed && len(cells) == n && cells[0] != "" && cells[0] != h.Names[0] && record[0] != '#': // the usual row
+	case closed && len(cells) == numColumns && cells[0] != "" && cells[0] != h.Names[0] && record[0] != '#': // the usual row
 		return cells, nil
-	case closed && (blank(cells) || slices.Equal(cells, h.Names)), isComment(record, cells, n):
+	case closed && (allBlank(cells) || slices.Equal(cells, h.Names)), isComment(record, cells, numColumns):
 		return cells[:0], nil
-	case closed && len(cells) >= n && blank(cells[n:]):
-		return cells[:n], nil
-	case closed && len(cells) < n && blank(h.Names[len(cells):]):
+	case closed && len(cells) >= numColumns && allBlank(cells[numColumns:]):
+		return cells[:numColumns], nil
+	case closed && len(cells) < numColumns && allBlank(h.Names[len(cells):]):
 		return append(cells, h.Names[len(cells):]...), nil
-	case bytes.HasPrefix(record, []byte("#")) || textfile.IsFence(record) || decoration.Match(record):
+	case bytes.HasPrefix(record, []byte("#")) || textfile.IsFence(record) || sqlDecoration.Match(record):
 		return cells[:0], nil
 	case !closed:
 		return cells[:0], strayQuote()
 	}
-	return cells[:0], wrongCellCount(len(cells), n)
+	return cells[:0], wrongCellCount(len(cells), numColumns)
 }
 
 // isComment reports whether a record is a remark or a row that was commented out. A full
 // row whose first cell is text, such as a prompt with a Markdown heading, is data.
-func isComment(record []byte, cells []string, columns int) bool {
+func isComment(record []byte, cells []string, numColumns int) bool {
 	text, marked := bytes.CutPrefix(record, []byte("# "))
 	if !marked {
 		return false
 	}
 	startsWithDigit := len(text) > 0 && text[0]-'0' <= 9
-	return len(cells) != columns || !slices.ContainsFunc(cells, numeric) || startsWithDigit
+	return len(cells) != numColumns || !slices.ContainsFunc(cells, looksNumeric) || startsWithDigit
 }
 
-// decoration matches the rules and footers that psql, mysql and sqlcmd print.
-var decoration = regexp.MustCompile(`^(\+?---[-+]*|\(\d+ rows?( affected)?\)|\d+ rows? in set.*)\s*$`)
+// sqlDecoration matches the rules and footers that psql, mysql and sqlcmd print.
+var sqlDecoration = regexp.MustCompile(`^(\+?---[-+]*|\(\d+ rows?( affected)?\)|\d+ rows? in set.*)\s*$`)
 
 // Rows yields the line and cells of each well-formed data row. text must start at the same offset as
 // the head given to [FindHeader]. The cells are valid until the next row.
@@ -258,19 +258,19 @@ func (h *Header) Rows(text []byte) iter.Seq2[int, []string] {
 	}
 }
 
-func blank(cells []string) bool {
+func allBlank(cells []string) bool {
 	return !slices.ContainsFunc(cells, func(cell string) bool { return cell != "" })
 }
 
-// totals are the labels that spreadsheets put in front of a row of sums.
-var totals = []string{"total", "totals", "grand total", "subtotal", "sum", "summe", "gesamt", "ergebnis", "suma", "razem", "итого", "合计", "总计", "合計"}
+// totalLabels are the labels that spreadsheets put in front of a row of sums.
+var totalLabels = []string{"total", "totals", "grand total", "subtotal", "sum", "summe", "gesamt", "ergebnis", "suma", "razem", "итого", "合计", "总计", "合計"}
 
 // IsTotal reports whether the first filled cell of a row labels it as a sum.
 func IsTotal(cells []string) bool {
 	for _, cell := range cells {
 		if cell != "" {
 			cell = strings.TrimSuffix(cell, ":")
-			return cell > "A" && slices.ContainsFunc(totals, func(label string) bool { return strings.EqualFold(label, cell) })
+			return cell > "A" && slices.ContainsFunc(totalLabels, func(label string) bool { return strings.EqualFold(label, cell) })
 		}
 	}
 	return false

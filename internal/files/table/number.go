@@ -11,28 +11,28 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
-// numeric reports whether a cell looks like a number in some locale.
-func numeric(cell string) bool {
-	digits := false
+// looksNumeric reports whether a cell looks like a number in some locale.
+func looksNumeric(cell string) bool {
+	hasDigits := false
 	for _, r := range cell {
 		if '0' <= r && r <= '9' {
-			digits = true
-		} else if !strings.ContainsRune(".,+-'’ \u00a0\u202f", r) && (!digits || r|0x20 != 'e') {
+			hasDigits = true
+		} else if !strings.ContainsRune(".,+-'’ \u00a0\u202f", r) && (!hasDigits || r|0x20 != 'e') {
 			return false
 		}
 	}
-	return digits
+	return hasDigits
 }
 
-// ambiguous returns the mark of a number like 1.234 or 1,234, which may be a
+// ambiguousMark returns the mark of a number like 1.234 or 1,234, which may be a
 // decimal mark or a thousands separator. It returns 0 for any other text.
-func ambiguous(cell string) byte {
-	at := len(cell) - 4
-	hasMark := at >= 1 && at <= 3 && (cell[at] == '.' || cell[at] == ',')
-	if !hasMark || cell[0] == '0' || !allDigits(cell[:at]) || !allDigits(cell[at+1:]) {
+func ambiguousMark(cell string) byte {
+	markIndex := len(cell) - 4
+	hasMark := markIndex >= 1 && markIndex <= 3 && (cell[markIndex] == '.' || cell[markIndex] == ',')
+	if !hasMark || cell[0] == '0' || !allDigits(cell[:markIndex]) || !allDigits(cell[markIndex+1:]) {
 		return 0
 	}
-	return cell[at]
+	return cell[markIndex]
 }
 
 func allDigits(text string) bool {
@@ -44,28 +44,28 @@ func allDigits(text string) bool {
 	return text != ""
 }
 
-// maxSample is the number of rows sampled to detect the number format.
-const maxSample = 2000
+// maxSampleRows is the number of rows sampled to detect the number format.
+const maxSampleRows = 2000
 
 // findDecimal infers the decimal mark from unambiguous numbers. A comma-separated table always has
 // decimal points.
 func (h *Header) findDecimal(head []byte) {
 	var votes [256]int
-	sure, unpadded := make([]bool, len(h.Names)), make([]bool, len(h.Names))
-	rows := 0
+	hasFractions, unpadded := make([]bool, len(h.Names)), make([]bool, len(h.Names))
+	numRows := 0
 	for _, cells := range h.Rows(head) {
 		for i, cell := range cells {
-			if !numeric(cell) {
+			if !looksNumeric(cell) {
 				continue
 			}
 			unpadded[i] = unpadded[i] || !strings.HasSuffix(cell, ".000") && !strings.HasSuffix(cell, ",000")
-			if at := strings.LastIndexAny(cell, ".,"); at >= 0 && ambiguous(cell) == 0 && strings.IndexByte(cell, cell[at]) == at {
-				votes[cell[at]]++
-				sure[i] = true
+			if markIndex := strings.LastIndexAny(cell, ".,"); markIndex >= 0 && ambiguousMark(cell) == 0 && strings.IndexByte(cell, cell[markIndex]) == markIndex {
+				votes[cell[markIndex]]++
+				hasFractions[i] = true
 			}
 		}
-		rows++
-		if rows == maxSample {
+		numRows++
+		if numRows == maxSampleRows {
 			break
 		}
 	}
@@ -75,9 +75,9 @@ func (h *Header) findDecimal(head []byte) {
 	case votes[','] > 0:
 		h.Decimal = ','
 	}
-	h.fractions = sure
+	h.hasFractions = hasFractions
 	for i := range h.Names {
-		h.padded = append(h.padded, !unpadded[i] && (sure[i] || h.Separator != ';'))
+		h.isZeroPadded = append(h.isZeroPadded, !unpadded[i] && (hasFractions[i] || h.Separator != ';'))
 	}
 }
 
@@ -85,31 +85,31 @@ func (h *Header) findDecimal(head []byte) {
 // no decimal mark. Semicolons suggest decimal commas, so there the column itself must
 // show a point. [Header.Number] reads an ambiguous cell as a fraction.
 func (h *Header) Ambiguous(cell string, column int) bool {
-	mark := ambiguous(cell)
+	mark := ambiguousMark(cell)
 	if h.Decimal == 0 {
 		return mark != 0
 	}
-	return mark == '.' && h.Decimal == '.' && h.Separator == ';' && !h.fractions[column]
+	return mark == '.' && h.Decimal == '.' && h.Separator == ';' && !h.hasFractions[column]
 }
 
-// grouped matches a number with thousands separators: the whole part, its first
+// groupedNumber matches a number with thousands separators: the whole part, its first
 // separator, and the fraction. Groups of two are Indian usage.
-var grouped = regexp.MustCompile(`^([+-]?[1-9]\d{0,2}([.,'’ ])(?:\d\d,)*\d{3}(?:[.,'’ ]\d{3})*?)([.,]\d+)?$`)
+var groupedNumber = regexp.MustCompile(`^([+-]?[1-9]\d{0,2}([.,'’ ])(?:\d\d,)*\d{3}(?:[.,'’ ]\d{3})*?)([.,]\d+)?$`)
 
 // Plain rewrites a number with ASCII digits, a decimal point and no thousands separators. Invalid
 // numbers stay invalid.
 func (h *Header) Plain(cell string) string {
-	if mark := ambiguous(cell); mark != 0 {
+	if mark := ambiguousMark(cell); mark != 0 {
 		if h.Decimal == 0 || h.Decimal == mark {
 			return strings.Replace(cell, ",", ".", 1)
 		}
-	} else if whole, fraction, point := cutByte(cell, '.'); allDigits(whole) && (!point || allDigits(fraction)) {
+	} else if integer, fraction, hasPoint := cutByte(cell, '.'); allDigits(integer) && (!hasPoint || allDigits(fraction)) {
 		return cell
 	}
 	if folded := norm.NFKC.String(cell); folded != cell { // full-width digits, no-break spaces
 		return h.Plain(folded)
 	}
-	if m := grouped.FindStringSubmatch(cell); m != nil && !(cell[0] < '0' && m[2][0] == h.Decimal) {
+	if m := groupedNumber.FindStringSubmatch(cell); m != nil && !(cell[0] < '0' && m[2][0] == h.Decimal) {
 		if !strings.HasPrefix(m[3], m[2]) || len(m[3]) == 4 {
 			cell = strings.ReplaceAll(cell, m[2], "")
 		}
@@ -135,11 +135,11 @@ func (h *Header) Whole(cell string, column int) (int64, bool) {
 		}
 		return n, true
 	}
-	switch mark := ambiguous(cell); {
+	switch mark := ambiguousMark(cell); {
 	case mark == 0:
 	case mark != h.Decimal:
 		cell = strings.Replace(cell, string(mark), "", 1)
-	case h.padded == nil || !h.padded[column]:
+	case h.isZeroPadded == nil || !h.isZeroPadded[column]:
 		return 0, false
 	}
 	v, ok := h.Number(cell)
@@ -152,8 +152,8 @@ func (h *Header) Whole(cell string, column int) (int64, bool) {
 // Shortened reports whether a cell is a number of ten digits or more that a spreadsheet
 // saved as it displayed it, like 1.70001E+12.
 func Shortened(cell string) bool {
-	at := len(cell) - len("E+12")
-	return at > 0 && at <= len("1.23457") && cell[at:at+2] == "E+" && cell[at+2:] >= "09" && numeric(cell)
+	exponentStart := len(cell) - len("E+12")
+	return exponentStart > 0 && exponentStart <= len("1.23457") && cell[exponentStart:exponentStart+2] == "E+" && cell[exponentStart+2:] >= "09" && looksNumeric(cell)
 }
 
 // WantDigits is the expectation to report for a [Shortened] cell.

@@ -55,10 +55,10 @@ func Records(text []byte) iter.Seq2[int, []byte] {
 // Split appends the unquoted, trimmed cells of a record to dst. It returns false if a quoted cell is
 // malformed.
 func Split(record []byte, separator byte, dst []string) ([]string, bool) {
-	quotes := bytes.IndexByte(record, '"') >= 0
+	hasQuotes := bytes.IndexByte(record, '"') >= 0
 	for rest, more := string(record), true; more; {
 		var cell, tail string
-		if !quotes || !strings.HasPrefix(strings.TrimLeft(rest, " "), `"`) {
+		if !hasQuotes || !strings.HasPrefix(strings.TrimLeft(rest, " "), `"`) {
 			cell, rest, more = cutByte(rest, separator)
 		} else {
 			var closed bool

@@ -20,13 +20,13 @@ import (
 // again. Unlike [Table], it keeps the space in a cell, which may be part of a name.
 type Resaved struct {
 	*Header
-	file    string
-	text    *bufio.Reader
-	records *csv.Reader // shares text's buffer, so plain lines can bypass it
-	cells   [][]byte
+	file      string
+	text      *bufio.Reader
+	csvReader *csv.Reader // shares text's buffer, so plain lines can bypass it
+	cells     [][]byte
 
 	plainLines, csvLines int  // lines that bypassed records, and lines that it consumed
-	plain                bool // the last row bypassed records
+	lastRowWasPlain      bool // the last row bypassed records
 }
 
 // OpenResaved finds a header with at least one of the columns. file names the input in errors.
@@ -44,42 +44,42 @@ func OpenResaved(file string, r io.Reader, columns ...string) (*Resaved, error) 
 		return slices.ContainsFunc(columns, func(column string) bool { return Key(column) == key })
 	})
 	if h == nil {
-		return nil, MissingColumn(columns[0]).At(place(file, 1))
+		return nil, MissingColumn(columns[0]).At(fileLine(file, 1))
 	}
-	var header string
+	var lastHeaderLine string
 	for range h.LastLine {
-		header, _ = text.ReadString('\n')
+		lastHeaderLine, _ = text.ReadString('\n')
 	}
-	records := csv.NewReader(text)
-	records.Comma = rune(h.Separator)
-	records.FieldsPerRecord = -1
-	records.ReuseRecord = true
-	records.TrimLeadingSpace = h.Separator != '\t' && strings.Contains(header, string(h.Separator)+" ")
-	return &Resaved{Header: h, file: file, text: text, records: records}, nil
+	csvReader := csv.NewReader(text)
+	csvReader.Comma = rune(h.Separator)
+	csvReader.FieldsPerRecord = -1
+	csvReader.ReuseRecord = true
+	csvReader.TrimLeadingSpace = h.Separator != '\t' && strings.Contains(lastHeaderLine, string(h.Separator)+" ")
+	return &Resaved{Header: h, file: file, text: text, csvReader: csvReader}, nil
 }
 
 // Next returns the next row with one cell for each column, or [io.EOF]. The slice is
 // valid until the next call.
 func (t *Resaved) Next() ([]string, error) {
-	t.plain = false
-	for n := len(t.Names); ; {
-		cells, err := t.records.Read()
-		if bad, ok := errors.AsType[*csv.ParseError](err); ok {
-			return nil, strayQuote().Message.At(place(t.file, t.LastLine+t.plainLines+bad.StartLine))
+	t.lastRowWasPlain = false
+	for numColumns := len(t.Names); ; {
+		cells, err := t.csvReader.Read()
+		if parseErr, ok := errors.AsType[*csv.ParseError](err); ok {
+			return nil, strayQuote().Message.At(fileLine(t.file, t.LastLine+t.plainLines+parseErr.StartLine))
 		}
 		switch {
 		case err == io.EOF:
 			return nil, err
 		case err != nil:
 			return nil, fmt.Errorf("%s: %w", t.file, err)
-		case blank(cells), len(cells) == 1 && strings.TrimSpace(cells[0]) == "", slices.Equal(cells, t.Names):
+		case allBlank(cells), len(cells) == 1 && strings.TrimSpace(cells[0]) == "", slices.Equal(cells, t.Names):
 		case IsTotal(cells) && len(cells) > 1 && cells[1] == "": // a request has a task there
-		case len(cells) >= n && blank(cells[n:]):
-			line, _ := t.records.FieldPos(n - 1)
-			t.csvLines = line + strings.Count(cells[n-1], "\n")
-			return cells[:n], nil
+		case len(cells) >= numColumns && allBlank(cells[numColumns:]):
+			line, _ := t.csvReader.FieldPos(numColumns - 1)
+			t.csvLines = line + strings.Count(cells[numColumns-1], "\n")
+			return cells[:numColumns], nil
 		case !strings.HasPrefix(cells[0], "#") && !textfile.IsFence([]byte(cells[0])):
-			return nil, wrongCellCount(len(cells), n).Message.At(place(t.file, t.LineOf(0)))
+			return nil, wrongCellCount(len(cells), numColumns).Message.At(fileLine(t.file, t.LineOf(0)))
 		}
 	}
 }
@@ -89,14 +89,14 @@ func (t *Resaved) Next() ([]string, error) {
 func (t *Resaved) NextBytes() ([][]byte, error) {
 	buffered, _ := t.text.Peek(t.text.Buffered())
 	line, _, complete := bytes.Cut(buffered, []byte("\n"))
-	if complete && !t.records.TrimLeadingSpace && bytes.IndexByte(line, '"') < 0 {
-		c := splitCells(t.cells[:0], bytes.TrimSuffix(line, []byte("\r")), t.Separator)
+	if complete && !t.csvReader.TrimLeadingSpace && bytes.IndexByte(line, '"') < 0 {
+		cells := splitCells(t.cells[:0], bytes.TrimSuffix(line, []byte("\r")), t.Separator)
 		// Every full row that Next skips has an empty second cell or repeats the header.
-		t.cells = c
-		if len(c) == len(t.Names) && len(c) > 1 && len(c[1]) > 0 && string(c[0]) != t.Names[0] {
+		t.cells = cells
+		if len(cells) == len(t.Names) && len(cells) > 1 && len(cells[1]) > 0 && string(cells[0]) != t.Names[0] {
 			t.text.Discard(len(line) + 1)
-			t.plain, t.plainLines = true, t.plainLines+1
-			return c, nil
+			t.lastRowWasPlain, t.plainLines = true, t.plainLines+1
+			return cells, nil
 		}
 	}
 	cells, err := t.Next()
@@ -111,40 +111,40 @@ func (t *Resaved) NextBytes() ([][]byte, error) {
 func splitCells(cells [][]byte, line []byte, separator byte) [][]byte {
 	const low7 = 0x7f7f7f7f7f7f7f7f
 	pattern := uint64(separator) * 0x0101010101010101
-	from, i := 0, 0
+	start, i := 0, 0
 	for ; i+8 <= len(line); i += 8 {
 		x := binary.LittleEndian.Uint64(line[i:]) ^ pattern
 		for zeros := ^((x&low7 + low7) | x | low7); zeros != 0; zeros &= zeros - 1 {
-			at := i + bits.TrailingZeros64(zeros)/8
-			cells, from = append(cells, line[from:at]), at+1
+			end := i + bits.TrailingZeros64(zeros)/8
+			cells, start = append(cells, line[start:end]), end+1
 		}
 	}
 	for ; i < len(line); i++ {
 		if line[i] == separator {
-			cells, from = append(cells, line[from:i]), i+1
+			cells, start = append(cells, line[start:i]), i+1
 		}
 	}
-	return append(cells, line[from:])
+	return append(cells, line[start:])
 }
 
 // LineOf returns the line on which a cell of the last row starts.
 func (t *Resaved) LineOf(cell int) int {
 	line := t.csvLines
-	if !t.plain {
-		line, _ = t.records.FieldPos(cell)
+	if !t.lastRowWasPlain {
+		line, _ = t.csvReader.FieldPos(cell)
 	}
 	return t.LastLine + t.plainLines + line
 }
 
-// truths maps localized spreadsheet booleans to "true" and "false".
-var truths = map[string]string{
+// localizedBools maps localized spreadsheet booleans to "true" and "false".
+var localizedBools = map[string]string{
 	"TRUE": "true", "WAHR": "true", "VRAI": "true", "VERDADERO": "true", "VERO": "true", "WAAR": "true", "PRAWDA": "true", "VERDADEIRO": "true", "ИСТИНА": "true",
 	"FALSE": "false", "FALSCH": "false", "FAUX": "false", "FALSO": "false", "ONWAAR": "false", "FAŁSZ": "false", "ЛОЖЬ": "false",
 }
 
 // Truth returns "true" or "false" for a spreadsheet's spelling of them, and any other cell unchanged.
 func Truth(cell string) string {
-	if word, ok := truths[strings.ToUpper(strings.TrimSpace(cell))]; ok {
+	if word, ok := localizedBools[strings.ToUpper(strings.TrimSpace(cell))]; ok {
 		return word
 	}
 	return cell

@@ -23,19 +23,19 @@ import (
 
 // Table is a CSV file held in memory.
 type Table struct {
-	file    string
-	layout  *Header
-	columns map[string]int // -1 caches a failed lookup
-	header  []string
-	rows    [][]string
-	lines   []int
-	errs    []error
-	wrong   cell            // last cell reported
-	absent  map[string]bool // missing columns already reported
+	file            string
+	header          *Header
+	indexByColumn   map[string]int // -1 caches a failed lookup
+	columnNames     []string
+	rows            [][]string
+	rowLines        []int
+	errs            []error
+	lastBadCell     cellRef         // last cell reported
+	reportedMissing map[string]bool // missing columns already reported
 }
 
-// cell identifies a cell.
-type cell struct {
+// cellRef identifies a cell.
+type cellRef struct {
 	row    int
 	column string
 }
@@ -57,7 +57,7 @@ func Read(file string, r io.Reader) (*Table, error) {
 		return nil, usererr.New("the file holds no table").At(file).
 			Remedy("Write the column names in the first line, and the rows below it.")
 	}
-	t := &Table{file: file, layout: h, columns: map[string]int{}, absent: map[string]bool{}, wrong: cell{row: -1}}
+	t := &Table{file: file, header: h, indexByColumn: map[string]int{}, reportedMissing: map[string]bool{}, lastBadCell: cellRef{row: -1}}
 	if err := t.nameColumns(); err != nil {
 		return nil, err
 	}
@@ -65,12 +65,12 @@ func Read(file string, r io.Reader) (*Table, error) {
 		if line <= h.LastLine || record[0] == '#' && !errorCell.Match(record) {
 			continue
 		}
-		row, bad := h.Cells(record, make([]string, 0, len(h.Names)))
-		if bad != nil {
-			return nil, bad.Message.At(place(file, line))
+		row, mismatch := h.Cells(record, make([]string, 0, len(h.Names)))
+		if mismatch != nil {
+			return nil, mismatch.Message.At(fileLine(file, line))
 		}
 		if len(row) > 0 {
-			t.rows, t.lines = append(t.rows, row), append(t.lines, line)
+			t.rows, t.rowLines = append(t.rows, row), append(t.rowLines, line)
 		}
 	}
 	if last := len(t.rows) - 1; last > 0 && IsTotal(t.rows[last]) {
@@ -81,26 +81,26 @@ func Read(file string, r io.Reader) (*Table, error) {
 
 // nameColumns normalizes the column names to snake_case.
 func (t *Table) nameColumns() error {
-	for i, name := range t.layout.Names {
+	for i, name := range t.header.Names {
 		words := strings.FieldsFunc(strings.ToLower(name), func(r rune) bool { return strings.ContainsRune(" \u00a0\n()[]", r) })
 		name = strings.Join(words, "_")
 		if name == "" {
 			continue
 		}
-		if _, twice := t.columns[name]; twice {
+		if _, isDuplicate := t.indexByColumn[name]; isDuplicate {
 			return usererr.New("the column %q appears twice", name).At(t.file).Remedy("Remove or rename one of them.")
 		}
-		t.columns[name], t.header = i, append(t.header, name)
+		t.indexByColumn[name], t.columnNames = i, append(t.columnNames, name)
 	}
 	return nil
 }
 
-// index returns the position of a column in any spelling, or -1.
-func (t *Table) index(column string) int {
-	i, ok := t.columns[column]
+// columnIndex returns the position of a column in any spelling, or -1.
+func (t *Table) columnIndex(column string) int {
+	i, ok := t.indexByColumn[column]
 	if !ok {
-		i = t.layout.Column(column)
-		t.columns[column] = i
+		i = t.header.Column(column)
+		t.indexByColumn[column] = i
 	}
 	return i
 }
@@ -117,13 +117,13 @@ func Embedded[T any](file string, text []byte, read func(file string, text []byt
 }
 
 // Header lists the columns in order.
-func (t *Table) Header() []string { return t.header }
+func (t *Table) Header() []string { return t.columnNames }
 
 // ShownHeader returns the column names for a message.
-func (t *Table) ShownHeader() []string { return Shown(t.layout.Names) }
+func (t *Table) ShownHeader() []string { return Shown(t.header.Names) }
 
 // Has reports whether the column exists.
-func (t *Table) Has(column string) bool { return t.index(column) >= 0 }
+func (t *Table) Has(column string) bool { return t.columnIndex(column) >= 0 }
 
 // Len returns the number of rows.
 func (t *Table) Len() int { return len(t.rows) }
@@ -144,29 +144,29 @@ func (t *Table) Err() error { return errors.Join(t.errs...) }
 
 // Row gives access to a row's cells by column name.
 type Row struct {
-	t *Table
-	i int
+	table *Table
+	index int
 }
 
 // Line returns the row's line number, from 1.
-func (r *Row) Line() int { return r.t.lines[r.i] }
+func (r *Row) Line() int { return r.table.rowLines[r.index] }
 
 // Text returns a cell. A missing column is an error.
 func (r *Row) Text(column string) string {
-	i := r.t.index(column)
+	i := r.table.columnIndex(column)
 	if i < 0 {
-		if !r.t.absent[column] {
-			r.Refuse(column, MissingColumn(column).Remedy("Add it beside %s.", usererr.And(r.t.ShownHeader())))
+		if !r.table.reportedMissing[column] {
+			r.Refuse(column, MissingColumn(column).Remedy("Add it beside %s.", usererr.And(r.table.ShownHeader())))
 		}
-		r.t.absent[column] = true
+		r.table.reportedMissing[column] = true
 		return ""
 	}
-	return r.t.rows[r.i][i]
+	return r.table.rows[r.index][i]
 }
 
 // Word returns a cell, or "" if the column is missing.
 func (r *Row) Word(column string) string {
-	if !r.t.Has(column) {
+	if !r.table.Has(column) {
 		return ""
 	}
 	return r.Text(column)
@@ -174,15 +174,15 @@ func (r *Row) Word(column string) string {
 
 // Number parses a cell as a finite number.
 func (r *Row) Number(column string) float64 {
-	text, h := r.Text(column), r.t.layout
+	text, h := r.Text(column), r.table.header
 	v, ok := h.Number(text)
 	switch {
 	case !ok:
 		r.Fail(column, strconv.Quote(text), "a finite number")
-	case h.Ambiguous(text, r.t.index(column)) && (h.Separator == ';') == strings.Contains(text, "."):
+	case h.Ambiguous(text, r.table.columnIndex(column)) && (h.Separator == ';') == strings.Contains(text, "."):
 		r.Refuse(column, AmbiguousNumber(text))
-	case h.Units != nil && otherTimeUnit(h.Units[r.t.index(column)], column):
-		unit := h.Units[r.t.index(column)]
+	case h.Units != nil && isOtherTimeUnit(h.Units[r.table.columnIndex(column)], column):
+		unit := h.Units[r.table.columnIndex(column)]
 		r.Refuse(column, usererr.New("%s is %s %s, but the column's name does not state that unit", column, text, unit).
 			Remedy("Convert the values to the unit in the column's name."))
 	default:
@@ -191,8 +191,8 @@ func (r *Row) Number(column string) float64 {
 	return 0
 }
 
-// otherTimeUnit reports whether unit is a unit of time that the column's name does not state.
-func otherTimeUnit(unit, column string) bool {
+// isOtherTimeUnit reports whether unit is a unit of time that the column's name does not state.
+func isOtherTimeUnit(unit, column string) bool {
 	return slices.Contains([]string{"s", "ms", "us", "ns"}, unit) && !slices.Contains(strings.Split(column, "_"), unit)
 }
 
@@ -207,7 +207,7 @@ func (r *Row) Optional(column string) float64 {
 // Int parses a cell as an integer.
 func (r *Row) Int(column string) int {
 	text := r.Text(column)
-	n, ok := r.t.layout.Whole(text, r.t.index(column))
+	n, ok := r.table.header.Whole(text, r.table.columnIndex(column))
 	if !ok {
 		r.Number(column) // reports non-numeric text
 		r.Fail(column, text, "a whole number")
@@ -236,22 +236,22 @@ func (r *Row) Flag(column string) bool {
 }
 
 // Fail records an invalid value: "COLUMN must be VALID, but is FOUND". The caller quotes text.
-func (r *Row) Fail(column, found, valid string) {
-	if found == "" || found == `""` {
-		found = "empty"
+func (r *Row) Fail(column, actual, valid string) {
+	if actual == "" || actual == `""` {
+		actual = "empty"
 	}
-	r.Refuse(column, usererr.Invalid(column, usererr.Words("%s", found), valid))
+	r.Refuse(column, usererr.Invalid(column, usererr.Words("%s", actual), valid))
 }
 
 // Refuse records an error of any kind, once per cell or missing column. [usererr.This] stands for the column.
 func (r *Row) Refuse(column string, message *usererr.Error) {
-	at := cell{r.i, column}
-	if r.t.wrong == at || r.t.absent[column] {
+	cell := cellRef{r.index, column}
+	if r.table.lastBadCell == cell || r.table.reportedMissing[column] {
 		return
 	}
-	r.t.wrong = at
-	if len(r.t.errs) < maxErrors {
-		r.t.errs = append(r.t.errs, message.ForSetting(column).At(place(r.t.file, r.Line())))
+	r.table.lastBadCell = cell
+	if len(r.table.errs) < maxErrors {
+		r.table.errs = append(r.table.errs, message.ForSetting(column).At(fileLine(r.table.file, r.Line())))
 	}
 }
 
@@ -260,5 +260,5 @@ func MissingColumn(column string) *usererr.Error {
 	return usererr.New("the column %s is missing", column)
 }
 
-// place returns FILE:LINE.
-func place(file string, line int) string { return file + ":" + strconv.Itoa(line) }
+// fileLine returns FILE:LINE.
+func fileLine(file string, line int) string { return file + ":" + strconv.Itoa(line) }

@@ -45,12 +45,12 @@ func (c Compression) Reader(r io.Reader) (io.Reader, error) {
 		r, err = zstd.NewReader(r, zstd.WithDecoderConcurrency(1))
 	}
 	if err != nil {
-		return nil, c.failed(err)
+		return nil, c.explainError(err)
 	}
 	return decompressor{r, c}, nil
 }
 
-func (c Compression) failed(err error) error {
+func (c Compression) explainError(err error) error {
 	message := usererr.New("the %s data cannot be unpacked", c)
 	switch {
 	case errors.Is(err, io.ErrUnexpectedEOF):
@@ -74,13 +74,13 @@ type decompressor struct {
 func (d decompressor) Read(p []byte) (int, error) {
 	n, err := d.r.Read(p)
 	if err != nil && err != io.EOF {
-		err = d.format.failed(err)
+		err = d.format.explainError(err)
 	}
 	return n, err
 }
 
-// binaries are the formats that people pass in place of a text file.
-var binaries = []struct {
+// binaryFormats are the formats that people pass in place of a text file.
+var binaryFormats = []struct {
 	offset           int
 	magic, name, fix string
 }{
@@ -99,7 +99,7 @@ var binaries = []struct {
 
 // Binary returns an error that names the format if head starts a known non-text file.
 func Binary(head []byte) error {
-	for _, b := range binaries {
+	for _, b := range binaryFormats {
 		if len(head) > b.offset && bytes.HasPrefix(head[b.offset:], []byte(b.magic)) {
 			return usererr.New("this is %s, which Reprise cannot read", b.name).Remedy("%s", b.fix)
 		}

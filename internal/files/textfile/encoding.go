@@ -16,13 +16,13 @@ const HeadSize = 1 << 16
 // Encoding is how a file stores characters and line ends. The zero value is UTF-8
 // with LF or CRLF, which needs no decoding.
 type Encoding struct {
-	wide encoding.Encoding // UTF-16 or UTF-32
-	cr   bool              // lines end in CR alone
+	wide   encoding.Encoding // UTF-16 or UTF-32
+	crOnly bool              // lines end in CR alone
 }
 
-// wides lists the UTF-32 and UTF-16 encodings. A file without a byte order mark that starts with
+// wideEncodings lists the UTF-32 and UTF-16 encodings. A file without a byte order mark that starts with
 // ASCII is recognized by the zeros among its first four bytes (RFC 4627, section 3).
-var wides = []struct {
+var wideEncodings = []struct {
 	mark        string
 	zeroOffsets []int
 	encoding    encoding.Encoding
@@ -41,7 +41,7 @@ func EncodingOf(head []byte) (e Encoding) {
 			zeroOffsets = append(zeroOffsets, i)
 		}
 	}
-	for _, w := range wides {
+	for _, w := range wideEncodings {
 		if bytes.HasPrefix(head, []byte(w.mark)) || slices.Equal(zeroOffsets, w.zeroOffsets) {
 			e.wide = w.encoding
 			head, _ = e.wide.NewDecoder().Bytes(head) // these decoders replace invalid input
@@ -51,7 +51,7 @@ func EncodingOf(head []byte) (e Encoding) {
 	head = bytes.TrimLeft(head, "\n")
 	if i := bytes.IndexAny(head, "\r\n"); i >= 0 && head[i] == '\r' {
 		rest := bytes.TrimLeft(head[i:], "\r") // Python's csv module writes CR CR LF on Windows
-		e.cr = len(rest) > 0 && rest[0] != '\n'
+		e.crOnly = len(rest) > 0 && rest[0] != '\n'
 	}
 	return e
 }
@@ -61,19 +61,19 @@ func (e Encoding) Reader(r io.Reader) io.Reader {
 	if e.wide != nil {
 		r = e.wide.NewDecoder().Reader(r)
 	}
-	if e.cr {
-		r = &lineEnds{r: r}
+	if e.crOnly {
+		r = &lineEndReader{r: r}
 	}
 	return r
 }
 
-// lineEnds turns CR and CRLF into LF.
-type lineEnds struct {
+// lineEndReader turns CR and CRLF into LF.
+type lineEndReader struct {
 	r    io.Reader
 	last byte
 }
 
-func (l *lineEnds) Read(p []byte) (int, error) {
+func (l *lineEndReader) Read(p []byte) (int, error) {
 	n, err := l.r.Read(p)
 	out := p[:0]
 	for _, b := range p[:n] {

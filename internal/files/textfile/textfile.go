@@ -32,30 +32,30 @@ const maxBytes = 1 << 30
 // NewReader streams the text of r as UTF-8 without a byte order mark. Lines end
 // in LF or CRLF. Parquet becomes CSV. It refuses binary formats that [Binary] knows.
 func NewReader(r io.Reader) (io.Reader, error) {
-	b := bufio.NewReaderSize(r, HeadSize)
-	magic, _ := b.Peek(4) // a read error comes back with the next Read
+	buffered := bufio.NewReaderSize(r, HeadSize)
+	magic, _ := buffered.Peek(4) // a read error comes back with the next Read
 	if c := CompressionOf(magic); c != Uncompressed {
-		unpacked, err := c.Reader(b)
+		unpacked, err := c.Reader(buffered)
 		if err != nil {
 			return nil, err
 		}
-		b = bufio.NewReaderSize(unpacked, HeadSize)
+		buffered = bufio.NewReaderSize(unpacked, HeadSize)
 	}
-	head, err := b.Peek(HeadSize)
+	head, err := buffered.Peek(HeadSize)
 	if err != nil && err != io.EOF {
 		return nil, err
 	}
 	if parquetcsv.Is(head) {
-		return parquetText(b)
+		return parquetText(buffered)
 	}
 	if err := Binary(head); err != nil {
 		return nil, err
 	}
-	b = bufio.NewReader(EncodingOf(head).Reader(b))
-	if mark, _ := b.Peek(len(byteOrderMark)); string(mark) == byteOrderMark {
-		b.Discard(len(mark))
+	buffered = bufio.NewReader(EncodingOf(head).Reader(buffered))
+	if mark, _ := buffered.Peek(len(byteOrderMark)); string(mark) == byteOrderMark {
+		buffered.Discard(len(mark))
 	}
-	return b, nil
+	return buffered, nil
 }
 
 // parquetText holds the file in memory, because Parquet is read from its end.
@@ -91,7 +91,7 @@ func Clean(text []byte) []byte {
 	if bytes.IndexByte(text, '\r') >= 0 {
 		text = bytes.ReplaceAll(text, []byte("\r\n"), []byte("\n"))
 	}
-	return unfence(UTF8(text))
+	return stripFences(UTF8(text))
 }
 
 // Decode is [ReadAll] for bytes in memory.
@@ -105,7 +105,7 @@ func ReadFile(path string) ([]byte, error) {
 	}
 	defer f.Close()
 	text, err := ReadAll(f)
-	if _, named := err.(*os.PathError); err != nil && !named {
+	if _, namesPath := err.(*os.PathError); err != nil && !namesPath {
 		err = fmt.Errorf("%s: %w", path, err)
 	}
 	return text, err
@@ -132,13 +132,13 @@ func UTF8(text []byte) []byte {
 // 12.0 is a whole number. Offsets stay the same.
 func JSON(text []byte) []byte {
 	text = pretty.Spec(text)
-	for i, quoted := 0, false; i < len(text); i++ {
+	for i, inString := 0, false; i < len(text); i++ {
 		switch c := text[i]; {
 		case c == '\\':
 			i++
 		case c == '"':
-			quoted = !quoted
-		case c == '.' && !quoted && i > 0 && text[i-1]-'0' <= 9:
+			inString = !inString
+		case c == '.' && !inString && i > 0 && text[i-1]-'0' <= 9:
 			rest := bytes.TrimLeft(text[i+1:], "0")
 			if n := len(text) - len(rest) - i; n > 1 && bytes.ContainsAny(rest[:min(1, len(rest))], ",]} \t\r\n") {
 				copy(text[i:], bytes.Repeat([]byte(" "), n))
@@ -163,8 +163,8 @@ func YAML(text []byte) []byte {
 // IsFence reports whether a line opens or closes a Markdown code block.
 func IsFence(line []byte) bool { return bytes.HasPrefix(line, []byte("```")) }
 
-// unfence empties the first and the last line if both are code fences.
-func unfence(text []byte) []byte {
+// stripFences empties the first and the last line if both are code fences.
+func stripFences(text []byte) []byte {
 	body := bytes.TrimSpace(text)
 	first, last := bytes.IndexByte(body, '\n'), bytes.LastIndexByte(body, '\n')
 	if first < 0 || !IsFence(body) || !IsFence(body[last+1:]) {

@@ -16,7 +16,7 @@ func TestEverySpellingGivesTheSameText(t *testing.T) {
 		for _, mark := range []string{"", byteOrderMark} {
 			text := mark + strings.ReplaceAll(want, "\n", end)
 			files = append(files, text)
-			for _, w := range wides {
+			for _, w := range wideEncodings {
 				wide, _ := w.encoding.NewEncoder().String(text)
 				files = append(files, wide)
 			}

@@ -6,24 +6,24 @@ import "slices"
 // and GPUStack's runs of DeepSeek-R1: 10 with one draft, and 31 with two or three, whose mean acceptance
 // lengths are spread evenly over the drafts.
 const (
-	onlyDraft      = 0.81
-	eachDraft      = 0.71
-	measuredDrafts = 3
+	singleDraftRate   = 0.81
+	multiDraftRate    = 0.71
+	maxMeasuredDrafts = 3
 )
 
-// ngramDraft is a guess. N-grams hit only where the output repeats earlier text, so the guess is low
+// ngramDraftRate is a guess. N-grams hit only where the output repeats earlier text, so the guess is low
 // enough not to rank them above a trained drafter.
-const ngramDraft = 0.3
+const ngramDraftRate = 0.3
 
 // Acceptance returns the default rates of a method of speculation, one for each draft, and whether
 // measurements support them. Trained drafters without measurements get the rates of MTP.
-func Acceptance(method string, drafts int) (rates []float64, measured bool) {
-	rate := eachDraft
+func Acceptance(method string, numDrafts int) (rates []float64, measured bool) {
+	rate := multiDraftRate
 	switch {
 	case method == "ngram":
-		rate = ngramDraft
-	case drafts == 1:
-		rate = onlyDraft
+		rate = ngramDraftRate
+	case numDrafts == 1:
+		rate = singleDraftRate
 	}
-	return slices.Repeat([]float64{rate}, max(0, drafts)), method == "mtp" && drafts <= measuredDrafts
+	return slices.Repeat([]float64{rate}, max(0, numDrafts)), method == "mtp" && numDrafts <= maxMeasuredDrafts
 }

@@ -42,7 +42,7 @@ func TestDefaultAcceptanceIsTheMedianOfThePublishedRuns(t *testing.T) {
 			published[len(rates)] = append(published[len(rates)], rates[0])
 		}
 	}
-	for drafts := 1; drafts <= measuredDrafts; drafts++ {
+	for drafts := 1; drafts <= maxMeasuredDrafts; drafts++ {
 		all := slices.Sorted(slices.Values(published[drafts]))
 		rates, _ := Acceptance("mtp", drafts)
 		if len(all) < 10 || math.Abs((all[len(all)/2]+all[(len(all)-1)/2])/2-rates[0]) > 0.01 {

@@ -17,7 +17,7 @@ func TestTermsOfAVersionCoverOlderOnes(t *testing.T) {
 }
 
 func TestEveryMeasuredDeploymentHasRangesAroundItsPrediction(t *testing.T) {
-	for _, d := range region() {
+	for _, d := range builtinRegion() {
 		if missing := d.Unmeasured(); missing != "" {
 			t.Errorf("%+v: unmeasured: %s", d, missing)
 		}

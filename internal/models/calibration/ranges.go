@@ -55,17 +55,17 @@ func Classes() (list []Class) {
 
 // String describes the class in words.
 func (c Class) String() string {
-	text := words[c.Kind]
+	text := displayNames[c.Kind]
 	if c.Kind == "" {
 		text = "all models"
 	}
 	if c.Vendor != "" {
-		text += " on " + words[c.Vendor]
+		text += " on " + displayNames[c.Vendor]
 	}
-	if i := slices.IndexFunc(traitWords[:], func(w [2]string) bool { return w[0] == c.Layout }); i >= 0 {
-		text += " with " + traitWords[i][1]
+	if i := slices.IndexFunc(traitNames[:], func(w [2]string) bool { return w[0] == c.Layout }); i >= 0 {
+		text += " with " + traitNames[i][1]
 	} else if c.Layout != "" && c.Layout != Tensor {
-		text += " with " + words[c.Layout]
+		text += " with " + displayNames[c.Layout]
 	}
 	if c.Long {
 		return text + " and prompts above 8k"
@@ -86,7 +86,7 @@ type Range struct {
 //go:embed ranges.csv
 var rangeRows []byte
 
-var ranges = table.Embedded("ranges.csv", rangeRows, readRows(func(r *table.Row) Range {
+var builtinRanges = table.Embedded("ranges.csv", rangeRows, readRows(func(r *table.Row) Range {
 	class := Class{r.Text("vendor"), r.Text("kind"), r.Text("layout"), r.Text("long") == "true"}
 	return Range{r.Text("figure"), class, r.Number("low"), r.Number("high"), r.Int("publishers"), r.Text("like")}
 }))
@@ -102,13 +102,13 @@ const (
 
 // Range returns the range of TPOT or TTFT. That of a deployment that is [Deployment.Unmeasured] or
 // [Deployment.IsThinlyMeasured] spans those of its class and of [Outside], and a margin.
-func (d Deployment) Range(figure string) Range {
+func (d Deployment) Range(metric string) Range {
 	class, margin := d.Class(), unmeasuredMargin
 	if class.Vendor == "" {
 		class.Vendor = NVIDIA
 		margin = newVendorMargin
 	}
-	r := rangeOf(figure, class)
+	classRange := rangeOf(metric, class)
 
 	var reason string
 	switch missing := d.Unmeasured(); {
@@ -117,26 +117,26 @@ func (d Deployment) Range(figure string) Range {
 	case d.IsThinlyMeasured():
 		reason = "few measurements cover " + ThinlyMeasuredModels
 	default:
-		return r
+		return classRange
 	}
 
-	outside := rangeOf(figure, Outside)
+	outside := rangeOf(metric, Outside)
 	return Range{
-		Figure: figure, Class: class, Low: min(r.Low, outside.Low) / margin, High: max(r.High, outside.High) * margin,
+		Figure: metric, Class: class, Low: min(classRange.Low, outside.Low) / margin, High: max(classRange.High, outside.High) * margin,
 		Like: "an estimate, since " + reason,
 	}
 }
 
-func rangeOf(figure string, class Class) Range {
-	all := ranges()
-	return all[slices.IndexFunc(all, func(r Range) bool { return r.Figure == figure && r.Class == class })]
+func rangeOf(metric string, class Class) Range {
+	ranges := builtinRanges()
+	return ranges[slices.IndexFunc(ranges, func(r Range) bool { return r.Figure == metric && r.Class == class })]
 }
 
 // Corrected returns the range of TPOT after a correction by one measured run of the same GPU, model and
 // engine. carried says that this run had another layout or number format. The ranges cover those of
 // published closed loops, each corrected by the TPOT of another one of its publisher (accuracy/errors.md).
-func Corrected(carried bool) Range {
-	if carried {
+func Corrected(otherLayoutOrFormat bool) Range {
+	if otherLayoutOrFormat {
 		return Range{Figure: TPOT, Low: 0.82, High: 1.23, Like: "corrected by a run with another layout or format"}
 	}
 	return Range{Figure: TPOT, Low: 0.85, High: 1.17, Like: "corrected by a run at another load"}
@@ -173,7 +173,7 @@ type Errors struct {
 //go:embed errors.csv
 var errorRows []byte
 
-var allErrors = table.Embedded("errors.csv", errorRows, readRows(func(r *table.Row) Errors {
+var builtinErrors = table.Embedded("errors.csv", errorRows, readRows(func(r *table.Row) Errors {
 	return Errors{
 		r.Text("figure"), ReadScope(r), r.Int("runs"), r.Int("deployments"),
 		[3]float64{r.Number("mean"), r.Number("median"), r.Number("p90")},
@@ -182,9 +182,9 @@ var allErrors = table.Embedded("errors.csv", errorRows, readRows(func(r *table.R
 }))
 
 // FindErrors returns the errors of a figure; false if no such run was measured.
-func FindErrors(figure string, d Scope) (Errors, bool) {
-	for _, e := range allErrors() {
-		if e.Figure == figure && e.Covers(d) {
+func FindErrors(metric string, d Scope) (Errors, bool) {
+	for _, e := range builtinErrors() {
+		if e.Figure == metric && e.Covers(d) {
 			return e, true
 		}
 	}

@@ -24,8 +24,8 @@ const (
 	Pipeline = "pipeline" // any layout with stages
 )
 
-// words holds the names of vendors, kinds and layouts in a sentence.
-var words = map[string]string{
+// displayNames holds the names of vendors, kinds and layouts in a sentence.
+var displayNames = map[string]string{
 	NVIDIA: "NVIDIA GPUs", AMD: "AMD GPUs", Dense: "dense models", Mixture: "MoE models",
 	Tensor: "tensor parallelism", Nodes: "tensor parallelism across nodes", Ranks: "attention data parallelism",
 	Wide: "wide expert parallelism", Pipeline: "pipeline parallelism",
@@ -51,8 +51,8 @@ const NewerAttention = Linear | Sparse | Compressed
 // ThinlyMeasuredModels names the models of [Deployment.IsThinlyMeasured] in a sentence.
 const ThinlyMeasuredModels = "MoE models with linear, sparse or compressed attention"
 
-// traitWords has the name of each trait in a table and in a sentence.
-var traitWords = [...][2]string{
+// traitNames has the name of each trait in a table and in a sentence.
+var traitNames = [...][2]string{
 	{"disaggregated", "P/D disaggregation"}, {"speculative", "speculative decoding"}, {"offload", "KV offload"},
 	{"dcp", "decode context parallelism"},
 	{"linear", "linear attention"}, {"sparse", "sparse attention"}, {"compressed", "compressed attention"},
@@ -62,7 +62,7 @@ var traitWords = [...][2]string{
 // String joins the traits' names with +.
 func (t Traits) String() string {
 	var names []string
-	for i, w := range traitWords {
+	for i, w := range traitNames {
 		if t&(1<<i) != 0 {
 			names = append(names, w[0])
 		}
@@ -90,7 +90,7 @@ func (d Deployment) Cells() string {
 func ReadDeployment(r *table.Row) Deployment {
 	d := Deployment{Scope: ReadScope(r), GPUs: r.OptionalInt("gpus"), Prompt: int64(r.OptionalInt("prompt"))}
 	names := strings.Split(r.Word("traits"), "+")
-	for i, w := range traitWords {
+	for i, w := range traitNames {
 		if slices.Contains(names, w[0]) {
 			d.Traits |= 1 << i
 		}
@@ -104,69 +104,69 @@ var regionRows []byte
 // Region lists measured deployments.
 type Region []Deployment
 
-var region = table.Embedded("region.csv", regionRows, readRows(ReadDeployment))
+var builtinRegion = table.Embedded("region.csv", regionRows, readRows(ReadDeployment))
 
 // extent returns the most GPUs and the longest prompt of the measured deployments in a scope that have
 // all the traits. Both are 0 if there are none.
-func (all Region) extent(s Scope, traits Traits) (gpus int, prompt int64) {
-	for _, r := range all {
-		if r.Traits&traits == traits && s.Covers(r.Scope) {
-			gpus, prompt = max(gpus, r.GPUs), max(prompt, r.Prompt)
+func (r Region) extent(s Scope, traits Traits) (gpus int, prompt int64) {
+	for _, measured := range r {
+		if measured.Traits&traits == traits && s.Covers(measured.Scope) {
+			gpus, prompt = max(gpus, measured.GPUs), max(prompt, measured.Prompt)
 		}
 	}
 	return gpus, prompt
 }
 
-func (all Region) measured(s Scope, traits Traits) bool {
-	gpus, _ := all.extent(s, traits)
+func (r Region) hasMeasurements(s Scope, traits Traits) bool {
+	gpus, _ := r.extent(s, traits)
 	return gpus > 0
 }
 
 // Unmeasured names what sets d apart from all runs of the built-in fit, or returns "".
-func (d Deployment) Unmeasured() string { return Region(region()).Lacks(d) }
+func (d Deployment) Unmeasured() string { return Region(builtinRegion()).Lacks(d) }
 
 // IsThinlyMeasured reports whether d has a MoE model with [NewerAttention]. Their kernels change quickly, so the few
 // measured runs say little about another family or engine version, even inside the region.
 func (d Deployment) IsThinlyMeasured() bool { return d.Kind == Mixture && d.Traits&NewerAttention != 0 }
 
 // Gaps lists the ways of [Deployment.Unmeasured] one by one.
-func (d Deployment) Gaps() []string { return Region(region()).gaps(d) }
+func (d Deployment) Gaps() []string { return Region(builtinRegion()).gaps(d) }
 
 // Lacks names what sets d apart from all runs of the region, or returns "".
-func (all Region) Lacks(d Deployment) string { return strings.Join(all.gaps(d), " or of ") }
+func (r Region) Lacks(d Deployment) string { return strings.Join(r.gaps(d), " or of ") }
 
 // gaps lists the ways in which d lies outside the region. Layouts and lengths must
 // have been measured for its kind of model on its GPU generation, and features on its vendor's GPUs.
 // A prompt may exceed the longest measured one by 25 %.
-func (all Region) gaps(d Deployment) []string {
-	models, generation := words[d.Kind], Scope{Generation: d.Generation, Kind: d.Kind}
-	on := fmt.Sprintf("%s on %s GPUs", models, d.Generation)
+func (r Region) gaps(d Deployment) []string {
+	models, generation := displayNames[d.Kind], Scope{Generation: d.Generation, Kind: d.Kind}
+	modelsOnGPUs := fmt.Sprintf("%s on %s GPUs", models, d.Generation)
 	switch {
-	case !all.measured(Scope{GPU: d.GPU, Generation: d.Generation}, 0):
+	case !r.hasMeasurements(Scope{GPU: d.GPU, Generation: d.Generation}, 0):
 		return []string{"the GPU " + d.GPU}
-	case !all.measured(Scope{Engine: d.Family(), Vendor: d.Vendor}, 0):
-		return []string{d.Family() + " on " + words[d.Vendor]}
-	case !all.measured(generation, 0):
-		return []string{on}
+	case !r.hasMeasurements(Scope{Engine: d.Family(), Vendor: d.Vendor}, 0):
+		return []string{d.Family() + " on " + displayNames[d.Vendor]}
+	case !r.hasMeasurements(generation, 0):
+		return []string{modelsOnGPUs}
 	}
 	var missing []string
-	if most, _ := all.extent(Scope{Generation: d.Generation, Kind: d.Kind, Layout: d.Layout}, 0); most == 0 {
-		missing = append(missing, words[d.Layout]+" for "+on)
-	} else if d.GPUs > most {
-		missing = append(missing, fmt.Sprintf("%s over %d GPUs (measured only up to %d for %s)", words[d.Layout], d.GPUs, most, on))
+	if maxGPUs, _ := r.extent(Scope{Generation: d.Generation, Kind: d.Kind, Layout: d.Layout}, 0); maxGPUs == 0 {
+		missing = append(missing, displayNames[d.Layout]+" for "+modelsOnGPUs)
+	} else if d.GPUs > maxGPUs {
+		missing = append(missing, fmt.Sprintf("%s over %d GPUs (measured only up to %d for %s)", displayNames[d.Layout], d.GPUs, maxGPUs, modelsOnGPUs))
 	}
-	for i, w := range traitWords {
+	for i, names := range traitNames {
 		switch trait := d.Traits & (1 << i); {
 		case trait == Images:
-			missing = append(missing, w[1])
-		case trait >= Linear && !all.measured(Scope{Vendor: d.Vendor}, trait):
-			missing = append(missing, fmt.Sprintf("models with %s on %s", w[1], words[d.Vendor]))
-		case trait != 0 && trait < Linear && !all.measured(Scope{Vendor: d.Vendor, Kind: d.Kind}, trait):
-			missing = append(missing, fmt.Sprintf("%s for %s on %s", w[1], models, words[d.Vendor]))
+			missing = append(missing, names[1])
+		case trait >= Linear && !r.hasMeasurements(Scope{Vendor: d.Vendor}, trait):
+			missing = append(missing, fmt.Sprintf("models with %s on %s", names[1], displayNames[d.Vendor]))
+		case trait != 0 && trait < Linear && !r.hasMeasurements(Scope{Vendor: d.Vendor, Kind: d.Kind}, trait):
+			missing = append(missing, fmt.Sprintf("%s for %s on %s", names[1], models, displayNames[d.Vendor]))
 		}
 	}
-	if _, longest := all.extent(generation, 0); d.Prompt > longest+longest/4 {
-		missing = append(missing, fmt.Sprintf("prompts of %d tokens (measured only up to %d for %s)", d.Prompt, longest, on))
+	if _, longest := r.extent(generation, 0); d.Prompt > longest+longest/4 {
+		missing = append(missing, fmt.Sprintf("prompts of %d tokens (measured only up to %d for %s)", d.Prompt, longest, modelsOnGPUs))
 	}
 	return missing
 }

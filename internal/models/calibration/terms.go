@@ -32,8 +32,8 @@ const (
 )
 
 // Kind returns Mixture or Dense.
-func Kind(experts bool) string {
-	if experts {
+func Kind(hasExperts bool) string {
+	if hasExperts {
 		return Mixture
 	}
 	return Dense
@@ -48,20 +48,20 @@ func (s Scope) Family() string {
 // Version returns the engine's version as 1000 × major + minor, or 0 if the preset names none.
 func (s Scope) Version() int {
 	_, version, _ := strings.Cut(s.Engine, "-")
-	a, b, dotted := strings.Cut(version, ".")
+	majorText, minorText, dotted := strings.Cut(version, ".")
 	if !dotted {
 		return 0
 	}
-	major, _ := strconv.Atoi(a)
-	minor, _ := strconv.Atoi(b)
+	major, _ := strconv.Atoi(majorText)
+	minor, _ := strconv.Atoi(minorText)
 	return 1000*major + minor
 }
 
 // Covers reports whether a deployment lies in the scope.
 func (s Scope) Covers(d Scope) bool {
-	is := func(want, have string) bool { return want == "" || want == have }
-	return is(s.Source, d.Source) && is(s.Vendor, d.Vendor) && is(s.Generation, d.Generation) && is(s.GPU, d.GPU) &&
-		is(s.Format, d.Format) && is(s.Kind, d.Kind) && is(s.Layout, d.Layout) &&
+	matches := func(want, have string) bool { return want == "" || want == have }
+	return matches(s.Source, d.Source) && matches(s.Vendor, d.Vendor) && matches(s.Generation, d.Generation) && matches(s.GPU, d.GPU) &&
+		matches(s.Format, d.Format) && matches(s.Kind, d.Kind) && matches(s.Layout, d.Layout) &&
 		s.coversEngine(d)
 }
 
@@ -130,14 +130,14 @@ func ReadScope(r *table.Row) Scope {
 }
 
 // readRows reads a table with a function for one row.
-func readRows[T any](row func(*table.Row) T) func(file string, text []byte) ([]T, error) {
+func readRows[T any](parseRow func(*table.Row) T) func(file string, text []byte) ([]T, error) {
 	return func(file string, text []byte) (list []T, err error) {
 		t, err := table.Read(file, bytes.NewReader(text))
 		if err != nil {
 			return nil, err
 		}
 		for r := range t.Rows() {
-			list = append(list, row(r))
+			list = append(list, parseRow(r))
 		}
 		return list, t.Err()
 	}

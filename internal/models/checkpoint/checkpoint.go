@@ -47,18 +47,18 @@ func ID(m *arch.Model) string {
 }
 
 // Matched returns the result of [arch.Match] if that is how a name led to the model m, which may be nil. Otherwise it returns "".
-func Matched(name string, m *arch.Model) (spelling string, whole bool) {
+func Matched(name string, m *arch.Model) (spelling string, exact bool) {
 	if m == nil || m.Name == name {
 		return "", false
 	}
-	spelling, whole = arch.Match(name)
+	spelling, exact = arch.Match(name)
 	if spelling == "" || strings.EqualFold(spelling, filepath.Base(name)) {
 		return "", false
 	}
-	if found, err := arch.Find(spelling); err != nil || found.Name != m.Name || found.Source != m.Source {
+	if matched, err := arch.Find(spelling); err != nil || matched.Name != m.Name || matched.Source != m.Source {
 		return "", false
 	}
-	return spelling, whole
+	return spelling, exact
 }
 
 // Title returns the name for people of a model that was loaded by a name or a path.
@@ -99,7 +99,7 @@ func Quantize(m *arch.Model, dir string, files *hub.Files) error {
 			return err
 		}
 		if name != QuantizationFiles[0] {
-			text = integerConfig(text)
+			text = convertIntegerConfig(text)
 		}
 		if text != nil {
 			return m.Quantize(filepath.Join(dir, name), text)
@@ -108,9 +108,9 @@ func Quantize(m *arch.Model, dir string, files *hub.Files) error {
 	return nil
 }
 
-// integerConfig rewrites a file of AutoGPTQ or AutoAWQ for [arch.Model.Quantize]. It returns nil for
+// convertIntegerConfig rewrites a file of AutoGPTQ or AutoAWQ for [arch.Model.Quantize]. It returns nil for
 // another tool's file of the same name.
-func integerConfig(text []byte) []byte {
+func convertIntegerConfig(text []byte) []byte {
 	renamed := strings.NewReplacer(`"w_bit"`, `"bits"`, `"q_group_size"`, `"group_size"`).Replace(string(text))
 	if json.Valid(text) && !strings.Contains(renamed, `"bits"`) {
 		return nil
@@ -145,8 +145,8 @@ func holdsWeights(dir string) bool {
 // Published returns the Hugging Face id of the catalogue's model m, which the user called name, with its
 // weights in some formats. It is "" if no such checkpoint is known.
 func Published(name string, m *arch.Model, weights arch.Weights) string {
-	spelling, whole := arch.Match(name)
-	if !whole { // such as a fine-tuned copy
+	spelling, exact := arch.Match(name)
+	if !exact { // such as a fine-tuned copy
 		return ""
 	}
 	for _, format := range []string{"", "-bf16", "-fp8", "-nvfp4", "-mxfp4", "-awq", "-gptq-int4"} {
@@ -154,7 +154,7 @@ func Published(name string, m *arch.Model, weights arch.Weights) string {
 		if id == "" {
 			continue
 		}
-		if found, err := arch.Find(id); err == nil && found.SameShape(m) && found.Weights == weights {
+		if published, err := arch.Find(id); err == nil && published.SameShape(m) && published.Weights == weights {
 			return id
 		}
 	}

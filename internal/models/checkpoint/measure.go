@@ -24,16 +24,16 @@ func Measure(m *arch.Model, config []byte, files *hub.Files) {
 		return
 	}
 	index, err := files.Read(hub.IndexFile)
-	stated := gjson.GetBytes(index, "metadata.total_size").Int()
-	switch found := weightBytes(files.Dir); {
-	case isPossible(m, stated) && !isUnquantized(m, stated):
-		m.CheckpointBytes = stated
-	case isPossible(m, found):
-		m.CheckpointBytes = found
+	indexBytes := gjson.GetBytes(index, "metadata.total_size").Int()
+	switch diskBytes := weightBytes(files.Dir); {
+	case isPossibleSize(m, indexBytes) && !isUnquantizedSize(m, indexBytes):
+		m.CheckpointBytes = indexBytes
+	case isPossibleSize(m, diskBytes):
+		m.CheckpointBytes = diskBytes
 	case errors.Is(err, fs.ErrNotExist):
 	case err != nil:
 		m.Assumed = cmp.Or(m.Assumed, "their size is unknown, as its "+hub.IndexFile+" could not be read")
-	case !isPossible(m, stated):
+	case !isPossibleSize(m, indexBytes):
 		m.Assumed = cmp.Or(m.Assumed, "its "+hub.IndexFile+" has no possible metadata.total_size")
 	}
 }
@@ -42,17 +42,17 @@ func isFloat32(config []byte) bool {
 	return cmp.Or(gjson.GetBytes(config, "dtype").Str, gjson.GetBytes(config, "torch_dtype").Str) == "float32"
 }
 
-func isPossible(m *arch.Model, size int64) bool {
-	least, most := Sizes(m)
-	return least <= size && size <= most
+func isPossibleSize(m *arch.Model, size int64) bool {
+	minBytes, maxBytes := Sizes(m)
+	return minBytes <= size && size <= maxBytes
 }
 
-// isUnquantized reports whether a quantized model is given the size that it has in 16 bits, as by an index that
+// isUnquantizedSize reports whether a quantized model is given the size that it has in 16 bits, as by an index that
 // was copied from the original.
-func isUnquantized(m *arch.Model, size int64) bool {
-	plain := arch.Uniform(precision.BF16)
-	layers, rest := estimate(m, plain)
-	return !Describes(m, plain) && math.Abs(float64(size)/(layers+rest)-1) <= tolerance
+func isUnquantizedSize(m *arch.Model, size int64) bool {
+	bf16 := arch.Uniform(precision.BF16)
+	layers, rest := estimateBytes(m, bf16)
+	return !Describes(m, bf16) && math.Abs(float64(size)/(layers+rest)-1) <= sizeTolerance
 }
 
 // weightFile matches the names that Transformers gives to weight files, and captures the number of shards. A folder
@@ -62,21 +62,21 @@ var weightFile = regexp.MustCompile(`^model(?:.*-of-(\d+))?\.safetensors$`)
 // weightBytes returns the size of the weight files in a folder, or 0 unless it has exactly one whole set.
 func weightBytes(dir string) (sum int64) {
 	entries, _ := input.ReadDir(dir) // a download has no folder
-	var found, shards int
+	var numFiles, numShards int
 	for _, e := range entries {
-		name := weightFile.FindStringSubmatch(e.Name())
-		if name == nil {
+		match := weightFile.FindStringSubmatch(e.Name())
+		if match == nil {
 			continue
 		}
 		info, err := input.Stat(filepath.Join(dir, e.Name())) // the cache has links
 		if err != nil {
 			return 0
 		}
-		shards, _ = strconv.Atoi(cmp.Or(name[1], "1"))
-		found++
+		numShards, _ = strconv.Atoi(cmp.Or(match[1], "1"))
+		numFiles++
 		sum += info.Size()
 	}
-	if found != shards {
+	if numFiles != numShards {
 		return 0
 	}
 	return sum

@@ -7,22 +7,22 @@ import (
 	"github.com/reprise-sim/reprise/latency/precision"
 )
 
-// tolerance is the share by which a checkpoint's files may differ from their estimate, and leave it as it is. So
+// sizeTolerance is the share by which a checkpoint's files may differ from their estimate, and leave it as it is. So
 // small a difference may be tensors that are never loaded.
-const tolerance = 0.05
+const sizeTolerance = 0.05
 
 // Bytes returns the size of a component of so many parameters in some formats.
 func Bytes(m *arch.Model, formats *arch.Weights, c arch.Component, params int64) float64 {
-	size := formats[c].Bytes
+	bytesPerParam := formats[c].Bytes
 	if bits := m.Bits[c]; bits > 0 && formats[c] == m.Weights[c] {
-		size = bits / 8
+		bytesPerParam = bits / 8
 	}
-	return float64(float64(params) * size)
+	return float64(float64(params) * bytesPerParam)
 }
 
-// estimate returns the bytes of a checkpoint's files in some formats: those of the layers, with one for multi-token
+// estimateBytes returns the bytes of a checkpoint's files in some formats: those of the layers, with one for multi-token
 // prediction, and the rest, with the encoders.
-func estimate(m *arch.Model, formats arch.Weights) (layers, rest float64) {
+func estimateBytes(m *arch.Model, formats arch.Weights) (layers, rest float64) {
 	rest = float64(2 * m.Others)
 	for i, params := range m.Params() {
 		if c := arch.Component(i); c == arch.Embedding || c == arch.Head {
@@ -54,8 +54,8 @@ func LayerScale(m *arch.Model, formats arch.Weights) float64 {
 		return 1
 	}
 	size := float64(m.CheckpointBytes)
-	isNear := func(bytes float64) bool { return math.Abs(size/bytes-1) <= tolerance }
-	layers, rest := estimate(m, m.Weights)
+	isNear := func(bytes float64) bool { return math.Abs(size/bytes-1) <= sizeTolerance }
+	layers, rest := estimateBytes(m, m.Weights)
 	// Some files hold a copy of a tied head, which engines skip (Qwen3ForCausalLM.load_weights in vLLM).
 	copiesHead := m.TiedHead && isNear(layers+rest+float64(2*m.Vocab*m.Hidden))
 	if isNear(layers+rest) || copiesHead {
@@ -65,7 +65,7 @@ func LayerScale(m *arch.Model, formats arch.Weights) float64 {
 }
 
 // Sizes returns the range in which the size of a model's files can lie: from 1 to 40 bits for a weight of its layers.
-func Sizes(m *arch.Model) (least, most int64) {
-	layers, rest := estimate(m, arch.Uniform(precision.BF16))
+func Sizes(m *arch.Model) (minBytes, maxBytes int64) {
+	layers, rest := estimateBytes(m, arch.Uniform(precision.BF16))
 	return int64(rest) + int64(layers)/16, int64(rest+layers) * 40 / 16
 }

@@ -21,7 +21,7 @@ import (
 const DefaultEndpoint = "https://huggingface.co"
 
 const (
-	maxFile        = 16 << 20 // bytes; long lists of quantized modules take a few MB
+	maxFileBytes   = 16 << 20 // bytes; long lists of quantized modules take a few MB
 	maxRedirects   = 10
 	defaultTimeout = 30 * time.Second // for a whole file
 )
@@ -29,8 +29,8 @@ const (
 // ErrUnavailable marks a failure of the network or of the hub, as opposed to a wrong request.
 var ErrUnavailable = errors.New("the download failed")
 
-// client downloads the files of one repository.
-type client struct {
+// repoClient downloads the files of one repository.
+type repoClient struct {
 	endpoint *url.URL
 	token    string
 	timeout  time.Duration
@@ -50,7 +50,7 @@ func Download(ctx context.Context, id string) (*Files, error) {
 	if err != nil || endpoint.Host == "" || !slices.Contains([]string{"http", "https"}, endpoint.Scheme) {
 		return nil, usererr.New("HF_ENDPOINT must be a URL that begins with https:// or http://") // its value may hold a password
 	}
-	c := client{endpoint: endpoint, token: token(), timeout: defaultTimeout, id: id}
+	c := repoClient{endpoint: endpoint, token: userToken(), timeout: defaultTimeout, id: id}
 	if seconds := os.Getenv("HF_HUB_DOWNLOAD_TIMEOUT"); seconds != "" {
 		c.timeout, err = time.ParseDuration(seconds + "s")
 		if err != nil || c.timeout <= 0 {
@@ -71,23 +71,23 @@ func isTrue(value string) bool {
 	return slices.Contains([]string{"1", "ON", "YES", "TRUE"}, strings.ToUpper(value))
 }
 
-// noToken is the variable that keeps any token from the hub (get_token_to_send).
-const noToken = "HF_HUB_DISABLE_IMPLICIT_TOKEN"
+// disableTokenEnv is the variable that keeps any token from the hub (get_token_to_send).
+const disableTokenEnv = "HF_HUB_DISABLE_IMPLICIT_TOKEN"
 
-// token returns the user's access token: that of the environment, or else the one that "hf auth login" stored.
-func token() string {
-	if isTrue(os.Getenv(noToken)) {
+// userToken returns the user's access token: that of the environment, or else the one that "hf auth login" stored.
+func userToken() string {
+	if isTrue(os.Getenv(disableTokenEnv)) {
 		return ""
 	}
-	if given := strings.TrimSpace(cmp.Or(os.Getenv("HF_TOKEN"), os.Getenv("HUGGING_FACE_HUB_TOKEN"))); given != "" {
-		return given
+	if fromEnv := strings.TrimSpace(cmp.Or(os.Getenv("HF_TOKEN"), os.Getenv("HUGGING_FACE_HUB_TOKEN"))); fromEnv != "" {
+		return fromEnv
 	}
-	stored, _ := os.ReadFile(pathIn("HF_TOKEN_PATH", filepath.Join(home(), "token"))) // most models need none
+	stored, _ := os.ReadFile(pathFromEnv("HF_TOKEN_PATH", filepath.Join(hfHome(), "token"))) // most models need none
 	return strings.TrimSpace(string(stored))
 }
 
 // hideToken removes the token from a server's text. A short one is a placeholder, and may occur by chance.
-func (c *client) hideToken(text string) string {
+func (c *repoClient) hideToken(text string) string {
 	if len(c.token) < 8 {
 		return text
 	}
@@ -96,14 +96,14 @@ func (c *client) hideToken(text string) string {
 
 // authorize gives the token to a request for the endpoint, and to no other. On a redirect, net/http alone
 // would also pass it to subdomains and to other ports.
-func (c *client) authorize(r *http.Request) {
+func (c *repoClient) authorize(r *http.Request) {
 	r.Header.Del("Authorization")
 	if c.token != "" && r.URL.Scheme == c.endpoint.Scheme && r.URL.Host == c.endpoint.Host {
 		r.Header.Set("Authorization", "Bearer "+c.token)
 	}
 }
 
-func (c *client) redirect(next *http.Request, earlier []*http.Request) error {
+func (c *repoClient) checkRedirect(next *http.Request, earlier []*http.Request) error {
 	if len(earlier) >= maxRedirects {
 		return errors.New("too many redirects")
 	}
@@ -111,34 +111,34 @@ func (c *client) redirect(next *http.Request, earlier []*http.Request) error {
 	return nil
 }
 
-func (c *client) get(ctx context.Context, name string) ([]byte, error) {
+func (c *repoClient) get(ctx context.Context, name string) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, c.endpoint.JoinPath(c.id, "resolve", "main", name).String(), nil)
 	if err != nil {
-		return nil, c.failure(err)
+		return nil, c.networkError(err)
 	}
 	c.authorize(request)
-	response, err := (&http.Client{CheckRedirect: c.redirect}).Do(request)
+	response, err := (&http.Client{CheckRedirect: c.checkRedirect}).Do(request)
 	if err != nil {
-		return nil, c.failure(err)
+		return nil, c.networkError(err)
 	}
 	defer response.Body.Close()
 	if response.StatusCode != http.StatusOK {
-		return nil, c.refusal(response)
+		return nil, c.statusError(response)
 	}
-	text, err := io.ReadAll(io.LimitReader(response.Body, maxFile+1))
+	text, err := io.ReadAll(io.LimitReader(response.Body, maxFileBytes+1))
 	if err != nil {
-		return nil, c.failure(err)
+		return nil, c.networkError(err)
 	}
-	if len(text) > maxFile && name != IndexFile {
-		return nil, usererr.New("the file has more than %d MiB, which is too large for a model's configuration", maxFile>>20)
+	if len(text) > maxFileBytes && name != IndexFile {
+		return nil, usererr.New("the file has more than %d MiB, which is too large for a model's configuration", maxFileBytes>>20)
 	}
 	return text, nil
 }
 
-// failure describes an error of the network without its URL, which may be signed.
-func (c *client) failure(err error) error {
+// networkError describes an error of the network without its URL, which may be signed.
+func (c *repoClient) networkError(err error) error {
 	if errors.Is(err, context.DeadlineExceeded) {
 		return usererr.New("%w, because it timed out after %v", ErrUnavailable, c.timeout).
 			Remedy("Try again, or raise HF_HUB_DOWNLOAD_TIMEOUT.")
@@ -150,21 +150,21 @@ func (c *client) failure(err error) error {
 		Remedy("Check the network and HF_ENDPOINT, or give the path of a config.json.")
 }
 
-// refusal explains a status as hf_raise_for_status does. The hub answers 401 for a model that does not exist too.
-func (c *client) refusal(r *http.Response) error {
-	access := "set HF_TOKEN"
+// statusError explains a status as hf_raise_for_status does. The hub answers 401 for a model that does not exist too.
+func (c *repoClient) statusError(r *http.Response) error {
+	accessHint := "set HF_TOKEN"
 	if c.token != "" {
-		access = "check that your token (HF_TOKEN) has access"
-	} else if isTrue(os.Getenv(noToken)) {
-		access = "set HF_TOKEN and unset " + noToken
+		accessHint = "check that your token (HF_TOKEN) has access"
+	} else if isTrue(os.Getenv(disableTokenEnv)) {
+		accessHint = "set HF_TOKEN and unset " + disableTokenEnv
 	}
 	switch code := r.Header.Get("X-Error-Code"); {
 	case code == "" && r.StatusCode == http.StatusUnauthorized && r.Header.Get("X-Error-Message") == "Invalid credentials in Authorization header":
-		return usererr.New("your token was rejected").Remedy("Set HF_TOKEN to a valid one, or %s=1 for a public model.", noToken)
+		return usererr.New("your token was rejected").Remedy("Set HF_TOKEN to a valid one, or %s=1 for a public model.", disableTokenEnv)
 	case code == "GatedRepo", r.StatusCode == http.StatusForbidden:
-		return usererr.New("the model is gated, or access is denied").Remedy("Accept its terms on its page, and %s.", access)
+		return usererr.New("the model is gated, or access is denied").Remedy("Accept its terms on its page, and %s.", accessHint)
 	case code == "RepoNotFound", r.StatusCode == http.StatusUnauthorized:
-		return usererr.New("there is no such model, or it is private or gated").Remedy("Check its name, or %s.", access)
+		return usererr.New("there is no such model, or it is private or gated").Remedy("Check its name, or %s.", accessHint)
 	case r.StatusCode == http.StatusNotFound:
 		return usererr.New("the %w", os.ErrNotExist).Remedy("Check the name. For a LoRA adapter, give its base model.")
 	}

@@ -31,24 +31,24 @@ type Files struct {
 	Dir  string // their folder on this machine, or ""
 }
 
-var idForm = regexp.MustCompile(`^\w[\w.-]*/\w[\w.-]*$`)
+var idPattern = regexp.MustCompile(`^\w[\w.-]*/\w[\w.-]*$`)
 
 // IsID reports whether a text has the form ORG/NAME (validate_repo_id).
 func IsID(text string) bool {
-	return idForm.MatchString(text) && !strings.Contains(text, "--") && !strings.Contains(text, "..")
+	return idPattern.MatchString(text) && !strings.Contains(text, "--") && !strings.Contains(text, "..")
 }
 
-// pathIn returns the path that an environment variable holds, with ~ and variables expanded, or else a default.
-func pathIn(variable, otherwise string) string {
-	value := cmp.Or(os.ExpandEnv(os.Getenv(variable)), otherwise)
+// pathFromEnv returns the path that an environment variable holds, with ~ and variables expanded, or else a default.
+func pathFromEnv(variable, fallback string) string {
+	value := cmp.Or(os.ExpandEnv(os.Getenv(variable)), fallback)
 	if dir, err := os.UserHomeDir(); err == nil && strings.HasPrefix(value+"/", "~/") {
 		return dir + value[1:]
 	}
 	return value
 }
 
-func home() string {
-	return pathIn("HF_HOME", filepath.Join(pathIn("XDG_CACHE_HOME", "~/.cache"), "huggingface"))
+func hfHome() string {
+	return pathFromEnv("HF_HOME", filepath.Join(pathFromEnv("XDG_CACHE_HOME", "~/.cache"), "huggingface"))
 }
 
 // CutRevision splits an address ORG/NAME@REVISION, whose revision is a branch, a tag or a commit. It returns any
@@ -60,10 +60,10 @@ func CutRevision(address string) (id, revision string) {
 	return address, ""
 }
 
-var commitForm = regexp.MustCompile(`^[0-9a-f]{40}$`)
+var commitPattern = regexp.MustCompile(`^[0-9a-f]{40}$`)
 
 // IsCommit reports whether a revision is the hash of a commit.
-func IsCommit(revision string) bool { return commitForm.MatchString(revision) }
+func IsCommit(revision string) bool { return commitPattern.MatchString(revision) }
 
 // Cached returns the files at a model's address in the local cache, or nil if that lacks its config.json. Without
 // a revision they are those of the branch main, or of the only revision that was downloaded.
@@ -72,15 +72,15 @@ func Cached(address string) *Files {
 	if !IsID(id) {
 		return nil
 	}
-	cache := pathIn("HF_HUB_CACHE", pathIn("HUGGINGFACE_HUB_CACHE", filepath.Join(home(), "hub")))
+	cache := pathFromEnv("HF_HUB_CACHE", pathFromEnv("HUGGINGFACE_HUB_CACHE", filepath.Join(hfHome(), "hub")))
 	repository := filepath.Join(cache, "models--"+strings.ReplaceAll(id, "/", "--"))
 	if input.Check(repository) != nil {
 		return nil
 	}
 	ref, _ := os.ReadFile(filepath.Join(repository, "refs", cmp.Or(revision, "main"))) // a commit has none
 	commit := cmp.Or(strings.TrimSpace(string(ref)), revision)
-	if all, _ := os.ReadDir(filepath.Join(repository, "snapshots")); len(all) == 1 && revision == "" {
-		commit = all[0].Name()
+	if snapshots, _ := os.ReadDir(filepath.Join(repository, "snapshots")); len(snapshots) == 1 && revision == "" {
+		commit = snapshots[0].Name()
 	}
 	snapshot := filepath.Join(repository, "snapshots", filepath.Base(commit))
 	if _, err := os.Stat(filepath.Join(snapshot, "config.json")); err != nil {
@@ -98,34 +98,34 @@ func Folder(dir string) *Files {
 //go:embed checkpoints.txt
 var checkpoints string
 
-// remoteCode marks the checkpoints whose servers need the repository's own code.
-const remoteCode = "+code"
+// remoteCodeMark marks the checkpoints whose servers need the repository's own code.
+const remoteCodeMark = "+code"
 
-// row returns the words of an id's line in the list of published checkpoints, or nil.
-func row(id string) []string {
+// checkpointRow returns the words of an id's line in the list of published checkpoints, or nil.
+func checkpointRow(id string) []string {
 	for line := range strings.Lines(checkpoints) {
-		if words := strings.Fields(line); strings.EqualFold(words[0], id) {
-			return words
+		if fields := strings.Fields(line); strings.EqualFold(fields[0], id) {
+			return fields
 		}
 	}
 	return nil
 }
 
 // IsPublished reports whether an id is that of a checkpoint of the catalogue.
-func IsPublished(id string) bool { return IsID(id) && row(id) != nil }
+func IsPublished(id string) bool { return IsID(id) && checkpointRow(id) != nil }
 
 // NeedsCode reports whether a published checkpoint is served with --trust-remote-code.
-func NeedsCode(id string) bool { return slices.Contains(row(id), remoteCode) }
+func NeedsCode(id string) bool { return slices.Contains(checkpointRow(id), remoteCodeMark) }
 
 // IDFor returns the id of a published checkpoint for a name as the catalogue spells it, or "".
 func IDFor(name string) (id string) {
 	for line := range strings.Lines(checkpoints) {
-		switch words := strings.Fields(line); {
-		case words[0] == "#":
-		case slices.Contains(words[1:], name):
-			return words[0]
-		case strings.EqualFold(path.Base(words[0]), name):
-			id = words[0]
+		switch fields := strings.Fields(line); {
+		case fields[0] == "#":
+		case slices.Contains(fields[1:], name):
+			return fields[0]
+		case strings.EqualFold(path.Base(fields[0]), name):
+			id = fields[0]
 		}
 	}
 	return id

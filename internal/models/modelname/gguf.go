@@ -7,9 +7,9 @@ import (
 
 var (
 	// ggufType matches a quantization type of llama.cpp, and captures the letter of the I-quants and the nominal bits.
-	ggufType = lazy(`\b(i?)q(\d)(?:-(?:[k01smlp]|x+[sl]|nl))*\b`)
-	// packaging matches what converters and registries add to a name.
-	packaging = lazy(`[-.](gguf|ggml|ud|i1|imatrix|latest|\d{5}-of-\d{5})\b`)
+	ggufType = lazyRegexp(`\b(i?)q(\d)(?:-(?:[k01smlp]|x+[sl]|nl))*\b`)
+	// packagingPattern matches what converters and registries add to a name.
+	packagingPattern = lazyRegexp(`[-.](gguf|ggml|ud|i1|imatrix|latest|\d{5}-of-\d{5})\b`)
 )
 
 // ggufBits holds the mean bits of a weight with its scales. Q3 to Q6 agree with the table for Llama 2 7B in the
@@ -29,24 +29,24 @@ type GGUF struct {
 // ReadGGUF takes such a name apart. Without a number format it assumes Q4_K_M, which is Ollama's default. It
 // reports false for other names, and for a type of unknown size.
 func ReadGGUF(name string) (GGUF, bool) {
-	text := dashed(strings.ReplaceAll(path.Base(strings.ReplaceAll(name, `\`, "/")), ":", "-"))
-	if !gguf().MatchString(text) && !ollamaTag().MatchString(name) {
+	text := toDashed(strings.ReplaceAll(path.Base(strings.ReplaceAll(name, `\`, "/")), ":", "-"))
+	if !ggufPattern().MatchString(text) && !ollamaTag().MatchString(name) {
 		return GGUF{}, false
 	}
-	text = strings.NewReplacer("-f16", "-bf16", ".f16", "-bf16").Replace(packaging().ReplaceAllString(text, ""))
-	stated := ggufType().FindStringSubmatch(text)
+	text = strings.NewReplacer("-f16", "-bf16", ".f16", "-bf16").Replace(packagingPattern().ReplaceAllString(text, ""))
+	typeMatch := ggufType().FindStringSubmatch(text)
 	switch {
-	case stated != nil:
+	case typeMatch != nil:
 	case Quantized(text) || strings.Contains(text, "bf16"):
 		return GGUF{Model: strings.TrimSuffix(text, "-moe")}, true // as in MXFP4_MOE
 	default:
 		return GGUF{Model: text, Type: "Q4_K_M", Bits: ggufBits["4"]}, true
 	}
-	bits, known := ggufBits[stated[2]]
-	if stated[1] != "" {
+	bits, known := ggufBits[typeMatch[2]]
+	if typeMatch[1] != "" {
 		bits -= iQuantSaving
 	}
-	before, after, _ := strings.Cut(text, stated[0])
-	quantization := strings.ToUpper(strings.ReplaceAll(stated[0], "-", "_"))
+	before, after, _ := strings.Cut(text, typeMatch[0])
+	quantization := strings.ToUpper(strings.ReplaceAll(typeMatch[0], "-", "_"))
 	return GGUF{Model: strings.TrimRight(before, "-.") + after, Type: quantization, Bits: bits}, known
 }

@@ -15,111 +15,111 @@ import (
 	"sync"
 )
 
-// lazy compiles a pattern on first use, because most runs give a model's exact name.
-func lazy(pattern string) func() *regexp.Regexp {
+// lazyRegexp compiles a pattern on first use, because most runs give a model's exact name.
+func lazyRegexp(pattern string) func() *regexp.Regexp {
 	return sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(pattern) })
 }
 
 var (
-	separators = lazy(`[\s\p{Z}\p{Pd}_(),]+`)
-	token      = lazy(`\d+(?:\.\d+)?(?:[bmt]\b)?|\pL+`)
-	size       = lazy(`\d+(?:\.\d+)?[bmt]\b`)
-	activeSize = lazy(`(\d[bt])-a[\d.]+[bm]\b`)
-	// quantized matches a number format below 16 bits, or a tool that writes one.
-	quantized = lazy(`awq|gptq|bnb|bitsandbytes|quant|marlin|autoround|hqq|aqlm|exl\d|mlx|fp[468]|nf4|int[2-8]|w\da\d+|\b\d-?bits?\b`)
-	// recipe matches a way to quantize, and captures the format after it, which alone decides size and speed.
-	recipe = lazy(`-(?:smoothquant|autoround)(-(?:int\d|w\da\d|awq|gptq|(?:nv|mx)?fp[48]))`)
-	// routine matches what training, building and caching add to a path.
-	routine = lazy(`\b((checkpoint|ckpt|step|epoch|iter)-?\d+|(tp|pp|bs?|in|out)\d+|kv(fp|bf)16|[0-9a-f]{40})\b`)
+	separators        = lazyRegexp(`[\s\p{Z}\p{Pd}_(),]+`)
+	tokenPattern      = lazyRegexp(`\d+(?:\.\d+)?(?:[bmt]\b)?|\pL+`)
+	sizePattern       = lazyRegexp(`\d+(?:\.\d+)?[bmt]\b`)
+	activeSizePattern = lazyRegexp(`(\d[bt])-a[\d.]+[bm]\b`)
+	// quantizedPattern matches a number format below 16 bits, or a tool that writes one.
+	quantizedPattern = lazyRegexp(`awq|gptq|bnb|bitsandbytes|quant|marlin|autoround|hqq|aqlm|exl\d|mlx|fp[468]|nf4|int[2-8]|w\da\d+|\b\d-?bits?\b`)
+	// recipePattern matches a way to quantize, and captures the format after it, which alone decides size and speed.
+	recipePattern = lazyRegexp(`-(?:smoothquant|autoround)(-(?:int\d|w\da\d|awq|gptq|(?:nv|mx)?fp[48]))`)
+	// pathNoisePattern matches what training, building and caching add to a path.
+	pathNoisePattern = lazyRegexp(`\b((checkpoint|ckpt|step|epoch|iter)-?\d+|(tp|pp|bs?|in|out)\d+|kv(fp|bf)16|[0-9a-f]{40})\b`)
 )
 
 const (
-	// reshaping lists words that mark another architecture, vocabulary or format, beside those in the catalogue's names.
-	reshaping = `moe eagle medusa dflash mtp draft speculator assistant pruned reap sparse sheared upscaled audio asr tts
+	// reshapingWords lists words that mark another architecture, vocabulary or format, beside those in the catalogue's names.
+	reshapingWords = `moe eagle medusa dflash mtp draft speculator assistant pruned reap sparse sheared upscaled audio asr tts
 		guard reward rm prm mamba mla diffusion swiftkv llava qat torchao chinese korean ko`
-	// neutral lists words of the catalogue's names that say nothing of a shape.
-	neutral = `instruct chat it base hf pt meta nvidia rl llm a x`
+	// neutralWords lists words of the catalogue's names that say nothing of a shape.
+	neutralWords = `instruct chat it base hf pt meta nvidia rl llm a x`
 )
 
-// dashed lowercases a text, and joins its words by single dashes.
-func dashed(text string) string {
+// toDashed lowercases a text, and joins its words by single dashes.
+func toDashed(text string) string {
 	text = separators().ReplaceAllString(strings.ToLower(text), "-")
 	return strings.ReplaceAll(strings.Trim(text, "-"), "fp16", "bf16") // both have the same size and speed
 }
 
 // Quantized reports whether a name states a number format below 16 bits.
-func Quantized(name string) bool { return quantized().MatchString(dashed(name)) }
+func Quantized(name string) bool { return quantizedPattern().MatchString(toDashed(name)) }
 
 // Index holds the names and aliases of a catalogue.
 type Index struct {
-	names       []string
-	words       [][]string            // of each name, without repeats
-	spellings   map[string][]spelling // by their letters and digits
-	significant map[string]bool       // words that tell models apart
-	suffix      *regexp.Regexp
+	names            []string
+	wordsOfName      [][]string            // of each name, without repeats
+	spellings        map[string][]spelling // by their letters and digits
+	significantWords map[string]bool       // words that tell models apart
+	suffix           *regexp.Regexp
 }
 
 // spelling is a way to write a name.
-type spelling struct{ name, joints string }
+type spelling struct{ name, digitSeparators string }
 
 // NewIndex indexes lower-case names. suffix matches an ending that may follow any of them.
 func NewIndex(names []string, suffix *regexp.Regexp) *Index {
-	x := &Index{names: names, spellings: map[string][]spelling{}, significant: map[string]bool{}, suffix: suffix}
+	x := &Index{names: names, spellings: map[string][]spelling{}, significantWords: map[string]bool{}, suffix: suffix}
 	for _, name := range names {
-		for _, written := range []string{name, activeSize().ReplaceAllString(name, "$1")} {
-			letters, joints := squash(dashed(written))
-			x.spellings[letters] = append(x.spellings[letters], spelling{name, joints})
+		for _, written := range []string{name, activeSizePattern().ReplaceAllString(name, "$1")} {
+			letters, digitSeparators := stripSeparators(toDashed(written))
+			x.spellings[letters] = append(x.spellings[letters], spelling{name, digitSeparators})
 		}
-		x.words = append(x.words, slices.Compact(slices.Sorted(slices.Values(tokens(name)))))
+		x.wordsOfName = append(x.wordsOfName, slices.Compact(slices.Sorted(slices.Values(splitTokens(name)))))
 	}
-	for _, word := range append(slices.Concat(x.words...), tokens(reshaping)...) {
-		x.significant[word] = true
+	for _, word := range append(slices.Concat(x.wordsOfName...), splitTokens(reshapingWords)...) {
+		x.significantWords[word] = true
 	}
-	for word := range strings.FieldsSeq(neutral) {
-		delete(x.significant, word)
+	for word := range strings.FieldsSeq(neutralWords) {
+		delete(x.significantWords, word)
 	}
 	return x
 }
 
-func tokens(text string) []string { return token().FindAllString(dashed(text), -1) }
+func splitTokens(text string) []string { return tokenPattern().FindAllString(toDashed(text), -1) }
 
 func isDigit(c byte) bool { return c >= '0' && c <= '9' }
 
 // What can stand between two digits.
 const (
-	nothing    = ' '
-	dash       = '-'
-	versionDot = '.'
-	sizeDot    = ','
+	noSeparator = ' '
+	dash        = '-'
+	versionDot  = '.'
+	sizeDot     = ','
 )
 
-// squash returns a dashed name without its separators, and what stood between each two digits.
-func squash(name string) (letters, joints string) {
-	name = size().ReplaceAllStringFunc(name, func(s string) string { return strings.Replace(s, ".", string(sizeDot), 1) })
-	var kept, between []byte
-	joint := byte(nothing)
+// stripSeparators returns a dashed name without its separators, and what stood between each two digits.
+func stripSeparators(name string) (letters, digitSeparators string) {
+	name = sizePattern().ReplaceAllStringFunc(name, func(s string) string { return strings.Replace(s, ".", string(sizeDot), 1) })
+	var stripped, between []byte
+	separator := byte(noSeparator)
 	for _, c := range []byte(name) {
 		if c == dash || c == versionDot || c == sizeDot {
-			joint = c
+			separator = c
 			continue
 		}
-		if len(kept) > 0 && isDigit(c) && isDigit(kept[len(kept)-1]) {
-			between = append(between, joint)
+		if len(stripped) > 0 && isDigit(c) && isDigit(stripped[len(stripped)-1]) {
+			between = append(between, separator)
 		}
-		kept = append(kept, c)
-		joint = nothing
+		stripped = append(stripped, c)
+		separator = noSeparator
 	}
-	return string(kept), string(between)
+	return string(stripped), string(between)
 }
 
 // accepts reports whether digits that are joined so give the spelling's numbers. A dash may stand for a
 // dot, and a version may lose its dot, as in llama-31-8b. A size may not: 17b is not 1.7b.
-func (s spelling) accepts(joints string) bool {
-	for i, given := range []byte(joints) {
-		own := s.joints[i]
-		dashStandsIn := given == dash && own != nothing
-		versionLostDot := given == nothing && own == versionDot
-		if given != own && !dashStandsIn && !versionLostDot {
+func (s spelling) accepts(digitSeparators string) bool {
+	for i, got := range []byte(digitSeparators) {
+		want := s.digitSeparators[i]
+		dashStandsIn := got == dash && want != noSeparator
+		versionLostDot := got == noSeparator && want == versionDot
+		if got != want && !dashStandsIn && !versionLostDot {
 			return false
 		}
 	}
@@ -128,66 +128,66 @@ func (s spelling) accepts(joints string) bool {
 
 // respell returns the catalogue's spelling of a dashed name with its suffixes, or "".
 func (x *Index) respell(name string) string {
-	letters, joints := squash(name)
+	letters, digitSeparators := stripSeparators(name)
 	for _, s := range x.spellings[letters] {
-		if s.accepts(joints) {
+		if s.accepts(digitSeparators) {
 			return s.name
 		}
 	}
-	if last := x.suffix.FindString(name); last != "" {
-		if stem := x.respell(strings.TrimSuffix(name, last)); stem != "" {
-			return stem + last
+	if suffix := x.suffix.FindString(name); suffix != "" {
+		if stem := x.respell(strings.TrimSuffix(name, suffix)); stem != "" {
+			return stem + suffix
 		}
 	}
 	return ""
 }
 
-// maxName is the longest file name of common file systems.
-const maxName = 255
+// maxNameLen is the longest file name of common file systems.
+const maxNameLen = 255
 
 // Match returns the catalogue's spelling of the model that a name or a path means, or "". whole reports
 // that only separators and the order of the endings differ. Otherwise words were left out, and the match is an assumption.
-func (x *Index) Match(text string) (name string, whole bool) {
-	parts := folders(text)
+func (x *Index) Match(text string) (name string, exact bool) {
+	parts := splitPath(text)
 	for i, part := range slices.Backward(parts) {
-		if len(part) > maxName {
+		if len(part) > maxNameLen {
 			break
 		}
-		name = x.inAnyOrder(part)
-		whole = name != "" && i == len(parts)-1
+		name = x.respellInAnyOrder(part)
+		exact = name != "" && i == len(parts)-1
 		if name == "" {
-			name = x.inside(part)
+			name = x.findEmbeddedName(part)
 		}
 		if name != "" && foldersAgree(parts[:i], name) {
-			return name, whole
+			return name, exact
 		}
-		if name != "" || !x.saysNoMore(part, "") {
+		if name != "" || !x.isCoveredBy(part, "") {
 			break
 		}
 	}
 	return "", false
 }
 
-// folders returns the dashed parts of a path. The hub's cache calls a folder models--ORG--NAME.
-func folders(text string) (parts []string) {
+// splitPath returns the dashed parts of a path. The hub's cache calls a folder models--ORG--NAME.
+func splitPath(text string) (parts []string) {
 	for part := range strings.FieldsFuncSeq(text, func(c rune) bool { return c == '/' || c == '\\' }) {
 		if strings.HasPrefix(part, "models--") {
 			part = part[strings.LastIndex(part, "--"):]
 		}
-		parts = append(parts, dashed(part))
+		parts = append(parts, toDashed(part))
 	}
 	return parts
 }
 
-// inside returns the longest name among words that say nothing else. It must state its size, because
+// findEmbeddedName returns the longest name among words that say nothing else. It must state its size, because
 // in a family without sizes any word may mark another member.
-func (x *Index) inside(text string) string {
+func (x *Index) findEmbeddedName(text string) string {
 	words := strings.Split(text, "-")
 	for n := len(words) - 1; n > 0; n-- {
 		for first := 0; first+n <= len(words); first++ {
 			name := x.respell(strings.Join(words[first:first+n], "-"))
 			others := strings.Join(slices.Concat(words[:first], words[first+n:]), "-")
-			if size().MatchString(name) && x.saysNoMore(others, "") {
+			if sizePattern().MatchString(name) && x.isCoveredBy(others, "") {
 				return name
 			}
 		}
@@ -195,13 +195,13 @@ func (x *Index) inside(text string) string {
 	return ""
 }
 
-// saysNoMore reports whether a name has each number, number format and significant word of a dashed text.
-func (x *Index) saysNoMore(text, name string) bool {
-	own := tokens(name)
-	for _, word := range tokens(routine().ReplaceAllString(text, "")) {
-		if i := slices.Index(own, word); i >= 0 {
-			own = slices.Delete(own, i, i+1)
-		} else if isDigit(word[0]) || x.significant[word] || Quantized(word) {
+// isCoveredBy reports whether a name has each number, number format and significant word of a dashed text.
+func (x *Index) isCoveredBy(text, name string) bool {
+	nameTokens := splitTokens(name)
+	for _, word := range splitTokens(pathNoisePattern().ReplaceAllString(text, "")) {
+		if i := slices.Index(nameTokens, word); i >= 0 {
+			nameTokens = slices.Delete(nameTokens, i, i+1)
+		} else if isDigit(word[0]) || x.significantWords[word] || Quantized(word) {
 			return false
 		}
 	}
@@ -210,44 +210,44 @@ func (x *Index) saysNoMore(text, name string) bool {
 
 // foldersAgree reports whether a name has each size and number format that the folders above it state.
 func foldersAgree(parts []string, name string) bool {
-	text := routine().ReplaceAllString(strings.Join(parts, "/"), "")
-	own := tokens(name + " " + strings.ReplaceAll(name, ".", "-"))
-	otherSize := func(s string) bool { return strings.HasSuffix(s, "b") && !slices.Contains(own, s) } // 4t is a disk
+	text := pathNoisePattern().ReplaceAllString(strings.Join(parts, "/"), "")
+	nameTokens := splitTokens(name + " " + strings.ReplaceAll(name, ".", "-"))
+	otherSize := func(s string) bool { return strings.HasSuffix(s, "b") && !slices.Contains(nameTokens, s) } // 4t is a disk
 	otherFormat := func(f string) bool { return !Quantized(name) || isDigit(f[len(f)-1]) && !strings.Contains(name, f) }
-	return !slices.ContainsFunc(size().FindAllString(text, -1), otherSize) &&
-		!slices.ContainsFunc(quantized().FindAllString(text, -1), otherFormat)
+	return !slices.ContainsFunc(sizePattern().FindAllString(text, -1), otherSize) &&
+		!slices.ContainsFunc(quantizedPattern().FindAllString(text, -1), otherFormat)
 }
 
 // Agrees reports whether a path may hold the model of a name: it states no other family, size, version or format.
 func (x *Index) Agrees(checkpoint, name string) bool {
-	parts := folders(checkpoint)
+	parts := splitPath(checkpoint)
 	last := len(parts) - 1
-	return last < 0 || x.saysNoMore(parts[last], name) && foldersAgree(parts[:last], name)
+	return last < 0 || x.isCoveredBy(parts[last], name) && foldersAgree(parts[:last], name)
 }
 
 // Nearest returns up to five names that share the most words with a text. A family counts most, and then a size.
 func (x *Index) Nearest(text string) []string {
-	asked := tokens(path.Base(text))
+	queryTokens := splitTokens(path.Base(text))
 	scores := map[string]int{}
 	var related []string
 	for i, name := range x.names {
-		shared := false
+		isRelated := false
 		score := 0
-		for _, word := range x.words[i] {
+		for _, word := range x.wordsOfName[i] {
 			switch {
-			case !slices.Contains(asked, word):
+			case !slices.Contains(queryTokens, word):
 				score--
-			case size().MatchString(word):
+			case sizePattern().MatchString(word):
 				score += 8
-				shared = true
-			case len(word) > 2 && !isDigit(word[0]) && x.significant[word]:
+				isRelated = true
+			case len(word) > 2 && !isDigit(word[0]) && x.significantWords[word]:
 				score += 10
-				shared = true
+				isRelated = true
 			default:
 				score += 3
 			}
 		}
-		if shared {
+		if isRelated {
 			scores[name] = score
 			related = append(related, name)
 		}
@@ -257,17 +257,17 @@ func (x *Index) Nearest(text string) []string {
 }
 
 var (
-	gguf      = lazy(`gguf|ggml|\bi?q\d(-[k01]|-x+s|-(nl|[sm])\b|$)`)
-	ollamaTag = lazy(`^[\w./-]{2,}:[\w.-]+$`)
-	pooling   = lazy(`embed|rerank|minilm|\b(bge|gte|e5|bert)\b`)
+	ggufPattern    = lazyRegexp(`gguf|ggml|\bi?q\d(-[k01]|-x+s|-(nl|[sm])\b|$)`)
+	ollamaTag      = lazyRegexp(`^[\w./-]{2,}:[\w.-]+$`)
+	poolingPattern = lazyRegexp(`embed|rerank|minilm|\b(bge|gte|e5|bert)\b`)
 )
 
 // NotCovered says why Reprise simulates no model of such a name, or returns "".
 func NotCovered(name string) string {
-	switch last := dashed(path.Base(name)); {
-	case pooling().MatchString(last):
+	switch baseName := toDashed(path.Base(name)); {
+	case poolingPattern().MatchString(baseName):
 		return "embedding and reranking models are not covered"
-	case gguf().MatchString(last):
+	case ggufPattern().MatchString(baseName):
 		return "GGUF checkpoints are not covered, and neither are llama.cpp and Ollama"
 	case ollamaTag().MatchString(name):
 		return "this is a tag of Ollama, which is not covered"
@@ -277,8 +277,8 @@ func NotCovered(name string) string {
 
 // SameFile reports whether two paths end alike: in a file's name, or in the folder of a config.json.
 func SameFile(a, b string) bool {
-	last := func(path string) string {
+	baseName := func(path string) string {
 		return filepath.Base(strings.TrimSuffix(filepath.ToSlash(path), "/config.json"))
 	}
-	return last(a) == last(b)
+	return baseName(a) == baseName(b)
 }

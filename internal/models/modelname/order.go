@@ -6,20 +6,20 @@ import (
 	"strings"
 )
 
-// ending has a group for each kind of word that follows a model's family and size, in the catalogue's order: the
+// endingPattern has a group for each kind of word that follows a model's family and size, in the catalogue's order: the
 // tuning, the date, a recipe, a method or a format, the width, and a variant of the format.
-var ending = lazy(`^(?:(instruct|it|chat|base|thinking)|(\d{4})|(smoothquant|autoround)|(awq|gptq|bnb|bf16|(?:nv|mx)?fp[48])|(int[48]|[48]bit|w\da\d+)|(dynamic|block|static|qad|ct))$`)
+var endingPattern = lazyRegexp(`^(?:(instruct|it|chat|base|thinking)|(\d{4})|(smoothquant|autoround)|(awq|gptq|bnb|bf16|(?:nv|mx)?fp[48])|(int[48]|[48]bit|w\da\d+)|(dynamic|block|static|qad|ct))$`)
 
-// The groups of [ending] at which the endings, and among them the words of the number format, begin.
+// The groups of [endingPattern] at which the endings, and among them the words of the number format, begin.
 const (
-	firstEnding = 1
-	firstFormat = 3
+	firstEndingGroup = 1
+	firstFormatGroup = 3
 )
 
-// reordered moves the words of a dashed name that belong to a group of [ending], from the given one on, to its end.
-func reordered(name string, first int) string {
+// moveEndings moves the words of a dashed name that belong to a group of [endingPattern], from the given one on, to its end.
+func moveEndings(name string, first int) string {
 	rank := func(word string) int {
-		if groups := ending().FindStringSubmatch(word); groups != nil {
+		if groups := endingPattern().FindStringSubmatch(word); groups != nil {
 			return slices.Index(groups[first:], word)
 		}
 		return -1
@@ -29,8 +29,8 @@ func reordered(name string, first int) string {
 	return strings.Join(words, "-")
 }
 
-// inAnyOrder is [Index.respell] for a name whose endings may stand anywhere.
-func (x *Index) inAnyOrder(name string) string {
-	respell := func(text string) string { return x.respell(recipe().ReplaceAllString(text, "$1")) }
-	return cmp.Or(respell(name), respell(reordered(name, firstFormat)), respell(reordered(name, firstEnding)))
+// respellInAnyOrder is [Index.respell] for a name whose endings may stand anywhere.
+func (x *Index) respellInAnyOrder(name string) string {
+	respell := func(text string) string { return x.respell(recipePattern().ReplaceAllString(text, "$1")) }
+	return cmp.Or(respell(name), respell(moveEndings(name, firstFormatGroup)), respell(moveEndings(name, firstEndingGroup)))
 }

@@ -8,8 +8,8 @@ import (
 
 // DeepEP is the all-to-all library for expert parallelism.
 
-// mostActiveExperts is kNumMaxTopK in DeepEP's internode_ll.cu.
-const mostActiveExperts = 11
+// maxActiveExperts is kNumMaxTopK in DeepEP's internode_ll.cu.
+const maxActiveExperts = 11
 
 // hiddenSizes holds the cases of DeepEP's SWITCH_HIDDEN.
 var hiddenSizes = []int{2048, 2560, 3072, 4096, 5120, 6144, 7168, 8192}
@@ -21,5 +21,5 @@ func FitsDeepEP(m *arch.Model, backend string) bool {
 	next, exact := slices.BinarySearch(hiddenSizes, f.ExpertInput(m.Hidden))
 	pads := backend != "sglang" || m.Type == "gpt_oss"
 	hasKernel := exact || pads && next < len(hiddenSizes)
-	return f.TopK <= mostActiveExperts && hasKernel
+	return f.TopK <= maxActiveExperts && hasKernel
 }

@@ -6,19 +6,19 @@ import (
 	"strings"
 )
 
-// asyncSince is the version from which vLLM schedules asynchronously by default (its pull request 27614).
-const asyncSince = 14
+// firstAsyncVersion is the version from which vLLM schedules asynchronously by default (its pull request 27614).
+const firstAsyncVersion = 14
 
 // VLLMVersion returns a version as 1000 × major + minor: the server's own, such as 0.9.2, or else that of a preset or of
 // rules, such as vllm-0.12. It is 0 if neither has one.
-func VLLMVersion(own, preset string) int {
-	return cmp.Or(versionNumber(strings.TrimPrefix(own, "v")), versionNumber(strings.TrimPrefix(preset, "vllm-")))
+func VLLMVersion(serverVersion, preset string) int {
+	return cmp.Or(versionNumber(strings.TrimPrefix(serverVersion, "v")), versionNumber(strings.TrimPrefix(preset, "vllm-")))
 }
 
 // IsSerial reports whether that version schedules synchronously by default.
-func IsSerial(own, preset string) bool {
-	version := VLLMVersion(own, preset)
-	return version > 0 && version < asyncSince
+func IsSerial(serverVersion, preset string) bool {
+	version := VLLMVersion(serverVersion, preset)
+	return version > 0 && version < firstAsyncVersion
 }
 
 func versionNumber(version string) int {

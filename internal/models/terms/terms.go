@@ -79,63 +79,67 @@ func NewModel(setup roofline.Setup, factor float64, t Terms) (*Model, error) {
 	return &Model{raw, factor, t, base.Ms()}, err
 }
 
-// apply corrects the time of a pass, whose work beyond the base has the term with this index. It keeps the order
+// correctMs corrects the time of a pass, whose work beyond the base has the term with this index. It keeps the order
 // of times, so a lower bound stays one.
-func (m *Model) apply(ms float64, beyond int) float64 {
+func (m *Model) correctMs(ms float64, termIndex int) float64 {
 	if m.Terms == None {
 		return m.Factor * ms
 	}
-	return m.Factor * (float64(m.Terms[Base]*min(ms, m.baseMs)) + float64(m.Terms[beyond]*max(0, ms-m.baseMs)))
+	return m.Factor * (float64(m.Terms[Base]*min(ms, m.baseMs)) + float64(m.Terms[termIndex]*max(0, ms-m.baseMs)))
 }
 
-// scale corrects a price. The roofline gives the whole of a pass with prompts as PrefillMs.
-func (m *Model) scale(d latency.Duration, err error) (latency.Duration, error) {
-	return latency.Duration{PrefillMs: m.apply(d.PrefillMs, Prompts), DecodeMs: m.apply(d.DecodeMs, Decodes)}, err
+// correctDuration corrects a price. The roofline gives the whole of a pass with prompts as PrefillMs.
+func (m *Model) correctDuration(d latency.Duration, err error) (latency.Duration, error) {
+	return latency.Duration{PrefillMs: m.correctMs(d.PrefillMs, Prompts), DecodeMs: m.correctMs(d.DecodeMs, Decodes)}, err
 }
 
-func (m *Model) scaleAll(ms []float64, err error) error {
+func (m *Model) correctDecodes(ms []float64, err error) error {
 	for i := range ms {
-		ms[i] = m.apply(ms[i], Decodes)
+		ms[i] = m.correctMs(ms[i], Decodes)
 	}
 	return err
 }
 
 // Cost implements [latency.Model].
-func (m *Model) Cost(p *latency.Pass) (latency.Duration, error) { return m.scale(m.Model.Cost(p)) }
+func (m *Model) Cost(p *latency.Pass) (latency.Duration, error) {
+	return m.correctDuration(m.Model.Cost(p))
+}
 
 // Decodes implements [latency.Model].
 func (m *Model) Decodes(first *latency.Pass, dst []float64) error {
-	return m.scaleAll(dst, m.Model.Decodes(first, dst))
+	return m.correctDecodes(dst, m.Model.Decodes(first, dst))
 }
 
 // Step implements [latency.Grouped].
 func (m *Model) Step(ranks []latency.Pass) (latency.Duration, error) {
-	return m.scale(m.Model.Step(ranks))
+	return m.correctDuration(m.Model.Step(ranks))
 }
 
 // StepDecodes implements [latency.Grouped].
 func (m *Model) StepDecodes(first []latency.Pass, dst []float64) error {
-	return m.scaleAll(dst, m.Model.StepDecodes(first, dst))
+	return m.correctDecodes(dst, m.Model.StepDecodes(first, dst))
 }
 
 // PricerFor implements [latency.PricerMaker].
-func (m *Model) PricerFor(latency.Model) latency.Pricer { return pricer{latency.NewPricer(m.Model), m} }
+func (m *Model) PricerFor(latency.Model) latency.Pricer {
+	return correctedPricer{latency.NewPricer(m.Model), m}
+}
 
-// pricer applies a correction to the prices of the roofline's own Pricer.
-type pricer struct {
+// correctedPricer applies a correction to the prices of the roofline's own Pricer.
+type correctedPricer struct {
 	raw   latency.Pricer
 	model *Model
 }
 
-func (p pricer) Step(ranks []latency.Pass, alone []latency.Duration) (latency.Duration, error) {
+func (p correctedPricer) Step(ranks []latency.Pass, alone []latency.Duration) (latency.Duration, error) {
 	d, err := p.raw.Step(ranks, alone)
 	for i := range alone {
-		alone[i], _ = p.model.scale(alone[i], nil)
+		alone[i], _ = p.model.correctDuration(alone[i], nil)
 	}
-	return p.model.scale(d, err)
+	return p.model.correctDuration(d, err)
 }
 
-func (p pricer) Least(ranks []latency.Pass) latency.Duration {
-	d, _ := p.model.scale(p.raw.Least(ranks), nil)
+func (p correctedPricer) Least(ranks []latency.Pass) latency.Duration {
+	d, _ := p.model.correctDuration(p.raw.Least(ranks), nil)
 	return d
 }

@@ -19,18 +19,18 @@ import (
 // runAlone finds the latencies that each miss has on an idle instance of its bucket, whose cache holds all of the
 // prefix that the call could reuse. A call that misses even there needs faster instances, not more of them.
 func (d *diagnoser) runAlone(sample []*misses.Miss) error {
-	plan := d.point.Plan
-	recordedDrafts := func(p run.Pool) bool { return p.Engine.Speculative != nil && p.Engine.Speculative.Acceptance.Recorded }
-	if slices.ContainsFunc(plan.Pools, recordedDrafts) { // A synthetic call has no recorded drafts to accept.
+	plan := d.runPoint.Plan
+	usesRecordedDrafts := func(p run.Pool) bool { return p.Engine.Speculative != nil && p.Engine.Speculative.Acceptance.Recorded }
+	if slices.ContainsFunc(plan.Pools, usesRecordedDrafts) { // A synthetic call has no recorded drafts to accept.
 		return nil
 	}
 	for bucket := range int32(len(plan.Buckets)) {
 		var tasks []*trace.Task
-		byID := map[string]*misses.Miss{}
+		missByID := map[string]*misses.Miss{}
 		for i, m := range sample {
 			if m.Bucket == bucket {
 				id := strconv.Itoa(i)
-				byID[id] = m
+				missByID[id] = m
 				tasks = append(tasks, loneTask(id, m))
 			}
 		}
@@ -41,7 +41,7 @@ func (d *diagnoser) runAlone(sample []*misses.Miss) error {
 		if err == nil {
 			lone := trace.Of(trace.Header{Depth: trace.Blocks}, tasks...)
 			_, err = run.Rows(context.Background(), idle, lone, run.Options{Workers: 1, Row: func(r *metrics.Row) {
-				if m := byID[r.Request]; m != nil && r.Status == metrics.Completed {
+				if m := missByID[r.Request]; m != nil && r.Status == metrics.Completed {
 					m.LoneTTFTMs = r.TTFTMs()
 					m.LoneTPOTMs = r.TPOTMs()
 				}
@@ -61,19 +61,19 @@ func (d *diagnoser) runAlone(sample []*misses.Miss) error {
 // earlier call puts that prefix into the cache.
 func loneTask(id string, m *misses.Miss) *trace.Task {
 	const settleMs = 100 // so that no pass of an earlier call is in flight
-	prompt, onRank := token.Stream(token.Identity(id), int(m.Input)), &trace.Details{DPRank: new(int32(0))}
+	prompt, onFirstRank := token.Stream(token.Identity(id), int(m.Input)), &trace.Details{DPRank: new(int32(0))}
 	call := trace.Node{
 		ID: id, Input: prompt, InputTokens: m.Input, OutputTokens: max(m.Output, 1),
-		Extends: -1, NotBeforeMs: settleMs, Details: onRank,
+		Extends: -1, NotBeforeMs: settleMs, Details: onFirstRank,
 	}
 	if m.Images != nil {
-		call.Details = &trace.Details{DPRank: onRank.DPRank, Images: m.Images.Count, ImageTokens: m.Images.Tokens}
+		call.Details = &trace.Details{DPRank: onFirstRank.DPRank, Images: m.Images.Count, ImageTokens: m.Images.Tokens}
 	}
 	t := &trace.Task{ID: id, ReleaseMs: trace.Untimed()}
-	if n := m.Reusable(); n > 0 && n < m.Input {
+	if prefixTokens := m.Reusable(); prefixTokens > 0 && prefixTokens < m.Input {
 		t.Nodes = []trace.Node{{
-			ID: "before " + id, Input: prompt.Extend(int(n)+1, nil), InputTokens: n + 1, OutputTokens: 1,
-			Extends: -1, Details: onRank,
+			ID: "before " + id, Input: prompt.Extend(int(prefixTokens)+1, nil), InputTokens: prefixTokens + 1, OutputTokens: 1,
+			Extends: -1, Details: onFirstRank,
 		}}
 		call.After = []trace.Edge{{From: 0, DelayMs: settleMs}}
 	}
@@ -88,7 +88,7 @@ func idlePlan(plan *run.Plan, bucket int32) (*run.Plan, error) {
 		if p.Bucket != bucket {
 			continue
 		}
-		d, err := p.With(func(e *engine.Settings, l *latency.Settings) {
+		deployment, err := p.With(func(e *engine.Settings, l *latency.Settings) {
 			if l.Experts != nil { // Synthetic calls have no recorded expert ids.
 				l.Experts = new(*l.Experts)
 				l.Experts.IDs = nil
@@ -101,10 +101,10 @@ func idlePlan(plan *run.Plan, bucket int32) (*run.Plan, error) {
 		if err != nil {
 			return nil, err
 		}
-		one := run.Fixed(1, d.Engine, nil)
-		one.Deployment = d
-		one.Role = p.Role
-		pools = append(pools, one)
+		idlePool := run.Fixed(1, deployment.Engine, nil)
+		idlePool.Deployment = deployment
+		idlePool.Role = p.Role
+		pools = append(pools, idlePool)
 	}
 	idle := run.Of(pools...)
 	idle.Transfer = plan.Transfer

@@ -17,236 +17,236 @@ import (
 // setting gives a key a value, which is a YAML text.
 type setting struct{ key, value string }
 
-func set(key string, value any) setting { return setting{key, fmt.Sprint(value)} }
+func newSetting(key string, value any) setting { return setting{key, fmt.Sprint(value)} }
 
 // candidate is a change before its trial.
 type candidate struct {
 	settings []setting
-	price    string // what it costs besides GPUs
-	pool     string // the name of the pool that it is for; "" for the whole fleet
+	tradeoff string // what it costs besides GPUs
+	poolName string // the name of the pool that it is for; "" for the whole fleet
 }
 
-func change(settings ...setting) candidate { return candidate{settings: settings} }
+func newCandidate(settings ...setting) candidate { return candidate{settings: settings} }
 
-func (c candidate) withPrice(price string) candidate {
-	c.price = price
+func (c candidate) withTradeoff(price string) candidate {
+	c.tradeoff = price
 	return c
 }
 
-// pool is a pool of the run, with the section of its own keys.
-type pool struct {
+// tunablePool is a pool of the run, with the section of its own keys.
+type tunablePool struct {
 	*run.Pool
-	section     string
-	share       float64 // the share of the misses that were delayed in this pool
-	peak        int     // the most instances that it had
-	heldBack    bool    // the run has the cause held_back
-	missesAlone bool    // the run has the cause alone
-	lengthsOnly bool    // the trace has no shared prefixes
+	section       string
+	missFraction  float64 // the share of the misses that were delayed in this pool
+	peakInstances int     // the most instances that it had
+	heldBack      bool    // the run has the cause held_back
+	missesAlone   bool    // the run has the cause alone
+	lengthsOnly   bool    // the trace has no shared prefixes
 }
 
-// key turns a key for all pools into the key that sets the same for this pool alone.
-func (p *pool) key(name string) string { return tunable.In(p.section, name) }
+// scopedKey turns a key for all pools into the key that sets the same for this pool alone.
+func (p *tunablePool) scopedKey(name string) string { return tunable.In(p.section, name) }
 
-// positions returns the context length of the pool's model, or the largest int if that is unknown.
-func (p *pool) positions() int {
+// modelContextLen returns the context length of the pool's model, or the largest int if that is unknown.
+func (p *tunablePool) modelContextLen() int {
 	if p.Sharded == nil || p.Sharded.Model.Positions == 0 {
 		return math.MaxInt
 	}
 	return p.Sharded.Model.Positions
 }
 
-func (p *pool) scales() bool { return p.Scaling.Policy != fleet.None }
+func (p *tunablePool) isAutoscaled() bool { return p.Scaling.Policy != fleet.None }
 
 // pools describes the pools of the run.
-func (d *diagnoser) pools() (all []*pool) {
-	for i := range d.point.Plan.Pools {
-		p := &pool{Pool: &d.point.Plan.Pools[i], section: d.point.Sections[i]}
-		p.share = d.ShareIn(p.Bucket, p.Role)
-		p.peak = p.Instances
-		p.lengthsOnly = d.played != nil && run.LengthsOnly(d.played)
+func (d *diagnoser) pools() (pools []*tunablePool) {
+	for i := range d.runPoint.Plan.Pools {
+		p := &tunablePool{Pool: &d.runPoint.Plan.Pools[i], section: d.runPoint.Sections[i]}
+		p.missFraction = d.ShareIn(p.Bucket, p.Role)
+		p.peakInstances = p.Instances
+		p.lengthsOnly = d.playedTrace != nil && run.LengthsOnly(d.playedTrace)
 		p.heldBack = d.Has(misses.HeldBack)
 		p.missesAlone = d.Has(misses.Alone)
-		if s := d.run.Summary.Scaling; s != nil && p.scales() && i < len(s.Pools) && !p.IndependentRanks() {
-			p.peak = max(1, s.Pools[i].Max)
+		if s := d.run.Summary.Scaling; s != nil && p.isAutoscaled() && i < len(s.Pools) && !p.IndependentRanks() {
+			p.peakInstances = max(1, s.Pools[i].Max)
 		}
-		all = append(all, p)
+		pools = append(pools, p)
 	}
-	return all
+	return pools
 }
 
 // bottlenecks returns up to four pools whose settings are varied, those that delayed most misses first. A pool
 // counts if it delayed a tenth of the misses. If calls were lost, every pool counts.
-func (d *diagnoser) bottlenecks(all []*pool) []*pool {
-	const leastShare, most = 0.1, 4
-	list := slices.DeleteFunc(slices.Clone(all), func(p *pool) bool { return p.share < leastShare && !d.Has(misses.Lost) })
-	slices.SortStableFunc(list, func(a, b *pool) int { return cmp.Compare(b.share, a.share) })
-	return list[:min(len(list), most)]
+func (d *diagnoser) bottlenecks(pools []*tunablePool) []*tunablePool {
+	const minMissFraction, maxPools = 0.1, 4
+	list := slices.DeleteFunc(slices.Clone(pools), func(p *tunablePool) bool { return p.missFraction < minMissFraction && !d.Has(misses.Lost) })
+	slices.SortStableFunc(list, func(a, b *tunablePool) int { return cmp.Compare(b.missFraction, a.missFraction) })
+	return list[:min(len(list), maxPools)]
 }
 
 // candidates lists the single changes that apply to the run.
 func (d *diagnoser) candidates() (list []candidate) {
-	all := d.pools()
-	bottlenecks := d.bottlenecks(all)
-	add := func(p *pool, own []candidate) {
-		for _, c := range own {
-			c.pool = p.Name
+	pools := d.pools()
+	bottlenecks := d.bottlenecks(pools)
+	add := func(p *tunablePool, candidates []candidate) {
+		for _, c := range candidates {
+			c.poolName = p.Name
 			list = append(list, c)
 		}
 	}
 	for _, p := range bottlenecks {
-		add(p, slices.Concat(p.routers(), p.scheduling(), p.memory(), p.graphs(), p.layouts(), p.sizes(), p.rebalance(all)))
+		add(p, slices.Concat(p.routerCandidates(), p.schedulerCandidates(), p.kvCacheCandidates(), p.cudaGraphCandidates(), p.tpCandidates(), p.sizeCandidates(), p.rebalanceCandidates(pools)))
 	}
-	for _, p := range all {
-		partner := func(s *pool) bool { return s.Bucket == p.Bucket }
-		if !slices.Contains(bottlenecks, p) && slices.ContainsFunc(bottlenecks, partner) {
-			add(p, p.sizes()) // The table then shows whether prefill or decode is short.
+	for _, p := range pools {
+		inSameBucket := func(s *tunablePool) bool { return s.Bucket == p.Bucket }
+		if !slices.Contains(bottlenecks, p) && slices.ContainsFunc(bottlenecks, inSameBucket) {
+			add(p, p.sizeCandidates()) // The table then shows whether prefill or decode is short.
 		}
 	}
-	return slices.Concat(list, d.byPriority(all), d.contexts(all), d.tiers(), d.links())
+	return slices.Concat(list, d.priorityCandidates(pools), d.contextCandidates(pools), d.tierCandidates(), d.transferCandidates())
 }
 
-// routers tries least_loaded and cache_aware if there are several ranks to choose from. A decode pool computes no
+// routerCandidates tries least_loaded and cache_aware if there are several ranks to choose from. A decode pool computes no
 // prompts, and a trace with only lengths has no cache hits, so these get only the first.
-func (p *pool) routers() (list []candidate) {
-	if p.peak*p.Engine.DPSize == 1 {
+func (p *tunablePool) routerCandidates() (list []candidate) {
+	if p.peakInstances*p.Engine.DPSize == 1 {
 		return nil
 	}
 	mayHit := p.Role != metrics.DecodePool && !p.lengthsOnly
 	for _, mode := range []string{"least_loaded", "cache_aware"} {
 		if mode != p.Router.Mode && (mode != "cache_aware" || mayHit) {
-			list = append(list, change(set(p.key(tunable.Router), mode)))
+			list = append(list, newCandidate(newSetting(p.scopedKey(tunable.Router), mode)))
 		}
 	}
 	return list
 }
 
-// scheduling varies the limits of a pass. It raises max_num_seqs to 256, or doubles a higher one if calls were
+// schedulerCandidates varies the limits of a pass. It raises max_num_seqs to 256, or doubles a higher one if calls were
 // held back. A pool that computes prompts gets chunked prefill if that is off. Otherwise it gets token budgets of
 // 512, 2,048 and 8,192 for each rank, vLLM's cap on one prompt at a quarter of the budget, and SGLang's mixed
 // chunks.
-func (p *pool) scheduling() (list []candidate) {
-	const usualSeqs, leastChunk = 256, 256
-	e := &p.Engine
-	if e.MaxNumSeqs < usualSeqs {
-		list = append(list, change(set(p.key(tunable.Sequences), usualSeqs)))
+func (p *tunablePool) schedulerCandidates() (list []candidate) {
+	const usualSeqs, minChunk = 256, 256
+	engine := &p.Engine
+	if engine.MaxNumSeqs < usualSeqs {
+		list = append(list, newCandidate(newSetting(p.scopedKey(tunable.Sequences), usualSeqs)))
 	} else if p.heldBack {
-		list = append(list, change(set(p.key(tunable.Sequences), 2*e.MaxNumSeqs)))
+		list = append(list, newCandidate(newSetting(p.scopedKey(tunable.Sequences), 2*engine.MaxNumSeqs)))
 	}
 	if p.Role == metrics.DecodePool {
 		return list
 	}
-	if !e.EnableChunkedPrefill && e.Backend != "sglang" {
-		return append(list, change(set(p.key("engine.enable_chunked_prefill"), true)))
+	if !engine.EnableChunkedPrefill && engine.Backend != "sglang" {
+		return append(list, newCandidate(newSetting(p.scopedKey("engine.enable_chunked_prefill"), true)))
 	}
-	key, shared := tunable.TokenBudget(e.Backend)
+	key, sharedByRanks := tunable.TokenBudget(engine.Backend)
 	ranks := 1
-	if shared {
-		ranks = e.DPSize
+	if sharedByRanks {
+		ranks = engine.DPSize
 	}
 	for _, budget := range tunable.TokenBudgets() {
 		if budget*ranks != p.TokenBudget() {
-			list = append(list, change(set(p.key(key), budget*ranks)))
+			list = append(list, newCandidate(newSetting(p.scopedKey(key), budget*ranks)))
 		}
 	}
-	if chunk := max(leastChunk, p.TokenBudget()/4); p.UnderVLLM() && chunk < p.TokenBudget() {
-		list = append(list, change(set(p.key("engine.vllm.long_prefill_token_threshold"), chunk)))
+	if chunk := max(minChunk, p.TokenBudget()/4); p.UnderVLLM() && chunk < p.TokenBudget() {
+		list = append(list, newCandidate(newSetting(p.scopedKey("engine.vllm.long_prefill_token_threshold"), chunk)))
 	}
-	if e.Backend == "sglang" && !e.SGLang.MixedChunk && p.Role == metrics.Aggregated && e.Speculative == nil {
-		list = append(list, change(set(p.key("engine.sglang.enable_mixed_chunk"), true)))
+	if engine.Backend == "sglang" && !engine.SGLang.MixedChunk && p.Role == metrics.Aggregated && engine.Speculative == nil {
+		list = append(list, newCandidate(newSetting(p.scopedKey("engine.sglang.enable_mixed_chunk"), true)))
 	}
 	return list
 }
 
-// memory turns on prefix caching, and enlarges the KV cache: with 90 % of the GPU's memory, with all blocks that
+// kvCacheCandidates turns on prefix caching, and enlarges the KV cache: with 90 % of the GPU's memory, with all blocks that
 // fit, or with fp8. The pools of a prefill/decode pair must agree on the format, so links changes theirs.
-func (p *pool) memory() (list []candidate) {
+func (p *tunablePool) kvCacheCandidates() (list []candidate) {
 	e := &p.Engine
 	if !e.EnablePrefixCaching && p.Role != metrics.DecodePool {
-		list = append(list, change(set(p.key("engine.enable_prefix_caching"), true)))
+		list = append(list, newCandidate(newSetting(p.scopedKey("engine.enable_prefix_caching"), true)))
 	}
 	if p.Memory == nil {
 		return list
 	}
-	const usualShare = 0.9
-	if e.GPUMemoryUtilization < usualShare && p.UnderVLLM() {
-		list = append(list, change(set(p.key(tunable.MemoryShare), usualShare)))
+	const usualUtilization = 0.9
+	if e.GPUMemoryUtilization < usualUtilization && p.UnderVLLM() {
+		list = append(list, newCandidate(newSetting(p.scopedKey(tunable.MemoryShare), usualUtilization)))
 	}
-	if fit := p.Memory.Blocks; float64(e.NumGPUBlocks) < usualShare*float64(fit) {
-		more := set(p.key(tunable.Blocks), fit)
-		if most := e.SGLang.MaxTotalTokens; most != nil && *most/e.BlockSize == e.NumGPUBlocks {
-			more = set(p.key("engine.sglang.max_total_tokens"), fit*e.BlockSize)
+	if fittingBlocks := p.Memory.Blocks; float64(e.NumGPUBlocks) < usualUtilization*float64(fittingBlocks) {
+		largerCache := newSetting(p.scopedKey(tunable.Blocks), fittingBlocks)
+		if maxTokens := e.SGLang.MaxTotalTokens; maxTokens != nil && *maxTokens/e.BlockSize == e.NumGPUBlocks {
+			largerCache = newSetting(p.scopedKey("engine.sglang.max_total_tokens"), fittingBlocks*e.BlockSize)
 		}
-		list = append(list, change(more))
+		list = append(list, newCandidate(largerCache))
 	}
-	if p.halvesCache() && p.Role == metrics.Aggregated {
-		list = append(list, change(set(p.key(tunable.KVCache), "fp8")).withPrice(fp8Price))
+	if p.fp8HalvesCache() && p.Role == metrics.Aggregated {
+		list = append(list, newCandidate(newSetting(p.scopedKey(tunable.KVCache), "fp8")).withTradeoff(fp8Tradeoff))
 	}
 	return list
 }
 
-// graphs turns CUDA graphs on for a pool that runs without them.
-func (p *pool) graphs() []candidate {
+// cudaGraphCandidates turns CUDA graphs on for a pool that runs without them.
+func (p *tunablePool) cudaGraphCandidates() []candidate {
 	if size := p.Latency.GraphTokens; size == nil || *size > 0 {
 		return nil
 	}
-	c := change(set(p.key("latency.max_cudagraph_capture_size"), "null"))
-	return []candidate{c.withPrice("CUDA graphs need memory; remove --enforce-eager or --disable-cuda-graph")}
+	c := newCandidate(newSetting(p.scopedKey("latency.max_cudagraph_capture_size"), "null"))
+	return []candidate{c.withTradeoff("CUDA graphs need memory; remove --enforce-eager or --disable-cuda-graph")}
 }
 
-const fp8Price = "an FP8 KV cache can change outputs"
+const fp8Tradeoff = "an FP8 KV cache can change outputs"
 
-// halvesCache reports whether an fp8 KV cache is possible, and smaller than the pool's.
-func (p *pool) halvesCache() bool {
+// fp8HalvesCache reports whether an fp8 KV cache is possible, and smaller than the pool's.
+func (p *tunablePool) fp8HalvesCache() bool {
 	return p.UsesRoofline() && p.GPU != nil && p.GPU.FP8 > 0 && p.Sharded != nil && slices.Contains([]string{"bf16", "fp16"}, p.Sharded.Cache.Name)
 }
 
-// layouts doubles and halves the tensor parallelism, on the same GPUs if possible: 4 instances at TP 2 become 2 at
+// tpCandidates doubles and halves the tensor parallelism, on the same GPUs if possible: 4 instances at TP 2 become 2 at
 // TP 4, or 8 at TP 1. An instance stays within one node or NVLink domain. Only the roofline can predict the times
 // of another layout, so pools with other latency models get none.
-func (p *pool) layouts() (list []candidate) {
-	if !p.UsesRoofline() || p.GPU == nil || p.scales() {
+func (p *tunablePool) tpCandidates() (list []candidate) {
+	if !p.UsesRoofline() || p.GPU == nil || p.isAutoscaled() {
 		return nil
 	}
-	layout := func(tp, instances int) {
-		c := change(set(p.key(tunable.TensorParallel), tp))
+	addLayout := func(tp, instances int) {
+		c := newCandidate(newSetting(p.scopedKey(tunable.TensorParallel), tp))
 		if instances != p.Instances {
-			c.settings = append(c.settings, set(p.key(tunable.Instances), instances))
+			c.settings = append(c.settings, newSetting(p.scopedKey(tunable.Instances), instances))
 		}
 		list = append(list, c)
 	}
 	tp := p.Engine.TensorParallelSize
 	if 2*tp <= max(deploy.NodeGPUs(nil), p.GPU.Domain) {
-		layout(2*tp, (p.Instances+1)/2)
+		addLayout(2*tp, (p.Instances+1)/2)
 		if p.missesAlone && p.Instances > 1 { // The instances must be faster, and the load may still need them all.
-			layout(2*tp, p.Instances)
+			addLayout(2*tp, p.Instances)
 		}
 	}
 	if tp%2 == 0 {
-		layout(tp/2, 2*p.Instances)
+		addLayout(tp/2, 2*p.Instances)
 	}
 	return list
 }
 
 func quarterMore(n int) int { return n + (n+3)/4 }
 
-// sizes tries a quarter more instances, rounded up, and twice as many. For an autoscaled pool, it counts from the
+// sizeCandidates tries a quarter more instances, rounded up, and twice as many. For an autoscaled pool, it counts from the
 // peak and makes that number the minimum. It also tries the peak itself as the minimum.
-func (p *pool) sizes() (list []candidate) {
-	counts := slices.Compact([]int{quarterMore(p.peak), 2 * p.peak})
-	if p.scales() && p.peak > p.Scaling.Min {
-		counts = append(counts, p.peak)
+func (p *tunablePool) sizeCandidates() (list []candidate) {
+	counts := slices.Compact([]int{quarterMore(p.peakInstances), 2 * p.peakInstances})
+	if p.isAutoscaled() && p.peakInstances > p.Scaling.Min {
+		counts = append(counts, p.peakInstances)
 	}
 	for _, n := range counts {
 		if p.Scaling.Policy == "planner" {
 			list = append(list, p.plannerFloor(n))
 			continue
 		}
-		c := change(set(p.key(tunable.Instances), n))
-		if p.scales() {
-			c.settings = append(c.settings, set(p.key("cluster.scaling.min"), n))
+		c := newCandidate(newSetting(p.scopedKey(tunable.Instances), n))
+		if p.isAutoscaled() {
+			c.settings = append(c.settings, newSetting(p.scopedKey("cluster.scaling.min"), n))
 		}
-		if most := p.Scaling.Max; p.scales() && most != nil && *most < n {
-			c.settings = append(c.settings, set(p.key("cluster.scaling.max"), n))
+		if maxInstances := p.Scaling.Max; p.isAutoscaled() && maxInstances != nil && *maxInstances < n {
+			c.settings = append(c.settings, newSetting(p.scopedKey("cluster.scaling.max"), n))
 		}
 		list = append(list, c)
 	}
@@ -254,46 +254,46 @@ func (p *pool) sizes() (list []candidate) {
 }
 
 // plannerFloor makes Dynamo's Planner keep n instances, and adds those beyond the peak to its budget.
-func (p *pool) plannerFloor(n int) candidate {
+func (p *tunablePool) plannerFloor(n int) candidate {
 	const section = "cluster.scaling.planner."
 	role := map[metrics.Pool]string{metrics.PrefillPool: "prefill_", metrics.DecodePool: "decode_"}[p.Role]
-	c := change(set(section+role+"min_endpoint", n))
-	if budget := p.Scaling.Planner.MaxGPUBudget; budget >= 0 && n > p.peak {
-		c.settings = append(c.settings, set(section+"max_gpu_budget", budget+(n-p.peak)*int(p.GPUs())))
+	c := newCandidate(newSetting(section+role+"min_endpoint", n))
+	if budget := p.Scaling.Planner.MaxGPUBudget; budget >= 0 && n > p.peakInstances {
+		c.settings = append(c.settings, newSetting(section+"max_gpu_budget", budget+(n-p.peakInstances)*int(p.GPUs())))
 	}
 	return c
 }
 
-// rebalance moves GPUs to the pool from a donor: the pool with the most spare GPUs of the same type among those
+// rebalanceCandidates moves GPUs to the pool from a donor: the pool with the most spare GPUs of the same type among those
 // that delayed less than a tenth of the misses. The donor keeps at least one instance. A small move adds up to a
 // quarter to the pool, and a large one up to doubles it. Autoscaled pools take no part.
-func (p *pool) rebalance(all []*pool) (list []candidate) {
-	const spareShare = 0.1
-	gpus := func(o *pool) int64 { return int64(o.Instances-1) * o.GPUs() }
-	donors := slices.DeleteFunc(slices.Clone(all), func(o *pool) bool {
-		return o == p || o.share >= spareShare || o.scales() || o.GPUName() != p.GPUName() || gpus(o) < p.GPUs()
+func (p *tunablePool) rebalanceCandidates(pools []*tunablePool) (list []candidate) {
+	const donorMissLimit = 0.1
+	spareGPUs := func(o *tunablePool) int64 { return int64(o.Instances-1) * o.GPUs() }
+	donors := slices.DeleteFunc(slices.Clone(pools), func(o *tunablePool) bool {
+		return o == p || o.missFraction >= donorMissLimit || o.isAutoscaled() || o.GPUName() != p.GPUName() || spareGPUs(o) < p.GPUs()
 	})
-	if p.scales() || len(donors) == 0 {
+	if p.isAutoscaled() || len(donors) == 0 {
 		return nil
 	}
-	donor := slices.MaxFunc(donors, func(a, b *pool) int { return cmp.Compare(gpus(a), gpus(b)) })
-	most := int(gpus(donor) / p.GPUs())
-	for _, n := range slices.Compact([]int{min(quarterMore(p.Instances)-p.Instances, (most+1)/2), min(p.Instances, most)}) {
-		given := int((int64(n)*p.GPUs() + donor.GPUs() - 1) / donor.GPUs())
-		list = append(list, change(set(p.key(tunable.Instances), p.Instances+n), set(donor.key(tunable.Instances), donor.Instances-given)))
+	donor := slices.MaxFunc(donors, func(a, b *tunablePool) int { return cmp.Compare(spareGPUs(a), spareGPUs(b)) })
+	maxAdded := int(spareGPUs(donor) / p.GPUs())
+	for _, added := range slices.Compact([]int{min(quarterMore(p.Instances)-p.Instances, (maxAdded+1)/2), min(p.Instances, maxAdded)}) {
+		removed := int((int64(added)*p.GPUs() + donor.GPUs() - 1) / donor.GPUs())
+		list = append(list, newCandidate(newSetting(p.scopedKey(tunable.Instances), p.Instances+added), newSetting(donor.scopedKey(tunable.Instances), donor.Instances-removed)))
 	}
 	return list
 }
 
-// byPriority turns on priority scheduling in all pools that lack it, if the calls differ in their priorities.
-func (d *diagnoser) byPriority(all []*pool) []candidate {
+// priorityCandidates turns on priority scheduling in all pools that lack it, if the calls differ in their priorities.
+func (d *diagnoser) priorityCandidates(pools []*tunablePool) []candidate {
 	var c candidate
-	for _, p := range all {
+	for _, p := range pools {
 		switch e := &p.Engine; {
 		case e.Backend == "vllm" && e.VLLM.Policy != "priority":
-			c.settings = append(c.settings, set(p.key("engine.vllm.policy"), "priority"))
+			c.settings = append(c.settings, newSetting(p.scopedKey("engine.vllm.policy"), "priority"))
 		case e.Backend == "sglang" && !e.SGLang.Priorities:
-			c.settings = append(c.settings, set(p.key("engine.sglang.enable_priority_scheduling"), true))
+			c.settings = append(c.settings, newSetting(p.scopedKey("engine.sglang.enable_priority_scheduling"), true))
 		}
 	}
 	if c.settings == nil || len(d.priorities) < 2 {
@@ -302,20 +302,20 @@ func (d *diagnoser) byPriority(all []*pool) []candidate {
 	return []candidate{c}
 }
 
-// contexts lifts max_model_len in all pools where it is below the longest call. It removes the limit, or sets the
+// contextCandidates lifts max_model_len in all pools where it is below the longest call. It removes the limit, or sets the
 // model's whole context if the call exceeds even that. No change lengthens the model's own context.
-func (d *diagnoser) contexts(all []*pool) []candidate {
+func (d *diagnoser) contextCandidates(pools []*tunablePool) []candidate {
 	var c candidate
-	for _, p := range all {
+	for _, p := range pools {
 		limit := p.Engine.MaxModelLen
-		longest := d.longest[p.Bucket]
-		positions := p.positions()
-		switch key := p.key(tunable.Context); {
-		case limit == nil || *limit >= min(longest, positions):
-		case longest > positions:
-			c.settings = append(c.settings, set(key, positions))
+		longest := d.maxTokensByBucket[p.Bucket]
+		modelContextLen := p.modelContextLen()
+		switch key := p.scopedKey(tunable.Context); {
+		case limit == nil || *limit >= min(longest, modelContextLen):
+		case longest > modelContextLen:
+			c.settings = append(c.settings, newSetting(key, modelContextLen))
 		default:
-			c.settings = append(c.settings, set(key, "null"))
+			c.settings = append(c.settings, newSetting(key, "null"))
 		}
 	}
 	if c.settings == nil {
@@ -324,25 +324,25 @@ func (d *diagnoser) contexts(all []*pool) []candidate {
 	return []candidate{c}
 }
 
-// links changes what the prefill and decode pools share: the format of the KV cache and, if the transfer is a
+// transferCandidates changes what the prefill and decode pools share: the format of the KV cache and, if the transfer is a
 // cause, the speed of the link between them.
-func (d *diagnoser) links() (list []candidate) {
+func (d *diagnoser) transferCandidates() (list []candidate) {
 	var fp8 candidate
 	for _, p := range d.pools() {
-		if p.Role != metrics.Aggregated && p.halvesCache() {
-			fp8.settings = append(fp8.settings, set(p.key(tunable.KVCache), "fp8"))
+		if p.Role != metrics.Aggregated && p.fp8HalvesCache() {
+			fp8.settings = append(fp8.settings, newSetting(p.scopedKey(tunable.KVCache), "fp8"))
 		}
 	}
 	if fp8.settings != nil {
-		list = append(list, fp8.withPrice(fp8Price))
+		list = append(list, fp8.withTradeoff(fp8Tradeoff))
 	}
 	if !d.Has(misses.SlowTransfer) {
 		return list
 	}
-	if gbps := d.point.Plan.Transfer.GBps; gbps != nil {
-		list = append(list, change(set("cluster.transfer.gbps", speedup**gbps)).withPrice("links that are four times as fast"))
-		if d.point.Plan.Pools[0].GPU != nil {
-			list = append(list, change(set("cluster.transfer.gbps", "null")).withPrice("KV moves over the network cards of all GPUs"))
+	if gbps := d.runPoint.Plan.Transfer.GBps; gbps != nil {
+		list = append(list, newCandidate(newSetting("cluster.transfer.gbps", linkSpeedup**gbps)).withTradeoff("links that are four times as fast"))
+		if d.runPoint.Plan.Pools[0].GPU != nil {
+			list = append(list, newCandidate(newSetting("cluster.transfer.gbps", "null")).withTradeoff("KV moves over the network cards of all GPUs"))
 		}
 	}
 	return list

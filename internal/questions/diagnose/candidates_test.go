@@ -23,12 +23,12 @@ func baseOf(t *testing.T, keys string) *config.Base {
 
 // diagnoserOf has found some causes in a run whose longest call has 5,000 tokens.
 func diagnoserOf(t *testing.T, keys string, causes ...misses.Cause) *diagnoser {
-	d := &diagnoser{Diagnosis: &Diagnosis{Explanation: &misses.Explanation{}}, run: &misses.Run{Run: &rundir.Run{}}, longest: []int{5000}, lab: &sweep.TrialBuilder{}}
+	d := &diagnoser{Diagnosis: &Diagnosis{Explanation: &misses.Explanation{}}, run: &misses.Run{Run: &rundir.Run{}}, maxTokensByBucket: []int{5000}, trialBuilder: &sweep.TrialBuilder{}}
 	for _, c := range causes {
 		d.Causes = append(d.Causes, misses.Reason{Cause: c})
 	}
 	var err error
-	d.point, err = d.lab.Point(baseOf(t, keys))
+	d.runPoint, err = d.trialBuilder.Point(baseOf(t, keys))
 	must(t, err)
 	return d
 }
@@ -49,28 +49,28 @@ func brief(list []candidate) string {
 func TestAPoolIsOfferedTheChangesThatApplyToIt(t *testing.T) {
 	const budgets = "max_num_batched_tokens=512 max_num_batched_tokens=8192 long_prefill_token_threshold=512"
 	for _, c := range []struct {
-		of         func(*pool) []candidate
+		of         func(*tunablePool) []candidate
 		keys, want string
 		cause      misses.Cause
 	}{
-		{(*pool).routers, instances(1, "round_robin"), "", ""},
-		{(*pool).routers, instances(2, "round_robin"), "mode=least_loaded mode=cache_aware", ""},
-		{(*pool).routers, instances(2, "cache_aware"), "mode=least_loaded", ""},
-		{(*pool).routers, pair(2, 2), "mode=least_loaded", ""},
-		{(*pool).scheduling, "engine.max_num_seqs=256;engine.max_num_batched_tokens=2048", budgets, ""},
-		{(*pool).scheduling, "engine.max_num_seqs=256;engine.max_num_batched_tokens=2048", "max_num_seqs=512 " + budgets, misses.HeldBack},
-		{(*pool).scheduling, "engine.max_num_seqs=255;" + pair(1, 1), "max_num_seqs=256", ""},
-		{(*pool).scheduling, "engine.enable_chunked_prefill=false;engine.max_model_len=4096", "enable_chunked_prefill=true", ""},
-		{(*pool).scheduling, "engine.sglang.chunked_prefill_size=8192" + sglang, "chunked_prefill_size=512 chunked_prefill_size=2048 enable_mixed_chunk=true", ""},
-		{(*pool).memory, "engine.gpu_memory_utilization=0.9", "kv_cache_dtype=fp8", ""},
-		{(*pool).memory, "engine.gpu_memory_utilization=0.8;engine.enable_prefix_caching=false;latency.kv_cache_dtype=fp8", "enable_prefix_caching=true gpu_memory_utilization=0.9", ""},
-		{(*pool).graphs, "latency.max_cudagraph_capture_size=0", "max_cudagraph_capture_size=null", ""},
-		{(*pool).graphs, "latency.max_cudagraph_capture_size=1", "", ""},
-		{(*pool).layouts, "cluster.num_instances=1", "tensor_parallel_size=2", misses.Alone},
-		{(*pool).layouts, "cluster.num_instances=1;engine.tensor_parallel_size=8", "tensor_parallel_size=4,num_instances=2", ""},
-		{(*pool).layouts, "cluster.num_instances=3;engine.tensor_parallel_size=4", "tensor_parallel_size=8,num_instances=2 tensor_parallel_size=8 tensor_parallel_size=2,num_instances=6", misses.Alone},
-		{(*pool).sizes, "cluster.num_instances=5", "num_instances=7 num_instances=10", ""},
-		{(*pool).sizes, "cluster.num_instances=4;cluster.scaling={policy: hpa, min: 2, max: 5}", "num_instances=5,min=5 num_instances=8,min=8,max=8 num_instances=4,min=4", ""},
+		{(*tunablePool).routerCandidates, instances(1, "round_robin"), "", ""},
+		{(*tunablePool).routerCandidates, instances(2, "round_robin"), "mode=least_loaded mode=cache_aware", ""},
+		{(*tunablePool).routerCandidates, instances(2, "cache_aware"), "mode=least_loaded", ""},
+		{(*tunablePool).routerCandidates, pair(2, 2), "mode=least_loaded", ""},
+		{(*tunablePool).schedulerCandidates, "engine.max_num_seqs=256;engine.max_num_batched_tokens=2048", budgets, ""},
+		{(*tunablePool).schedulerCandidates, "engine.max_num_seqs=256;engine.max_num_batched_tokens=2048", "max_num_seqs=512 " + budgets, misses.HeldBack},
+		{(*tunablePool).schedulerCandidates, "engine.max_num_seqs=255;" + pair(1, 1), "max_num_seqs=256", ""},
+		{(*tunablePool).schedulerCandidates, "engine.enable_chunked_prefill=false;engine.max_model_len=4096", "enable_chunked_prefill=true", ""},
+		{(*tunablePool).schedulerCandidates, "engine.sglang.chunked_prefill_size=8192" + sglang, "chunked_prefill_size=512 chunked_prefill_size=2048 enable_mixed_chunk=true", ""},
+		{(*tunablePool).kvCacheCandidates, "engine.gpu_memory_utilization=0.9", "kv_cache_dtype=fp8", ""},
+		{(*tunablePool).kvCacheCandidates, "engine.gpu_memory_utilization=0.8;engine.enable_prefix_caching=false;latency.kv_cache_dtype=fp8", "enable_prefix_caching=true gpu_memory_utilization=0.9", ""},
+		{(*tunablePool).cudaGraphCandidates, "latency.max_cudagraph_capture_size=0", "max_cudagraph_capture_size=null", ""},
+		{(*tunablePool).cudaGraphCandidates, "latency.max_cudagraph_capture_size=1", "", ""},
+		{(*tunablePool).tpCandidates, "cluster.num_instances=1", "tensor_parallel_size=2", misses.Alone},
+		{(*tunablePool).tpCandidates, "cluster.num_instances=1;engine.tensor_parallel_size=8", "tensor_parallel_size=4,num_instances=2", ""},
+		{(*tunablePool).tpCandidates, "cluster.num_instances=3;engine.tensor_parallel_size=4", "tensor_parallel_size=8,num_instances=2 tensor_parallel_size=8 tensor_parallel_size=2,num_instances=6", misses.Alone},
+		{(*tunablePool).sizeCandidates, "cluster.num_instances=5", "num_instances=7 num_instances=10", ""},
+		{(*tunablePool).sizeCandidates, "cluster.num_instances=4;cluster.scaling={policy: hpa, min: 2, max: 5}", "num_instances=5,min=5 num_instances=8,min=8,max=8 num_instances=4,min=4", ""},
 	} {
 		pools := diagnoserOf(t, c.keys, c.cause).pools()
 		expect.Same(t, c.keys, brief(c.of(pools[len(pools)-1])), c.want)
@@ -78,8 +78,8 @@ func TestAPoolIsOfferedTheChangesThatApplyToIt(t *testing.T) {
 }
 
 func TestAFleetIsOfferedTheChangesThatItsCausesCallFor(t *testing.T) {
-	contexts := func(d *diagnoser) []candidate { return d.contexts(d.pools()) }
-	rebalance := func(d *diagnoser) []candidate { return d.pools()[0].rebalance(d.pools()[1:]) }
+	contexts := func(d *diagnoser) []candidate { return d.contextCandidates(d.pools()) }
+	rebalance := func(d *diagnoser) []candidate { return d.pools()[0].rebalanceCandidates(d.pools()[1:]) }
 	const host = "cluster.cache.l1_store_gbps=.inf;cluster.cache.l1_gib=200;cluster.cache.l1_gbps="
 	for _, c := range []struct {
 		of         func(*diagnoser) []candidate
@@ -90,33 +90,33 @@ func TestAFleetIsOfferedTheChangesThatItsCausesCallFor(t *testing.T) {
 		{contexts, "engine.max_model_len=100;latency.max_position_embeddings=4999", "max_model_len=4999", ""},
 		{rebalance, pair(5, 9), "num_instances=7,num_instances=7 num_instances=10,num_instances=4", ""}, {rebalance, pair(5, 1), "", ""},
 		{rebalance, pair(8, 2) + ";cluster.decode.engine.tensor_parallel_size=2", "num_instances=9,num_instances=1 num_instances=10,num_instances=1", ""},
-		{(*diagnoser).links, "cluster.num_instances=1", "", ""},
-		{(*diagnoser).links, pair(1, 1) + ";cluster.transfer.gbps=2", "kv_cache_dtype=fp8,kv_cache_dtype=fp8 gbps=8 gbps=null", misses.SlowTransfer},
-		{(*diagnoser).tiers, "cluster.num_instances=1", "l1_ratio=3,l1_store_gbps=.inf", misses.SlowStore},
-		{(*diagnoser).tiers, host + "2", "l1_gib=400", ""}, {(*diagnoser).tiers, host + "2", "l1_gib=400 l1_gib=0 l1_gbps=8", misses.SlowStore},
-		{(*diagnoser).tiers, host + "30", "l1_gib=400 l1_gib=0", misses.SlowStore},
+		{(*diagnoser).transferCandidates, "cluster.num_instances=1", "", ""},
+		{(*diagnoser).transferCandidates, pair(1, 1) + ";cluster.transfer.gbps=2", "kv_cache_dtype=fp8,kv_cache_dtype=fp8 gbps=8 gbps=null", misses.SlowTransfer},
+		{(*diagnoser).tierCandidates, "cluster.num_instances=1", "l1_ratio=3,l1_store_gbps=.inf", misses.SlowStore},
+		{(*diagnoser).tierCandidates, host + "2", "l1_gib=400", ""}, {(*diagnoser).tierCandidates, host + "2", "l1_gib=400 l1_gib=0 l1_gbps=8", misses.SlowStore},
+		{(*diagnoser).tierCandidates, host + "30", "l1_gib=400 l1_gib=0", misses.SlowStore},
 	} {
 		expect.Same(t, c.keys, brief(c.of(diagnoserOf(t, c.keys, c.cause))), c.want)
 	}
-	pools := []*pool{{share: 0.09}, {share: 0.1}, {share: 0.8}}
-	expect.Same(t, "bottlenecks", slices.Equal(diagnoserOf(t, "seed=1").bottlenecks(pools), []*pool{pools[2], pools[1]}), true)
+	pools := []*tunablePool{{missFraction: 0.09}, {missFraction: 0.1}, {missFraction: 0.8}}
+	expect.Same(t, "bottlenecks", slices.Equal(diagnoserOf(t, "seed=1").bottlenecks(pools), []*tunablePool{pools[2], pools[1]}), true)
 }
 
 func TestChangesThatMeetTheSLOAreRankedByCostAndTheOthersByAttainment(t *testing.T) {
 	var got []string
-	for _, c := range ranked([]*Change{
-		{Flags: "f", GPUs: 1, Lowest: 0.5, tried: true}, {Flags: "untried"}, {Flags: "e", GPUs: 2, Lowest: 0.6, tried: true}, {Flags: "d", GPUs: 1, Lowest: 0.6, tried: true},
-		{Flags: "c", GPUs: 9, Lowest: 1, Meets: true, tried: true}, {Flags: "b", GPUs: 8, Lowest: 1, Meets: true, Price: "accuracy", tried: true},
-		{Flags: "a", GPUs: 8, Lowest: 0.99, Meets: true, tried: true},
+	for _, c := range rankChanges([]*Change{
+		{Flags: "f", GPUs: 1, Lowest: 0.5, hasOutcome: true}, {Flags: "untried"}, {Flags: "e", GPUs: 2, Lowest: 0.6, hasOutcome: true}, {Flags: "d", GPUs: 1, Lowest: 0.6, hasOutcome: true},
+		{Flags: "c", GPUs: 9, Lowest: 1, Meets: true, hasOutcome: true}, {Flags: "b", GPUs: 8, Lowest: 1, Meets: true, Price: "accuracy", hasOutcome: true},
+		{Flags: "a", GPUs: 8, Lowest: 0.99, Meets: true, hasOutcome: true},
 	}) {
 		got = append(got, c.Flags)
 	}
 	expect.Same(t, "order", got, "[a b c d e f]")
 
 	changed := func(name string, gpus, e2eMs float64, lost int64) *Change {
-		return &Change{Flags: name, GPUs: gpus, Outcome: Outcome{E2EMs: e2eMs, OutputRate: 1e4 / e2eMs, lost: lost}}
+		return &Change{Flags: name, GPUs: gpus, Outcome: Outcome{E2EMs: e2eMs, OutputRate: 1e4 / e2eMs, numLost: lost}}
 	}
-	d := &Diagnosis{Explanation: &misses.Explanation{Cause: new(misses.Alone)}, unchanged: changed("", 2, 100, 1)}
+	d := &Diagnosis{Explanation: &misses.Explanation{Cause: new(misses.Alone)}, unchangedTrial: changed("", 2, 100, 1)}
 	d.Changes = []*Change{changed("larger", 4, 10, 0), changed("slight", 2, 95, 0), changed("lossy", 2, 10, 2), changed("smaller", 1, 94, 1), changed("same", 2, 50, 0)}
 	got = nil
 	for _, c := range d.Limits().Changes {

@@ -39,7 +39,7 @@ type Options struct {
 	// Progress, if set, is called after each trial.
 	Progress func(done, all int)
 
-	setup *setup // nil for a run of the user
+	setupRun *setupRun // nil for a run of the user
 }
 
 // Diagnosis is the result. docs/outputs.md defines the keys.
@@ -63,55 +63,55 @@ type Diagnosis struct {
 	// Simulated is the summary of the run that [Setup] made, or nil.
 	Simulated *metrics.Summary `json:"-"`
 
-	dir        string // "" for a [Setup]
-	unchanged  *Change
-	inputFlags string  // the flags that an advised command needs besides the run, each after a space
-	attainFlag string  // " --attain 95%", if reprise recommend needs it
-	baseline   float64 // the lowest attainment of the unchanged run
-	met        bool    // the unchanged run meets the target
+	runDir             string // "" for a [Setup]
+	unchangedTrial     *Change
+	inputFlags         string  // the flags that an advised command needs besides the run, each after a space
+	attainFlag         string  // " --attain 95%", if reprise recommend needs it
+	baselineAttainment float64 // the lowest attainment of the unchanged run
+	baselineMeets      bool    // the unchanged run meets the target
 }
 
 // diagnoser holds a diagnosis in progress, and what its stages share.
 type diagnoser struct {
 	*Diagnosis
-	options Options
-	run     *misses.Run
-	lab     *sweep.TrialBuilder
-	point   *sweep.Point // the run's configuration; nil if it cannot be simulated
-	traced  bool         // the lab has the run's trace
-	played  trace.Trace  // the trace as the run played it
-	longest []int        // the tokens of the longest call of each bucket
+	options           Options
+	run               *misses.Run
+	trialBuilder      *sweep.TrialBuilder
+	runPoint          *sweep.Point // the run's configuration; nil if it cannot be simulated
+	hasTrace          bool         // the lab has the run's trace
+	playedTrace       trace.Trace  // the trace as the run played it
+	maxTokensByBucket []int        // the tokens of the longest call of each bucket
 
 	priorities map[int32]bool // up to two of those that the calls have
 }
 
 // Run diagnoses the run in a folder. If ctx ends, the result has the cause and the trials so far.
-func Run(ctx context.Context, dir string, o Options) (*Diagnosis, error) {
-	r, err := misses.Read(dir, o.Target)
+func Run(ctx context.Context, dir string, opts Options) (*Diagnosis, error) {
+	r, err := misses.Read(dir, opts.Target)
 	if err != nil {
 		return nil, err
 	}
-	var own *metrics.SLA
+	var runSLO *metrics.SLA
 	if g := r.Summary.Goodput; g != nil {
-		own = &g.SLA
+		runSLO = &g.SLA
 	}
-	d := &diagnoser{options: o, run: r, Diagnosis: &Diagnosis{
-		Target: r.Target, Attain: cmp.Or(o.Attain, own.Share()), Changes: []*Change{}, Pairs: []*Change{}, Notes: []string{}, dir: dir,
+	d := &diagnoser{options: opts, run: r, Diagnosis: &Diagnosis{
+		Target: r.Target, Attain: cmp.Or(opts.Attain, runSLO.Share()), Changes: []*Change{}, Pairs: []*Change{}, Notes: []string{}, runDir: dir,
 	}}
 	d.Findings.Join(r.Summary.Findings...)
-	d.setFlags()
+	d.setAdviceFlags()
 	if err := d.findCause(ctx); err != nil {
 		return nil, err
 	}
 	switch offered := r.Summary.Accounting.Offered; {
-	case d.Cause == nil || !d.traced || ctx.Err() != nil:
-	case o.MostCalls > 0 && offered > o.MostCalls:
-		d.note("The run has more than %s requests, so no change was tried: reprise explain %s does that.", human.Count(float64(o.MostCalls)), dir)
+	case d.Cause == nil || !d.hasTrace || ctx.Err() != nil:
+	case opts.MostCalls > 0 && offered > opts.MostCalls:
+		d.addNote("The run has more than %s requests, so no change was tried: reprise explain %s does that.", human.Count(float64(opts.MostCalls)), dir)
 	default:
 		err = d.tryChanges(ctx)
 		d.preferSameGPUs()
 	}
-	d.judge()
+	d.setVerdict()
 	d.Interrupted = ctx.Err() != nil
 	if d.Interrupted && errors.Is(err, context.Canceled) {
 		err = nil
@@ -119,9 +119,9 @@ func Run(ctx context.Context, dir string, o Options) (*Diagnosis, error) {
 	return d.Diagnosis, err
 }
 
-// judge gives the verdict on an SLO of the user, and opens with its reason.
-func (d *diagnoser) judge() {
-	if s := d.options.setup; d.run.Assumed() || s != nil && !s.hasSLO {
+// setVerdict gives the verdict on an SLO of the user, and opens with its reason.
+func (d *diagnoser) setVerdict() {
+	if s := d.options.setupRun; d.run.Assumed() || s != nil && !s.hasSLO {
 		return
 	}
 	facts := slo.Of(&d.run.Summary)
@@ -150,7 +150,7 @@ func (d *diagnoser) judge() {
 // preferSameGPUs opens with a change that passes on the run's GPUs, if the cause would suggest buying more.
 func (d *diagnoser) preferSameGPUs() {
 	suggestsMore := *d.Cause == misses.Load || *d.Cause == misses.Burst
-	if !suggestsMore || d.met || d.GPUs == nil {
+	if !suggestsMore || d.baselineMeets || d.GPUs == nil {
 		return
 	}
 	changes := slices.Concat(d.Changes, d.Pairs)
@@ -160,9 +160,9 @@ func (d *diagnoser) preferSameGPUs() {
 	}
 }
 
-// setFlags builds the flags for the advised commands. They repeat what the run's folder does not hold: the target
+// setAdviceFlags builds the flags for the advised commands. They repeat what the run's folder does not hold: the target
 // and the trace that the caller gave, or the assumed bound on TTFT if there was no target.
-func (d *diagnoser) setFlags() {
+func (d *diagnoser) setAdviceFlags() {
 	o := &d.options
 	for _, targets := range o.SLO {
 		d.inputFlags += " --slo " + shell.Quote(targets)
@@ -173,13 +173,13 @@ func (d *diagnoser) setFlags() {
 	for _, path := range o.Trace {
 		d.inputFlags += " --trace " + shell.Quote(path)
 	}
-	dropsOwnShare := o.Target != nil && d.Attain != o.Target.Share()
-	if o.Attain > 0 || dropsOwnShare {
+	differsFromTarget := o.Target != nil && d.Attain != o.Target.Share()
+	if o.Attain > 0 || differsFromTarget {
 		d.attainFlag = fmt.Sprintf(" --attain %.6g%%", 100*d.Attain)
 	}
 }
 
-func (d *diagnoser) note(format string, args ...any) {
+func (d *diagnoser) addNote(format string, args ...any) {
 	d.Notes = lists.AppendMissing(d.Notes, fmt.Sprintf(format, args...))
 }
 
@@ -189,15 +189,15 @@ func (d *diagnoser) findCause(ctx context.Context) error {
 	r := d.run
 	if !r.Target.BoundsTasks() && !r.AnyMissed() {
 		d.Explanation = r.Explain(nil)
-		d.noteState()
+		d.addVerdictNotes()
 		return nil
 	}
-	played, err := d.restore(ctx)
+	played, err := d.restoreRun(ctx)
 	if err != nil {
 		return err
 	}
 	if played.Alone == nil && r.Target.Slowdown != nil {
-		d.note("The slowdown SLO was left out, because the task times on an idle fleet are unknown.")
+		d.addNote("The slowdown SLO was left out, because the task times on an idle fleet are unknown.")
 	}
 	if err := r.JudgeTasks(played.Alone); err != nil {
 		return err
@@ -206,77 +206,77 @@ func (d *diagnoser) findCause(ctx context.Context) error {
 		return err
 	}
 	sample := r.Misses()
-	if d.point != nil {
+	if d.runPoint != nil {
 		if err := d.runAlone(sample); err != nil {
 			return err
 		}
 	}
 	d.Explanation = r.Explain(sample)
-	d.noteState()
+	d.addVerdictNotes()
 	return nil
 }
 
-// noteState adds the notes that qualify the verdict.
-func (d *diagnoser) noteState() {
+// addVerdictNotes adds the notes that qualify the verdict.
+func (d *diagnoser) addVerdictNotes() {
 	if n := d.run.Unjudged(); n > 0 && !d.run.Assumed() {
-		d.note("The log lacks a time that the SLO limits for %s, so that part of the SLO is not judged there.", human.Plural(n, "request"))
+		d.addNote("The log lacks a time that the SLO limits for %s, so that part of the SLO is not judged there.", human.Plural(n, "request"))
 	}
 	if d.run.Logged() {
-		d.note("A log shows no settings, so no change was tried. For that, describe the servers with --gpu and --server-command.")
+		d.addNote("A log shows no settings, so no change was tried. For that, describe the servers with --gpu and --server-command.")
 	}
 	if d.run.Info.Interrupted {
-		d.note("The run was interrupted, and the requests that it did not finish count as lost.")
+		d.addNote("The run was interrupted, and the requests that it did not finish count as lost.")
 	}
 }
 
-// restore loads the run's configuration and trace as far as that is possible, and notes what is missing.
-func (d *diagnoser) restore(ctx context.Context) (played run.Playing, err error) {
+// restoreRun loads the run's configuration and trace as far as that is possible, and notes what is missing.
+func (d *diagnoser) restoreRun(ctx context.Context) (played run.Playing, err error) {
 	if !d.run.Live() {
-		d.configure()
+		d.loadConfig()
 	}
-	if d.point == nil {
+	if d.runPoint == nil {
 		played.Trace, err = d.storedTrace()
 		return played, err
 	}
-	if err := d.openTrace(); err != nil || !d.traced {
+	if err := d.openTrace(); err != nil || !d.hasTrace {
 		return played, err
 	}
-	played, err = run.Play(ctx, d.point.Plan, d.lab.Trace(d.point.Base))
+	played, err = run.Play(ctx, d.runPoint.Plan, d.trialBuilder.Trace(d.runPoint.Base))
 	d.Simulations += played.Runs
-	d.played = played.Trace
+	d.playedTrace = played.Trace
 	if errors.Is(err, context.Canceled) {
-		d.note("The interrupt came before it was known which prefixes were computed again, so causes in the cache were not examined.")
+		d.addNote("The interrupt came before it was known which prefixes were computed again, so causes in the cache were not examined.")
 		return run.Playing{}, nil
 	}
 	return played, err
 }
 
-// configure resolves the run's configuration with the diagnosis's target in place of its own, and passes the
-// limits of each pool to the tests of causes. If the run cannot be repeated, d.point stays nil.
-func (d *diagnoser) configure() {
+// loadConfig resolves the run's configuration with the diagnosis's target in place of its own, and passes the
+// limits of each pool to the tests of causes. If the run cannot be repeated, d.runPoint stays nil.
+func (d *diagnoser) loadConfig() {
 	if d.run.Info.Policy != nil {
-		d.note("No change was tried, because that needs the run's policy program. To try one, add it to: reprise simulate %s --policy COMMAND", d.dir)
+		d.addNote("No change was tried, because that needs the run's policy program. To try one, add it to: reprise simulate %s --policy COMMAND", d.runDir)
 		return
 	}
 	target, _ := json.Marshal(d.Target) // its bounds are finite
-	sources := config.Sources{File: filepath.Join(d.dir, rundir.InfoFile), Trace: d.options.Trace, Traceless: true,
+	sources := config.Sources{File: filepath.Join(d.runDir, rundir.InfoFile), Trace: d.options.Trace, Traceless: true,
 		Short: []config.Short{{Flag: "--slo", Set: "sla=null"}, {Flag: "--slo", Set: "sla=" + string(target)}}}
-	d.lab = &sweep.TrialBuilder{Runner: trial.NewRunner(0, nil), Target: study.Target{SLA: d.Target, Attain: d.Attain}}
+	d.trialBuilder = &sweep.TrialBuilder{Runner: trial.NewRunner(0, nil), Target: study.Target{SLA: d.Target, Attain: d.Attain}}
 	var base *config.Base
 	var err error
-	if s := d.options.setup; s != nil {
+	if s := d.options.setupRun; s != nil {
 		base, err = s.base.With(keys.Assign("--slo", "sla", string(target)))
 	} else {
 		base, err = config.LoadBase(sources)
 	}
 	if err == nil {
-		d.point, err = d.lab.Point(base)
+		d.runPoint, err = d.trialBuilder.Point(base)
 	}
 	if err != nil {
-		d.note("Nothing was simulated, because the run cannot be repeated: %s.", sweep.Reason(err))
+		d.addNote("Nothing was simulated, because the run cannot be repeated: %s.", sweep.Reason(err))
 		return
 	}
-	plan := d.point.Plan
+	plan := d.runPoint.Plan
 	d.GPUs, d.USDPerHour = trial.Cost(plan.Pools)
 	for i := range plan.Pools {
 		p := &plan.Pools[i]
@@ -296,21 +296,21 @@ func (d *diagnoser) findRepeats(played *run.Playing) error {
 	for _, pool := range d.run.Summary.Deployments {
 		blockSize = max(blockSize, pool.BlockSize)
 	}
-	if d.point != nil {
+	if d.runPoint != nil {
 		blockSize = 16 // finer blocks would only cost memory
-		for i := range d.point.Plan.Pools {
-			blockSize = max(blockSize, d.point.Plan.Pools[i].Engine.BlockSize)
+		for i := range d.runPoint.Plan.Pools {
+			blockSize = max(blockSize, d.runPoint.Plan.Pools[i].Engine.BlockSize)
 		}
 	}
-	found, err := d.run.FindRepeats(played.Trace, blockSize)
-	if found < 0.9 && d.run.ReportsCacheHits() {
-		d.note("The trace has the prompts of only %.0f %% of the requests, so causes in the cache may be overlooked.", math.Floor(100*found))
+	matchedFraction, err := d.run.FindRepeats(played.Trace, blockSize)
+	if matchedFraction < 0.9 && d.run.ReportsCacheHits() {
+		d.addNote("The trace has the prompts of only %.0f %% of the requests, so causes in the cache may be overlooked.", math.Floor(100*matchedFraction))
 	}
 	return err
 }
 
-// helpful returns the changes that attain at least 0.1 points more than the run, or meet a target that it missed.
-func (d *Diagnosis) helpful(all []*Change) []*Change {
-	const least = 0.001
-	return slices.DeleteFunc(slices.Clone(all), func(c *Change) bool { return (d.met || !c.Meets) && c.Lowest < d.baseline+least })
+// helpfulChanges returns the changes that attain at least 0.1 points more than the run, or meet a target that it missed.
+func (d *Diagnosis) helpfulChanges(changes []*Change) []*Change {
+	const minGain = 0.001
+	return slices.DeleteFunc(slices.Clone(changes), func(c *Change) bool { return (d.baselineMeets || !c.Meets) && c.Lowest < d.baselineAttainment+minGain })
 }

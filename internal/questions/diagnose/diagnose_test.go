@@ -97,8 +97,8 @@ func TestTargetsForClassesNameTheLowestAndTryPriorities(t *testing.T) {
 		must(t, err)
 		stored, err := rundir.Open(dir)
 		must(t, err)
-		if lowest := stored.Summary.LowestAttainment(); *d.Lowest != lowest || d.baseline != lowest {
-			t.Errorf("lowest attainment %v, baseline %v: want %v", *d.Lowest, d.baseline, lowest)
+		if lowest := stored.Summary.LowestAttainment(); *d.Lowest != lowest || d.baselineAttainment != lowest {
+			t.Errorf("lowest attainment %v, baseline %v: want %v", *d.Lowest, d.baselineAttainment, lowest)
 		}
 		var text strings.Builder
 		must(t, d.WriteText(&text))

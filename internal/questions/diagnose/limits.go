@@ -37,7 +37,7 @@ type Outcome struct {
 	E2EMs      float64 `json:"mean_e2e_latency_ms,omitempty"`
 	OutputRate float64 `json:"output_throughput_tok_s,omitempty"`
 
-	lost int64
+	numLost int64
 }
 
 func outcomeOf(summary json.RawMessage) Outcome {
@@ -46,14 +46,14 @@ func outcomeOf(summary json.RawMessage) Outcome {
 		Measured metrics.Measurement
 	}
 	_ = json.Unmarshal(summary, &s) // a trial has just written it
-	s.lost = s.Measured.Lost + s.Measured.Clipped
+	s.numLost = s.Measured.Lost + s.Measured.Clipped
 	return s.Outcome
 }
 
 // Setup simulates a configuration on a trace, and diagnoses that run. Without a target, it asks why requests take
 // longer than two thirds of their median.
-func Setup(ctx context.Context, base *config.Base, t trace.Trace, o Options) (*Diagnosis, error) {
-	const faster = 2.0 / 3
+func Setup(ctx context.Context, base *config.Base, t trace.Trace, opts Options) (*Diagnosis, error) {
+	const medianFraction = 2.0 / 3
 	point, err := base.Resolve()
 	if err != nil {
 		return nil, err
@@ -64,27 +64,27 @@ func Setup(ctx context.Context, base *config.Base, t trace.Trace, o Options) (*D
 	}
 	defer os.RemoveAll(dir)
 	point.Output.Dir = new(filepath.Join(dir, "run"))
-	s, err := config.Prepare(ctx, point.Config, config.Options{Trace: t})
+	simulation, err := config.Prepare(ctx, point.Config, config.Options{Trace: t})
 	if err != nil {
 		return nil, err
 	}
-	r, err := s.Run(ctx)
+	result, err := simulation.Run(ctx)
 	if err := cmp.Or(err, ctx.Err()); err != nil {
 		return nil, err
 	}
-	o.setup = &setup{base: base, trace: t, hasSLO: o.Target != nil}
-	o.Target = cmp.Or(o.Target, &metrics.SLA{E2EMs: new(faster * r.Summary.Latencies.E2E.Median)})
-	d, err := Run(ctx, r.Dir, o)
+	opts.setupRun = &setupRun{base: base, trace: t, hasSLO: opts.Target != nil}
+	opts.Target = cmp.Or(opts.Target, &metrics.SLA{E2EMs: new(medianFraction * result.Summary.Latencies.E2E.Median)})
+	d, err := Run(ctx, result.Dir, opts)
 	if d != nil {
-		d.dir = ""
-		d.Simulated = r.Summary
+		d.runDir = ""
+		d.Simulated = result.Summary
 		d.Findings = nil // they are about a run that the user never sees
 	}
 	return d, err
 }
 
-// setup is a run that exists only for its diagnosis.
-type setup struct {
+// setupRun is a run that exists only for its diagnosis.
+type setupRun struct {
 	base   *config.Base
 	trace  trace.Trace
 	hasSLO bool
@@ -93,28 +93,28 @@ type setup struct {
 // Limits words the diagnosis of a [Setup] without a target. A change helps if it loses no request, and shortens the
 // mean E2E by 5 %.
 func (d *Diagnosis) Limits() *Limits {
-	const helps = 0.95
-	l := &Limits{Cause: *d.Cause, E2E: d.E2E, Unchanged: d.unchanged, Changes: []*Change{}}
-	switch l.Cause {
+	const maxE2ERatio = 0.95
+	limits := &Limits{Cause: *d.Cause, E2E: d.E2E, Unchanged: d.unchangedTrial, Changes: []*Change{}}
+	switch limits.Cause {
 	case misses.Alone:
-		l.Text = "The limit is the time of a forward pass: most of the latency would remain on an idle server."
+		limits.Text = "The limit is the time of a forward pass: most of the latency would remain on an idle server."
 	case misses.Load, misses.Burst:
-		l.Text = "The limit is the load: requests slow each other down."
+		limits.Text = "The limit is the load: requests slow each other down."
 		if i := slices.IndexFunc(d.Simulated.Findings, slo.OfStrain); i >= 0 {
-			l.Text = d.Simulated.Findings[i].Text
+			limits.Text = d.Simulated.Findings[i].Text
 		}
 	default:
-		l.Text = "Requests were slow mostly because " + d.Causes[0].Text + "."
+		limits.Text = "Requests were slow mostly because " + d.Causes[0].Text + "."
 	}
 	for _, c := range d.Changes {
-		if c.lost <= d.unchanged.lost && c.E2EMs < helps*d.unchanged.E2EMs {
-			l.Changes = append(l.Changes, c)
+		if c.numLost <= d.unchangedTrial.numLost && c.E2EMs < maxE2ERatio*d.unchangedTrial.E2EMs {
+			limits.Changes = append(limits.Changes, c)
 		}
 	}
-	slices.SortStableFunc(l.Changes, func(a, b *Change) int {
-		return cmp.Or(cmp.Compare(max(a.GPUs, d.unchanged.GPUs), max(b.GPUs, d.unchanged.GPUs)), cmp.Compare(a.E2EMs, b.E2EMs))
+	slices.SortStableFunc(limits.Changes, func(a, b *Change) int {
+		return cmp.Or(cmp.Compare(max(a.GPUs, d.unchangedTrial.GPUs), max(b.GPUs, d.unchangedTrial.GPUs)), cmp.Compare(a.E2EMs, b.E2EMs))
 	})
-	return l
+	return limits
 }
 
 // WriteText prints the limits within 80 columns.
@@ -136,7 +136,7 @@ func (l *Limits) WriteChanges(w io.Writer) error {
 		t := Table{Head: []string{"simulated change", "GPUs", "median TTFT", "median TPOT", "throughput"}}
 		none := *l.Unchanged
 		none.Flags = "none"
-		for _, c := range append([]*Change{&none}, l.Changes[:min(len(l.Changes), shown+1)]...) {
+		for _, c := range append([]*Change{&none}, l.Changes[:min(len(l.Changes), maxShownChanges+1)]...) {
 			t.Rows = append(t.Rows, Row{c, []string{
 				human.Short(c.GPUs), human.Duration(c.TTFTMs), human.Duration(cmp.Or(c.TPOTMs, math.NaN())),
 				human.Change(c.OutputRate / none.OutputRate),

@@ -9,9 +9,9 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
-// remedies lists, for each cause, the endings of the keys that may remove it. A cause without a row needs more
+// remedyKeySuffixes lists, for each cause, the endings of the keys that may remove it. A cause without a row needs more
 // instances.
-var remedies = map[misses.Cause][]string{
+var remedyKeySuffixes = map[misses.Cause][]string{
 	misses.Lost:           {"max_model_len", "num_gpu_blocks", "max_total_tokens", "enable_chunked_prefill"},
 	misses.SlowTransfer:   {"gbps", "kv_cache_dtype"},
 	misses.Alone:          {"tensor_parallel_size"},
@@ -26,32 +26,32 @@ var remedies = map[misses.Cause][]string{
 
 // addresses reports whether a change aims at a cause, in the pool where that cause was found.
 func (c *candidate) addresses(r *misses.Reason) bool {
-	endings := remedies[r.Cause]
-	if endings == nil {
-		endings = []string{"num_instances"}
+	suffixes := remedyKeySuffixes[r.Cause]
+	if suffixes == nil {
+		suffixes = []string{"num_instances"}
 	}
-	here := c.pool == "" || strings.Contains(c.pool, r.Bucket) && strings.HasSuffix(c.pool, r.Pool)
-	return here && slices.ContainsFunc(endings, func(end string) bool { return strings.HasSuffix(c.settings[0].key, end) })
+	inSamePool := c.poolName == "" || strings.Contains(c.poolName, r.Bucket) && strings.HasSuffix(c.poolName, r.Pool)
+	return inSamePool && slices.ContainsFunc(suffixes, func(suffix string) bool { return strings.HasSuffix(c.settings[0].key, suffix) })
 }
 
-// pairs returns up to eight combinations of two changes. It draws on the best remedy for each cause, and then on
+// pairCandidates returns up to eight combinations of two changes. It draws on the best remedy for each cause, and then on
 // the four most helpful changes. A remedy counts even if it gained nothing by itself, because with two causes it
 // may help only once the other is removed. Pairs that set a key twice are left out.
-func (d *diagnoser) pairs() (pairs []candidate) {
-	const bestOfAll, mostPairs = 4, 8
+func (d *diagnoser) pairCandidates() (pairs []candidate) {
+	const numMostHelpful, maxPairs = 4, 8
 	var chosen []*Change
 	for _, r := range d.Causes {
 		if i := slices.IndexFunc(d.Changes, func(c *Change) bool { return c.addresses(&r) }); i >= 0 {
 			chosen = lists.AppendMissing(chosen, d.Changes[i])
 		}
 	}
-	helpful := d.helpful(d.Changes)
-	chosen = lists.AppendMissing(chosen, helpful[:min(len(helpful), bestOfAll)]...)
+	helpful := d.helpfulChanges(d.Changes)
+	chosen = lists.AppendMissing(chosen, helpful[:min(len(helpful), numMostHelpful)]...)
 	for j, second := range chosen {
 		for _, first := range chosen[:j] {
-			both := merged(first.settings, second.settings)
-			if len(both) == len(first.settings)+len(second.settings) && len(pairs) < mostPairs {
-				pairs = append(pairs, candidate{settings: both, price: human.Join("; ", first.price, second.price)})
+			both := mergeSettings(first.settings, second.settings)
+			if len(both) == len(first.settings)+len(second.settings) && len(pairs) < maxPairs {
+				pairs = append(pairs, candidate{settings: both, tradeoff: human.Join("; ", first.tradeoff, second.tradeoff)})
 			}
 		}
 	}

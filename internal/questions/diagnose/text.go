@@ -14,8 +14,8 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// shown is the number of changes in a table.
-const shown = 3
+// maxShownChanges is the number of changes in a table.
+const maxShownChanges = 3
 
 // Table lists the best single changes, or the best pairs.
 type Table struct {
@@ -33,27 +33,27 @@ type Row struct {
 // Tables returns the three best helpful changes, and the two best pairs if they do better. If any pair meets the
 // target, only such pairs are shown. Otherwise a pair must attain a point more than the best single change.
 func (d *Diagnosis) Tables() (tables []Table) {
-	if best := d.helpful(d.Changes); len(best) > 0 {
-		t := d.table("one change", best[:min(len(best), shown)])
+	if best := d.helpfulChanges(d.Changes); len(best) > 0 {
+		t := d.table("one change", best[:min(len(best), maxShownChanges)])
 		if len(d.Changes) > len(t.Rows) {
 			t.Notes = append(t.Notes, fmt.Sprintf("%d changes were simulated; the others cost more or help less (--json lists all).", len(d.Changes)))
 		}
 		tables = append(tables, t)
 	}
-	const gain = 0.01
+	const minGain = 0.01
 	useless := func(c *Change) bool {
-		return !c.Meets && (d.Pairs[0].Meets || c.Lowest < d.Changes[0].Lowest+gain)
+		return !c.Meets && (d.Pairs[0].Meets || c.Lowest < d.Changes[0].Lowest+minGain)
 	}
 	if best := slices.DeleteFunc(slices.Clone(d.Pairs), useless); len(best) > 0 {
-		tables = append(tables, d.table("two changes", best[:min(len(best), shown-1)]))
+		tables = append(tables, d.table("two changes", best[:min(len(best), maxShownChanges-1)]))
 	}
 	return tables
 }
 
 func (d *Diagnosis) table(heading string, changes []*Change) Table {
-	priced := !slices.ContainsFunc(changes, func(c *Change) bool { return c.USDPerHour == nil })
+	allHavePrices := !slices.ContainsFunc(changes, func(c *Change) bool { return c.USDPerHour == nil })
 	t := Table{Head: []string{heading, "GPUs"}}
-	if priced {
+	if allHavePrices {
 		t.Head = append(t.Head, "$/h")
 	}
 	attainment := "attainment"
@@ -63,7 +63,7 @@ func (d *Diagnosis) table(heading string, changes []*Change) Table {
 	t.Head = append(t.Head, attainment, fmt.Sprintf("meets %.6g %%", 100*d.Attain))
 	for _, c := range changes {
 		cells := []string{human.Short(c.GPUs)}
-		if priced {
+		if allHavePrices {
 			cells = append(cells, human.Fixed(*c.USDPerHour, 2))
 		}
 		meets := "no"
@@ -84,12 +84,12 @@ func (d *Diagnosis) table(heading string, changes []*Change) Table {
 // change was tried.
 func (d *Diagnosis) Advice(dir string) (text, command string) {
 	inputs := shell.Quote(dir) + d.inputFlags
-	search := "reprise recommend " + inputs + d.attainFlag
+	searchCommand := "reprise recommend " + inputs + d.attainFlag
 	best := slices.IndexFunc(slices.Concat(d.Changes, d.Pairs), func(c *Change) bool { return c.Meets || c.verdict == slo.Unreached })
 	switch {
 	case len(d.Changes) == 0 || d.Interrupted || dir == "":
 		return "", ""
-	case d.met && len(d.helpful(d.Changes)) == 0:
+	case d.baselineMeets && len(d.helpfulChanges(d.Changes)) == 0:
 		return fmt.Sprintf("None of %s helps.", human.Plural(len(d.Changes), "change")), ""
 	case best >= 0:
 		return "To run one, add its flags to:", "reprise simulate " + inputs
@@ -97,10 +97,10 @@ func (d *Diagnosis) Advice(dir string) (text, command string) {
 		return "No change meets the SLO. Tasks that the run's end cuts off count as misses, so repeat it without a limit on calls or time.", ""
 	case *d.Cause == misses.Tools:
 		return "No change meets the SLO: relax it, or shorten the tools and think times.", ""
-	case len(d.helpful(d.Changes)) == 0:
-		return fmt.Sprintf("None of %s helps. To search further:", human.Plural(len(d.Changes), "change")), search
+	case len(d.helpfulChanges(d.Changes)) == 0:
+		return fmt.Sprintf("None of %s helps. To search further:", human.Plural(len(d.Changes), "change")), searchCommand
 	}
-	return "No single change meets the SLO. To search further:", search
+	return "No single change meets the SLO. To search further:", searchCommand
 }
 
 // WriteText prints the diagnosis within 80 columns. Flags that are longer stay on one line, so that they can be pasted.
@@ -123,12 +123,12 @@ func (d *Diagnosis) WriteText(w io.Writer) error {
 	for _, t := range d.Tables() {
 		blocks = append(blocks, append(t.lines(width), wrap(t.Notes...)...))
 	}
-	advice, command := d.Advice(d.dir)
-	last := wrap(strings.TrimSpace(advice + " " + command))
-	if len(last) > 1 && command != "" {
-		last = append(wrap(advice), "  "+human.EscapeControls(command))
+	advice, command := d.Advice(d.runDir)
+	adviceLines := wrap(strings.TrimSpace(advice + " " + command))
+	if len(adviceLines) > 1 && command != "" {
+		adviceLines = append(wrap(advice), "  "+human.EscapeControls(command))
 	}
-	blocks = append(blocks, d.Findings.Of(metrics.Caution).Wrap(width), append(wrap(d.Notes...), last...))
+	blocks = append(blocks, d.Findings.Of(metrics.Caution).Wrap(width), append(wrap(d.Notes...), adviceLines...))
 	var texts []string
 	for _, lines := range blocks {
 		if text := strings.TrimRight(strings.Join(lines, "\n"), "\n"); text != "" {
@@ -141,16 +141,16 @@ func (d *Diagnosis) WriteText(w io.Writer) error {
 
 // lines lays the table out. Flags that leave no room for the figures go on a line above them.
 func (t *Table) lines(width int) (lines []string) {
-	room := width
+	flagsWidth := width
 	for _, head := range t.Head[1:] {
-		room -= max(len(head), len("1,000.00")) + 2
+		flagsWidth -= max(len(head), len("1,000.00")) + 2
 	}
 	heads := slices.Clone(t.Head)
 	heads[len(heads)-1] = "<" + heads[len(heads)-1]
 	grid := screen.NewTable(heads...)
 	for _, r := range t.Rows {
 		cells := []any{""}
-		if len(r.Flags) <= room {
+		if len(r.Flags) <= flagsWidth {
 			cells[0] = r.Flags
 		}
 		for _, cell := range r.Cells {
@@ -158,13 +158,13 @@ func (t *Table) lines(width int) (lines []string) {
 		}
 		grid.Add(cells...)
 	}
-	laid := grid.Lines(0)
-	lines = append(lines, laid[0])
+	gridLines := grid.Lines(0)
+	lines = append(lines, gridLines[0])
 	for i, r := range t.Rows {
-		if len(r.Flags) > room {
+		if len(r.Flags) > flagsWidth {
 			lines = append(lines, r.Flags)
 		}
-		lines = append(lines, laid[i+1])
+		lines = append(lines, gridLines[i+1])
 		if r.Price != "" {
 			lines = append(lines, human.Hang("  ", "Trade-off: "+r.Price+".", width)...)
 		}

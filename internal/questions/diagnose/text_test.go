@@ -13,12 +13,12 @@ import (
 )
 
 func attaining(flags string, lowest float64, meets bool) *Change {
-	return &Change{Flags: flags, Lowest: lowest, Meets: meets, GPUs: 2, tried: true, candidate: change(set(flags, 1))}
+	return &Change{Flags: flags, Lowest: lowest, Meets: meets, GPUs: 2, hasOutcome: true, candidate: newCandidate(newSetting(flags, 1))}
 }
 
 // halfMissed returns the diagnosis of a run that attains 50 % of 100 calls, where 75 % are wanted.
 func halfMissed(changes ...*Change) *Diagnosis {
-	return &Diagnosis{Explanation: &misses.Explanation{Cause: new(misses.Load), Measured: 100, Text: "It missed."}, Attain: 0.75, baseline: 0.5, Changes: changes}
+	return &Diagnosis{Explanation: &misses.Explanation{Cause: new(misses.Load), Measured: 100, Text: "It missed."}, Attain: 0.75, baselineAttainment: 0.5, Changes: changes}
 }
 
 func flagsIn(tables []Table) (text string) {
@@ -74,7 +74,7 @@ func TestTheAdviceFollowsFromWhatTheChangesDid(t *testing.T) {
 		"add its flags to:|reprise simulate run":                           func(d *Diagnosis) { d.Changes[0].Meets = true },
 		"repeat it without a limit":                                        func(d *Diagnosis) { d.CutOff = 26 },
 		"shorten the tools":                                                func(d *Diagnosis) { d.Cause = new(misses.Tools) },
-		"None of 1 change helps.|":                                         func(d *Diagnosis) { d.met, d.Changes[0].Meets = true, true },
+		"None of 1 change helps.|":                                         func(d *Diagnosis) { d.baselineMeets, d.Changes[0].Meets = true, true },
 	} {
 		d := halfMissed(attaining("a", 0.5, false))
 		change(d)
@@ -89,7 +89,7 @@ func TestTheAdviceFollowsFromWhatTheChangesDid(t *testing.T) {
 func TestACommandThatDoesNotFitItsLineGetsItsOwn(t *testing.T) {
 	for dir, want := range map[string]string{"run": "to: reprise simulate run\n", strings.Repeat("r", 60): "to:\n  reprise simulate rrr"} {
 		d := halfMissed(attaining("a", 1, true))
-		d.dir = dir
+		d.runDir = dir
 		var text strings.Builder
 		must(t, d.WriteText(&text))
 		expect.Says(t, dir, text.String(), "It missed.\n\none change*yes\n\nTo run*"+want)
@@ -100,7 +100,7 @@ func TestPairsCombineTheRemediesAndTheFourBestChanges(t *testing.T) {
 	pairsOf := func(causes []misses.Reason, changes ...*Change) string {
 		d := &diagnoser{Diagnosis: halfMissed(changes...)}
 		d.Causes = causes
-		return strings.ReplaceAll(brief(d.pairs()), "=1", "")
+		return strings.ReplaceAll(brief(d.pairCandidates()), "=1", "")
 	}
 	helps := func(key string) *Change { return attaining(key, 0.6, false) }
 	expect.Same(t, "four", pairsOf(nil, helps("a"), helps("b"), helps("c"), helps("d"), helps("e")), "a,b a,c b,c a,d b,d c,d")
@@ -111,7 +111,7 @@ func TestPairsCombineTheRemediesAndTheFourBestChanges(t *testing.T) {
 	expect.Same(t, "a remedy that helps counts once", pairsOf(uneven, helps("mode"), helps("a")), "mode,a")
 
 	for pool, want := range map[string]bool{"": true, "long decode": true, "long prefill": false, "short decode": false} {
-		c := candidate{settings: []setting{set("cluster.num_instances", 2)}, pool: pool}
+		c := candidate{settings: []setting{newSetting("cluster.num_instances", 2)}, poolName: pool}
 		expect.Same(t, pool, c.addresses(&misses.Reason{Cause: misses.Load, Bucket: "long", Pool: "decode"}), want)
 		expect.Same(t, pool, c.addresses(&misses.Reason{Cause: misses.Alone}), false)
 	}
@@ -121,21 +121,21 @@ func TestChangesCompareWithTheRunAsItIsRepeatedNow(t *testing.T) {
 	for now, want := range map[float64]string{0.504: "", 0.494: "SLO attainment of 49.4 %"} {
 		d := &diagnoser{Diagnosis: halfMissed()}
 		d.Lowest = new(0.5)
-		d.compareWith(attaining("", now, true))
+		d.setBaseline(attaining("", now, true))
 		expect.Says(t, now, strings.Join(d.Notes, ""), want)
-		expect.Same(t, now, fmt.Sprint(d.baseline, d.met), fmt.Sprint(now, true))
+		expect.Same(t, now, fmt.Sprint(d.baselineAttainment, d.baselineMeets), fmt.Sprint(now, true))
 	}
 	for _, trial := range []study.Trial{{Status: study.Refused, GPUs: new(1.0), Score: study.Score{Attainment: new(1.0)}}, {Status: study.OK, GPUs: new(1.0)}} {
 		var c Change
-		c.record(&trial, &study.Target{})
-		expect.Same(t, "tried", c.tried, false)
+		c.recordTrial(&trial, &study.Target{})
+		expect.Same(t, "tried", c.hasOutcome, false)
 	}
-	expect.Same(t, "lost", outcomeOf([]byte(`{"measured": {"windowed": false, "start_ms": 0, "end_ms": 1, "calls": 9, "lost": 5, "clipped": 2, "good": 2}}`)).lost, 7)
+	expect.Same(t, "lost", outcomeOf([]byte(`{"measured": {"windowed": false, "start_ms": 0, "end_ms": 1, "calls": 9, "lost": 5, "clipped": 2, "good": 2}}`)).numLost, 7)
 }
 
 func TestLimitsCompareTheThroughputWithTheUnchangedRun(t *testing.T) {
 	d := halfMissed()
-	d.unchanged = &Change{GPUs: 1, Outcome: Outcome{E2EMs: 100, OutputRate: 200}}
+	d.unchangedTrial = &Change{GPUs: 1, Outcome: Outcome{E2EMs: 100, OutputRate: 200}}
 	d.Simulated = &metrics.Summary{Findings: metrics.Findings{{Code: "overload", Text: "It is swamped."}}}
 	var text strings.Builder
 	must(t, d.Limits().WriteText(&text))

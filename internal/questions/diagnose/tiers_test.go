@@ -14,7 +14,7 @@ import (
 
 func TestSlowOrSmallTiersAreOfferedTheirChanges(t *testing.T) {
 	const noWait, store = "cluster.cache.l1_store_gbps=.inf;", "cluster.cache.storage="
-	tiers, stores := (*diagnoser).tiers, (*diagnoser).stores
+	tiers, stores := (*diagnoser).tierCandidates, (*diagnoser).storeCandidates
 	for _, c := range []struct {
 		of         func(*diagnoser) []candidate
 		keys, want string
@@ -45,7 +45,7 @@ func TestACacheIsEnlargedOnlyIfATenthMoreFits(t *testing.T) {
 		fmt.Sprint("engine.num_gpu_blocks=", vllm*91/100):                    "",
 		"engine.block_size=16;engine.sglang.max_total_tokens=16000" + sglang: fmt.Sprint("max_total_tokens=", 16*radix),
 	} {
-		expect.Same(t, keys, brief(diagnoserOf(t, keys+fp8).pools()[0].memory()), want)
+		expect.Same(t, keys, brief(diagnoserOf(t, keys+fp8).pools()[0].kvCacheCandidates()), want)
 	}
 }
 
@@ -55,7 +55,7 @@ func TestBudgetsAreOfferedForEachRank(t *testing.T) {
 		seqs + "engine.dp_size=2;engine.sglang.chunked_prefill_size=4096;engine.sglang.enable_mixed_chunk=true" + sglang: "chunked_prefill_size=1024 chunked_prefill_size=16384",
 		seqs + "engine.max_num_batched_tokens=256": "max_num_batched_tokens=512 max_num_batched_tokens=2048 max_num_batched_tokens=8192",
 	} {
-		expect.Same(t, keys, brief(diagnoserOf(t, keys).pools()[0].scheduling()), want)
+		expect.Same(t, keys, brief(diagnoserOf(t, keys).pools()[0].schedulerCandidates()), want)
 	}
 }
 
@@ -64,9 +64,9 @@ func TestAnAutoscaledPoolIsSizedFromItsPeak(t *testing.T) {
 	for peak, want := range map[int]string{8: "num_instances=10,min=10 num_instances=16,min=16 num_instances=8,min=8", 2: "num_instances=3,min=3 num_instances=4,min=4"} {
 		d.run.Summary = metrics.Summary{Scaling: &metrics.Scaling{Pools: make([]metrics.PoolUse, 1)}}
 		d.run.Summary.Scaling.Pools[0].Max = peak
-		expect.Same(t, peak, brief(d.pools()[0].sizes()), want)
+		expect.Same(t, peak, brief(d.pools()[0].sizeCandidates()), want)
 	}
-	expect.Same(t, "layouts", brief(d.pools()[0].layouts()), "")
+	expect.Same(t, "layouts", brief(d.pools()[0].tpCandidates()), "")
 }
 
 func TestOnlyAPoolWithoutMissesGivesGPUsOfTheSameType(t *testing.T) {
@@ -80,8 +80,8 @@ func TestOnlyAPoolWithoutMissesGivesGPUsOfTheSameType(t *testing.T) {
 		{pair(4, 4) + ";cluster.prefill.engine.tensor_parallel_size=2", 0, "num_instances=5,num_instances=2"},
 	} {
 		all := diagnoserOf(t, c.keys).pools()
-		all[1].share = c.share
-		expect.Same(t, i, brief(all[0].rebalance(all)), c.want)
+		all[1].missFraction = c.share
+		expect.Same(t, i, brief(all[0].rebalanceCandidates(all)), c.want)
 	}
 }
 
@@ -92,21 +92,21 @@ func TestPrioritiesAreTriedIfTheCallsHaveSeveral(t *testing.T) {
 	} {
 		d := diagnoserOf(t, keys)
 		d.priorities = map[int32]bool{0: true}
-		expect.Same(t, "one priority", brief(d.byPriority(d.pools())), "")
+		expect.Same(t, "one priority", brief(d.priorityCandidates(d.pools())), "")
 		d.priorities[1] = true
-		expect.Same(t, keys, brief(d.byPriority(d.pools())), want)
+		expect.Same(t, keys, brief(d.priorityCandidates(d.pools())), want)
 	}
 }
 
 func TestOnlyACallBeyondTheModelsContextGetsANote(t *testing.T) {
 	for output, want := range map[int32]string{1000: "", 1001: "has 5,001 tokens*context of 5,000"} {
 		d := diagnoserOf(t, "latency.max_position_embeddings=5000;engine.max_model_len=100")
-		d.played = trace.Of(trace.Header{}, &trace.Task{Nodes: []trace.Node{{InputTokens: 4000, OutputTokens: output}, {InputTokens: 9}, {Kind: trace.Tool, Priority: 3}}})
+		d.playedTrace = trace.Of(trace.Header{}, &trace.Task{Nodes: []trace.Node{{InputTokens: 4000, OutputTokens: output}, {InputTokens: 9}, {Kind: trace.Tool, Priority: 3}}})
 		must(t, d.measureCalls())
-		d.noteContext()
+		d.noteOverlongCall()
 		expect.Says(t, output, strings.Join(d.Notes, ""), want)
 		expect.Same(t, "priorities", len(d.priorities), 1)
-		expect.Same(t, "the limit is removed if the model holds the call", brief(d.contexts(d.pools())) == "max_model_len=null", want == "")
+		expect.Same(t, "the limit is removed if the model holds the call", brief(d.contextCandidates(d.pools())) == "max_model_len=null", want == "")
 	}
 }
 
@@ -114,13 +114,13 @@ func TestAChangeGetsTheContextWithWhichItsServerStarts(t *testing.T) {
 	d := diagnoserOf(t, "seed=1")
 	d.run.Info.Derived = []string{}
 	var flags []string
-	small := change(set("engine.num_gpu_blocks", 100))
-	for _, c := range d.deployable([]candidate{small, change(set("engine.num_gpu_blocks", 75)), small, change(set(tunable.TensorParallel, 2))}) {
+	small := newCandidate(newSetting("engine.num_gpu_blocks", 100))
+	for _, c := range d.deployableChanges([]candidate{small, newCandidate(newSetting("engine.num_gpu_blocks", 75)), small, newCandidate(newSetting(tunable.TensorParallel, 2))}) {
 		flags = append(flags, c.Flags)
 	}
 	// 75 blocks of 64 tokens cannot hold the longest call of 5,000 tokens.
 	expect.Same(t, "flags", flags, []string{"--set engine.num_gpu_blocks=100 --set engine.max_model_len=5120", "--tp 2"})
 
 	d.run.Info.Derived = nil // as older versions wrote it
-	expect.Says(t, "blocks that fit", d.deployable([]candidate{change(set(tunable.TensorParallel, 2))})[0].Flags, "--tp 2 --set engine.num_gpu_blocks=")
+	expect.Says(t, "blocks that fit", d.deployableChanges([]candidate{newCandidate(newSetting(tunable.TensorParallel, 2))})[0].Flags, "--tp 2 --set engine.num_gpu_blocks=")
 }

@@ -17,43 +17,43 @@ import (
 // openTrace opens the trace of a simulated run for the trials. A trace that cannot be read is an error if the
 // caller named it, and otherwise only a note.
 func (d *diagnoser) openTrace() (err error) {
-	if s := d.options.setup; s != nil {
-		if err := d.lab.Use(d.point.Base, s.trace); err != nil {
+	if s := d.options.setupRun; s != nil {
+		if err := d.trialBuilder.Use(d.runPoint.Base, s.trace); err != nil {
 			return err
 		}
-		d.traced = true
-		d.point, err = d.lab.Point(d.point.Base)
+		d.hasTrace = true
+		d.runPoint, err = d.trialBuilder.Point(d.runPoint.Base)
 		return err
 	}
 	if len(d.run.Info.Traces) == 0 {
-		d.note("The run's requests came from clients and not from a trace, so causes in the cache were not examined and no change was tried.")
+		d.addNote("The run's requests came from clients and not from a trace, so causes in the cache were not examined and no change was tried.")
 		return nil
 	}
-	base := d.point.Base
+	base := d.runPoint.Base
 	if slices.Contains(base.Written().Trace.Path, "-") && d.options.Trace == nil {
-		d.note("The trace came from standard input, so causes in the cache were not examined and no change was tried: give it to reprise explain with --trace.")
+		d.addNote("The trace came from standard input, so causes in the cache were not examined and no change was tried: give it to reprise explain with --trace.")
 		return nil
 	}
-	err = d.lab.Open(base, nil)
+	err = d.trialBuilder.Open(base, nil)
 	if err != nil && d.options.Trace == nil {
-		d.note("Without the trace, causes in the cache were not examined and no change was tried: give it to reprise explain with --trace. (%s)", sweep.Reason(err))
+		d.addNote("Without the trace, causes in the cache were not examined and no change was tried: give it to reprise explain with --trace. (%s)", sweep.Reason(err))
 		return nil
 	}
 	if err == nil && d.options.Trace != nil {
-		err = d.checkDigest(d.lab.Target.TraceDigest)
+		err = d.checkDigest(d.trialBuilder.Target.TraceDigest)
 	}
 	if err != nil {
 		return err
 	}
-	d.traced = true
-	d.point, err = d.lab.Point(base)
+	d.hasTrace = true
+	d.runPoint, err = d.trialBuilder.Point(base)
 	return err
 }
 
 func (d *diagnoser) checkDigest(digest string) error {
 	if stored := d.run.Info.Traces; len(stored) != 1 || stored[0].Digest != digest {
 		return usererr.New("--trace %s is not the trace of this run", strings.Join(d.options.Trace, ", ")).
-			Because("its digest differs from that in %s", filepath.Join(d.dir, rundir.InfoFile)).
+			Because("its digest differs from that in %s", filepath.Join(d.runDir, rundir.InfoFile)).
 			Remedy("Give the trace that the run used, unchanged.")
 	}
 	return nil
@@ -63,7 +63,7 @@ func (d *diagnoser) checkDigest(digest string) error {
 // note if the trace is not found, or if the server reported no cached tokens to compare it with.
 func (d *diagnoser) storedTrace() (trace.Trace, error) {
 	if !d.run.ReportsCacheHits() {
-		d.note("The server did not report cached tokens, so causes in the cache were not examined.")
+		d.addNote("The server did not report cached tokens, so causes in the cache were not examined.")
 		return nil, nil
 	}
 	if d.options.Log != nil {
@@ -79,7 +79,7 @@ func (d *diagnoser) storedTrace() (trace.Trace, error) {
 	case d.options.Trace != nil:
 		return nil, err
 	}
-	d.note("Without the trace, causes in the cache were not examined: give it to reprise explain with --trace.")
+	d.addNote("Without the trace, causes in the cache were not examined: give it to reprise explain with --trace.")
 	return nil, nil
 }
 
@@ -88,7 +88,7 @@ func (d *diagnoser) storedTrace() (trace.Trace, error) {
 func (d *diagnoser) openStored() (trace.Trace, error) {
 	info := &d.run.Info
 	if info.Live == nil {
-		settings, err := config.TraceOfRun(filepath.Join(d.dir, rundir.InfoFile), d.options.Trace)
+		settings, err := config.TraceOfRun(filepath.Join(d.runDir, rundir.InfoFile), d.options.Trace)
 		if err != nil {
 			return nil, err
 		}
@@ -99,7 +99,7 @@ func (d *diagnoser) openStored() (trace.Trace, error) {
 	}
 	sources := config.Sources{Trace: d.options.Trace}
 	if sources.Trace == nil && len(info.Traces) == 1 {
-		sources.Trace = nearby(info.Traces[0].Path, filepath.Join(d.dir, ".."), ".")
+		sources.Trace = findFileIn(info.Traces[0].Path, filepath.Join(d.runDir, ".."), ".")
 	}
 	for _, key := range slices.Sorted(maps.Keys(info.Live.Reading)) {
 		sources.Set = append(sources.Set, key+"="+info.Live.Reading[key])
@@ -111,8 +111,8 @@ func (d *diagnoser) openStored() (trace.Trace, error) {
 	return base.OpenTrace()
 }
 
-// nearby returns the path of a regular file in the first of some folders that has it, or nil.
-func nearby(name string, dirs ...string) []string {
+// findFileIn returns the path of a regular file in the first of some folders that has it, or nil.
+func findFileIn(name string, dirs ...string) []string {
 	for _, dir := range dirs {
 		path := filepath.Join(dir, filepath.Base(name))
 		if info, err := os.Stat(path); err == nil && info.Mode().IsRegular() && path != "-" {

@@ -54,7 +54,7 @@ func TestAStoredTraceIsFoundBesideAReplay(t *testing.T) {
 		r, err := misses.Read(dir, nil)
 		must(t, err)
 		r.Info.Live = live
-		d := &diagnoser{Diagnosis: &Diagnosis{dir: dir}, run: r, options: o}
+		d := &diagnoser{Diagnosis: &Diagnosis{runDir: dir}, run: r, options: o}
 		found, err := d.storedTrace()
 		return fmt.Sprint(found != nil, err != nil, len(d.Notes))
 	}
@@ -68,7 +68,7 @@ func TestAStoredTraceIsFoundBesideAReplay(t *testing.T) {
 		expect.Same(t, "given, but absent", stored(live, Options{Trace: []string{log}}), "false true 0")
 	}
 	expect.Same(t, "a log is its own trace", stored(nil, Options{Log: trace.Of(trace.Header{})}), "true false 0")
-	expect.Same(t, "a folder is no trace", len(nearby("run", filepath.Dir(dir))), 0)
+	expect.Same(t, "a folder is no trace", len(findFileIn("run", filepath.Dir(dir))), 0)
 }
 
 func TestAnAssumedTargetIsSpelledOutForTheNextCommand(t *testing.T) {

@@ -34,50 +34,50 @@ type Check struct {
 
 // CheckSpeed reads measurements as [PrepareCorrection] does, and simulates their loads.
 func CheckSpeed(ctx context.Context, base *config.Base, paths []string, pace measurement.Pace) (*Check, error) {
-	p, err := prepare(base, paths, pace, true)
+	p, err := prepareLoads(base, paths, pace, true)
 	if err != nil {
 		return nil, err
 	}
-	return p.servers.check(ctx, p.loads, p.Findings)
+	return p.servers.checkLoads(ctx, p.loads, p.Findings)
 }
 
-// check holds loads against the servers. found are the findings of their files.
-func (s *measuredFleet) check(ctx context.Context, loads []*measurement.Load, found metrics.Findings) (*Check, error) {
-	c := &Check{Normal: true, Alternatives: []Alternative{}, Findings: found, servers: s}
-	c.Server = s.plan.Pools[0].DescribeServer()
+// checkLoads holds loads against the servers. found are the findings of their files.
+func (f *measuredFleet) checkLoads(ctx context.Context, loads []*measurement.Load, findings metrics.Findings) (*Check, error) {
+	c := &Check{Normal: true, Alternatives: []Alternative{}, Findings: findings, servers: f}
+	c.Server = f.plan.Pools[0].DescribeServer()
 	for _, l := range loads {
-		speed, err := s.speedAt(ctx, l)
+		speed, err := f.speedAt(ctx, l)
 		if err != nil {
 			return nil, err
 		}
 		if l.Benchmark {
-			speed.Traffic = l.Traffic(speed.cached, s.routesAtRandom(l))
+			speed.Traffic = l.Traffic(speed.cachedFraction, f.routesAtRandom(l))
 		}
 		c.Loads = append(c.Loads, speed)
 		c.Normal = c.Normal && speed.Normal
-		c.judgeLoad(speed)
+		c.addLoadFindings(speed)
 	}
 	slices.SortStableFunc(c.Loads, func(a, b *Speed) int { return a.Load.Pace.Load().Compare(b.Load.Pace.Load()) })
 	if !c.Normal && !c.Focus().Stalled { // no description explains a pause
-		c.findAlternatives(ctx, s.suspects(loads))
+		c.findAlternatives(ctx, f.alternativeConfigs(loads))
 	}
 	return c, ctx.Err()
 }
 
-// judgeLoad adds the findings that limit the verdict on a load.
-func (c *Check) judgeLoad(s *Speed) {
+// addLoadFindings adds the findings that limit the verdict on a load.
+func (c *Check) addLoadFindings(s *Speed) {
 	l := s.Load
 	c.servers.compareServer(l, &c.Findings)
 	c.Findings.Join(l.Figures.Findings()...)
-	c.Findings.Join(s.ofImages...)
+	c.Findings.Join(s.imageFindings...)
 	c.Findings.Join(run.Unmeasured(c.servers.plan, int64(l.Figures.InputTokens))...)
 	if l.Doubt.Text != "" {
 		c.Findings.Add("times_in_doubt", "In %s, %s", l.Name, l.Doubt.Message().OneLine())
 	}
-	if c.servers.speculation() == nil && l.Drafts.ChunkTokens > measurement.SeveralTokens {
-		c.Findings.Add("description_in_doubt", "The tokens of %s came %.1f at a time. If its server used speculative decoding, %s.", l.Name, l.Drafts.ChunkTokens, describeDrafts)
+	if c.servers.speculativeConfig() == nil && l.Drafts.ChunkTokens > measurement.SeveralTokens {
+		c.Findings.Add("description_in_doubt", "The tokens of %s came %.1f at a time. If its server used speculative decoding, %s.", l.Name, l.Drafts.ChunkTokens, describeDraftsAdvice)
 	}
-	if s.TTFT.is(Below) && !l.Shares && c.servers.plan.Pools[0].Engine.EnablePrefixCaching {
+	if s.TTFT.hasPosition(Below) && !l.Shares && c.servers.plan.Pools[0].Engine.EnablePrefixCaching {
 		c.Findings.Add("reuse_differs", "The TTFT of %s is below its range. Prompts hit the prefix cache when a benchmark is repeated, which also lowers TPOT: "+
 			"measure again with another seed, or state --shared-prefix.", l.Name)
 	}
@@ -91,50 +91,50 @@ var (
 )
 
 // passRange returns the factors on the predicted passes that real servers have under a load.
-func (s *measuredFleet) passRange(l *measurement.Load) (r calibration.Range, ok bool) {
-	return run.RangeOf(s.plan, calibration.TPOT, int64(l.Figures.InputTokens), l.HasImages())
+func (f *measuredFleet) passRange(l *measurement.Load) (r calibration.Range, ok bool) {
+	return run.RangeOf(f.plan, calibration.TPOT, int64(l.Figures.InputTokens), l.HasImages())
 }
 
 // speedAt simulates a load. The range of TPOT is that of published runs. Queues amplify a small change of speed, so
 // the other ranges also cover simulations whose passes are at either end of that range, in each draw of arrivals.
-func (s *measuredFleet) speedAt(ctx context.Context, l *measurement.Load) (*Speed, error) {
-	passes, ranged := s.passRange(l)
-	first, _ := run.RangeOf(s.plan, calibration.TTFT, int64(l.Figures.InputTokens), l.HasImages())
-	if !ranged {
+func (f *measuredFleet) speedAt(ctx context.Context, l *measurement.Load) (*Speed, error) {
+	passRange, hasRange := f.passRange(l)
+	ttftRange, _ := run.RangeOf(f.plan, calibration.TTFT, int64(l.Figures.InputTokens), l.HasImages())
+	if !hasRange {
 		return nil, errNoRange
 	}
 	var fast, usual, slow simulatedLoad
-	for i, into := range []*simulatedLoad{&fast, &usual, &slow} {
-		factor, tried := []float64{passes.Low, 1, passes.High}[i], s
+	for i, result := range []*simulatedLoad{&fast, &usual, &slow} {
+		factor, servers := []float64{passRange.Low, 1, passRange.High}[i], f
 		if l.HasImages() { // the host may be as far off as the passes
-			tried = s.withImageMs(factor * s.imageMs())
+			servers = f.withImageMs(factor * f.imageMs())
 		}
-		all, err := tried.run(ctx, []*measurement.Load{l}, onlyFactor(factor))
+		simulated, err := servers.simulateLoads(ctx, []*measurement.Load{l}, onlyFactor(factor))
 		if err != nil {
 			return nil, err
 		}
-		*into = all[0]
+		*result = simulated[0]
 	}
-	m := usual.medians
-	speed := &Speed{Load: l, Name: l.Name, cached: usual.cached}
-	s.imageFindings(&usual, &speed.ofImages)
-	ttftsMs := slices.Concat([]float64{first.Low * m.TTFTMs, first.High * m.TTFTMs, fast.medians.TTFTMs, slow.medians.TTFTMs}, fast.ttftsMs, slow.ttftsMs)
-	speed.TTFT = expect(l.Medians.TTFTMs, m.TTFTMs, slices.Min(ttftsMs), slices.Max(ttftsMs))
+	expected := usual.medians
+	speed := &Speed{Load: l, Name: l.Name, cachedFraction: usual.cachedFraction}
+	f.addImageFindings(&usual, &speed.imageFindings)
+	ttftsMs := slices.Concat([]float64{ttftRange.Low * expected.TTFTMs, ttftRange.High * expected.TTFTMs, fast.medians.TTFTMs, slow.medians.TTFTMs}, fast.partTTFTsMs, slow.partTTFTsMs)
+	speed.TTFT = newExpectation(l.Medians.TTFTMs, expected.TTFTMs, slices.Min(ttftsMs), slices.Max(ttftsMs))
 	if primaryMetric(l).name == tpot.name {
-		speed.TPOT = expect(l.Medians.TPOTMs, m.TPOTMs, passes.Low*m.TPOTMs, passes.High*m.TPOTMs)
+		speed.TPOT = newExpectation(l.Medians.TPOTMs, expected.TPOTMs, passRange.Low*expected.TPOTMs, passRange.High*expected.TPOTMs)
 	} else {
-		speed.E2E = expect(l.Medians.E2EMs, m.E2EMs, fast.medians.E2EMs, slow.medians.E2EMs+usualScatterMs)
+		speed.E2E = newExpectation(l.Medians.E2EMs, expected.E2EMs, fast.medians.E2EMs, slow.medians.E2EMs+usualScatterMs)
 	}
-	slack := 1 + closeEnough
-	if drawn := l.Parts[0].Arrival.Rate != nil; drawn { // the benchmark drew other arrivals
+	slack := 1 + searchTolerance
+	if hasRandomArrivals := l.Parts[0].Arrival.Rate != nil; hasRandomArrivals { // the benchmark drew other arrivals
 		slack = 1 + 2/math.Sqrt(float64(l.Measured))
 	}
-	speed.Throughput = expect(l.Figures.OutputRate, usual.outputRate, slow.outputRate/slack, fast.outputRate*slack)
+	speed.Throughput = newExpectation(l.Figures.OutputRate, usual.outputRate, slow.outputRate/slack, fast.outputRate*slack)
 	_, primary := speed.Primary()
 	if primary == nil {
 		return nil, errNoSimulatedTime.At(l.Name)
 	}
-	speed.judge(m.TTFTMs - usual.queueMs)
+	speed.setVerdicts(expected.TTFTMs - usual.queueMs)
 	speed.allowForTail()
 	return speed, nil
 }
@@ -163,63 +163,63 @@ func (c *Check) Likeness(ctx context.Context) (*Likeness, error) {
 	if focus.Stalled {
 		return nil, nil
 	}
-	l := focus.Load
+	load := focus.Load
 	withImages := c.ImageAdvice() != ""
 	if withImages {
-		l = c.Alternatives[0].Speed.Load
+		load = c.Alternatives[0].Speed.Load
 	}
-	like := &Likeness{Trace: l.Parts[0].Trace}
-	f := &fitter{measuredFleet: c.servers, loads: []*measurement.Load{l}}
-	if withImages || focus.otherBatch() && len(c.Alternatives) > 0 {
+	likeness := &Likeness{Trace: load.Parts[0].Trace}
+	f := &fitter{measuredFleet: c.servers, loads: []*measurement.Load{load}}
+	if withImages || focus.batchSizeDiffers() && len(c.Alternatives) > 0 {
 		f.measuredFleet = c.Alternatives[0].servers
-		like.With = c.Alternatives[0].Name
+		likeness.With = c.Alternatives[0].Name
 	}
-	if err := f.match(ctx, !focus.Queued); err != nil {
+	if err := f.matchLoad(ctx, !focus.Queued); err != nil {
 		return nil, err
 	}
-	if focus.Queued && like.With == "" && f.measuredOverSimulated(0, ttft) > rareFactor {
+	if focus.Queued && likeness.With == "" && f.measuredOverSimulated(0, ttft) > rareFactor {
 		return nil, nil
 	}
-	var set []keys.Assignment
+	var assignments []keys.Assignment
 	assign := func(key string, value any) {
 		text, _ := json.Marshal(value) // its numbers are finite
-		set = append(set, keys.Assign("the measurement", key, string(text)))
+		assignments = append(assignments, keys.Assign("the measurement", key, string(text)))
 	}
-	assign("arrival", l.Parts[0].Arrival)
+	assign("arrival", load.Parts[0].Arrival)
 	assign("latency.speedup", cmp.Or(f.plan.Pools[0].Latency.Speedup, 1)/f.params.factor)
-	if size := f.base.Written().Trace.ImageSize; size != "" {
+	if size := f.baseConfig.Written().Trace.ImageSize; size != "" {
 		assign("trace.image_size", size)
 	}
-	if l.Instances > 0 {
-		assign(tunable.Instances, f.each)
-		like.With = human.Join(" and ", like.With, "one of its instances")
+	if load.Instances > 0 {
+		assign(tunable.Instances, f.instancesPerServer)
+		likeness.With = human.Join(" and ", likeness.With, "one of its instances")
 	}
-	if drafts := f.speculation(); drafts != nil && acceptanceLength(drafts, l.Drafts) > 0 && len(f.plan.Pools) == 1 {
-		assign("engine.speculative.acceptance", withAcceptance(f.plan.Pools, l.Drafts)[0].Engine.Speculative.Acceptance.Rates)
+	if drafts := f.speculativeConfig(); drafts != nil && acceptanceLength(drafts, load.Drafts) > 0 && len(f.plan.Pools) == 1 {
+		assign("engine.speculative.acceptance", withAcceptance(f.plan.Pools, load.Drafts)[0].Engine.Speculative.Acceptance.Rates)
 	}
 	var err error
-	like.Base, err = f.base.Without("trace", "arrival", "limits", "metrics", "output", "sla", "cluster.faults").With(set...)
-	return like, err
+	likeness.Base, err = f.baseConfig.Without("trace", "arrival", "limits", "metrics", "output", "sla", "cluster.faults").With(assignments...)
+	return likeness, err
 }
 
-// match moves the factor until the one load has its measured TPOT. With prefillToo, a long TTFT that then stays
+// matchLoad moves the factor until the one load has its measured TPOT. With prefillToo, a long TTFT that then stays
 // off without a queue gives prefill a speed of its own.
-func (f *fitter) match(ctx context.Context, prefillToo bool) (err error) {
+func (f *fitter) matchLoad(ctx context.Context, prefillToo bool) (err error) {
 	if err := f.moveTo(ctx, onlyFactor(1)); err != nil {
 		return err
 	}
-	if err := f.searchFactor(ctx, closeEnough); err != nil {
+	if err := f.searchFactor(ctx, searchTolerance); err != nil {
 		return err
 	}
-	now := &f.current[0]
+	simulated := &f.simulatedLoads[0]
 	ratio := f.measuredOverSimulated(0, ttft)
-	prefillDiffers := beyond(ratio, 1+maxMedianError) && now.medians.TTFTMs > longestFrontMs && !now.queued()
+	prefillDiffers := deviatesBeyond(ratio, 1+maxMedianError) && simulated.medians.TTFTMs > maxFrontMs && !simulated.mostlyQueued()
 	if !prefillToo || !prefillDiffers {
 		return nil
 	}
-	f.measuredFleet, err = f.with(keys.Assign("the measurement", "latency.decode_speedup", fmt.Sprint(ratio*f.plan.Pools[0].Latency.DecodeSpeedup)))
+	f.measuredFleet, err = f.withSettings(keys.Assign("the measurement", "latency.decode_speedup", fmt.Sprint(ratio*f.plan.Pools[0].Latency.DecodeSpeedup)))
 	if err != nil {
 		return err
 	}
-	return f.match(ctx, false)
+	return f.matchLoad(ctx, false)
 }

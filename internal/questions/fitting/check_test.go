@@ -19,7 +19,7 @@ import (
 
 func checked(t *testing.T, set []string, paths ...string) *Check {
 	t.Helper()
-	c, err := CheckSpeed(t.Context(), serversOf(t, set...).base, paths, measurement.Pace{})
+	c, err := CheckSpeed(t.Context(), serversOf(t, set...).baseConfig, paths, measurement.Pace{})
 	want.NoError(t, err)
 	return c
 }
@@ -58,7 +58,7 @@ func TestASpeedIsExplainedByTheDescriptionThatHasIt(t *testing.T) {
 	want.Same(t, "the closest", c.Alternatives[0].Setting, "engine.tensor_parallel_size=1")
 	a := c.Alternatives[0]
 	slower := a.Speed.TPOT.Measured / a.Speed.TPOT.Expected
-	want.Near(t, "misfit", a.misfit, slower+0.5*distance(a.Speed.TTFT.Measured/a.Speed.TTFT.Expected/slower))
+	want.Near(t, "misfit", a.misfit, slower+0.5*symmetricRatio(a.Speed.TTFT.Measured/a.Speed.TTFT.Expected/slower))
 
 	like, err := c.Likeness(t.Context())
 	want.NoError(t, err)
@@ -96,7 +96,7 @@ func TestBatchLimitsLieALittleAboveWhatWasDecoded(t *testing.T) {
 	}{{20, Above, []any{8, 10, 16, 20}}, {24, Within, nil}, {30, Within, []any{16, 20, 24}}} {
 		l := &measurement.Load{Figures: measurement.Figures{OutputRate: 100 * c.decoding}, Medians: times(1, 10)}
 		var limits []any
-		for _, n := range (&Check{servers: s, Loads: []*Speed{{Load: l, TTFT: &Expectation{Position: c.ttft}}}}).batchLimits() {
+		for _, n := range (&Check{servers: s, Loads: []*Speed{{Load: l, TTFT: &Expectation{Position: c.ttft}}}}).batchLimitConfigs() {
 			limits = append(limits, n.value)
 		}
 		want.Same(t, c, limits, c.want)
@@ -119,16 +119,16 @@ func TestAVerdictIsLimitedByWhatItsLoadShows(t *testing.T) {
 		{serversOf(t, "engine.enable_prefix_caching=false"), measurement.Load{}, Below, ""},
 	} {
 		check := &Check{servers: c.servers}
-		check.judgeLoad(&Speed{Load: &c.load, TTFT: &Expectation{Position: c.ttft}})
+		check.addLoadFindings(&Speed{Load: &c.load, TTFT: &Expectation{Position: c.ttft}})
 		want.Says(t, i, textOf(check.Findings), c.want)
 	}
 }
 
 func TestARangeIncludesItsEnds(t *testing.T) {
 	for value, position := range map[float64]Position{1: Below, 2: Within, 4: Within, 5: Above} {
-		want.Same(t, value, expect(value, 3, 2, 4).Position, position)
+		want.Same(t, value, newExpectation(value, 3, 2, 4).Position, position)
 	}
-	want.Same(t, "unknown figures", fmt.Sprint(expect(0, 3, 2, 4), expect(3, 0, 2, 4), expect(math.NaN(), 3, 2, 4)), "<nil> <nil> <nil>")
+	want.Same(t, "unknown figures", fmt.Sprint(newExpectation(0, 3, 2, 4), newExpectation(3, 0, 2, 4), newExpectation(math.NaN(), 3, 2, 4)), "<nil> <nil> <nil>")
 }
 
 func TestAWaitIsAQueueBeyondWhatTheTPOTExplains(t *testing.T) {
@@ -137,28 +137,28 @@ func TestAWaitIsAQueueBeyondWhatTheTPOTExplains(t *testing.T) {
 		{10, 1000, 3 * 100}, {20, 1000, 3 * 200}, {5, 1000, 3 * 100}, {10, 40, 100 + 400/4}, {10, 4, 100 + 50},
 	} {
 		for _, moreMs := range []float64{0, 1} {
-			s := Speed{Load: &measurement.Load{Figures: measurement.Figures{OutputTokens: c.tokens}}, TTFT: expect(c.longestMs+moreMs, 50, 10, 100), TPOT: expect(c.tpotMs, 10, 7, 12)}
-			s.judge(50)
+			s := Speed{Load: &measurement.Load{Figures: measurement.Figures{OutputTokens: c.tokens}}, TTFT: newExpectation(c.longestMs+moreMs, 50, 10, 100), TPOT: newExpectation(c.tpotMs, 10, 7, 12)}
+			s.setVerdicts(50)
 			want.Same(t, c, s.Queued, moreMs > 0)
 		}
 	}
 }
 
 func TestFiguresOverruleTheTPOTOnlyFarOutsideTheirRanges(t *testing.T) {
-	early := func(ms, low float64) bool { return (&Speed{TTFT: expect(ms, low, low, low)}).Early() }
+	early := func(ms, low float64) bool { return (&Speed{TTFT: newExpectation(ms, low, low, low)}).Early() }
 	want.Same(t, "a third, and 50 ms less", fmt.Sprint(early(99, 300), early(100, 300), early(9, 60), early(10, 60)), "true false true false")
 	outran := func(rate, tpotMs float64) string {
-		s := &Speed{Throughput: expect(rate, 9, 9, 10), TPOT: expect(tpotMs, 10, 7, 12)}
-		return fmt.Sprint(s.Outran(), s.otherBatch())
+		s := &Speed{Throughput: newExpectation(rate, 9, 9, 10), TPOT: newExpectation(tpotMs, 10, 7, 12)}
+		return fmt.Sprint(s.Outran(), s.batchSizeDiffers())
 	}
 	want.Same(t, "1.4 times", []string{outran(14, 10), outran(15, 10), outran(15, 5)}, []string{"false false", "true true", "true false"})
 
 	// Half of the requests failed, and each took 300 + 10 × 30 ms in place of 100 + 10 × 10.
 	s := &Speed{Load: &measurement.Load{Figures: measurement.Figures{Completed: 5, Failed: 5, OutputTokens: 11}},
-		TTFT: expect(300, 100, 1, 1), TPOT: expect(30, 10, 1, 1), Throughput: expect(10, 600, 1, 1)}
+		TTFT: newExpectation(300, 100, 1, 1), TPOT: newExpectation(30, 10, 1, 1), Throughput: newExpectation(10, 600, 1, 1)}
 	want.Near(t, "stretch", s.Stretch(), 60.0/2/3)
 	s.TPOT = nil
-	s.E2E = expect(500, 100, 1, 1)
+	s.E2E = newExpectation(500, 100, 1, 1)
 	want.Near(t, "by the E2E", s.Stretch(), 60.0/2/5)
 }
 

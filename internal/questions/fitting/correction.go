@@ -40,22 +40,22 @@ func (c *Correction) Solve(ctx context.Context) (*Outcome, error) {
 	outcome := &Outcome{Loads: c.loads, RandomRouting: slices.ContainsFunc(c.loads, f.routesAtRandom)}
 	f.inRange = f.isInRange(uncorrected)
 	outcome.Findings, outcome.Refusal = f.validateFit(ctx)
-	f.nameAlternatives(ctx, outcome)
+	f.suggestAlternatives(ctx, outcome)
 	outcome.Findings.Join(c.Findings...)
 
-	outcome.Card = f.card(uncorrected)
+	outcome.Card = f.buildCard(uncorrected)
 	if err := f.predictAsText(ctx, outcome.Card); err != nil {
 		return nil, err
 	}
-	if err := f.keepAcceptance(); err != nil {
+	if err := f.saveAcceptance(); err != nil {
 		return nil, err
 	}
-	if err := f.store(outcome); err != nil {
+	if err := f.completeCard(outcome); err != nil {
 		return nil, err
 	}
 
 	if c.heldOut != nil {
-		outcome.HeldOut, err = f.predict(ctx, c.heldOut, outcome.Card)
+		outcome.HeldOut, err = f.predictHeldOut(ctx, c.heldOut, outcome.Card)
 	}
 	return outcome, cmp.Or(err, ctx.Err())
 }
@@ -86,9 +86,9 @@ func (p parameters) withFront(requestMs, tokenUs float64) parameters {
 
 // Limits of the search.
 const (
-	largestFactor = 16 // the factor stays between 1/16 and 16
-	searchRounds  = 10
-	closeEnough   = 0.01 // the relative error at which a search stops
+	maxSearchFactor = 16 // the factor stays between 1/16 and 16
+	searchRounds    = 10
+	searchTolerance = 0.01 // the relative error at which a search stops
 	// ttftWeight makes errors of TTFT count half, because TTFT depends on more things that the configuration may
 	// lack, such as cached prefixes. Equal weights raise the error of TPOT at other loads by two thirds.
 	ttftWeight = 0.5
@@ -99,9 +99,9 @@ const (
 	requestUnitMs = 10
 	// usualScatterMs is how much TTFTs vary about their simulation just by waiting for a running pass.
 	usualScatterMs = 50
-	// longestFrontMs is the time per request above which a summary, whose medians cannot tell a queue from a
+	// maxFrontMs is the time per request above which a summary, whose medians cannot tell a queue from a
 	// gateway, is taken to show a queue.
-	longestFrontMs = 500
+	maxFrontMs = 500
 )
 
 // fitter is a running fit.
@@ -109,10 +109,10 @@ type fitter struct {
 	*measuredFleet
 	loads []*measurement.Load
 
-	params  parameters      // where the search stands
-	current []simulatedLoad // each load, simulated with params
+	params         parameters      // where the search stands
+	simulatedLoads []simulatedLoad // each load, simulated with params
 
-	withTTFT       []bool // for each load, whether its TTFT counts in the fit
+	usesTTFT       []bool // for each load, whether its TTFT counts in the fit
 	ambiguousLoads []int  // indexes of the summaries that do not determine the time per request
 
 	solution  *fit.Found
@@ -127,23 +127,23 @@ func isSummary(load *measurement.Load) bool { return load.Times == nil }
 // simulate runs all loads.
 func (f *fitter) simulate(ctx context.Context, params parameters) ([]simulatedLoad, error) {
 	f.numRuns++
-	return f.run(ctx, f.loads, params)
+	return f.simulateLoads(ctx, f.loads, params)
 }
 
-// moveTo sets f.params, and simulates f.current with them.
+// moveTo sets f.params, and simulates f.simulatedLoads with them.
 func (f *fitter) moveTo(ctx context.Context, params parameters) (err error) {
 	f.params = params
-	f.current, err = f.simulate(ctx, params)
+	f.simulatedLoads, err = f.simulate(ctx, params)
 	return err
 }
 
 // solve estimates each parameter from the metric that depends most on it, and then refines both together.
 // The terms come last, and leave the factor as it is.
 func (f *fitter) solve(ctx context.Context, uncorrected []simulatedLoad) error {
-	f.params, f.current = onlyFactor(1), uncorrected
-	f.withTTFT = make([]bool, len(f.loads))
+	f.params, f.simulatedLoads = onlyFactor(1), uncorrected
+	f.usesTTFT = make([]bool, len(f.loads))
 
-	if err := f.searchFactor(ctx, closeEnough); err != nil {
+	if err := f.searchFactor(ctx, searchTolerance); err != nil {
 		return err
 	}
 	if err := f.fitImageTime(ctx); err != nil {
@@ -201,7 +201,7 @@ func primaryMetric(load *measurement.Load) metric {
 
 // measuredOverSimulated returns the measured median of a metric, divided by the simulated one, for the i-th load.
 func (f *fitter) measuredOverSimulated(i int, m metric) float64 {
-	return m.valueMs(f.loads[i].Medians) / m.valueMs(f.current[i].medians)
+	return m.valueMs(f.loads[i].Medians) / m.valueMs(f.simulatedLoads[i].medians)
 }
 
 // meanRatio returns the measured over the simulated primary metric, averaged over the loads.
@@ -234,7 +234,7 @@ func (f *fitter) searchFactor(ctx context.Context, tolerance float64) error {
 			tooSlow = latest
 		}
 
-		nextFactor := min(max(latest.factor*latest.ratio, 1.0/largestFactor), largestFactor)
+		nextFactor := min(max(latest.factor*latest.ratio, 1.0/maxSearchFactor), maxSearchFactor)
 		if tooFast.factor > 0 && tooSlow.factor > 0 {
 			fraction := (1 - 1/tooFast.ratio) / (1/tooSlow.ratio - 1/tooFast.ratio)
 			fraction = min(max(fraction, 0.15), 0.85) // away from both ends, so that the interval shrinks
@@ -263,7 +263,7 @@ func (f *fitter) estimateRequestTime(ctx context.Context) (maxRequestMs float64,
 	maxRequestMs = math.Inf(1)
 	meanResidualMs := 0.0
 	for _, i := range revealingLoads {
-		maxRequestMs = min(maxRequestMs, f.longestRequestTime(i))
+		maxRequestMs = min(maxRequestMs, f.requestTimeBoundMs(i))
 		meanResidualMs += f.residualMs(i) / float64(len(revealingLoads))
 	}
 	if revealingLoads != nil {
@@ -274,7 +274,7 @@ func (f *fitter) estimateRequestTime(ctx context.Context) (maxRequestMs float64,
 	}
 
 	f.excludeUnexplainedTTFTs()
-	if slices.ContainsFunc(revealingLoads, func(i int) bool { return f.withTTFT[i] }) {
+	if slices.ContainsFunc(revealingLoads, func(i int) bool { return f.usesTTFT[i] }) {
 		return maxRequestMs, nil
 	}
 
@@ -285,7 +285,7 @@ func (f *fitter) estimateRequestTime(ctx context.Context) (maxRequestMs float64,
 	return 0, nil
 }
 
-// classifyTTFTs sets f.withTTFT and f.ambiguousLoads, and returns the indexes of the loads that reveal the time per
+// classifyTTFTs sets f.usesTTFT and f.ambiguousLoads, and returns the indexes of the loads that reveal the time per
 // request. It returns none if the user has set that time. A load does not reveal it in these cases:
 //   - It has no usable TTFT, as when its answers were not streamed.
 //   - Its requests mostly queued, so that the time is lost in the wait.
@@ -293,15 +293,15 @@ func (f *fitter) estimateRequestTime(ctx context.Context) (maxRequestMs float64,
 //   - It is a summary whose residual exceeds half a second, or is ambiguous: see [fitter.isAmbiguous].
 func (f *fitter) classifyTTFTs(ctx context.Context) (revealingLoads []int, err error) {
 	for i, load := range f.loads {
-		queued := f.current[i].queued()
+		queued := f.simulatedLoads[i].mostlyQueued()
 		// In a rebuilt load, the time in a queue depends more on the random arrivals than on the passes.
 		queuedByChance := queued && load.Rebuilt
-		f.withTTFT[i] = load.Medians.TTFTMs > 0 && primaryMetric(load).name != e2e.name && !queuedByChance
+		f.usesTTFT[i] = load.Medians.TTFTMs > 0 && primaryMetric(load).name != e2e.name && !queuedByChance
 
 		residualMs := f.residualMs(i)
-		noisy := f.current[i].scatterMs(load) > max(usualScatterMs, min(residualMs, longestFrontMs))
-		hidesQueue := isSummary(load) && residualMs > longestFrontMs
-		if !f.withTTFT[i] || queued || noisy || hidesQueue || f.statesRequestTime() {
+		noisy := f.simulatedLoads[i].scatterMs(load) > max(usualScatterMs, min(residualMs, maxFrontMs))
+		hidesQueue := isSummary(load) && residualMs > maxFrontMs
+		if !f.usesTTFT[i] || queued || noisy || hidesQueue || f.statesRequestTime() {
 			continue
 		}
 
@@ -310,7 +310,7 @@ func (f *fitter) classifyTTFTs(ctx context.Context) (revealingLoads []int, err e
 			return nil, err
 		}
 		if ambiguous {
-			f.withTTFT[i] = false
+			f.usesTTFT[i] = false
 			f.ambiguousLoads = append(f.ambiguousLoads, i)
 		} else {
 			revealingLoads = append(revealingLoads, i)
@@ -324,8 +324,8 @@ func (f *fitter) classifyTTFTs(ctx context.Context) (revealingLoads []int, err e
 func (f *fitter) excludeUnexplainedTTFTs() {
 	for i, load := range f.loads {
 		ttftError := math.Abs(1/f.measuredOverSimulated(i, ttft) - 1)
-		if primaryMetric(load).name == tpot.name && !f.current[i].queued() && ttftError > maxTTFTError {
-			f.withTTFT[i] = false
+		if primaryMetric(load).name == tpot.name && !f.simulatedLoads[i].mostlyQueued() && ttftError > maxTTFTError {
+			f.usesTTFT[i] = false
 		}
 	}
 }
@@ -335,7 +335,7 @@ func (f *fitter) excludeUnexplainedTTFTs() {
 // time per request itself. It may vary with these by 20 ms, or by a third of the least residual if that is more.
 func (f *fitter) isAmbiguous(ctx context.Context, i int) (bool, error) {
 	const toleratedMs = 20
-	load, simulated := f.loads[i], &f.current[i]
+	load, simulated := f.loads[i], &f.simulatedLoads[i]
 	otherSpreads, err := load.OtherSpreads()
 	if err != nil || !isSummary(load) {
 		return false, err
@@ -343,7 +343,7 @@ func (f *fitter) isAmbiguous(ctx context.Context, i int) (bool, error) {
 
 	// Simulate each spread of the outputs, with the whole residual as the time per request.
 	params := f.params.withFront(max(0, f.residualMs(i)), f.params.tokenUs)
-	variants, err := f.run(ctx, append(otherSpreads, load), params)
+	variants, err := f.simulateLoads(ctx, append(otherSpreads, load), params)
 	var inEngineMs []float64
 	for _, s := range append(variants, *simulated) {
 		inEngineMs = append(inEngineMs, s.medians.TTFTMs-s.frontMs)
@@ -352,7 +352,7 @@ func (f *fitter) isAmbiguous(ctx context.Context, i int) (bool, error) {
 	longestMs := slices.Max(inEngineMs)
 
 	limitMs := max(toleratedMs, (load.Medians.TTFTMs-longestMs)/3)
-	chanceMs := stats.Variation(simulated.ttftsMs) * simulated.medians.TTFTMs
+	chanceMs := stats.Variation(simulated.partTTFTsMs) * simulated.medians.TTFTMs
 	hasOtherCause := shortestMs > (1+maxTTFTError)*load.Medians.TTFTMs // such as cache hits
 	return !hasOtherCause && (chanceMs > limitMs || longestMs-shortestMs > limitMs), err
 }
@@ -360,7 +360,7 @@ func (f *fitter) isAmbiguous(ctx context.Context, i int) (bool, error) {
 // residualMs returns a load's measured TTFT minus its simulated time in the engine. It compares the lower
 // quartiles, which have waited less. A summary has only medians.
 func (f *fitter) residualMs(i int) float64 {
-	load, simulated := f.loads[i], &f.current[i]
+	load, simulated := f.loads[i], &f.simulatedLoads[i]
 	if isSummary(load) {
 		return load.Medians.TTFTMs - simulated.medians.TTFTMs + simulated.frontMs
 	}
@@ -371,12 +371,12 @@ func (f *fitter) residualMs(i int) float64 {
 	return measuredMs - simulatedMs + simulated.frontMs
 }
 
-// longestRequestTime returns an upper bound for the time per request. It comes from the fastest hundredth of the
+// requestTimeBoundMs returns an upper bound for the time per request. It comes from the fastest hundredth of the
 // requests, because on busy servers the others vary by more than this time. Half of their simulated time in the
 // engine is taken as certain: a measured TTFT of 60 ms and a simulated 40 ms give 60 - 20 = 40 ms.
-func (f *fitter) longestRequestTime(i int) float64 {
+func (f *fitter) requestTimeBoundMs(i int) float64 {
 	const fastest = 0.01
-	load, simulated := f.loads[i], &f.current[i]
+	load, simulated := f.loads[i], &f.simulatedLoads[i]
 	ttftMs := quantileOf(load, fastest).TTFTMs
 	if isSummary(load) {
 		return ttftMs
@@ -405,7 +405,7 @@ func (f *fitter) comparedStatistics(i int, times []measurement.Times) fit.Median
 	requests := make([]fit.Request, len(times))
 	for j, t := range times {
 		requests[j] = fit.Request{TTFTMs: math.NaN(), TPOTMs: primary.valueMs(t), E2EMs: math.NaN()}
-		if f.withTTFT[i] && primary.name != ttft.name {
+		if f.usesTTFT[i] && primary.name != ttft.name {
 			requests[j].TTFTMs = t.TTFTMs
 		}
 	}
@@ -450,8 +450,8 @@ func (f *fitter) refine(ctx context.Context, maxRequestMs float64) error {
 		if params.factor != f.params.factor || !sameRequestTime {
 			err = f.moveTo(ctx, params)
 		}
-		for i := range f.current {
-			medians = append(medians, f.comparedStatistics(i, f.current[i].times))
+		for i := range f.simulatedLoads {
+			medians = append(medians, f.comparedStatistics(i, f.simulatedLoads[i].times))
 		}
 		return medians, err
 	}
@@ -470,8 +470,8 @@ func (f *fitter) refine(ctx context.Context, maxRequestMs float64) error {
 	return err
 }
 
-// frontOf returns the time that a prompt takes in front of the engine, as far as a time per request replaces it.
-func frontOf(s *latency.Settings, m latency.Model, tokens int32) float64 {
+// frontMsOf returns the time that a prompt takes in front of the engine, as far as a time per request replaces it.
+func frontMsOf(s *latency.Settings, m latency.Model, tokens int32) float64 {
 	if front := s.VaryingFront(m); front != nil && s.PromptTokenUs == nil {
 		return front.At(0, tokens)
 	}

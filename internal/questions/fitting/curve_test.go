@@ -19,14 +19,14 @@ func TestAResidualWeighsByItsDistribution(t *testing.T) {
 		loss, weight float64 // at half the usual noise
 	}{
 		{residual{value: 3}, 9, 1},
-		{residual{value: 3, measured: true}, 36, 4},
-		{residual{value: 3, measured: true, longTailed: true}, 5 * math.Log(1+36.0/4), 4 * 5.0 / (4 + 36)},
+		{residual{value: 3, isMeasurement: true}, 36, 4},
+		{residual{value: 3, isMeasurement: true, longTailed: true}, 5 * math.Log(1+36.0/4), 4 * 5.0 / (4 + 36)},
 	} {
-		loss, weight := c.residual.weigh(0.5)
+		loss, weight := c.residual.lossAndWeight(0.5)
 		want.Near(t, c, loss, c.loss)
 		want.Near(t, c, weight, c.weight)
 	}
-	want.Near(t, "sum", estimate{residuals: []residual{{value: 3}, {value: -4}}}.loss(1), 25)
+	want.Near(t, "sum", curveEstimate{residuals: []residual{{value: 3}, {value: -4}}}.loss(1), 25)
 }
 
 func TestOnlyThreeSpareMeasurementsLowerTheNoise(t *testing.T) {
@@ -34,20 +34,20 @@ func TestOnlyThreeSpareMeasurementsLowerTheNoise(t *testing.T) {
 		measurements int // for four parameters
 		value, want  float64
 	}{{6, 0.3, 1}, {7, 0.3, math.Sqrt(7 * 0.09 / 3)}, {7, 0.01, 0.1}, {7, 2, 1}} {
-		e := estimate{residuals: append(slices.Repeat([]residual{{value: c.value, measured: true}}, c.measurements), residual{value: 9})}
-		want.Near(t, c, e.noise(), c.want)
+		e := curveEstimate{residuals: append(slices.Repeat([]residual{{value: c.value, isMeasurement: true}}, c.measurements), residual{value: 9})}
+		want.Near(t, c, e.noiseScale(), c.want)
 	}
 }
 
 func TestListedRequestsAreComparedWithoutTheirOuterTenths(t *testing.T) {
 	f := exactFit(nil)
-	f.current[0].medians.TPOTMs = 5
+	f.simulatedLoads[0].medians.TPOTMs = 5
 	c := &curveFit{fitter: f}
 	want.Near(t, "a summary", c.logRatio(0, tpot), math.Log(2))
 	for _, ms := range []float64{900, 1, 10, 10, 10, 10, 40, 40, 40, 40, 0} {
 		f.loads[0].Times = append(f.loads[0].Times, times(1, ms))
 	}
-	f.current[0].times = []measurement.Times{times(1, 5)}
+	f.simulatedLoads[0].times = []measurement.Times{times(1, 5)}
 	want.Near(t, "a geometric mean of 20", c.logRatio(0, tpot), math.Log(4))
 }
 
@@ -61,7 +61,7 @@ func TestTheQueueOfAnOpenLoopDoesNotBendTheCurve(t *testing.T) {
 		{measurement.Load{Rebuilt: true}, 800, true}, {measurement.Load{Rebuilt: true}, 500, false},
 		{measurement.Load{Rebuilt: true, Pace: measurement.Pace{Concurrency: 1}}, 800, false},
 	} {
-		f := &fitter{loads: []*measurement.Load{&c.load}, current: []simulatedLoad{{medians: times(1000, 1), queueMs: c.queueMs}}}
+		f := &fitter{loads: []*measurement.Load{&c.load}, simulatedLoads: []simulatedLoad{{medians: times(1000, 1), queueMs: c.queueMs}}}
 		want.Same(t, i, f.inOpenQueue(0), c.want)
 	}
 }
@@ -95,26 +95,26 @@ func TestShortAndLongPromptsTellTheirTermFromTheTimePerRequest(t *testing.T) {
 
 // Without measurements, the terms differ least from their mean and the time from the described one.
 func TestAStepLeadsToTheMinimumOfThePriors(t *testing.T) {
-	c := &curveFit{fitter: &fitter{measuredFleet: serversOf(t)}, start: onlyFactor(1), requestMs: 10, lowest: point{-2, -2, -2, -1}, highest: point{2, 2, 2, 1}}
-	from, err := c.estimate(t.Context(), point{0.7, 0, -0.7, 3})
+	c := &curveFit{fitter: &fitter{measuredFleet: serversOf(t)}, startParams: onlyFactor(1), requestMs: 10, lowerBounds: curvePoint{-2, -2, -2, -1}, upperBounds: curvePoint{2, 2, 2, 1}}
+	from, err := c.evaluate(t.Context(), curvePoint{0.7, 0, -0.7, 3})
 	want.NoError(t, err)
-	want.Same(t, "within the bounds", from.at, point{0.7, 0, -0.7, 1})
+	want.Same(t, "within the bounds", from.point, curvePoint{0.7, 0, -0.7, 1})
 	want.Near(t, "time per request", c.params.requestMs, 10+30)
-	want.Near(t, "tokenizing", c.params.tokenUs, 1000*c.front().TokenMs)
+	want.Near(t, "tokenizing", c.params.tokenUs, 1000*c.configuredFront().TokenMs)
 	want.Near(t, "loss", from.loss(1), 2*2+2*2+5*math.Log(1.25))
-	step, err := c.step(t.Context(), from, 1)
+	step, err := c.gaussNewtonStep(t.Context(), from, 1)
 	want.NoError(t, err)
 	want.Same(t, "step", fmt.Sprintf("%.3f %.3f %.3f", step[0]-step[1], step[1]-step[2], step[3]), "0.700 0.700 1.000")
 
-	from, err = c.estimate(t.Context(), point{0.7, 0.7, -1.4, 0.5})
+	from, err = c.evaluate(t.Context(), curvePoint{0.7, 0.7, -1.4, 0.5})
 	want.NoError(t, err)
 	next, err := c.improve(t.Context(), from, 1)
 	want.NoError(t, err)
-	want.Same(t, "no term moves by more than 0.7", fmt.Sprintf("%.2f", next.at), "[0.35 0.35 -0.70 0.25]")
+	want.Same(t, "no term moves by more than 0.7", fmt.Sprintf("%.2f", next.point), "[0.35 0.35 -0.70 0.25]")
 }
 
 func TestAHeldOutReplayOnlyChecksTheFit(t *testing.T) {
-	base := serversOf(t).base
+	base := serversOf(t).baseConfig
 	fitted := shortLog(t, 1, 1000, small("latency.speedup=0.8", "latency.request_us=0"))
 	_, err := PrepareReplays(base, Replays{Fitted: []string{fitted}, HeldOut: fitted})
 	want.Says(t, "a copy", err, "are copies of each other")

@@ -35,7 +35,7 @@
 // # Where a new check goes
 //
 // A check that needs no simulation belongs in [PrepareCorrection]. A check of the fitted simulation belongs
-// in fitter.judgeLoad, with its threshold at the top of guards.go, and its statistic in residuals.go if it
+// in fitter.warnOfLoad, with its threshold at the top of guards.go, and its statistic in residuals.go if it
 // compares request by request. The card stores the finding, and every run with that card repeats it.
 // A new kind of file needs no edit here: package measurement reads it.
 package fitting

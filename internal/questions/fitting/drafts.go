@@ -17,12 +17,12 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-const describeDrafts = "describe it with --server-command, or with --set engine.speculative.method and engine.speculative.num_speculative_tokens"
+const describeDraftsAdvice = "describe it with --server-command, or with --set engine.speculative.method and engine.speculative.num_speculative_tokens"
 
-// speculation returns the speculative decoding of the servers, or nil.
-func (s *measuredFleet) speculation() *engine.Speculative {
-	for i := range s.plan.Pools {
-		if p := &s.plan.Pools[i]; p.Role != metrics.PrefillPool && p.Engine.Speculative != nil {
+// speculativeConfig returns the speculative decoding of the servers, or nil.
+func (f *measuredFleet) speculativeConfig() *engine.Speculative {
+	for i := range f.plan.Pools {
+		if p := &f.plan.Pools[i]; p.Role != metrics.PrefillPool && p.Engine.Speculative != nil {
 			return p.Engine.Speculative
 		}
 	}
@@ -30,79 +30,79 @@ func (s *measuredFleet) speculation() *engine.Speculative {
 }
 
 // streamInterval returns the largest stream interval in the servers' commands, or 0.
-func (s *measuredFleet) streamInterval() (tokens int) {
-	if written := s.base.Fleet(); written != nil {
-		for _, pool := range written.Pools {
-			stated, _ := strconv.Atoi(pool.Command().Value("stream-interval")) // 0 without the flag
-			tokens = max(tokens, stated)
+func (f *measuredFleet) streamInterval() (tokens int) {
+	if fleet := f.baseConfig.Fleet(); fleet != nil {
+		for _, pool := range fleet.Pools {
+			interval, _ := strconv.Atoi(pool.Command().Value("stream-interval")) // 0 without the flag
+			tokens = max(tokens, interval)
 		}
 	}
 	return tokens
 }
 
-// checkDrafts refuses a load that was measured with speculative decoding if the description has none, or too few
+// validateDrafts refuses a load that was measured with speculative decoding if the description has none, or too few
 // drafts for the measured acceptance.
-func (s *measuredFleet) checkDrafts(l *measurement.Load) error {
-	described := s.speculation()
+func (f *measuredFleet) validateDrafts(l *measurement.Load) error {
+	configured := f.speculativeConfig()
 	switch {
-	case described == nil && l.Drafts.Used:
+	case configured == nil && l.Drafts.Used:
 		return usererr.New("%s was measured with speculative decoding, which would be mistaken for faster forward passes", l.Name).
 			Remedy("Give the server's command with --server-command, or add " +
 				"--set engine.speculative.method=METHOD --set engine.speculative.num_speculative_tokens=N")
-	case described != nil && l.Drafts.AcceptanceLength > float64(1+described.NumTokens):
+	case configured != nil && l.Drafts.AcceptanceLength > float64(1+configured.NumTokens):
 		return usererr.New("%s got %.2f tokens from each forward pass, more than %s can give",
-			l.Name, l.Drafts.AcceptanceLength, human.Plural(described.NumTokens, "draft token")).
+			l.Name, l.Drafts.AcceptanceLength, human.Plural(configured.NumTokens, "draft token")).
 			Remedy("Give the server's real number with --set engine.speculative.num_speculative_tokens=N")
 	}
 	return nil
 }
 
-// judgeDrafts adds a finding where the factor may hold the effect of drafts.
-func (s *measuredFleet) judgeDrafts(l *measurement.Load, found *metrics.Findings) {
-	described := s.speculation()
+// warnOfDrafts adds a finding where the factor may hold the effect of drafts.
+func (f *measuredFleet) warnOfDrafts(l *measurement.Load, findings *metrics.Findings) {
+	configured := f.speculativeConfig()
 	switch {
-	case described == nil && l.Drafts.ChunkTokens > measurement.SeveralTokens:
-		found.Add("description_in_doubt", "The tokens of %s came %.1f at a time. If its server used speculative decoding, the fit mistakes that for speed: %s.", l.Name, l.Drafts.ChunkTokens, describeDrafts)
-	case described != nil && acceptanceLength(described, l.Drafts) == 0 && described.Acceptance.Rates == nil:
-		found.Add("description_in_doubt", "%s does not say how many draft tokens were accepted, so a wrong guess distorts the fitted speed: set engine.speculative.acceptance.", l.Name)
-	case described != nil && described.Acceptance.Rates == nil:
-		found.AddAtMost(metrics.Note, "assumed_acceptance", "%s got %.2f tokens from each forward pass. Later runs take the mean of the measured loads: set engine.speculative.acceptance for other prompts.",
-			l.Name, acceptanceLength(described, l.Drafts))
+	case configured == nil && l.Drafts.ChunkTokens > measurement.SeveralTokens:
+		findings.Add("description_in_doubt", "The tokens of %s came %.1f at a time. If its server used speculative decoding, the fit mistakes that for speed: %s.", l.Name, l.Drafts.ChunkTokens, describeDraftsAdvice)
+	case configured != nil && acceptanceLength(configured, l.Drafts) == 0 && configured.Acceptance.Rates == nil:
+		findings.Add("description_in_doubt", "%s does not say how many draft tokens were accepted, so a wrong guess distorts the fitted speed: set engine.speculative.acceptance.", l.Name)
+	case configured != nil && configured.Acceptance.Rates == nil:
+		findings.AddAtMost(metrics.Note, "assumed_acceptance", "%s got %.2f tokens from each forward pass. Later runs take the mean of the measured loads: set engine.speculative.acceptance for other prompts.",
+			l.Name, acceptanceLength(configured, l.Drafts))
 	}
 }
 
-// keepAcceptance adds the mean acceptance of the loads to a description that states none, since the factor rests on it.
-func (f *fitter) keepAcceptance() (err error) {
-	described := f.speculation()
-	if described == nil || described.Acceptance.Rates != nil || described.Acceptance.Recorded {
+// saveAcceptance adds the mean acceptance of the loads to a description that states none, since the factor rests on it.
+func (f *fitter) saveAcceptance() (err error) {
+	configured := f.speculativeConfig()
+	if configured == nil || configured.Acceptance.Rates != nil || configured.Acceptance.Recorded {
 		return nil
 	}
 	var lengths []float64
 	for _, l := range f.loads {
-		if length := acceptanceLength(described, l.Drafts); length > 0 {
+		if length := acceptanceLength(configured, l.Drafts); length > 0 {
 			lengths = append(lengths, length)
 		}
 	}
 	if lengths == nil {
 		return nil
 	}
-	rate := fmt.Sprintf("%.3f", acceptanceRate(stats.Mean(lengths), described.NumTokens))
-	var set []keys.Assignment
-	for _, l := range f.base.Leaves() { // each pool may have its own
-		if section, ok := strings.CutSuffix(l.Path, ".num_speculative_tokens"); ok {
-			tokens, _ := strconv.Atoi(string(l.Value)) // it has been validated
-			set = append(set, keys.Assign("the fit", section+".acceptance", "["+strings.Join(slices.Repeat([]string{rate}, tokens), ",")+"]"))
+	rate := fmt.Sprintf("%.3f", acceptanceRate(stats.Mean(lengths), configured.NumTokens))
+	var assignments []keys.Assignment
+	for _, leaf := range f.baseConfig.Leaves() { // each pool may have its own
+		if section, ok := strings.CutSuffix(leaf.Path, ".num_speculative_tokens"); ok {
+			tokens, _ := strconv.Atoi(string(leaf.Value)) // it has been validated
+			assignments = append(assignments, keys.Assign("the fit", section+".acceptance", "["+strings.Join(slices.Repeat([]string{rate}, tokens), ",")+"]"))
 		}
 	}
-	f.base, err = f.base.With(set...)
+	f.baseConfig, err = f.baseConfig.With(assignments...)
 	return err
 }
 
 // acceptanceLength returns the mean number of tokens that a pass gave a request, or 0 to keep the described
 // acceptance. A length that the file states replaces the described one. If neither states any, the number of
 // tokens in a chunk of the stream stands in for it.
-func acceptanceLength(described *engine.Speculative, d measurement.Drafts) float64 {
-	if described.Acceptance.Rates != nil || d.ChunkTokens <= measurement.SeveralTokens {
+func acceptanceLength(configured *engine.Speculative, d measurement.Drafts) float64 {
+	if configured.Acceptance.Rates != nil || d.ChunkTokens <= measurement.SeveralTokens {
 		return d.AcceptanceLength
 	}
 	return cmp.Or(d.AcceptanceLength, d.ChunkTokens)
@@ -112,12 +112,12 @@ func acceptanceLength(described *engine.Speculative, d measurement.Drafts) float
 func withAcceptance(pools []run.Pool, d measurement.Drafts) []run.Pool {
 	pools = slices.Clone(pools)
 	for i := range pools {
-		described := pools[i].Engine.Speculative
-		if described == nil || acceptanceLength(described, d) == 0 {
+		configured := pools[i].Engine.Speculative
+		if configured == nil || acceptanceLength(configured, d) == 0 {
 			continue
 		}
-		s := *described
-		rate := acceptanceRate(acceptanceLength(described, d), s.NumTokens)
+		s := *configured
+		rate := acceptanceRate(acceptanceLength(configured, d), s.NumTokens)
 		s.Acceptance = engine.AcceptanceRates{Rates: slices.Repeat([]float64{rate}, s.NumTokens)}
 		s.Fallback = nil
 		pools[i].Engine.Speculative = &s

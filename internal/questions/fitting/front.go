@@ -27,7 +27,7 @@ func Front(ctx context.Context, card *fit.Card, runs []string, configFile string
 	if i < 0 {
 		return notFitted + "it needs the folder of a run with " + rundir.RequestsFile, nil
 	}
-	point, err := loadPoint(runs[i], configFile)
+	point, err := openLoadPoint(runs[i], configFile)
 	switch {
 	case err != nil && configFile != "":
 		return "", err
@@ -69,8 +69,8 @@ func Hardware(runs []string, configFile string) string {
 	return names[0]
 }
 
-// loadPoint opens a run.
-func loadPoint(dir, configFile string) (*config.LoadPoint, error) {
+// openLoadPoint opens a run.
+func openLoadPoint(dir, configFile string) (*config.LoadPoint, error) {
 	if configFile == "" {
 		return config.OpenLoadPoint(dir, nil)
 	}

@@ -17,35 +17,35 @@ import (
 
 // statedImages returns the images that the user gives each request of a summary. With an input, the keys describe
 // other traffic.
-func (s *measuredFleet) statedImages(t *config.Trace) measurement.Images {
+func (f *measuredFleet) statedImages(t *config.Trace) measurement.Images {
 	if t.Input != nil {
 		return measurement.Images{}
 	}
-	m := measurement.Images{Count: *cmp.Or(t.Images, new(0)), Tokens: *cmp.Or(t.Images, new(1)) * int(s.plan.Pools[0].ImageTokens)}
+	images := measurement.Images{Count: *cmp.Or(t.Images, new(0)), Tokens: *cmp.Or(t.Images, new(1)) * int(f.plan.Pools[0].ImageTokens)}
 	ruledOut := t.Images != nil && *t.Images == 0
-	if v := s.plan.Pools[0].Vision(); v.Hidden > 0 && !ruledOut {
-		m.Rule = v.ImageTokens
+	if v := f.plan.Pools[0].Vision(); v.Hidden > 0 && !ruledOut {
+		images.Rule = v.ImageTokens
 	}
-	return m
+	return images
 }
 
 // unstatedImages returns the usual size of an image that best explains the loads that are not normal, if one does.
 // vLLM's results do not say whether their requests had images.
 func (c *Check) unstatedImages(ctx context.Context) []Alternative {
-	rule := c.servers.statedImages(&c.servers.base.Written().Trace).Rule
+	rule := c.servers.statedImages(&c.servers.baseConfig.Written().Trace).Rule
 	if rule == nil || c.Normal {
 		return nil
 	}
-	var all []Alternative
+	var alternatives []Alternative
 	for _, sides := range [][2]int{{640, 360}, {960, 540}, {1280, 720}, {1600, 900}, {1920, 1080}, {2560, 1440}} {
 		size := fmt.Sprintf("%dx%d", sides[0], sides[1])
 		a := Alternative{Name: "an image of " + size, Setting: "trace.image_size=" + size, servers: c.servers, imageTokens: rule(sides[0], sides[1])}
 		if a.fits(ctx, c) {
-			all = append(all, a)
+			alternatives = append(alternatives, a)
 		}
 	}
-	slices.SortStableFunc(all, byMisfit)
-	return all[:min(1, len(all))]
+	slices.SortStableFunc(alternatives, byMisfit)
+	return alternatives[:min(1, len(alternatives))]
 }
 
 // ImageAdvice returns the sentences that ask for images if those are the likeliest alternative, and otherwise "".
@@ -53,11 +53,11 @@ func (c *Check) ImageAdvice() string {
 	if len(c.Alternatives) == 0 || c.Alternatives[0].imageTokens == 0 {
 		return ""
 	}
-	return human.Capital(c.imageDoubt().OneLine())
+	return human.Capital(c.unstatedImagesError().OneLine())
 }
 
-// imageDoubt says that images, which are the first alternative, would explain the speed.
-func (c *Check) imageDoubt() *usererr.Error {
+// unstatedImagesError says that images, which are the first alternative, would explain the speed.
+func (c *Check) unstatedImagesError() *usererr.Error {
 	return usererr.New("images would explain %s: its speed is normal with %s in each request, and the result does not say whether it had any",
 		c.Focus().Name, c.Alternatives[0].Name).
 		Remedy("Give --images and --image-size, or --images 0 if it had none.")
@@ -72,16 +72,16 @@ func imageWaitMs(r *metrics.Row) float64 {
 }
 
 // imageMs returns the described host time for a megapixel.
-func (s *measuredFleet) imageMs() float64 {
-	ms, _ := s.plan.Pools[0].ImageMs()
+func (f *measuredFleet) imageMs() float64 {
+	ms, _ := f.plan.Pools[0].ImageMs()
 	return ms
 }
 
 // withImageMs returns the servers with another host time for a megapixel.
-func (s *measuredFleet) withImageMs(ms float64) *measuredFleet {
-	changed := *s
-	changed.plan = new(*s.plan)
-	changed.plan.Pools = slices.Clone(s.plan.Pools)
+func (f *measuredFleet) withImageMs(ms float64) *measuredFleet {
+	changed := *f
+	changed.plan = new(*f.plan)
+	changed.plan.Pools = slices.Clone(f.plan.Pools)
 	for i := range changed.plan.Pools {
 		changed.plan.Pools[i].Latency.ImageMs = &ms
 	}
@@ -92,35 +92,35 @@ func (s *measuredFleet) withImageMs(ms float64) *measuredFleet {
 // queues, and so decides the capacity. It stays as described if the user has stated it, if the requests mostly
 // waited for the engine, or if no value within a factor of 16 explains the TTFT.
 func (f *fitter) fitImageTime(ctx context.Context) error {
-	var telling []int
+	var revealingLoads []int
 	for i, l := range f.loads {
-		now := &f.current[i]
-		waitsForEngine := now.queueMs-now.imageWaitMs > max(100, now.medians.TTFTMs/2)
-		if now.images.Priced() && l.Medians.TTFTMs > 0 && primaryMetric(l).name == tpot.name && !waitsForEngine {
-			telling = append(telling, i)
+		simulated := &f.simulatedLoads[i]
+		waitsForEngine := simulated.queueMs-simulated.imageWaitMs > max(100, simulated.medians.TTFTMs/2)
+		if simulated.images.Priced() && l.Medians.TTFTMs > 0 && primaryMetric(l).name == tpot.name && !waitsForEngine {
+			revealingLoads = append(revealingLoads, i)
 		}
 	}
-	if telling == nil || f.plan.Pools[0].Latency.ImageMs != nil {
+	if revealingLoads == nil || f.plan.Pools[0].Latency.ImageMs != nil {
 		return nil
 	}
-	if !slices.ContainsFunc(telling, f.mayRefuteImageTime) {
+	if !slices.ContainsFunc(revealingLoads, f.mayRefuteImageTime) {
 		f.measuredFleet = f.withImageMs(f.imageMs())
 		return nil
 	}
-	described := f.measuredFleet
-	for _, reach := range []float64{largestFactor, 1.5} {
-		if err := f.searchImageTime(ctx, telling, reach); err != nil {
+	configured := f.measuredFleet
+	for _, searchRange := range []float64{maxSearchFactor, 1.5} {
+		if err := f.searchImageTime(ctx, revealingLoads, searchRange); err != nil {
 			return err
 		}
-		if !beyond(f.imageMs()/described.imageMs(), 1+closeEnough) && reach == largestFactor { // the description is confirmed
+		if !deviatesBeyond(f.imageMs()/configured.imageMs(), 1+searchTolerance) && searchRange == maxSearchFactor { // the description is confirmed
 			return nil
 		}
-		unexplained := reach == largestFactor && beyond(f.imageMs()/described.imageMs(), 0.9*reach)
+		unexplained := searchRange == maxSearchFactor && deviatesBeyond(f.imageMs()/configured.imageMs(), 0.9*searchRange)
 		if unexplained {
-			f.measuredFleet = described
+			f.measuredFleet = configured
 			return f.moveTo(ctx, f.params)
 		}
-		if err := f.searchFactor(ctx, closeEnough); err != nil {
+		if err := f.searchFactor(ctx, searchTolerance); err != nil {
 			return err
 		}
 	}
@@ -131,14 +131,14 @@ func (f *fitter) fitImageTime(ctx context.Context) error {
 // loop depends on how its clients fall into step, so it jumps at small changes, and can even fall as the host time grows.
 func (f *fitter) mayRefuteImageTime(i int) bool {
 	l := f.loads[i]
-	return !fallsIntoStep(l) || math.Abs(f.imageResidualMs(i)) > stepChance*l.Medians.TTFTMs
+	return !mayRunInLockstep(l) || math.Abs(f.imageResidualMs(i)) > lockstepVariation*l.Medians.TTFTMs
 }
 
-// slowerHost returns the host time of images that would explain a long TTFT, if there is one. CPUs differ far more
+// slowerHostConfigs returns the host time of images that would explain a long TTFT, if there is one. CPUs differ far more
 // than GPUs of one type do.
-func (c *Check) slowerHost(ctx context.Context) []similarConfig {
+func (c *Check) slowerHostConfigs(ctx context.Context) []similarConfig {
 	focus := c.Focus()
-	if !focus.Load.HasImages() || !focus.TTFT.is(Above) {
+	if !focus.Load.HasImages() || !focus.TTFT.hasPosition(Above) {
 		return nil
 	}
 	f := &fitter{measuredFleet: c.servers, loads: []*measurement.Load{focus.Load}}
@@ -151,10 +151,10 @@ func (c *Check) slowerHost(ctx context.Context) []similarConfig {
 
 // searchImageTime bisects the host time within a factor of its present value. The wide search ends once the TTFT is
 // explained, because that of a closed loop hardly follows the host time, and would let it drift anywhere.
-func (f *fitter) searchImageTime(ctx context.Context, loads []int, reach float64) error {
-	const explained = 0.05
-	low, high := f.imageMs()/reach, f.imageMs()*reach
-	for high > (1+2*closeEnough)*low {
+func (f *fitter) searchImageTime(ctx context.Context, loads []int, searchRange float64) error {
+	const tolerance = 0.05
+	low, high := f.imageMs()/searchRange, f.imageMs()*searchRange
+	for high > (1+2*searchTolerance)*low {
 		ms := math.Sqrt(low * high)
 		f.measuredFleet = f.withImageMs(math.Round(100*ms) / 100)
 		if err := f.moveTo(ctx, f.params); err != nil {
@@ -164,7 +164,7 @@ func (f *fitter) searchImageTime(ctx context.Context, loads []int, reach float64
 		for _, i := range loads {
 			residual += f.imageResidualMs(i) / f.loads[i].Medians.TTFTMs
 		}
-		if reach == largestFactor && math.Abs(residual) < explained*float64(len(loads)) {
+		if searchRange == maxSearchFactor && math.Abs(residual) < tolerance*float64(len(loads)) {
 			break
 		}
 		if residual > 0 {
@@ -179,29 +179,29 @@ func (f *fitter) searchImageTime(ctx context.Context, loads []int, reach float64
 // imageResidualMs returns the TTFT that the simulation of a load leaves unexplained in requests with images. What
 // requests without images lack too is the time of a network or a gateway.
 func (f *fitter) imageResidualMs(i int) float64 {
-	const enough = 10
+	const minTextRequests = 10
 	if isSummary(f.loads[i]) {
-		return f.loads[i].Medians.TTFTMs - f.current[i].medians.TTFTMs
+		return f.loads[i].Medians.TTFTMs - f.simulatedLoads[i].medians.TTFTMs
 	}
 	pool := &f.plan.Pools[0]
-	residuals := map[bool][]float64{}
+	residualsByHasImages := map[bool][]float64{}
 	var frontsMs []float64 // the described time outside the engine, which a fitted one replaces
-	for _, p := range f.current[i].pairs {
+	for _, p := range f.simulatedLoads[i].pairs {
 		if ms := p.measured.TTFTMs - p.simulated.TTFTMs; !math.IsNaN(ms) {
-			frontMs := frontOf(&pool.Latency, pool.Model, p.inputTokens)
+			frontMs := frontMsOf(&pool.Latency, pool.Model, p.inputTokens)
 			frontsMs = append(frontsMs, frontMs)
-			residuals[p.images] = append(residuals[p.images], ms+frontMs)
+			residualsByHasImages[p.hasImages] = append(residualsByHasImages[p.hasImages], ms+frontMs)
 		}
 	}
-	if len(residuals[false]) < enough {
-		return fit.Median(residuals[true]) - fit.Median(frontsMs)
+	if len(residualsByHasImages[false]) < minTextRequests {
+		return fit.Median(residualsByHasImages[true]) - fit.Median(frontsMs)
 	}
-	return fit.Median(residuals[true]) - fit.Median(residuals[false])
+	return fit.Median(residualsByHasImages[true]) - fit.Median(residualsByHasImages[false])
 }
 
-// imageFindings says how the images of a simulated load were priced.
-func (s *measuredFleet) imageFindings(of *simulatedLoad, found *metrics.Findings) {
-	if !found.Has("images") {
-		of.images.Findings(&s.plan.Pools[0], int64(len(of.times)), of.spanMs, found)
+// addImageFindings says how the images of a simulated load were priced.
+func (f *measuredFleet) addImageFindings(simulated *simulatedLoad, findings *metrics.Findings) {
+	if !findings.Has("images") {
+		simulated.images.Findings(&f.plan.Pools[0], int64(len(simulated.times)), simulated.spanMs, findings)
 	}
 }

@@ -75,14 +75,14 @@ func ReadLog(base *config.Base, log *enginelog.Log) (*Logged, error) {
 	if err != nil {
 		return nil, err
 	}
-	s, err := describedBy(base)
+	s, err := resolveFleet(base)
 	if err != nil {
 		return nil, err
 	}
 	l := &Logged{log: log, servers: s, Findings: slices.Concat(s.plan.Findings, LogFindings(log))}
-	differences, err := s.point.Differences(serverinfo.OfLog(log))
+	differences, err := s.resolvedConfig.Differences(serverinfo.OfLog(log))
 	WarnOfDifferences(log.Name, differences, &l.Findings)
-	if limit := l.Pool().Stated().MaxNumSeqs; log.MostRunning > float64(limit) && s.hidesSpeed(log) == "" {
+	if limit := l.Pool().Stated().MaxNumSeqs; log.MostRunning > float64(limit) && s.featureHidingSpeed(log) == "" {
 		l.Findings.Add("description_in_doubt", "%s shows %.0f running requests, but the configuration allows %d: %s.",
 			log.Name, log.MostRunning, limit, advice.On(tunable.Sequences, "check the GPU, and set engine.max_num_seqs"))
 	}
@@ -92,24 +92,24 @@ func ReadLog(base *config.Base, log *enginelog.Log) (*Logged, error) {
 }
 
 // LogFindings names the parts of a log that are not used.
-func LogFindings(log *enginelog.Log) (found metrics.Findings) {
+func LogFindings(log *enginelog.Log) (findings metrics.Findings) {
 	for _, note := range serverinfo.OfLog(log).LeftOut() {
-		found.Add("deployment_reading", "%s", note)
+		findings.Add("deployment_reading", "%s", note)
 	}
 	if log.Arguments == "" && log.Model() != "" {
-		found.Add("deployment_reading", "%s states the model and its layout, but not the other flags, such as GPU memory utilization: those are assumed, unless --server-command or --deployment gives them.", log.Name)
+		findings.Add("deployment_reading", "%s states the model and its layout, but not the other flags, such as GPU memory utilization: those are assumed, unless --server-command or --deployment gives them.", log.Name)
 	}
 	if log.Mixed {
-		found.Add("deployment_reading", "%s mixes the throughput lines of several servers without their names, so each line is taken to cover 10 s, and their number is a guess: "+
+		findings.Add("deployment_reading", "%s mixes the throughput lines of several servers without their names, so each line is taken to cover 10 s, and their number is a guess: "+
 			"start each line with its server's name, as kubectl logs --prefix does.", log.Name)
 	}
 	if log.Deduplicated {
-		found.Add("thin_evidence", "Ray has dropped repeated lines of %s, so its counts are too low: start Ray with RAY_DEDUP_LOGS=0.", log.Name)
+		findings.Add("thin_evidence", "Ray has dropped repeated lines of %s, so its counts are too low: start Ray with RAY_DEDUP_LOGS=0.", log.Name)
 	}
 	if len(log.Recent) < log.Samples {
-		found.AddAtMost(metrics.Note, "deployment_reading", "Only the last %d logging intervals of %s count for its speed.", len(log.Recent), log.Name)
+		findings.AddAtMost(metrics.Note, "deployment_reading", "Only the last %d logging intervals of %s count for its speed.", len(log.Recent), log.Name)
 	}
-	return found
+	return findings
 }
 
 // Pool returns the server as it was understood.
@@ -121,7 +121,7 @@ func (l *Logged) Alone(engine *enginelog.Source) (*config.Base, error) {
 	if l.Speed != nil {
 		speedup /= l.Speed.Of(engine).Factor
 	}
-	base := l.servers.base.Without("trace", "arrival", "limits", "metrics", "output", "sla", "seed", "cluster.faults", "cluster.scaling")
+	base := l.servers.baseConfig.Without("trace", "arrival", "limits", "metrics", "output", "sla", "seed", "cluster.faults", "cluster.scaling")
 	assignments := []keys.Assignment{keys.Assign("the log", tunable.Instances, "1"), keys.Assign("the log", "latency.speedup", fmt.Sprint(speedup))}
 
 	// The logged requests have passed any router. Only the server's own choice among its ranks remains.
@@ -139,50 +139,50 @@ func (l *Logged) Check() (*Check, error) {
 	if l.Speed == nil {
 		return c, nil
 	}
-	speed := l.judge(l.servers, l.Speed.Of(l.Slowest()))
+	speed := l.compareWithRange(l.servers, l.Speed.Of(l.Slowest()))
 	if speed == nil {
 		return nil, errNoRange
 	}
 	c.Loads = append(c.Loads, speed)
-	c.Findings.Join(run.Unmeasured(l.servers.plan, int64(l.Speed.context))...)
-	if speed.TPOT.is(Within) || l.Slowest() != nil { // no other description explains a single slow engine
+	c.Findings.Join(run.Unmeasured(l.servers.plan, int64(l.Speed.meanContextTokens))...)
+	if speed.TPOT.hasPosition(Within) || l.Slowest() != nil { // no other description explains a single slow engine
 		return c, nil
 	}
-	for _, n := range l.neighbours() {
-		other, _ := l.servers.with(n.assignment()) // it has a factor
-		shown := *l.Speed
-		shown.Factor = n.factor
-		if s := l.judge(other, &shown); s != nil && s.TPOT.is(Within) {
-			c.Alternatives = append(c.Alternatives, Alternative{Name: n.name, Setting: fmt.Sprint(n.key, "=", n.value), Speed: s})
+	for _, similar := range l.betterFittingConfigs() {
+		other, _ := l.servers.withSettings(similar.assignment()) // it has a factor
+		logged := *l.Speed
+		logged.Factor = similar.factor
+		if s := l.compareWithRange(other, &logged); s != nil && s.TPOT.hasPosition(Within) {
+			c.Alternatives = append(c.Alternatives, Alternative{Name: similar.name, Setting: fmt.Sprint(similar.key, "=", similar.value), Speed: s})
 		}
 	}
 	return c, nil
 }
 
-// judge sets a speed beside the range of real servers. It returns nil if none is known.
-func (l *Logged) judge(s *measuredFleet, shown *LogSpeed) *Speed {
-	passes, ranged := run.RangeOf(s.plan, calibration.TPOT, int64(shown.context), false)
-	if !ranged {
+// compareWithRange sets a speed beside the range of real servers. It returns nil if none is known.
+func (l *Logged) compareWithRange(s *measuredFleet, logged *LogSpeed) *Speed {
+	passRange, hasRange := run.RangeOf(s.plan, calibration.TPOT, int64(logged.meanContextTokens), false)
+	if !hasRange {
 		return nil
 	}
-	ms := shown.TPOTMs / shown.Factor
-	speed := &Speed{Name: l.log.Name, Queued: l.log.HasQueue(), TPOT: expect(shown.TPOTMs, ms, passes.Low*ms, passes.High*ms)}
-	speed.Normal = speed.TPOT.is(Within) && !speed.Queued
+	expectedMs := logged.TPOTMs / logged.Factor
+	speed := &Speed{Name: l.log.Name, Queued: l.log.HasQueue(), TPOT: newExpectation(logged.TPOTMs, expectedMs, passRange.Low*expectedMs, passRange.High*expectedMs)}
+	speed.Normal = speed.TPOT.hasPosition(Within) && !speed.Queued
 	return speed
 }
 
 // isInRange reports whether [Logged.Check] finds the speed normal.
 func (l *Logged) isInRange() bool {
-	speed := l.judge(l.servers, l.Speed.Of(l.Slowest()))
-	return speed != nil && speed.TPOT.is(Within)
+	speed := l.compareWithRange(l.servers, l.Speed.Of(l.Slowest()))
+	return speed != nil && speed.TPOT.hasPosition(Within)
 }
 
-// neighbours returns the nearby descriptions that explain the speed better, and that the log does not rule out.
-func (l *Logged) neighbours() []similarConfig {
-	return l.servers.nearer(nil, l.Speed.Factor, func(other *measuredFleet) (float64, bool) {
+// betterFittingConfigs returns the nearby descriptions that explain the speed better, and that the log does not rule out.
+func (l *Logged) betterFittingConfigs() []similarConfig {
+	return l.servers.betterFittingConfigs(nil, l.Speed.Factor, func(other *measuredFleet) (float64, bool) {
 		speed, err := other.logSpeed(l.log)
-		isLogged := l.log.Model() != "" && other.plan.Pools[0].GPU.Name == l.Pool().GPU.Name
-		if err != nil || isLogged {
+		ruledOut := l.log.Model() != "" && other.plan.Pools[0].GPU.Name == l.Pool().GPU.Name
+		if err != nil || ruledOut {
 			return 0, false
 		}
 		return speed.Factor, true
@@ -194,24 +194,24 @@ func (l *Logged) Fit() (*Outcome, error) {
 	if l.Speed == nil {
 		return nil, fmt.Errorf("%s: %w", l.log.Name, l.NoSpeed)
 	}
-	const check = "Check the GPU and the model"
+	const checkAdvice = "Check the GPU and the model"
 	factor := l.Speed.Factor
-	o := &Outcome{Card: l.servers.cardWith(onlyFactor(factor))}
-	if isRefusedFactor(factor) {
-		o.Refusal = l.servers.refuseFactor(factor, Factor(factor), check+namedFactors(l.neighbours()), false)
-	} else if isDoubtedFactor(factor, l.isInRange()) {
-		o.Findings.Add("description_in_doubt", "Few servers are this far off. %s%s.", check, namedFactors(l.neighbours()))
+	outcome := &Outcome{Card: l.servers.cardWith(onlyFactor(factor))}
+	if isImplausibleFactor(factor) {
+		outcome.Refusal = l.servers.implausibleFactorError(factor, Factor(factor), checkAdvice+formatNeededFactors(l.betterFittingConfigs()), false)
+	} else if factorNeedsWarning(factor, l.isInRange()) {
+		outcome.Findings.Add("description_in_doubt", "Few servers are this far off. %s%s.", checkAdvice, formatNeededFactors(l.betterFittingConfigs()))
 	}
 	if l.Speed.DecodeOnly {
-		o.Findings.Add("thin_evidence", "%s shows only the decode speed, and the same correction is assumed for prefill: check the TTFT with a benchmark.", l.log.Name)
+		outcome.Findings.Add("thin_evidence", "%s shows only the decode speed, and the same correction is assumed for prefill: check the TTFT with a benchmark.", l.log.Name)
 	}
-	o.Findings.Join(l.Findings...)
-	shown := fit.Medians{TPOTMs: l.Speed.TPOTMs}
-	o.Card.Requests.Points = []fit.PointCard{{
+	outcome.Findings.Join(l.Findings...)
+	logged := fit.Medians{TPOTMs: l.Speed.TPOTMs}
+	outcome.Card.Requests.Points = []fit.PointCard{{
 		Data: l.log.Name, Requests: l.log.Requests(), CachedMeasured: -1, CachedPredicted: -1,
-		Measured: shown, Predicted: shown, Before: fit.Medians{TPOTMs: shown.TPOTMs / factor},
+		Measured: logged, Predicted: logged, Before: fit.Medians{TPOTMs: logged.TPOTMs / factor},
 	}}
-	o.Card.Data = l.log.Name
-	o.Card.Digest = fmt.Sprintf("sha256:%x", sha256.Sum256(fmt.Append(nil, l.log.Counts, shown))) // of its figures, in any wrapping
-	return o, l.servers.store(o)
+	outcome.Card.Data = l.log.Name
+	outcome.Card.Digest = fmt.Sprintf("sha256:%x", sha256.Sum256(fmt.Append(nil, l.log.Counts, logged))) // of its figures, in any wrapping
+	return outcome, l.servers.completeCard(outcome)
 }

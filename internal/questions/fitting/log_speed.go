@@ -20,8 +20,8 @@ type LogSpeed struct {
 	// DecodeOnly reports that TPOTMs is the median of passes without prompts, and not the mean of all.
 	DecodeOnly bool `json:"steady"`
 
-	context float64                         // the mean tokens of a running request
-	engines map[*enginelog.Source]*LogSpeed // of each that shows its own, if there are several
+	meanContextTokens float64                         // the mean tokens of a running request
+	byEngine          map[*enginelog.Source]*LogSpeed // of each that shows its own, if there are several
 }
 
 // Name says what TPOTMs is.
@@ -35,88 +35,88 @@ func (s *LogSpeed) Name() string {
 var errFewLines error = usererr.New("too few of its logging intervals are usable").
 	Remedy("Give a log with at least two more minutes under load.")
 
-// batch is a sample as the latency model sees it.
-type batch struct {
+// sampledBatch is a sample as the latency model sees it.
+type sampledBatch struct {
 	*enginelog.Sample
-	contextTokens    float64 // the contexts of its requests together
-	computed         float64 // prompt tokens per second
-	promptsPerOutput float64 // computed tokens, in the surrounding minute
-	outputAround     float64 // the mean of the rates before and after its moment
+	contextTokens         float64 // the contexts of its requests together
+	prefillRate           float64 // prompt tokens per second
+	prefillPerOutputToken float64 // computed tokens, in the surrounding minute
+	centeredOutputRate    float64 // the mean of the rates before and after its moment
 }
 
 // logSpeed compares the samples of a log with the latency model.
-func (s *measuredFleet) logSpeed(log *enginelog.Log) (*LogSpeed, error) {
+func (f *measuredFleet) logSpeed(log *enginelog.Log) (*LogSpeed, error) {
 	if log.Samples == 0 {
 		return nil, usererr.New("the log has no throughput lines: %s", log.WhyNoSamples())
 	}
-	if feature := s.hidesSpeed(log); feature != "" {
+	if feature := f.featureHidingSpeed(log); feature != "" {
 		return nil, usererr.New("%s hides the time of a forward pass", feature).
 			Remedy("Give a benchmark's result or a request log instead.")
 	}
-	pool := &s.plan.Pools[0]
-	cache := cmp.Or(log.CacheTokens, float64(pool.Longest()))
-	var batches []*batch
-	byEngine := map[*enginelog.Source][]*batch{}
+	pool := &f.plan.Pools[0]
+	cacheTokens := cmp.Or(log.CacheTokens, float64(pool.Longest()))
+	var batches []*sampledBatch
+	byEngine := map[*enginelog.Source][]*sampledBatch{}
 	for i := range log.Recent {
-		b := &batch{Sample: &log.Recent[i]}
+		b := &sampledBatch{Sample: &log.Recent[i]}
 		if b.Stuck { // it times no pass
 			continue
 		}
-		b.contextTokens = cmp.Or(b.Held, b.Usage*cache)
-		b.computed = b.Prompt - b.Cached
+		b.contextTokens = cmp.Or(b.Held, b.Usage*cacheTokens)
+		b.prefillRate = b.Prompt - b.Cached
 		batches = append(batches, b)
 		byEngine[b.Source] = append(byEngine[b.Source], b)
 	}
-	p := &passes{model: pool.Model}
-	speed := p.speed(batches, log.Engine)
+	timer := &passTimer{model: pool.Model}
+	speed := timer.speedOf(batches, log.Engine)
 	if speed == nil {
-		return nil, cmp.Or(p.err, errFewLines)
+		return nil, cmp.Or(timer.err, errFewLines)
 	}
 	if len(byEngine) > 1 {
-		speed.engines = map[*enginelog.Source]*LogSpeed{}
+		speed.byEngine = map[*enginelog.Source]*LogSpeed{}
 		for _, engine := range log.Engines {
-			if own := p.speed(byEngine[engine], log.Engine); own != nil && own.DecodeOnly == speed.DecodeOnly {
-				speed.engines[engine] = own
+			if engineSpeed := timer.speedOf(byEngine[engine], log.Engine); engineSpeed != nil && engineSpeed.DecodeOnly == speed.DecodeOnly {
+				speed.byEngine[engine] = engineSpeed
 			}
 		}
 	}
-	if p.err != nil {
-		return nil, p.err
+	if timer.err != nil {
+		return nil, timer.err
 	}
 	return speed, nil
 }
 
-func (p *passes) speed(all []*batch, engine string) *LogSpeed {
-	steady := p.steadySpeed(all)
+func (p *passTimer) speedOf(batches []*sampledBatch, engine string) *LogSpeed {
+	steady := p.steadySpeed(batches)
 	if engine == enginelog.VLLM {
-		return cmp.Or(p.meanSpeed(all), steady)
+		return cmp.Or(p.meanSpeed(batches), steady)
 	}
 	return steady
 }
 
 // Of returns the speed of one engine, or that of all if its own lines are too few.
-func (s *LogSpeed) Of(engine *enginelog.Source) *LogSpeed { return cmp.Or(s.engines[engine], s) }
+func (s *LogSpeed) Of(engine *enginelog.Source) *LogSpeed { return cmp.Or(s.byEngine[engine], s) }
 
 // Slowest returns the slowest engine if its factor exceeds the pooled one by 10 %, or else nil. Speed must be known.
 func (l *Logged) Slowest() (slowest *enginelog.Source) {
 	factor := 1.1 * l.Speed.Factor
 	for _, engine := range l.log.Engines {
-		if own := l.Speed.Of(engine); own.Factor > factor {
+		if engineSpeed := l.Speed.Of(engine); engineSpeed.Factor > factor {
 			slowest = engine
-			factor = own.Factor
+			factor = engineSpeed.Factor
 		}
 	}
 	return slowest
 }
 
-// hidesSpeed names the feature under which a pass does not give one token to each running request of a sample, or
+// featureHidingSpeed names the feature under which a pass does not give one token to each running request of a sample, or
 // depends on other engines.
-func (s *measuredFleet) hidesSpeed(log *enginelog.Log) string {
-	pool := &s.plan.Pools[0]
-	switch fleet := s.base.Fleet(); {
-	case log.Drafts, s.speculation() != nil, log.Argument("speculative_config", "speculative_algorithm", "speculative_model").Exists():
+func (f *measuredFleet) featureHidingSpeed(log *enginelog.Log) string {
+	pool := &f.plan.Pools[0]
+	switch fleet := f.baseConfig.Fleet(); {
+	case log.Drafts, f.speculativeConfig() != nil, log.Argument("speculative_config", "speculative_algorithm", "speculative_model").Exists():
 		return "speculative decoding"
-	case len(s.plan.Pools) > 1, log.HandsOver(), fleet != nil && fleet.Pools[0].Command().Role() != "":
+	case len(f.plan.Pools) > 1, log.HandsOver(), fleet != nil && fleet.Pools[0].Command().Role() != "":
 		return "a division into pools, as for prefill and decode,"
 	case pool.Engine.DPSize > 1:
 		return "attention data parallelism"
@@ -130,22 +130,22 @@ func (s *measuredFleet) hidesSpeed(log *enginelog.Log) string {
 	return ""
 }
 
-// passes prices forward passes, and keeps the first error.
-type passes struct {
+// passTimer prices forward passes, and keeps the first error.
+type passTimer struct {
 	model latency.Model
 	err   error
 }
 
-const shortestContext = 16
+const minContextTokens = 16
 
-// ms returns the time of a pass that decodes some requests, and computes a chunk of a prompt if that is not 0.
-func (p *passes) ms(running, held, chunk, before float64) float64 {
+// predictMs returns the time of a pass that decodes some requests, and computes a chunk of a prompt if that is not 0.
+func (p *passTimer) predictMs(running, contextTokens, chunkTokens, prefixTokens float64) float64 {
 	pass := latency.Pass{Window: latency.Window(p.model), Sampled: int64(running)}
 	for range int(running) {
-		pass.AddDecode(int64(max(shortestContext, held/running)))
+		pass.AddDecode(int64(max(minContextTokens, contextTokens/running)))
 	}
-	if chunk > 0 {
-		pass.AddPrefill(int64(chunk), int64(before))
+	if chunkTokens > 0 {
+		pass.AddPrefill(int64(chunkTokens), int64(prefixTokens))
 		pass.Sampled++
 	}
 	cost, err := p.model.Cost(&pass)
@@ -153,24 +153,24 @@ func (p *passes) ms(running, held, chunk, before float64) float64 {
 	return cost.Ms()
 }
 
-const fewestSteady = 2 // samples
+const minSteadySamples = 2 // samples
 
 func steadyPassMs(s *enginelog.Sample) float64 { return 1000 * s.Running / s.Output }
 
 // steadySpeed returns the median of the samples that each time one decode pass, or nil for too few.
-func (p *passes) steadySpeed(all []*batch) *LogSpeed {
+func (p *passTimer) steadySpeed(batches []*sampledBatch) *LogSpeed {
 	var timesMs, factors, contexts []float64
-	for _, b := range lists.Filter(all, func(b *batch) bool { return b.DecodeOnly }) {
+	for _, b := range lists.Filter(batches, func(b *sampledBatch) bool { return b.DecodeOnly }) {
 		timesMs = append(timesMs, steadyPassMs(b.Sample))
-		factors = append(factors, steadyPassMs(b.Sample)/p.ms(b.Running, b.contextTokens, 0, 0))
+		factors = append(factors, steadyPassMs(b.Sample)/p.predictMs(b.Running, b.contextTokens, 0, 0))
 		contexts = append(contexts, b.contextTokens/b.Running)
 	}
-	if len(timesMs) < fewestSteady {
+	if len(timesMs) < minSteadySamples {
 		return nil
 	}
 	return &LogSpeed{
 		Factor: fit.Median(factors), TPOTMs: fit.Median(timesMs), Samples: len(factors),
-		DecodeOnly: true, context: fit.Median(contexts),
+		DecodeOnly: true, meanContextTokens: fit.Median(contexts),
 	}
 }
 
@@ -183,7 +183,7 @@ func SteadyTPOT(log *enginelog.Log) float64 {
 			timesMs = append(timesMs, steadyPassMs(&s))
 		}
 	}
-	if len(timesMs) < fewestSteady || log.Argument("pp_size").Num > 1 {
+	if len(timesMs) < minSteadySamples || log.Argument("pp_size").Num > 1 {
 		return 0
 	}
 	return fit.Median(timesMs)
@@ -194,65 +194,65 @@ func SteadyTPOT(log *enginelog.Log) float64 {
 //
 //	expected = running ÷ (decode pass + running × prompt tokens per output token × time that a prompt token adds)
 //	factor   = Σ expected ÷ Σ logged output
-func (p *passes) meanSpeed(all []*batch) *LogSpeed {
-	const fewest, largestError, usualChunk = 12, 0.1, 2048
-	busy := lists.Filter(all, func(b *batch) bool { return b.Running > 0 })
-	if len(busy) < fewest {
+func (p *passTimer) meanSpeed(batches []*sampledBatch) *LogSpeed {
+	const minSamples, maxError, usualChunk = 12, 0.1, 2048
+	busy := lists.Filter(batches, func(b *sampledBatch) bool { return b.Running > 0 })
+	if len(busy) < minSamples {
 		return nil
 	}
-	surround(all)
-	running := sumOf(busy, func(b *batch) float64 { return b.Running })
-	context := sumOf(busy, func(b *batch) float64 { return b.contextTokens }) / running
-	computed := context
-	if requests := sumOf(all, func(b *batch) float64 { return b.Requests }); requests > 0 {
-		computed = sumOf(all, func(b *batch) float64 { return b.computed * b.Seconds }) / requests
+	fillFromSurroundingMinute(batches)
+	running := sumOf(busy, func(b *sampledBatch) float64 { return b.Running })
+	meanContext := sumOf(busy, func(b *sampledBatch) float64 { return b.contextTokens }) / running
+	prefillPerRequest := meanContext
+	if requests := sumOf(batches, func(b *sampledBatch) float64 { return b.Requests }); requests > 0 {
+		prefillPerRequest = sumOf(batches, func(b *sampledBatch) float64 { return b.prefillRate * b.Seconds }) / requests
 	}
-	chunk := math.Round(min(max(computed, shortestContext), usualChunk))
-	tokenMs := (p.ms(1, 0, chunk, max(0, context-float64(computed/2))) - p.ms(1, 0, 0, 0)) / chunk
-	rates := map[*batch]float64{}
+	chunk := math.Round(min(max(prefillPerRequest, minContextTokens), usualChunk))
+	tokenMs := (p.predictMs(1, 0, chunk, max(0, meanContext-float64(prefillPerRequest/2))) - p.predictMs(1, 0, 0, 0)) / chunk
+	expectedRates := map[*sampledBatch]float64{}
 	for _, b := range busy {
-		rates[b] = 1000 * b.Running / (p.ms(b.Running, b.contextTokens, 0, 0) + float64(b.Running*b.promptsPerOutput*tokenMs))
+		expectedRates[b] = 1000 * b.Running / (p.predictMs(b.Running, b.contextTokens, 0, 0) + float64(b.Running*b.prefillPerOutputToken*tokenMs))
 	}
-	expected := sumOf(busy, func(b *batch) float64 { return rates[b] })
-	output := sumOf(all, func(b *batch) float64 { return b.Output })
+	expected := sumOf(busy, func(b *sampledBatch) float64 { return expectedRates[b] })
+	output := sumOf(batches, func(b *sampledBatch) float64 { return b.Output })
 	factor := expected / output
-	variance := sumOf(all, func(b *batch) float64 {
-		off := rates[b] - float64(factor*b.outputAround)
-		return off * off
+	variance := sumOf(batches, func(b *sampledBatch) float64 {
+		deviation := expectedRates[b] - float64(factor*b.centeredOutputRate)
+		return deviation * deviation
 	})
-	if !(math.Sqrt(variance) <= largestError*expected) {
+	if !(math.Sqrt(variance) <= maxError*expected) {
 		return nil
 	}
-	return &LogSpeed{Factor: factor, TPOTMs: 1000 * running / output, Samples: len(busy), context: context}
+	return &LogSpeed{Factor: factor, TPOTMs: 1000 * running / output, Samples: len(busy), meanContextTokens: meanContext}
 }
 
-// surround gives each batch what the minute around it shows. Access lines name no engine, so that minute covers all
+// fillFromSurroundingMinute gives each batch what the minute around it shows. Access lines name no engine, so that minute covers all
 // engines of its server. The cache holds a shared prefix once, so a context is at least the mean prompt.
-func surround(all []*batch) {
-	const before, after, fewRequests = 2, 3, 10
-	byServer := map[*enginelog.Server][]*batch{}
-	for _, b := range all {
+func fillFromSurroundingMinute(batches []*sampledBatch) {
+	const intervalsBefore, intervalsAfter, minRequests = 2, 3, 10
+	byServer := map[*enginelog.Server][]*sampledBatch{}
+	for _, b := range batches {
 		byServer[b.Server] = append(byServer[b.Server], b)
 	}
-	for server, own := range byServer {
-		for i, b := range own {
-			end := min(len(own), i+(after+1)*server.Sources)
-			nearby := own[max(0, i-before*server.Sources):end]
-			minute := lists.Filter(nearby, func(n *batch) bool { return math.Abs(n.At-b.At) <= (after+0.5)*b.Seconds })
-			output := sumOf(minute, func(n *batch) float64 { return n.Output })
-			b.promptsPerOutput = sumOf(minute, func(n *batch) float64 { return n.computed }) / max(output, 0.1)
-			if requests := sumOf(minute, func(n *batch) float64 { return n.Requests }); requests >= fewRequests {
-				b.contextTokens = max(b.contextTokens, b.Running*sumOf(minute, func(n *batch) float64 { return n.Prompt * n.Seconds })/requests)
+	for server, serverBatches := range byServer {
+		for i, b := range serverBatches {
+			end := min(len(serverBatches), i+(intervalsAfter+1)*server.Sources)
+			nearby := serverBatches[max(0, i-intervalsBefore*server.Sources):end]
+			minute := lists.Filter(nearby, func(n *sampledBatch) bool { return math.Abs(n.At-b.At) <= (intervalsAfter+0.5)*b.Seconds })
+			output := sumOf(minute, func(n *sampledBatch) float64 { return n.Output })
+			b.prefillPerOutputToken = sumOf(minute, func(n *sampledBatch) float64 { return n.prefillRate }) / max(output, 0.1)
+			if requests := sumOf(minute, func(n *sampledBatch) float64 { return n.Requests }); requests >= minRequests {
+				b.contextTokens = max(b.contextTokens, b.Running*sumOf(minute, func(n *sampledBatch) float64 { return n.Prompt * n.Seconds })/requests)
 			}
-			next := slices.IndexFunc(own[i+1:end], func(n *batch) bool { return n.Rank == b.Rank })
-			b.outputAround = (b.Output + own[i+1+next].Output) / 2 // without a next one, it is b itself
+			next := slices.IndexFunc(serverBatches[i+1:end], func(n *sampledBatch) bool { return n.Rank == b.Rank })
+			b.centeredOutputRate = (b.Output + serverBatches[i+1+next].Output) / 2 // without a next one, it is b itself
 		}
 	}
 }
 
-func sumOf(all []*batch, of func(*batch) float64) (sum float64) {
-	for _, b := range all {
-		sum += float64(of(b))
+func sumOf(batches []*sampledBatch, value func(*sampledBatch) float64) (sum float64) {
+	for _, b := range batches {
+		sum += float64(value(b))
 	}
 	return sum
 }

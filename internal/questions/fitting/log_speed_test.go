@@ -27,21 +27,21 @@ func TestTheFactorOfALogCountsPromptsAndSharedPrefixes(t *testing.T) {
 		{"two engines", 2, 1600, 10 + 8 + 2},
 	} {
 		server := &enginelog.Server{Counts: enginelog.Counts{Sources: c.engines}}
-		var all []*batch
+		var all []*sampledBatch
 		for i := range 12 * c.engines {
 			s := &enginelog.Sample{Server: server, Rank: i % c.engines, At: float64(i / c.engines * 10), Seconds: 10, Running: 10, Output: 400, Requests: 20, Prompt: c.prompt}
-			all = append(all, &batch{Sample: s, contextTokens: 5000, computed: 800})
+			all = append(all, &sampledBatch{Sample: s, contextTokens: 5000, prefillRate: 800})
 		}
-		assert.Near(t, c.name, (&passes{model: plainPasses{}}).meanSpeed(all).Factor, 25/c.wantMs)
+		assert.Near(t, c.name, (&passTimer{model: plainPasses{}}).meanSpeed(all).Factor, 25/c.wantMs)
 	}
 }
 
 func TestSteadyLinesGiveTheirMedian(t *testing.T) {
-	var all []*batch
+	var all []*sampledBatch
 	for _, output := range []float64{1, 100, 500, 800} {
-		all = append(all, &batch{Sample: &enginelog.Sample{Running: 10, Output: output, DecodeOnly: output > 1}, contextTokens: 6000})
+		all = append(all, &sampledBatch{Sample: &enginelog.Sample{Running: 10, Output: output, DecodeOnly: output > 1}, contextTokens: 6000})
 	}
-	p := &passes{model: plainPasses{}}
+	p := &passTimer{model: plainPasses{}}
 	assert.Near(t, "factor", p.steadySpeed(all).Factor, 20.0/16)
 	assert.Same(t, "one is too few", p.steadySpeed(all[:2]) == nil, true)
 }

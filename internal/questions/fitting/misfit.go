@@ -26,25 +26,25 @@ var Figures = []Figure{
 // Misfit returns a sentence on the measured figure that a correction leaves furthest off, if that is by more than
 // a quarter. Otherwise, and for a refused correction, it returns "".
 func (o *Outcome) Misfit() (text string) {
-	const tolerated = 0.25
-	worst, count := tolerated, 0
-	for _, p := range slices.Concat(o.Card.Requests.Points, o.HeldOut) {
-		for _, f := range Figures {
-			measuredMs, predictedMs := f.Of(p.Measured), f.Of(p.Predicted)
-			off := math.Abs(predictedMs/measuredMs - 1)
-			if o.Refusal != nil || measuredMs == 0 || predictedMs == 0 || off <= tolerated {
+	const tolerance = 0.25
+	worst, numMisfits := tolerance, 0
+	for _, point := range slices.Concat(o.Card.Requests.Points, o.HeldOut) {
+		for _, metric := range Figures {
+			measuredMs, predictedMs := metric.Of(point.Measured), metric.Of(point.Predicted)
+			relativeError := math.Abs(predictedMs/measuredMs - 1)
+			if o.Refusal != nil || measuredMs == 0 || predictedMs == 0 || relativeError <= tolerance {
 				continue
 			}
-			count++
-			if off > worst {
-				worst = off
+			numMisfits++
+			if relativeError > worst {
+				worst = relativeError
 				text = fmt.Sprintf("The fit leaves the %s of %s %s off: it predicts %s, but you measured %s.",
-					f.Name, filepath.Base(p.Data), human.Percent(off), human.Duration(predictedMs), human.Duration(measuredMs))
+					metric.Name, filepath.Base(point.Data), human.Percent(relativeError), human.Duration(predictedMs), human.Duration(measuredMs))
 			}
 		}
 	}
-	if count > 1 {
-		text += fmt.Sprintf(" In all, %d figures are over %s off.", count, human.Percent(tolerated))
+	if numMisfits > 1 {
+		text += fmt.Sprintf(" In all, %d figures are over %s off.", numMisfits, human.Percent(tolerance))
 	}
 	return text
 }

@@ -30,62 +30,62 @@ type Correction struct {
 // instances, or the description must count them. A benchmark or a replay is taken to have met one instance unless
 // the description says otherwise.
 func PrepareCorrection(base *config.Base, paths []string, pace measurement.Pace) (*Correction, error) {
-	return prepare(base, paths, pace, false)
+	return prepareLoads(base, paths, pace, false)
 }
 
-// widestSpread is that of lengths that lie evenly between 0 and twice their mean.
-const widestSpread = 0.58
+// maxSpread is that of lengths that lie evenly between 0 and twice their mean.
+const maxSpread = 0.58
 
-// prepare reads the loads. rerun is as in [measurement.Options].
-func prepare(base *config.Base, paths []string, pace measurement.Pace, rerun bool) (*Correction, error) {
+// prepareLoads reads the loads. rerun is as in [measurement.Options].
+func prepareLoads(base *config.Base, paths []string, pace measurement.Pace, rerun bool) (*Correction, error) {
 	var spread *float64
 	if t := base.Written().Trace; t.Spread != nil && t.Input == nil { // with an input, it describes other traffic
 		spread = t.Spread
-		if !(*spread >= 0 && *spread <= widestSpread) {
-			return nil, usererr.Invalid("trace.spread", *spread, usererr.Words("from 0 to %v for a benchmark's summary", widestSpread)).
+		if !(*spread >= 0 && *spread <= maxSpread) {
+			return nil, usererr.Invalid("trace.spread", *spread, usererr.Words("from 0 to %v for a benchmark's summary", maxSpread)).
 				Remedy("For a wider spread, remove the setting and give a result that lists each request.")
 		}
 		base = base.Without("trace.spread") // elsewhere it asks for assumed traffic
 	}
 	written := base.Written()
 	c := &Correction{}
-	var s *measuredFleet
-	reported := false
-	o := measurement.Options{
+	var servers *measuredFleet
+	hasReport := false
+	opts := measurement.Options{
 		Pace: pace, SharedPrefix: written.Trace.SharedPrefix, Window: written.Metrics,
 		Open: Opener(written.Trace), Rerun: rerun, Spread: spread,
 	}
 	// The first report completes the description. The others are only compared with it.
-	o.Complete = func(report *serverinfo.Report, o *measurement.Options) (err error) {
-		if s == nil || !reported && !report.IsEmpty() {
-			reported = !report.IsEmpty()
-			s, err = describedWith(base, report)
+	opts.Complete = func(report *serverinfo.Report, opts *measurement.Options) (err error) {
+		if servers == nil || !hasReport && !report.IsEmpty() {
+			hasReport = !report.IsEmpty()
+			servers, err = resolveFleetWithReport(base, report)
 		}
 		if err == nil {
-			o.Fleet = (s.stated + s.each - 1) / s.each
-			o.Pooled = s.pooled
-			o.Images = s.statedImages(&written.Trace)
+			opts.Fleet = (servers.statedInstances + servers.instancesPerServer - 1) / servers.instancesPerServer
+			opts.Pooled = servers.instancesCoupled
+			opts.Images = servers.statedImages(&written.Trace)
 		}
 		return err
 	}
 	for _, path := range paths {
-		loads, err := measurement.Read(path, o)
+		loads, err := measurement.Read(path, opts)
 		if err != nil {
 			return nil, err
 		}
 		for _, l := range loads {
-			l.Drafts.AllowStreamInterval(s.streamInterval())
-			c.add(l)
+			l.Drafts.AllowStreamInterval(servers.streamInterval())
+			c.addLoad(l)
 		}
 	}
-	if err := o.Complete(&serverinfo.Report{}, &o); err != nil {
+	if err := opts.Complete(&serverinfo.Report{}, &opts); err != nil {
 		return nil, err
 	}
 	if err := measurement.ShareSpread(c.loads); err != nil {
 		return nil, err
 	}
-	c.servers = s
-	c.Findings = slices.Concat(s.plan.Findings, c.Findings)
+	c.servers = servers
+	c.Findings = slices.Concat(servers.plan.Findings, c.Findings)
 	if written.Trace.ImageSize != "" && !slices.ContainsFunc(c.loads, (*measurement.Load).HasImages) {
 		c.Findings.Join(metrics.NoEffect("trace.image_size", "no measured request has images"))
 	}
@@ -93,18 +93,18 @@ func prepare(base *config.Base, paths []string, pace measurement.Pace, rerun boo
 		if l.Doubt.Impossible {
 			return nil, l.Doubt.Message().At(l.Name)
 		}
-		if !l.Benchmark && l.Instances == 0 && s.stated == 0 {
+		if !l.Benchmark && l.Instances == 0 && servers.statedInstances == 0 {
 			return nil, usererr.New("%s does not say how many instances served it", l.Name).
 				Remedy("Add their number with --instances N.").
 				Remedy("Or add a column instance, pod or upstream. It must name several, because a single name may be that of a Service.")
 		}
-		if err := s.checkDrafts(l); err != nil {
+		if err := servers.validateDrafts(l); err != nil {
 			return nil, err
 		}
 		if spread != nil && !isSummary(l) {
 			c.Findings.Join(metrics.NoEffect("trace.spread", l.Name+" has the lengths of each request"))
 		}
-		if o.Images.Count > 0 && !l.TakesImages {
+		if opts.Images.Count > 0 && !l.TakesImages {
 			c.Findings.Join(metrics.NoEffect("--images", l.Name+" is a log, whose columns num_images and image_tokens give its images"))
 		}
 		c.Findings.Join(l.Findings...)
@@ -112,10 +112,10 @@ func prepare(base *config.Base, paths []string, pace measurement.Pace, rerun boo
 	return c, measurement.CheckStatedImages(c.loads, &c.Findings)
 }
 
-// add takes a load, unless it is a copy of an earlier one, which would then count twice.
-func (c *Correction) add(l *measurement.Load) {
+// addLoad takes a load, unless it is a copy of an earlier one, which would then count twice.
+func (c *Correction) addLoad(l *measurement.Load) {
 	i := slices.IndexFunc(c.loads, func(other *measurement.Load) bool {
-		return other.Digest == l.Digest && mediansOf(other.Medians) == mediansOf(l.Medians)
+		return other.Digest == l.Digest && cardMedians(other.Medians) == cardMedians(l.Medians)
 	})
 	if i < 0 {
 		c.loads = append(c.loads, l)
@@ -126,12 +126,12 @@ func (c *Correction) add(l *measurement.Load) {
 
 // Opener returns the function Open of a [measurement.Reader] with the user's settings.
 func Opener(settings config.Trace) func(path string, asLog bool) (trace.Trace, error) {
-	return func(path string, asLog bool) (trace.Trace, error) { return open(settings, path, asLog) }
+	return func(path string, asLog bool) (trace.Trace, error) { return openTrace(settings, path, asLog) }
 }
 
-// open opens a log or a result. The readers of benchmark results refuse a
+// openTrace opens a log or a result. The readers of benchmark results refuse a
 // shared prefix, so such a file is opened without it, and [measurement.Read] adds the prefix to its calls.
-func open(settings config.Trace, path string, asLog bool) (trace.Trace, error) {
+func openTrace(settings config.Trace, path string, asLog bool) (trace.Trace, error) {
 	settings.Path = []string{path}
 	if asLog && settings.Format == formats.Auto {
 		settings.Format = sheet.JSONName
@@ -139,7 +139,7 @@ func open(settings config.Trace, path string, asLog bool) (trace.Trace, error) {
 	t, err := settings.Open()
 	if err != nil && settings.SharedPrefix > 0 {
 		settings.SharedPrefix = 0
-		if result, problem := settings.Open(); problem == nil && measurement.IsBenchmark(result) {
+		if result, retryErr := settings.Open(); retryErr == nil && measurement.IsBenchmark(result) {
 			return result, nil
 		}
 	}

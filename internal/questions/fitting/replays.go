@@ -36,26 +36,26 @@ func PrepareReplays(base *config.Base, r Replays) (*Correction, error) {
 	}
 	// New prompts have no hits, whether or not the server counts them.
 	c.Findings = slices.DeleteFunc(c.Findings, func(f metrics.Finding) bool { return f.Code == "reuse_differs" })
-	c.servers.sentIDs = r.IDs
+	c.servers.sentTokenIDs = r.IDs
 	c.loads, c.heldOut = c.loads[:len(r.Fitted)], c.loads[len(r.Fitted):]
 	return c, nil
 }
 
-// predict simulates loads that were not fitted, without and with the correction. The card gets their errors.
-func (f *fitter) predict(ctx context.Context, loads []*measurement.Load, card *fit.Card) (points []fit.PointCard, err error) {
-	before, err := f.run(ctx, loads, onlyFactor(1))
+// predictHeldOut simulates loads that were not fitted, without and with the correction. The card gets their errors.
+func (f *fitter) predictHeldOut(ctx context.Context, loads []*measurement.Load, card *fit.Card) (points []fit.PointCard, err error) {
+	uncorrected, err := f.simulateLoads(ctx, loads, onlyFactor(1))
 	if err != nil {
 		return nil, err
 	}
-	now, err := f.run(ctx, loads, f.params)
+	corrected, err := f.simulateLoads(ctx, loads, f.params)
 	if err != nil {
 		return nil, err
 	}
-	var off []float64
+	var relativeErrors []float64
 	for i, l := range loads {
-		points = append(points, pointOf(l, &before[i], &now[i]))
-		off = append(off, now[i].medians.TPOTMs/l.Medians.TPOTMs-1, now[i].medians.TTFTMs/l.Medians.TTFTMs-1)
+		points = append(points, newPointCard(l, &uncorrected[i], &corrected[i]))
+		relativeErrors = append(relativeErrors, corrected[i].medians.TPOTMs/l.Medians.TPOTMs-1, corrected[i].medians.TTFTMs/l.Medians.TTFTMs-1)
 	}
-	card.Requests.HeldOut = fit.SumUp(off)
+	card.Requests.HeldOut = fit.SumUp(relativeErrors)
 	return points, nil
 }

@@ -12,30 +12,30 @@ import (
 // This file compares a load with its simulation request by request. One factor can match the medians of
 // almost any load, but not each part of it. All figures are NaN for too few requests, or for a summary.
 
-// fewestInPart is the number of requests from which a part of a load has a median worth comparing.
-const fewestInPart = 12
+// minRequestsInPart is the number of requests from which a part of a load has a median worth comparing.
+const minRequestsInPart = 12
 
 // medianOf returns the median of the values that are not NaN.
-func medianOf(pairs []pair, value func(pair) float64) float64 {
+func medianOf(pairs []timesPair, value func(timesPair) float64) float64 {
 	var known []float64
 	for _, p := range pairs {
 		if v := value(p); !math.IsNaN(v) {
 			known = append(known, v)
 		}
 	}
-	if len(known) < fewestInPart {
+	if len(known) < minRequestsInPart {
 		return math.NaN()
 	}
 	return fit.Median(known)
 }
 
-// parts sorts the requests of a load by a key, and divides them evenly.
-func (s *simulatedLoad) parts(l *measurement.Load, count int, key func(pair) float64) [][]pair {
-	parts := make([][]pair, count)
-	if len(l.Times) < count*fewestInPart {
+// splitRequests sorts the requests of a load by a key, and divides them evenly.
+func (s *simulatedLoad) splitRequests(l *measurement.Load, count int, key func(timesPair) float64) [][]timesPair {
+	parts := make([][]timesPair, count)
+	if len(l.Times) < count*minRequestsInPart {
 		return parts
 	}
-	sorted := slices.SortedStableFunc(slices.Values(s.pairs), func(a, b pair) int { return cmp.Compare(key(a), key(b)) })
+	sorted := slices.SortedStableFunc(slices.Values(s.pairs), func(a, b timesPair) int { return cmp.Compare(key(a), key(b)) })
 	for i := range parts {
 		parts[i] = sorted[i*len(sorted)/count : (i+1)*len(sorted)/count]
 	}
@@ -46,8 +46,8 @@ func (s *simulatedLoad) parts(l *measurement.Load, count int, key func(pair) flo
 // simulated primary metric in each.
 func (s *simulatedLoad) periodRatios(l *measurement.Load) (ratios []float64) {
 	primary := primaryMetric(l)
-	for _, part := range s.parts(l, 5, func(p pair) float64 { return p.arrivalMs }) {
-		ratios = append(ratios, medianOf(part, func(p pair) float64 { return primary.valueMs(p.measured) / primary.valueMs(p.simulated) }))
+	for _, part := range s.splitRequests(l, 5, func(p timesPair) float64 { return p.arrivalMs }) {
+		ratios = append(ratios, medianOf(part, func(p timesPair) float64 { return primary.valueMs(p.measured) / primary.valueMs(p.simulated) }))
 	}
 	return ratios
 }
@@ -57,18 +57,18 @@ func (s *simulatedLoad) periodRatios(l *measurement.Load) (ratios []float64) {
 // The time per request cancels out. It is NaN if the prompts hardly differ, or if queues or cache hits hide their
 // time.
 func (s *simulatedLoad) promptRatio(l *measurement.Load) float64 {
-	length := func(p pair) float64 { return float64(p.inputTokens) }
-	thirds := s.parts(l, 3, length)
-	rise := func(ttftMs func(pair) float64) float64 {
+	length := func(p timesPair) float64 { return float64(p.inputTokens) }
+	thirds := s.splitRequests(l, 3, length)
+	rise := func(ttftMs func(timesPair) float64) float64 {
 		return medianOf(thirds[2], ttftMs) - medianOf(thirds[0], ttftMs)
 	}
-	simulatedMs := rise(func(p pair) float64 { return p.simulated.TTFTMs })
-	differ := medianOf(thirds[2], length) > 1.5*medianOf(thirds[0], length) && simulatedMs > s.medians.TTFTMs/4
-	hidden := s.queued() || s.scatterMs(l) > max(usualScatterMs, simulatedMs/2) || s.cached > reuseApart
-	if !differ || hidden {
+	simulatedMs := rise(func(p timesPair) float64 { return p.simulated.TTFTMs })
+	promptsDiffer := medianOf(thirds[2], length) > 1.5*medianOf(thirds[0], length) && simulatedMs > s.medians.TTFTMs/4
+	hidden := s.mostlyQueued() || s.scatterMs(l) > max(usualScatterMs, simulatedMs/2) || s.cachedFraction > maxCachedDifference
+	if !promptsDiffer || hidden {
 		return math.NaN()
 	}
-	return rise(func(p pair) float64 { return p.measured.TTFTMs }) / simulatedMs
+	return rise(func(p timesPair) float64 { return p.measured.TTFTMs }) / simulatedMs
 }
 
 // scatterMs returns the median absolute deviation of the differences between measured and simulated TTFTs. It is
@@ -77,7 +77,7 @@ func (s *simulatedLoad) scatterMs(l *measurement.Load) float64 {
 	if l.Rebuilt {
 		return math.NaN()
 	}
-	residual := func(p pair) float64 { return p.measured.TTFTMs - p.simulated.TTFTMs }
-	middleMs := medianOf(s.pairs, residual)
-	return medianOf(s.pairs, func(p pair) float64 { return math.Abs(residual(p) - middleMs) })
+	residual := func(p timesPair) float64 { return p.measured.TTFTMs - p.simulated.TTFTMs }
+	medianMs := medianOf(s.pairs, residual)
+	return medianOf(s.pairs, func(p timesPair) float64 { return math.Abs(residual(p) - medianMs) })
 }

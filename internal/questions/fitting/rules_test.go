@@ -26,7 +26,7 @@ func serversOf(t *testing.T, set ...string) *measuredFleet {
 	t.Helper()
 	base, err := config.LoadBase(config.Sources{Traceless: true, Set: small(set...)})
 	want.NoError(t, err)
-	s, err := describedBy(base)
+	s, err := resolveFleet(base)
 	want.NoError(t, err)
 	return s
 }
@@ -38,12 +38,12 @@ func times(ttftMs, tpotMs float64) measurement.Times {
 // exactFit returns a fit of a summary whose TTFT of 100 ms and TPOT of 10 ms are simulated exactly.
 func exactFit(s *measuredFleet) *fitter {
 	l := &measurement.Load{Name: "log", Medians: times(100, 10), Compared: 100, Cached: math.NaN()}
-	return &fitter{measuredFleet: s, loads: []*measurement.Load{l}, params: onlyFactor(1), current: []simulatedLoad{{medians: l.Medians}}}
+	return &fitter{measuredFleet: s, loads: []*measurement.Load{l}, params: onlyFactor(1), simulatedLoads: []simulatedLoad{{medians: l.Medians}}}
 }
 
 // pairsOf gives a fit 60 requests, of which each has a measured and a simulated time.
-func pairsOf(f *fitter, of func(i int) pair) {
-	l, now := f.loads[0], &f.current[0]
+func pairsOf(f *fitter, of func(i int) timesPair) {
+	l, now := f.loads[0], &f.simulatedLoads[0]
 	for i := range 60 {
 		p := of(i)
 		p.arrivalMs = float64(i)
@@ -66,7 +66,7 @@ func withDrafts(more ...string) []string {
 
 func TestAFitIsDoubtedOrRefusedBeyondItsLimits(t *testing.T) {
 	s := serversOf(t, "latency.speedup=3")
-	s.base = s.base.Without("latency") // so that no nearby description is simulated
+	s.baseConfig = s.baseConfig.Without("latency") // so that no nearby description is simulated
 	for i, c := range []struct {
 		factor           float64
 		change           func(*fitter, *measurement.Load)
@@ -91,16 +91,16 @@ func TestAFitIsDoubtedOrRefusedBeyondItsLimits(t *testing.T) {
 		{1, func(_ *fitter, l *measurement.Load) { l.Doubt.Text = "odd" }, "In log, odd.", ""},
 		{4, func(_ *fitter, l *measurement.Load) { l.Doubt.Text = "odd" }, "", "log: odd"},
 		{4, func(_ *fitter, l *measurement.Load) { l.Doubt = measurement.Doubt{Text: "odd", Coarse: true} }, "In log, odd.", "4.00 times"},
-		{1, func(f *fitter, _ *measurement.Load) { f.current[0].medians.TPOTMs = 11.4 }, "", ""},
-		{1, func(f *fitter, _ *measurement.Load) { f.current[0].medians.TPOTMs = 8 }, "", "best factor, 1.00, the median TPOT is still off by 20 %"},
-		{1, func(f *fitter, _ *measurement.Load) { f.current[0].medians.TPOTMs, f.params.terms[0] = 12, 1.1 }, "", "with the best curve"},
+		{1, func(f *fitter, _ *measurement.Load) { f.simulatedLoads[0].medians.TPOTMs = 11.4 }, "", ""},
+		{1, func(f *fitter, _ *measurement.Load) { f.simulatedLoads[0].medians.TPOTMs = 8 }, "", "best factor, 1.00, the median TPOT is still off by 20 %"},
+		{1, func(f *fitter, _ *measurement.Load) { f.simulatedLoads[0].medians.TPOTMs, f.params.terms[0] = 12, 1.1 }, "", "with the best curve"},
 		{1.1, func(f *fitter, _ *measurement.Load) { f.params.terms[terms.Decodes] = 2 }, "in prefill or decode alone", ""},
 		{1, func(_ *fitter, l *measurement.Load) { l.Duplicates = 10 }, "", ""},
 		{1, func(_ *fitter, l *measurement.Load) { l.Duplicates = 11 }, "11 of the 100 requests", ""},
 		{1, func(_ *fitter, l *measurement.Load) { l.Duplicates, l.Doubt.Coarse = 11, true }, "", ""},
 		{1, func(_ *fitter, l *measurement.Load) { l.Medians.TPOTMs = math.NaN() }, "has only the TTFT", ""},
-		{1, func(f *fitter, _ *measurement.Load) { f.current[0].medians.TTFTMs = 71 }, "", ""},
-		{1, func(f *fitter, _ *measurement.Load) { f.current[0].medians.TTFTMs = 69 }, "is 100 ms, but 69.0 ms in the corrected", ""},
+		{1, func(f *fitter, _ *measurement.Load) { f.simulatedLoads[0].medians.TTFTMs = 71 }, "", ""},
+		{1, func(f *fitter, _ *measurement.Load) { f.simulatedLoads[0].medians.TTFTMs = 69 }, "is 100 ms, but 69.0 ms in the corrected", ""},
 	} {
 		f := exactFit(s)
 		f.params.factor = c.factor
@@ -119,10 +119,10 @@ func TestARefusalCarriesItsFactorUnlessThatIsOnlyABound(t *testing.T) {
 	for _, c := range []struct {
 		factor, simulatedTPOTMs float64
 		hasFactor               bool
-	}{{3.05, 10, true}, {1.1, 8, true}, {largestFactor, 10, false}} {
+	}{{3.05, 10, true}, {1.1, 8, true}, {maxSearchFactor, 10, false}} {
 		f := exactFit(s)
 		f.params.factor = c.factor
-		f.current[0].medians.TPOTMs = c.simulatedTPOTMs
+		f.simulatedLoads[0].medians.TPOTMs = c.simulatedTPOTMs
 
 		_, err := f.validateFit(t.Context())
 		refusal, hasFactor := errors.AsType[*FactorError](err)
@@ -167,7 +167,7 @@ func TestFiveSignsShowPromptsThatWereTooFast(t *testing.T) {
 		f.loads[0].Medians.TTFTMs = 50
 		c.change(f.loads[0])
 		var found metrics.Findings
-		f.judgeReuse(0, &found)
+		f.warnOfCacheHits(0, &found)
 		want.Says(t, i, textOf(found), c.want)
 	}
 }
@@ -184,12 +184,12 @@ func TestAQueueThatTheSimulationLacksOverstatesTheCapacity(t *testing.T) {
 		f := exactFit(s)
 		f.loads[0].Medians.TTFTMs = 2000
 		f.loads[0].Figures.OutputRate = 800
-		f.current[0] = simulatedLoad{medians: times(c.ttftMs, 10), queueMs: c.queueMs, outputRate: c.outputRate}
+		f.simulatedLoads[0] = simulatedLoad{medians: times(c.ttftMs, 10), queueMs: c.queueMs, outputRate: c.outputRate}
 		var found metrics.Findings
-		f.judgeLoad(0, &found)
+		f.warnOfLoad(0, &found)
 		want.Says(t, c, textOf(found), c.want)
 	}
-	want.Same(t, "a wait for a pass", (&simulatedLoad{queueMs: 100, medians: times(101, 1)}).queued(), false)
+	want.Same(t, "a wait for a pass", (&simulatedLoad{queueMs: 100, medians: times(101, 1)}).mostlyQueued(), false)
 }
 
 func TestASpeedThatChangesWithinALoadIsNamed(t *testing.T) {
@@ -204,11 +204,11 @@ func TestASpeedThatChangesWithinALoadIsNamed(t *testing.T) {
 	} {
 		f := exactFit(s)
 		f.params.factor = 2
-		pairsOf(f, func(i int) pair {
-			return pair{measured: times(200+float64(i%3-1)*c.scatterMs, []float64{c.first, 10, 10, 10, c.last}[i/12]), simulated: times(100, 10)}
+		pairsOf(f, func(i int) timesPair {
+			return timesPair{measured: times(200+float64(i%3-1)*c.scatterMs, []float64{c.first, 10, 10, 10, c.last}[i/12]), simulated: times(100, 10)}
 		})
 		var found metrics.Findings
-		f.judgeLoad(0, &found)
+		f.warnOfLoad(0, &found)
 		want.Says(t, c, textOf(found), c.want)
 	}
 }
@@ -221,15 +221,15 @@ func TestTheRiseOfTheTTFTWithThePromptIsComparedWhereItShows(t *testing.T) {
 		want                    float64
 	}{{2000, 40, 0, 0.1, 1.5}, {1500, 40, 0, 0, math.NaN()}, {2000, 25, 0, 0, math.NaN()}, {2000, 40, 101, 0, math.NaN()}, {2000, 40, 0, 0.11, math.NaN()}} {
 		f := exactFit(s)
-		pairsOf(f, func(i int) pair {
+		pairsOf(f, func(i int) timesPair {
 			third := float64(i%3) / 2
-			return pair{inputTokens: 1000 + int32(third*float64(c.longest-1000)), measured: times(90+60*third, 10), simulated: times(80+c.riseMs*third, 10)}
+			return timesPair{inputTokens: 1000 + int32(third*float64(c.longest-1000)), measured: times(90+60*third, 10), simulated: times(80+c.riseMs*third, 10)}
 		})
-		now := &f.current[0]
-		now.queueMs, now.cached = c.queueMs, c.cached
+		now := &f.simulatedLoads[0]
+		now.queueMs, now.cachedFraction = c.queueMs, c.cached
 		want.Same(t, c, now.promptRatio(f.loads[0]), c.want)
 		var found metrics.Findings
-		f.judgeLoad(0, &found)
+		f.warnOfLoad(0, &found)
 		want.Same(t, c, strings.Contains(textOf(found), "grows 1.5 times as fast"), c.want == 1.5)
 	}
 }
@@ -272,7 +272,7 @@ func TestNearbyDescriptionsDifferInOneThing(t *testing.T) {
 		"latency.gpu=a10":               "a10g TP2 FP8",
 	} {
 		s, got := serversOf(t, set), ""
-		for _, n := range s.nearby() {
+		for _, n := range s.nearbyConfigs() {
 			got += n.name + " "
 			if n.key == tunable.TensorParallel {
 				want.Same(t, set, fmt.Sprint("TP", n.value), n.name)
@@ -303,9 +303,9 @@ func TestDraftsAreSimulatedAsTheyWereMeasured(t *testing.T) {
 		{stated, measurement.Drafts{AcceptanceLength: 3.1}, "more than 2 draft tokens", "", "[1.00 1.00]"},
 	} {
 		l := &measurement.Load{Drafts: c.drafts}
-		want.Says(t, i, c.servers.checkDrafts(l), c.refusal)
+		want.Says(t, i, c.servers.validateDrafts(l), c.refusal)
 		var found metrics.Findings
-		c.servers.judgeDrafts(l, &found)
+		c.servers.warnOfDrafts(l, &found)
 		want.Says(t, i, textOf(found), c.finding)
 		if s := withAcceptance(c.servers.plan.Pools, c.drafts)[0].Engine.Speculative; s != nil {
 			want.Same(t, i, fmt.Sprintf("%.2f", s.Acceptance.Rates), c.rates)
@@ -325,16 +325,16 @@ func TestTheTPOTIsPrimaryIfAQuarterOfTheRequestsHaveOne(t *testing.T) {
 func TestTheTimePerRequestIsWhatTheEngineLeavesOfTheTTFT(t *testing.T) {
 	s := serversOf(t)
 	summary := exactFit(s)
-	summary.current[0] = simulatedLoad{medians: times(70, 10), frontMs: 5}
+	summary.simulatedLoads[0] = simulatedLoad{medians: times(70, 10), frontMs: 5}
 	want.Near(t, "of a summary", summary.residualMs(0), 100-(70-5))
-	want.Near(t, "at most its TTFT", summary.longestRequestTime(0), 100)
+	want.Near(t, "at most its TTFT", summary.requestTimeBoundMs(0), 100)
 	want.Near(t, "of its images", summary.imageResidualMs(0), 30)
 	for simulatedMs, mostMs := range map[float64]float64{45: 60 - 40/2, 200: 60 / 2, 1: 60} {
 		f := exactFit(s)
-		pairsOf(f, func(int) pair { return pair{measured: times(60, 10), simulated: times(simulatedMs, 10)} })
-		f.current[0].frontMs = 5
+		pairsOf(f, func(int) timesPair { return timesPair{measured: times(60, 10), simulated: times(simulatedMs, 10)} })
+		f.simulatedLoads[0].frontMs = 5
 		want.Near(t, simulatedMs, f.residualMs(0), 60-(simulatedMs-5))
-		want.Near(t, simulatedMs, f.longestRequestTime(0), mostMs)
+		want.Near(t, simulatedMs, f.requestTimeBoundMs(0), mostMs)
 	}
 }
 
@@ -342,11 +342,11 @@ func TestWhatRequestsWithoutImagesLackTooIsNoTimeOfImages(t *testing.T) {
 	s := serversOf(t, "latency.request_us=7000")
 	for plain, ms := range map[int]float64{10: 50 - 20, 9: 50} {
 		f := exactFit(s)
-		pairsOf(f, func(i int) pair {
+		pairsOf(f, func(i int) timesPair {
 			if i < plain {
-				return pair{measured: times(120, 10), simulated: times(100, 10)}
+				return timesPair{measured: times(120, 10), simulated: times(100, 10)}
 			}
-			return pair{measured: times(150, 10), simulated: times(100, 10), images: true}
+			return timesPair{measured: times(150, 10), simulated: times(100, 10), hasImages: true}
 		})
 		want.Near(t, plain, f.imageResidualMs(0), ms)
 	}
@@ -359,17 +359,17 @@ func TestACardHoldsTheFitInItsUnits(t *testing.T) {
 	f := exactFit(serversOf(t, "latency.request_us=7000"))
 	f.loads[0].Cached = 0.25
 	f.loads[0].LeftOut = map[string]int{"a": 1, "b": 2}
-	f.current[0] = simulatedLoad{medians: times(110, 11), cached: math.NaN()}
+	f.simulatedLoads[0] = simulatedLoad{medians: times(110, 11), cachedFraction: math.NaN()}
 	f.knobNames = []string{"passes"}
 	f.solution = &fit.Found{Effects: []float64{0.5}}
-	r := f.card(f.current).Requests
+	r := f.buildCard(f.simulatedLoads).Requests
 	want.Same(t, "the described time", fmt.Sprint(r.RequestUs, r.Knobs[1].Value, r.Knobs[1].Prior, r.Knobs[1].Told, r.Knobs[0].Effect), "7000 0.7 0.7 false 50")
 	want.Same(t, "the load", fmt.Sprint(r.Points[0].CachedMeasured, r.Points[0].CachedPredicted, r.Points[0].LeftOut, r.Points[0].Measured.E2EMs), "25 -1 3 0")
 	want.Same(t, "both are a tenth too long", fmt.Sprintf("%.3v", r.InSample), fmt.Sprintf("%.3v", fit.SumUp([]float64{0.1, 0.1})))
 
 	f.params = f.params.withFront(30, 2)
 	f.loads[0].Digest = "one"
-	card := f.card(f.current)
+	card := f.buildCard(f.simulatedLoads)
 	r = card.Requests
 	want.Same(t, "a fitted time", fmt.Sprintln(r.RequestUs, r.PromptTokenUs, r.Knobs[1].Value, r.Knobs[1].Told, len(card.Weights), card.Digest), "30000 2 3 true 1 one\n")
 }
@@ -396,14 +396,14 @@ func TestARobustSlopeIgnoresAnOutlierAndHasNoNegativeIntercept(t *testing.T) {
 
 func TestAFitSimulatesItsParametersInTheirUnits(t *testing.T) {
 	s := serversOf(t, "latency.speedup=3", "latency.image_ms=10")
-	plan, err := s.corrected(onlyFactor(2).withFront(5, 4), true)
+	plan, err := s.correctedPlan(onlyFactor(2).withFront(5, 4), true)
 	want.NoError(t, err)
 	l := plan.Pools[0].Latency
 	want.Same(t, "settings", fmt.Sprintln(l.Speedup, *l.ImageMs, *l.RequestUs, *l.PromptTokenUs, l.Routing), "1.5 5 5000 4 random\n")
-	s.sentIDs = true
-	plan, err = s.corrected(onlyFactor(1), false)
+	s.sentTokenIDs = true
+	plan, err = s.correctedPlan(onlyFactor(1), false)
 	want.NoError(t, err)
-	want.Near(t, "token ids", *plan.Pools[0].Latency.PromptTokenUs, 1000*s.front().IDMs)
+	want.Near(t, "token ids", *plan.Pools[0].Latency.PromptTokenUs, 1000*s.configuredFront().IDMs)
 
 	const moe = "latency.model_name=qwen3-30b-a3b"
 	random := &measurement.Load{RandomTokens: true}
@@ -422,12 +422,12 @@ func TestOnlyOneKindOfRealServerCanBeCorrected(t *testing.T) {
 	} {
 		base, err := config.LoadBase(config.Sources{Traceless: true, Set: strings.Fields(set)})
 		want.NoError(t, err)
-		s, err := describedBy(base)
+		s, err := resolveFleet(base)
 		if err != nil {
 			want.Says(t, set, err, text)
 			continue
 		}
-		want.Same(t, set, fmt.Sprint(s.stated, s.pooled, slices.ContainsFunc(s.plan.Pools, s.differsFromFirst)), text)
+		want.Same(t, set, fmt.Sprint(s.statedInstances, s.instancesCoupled, slices.ContainsFunc(s.plan.Pools, s.differsFromFirst)), text)
 	}
 }
 
@@ -460,15 +460,15 @@ func TestATTFTCountsUnlessItIsUnknownADrawnQueueOrFarOff(t *testing.T) {
 		{times(math.NaN(), 10), false, false, 1000, false}, {measurement.Times{TTFTMs: 1000, E2EMs: 2000}, false, false, 1000, false},
 	} {
 		f := exactFit(s)
-		f.withTTFT = []bool{false}
+		f.usesTTFT = []bool{false}
 		f.loads[0].Medians, f.loads[0].Rebuilt = c.measured, c.rebuilt
-		f.current[0].medians.TTFTMs = c.simulatedMs
+		f.simulatedLoads[0].medians.TTFTMs = c.simulatedMs
 		if c.queued {
-			f.current[0].queueMs = c.simulatedMs
+			f.simulatedLoads[0].queueMs = c.simulatedMs
 		}
 		mostMs, err := f.estimateRequestTime(t.Context())
 		want.NoError(t, err)
-		want.Same(t, i, fmt.Sprint(f.withTTFT[0], mostMs), fmt.Sprint(c.want, 0))
+		want.Same(t, i, fmt.Sprint(f.usesTTFT[0], mostMs), fmt.Sprint(c.want, 0))
 	}
 }
 

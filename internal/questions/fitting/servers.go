@@ -25,15 +25,15 @@ import (
 
 // measuredFleet are the measured servers, as the user describes them.
 type measuredFleet struct {
-	base  *config.Base
-	point config.Point
-	plan  *run.Plan // with models
+	baseConfig     *config.Base
+	resolvedConfig config.Point
+	plan           *run.Plan // with models
 
-	stated int  // instances, if the user gave their number
-	pooled bool // several pools or a shared cache keep the instances from being simulated one by one
-	each   int  // instances that one server's command starts
+	statedInstances    int  // instances, if the user gave their number
+	instancesCoupled   bool // several pools or a shared cache keep the instances from being simulated one by one
+	instancesPerServer int  // instances that one server's command starts
 
-	sentIDs bool // the prompts were token ids, which need no tokenizing
+	sentTokenIDs bool // the prompts were token ids, which need no tokenizing
 }
 
 // MergeServerReport returns a description with what its servers report. A correction applies to the roofline, so that
@@ -48,13 +48,13 @@ func MergeServerReport(base *config.Base, report *serverinfo.Report) (*config.Ba
 	return base.WithReport(report)
 }
 
-// describedBy resolves a description of the servers.
-func describedBy(base *config.Base) (*measuredFleet, error) {
-	return describedWith(base, &serverinfo.Report{})
+// resolveFleet resolves a description of the servers.
+func resolveFleet(base *config.Base) (*measuredFleet, error) {
+	return resolveFleetWithReport(base, &serverinfo.Report{})
 }
 
-// describedWith is [describedBy] with what the servers report.
-func describedWith(base *config.Base, report *serverinfo.Report) (*measuredFleet, error) {
+// resolveFleetWithReport is [resolveFleet] with what the servers report.
+func resolveFleetWithReport(base *config.Base, report *serverinfo.Report) (*measuredFleet, error) {
 	base, err := MergeServerReport(base, report)
 	if err != nil {
 		return nil, err
@@ -71,7 +71,7 @@ func describedWith(base *config.Base, report *serverinfo.Report) (*measuredFleet
 	if err != nil {
 		return nil, err
 	}
-	s := &measuredFleet{base: base, point: point, plan: point.Plan(), each: 1}
+	s := &measuredFleet{baseConfig: base, resolvedConfig: point, plan: point.Plan(), instancesPerServer: 1}
 	first := &s.plan.Pools[0]
 	for i := range s.plan.Pools {
 		p := &s.plan.Pools[i]
@@ -82,9 +82,9 @@ func describedWith(base *config.Base, report *serverinfo.Report) (*measuredFleet
 			return nil, usererr.New("the pools %s and %s differ in GPU, model or engine, so one factor cannot correct both", first.Name, p.Name).
 				Remedy("Measure and fit each kind of server by itself.")
 		}
-		s.stated += p.Instances
+		s.statedInstances += p.Instances
 	}
-	s.pooled = len(s.plan.Pools) > 1 || s.plan.Cache.Remote()
+	s.instancesCoupled = len(s.plan.Pools) > 1 || s.plan.Cache.Remote()
 	if len(s.plan.Pools) == 1 {
 		s.countServers()
 	}
@@ -95,8 +95,8 @@ func describedWith(base *config.Base, report *serverinfo.Report) (*measuredFleet
 // single command does not.
 func StatesInstances(base *config.Base) bool {
 	cluster := &base.Written().Cluster
-	if written := base.Fleet(); written != nil {
-		pool := &written.Pools[0]
+	if serverFleet := base.Fleet(); serverFleet != nil {
+		pool := &serverFleet.Pools[0]
 		isCounted := pool.Servers > 0 && !pool.Uncounted
 		return base.Fixes("cluster.num_instances") || cluster.Buckets != nil || isCounted
 	}
@@ -105,69 +105,69 @@ func StatesInstances(base *config.Base) bool {
 
 // countServers finds out whether the size of a single pool was stated or is a default, and how many
 // instances each server has.
-func (s *measuredFleet) countServers() {
-	if written := s.base.Fleet(); written != nil {
-		pool := &written.Pools[0]
-		if t, err := pool.Translate(s.plan.Pools[0].Sharded.Model); err == nil {
-			s.each = max(1, t.Replicas)
+func (f *measuredFleet) countServers() {
+	if serverFleet := f.baseConfig.Fleet(); serverFleet != nil {
+		pool := &serverFleet.Pools[0]
+		if t, err := pool.Translate(f.plan.Pools[0].Sharded.Model); err == nil {
+			f.instancesPerServer = max(1, t.Replicas)
 		}
 	}
-	if !StatesInstances(s.base) {
-		s.stated = 0
+	if !StatesInstances(f.baseConfig) {
+		f.statedInstances = 0
 	}
 }
 
-// with returns the servers with some keys changed.
-func (s *measuredFleet) with(set ...keys.Assignment) (*measuredFleet, error) {
-	base, err := s.base.With(set...)
+// withSettings returns the servers with some keys changed.
+func (f *measuredFleet) withSettings(assignments ...keys.Assignment) (*measuredFleet, error) {
+	base, err := f.baseConfig.With(assignments...)
 	if err != nil {
 		return nil, err
 	}
-	return describedBy(base)
+	return resolveFleet(base)
 }
 
-func (s *measuredFleet) statesRequestTime() bool { return s.plan.Pools[0].Latency.RequestUs != nil }
+func (f *measuredFleet) statesRequestTime() bool { return f.plan.Pools[0].Latency.RequestUs != nil }
 
-// front returns the described time in front of the engine.
-func (s *measuredFleet) front() latency.Front {
-	pool := &s.plan.Pools[0]
+// configuredFront returns the described time in front of the engine.
+func (f *measuredFleet) configuredFront() latency.Front {
+	pool := &f.plan.Pools[0]
 	return *cmp.Or(pool.Latency.VaryingFront(pool.Model), &latency.Front{Ms: pool.Latency.Front(pool.Model)})
 }
 
 // routesAtRandom reports whether a load is simulated with the experts that random token ids choose. With those of
 // text, a heavy load is 4 to 6 % slower, which a fit would take for a faster server.
-func (s *measuredFleet) routesAtRandom(l *measurement.Load) bool {
-	pool := &s.plan.Pools[0]
+func (f *measuredFleet) routesAtRandom(l *measurement.Load) bool {
+	pool := &f.plan.Pools[0]
 	return l.RandomTokens && pool.Sharded.Model.MoE() && pool.Latency.Routing == "" && pool.Latency.Experts == nil
 }
 
-// corrected returns the servers' plan with a correction applied. It drops the limits, the window, the target and
+// correctedPlan returns the servers' plan with a correction applied. It drops the limits, the window, the target and
 // the faults, because the measured loads decide what is simulated and compared.
-func (s *measuredFleet) corrected(k parameters, randomRouting bool) (_ *run.Plan, err error) {
-	plan := *s.plan
+func (f *measuredFleet) correctedPlan(params parameters, randomRouting bool) (_ *run.Plan, err error) {
+	plan := *f.plan
 	plan.Limits, plan.Window = workload.Limits{}, metrics.Window{}
 	plan.SLA, plan.Faults = nil, nil
 	plan.Pools = slices.Clone(plan.Pools)
 	for i := range plan.Pools {
 		p := &plan.Pools[i]
 		p.Model = nil
-		p.Latency.Speedup = cmp.Or(p.Latency.Speedup, 1) / k.factor
+		p.Latency.Speedup = cmp.Or(p.Latency.Speedup, 1) / params.factor
 		imageMs, _ := p.ImageMs()
-		p.Latency.ImageMs = new(imageMs / k.factor) // the factor is that of the passes alone
-		if !math.IsNaN(k.requestMs) {
-			p.Latency.RequestUs = new(1000 * k.requestMs)
+		p.Latency.ImageMs = new(imageMs / params.factor) // the factor is that of the passes alone
+		if !math.IsNaN(params.requestMs) {
+			p.Latency.RequestUs = new(1000 * params.requestMs)
 		}
-		if k.tokenUs > 0 {
-			p.Latency.PromptTokenUs = &k.tokenUs
+		if params.tokenUs > 0 {
+			p.Latency.PromptTokenUs = &params.tokenUs
 		}
-		if s.sentIDs {
-			p.Latency.PromptTokenUs = new(1000 * s.front().IDMs)
+		if f.sentTokenIDs {
+			p.Latency.PromptTokenUs = new(1000 * f.configuredFront().IDMs)
 		}
 		if randomRouting {
 			p.Latency.Routing = "random"
 		}
-		if k.terms != terms.None {
-			p.Model, err = modelWith(p, k.terms)
+		if params.terms != terms.None {
+			p.Model, err = modelWith(p, params.terms)
 		}
 		if err != nil {
 			return nil, err
@@ -191,103 +191,103 @@ func modelWith(p *run.Pool, t terms.Terms) (latency.Model, error) {
 
 // simulatedLoad is what a simulation gives for the compared requests of a load.
 type simulatedLoad struct {
-	times   []measurement.Times
-	pairs   []pair
-	medians measurement.Times
-	cached  float64 // share of the prompt tokens
+	times          []measurement.Times
+	pairs          []timesPair
+	medians        measurement.Times
+	cachedFraction float64 // share of the prompt tokens
 	// The medians of the time in the engine's queue, and in front of the engine.
 	queueMs, frontMs float64
 	outputRate       float64   // tokens per second, as a mean over the parts
-	ttftsMs          []float64 // the median of each part of a rebuilt load
+	partTTFTsMs      []float64 // the median of each part of a rebuilt load
 
 	images      run.ImageCalls
 	imageWaitMs float64 // the median of the part of queueMs that is a wait for the images of others
 	spanMs      float64 // of all parts
 }
 
-// pair holds the measured and the simulated times of a request.
-type pair struct {
+// timesPair holds the measured and the simulated times of a request.
+type timesPair struct {
 	measured, simulated measurement.Times
 	arrivalMs           float64
 	inputTokens         int32
-	images              bool
+	hasImages           bool
 }
 
-// queued reports whether most of the TTFT is spent in a queue, and not just waiting for a running pass.
-func (s *simulatedLoad) queued() bool { return s.queueMs > max(100, s.medians.TTFTMs/2) }
+// mostlyQueued reports whether most of the TTFT is spent in a queue, and not just waiting for a running pass.
+func (s *simulatedLoad) mostlyQueued() bool { return s.queueMs > max(100, s.medians.TTFTMs/2) }
 
-// run simulates each load with a correction.
-func (s *measuredFleet) run(ctx context.Context, loads []*measurement.Load, k parameters) ([]simulatedLoad, error) {
-	all := make([]simulatedLoad, len(loads))
+// simulateLoads simulates each load with a correction.
+func (f *measuredFleet) simulateLoads(ctx context.Context, loads []*measurement.Load, params parameters) ([]simulatedLoad, error) {
+	results := make([]simulatedLoad, len(loads))
 	for i, l := range loads {
-		plan, err := s.corrected(k, s.routesAtRandom(l))
+		plan, err := f.correctedPlan(params, f.routesAtRandom(l))
 		if err != nil {
 			return nil, err
 		}
-		all[i], err = s.runLoad(ctx, *plan, l)
+		results[i], err = f.simulateLoad(ctx, *plan, l)
 		if err != nil {
-			return nil, fmt.Errorf("%s: %w", l.Name, s.point.Explain(err))
+			return nil, fmt.Errorf("%s: %w", l.Name, f.resolvedConfig.Explain(err))
 		}
 	}
-	return all, nil
+	return results, nil
 }
 
-// runLoad simulates each part of a load on idle servers. If a compared request does not complete, the description
+// simulateLoad simulates each part of a load on idle servers. If a compared request does not complete, the description
 // cannot be right, and that is an error.
-func (s *measuredFleet) runLoad(ctx context.Context, plan run.Plan, l *measurement.Load) (result simulatedLoad, err error) {
-	plan.Pools = withAcceptance(plan.Pools, l.Drafts)
-	if l.Instances > 0 {
-		one := plan.Pools[0]
-		one.Instances, one.Scaling = s.each, fleet.Scaling{Policy: fleet.None}
-		plan.Pools = []run.Pool{one}
+func (f *measuredFleet) simulateLoad(ctx context.Context, plan run.Plan, load *measurement.Load) (result simulatedLoad, err error) {
+	plan.Pools = withAcceptance(plan.Pools, load.Drafts)
+	if load.Instances > 0 {
+		server := plan.Pools[0]
+		server.Instances, server.Scaling = f.instancesPerServer, fleet.Scaling{Policy: fleet.None}
+		plan.Pools = []run.Pool{server}
 	}
 	var queuesMs, frontsMs, imageWaitsMs []float64
 	firstMs, lastMs := math.Inf(1), 0.0
-	var cached, prompt float64
-	var lost error
+	var cachedTokens, promptTokens float64
+	var lostErr error
 	var span measurement.Span
 	observe := func(r *metrics.Row) {
-		times, compared := l.Compares(r.Request)
+		times, compared := load.Compares(r.Request)
 		switch {
 		case !compared:
 		case r.Status != metrics.Completed:
-			if lost == nil {
-				lost = usererr.New("%s completed on your servers, but not on the described ones (%s)", r.Request, r.Reason).
+			if lostErr == nil {
+				lostErr = usererr.New("%s completed on your servers, but not on the described ones (%s)", r.Request, r.Reason).
 					Remedy("Give their real memory and limits, for example with --gpu, --tp and --server-command.")
 			}
 		default:
 			result.times = append(result.times, times.Of(r))
-			result.pairs = append(result.pairs, pair{times, times.Of(r), r.ArrivalMs, r.InputTokens, r.Images != nil})
+			result.pairs = append(result.pairs, timesPair{times, times.Of(r), r.ArrivalMs, r.InputTokens, r.Images != nil})
 			span.Add(r.ArrivalMs, r.EndMs, r.OutputTokens)
 			queuesMs = append(queuesMs, r.QueueMs()+imageWaitMs(r))
 			imageWaitsMs = append(imageWaitsMs, imageWaitMs(r))
 			result.images.Add(r)
 			firstMs = min(firstMs, r.ArrivalMs)
 			lastMs = max(lastMs, r.EndMs)
-			frontsMs = append(frontsMs, frontOf(&plan.Pools[0].Latency, plan.Pools[0].Model, r.InputTokens))
-			cached += float64(r.CachedTokens)
-			prompt += float64(r.InputTokens)
+			frontsMs = append(frontsMs, frontMsOf(&plan.Pools[0].Latency, plan.Pools[0].Model, r.InputTokens))
+			cachedTokens += float64(r.CachedTokens)
+			promptTokens += float64(r.InputTokens)
 		}
 	}
-	for _, part := range l.Parts {
+	for _, part := range load.Parts {
 		plan.Arrival = part.Arrival
-		earlier := len(result.times)
+		partStart := len(result.times)
 		_, err := run.Rows(ctx, &plan, part.Trace, run.Options{Row: observe, Workers: 1})
-		if err := cmp.Or(err, ctx.Err(), lost); err != nil {
+		if err := cmp.Or(err, ctx.Err(), lostErr); err != nil {
 			return result, err
 		}
 		plan.Seed++
-		result.outputRate += span.OutputRate() / float64(len(l.Parts))
+		result.outputRate += span.OutputRate() / float64(len(load.Parts))
 		span = measurement.Span{}
 		result.spanMs += max(0, lastMs-firstMs)
 		firstMs = math.Inf(1)
 		lastMs = 0
-		if l.Rebuilt {
-			result.ttftsMs = append(result.ttftsMs, l.Summarize(result.times[earlier:]).TTFTMs)
+		if load.Rebuilt {
+			result.partTTFTsMs = append(result.partTTFTsMs, load.Summarize(result.times[partStart:]).TTFTMs)
 		}
 	}
-	result.medians = l.Summarize(result.times)
-	result.cached = cached / prompt
+	result.medians = load.Summarize(result.times)
+	result.cachedFraction = cachedTokens / promptTokens
 	result.imageWaitMs = fit.Median(imageWaitsMs)
 	result.queueMs, result.frontMs = fit.Median(queuesMs), fit.Median(frontsMs)
 	return result, nil

@@ -27,8 +27,8 @@ type Expectation struct {
 	Position Position `json:"position"`
 }
 
-// expect returns nil for a figure that was not measured or simulated.
-func expect(value, expected, low, high float64) *Expectation {
+// newExpectation returns nil for a figure that was not measured or simulated.
+func newExpectation(value, expected, low, high float64) *Expectation {
 	if !(value > 0 && expected > 0) {
 		return nil
 	}
@@ -41,7 +41,7 @@ func expect(value, expected, low, high float64) *Expectation {
 	return e
 }
 
-func (e *Expectation) is(p Position) bool { return e != nil && e.Position == p }
+func (e *Expectation) hasPosition(p Position) bool { return e != nil && e.Position == p }
 
 // Speed says whether servers were as fast as expected under one load. The latencies are in ms, and of
 // the [measurement.Load.Statistic].
@@ -66,8 +66,8 @@ type Speed struct {
 	// Traffic holds the keys of synthetic traffic that resembles a benchmark.
 	Traffic map[string]any `json:"traffic,omitempty"`
 
-	ofImages metrics.Findings
-	cached   float64 // the share of the prompts that hit the simulated cache
+	imageFindings  metrics.Findings
+	cachedFraction float64 // the share of the prompts that hit the simulated cache
 }
 
 // Primary returns the latency that is judged, with its name: TPOT if that was measured.
@@ -83,7 +83,7 @@ func (s *Speed) Primary() (string, *Expectation) {
 
 // Outran reports whether the throughput is far above its range, as when the description limits the batch too much.
 func (s *Speed) Outran() bool {
-	return s.Throughput != nil && s.Throughput.Measured > doubtedFactor*s.Throughput.High
+	return s.Throughput != nil && s.Throughput.Measured > warningFactor*s.Throughput.High
 }
 
 // farFactor is how far outside its range a figure must lie to overrule the primary latency. The ranges of TTFT and
@@ -115,22 +115,22 @@ func (s *Speed) slowdown() float64 {
 	return (s.TTFT.Measured + float64(tokens*s.TPOT.Measured)) / (s.TTFT.Expected + float64(tokens*s.TPOT.Expected))
 }
 
-// judge draws the verdicts from all figures. serviceMs is the expected TTFT without a queue.
-func (s *Speed) judge(serviceMs float64) {
+// setVerdicts draws the verdicts from all figures. serviceMs is the expected TTFT without a queue.
+func (s *Speed) setVerdicts(serviceMs float64) {
 	_, primary := s.Primary()
-	slower := max(1, primary.Measured/primary.Expected)
+	slowdown := max(1, primary.Measured/primary.Expected)
 	if s.TTFT != nil && s.TTFT != primary {
 		const noticeable = 0.25 // as a share of the time in which a request is decoded
-		explainedMs := float64(s.TTFT.High * slower)
+		explainedMs := float64(s.TTFT.High * slowdown)
 		allowedMs := float64((farFactor - 1) * explainedMs)
 		if s.TPOT != nil {
 			allowedMs = min(allowedMs, noticeable*s.TPOT.Measured*s.Load.Figures.OutputTokens)
 		}
 		s.Queued = s.TTFT.Measured-explainedMs > max(usualScatterMs, allowedMs)
 	}
-	s.Stalled = s.Throughput.is(Below) && s.Stretch() > farFactor*s.Throughput.Expected/s.Throughput.Low
-	s.Overload = s.Load.Figures.Overload(s.Load.Pace, float64(serviceMs*slower))
-	s.Normal = primary.is(Within) && !s.Queued && !s.Stalled && !s.Outran() && !s.Early()
+	s.Stalled = s.Throughput.hasPosition(Below) && s.Stretch() > farFactor*s.Throughput.Expected/s.Throughput.Low
+	s.Overload = s.Load.Figures.Overload(s.Load.Pace, float64(serviceMs*slowdown))
+	s.Normal = primary.hasPosition(Within) && !s.Queued && !s.Stalled && !s.Outran() && !s.Early()
 }
 
 // allowForTail lowers the range of the throughput for a summary whose outputs were uneven, as a mean length that is no
@@ -144,11 +144,11 @@ func (s *Speed) allowForTail() {
 	}
 	tailS := max(0, portablemath.Ln(s.Decoding())-1) * f.OutputTokens * s.TPOT.Expected / 1000
 	tokens := float64(f.Completed) * f.OutputTokens
-	s.Throughput = expect(e.Measured, e.Expected, tokens/(tokens/e.Low+tailS), e.High)
+	s.Throughput = newExpectation(e.Measured, e.Expected, tokens/(tokens/e.Low+tailS), e.High)
 }
 
-// otherBatch reports whether the servers seem to have run fewer or more requests at once than described.
-func (s *Speed) otherBatch() bool { return s.Queued || s.Outran() && !s.TPOT.is(Below) }
+// batchSizeDiffers reports whether the servers seem to have run fewer or more requests at once than described.
+func (s *Speed) batchSizeDiffers() bool { return s.Queued || s.Outran() && !s.TPOT.hasPosition(Below) }
 
 // Decoding returns the mean number of requests that were decoded at once, by Little's law, or NaN.
 func (s *Speed) Decoding() float64 { return s.Load.Figures.OutputRate * s.Load.Medians.TPOTMs / 1000 }

@@ -186,7 +186,7 @@ func TestTheChanceOfAClosedLoopIsNoCacheHit(t *testing.T) {
 		{clients: 8, simulatedMs: 115, requestMs: 10, tooFast: true},
 	} {
 		l := &measurement.Load{Rebuilt: true, Pace: measurement.Pace{Concurrency: c.clients}, Medians: measurement.Times{TTFTMs: 100}}
-		f := &fitter{loads: []*measurement.Load{l}, params: onlyFactor(0.9).withFront(c.requestMs, 0), current: []simulatedLoad{{medians: measurement.Times{TTFTMs: c.simulatedMs}}}}
+		f := &fitter{loads: []*measurement.Load{l}, params: onlyFactor(0.9).withFront(c.requestMs, 0), simulatedLoads: []simulatedLoad{{medians: measurement.Times{TTFTMs: c.simulatedMs}}}}
 		if f.promptsTooFast(0) != c.tooFast {
 			t.Errorf("%+v", c)
 		}

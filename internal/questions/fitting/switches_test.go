@@ -10,7 +10,7 @@ import (
 
 func TestAPartOfALoadHasAMedianFrom12Requests(t *testing.T) {
 	for requests, want := range map[int]bool{11: false, 12: true} {
-		median := medianOf(make([]pair, requests), func(pair) float64 { return 1 })
+		median := medianOf(make([]timesPair, requests), func(timesPair) float64 { return 1 })
 		assert.Equal(t, requests, !math.IsNaN(median), want)
 	}
 }
@@ -18,11 +18,11 @@ func TestAPartOfALoadHasAMedianFrom12Requests(t *testing.T) {
 func TestAnEnginesLogHasAMeanSpeedFrom12BusySamples(t *testing.T) {
 	server := &enginelog.Server{Counts: enginelog.Counts{Sources: 1}}
 	for samples, want := range map[int]bool{11: false, 12: true} {
-		var all []*batch
+		var all []*sampledBatch
 		for i := range samples {
 			s := &enginelog.Sample{Server: server, At: float64(10 * i), Seconds: 10, Running: 10, Output: 400, Requests: 20, Prompt: 800}
-			all = append(all, &batch{Sample: s, contextTokens: 5000, computed: 800})
+			all = append(all, &sampledBatch{Sample: s, contextTokens: 5000, prefillRate: 800})
 		}
-		assert.Equal(t, samples, (&passes{model: plainPasses{}}).meanSpeed(all) != nil, want)
+		assert.Equal(t, samples, (&passTimer{model: plainPasses{}}).meanSpeed(all) != nil, want)
 	}
 }

@@ -14,15 +14,15 @@ import (
 func (f *fitter) estimateTokenTime(ctx context.Context) error {
 	pool := &f.plan.Pools[0]
 	front := pool.Latency.VaryingFront(pool.Model)
-	if front == nil || pool.Latency.PromptTokenUs != nil || f.sentIDs {
+	if front == nil || pool.Latency.PromptTokenUs != nil || f.sentTokenIDs {
 		return nil
 	}
 	var tokens, outsideMs, ttftsMs []float64
 	for i, l := range f.loads {
-		if l.Rebuilt || f.current[i].queued() {
+		if l.Rebuilt || f.simulatedLoads[i].mostlyQueued() {
 			continue
 		}
-		for _, p := range f.current[i].pairs {
+		for _, p := range f.simulatedLoads[i].pairs {
 			if p.measured.TTFTMs > 0 {
 				tokens = append(tokens, float64(p.inputTokens))
 				outsideMs = append(outsideMs, p.measured.TTFTMs-p.simulated.TTFTMs+front.At(0, p.inputTokens))
@@ -30,7 +30,7 @@ func (f *fitter) estimateTokenTime(ctx context.Context) error {
 			}
 		}
 	}
-	if len(tokens) < 3*fewestInPart {
+	if len(tokens) < 3*minRequestsInPart {
 		return nil
 	}
 	// A steeper slope than twice the described one is more likely an error in the time of prefills.
@@ -47,22 +47,22 @@ func (f *fitter) estimateTokenTime(ctx context.Context) error {
 
 // robustSlope returns the slope, from 0 to steepest, of the line with the least absolute deviations from the
 // points. The line's intercept is not negative.
-func robustSlope(x, y []float64, steepest float64) (best float64) {
+func robustSlope(x, y []float64, maxSlope float64) (best float64) {
 	const steps = 40
-	least := math.Inf(1)
-	rests := make([]float64, len(x))
+	minDeviation := math.Inf(1)
+	residuals := make([]float64, len(x))
 	for step := range steps + 1 {
-		slope := steepest * float64(step) / steps
-		for i := range rests {
-			rests[i] = y[i] - float64(slope*x[i])
+		slope := maxSlope * float64(step) / steps
+		for i := range residuals {
+			residuals[i] = y[i] - float64(slope*x[i])
 		}
-		intercept := max(0, fit.Median(rests))
+		intercept := max(0, fit.Median(residuals))
 		deviation := 0.0
-		for _, rest := range rests {
-			deviation += math.Abs(rest - intercept)
+		for _, residual := range residuals {
+			deviation += math.Abs(residual - intercept)
 		}
-		if deviation < least {
-			least = deviation
+		if deviation < minDeviation {
+			minDeviation = deviation
 			best = slope
 		}
 	}

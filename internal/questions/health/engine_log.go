@@ -25,7 +25,7 @@ type Health struct {
 	// Limits has the changes that help in a simulation of an overloaded server.
 	Limits *diagnose.Limits `json:"limits,omitempty"`
 
-	facts page.Table
+	logTable page.Table
 }
 
 // LogFacts are the figures of an engine's log.
@@ -59,28 +59,28 @@ func OfEngineLog(ctx context.Context, base *config.Base, log *enginelog.Log) (*H
 	return h, nil
 }
 
-func newHealth(ctx context.Context, base *config.Base, log *enginelog.Log, stated limits) (h *Health, err error) {
+func newHealth(ctx context.Context, base *config.Base, log *enginelog.Log, stated queueLimits) (h *Health, err error) {
 	h = &Health{
-		Check: &fitting.Check{Loads: []*fitting.Speed{}, Alternatives: []fitting.Alternative{}, Findings: fitting.LogFindings(log)},
-		Log:   LogFacts{Engine: log.Engine, Version: log.Version, CacheTokens: log.CacheTokens, HitRate: hitRate(log), Counts: log.Counts},
-		facts: LogTable(log, nil),
+		Check:    &fitting.Check{Loads: []*fitting.Speed{}, Alternatives: []fitting.Alternative{}, Findings: fitting.LogFindings(log)},
+		Log:      LogFacts{Engine: log.Engine, Version: log.Version, CacheTokens: log.CacheTokens, HitRate: hitRate(log), Counts: log.Counts},
+		logTable: LogTable(log, nil),
 	}
 	switch {
 	case !log.Ready:
-		err = h.explainStart(base, log)
+		err = h.explainFailedStart(base, log)
 	case base == nil:
-		h.Text = human.Join(" ", h.queue(log, stated), h.hitsAdvice(log), steadyPace(log))
+		h.Text = human.Join(" ", h.reportQueue(log, stated), h.hitsAdvice(log), steadyTPOTText(log))
 	default:
-		err = h.judge(ctx, base, log)
+		err = h.checkAgainstConfig(ctx, base, log)
 	}
-	h.Text = human.Join(" ", h.deaths(log), h.hang(log), h.stalls(log), h.Text)
+	h.Text = human.Join(" ", h.reportCrashes(log), h.reportHang(log), h.reportStalls(log), h.Text)
 	if h.Log.Limit != "" {
 		h.Normal = new(false)
 	}
 	return h, err
 }
 
-func (h *Health) judge(ctx context.Context, base *config.Base, log *enginelog.Log) error {
+func (h *Health) checkAgainstConfig(ctx context.Context, base *config.Base, log *enginelog.Log) error {
 	server, err := fitting.ReadLog(base, log)
 	if err == nil {
 		h.Check, err = server.Check()
@@ -88,25 +88,25 @@ func (h *Health) judge(ctx context.Context, base *config.Base, log *enginelog.Lo
 	if err != nil {
 		return err
 	}
-	h.facts = LogTable(log, server)
-	h.Text = h.queue(log, limitsOf(server.Pool()))
+	h.logTable = LogTable(log, server)
+	h.Text = h.reportQueue(log, limitsOf(server.Pool()))
 	if overloaded := log.Overloaded(); len(overloaded) > 0 {
-		cause, err := h.testLimit(ctx, server, log, overloaded[0])
+		cause, err := h.simulateLimit(ctx, server, log, overloaded[0])
 		if err != nil {
 			cause = "The cause is not tested, because " + usererr.Of(err).OneLine()
 		}
 		h.Text = human.Join(" ", h.Text, cause, h.hitsAdvice(log))
 	}
 	if log.Samples > 0 {
-		h.Text = human.Join(" ", h.Text, h.speed(server, log))
+		h.Text = human.Join(" ", h.Text, h.reportSpeed(server, log))
 	}
 	return nil
 }
 
-// speed says whether the forward passes are as fast as expected, on the slowest engine if one stands out.
-func (h *Health) speed(server *fitting.Logged, log *enginelog.Log) string {
+// reportSpeed says whether the forward passes are as fast as expected, on the slowest engine if one stands out.
+func (h *Health) reportSpeed(server *fitting.Logged, log *enginelog.Log) string {
 	if server.Speed == nil {
-		return human.Join(" ", steadyPace(log), "The log does not show whether the speed is normal, because", usererr.Of(server.NoSpeed).OneLine())
+		return human.Join(" ", steadyTPOTText(log), "The log does not show whether the speed is normal, because", usererr.Of(server.NoSpeed).OneLine())
 	}
 	slowest := server.Slowest()
 	position := h.Loads[0].TPOT.Position
@@ -115,7 +115,7 @@ func (h *Health) speed(server *fitting.Logged, log *enginelog.Log) string {
 	took := fmt.Sprintf("take %s times as long as predicted, which is %s the range expected of real servers.", fitting.Factor(h.Log.Speed.Factor), position)
 	switch {
 	case slowest != nil:
-		return fmt.Sprintf("The forward passes%s %s All engines together take %s times as long.", on(log.NameOf(slowest)), took, fitting.Factor(server.Speed.Factor))
+		return fmt.Sprintf("The forward passes%s %s All engines together take %s times as long.", onEngine(log.NameOf(slowest)), took, fitting.Factor(server.Speed.Factor))
 	case position == fitting.Within && longestHang(log) != nil:
 		h.Normal = nil
 		return ""
@@ -125,27 +125,27 @@ func (h *Health) speed(server *fitting.Logged, log *enginelog.Log) string {
 	return "The forward passes " + took
 }
 
-// steadyPace returns a sentence on the time per token, if the log alone shows that.
-func steadyPace(log *enginelog.Log) string {
+// steadyTPOTText returns a sentence on the time per token, if the log alone shows that.
+func steadyTPOTText(log *enginelog.Log) string {
 	if ms := fitting.SteadyTPOT(log); ms > 0 {
 		return fmt.Sprintf("While no prefill ran, a request took about %s per token.", human.Duration(ms))
 	}
 	return ""
 }
 
-var engineWords = map[string]struct{ name, sequences, memory, budget string }{
+var engineTerms = map[string]struct{ name, sequences, memory, budget string }{
 	enginelog.VLLM:   {"vLLM", "max_num_seqs", "--gpu-memory-utilization", "--max-num-batched-tokens"},
 	enginelog.SGLang: {"SGLang", "max_running_requests", "--mem-fraction-static", "--chunked-prefill-size"},
 }
 
 // LogTable says what a log was taken for. server is nil without a description.
 func LogTable(log *enginelog.Log, server *fitting.Logged) (t page.Table) {
-	var described, cache, requests, engines string
+	var deployment, cache, requests, engines string
 	if log.CacheTokens > 0 {
 		cache = human.Count(log.CacheTokens) + " tokens, as logged"
 	}
 	if server != nil {
-		described = server.Pool().Describe()
+		deployment = server.Pool().Describe()
 		cache = cmp.Or(cache, human.Count(float64(server.Pool().Longest()))+" tokens, as predicted")
 	}
 	if n := log.Requests(); n > 0 {
@@ -154,7 +154,7 @@ func LogTable(log *enginelog.Log, server *fitting.Logged) (t page.Table) {
 	if log.Sources > 1 {
 		engines = human.Plural(log.Sources, "engine")
 	}
-	t.AddText("server", human.Join("; ", described, human.Join(" ", engineWords[log.Engine].name, log.Version)))
+	t.AddText("server", human.Join("; ", deployment, human.Join(" ", engineTerms[log.Engine].name, log.Version)))
 	if rate := hitRate(log); rate != nil {
 		cache = human.Join("; ", cache, "prefix cache hit rate "+human.Percent(*rate))
 	}
@@ -172,7 +172,7 @@ var speedAdvice = map[fitting.Position]string{
 
 // WriteText prints the answer.
 func (h *Health) WriteText(w io.Writer) error {
-	tables := []page.Table{h.facts}
+	tables := []page.Table{h.logTable}
 	if h.WouldFit != nil {
 		tables = append(tables, remediesTable(h.WouldFit))
 	}

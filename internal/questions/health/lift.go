@@ -21,10 +21,10 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// testLimit simulates the server of an overloaded engine under its logged traffic, and makes a setting the limit only
+// simulateLimit simulates the server of an overloaded engine under its logged traffic, and makes a setting the limit only
 // if lifting it helps. An error says why the limit stays untested.
-func (h *Health) testLimit(ctx context.Context, server *fitting.Logged, log *enginelog.Log, engine *enginelog.Source) (string, error) {
-	samples := aroundPeak(log, engine)
+func (h *Health) simulateLimit(ctx context.Context, server *fitting.Logged, log *enginelog.Log, engine *enginelog.Source) (string, error) {
+	samples := samplesAroundPeak(log, engine)
 	if log.HandsOver() || slices.ContainsFunc(samples, func(s enginelog.Sample) bool { return s.HandedOver }) {
 		return "", errors.New("a prefill or decode server cannot be simulated alone")
 	}
@@ -32,8 +32,8 @@ func (h *Health) testLimit(ctx context.Context, server *fitting.Logged, log *eng
 		return "", errors.New("the log does not tell its servers' traffic apart")
 	}
 	pool := server.Pool()
-	longest := int(pool.Longest())
-	found, err := traffic.OfSamples(log, samples, min(longest, *cmp.Or(pool.Engine.MaxModelLen, &longest)))
+	maxTokens := int(pool.Longest())
+	rebuilt, err := traffic.OfSamples(log, samples, min(maxTokens, *cmp.Or(pool.Engine.MaxModelLen, &maxTokens)))
 	if err != nil {
 		return "", errors.New("the log does not give the traffic for a simulation")
 	}
@@ -45,14 +45,14 @@ func (h *Health) testLimit(ctx context.Context, server *fitting.Logged, log *eng
 	if err != nil {
 		return "", err
 	}
-	err = found.Check(func(t trace.Trace, row func(*metrics.Row) bool) error { // it decides where the cache hits lie
+	err = rebuilt.Check(func(t trace.Trace, row func(*metrics.Row) bool) error { // it decides where the cache hits lie
 		_, err := run.Rows(ctx, point.Plan(), t, run.Options{Workers: 1, Row: func(r *metrics.Row) { row(r) }})
 		return err
 	})
 	if err != nil {
 		return "", err
 	}
-	t := found.Trace(log.Name)
+	t := rebuilt.Trace(log.Name)
 	limit, text, err := findLimit(ctx, base, t, pool.Engine.MaxNumSeqs)
 	if err != nil {
 		return "", err
@@ -73,90 +73,90 @@ func (h *Health) testLimit(ctx context.Context, server *fitting.Logged, log *eng
 	return text + ".", nil
 }
 
-// aroundPeak returns the samples of an engine's server around its longest queue, so that a long log is quick too.
-func aroundPeak(log *enginelog.Log, engine *enginelog.Source) []enginelog.Sample {
-	const mostRequests = 2500 // on each side
-	all := lists.Filter(log.Recent, func(s enginelog.Sample) bool { return s.Server == engine.Server })
+// samplesAroundPeak returns the samples of an engine's server around its longest queue, so that a long log is quick too.
+func samplesAroundPeak(log *enginelog.Log, engine *enginelog.Source) []enginelog.Sample {
+	const maxRequests = 2500 // on each side
+	samples := lists.Filter(log.Recent, func(s enginelog.Sample) bool { return s.Server == engine.Server })
 	peak := 0
-	for i, s := range all {
-		if s.Waiting > all[peak].Waiting {
+	for i, s := range samples {
+		if s.Waiting > samples[peak].Waiting {
 			peak = i
 		}
 	}
 	first, end := peak, peak
-	for n := 0.0; first > 0 && n < mostRequests; first-- {
-		n += all[first].Requests
+	for n := 0.0; first > 0 && n < maxRequests; first-- {
+		n += samples[first].Requests
 	}
-	for n := 0.0; end < len(all) && n < mostRequests; end++ {
-		n += all[end].Requests
+	for n := 0.0; end < len(samples) && n < maxRequests; end++ {
+		n += samples[end].Requests
 	}
-	return all[first:end]
+	return samples[first:end]
 }
 
 // findLimit lifts the limit on running requests, and doubles the blocks of the KV cache. An FP8 cache would not test
 // its size, because it also shortens the passes.
-func findLimit(ctx context.Context, base *config.Base, t trace.Trace, slots int) (limit, text string, err error) {
-	const usualSlots = 256
-	now, err := simulated(ctx, base, t, slots, 1)
+func findLimit(ctx context.Context, base *config.Base, t trace.Trace, maxNumSeqs int) (limit, text string, err error) {
+	const usualSeqs = 256
+	baseline, err := simulateWithLimits(ctx, base, t, maxNumSeqs, 1)
 	if err != nil {
 		return "", "", err
 	}
-	if now.longestWaitMs < metrics.LongWaitMs/2 {
+	if baseline.maxWaitMs < metrics.LongWaitMs/2 {
 		return "", "", errors.New("a simulation of the logged traffic has no such queue")
 	}
-	lifted := max(usualSlots, 2*slots)
-	withSlots, slotsErr := simulated(ctx, base, t, lifted, 1)
-	withCache, cacheErr := simulated(ctx, base, t, slots, 2)
-	switch err := cmp.Or(slotsErr, cacheErr); {
+	raisedSeqs := max(usualSeqs, 2*maxNumSeqs)
+	withSeqs, seqsErr := simulateWithLimits(ctx, base, t, raisedSeqs, 1)
+	withCache, cacheErr := simulateWithLimits(ctx, base, t, maxNumSeqs, 2)
+	switch err := cmp.Or(seqsErr, cacheErr); {
 	case err != nil:
 		return "", "", err
-	case withCache.helps(now) && (withCache.ttftMs < withSlots.ttftMs || !withSlots.helps(now)):
-		return cacheLimit, "The limit is the KV cache: in a simulation, doubling it " + withCache.gain(now), nil
-	case withSlots.helps(now):
-		return slotsLimit, fmt.Sprintf("The limit is max_num_seqs: in a simulation, raising it to %d %s", lifted, withSlots.gain(now)), nil
+	case withCache.improvesOn(baseline) && (withCache.ttftMs < withSeqs.ttftMs || !withSeqs.improvesOn(baseline)):
+		return cacheLimit, "The limit is the KV cache: in a simulation, doubling it " + withCache.gainText(baseline), nil
+	case withSeqs.improvesOn(baseline):
+		return batchLimit, fmt.Sprintf("The limit is max_num_seqs: in a simulation, raising it to %d %s", raisedSeqs, withSeqs.gainText(baseline)), nil
 	}
 	return loadLimit, "The limit is the load: in a simulation, neither a higher max_num_seqs nor twice the KV cache helps. Add servers: reprise recommend says how many.", nil
 }
 
-// outcome holds the mean TTFT and the output tokens per ms of a simulation.
-type outcome struct{ ttftMs, throughput, longestWaitMs float64 }
+// simulationResult holds the mean TTFT and the output tokens per ms of a simulation.
+type simulationResult struct{ ttftMs, throughput, maxWaitMs float64 }
 
-// gain says how an outcome is better than an earlier one, or returns "" if it is not clearly so.
-func (o outcome) gain(before outcome) string {
+// gainText says how an outcome is better than an earlier one, or returns "" if it is not clearly so.
+func (r simulationResult) gainText(before simulationResult) string {
 	switch {
-	case 2*o.ttftMs <= before.ttftMs:
-		return fmt.Sprintf("cuts the mean TTFT from %s to %s.", human.Duration(before.ttftMs), human.Duration(o.ttftMs))
-	case o.throughput >= 1.05*before.throughput:
-		return "changes the throughput by " + human.Change(o.throughput/before.throughput) + "."
+	case 2*r.ttftMs <= before.ttftMs:
+		return fmt.Sprintf("cuts the mean TTFT from %s to %s.", human.Duration(before.ttftMs), human.Duration(r.ttftMs))
+	case r.throughput >= 1.05*before.throughput:
+		return "changes the throughput by " + human.Change(r.throughput/before.throughput) + "."
 	}
 	return ""
 }
 
-func (o outcome) helps(before outcome) bool { return o.gain(before) != "" }
+func (r simulationResult) improvesOn(before simulationResult) bool { return r.gainText(before) != "" }
 
-// simulated runs a server with some slots and a multiple of its cache, whether or not its GPU has room for that.
-func simulated(ctx context.Context, base *config.Base, t trace.Trace, slots, caches int) (o outcome, err error) {
-	base, _ = base.With(keys.Assign("the log", tunable.Sequences, fmt.Sprint(slots))) // Resolve reports a problem
+// simulateWithLimits runs a server with some slots and a multiple of its cache, whether or not its GPU has room for that.
+func simulateWithLimits(ctx context.Context, base *config.Base, t trace.Trace, maxNumSeqs, cacheMultiple int) (result simulationResult, err error) {
+	base, _ = base.With(keys.Assign("the log", tunable.Sequences, fmt.Sprint(maxNumSeqs))) // Resolve reports a problem
 	point, err := base.Resolve()
 	if err != nil {
-		return o, fmt.Errorf("the server cannot be simulated with max_num_seqs %d", slots)
+		return result, fmt.Errorf("the server cannot be simulated with max_num_seqs %d", maxNumSeqs)
 	}
 	plan := point.Plan()
 	if len(plan.Pools) > 1 {
-		return o, errors.New("the configuration has several pools")
+		return result, errors.New("the configuration has several pools")
 	}
-	plan.Pools[0].Engine.NumGPUBlocks *= caches
+	plan.Pools[0].Engine.NumGPUBlocks *= cacheMultiple
 	var requests, tokens, endMs float64
 	_, err = run.Rows(ctx, plan, t, run.Options{Workers: 1, Row: func(r *metrics.Row) {
 		if r.Status == metrics.Completed && r.OutputTokens > 0 {
 			requests++
 			tokens += float64(r.OutputTokens)
 			endMs = max(endMs, r.EndMs)
-			o.ttftMs += r.FirstMs - r.ArrivalMs
-			o.longestWaitMs = max(o.longestWaitMs, r.AdmitMs-r.ArrivalMs)
+			result.ttftMs += r.FirstMs - r.ArrivalMs
+			result.maxWaitMs = max(result.maxWaitMs, r.AdmitMs-r.ArrivalMs)
 		}
 	}})
-	o.ttftMs /= requests
-	o.throughput = tokens / endMs
-	return o, err
+	result.ttftMs /= requests
+	result.throughput = tokens / endMs
+	return result, err
 }

@@ -30,38 +30,38 @@ type Log struct {
 type Diagnoser func(dir string, o diagnose.Options) (*diagnose.Diagnosis, error)
 
 // OfLog explains each load of a log or a result.
-func OfLog(logs *logruns.Set, path string, o diagnose.Options, diagnoseRun Diagnoser) (*Log, error) {
+func OfLog(logs *logruns.Set, path string, opts diagnose.Options, diagnoseRun Diagnoser) (*Log, error) {
 	sources, err := logs.Sources(path, nil)
 	if err != nil {
 		return nil, err
 	}
-	var all []*Log
-	for _, s := range sources {
-		dir, err := logs.Write(s)
+	var explanations []*Log
+	for _, source := range sources {
+		dir, err := logs.Write(source)
 		if err != nil {
 			return nil, err
 		}
-		one := &Log{}
-		all = append(all, one)
+		explanation := &Log{}
+		explanations = append(explanations, explanation)
 		if len(sources) > 1 {
-			one.Name = loadName(s.Name, s.Load())
+			explanation.Name = loadName(source.Name, source.Load())
 		}
-		if s.Trace == nil {
-			figures := s.Figures()
-			one.Text = strings.Join(summarize(figures, s.Load(), o.Target), " ")
-			one.Findings = figures.Findings()
+		if source.Trace == nil {
+			figures := source.Figures()
+			explanation.Text = strings.Join(summarize(figures, source.Load(), opts.Target), " ")
+			explanation.Findings = figures.Findings()
 			continue
 		}
-		o.Log = s.Trace
-		one.Diagnosis, err = diagnoseRun(dir, o)
+		opts.Log = source.Trace
+		explanation.Diagnosis, err = diagnoseRun(dir, opts)
 		if err != nil {
 			return nil, err
 		}
-		one.Text = one.Diagnosis.Text
-		one.Findings = one.Diagnosis.Findings
+		explanation.Text = explanation.Diagnosis.Text
+		explanation.Findings = explanation.Diagnosis.Findings
 	}
-	all[0].Others = all[1:]
-	return all[0], nil
+	explanations[0].Others = explanations[1:]
+	return explanations[0], nil
 }
 
 func loadName(name string, load runs.Load) string {
@@ -72,7 +72,7 @@ func loadName(name string, load runs.Load) string {
 func summarize(m measurement.Figures, load runs.Load, slo *metrics.SLA) (sentences []string) {
 	const longPrefillMs = 5000 // without a description, a TTFT must be twice this to show a queue
 	if o := m.Overload(measurement.Pace{Rate: load.Rate, Concurrency: load.Concurrency}, longPrefillMs); o != nil {
-		sentences = append(sentences, overloaded(o, ""))
+		sentences = append(sentences, overloadText(o, ""))
 	}
 	sentences = append(sentences, fmt.Sprintf("%d of %s completed.", m.Completed, human.Plural(m.Completed+m.Failed, "request")))
 	for i, d := range []metrics.Distribution{m.TTFT, m.TPOT, m.E2E} {
@@ -91,21 +91,21 @@ func summarize(m measurement.Figures, load runs.Load, slo *metrics.SLA) (sentenc
 
 // WriteText prints the explanations. A note that the last one has too appears only there.
 func (l *Log) WriteText(w io.Writer) (err error) {
-	all := append([]*Log{l}, l.Others...)
-	last := all[len(all)-1]
-	for _, one := range all {
-		if one.Name != "" {
-			fmt.Fprintf(w, "%s:\n", human.Printable(one.Name))
+	explanations := append([]*Log{l}, l.Others...)
+	last := explanations[len(explanations)-1]
+	for _, explanation := range explanations {
+		if explanation.Name != "" {
+			fmt.Fprintf(w, "%s:\n", human.Printable(explanation.Name))
 		}
-		if one.Diagnosis == nil {
-			err = cmp.Or(err, writeParagraph(w, one.Text))
+		if explanation.Diagnosis == nil {
+			err = cmp.Or(err, writeParagraph(w, explanation.Text))
 			continue
 		}
-		if one != last && last.Diagnosis != nil {
-			one.Notes = slices.DeleteFunc(one.Notes, func(note string) bool { return slices.Contains(last.Notes, note) })
+		if explanation != last && last.Diagnosis != nil {
+			explanation.Notes = slices.DeleteFunc(explanation.Notes, func(note string) bool { return slices.Contains(last.Notes, note) })
 		}
-		err = cmp.Or(err, one.Diagnosis.WriteText(w))
-		if one != last {
+		err = cmp.Or(err, explanation.Diagnosis.WriteText(w))
+		if explanation != last {
 			fmt.Fprintln(w)
 		}
 	}

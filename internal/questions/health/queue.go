@@ -14,41 +14,41 @@ import (
 	"github.com/reprise-sim/reprise/latency/fit"
 )
 
-// limits are the settings of a server that bear on its queue. Zero values are unknown.
-type limits struct {
-	sequences int
-	longest   float64 // the share of the KV cache that one request may take
+// queueLimits are the settings of a server that bear on its queue. Zero values are unknown.
+type queueLimits struct {
+	maxNumSeqs         int
+	maxRequestFraction float64 // the share of the KV cache that one request may take
 }
 
 // statedLimits returns those that need no GPU and no model. base may be nil.
-func statedLimits(base *config.Base, log *enginelog.Log) (l limits) {
+func statedLimits(base *config.Base, log *enginelog.Log) (l queueLimits) {
 	if base != nil && base.Mentions(tunable.Sequences) {
-		l.sequences = base.Written().Engine.MaxNumSeqs
+		l.maxNumSeqs = base.Written().Engine.MaxNumSeqs
 	}
 	if log.CacheTokens > 0 {
-		l.longest = log.Argument("max_model_len", "context_length").Num / log.CacheTokens
+		l.maxRequestFraction = log.Argument("max_model_len", "context_length").Num / log.CacheTokens
 	}
 	return l
 }
 
-func limitsOf(p *run.Pool) limits {
-	return limits{
-		sequences: p.Engine.MaxNumSeqs,
-		longest:   float64(*cmp.Or(p.Engine.MaxModelLen, new(0))) / float64(p.Longest()),
+func limitsOf(p *run.Pool) queueLimits {
+	return queueLimits{
+		maxNumSeqs:         p.Engine.MaxNumSeqs,
+		maxRequestFraction: float64(*cmp.Or(p.Engine.MaxModelLen, new(0))) / float64(p.Longest()),
 	}
 }
 
 // The values of [LogFacts.Limit].
 const (
-	slotsLimit  = "max_num_seqs"
+	batchLimit  = "max_num_seqs"
 	cacheLimit  = "kv_cache"
 	loadLimit   = "load"
 	memoryLimit = "memory"
 )
 
-// queue says whether requests wait, and what is full at the worst engine. It sets that as the limit, but claims no
+// reportQueue says whether requests wait, and what is full at the worst engine. It sets that as the limit, but claims no
 // cause: an overloaded server fills its slots or its cache whatever it lacks.
-func (h *Health) queue(log *enginelog.Log, server limits) string {
+func (h *Health) reportQueue(log *enginelog.Log, limits queueLimits) string {
 	overloaded := log.Overloaded()
 	switch {
 	case log.Samples == 0:
@@ -61,18 +61,18 @@ func (h *Health) queue(log *enginelog.Log, server limits) string {
 		return fmt.Sprintf("The log shows a queue of up to %s in %s of %s, which is too short or too rare to count as overload.",
 			human.Counted(int(log.MostWaiting), "request"), human.Count(float64(log.Queued)), human.Counted(log.Busy, "busy logging interval"))
 	}
-	where := on(log.NameOf(overloaded[0]))
+	where := onEngine(log.NameOf(overloaded[0]))
 	if len(overloaded) > 1 {
 		where = fmt.Sprintf(" on %d of %d engines, most%s", len(overloaded), log.Sources, where)
 	}
 	worst := log.Of(overloaded[0])
 	var full string
-	h.Log.Limit, full = whatIsFull(worst, server)
+	h.Log.Limit, full = whatIsFull(worst, limits)
 	return fmt.Sprintf("Requests queue%s: up to %s waited, %s.", where, human.Count(worst.MostWaiting), full)
 }
 
-// on continues a sentence with the name of an engine, if it has one.
-func on(name string) string {
+// onEngine continues a sentence with the name of an engine, if it has one.
+func onEngine(name string) string {
 	if name == "" {
 		return ""
 	}
@@ -80,48 +80,48 @@ func on(name string) string {
 }
 
 // whatIsFull returns the limit that one engine has reached while requests wait, and that in words.
-func whatIsFull(log *enginelog.Log, server limits) (limit, text string) {
-	const near, full, assumedLongest = 0.1, 0.9, 0.5
-	slots := cmp.Or(log.Sequences, log.Argument("max_num_seqs").Num, float64(server.sequences))
-	running, usage, isBlocked := whileQueued(log)
-	sequences := engineWords[log.Engine].sequences
-	hasSlots := slots > 0 || running < (1-near)*log.MostRunning || recountsHits(log)
+func whatIsFull(log *enginelog.Log, limits queueLimits) (limit, text string) {
+	const tolerance, fullUsage, assumedRequestFraction = 0.1, 0.9, 0.5
+	maxNumSeqs := cmp.Or(log.Sequences, log.Argument("max_num_seqs").Num, float64(limits.maxNumSeqs))
+	running, usage, isBlocked := loadWhileQueued(log)
+	limitName := engineTerms[log.Engine].sequences
+	hasFreeSlots := maxNumSeqs > 0 || running < (1-tolerance)*log.MostRunning || recountsHits(log)
 	fitsAnother := usage+usage/max(1, running) <= 1
 	// With free slots and no prompt in work, only memory holds a request back, unless it awaits another server's KV.
-	nextIsTooLong := isBlocked && usage+cmp.Or(server.longest, assumedLongest) > 1 && !log.HandsOver()
+	nextIsTooLong := isBlocked && usage+cmp.Or(limits.maxRequestFraction, assumedRequestFraction) > 1 && !log.HandsOver()
 	text = fmt.Sprintf("while the KV cache was %s full with %s", human.Percent(usage), human.Counted(int(math.Round(running)), "request"))
 	switch {
-	case math.Abs(running/slots-1) <= near:
-		return slotsLimit, fmt.Sprintf("while the batch was full at %s %.0f", sequences, slots)
-	case usage > full:
+	case math.Abs(running/maxNumSeqs-1) <= tolerance:
+		return batchLimit, fmt.Sprintf("while the batch was full at %s %.0f", limitName, maxNumSeqs)
+	case usage > fullUsage:
 		return cacheLimit, text
-	case !fitsAnother, hasSlots && nextIsTooLong:
+	case !fitsAnother, hasFreeSlots && nextIsTooLong:
 		return cacheLimit, text + " and had no room for the next"
-	case !hasSlots:
-		text += ", which may be its " + sequences
+	case !hasFreeSlots:
+		text += ", which may be its " + limitName
 	}
 	return loadLimit, text
 }
 
-// whileQueued returns the usual running requests and cache usage while others wait, and whether those are blocked
+// loadWhileQueued returns the usual running requests and cache usage while others wait, and whether those are blocked
 // half of the time. Medians disregard the lines in which the server still fills up. Of a queue before the recent
 // samples, only the means are known.
-func whileQueued(log *enginelog.Log) (running, usage float64, isBlocked bool) {
-	var counts, shares []float64
+func loadWhileQueued(log *enginelog.Log) (running, usage float64, isBlocked bool) {
+	var runningCounts, usages []float64
 	blocked := 0
 	for _, s := range log.Recent {
 		if s.Delayed {
-			counts = append(counts, s.Running)
-			shares = append(shares, s.Usage)
+			runningCounts = append(runningCounts, s.Running)
+			usages = append(usages, s.Usage)
 		}
 		if s.Delayed && s.Blocked {
 			blocked++
 		}
 	}
-	if counts == nil {
+	if runningCounts == nil {
 		return log.QueuedRunning / float64(log.Queued), log.QueuedUsage / float64(log.Queued), false
 	}
-	return fit.Median(counts), fit.Median(shares), 2*blocked >= len(counts)
+	return fit.Median(runningCounts), fit.Median(usages), 2*blocked >= len(runningCounts)
 }
 
 // hitRate returns the median of the busy lines, or nil if they have none.
@@ -144,10 +144,10 @@ func recountsHits(log *enginelog.Log) bool {
 
 // hitsAdvice returns the advice on a low hit rate beside a queue, or "". Hits cost less than GPUs.
 func (h *Health) hitsAdvice(log *enginelog.Log) string {
-	const low = 0.1
+	const lowHitRate = 0.1
 	rate := hitRate(log)
 	mayHelp := h.Log.Limit == cacheLimit || h.Log.Limit == loadLimit
-	if !mayHelp || rate == nil || *rate >= low || log.HandsOver() {
+	if !mayHelp || rate == nil || *rate >= lowHitRate || log.HandsOver() {
 		return ""
 	}
 	text := "The prefix cache hit rate is only " + human.Percent(*rate)

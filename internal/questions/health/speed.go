@@ -32,8 +32,8 @@ type Speed struct {
 	Limits    *diagnose.Limits    `json:"limits,omitempty"`
 	Diagnosis *diagnose.Diagnosis `json:"diagnosis,omitempty"`
 
-	like      *fitting.Likeness // nil if no simulation behaves like the measurement
-	simulated *metrics.Summary  // of that simulation
+	likeness         *fitting.Likeness // nil if no simulation behaves like the measurement
+	simulatedSummary *metrics.Summary  // of that simulation
 }
 
 // OfSpeed holds measurements against the servers that base describes. pace is as in [fitting.CheckSpeed].
@@ -42,101 +42,101 @@ func OfSpeed(ctx context.Context, base *config.Base, paths []string, pace measur
 	if err != nil {
 		return nil, err
 	}
-	x := &Speed{Text: speedVerdict(check), Check: check}
-	x.like, err = check.Likeness(ctx)
-	if err == nil && x.like != nil {
-		x.Diagnosis, err = diagnose.Setup(ctx, x.like.Base, x.like.Trace, o)
+	speed := &Speed{Text: speedVerdict(check), Check: check}
+	speed.likeness, err = check.Likeness(ctx)
+	if err == nil && speed.likeness != nil {
+		speed.Diagnosis, err = diagnose.Setup(ctx, speed.likeness.Base, speed.likeness.Trace, o)
 	}
 	if err := cmp.Or(ctx.Err(), err); err != nil {
 		return nil, err
 	}
-	if x.like != nil {
-		x.simulated = x.Diagnosis.Simulated
+	if speed.likeness != nil {
+		speed.simulatedSummary = speed.Diagnosis.Simulated
 	}
 	if o.Target != nil {
-		x.SLO = x.Focus().Load.Figures.Judge(o.Target)
-	} else if x.like != nil {
-		x.Limits = x.Diagnosis.Limits()
-		x.Diagnosis = nil
+		speed.SLO = speed.Focus().Load.Figures.Judge(o.Target)
+	} else if speed.likeness != nil {
+		speed.Limits = speed.Diagnosis.Limits()
+		speed.Diagnosis = nil
 	}
-	return x, nil
+	return speed, nil
 }
 
 // speedVerdict opens the answer: with the lightest load that was too much, if there is one, and then with the speed.
 func speedVerdict(c *fitting.Check) string {
 	s := c.Focus()
-	word, text := "Normal", judged(c)
+	verdict, text := "Normal", latencyVerdict(c)
 	if _, e := s.Primary(); s.Queued || s.Stalled || e.Position == fitting.Above {
-		word = "Slow"
+		verdict = "Slow"
 	} else if !s.Normal {
-		word = "Fast"
+		verdict = "Fast"
 	}
 	if advice := c.ImageAdvice(); advice != "" {
 		return advice + " For text alone, " + text
 	}
 	i := slices.IndexFunc(c.Loads, func(s *fitting.Speed) bool { return s.Overload != nil })
 	if i < 0 {
-		return word + ": " + text
+		return verdict + ": " + text
 	}
 	where := ""
 	if len(c.Loads) > 1 {
 		where = " in " + c.Loads[i].Name
 	}
-	return fmt.Sprintf("%s The server is %s: %s", overloaded(c.Loads[i].Overload, where), speeds[word], text)
+	return fmt.Sprintf("%s The server is %s: %s", overloadText(c.Loads[i].Overload, where), verdictAfterOverload[verdict], text)
 }
 
-// speeds has the words of a verdict that follows an overload.
-var speeds = map[string]string{"Normal": "as fast as it should be", "Slow": "also slow", "Fast": "faster than expected"}
+// verdictAfterOverload has the words of a verdict that follows an overload.
+var verdictAfterOverload = map[string]string{"Normal": "as fast as it should be", "Slow": "also slow", "Fast": "faster than expected"}
 
-func overloaded(o *measurement.Overload, where string) string {
+func overloadText(o *measurement.Overload, where string) string {
 	return fmt.Sprintf("Overloaded%s: %s requests a second were sent, and it serves %s.", where, human.Short(o.Sent), human.Short(o.Served))
 }
 
-// judged says where the primary latency lies, and which other figure overrules it.
-func judged(c *fitting.Check) string {
-	s := c.Focus()
-	name, e := s.Primary()
-	text := fmt.Sprintf("the measured %s is %s the range expected of real servers", name, e.Position)
+// latencyVerdict says where the primary latency lies, and which other figure overrules it.
+func latencyVerdict(c *fitting.Check) string {
+	focus := c.Focus()
+	name, primary := focus.Primary()
+	text := fmt.Sprintf("the measured %s is %s the range expected of real servers", name, primary.Position)
 	if len(c.Loads) > 1 && c.Normal {
 		text += fmt.Sprintf(" in all %d runs", len(c.Loads))
 	} else if len(c.Loads) > 1 {
-		text += " in " + loadName(s.Name, s.Load.Pace.Load())
+		text += " in " + loadName(focus.Name, focus.Load.Pace.Load())
 	}
 	switch {
-	case s.Queued && e.Position != fitting.Above:
-		text += fmt.Sprintf(", but requests wait %s times as long as expected for their first token", human.Short(s.TTFT.Measured/s.TTFT.Expected))
-	case e.Position != fitting.Within:
-		text += fmt.Sprintf(". It is %s times the prediction", fitting.Factor(e.Measured/e.Expected))
-	case s.Outran():
-		text += fmt.Sprintf(", but the throughput is %s times the prediction", fitting.Factor(s.Throughput.Measured/s.Throughput.Expected))
-	case s.Early():
-		text += fmt.Sprintf(", but the TTFT is %s times the prediction", fitting.Factor(s.TTFT.Measured/s.TTFT.Expected))
-	case s.Stalled:
-		return text + ", but the run" + stalled(s)
+	case focus.Queued && primary.Position != fitting.Above:
+		text += fmt.Sprintf(", but requests wait %s times as long as expected for their first token", human.Short(focus.TTFT.Measured/focus.TTFT.Expected))
+	case primary.Position != fitting.Within:
+		text += fmt.Sprintf(". It is %s times the prediction", fitting.Factor(primary.Measured/primary.Expected))
+	case focus.Outran():
+		text += fmt.Sprintf(", but the throughput is %s times the prediction", fitting.Factor(focus.Throughput.Measured/focus.Throughput.Expected))
+	case focus.Early():
+		text += fmt.Sprintf(", but the TTFT is %s times the prediction", fitting.Factor(focus.TTFT.Measured/focus.TTFT.Expected))
+	case focus.Stalled:
+		return text + ", but the run" + stallText(focus)
 	}
-	if s.Queued && s.Decoding() > 0 {
-		text += fmt.Sprintf(". On average, %.1f requests were decoded at a time", s.Decoding())
+	if focus.Queued && focus.Decoding() > 0 {
+		text += fmt.Sprintf(". On average, %.1f requests were decoded at a time", focus.Decoding())
 	}
-	if s.Stalled {
-		return text + ". The run" + stalled(s)
+	if focus.Stalled {
+		return text + ". The run" + stallText(focus)
 	}
 	return text + "."
 }
 
-func stalled(s *fitting.Speed) string {
+func stallText(s *fitting.Speed) string {
 	return fmt.Sprintf(" lasted %s times as long as its requests explain: a few of them stalled or were very long, or the client paused.", human.Count(s.Stretch()))
 }
 
-// likeness says how far the simulation behind the advice is like the measurement.
-func (x *Speed) likeness() string {
-	const mostApart, noticeableMs = 1.3, 100
-	text := human.Join(", with ", "This setup was simulated at the measured speed", x.like.With)
+// likenessText says how far the simulation behind the advice is like the measurement.
+func (x *Speed) likenessText() string {
+	const maxRatio, noticeableMs = 1.3, 100
+	text := human.Join(", with ", "This setup was simulated at the measured speed", x.likeness.With)
 	e := x.Focus().TTFT
-	simulatedMs := x.simulated.Latencies.TTFT.Median
+	simulatedMs := x.simulatedSummary.Latencies.TTFT.Median
 	if x.Focus().Load.Statistic() == "mean" {
-		simulatedMs = x.simulated.Latencies.TTFT.Mean
+		simulatedMs = x.simulatedSummary.Latencies.TTFT.Mean
 	}
-	if e != nil && max(e.Measured/simulatedMs, simulatedMs/e.Measured) > mostApart && math.Abs(e.Measured-simulatedMs) > noticeableMs {
+	if e != nil && max(e.Measured/simulatedMs, simulatedMs/e.Measured) > maxRatio && math.Abs(e.Measured-simulatedMs) > noticeableMs {
 		text += fmt.Sprintf(", but its TTFT is %s, not %s", human.Duration(simulatedMs), human.Duration(e.Measured))
 	}
 	return text + "."
@@ -169,10 +169,10 @@ func (x *Speed) WriteText(w io.Writer) error {
 	if x.Focus().Stalled {
 		return cmp.Or(err, writeParagraph(w, append(sentences, "The throughput of this run does not show the server's capacity, so no change was tried. Look at its slowest requests, and measure again.")...))
 	}
-	if x.like == nil {
+	if x.likeness == nil {
 		return cmp.Or(err, writeParagraph(w, append(sentences, "No simulation reproduces the wait, so no change was tried. Look for a small KV cache, other traffic, or a queue in front of the server.")...))
 	}
-	sentences = append(sentences, x.likeness())
+	sentences = append(sentences, x.likenessText())
 	if x.Limits != nil {
 		x.Limits.Text = human.EscapeControls(strings.Join(append(sentences, x.Limits.Text), " "))
 		return cmp.Or(err, x.Limits.WriteText(w))
@@ -216,16 +216,16 @@ func expectationsTable(rows ...speedRow) page.Table {
 	return t
 }
 
-func alternativesTable(all []fitting.Alternative) page.Table {
+func alternativesTable(alternatives []fitting.Alternative) page.Table {
 	const opening = "The server may not run as you stated. "
-	if len(all) == 0 {
+	if len(alternatives) == 0 {
 		return page.Table{Note: opening + "No similar configuration matches the measurement, so check the GPU, the model and the load that you stated, and then the server's log, its GPU clocks and its CPU."}
 	}
 	t := page.Table{Title: opening + "These settings match the measurement:", Head: page.Cells("expected with")}
-	for _, r := range speedRows(all[0].Speed) {
+	for _, r := range speedRows(alternatives[0].Speed) {
 		t.Head = append(t.Head, page.Cell{Text: r.name})
 	}
-	for _, a := range all {
+	for _, a := range alternatives {
 		cells := []string{a.Name}
 		for _, r := range speedRows(a.Speed) {
 			cells = append(cells, r.format(r.Expected))

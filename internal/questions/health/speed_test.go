@@ -74,9 +74,9 @@ func TestASimulationIsUnlikeTheMeasurementBeyond30PercentAnd100Ms(t *testing.T) 
 	}{{1000, 1300, false}, {1000, 1310, true}, {1310, 1000, true}, {100, 200, false}, {100, 201, true}} {
 		s := normal("a")
 		s.TTFT.Measured = c.measuredMs
-		x := &Speed{Check: checkOf(s), like: &fitting.Likeness{}, simulated: &metrics.Summary{}}
-		x.simulated.Latencies.TTFT.Median = c.simulatedMs
-		expect.Same(t, c, strings.Contains(x.likeness(), "but its TTFT is"), c.unlike)
+		x := &Speed{Check: checkOf(s), likeness: &fitting.Likeness{}, simulatedSummary: &metrics.Summary{}}
+		x.simulatedSummary.Latencies.TTFT.Median = c.simulatedMs
+		expect.Same(t, c, strings.Contains(x.likenessText(), "but its TTFT is"), c.unlike)
 	}
 }
 
@@ -98,10 +98,10 @@ func TestAnAnswerEndsWithWhatCouldBeTried(t *testing.T) {
 		{Speed{Check: checkOf(but(stall))}, table + "*Expected of a GPU. The requests were generated*Look at its slowest requests", "as you stated"},
 		{Speed{Check: checkOf(but(queue))}, "No similar configuration matches*No simulation reproduces the wait", "The rest is about"},
 		{Speed{Check: fits}, "These settings match the measurement:*TP1 1.00 s 10.0 ms 500", "No similar"},
-		{Speed{Check: checkOf(normal("a"), normal("b")), like: &fitting.Likeness{}, Limits: &diagnose.Limits{Text: "The load limits it."}}, "The rest is about b. This setup*The load limits it.", "as you stated"},
-		{Speed{Check: checkOf(normal("a")), like: &fitting.Likeness{}, Diagnosis: &diagnose.Diagnosis{Explanation: &misses.Explanation{Text: "None missed."}}}, "There, none missed.", "follows from the E2E"},
+		{Speed{Check: checkOf(normal("a"), normal("b")), likeness: &fitting.Likeness{}, Limits: &diagnose.Limits{Text: "The load limits it."}}, "The rest is about b. This setup*The load limits it.", "as you stated"},
+		{Speed{Check: checkOf(normal("a")), likeness: &fitting.Likeness{}, Diagnosis: &diagnose.Diagnosis{Explanation: &misses.Explanation{Text: "None missed."}}}, "There, none missed.", "follows from the E2E"},
 	} {
-		c.speed.simulated = &metrics.Summary{}
+		c.speed.simulatedSummary = &metrics.Summary{}
 		text := printed(t, c.speed.WriteText)
 		expect.Says(t, i, text, c.has)
 		expect.Same(t, i, strings.Contains(text, c.lacks) || strings.Contains(text, "with images"), false)
@@ -125,7 +125,7 @@ func TestAnSLOGivesADiagnosisInPlaceOfTheLimits(t *testing.T) {
 		x, err := OfSpeed(t.Context(), base, []string{written(t, "result.json", summary)}, measurement.Pace{}, diagnose.Options{Target: slo})
 		expect.NoError(t, err)
 		expect.Says(t, "verdict", x.Text, "Normal: ")
-		expect.Same(t, slo, []bool{x.Limits == nil, x.Diagnosis != nil, x.SLO != nil, x.simulated != nil}, []bool{slo != nil, slo != nil, slo != nil, true})
+		expect.Same(t, slo, []bool{x.Limits == nil, x.Diagnosis != nil, x.SLO != nil, x.simulatedSummary != nil}, []bool{slo != nil, slo != nil, slo != nil, true})
 	}
 	_, err = OfSpeed(t.Context(), base, []string{"absent.json"}, measurement.Pace{}, diagnose.Options{})
 	expect.Says(t, "no file", err, "absent.json")

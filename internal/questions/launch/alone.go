@@ -6,24 +6,24 @@ import (
 )
 
 // isOneProcess reports whether the fleet needs no router, no other node and so no supervision.
-func (w *writer) isOneProcess() bool { return w.direct() && w.nodes == 1 }
+func (w *scriptWriter) isOneProcess() bool { return w.needsNoRouter() && w.numNodes == 1 }
 
 // writeOneProcess writes all after the title of a script that becomes its server.
-func (w *writer) writeOneProcess(p *page) {
-	environment, command := w.alone.At(w.placeOf(w.instances[0], 0)) // it learns which variables they need
+func (w *scriptWriter) writeOneProcess(p *scriptBuffer) {
+	environment, command := w.standaloneCommand.At(w.placeOf(w.instances[0], 0)) // it learns which variables they need
 	w.writeUsage(p)
 	w.writeImages(p)
 	w.writeNotes(p)
-	p.line("\n%s", onlyArguments)
-	p.line(`case "${1:-0}" in 0|one) ;; *) echo "usage: $0 [0|one]" >&2; exit 2 ;; esac`)
-	p.line("HOST=${HOST:-%s}\nPORT=${PORT:-%d}", loopback, w.ports.fleet)
+	p.writeLine("\n%s", argumentGuard)
+	p.writeLine(`case "${1:-0}" in 0|one) ;; *) echo "usage: $0 [0|one]" >&2; exit 2 ;; esac`)
+	p.writeLine("HOST=${HOST:-%s}\nPORT=${PORT:-%d}", loopback, w.ports.fleet)
 	w.writeVariables(p)
-	p.line("set -f\n%s \\\n%s", strings.Join(append(environment, "exec"), " "), command)
+	p.writeLine("set -f\n%s \\\n%s", strings.Join(append(environment, "exec"), " "), command)
 }
 
 // serverCommand returns [Script].Server. A variable without a default stops the command if it is unset, because an
 // empty API key would open the server.
-func (w *writer) serverCommand() string {
+func (w *scriptWriter) serverCommand() string {
 	var pairs []string
 	replace := func(name, value string) { pairs = append(pairs, `"$`+name+`"`, cmp.Or(value, `"${`+name+`:?}"`)) }
 	for _, c := range w.variables.Checkpoints() {

@@ -84,52 +84,52 @@ type Limit struct {
 	Value     int
 }
 
-// writer is a script in the making.
-type writer struct {
+// scriptWriter is a script in the making.
+type scriptWriter struct {
 	*Fleet
 	Script
-	variables servercmd.Variables
-	lines     []*servercmd.Line // the command line of each pool
-	alone     *servercmd.Line   // the command line of the first pool, without its role
-	routers   []string          // the command for each bucket, or ""
-	keepsOwn  bool              // one of them is the user's router
-	notes     []string          // on the whole fleet
-	instances []instance
-	nodes     int
-	ports     ports
+	variables         servercmd.Variables
+	poolCommands      []*servercmd.Line // the command line of each pool
+	standaloneCommand *servercmd.Line   // the command line of the first pool, without its role
+	routerCommands    []string          // the command for each bucket, or ""
+	keepsUserRouter   bool              // one of them is the user's router
+	fleetNotes        []string          // on the whole fleet
+	instances         []instance
+	numNodes          int
+	ports             basePorts
 }
 
 // Write returns the script of a fleet.
 func Write(f Fleet) Script {
-	w := &writer{Fleet: &f}
-	w.instances, w.nodes = place(&f)
+	w := &scriptWriter{Fleet: &f}
+	w.instances, w.numNodes = placeInstances(&f)
 	w.ports = choosePorts(&f, len(w.instances))
 	for i := range f.Plan.Pools {
-		line := w.variables.Line(w.server(i))
-		if slices.ContainsFunc(w.instances, func(in instance) bool { return in.pool == i && in.nodes > 1 }) {
+		line := w.variables.Line(w.poolServer(i))
+		if slices.ContainsFunc(w.instances, func(in instance) bool { return in.poolIndex == i && in.numNodes > 1 }) {
 			line.Spread()
 		}
 		line.Notes = append(line.Notes, w.toolNotes(i)...)
-		w.lines = append(w.lines, line)
-		w.miss(line.Missing...)
-		if other := f.Pools[i].Checkpoint; other != "" && !w.published(i) {
-			w.miss("Before you run it, " + other + ".")
+		w.poolCommands = append(w.poolCommands, line)
+		w.addMissing(line.Missing...)
+		if other := f.Pools[i].Checkpoint; other != "" && !w.needsPublishedCheckpoint(i) {
+			w.addMissing("Before you run it, " + other + ".")
 		}
 	}
-	w.Starts = !slices.ContainsFunc(w.lines, func(l *servercmd.Line) bool { return !l.Starts() })
+	w.Starts = !slices.ContainsFunc(w.poolCommands, func(l *servercmd.Line) bool { return !l.Starts() })
 	if w.Starts {
-		first := w.server(0)
+		first := w.poolServer(0)
 		first.Role = ""
 		first.Needs = new(f.Plan.Pools[0].For(deploy.Use{})).Needs()
-		w.alone = w.variables.Line(first)
-		w.route()
-		w.missRouterFlags()
-		w.missDevices()
-		w.missClaims()
+		w.standaloneCommand = w.variables.Line(first)
+		w.buildRouters()
+		w.noteLostRouterFlags()
+		w.noteDeviceProblems()
+		w.noteSharedClaims()
 	}
-	w.Text = w.text()
+	w.Text = w.renderScript()
 	if w.Starts {
-		w.Single = w.single()
+		w.Single = w.renderSingle()
 	}
 	if w.Starts && w.isOneProcess() {
 		w.Server = w.serverCommand()
@@ -137,7 +137,7 @@ func Write(f Fleet) Script {
 	return w.Script
 }
 
-func (w *writer) miss(sentences ...string) {
+func (w *scriptWriter) addMissing(sentences ...string) {
 	w.Missing = lists.AppendMissing(w.Missing, sentences...)
 }
 
@@ -161,52 +161,52 @@ func DeepEP(p *run.Pool) string {
 	return "deepep_low_latency"
 }
 
-// server describes the servers of a pool. It adds the keys on which the simulation and the real server
+// poolServer describes the servers of a pool. It adds the keys on which the simulation and the real server
 // would differ if nobody set them.
-func (w *writer) server(pool int) servercmd.Server {
-	p, own := &w.Plan.Pools[pool], w.Pools[pool].Own
-	s := servercmd.Server{
+func (w *scriptWriter) poolServer(pool int) servercmd.Server {
+	p, userServer := &w.Plan.Pools[pool], w.Pools[pool].Own
+	server := servercmd.Server{
 		Engine: p.Engine.Backend, Role: Role(p), Settings: maps.Clone(w.Pools[pool].Settings),
-		Own: own.Command, OwnRole: own.Role, OtherModel: own.OtherModel,
+		Own: userServer.Command, OwnRole: userServer.Role, OtherModel: userServer.OtherModel,
 		Needs: p.Needs(), ClientKey: w.Fleet.Router.ClientKey(),
 	}
-	maps.DeleteFunc(s.Settings, func(key string, _ json.RawMessage) bool {
+	maps.DeleteFunc(server.Settings, func(key string, _ json.RawMessage) bool {
 		return slices.Contains([]string{"latency.model", "latency.path"}, key) || strings.HasPrefix(key, "cluster.router.")
 	})
-	set := func(key string, value any) { s.Settings[key], _ = json.Marshal(value) } // numbers and texts
+	set := func(key string, value any) { server.Settings[key], _ = json.Marshal(value) } // numbers and texts
 	set(tunable.TensorParallel, p.Engine.TensorParallelSize)
-	SpellOut(w.Plan, p, own.Role, s.Settings)
-	w.pin(p, s.Settings)
-	s.Model = p.Checkpoint()
-	s.Checkpoint = checkpoint.Given(p.Latency.ModelName, s.Model)
+	SpellOut(w.Plan, p, userServer.Role, server.Settings)
+	w.pinStartupSettings(p, server.Settings)
+	server.Model = p.Checkpoint()
+	server.Checkpoint = checkpoint.Given(p.Latency.ModelName, server.Model)
 	if p.Sharded == nil {
-		return s
+		return server
 	}
-	if w.published(pool) {
-		choosePublished(p, &s)
+	if w.needsPublishedCheckpoint(pool) {
+		choosePublished(p, &server)
 	}
-	if own.Command == nil && p.Latency.KVCache != "" && p.Sharded.Cache.Name == "bf16" { // vLLM refuses that name for a model in float16
+	if userServer.Command == nil && p.Latency.KVCache != "" && p.Sharded.Cache.Name == "bf16" { // vLLM refuses that name for a model in float16
 		unset, err := p.With(func(_ *engine.Settings, l *latency.Settings) { l.KVCache = "" })
 		if err == nil && unset.Sharded.Cache.Name == "bf16" {
-			delete(s.Settings, tunable.KVCache)
+			delete(server.Settings, tunable.KVCache)
 		}
 	}
 	if predict.NoAllToAll(p.Sharded, p.Engine.Backend) != "" {
-		delete(s.Settings, ExchangeKey)
-		delete(s.Settings, "latency.two_batch_overlap")
+		delete(server.Settings, ExchangeKey)
+		delete(server.Settings, "latency.two_batch_overlap")
 	} else if method := DeepEP(p); p.Sharded.Exchange == work.DeepEP {
 		set(ExchangeKey, method)
 		if method != "deepep" {
-			w.miss(fmt.Sprintf("It starts vLLM with %s, because vLLM cannot change between DeepEP's kernels as the simulation does: set %s to that.", method, ExchangeKey))
+			w.addMissing(fmt.Sprintf("It starts vLLM with %s, because vLLM cannot change between DeepEP's kernels as the simulation does: set %s to that.", method, ExchangeKey))
 		}
 	}
-	return s
+	return server
 }
 
-// published reports whether the user has named no checkpoint for a pool, so that the catalogue must supply one.
-func (w *writer) published(pool int) bool {
-	p, own := &w.Plan.Pools[pool], w.Pools[pool].Own
-	inCommand := own.Command != nil && own.Command.Value("model") != "" && !own.OtherModel
+// needsPublishedCheckpoint reports whether the user has named no checkpoint for a pool, so that the catalogue must supply one.
+func (w *scriptWriter) needsPublishedCheckpoint(pool int) bool {
+	p, userServer := &w.Plan.Pools[pool], w.Pools[pool].Own
+	inCommand := userServer.Command != nil && userServer.Command.Value("model") != "" && !userServer.OtherModel
 	return !inCommand && checkpoint.Given(p.Latency.ModelName, p.Checkpoint()) == ""
 }
 
@@ -223,37 +223,37 @@ func choosePublished(p *run.Pool, s *servercmd.Server) {
 	}
 }
 
-// direct reports whether the fleet is one server with one rank, which needs no router.
-func (w *writer) direct() bool {
+// needsNoRouter reports whether the fleet is one server with one rank, which needs no router.
+func (w *scriptWriter) needsNoRouter() bool {
 	p := &w.Plan.Pools[0]
 	balancesItself := p.Router.Mode == routing.VLLMDP && p.Engine.Backend == "vllm"
 	return len(w.instances) == 1 && (p.Engine.DPSize == 1 || balancesItself)
 }
 
-// route writes the router of each bucket.
-func (w *writer) route() {
+// buildRouters writes the router of each bucket.
+func (w *scriptWriter) buildRouters() {
 	plan := w.Plan
 	if plan.RoutesByProgram() {
-		w.miss(fmt.Sprintf("Here \"program\" is the policy program %s, which runs only in simulations.", plan.Program.Name))
+		w.addMissing(fmt.Sprintf("Here \"program\" is the policy program %s, which runs only in simulations.", plan.Program.Name))
 	}
-	if w.direct() {
+	if w.needsNoRouter() {
 		return
 	}
 	if len(plan.Buckets) > 1 {
-		w.miss(fmt.Sprintf("No router of vLLM or SGLang chooses among buckets, so each bucket has a port of its own: your gateway must choose by the policy %s.", plan.GlobalRouter.Mode))
+		w.addMissing(fmt.Sprintf("No router of vLLM or SGLang chooses among buckets, so each bucket has a port of its own: your gateway must choose by the policy %s.", plan.GlobalRouter.Mode))
 	}
 	var summaries []string
 	for bucket := range plan.Buckets {
 		var routes []fleetcmd.Route
 		for i := range plan.Pools {
 			if p := &plan.Pools[i]; int(p.Bucket) == bucket {
-				routes = append(routes, fleetcmd.Route{Line: w.lines[i], Settings: p.Router, Ranks: p.Engine.DPSize, Servers: w.urls(i)})
+				routes = append(routes, fleetcmd.Route{Line: w.poolCommands[i], Settings: p.Router, Ranks: p.Engine.DPSize, Servers: w.instanceURLs(i)})
 			}
 		}
 		line := fleetcmd.NewRouterLine(&w.variables, routes, w.Fleet.Router)
-		w.routers = append(w.routers, line.Command)
-		w.keepsOwn = w.keepsOwn || line.KeepsOwn
-		w.miss(line.Missing...)
+		w.routerCommands = append(w.routerCommands, line.Command)
+		w.keepsUserRouter = w.keepsUserRouter || line.KeepsOwn
+		w.addMissing(line.Missing...)
 		if line.Summary != "" && !slices.Contains(summaries, line.Summary) {
 			summaries = append(summaries, line.Summary)
 		}
@@ -261,76 +261,76 @@ func (w *writer) route() {
 	w.Script.Router = strings.Join(summaries, "; ")
 }
 
-// missRouterFlags names the settings of the user's router that the script does not keep.
-func (w *writer) missRouterFlags() {
-	own := w.Fleet.Router
-	if own == nil {
+// noteLostRouterFlags names the settings of the user's router that the script does not keep.
+func (w *scriptWriter) noteLostRouterFlags() {
+	userRouter := w.Fleet.Router
+	if userRouter == nil {
 		return
 	}
-	if step := own.Outgrown(w.InFlight); step != "" && w.keepsOwn {
-		w.miss("Before you run it, " + step + ".")
+	if step := userRouter.Outgrown(w.InFlight); step != "" && w.keepsUserRouter {
+		w.addMissing("Before you run it, " + step + ".")
 	}
-	guards, others := own.Lost(w.keepsOwn)
+	guards, others := userRouter.Lost(w.keepsUserRouter)
 	if guards != nil {
-		w.miss(fmt.Sprintf("It lacks %s of your router, so it may admit clients that yours refuses: guard the fleet before you open it.", strings.Join(guards, ", ")))
+		w.addMissing(fmt.Sprintf("It lacks %s of your router, so it may admit clients that yours refuses: guard the fleet before you open it.", strings.Join(guards, ", ")))
 	}
 	if others != nil {
-		w.notes = append(w.notes, fmt.Sprintf("The script does not start %s, and so leaves out its %s.", own.Name(), strings.Join(others, ", ")))
+		w.fleetNotes = append(w.fleetNotes, fmt.Sprintf("The script does not start %s, and so leaves out its %s.", userRouter.Name(), strings.Join(others, ", ")))
 	}
 }
 
-// missClaims names what several servers would each need for themselves.
-func (w *writer) missClaims() {
+// noteSharedClaims names what several servers would each need for themselves.
+func (w *scriptWriter) noteSharedClaims() {
 	lastNode := map[servercmd.Claim]int{}
 	for _, in := range w.instances {
-		for _, c := range w.lines[in.pool].Claims {
-			if node, taken := lastNode[c]; taken && (node == in.node || c.FleetWide) {
-				w.miss(fmt.Sprintf("Several of its servers share %s, so only one of them would work: give each its own.", c.What))
+		for _, c := range w.poolCommands[in.poolIndex].Claims {
+			if node, taken := lastNode[c]; taken && (node == in.firstNode || c.FleetWide) {
+				w.addMissing(fmt.Sprintf("Several of its servers share %s, so only one of them would work: give each its own.", c.What))
 			}
-			lastNode[c] = in.node
+			lastNode[c] = in.firstNode
 		}
 	}
 }
 
-// missDevices names the devices on which the script's placement or its pairs do not hold.
-func (w *writer) missDevices() {
+// noteDeviceProblems names the devices on which the script's placement or its pairs do not hold.
+func (w *scriptWriter) noteDeviceProblems() {
 	for i := range w.Plan.Pools {
 		p := &w.Plan.Pools[i]
 		if p.GPU == nil {
 			continue
 		}
 		if !deploy.HasCUDAIndices(p.GPU) {
-			w.miss(fmt.Sprintf("It places servers only on the GPUs of NVIDIA and AMD: replace CUDA_VISIBLE_DEVICES by what selects devices of %s.", p.GPU.Name))
+			w.addMissing(fmt.Sprintf("It places servers only on the GPUs of NVIDIA and AMD: replace CUDA_VISIBLE_DEVICES by what selects devices of %s.", p.GPU.Name))
 		}
 		if n := p.GPU.Devices; n > 1 {
-			w.miss(fmt.Sprintf("A server sees each %s as %d devices, and the script counts it as one: multiply the tensor-parallel size and the devices by %[2]d.", p.GPU.Name, n))
+			w.addMissing(fmt.Sprintf("A server sees each %s as %d devices, and the script counts it as one: multiply the tensor-parallel size and the devices by %[2]d.", p.GPU.Name, n))
 		}
-		from := w.Plan.Pools[max(0, i-1)].GPU
-		mixesGenerations := from != nil && from.Generation != p.GPU.Generation
+		prefillGPU := w.Plan.Pools[max(0, i-1)].GPU
+		mixesGenerations := prefillGPU != nil && prefillGPU.Generation != p.GPU.Generation
 		if p.Role == metrics.DecodePool && p.UnderVLLM() && mixesGenerations {
-			w.miss("vLLM chooses its attention kernels by the GPU, and pairs only servers with the same: give both pools one --attention-backend.")
+			w.addMissing("vLLM chooses its attention kernels by the GPU, and pairs only servers with the same: give both pools one --attention-backend.")
 		}
 	}
 }
 
-// urls returns the addresses of a pool's instances as a router takes them.
-func (w *writer) urls(pool int) (urls []string) {
+// instanceURLs returns the addresses of a pool's instances as a router takes them.
+func (w *scriptWriter) instanceURLs(pool int) (urls []string) {
 	p := &w.Plan.Pools[pool]
 	for _, in := range w.instances {
-		if in.pool != pool {
+		if in.poolIndex != pool {
 			continue
 		}
-		url := fmt.Sprintf(`"%s://%s:%s"`, w.lines[pool].Scheme(), host(in.node), port(in.index))
+		url := fmt.Sprintf(`"%s://%s:%s"`, w.poolCommands[pool].Scheme(), hostExpr(in.firstNode), portExpr(in.index))
 		if p.Engine.Backend == "sglang" && p.Role == metrics.PrefillPool {
-			url += fmt.Sprint(" ", w.ports.side(p, in.index))
+			url += fmt.Sprint(" ", w.ports.sidePort(p, in.index))
 		}
 		urls = append(urls, url)
 	}
 	return urls
 }
 
-// ports holds the first port of each kind.
-type ports struct{ fleet, metrics, instances, sideChannel, bootstrap int }
+// basePorts holds the first port of each kind.
+type basePorts struct{ fleet, metrics, instances, sideChannel, bootstrap int }
 
 const (
 	// portStep separates the ports of instances, from which SGLang and vLLM's ranks derive further ones.
@@ -340,48 +340,48 @@ const (
 )
 
 // choosePorts keeps the port on which the user's fleet answers, and moves any other out of its way.
-func choosePorts(f *Fleet, instances int) ports {
-	p := ports{fleet: 8000}
+func choosePorts(f *Fleet, numInstances int) basePorts {
+	p := basePorts{fleet: 8000}
 	if f.Plan.Pools[0].Engine.Backend == "sglang" {
 		p.fleet = 30000
 	}
-	given := ""
-	if own := f.Pools[0].Own; f.Router != nil {
-		given = f.Router.Value("port")
-	} else if own.Alone {
-		given = own.Command.Value("port")
+	userPort := ""
+	if userServer := f.Pools[0].Own; f.Router != nil {
+		userPort = f.Router.Value("port")
+	} else if userServer.Alone {
+		userPort = userServer.Command.Value("port")
 	}
-	if n, err := strconv.ParseUint(given, 10, 16); err == nil {
+	if n, err := strconv.ParseUint(userPort, 10, 16); err == nil {
 		p.fleet = cmp.Or(int(n), p.fleet)
 	}
-	const nearby = 8 * portStep // those of the instances that share the router's node
+	const localPorts = 8 * portStep // those of the instances that share the router's node
 	clearOf := func(first, count int) int {
-		if p.fleet+len(f.Plan.Buckets) > first && p.fleet < first+min(count, nearby) {
+		if p.fleet+len(f.Plan.Buckets) > first && p.fleet < first+min(count, localPorts) {
 			return first + 1000
 		}
 		return first
 	}
 	p.metrics = clearOf(29000, len(f.Plan.Buckets))
-	p.instances = clearOf(8100, portStep*instances)
-	p.sideChannel = clearOf(5600, portStep*instances)
-	p.bootstrap = clearOf(8998, instances)
+	p.instances = clearOf(8100, portStep*numInstances)
+	p.sideChannel = clearOf(5600, portStep*numInstances)
+	p.bootstrap = clearOf(8998, numInstances)
 	return p
 }
 
-// side returns the port on which the other pool reaches an instance.
-func (p ports) side(pool *run.Pool, index int) int {
+// sidePort returns the port on which the other pool reaches an instance.
+func (p basePorts) sidePort(pool *run.Pool, index int) int {
 	if pool.Engine.Backend == "sglang" {
 		return p.bootstrap + index%portCycle
 	}
 	return p.sideChannel + portStep*(index%portCycle)
 }
 
-// host and port return calls of the script's functions.
-func host(node int) string     { return fmt.Sprintf("$(host %d)", node) }
-func port(instance int) string { return fmt.Sprintf("$(port %d)", instance%portCycle) }
+// hostExpr and port return calls of the script's functions.
+func hostExpr(node int) string     { return fmt.Sprintf("$(host %d)", node) }
+func portExpr(instance int) string { return fmt.Sprintf("$(port %d)", instance%portCycle) }
 
-// lengths says for which prompts a bucket is.
-func lengths(b *routing.Bucket) string {
+// promptRangeText says for which prompts a bucket is.
+func promptRangeText(b *routing.Bucket) string {
 	if b.Max == routing.Unlimited {
 		return fmt.Sprintf("prompts from %d tokens", b.Min)
 	}

@@ -66,12 +66,12 @@ func TestInstancesFillNodesInOrder(t *testing.T) {
 		{"engine.tensor_parallel_size=4", "vllm serve M -tp 4 --nnodes 2", "0-1:0,1"},
 	} {
 		f := deployedAs(t, fleetOf(t, c.keys), c.own)
-		instances, nodes := place(&f)
+		instances, nodes := placeInstances(&f)
 		var places []string
 		for _, in := range instances {
-			where := fmt.Sprint(in.node)
-			if in.nodes > 1 {
-				where += fmt.Sprint("-", in.node+in.nodes-1)
+			where := fmt.Sprint(in.firstNode)
+			if in.numNodes > 1 {
+				where += fmt.Sprint("-", in.firstNode+in.numNodes-1)
 			}
 			places = append(places, where+":"+in.devices())
 		}
@@ -84,15 +84,15 @@ func TestInstancesFillNodesInOrder(t *testing.T) {
 func TestTheFleetKeepsItsPortAndOthersMakeWay(t *testing.T) {
 	for _, c := range []struct {
 		keys, own string
-		want      ports
+		want      basePorts
 	}{
-		{"", "", ports{8000, 29000, 8100, 5600, 8998}},
-		{sglang, "", ports{30000, 29000, 8100, 5600, 8998}},
-		{"", "vllm serve M --port $P", ports{8000, 29000, 8100, 5600, 8998}},
-		{"", "vllm serve M --port 8110", ports{8110, 29000, 9100, 5600, 8998}},
-		{"", "vllm serve M --port 8120", ports{8120, 29000, 8100, 5600, 8998}},
-		{"", "vllm serve M --port 1 & vllm-router --port 29000", ports{29000, 30000, 8100, 5600, 8998}},
-		{buckets, "vllm serve M --port 8997", ports{8997, 29000, 8100, 5600, 9998}}, // The second bucket takes 8998.
+		{"", "", basePorts{8000, 29000, 8100, 5600, 8998}},
+		{sglang, "", basePorts{30000, 29000, 8100, 5600, 8998}},
+		{"", "vllm serve M --port $P", basePorts{8000, 29000, 8100, 5600, 8998}},
+		{"", "vllm serve M --port 8110", basePorts{8110, 29000, 9100, 5600, 8998}},
+		{"", "vllm serve M --port 8120", basePorts{8120, 29000, 8100, 5600, 8998}},
+		{"", "vllm serve M --port 1 & vllm-router --port 29000", basePorts{29000, 30000, 8100, 5600, 8998}},
+		{buckets, "vllm serve M --port 8997", basePorts{8997, 29000, 8100, 5600, 9998}}, // The second bucket takes 8998.
 	} {
 		f := deployedAs(t, fleetOf(t, c.keys), c.own)
 		if got := choosePorts(&f, 2); got != c.want {
@@ -148,7 +148,7 @@ func TestPoolsGetArgumentsThatNoNodeHas(t *testing.T) {
 	f := fleetOf(t, buckets)
 	for name, want := range map[string]string{"short decode": "short-decode", "one": "pool-one", "7": "pool-7", "a|b)": "a_b_"} {
 		f.Plan.Pools[0].Name = name
-		w := writer{Fleet: &f}
+		w := scriptWriter{Fleet: &f}
 		if got := w.poolNames()[0]; got != want {
 			t.Errorf("%q: %q: want %q", name, got, want)
 		}

@@ -14,10 +14,10 @@ import (
 )
 
 func TestEachInstanceHasItsOwnPortsAndEachBucketItsOwnRouter(t *testing.T) {
-	p := ports{sideChannel: 5600, bootstrap: 8998}
+	p := basePorts{sideChannel: 5600, bootstrap: 8998}
 	vllm, radix := &fleetOf(t, "").Plan.Pools[0], &fleetOf(t, sglang).Plan.Pools[0]
-	expect.Same(t, "side ports", []int{p.side(vllm, 3), p.side(vllm, 2003), p.side(radix, 3), p.side(radix, 2003)}, []int{5630, 5630, 9001, 9001})
-	expect.Same(t, "ports repeat", port(2003), "$(port 3)")
+	expect.Same(t, "side ports", []int{p.sidePort(vllm, 3), p.sidePort(vllm, 2003), p.sidePort(radix, 3), p.sidePort(radix, 2003)}, []int{5630, 5630, 9001, 9001})
+	expect.Same(t, "ports repeat", portExpr(2003), "$(port 3)")
 
 	expect.Says(t, "buckets", string(Write(fleetOf(t, buckets)).Text),
 		`prompts of 0 to 999 tokens*--port "$PORT" --prom*prompts from 1000 tokens*--port "$((PORT + 1))"*$((METRICS_PORT + 1))`)
@@ -49,9 +49,9 @@ func TestTheUsageNamesOnlyWhatTheFleetHas(t *testing.T) {
 
 func TestANoteOfAllPoolsAppearsOnce(t *testing.T) {
 	f := fleetOf(t, pair)
-	w := writer{Fleet: &f, lines: []*servercmd.Line{{Notes: []string{"Both.", "Missing."}}, {Notes: []string{"Both.", "Own."}}}}
+	w := scriptWriter{Fleet: &f, poolCommands: []*servercmd.Line{{Notes: []string{"Both.", "Missing."}}, {Notes: []string{"Both.", "Own."}}}}
 	w.Missing = []string{"Missing."}
-	var p page
+	var p scriptBuffer
 	w.writeNotes(&p)
 	expect.Says(t, "notes", "^"+p.String(), "^# Both.\n# decode: Own.\n\n# By hand:\nprintf")
 }
@@ -62,8 +62,8 @@ func TestServersThatClaimOneThingAreNamed(t *testing.T) {
 		fleetWide  bool
 		want       int
 	}{{0, false, 1}, {1, false, 0}, {1, true, 1}} {
-		w := writer{lines: []*servercmd.Line{{Claims: []servercmd.Claim{{What: "a port", FleetWide: c.fleetWide}}}}, instances: []instance{{}, {node: c.secondNode}}}
-		w.missClaims()
+		w := scriptWriter{poolCommands: []*servercmd.Line{{Claims: []servercmd.Claim{{What: "a port", FleetWide: c.fleetWide}}}}, instances: []instance{{}, {firstNode: c.secondNode}}}
+		w.noteSharedClaims()
 		expect.Same(t, c, len(w.Missing), c.want)
 	}
 }

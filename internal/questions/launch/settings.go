@@ -16,9 +16,9 @@ import (
 
 const cacheSection = "cluster.cache."
 
-// SpellOut changes the settings of a pool into those that the flags of its engine can state. ownRole is the
+// SpellOut changes the settings of a pool into those that the flags of its engine can state. userRole is the
 // role of the user's server that gets them.
-func SpellOut(plan *run.Plan, p *run.Pool, ownRole string, settings map[string]json.RawMessage) {
+func SpellOut(plan *run.Plan, p *run.Pool, userRole string, settings map[string]json.RawMessage) {
 	set := func(key string, value any) { settings[key], _ = json.Marshal(value) } // numbers
 	if p.Engine.Backend == "sglang" && p.Engine.Speculative != nil {              // the server's default falls to 48
 		set(tunable.Sequences, p.Engine.MaxNumSeqs)
@@ -35,15 +35,15 @@ func SpellOut(plan *run.Plan, p *run.Pool, ownRole string, settings map[string]j
 		set(tunable.HostGiB, math.Ceil(gib/ranks)*ranks)
 	}
 	if p.Role == metrics.DecodePool {
-		withoutTiers(p, ownRole, settings)
+		dropPrefillTiers(p, userRole, settings)
 	}
 }
 
-// earlierShare is the largest memory share that is usual for vLLM before its extensible KV cache.
-const earlierShare = 0.95
+// maxLegacyUtilization is the largest memory share that is usual for vLLM before its extensible KV cache.
+const maxLegacyUtilization = 0.95
 
-// usualShare was vLLM's default until 0.20, and is the lowest that any of its versions has.
-const usualShare = 0.9
+// usualUtilization was vLLM's default until 0.20, and is the lowest that any of its versions has.
+const usualUtilization = 0.9
 
 // AtUsualShare returns the keys with which a pool's command would run if it had no memory share, and met a vLLM
 // with the lowest default. It is nil if an input states the share, or if none would be written.
@@ -51,7 +51,7 @@ func AtUsualShare(p *run.Pool, settings map[string]json.RawMessage, longestCall 
 	if settings[tunable.MemoryShare] != nil || !p.AssumesShare() {
 		return nil
 	}
-	changed := map[string]any{tunable.MemoryShare: usualShare}
+	changed := map[string]any{tunable.MemoryShare: usualUtilization}
 	for key, limit := range map[string]int{tunable.Context: p.SafeContext(longestCall), tunable.Sequences: p.SafeSequences()} {
 		if limit > 0 {
 			changed[key] = limit
@@ -60,41 +60,41 @@ func AtUsualShare(p *run.Pool, settings map[string]json.RawMessage, longestCall 
 	return changed
 }
 
-// pin adds to the settings of a pool those that decide whether its servers start.
-func (w *writer) pin(p *run.Pool, settings map[string]json.RawMessage) {
+// pinStartupSettings adds to the settings of a pool those that decide whether its servers start.
+func (w *scriptWriter) pinStartupSettings(p *run.Pool, settings map[string]json.RawMessage) {
 	set := func(key string, value any) { settings[key], _ = json.Marshal(value) } // numbers
-	lowered := func(key string, value int) {
+	recordLowered := func(key string, value int) {
 		w.Lowered = lists.AppendMissing(w.Lowered, Limit{p.Name, key, value})
 	}
-	needsNoShare := w.HoldsAtUsualShare && p.AssumesShare()
-	if share := p.MemoryShare(); share > 0 && settings[tunable.MemoryShare] == nil && !needsNoShare {
-		set(tunable.MemoryShare, share)
+	anyDefaultSuffices := w.HoldsAtUsualShare && p.AssumesShare()
+	if utilization := p.MemoryShare(); utilization > 0 && settings[tunable.MemoryShare] == nil && !anyDefaultSuffices {
+		set(tunable.MemoryShare, utilization)
 		note := "The fleet needs a GPU memory utilization above 0.9, and relies on the default of " + p.Engine.Rules + ". An older version may not start with it: size the fleet again with its engine.rules."
-		if share > earlierShare && p.AssumesShare() && !slices.Contains(w.notes, note) {
-			w.notes = append(w.notes, note)
+		if utilization > maxLegacyUtilization && p.AssumesShare() && !slices.Contains(w.fleetNotes, note) {
+			w.fleetNotes = append(w.fleetNotes, note)
 		}
 	}
 	if context := p.SafeContext(w.LongestCall); context > 0 {
 		set(tunable.Context, context)
-		lowered(tunable.Context, context)
+		recordLowered(tunable.Context, context)
 	}
 	if n := p.SafeSequences(); n > 0 {
 		set(tunable.Sequences, n)
 		if n < p.ServerSequences() {
-			lowered(tunable.Sequences, n)
+			recordLowered(tunable.Sequences, n)
 		}
 	}
 }
 
-// withoutTiers takes the cache tiers that belong to the prefill pool from the settings of a decode pool.
+// dropPrefillTiers takes the cache tiers that belong to the prefill pool from the settings of a decode pool.
 // A key that is left out stays as the user's command has it, and null removes its flags.
-func withoutTiers(p *run.Pool, ownRole string, settings map[string]json.RawMessage) {
+func dropPrefillTiers(p *run.Pool, userRole string, settings map[string]json.RawMessage) {
 	drop := func(prefix string) {
 		maps.DeleteFunc(settings, func(key string, _ json.RawMessage) bool { return strings.HasPrefix(key, prefix) })
 	}
 	drop(tunable.Store)
 	switch {
-	case ownRole == servercmd.Decode:
+	case userRole == servercmd.Decode:
 		drop(cacheSection)
 	case p.Engine.Backend == "sglang": // it has no radix cache, which HiCache needs (handle_cache_compatibility)
 		drop(cacheSection)
@@ -112,10 +112,10 @@ var toolFlags = map[string]string{
 }
 
 // toolNotes names the flags that a pool needs for tool calls, unless its command starts from the user's.
-func (w *writer) toolNotes(pool int) []string {
-	backend, own := w.Plan.Pools[pool].Engine.Backend, w.Pools[pool].Own.Command
-	described := own != nil && own.Engine() == backend && showsToolFlags(own)
-	if !w.CallsTools || described || toolFlags[backend] == "" {
+func (w *scriptWriter) toolNotes(pool int) []string {
+	backend, userCommand := w.Plan.Pools[pool].Engine.Backend, w.Pools[pool].Own.Command
+	userCommandDecides := userCommand != nil && userCommand.Engine() == backend && showsToolFlags(userCommand)
+	if !w.CallsTools || userCommandDecides || toolFlags[backend] == "" {
 		return nil
 	}
 	return []string{"The trace has tool calls, so add " + toolFlags[backend] + " to the server's command, with the parser that the model's card names."}

@@ -23,20 +23,20 @@ import (
 // Folder is the folder of a live sweep. As with a replay, a sweep that is to overwrite another is written
 // beside it, and takes its place only when it is finished.
 type Folder struct {
-	dir    string    // "": nothing is written
-	old    string    // the folder to replace; "" if there is none
-	oldAt  time.Time // when its last load was written
-	record record
-	loads  []*loadDir // those that a resumed sweep found
+	dir          string    // "": nothing is written
+	oldDir       string    // the folder to replace; "" if there is none
+	oldWrittenAt time.Time // when its last load was written
+	record       sweepRecord
+	resumedLoads []*loadDir // those that a resumed sweep found
 
-	first     *rundir.Info // the run of a load with which the servers of the others must agree
+	firstRun  *rundir.Info // the run of a load with which the servers of the others must agree
 	firstDir  string
 	addresses []string // addresses of the servers, for each load that is used
 }
 
 // Open checks that a sweep can go to dir, which may be "". To resume, dir must hold the same work.
 func Open(dir string, w *Work, resume, overwrite bool) (*Folder, error) {
-	f := &Folder{dir: dir, record: record{Work: w}}
+	f := &Folder{dir: dir, record: sweepRecord{Work: w}}
 	if dir == "" {
 		return f, nil
 	}
@@ -47,7 +47,7 @@ func Open(dir string, w *Work, resume, overwrite bool) (*Folder, error) {
 	results := resultsIn(dir)
 	switch {
 	case overwrite:
-		return f, f.goBeside(loads)
+		return f, f.divertBeside(loads)
 	case loads == nil && results != nil && results.Live:
 		return nil, usererr.New("the folder %s holds the results of a live sweep without its runs", dir).Remedy(otherFolderOrOverwrite)
 	case resume:
@@ -59,26 +59,26 @@ func Open(dir string, w *Work, resume, overwrite bool) (*Folder, error) {
 	return f, nil
 }
 
-// goBeside moves the sweep to another folder if there is a result to protect.
-func (f *Folder) goBeside(loads []*loadDir) error {
-	if loads == nil && !exists(filepath.Join(f.dir, study.ResultsFile)) {
+// divertBeside moves the sweep to another folder if there is a result to protect.
+func (f *Folder) divertBeside(loads []*loadDir) error {
+	if loads == nil && !pathExists(filepath.Join(f.dir, study.ResultsFile)) {
 		return nil
 	}
-	for _, s := range loads {
-		if err := s.removable(); err != nil {
+	for _, load := range loads {
+		if err := load.checkRemovable(); err != nil {
 			return err
 		}
 	}
 	beside, err := rundir.Beside(f.dir)
-	f.oldAt = written(f.dir)
-	f.old = f.dir
+	f.oldWrittenAt = lastWriteTime(f.dir)
+	f.oldDir = f.dir
 	f.dir = beside
 	return err
 }
 
 // resume takes over the loads of an earlier sweep, unless one of them measured something else.
 func (f *Folder) resume(loads []*loadDir) error {
-	if other := later(f.dir); other != "" {
+	if other := findLaterSweep(f.dir); other != "" {
 		return usererr.New("%s holds a later sweep than %s", other, f.dir).
 			Remedy("Continue that one with --out %s, or remove it.", other)
 	}
@@ -89,48 +89,48 @@ func (f *Folder) resume(loads []*loadDir) error {
 	if err != nil {
 		return err
 	}
-	for _, s := range loads {
-		if err := cmp.Or(s.open(), f.match(s, &earlier)); err != nil {
+	for _, load := range loads {
+		if err := cmp.Or(load.openRun(), f.matchLoad(load, &earlier)); err != nil {
 			return err
 		}
-		if !s.complete() {
-			err = s.removable()
-		} else if other := rundir.Later(s.dir); other != "" { // earlier versions overwrote load by load
-			err = usererr.New("%s is from a later sweep than %s, so the folder may mix two", other, s.dir).
+		if !load.isComplete() {
+			err = load.checkRemovable()
+		} else if other := rundir.Later(load.dir); other != "" { // earlier versions overwrote load by load
+			err = usererr.New("%s is from a later sweep than %s, so the folder may mix two", other, load.dir).
 				Remedy("Remove the loads of one sweep, or use --overwrite in place of --resume.")
 		} else {
-			err = f.Admit(&s.run.Info, s.dir)
+			err = f.Admit(&load.run.Info, load.dir)
 		}
 		if err != nil {
 			return err
 		}
 	}
-	f.loads = loads
+	f.resumedLoads = loads
 	f.record.Runs = earlier.Runs
 	return nil
 }
 
-// match compares the work with that of a load.
-func (f *Folder) match(s *loadDir, earlier *record) error {
+// matchLoad compares the work with that of a load.
+func (f *Folder) matchLoad(load *loadDir, earlier *sweepRecord) error {
 	w := f.record.Work
 	switch {
-	case s.axis != w.Axis:
-		return &Mismatch{Key: "vary", Is: Flag(w.Axis), Was: Flag(s.axis), Dir: s.dir}
-	case earlier.Work != nil && (s.run == nil || slices.Contains(earlier.Runs, s.run.Info.Live.Run)):
-		return w.facts().mismatch(earlier.facts(), s.dir)
-	case s.run != nil:
-		return w.matchRun(s.run)
+	case load.axis != w.Axis:
+		return &Mismatch{Key: "vary", Is: Flag(w.Axis), Was: Flag(load.axis), Dir: load.dir}
+	case earlier.Work != nil && (load.run == nil || slices.Contains(earlier.Runs, load.run.Info.Live.Run)):
+		return w.facts().firstMismatch(earlier.facts(), load.dir)
+	case load.run != nil:
+		return w.matchRun(load.run)
 	}
 	return nil
 }
 
 // Resumes reports whether the folder holds loads of an earlier command.
-func (f *Folder) Resumes() bool { return f.loads != nil }
+func (f *Folder) Resumes() bool { return f.resumedLoads != nil }
 
 // Begun returns the work with which a resumed sweep began, or nil.
 func (f *Folder) Begun() *work.Begun {
 	var dirs []string
-	for _, load := range f.loads {
+	for _, load := range f.resumedLoads {
 		dirs = append(dirs, load.dir)
 	}
 	return work.FindBegun(dirs...)
@@ -138,8 +138,8 @@ func (f *Folder) Begun() *work.Begun {
 
 // Admit refuses a replay, that of dir, whose servers are not those of the other loads.
 func (f *Folder) Admit(info *rundir.Info, dir string) error {
-	if f.first == nil {
-		f.first = info
+	if f.firstRun == nil {
+		f.firstRun = info
 		f.firstDir = cmp.Or(dir, "the first load")
 	}
 	var urls []string
@@ -147,7 +147,7 @@ func (f *Folder) Admit(info *rundir.Info, dir string) error {
 		urls = append(urls, t.URL)
 	}
 	f.addresses = lists.AppendMissing(f.addresses, strings.Join(urls, " and "))
-	return serverFacts(info).mismatch(serverFacts(f.first), f.firstDir)
+	return serverFacts(info).firstMismatch(serverFacts(f.firstRun), f.firstDir)
 }
 
 // MeasuredAt reports whether all loads so far were sent to the given servers.
@@ -160,25 +160,25 @@ func (f *Folder) MeasuredAt(targets []string) bool {
 }
 
 // Findings warns of a sweep that was resumed at another address.
-func (f *Folder) Findings() (found metrics.Findings) {
+func (f *Folder) Findings() (findings metrics.Findings) {
 	if len(f.addresses) > 1 {
-		found.Add("other_address", "The sweep has used several addresses (%s), with the same model and version: if these are not one deployment, measure again with --overwrite.",
+		findings.Add("other_address", "The sweep has used several addresses (%s), with the same model and version: if these are not one deployment, measure again with --overwrite.",
 			strings.Join(f.addresses, "; "))
 	}
-	return found
+	return findings
 }
 
-func (f *Folder) find(load string) *loadDir {
-	if i := slices.IndexFunc(f.loads, func(s *loadDir) bool { return s.load == sweep.ParseLoad(load) }); i >= 0 {
-		return f.loads[i]
+func (f *Folder) findResumed(load string) *loadDir {
+	if i := slices.IndexFunc(f.resumedLoads, func(d *loadDir) bool { return d.level == sweep.ParseLoad(load) }); i >= 0 {
+		return f.resumedLoads[i]
 	}
 	return nil
 }
 
 // Kept returns the complete run of a load from an earlier command, or nil.
 func (f *Folder) Kept(load string) *rundir.Run {
-	if s := f.find(load); s != nil && s.complete() {
-		return s.run
+	if resumed := f.findResumed(load); resumed != nil && resumed.isComplete() {
+		return resumed.run
 	}
 	return nil
 }
@@ -190,10 +190,10 @@ func (f *Folder) Vacate(load string) (dir string, again bool, err error) {
 		return "", false, nil
 	}
 	dir = filepath.Join(f.dir, Flag(f.record.Axis)+"-"+load)
-	if s := f.find(load); s != nil {
-		return dir, true, rundir.Remove(s.dir)
+	if resumed := f.findResumed(load); resumed != nil {
+		return dir, true, rundir.Remove(resumed.dir)
 	}
-	if exists(dir) && rundir.Written(dir).IsZero() { // the drafts of a killed replay
+	if pathExists(dir) && rundir.Written(dir).IsZero() { // the drafts of a killed replay
 		err = rundir.Remove(dir)
 	}
 	return dir, false, err
@@ -212,11 +212,11 @@ func (f *Folder) Begin(run string) error {
 func (f *Folder) Dir() string { return f.dir }
 
 // Unreplaced returns the folder that the sweep was to overwrite and has not, or "".
-func (f *Folder) Unreplaced() string { return f.old }
+func (f *Folder) Unreplaced() string { return f.oldDir }
 
 // Close removes the folder beside the one to overwrite if nothing was written there.
 func (f *Folder) Close() {
-	if f.old != "" {
+	if f.oldDir != "" {
 		_ = os.Remove(f.dir) // only if it is empty
 	}
 }
@@ -234,8 +234,8 @@ func (f *Folder) Conclude(s *study.Sweep) (written bool, err error) {
 	}
 	lowest := s.Rows.Rows[0]
 	served := lowest.Figure(summarykey.AccountingCompleted) > lowest.Figure(summarykey.AccountingFailed)
-	if f.old != "" && !s.Unfinished && served {
-		err = f.replace(s)
+	if f.oldDir != "" && !s.Unfinished && served {
+		err = f.replaceOld(s)
 	}
 	return true, err
 }
@@ -256,40 +256,40 @@ func writeResults(dir string, s *study.Sweep) error {
 	return results.WriteSweep(s)
 }
 
-// replace moves a finished sweep into the folder of the one that it overwrites. All earlier loads go
+// replaceOld moves a finished sweep into the folder of the one that it overwrites. All earlier loads go
 // before the first new one comes, so that a kill leaves no mix.
-func (f *Folder) replace(s *study.Sweep) error {
-	if !written(f.old).Equal(f.oldAt) {
-		return usererr.New("another sweep has written to %s meanwhile", f.old).Remedy("Give each sweep its own --out.")
+func (f *Folder) replaceOld(s *study.Sweep) error {
+	if !lastWriteTime(f.oldDir).Equal(f.oldWrittenAt) {
+		return usererr.New("another sweep has written to %s meanwhile", f.oldDir).Remedy("Give each sweep its own --out.")
 	}
-	if err := os.Remove(filepath.Join(f.old, study.SweepFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := os.Remove(filepath.Join(f.oldDir, study.SweepFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	for _, load := range loadsIn(f.old) {
+	for _, load := range loadsIn(f.oldDir) {
 		if err := rundir.Remove(load.dir); err != nil {
 			return err
 		}
 	}
-	if err := f.record.write(f.old); err != nil {
+	if err := f.record.write(f.oldDir); err != nil {
 		return err
 	}
 	for _, load := range loadsIn(f.dir) {
-		to := filepath.Join(f.old, filepath.Base(load.dir))
-		if exists(to) {
+		to := filepath.Join(f.oldDir, filepath.Base(load.dir))
+		if pathExists(to) {
 			_ = rundir.Remove(to) // the drafts of a killed replay; if it is more, the rename fails
 		}
 		if err := os.Rename(load.dir, to); err != nil {
 			return err
 		}
 	}
-	if err := writeResults(f.old, s); err != nil {
+	if err := writeResults(f.oldDir, s); err != nil {
 		return err
 	}
 	for _, name := range append([]string{study.TrialsDir, recordFile}, sweep.SweepFiles...) {
 		_ = os.RemoveAll(filepath.Join(f.dir, name)) // copies
 	}
 	f.Close()
-	f.dir = f.old
-	f.old = ""
+	f.dir = f.oldDir
+	f.oldDir = ""
 	return nil
 }

@@ -208,7 +208,7 @@ func TestOnlyAFinishedSweepOverwritesAnother(t *testing.T) {
 			want = [3]string{"4", "", ""}
 			refusal = ""
 		}
-		if got != want || exists(beside) == c.replaces {
+		if got != want || pathExists(beside) == c.replaces {
 			t.Errorf("%s: loads, loads beside and unreplaced folder are %q: want %q", c.name, got, want)
 		}
 		checkError(t, c.name+", resumed", err, refusal)

@@ -38,7 +38,7 @@ func CallsOf(run *rundir.Run) Calls {
 // Score returns the trial of a load. An answer that falls far short counts like one that the context
 // clipped: it misses the target however fast it came, because the server did less work than was asked.
 func (w *Work) Score(load string, run *rundir.Run, calls Calls, target *study.Target) (*study.Trial, error) {
-	strict, err := lengthsCount(&run.Info, calls)
+	strict, err := shortAnswersMiss(&run.Info, calls)
 	if err != nil {
 		return nil, err
 	}
@@ -46,20 +46,20 @@ func (w *Work) Score(load string, run *rundir.Run, calls Calls, target *study.Ta
 	summary.PerClass = slices.Clone(summary.PerClass)
 	summary.Findings = slices.Clone(summary.Findings)
 	scorer := trial.NewScorer(target.SLA, target)
-	short := 0
+	numShort := 0
 	err = calls(func(r *metrics.Row) {
 		if strict && fallsShort(r) && summary.Measured.Contains(r.EndMs) {
-			clip(&summary, r, target.SLA)
-			short++
+			markClipped(&summary, r, target.SLA)
+			numShort++
 		}
 		scorer.Add(r)
 	})
 	if err != nil {
 		return nil, err
 	}
-	if short > 0 {
+	if numShort > 0 {
 		summary.Findings.Add("short_answers", "The outputs of %d of %s have less than three quarters of the tokens that were asked for, and count as misses: check the server's limits on output and context.",
-			short, human.Plural(summary.Measured.Calls, "call"))
+			numShort, human.Plural(summary.Measured.Calls, "call"))
 	}
 	digest, err := sweep.Digest(w.facts(), sweep.ParseLoad(load))
 	if err != nil {
@@ -75,9 +75,9 @@ func fallsShort(r *metrics.Row) bool {
 	return r.Status == metrics.Completed && 4*got < 3*asked && got < asked-1
 }
 
-// lengthsCount reports whether short answers are misses. If the model was free to end its answers, they
+// shortAnswersMiss reports whether short answers are misses. If the model was free to end its answers, they
 // are only if it wrote less than half of all tokens.
-func lengthsCount(info *rundir.Info, calls Calls) (bool, error) {
+func shortAnswersMiss(info *rundir.Info, calls Calls) (bool, error) {
 	if force.Level(info.Live.Level) != force.Floating {
 		return true, nil
 	}
@@ -91,8 +91,8 @@ func lengthsCount(info *rundir.Info, calls Calls) (bool, error) {
 	return 2*got < asked, err
 }
 
-// clip marks a completed call as cut short, in its row and in the summary's counts.
-func clip(s *metrics.Summary, r *metrics.Row, sla *metrics.SLA) {
+// markClipped marks a completed call as cut short, in its row and in the summary's counts.
+func markClipped(s *metrics.Summary, r *metrics.Row, sla *metrics.SLA) {
 	counts := []*metrics.Measurement{&s.Measured}
 	if i := slices.IndexFunc(s.PerClass, func(c metrics.ClassSummary) bool { return c.Name == r.Class }); i >= 0 {
 		counts = append(counts, &s.PerClass[i].Measured)

@@ -29,7 +29,7 @@ import (
 // loadDir is the folder of one load, such as rate-8.
 type loadDir struct {
 	dir, axis string
-	load      float64
+	level     float64
 	run       *rundir.Run // nil until it is opened, and if the replay was killed
 }
 
@@ -38,75 +38,75 @@ func loadsIn(dir string) (loads []*loadDir) {
 	entries, _ := os.ReadDir(dir) // a missing folder has none
 	for _, e := range entries {
 		flag, label, _ := strings.Cut(e.Name(), "-")
-		load, err := strconv.ParseFloat(label, 64)
-		s := &loadDir{dir: filepath.Join(dir, e.Name()), axis: "arrival." + flag, load: load}
-		if err == nil && sweep.IsLoad(s.axis) && !rundir.Written(s.dir).IsZero() {
-			loads = append(loads, s)
+		level, err := strconv.ParseFloat(label, 64)
+		load := &loadDir{dir: filepath.Join(dir, e.Name()), axis: "arrival." + flag, level: level}
+		if err == nil && sweep.IsLoad(load.axis) && !rundir.Written(load.dir).IsZero() {
+			loads = append(loads, load)
 		}
 	}
 	return loads
 }
 
-// open reads the run of a load, if it has one.
-func (s *loadDir) open() (err error) {
-	if !exists(filepath.Join(s.dir, rundir.InfoFile)) {
+// openRun reads the run of a load, if it has one.
+func (d *loadDir) openRun() (err error) {
+	if !pathExists(filepath.Join(d.dir, rundir.InfoFile)) {
 		return nil
 	}
-	s.run, err = rundir.Open(s.dir)
-	if err == nil && s.run.Info.Live == nil {
-		err = usererr.New("the folder %s holds a simulation, not a replay", s.dir).Remedy("Move it out of the sweep's folder.")
+	d.run, err = rundir.Open(d.dir)
+	if err == nil && d.run.Info.Live == nil {
+		err = usererr.New("the folder %s holds a simulation, not a replay", d.dir).Remedy("Move it out of the sweep's folder.")
 	}
 	return err
 }
 
-// complete reports whether the load ran to its end, on servers that stayed and with a client that kept up.
-func (s *loadDir) complete() bool {
-	if s.run == nil || s.run.Info.Interrupted {
+// isComplete reports whether the load ran to its end, on servers that stayed and with a client that kept up.
+func (d *loadDir) isComplete() bool {
+	if d.run == nil || d.run.Info.Interrupted {
 		return false
 	}
-	found := s.run.Summary.Findings
-	return !found.Has("server_lost") && !found.Has("invalid_run")
+	findings := d.run.Summary.Findings
+	return !findings.Has("server_lost") && !findings.Has("invalid_run")
 }
 
-// removable refuses a load that is being measured, or whose folder holds files of the user.
-func (s *loadDir) removable() error {
-	if linelog.InUse(filepath.Join(s.dir, rundir.JournalFile)) {
-		return usererr.New("%s is being written by a running replay", s.dir).Remedy("Wait until it ends, or choose another --out.")
+// checkRemovable refuses a load that is being measured, or whose folder holds files of the user.
+func (d *loadDir) checkRemovable() error {
+	if linelog.InUse(filepath.Join(d.dir, rundir.JournalFile)) {
+		return usererr.New("%s is being written by a running replay", d.dir).Remedy("Wait until it ends, or choose another --out.")
 	}
-	_, err := rundir.Create(s.dir, true) // it writes nothing to a folder that exists
+	_, err := rundir.Create(d.dir, true) // it writes nothing to a folder that exists
 	return err
 }
 
-func exists(path string) bool {
+func pathExists(path string) bool {
 	_, err := os.Lstat(path)
 	return err == nil
 }
 
-// written returns when a load was last written in dir, or zero.
-func written(dir string) (last time.Time) {
-	for _, s := range loadsIn(dir) {
-		if at := rundir.Written(s.dir); at.After(last) {
-			last = at
+// lastWriteTime returns when a load was last written in dir, or zero.
+func lastWriteTime(dir string) (last time.Time) {
+	for _, load := range loadsIn(dir) {
+		if writtenAt := rundir.Written(load.dir); writtenAt.After(last) {
+			last = writtenAt
 		}
 	}
 	return last
 }
 
-// later returns the folder from [rundir.Beside] with the latest sweep, if that is later than the one in dir.
-func later(dir string) (found string) {
-	last := written(dir)
-	whole, _ := filepath.Abs(dir) // if this fails, so does all else
-	for _, place := range [][2]string{{filepath.Join(dir, ".."), filepath.Base(whole) + "."}, {dir, ""}} {
+// findLaterSweep returns the folder from [rundir.Beside] with the latest sweep, if that is later than the one in dir.
+func findLaterSweep(dir string) (laterDir string) {
+	last := lastWriteTime(dir)
+	absDir, _ := filepath.Abs(dir) // if this fails, so does all else
+	for _, place := range [][2]string{{filepath.Join(dir, ".."), filepath.Base(absDir) + "."}, {dir, ""}} {
 		name := regexp.MustCompile("^" + regexp.QuoteMeta(place[1]+atomicfile.Unfinished(1)) + `(-\d+)?$`)
 		entries, _ := os.ReadDir(place[0])
 		for _, e := range entries {
-			if other := filepath.Join(place[0], e.Name()); name.MatchString(e.Name()) && written(other).After(last) {
-				found = other
-				last = written(other)
+			if other := filepath.Join(place[0], e.Name()); name.MatchString(e.Name()) && lastWriteTime(other).After(last) {
+				laterDir = other
+				last = lastWriteTime(other)
 			}
 		}
 	}
-	return found
+	return laterDir
 }
 
 // resultsIn returns the sweep whose results a folder holds, without its rows, or nil.
@@ -137,17 +137,17 @@ func Absent(dir string) error {
 
 const otherFolderOrOverwrite = "Choose another --out, or add --overwrite."
 
-// recordFile is the name of a [record].
+// recordFile is the name of a [sweepRecord].
 const recordFile = "replays.json"
 
-// record says what a sweep was asked to measure. A run.json has only what a replay made of that.
-type record struct {
+// sweepRecord says what a sweep was asked to measure. A run.json has only what a replay made of that.
+type sweepRecord struct {
 	*Work
 	Runs []string `json:"runs"` // the names of its replays
 }
 
 // readRecord returns the record of a folder, which is empty if an earlier version wrote that.
-func readRecord(dir string) (r record, err error) {
+func readRecord(dir string) (r sweepRecord, err error) {
 	path := filepath.Join(dir, recordFile)
 	text, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -163,17 +163,17 @@ func readRecord(dir string) (r record, err error) {
 	return r, nil
 }
 
-func (r *record) write(dir string) error {
+func (r *sweepRecord) write(dir string) error {
 	return atomicfile.WriteJSON(filepath.Join(dir, recordFile), r)
 }
 
 // RunsIn returns the folders of the finished replays in that of a live sweep, by rising load, or nil.
 func RunsIn(dir string) (runs []string) {
 	loads := loadsIn(dir)
-	slices.SortFunc(loads, func(a, b *loadDir) int { return cmp.Compare(a.load, b.load) })
-	for _, s := range loads {
-		if exists(filepath.Join(s.dir, rundir.InfoFile)) {
-			runs = append(runs, s.dir)
+	slices.SortFunc(loads, func(a, b *loadDir) int { return cmp.Compare(a.level, b.level) })
+	for _, load := range loads {
+		if pathExists(filepath.Join(load.dir, rundir.InfoFile)) {
+			runs = append(runs, load.dir)
 		}
 	}
 	return runs

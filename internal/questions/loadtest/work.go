@@ -52,7 +52,7 @@ func Reading(s config.Trace, t trace.Trace) map[string]string {
 	if h := t.Header(); s.Tokenizer != "" {
 		s.Tokenizer = strings.TrimSpace(h.Tokenizer + " " + h.Template)
 	}
-	f := facts{}
+	f := factSet{}
 	f.add("trace", s)
 	maps.DeleteFunc(f, func(_, value string) bool { return value == "" })
 	return f
@@ -99,16 +99,16 @@ func (m *Mismatch) withUnit(value string) string {
 // fileFactsPrefix precedes the number of a trace's file in the keys of its facts.
 const fileFactsPrefix = "trace.files."
 
-// facts are values that must agree between loads, by their dotted keys.
-type facts map[string]string
+// factSet are values that must agree between loads, by their dotted keys.
+type factSet map[string]string
 
 // add adds the single values in v, below a key.
-func (f facts) add(key string, v any) {
+func (f factSet) add(key string, v any) {
 	text, _ := json.Marshal(v) // settings that were validated
 	f.addJSON(key, gjson.ParseBytes(text))
 }
 
-func (f facts) addJSON(key string, v gjson.Result) {
+func (f factSet) addJSON(key string, v gjson.Result) {
 	if !v.IsObject() {
 		f[key] = v.String()
 		return
@@ -118,10 +118,10 @@ func (f facts) addJSON(key string, v gjson.Result) {
 	}
 }
 
-// mismatch returns the first fact that differs from those of the load in dir, or nil.
-func (f facts) mismatch(earlier facts, dir string) error {
-	all := slices.Concat(slices.Collect(maps.Keys(f)), slices.Collect(maps.Keys(earlier)))
-	for _, key := range slices.Sorted(slices.Values(all)) {
+// firstMismatch returns the first fact that differs from those of the load in dir, or nil.
+func (f factSet) firstMismatch(earlier factSet, dir string) error {
+	keys := slices.Concat(slices.Collect(maps.Keys(f)), slices.Collect(maps.Keys(earlier)))
+	for _, key := range slices.Sorted(slices.Values(keys)) {
 		if f[key] != earlier[key] {
 			return &Mismatch{Key: key, Is: f[key], Was: earlier[key], Dir: dir}
 		}
@@ -131,8 +131,8 @@ func (f facts) mismatch(earlier facts, dir string) error {
 
 // settingFacts leaves out the load, the share by which runs are judged, and the addresses: a server that
 // was restarted may have another.
-func settingFacts(s live.Settings, axis string) facts {
-	f := facts{}
+func settingFacts(s live.Settings, axis string) factSet {
+	f := factSet{}
 	f.add("", s)
 	for _, key := range []string{axis, "process." + Flag(axis), "run", "workers", "sla.attain"} {
 		delete(f, key)
@@ -142,8 +142,8 @@ func settingFacts(s live.Settings, axis string) facts {
 }
 
 // serverFacts returns what the probes of a replay have found or decided.
-func serverFacts(info *rundir.Info) facts {
-	f := facts{"force": info.Live.Force, "cache_salt": gjson.GetBytes(info.Config, "cache_salt").Str}
+func serverFacts(info *rundir.Info) factSet {
+	f := factSet{"force": info.Live.Force, "cache_salt": gjson.GetBytes(info.Config, "cache_salt").Str}
 	for _, t := range info.Live.Targets {
 		f["targets"] += fmt.Sprintf("[model %s, version %s, context %d]", t.Model, t.Server, t.MaxModelLen)
 	}
@@ -151,7 +151,7 @@ func serverFacts(info *rundir.Info) facts {
 }
 
 // facts returns all that is known of the work before a server is asked.
-func (w *Work) facts() facts {
+func (w *Work) facts() factSet {
 	f := settingFacts(w.Settings, w.Axis)
 	f.add("trace", w.Reading)
 	for i, file := range w.Files {
@@ -173,13 +173,13 @@ func (w *Work) matchRun(run *rundir.Run) error {
 	if w.Settings.Arrival.ThinkSpread == nil {
 		earlier.Arrival.ThinkSpread = nil
 	}
-	is := settingFacts(w.Settings, w.Axis)
-	was := settingFacts(earlier, w.Axis)
-	is["trace"] = describe(w.trace)
+	current := settingFacts(w.Settings, w.Axis)
+	recorded := settingFacts(earlier, w.Axis)
+	current["trace"] = describeTrace(w.trace)
 	for _, t := range run.Info.Traces {
-		was["trace"] += describe(t)
+		recorded["trace"] += describeTrace(t)
 	}
-	return is.mismatch(was, run.Dir)
+	return current.firstMismatch(recorded, run.Dir)
 }
 
-func describe(t rundir.Trace) string { return fmt.Sprintf("%d rows of %s", t.Used, t.Digest) }
+func describeTrace(t rundir.Trace) string { return fmt.Sprintf("%d rows of %s", t.Used, t.Digest) }

@@ -34,16 +34,16 @@ type TempError struct{ error }
 
 // Open is [runs.OpenGroups] for paths that may be logs.
 func (l *Set) Open(paths [][]string, want runs.Columns) ([][]*runs.Run, error) {
-	names := map[string]string{} // by their folders
-	prefixHits := map[string]*float64{}
-	replaced := make([][]string, len(paths))
+	nameByDir := map[string]string{} // by their folders
+	hitRatioByDir := map[string]*float64{}
+	runPaths := make([][]string, len(paths))
 	for g, group := range paths {
 		for _, path := range group {
 			if IsCallLog(path, group) {
 				continue
 			}
 			if !IsLog(path) {
-				replaced[g] = append(replaced[g], path)
+				runPaths[g] = append(runPaths[g], path)
 				continue
 			}
 			sources, err := l.Sources(path, slices.Concat(paths...))
@@ -55,20 +55,20 @@ func (l *Set) Open(paths [][]string, want runs.Columns) ([][]*runs.Run, error) {
 				if err != nil {
 					return nil, err
 				}
-				prefixHits[dir], err = prefixHitRatio(s)
+				hitRatioByDir[dir], err = prefixHitRatio(s)
 				if err != nil {
 					return nil, err
 				}
-				names[dir] = s.Name
-				replaced[g] = append(replaced[g], dir)
+				nameByDir[dir] = s.Name
+				runPaths[g] = append(runPaths[g], dir)
 			}
 		}
 	}
-	groups, err := runs.OpenGroups(replaced, want)
+	groups, err := runs.OpenGroups(runPaths, want)
 	for _, r := range slices.Concat(groups...) {
-		r.PrefixHitRatio = prefixHits[r.Dir]
-		if name, ok := names[r.Dir]; ok {
-			r.Name = logName(name, slices.AppendSeq(slices.Concat(paths...), maps.Values(names)))
+		r.PrefixHitRatio = hitRatioByDir[r.Dir]
+		if name, ok := nameByDir[r.Dir]; ok {
+			r.Name = logName(name, slices.AppendSeq(slices.Concat(paths...), maps.Values(nameByDir)))
 		}
 	}
 	return groups, err
@@ -94,9 +94,9 @@ func IsCallLog(path string, side []string) bool {
 }
 
 // logName returns a log's name without its folder, unless another argument has that name too.
-func logName(path string, all []string) string {
+func logName(path string, paths []string) string {
 	name := filepath.Base(path)
-	if slices.ContainsFunc(all, func(other string) bool { return other != path && filepath.Base(other) == name }) {
+	if slices.ContainsFunc(paths, func(other string) bool { return other != path && filepath.Base(other) == name }) {
 		return path
 	}
 	return name
@@ -122,11 +122,11 @@ func (l *Set) Sources(path string, others []string) ([]*measurement.Source, erro
 	sources, err := l.reader.Sources(path)
 	if err != nil {
 		const inputs = "the folder of a run, as --out writes it, a log with measured times, or a benchmark's result"
-		refusal := usererr.Of(err)
-		if refusal.Remedies() != nil {
-			return nil, refusal.Remedy("Or give %s.", inputs)
+		userErr := usererr.Of(err)
+		if userErr.Remedies() != nil {
+			return nil, userErr.Remedy("Or give %s.", inputs)
 		}
-		return nil, refusal.Remedy("Give %s.", inputs)
+		return nil, userErr.Remedy("Give %s.", inputs)
 	}
 	return sources, nil
 }

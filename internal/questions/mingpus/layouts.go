@@ -19,23 +19,23 @@ import (
 // layout holds the parallel sizes by their keys, and max_num_seqs if that was lowered.
 type layout = map[string]int
 
-// asGiven is the only layout of a configuration whose parallel sizes stay.
-var asGiven = []layout{{}}
+// unchangedLayouts is the only layout of a configuration whose parallel sizes stay.
+var unchangedLayouts = []layout{{}}
 
-// server is an attempt to start a model in one layout.
-type server struct {
+// startAttempt is an attempt to start a model in one layout.
+type startAttempt struct {
 	study.Instance
 	base  *config.Base
 	point config.Point
 	pool  *run.Pool // nil if it does not start
 }
 
-// searchOf returns the search for the layouts that hold a configuration's max_model_len. It lowers the default of
+// newLayoutSearch returns the search for the layouts that hold a configuration's max_model_len. It lowers the default of
 // max_num_seqs if a server then starts, as the search for a fleet does.
-func searchOf(b *config.Base) *deploy.LayoutSearch[layout] {
+func newLayoutSearch(b *config.Base) *deploy.LayoutSearch[layout] {
 	search := &deploy.LayoutSearch[layout]{Context: *b.Written().Engine.MaxModelLen}
 	search.Resolve = func(l layout) (*deploy.Deployment, error) {
-		s, err := resolve(b, l)
+		s, err := resolveLayout(b, l)
 		if err != nil {
 			return nil, err
 		}
@@ -45,10 +45,10 @@ func searchOf(b *config.Base) *deploy.LayoutSearch[layout] {
 		lowered := maps.Clone(l)
 		start := func(sequences, _ int) *run.Pool {
 			lowered[tunable.Sequences] = sequences
-			if sequences == 0 || !starts(search, lowered) {
+			if sequences == 0 || !canStart(search, lowered) {
 				return nil
 			}
-			s, _ := resolve(b, lowered)
+			s, _ := resolveLayout(b, lowered)
 			return s.pool
 		}
 		sequences, _, ok := sweep.Repair{Start: start, FixedSequences: b.Mentions(tunable.Sequences)}.Limits()
@@ -58,59 +58,59 @@ func searchOf(b *config.Base) *deploy.LayoutSearch[layout] {
 	return search
 }
 
-func starts[L any](search *deploy.LayoutSearch[L], l L) bool {
+func canStart[L any](search *deploy.LayoutSearch[L], l L) bool {
 	refusal, err := search.Obstacle(l)
 	return refusal == nil && err == nil
 }
 
-// first returns the server in the first of some layouts that starts, or else one with a reason. The error is that of
+// startFirstLayout returns the server in the first of some layouts that starts, or else one with a reason. The error is that of
 // a configuration which is invalid in any of them.
-func first(b *config.Base, layouts []layout) (server, error) {
-	search := searchOf(b)
+func startFirstLayout(b *config.Base, layouts []layout) (startAttempt, error) {
+	search := newLayoutSearch(b)
 	for l := range search.Starting(layouts) {
-		return resolve(b, l)
+		return resolveLayout(b, l)
 	}
-	if i := slices.IndexFunc(search.Errors, func(err error) bool { return !isOfLayout(err) }); i >= 0 {
-		return server{}, search.Errors[i]
+	if i := slices.IndexFunc(search.Errors, func(err error) bool { return !isLayoutError(err) }); i >= 0 {
+		return startAttempt{}, search.Errors[i]
 	}
 	if search.Refused == nil && search.Errors != nil {
-		return server{}, search.Errors[0]
+		return startAttempt{}, search.Errors[0]
 	}
-	return server{Instance: study.Instance{Reason: search.Reason}}, nil
+	return startAttempt{Instance: study.Instance{Reason: search.Reason}}, nil
 }
 
-// given is [first] for the layout that the user has stated. Its settings name the parallel sizes, as those of a
+// startUserLayout is [startFirstLayout] for the layout that the user has stated. Its settings name the parallel sizes, as those of a
 // layout that was searched for do.
-func given(b *config.Base) (server, error) {
-	s, err := first(b, asGiven)
+func startUserLayout(b *config.Base) (startAttempt, error) {
+	s, err := startFirstLayout(b, unchangedLayouts)
 	if s.pool == nil {
 		return s, err
 	}
-	sizes := sizesIn(b, nil)
+	sizes := parallelSizes(b, nil)
 	settings := layout{tunable.TensorParallel: sizes.TP, tunable.PipelineParallel: sizes.PP}
 	maps.Copy(settings, s.Settings)
 	s.Settings = settings
 	return s, nil
 }
 
-func isOfLayout(err error) bool { return errors.As(err, new(*invalid.Layout)) }
+func isLayoutError(err error) bool { return errors.As(err, new(*invalid.Layout)) }
 
-// layouts lists the layouts to try for a configuration. The user's other parallel sizes stay. weights is the size of
+// candidateLayouts lists the layouts to try for a configuration. The user's other parallel sizes stay. weights is the size of
 // the whole model.
-func layouts(b *config.Base, weights float64, owned int) []layout {
-	l := &b.Written().Latency
-	gpu, unknown := b.Loader().GPU(l.GPU)
-	if unknown != nil {
-		return asGiven
+func candidateLayouts(b *config.Base, weights float64, ownedGPUs int) []layout {
+	latency := &b.Written().Latency
+	gpu, gpuErr := b.Loader().GPU(latency.GPU)
+	if gpuErr != nil {
+		return unchangedLayouts
 	}
 
-	model, _ := b.Loader().Model(l.ModelName) // its size is known
+	model, _ := b.Loader().Model(latency.ModelName) // its size is known
 	choices := layoutChoices{
-		ownedGPUs: owned,
+		ownedGPUs: ownedGPUs,
 		onlyTP:    b.Written().Engine.DPSize > 1 || b.Fixes(tunable.PipelineParallel),
 		triesEP:   model.MoE() && !b.Mentions(tunable.ExpertParallel) && !b.Mentions(tunable.AllExpertParallel),
 	}
-	if l.Experts == nil { // experts may stay in host memory
+	if latency.Experts == nil { // experts may stay in host memory
 		choices.minGPUs = weights / gpu.Memory
 	}
 	return choices.list()
@@ -130,12 +130,12 @@ type layoutChoices struct {
 // has. Each is tried with tensor parallelism in a node, then with expert parallelism, and then with more pipeline stages.
 func (c layoutChoices) list() (list []layout) {
 	for gpus := 1; gpus <= maxGPUs; gpus++ {
-		isUsual := gpus&(gpus-1) == 0 || gpus == c.ownedGPUs
-		if isUsual && c.onlyTP {
+		isUsualCount := gpus&(gpus-1) == 0 || gpus == c.ownedGPUs
+		if isUsualCount && c.onlyTP {
 			list = append(list, layout{tunable.TensorParallel: gpus})
 		}
 		isHopeless := float64(gpus) < c.minGPUs && gpus < maxGPUs
-		if !isUsual || c.onlyTP || isHopeless {
+		if !isUsualCount || c.onlyTP || isHopeless {
 			continue
 		}
 
@@ -152,31 +152,33 @@ func (c layoutChoices) list() (list []layout) {
 	return list
 }
 
-// resolve applies a layout to a configuration.
-func resolve(b *config.Base, l layout) (server, error) {
+// resolveLayout applies a layout to a configuration.
+func resolveLayout(b *config.Base, l layout) (startAttempt, error) {
 	for _, key := range slices.Sorted(maps.Keys(l)) {
-		b = with(b, key, l[key])
+		b = withSetting(b, key, l[key])
 	}
 	point, err := b.Resolve()
 	if err != nil {
-		return server{}, err
+		return startAttempt{}, err
 	}
 	pool := &point.Plan().Pools[0]
 	if refusals := pool.Refusals(); refusals != nil && refusals[0].Kind == deploy.BeyondContext {
-		return server{}, errors.New(refusals[0].Text)
+		return startAttempt{}, errors.New(refusals[0].Text)
 	}
 	instance := study.Instance{GPUs: int(pool.GPUs()), Layout: pool.Layout().String(), Settings: l}
-	return server{Instance: instance, base: b, point: point, pool: pool}, nil
+	return startAttempt{Instance: instance, base: b, point: point, pool: pool}, nil
 }
 
 // longestContext returns the model's whole context if the server starts with it, and otherwise the most steps of
 // [deploy.ContextStep] tokens with which it does.
-func (s *server) longestContext() int {
-	fits := func(context int) bool { return starts(searchOf(with(s.base, tunable.Context, context)), nil) }
-	whole := cmp.Or(s.pool.Sharded.Model.Positions, s.pool.Longest())
-	if fits(whole) {
-		return whole
+func (s *startAttempt) longestContext() int {
+	fits := func(context int) bool {
+		return canStart(newLayoutSearch(withSetting(s.base, tunable.Context, context)), nil)
 	}
-	steps := sort.Search(whole/deploy.ContextStep, func(i int) bool { return !fits((i + 1) * deploy.ContextStep) })
+	fullContext := cmp.Or(s.pool.Sharded.Model.Positions, s.pool.Longest())
+	if fits(fullContext) {
+		return fullContext
+	}
+	steps := sort.Search(fullContext/deploy.ContextStep, func(i int) bool { return !fits((i + 1) * deploy.ContextStep) })
 	return max(steps*deploy.ContextStep, s.pool.LongestRequest())
 }

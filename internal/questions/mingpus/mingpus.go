@@ -31,7 +31,7 @@ import (
 var CommonGPUs = []string{"rtx-4090", "rtx-5090", "l40s", "h100-sxm", "h200-sxm", "b200-sxm"}
 
 // The tokens of the request whose speed is stated.
-const prompt, answer = 1000, 200
+const promptTokens, outputTokens = 1000, 200
 
 // HasWork reports whether a configuration gives traffic, a load or an SLO.
 func HasWork(b *config.Base) bool {
@@ -48,15 +48,15 @@ func SizeOf(b *config.Base) footprint.Question {
 }
 
 // Find returns a recommendation without a fleet. owned is the number of GPUs that the user has, or 0.
-func Find(ctx context.Context, b *config.Base, gpus []string, owned int) (*study.Recommendation, error) {
+func Find(ctx context.Context, b *config.Base, gpus []string, ownedGPUs int) (*study.Recommendation, error) {
 	if hasServersLayout(b) {
 		b = withServersContext(b)
 	}
 	r := &study.Recommendation{Schema: study.RecommendationSchema, Version: study.Version, Size: SizeOf(b).Size(), Findings: metrics.Findings{}}
-	r.Search.MaxGPUs = owned
+	r.Search.MaxGPUs = ownedGPUs
 	b = b.Without("cluster", "metrics")
-	if _, unknown := b.Loader().Model(b.Written().Latency.ModelName); unknown != nil || r.Size == nil {
-		_, err := with(withOneRequest(b, prompt), tunable.GPU, strconv.Quote(gpus[0])).Resolve()
+	if _, modelErr := b.Loader().Model(b.Written().Latency.ModelName); modelErr != nil || r.Size == nil {
+		_, err := withSetting(withOneRequest(b, promptTokens), tunable.GPU, strconv.Quote(gpus[0])).Resolve()
 		if refusal, ok := errors.AsType[*footprint.Refusal](err); ok {
 			refusal.GPUs = []string{b.Written().Latency.GPU} // the user may have named none
 		}
@@ -64,7 +64,7 @@ func Find(ctx context.Context, b *config.Base, gpus []string, owned int) (*study
 	}
 	b = withContext(b, r.Size.Context)
 	for _, gpu := range gpus {
-		if err := addGPU(ctx, r, with(b, tunable.GPU, strconv.Quote(gpu)), len(gpus) == 1); err != nil {
+		if err := addGPU(ctx, r, withSetting(b, tunable.GPU, strconv.Quote(gpu)), len(gpus) == 1); err != nil {
 			return nil, err
 		}
 	}
@@ -74,28 +74,28 @@ func Find(ctx context.Context, b *config.Base, gpus []string, owned int) (*study
 // Layout returns the smallest layout that starts on the GPU of a configuration, whatever its tensor parallelism, or nil.
 // It holds the stated context, or else a request of so many tokens as far as the model allows; 0 stands for a usual one.
 // Sizes that stay at their default of 1 are not among its settings.
-func Layout(b *config.Base, request int) *study.Instance {
+func Layout(b *config.Base, requestTokens int) *study.Instance {
 	size := SizeOf(b).Size()
 	if size == nil || !space.IsRoofline(b) || space.HasOwnPools(b) {
 		return nil
 	}
 	context := size.Context
-	if c := b.Written(); request > 0 && c.Engine.MaxModelLen == nil {
+	if c := b.Written(); requestTokens > 0 && c.Engine.MaxModelLen == nil {
 		model, _ := b.Loader().Model(c.Latency.ModelName) // its size is known
-		steps := (request + deploy.ContextStep - 1) / deploy.ContextStep
+		steps := (requestTokens + deploy.ContextStep - 1) / deploy.ContextStep
 		context = min(steps*deploy.ContextStep, cmp.Or(c.Latency.Positions, model.Positions, math.MaxInt))
 	}
 	b = withContext(b.Without("trace", "arrival", "limits", "sla", "cluster", "metrics"), context)
-	s, _ := first(b, layouts(b, size.Weights, 0)) // with an error it has no pool
-	if s.pool == nil {
+	attempt, _ := startFirstLayout(b, candidateLayouts(b, size.Weights, 0)) // with an error it has no pool
+	if attempt.pool == nil {
 		return nil
 	}
-	maps.DeleteFunc(s.Settings, func(key string, n int) bool { return key == tunable.PipelineParallel && n == 1 && !b.Mentions(key) })
-	return &s.Instance
+	maps.DeleteFunc(attempt.Settings, func(key string, n int) bool { return key == tunable.PipelineParallel && n == 1 && !b.Mentions(key) })
+	return &attempt.Instance
 }
 
-// with returns a configuration with a valid value for a key.
-func with(b *config.Base, key string, value any) *config.Base {
+// withSetting returns a configuration with a valid value for a key.
+func withSetting(b *config.Base, key string, value any) *config.Base {
 	next, _ := b.With(keys.Assign("recommend", key, fmt.Sprint(value)))
 	return next
 }
@@ -103,7 +103,7 @@ func with(b *config.Base, key string, value any) *config.Base {
 // withContext adds a context unless one is stated, and a request that fits it.
 func withContext(b *config.Base, context int) *config.Base {
 	if b.Written().Engine.MaxModelLen == nil {
-		b = with(b, tunable.Context, context)
+		b = withSetting(b, tunable.Context, context)
 	}
 	return withOneRequest(b, context)
 }
@@ -111,18 +111,18 @@ func withContext(b *config.Base, context int) *config.Base {
 // withOneRequest adds the traffic of a single short request that fits a context.
 func withOneRequest(b *config.Base, context int) *config.Base {
 	half := max(1, context/2)
-	b = with(b, "trace", fmt.Sprintf("{input: %d, output: %d, spread: 0}", min(prompt, half), min(answer, half)))
-	return with(with(b, "arrival", "{mode: concurrency, concurrency: 1}"), "limits.requests", 1)
+	b = withSetting(b, "trace", fmt.Sprintf("{input: %d, output: %d, spread: 0}", min(promptTokens, half), min(outputTokens, half)))
+	return withSetting(withSetting(b, "arrival", "{mode: concurrency, concurrency: 1}"), "limits.requests", 1)
 }
 
 // addGPU adds the row of a configuration's GPU type. If that is the only type, the user has at least one such GPU.
 func addGPU(ctx context.Context, r *study.Recommendation, b *config.Base, isOnlyType bool) (err error) {
-	owned := r.Search.MaxGPUs
+	ownedGPUs := r.Search.MaxGPUs
 	gpu, _ := b.Loader().GPU(b.Written().Latency.GPU) // the first layout reports an unknown one
-	isGiven := b.Fixes(tunable.TensorParallel) || hasServersLayout(b)
+	hasUserLayout := b.Fixes(tunable.TensorParallel) || hasServersLayout(b)
 	row := study.Smallest{GPU: gpu.Name, Memory: gpu.Memory, Quantized: map[string]study.Instance{}}
 	if hasServersLayout(b) {
-		row.Refused, err = refusedLayout(b, owned)
+		row.Refused, err = failingUserLayout(b, ownedGPUs)
 		if err != nil {
 			return err
 		}
@@ -130,85 +130,85 @@ func addGPU(ctx context.Context, r *study.Recommendation, b *config.Base, isOnly
 	if row.Refused != nil {
 		r.Findings.Add("would_not_start", "Your server would not start on %s: %s.", gpu.Name, row.Refused.Reason)
 	}
-	row.Given = isGiven && row.Refused == nil
-	fewest := func(b *config.Base, weights float64) (server, error) {
+	row.Given = hasUserLayout && row.Refused == nil
+	startSmallest := func(b *config.Base, weights float64) (startAttempt, error) {
 		if row.Given {
-			return given(b)
+			return startUserLayout(b)
 		}
-		return first(b, layouts(b, weights, owned))
+		return startFirstLayout(b, candidateLayouts(b, weights, ownedGPUs))
 	}
-	own, err := fewest(b, r.Size.Weights)
+	smallest, err := startSmallest(b, r.Size.Weights)
 	if err != nil {
 		return err
 	}
-	if row.Given && owned > 0 && own.GPUs > owned {
-		return usererr.New("the layout %s takes %d GPUs, but you have only %d", own.Layout, own.GPUs, owned).OfFlag("--tp").
+	if row.Given && ownedGPUs > 0 && smallest.GPUs > ownedGPUs {
+		return usererr.New("the layout %s takes %d GPUs, but you have only %d", smallest.Layout, smallest.GPUs, ownedGPUs).OfFlag("--tp").
 			Remedy("Remove --tp to find the smallest layout that starts.")
 	}
 	for format, weights := range r.Size.Quantized {
-		quantized, err := fewest(with(b, tunable.Weights, format), weights)
+		quantized, err := startSmallest(withSetting(b, tunable.Weights, format), weights)
 		if err != nil {
 			quantized.Reason = usererr.Of(err).Statement()
 		}
 		row.Quantized[format] = quantized.Instance
 	}
-	row.Instance = own.Instance
-	if own.pool == nil {
-		r.Findings.Add("would_not_start", "No layout starts on %s: %s.", gpu.Name, own.Reason)
+	row.Instance = smallest.Instance
+	if smallest.pool == nil {
+		r.Findings.Add("would_not_start", "No layout starts on %s: %s.", gpu.Name, smallest.Reason)
 	} else {
-		r.Findings.Join(own.point.Plan().Findings...)
-		if err := own.describe(ctx, &row.Server, &r.Findings, gpu.Name); err != nil {
+		r.Findings.Join(smallest.point.Plan().Findings...)
+		if err := smallest.fillMetrics(ctx, &row.Server, &r.Findings, gpu.Name); err != nil {
 			return err
 		}
 	}
 
-	within := func(list []layout, least, most int) []layout {
-		return lists.Filter(list, func(l layout) bool { return sizesIn(b, l).GPUs() >= least && sizesIn(b, l).GPUs() <= most })
+	withGPUsBetween := func(list []layout, low, high int) []layout {
+		return lists.Filter(list, func(l layout) bool { return parallelSizes(b, l).GPUs() >= low && parallelSizes(b, l).GPUs() <= high })
 	}
-	open := layouts(b, r.Size.Weights, owned)
+	candidates := candidateLayouts(b, r.Size.Weights, ownedGPUs)
 	switch {
-	case isGiven:
-		addRemedies(&row, b, within(asGiven, 1, cmp.Or(owned, math.MaxInt)))
-	case owned > 0 || isOnlyType:
-		addRemedies(&row, b, within(open, 1, max(owned, 1)))
+	case hasUserLayout:
+		addRemedies(&row, b, withGPUsBetween(unchangedLayouts, 1, cmp.Or(ownedGPUs, math.MaxInt)))
+	case ownedGPUs > 0 || isOnlyType:
+		addRemedies(&row, b, withGPUsBetween(candidates, 1, max(ownedGPUs, 1)))
 	}
-	if all, _ := first(b, within(open, owned, owned)); all.GPUs > own.GPUs { // with an error it has no GPUs
+	if onAllGPUs, _ := startFirstLayout(b, withGPUsBetween(candidates, ownedGPUs, ownedGPUs)); onAllGPUs.GPUs > smallest.GPUs { // with an error it has no GPUs
 		row.AllGPUs = &study.Server{}
-		err = all.describe(ctx, row.AllGPUs, &r.Findings, fmt.Sprint(owned, " × ", gpu.Name))
+		err = onAllGPUs.fillMetrics(ctx, row.AllGPUs, &r.Findings, fmt.Sprint(ownedGPUs, " × ", gpu.Name))
 	}
 	r.Smallest = append(r.Smallest, row)
 	return err
 }
 
-// describe fills in the figures of a server that starts, and adds the doubts about them under a label.
-func (s *server) describe(ctx context.Context, figures *study.Server, found *metrics.Findings, label string) error {
+// fillMetrics fills in the figures of a server that starts, and adds the doubts about them under a label.
+func (s *startAttempt) fillMetrics(ctx context.Context, server *study.Server, findings *metrics.Findings, label string) error {
 	summary, err := s.simulate(ctx)
 	if err != nil {
 		return err
 	}
-	*figures = study.Server{Instance: s.Instance, LongestContext: s.longestContext(), Tight: summary.Findings.Has("tight_memory")}
+	*server = study.Server{Instance: s.Instance, LongestContext: s.longestContext(), Tight: summary.Findings.Has("tight_memory")}
 	if summary.Latencies.TPOT.Mean > 0 {
-		figures.TokensPerS = 1000 / summary.Latencies.TPOT.Mean
+		server.TokensPerS = 1000 / summary.Latencies.TPOT.Mean
 	}
-	found.Join(doubts(summary, label)...)
+	findings.Join(rowFindings(summary, label)...)
 	return nil
 }
 
-// doubts returns the findings of a run that bear on a row's figures. Those on one GPU type become notes.
-func doubts(s *metrics.Summary, gpu string) (found metrics.Findings) {
+// rowFindings returns the findings of a run that bear on a row's figures. Those on one GPU type become notes.
+func rowFindings(s *metrics.Summary, gpu string) (findings metrics.Findings) {
 	for _, f := range s.Findings {
 		switch f.Code {
 		case "assumed_weights":
-			found.Join(f)
+			findings.Join(f)
 		case "tight_memory", "unmeasured":
 			f.Text = gpu + ": " + f.Text
-			found.Join(f.AtMost(metrics.Note))
+			findings.Join(f.AtMost(metrics.Note))
 		}
 	}
-	return found
+	return findings
 }
 
-func (s *server) simulate(ctx context.Context) (*metrics.Summary, error) {
+func (s *startAttempt) simulate(ctx context.Context) (*metrics.Summary, error) {
 	simulation, err := config.Prepare(ctx, s.point.Config, config.Options{})
 	if err != nil {
 		return nil, err

@@ -34,7 +34,7 @@ func simulated(t *testing.T, set string) *metrics.Summary {
 	if err != nil {
 		return nil
 	}
-	summary, err := (&server{point: config.Point{Config: c}}).simulate(t.Context())
+	summary, err := (&startAttempt{point: config.Point{Config: c}}).simulate(t.Context())
 	expect.NoError(t, err)
 	if summary.Findings.Has("would_not_start") {
 		return nil

@@ -68,22 +68,22 @@ func Remedies(retry *deploy.Retry) (sentences []fmt.Stringer) {
 		return true
 	}
 
-	short, lacksMemory := errors.AsType[*capacity.Shortage](s.Cause)
-	if lacksMemory && short.Utilization > 0 {
-		offer(s.find(setTo(tunable.MemoryShare, short.Utilization, true)), "")
+	shortage, lacksMemory := errors.AsType[*capacity.Shortage](s.Cause)
+	if lacksMemory && shortage.Utilization > 0 {
+		offer(s.tryStrategy(singleValueStrategy(tunable.MemoryShare, shortage.Utilization, true)), "")
 	}
 
-	unlimited := s.find(strategy{candidates: s.otherLayouts})
-	limited := s.find(strategy{candidates: s.otherLayouts, lowersLimits: true})
+	withSameLimits := s.tryStrategy(remedyStrategy{candidates: s.otherLayouts})
+	withLowerLimits := s.tryStrategy(remedyStrategy{candidates: s.otherLayouts, lowersLimits: true})
 	reason := s.lastReason
-	if !offer(unlimited, "") {
-		offer(limited, "")
-	} else if limited != nil && limited.numGPUs < unlimited.numGPUs {
-		offer(limited, ", which takes fewer GPUs")
+	if !offer(withSameLimits, "") {
+		offer(withLowerLimits, "")
+	} else if withLowerLimits != nil && withLowerLimits.numGPUs < withSameLimits.numGPUs {
+		offer(withLowerLimits, ", which takes fewer GPUs")
 	}
 
 	for _, format := range []precision.Format{precision.FP8, precision.INT4} {
-		if lacksMemory && offer(s.find(setTo(tunable.Weights, format.Name, true)), ", for a quantized checkpoint") {
+		if lacksMemory && offer(s.tryStrategy(singleValueStrategy(tunable.Weights, format.Name, true)), ", for a quantized checkpoint") {
 			break
 		}
 	}
@@ -91,10 +91,10 @@ func Remedies(retry *deploy.Retry) (sentences []fmt.Stringer) {
 	switch {
 	case sentences != nil:
 		return sentences
-	case unlimited != nil && s.OwnedGPUs == 0:
-		return s.explainNoRemedy(unlimited, reason)
+	case withSameLimits != nil && s.OwnedGPUs == 0:
+		return s.explainNoRemedy(withSameLimits, reason)
 	}
-	return s.explainNoRemedy(limited, reason)
+	return s.explainNoRemedy(withLowerLimits, reason)
 }
 
 // explainNoRemedy says what stands against the smallest layout that starts, or else why none does.
@@ -116,23 +116,23 @@ func (s *remedySearch) explainNoRemedy(smallest *remedy, reason string) []fmt.St
 
 // startingSizes lists the values that start in place of a parallel size that cannot shard the model.
 func (s *remedySearch) startingSizes() (sizes []int) {
-	refused, ok := errors.AsType[*invalid.Layout](s.Cause)
+	layoutErr, ok := errors.AsType[*invalid.Layout](s.Cause)
 	if !ok {
 		return nil
 	}
 
 	for size := 1; size <= gpusInNode; size *= 2 {
-		if r := s.find(setTo(refused.Key, size, false)); r != nil && r.err == nil && len(r.changes) == 1 {
+		if r := s.tryStrategy(singleValueStrategy(layoutErr.Key, size, false)); r != nil && r.err == nil && len(r.changes) == 1 {
 			sizes = append(sizes, size)
 		}
 	}
 	return sizes
 }
 
-// setTo is the strategy that gives a key one value.
-func setTo(key string, value any, lowersLimits bool) strategy {
-	candidates := func(*deploy.Deployment) []changes { return []changes{{key: value}} }
-	return strategy{candidates: candidates, lowersLimits: lowersLimits}
+// singleValueStrategy is the strategy that gives a key one value.
+func singleValueStrategy(key string, value any, lowersLimits bool) remedyStrategy {
+	candidates := func(*deploy.Deployment) []settingChanges { return []settingChanges{{key: value}} }
+	return remedyStrategy{candidates: candidates, lowersLimits: lowersLimits}
 }
 
 // assignments returns the words that make the changes, with the lowered limits last.

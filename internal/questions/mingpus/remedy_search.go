@@ -13,8 +13,8 @@ import (
 	"github.com/reprise-sim/reprise/latency/predict"
 )
 
-// changes holds new values of settings by their keys.
-type changes = map[string]any
+// settingChanges holds new values of settings by their keys.
+type settingChanges = map[string]any
 
 // shortestContext is the least context that a remedy offers.
 const shortestContext = 2048
@@ -22,17 +22,17 @@ const shortestContext = 2048
 // usualSequences is tried first in place of a higher max_num_seqs whose recurrent states leave no room.
 const usualSequences = 64
 
-// strategy is a kind of remedy.
-type strategy struct {
+// remedyStrategy is a kind of remedy.
+type remedyStrategy struct {
 	// candidates lists the changes to try for a pool, by their common keys.
-	candidates func(*deploy.Deployment) []changes
+	candidates func(*deploy.Deployment) []settingChanges
 	// lowersLimits allows a shorter context and fewer concurrent requests as well.
 	lowersLimits bool
 }
 
 // remedy is a set of changes with which every pool starts.
 type remedy struct {
-	changes changes
+	changes settingChanges
 	numGPUs int   // of one instance of each pool
 	err     error // with which the configuration is still refused, or nil
 }
@@ -43,9 +43,9 @@ type remedySearch struct {
 	lastReason string // for which a candidate did not start
 }
 
-// find applies a strategy to each pool that does not start. It returns nil if that leaves one.
-func (s *remedySearch) find(way strategy) *remedy {
-	applied := changes{}
+// tryStrategy applies a strategy to each pool that does not start. It returns nil if that leaves one.
+func (s *remedySearch) tryStrategy(strategy remedyStrategy) *remedy {
+	applied := settingChanges{}
 	for round := 0; ; round++ {
 		pools, err := s.Resolve(applied)
 		failing := slices.IndexFunc(pools, failsToStart)
@@ -56,7 +56,7 @@ func (s *remedySearch) find(way strategy) *remedy {
 			return nil
 		}
 
-		applied = s.startPool(failing, pools[failing], applied, way)
+		applied = s.startPool(failing, pools[failing], applied, strategy)
 		if applied == nil {
 			return nil
 		}
@@ -75,20 +75,20 @@ func countGPUs(pools []deploy.RetriedPool) (numGPUs int) {
 }
 
 // startPool adds the first candidate with which a pool starts to the applied changes, or returns nil.
-func (s *remedySearch) startPool(index int, pool deploy.RetriedPool, applied changes, way strategy) changes {
-	withApplied := func(candidate changes) changes {
-		all := maps.Clone(applied)
+func (s *remedySearch) startPool(index int, pool deploy.RetriedPool, applied settingChanges, strategy remedyStrategy) settingChanges {
+	withApplied := func(candidate settingChanges) settingChanges {
+		merged := maps.Clone(applied)
 		if s.OwnedGPUs > 1 { // the size may only have been implied by their number
-			all[pool.KeyOf(tunable.TensorParallel)] = pool.Engine.TensorParallelSize
+			merged[pool.KeyOf(tunable.TensorParallel)] = pool.Engine.TensorParallelSize
 		}
 		for key, value := range candidate {
-			all[pool.KeyOf(key)] = value
+			merged[pool.KeyOf(key)] = value
 		}
-		return all
+		return merged
 	}
 
-	search := &deploy.LayoutSearch[changes]{}
-	search.Resolve = func(candidate changes) (*deploy.Deployment, error) {
+	search := &deploy.LayoutSearch[settingChanges]{}
+	search.Resolve = func(candidate settingChanges) (*deploy.Deployment, error) {
 		pools, err := s.Resolve(withApplied(candidate))
 		d := pools[index].Deployment
 		if d.Memory == nil {
@@ -98,11 +98,11 @@ func (s *remedySearch) startPool(index int, pool deploy.RetriedPool, applied cha
 		search.Context = contextOf(d)
 		return d, nil
 	}
-	if way.lowersLimits {
-		search.Mend = func(candidate changes) (changes, bool) { return lowerLimits(search, candidate) }
+	if strategy.lowersLimits {
+		search.Mend = func(candidate settingChanges) (settingChanges, bool) { return lowerLimits(search, candidate) }
 	}
 
-	for candidate := range search.Starting(way.candidates(pool.Deployment)) {
+	for candidate := range search.Starting(strategy.candidates(pool.Deployment)) {
 		return withApplied(candidate)
 	}
 
@@ -118,7 +118,7 @@ func contextOf(d *deploy.Deployment) int {
 }
 
 // lowerLimits makes a candidate start with a shorter context, and if need be with fewer concurrent requests.
-func lowerLimits(search *deploy.LayoutSearch[changes], candidate changes) (mended changes, ok bool) {
+func lowerLimits(search *deploy.LayoutSearch[settingChanges], candidate settingChanges) (mended settingChanges, ok bool) {
 	d, _ := search.Resolve(candidate) // it only lacks memory
 	if d.Memory.Weights > d.Memory.Total {
 		return nil, false
@@ -130,13 +130,13 @@ func lowerLimits(search *deploy.LayoutSearch[changes], candidate changes) (mende
 	}
 
 	sequences := min(usualSequences, d.Engine.MaxNumSeqs)
-	if short, isShort := errors.AsType[*capacity.Shortage](d.Shortage); isShort && short.MaxSeqs > 0 {
-		sequences = min(sequences, short.MaxSeqs)
+	if shortage, isShortage := errors.AsType[*capacity.Shortage](d.Shortage); isShortage && shortage.MaxSeqs > 0 {
+		sequences = min(sequences, shortage.MaxSeqs)
 	}
 
 	for ; sequences > 0; sequences /= 2 {
 		fewer := withChange(candidate, tunable.Sequences, sequences)
-		if starts(search, fewer) {
+		if canStart(search, fewer) {
 			return fewer, true
 		}
 		if shorter := shortenContext(search, fewer, contextOf(d)); shorter != nil {
@@ -147,7 +147,7 @@ func lowerLimits(search *deploy.LayoutSearch[changes], candidate changes) (mende
 }
 
 // shortenContext adds the longest power of two below a context that the server surely holds, or returns nil.
-func shortenContext(search *deploy.LayoutSearch[changes], candidate changes, context int) (longest changes) {
+func shortenContext(search *deploy.LayoutSearch[settingChanges], candidate settingChanges, context int) (longest settingChanges) {
 	for tokens := shortestContext; tokens < context; tokens *= 2 {
 		shorter := withChange(candidate, tunable.Context, tokens)
 		d, err := search.Resolve(shorter)
@@ -159,15 +159,15 @@ func shortenContext(search *deploy.LayoutSearch[changes], candidate changes, con
 	return longest
 }
 
-func withChange(base changes, key string, value any) changes {
+func withChange(base settingChanges, key string, value any) settingChanges {
 	changed := maps.Clone(base)
 	changed[key] = value
 	return changed
 }
 
 // otherLayouts lists the layouts for a pool from the fewest GPUs up, each with only the sizes that it changes.
-func (s *remedySearch) otherLayouts(d *deploy.Deployment) (candidates []changes) {
-	present := layout{
+func (s *remedySearch) otherLayouts(d *deploy.Deployment) (candidates []settingChanges) {
+	current := layout{
 		tunable.TensorParallel:   d.Engine.TensorParallelSize,
 		tunable.PipelineParallel: max(1, d.Latency.Pipeline),
 	}
@@ -180,13 +180,13 @@ func (s *remedySearch) otherLayouts(d *deploy.Deployment) (candidates []changes)
 
 	for _, sizes := range choices.list() {
 		stageGPUs := sizes[tunable.TensorParallel] * d.Engine.DPSize
-		if groups := d.Latency.ExpertGPUs; hasExperts && groups > 0 && stageGPUs%groups != 0 {
+		if epSize := d.Latency.ExpertGPUs; hasExperts && epSize > 0 && stageGPUs%epSize != 0 {
 			sizes[tunable.ExpertParallel] = stageGPUs
 		}
 
-		candidate := changes{}
+		candidate := settingChanges{}
 		for key, size := range sizes {
-			if size != present[key] {
+			if size != current[key] {
 				candidate[key] = size
 			}
 		}

@@ -17,26 +17,26 @@ import (
 // Fits reports whether the model starts on some GPU type: on no more GPUs than the user has, and in the layout of
 // the user's server.
 func Fits(r *study.Recommendation) bool {
-	owned := r.Search.MaxGPUs
+	ownedGPUs := r.Search.MaxGPUs
 	return slices.ContainsFunc(r.Smallest, func(row study.Smallest) bool {
-		return row.Refused == nil && row.GPUs > 0 && (owned == 0 || row.GPUs <= owned)
+		return row.Refused == nil && row.GPUs > 0 && (ownedGPUs == 0 || row.GPUs <= ownedGPUs)
 	})
 }
 
-// mostLines is the length beyond which the answer does without blank lines.
-const mostLines = 15
+// maxLines is the length beyond which the answer does without blank lines.
+const maxLines = 15
 
 // Lines renders an answer of [Find] within a width. It leaves out the findings.
 func Lines(r *study.Recommendation, width int) []string {
 	wrap := func(text string) []string { return human.Wrap(human.Printable(text), width) }
-	table, footnote := tableOf(r)
+	table, footnote := gpuTable(r)
 	flags := example.TrafficFlags + " " + example.SLOFlag
 	if len(r.Smallest) > 1 {
 		flags = "--gpu NAME " + flags
 	}
-	lines := slices.Concat(wrap(fitInWords(r)), wrap(remedies(r)), wrap(r.Size.Text+"."), []string{""}, table.Lines(width), wrap(footnote), []string{""},
+	lines := slices.Concat(wrap(describeFit(r)), wrap(describeRemedies(r)), wrap(r.Size.Text+"."), []string{""}, table.Lines(width), wrap(footnote), []string{""},
 		wrap(caveat(r)), wrap("To size a fleet for your load, add its traffic and an SLO:"), []string{"  " + flags})
-	for len(lines) > mostLines && slices.Contains(lines, "") {
+	for len(lines) > maxLines && slices.Contains(lines, "") {
 		blank := slices.Index(lines, "")
 		lines = slices.Delete(lines, blank, blank+1)
 	}
@@ -68,39 +68,39 @@ func caveat(r *study.Recommendation) string {
 	return text + "."
 }
 
-// fitInWords says whether the model fits on the GPUs that the user has named, or is "" if the user named none.
-func fitInWords(r *study.Recommendation) string {
-	owned := r.Search.MaxGPUs
-	var names, short, enough, refused []string
-	var ownLayout string
+// describeFit says whether the model fits on the GPUs that the user has named, or is "" if the user named none.
+func describeFit(r *study.Recommendation) string {
+	ownedGPUs := r.Search.MaxGPUs
+	var names, tooFew, enough, refused []string
+	var userLayout string
 	for _, row := range r.Smallest {
 		names = append(names, row.GPU)
 		if row.Refused != nil {
 			refused = append(refused, row.GPU)
-			ownLayout = row.Refused.Layout
-		} else if owned > 0 && row.GPUs > owned {
-			short = append(short, row.GPU)
+			userLayout = row.Refused.Layout
+		} else if ownedGPUs > 0 && row.GPUs > ownedGPUs {
+			tooFew = append(tooFew, row.GPU)
 		} else if row.GPUs > 0 {
 			enough = append(enough, fmt.Sprint(row.GPUs, " × ", row.GPU))
 		}
 	}
 	first := r.Smallest[0]
-	exceedsOne := owned == 0 && !first.Given && first.GPUs > 1 && r.Size.Weights > first.Memory
-	lead := fmt.Sprint(r.Size.Model, " does not fit on ", max(owned, 1), " × ")
-	verdict := fmt.Sprintf("Your server (%s, %s) does not start on %s.", r.Size.Model, ownLayout, strings.Join(refused, " or "))
+	exceedsOneGPU := ownedGPUs == 0 && !first.Given && first.GPUs > 1 && r.Size.Weights > first.Memory
+	doesNotFit := fmt.Sprint(r.Size.Model, " does not fit on ", max(ownedGPUs, 1), " × ")
+	doesNotStart := fmt.Sprintf("Your server (%s, %s) does not start on %s.", r.Size.Model, userLayout, strings.Join(refused, " or "))
 	switch {
 	case refused != nil && len(names) == 1 && first.GPUs > 0:
-		return fmt.Sprintf("%s The model fits on %d (%s).", verdict, first.GPUs, setupOf(first.Instance))
+		return fmt.Sprintf("%s The model fits on %d (%s).", doesNotStart, first.GPUs, layoutLabel(first.Instance))
 	case refused != nil && enough != nil:
-		return verdict + " It starts on " + strings.Join(enough, " or ") + "."
+		return doesNotStart + " It starts on " + strings.Join(enough, " or ") + "."
 	case refused != nil:
-		return verdict
-	case len(names) == 1 && (short != nil || exceedsOne):
-		return fmt.Sprint(lead, first.GPU, ". It fits on ", first.GPUs, ".")
-	case short != nil && !Fits(r):
-		return lead + "any of these GPUs."
-	case short != nil:
-		return lead + strings.Join(short, " or ") + "."
+		return doesNotStart
+	case len(names) == 1 && (tooFew != nil || exceedsOneGPU):
+		return fmt.Sprint(doesNotFit, first.GPU, ". It fits on ", first.GPUs, ".")
+	case tooFew != nil && !Fits(r):
+		return doesNotFit + "any of these GPUs."
+	case tooFew != nil:
+		return doesNotFit + strings.Join(tooFew, " or ") + "."
 	case !Fits(r):
 		return r.Size.Model + " does not start on these GPUs."
 	case slices.Equal(names, CommonGPUs) && !first.Given:
@@ -109,62 +109,62 @@ func fitInWords(r *study.Recommendation) string {
 	return r.Size.Model + " fits on " + strings.Join(enough, " or ") + "."
 }
 
-// remedies says how much context fits where only the context does not, and whether an FP8 KV cache is enough.
-func remedies(r *study.Recommendation) string {
+// describeRemedies says how much context fits where only the context does not, and whether an FP8 KV cache is enough.
+func describeRemedies(r *study.Recommendation) string {
 	var sentences []string
 	for _, row := range r.Smallest {
 		if s := row.Shorter; s != nil {
 			sentences = append(sentences, fmt.Sprintf("The weights fit on %d × %s, with a context of up to %s (%s).",
-				s.GPUs, row.GPU, human.Counted(s.LongestContext, "token"), setupOf(s.Instance)))
+				s.GPUs, row.GPU, human.Counted(s.LongestContext, "token"), layoutLabel(s.Instance)))
 		}
 		switch s := row.FP8Cache; {
 		case s == nil:
 		case s.GPUs == 0:
 			sentences = append(sentences, "An FP8 KV cache is not enough.")
 		default:
-			sentences = append(sentences, fmt.Sprintf("An FP8 KV cache is enough: it holds up to %s (%s).", human.Counted(s.LongestContext, "token"), setupOf(s.Instance)))
+			sentences = append(sentences, fmt.Sprintf("An FP8 KV cache is enough: it holds up to %s (%s).", human.Counted(s.LongestContext, "token"), layoutLabel(s.Instance)))
 		}
 	}
 	return strings.Join(sentences, " ")
 }
 
-// setupOf names the layout of an instance, and the limit on its batch if that had to be lowered.
-func setupOf(in study.Instance) string {
+// layoutLabel names the layout of an instance, and the limit on its batch if that had to be lowered.
+func layoutLabel(in study.Instance) string {
 	if sequences := in.Settings[tunable.Sequences]; sequences > 0 {
 		return fmt.Sprintf("%s, %s=%d", in.Layout, tunable.Sequences, sequences)
 	}
 	return in.Layout
 }
 
-func tableOf(r *study.Recommendation) (t *screen.Table, footnote string) {
-	var lowered []int
-	count := func(in study.Instance) string {
+func gpuTable(r *study.Recommendation) (t *screen.Table, footnote string) {
+	var loweredLimits []int
+	gpuCountCell := func(in study.Instance) string {
 		sequences := in.Settings[tunable.Sequences]
 		if sequences == 0 {
 			return countOrDash(float64(in.GPUs))
 		}
-		lowered = append(lowered, sequences)
+		loweredLimits = append(loweredLimits, sequences)
 		return fmt.Sprint("*", in.GPUs)
 	}
 	formats := slices.Sorted(maps.Keys(r.Size.Quantized))
-	heads := []string{"GPU", "memory", "GPUs needed", "<layout", "longest context", "tokens/s per user"}
+	headers := []string{"GPU", "memory", "GPUs needed", "<layout", "longest context", "tokens/s per user"}
 	for _, format := range formats {
-		heads = append(heads, "GPUs ("+strings.ToUpper(format)+")")
+		headers = append(headers, "GPUs ("+strings.ToUpper(format)+")")
 	}
-	t = screen.NewTable(heads...)
+	t = screen.NewTable(headers...)
 	for _, row := range r.Smallest {
-		cells := []any{row.GPU, human.GB(row.Memory), count(row.Instance), row.Layout, countOrDash(float64(row.LongestContext)), countOrDash(row.TokensPerS)}
+		cells := []any{row.GPU, human.GB(row.Memory), gpuCountCell(row.Instance), row.Layout, countOrDash(float64(row.LongestContext)), countOrDash(row.TokensPerS)}
 		for _, format := range formats {
-			cells = append(cells, count(row.Quantized[format]))
+			cells = append(cells, gpuCountCell(row.Quantized[format]))
 		}
 		t.Add(cells...)
-		if all := row.AllGPUs; all != nil {
-			cells = []any{row.GPU, human.GB(row.Memory), "all " + count(all.Instance), all.Layout, countOrDash(float64(all.LongestContext)), countOrDash(all.TokensPerS)}
+		if onAllGPUs := row.AllGPUs; onAllGPUs != nil {
+			cells = []any{row.GPU, human.GB(row.Memory), "all " + gpuCountCell(onAllGPUs.Instance), onAllGPUs.Layout, countOrDash(float64(onAllGPUs.LongestContext)), countOrDash(onAllGPUs.TokensPerS)}
 			t.Add(append(cells, slices.Repeat([]any{""}, len(formats))...)...)
 		}
 	}
-	if lowered != nil {
-		footnote = fmt.Sprintf("* only with a smaller batch than the default, such as %s=%d", tunable.Sequences, slices.Min(lowered))
+	if loweredLimits != nil {
+		footnote = fmt.Sprintf("* only with a smaller batch than the default, such as %s=%d", tunable.Sequences, slices.Min(loweredLimits))
 	}
 	return t, footnote
 }

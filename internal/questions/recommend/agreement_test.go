@@ -92,7 +92,7 @@ func TestExplainFindsNothingCheaperThanTheSearch(t *testing.T) {
 			return isLever || key == tunable.TensorParallel && s.Base.Fixes(key) || unsearched[key] != "" && strings.Contains(strings.Join(strings.Fields(screen.String()), " "), unsearched[key])
 		}
 		fewer, _, _ := winner.With(0, winner.Counts[0]-1).Configure()
-		d := diagnosisOf(t, fewer, s.lab.Target.Attain)
+		d := diagnosisOf(t, fewer, s.trialBuilder.Target.Attain)
 		for _, change := range slices.Concat(d.Changes, d.Pairs) {
 			changes++
 			if change.Meets && change.GPUs < a.Best.GPUs && !slices.ContainsFunc(change.Settings, isLeftOpen) {

@@ -78,7 +78,7 @@ func TestAnInterruptedSearchHasItsBestFleetButNoRefutedOne(t *testing.T) {
 			t.Fatal(err)
 		}
 		ctx, stop := context.WithCancel(t.Context())
-		s.lab.Runner.Progress = func(done int) {
+		s.trialBuilder.Runner.Progress = func(done int) {
 			if done == last {
 				stop()
 			}
@@ -166,14 +166,14 @@ func TestTheFrontierLooksBeforeACliff(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	points, err := s.frontier.sweep(t.Context(), s.frontier.space.Shapes()[0])
+	points, err := s.frontier.sweepShape(t.Context(), s.frontier.space.Shapes()[0])
 	if err != nil {
 		t.Fatal(err)
 	}
 	top := slices.MaxFunc(points, func(a, b *loadPoint) int { return cmp.Compare(a.tokensPerS, b.tokensPerS) })
-	if top.slots <= 16 || top.slots >= 32 || !slices.IsSortedFunc(points, func(a, b *loadPoint) int { return a.slots - b.slots }) {
+	if top.numSlots <= 16 || top.numSlots >= 32 || !slices.IsSortedFunc(points, func(a, b *loadPoint) int { return a.numSlots - b.numSlots }) {
 		for _, r := range points {
-			t.Errorf("%d users: %v tokens/s", r.slots, r.tokensPerS)
+			t.Errorf("%d users: %v tokens/s", r.numSlots, r.tokensPerS)
 		}
 	}
 }

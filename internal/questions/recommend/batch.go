@@ -7,11 +7,11 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// admitBatch treats a trace whose tasks all start together as a batch job, if the target has a deadline for their
+// configureBatchJob treats a trace whose tasks all start together as a batch job, if the target has a deadline for their
 // ends. The job arrives as one burst, so the deadline includes every wait. All tasks must be done by then, unless
 // the user has named a share.
-func (s *Study) admitBatch() (err error) {
-	t, c := s.lab.Trace(s.Base), s.Base.Written()
+func (s *Study) configureBatchJob() (err error) {
+	t, c := s.trialBuilder.Trace(s.Base), s.Base.Written()
 	// The bound on E2E is a deadline for tasks only if each task is a single call.
 	hasDeadline := c.SLA != nil && (c.SLA.MakespanMs != nil || c.SLA.E2EMs != nil && t.Report().Calls == t.Report().Tasks)
 	isBurst := c.Arrival.Process == "burst" && !c.Arrival.Capped()
@@ -20,16 +20,16 @@ func (s *Study) admitBatch() (err error) {
 		return nil
 	}
 	if !s.NamesShare {
-		s.lab.Target.Attain = 1
+		s.trialBuilder.Target.Attain = 1
 	}
 	s.Base, err = s.Base.With(space.Assign("arrival.process", "burst"))
 	return err
 }
 
-// cheaperJob warns if one of the fleets that were compared does the best fleet's job for clearly less in all.
+// cheaperJobFindings warns if one of the fleets that were compared does the best fleet's job for clearly less in all.
 // The search ranks fleets by the price of an hour, and a dearer one may end much sooner.
-func cheaperJob(a *Answer) (found metrics.Findings) {
-	const clearly = 0.95
+func cheaperJobFindings(a *Answer) (findings metrics.Findings) {
+	const maxCostRatio = 0.95
 	if a.Best.Job == nil {
 		return nil
 	}
@@ -48,9 +48,9 @@ func cheaperJob(a *Answer) (found metrics.Findings) {
 			cheapest = f
 		}
 	}
-	if share := cheapest.Job.Cost() / a.Best.Job.Cost(); share < clearly {
-		found.Add("cheaper_job", "The answer has the lowest price for an hour, but another fleet ends the job after %s, and so costs %.0f %% less in all: %s. Take that one if you pay only while the job runs.",
-			human.Duration(cheapest.Job.EndMs), 100*(1-share), cheapest.System)
+	if costRatio := cheapest.Job.Cost() / a.Best.Job.Cost(); costRatio < maxCostRatio {
+		findings.Add("cheaper_job", "The answer has the lowest price for an hour, but another fleet ends the job after %s, and so costs %.0f %% less in all: %s. Take that one if you pay only while the job runs.",
+			human.Duration(cheapest.Job.EndMs), 100*(1-costRatio), cheapest.System)
 	}
-	return found
+	return findings
 }

@@ -12,60 +12,60 @@ import (
 	"github.com/reprise-sim/reprise/internal/run"
 )
 
-// heldCacheSizes returns the user's keys that keep the caches of a fleet small. No lever raises them, because only
+// cacheLimitingKeys returns the user's keys that keep the caches of a fleet small. No lever raises them, because only
 // the user knows what else needs that memory.
-func heldCacheSizes(s *space.Scope, best *search.Outcome) []string {
-	const lowShare = 0.85
-	var held []string
-	switch cache := &s.Base.Written().Cluster.Cache; {
+func cacheLimitingKeys(scope *space.Scope, best *search.Outcome) []string {
+	const lowUtilization = 0.85
+	var limitingKeys []string
+	switch cache := &scope.Base.Written().Cluster.Cache; {
 	case cache.L1GiB > 0:
-		held = append(held, tunable.HostGiB)
+		limitingKeys = append(limitingKeys, tunable.HostGiB)
 	case cache.L1Ratio > 0:
-		held = append(held, tunable.HostRatio)
+		limitingKeys = append(limitingKeys, tunable.HostRatio)
 	}
-	if best.Point.Plan.Pools[0].Engine.GPUMemoryUtilization < lowShare {
-		held = append(held, tunable.MemoryShare)
+	if best.Point.Plan.Pools[0].Engine.GPUMemoryUtilization < lowUtilization {
+		limitingKeys = append(limitingKeys, tunable.MemoryShare)
 	}
-	return slices.DeleteFunc(held, func(key string) bool { return best.NumGPUs() == 1 || !s.Base.Mentions(key) || s.IsOwnAxis(key) })
+	return slices.DeleteFunc(limitingKeys, func(key string) bool { return best.NumGPUs() == 1 || !scope.Base.Mentions(key) || scope.IsOwnAxis(key) })
 }
 
 // cacheSettings returns what the keys of a file lack to give the KV caches of a point, or nil. It prefers a memory
 // share to a size, which would stay the same if the file is run with another GPU or layout.
 func cacheSettings(file *config.Base, p *sweep.Point) (set []keys.Assignment, key string) {
-	agrees := func(set []keys.Assignment) bool {
+	givesSameCaches := func(set []keys.Assignment) bool {
 		return slices.EqualFunc(poolsOfKeys(file, set), p.Plan.Pools, func(a, b run.Pool) bool {
 			return a.Engine.NumGPUBlocks == b.Engine.NumGPUBlocks
 		})
 	}
-	var sizes, shares []keys.Assignment
+	var sizes, utilizations []keys.Assignment
 	for i, section := range p.Sections {
 		e := p.Plan.Pools[i].Stated()
 		sizes = append(sizes, space.Assign(tunable.In(section, tunable.Blocks), e.NumGPUBlocks),
 			space.Assign(tunable.In(section, tunable.BlockSize), e.BlockSize))
 	}
-	if agrees(nil) || !agrees(sizes) {
+	if givesSameCaches(nil) || !givesSameCaches(sizes) {
 		return nil, ""
 	}
 	for i, pool := range poolsOfKeys(file, sizes) {
-		if share, exists := pool.ShareFor(pool.Engine.NumGPUBlocks); exists {
-			shares = append(shares, space.Assign(tunable.In(p.Sections[i], tunable.MemoryShare), share))
+		if utilization, exists := pool.ShareFor(pool.Engine.NumGPUBlocks); exists {
+			utilizations = append(utilizations, space.Assign(tunable.In(p.Sections[i], tunable.MemoryShare), utilization))
 		}
 	}
-	if agrees(shares) {
-		return shares, tunable.MemoryShare
+	if givesSameCaches(utilizations) {
+		return utilizations, tunable.MemoryShare
 	}
 	return sizes, tunable.Blocks
 }
 
 // poolsOfKeys returns the pools that follow from only the keys of a configuration and some more, or nil if those
 // are invalid.
-func poolsOfKeys(b *config.Base, more []keys.Assignment) []run.Pool {
-	b, _ = b.With(more...) // valid assignments
-	var alone config.Sources
+func poolsOfKeys(b *config.Base, extra []keys.Assignment) []run.Pool {
+	b, _ = b.With(extra...) // valid assignments
+	var sources config.Sources
 	for _, l := range b.Leaves() {
-		alone.Set = append(alone.Set, l.Path+"="+string(l.Value))
+		sources.Set = append(sources.Set, l.Path+"="+string(l.Value))
 	}
-	b, err := config.LoadBase(alone)
+	b, err := config.LoadBase(sources)
 	if err != nil {
 		return nil
 	}

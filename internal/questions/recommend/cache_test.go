@@ -39,17 +39,17 @@ func TestTheConfigurationHasTheCacheOfTheAnswer(t *testing.T) {
 			}
 			point, err := base.Resolve()
 			expect.NoError(t, err)
-			a := &Answer{best: &sweep.Point{Base: base, Plan: point.Plan(), Sections: point.Sections()}}
+			a := &Answer{bestPoint: &sweep.Point{Base: base, Plan: point.Plan(), Sections: point.Sections()}}
 			a.Best = &study.Fleet{}
 			a.Target.Attain = 0.9
-			_, key := cacheSettings(base, a.best)
+			_, key := cacheSettings(base, a.bestPoint)
 			expect.Same(t, "key", key, c.wantKey)
 			file := filepath.Join(t.TempDir(), study.ConfigFile)
 			expect.NoError(t, os.WriteFile(file, a.Config(filepath.Dir(file)), 0o666))
 			loaded, err := config.Load(config.Sources{File: file})
 			expect.NoError(t, err)
 			for i, pool := range loaded.Plan().Pools {
-				expect.Same(t, "blocks", pool.Engine.NumGPUBlocks, a.best.Plan.Pools[i].Engine.NumGPUBlocks)
+				expect.Same(t, "blocks", pool.Engine.NumGPUBlocks, a.bestPoint.Plan.Pools[i].Engine.NumGPUBlocks)
 			}
 		})
 	}

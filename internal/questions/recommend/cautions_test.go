@@ -84,7 +84,7 @@ func TestATraceShouldSpanTenMinutesAndTwentyCalls(t *testing.T) {
 		if c.assumed {
 			best.Point.Plan.Assumed = &frommeans.Traffic{}
 		}
-		expect.Says(t, i, wordsOf(cautions(s.Space(), best, c.confirmed)), c.want)
+		expect.Says(t, i, wordsOf(bestFleetFindings(s.Space(), best, c.confirmed)), c.want)
 	}
 }
 
@@ -105,14 +105,14 @@ func TestAFailureIsWordedByItsCause(t *testing.T) {
 		"the attainment of its worst window or class is 25.0 %": {Status: study.OK, Score: study.Score{Attainment: new(0.5), Lowest: new(0.25)}},
 		"its attainment is 50.0 %":                              {Status: study.OK, Score: study.Score{Attainment: new(0.5), Lowest: new(0.5)}},
 	} {
-		expect.Same(t, "failure", failure(&search.Outcome{Trial: &trial}), want)
+		expect.Same(t, "failure", describeMiss(&search.Outcome{Trial: &trial}), want)
 	}
 }
 
 func TestAFleetIsFragileIfOneMoreInstanceFails(t *testing.T) {
 	for instances, want := range map[int]string{2: "its attainment is 75.0 %", 3: ""} {
 		s, best := ranOn(t, serial(evenLog(t, 4, 1), "sla.ttft_ms=1500"), instances)
-		found, err := fragile(t.Context(), s, best)
+		found, err := checkFragility(t.Context(), s, best)
 		expect.Says(t, err, wordsOf(found), want)
 	}
 }
@@ -122,14 +122,14 @@ func TestSacrificedPromptsGetTheAdviceOfTheirTraffic(t *testing.T) {
 	for want, load := range map[string]*metrics.Load{"attainment of only 10.0 %*give them a class": {}, frommeans.SpreadAdvice.Text: {Assumed: &metrics.Assumed{}}} {
 		score := study.Score{Attainment: new(0.95), LongPrompts: new(0.1), Load: load}
 		best := &search.Outcome{Trial: &study.Trial{Score: score, Summary: []byte(`{"num_requests": 1000}`)}}
-		expect.Says(t, "advice", wordsOf(longPrompts(s.Space().Scope(), best)), want)
+		expect.Says(t, "advice", wordsOf(longPromptFindings(s.Space().Scope(), best)), want)
 	}
 }
 
 // Four slots on two instances take 100 s for a call: two calls a turn, each of which waits for one other.
 func TestALimitedClosedLoopIsCheckedOnAnHourOfItsTasks(t *testing.T) {
 	s, best := ranOn(t, serial(evenLog(t, 200, 1), "latency.prefill_ms=100000", "sla.ttft_ms=150000", "arrival={mode: concurrency, concurrency: 4}", "limits.requests=2"), 2)
-	found, err := laterTraffic(t.Context(), s.Space().Scope().Lab, best)
+	found, err := checkLaterTraffic(t.Context(), s.Space().Scope().Lab, best)
 	expect.Says(t, err, wordsOf(found), "on the 72 requests") // two in 100 s
 }
 
@@ -137,16 +137,16 @@ func TestALimitedClosedLoopIsCheckedOnAnHourOfItsTasks(t *testing.T) {
 func TestACheaperFleetThatFailsOnlyAtTheStartIsNamed(t *testing.T) {
 	log := requests(t, 3, func(int) (int, int, int) { return 0, 10, 1 })
 	s, best := ranOn(t, serial(log, "sla.ttft_ms=1500", "arrival={mode: concurrency, concurrency: 3}"), 3)
-	found, err := commonStart(t.Context(), s, best)
+	found, err := checkCommonStart(t.Context(), s, best)
 	expect.Says(t, err, wordsOf(found), "a cheaper fleet of 2 GPUs")
 }
 
 func TestLockStepIsNamedOnlyIfItMaySinkTheSmallerFleet(t *testing.T) {
 	smaller := withCodes("rejected", "lock_step")
-	expect.Same(t, "named", wordsOf(lockStepOf(smaller, withCodes())), "lock_step caution With one instance fewer: It happened.\n")
-	expect.Same(t, "on the best too", len(lockStepOf(smaller, smaller)), 0)
+	expect.Same(t, "named", wordsOf(lockStepFindings(smaller, withCodes())), "lock_step caution With one instance fewer: It happened.\n")
+	expect.Same(t, "on the best too", len(lockStepFindings(smaller, smaller)), 0)
 	smaller.Passed = true
-	expect.Same(t, "it passes", len(lockStepOf(smaller, withCodes())), 0)
+	expect.Same(t, "it passes", len(lockStepFindings(smaller, withCodes())), 0)
 }
 
 func TestALoadIsUntriedUnlessItWasReachedOrMissesAnyway(t *testing.T) {
@@ -155,7 +155,7 @@ func TestALoadIsUntriedUnlessItWasReachedOrMissesAnyway(t *testing.T) {
 		return &study.Trial{Status: study.OK, Score: study.Score{Lowest: &attainment, Load: &metrics.Load{Reached: reached}}}
 	}
 	for trial, want := range map[*study.Trial]string{at(1, true): "", at(0, false): "", at(1, false): "load_not_reached", {Reason: "no"}: "could not run: no."} {
-		expect.Says(t, trial, wordsOf(untried(trial, target)), want)
+		expect.Says(t, trial, wordsOf(whyInconclusive(trial, target)), want)
 	}
 }
 
@@ -164,7 +164,7 @@ func TestAMarginThatCannotBeTriedIsLeftOut(t *testing.T) {
 	best.Load.Reached = true
 	var a Answer
 	a.Target = s.Space().Scope().Lab.Target
-	found, err := raiseLoad(t.Context(), s, best, &a)
+	found, err := bisectHeadroom(t.Context(), s, best, &a)
 	expect.Says(t, err, wordsOf(found), "With 5 % more traffic: ")
 	expect.Same(t, "headroom", fmt.Sprint(a.Headroom, a.Loads), "<nil> []")
 }
@@ -178,8 +178,8 @@ func TestTheNextLoadFollowsTheUnusedGPUs(t *testing.T) {
 	}{{2, math.Inf(1), 400, false}, {8, math.Inf(1), 120, false}, {2, 460, 400, true}, {2, 460, 0, false}, {2, 130, 0, true}} {
 		b := sweep.NewBracket(sweep.Users)
 		b.Meets, b.Fails = 100, c.fails
-		fits := &attempt{load: 100, confirmed: &search.Outcome{Candidate: s.space.Shapes()[0].WithCounts(c.gpus)}}
-		expect.Near(t, c, s.likelyLoad(b, fits, c.overshot), c.want)
+		fits := &loadAttempt{load: 100, confirmedFleet: &search.Outcome{Candidate: s.space.Shapes()[0].WithCounts(c.gpus)}}
+		expect.Near(t, c, s.proposeLoad(b, fits, c.overshot), c.want)
 	}
 }
 
@@ -192,7 +192,7 @@ func TestOnlyCallsThatStartTogetherWithADeadlineAreAJob(t *testing.T) {
 		{0, "sla.e2e_ms=9000", 1}, {0, "sla.makespan_ms=9000", 1}, {0, "sla.ttft_ms=9000 arrival.concurrency=1 arrival.mode=concurrency", 0.9}, {1000, "sla.e2e_ms=9000", 0.9},
 		{1000, "sla.e2e_ms=9000 arrival.process=burst", 1},
 	} {
-		expect.Near(t, c, prepared(t, serial(evenLog(t, 3, c.gapMs), strings.Fields(c.set)...)).lab.Target.Attain, c.want)
+		expect.Near(t, c, prepared(t, serial(evenLog(t, 3, c.gapMs), strings.Fields(c.set)...)).trialBuilder.Target.Attain, c.want)
 	}
 }
 
@@ -209,7 +209,7 @@ func TestOnlyCallsThatWaitForOthersAreComparedWithFourTimesTheFleet(t *testing.T
 	s, best := ranOn(t, serial(evenLog(t, 4, 1), "sla.ttft_ms=9000"), 1)
 	for waits, want := range map[bool]string{false: "", true: "take 2.50 s on average, and 1.00 s on four times"} {
 		s.Space().Scope().Traffic.ClosedLoop = waits
-		found, err := closedLoop(t.Context(), s, best)
+		found, err := checkClosedLoop(t.Context(), s, best)
 		expect.Says(t, err, wordsOf(found), want)
 	}
 }

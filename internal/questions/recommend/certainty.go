@@ -20,8 +20,8 @@ import (
 	"github.com/reprise-sim/reprise/workload"
 )
 
-// oversize is the factor by which the fleets that only check the winner may exceed it, or --max-gpus.
-const oversize = 4
+// oversizeFactor is the factor by which the fleets that only check the winner may exceed it, or --max-gpus.
+const oversizeFactor = 4
 
 // gpusOf returns the GPUs of a fleet, or +Inf for none.
 func gpusOf(f *study.Fleet) float64 {
@@ -32,87 +32,87 @@ func gpusOf(f *study.Fleet) float64 {
 }
 
 // calibrationFinding warns if the corrections from measured runs decide the answer.
-func calibrationFinding(a *Answer) (found metrics.Findings) {
-	y := &a.Sensitivity
-	if n := gpusOf(y.Uncalibrated); n < min(gpusOf(y.Faster), a.Best.GPUs) || n > gpusOf(y.Slower) {
+func calibrationFinding(a *Answer) (findings metrics.Findings) {
+	sensitivity := &a.Sensitivity
+	if n := gpusOf(sensitivity.Uncalibrated); n < min(gpusOf(sensitivity.Faster), a.Best.GPUs) || n > gpusOf(sensitivity.Slower) {
 		needs := "no size that was tried meets the SLO"
-		if y.Uncalibrated != nil {
+		if sensitivity.Uncalibrated != nil {
 			needs = fmt.Sprintf("the fleet needs %v GPUs instead of %v", n, a.Best.GPUs)
 		}
-		found.Add("calibration", "The built-in calibration to published benchmarks decides this answer, because without it %s: fit the latency model to one of your own servers.", needs)
+		findings.Add("calibration", "The built-in calibration to published benchmarks decides this answer, because without it %s: fit the latency model to one of your own servers.", needs)
 	}
-	return found
+	return findings
 }
 
-// closedLoop warns that a slow fleet gets less load if calls wait for earlier ones. To show how much that matters,
+// checkClosedLoop warns that a slow fleet gets less load if calls wait for earlier ones. To show how much that matters,
 // it runs a much larger fleet.
-func closedLoop(ctx context.Context, s *search.Search, best *search.Outcome) (found metrics.Findings, err error) {
+func checkClosedLoop(ctx context.Context, s *search.Search, best *search.Outcome) (findings metrics.Findings, err error) {
 	if !s.Space().Scope().Traffic.ClosedLoop || best.Point.Plan.SLA.BoundsTasks() {
 		return nil, nil
 	}
-	large := best.AuxiliaryWith().WithCounts(best.Counts...).Times(oversize)
+	large := best.AuxiliaryWith().WithCounts(best.Counts...).Times(oversizeFactor)
 	o, err := s.Run(ctx, large, false)
 	if err != nil || o.Status != study.OK {
 		return nil, err
 	}
 	const e2e = summarykey.MeanE2EMs
-	found.Add("closed_loop", "Requests wait for earlier ones, so a slow fleet gets less load: they take %s on average, and %s on four times the fleet. If that matters, add an SLO on e2e or on slowdown.",
+	findings.Add("closed_loop", "Requests wait for earlier ones, so a slow fleet gets less load: they take %s on average, and %s on four times the fleet. If that matters, add an SLO on e2e or on slowdown.",
 		human.Duration(best.Figure(e2e)), human.Duration(o.Figure(e2e)))
-	return found, nil
+	return findings, nil
 }
 
-// cautions returns the findings of the best fleet's run that bear on the answer, and warns of a trace that is too
+// bestFleetFindings returns the findings of the best fleet's run that bear on the answer, and warns of a trace that is too
 // short. A trace should span 10 minutes, and 20 times the p90 of a call.
-func cautions(sp *space.Space, best *search.Outcome, confirmed *study.Confirmation) metrics.Findings {
-	found := best.FindingsUnder(&sp.Scope().Lab.Target)
+func bestFleetFindings(sp *space.Space, best *search.Outcome, confirmation *study.Confirmation) metrics.Findings {
+	findings := best.FindingsUnder(&sp.Scope().Lab.Target)
 	if slices.ContainsFunc(sp.Shapes(), routesByProgram) {
-		found = slices.DeleteFunc(found, func(f metrics.Finding) bool { return f.Setting == "--policy" })
+		findings = slices.DeleteFunc(findings, func(f metrics.Finding) bool { return f.Setting == "--policy" })
 	}
 	if !best.Reached() {
-		found.Join(sweep.Shortfall(best.Trial)...)
+		findings.Join(sweep.Shortfall(best.Trial)...)
 	}
-	const leastMs, calls = 600e3, 20
+	const minSpanMs, minCalls = 600e3, 20
 	settledMs := best.SettledMs()
-	heldLongEnough := confirmed != nil && confirmed.Holds && confirmed.SpanMs >= settledMs
-	switch needMs := max(leastMs, settledMs); {
+	heldLongEnough := confirmation != nil && confirmation.Holds && confirmation.SpanMs >= settledMs
+	switch needMs := max(minSpanMs, settledMs); {
 	case best.Load.IsJob() && best.Load.SpanS == 0: // a batch ends with its trace
 	case best.Point.Plan.Assumed != nil: // it has a warm-up, and no trace that could be longer
 		if best.SpanMs < settledMs && !heldLongEnough {
-			found.Add("short_trace", "The measured arrivals span only %s, so the fleet may meet the SLO only because the run ends before its queues have grown: %s.",
+			findings.Add("short_trace", "The measured arrivals span only %s, so the fleet may meet the SLO only because the run ends before its queues have grown: %s.",
 				human.Duration(best.SpanMs), advice.On("metrics.window_s", "set metrics.window_s to at least %.0f", math.Ceil(settledMs/1000)))
 		}
-	case best.SpanMs < leastMs && heldLongEnough && best.Figure(summarykey.NumRequests) < calls:
-		found.Add("short_trace", "The trace has only %s, too few to show how your traffic varies: give a longer one, %s.",
+	case best.SpanMs < minSpanMs && heldLongEnough && best.Figure(summarykey.NumRequests) < minCalls:
+		findings.Add("short_trace", "The trace has only %s, too few to show how your traffic varies: give a longer one, %s.",
 			human.Plural(int(best.Figure(summarykey.NumRequests)), "request"), advice.On("", "or describe it with --input, --output and --rate"))
-	case best.SpanMs < leastMs && heldLongEnough:
-		found.AddAtMost(metrics.Note, "short_trace", "The trace spans only %s: use your busiest 10 minutes.", human.Duration(best.SpanMs))
+	case best.SpanMs < minSpanMs && heldLongEnough:
+		findings.AddAtMost(metrics.Note, "short_trace", "The trace spans only %s: use your busiest 10 minutes.", human.Duration(best.SpanMs))
 	case best.SpanMs < needMs:
-		found.Add("short_trace", "The arrivals span only %s, so the fleet may meet the SLO only because the trace ends before its queues have grown: use at least %s of traffic.",
+		findings.Add("short_trace", "The arrivals span only %s, so the fleet may meet the SLO only because the trace ends before its queues have grown: use at least %s of traffic.",
 			human.Duration(best.SpanMs), human.Duration(needMs))
 	}
 	if best.WorstWindow == nil {
-		found.Join(sweep.IdleWindow(&sp.Scope().Lab.Target)...)
+		findings.Join(sweep.IdleWindow(&sp.Scope().Lab.Target)...)
 	}
-	return found
+	return findings
 }
 
-func routesByProgram(h *space.Shape) bool {
-	return slices.ContainsFunc(h.Pools(), func(p *run.Pool) bool { return p.Router.Mode == routing.Program })
+func routesByProgram(shape *space.Shape) bool {
+	return slices.ContainsFunc(shape.Pools(), func(p *run.Pool) bool { return p.Router.Mode == routing.Program })
 }
 
-// fragile warns if the best fleet fails with one more instance in each pool. It then passes by a
+// checkFragility warns if the best fleet fails with one more instance in each pool. It then passes by a
 // coincidence, such as a router that keeps in step with the traffic.
-func fragile(ctx context.Context, s *search.Search, best *search.Outcome) (found metrics.Findings, err error) {
+func checkFragility(ctx context.Context, s *search.Search, best *search.Outcome) (findings metrics.Findings, err error) {
 	larger := best.AuxiliaryWith().WithCounts(best.Counts...).WithOneMore()
 	o, err := s.Run(ctx, larger, false)
 	if err == nil && o.Status == study.OK && !o.Passed {
-		found.Add("fragile", "With one more instance in each pool the fleet misses the SLO: %s. So it meets it by a coincidence: try another router, or more traffic.", failure(o))
+		findings.Add("fragile", "With one more instance in each pool the fleet misses the SLO: %s. So it meets it by a coincidence: try another router, or more traffic.", describeMiss(o))
 	}
-	return found, err
+	return findings, err
 }
 
-// laterTraffic warns if the best fleet fails on the calls that --limit leaves out, up to an hour of them.
-func laterTraffic(ctx context.Context, lab *sweep.TrialBuilder, best *search.Outcome) (found metrics.Findings, err error) {
+// checkLaterTraffic warns if the best fleet fails on the calls that --limit leaves out, up to an hour of them.
+func checkLaterTraffic(ctx context.Context, trialBuilder *sweep.TrialBuilder, best *search.Outcome) (findings metrics.Findings, err error) {
 	const hourMs = 3600e3
 	plan := best.Point.Plan
 	cutShort := plan.Limits.Requests != nil && best.Figure(summarykey.NumRequests) >= float64(*plan.Limits.Requests)
@@ -120,7 +120,7 @@ func laterTraffic(ctx context.Context, lab *sweep.TrialBuilder, best *search.Out
 	if !cutShort || plan.Assumed != nil || plan.Arrival.Users != nil || plan.Arrival.Profile != nil || spanMs >= hourMs {
 		return nil, nil
 	}
-	p, err := lab.Point(best.Base.Without("limits"))
+	p, err := trialBuilder.Point(best.Base.Without("limits"))
 	if err != nil {
 		return nil, err
 	}
@@ -130,19 +130,19 @@ func laterTraffic(ctx context.Context, lab *sweep.TrialBuilder, best *search.Out
 		p.Variation.Tasks = int(min(math.Ceil(float64(best.Load.Tasks)*hourMs/best.Figure(summarykey.DurationMs)), math.MaxInt32))
 	}
 	o := &search.Outcome{}
-	o.Trial, err = lab.Run(ctx, p, false)
+	o.Trial, err = trialBuilder.Run(ctx, p, false)
 	if err != nil {
 		return nil, err
 	}
-	if o.Status == study.OK && !o.Meets(&lab.Target) {
-		found.Add("later_traffic", "Without --limit, on the %s requests of the first %s, this fleet misses the SLO: %s. Size it on the busiest part of the trace.",
-			human.Count(o.Figure(summarykey.NumRequests)), human.Duration(o.SpanMs), failure(o))
+	if o.Status == study.OK && !o.Meets(&trialBuilder.Target) {
+		findings.Add("later_traffic", "Without --limit, on the %s requests of the first %s, this fleet misses the SLO: %s. Size it on the busiest part of the trace.",
+			human.Count(o.Figure(summarykey.NumRequests)), human.Duration(o.SpanMs), describeMiss(o))
 	}
-	return found, nil
+	return findings, nil
 }
 
-// failure says how a whole run has missed the target.
-func failure(o *search.Outcome) string {
+// describeMiss says how a whole run has missed the target.
+func describeMiss(o *search.Outcome) string {
 	switch {
 	case o.Status != study.OK:
 		return "it cannot run: " + o.Reason
@@ -154,16 +154,16 @@ func failure(o *search.Outcome) string {
 	return "its attainment is " + human.Attainment(o.Attained())
 }
 
-// longPrompts warns if the misses that the target allows fall mostly on the longest prompts, as they often do in
+// longPromptFindings warns if the misses that the target allows fall mostly on the longest prompts, as they often do in
 // the cheapest fleet.
-func longPrompts(s *space.Scope, best *search.Outcome) (found metrics.Findings) {
-	if best.SacrificesLongPrompts(&s.Lab.Target) {
+func longPromptFindings(scope *space.Scope, best *search.Outcome) (findings metrics.Findings) {
+	if best.SacrificesLongPrompts(&scope.Lab.Target) {
 		remedy := advice.On("sla.attain", "If they matter, raise --attain, or give them a class with its own SLO.")
 		if best.Load != nil && best.Load.Assumed != nil {
 			remedy.Text = "If they matter, raise --attain. " + frommeans.SpreadAdvice.Text
 		}
-		found.Add("long_prompts", "This fleet meets the SLO by sacrificing its longest prompts: the longest 5 %%, from about %s tokens, have an SLO attainment of only %s. %s",
-			human.Count(float64(s.Traffic.PromptQuantile(0.95))), human.Attainment(*best.LongPrompts), remedy)
+		findings.Add("long_prompts", "This fleet meets the SLO by sacrificing its longest prompts: the longest 5 %%, from about %s tokens, have an SLO attainment of only %s. %s",
+			human.Count(float64(scope.Traffic.PromptQuantile(0.95))), human.Attainment(*best.LongPrompts), remedy)
 	}
-	return found
+	return findings
 }

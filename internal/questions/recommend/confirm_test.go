@@ -88,7 +88,7 @@ func TestTheMarginHoldsOnTheCopies(t *testing.T) {
 	once := newAnswer(s.space, 0)
 	given := search.New(s.space)
 	best, _ := given.Try(t.Context(), space.Smallest(s.space.Shapes()[0]))
-	if _, err := raiseLoad(t.Context(), given, best, once); err != nil {
+	if _, err := bisectHeadroom(t.Context(), given, best, once); err != nil {
 		t.Fatal(err)
 	}
 	last := got.Loads[len(got.Loads)-1]

@@ -40,7 +40,7 @@ func TestAFitSuppliesWhatItMeasuredAndFixesWhatItCannotFollow(t *testing.T) {
 		expect.NoError(t, err)
 		axis, err := keys.ParseAxis("--vary", c.axis)
 		expect.NoError(t, err)
-		base, err = asFitted(base, c.gpus, sweep.Grid{axis})
+		base, err = restrictToFit(base, c.gpus, sweep.Grid{axis})
 		if err != nil {
 			expect.Says(t, i, err, c.want)
 			continue
@@ -60,7 +60,7 @@ func TestAnAnswerNamesWhereTheTermsWereMeasured(t *testing.T) {
 
 func TestAnAnswerIsUncorrectedIfItsFitDoesNotCoverIt(t *testing.T) {
 	for code, want := range map[string]bool{"fit_assumed": true, "fit_not_applied": true, "rejected": false} {
-		expect.Same(t, code, (&Answer{trial: withCodes(code).Trial}).Uncorrected(), want)
+		expect.Same(t, code, (&Answer{bestTrial: withCodes(code).Trial}).Uncorrected(), want)
 	}
 	expect.Same(t, "no fleet", new(Answer).Uncorrected(), false)
 }

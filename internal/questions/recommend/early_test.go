@@ -36,7 +36,7 @@ func TestTheAnswerIsNamedBeforeTheProof(t *testing.T) {
 	var tried int
 	s.Answered = func(f *study.Fleet) {
 		if named == nil {
-			tried = len(s.current.Results().Rows)
+			tried = len(s.selection.Results().Rows)
 		}
 		named = append(named, f)
 	}

@@ -97,7 +97,7 @@ func TestAnExcerptOnlyProposes(t *testing.T) {
 			if strings.Contains(name, "burst") && !got.Search.Excerpt {
 				t.Error("the excerpt has missed the burst")
 			}
-			if _, err := headroom(t.Context(), sel, best, got); err != nil {
+			if _, err := findHeadroom(t.Context(), sel, best, got); err != nil {
 				t.Fatal(err)
 			}
 			set := slices.Concat(a.set, []string{fmt.Sprint("cluster.num_instances=", best.Counts[0]), fmt.Sprint("arrival.scale=", *got.Headroom)})
@@ -147,7 +147,7 @@ func TestALargeJobIsSearchedOnAPartAndResumedWithAnyJobs(t *testing.T) {
 	a.store = &trial.Store{Dir: dir}
 	s, second := a.answer(t)
 	stored, _ := os.ReadDir(dir)
-	if reused, all := s.lab.Runner.Reused(); reused != all || all != len(stored) {
+	if reused, all := s.trialBuilder.Runner.Reused(); reused != all || all != len(stored) {
 		t.Errorf("%d of %d trials are reused, and %d stored", reused, all, len(stored))
 	}
 	want, _ := json.Marshal(first.Recommendation)

@@ -13,19 +13,19 @@ import (
 	"github.com/reprise-sim/reprise/latency/fit"
 )
 
-// asFitted restricts the search to the deployment on which a fitted model or a table was measured. Its times do
+// restrictToFit restricts the search to the deployment on which a fitted model or a table was measured. Its times do
 // not depend on the GPU or the layout, so one GPU would seem as fast as eight. A fit that names its deployment
 // supplies the keys that the user has not set.
-func asFitted(b *config.Base, gpus []string, axes sweep.Grid) (*config.Base, error) {
-	l := &b.Written().Latency
-	if card := b.Loader().CorrectionOf(*l); card != nil && card.Description == nil {
-		return asCorrected(b, card)
+func restrictToFit(b *config.Base, gpus []string, axes sweep.Grid) (*config.Base, error) {
+	latency := &b.Written().Latency
+	if card := b.Loader().CorrectionOf(*latency); card != nil && card.Description == nil {
+		return fillFromCorrection(b, card)
 	}
-	if l.Path == "" || space.IsRoofline(b) {
+	if latency.Path == "" || space.IsRoofline(b) {
 		return b, nil
 	}
 	if len(gpus) > 1 && !axes.Sets(b, "latency.path") {
-		return nil, usererr.New("--gpu names %d GPU types, but %s was measured on one", len(gpus), l.Path).
+		return nil, usererr.New("--gpu names %d GPU types, but %s was measured on one", len(gpus), latency.Path).
 			Remedy("Give only the GPU that was measured.")
 	}
 	for _, key := range []string{
@@ -33,40 +33,40 @@ func asFitted(b *config.Base, gpus []string, axes sweep.Grid) (*config.Base, err
 		tunable.TensorParallel, tunable.DataParallel, tunable.ExpertParallel, tunable.PipelineParallel,
 	} {
 		for _, axis := range axes {
-			if one := (sweep.Grid{axis}); one.Sets(b, key) && !one.Sets(b, "latency.path") {
-				return nil, sweep.CannotVary(&axis, key).Because("the times of %s do not depend on it", l.Path).
+			if grid := (sweep.Grid{axis}); grid.Sets(b, key) && !grid.Sets(b, "latency.path") {
+				return nil, sweep.CannotVary(&axis, key).Because("the times of %s do not depend on it", latency.Path).
 					Remedy("Remove it, or give variants that each set latency.path too.")
 			}
 		}
 	}
-	text, _ := textfile.ReadFile(l.Path) // building the model reports a bad file
-	card, err := fit.ReadCard(l.Path, text)
+	text, _ := textfile.ReadFile(latency.Path) // building the model reports a bad file
+	card, err := fit.ReadCard(latency.Path, text)
 	if err != nil || card.Settings == nil || card.Deployment == nil || axes.Sets(b, "latency.path") {
 		return b, nil
 	}
-	was, d := card.Settings, card.Deployment
-	return supply(b, []keyValue{
-		{tunable.GPU, was.GPU}, {tunable.Model, was.ModelName}, {tunable.Engine, d.Backend},
-		{tunable.TensorParallel, d.TensorParallel}, {tunable.DataParallel, d.DataParallel},
-		{tunable.PipelineParallel, was.Pipeline}, {tunable.ExpertParallel, was.ExpertGPUs}, {tunable.AllExpertParallel, was.AllExpertGPUs},
-		{tunable.Weights, was.Weights}, {tunable.KVCache, was.KVCache},
+	settings, deployment := card.Settings, card.Deployment
+	return fillUnsetKeys(b, []keyValue{
+		{tunable.GPU, settings.GPU}, {tunable.Model, settings.ModelName}, {tunable.Engine, deployment.Backend},
+		{tunable.TensorParallel, deployment.TensorParallel}, {tunable.DataParallel, deployment.DataParallel},
+		{tunable.PipelineParallel, settings.Pipeline}, {tunable.ExpertParallel, settings.ExpertGPUs}, {tunable.AllExpertParallel, settings.AllExpertGPUs},
+		{tunable.Weights, settings.Weights}, {tunable.KVCache, settings.KVCache},
 	})
 }
 
-// asCorrected supplies what a correction without a description was measured on, if the question names no model.
+// fillFromCorrection supplies what a correction without a description was measured on, if the question names no model.
 // A correction carries to any layout, so the search keeps its axes.
-func asCorrected(b *config.Base, card *fit.Card) (*config.Base, error) {
-	was := card.Settings
-	values := []keyValue{{tunable.GPU, was.GPU}}
+func fillFromCorrection(b *config.Base, card *fit.Card) (*config.Base, error) {
+	settings := card.Settings
+	values := []keyValue{{tunable.GPU, settings.GPU}}
 	if !b.Mentions(tunable.Model) {
 		values = append(values, []keyValue{
-			{tunable.Model, was.ModelName}, {tunable.Engine, card.Deployment.Backend}, {"latency.engine", was.Engine},
-			{tunable.Weights, was.Weights}, {tunable.KVCache, was.KVCache},
-			{"latency.max_position_embeddings", was.Positions}, {"latency.language_model_only", was.TextOnly},
-			{"latency.mm_encoder_tp_mode", was.EncoderMode}, {"latency.mm_feature_transport", was.FeatureTransport},
+			{tunable.Model, settings.ModelName}, {tunable.Engine, card.Deployment.Backend}, {"latency.engine", settings.Engine},
+			{tunable.Weights, settings.Weights}, {tunable.KVCache, settings.KVCache},
+			{"latency.max_position_embeddings", settings.Positions}, {"latency.language_model_only", settings.TextOnly},
+			{"latency.mm_encoder_tp_mode", settings.EncoderMode}, {"latency.mm_feature_transport", settings.FeatureTransport},
 		}...)
 	}
-	return supply(b, values)
+	return fillUnsetKeys(b, values)
 }
 
 type keyValue struct {
@@ -74,8 +74,8 @@ type keyValue struct {
 	value any
 }
 
-// supply sets the keys that the user has not, unless their values are zero.
-func supply(b *config.Base, values []keyValue) (*config.Base, error) {
+// fillUnsetKeys sets the keys that the user has not, unless their values are zero.
+func fillUnsetKeys(b *config.Base, values []keyValue) (*config.Base, error) {
 	var supplied []keys.Assignment
 	for _, k := range values {
 		if value := reflect.ValueOf(k.value); !b.Mentions(k.key) && !value.IsZero() {

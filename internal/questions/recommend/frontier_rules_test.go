@@ -15,7 +15,7 @@ import (
 )
 
 // fixedFrontier returns the frontier of servers whose passes take 10 ms, however large their batch is, and its one shape.
-func fixedFrontier(t *testing.T, set ...string) (*frontier, *space.Shape) {
+func fixedFrontier(t *testing.T, set ...string) (*frontierSearch, *space.Shape) {
 	t.Helper()
 	f := prepared(t, ask{
 		trace: requests(t, 4, func(int) (int, int, int) { return 0, 10, 5 }), jobs: 1, vary: []string{tunable.TensorParallel + "=1"},
@@ -27,29 +27,29 @@ func fixedFrontier(t *testing.T, set ...string) (*frontier, *space.Shape) {
 // runOf returns a run of one GPU with a speed for each user and a throughput.
 func runOf(h *space.Shape, slots int, speed, tokensPerS float64) *loadPoint {
 	summary := fmt.Appendf(nil, `{%q: %v}`, summarykey.MeanTPOTMs, 1000/speed)
-	return &loadPoint{Outcome: &search.Outcome{Candidate: space.Smallest(h), Trial: &study.Trial{Status: study.OK, Summary: summary}}, slots: slots, tokensPerS: tokensPerS}
+	return &loadPoint{Outcome: &search.Outcome{Candidate: space.Smallest(h), Trial: &study.Trial{Status: study.OK, Summary: summary}}, numSlots: slots, tokensPerS: tokensPerS}
 }
 
 func slotsOf(runs []*loadPoint) (slots []int) {
 	for _, r := range runs {
-		slots = append(slots, r.slots)
+		slots = append(slots, r.numSlots)
 	}
 	return slots
 }
 
 func TestASweepDoublesItsSlotsUntilTheyOnlyWait(t *testing.T) {
 	f, h := fixedFrontier(t, "engine.max_num_seqs=1")
-	runs, err := f.sweep(t.Context(), h)
+	runs, err := f.sweepShape(t.Context(), h)
 	expect.NoError(t, err)
 	expect.Same(t, "slots", slotsOf(runs), []int{1, 2})
 	expect.Near(t, "a token every 10 ms", runs[0].tokensPerS, 100)
-	expect.Near(t, "a call of five", runs[0].callS(), 0.05)
+	expect.Near(t, "a call of five", runs[0].meanCallS(), 0.05)
 	expect.Near(t, "cost", runs[0].tokenCost(), 1.0/100)
-	p := f.describe(runs[0])
+	p := f.frontierPoint(runs[0])
 	expect.Same(t, "point", fmt.Sprintln(p.Pools, p.Label, p.PerUser, p.PerGPU, math.Round(*p.InputPerOutput)), fmt.Sprintln(study.OnePool, "TP1", 100, 100, 2))
 
 	f, h = fixedFrontier(t)
-	runs, err = f.sweepUntil(t.Context(), h, func(last, _ *loadPoint) bool { return last.slots == 2 })
+	runs, err = f.sweepUntil(t.Context(), h, func(last, _ *loadPoint) bool { return last.numSlots == 2 })
 	expect.Same(t, err, slotsOf(runs), []int{1, 2, 4})
 }
 
@@ -71,11 +71,11 @@ func TestUsersAreMeasuredForFourRoundsOfTheirSample(t *testing.T) {
 		{1000, 10, 8, 50, 2000 / 0.5}, {1000, 100, 8, 16, 6000 / 0.5}, {10, 10, 8, 50, 1500 / 0.5},
 		{1000, 10, 128, 64, 600}, // 2,560 calls at 8 a second are too soon over
 	} {
-		f := &frontier{report: &trace.Report{Tasks: c.tasks, Calls: c.tasks * c.taskCalls}}
-		expect.Same(t, c, f.sample(c.users), c.sample)
-		expect.Near(t, c, f.userWindow(c.users, &loadPoint{slots: 4, callsPerS: 0.25}), c.seconds)
-		expect.Near(t, "at most a month", f.userWindow(c.users, &loadPoint{slots: 4, callsPerS: 1e-9}), 30*24*3600)
-		expect.Near(t, "a pilot", f.userWindow(c.users, nil), 7200)
+		f := &frontierSearch{traceReport: &trace.Report{Tasks: c.tasks, Calls: c.tasks * c.taskCalls}}
+		expect.Same(t, c, f.numSampleTasks(c.users), c.sample)
+		expect.Near(t, c, f.userWindowS(c.users, &loadPoint{numSlots: 4, callsPerS: 0.25}), c.seconds)
+		expect.Near(t, "at most a month", f.userWindowS(c.users, &loadPoint{numSlots: 4, callsPerS: 1e-9}), 30*24*3600)
+		expect.Near(t, "a pilot", f.userWindowS(c.users, nil), 7200)
 	}
 }
 
@@ -84,7 +84,7 @@ func TestABracketInterpolatesTheTimeOfAToken(t *testing.T) {
 	_, h := fixedFrontier(t)
 	fast, slow := runOf(h, 10, 100, 1000), runOf(h, 30, 50, 1600)
 	for speed, want := range map[float64][2]float64{65: {20, 1400}, 99.5: {10, 1000}} {
-		slots, cost := bracket{fast, slow}.at(speed)
+		slots, cost := speedBracket{fast, slow}.interpolate(speed)
 		expect.Near(t, speed, float64(slots), want[0])
 		expect.Near(t, speed, cost, 1/want[1])
 	}
@@ -93,7 +93,7 @@ func TestABracketInterpolatesTheTimeOfAToken(t *testing.T) {
 		speed, tokensPerS float64 // of the cheapest run that is known
 		want              *loadPoint
 	}{{65, 2700, cheaper[1]}, {65, 2790, nil}, {100, 1, cheaper[1]}, {50, 1, nil}, {201, 1, nil}} {
-		b, _ := promising([][]*loadPoint{{fast, slow}, cheaper, {fast, runOf(h, 30, 50, 0)}}, c.speed, 1/c.tokensPerS)
+		b, _ := cheapestBracket([][]*loadPoint{{fast, slow}, cheaper, {fast, runOf(h, 30, 50, 0)}}, c.speed, 1/c.tokensPerS)
 		expect.Same(t, c, b.fast == c.want, true)
 	}
 }
@@ -121,7 +121,7 @@ func TestACliffIsBisectedTowardsTheHighestThroughput(t *testing.T) {
 		{runOf(h, 2, 1, 200), runOf(h, 4, 1, 100), []int{3}},
 		{runOf(h, 2, 1, 200), runOf(h, 10, 1, 200), nil},
 	} {
-		runs, err := f.beforeCliff(t.Context(), bracket{c.fast, c.slow})
+		runs, err := f.bisectCliff(t.Context(), speedBracket{c.fast, c.slow})
 		expect.Same(t, err, slotsOf(runs), c.want)
 	}
 }

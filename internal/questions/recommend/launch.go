@@ -27,23 +27,23 @@ import (
 // Config returns config.yaml for a folder: the best fleet, with the trace and the targets. It is nil
 // without a best fleet.
 func (a *Answer) Config(dir string) []byte {
-	if a.best == nil {
+	if a.bestPoint == nil {
 		return nil
 	}
 	text := launch.Comment(a.Best.System)
-	if p := a.best.Plan; p.RoutesByProgram() {
+	if p := a.bestPoint.Plan; p.RoutesByProgram() {
 		text += launch.Comment(fmt.Sprintf("Simulate it with --policy and the command of %s: a configuration never starts a program.", p.Program.Name))
 	}
-	if f := a.best.Plan.Pools[0].Facts; f.MaxImages != nil || f.DefaultPriority != nil {
+	if f := a.bestPoint.Plan.Pools[0].Facts; f.MaxImages != nil || f.DefaultPriority != nil {
 		text += launch.Comment("No key holds the server's limit on images or its default priority: to simulate them, give --server-command again.")
 	}
-	base, _ := withScheduling(withoutOverridden(a.best), a.best).With(space.Assign(sweep.Attain, a.Target.Attain)) // a valid assignment
-	if set, key := cacheSettings(base, a.best); set != nil {
+	base, _ := withScheduling(withoutOverridden(a.bestPoint), a.bestPoint).With(space.Assign(sweep.Attain, a.Target.Attain)) // a valid assignment
+	if set, key := cacheSettings(base, a.bestPoint); set != nil {
 		text += launch.Comment("The server's version, attention backend or report gave the answer another KV cache than these keys would. So " + key +
 			" is set here to give that cache on this GPU and layout. Start servers with the flags in " + study.LaunchFile + ", not with this value.")
 		base, _ = base.With(set...) // valid assignments
 	}
-	return append([]byte(text), a.best.WithKeptTrace(base, dir).YAML(dir)...)
+	return append([]byte(text), a.bestPoint.WithKeptTrace(base, dir).YAML(dir)...)
 }
 
 // withoutOverridden returns a point's configuration without the common settings that every pool has replaced,
@@ -64,10 +64,10 @@ func withoutOverridden(p *sweep.Point) *config.Base {
 }
 
 // Launch returns launch.sh, which starts the best fleet. It is nil without one.
-func (a *Answer) Launch() []byte { return a.script }
+func (a *Answer) Launch() []byte { return a.launchScript }
 
-// holdsAtUsualShare reports whether the best fleet needs none of the memory shares that Reprise has assumed for it.
-func holdsAtUsualShare(ctx context.Context, sel *search.Selection, best *search.Outcome) (bool, error) {
+// holdsAtUsualUtilization reports whether the best fleet needs none of the memory shares that Reprise has assumed for it.
+func holdsAtUsualUtilization(ctx context.Context, sel *search.Selection, best *search.Outcome) (bool, error) {
 	p := best.Point
 	var change []keys.Assignment
 	for i, section := range p.Sections {
@@ -83,48 +83,48 @@ func holdsAtUsualShare(ctx context.Context, sel *search.Selection, best *search.
 }
 
 // writeScript writes the script of the best fleet, and names what that cannot start.
-func writeScript(s *space.Scope, best *search.Outcome, a *Answer) (found metrics.Findings) {
-	fleet := fleetToLaunch(s, best.Point, best.System(), best.InFlight())
-	fleet.HoldsAtUsualShare = a.holdsAtUsualShare
+func writeScript(scope *space.Scope, best *search.Outcome, a *Answer) (findings metrics.Findings) {
+	fleet := fleetToLaunch(scope, best.Point, best.System(), best.InFlight())
+	fleet.HoldsAtUsualShare = a.holdsAtUsualUtilization
 	script := launch.Write(fleet)
 	for _, l := range script.Lowered {
 		replaced := func(r study.Repair) bool { return r.Key == l.Key && r.Pool == l.Pool }
 		a.Best.Repairs = append(slices.DeleteFunc(slices.Clone(a.Best.Repairs), replaced), study.Repair(l))
 	}
-	a.script = script.Text
+	a.launchScript = script.Text
 	a.Router = script.Router
 	a.Command = script.Single
 	a.ServerCommand = script.Server
 	a.Speculates = slices.ContainsFunc(fleet.Plan.Pools, func(p run.Pool) bool { return p.Engine.Speculative != nil })
 	a.NoCommand = !script.Starts
 	for _, sentence := range script.Missing {
-		found.Add("not_launched", "%s is not the whole fleet. %s", study.LaunchFile, sentence)
+		findings.Add("not_launched", "%s is not the whole fleet. %s", study.LaunchFile, sentence)
 	}
-	return found
+	return findings
 }
 
-func fleetToLaunch(s *space.Scope, p *sweep.Point, title string, inFlight float64) launch.Fleet {
-	b := s.Base
-	f := launch.Fleet{Title: title, Plan: p.Plan, InFlight: inFlight, LongestCall: s.Traffic.LongestCall(), CallsTools: s.Traffic.CallsTools}
+func fleetToLaunch(scope *space.Scope, p *sweep.Point, title string, inFlight float64) launch.Fleet {
+	b := scope.Base
+	f := launch.Fleet{Title: title, Plan: p.Plan, InFlight: inFlight, LongestCall: scope.Traffic.LongestCall(), CallsTools: scope.Traffic.CallsTools}
 	for i, section := range p.Sections {
 		settings := space.PoolSettings(p.Base, section)
-		for _, key := range s.AtEngineDefault(p, i) { // only the user's own setting needs a flag then
+		for _, key := range scope.AtEngineDefault(p, i) { // only the user's own setting needs a flag then
 			isCommon := space.PoolSettings(p.Base.Without(key), section)[key] == nil
 			if isCommon && space.PoolSettings(b, section)[key] == nil {
 				delete(settings, key)
 			}
 		}
-		stateAdopted(settings, &p.Plan.Pools[i])
-		f.Pools = append(f.Pools, launch.Pool{Settings: settings, Own: ownServer(b, &p.Plan.Pools[i]), Checkpoint: otherCheckpoint(b, p, i)})
+		addCorrectionSettings(settings, &p.Plan.Pools[i])
+		f.Pools = append(f.Pools, launch.Pool{Settings: settings, Own: userServer(b, &p.Plan.Pools[i]), Checkpoint: checkpointStep(b, p, i)})
 	}
-	if own := b.Fleet(); own != nil {
-		f.Router = own.Router
+	if userFleet := b.Fleet(); userFleet != nil {
+		f.Router = userFleet.Router
 	}
 	return f
 }
 
-// stateAdopted adds to a pool's settings those that may come from a correction without a description.
-func stateAdopted(settings map[string]json.RawMessage, p *run.Pool) {
+// addCorrectionSettings adds to a pool's settings those that may come from a correction without a description.
+func addCorrectionSettings(settings map[string]json.RawMessage, p *run.Pool) {
 	limits := map[string]*int{
 		"latency.max_cudagraph_capture_size": p.Latency.GraphTokens,
 		"latency.max_prefill_cudagraph_size": p.Latency.PromptGraphTokens,
@@ -146,46 +146,46 @@ func stateAdopted(settings map[string]json.RawMessage, p *run.Pool) {
 	}
 }
 
-// otherCheckpoint returns the step that gives the i-th pool of a point the format of its weights, or "" if
+// checkpointStep returns the step that gives the i-th pool of a point the format of its weights, or "" if
 // today's checkpoint does.
-func otherCheckpoint(b *config.Base, p *sweep.Point, i int) string {
+func checkpointStep(b *config.Base, p *sweep.Point, i int) string {
 	pool := &p.Plan.Pools[i]
 	model, weights := pool.Checkpoint(), pool.Latency.Weights
 	if model == nil || weights == "" {
 		return ""
 	}
-	stored, stated := model.Weights[arch.Experts], ""
+	storedFormat, todaysFormat := model.Weights[arch.Experts], ""
 	if today, err := b.AsDeployed(); err == nil {
-		stated = space.Unquoted(space.PoolSettings(today, p.Sections[i])[tunable.Weights])
+		todaysFormat = space.Unquoted(space.PoolSettings(today, p.Sections[i])[tunable.Weights])
 	}
-	if f, err := precision.Find(stated); err == nil && servercmd.NeedsCheckpoint(stored, stated) { // so the user has that one
-		stored = f
+	if f, err := precision.Find(todaysFormat); err == nil && servercmd.NeedsCheckpoint(storedFormat, todaysFormat) { // so the user has that one
+		storedFormat = f
 	}
-	if weights == stated || !servercmd.NeedsCheckpoint(stored, weights) {
+	if weights == todaysFormat || !servercmd.NeedsCheckpoint(storedFormat, weights) {
 		return ""
 	}
 	return fmt.Sprintf("replace the model by a checkpoint of it with weights in %s, since yours has them in %s; that checkpoint names its own method, so leave out --quantization if they differ",
-		weights, stored.Name)
+		weights, storedFormat.Name)
 }
 
-// ownServer returns the user's server of a pool's role, or else the one that decodes.
-func ownServer(b *config.Base, p *run.Pool) launch.Own {
+// userServer returns the user's server of a pool's role, or else the one that decodes.
+func userServer(b *config.Base, p *run.Pool) launch.Own {
 	fleet := b.Fleet()
 	if fleet == nil {
 		return launch.Own{}
 	}
 	pool := fleet.Pools[len(fleet.Pools)-1]
-	if i := slices.IndexFunc(fleet.Pools, func(own servercmd.Pool) bool { return own.Role == launch.Role(p) }); i >= 0 {
+	if i := slices.IndexFunc(fleet.Pools, func(userPool servercmd.Pool) bool { return userPool.Role == launch.Role(p) }); i >= 0 {
 		pool = fleet.Pools[i]
 	}
 	served, err := b.Loader().Model(pool.Command().Model()) // a path on another machine is what the user says it is
-	other := err == nil && p.Sharded != nil && served.Name != p.Sharded.Model.Name
-	if other && checkpoint.Inferred(pool.Command().Model(), served) {
-		other = served.Hidden != p.Sharded.Model.Hidden || served.Depth() != p.Sharded.Model.Depth()
+	isOtherModel := err == nil && p.Sharded != nil && served.Name != p.Sharded.Model.Name
+	if isOtherModel && checkpoint.Inferred(pool.Command().Model(), served) {
+		isOtherModel = served.Hidden != p.Sharded.Model.Hidden || served.Depth() != p.Sharded.Model.Depth()
 	}
 	return launch.Own{
 		Command: pool.Command(), Role: pool.Role,
 		Alone:      pool.Role == "" && (pool.Servers <= 1 || b.Deployment() != nil),
-		OtherModel: other,
+		OtherModel: isOtherModel,
 	}
 }

@@ -52,7 +52,7 @@ func pointOf(t *testing.T, s *Study, c space.Candidate) *sweep.Point {
 	if err != nil {
 		t.Fatal(err)
 	}
-	p, err := s.lab.Point(b)
+	p, err := s.trialBuilder.Point(b)
 	if err != nil {
 		t.Fatal(err)
 	}

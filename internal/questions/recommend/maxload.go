@@ -13,53 +13,53 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// attempt is the search at one load.
-type attempt struct {
-	load      float64
-	selection *search.Selection
-	guess     int             // estimated number of GPUs, or 0
-	confirmed *search.Outcome // the cheapest fleet that was confirmed; nil if the load does not fit
+// loadAttempt is the search at one load.
+type loadAttempt struct {
+	load           float64
+	selection      *search.Selection
+	guessedGPUs    int             // estimated number of GPUs, or 0
+	confirmedFleet *search.Outcome // the cheapest fleet that was confirmed; nil if the load does not fit
 }
 
-// mostTraffic answers the question at the highest load that fits, to within 5 %. A load fits if the search finds a
+// maximizeLoad answers the question at the highest load that fits, to within 5 %. A load fits if the search finds a
 // fleet for it within --max-gpus that is confirmed.
-func (s *Study) mostTraffic(ctx context.Context) (*Answer, error) {
-	var fits, first *attempt
-	var found metrics.Findings
-	b := sweep.NewBracket(s.Maximize)
+func (s *Study) maximizeLoad(ctx context.Context) (*Answer, error) {
+	var highestFit, first *loadAttempt
+	var findings metrics.Findings
+	bracket := sweep.NewBracket(s.Maximize)
 	overshot := false
-	b.Propose = func() float64 { return s.likelyLoad(b, fits, overshot) }
-	err := b.Narrow(s.firstLoad(), func(load float64) (sweep.Verdict, error) {
+	bracket.Propose = func() float64 { return s.proposeLoad(bracket, highestFit, overshot) }
+	err := bracket.Narrow(s.firstLoad(), func(load float64) (sweep.Verdict, error) {
 		sp, err := s.spaceAt(ctx, load)
 		if err != nil && ctx.Err() == nil && first != nil {
 			opening := fmt.Sprintf("A load of %v could not be tried", load)
-			found.Join(sweep.Refusal(err).FindingOfReason("load_not_reached", opening).AtMost(metrics.Caution))
+			findings.Join(sweep.Refusal(err).FindingOfReason("load_not_reached", opening).AtMost(metrics.Caution))
 			return sweep.Unknown, nil
 		}
 		if err != nil {
 			return sweep.Unknown, err
 		}
-		next, err := s.attempt(ctx, sp, load, fits)
+		attempt, err := s.tryLoad(ctx, sp, load, highestFit)
 		if err != nil {
 			return sweep.Unknown, err
 		}
-		first = cmp.Or(first, next)
-		holds := next.confirmed != nil
-		if holds && !next.confirmed.Reached() {
-			if fits != nil { // otherwise the answer is at this load, and has these findings itself
-				for _, f := range sweep.Shortfall(next.confirmed.Trial) {
-					found.Join(f.AtMost(metrics.Caution))
+		first = cmp.Or(first, attempt)
+		holds := attempt.confirmedFleet != nil
+		if holds && !attempt.confirmedFleet.Reached() {
+			if highestFit != nil { // otherwise the answer is at this load, and has these findings itself
+				for _, f := range sweep.Shortfall(attempt.confirmedFleet.Trial) {
+					findings.Join(f.AtMost(metrics.Caution))
 				}
 			}
 			return sweep.Unknown, nil
 		}
 		if s.Attempted != nil {
-			s.Attempted(load, search.FleetOf(sp.Scope(), next.confirmed))
+			s.Attempted(load, search.FleetOf(sp.Scope(), attempt.confirmedFleet))
 		}
-		overshot = !holds && !b.HasFailed()
+		overshot = !holds && !bracket.HasFailed()
 		if holds {
-			fits = next
-			s.current = next.selection
+			highestFit = attempt
+			s.selection = attempt.selection
 		}
 		return sweep.VerdictOf(holds), nil
 	})
@@ -68,16 +68,16 @@ func (s *Study) mostTraffic(ctx context.Context) (*Answer, error) {
 	}
 	final := first
 	var maxLoad *float64
-	if fits != nil {
-		final = fits
-		maxLoad = &fits.load
+	if highestFit != nil {
+		final = highestFit
+		maxLoad = &highestFit.load
 	}
-	s.current = final.selection
-	a, err := s.answer(ctx, final.selection, final.guess, maxLoad)
+	s.selection = final.selection
+	a, err := s.buildAnswer(ctx, final.selection, final.guessedGPUs, maxLoad)
 	if err != nil {
 		return nil, err
 	}
-	a.Findings.Join(found...)
+	a.Findings.Join(findings...)
 	return a, nil
 }
 
@@ -89,16 +89,16 @@ func (s *Study) firstLoad() float64 {
 	return 1
 }
 
-// likelyLoad proposes the next load, or returns 0. fits is the highest load that fits, or nil. Until one fails, the load
+// proposeLoad proposes the next load, or returns 0. fits is the highest load that fits, or nil. Until one fails, the load
 // grows in proportion to the unused GPUs: if 4 of 16 GPUs serve it, it is multiplied by 4. overshot says that this has
 // just failed, so the answer probably lies a little below.
-func (s *Study) likelyLoad(b *sweep.Bracket, fits *attempt, overshot bool) float64 {
+func (s *Study) proposeLoad(b *sweep.Bracket, highestFit *loadAttempt, overshot bool) float64 {
 	const step = 1.15
 	switch {
-	case fits == nil:
+	case highestFit == nil:
 		return 0
 	case !b.HasFailed():
-		return b.Round(b.Times(fits.load, max(step, float64(s.MaxGPUs)/float64(fits.confirmed.NumGPUs()))))
+		return b.Round(b.Times(highestFit.load, max(step, float64(s.MaxGPUs)/float64(highestFit.confirmedFleet.NumGPUs()))))
 	case overshot && b.Fails/b.Meets > step*step:
 		return b.Round(b.Fails / step)
 	}
@@ -119,21 +119,21 @@ func (s *Study) spaceAt(ctx context.Context, load float64) (*space.Space, error)
 	return s.space.Scope().WithBase(b).List(ctx, nil)
 }
 
-// attempt tests whether a load fits. lower is the attempt of a load that does, or nil. Any fleet that holds is
+// tryLoad tests whether a load fits. lower is the attempt of a load that does, or nil. Any fleet that holds is
 // enough, so the shape that served lower is sized first, and the others only if it fails.
-func (s *Study) attempt(ctx context.Context, sp *space.Space, load float64, lower *attempt) (t *attempt, err error) {
-	t = &attempt{load: load, selection: search.NewSelection(sp, s.Effort)}
+func (s *Study) tryLoad(ctx context.Context, sp *space.Space, load float64, lower *loadAttempt) (attempt *loadAttempt, err error) {
+	attempt = &loadAttempt{load: load, selection: search.NewSelection(sp, s.Effort)}
 	if lower != nil {
-		t.confirmed, err = t.selection.ConfirmLike(ctx, lower.confirmed)
+		attempt.confirmedFleet, err = attempt.selection.ConfirmLike(ctx, lower.confirmedFleet)
 		if err != nil {
 			return nil, err
 		}
-		if t.confirmed != nil {
-			t.guess = t.confirmed.NumGPUs()
-			return t, nil
+		if attempt.confirmedFleet != nil {
+			attempt.guessedGPUs = attempt.confirmedFleet.NumGPUs()
+			return attempt, nil
 		}
-		t.guess = min(s.MaxGPUs, int(float64(lower.confirmed.NumGPUs())*load/lower.load))
+		attempt.guessedGPUs = min(s.MaxGPUs, int(float64(lower.confirmedFleet.NumGPUs())*load/lower.load))
 	}
-	t.confirmed, err = t.selection.FindAny(ctx, t.guess)
-	return t, err
+	attempt.confirmedFleet, err = attempt.selection.FindAny(ctx, attempt.guessedGPUs)
+	return attempt, err
 }

@@ -12,22 +12,22 @@ import (
 	"github.com/reprise-sim/reprise/internal/trial"
 )
 
-// purchase rounds a fleet up to whole nodes, without and with a spare instance in each pool. Neither is searched
+// planPurchase rounds a fleet up to whole nodes, without and with a spare instance in each pool. Neither is searched
 // again, so another layout may fill its nodes better. It returns nil if a GPU is not known.
-func purchase(b *config.Base, plan *run.Plan) *study.Purchase {
+func planPurchase(b *config.Base, plan *run.Plan) *study.Purchase {
 	if slices.ContainsFunc(plan.Pools, func(p run.Pool) bool { return p.GPU == nil }) {
 		return nil
 	}
-	return &study.Purchase{Whole: nodes(b, *plan, 0), WithSpare: nodes(b, *plan, 1)}
+	return &study.Purchase{Whole: countNodes(b, *plan, 0), WithSpare: countNodes(b, *plan, 1)}
 }
 
-// nodes places a fleet as launch.sh does, with some more instances in each pool.
-func nodes(b *config.Base, plan run.Plan, spares int) (n study.Nodes) {
+// countNodes places a fleet as launch.sh does, with some more instances in each pool.
+func countNodes(b *config.Base, plan run.Plan, spares int) (n study.Nodes) {
 	f := launch.Fleet{Plan: &plan}
 	plan.Pools = slices.Clone(plan.Pools)
 	for i := range plan.Pools {
 		plan.Pools[i].Instances += spares
-		f.Pools = append(f.Pools, launch.Pool{Own: ownServer(b, &plan.Pools[i])})
+		f.Pools = append(f.Pools, launch.Pool{Own: userServer(b, &plan.Pools[i])})
 	}
 	usd := 0.0
 	for _, node := range launch.Nodes(&f) {

@@ -46,38 +46,38 @@ type Question struct {
 // Study is a question that has been checked, with the shapes that it allows.
 type Study struct {
 	Question
-	lab      *sweep.TrialBuilder
-	space    *space.Space // nil without a target
-	frontier *frontier    // nil unless it was asked for
+	trialBuilder *sweep.TrialBuilder
+	space        *space.Space    // nil without a target
+	frontier     *frontierSearch // nil unless it was asked for
 	// These are for [Study.SoFar].
-	current  *search.Selection
-	answered *search.Outcome
+	selection     *search.Selection
+	lastAnnounced *search.Outcome
 }
 
 // Prepare checks a question, reads the trace and finds the shapes that can run.
-func Prepare(ctx context.Context, lab *sweep.TrialBuilder, q Question) (s *Study, err error) {
-	s = &Study{Question: q, lab: lab}
-	s.Base, err = asFitted(q.Base, q.GPUs, slices.Concat(q.Axes, q.Also))
+func Prepare(ctx context.Context, trialBuilder *sweep.TrialBuilder, q Question) (s *Study, err error) {
+	s = &Study{Question: q, trialBuilder: trialBuilder}
+	s.Base, err = restrictToFit(q.Base, q.GPUs, slices.Concat(q.Axes, q.Also))
 	if err != nil {
 		return nil, err
 	}
 	if err := checkQuestion(&s.Question); err != nil {
 		return nil, err
 	}
-	lab.Excerpts = !q.Thorough && lab.Target.WindowMs == nil
-	if err := lab.Open(s.Base, nil); err != nil {
+	trialBuilder.Excerpts = !q.Thorough && trialBuilder.Target.WindowMs == nil
+	if err := trialBuilder.Open(s.Base, nil); err != nil {
 		return nil, err
 	}
 	if q.Frontier {
-		s.frontier, err = newFrontier(ctx, lab, s.Constraints)
+		s.frontier, err = newFrontier(ctx, trialBuilder, s.Constraints)
 		if err != nil || s.Base.Written().SLA == nil {
 			return s, err
 		}
 	}
-	if err := s.admitBatch(); err != nil {
+	if err := s.configureBatchJob(); err != nil {
 		return nil, err
 	}
-	scope, err := space.NewScope(lab, s.Constraints)
+	scope, err := space.NewScope(trialBuilder, s.Constraints)
 	if err != nil {
 		return nil, err
 	}
@@ -89,44 +89,44 @@ func Prepare(ctx context.Context, lab *sweep.TrialBuilder, q Question) (s *Study
 func (s *Study) Run(ctx context.Context) (a *Answer, err error) {
 	defer func() {
 		if err == nil {
-			a.NotRead = s.lab.Trace(s.Base).Report().NotRead
+			a.NotRead = s.trialBuilder.Trace(s.Base).Report().NotRead
 		}
 	}()
-	if voids := rundir.TraceFindings(s.lab.Trace(s.Base), true).Of(metrics.Void); voids != nil && s.space != nil {
+	if voids := rundir.TraceFindings(s.trialBuilder.Trace(s.Base), true).Of(metrics.Void); voids != nil && s.space != nil {
 		a = newAnswer(s.space, s.ModelError)
 		a.Findings = voids
 		a.Results.Target = &a.Target
 		return a, nil
 	}
 	if s.space == nil {
-		return s.frontier.alone(sweep.For(ctx, study.OfFrontier), s.ModelError)
+		return s.frontier.answerWithoutSLO(sweep.For(ctx, study.OfFrontier), s.ModelError)
 	}
-	a, err = s.size(ctx)
+	a, err = s.sizeFleet(ctx)
 	if err == nil && s.frontier != nil {
 		_, err = s.frontier.addTo(sweep.For(ctx, study.OfFrontier), a)
 	}
 	return a, err
 }
 
-// size answers a question that has a target.
-func (s *Study) size(ctx context.Context) (*Answer, error) {
-	defer s.lab.Runner.LookAhead(ctx)()
+// sizeFleet answers a question that has a target.
+func (s *Study) sizeFleet(ctx context.Context) (*Answer, error) {
+	defer s.trialBuilder.Runner.LookAhead(ctx)()
 	if s.Maximize != "" {
-		return s.mostTraffic(ctx)
+		return s.maximizeLoad(ctx)
 	}
-	s.current = search.NewSelection(s.space, s.Effort)
+	s.selection = search.NewSelection(s.space, s.Effort)
 	if s.Better != nil {
-		s.current.Announce(s.Better)
+		s.selection.Announce(s.Better)
 	}
-	return s.answer(ctx, s.current, 0, nil)
+	return s.buildAnswer(ctx, s.selection, 0, nil)
 }
 
 // SoFar returns the best fleet of a search that has been interrupted, or nil, and whether it is confirmed.
 func (s *Study) SoFar() (best *study.Fleet, confirmed bool) {
-	if s.current == nil {
+	if s.selection == nil {
 		return nil, false
 	}
-	return search.FleetOf(s.current.Space().Scope(), cmp.Or(s.answered, s.current.Unrefuted())), s.answered != nil
+	return search.FleetOf(s.selection.Space().Scope(), cmp.Or(s.lastAnnounced, s.selection.Unrefuted())), s.lastAnnounced != nil
 }
 
 // checkQuestion refuses targets and axes for which the cheapest fleet would mean nothing. A target must bound TTFT
@@ -146,10 +146,10 @@ func checkQuestion(q *Question) error {
 		classes = append(classes, c.Name)
 	}
 	for _, class := range classes {
-		if b := sla.For(class); b.TTFTMs == nil && b.E2EMs == nil && b.ITLMs != nil && !sla.BoundsTasks() {
-			return usererr.New("the SLO %v needs a limit on ttft or e2e as well", b).
+		if limits := sla.For(class); limits.TTFTMs == nil && limits.E2EMs == nil && limits.ITLMs != nil && !sla.BoundsTasks() {
+			return usererr.New("the SLO %v needs a limit on ttft or e2e as well", limits).
 				Because("a fleet could meet it while requests wait for minutes").
-				Advise("", "Add one, such as --slo 'ttft<=2s,tpot<=%vms'.", *b.ITLMs)
+				Advise("", "Add one, such as --slo 'ttft<=2s,tpot<=%vms'.", *limits.ITLMs)
 		}
 	}
 	axes := slices.Concat(q.Axes, q.Also)

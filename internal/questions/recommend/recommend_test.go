@@ -173,8 +173,8 @@ func TestTheAnswerIsThatOfAnExhaustiveLoop(t *testing.T) {
 				sources := config.Sources{Trace: []string{a.trace}, Set: slices.Concat(a.set, assignments(sweep.Settings(p.Base, s.space.Scope().Fixed)))}
 				summary := simulate(t, sources)
 				ok := passes(summary, a.attain)
-				trial, err := s.lab.Run(t.Context(), p, true)
-				if err != nil || trial.Meets(&s.lab.Target) != ok {
+				trial, err := s.trialBuilder.Run(t.Context(), p, true)
+				if err != nil || trial.Meets(&s.trialBuilder.Target) != ok {
 					t.Fatalf("%s %v %v: %+v, %v; simulate attains %v", engine, h.Labels(), c.Counts, trial, err, summary.Attainment())
 				}
 				if trial.Status == study.Aborted {
@@ -352,7 +352,7 @@ func TestTheFilesGiveTheSameRun(t *testing.T) {
 			"config.yaml": {File: file},
 			"launch.sh":   {Trace: []string{trace}, ServerCommand: string(got.Launch()), Set: common},
 		} {
-			if s := simulate(t, sources); s.Latencies.E2E.Mean != got.trial.Figure("mean_e2e_latency_ms") || catalogueNames.Replace(s.System) != got.Best.System {
+			if s := simulate(t, sources); s.Latencies.E2E.Mean != got.bestTrial.Figure("mean_e2e_latency_ms") || catalogueNames.Replace(s.System) != got.Best.System {
 				t.Errorf("%s gives %s:\n%s%s", name, s.System, got.Config(dir), got.Launch())
 			}
 		}

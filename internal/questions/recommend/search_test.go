@@ -143,7 +143,7 @@ func TestTheConfigurationDropsWhatEveryPoolReplaces(t *testing.T) {
 				decodeSetting,
 			},
 		}.mustPrepare(t)
-		point, err := s.lab.Point(s.space.Scope().Fixed)
+		point, err := s.trialBuilder.Point(s.space.Scope().Fixed)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -210,7 +210,7 @@ func runUntilTrial(t *testing.T, s *Study, numTrials int) *Answer {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	s.lab.Runner.Progress = func(done int) {
+	s.trialBuilder.Runner.Progress = func(done int) {
 		if done == numTrials {
 			cancel()
 		}

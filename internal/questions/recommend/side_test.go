@@ -47,7 +47,7 @@ func TestAFleetThatDoesTheJobForClearlyLessIsNamed(t *testing.T) {
 			Comparisons:  []study.Comparison{{}, {Fleet: job("compared", c.compared)}},
 			Alternatives: []study.Alternative{{Fleet: job("other", c.other), Advisory: c.advisory}},
 		}}
-		found := cheaperJob(a)
+		found := cheaperJobFindings(a)
 		if found.Has("cheaper_job") != (c.want != "") || c.want != "" && !strings.Contains(found[0].Text, c.want) {
 			t.Errorf("%+v: %v", c, found)
 		}

@@ -39,7 +39,7 @@ func edited(t *testing.T, file string, vary []string, set ...string) (*Answer, e
 	if err != nil {
 		return nil, err
 	}
-	today, err := s.lab.Point(base)
+	today, err := s.trialBuilder.Point(base)
 	if err != nil {
 		return nil, err
 	}

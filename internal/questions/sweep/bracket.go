@@ -8,8 +8,8 @@ import (
 
 // Limits of a search.
 const (
-	closeEnough = 1.05 // ratio of the load that misses to the one that meets
-	lowestScale = 0.01
+	defaultPrecision = 1.05 // ratio of the load that misses to the one that meets
+	minScale         = 0.01
 )
 
 // Verdict is what a trial says about a load.
@@ -43,12 +43,12 @@ type Bracket struct {
 	// Propose, if set, may name the next load. One that is not inside the bracket, such as 0, is ignored.
 	Propose func() float64
 
-	whole bool
+	integerLoads bool
 }
 
 // NewBracket returns the search on an axis, to within 5 %.
 func NewBracket(axis string) *Bracket {
-	return &Bracket{Fails: math.Inf(1), Precision: closeEnough, Least: lowestScale, Most: math.Inf(1), whole: CountsSlots(axis)}
+	return &Bracket{Fails: math.Inf(1), Precision: defaultPrecision, Least: minScale, Most: math.Inf(1), integerLoads: CountsSlots(axis)}
 }
 
 // MostPercent is the highest load, in percent of the given one, up to which headroom is sought.
@@ -68,9 +68,9 @@ func NewHeadroom(step int) *Bracket {
 func (b *Bracket) Narrow(first float64, try func(load float64) (Verdict, error)) error {
 	load := first
 	if load == 0 {
-		load = b.next()
+		load = b.nextLoad()
 	}
-	for ; load >= b.Least && load <= b.Most; load = b.next() {
+	for ; load >= b.Least && load <= b.Most; load = b.nextLoad() {
 		verdict, err := try(load)
 		switch {
 		case err != nil || verdict == Unknown:
@@ -89,13 +89,13 @@ func (b *Bracket) HasFailed() bool { return !math.IsInf(b.Fails, 1) }
 
 func (b *Bracket) contains(load float64) bool { return b.Meets < load && load < b.Fails }
 
-// next returns the load to try, or 0 at the end.
-func (b *Bracket) next() float64 {
+// nextLoad returns the load to try, or 0 at the end.
+func (b *Bracket) nextLoad() float64 {
 	const rounding = 1e-9
-	open := slices.DeleteFunc(slices.Clone(b.Grid), func(load float64) bool { return !b.contains(load) })
+	candidates := slices.DeleteFunc(slices.Clone(b.Grid), func(load float64) bool { return !b.contains(load) })
 	isNarrow := b.Fails/b.Meets <= b.Precision+rounding
 	if b.Grid != nil {
-		isNarrow = len(open) == 0
+		isNarrow = len(candidates) == 0
 	}
 	if isNarrow {
 		return 0
@@ -107,7 +107,7 @@ func (b *Bracket) next() float64 {
 	}
 	switch {
 	case b.Grid != nil:
-		return open[(len(open)-1)/2]
+		return candidates[(len(candidates)-1)/2]
 	case !b.HasFailed():
 		return b.Round(2 * b.Meets)
 	case b.Meets == 0:
@@ -118,11 +118,11 @@ func (b *Bracket) next() float64 {
 
 // Round returns a load with two digits, or else three, if it then lies inside the bracket. Otherwise it returns 0.
 func (b *Bracket) Round(load float64) float64 {
-	if b.whole {
+	if b.integerLoads {
 		load = math.Round(load)
 	}
 	for _, digits := range []int{2, 3} {
-		if rounded := toDigits(load, digits); b.contains(rounded) {
+		if rounded := roundToDigits(load, digits); b.contains(rounded) {
 			return rounded
 		}
 	}
@@ -132,16 +132,16 @@ func (b *Bracket) Round(load float64) float64 {
 // Times returns a round multiple of a load that differs from it.
 func (b *Bracket) Times(load, factor float64) float64 {
 	switch {
-	case !b.whole:
-		return toDigits(load*factor, 3)
+	case !b.integerLoads:
+		return roundToDigits(load*factor, 3)
 	case factor < 1:
 		return min(load-1, math.Round(load*factor))
 	}
 	return max(load+1, math.Round(load*factor))
 }
 
-// toDigits rounds a load to so many significant digits.
-func toDigits(load float64, digits int) float64 {
+// roundToDigits rounds a load to so many significant digits.
+func roundToDigits(load float64, digits int) float64 {
 	rounded, _ := strconv.ParseFloat(strconv.FormatFloat(load, 'g', digits, 64), 64) // it is a number
 	return rounded
 }

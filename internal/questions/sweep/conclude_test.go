@@ -53,7 +53,7 @@ func TestALoadCountsAsUnreachedOnlyWhereItWasAskedFor(t *testing.T) {
 		{"seed", under(rowWith("1", 1, 1, "not_steady"), metrics.Load{}), true},
 		{"seed", under(rowWith("1", 1, 1, "load_not_reached"), metrics.Load{}), true},
 	} {
-		expect.Same(t, i, unreached([]string{c.axis}, c.row.Trial), c.want)
+		expect.Same(t, i, isLoadUnreached([]string{c.axis}, c.row.Trial), c.want)
 	}
 }
 

@@ -22,11 +22,11 @@ import (
 // the resolved configuration, the files as package input gives them to the run, and the rules for scoring
 // and aborting. It hashes whole values, so a new key, or a new field of a point or a target, counts by itself.
 func (l *TrialBuilder) Digest(p *Point, abort bool) (string, error) {
-	identity, err := p.resolved.Identity(l.content)
+	identity, err := p.resolved.Identity(l.fileDigest)
 	if err != nil {
 		return "", err
 	}
-	policy, err := l.once("policy", p.resolved.PolicyDigest)
+	policy, err := l.cachedDigest("policy", p.resolved.PolicyDigest)
 	if err != nil {
 		return "", err
 	}
@@ -38,11 +38,11 @@ func (l *TrialBuilder) Digest(p *Point, abort bool) (string, error) {
 	}
 	parts := []any{l.Build, json.RawMessage(identity), p, p.Plan.Findings, p.traceDigest, policy, target}
 	for i := range p.Plan.Pools {
-		named, err := l.named(p.Base.Loader(), &p.Plan.Pools[i].Latency)
+		latencyDigest, err := l.latencyDigest(p.Base.Loader(), &p.Plan.Pools[i].Latency)
 		if err != nil {
 			return "", err
 		}
-		parts = append(parts, named)
+		parts = append(parts, latencyDigest)
 	}
 	return Digest(parts...)
 }
@@ -54,25 +54,25 @@ func Digest(parts ...any) (string, error) {
 	return hex.EncodeToString(sum[:16]), err
 }
 
-// once returns what digest returned when it was first called for a key.
-func (l *TrialBuilder) once(key any, digest func() (string, error)) (string, error) {
-	first, _ := l.digests.LoadOrStore(key, sync.OnceValues(digest))
-	return first.(func() (string, error))()
+// cachedDigest returns what digest returned when it was first called for a key.
+func (l *TrialBuilder) cachedDigest(key any, digest func() (string, error)) (string, error) {
+	cached, _ := l.digests.LoadOrStore(key, sync.OnceValues(digest))
+	return cached.(func() (string, error))()
 }
 
-// content returns the name and the digest of a file or a folder. Results show the name, but not the place.
-func (l *TrialBuilder) content(path string) (string, error) {
+// fileDigest returns the name and the digest of a file or a folder. Results show the name, but not the place.
+func (l *TrialBuilder) fileDigest(path string) (string, error) {
 	type file string
-	return l.once(file(path), func() (string, error) {
+	return l.cachedDigest(file(path), func() (string, error) {
 		digest, err := input.Digest(path)
 		return filepath.Base(path) + " " + digest, err
 	})
 }
 
-// named returns the digest of what latency settings stand for beyond the files that they name: entries
+// latencyDigest returns the digest of what latency settings stand for beyond the files that they name: entries
 // of the user's catalogue, files beside a config.json, and the files that a fitted model names.
-func (l *TrialBuilder) named(loader *predict.Loader, s *latency.Settings) (string, error) {
-	return l.once([4]string{s.GPU, s.ModelName, s.Model, s.Path}, func() (string, error) {
+func (l *TrialBuilder) latencyDigest(loader *predict.Loader, s *latency.Settings) (string, error) {
+	return l.cachedDigest([4]string{s.GPU, s.ModelName, s.Model, s.Path}, func() (string, error) {
 		parts := hardwareOf(loader, s)
 		if s.Model != "fitted" {
 			return Digest(parts...)
@@ -84,7 +84,7 @@ func (l *TrialBuilder) named(loader *predict.Loader, s *latency.Settings) (strin
 				paths = append(paths, e.Profile, e.PlacementProfile, e.Placement)
 			}
 			for _, path := range paths {
-				content, _ := l.content(path) // most are not set
+				content, _ := l.fileDigest(path) // most are not set
 				parts = append(parts, content)
 			}
 			parts = append(parts, hardwareOf(loader, card.Settings)...)
@@ -108,16 +108,16 @@ func hardwareOf(loader *predict.Loader, s *latency.Settings) []any {
 func traceDigest(t trace.Trace) (string, error) {
 	report := *t.Report()
 	report.Files = slices.Clone(report.Files)
-	var tables []string
+	var expertDigests []string
 	for i := range report.Files {
 		path := experts.Find(report.Files[i].Path)
 		report.Files[i].Path = ""
-		table := ""
+		expertDigest := ""
 		if _, err := input.Stat(path); err == nil { // most traces have none
 			input.Watch(path)
-			table, _ = input.Digest(path) // a run that needs it reports the error
+			expertDigest, _ = input.Digest(path) // a run that needs it reports the error
 		}
-		tables = append(tables, table)
+		expertDigests = append(expertDigests, expertDigest)
 	}
-	return Digest(t.Header(), report, tables)
+	return Digest(t.Header(), report, expertDigests)
 }

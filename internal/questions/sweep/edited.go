@@ -15,9 +15,9 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
-// editable lists the files that users go on to edit. A folder remembers their checksums, so that it
+// editableFiles lists the files that users go on to edit. A folder remembers their checksums, so that it
 // replaces only its own text.
-var editable = []string{study.ConfigFile, study.LaunchFile}
+var editableFiles = []string{study.ConfigFile, study.LaunchFile}
 
 // checksumFile holds them in the format of sha256sum.
 const checksumFile = ".written.sha256"
@@ -29,7 +29,7 @@ func ChecksumLine(name string, text []byte) string {
 
 // predatesChecksums reports whether the folder holds an answer from before there were checksums.
 func (f *Folder) predatesChecksums() bool {
-	return !f.has(checksumFile) && f.has(study.RecommendationFile)
+	return !f.hasFile(checksumFile) && f.hasFile(study.RecommendationFile)
 }
 
 // checkUnedited refuses to replace an editable file that the command has not written as it is now.
@@ -37,7 +37,7 @@ func (f *Folder) checkUnedited() error {
 	if f.store.Overwrite || f.predatesChecksums() {
 		return nil
 	}
-	for _, name := range editable {
+	for _, name := range editableFiles {
 		if f.isEdited(name) {
 			return usererr.New("%s has been edited, and would be replaced", f.path(name)).
 				Remedy("Move it away, choose another --out, or add --overwrite.")
@@ -48,41 +48,41 @@ func (f *Folder) checkUnedited() error {
 
 // isEdited reports whether one of the command's editable files exists, and is not as it was written.
 func (f *Folder) isEdited(name string) bool {
-	if !slices.Contains(editable, name) || !slices.Contains(f.names, name) || !f.has(name) {
+	if !slices.Contains(editableFiles, name) || !slices.Contains(f.fileNames, name) || !f.hasFile(name) {
 		return false
 	}
-	written, _ := os.ReadFile(f.path(checksumFile)) // without it, no file is the command's own
-	text, err := f.read(name)
-	return err != nil || !strings.Contains(string(written), ChecksumLine(name, text))
+	checksums, _ := os.ReadFile(f.path(checksumFile)) // without it, no file is the command's own
+	text, err := f.readFile(name)
+	return err != nil || !strings.Contains(string(checksums), ChecksumLine(name, text))
 }
 
-// read returns the content of a regular file.
-func (f *Folder) read(name string) ([]byte, error) {
+// readFile returns the content of a regular file.
+func (f *Folder) readFile(name string) ([]byte, error) {
 	if info, err := os.Stat(f.path(name)); err != nil || !info.Mode().IsRegular() {
 		return nil, fs.ErrNotExist
 	}
 	return os.ReadFile(f.path(name))
 }
 
-// keepEarlier copies the editable files of a folder without checksums, since nothing tells whether
+// backUpEditable copies the editable files of a folder without checksums, since nothing tells whether
 // they were edited.
-func (f *Folder) keepEarlier(content map[string][]byte) error {
+func (f *Folder) backUpEditable(content map[string][]byte) error {
 	if f.store.Overwrite || !f.predatesChecksums() {
 		return nil
 	}
-	for _, name := range editable {
-		text, err := f.read(name)
+	for _, name := range editableFiles {
+		text, err := f.readFile(name)
 		if errors.Is(err, fs.ErrNotExist) || err == nil && bytes.Equal(text, content[name]) {
 			continue
 		}
-		earlier := f.path(name + ".earlier")
+		backupPath := f.path(name + ".earlier")
 		if err == nil {
-			err = atomicfile.WriteFile(earlier, text)
+			err = atomicfile.WriteFile(backupPath, text)
 		}
 		if err != nil {
 			return err
 		}
-		f.Kept = append(f.Kept, earlier)
+		f.Kept = append(f.Kept, backupPath)
 	}
 	return nil
 }
@@ -93,23 +93,23 @@ func (f *Folder) writeEditable(content map[string][]byte, write func() error) er
 	if err := f.checkUnedited(); err != nil { // again, since a search may take long
 		return err
 	}
-	if err := f.keepEarlier(content); err != nil {
+	if err := f.backUpEditable(content); err != nil {
 		return err
 	}
-	var before, after string
-	for _, name := range editable {
-		if text, err := f.read(name); err == nil && !f.store.Overwrite {
-			before += ChecksumLine(name, text)
+	var oldChecksums, newChecksums string
+	for _, name := range editableFiles {
+		if text, err := f.readFile(name); err == nil && !f.store.Overwrite {
+			oldChecksums += ChecksumLine(name, text)
 		}
 		if content[name] != nil {
-			after += ChecksumLine(name, content[name])
+			newChecksums += ChecksumLine(name, content[name])
 		}
 	}
 	if f.store.Overwrite { // an edited file stays one until it is replaced
-		written, _ := f.read(checksumFile)
-		before = string(written)
+		checksums, _ := f.readFile(checksumFile)
+		oldChecksums = string(checksums)
 	}
-	if err := atomicfile.WriteFile(f.path(checksumFile), []byte(before+after)); err != nil {
+	if err := atomicfile.WriteFile(f.path(checksumFile), []byte(oldChecksums+newChecksums)); err != nil {
 		return err
 	}
 	if err := write(); err != nil {
@@ -119,5 +119,5 @@ func (f *Folder) writeEditable(content map[string][]byte, write func() error) er
 		// Whoever may read the script may run it. A file system without modes may refuse that.
 		_ = os.Chmod(f.path(study.LaunchFile), info.Mode()|info.Mode()&0o444>>2)
 	}
-	return atomicfile.WriteFile(f.path(checksumFile), []byte(after))
+	return atomicfile.WriteFile(f.path(checksumFile), []byte(newChecksums))
 }

@@ -25,7 +25,7 @@ func pointOf(axes []string, row *study.Row, target *study.Target, slower bool) s
 	return p
 }
 
-func points(results *study.Results, slower bool) (list []study.Point) {
+func pointsOf(results *study.Results, slower bool) (list []study.Point) {
 	for i := range results.Rows {
 		list = append(list, pointOf(results.Axes, &results.Rows[i], results.Target, slower))
 		if !slower {
@@ -35,13 +35,13 @@ func points(results *study.Results, slower bool) (list []study.Point) {
 	return list
 }
 
-func (l *TrialBuilder) tell(e study.Event) {
+func (l *TrialBuilder) emit(e study.Event) {
 	if l.Tell != nil {
 		l.Tell(e)
 	}
 }
 
-func (l *TrialBuilder) tellRow(axes []string, row *study.Row, slower bool) {
+func (l *TrialBuilder) emitRow(axes []string, row *study.Row, slower bool) {
 	if l.Tell != nil {
 		l.Tell(rowEvent(axes, row, &l.Target, slower))
 	}
@@ -63,7 +63,7 @@ func LiveEvent(g Grid, label string, t *study.Trial, target *study.Target) study
 		row.Purpose = study.Searching
 	}
 	row.Trial = t
-	row.Unreached = unreached(g.Names(), t)
+	row.Unreached = isLoadUnreached(g.Names(), t)
 	return rowEvent(g.Names(), &row, target, false)
 }
 
@@ -74,12 +74,12 @@ func For(ctx context.Context, purpose study.Purpose) context.Context {
 	return context.WithValue(ctx, purposeKey{}, purpose)
 }
 
-// tellCandidate tells of a trial that is no row of a grid.
-func (l *TrialBuilder) tellCandidate(ctx context.Context, p *Point, t *study.Trial) {
+// emitCandidate tells of a trial that is no row of a grid.
+func (l *TrialBuilder) emitCandidate(ctx context.Context, p *Point, t *study.Trial) {
 	if l.Tell == nil {
 		return
 	}
-	row := study.Row{Trial: t, Unreached: unreached(nil, t)}
+	row := study.Row{Trial: t, Unreached: isLoadUnreached(nil, t)}
 	row.Purpose, _ = ctx.Value(purposeKey{}).(study.Purpose)
 	switch {
 	case p.Opposite != "":

@@ -20,43 +20,43 @@ import (
 // An excerpt has at least so many calls, and at most a third of all. That of a log lasts about an hour or more.
 // That of a batch job has a deadline of some minutes, so that its start and its last answers weigh little.
 const (
-	excerptCalls  = 15_000
-	leastThinning = 3
-	excerptMs     = 3500e3
-	jobExcerptMs  = 300e3
-	longestLogMs  = 400 * 24 * 3600e3 // an excerpt counts the tokens of each minute
+	minExcerptCalls = 15_000
+	minThinning     = 3
+	excerptMs       = 3500e3
+	jobExcerptMs    = 300e3
+	maxLogMs        = 400 * 24 * 3600e3 // an excerpt counts the tokens of each minute
 )
 
 // Thinning returns the factor by which an excerpt is shorter than the traffic of a configuration, or 0 if it has
 // none. Only a log that is played whole by its own times has one, and a batch job.
 func (l *TrialBuilder) Thinning(t trace.Trace, c *config.Config) int {
-	r := t.Report()
-	a := c.Arrival
-	a.ImplyMode()
-	calls := float64(r.Calls) * min(1, *cmp.Or(a.Scale, new(1.0)))
+	report := t.Report()
+	arrival := c.Arrival
+	arrival.ImplyMode()
+	calls := float64(report.Calls) * min(1, *cmp.Or(arrival.Scale, new(1.0)))
 	limits := c.Limits
 	if t.Header().Format == frommeans.Format { // the limit is the size of its job
 		calls = float64(*cmp.Or(limits.Requests, new(0)))
 		limits.Requests = nil
 	}
-	if n := limits.Requests; n != nil && !frommeans.IsJob(&a) && float64(*n) >= float64(r.Calls)*math.Ceil(*cmp.Or(a.Scale, new(1.0))) {
+	if n := limits.Requests; n != nil && !frommeans.IsJob(&arrival) && float64(*n) >= float64(report.Calls)*math.Ceil(*cmp.Or(arrival.Scale, new(1.0))) {
 		limits.Requests = nil // it is never reached
 	}
-	isWhole := limits == workload.Limits{} && c.Metrics == metrics.Window{} && a.Profile == nil
-	isOpenLoop := a.Mode == workload.ModeTrace && a.Users == nil && !a.Capped()
-	spanMs := (r.LastMs - r.FirstMs) / a.Speedup
+	playsWholeTrace := limits == workload.Limits{} && c.Metrics == metrics.Window{} && arrival.Profile == nil
+	isOpenLoop := arrival.Mode == workload.ModeTrace && arrival.Users == nil && !arrival.Capped()
+	spanMs := (report.LastMs - report.FirstMs) / arrival.Speedup
 	every := 0.0
 	switch {
-	case !l.Excerpts, !isWhole || !isOpenLoop || c.SLA == nil:
-	case frommeans.IsJob(&a):
+	case !l.Excerpts, !playsWholeTrace || !isOpenLoop || c.SLA == nil:
+	case frommeans.IsJob(&arrival):
 		if ms := cmp.Or(c.SLA.MakespanMs, c.SLA.E2EMs); ms != nil && c.SLA.OwnTargets() == nil {
 			every = *ms / jobExcerptMs
 		}
-	case a.DrawnArrivals() == nil && r.Untimed == 0 && spanMs < longestLogMs:
+	case arrival.DrawnArrivals() == nil && report.Untimed == 0 && spanMs < maxLogMs:
 		every = spanMs / excerptMs
 	}
-	every = min(every, calls/excerptCalls)
-	if every < leastThinning {
+	every = min(every, calls/minExcerptCalls)
+	if every < minThinning {
 		return 0
 	}
 	return int(every)
@@ -72,11 +72,11 @@ func ForExcerpt(b *config.Base, every int) *config.Base {
 	bounds := []*float64{c.SLA.TTFTMs, c.SLA.E2EMs, c.SLA.MakespanMs}
 	for i, key := range []string{"sla.ttft_ms", "sla.e2e_ms", "sla.makespan_ms"} {
 		if bounds[i] != nil {
-			shorter = append(shorter, assign(key, int64(math.Ceil(*bounds[i]/float64(every)))))
+			shorter = append(shorter, newAssignment(key, int64(math.Ceil(*bounds[i]/float64(every)))))
 		}
 	}
 	if calls := c.Limits.Requests; calls != nil {
-		shorter = append(shorter, assign("limits.requests", *calls/every))
+		shorter = append(shorter, newAssignment("limits.requests", *calls/every))
 	}
 	b, _ = b.With(shorter...) // valid assignments
 	return b
@@ -84,16 +84,18 @@ func ForExcerpt(b *config.Base, every int) *config.Base {
 
 // The parts of an excerpt.
 const (
-	sample = iota
-	peak
-	spikes
+	samplePart = iota
+	peakPart
+	burstsPart
 )
 
-// misses has the misses that each part of an excerpt stands for, as shares of the log.
-type misses [3]float64
+// missesByPart has the misses that each part of an excerpt stands for, as shares of the log.
+type missesByPart [3]float64
 
 // attainment estimates that of the log. The sample and the peak estimate the same misses, so the worse one counts.
-func (m misses) attainment() float64 { return 1 - max(m[sample], m[peak]) - m[spikes] }
+func (m missesByPart) attainment() float64 {
+	return 1 - max(m[samplePart], m[peakPart]) - m[burstsPart]
+}
 
 // RunExcerpt estimates the trial of a point from the parts of a [transform.Excerpt]. It returns the trial of the
 // sample, with the attainments of all parts together. If every is 0, it is [TrialBuilder.Run].
@@ -101,53 +103,53 @@ func (l *TrialBuilder) RunExcerpt(ctx context.Context, p *Point, every int, abor
 	if every == 0 || p.Plan.Assumed != nil {
 		return l.Run(ctx, p, abort)
 	}
-	e, err := l.excerpt(p, every)
+	excerpt, err := l.excerptOf(p, every)
 	if err != nil {
 		return nil, err
 	}
-	var all study.Trial
-	var overall, lowest misses
-	for i, part := range []transform.Part{sample: e.Sample, peak: e.Peak, spikes: e.Bursts} {
-		hasFailed := !l.Target.Reaches(1 - lowest[sample])
-		isEmpty := i != sample && part.Share == 0
-		if isEmpty || i == peak && hasFailed { // the peak can only lower the estimate of the sample
+	var combined study.Trial
+	var overall, lowest missesByPart
+	for i, part := range []transform.Part{samplePart: excerpt.Sample, peakPart: excerpt.Peak, burstsPart: excerpt.Bursts} {
+		hasFailed := !l.Target.Reaches(1 - lowest[samplePart])
+		isEmpty := i != samplePart && part.Share == 0
+		if isEmpty || i == peakPart && hasFailed { // the peak can only lower the estimate of the sample
 			continue
 		}
-		own := *p
-		own.trace = part.Trace
-		own.traceDigest += fmt.Sprintf(" part %d of one in %d", i, every)
-		t, err := l.Run(ctx, &own, abort && i == sample)
+		partPoint := *p
+		partPoint.trace = part.Trace
+		partPoint.traceDigest += fmt.Sprintf(" part %d of one in %d", i, every)
+		t, err := l.Run(ctx, &partPoint, abort && i == samplePart)
 		if err != nil || t.Lowest == nil {
 			return t, err
 		}
-		if i == sample {
-			all = *t
+		if i == samplePart {
+			combined = *t
 		}
 		overall[i] = float64(part.Share * (1 - *t.Attainment))
 		lowest[i] = float64(part.Share * (1 - *t.Lowest))
 	}
-	all.Attainment = new(overall.attainment())
-	all.Lowest = new(lowest.attainment())
+	combined.Attainment = new(overall.attainment())
+	combined.Lowest = new(lowest.attainment())
 	// Chance decides how many copies fall into a short burst, so a log that is in memory confirms such a pass.
 	hasCopies := *cmp.Or(p.Plan.Arrival.Scale, new(1.0)) > 1
-	burstsMatter := lowest[spikes] > (1-l.Target.Attain)/4
-	if hasCopies && burstsMatter && all.Meets(&l.Target) && p.trace.Report().Rows <= smallRows {
-		whole, err := l.Run(ctx, p, false)
-		if err != nil || !whole.Meets(&l.Target) {
-			return whole, err
+	burstsMatter := lowest[burstsPart] > (1-l.Target.Attain)/4
+	if hasCopies && burstsMatter && combined.Meets(&l.Target) && p.trace.Report().Rows <= maxSmallRows {
+		fullTrial, err := l.Run(ctx, p, false)
+		if err != nil || !fullTrial.Meets(&l.Target) {
+			return fullTrial, err
 		}
 	}
-	return &all, nil
+	return &combined, nil
 }
 
-// excerpt returns that of a point's trace, which is made once.
-func (l *TrialBuilder) excerpt(p *Point, every int) (*transform.Excerpt, error) {
+// excerptOf returns that of a point's trace, which is made once.
+func (l *TrialBuilder) excerptOf(p *Point, every int) (*transform.Excerpt, error) {
 	const minuteMs = 60e3
-	first, _ := l.excerpts.LoadOrStore([2]any{p.trace.Report(), every}, sync.OnceValues(func() (*transform.Excerpt, error) {
+	cached, _ := l.excerpts.LoadOrStore([2]any{p.trace.Report(), every}, sync.OnceValues(func() (*transform.Excerpt, error) {
 		if frommeans.IsJob(&p.Plan.Arrival) {
 			return transform.JobExcerpt(p.trace, every)
 		}
 		return transform.NewExcerpt(p.trace, every, minuteMs*p.Plan.Arrival.Speedup)
 	}))
-	return first.(func() (*transform.Excerpt, error))()
+	return cached.(func() (*transform.Excerpt, error))()
 }

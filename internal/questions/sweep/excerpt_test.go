@@ -86,7 +86,7 @@ func TestThePartsOfAnExcerptCountByTheirShares(t *testing.T) {
 func TestTheMinutesOfAnExcerptAreThoseOfTheRun(t *testing.T) {
 	lab := newLab()
 	p := resolvedBy(t, lab, evenLog(t, 24, 60e3)+oneAtATime+"arrival.speedup=2")
-	e, err := lab.excerpt(p, 3)
+	e, err := lab.excerptOf(p, 3)
 	expect.NoError(t, err)
 	r := e.Sample.Trace.Report()
 	expect.Same(t, "four of twelve minutes, with two calls each", fmt.Sprint(r.Calls, r.LastMs-r.FirstMs), fmt.Sprint(8, 7*60e3))

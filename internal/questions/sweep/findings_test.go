@@ -35,7 +35,7 @@ func TestOnlyAPassingRowIsSaidToSacrificeLongPrompts(t *testing.T) {
 
 func TestAFindingOfALoadThatASearchOnlyTriedIsANote(t *testing.T) {
 	rows := []study.Row{rowWith("8", 1, 1, "idle_instances"), rowWith("16", 0.95, 1, "link_bound"), rowWith("17", 0.8, 1), rowWith("32", 0.1, 1, "rejected")}
-	found := concludeSearch([]string{Users}, rows, ninetyPercent).Findings
+	found := summarizeSearch([]string{Users}, rows, ninetyPercent).Findings
 	if got := fmt.Sprint(found.Of(metrics.Caution).Codes(), found.Of(metrics.Note).Codes()); got != "[link_bound] [idle_instances rejected]" {
 		t.Errorf("cautions and notes: %s", got)
 	}
@@ -48,7 +48,7 @@ func TestServersThatWouldNotStartAreNoNoteOfASearch(t *testing.T) {
 	other := rowWith("1", 1, 1)
 	other.Labels = []string{"b", "1"}
 	for want, rows := range map[metrics.Weight][]study.Row{metrics.Void: {dead}, metrics.Caution: {dead, other}} {
-		found := concludeSearch([]string{"gpu", Rate}, rows, ninetyPercent).Findings
+		found := summarizeSearch([]string{"gpu", Rate}, rows, ninetyPercent).Findings
 		if !found.Of(want).Has("would_not_start") {
 			t.Errorf("%d series: %v: want a %s", len(rows), found, want)
 		}

@@ -21,7 +21,7 @@ func TestALoadFallsToJustBelowTheCapacity(t *testing.T) {
 				runs++
 				return VerdictOf(load <= capacity), nil
 			})
-			if held > capacity || held < capacity/closeEnough || runs > 20 {
+			if held > capacity || held < capacity/defaultPrecision || runs > 20 {
 				t.Errorf("capacity %v: %v after %d runs", capacity, held, runs)
 			}
 		}
@@ -89,7 +89,7 @@ func TestABracketDoublesOrHalvesAndThenBisects(t *testing.T) {
 }
 
 func TestTheWorseOfSampleAndPeakDecidesAnEstimate(t *testing.T) {
-	for _, m := range []misses{{sample: 0.125, peak: 0.25, spikes: 0.5}, {sample: 0.25, peak: 0.125, spikes: 0.5}} {
+	for _, m := range []missesByPart{{samplePart: 0.125, peakPart: 0.25, burstsPart: 0.5}, {samplePart: 0.25, peakPart: 0.125, burstsPart: 0.5}} {
 		if got := m.attainment(); got != 0.25 {
 			t.Errorf("%v: %v", m, got)
 		}
@@ -134,7 +134,7 @@ func TestOppositesOfMeansChangeOnlyWhatWasAssumed(t *testing.T) {
 			var want []keys.Assignment
 			for _, field := range strings.Fields(text) {
 				key, value, _ := strings.Cut(field, "=")
-				want = append(want, assign(key, value))
+				want = append(want, newAssignment(key, value))
 			}
 			if !reflect.DeepEqual(got[harder], want) {
 				t.Errorf("%s: %v, want %s", c.given, got[harder], text)

@@ -20,9 +20,9 @@ type Folder struct {
 	Dir string
 	// Kept lists the copies that [Folder.Write] has made of files that may have been edited.
 	Kept []string
-	// names lists the files of the command, the one that sums the others up last.
-	names []string
-	store *trial.Store
+	// fileNames lists the files of the command, the one that sums the others up last.
+	fileNames []string
+	store     *trial.Store
 }
 
 // The files of each command.
@@ -37,19 +37,19 @@ func NewFolder(dir string, names []string, overwrite bool) (*Folder, error) {
 	if dir == "" {
 		return nil, nil
 	}
-	f := &Folder{Dir: dir, names: names, store: &trial.Store{Dir: filepath.Join(dir, study.TrialsDir), Overwrite: overwrite}}
+	f := &Folder{Dir: dir, fileNames: names, store: &trial.Store{Dir: filepath.Join(dir, study.TrialsDir), Overwrite: overwrite}}
 	if info, err := os.Stat(dir); err == nil && !info.IsDir() {
 		return nil, usererr.New("--out must be a folder, but %s is a file", dir).Remedy("Choose another --out.")
 	}
-	if f.has(rundir.InfoFile) {
+	if f.hasFile(rundir.InfoFile) {
 		return nil, usererr.New("the folder %s already holds a run", dir).Remedy("Choose another --out.")
 	}
-	foreign := []string{f.other()}
-	if !f.has(study.TrialsDir) {
+	foreign := []string{f.otherSummaryFile()}
+	if !f.hasFile(study.TrialsDir) {
 		foreign = append(foreign, names...)
 	}
 	for _, name := range foreign {
-		if f.has(name) && !overwrite {
+		if f.hasFile(name) && !overwrite {
 			return nil, usererr.New("%s already exists, and was not written by this command", f.path(name)).
 				Remedy("Choose another --out, or add --overwrite.")
 		}
@@ -57,9 +57,9 @@ func NewFolder(dir string, names []string, overwrite bool) (*Folder, error) {
 	return f, f.checkUnedited()
 }
 
-// other returns the file that sums up the other command.
-func (f *Folder) other() string {
-	if f.names[len(f.names)-1] == study.SweepFile {
+// otherSummaryFile returns the file that sums up the other command.
+func (f *Folder) otherSummaryFile() string {
+	if f.fileNames[len(f.fileNames)-1] == study.SweepFile {
 		return study.RecommendationFile
 	}
 	return study.SweepFile
@@ -67,7 +67,7 @@ func (f *Folder) other() string {
 
 func (f *Folder) path(name string) string { return filepath.Join(f.Dir, name) }
 
-func (f *Folder) has(name string) bool {
+func (f *Folder) hasFile(name string) bool {
 	_, err := os.Lstat(f.path(name))
 	return err == nil
 }
@@ -97,18 +97,18 @@ func (f *Folder) Write(content map[string][]byte) error {
 			writers[name] = atomicfile.Bytes(text)
 		}
 	}
-	if f == nil || !slices.Contains(f.names, study.LaunchFile) {
-		return f.write(writers)
+	if f == nil || !slices.Contains(f.fileNames, study.LaunchFile) {
+		return f.writeFiles(writers)
 	}
-	return f.writeEditable(content, func() error { return f.write(writers) })
+	return f.writeEditable(content, func() error { return f.writeFiles(writers) })
 }
 
 // WriteSweep is [Folder.Write] for the files of a sweep, which may be too large to hold in memory.
 func (f *Folder) WriteSweep(s *study.Sweep) error {
-	return f.write(map[string]func(io.Writer) error{study.ResultsFile: s.Rows.WriteCSV, study.SweepFile: s.WriteJSON})
+	return f.writeFiles(map[string]func(io.Writer) error{study.ResultsFile: s.Rows.WriteCSV, study.SweepFile: s.WriteJSON})
 }
 
-func (f *Folder) write(content map[string]func(io.Writer) error) error {
+func (f *Folder) writeFiles(content map[string]func(io.Writer) error) error {
 	if f == nil {
 		return nil
 	}
@@ -118,8 +118,8 @@ func (f *Folder) write(content map[string]func(io.Writer) error) error {
 		}
 		return nil
 	}
-	err := errors.Join(remove(f.other()), remove(f.names[len(f.names)-1]))
-	for _, name := range f.names {
+	err := errors.Join(remove(f.otherSummaryFile()), remove(f.fileNames[len(f.fileNames)-1]))
+	for _, name := range f.fileNames {
 		switch {
 		case err != nil:
 		case content[name] == nil && f.isEdited(name):

@@ -58,9 +58,9 @@ func (g Grid) Check(base *config.Base) error {
 		return usererr.New("the grid has %s points, more than the limit of %s", human.Count(size), human.Count(MaxPoints)).
 			Remedy("Vary fewer settings, or give fewer values.")
 	}
-	owner := map[string]*keys.Axis{}
+	axisByKey := map[string]*keys.Axis{}
 	for i := range g {
-		axis, labels := &g[i], map[string]bool{}
+		axis, seenLabels := &g[i], map[string]bool{}
 		if err := g.checkAxisName(i); err != nil {
 			return err
 		}
@@ -69,10 +69,10 @@ func (g Grid) Check(base *config.Base) error {
 			if err != nil {
 				return err
 			}
-			if labels[v.Label] {
+			if seenLabels[v.Label] {
 				return usererr.New("%s has the value %s twice", subjectOf(axis), v.Label).At(axis.At).Remedy("List each value once.")
 			}
-			labels[v.Label] = true
+			seenLabels[v.Label] = true
 			for _, leaf := range changed.Changes(base) {
 				if keys.Within(leaf.Path, "output") {
 					return CannotVary(axis, leaf.Path).Because("trials write no files").
@@ -82,10 +82,10 @@ func (g Grid) Check(base *config.Base) error {
 					return CannotVary(axis, leaf.Path).Because("all trials have the same target").
 						Remedy("Set it once with --attain. Each row shows its own attainment.")
 				}
-				if other := owner[leaf.Path]; other != nil && other != axis {
-					return usererr.New("%s is already varied by %s", leaf.Path, other.At).At(axis.At).Remedy(varyOnce)
+				if other := axisByKey[leaf.Path]; other != nil && other != axis {
+					return usererr.New("%s is already varied by %s", leaf.Path, other.At).At(axis.At).Remedy(varyOnceRemedy)
 				}
-				owner[leaf.Path] = axis
+				axisByKey[leaf.Path] = axis
 			}
 		}
 	}
@@ -154,7 +154,7 @@ func Settings(changed, base *config.Base) study.Object {
 	return settings
 }
 
-const varyOnce = "Vary it in one place, and list all its values there."
+const varyOnceRemedy = "Vary it in one place, and list all its values there."
 
 // subjectOf names an axis in a message that begins with its place. A flag such as --vary tp=1,2 has named it already.
 func subjectOf(axis *keys.Axis) string {
@@ -181,7 +181,7 @@ func (g Grid) checkAxisName(i int) error {
 		return usererr.New("an axis cannot be named %s, because a column of the results has that name", axis.Name).At(axis.At).
 			Remedy("Choose another name.")
 	case slices.Index(g.Names(), axis.Name) < i:
-		return usererr.New("%s is varied twice", axis.Name).At(axis.At).Remedy(varyOnce)
+		return usererr.New("%s is varied twice", axis.Name).At(axis.At).Remedy(varyOnceRemedy)
 	}
 	return nil
 }

@@ -10,9 +10,9 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// unreached reports whether a trial did not have the load that its point of a grid asks for. A trace as
+// isLoadUnreached reports whether a trial did not have the load that its point of a grid asks for. A trace as
 // it was recorded is no such request, unless the load is what varies.
-func unreached(axes []string, t *study.Trial) bool {
+func isLoadUnreached(axes []string, t *study.Trial) bool {
 	if t.Status != study.OK || t.Load == nil {
 		return false
 	}
@@ -35,39 +35,39 @@ func lacksSlots(axes []string, r *study.Row, target *study.Target) bool {
 	return variesCap(axes, r) && *r.Load.HeldTasks > 0 && f.Overloaded && target.Reaches(f.Lowest)
 }
 
-// knees returns the knee of each series: the rows that differ only in the last axis. It also checks their ranges.
-func knees(results *study.Results) (found []study.Knee) {
+// findKnees returns the knee of each series: the rows that differ only in the last axis. It also checks their ranges.
+func findKnees(results *study.Results) (knees []study.Knee) {
 	last := len(results.Axes) - 1
 	for rows := results.Rows; len(rows) > 0; {
 		n := 1
 		for n < len(rows) && slices.Equal(rows[n].Labels[:last], rows[0].Labels[:last]) {
 			n++
 		}
-		checkRanges(rows[:n])
+		markKeepsUp(rows[:n])
 		knee := kneeOf(results.Axes, rows[:n], results.Target)
 		knee.Labels = rows[0].Labels[:last]
 		knee.Settings = slices.DeleteFunc(slices.Clone(rows[0].Settings), func(m study.Member) bool {
 			return m.Key == results.Axes[last] || m.Key == "arrival.mode"
 		})
-		found, rows = append(found, knee), rows[n:]
+		knees, rows = append(knees, knee), rows[n:]
 	}
-	return found
+	return knees
 }
 
-// checkRanges marks the rows of a series whose fleet keeps up with passes at the slow end of their range. Passes
+// markKeepsUp marks the rows of a series whose fleet keeps up with passes at the slow end of their range. Passes
 // that take k times as long load a fleet as k times the traffic does, so a row at that load shows it.
-func checkRanges(rows []study.Row) {
-	highest := 0.0 // load without a long queue
+func markKeepsUp(rows []study.Row) {
+	maxKeptUpLoad := 0.0 // load without a long queue
 	for _, r := range rows {
 		if r.Status == study.OK && !r.Unreached && r.Strain() == metrics.KeptUp {
-			highest = max(highest, r.AtLoad)
+			maxKeptUpLoad = max(maxKeptUpLoad, r.AtLoad)
 		}
 	}
 	for i := range rows {
 		r := &rows[i]
-		e := r.StoredRanges()
-		isOpen := e != nil && e.Unchecked && e.TPOT != nil && r.Strain() == metrics.KeptUp
-		r.KeepsUp = isOpen && r.AtLoad*e.TPOT.High/e.TPOT.Predicted <= highest
+		ranges := r.StoredRanges()
+		needsCheck := ranges != nil && ranges.Unchecked && ranges.TPOT != nil && r.Strain() == metrics.KeptUp
+		r.KeepsUp = needsCheck && r.AtLoad*ranges.TPOT.High/ranges.TPOT.Predicted <= maxKeptUpLoad
 	}
 }
 
@@ -77,8 +77,8 @@ func kneeOf(axes []string, rows []study.Row, target *study.Target) (knee study.K
 	searched := isSearch(rows)
 	series := slices.DeleteFunc(slices.Clone(rows), func(r study.Row) bool {
 		isGivenBesideSearch := searched && r.Purpose == study.Given
-		isBeside := r.Purpose == study.OnCurve || isGivenBesideSearch && !isTooHigh(&r, target)
-		return r.Status != study.OK || isBeside
+		isOutsideSearch := r.Purpose == study.OnCurve || isGivenBesideSearch && !isTooHigh(&r, target)
+		return r.Status != study.OK || isOutsideSearch
 	})
 	sortByLoad(series)
 	hasLonger := slices.ContainsFunc(series, func(r study.Row) bool { return r.Longer })
@@ -113,31 +113,31 @@ func isTooHigh(r *study.Row, target *study.Target) bool {
 // rowFindings returns the findings of a row, whose run did not know that its load is compared with others. The growing
 // queue at a load that a search has chosen in order to find the limit is left out.
 func rowFindings(r *study.Row, target *study.Target) metrics.Findings {
-	found := r.FindingsUnder(target)
+	findings := r.FindingsUnder(target)
 	if isProbe := r.Purpose != study.Given && r.Saturated; isProbe {
-		found = slices.DeleteFunc(found, slo.OfStrain)
+		findings = slices.DeleteFunc(findings, slo.OfStrain)
 	}
 	if r.Meets(target) && r.SacrificesLongPrompts(target) {
-		found.Add("long_prompts", "This fleet meets the SLO by sacrificing its longest prompts: the longest 5 %% have an SLO attainment of only %s. %s.",
+		findings.Add("long_prompts", "This fleet meets the SLO by sacrificing its longest prompts: the longest 5 %% have an SLO attainment of only %s. %s.",
 			human.Attainment(*r.LongPrompts), advice.On("sla.attain", "If they matter, raise --attain, or give them a class with its own SLO"))
 	}
 	if r.Unreached {
-		found.Join(Shortfall(r.Trial)...)
+		findings.Join(Shortfall(r.Trial)...)
 	}
-	return found
+	return findings
 }
 
 // Shortfall returns why a trial did not reach its load: its own findings, or else a new one.
 func Shortfall(t *study.Trial) metrics.Findings {
-	found := slices.DeleteFunc(t.Findings(), func(f metrics.Finding) bool { return !slo.OfFindings(f).Unreached && f.Code != "empty_window" })
+	findings := slices.DeleteFunc(t.Findings(), func(f metrics.Finding) bool { return !slo.OfFindings(f).Unreached && f.Code != "empty_window" })
 	switch l := t.Load; {
-	case len(found) > 0:
+	case len(findings) > 0:
 	case l.SpanS == 0:
-		found.Add("load_not_reached", "No %s of the trace starts later than the first, so it is one batch and not a steady load: %s.", human.Task(l.SingleCalls),
+		findings.Add("load_not_reached", "No %s of the trace starts later than the first, so it is one batch and not a steady load: %s.", human.Task(l.SingleCalls),
 			advice.On("arrival.users", "ask for a constant number of users with --users N"))
 	default:
-		found.Add("load_not_reached", "The %ss of the trace start within %s, so the run reached only %.0f %% of the load that such arrivals build up: use a longer trace, %s.",
+		findings.Add("load_not_reached", "The %ss of the trace start within %s, so the run reached only %.0f %% of the load that such arrivals build up: use a longer trace, %s.",
 			human.Task(l.SingleCalls), human.Duration(1000*l.SpanS), 100*l.Level, advice.On("arrival.users", "or ask for a constant number of users with --users N"))
 	}
-	return found
+	return findings
 }

@@ -36,11 +36,11 @@ func TestOnlyAGivenLoadThatMissesMovesTheKneeOfASearch(t *testing.T) {
 
 func TestASearchEndsBelowALoadThatHasMissed(t *testing.T) {
 	for missed, want := range map[float64]float64{math.Inf(1): 10, 6.15: 6.15} {
-		rows, _ := climb([]string{Rate}, 1, missed, &halfInTime, func(load float64) (study.Row, error) {
+		rows, _ := searchMaxLoad([]string{Rate}, 1, missed, &halfInTime, func(load float64) (study.Row, error) {
 			return rowAt(load, study.Searching, 5/load), nil
 		})
 		knee := kneeOf([]string{Rate}, append(rows, rowAt(min(missed, 99), study.Given, 0)), &halfInTime)
-		if *knee.Meets > want || *knee.Meets < want/closeEnough {
+		if *knee.Meets > want || *knee.Meets < want/defaultPrecision {
 			t.Errorf("below %v: knee %v, want near %v", missed, *knee.Meets, want)
 		}
 	}

@@ -37,10 +37,10 @@ type TrialBuilder struct {
 	// SlowerFactor, if above 0, makes a sweep repeat its loads with passes that take so many times as long.
 	SlowerFactor float64
 
-	traces   map[string]source    // by their settings
-	rebuilt  []*frommetrics.Trace // see [Folder.Keep]
-	digests  sync.Map             // see [TrialBuilder.once]
-	excerpts sync.Map             // see [TrialBuilder.excerpt]
+	tracesBySettings map[string]openedTrace // by their settings
+	rebuiltTraces    []*frommetrics.Trace   // see [Folder.Keep]
+	digests          sync.Map               // see [TrialBuilder.cachedDigest]
+	excerpts         sync.Map               // see [TrialBuilder.excerptOf]
 }
 
 // Point is a configuration that is ready to run. Its exported fields are part of a trial's [TrialBuilder.Digest].
@@ -59,7 +59,7 @@ type Point struct {
 	RangeCheck bool `json:"Margin,omitzero"`
 	// Longer is set if its traffic is a [Repetition], which stands for a load that never ends.
 	Longer bool `json:",omitzero"`
-	// Inner is set if it skips the check of its rate against the capacity. See [Point.asInner].
+	// Inner is set if it skips the check of its rate against the capacity. See [Point.markInner].
 	Inner bool `json:",omitzero"`
 	// NoGaps is set if its summary needs no inter-token latencies.
 	NoGaps bool `json:",omitzero"`
@@ -76,7 +76,7 @@ func (l *TrialBuilder) Point(b *config.Base) (*Point, error) {
 		return nil, err
 	}
 	p := &Point{Base: b, Plan: resolved.Plan(), Sections: resolved.Sections(), resolved: resolved, trace: l.Trace(b)}
-	p.traceDigest = l.traces[traceKey(b)].digest
+	p.traceDigest = l.tracesBySettings[traceKey(b)].digest
 	var prices []keys.Assignment
 	for i, pool := range p.Plan.Pools {
 		usd, known := l.Prices[pool.GPUName()]
@@ -100,8 +100,8 @@ func (l *TrialBuilder) Point(b *config.Base) (*Point, error) {
 	return l.Point(b)
 }
 
-// asInner makes a point an inner trial of a search. Without a rate that changes nothing, so its digest stays.
-func (p *Point) asInner() { p.Inner = p.Plan.Arrival.Rate != nil && !p.Longer }
+// markInner makes a point an inner trial of a search. Without a rate that changes nothing, so its digest stays.
+func (p *Point) markInner() { p.Inner = p.Plan.Arrival.Rate != nil && !p.Longer }
 
 // Check builds the point's simulation without running it. An error means that it cannot run on the trace.
 func (p *Point) Check() error {
@@ -114,8 +114,8 @@ func (p *Point) Check() error {
 
 // Run returns the trial of a point. With abort, it stops as soon as the target is out of reach.
 func (l *TrialBuilder) Run(ctx context.Context, p *Point, abort bool) (*study.Trial, error) {
-	return l.runBy(ctx, func(ctx context.Context, s trial.Spec) (*study.Trial, error) {
-		s.Ended = func(t *study.Trial) { l.tellCandidate(ctx, p, t) }
+	return l.runWith(ctx, func(ctx context.Context, s trial.Spec) (*study.Trial, error) {
+		s.Ended = func(t *study.Trial) { l.emitCandidate(ctx, p, t) }
 		return l.Runner.Run(ctx, s)
 	}, p, abort)
 }
@@ -126,7 +126,7 @@ func (l *TrialBuilder) RunToday(ctx context.Context, p *Point) (*study.Trial, er
 	return l.Run(ctx, p, false)
 }
 
-func (l *TrialBuilder) runBy(
+func (l *TrialBuilder) runWith(
 	ctx context.Context, outcome func(context.Context, trial.Spec) (*study.Trial, error), p *Point, abort bool,
 ) (*study.Trial, error) {
 	digest, err := l.Digest(p, abort)

@@ -145,8 +145,8 @@ func TestTracesAreSmallUpTo200000RowsAnd32MiB(t *testing.T) {
 	}
 	half := of(100_000, 16<<20, "x")
 	expect.Same(t, "small", fmt.Sprint(Small(half, half), Small(half, of(100_001, 0, "")), Small(half, of(0, 16<<20+1, ""))), "true false false")
-	expect.NoError(t, sameFiles([]trace.Trace{half, half}))
-	expect.Same(t, "changed", sameFiles([]trace.Trace{half, of(0, 0, "y")}) != nil, true)
+	expect.NoError(t, checkFilesUnchanged([]trace.Trace{half, half}))
+	expect.Same(t, "changed", checkFilesUnchanged([]trace.Trace{half, of(0, 0, "y")}) != nil, true)
 }
 
 func TestALogNeeds550BytesACallAndMoreForItsBlocks(t *testing.T) {
@@ -163,5 +163,5 @@ func TestALogNeeds550BytesACallAndMoreForItsBlocks(t *testing.T) {
 		expect.NoError(t, checkMemory(log(3e6, c.depth), c.every, memory.Limit{Bytes: enough}, 1))
 		expect.Says(t, c, checkMemory(log(3e6, c.depth), c.every, memory.Limit{Bytes: enough - 1}, 1), fmt.Sprintf("need %.1f GiB", enough/(1<<30)))
 	}
-	expect.NoError(t, checkMemory(log(smallRows, trace.Lengths), 0, memory.Limit{Bytes: 1}, 1))
+	expect.NoError(t, checkMemory(log(maxSmallRows, trace.Lengths), 0, memory.Limit{Bytes: 1}, 1))
 }

@@ -32,14 +32,14 @@ const usersPerInstance = 8
 
 func isMax(v keys.Value) bool { return strings.EqualFold(v.Label, Max) }
 
-func searches(a keys.Axis) bool { return IsLoad(a.Name) && slices.ContainsFunc(a.Values, isMax) }
+func isSearchAxis(a keys.Axis) bool { return IsLoad(a.Name) && slices.ContainsFunc(a.Values, isMax) }
 
 // Searches reports whether the last axis is a search.
-func (g Grid) Searches() bool { return len(g) > 0 && searches(g[len(g)-1]) }
+func (g Grid) Searches() bool { return len(g) > 0 && isSearchAxis(g[len(g)-1]) }
 
 // SearchLast returns the grid with its search, if it has one, as the last axis.
 func (g Grid) SearchLast() (Grid, error) {
-	i := slices.IndexFunc(g, searches)
+	i := slices.IndexFunc(g, isSearchAxis)
 	if i < 0 {
 		return g, nil
 	}
@@ -48,14 +48,14 @@ func (g Grid) SearchLast() (Grid, error) {
 	case !slices.Contains(Searchable, search.Name):
 		return nil, atAxis(&search, usererr.New("max finds only the highest scale, users, concurrency or rate, not %s", search.Name).
 			Remedy("List the values to try in place of max."))
-	case !hasPlainLoads(search):
+	case !hasValidLoads(search):
 		loads := "numbers"
 		if CountsSlots(search.Name) {
 			loads = "whole numbers"
 		}
 		return nil, atAxis(&search, usererr.New("the values beside max must be %s above 0, and no value may be repeated", loads).
 			Remedy("Write them like 2,4,max."))
-	case slices.ContainsFunc(others, searches):
+	case slices.ContainsFunc(others, isSearchAxis):
 		return nil, atAxis(&search, usererr.New("max can be used for only one setting at a time").
 			Remedy("Give the others numbers."))
 	}
@@ -63,15 +63,15 @@ func (g Grid) SearchLast() (Grid, error) {
 }
 
 // atAxis locates an error at the flag or the line that gave an axis.
-func atAxis(axis *keys.Axis, refusal *usererr.Error) error {
+func atAxis(axis *keys.Axis, err *usererr.Error) error {
 	if flag, _, _ := strings.Cut(axis.At, " "); strings.HasPrefix(flag, "--") {
-		refusal = refusal.OfFlag(flag)
+		err = err.OfFlag(flag)
 	}
-	return refusal.At(axis.At)
+	return err.At(axis.At)
 }
 
-// givenLoads returns the loads that the axis of a search names beside [Max].
-func givenLoads(a keys.Axis) (loads []float64) {
+// explicitLoads returns the loads that the axis of a search names beside [Max].
+func explicitLoads(a keys.Axis) (loads []float64) {
 	for _, v := range a.Values {
 		if !isMax(v) {
 			loads = append(loads, ParseLoad(v.Label))
@@ -80,9 +80,9 @@ func givenLoads(a keys.Axis) (loads []float64) {
 	return loads
 }
 
-// hasPlainLoads reports whether an axis has [Max] once, and otherwise distinct loads that it can take.
-func hasPlainLoads(a keys.Axis) bool {
-	loads := slices.DeleteFunc(givenLoads(a), func(load float64) bool {
+// hasValidLoads reports whether an axis has [Max] once, and otherwise distinct loads that it can take.
+func hasValidLoads(a keys.Axis) bool {
+	loads := slices.DeleteFunc(explicitLoads(a), func(load float64) bool {
 		isPartOfSlot := CountsSlots(a.Name) && load != math.Trunc(load)
 		return !(load > 0) || math.IsInf(load, 1) || isPartOfSlot
 	})
@@ -153,37 +153,37 @@ func CheckSearch(g Grid, mode string, target *study.Target) error {
 	return nil
 }
 
-// search finds the knee for each combination of the other axes that a shard holds.
-func (l *TrialBuilder) search(ctx context.Context, base *config.Base, g Grid, shard Shard) (*study.Sweep, error) {
-	all := make([]series, shard.Size(g.At(1)))
-	err := l.Runner.Each(ctx, len(all), func(ctx context.Context, i int) error {
-		all[i] = series{lab: l, base: base, grid: g.At(1), point: shard.Index + i*shard.Of, given: givenLoads(g[len(g)-1])}
-		return all[i].runAll(ctx)
+// searchKnees finds the knee for each combination of the other axes that a shard holds.
+func (l *TrialBuilder) searchKnees(ctx context.Context, base *config.Base, g Grid, shard Shard) (*study.Sweep, error) {
+	searches := make([]kneeSearch, shard.Size(g.At(1)))
+	err := l.Runner.Each(ctx, len(searches), func(ctx context.Context, i int) error {
+		searches[i] = kneeSearch{builder: l, base: base, grid: g.At(1), pointIndex: shard.Index + i*shard.Of, explicitLoads: explicitLoads(g[len(g)-1])}
+		return searches[i].runAll(ctx)
 	})
 	if err != nil {
 		return nil, err
 	}
 	var rows, slower []study.Row
-	for i := range all {
-		rows = append(rows, all[i].rows...)
-		slower = append(slower, all[i].slowerRows...)
+	for i := range searches {
+		rows = append(rows, searches[i].rows...)
+		slower = append(slower, searches[i].slowerRows...)
 	}
-	s := concludeSearch(g.Names(), rows, l.Target)
+	sweep := summarizeSearch(g.Names(), rows, l.Target)
 	if l.SlowerFactor > 0 {
-		l.addSlower(s, slower)
+		l.addSlower(sweep, slower)
 	}
-	for i := range all {
-		s.DependsOn = append(s.DependsOn, all[i].dependsOn...)
+	for i := range searches {
+		sweep.DependsOn = append(sweep.DependsOn, searches[i].dependsOn...)
 	}
 	if shard != Whole {
-		s.Knees = nil
+		sweep.Knees = nil
 	}
-	return s, nil
+	return sweep, nil
 }
 
 // SearchLive is [Rising] for a grid of one axis that searches.
 func SearchLive(g Grid, target study.Target, try func(label string) (*study.Trial, error)) (*study.Sweep, error) {
-	rows, err := climb(g.Names(), firstLoad(g[0].Name, 1), math.Inf(1), &target, func(load float64) (row study.Row, err error) {
+	rows, err := searchMaxLoad(g.Names(), firstLoad(g[0].Name, 1), math.Inf(1), &target, func(load float64) (row study.Row, err error) {
 		row = liveRow(g[0].Name, labelOf(load), study.Searching)
 		row.Trial, err = try(row.Labels[0])
 		if err != nil {
@@ -191,13 +191,13 @@ func SearchLive(g Grid, target study.Target, try func(label string) (*study.Tria
 		}
 		return row, err
 	})
-	s := concludeSearch(g.Names(), rows, target)
+	s := summarizeSearch(g.Names(), rows, target)
 	s.Live = true
 	s.Unfinished = err != nil
 	return s, err
 }
 
-func concludeSearch(axes []string, rows []study.Row, target study.Target) *study.Sweep {
+func summarizeSearch(axes []string, rows []study.Row, target study.Target) *study.Sweep {
 	s := Conclude(axes, rows, target)
 	for i := range s.Knees {
 		s.Knees[i].Searched = true
@@ -205,13 +205,13 @@ func concludeSearch(axes []string, rows []study.Row, target study.Target) *study
 	if i := slices.IndexFunc(rows, func(r study.Row) bool { return r.Purpose == study.Given && r.Status == study.OK }); i >= 0 {
 		s.Deployments = rows[i].Deployments() // a lower load has only a part of a log, and so another mean request
 	}
-	s.Findings = gatherAtKnees(s)
+	s.Findings = searchFindings(s)
 	return s
 }
 
-// gatherAtKnees returns the findings of a search. Those of the loads that were neither given nor end at a knee are notes,
+// searchFindings returns the findings of a search. Those of the loads that were neither given nor end at a knee are notes,
 // except that the servers would not start, which holds at any load.
-func gatherAtKnees(s *study.Sweep) metrics.Findings {
+func searchFindings(s *study.Sweep) metrics.Findings {
 	shown := s.Rows
 	shown.Rows = slices.DeleteFunc(slices.Clone(shown.Rows), func(r study.Row) bool {
 		isLoad := func(v *float64) bool { return v != nil && *v == r.AtLoad }
@@ -220,36 +220,36 @@ func gatherAtKnees(s *study.Sweep) metrics.Findings {
 			return slices.Equal(k.Labels, r.Labels[:len(k.Labels)]) && endsAtKnee
 		})
 	})
-	found := gather(&shown)
+	findings := groupFindings(&shown)
 	if lacksWindows(shown.Rows) {
-		found.Join(IdleWindow(&s.Target)...)
+		findings.Join(IdleWindow(&s.Target)...)
 	}
-	codes := found.Codes()
+	codes := findings.Codes()
 	for _, f := range s.Findings {
 		switch {
 		case slices.Contains(codes, f.Code):
 		case slo.OfFindings(f).NoStart:
-			found.Join(f)
+			findings.Join(f)
 		default:
-			found.Join(f.AtMost(metrics.Note))
+			findings.Join(f.AtMost(metrics.Note))
 		}
 	}
-	return found
+	return findings
 }
 
-// climb searches for the highest load, and returns the rows by rising load, also with an error. A load that cannot
+// searchMaxLoad searches for the highest load, and returns the rows by rising load, also with an error. A load that cannot
 // run, or that passes without being reached, ends the search. No load from missed on holds, even if it passes by chance.
-func climb(axes []string, first, missed float64, target *study.Target, try func(load float64) (study.Row, error)) (rows []study.Row, err error) {
+func searchMaxLoad(axes []string, first, minMissedLoad float64, target *study.Target, try func(load float64) (study.Row, error)) (rows []study.Row, err error) {
 	err = NewBracket(axes[len(axes)-1]).Narrow(first, func(load float64) (Verdict, error) {
 		row, err := try(load)
 		rows = append(rows, row)
 		if err != nil || row.Status != study.OK || row.Undecided() || row.Reason == study.WouldNotStart {
 			return Unknown, err
 		}
-		if row.Meets(target) && (unreached(axes, row.Trial) || hasIdleSlots(axes, &row)) {
+		if row.Meets(target) && (isLoadUnreached(axes, row.Trial) || hasIdleSlots(axes, &row)) {
 			return Unknown, nil
 		}
-		return VerdictOf(row.Meets(target) && load < missed || lacksSlots(axes, &row, target)), nil
+		return VerdictOf(row.Meets(target) && load < minMissedLoad || lacksSlots(axes, &row, target)), nil
 	})
 	sortByLoad(rows)
 	return rows, err

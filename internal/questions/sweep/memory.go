@@ -18,15 +18,15 @@ import (
 // of the excerpt. The sizes are estimates, and may exceed the limit by the factor slack.
 func checkMemory(t trace.Trace, every int, limit memory.Limit, slack float64) error {
 	const (
-		scoredCallBytes = 150
-		keptCallBytes   = 400
-		blockIDBytes    = 8
-		keptSamples     = 5    // the sample, a busiest hour of up to twice its size, and their prefix trees
-		liveShare       = 0.75 // the collector needs the rest
-		sliceShare      = 0.25 // a slice is also copied
+		scoredCallBytes  = 150
+		keptCallBytes    = 400
+		blockIDBytes     = 8
+		keptSamples      = 5    // the sample, a busiest hour of up to twice its size, and their prefix trees
+		liveHeapFraction = 0.75 // the collector needs the rest
+		sliceFraction    = 0.25 // a slice is also copied
 	)
 	r := t.Report()
-	if limit.Bytes == 0 || r.Rows <= smallRows || !r.Independent {
+	if limit.Bytes == 0 || r.Rows <= maxSmallRows || !r.Independent {
 		return nil
 	}
 	calls := float64(r.Calls)
@@ -34,50 +34,50 @@ func checkMemory(t trace.Trace, every int, limit memory.Limit, slack float64) er
 	if h := t.Header(); h.Depth == trace.Blocks {
 		callBytes += blockIDBytes * float64(r.InputTokens) / calls / float64(h.BlockSize)
 	}
-	need := calls * (scoredCallBytes + callBytes/max(1, float64(every)/keptSamples))
-	if need <= slack*liveShare*limit.Bytes {
+	neededBytes := calls * (scoredCallBytes + callBytes/max(1, float64(every)/keptSamples))
+	if neededBytes <= slack*liveHeapFraction*limit.Bytes {
 		return nil
 	}
-	fits := int(sliceShare*limit.Bytes/(scoredCallBytes+callBytes)) / 1000 * 1000
-	from, err := busiestFlag(t, float64(fits)/calls)
+	maxSliceCalls := int(sliceFraction*limit.Bytes/(scoredCallBytes+callBytes)) / 1000 * 1000
+	fromFlag, err := busiestFlag(t, float64(maxSliceCalls)/calls)
 	if err != nil {
 		return err
 	}
 
 	return usererr.New("the trace does not fit in memory: about %s requests need %.1f GiB, but %v",
-		human.Count(toDigits(calls, 2)), need/liveShare/(1<<30), limit).
+		human.Count(roundToDigits(calls, 2)), neededBytes/liveHeapFraction/(1<<30), limit).
 		Remedy("Use its busiest part.").
 		Advise("", "With your file and the flags for reading it, run: "+
-			"reprise trace slice FILE%s --calls %d --out peak.jsonl.zst", from, fits)
+			"reprise trace slice FILE%s --calls %d --out peak.jsonl.zst", fromFlag, maxSliceCalls)
 }
 
 // busiestFlag returns --from-ms for the shortest time in which a share of the tasks arrive, or "" if they lack times.
-func busiestFlag(t trace.Trace, share float64) (flag string, err error) {
-	var ms []float64
+func busiestFlag(t trace.Trace, fraction float64) (flag string, err error) {
+	var releaseMs []float64
 	err = trace.Each(t, func(task *trace.Task) error {
-		ms = append(ms, task.ReleaseMs)
+		releaseMs = append(releaseMs, task.ReleaseMs)
 		return nil
 	})
 	shortestMs := math.Inf(1)
-	for i, endMs := range ms[int(share*float64(len(ms))):] {
-		if endMs-ms[i] < shortestMs && t.Report().Untimed == 0 {
-			shortestMs = endMs - ms[i]
-			flag = fmt.Sprintf(" --from-ms %.0f", math.Floor(ms[i]))
+	for i, endMs := range releaseMs[int(fraction*float64(len(releaseMs))):] {
+		if endMs-releaseMs[i] < shortestMs && t.Report().Untimed == 0 {
+			shortestMs = endMs - releaseMs[i]
+			flag = fmt.Sprintf(" --from-ms %.0f", math.Floor(releaseMs[i]))
 		}
 	}
 	return flag, err
 }
 
-// refuseEarly is [checkMemory] on a sample of a log's lines, because validating millions of rows takes a minute. It
+// checkMemoryEarly is [checkMemory] on a sample of a log's lines, because validating millions of rows takes a minute. It
 // leaves close cases to the check of the whole log, and also any log whose sample cannot be read.
-func (l *TrialBuilder) refuseEarly(c *config.Config, limit memory.Limit) error {
+func (l *TrialBuilder) checkMemoryEarly(c *config.Config, limit memory.Limit) error {
 	const slack = 1.5
 	settings := c.Trace
 	if len(settings.Path) != 1 {
 		return nil
 	}
-	text, lines := sampleLines(settings.Path[0])
-	if lines <= smallRows {
+	text, numLines := sampleLines(settings.Path[0])
+	if numLines <= maxSmallRows {
 		return nil
 	}
 	f, err := os.CreateTemp("", "reprise-")
@@ -103,10 +103,10 @@ const sampledOneIn = 200
 
 // sampleLines returns evenly spread runs of the lines of a large text file, and the number of all that it could read.
 // The first run holds the header, and each shows whether neighbouring rows form one task.
-func sampleLines(path string) (text []byte, lines int) {
-	const run = 50
-	const leastBytes = 8 << 20 // a pipe, which can be read only once, has fewer
-	if info, err := os.Stat(path); err != nil || info.Size() < leastBytes {
+func sampleLines(path string) (text []byte, numLines int) {
+	const linesPerRun = 50
+	const minBytes = 8 << 20 // a pipe, which can be read only once, has fewer
+	if info, err := os.Stat(path); err != nil || info.Size() < minBytes {
 		return nil, 0
 	}
 	f, err := os.Open(path)
@@ -120,10 +120,10 @@ func sampleLines(path string) (text []byte, lines int) {
 	if err != nil {
 		return nil, 0
 	}
-	for s := bufio.NewScanner(r); s.Scan(); lines++ {
-		if lines%(run*sampledOneIn) < run {
+	for s := bufio.NewScanner(r); s.Scan(); numLines++ {
+		if numLines%(linesPerRun*sampledOneIn) < linesPerRun {
 			text = append(append(text, s.Bytes()...), '\n')
 		}
 	}
-	return text, lines
+	return text, numLines
 }

@@ -62,7 +62,7 @@ func TestAHugeLogIsRefusedFromASampleOfItsLines(t *testing.T) {
 		settings := config.Defaults()
 		settings.Trace.Path = []string{path}
 		settings.Trace.OnlyModel = c.model
-		err := new(TrialBuilder).refuseEarly(&settings, memory.Limit{Bytes: c.mib * (1 << 20)})
+		err := new(TrialBuilder).checkMemoryEarly(&settings, memory.Limit{Bytes: c.mib * (1 << 20)})
 		if !strings.Contains(fmt.Sprint(err), c.want) {
 			t.Errorf("%+v: %v", c, err)
 		}

@@ -29,86 +29,86 @@ type SensitivityCase struct {
 	Set []keys.Assignment
 
 	condition, remedy string            // "if CONDITION; REMEDY would settle it"
-	plain             string            // the condition without the spelling of its settings
-	eased             map[string]string // the values in Set, if it makes assumed traffic easier
+	plainCondition    string            // the condition without the spelling of its settings
+	easedSettings     map[string]string // the values in Set, if it makes assumed traffic easier
 	// prepare reports whether a point makes the assumption, and fills in the changes.
-	prepare   func(*SensitivityCase, *Point) bool
-	inPools   func(*Point) []keys.Assignment // replaces Set, if the changes depend on the fleet
-	reread    func() (trace.Trace, error)    // replaces the trace, if set
-	continued bool                           // as in [run.Variation]
+	prepare                func(*SensitivityCase, *Point) bool
+	poolChanges            func(*Point) []keys.Assignment // replaces Set, if the changes depend on the fleet
+	rereadTrace            func() (trace.Trace, error)    // replaces the trace, if set
+	continuesConversations bool                           // as in [run.Variation]
 
-	code string // of the cautions that it replaces, besides the one that states its assumption
+	findingCode string // of the cautions that it replaces, besides the one that states its assumption
 }
 
-// opposites lists the assumptions that are tested. bench/degraded measures how often each speaks.
-var opposites = []SensitivityCase{
+// sensitivityCases lists the assumptions that are tested. bench/degraded measures how often each speaks.
+var sensitivityCases = []SensitivityCase{
 	{Name: "harder_traffic", Harder: true, prepare: harderTraffic, remedy: "a request log"},
 	{Name: "easier_traffic", prepare: easierTraffic, remedy: "a request log"},
 	{Name: "longer_requests", Harder: true, prepare: otherLengths, condition: "real requests are longer than the few in the trace", remedy: "more rows"},
 	{Name: "shorter_requests", prepare: otherLengths, condition: "real requests are shorter than the few in the trace", remedy: "more rows"},
-	{Name: "bursts", Harder: true, prepare: burstsOfFewRows, condition: inBursts, remedy: "a log with timestamps"},
-	{Name: tasks.LengthsOnly, prepare: conversations, inPools: withRouter("cache_aware"), condition: "prompts continue conversations, under a cache-aware router", remedy: "a column cached_tokens"},
-	{Name: tasks.InferredSessions, Harder: true, prepare: ofReader, condition: "the cache hits come from older requests than assumed", remedy: "a column session_id"},
-	{Name: tasks.LostHits, prepare: ofReader, inPools: withRouter("least_loaded"), condition: "the fleet gets all cache hits that the log shows", remedy: "a log of whole sessions"},
-	{Name: tasks.NewSessions, prepare: ofLoggedTimes, condition: "the first sessions began before the log", remedy: "a longer log with cached_tokens"},
-	{Name: tasks.WholeMinutes, Harder: true, prepare: ofLoggedTimes, condition: "the requests of each minute arrive within 30 s", remedy: "finer timestamps"},
-	{Name: tasks.WholeSteps, Harder: true, prepare: ofLoggedTimes, condition: "the requests of each sampling interval arrive in one half of it", remedy: "reprise record"},
-	{Name: tasks.AssumedConversations, prepare: ofReader, inPools: withRouter("least_loaded"), condition: "the cache hits come from one shared prefix", remedy: "reprise record"},
+	{Name: "bursts", Harder: true, prepare: burstsOfFewRows, condition: burstsCondition, remedy: "a log with timestamps"},
+	{Name: tasks.LengthsOnly, prepare: mayBeConversations, poolChanges: withRouter("cache_aware"), condition: "prompts continue conversations, under a cache-aware router", remedy: "a column cached_tokens"},
+	{Name: tasks.InferredSessions, Harder: true, prepare: readerAssumes, condition: "the cache hits come from older requests than assumed", remedy: "a column session_id"},
+	{Name: tasks.LostHits, prepare: readerAssumes, poolChanges: withRouter("least_loaded"), condition: "the fleet gets all cache hits that the log shows", remedy: "a log of whole sessions"},
+	{Name: tasks.NewSessions, prepare: readerAssumesTimes, condition: "the first sessions began before the log", remedy: "a longer log with cached_tokens"},
+	{Name: tasks.WholeMinutes, Harder: true, prepare: readerAssumesTimes, condition: "the requests of each minute arrive within 30 s", remedy: "finer timestamps"},
+	{Name: tasks.WholeSteps, Harder: true, prepare: readerAssumesTimes, condition: "the requests of each sampling interval arrive in one half of it", remedy: "reprise record"},
+	{Name: tasks.AssumedConversations, prepare: readerAssumes, poolChanges: withRouter("least_loaded"), condition: "the cache hits come from one shared prefix", remedy: "reprise record"},
 	{Name: tasks.TodaysHits, prepare: underBetterRouter, condition: "prompts repeat far more than today's router finds", remedy: "reprise record"},
-	{Name: tasks.FailedAnswers, Harder: true, prepare: ofReader, condition: "the failed outputs were cut to a third", remedy: "uncut outputs"},
-	{Name: "assumed_acceptance", Harder: true, prepare: assumesAcceptance, inPools: fewerAccepted, condition: "a fifth fewer draft tokens are accepted", remedy: "your server's acceptance rates"},
+	{Name: tasks.FailedAnswers, Harder: true, prepare: readerAssumes, condition: "the failed outputs were cut to a third", remedy: "uncut outputs"},
+	{Name: "assumed_acceptance", Harder: true, prepare: assumesAcceptance, poolChanges: fewerAccepted, condition: "a fifth fewer draft tokens are accepted", remedy: "your server's acceptance rates"},
 	{Name: "random_tokens", prepare: assumesText, condition: "the prompts are random tokens, as measured", remedy: "a fit to real text"},
-	{Name: "tight_memory", Harder: true, prepare: hasTightCache, inPools: smallerCache, condition: "the KV cache is one GB smaller", remedy: "the server's start-up log", code: "tight_memory"},
+	{Name: "tight_memory", Harder: true, prepare: hasTightCache, poolChanges: smallerCache, condition: "the KV cache is one GB smaller", remedy: "the server's start-up log", findingCode: "tight_memory"},
 }
 
 // Opposites returns the opposite of each assumption that a point makes.
-func (p *Point) Opposites() (list []*SensitivityCase) {
-	for _, o := range opposites {
-		if o.prepare(&o, p) {
-			list = append(list, &o)
+func (p *Point) Opposites() (cases []*SensitivityCase) {
+	for _, c := range sensitivityCases {
+		if c.prepare(&c, p) {
+			cases = append(cases, &c)
 		}
 	}
-	return list
+	return cases
 }
 
 // Dependence returns the entry of an opposite that does not move the answer, without its value.
-func (o *SensitivityCase) Dependence() *study.Dependence {
-	d := &study.Dependence{Assumption: o.Name, Harder: o.Harder, Text: fmt.Sprintf("if %s; %s would settle it", o.condition, o.remedy)}
-	d.Condition = "if " + cmp.Or(o.plain, o.condition)
-	d.Settings = o.eased
+func (c *SensitivityCase) Dependence() *study.Dependence {
+	d := &study.Dependence{Assumption: c.Name, Harder: c.Harder, Text: fmt.Sprintf("if %s; %s would settle it", c.condition, c.remedy)}
+	d.Condition = "if " + cmp.Or(c.plainCondition, c.condition)
+	d.Settings = c.easedSettings
 	return d
 }
 
-func (o *SensitivityCase) replaces(f metrics.Finding) bool {
-	return f.Assumption == o.Name || f.Code == o.code
+func (c *SensitivityCase) replaces(f metrics.Finding) bool {
+	return f.Assumption == c.Name || f.Code == c.findingCode
 }
 
-// add adds a part to the condition, with the assignments that it stands for.
-func (o *SensitivityCase) add(condition, spelling string, set ...keys.Assignment) {
-	o.condition = human.Join(" and ", o.condition, human.Join(" ", condition, spelling))
-	o.plain = human.Join(" and ", o.plain, condition)
-	o.Set = append(o.Set, set...)
+// addCondition adds a part to the condition, with the assignments that it stands for.
+func (c *SensitivityCase) addCondition(condition, spelling string, set ...keys.Assignment) {
+	c.condition = human.Join(" and ", c.condition, human.Join(" ", condition, spelling))
+	c.plainCondition = human.Join(" and ", c.plainCondition, condition)
+	c.Set = append(c.Set, set...)
 }
 
-// ease is [SensitivityCase.add] for a key of assumed traffic.
-func (o *SensitivityCase) ease(condition, spelling, key string, value int) {
-	o.add(condition, spelling, assign(key, value))
-	o.eased[key] = fmt.Sprint(value)
+// easeTraffic is [SensitivityCase.addCondition] for a key of assumed traffic.
+func (c *SensitivityCase) easeTraffic(condition, spelling, key string, value int) {
+	c.addCondition(condition, spelling, newAssignment(key, value))
+	c.easedSettings[key] = fmt.Sprint(value)
 }
 
 // InPools returns the assignments that give a key its value in each pool. A pool whose value is nil keeps its own.
 func (p *Point) InPools(key string, value func(*run.Pool) any) (set []keys.Assignment) {
 	for i, section := range p.Sections {
 		if v := value(&p.Plan.Pools[i]); v != nil {
-			set = append(set, assign(tunable.In(section, key), v))
+			set = append(set, newAssignment(tunable.In(section, key), v))
 		}
 	}
 	return set
 }
 
-const inBursts = "requests come in bursts"
+const burstsCondition = "requests come in bursts"
 
-var bursts = []keys.Assignment{assign("arrival.process", "gamma"), assign("arrival.cv", frommeans.BurstCV)}
+var burstyArrivals = []keys.Assignment{newAssignment("arrival.process", "gamma"), newAssignment("arrival.cv", frommeans.BurstCV)}
 
 // assumesPoisson reports whether the user has given a rate, but no process.
 func (p *Point) assumesPoisson() bool {
@@ -126,49 +126,49 @@ func (p *Point) allowsSpread(spread float64) bool {
 }
 
 // harderTraffic widens the lengths only if the arrivals are not open. With bursts too, no real trace is as hard.
-func harderTraffic(o *SensitivityCase, p *Point) bool {
+func harderTraffic(c *SensitivityCase, p *Point) bool {
 	const spread = 1.5
 	if p.Plan.Assumed == nil {
 		return false
 	}
 	switch t := *p.Plan.Assumed; {
 	case p.assumesPoisson():
-		o.add(inBursts, "", bursts...)
+		c.addCondition(burstsCondition, "", burstyArrivals...)
 	case t.OpenSpread && t.Spread == 0: // a job or a benchmark gets the spread of other traffic, as far as its context allows
 		t.Spread = frommeans.DefaultSpread
 		if _, err := t.Sample(uint64(p.Plan.Seed)); err == nil && t.Spread > 0 {
-			o.add("the lengths vary", fmt.Sprintf("(trace.spread=%v)", t.Spread), assign("trace.spread", t.Spread))
+			c.addCondition("the lengths vary", fmt.Sprintf("(trace.spread=%v)", t.Spread), newAssignment("trace.spread", t.Spread))
 		}
 	case p.allowsSpread(spread):
-		o.add("lengths vary more", "", assign("trace.spread", spread))
+		c.addCondition("lengths vary more", "", newAssignment("trace.spread", spread))
 	}
-	return o.Set != nil
+	return c.Set != nil
 }
 
 // easierTraffic takes back what Reprise has invented: the spread of the lengths, and the conversations that hold the cached
 // tokens. If the user has stated the shared prefix, it shortens their pauses, but only under a rate, because users who
 // pause less send more.
-func easierTraffic(o *SensitivityCase, p *Point) bool {
+func easierTraffic(c *SensitivityCase, p *Point) bool {
 	t := p.Plan.Assumed
 	if t == nil {
 		return false
 	}
-	o.eased = map[string]string{}
+	c.easedSettings = map[string]string{}
 	if t.Spread > 0 && p.allowsSpread(0) {
-		o.ease("all lengths are equal", "(trace.spread=0)", "trace.spread", 0)
-		o.code = "long_prompts"
+		c.easeTraffic("all lengths are equal", "(trace.spread=0)", "trace.spread", 0)
+		c.findingCode = "long_prompts"
 		if frommeans.HasClients(&p.Plan.Arrival) { // equal requests that start together stay in step, and wait for each other
-			o.add("the clients start one after another, unlike a benchmark's", "")
+			c.addCondition("the clients start one after another, unlike a benchmark's", "")
 		}
 	}
-	cached := int(t.Cached * t.Input)
+	cachedTokens := int(t.Cached * t.Input)
 	hasPauses := p.Plan.Arrival.Mode == workload.ModeTrace && p.Plan.Arrival.Rate != nil && p.trace.Header().Extended
-	if cached > t.SystemPrompt && !p.Base.Mentions("trace.shared_prefix") {
-		o.ease("the cached tokens are one shared prefix", fmt.Sprintf("(--shared-prefix %d)", cached), "trace.shared_prefix", cached)
+	if cachedTokens > t.SystemPrompt && !p.Base.Mentions("trace.shared_prefix") {
+		c.easeTraffic("the cached tokens are one shared prefix", fmt.Sprintf("(--shared-prefix %d)", cachedTokens), "trace.shared_prefix", cachedTokens)
 	} else if hasPauses && p.Base.Written().Trace.PauseS == nil {
-		o.ease("think times are shorter", "", "trace.pause_s", 5)
+		c.easeTraffic("think times are shorter", "", "trace.pause_s", 5)
 	}
-	return o.Set != nil
+	return c.Set != nil
 }
 
 const fewRows = 100
@@ -181,42 +181,42 @@ func (p *Point) HasFewRows() bool {
 }
 
 // otherLengths moves the mean lengths of a few rows by two standard errors. Prompts with content keep theirs.
-func otherLengths(o *SensitivityCase, p *Point) bool {
-	errors := -2.0
-	if o.Harder {
-		errors = 2
+func otherLengths(c *SensitivityCase, p *Point) bool {
+	standardErrors := -2.0
+	if c.Harder {
+		standardErrors = 2
 	}
-	context := math.MaxInt32
+	maxContext := math.MaxInt32
 	for i := range p.Plan.Pools {
-		context = min(context, p.Plan.Pools[i].LongestRequest())
+		maxContext = min(maxContext, p.Plan.Pools[i].LongestRequest())
 	}
-	o.reread = func() (trace.Trace, error) { return transform.MoveLengths(p.trace, errors, context) }
+	c.rereadTrace = func() (trace.Trace, error) { return transform.MoveLengths(p.trace, standardErrors, maxContext) }
 	return p.HasFewRows() && run.LengthsOnly(p.trace)
 }
 
-func burstsOfFewRows(o *SensitivityCase, p *Point) bool {
-	o.Set = bursts
+func burstsOfFewRows(c *SensitivityCase, p *Point) bool {
+	c.Set = burstyArrivals
 	return p.HasFewRows() && p.assumesPoisson() && p.trace.Report().Summary != ""
 }
 
-// ofReader prepares the opposite of a guess that the reader of a log has listed.
-func ofReader(o *SensitivityCase, p *Point) bool {
+// readerAssumes prepares the opposite of a guess that the reader of a log has listed.
+func readerAssumes(c *SensitivityCase, p *Point) bool {
 	for _, a := range p.trace.Report().Assumptions {
-		if a.Name == o.Name {
-			o.reread = a.Opposite
+		if a.Name == c.Name {
+			c.rereadTrace = a.Opposite
 			return true
 		}
 	}
 	return false
 }
 
-func ofLoggedTimes(o *SensitivityCase, p *Point) bool {
+func readerAssumesTimes(c *SensitivityCase, p *Point) bool {
 	a := &p.Plan.Arrival
-	return a.Mode == workload.ModeTrace && a.Users == nil && a.DrawnArrivals() == nil && ofReader(o, p)
+	return a.Mode == workload.ModeTrace && a.Users == nil && a.DrawnArrivals() == nil && readerAssumes(c, p)
 }
 
-func underBetterRouter(o *SensitivityCase, p *Point) bool {
-	return p.Plan.MayFindMoreHits(p.trace) && ofReader(o, p)
+func underBetterRouter(c *SensitivityCase, p *Point) bool {
+	return p.Plan.MayFindMoreHits(p.trace) && readerAssumes(c, p)
 }
 
 // withRouter returns the change that puts a router before the pools that hold the prefix cache.
@@ -231,30 +231,30 @@ func withRouter(mode string) func(*Point) []keys.Assignment {
 	}
 }
 
-// conversations needs a prefix cache, and arrivals in time, whether logged or drawn. A log with its own times must also
+// mayBeConversations needs a prefix cache, and arrivals in time, whether logged or drawn. A log with its own times must also
 // show a sign of them, or else every such log would get the row.
-func conversations(o *SensitivityCase, p *Point) bool {
+func mayBeConversations(c *SensitivityCase, p *Point) bool {
 	a := &p.Plan.Arrival
 	hasTimes := a.Rate != nil || a.Mode == workload.ModeTrace && a.Users == nil && a.DrawnArrivals() == nil
-	o.continued = true
-	caches := slices.ContainsFunc(p.Plan.Pools, func(pool run.Pool) bool { return pool.Engine.EnablePrefixCaching })
-	if !hasTimes || !caches || !ofReader(o, p) {
+	c.continuesConversations = true
+	hasPrefixCache := slices.ContainsFunc(p.Plan.Pools, func(pool run.Pool) bool { return pool.Engine.EnablePrefixCaching })
+	if !hasTimes || !hasPrefixCache || !readerAssumes(c, p) {
 		return false
 	}
 	if r := p.trace.Report(); r.Untimed > 0 || r.LastMs == r.FirstMs || r.Calls < fewRows {
 		return true
 	}
-	shown, err := transform.ShowsConversations(p.trace)
-	return shown || err != nil // its trials report the error
+	showsConversations, err := transform.ShowsConversations(p.trace)
+	return showsConversations || err != nil // its trials report the error
 }
 
 // assumesAcceptance leaves the caution in place if it also doubts that the server can load its drafts.
-func assumesAcceptance(o *SensitivityCase, p *Point) bool {
-	o.code = o.Name
+func assumesAcceptance(c *SensitivityCase, p *Point) bool {
+	c.findingCode = c.Name
 	for i := range p.Plan.Pools {
 		pool := &p.Plan.Pools[i]
 		if rates, _ := pool.AssumedAcceptance(); rates != nil && pool.MayLackDrafts() {
-			o.code = ""
+			c.findingCode = ""
 		}
 	}
 	return fewerAccepted(p) != nil
@@ -274,16 +274,16 @@ func fewerAccepted(p *Point) []keys.Assignment {
 	})
 }
 
-func assumesText(o *SensitivityCase, p *Point) bool {
-	o.Set = []keys.Assignment{assign("latency.routing", "random")}
+func assumesText(c *SensitivityCase, p *Point) bool {
+	c.Set = []keys.Assignment{newAssignment("latency.routing", "random")}
 	return slices.ContainsFunc(p.Plan.Pools, func(pool run.Pool) bool { return pool.AssumesText() })
 }
 
 // hasTightCache leaves the caution in place if it says more than that one GB matters.
-func hasTightCache(o *SensitivityCase, p *Point) bool {
+func hasTightCache(c *SensitivityCase, p *Point) bool {
 	for i := range p.Plan.Pools {
 		if _, worse := p.Plan.Pools[i].TightCache(); worse {
-			o.code = ""
+			c.findingCode = ""
 		}
 	}
 	return smallerCache(p) != nil

@@ -16,16 +16,16 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// keptPath is where the folder of a study keeps rebuilt traffic. The name follows the content, so that a study on a
+// rebuiltTracePath is where the folder of a study keeps rebuilt traffic. The name follows the content, so that a study on a
 // later period replaces nothing that an earlier answer needs.
-func keptPath(dir string, t trace.Trace) string {
+func rebuiltTracePath(dir string, t trace.Trace) string {
 	return filepath.Join(dir, fmt.Sprintf("rebuilt-%.8s.jsonl", strings.TrimPrefix(rundir.Digest(t), "sha256:")))
 }
 
 // Keep stores the rebuilt traffic that a lab has opened.
 func (f *Folder) Keep(l *TrialBuilder) error {
-	for _, t := range l.rebuilt {
-		if err := atomicfile.Write(keptPath(f.Dir, t), t.Write); err != nil {
+	for _, t := range l.rebuiltTraces {
+		if err := atomicfile.Write(rebuiltTracePath(f.Dir, t), t.Write); err != nil {
 			return err
 		}
 	}
@@ -37,7 +37,7 @@ func (p *Point) WithKeptTrace(b *config.Base, dir string) *config.Base {
 	if p.trace == nil || p.trace.Header().Format != frommetrics.Format {
 		return b
 	}
-	b, _ = b.Without("trace").With(assign("trace.path", strconv.Quote(keptPath(dir, p.trace)))) // a valid assignment
+	b, _ = b.Without("trace").With(newAssignment("trace.path", strconv.Quote(rebuiltTracePath(dir, p.trace)))) // a valid assignment
 	return b
 }
 

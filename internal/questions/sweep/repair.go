@@ -27,31 +27,31 @@ type Repair struct {
 // Limits lowers the sequences to a power of two and then the context, as far as the servers need it.
 // A limit that stays is 0. It reports false if they start with no limits.
 func (r Repair) Limits() (sequences, context int, ok bool) {
-	fewest, shortest := 1, (r.LongestCall+ContextStep-1)/ContextStep*ContextStep
+	minSequences, minContext := 1, (r.LongestCall+ContextStep-1)/ContextStep*ContextStep
 	if r.FixedSequences {
-		fewest = 0
+		minSequences = 0
 	}
-	if shortest >= r.Context {
-		shortest = 0
+	if minContext >= r.Context {
+		minContext = 0
 	}
-	if fewest+shortest == 0 || r.Start(fewest, shortest) == nil {
+	if minSequences+minContext == 0 || r.Start(minSequences, minContext) == nil {
 		return 0, 0, false
 	}
-	least := r.Start(0, shortest)
-	for next := 1024; least == nil; next /= 2 {
+	pool := r.Start(0, minContext)
+	for next := 1024; pool == nil; next /= 2 {
 		sequences = next
-		least = r.Start(sequences, shortest)
+		pool = r.Start(sequences, minContext)
 	}
 	if r.Start(sequences, 0) != nil {
 		return sequences, 0, true
 	}
 	if !r.Longest {
-		return sequences, shortest, true
+		return sequences, minContext, true
 	}
-	most := max(shortest, least.LoweredContext(r.Context))
-	if r.Start(sequences, most) != nil {
-		return sequences, most, true
+	maxContext := max(minContext, pool.LoweredContext(r.Context))
+	if r.Start(sequences, maxContext) != nil {
+		return sequences, maxContext, true
 	}
-	steps := sort.Search((most-shortest)/ContextStep, func(i int) bool { return r.Start(sequences, shortest+(i+1)*ContextStep) == nil })
-	return sequences, shortest + steps*ContextStep, true
+	steps := sort.Search((maxContext-minContext)/ContextStep, func(i int) bool { return r.Start(sequences, minContext+(i+1)*ContextStep) == nil })
+	return sequences, minContext + steps*ContextStep, true
 }

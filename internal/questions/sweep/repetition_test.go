@@ -46,7 +46,7 @@ func TestCopiesLastTwentyMinutesWithinTheirLimits(t *testing.T) {
 		"a job":        {run.Plan{}, trialUnder(metrics.Load{Tasks: 9}, 9, 1), Repetition{}},
 		"slow to rise": {run.Plan{}, trialUnder(metrics.Load{Tasks: 6, SpanS: 50, Level: 0.125}, 6, 1), Repetition{Copies: 27, PeriodMs: 60e3, Clocked: true}}, // 4 × 400 s
 		"soon risen":   {run.Plan{}, trialUnder(metrics.Load{Tasks: 6, SpanS: 50, Level: 0.5}, 6, 1), Repetition{Copies: 20, PeriodMs: 60e3, Clocked: true}},
-		"a limit":      {run.Plan{Limits: workload.Limits{Requests: new(6)}}, trialUnder(minute, 6, 1), Repetition{Copies: 20, PeriodMs: 60e3, Clocked: true, tasks: 6}},
+		"a limit":      {run.Plan{Limits: workload.Limits{Requests: new(6)}}, trialUnder(minute, 6, 1), Repetition{Copies: 20, PeriodMs: 60e3, Clocked: true, numTasks: 6}},
 		"a window": {run.Plan{Window: metrics.Window{Seconds: new(25.0)}}, trialUnder(with(func(l *metrics.Load) { l.WarmUpS = new(5.0) }), 6, 1),
 			Repetition{Copies: 40, PeriodMs: 30e3, Clocked: true, spanMs: 30e3}},
 		"full slots":      {closed, trialUnder(metrics.Load{Concurrency: new(4), PeakTasks: new(4)}, 6, 1), Repetition{Copies: 14, PeriodMs: 90e3}},
@@ -61,7 +61,7 @@ func TestCopiesLastTwentyMinutesWithinTheirLimits(t *testing.T) {
 		expect.Same(t, name, r, c.want)
 		expect.Same(t, name, ok, c.want.Copies > 0)
 	}
-	expect.Same(t, "scaled", Repetition{tasks: 10}.Scaled(1.5).tasks, 15)
+	expect.Same(t, "scaled", Repetition{numTasks: 10}.Scaled(1.5).numTasks, 15)
 }
 
 func TestALongerRunHasTheNextSeedAndLongerLimits(t *testing.T) {
@@ -73,7 +73,7 @@ func TestALongerRunHasTheNextSeedAndLongerLimits(t *testing.T) {
 		return p
 	}
 	expect.Same(t, "the given traffic", longer(Repetition{}, "").Plan.Seed, 7)
-	p := longer(Repetition{Copies: 3, PeriodMs: 4000, tasks: 2, spanMs: 9}, "limits.requests=2 metrics.window_s=1")
+	p := longer(Repetition{Copies: 3, PeriodMs: 4000, numTasks: 2, spanMs: 9}, "limits.requests=2 metrics.window_s=1")
 	expect.Same(t, "seed, limit and window", fmt.Sprint(p.Plan.Seed, *p.Plan.Limits.Requests, p.Plan.Window.Seconds), "8 6 <nil>")
 	expect.Same(t, "copies", p.Variation, run.Variation{Tasks: 2, SpanMs: 9, Copies: 3})
 	p = longer(Repetition{Copies: 3, PeriodMs: 40e3, endless: true}, "arrival.users=1")

@@ -10,13 +10,13 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// reuseApart is the share of the prompt tokens from which lost cache hits may decide between two systems.
-const reuseApart = 0.1
+// minHitRateGap is the share of the prompt tokens from which lost cache hits may decide between two systems.
+const minHitRateGap = 0.1
 
-// losesByReuse warns if a system misses the target with far fewer cache hits than one that meets it under the
+// hitRateFindings warns if a system misses the target with far fewer cache hits than one that meets it under the
 // same load on no more GPUs. It is silent if the sweep varies the router or a cache on purpose, by an axis
 // or in variants that differ in nothing else.
-func losesByReuse(results *study.Results) (found metrics.Findings) {
+func hitRateFindings(results *study.Results) (findings metrics.Findings) {
 	if slices.ContainsFunc(results.Axes, changesReuse) {
 		return nil
 	}
@@ -26,24 +26,24 @@ func losesByReuse(results *study.Results) (found metrics.Findings) {
 	winners := map[string]*study.Row{} // by load: of the passing rows, the one that reuses most
 	for i := range results.Rows {
 		row := &results.Rows[i]
-		load := loadOf(results.Axes, row)
-		if row.Meets(results.Target) && (winners[load] == nil || reuseOf(row) > reuseOf(winners[load])) {
+		load := trafficKey(results.Axes, row)
+		if row.Meets(results.Target) && (winners[load] == nil || hitRateOf(row) > hitRateOf(winners[load])) {
 			winners[load] = row
 		}
 	}
 	for i := range results.Rows {
 		loser := &results.Rows[i]
-		winner := winners[loadOf(results.Axes, loser)]
+		winner := winners[trafficKey(results.Axes, loser)]
 		if winner == nil || loser.Meets(results.Target) || !isRouted(loser) || loser.GPUs == nil || winner.GPUs == nil {
 			continue
 		}
-		if *loser.GPUs >= *winner.GPUs && reuseOf(winner)-reuseOf(loser) >= reuseApart && !differOnlyInReuse(loser, winner) {
-			found.Add("reuse_differs", "With %s, the SLO is missed and the prefix cache hit rate is %s, against %s with %s, so another router may reverse the ranking: add --vary router=cache_aware,kv_router,session_affinity.",
-				name(loser), human.Percent(reuseOf(loser)), human.Percent(reuseOf(winner)), name(winner))
+		if *loser.GPUs >= *winner.GPUs && hitRateOf(winner)-hitRateOf(loser) >= minHitRateGap && !differOnlyInReuse(loser, winner) {
+			findings.Add("reuse_differs", "With %s, the SLO is missed and the prefix cache hit rate is %s, against %s with %s, so another router may reverse the ranking: add --vary router=cache_aware,kv_router,session_affinity.",
+				name(loser), human.Percent(hitRateOf(loser)), human.Percent(hitRateOf(winner)), name(winner))
 			break
 		}
 	}
-	return found
+	return findings
 }
 
 func changesReuse(axis string) bool {
@@ -64,10 +64,10 @@ func differOnlyInReuse(a, b *study.Row) bool {
 	return maps.Equal(others(a), others(b))
 }
 
-func reuseOf(row *study.Row) float64 { return row.Figure(study.ReuseColumn) }
+func hitRateOf(row *study.Row) float64 { return row.Figure(study.ReuseColumn) }
 
-// loadOf joins the labels of a row on the axes that choose the traffic.
-func loadOf(axes []string, row *study.Row) (load string) {
+// trafficKey joins the labels of a row on the axes that choose the traffic.
+func trafficKey(axes []string, row *study.Row) (load string) {
 	for i, axis := range axes {
 		if IsLoad(axis) || strings.HasPrefix(axis, "trace") {
 			load += row.Labels[i] + "\n"

@@ -11,66 +11,66 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// series is the search for the highest load at one combination of a grid's other axes.
-type series struct {
-	lab   *TrialBuilder
-	base  *config.Base
-	grid  Grid
-	point int
-	given []float64 // the loads that the user has named beside the search
+// kneeSearch is the search for the highest load at one combination of a grid's other axes.
+type kneeSearch struct {
+	builder       *TrialBuilder
+	base          *config.Base
+	grid          Grid
+	pointIndex    int
+	explicitLoads []float64 // the loads that the user has named beside the search
 
-	// slower, if set, is the knee with the predicted passes, and this series has the slower ones.
-	slower *study.Knee
+	// predictedKnee, if set, is the knee with the predicted passes, and this series has the slower ones.
+	predictedKnee *study.Knee
 
-	rows       []study.Row // by rising load
-	slowerRows []study.Row
-	longer     map[float64]Repetition // of each load that has passed and needs one
-	knee       study.Knee
-	dependsOn  []study.Dependence
+	rows             []study.Row // by rising load
+	slowerRows       []study.Row
+	repetitionByLoad map[float64]Repetition // of each load that has passed and needs one
+	knee             study.Knee
+	dependsOn        []study.Dependence
 }
 
-func (s *series) axis() string { return s.grid[len(s.grid)-1].Name }
+func (s *kneeSearch) axis() string { return s.grid[len(s.grid)-1].Name }
 
-func (s *series) pointAt(load float64) (*Point, error) {
-	return s.lab.pointAt(s.base, s.grid.At(load), s.point)
+func (s *kneeSearch) pointAt(load float64) (*Point, error) {
+	return s.builder.pointAt(s.base, s.grid.At(load), s.pointIndex)
 }
 
-func (s *series) run(ctx context.Context, load float64, purpose study.Purpose, r Repetition) (study.Row, error) {
-	a := attempt{purpose: purpose, longer: r, slower: s.slower != nil}
-	a.rangeCheck = purpose == study.Given && !a.slower && r.Copies == 0
-	return s.lab.row(ctx, s.base, s.grid.At(load), s.grid.Choice(s.point), a)
+func (s *kneeSearch) runLoad(ctx context.Context, load float64, purpose study.Purpose, r Repetition) (study.Row, error) {
+	opts := rowOptions{purpose: purpose, repetition: r, slower: s.predictedKnee != nil}
+	opts.rangeCheck = purpose == study.Given && !opts.slower && r.Copies == 0
+	return s.builder.runRow(ctx, s.base, s.grid.At(load), s.grid.Choice(s.pointIndex), opts)
 }
 
 // holds reports whether a row has had its load and meets the target.
-func (s *series) holds(row *study.Row) bool {
-	return row.Meets(&s.lab.Target) && !row.Unreached && !hasIdleSlots(s.grid.Names(), row)
+func (s *kneeSearch) holds(row *study.Row) bool {
+	return row.Meets(&s.builder.Target) && !row.Unreached && !hasIdleSlots(s.grid.Names(), row)
 }
 
 // runAll runs the series, and then the slower one if the lab asks for that.
-func (s *series) runAll(ctx context.Context) error {
-	if err := s.search(ctx); err != nil || s.lab.SlowerFactor == 0 {
+func (s *kneeSearch) runAll(ctx context.Context) error {
+	if err := s.search(ctx); err != nil || s.builder.SlowerFactor == 0 {
 		return err
 	}
 	// A load far above the knee takes long to simulate, and would miss again.
-	given := slices.DeleteFunc(slices.Clone(s.given), func(load float64) bool { return s.knee.Fails != nil && load >= *s.knee.Fails })
-	slow := series{lab: s.lab, base: s.base, grid: s.grid, point: s.point, given: given, slower: &s.knee}
+	loads := slices.DeleteFunc(slices.Clone(s.explicitLoads), func(load float64) bool { return s.knee.Fails != nil && load >= *s.knee.Fails })
+	slow := kneeSearch{builder: s.builder, base: s.base, grid: s.grid, pointIndex: s.pointIndex, explicitLoads: loads, predictedKnee: &s.knee}
 	err := slow.search(ctx)
 	s.slowerRows = slow.rows
 	return err
 }
 
 // search runs the given loads, finds the highest load on the given traffic, confirms it, and tries the opposites.
-func (s *series) search(ctx context.Context) error {
-	s.longer = map[float64]Repetition{}
-	missed := math.Inf(1)
-	for _, load := range s.given {
-		row, err := s.try(ctx, load, study.Given)
+func (s *kneeSearch) search(ctx context.Context) error {
+	s.repetitionByLoad = map[float64]Repetition{}
+	minMissedLoad := math.Inf(1)
+	for _, load := range s.explicitLoads {
+		row, err := s.tryLoad(ctx, load, study.Given)
 		if err != nil {
 			return err
 		}
 		s.rows = append(s.rows, row)
-		if isTooHigh(&row, &s.lab.Target) && !lacksSlots(s.grid.Names(), &row, &s.lab.Target) {
-			missed = min(missed, load)
+		if isTooHigh(&row, &s.builder.Target) && !lacksSlots(s.grid.Names(), &row, &s.builder.Target) {
+			minMissedLoad = min(minMissedLoad, load)
 		}
 	}
 	instances := 0
@@ -80,32 +80,32 @@ func (s *series) search(ctx context.Context) error {
 		}
 	}
 	first := firstLoad(s.axis(), max(1, instances))
-	tried, err := climb(s.grid.Names(), first, missed, &s.lab.Target, func(load float64) (study.Row, error) {
-		if i := slices.Index(s.given, load); i >= 0 {
+	searchRows, err := searchMaxLoad(s.grid.Names(), first, minMissedLoad, &s.builder.Target, func(load float64) (study.Row, error) {
+		if i := slices.Index(s.explicitLoads, load); i >= 0 {
 			row := s.rows[i]
 			row.Purpose = study.Searching
 			return row, nil
 		}
-		return s.try(ctx, load, study.Searching)
+		return s.tryLoad(ctx, load, study.Searching)
 	})
-	s.rows = append(tried, s.rows...)
+	s.rows = append(searchRows, s.rows...)
 	if err == nil {
-		err = s.confirmMaxLoad(ctx, tried, missed)
+		err = s.confirmMaxLoad(ctx, searchRows, minMissedLoad)
 	}
 	if err == nil {
 		err = s.addLoads(ctx)
 	}
 	sortByLoad(s.rows)
 	for i := range s.rows {
-		s.lab.finish(&s.rows[i])
+		s.builder.finishRow(&s.rows[i])
 	}
 	return err
 }
 
-// try runs a load on the given traffic, or on a longer one if that is too short to reach it.
-func (s *series) try(ctx context.Context, load float64, purpose study.Purpose) (study.Row, error) {
-	row, err := s.run(ctx, load, purpose, Repetition{})
-	if err != nil || !row.Meets(&s.lab.Target) {
+// tryLoad runs a load on the given traffic, or on a longer one if that is too short to reach it.
+func (s *kneeSearch) tryLoad(ctx context.Context, load float64, purpose study.Purpose) (study.Row, error) {
+	row, err := s.runLoad(ctx, load, purpose, Repetition{})
+	if err != nil || !row.Meets(&s.builder.Target) {
 		return row, err
 	}
 	p, _ := s.pointAt(load) // it has run
@@ -113,38 +113,38 @@ func (s *series) try(ctx context.Context, load float64, purpose study.Purpose) (
 	if !ok || r.Exempts(row.Trial) {
 		return row, nil
 	}
-	s.longer[load] = r
+	s.repetitionByLoad[load] = r
 	choseLength := s.axis() == Rate || p.Plan.Assumed != nil // the user has not said how long the traffic lasts
 	if choseLength && !row.Reached() {
-		return s.run(ctx, load, purpose, r)
+		return s.runLoad(ctx, load, purpose, r)
 	}
 	return row, nil
 }
 
 // addLoads confirms each given load that has passed above the knee. If there is a slower curve to draw, it also runs
 // a quarter and a half of the knee, where a search may have no loads.
-func (s *series) addLoads(ctx context.Context) error {
-	held := *cmp.Or(s.knee.Meets, new(0.0))
+func (s *kneeSearch) addLoads(ctx context.Context) error {
+	maxLoad := *cmp.Or(s.knee.Meets, new(0.0))
 	for _, row := range s.rows {
-		isInDoubt := row.Purpose == study.Given && row.AtLoad > held && s.holds(&row) && !row.Longer
-		if r := s.longer[row.AtLoad]; isInDoubt && r.Copies > 0 {
-			again, err := s.run(ctx, row.AtLoad, study.Given, r)
+		needsLongerRun := row.Purpose == study.Given && row.AtLoad > maxLoad && s.holds(&row) && !row.Longer
+		if r := s.repetitionByLoad[row.AtLoad]; needsLongerRun && r.Copies > 0 {
+			longerRow, err := s.runLoad(ctx, row.AtLoad, study.Given, r)
 			if err != nil {
 				return err
 			}
-			s.rows = append(s.rows, again)
+			s.rows = append(s.rows, longerRow)
 		}
 	}
-	knee := cmp.Or(s.slower, &s.knee).Meets
-	if s.lab.SlowerFactor == 0 || knee == nil {
+	knee := cmp.Or(s.predictedKnee, &s.knee).Meets
+	if s.builder.SlowerFactor == 0 || knee == nil {
 		return nil
 	}
-	for _, share := range []float64{0.25, 0.5} {
-		load := NewBracket(s.axis()).Times(*knee, share)
-		if load < lowestScale || slices.ContainsFunc(s.rows, func(r study.Row) bool { return r.AtLoad == load }) {
+	for _, fraction := range []float64{0.25, 0.5} {
+		load := NewBracket(s.axis()).Times(*knee, fraction)
+		if load < minScale || slices.ContainsFunc(s.rows, func(r study.Row) bool { return r.AtLoad == load }) {
 			continue
 		}
-		row, err := s.try(ctx, load, study.OnCurve)
+		row, err := s.tryLoad(ctx, load, study.OnCurve)
 		if err != nil {
 			return err
 		}
@@ -153,62 +153,62 @@ func (s *series) addLoads(ctx context.Context) error {
 	return nil
 }
 
-// tellKnee finds the knee of the rows so far.
-func (s *series) tellKnee() {
-	s.knee = knees(&study.Results{Axes: s.grid.Names(), Rows: s.rows, Target: &s.lab.Target})[0]
+// updateKnee finds the knee of the rows so far.
+func (s *kneeSearch) updateKnee() {
+	s.knee = findKnees(&study.Results{Axes: s.grid.Names(), Rows: s.rows, Target: &s.builder.Target})[0]
 	s.knee.Searched = true
-	told := s.knee
-	if s.slower != nil {
-		told = withSlower(*s.slower, s.knee)
+	eventKnee := s.knee
+	if s.predictedKnee != nil {
+		eventKnee = withSlower(*s.predictedKnee, s.knee)
 	}
-	s.lab.tell(study.Event{Event: study.EventKnee, Knee: &told})
+	s.builder.emit(study.Event{Event: study.EventKnee, Knee: &eventKnee})
 }
 
 // confirmMaxLoad confirms the highest load that the search has passed below missed, and tries the opposites on the load
 // that holds.
-func (s *series) confirmMaxLoad(ctx context.Context, tried []study.Row, missed float64) (err error) {
-	var passed study.Row
-	for _, row := range tried {
-		if s.holds(&row) && row.AtLoad < missed {
-			passed = row
+func (s *kneeSearch) confirmMaxLoad(ctx context.Context, searchRows []study.Row, minMissedLoad float64) (err error) {
+	var passedRow study.Row
+	for _, row := range searchRows {
+		if s.holds(&row) && row.AtLoad < minMissedLoad {
+			passedRow = row
 		}
 	}
-	held := passed.AtLoad
-	r := s.longer[held]
-	if r.Copies > 0 && !passed.Longer {
-		held, err = s.confirm(ctx, held, r)
+	maxLoad := passedRow.AtLoad
+	repetition := s.repetitionByLoad[maxLoad]
+	if repetition.Copies > 0 && !passedRow.Longer {
+		maxLoad, err = s.confirmByLongerRuns(ctx, maxLoad, repetition)
 	}
 	if err != nil {
 		return err
 	}
-	s.tellKnee()
+	s.updateKnee()
 	lowest := &s.rows[0]
-	nothingMeets := lowest.Status == study.OK && lowest.Reason == "" && !lowest.Meets(&s.lab.Target) && !lowest.Undecided()
-	if s.slower != nil || held == 0 && !nothingMeets {
+	nothingMeets := lowest.Status == study.OK && lowest.Reason == "" && !lowest.Meets(&s.builder.Target) && !lowest.Undecided()
+	if s.predictedKnee != nil || maxLoad == 0 && !nothingMeets {
 		return nil
 	}
-	p, _ := s.pointAt(cmp.Or(held, lowest.AtLoad)) // it has run
-	givenSuffices := !passed.Longer && held*closeEnough >= passed.AtLoad && !p.HasFewRows()
+	p, _ := s.pointAt(cmp.Or(maxLoad, lowest.AtLoad)) // it has run
+	givenSuffices := !passedRow.Longer && maxLoad*defaultPrecision >= passedRow.AtLoad && !p.HasFewRows()
 	if givenSuffices {
-		r = Repetition{}
+		repetition = Repetition{}
 	}
-	return s.tryOpposites(ctx, p, held, r)
+	return s.runSensitivityCases(ctx, p, maxLoad, repetition)
 }
 
-// tryOpposites tests the highest load of a point. If that is 0, only the opposites run that could give it one.
-func (s *series) tryOpposites(ctx context.Context, p *Point, held float64, longer Repetition) error {
-	opposites := slices.DeleteFunc(p.Opposites(), func(o *SensitivityCase) bool { return o.Harder && held == 0 })
-	for _, o := range opposites {
-		d, err := s.lab.LoadUnder(o, s.axis(), held, func(load float64) (*study.Trial, error) {
-			b, _ := s.grid.At(load).Apply(s.base, s.grid.Choice(s.point)) // valid assignments
-			p, err := s.lab.PointUnder(o, longer, b)
+// runSensitivityCases tests the highest load of a point. If that is 0, only the opposites run that could give it one.
+func (s *kneeSearch) runSensitivityCases(ctx context.Context, p *Point, maxLoad float64, longer Repetition) error {
+	cases := slices.DeleteFunc(p.Opposites(), func(c *SensitivityCase) bool { return c.Harder && maxLoad == 0 })
+	for _, c := range cases {
+		d, err := s.builder.LoadUnder(c, s.axis(), maxLoad, func(load float64) (*study.Trial, error) {
+			b, _ := s.grid.At(load).Apply(s.base, s.grid.Choice(s.pointIndex)) // valid assignments
+			p, err := s.builder.PointUnder(c, longer, b)
 			if err != nil {
 				return Refusal(err), nil
 			}
-			p.asInner()
-			t, err := s.lab.runBy(ctx, s.lab.Runner.Outcome, p, true)
+			p.markInner()
+			t, err := s.builder.runWith(ctx, s.builder.Runner.Outcome, p, true)
 			if err == nil {
-				s.lab.tellCandidate(ctx, p, t)
+				s.builder.emitCandidate(ctx, p, t)
 			}
 			return t, err
 		})
@@ -222,31 +222,31 @@ func (s *series) tryOpposites(ctx context.Context, p *Point, held float64, longe
 	}
 	for i := range s.rows {
 		if row := &s.rows[i]; row.Status == study.OK {
-			row.Trial = row.WithFindings(DowngradeTested(row.Findings(), opposites, s.dependsOn))
+			row.Trial = row.WithFindings(DowngradeTested(row.Findings(), cases, s.dependsOn))
 		}
 	}
 	return nil
 }
 
-// confirm adds the longer runs of a load that has passed, and returns the load that holds, or 0.
-func (s *series) confirm(ctx context.Context, passed float64, longer Repetition) (float64, error) {
+// confirmByLongerRuns adds the longer runs of a load that has passed, and returns the load that holds, or 0.
+func (s *kneeSearch) confirmByLongerRuns(ctx context.Context, passedLoad float64, longer Repetition) (float64, error) {
 	const wellBelow = 0.85
-	last := -1 // the row that has held
-	held, err := lowerUntilHolds(s.axis(), passed, func(load float64) (Verdict, error) {
-		row, err := s.run(ctx, load, study.Confirming, longer)
+	lastHoldingRow := -1 // the row that has held
+	maxLoad, err := lowerUntilHolds(s.axis(), passedLoad, func(load float64) (Verdict, error) {
+		row, err := s.runLoad(ctx, load, study.Confirming, longer)
 		if err != nil {
 			return Unknown, err
 		}
 		s.rows = append(s.rows, row)
 		if s.holds(&row) {
-			last = len(s.rows) - 1
+			lastHoldingRow = len(s.rows) - 1
 		}
 		return VerdictOf(s.holds(&row) || row.Status == study.Refused), nil // the screen gives the reason of a refusal
 	})
-	if last >= 0 && held <= wellBelow*passed {
-		found := s.rows[last].Findings()
-		found.AddAtMost(metrics.Note, "fragile", "A load of %v seemed sustainable on the given traffic, but only %v is in a longer run with another seed.", passed, held)
-		s.rows[last].Trial = s.rows[last].WithFindings(found)
+	if lastHoldingRow >= 0 && maxLoad <= wellBelow*passedLoad {
+		findings := s.rows[lastHoldingRow].Findings()
+		findings.AddAtMost(metrics.Note, "fragile", "A load of %v seemed sustainable on the given traffic, but only %v is in a longer run with another seed.", passedLoad, maxLoad)
+		s.rows[lastHoldingRow].Trial = s.rows[lastHoldingRow].WithFindings(findings)
 	}
-	return held, err
+	return maxLoad, err
 }

@@ -8,8 +8,8 @@ import (
 	"github.com/reprise-sim/reprise/internal/run"
 )
 
-// slowed returns a configuration whose passes take [TrialBuilder].SlowerFactor times as long in every pool.
-func (l *TrialBuilder) slowed(b *config.Base) (*config.Base, error) {
+// slowerConfig returns a configuration whose passes take [TrialBuilder].SlowerFactor times as long in every pool.
+func (l *TrialBuilder) slowerConfig(b *config.Base) (*config.Base, error) {
 	p, err := l.Point(b)
 	if err != nil {
 		return nil, err
@@ -21,8 +21,8 @@ func (l *TrialBuilder) slowed(b *config.Base) (*config.Base, error) {
 func (l *TrialBuilder) addSlower(s *study.Sweep, rows []study.Row) {
 	slower := study.Results{Axes: s.Axes, Rows: rows, Target: &s.Target}
 	s.SlowerFactor = l.SlowerFactor
-	s.Points = append(s.Points, points(&slower, true)...)
-	for i, knee := range knees(&slower) {
+	s.Points = append(s.Points, pointsOf(&slower, true)...)
+	for i, knee := range findKnees(&slower) {
 		s.Knees[i] = withSlower(s.Knees[i], knee)
 	}
 }

@@ -66,7 +66,7 @@ func TestARowKeepsUpIfAnotherHasItsLoadTimesTheSlowEnd(t *testing.T) {
 	short := rowWith("30", 1, 1)
 	short.Unreached = true
 	rows := []study.Row{rowWith("1", 1, 1), unchecked("2", "overload"), unchecked("4"), unchecked("5"), unchecked("6"), unchecked("20", "overload"), short}
-	checkRanges(rows)
+	markKeepsUp(rows)
 	for _, row := range rows {
 		expect.Same(t, row.AtLoad, row.KeepsUp, row.AtLoad == 4)
 	}
@@ -94,10 +94,10 @@ func TestACandidateIsToldWithItsPurposeAndItsScaledLoad(t *testing.T) {
 		{func() { p.Plan.Arrival.Users, p.Opposite = new(10), "bursts" }, study.Assuming, 15},
 	} {
 		c.change()
-		lab.tellCandidate(t.Context(), p, rowWith("1", 1, 1).Trial)
+		lab.emitCandidate(t.Context(), p, rowWith("1", 1, 1).Trial)
 		expect.Same(t, "told", fmt.Sprintln(last.Purpose, *last.Load, last.Reason), fmt.Sprintln(c.want, c.load, ""))
 	}
-	lab.tellCandidate(t.Context(), p, rowWith("1", 1, 1, "would_not_start").Trial)
+	lab.emitCandidate(t.Context(), p, rowWith("1", 1, 1, "would_not_start").Trial)
 	expect.Same(t, "reason", last.Reason, study.WouldNotStart)
 
 	for axis, want := range map[string]study.Purpose{Rate + "=max": study.Searching, Rate + "=2": study.Given} {

@@ -39,7 +39,7 @@ func (l *TrialBuilder) Prepare(base *config.Base, g Grid) error {
 	if err := l.Open(base, g); err != nil {
 		return err
 	}
-	var first error
+	var firstErr error
 	for i := range g.Size() {
 		p, err := l.pointAt(base, g, i)
 		if err == nil {
@@ -49,15 +49,15 @@ func (l *TrialBuilder) Prepare(base *config.Base, g Grid) error {
 			l.Target.SLA = cmp.Or(l.Target.SLA, p.Plan.SLA)
 			return nil
 		}
-		if changed := input.Unchanged(); changed != nil {
-			return changed
+		if changedErr := input.Unchanged(); changedErr != nil {
+			return changedErr
 		}
-		first = cmp.Or(first, err)
+		firstErr = cmp.Or(firstErr, err)
 	}
 	if g.Size() > 1 {
-		return errors.Join(usererr.New("no point of the grid can run, and the first fails as follows"), first)
+		return errors.Join(usererr.New("no point of the grid can run, and the first fails as follows"), firstErr)
 	}
-	return first
+	return firstErr
 }
 
 func (l *TrialBuilder) pointAt(base *config.Base, g Grid, i int) (*Point, error) {
@@ -71,15 +71,15 @@ func (l *TrialBuilder) pointAt(base *config.Base, g Grid, i int) (*Point, error)
 // Sweep runs the points of a shard of a grid that was prepared.
 func (l *TrialBuilder) Sweep(ctx context.Context, base *config.Base, g Grid, shard Shard) (*study.Sweep, error) {
 	if g.Searches() {
-		return l.search(ctx, base, g, shard)
+		return l.searchKnees(ctx, base, g, shard)
 	}
-	rows, err := l.rows(ctx, base, g, shard, false)
+	rows, err := l.runRows(ctx, base, g, shard, false)
 	if err != nil {
 		return nil, err
 	}
 	s := Conclude(g.Names(), rows, l.Target)
 	if l.SlowerFactor > 0 {
-		slower, err := l.rows(ctx, base, g, shard, true)
+		slower, err := l.runRows(ctx, base, g, shard, true)
 		if err != nil {
 			return nil, err
 		}
@@ -91,67 +91,67 @@ func (l *TrialBuilder) Sweep(ctx context.Context, base *config.Base, g Grid, sha
 	return s, nil
 }
 
-// rows runs the points of a grid that does not search.
-func (l *TrialBuilder) rows(ctx context.Context, base *config.Base, g Grid, shard Shard, slower bool) ([]study.Row, error) {
+// runRows runs the points of a grid that does not search.
+func (l *TrialBuilder) runRows(ctx context.Context, base *config.Base, g Grid, shard Shard, slower bool) ([]study.Row, error) {
 	rows := make([]study.Row, shard.Size(g))
 	err := l.Runner.Each(ctx, len(rows), func(ctx context.Context, i int) (err error) {
-		rows[i], err = l.row(ctx, base, g, g.Choice(shard.Index+i*shard.Of), attempt{purpose: study.Given, slower: slower})
-		l.finish(&rows[i])
+		rows[i], err = l.runRow(ctx, base, g, g.Choice(shard.Index+i*shard.Of), rowOptions{purpose: study.Given, slower: slower})
+		l.finishRow(&rows[i])
 		return err
 	})
 	return rows, err
 }
 
-// attempt says why and how a point of a grid runs.
-type attempt struct {
+// rowOptions says why and how a point of a grid runs.
+type rowOptions struct {
 	purpose    study.Purpose
-	longer     Repetition
+	repetition Repetition
 	slower     bool // by [TrialBuilder].SlowerFactor
 	rangeCheck bool // as in [Point]
 }
 
-// row runs one point of a grid. Pass the result to [TrialBuilder.finish].
-func (l *TrialBuilder) row(ctx context.Context, base *config.Base, g Grid, choice []int, a attempt) (row study.Row, err error) {
+// runRow runs one point of a grid. Pass the result to [TrialBuilder.finishRow].
+func (l *TrialBuilder) runRow(ctx context.Context, base *config.Base, g Grid, choice []int, opts rowOptions) (row study.Row, err error) {
 	b, err := g.Apply(base, choice)
 	row.Labels, row.Settings = g.Labels(choice), Settings(b, base)
 	if len(g) > 0 {
 		row.AtLoad = ParseLoad(row.Labels[len(g)-1])
 	}
-	row.Longer = a.longer.Copies > 0
-	row.Purpose = a.purpose
-	if err == nil && a.slower {
-		b, err = l.slowed(b)
+	row.Longer = opts.repetition.Copies > 0
+	row.Purpose = opts.purpose
+	if err == nil && opts.slower {
+		b, err = l.slowerConfig(b)
 	}
 	var p *Point
 	if err == nil {
-		p, err = a.longer.Point(l, b)
+		p, err = opts.repetition.Point(l, b)
 	}
 	if err != nil {
 		row.Trial = Refusal(err)
 		l.Runner.Count()
-		l.tellRow(g.Names(), &row, a.slower)
+		l.emitRow(g.Names(), &row, opts.slower)
 		return row, nil
 	}
-	p.RangeCheck = a.rangeCheck
-	if a.purpose != study.Given {
-		p.asInner()
+	p.RangeCheck = opts.rangeCheck
+	if opts.purpose != study.Given {
+		p.markInner()
 	}
-	row.Trial, err = l.runBy(ctx, l.Runner.Outcome, p, false)
+	row.Trial, err = l.runWith(ctx, l.Runner.Outcome, p, false)
 	switch {
 	case errors.Is(err, context.Canceled):
 		return row, err
 	case err != nil:
-		return row, fmt.Errorf("with %s: %w", describe(g.Names(), row.Labels), err)
+		return row, fmt.Errorf("with %s: %w", describePoint(g.Names(), row.Labels), err)
 	case row.Verdict(&l.Target) == slo.NoStart:
 		row.Reason = study.WouldNotStart
 	}
-	row.Unreached = unreached(g.Names(), row.Trial)
-	l.tellRow(g.Names(), &row, a.slower)
+	row.Unreached = isLoadUnreached(g.Names(), row.Trial)
+	l.emitRow(g.Names(), &row, opts.slower)
 	return row, nil
 }
 
-// finish judges the trial of a row, if it has one, and keeps only as much of it as the results show.
-func (l *TrialBuilder) finish(row *study.Row) {
+// finishRow judges the trial of a row, if it has one, and keeps only as much of it as the results show.
+func (l *TrialBuilder) finishRow(row *study.Row) {
 	if row.Trial == nil {
 		return
 	}
@@ -161,7 +161,7 @@ func (l *TrialBuilder) finish(row *study.Row) {
 	row.Trial = row.Brief()
 }
 
-func describe(axes, labels []string) string {
+func describePoint(axes, labels []string) string {
 	parts := make([]string, len(axes))
 	for i := range axes {
 		parts[i] = axes[i] + " " + labels[i]
@@ -171,48 +171,48 @@ func describe(axes, labels []string) string {
 
 // Conclude sums up the rows of a grid.
 func Conclude(axes []string, rows []study.Row, target study.Target) *study.Sweep {
-	s := &study.Sweep{Schema: study.SweepSchema, Version: study.Version, Target: target, Axes: axes, DependsOn: []study.Dependence{}}
-	s.Rows = study.Results{Axes: axes, Rows: rows, Target: &s.Target}
+	sweep := &study.Sweep{Schema: study.SweepSchema, Version: study.Version, Target: target, Axes: axes, DependsOn: []study.Dependence{}}
+	sweep.Rows = study.Results{Axes: axes, Rows: rows, Target: &sweep.Target}
 	for i := range rows {
-		if s.System == "" {
-			s.System = rows[i].System()
-			s.Trace = rows[i].Trace()
-			s.NotRead = rows[i].NotRead()
-			s.Deployments = rows[i].Deployments()
+		if sweep.System == "" {
+			sweep.System = rows[i].System()
+			sweep.Trace = rows[i].Trace()
+			sweep.NotRead = rows[i].NotRead()
+			sweep.Deployments = rows[i].Deployments()
 			if l := rows[i].Load; l != nil && l.String() != "" && !slices.ContainsFunc(axes, IsLoad) {
-				s.Load = l
+				sweep.Load = l
 			} else if l != nil {
-				s.Assumed = l.Assumed
+				sweep.Assumed = l.Assumed
 			}
 		}
 	}
-	s.Job = areJobs(axes, rows)
+	sweep.Job = areJobs(axes, rows)
 	for i := range rows {
-		rows[i].Unreached = unreached(axes, rows[i].Trial)
-		if s.Job && target.SLA == nil { // only its end is a result
+		rows[i].Unreached = isLoadUnreached(axes, rows[i].Trial)
+		if sweep.Job && target.SLA == nil { // only its end is a result
 			rows[i].Queue = nil
 		}
 	}
 	if len(axes) > 0 && IsLoad(axes[len(axes)-1]) {
-		s.Knees = knees(&s.Rows)
-		s.Points = points(&s.Rows, false)
-	} else if s.Job {
-		s.Points = points(&s.Rows, false)
+		sweep.Knees = findKnees(&sweep.Rows)
+		sweep.Points = pointsOf(&sweep.Rows, false)
+	} else if sweep.Job {
+		sweep.Points = pointsOf(&sweep.Rows, false)
 	}
-	s.Findings = gather(&s.Rows)
+	sweep.Findings = groupFindings(&sweep.Rows)
 	if i := slices.IndexFunc(rows, func(r study.Row) bool { return hasIdleSlots(axes, &r) }); i >= 0 {
-		s.Findings.AddAtMost(metrics.Caution, "load_not_reached", "No arrival waited at the concurrency limit of %d, so that limit did not set the load: leave out --rate to reach it.", *rows[i].Load.Concurrency)
+		sweep.Findings.AddAtMost(metrics.Caution, "load_not_reached", "No arrival waited at the concurrency limit of %d, so that limit did not set the load: leave out --rate to reach it.", *rows[i].Load.Concurrency)
 	}
 	var pools []metrics.Deployment
 	for i := range rows {
 		pools = append(pools, rows[i].Deployments()...)
 	}
-	s.Findings.Join(study.AcrossEngines(pools)...)
-	s.Findings.Join(losesByReuse(&s.Rows)...)
+	sweep.Findings.Join(study.AcrossEngines(pools)...)
+	sweep.Findings.Join(hitRateFindings(&sweep.Rows)...)
 	if lacksWindows(rows) {
-		s.Findings.Join(IdleWindow(&target)...)
+		sweep.Findings.Join(IdleWindow(&target)...)
 	}
-	return s
+	return sweep
 }
 
 // areJobs reports whether all trials that ran are batch jobs. A sweep of the concurrency is a load test instead.
@@ -236,58 +236,58 @@ func IdleWindow(t *study.Target) metrics.Findings {
 	return metrics.Findings{metrics.NoEffect("--window", fmt.Sprintf("no window has %d arrivals with an SLO", trial.WindowCalls))}
 }
 
-// gather returns one finding for each kind that the trials have, with their number and an example.
-func gather(results *study.Results) (found metrics.Findings) {
+// groupFindings returns one finding for each kind that the trials have, with their number and an example.
+func groupFindings(results *study.Results) (findings metrics.Findings) {
 	type kind struct {
 		metrics.Finding
-		row, trials int
-		alike       bool
+		exampleRow, numTrials int
+		allEqual              bool
 	}
 	var kinds []*kind
-	ran := 0
+	numRan := 0
 	for i := range results.Rows {
 		if results.Rows[i].Status == study.OK {
-			ran++
+			numRan++
 		}
 		var seen []*kind
 		for _, f := range rowFindings(&results.Rows[i], results.Target) {
-			at := slices.IndexFunc(kinds, func(k *kind) bool {
+			index := slices.IndexFunc(kinds, func(k *kind) bool {
 				if k.Finding == f {
 					return true
 				}
 				// A finding with other words joins a kind only if it is from another trial, and never for no_effect,
 				// whose words name the setting that is ignored.
 				isSimilar := k.Code == f.Code && k.Weight == f.Weight && f.Code != "no_effect"
-				return isSimilar && k.row != i && !slices.Contains(seen, k)
+				return isSimilar && k.exampleRow != i && !slices.Contains(seen, k)
 			})
-			if at < 0 {
-				at, kinds = len(kinds), append(kinds, &kind{Finding: f, row: i, alike: true})
+			if index < 0 {
+				index, kinds = len(kinds), append(kinds, &kind{Finding: f, exampleRow: i, allEqual: true})
 			}
-			k := kinds[at]
-			k.trials = k.trials + 1
-			k.alike = k.alike && k.Finding == f
+			k := kinds[index]
+			k.numTrials = k.numTrials + 1
+			k.allEqual = k.allEqual && k.Finding == f
 			seen = append(seen, k)
-			if f.Code == "peak_missed" && hidesWorsePeak(&results.Rows[i], &results.Rows[k.row], results.Target) {
+			if f.Code == "peak_missed" && hidesWorsePeak(&results.Rows[i], &results.Rows[k.exampleRow], results.Target) {
 				k.Finding = f
-				k.row = i
+				k.exampleRow = i
 			}
 		}
 	}
 	for _, k := range kinds {
-		if k.trials < ran {
+		if k.numTrials < numRan {
 			k.Finding = k.AtMost(metrics.Caution) // the other rows are answers
 		}
-		switch where := study.PointName(results.Axes, func(i int) string { return results.Rows[k.row].Labels[i] }); {
+		switch where := study.PointName(results.Axes, func(i int) string { return results.Rows[k.exampleRow].Labels[i] }); {
 		case k.Setting != "" && hasEffect(results.Rows, k.Setting):
-		case k.alike && k.trials == ran:
-			found.Join(k.Finding)
-		case k.trials == 1:
-			found.Join(k.Reworded("With %s: %s", where, k.Text))
+		case k.allEqual && k.numTrials == numRan:
+			findings.Join(k.Finding)
+		case k.numTrials == 1:
+			findings.Join(k.Reworded("With %s: %s", where, k.Text))
 		default:
-			found.Join(k.Reworded("With %s, and in %s: %s", where, human.Plural(k.trials-1, "other trial"), k.Text))
+			findings.Join(k.Reworded("With %s, and in %s: %s", where, human.Plural(k.numTrials-1, "other trial"), k.Text))
 		}
 	}
-	return found
+	return findings
 }
 
 // hasEffect reports whether some trial uses a setting that all of them are given.
@@ -298,8 +298,8 @@ func hasEffect(rows []study.Row, setting string) (used bool) {
 				return false
 			}
 		}
-		idle := func(f metrics.Finding) bool { return f.Setting == setting }
-		used = used || r.Status == study.OK && !slices.ContainsFunc(r.Findings(), idle)
+		saysUnused := func(f metrics.Finding) bool { return f.Setting == setting }
+		used = used || r.Status == study.OK && !slices.ContainsFunc(r.Findings(), saysUnused)
 	}
 	return used
 }

@@ -15,8 +15,8 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// source is a trace that was opened, with the digest of what was read.
-type source struct {
+// openedTrace is a trace that was opened, with the digest of what was read.
+type openedTrace struct {
 	trace  trace.Trace
 	digest string
 }
@@ -24,72 +24,72 @@ type source struct {
 // Open reads the traces of a grid. It keeps a single one in memory, unless that is large and has an excerpt, and of
 // several as many as are [Small] together. The others are read again for each trial, and must not change.
 func (l *TrialBuilder) Open(base *config.Base, g Grid) error {
-	const mostPooled = 3 // large traces, each of which stays in memory once it is scaled or repeated
-	l.traces = map[string]source{}
+	const maxPooled = 3 // large traces, each of which stays in memory once it is scaled or repeated
+	l.tracesBySettings = map[string]openedTrace{}
 	l.Target.SLA = base.Written().SLA
 	g = slices.DeleteFunc(slices.Clone(g), func(a keys.Axis) bool { return !Grid{a}.Sets(base, "trace") })
 	var opened []trace.Trace
 	for i := range g.Size() {
-		one, err := g.Apply(base, g.Choice(i))
+		cfg, err := g.Apply(base, g.Choice(i))
 		if err != nil {
 			return err
 		}
 		if len(g) == 0 {
-			one = base // so that it learns how the trace is read
-			if err := l.refuseEarly(one.Written(), memory.Available()); err != nil {
+			cfg = base // so that it learns how the trace is read
+			if err := l.checkMemoryEarly(cfg.Written(), memory.Available()); err != nil {
 				return err
 			}
 		}
-		if err := checkVariedPaths(base, one); err != nil {
+		if err := checkVariedPaths(base, cfg); err != nil {
 			return err
 		}
-		before := traceKey(one)
-		t, err := one.OpenTrace()
+		keyBeforeOpen := traceKey(cfg)
+		t, err := cfg.OpenTrace()
 		if err != nil {
 			return err
 		}
 		opened = append(opened, t)
-		if own, ok := t.(*frommetrics.Trace); ok {
-			l.rebuilt = append(l.rebuilt, own)
+		if rebuilt, ok := t.(*frommetrics.Trace); ok {
+			l.rebuiltTraces = append(l.rebuiltTraces, rebuilt)
 		}
-		var s source
+		var entry openedTrace
 		if g.Size() == 1 {
-			s, err = l.onlySource(t, one.Written())
+			entry, err = l.loadOnlyTrace(t, cfg.Written())
 		} else {
-			s, err = newSource(t, Small(opened...))
+			entry, err = newOpenedTrace(t, Small(opened...))
 		}
 		if err != nil {
 			return err
 		}
-		if g.Size() <= mostPooled || Small(opened...) {
-			s.trace = transform.Pooled(s.trace)
+		if g.Size() <= maxPooled || Small(opened...) {
+			entry.trace = transform.Pooled(entry.trace)
 		}
-		l.traces[before] = s
-		l.traces[traceKey(one)] = s
+		l.tracesBySettings[keyBeforeOpen] = entry
+		l.tracesBySettings[traceKey(cfg)] = entry
 	}
 	if g.Size() == 1 {
 		l.Target.TraceDigest = rundir.Digest(opened[0])
 	}
-	return sameFiles(opened)
+	return checkFilesUnchanged(opened)
 }
 
 // Use is like [TrialBuilder.Open] for one configuration whose trace is already in memory.
 func (l *TrialBuilder) Use(base *config.Base, t trace.Trace) error {
-	s, err := newSource(t, false)
-	l.traces = map[string]source{traceKey(base): s}
+	s, err := newOpenedTrace(t, false)
+	l.tracesBySettings = map[string]openedTrace{traceKey(base): s}
 	return err
 }
 
-// onlySource returns the source of all trials of a study, or refuses it if the memory is too small.
-func (l *TrialBuilder) onlySource(t trace.Trace, c *config.Config) (source, error) {
+// loadOnlyTrace returns the source of all trials of a study, or refuses it if the memory is too small.
+func (l *TrialBuilder) loadOnlyTrace(t trace.Trace, c *config.Config) (openedTrace, error) {
 	every := l.Thinning(t, c)
 	if err := checkMemory(t, every, memory.Available(), 1); err != nil {
-		return source{}, err
+		return openedTrace{}, err
 	}
-	return newSource(t, every == 0 || t.Report().Rows <= smallRows)
+	return newOpenedTrace(t, every == 0 || t.Report().Rows <= maxSmallRows)
 }
 
-func newSource(t trace.Trace, inMemory bool) (s source, err error) {
+func newOpenedTrace(t trace.Trace, inMemory bool) (s openedTrace, err error) {
 	s.trace = t
 	if inMemory {
 		s.trace, err = trace.InMemory(t)
@@ -113,11 +113,11 @@ func filesRead(t trace.Trace) []trace.File {
 	return t.Report().Files
 }
 
-const smallRows = 200_000
+const maxSmallRows = 200_000
 
 // Small reports whether traces may be kept in memory together at little cost.
 func Small(traces ...trace.Trace) bool {
-	const mostBytes = 32 << 20
+	const maxBytes = 32 << 20
 	var rows, bytes int64
 	for _, t := range traces {
 		rows += int64(t.Report().Rows)
@@ -125,11 +125,11 @@ func Small(traces ...trace.Trace) bool {
 			bytes += f.Bytes
 		}
 	}
-	return rows <= smallRows && bytes <= mostBytes
+	return rows <= maxSmallRows && bytes <= maxBytes
 }
 
-// sameFiles refuses a file that has changed between two ways of reading it.
-func sameFiles(traces []trace.Trace) error {
+// checkFilesUnchanged refuses a file that has changed between two ways of reading it.
+func checkFilesUnchanged(traces []trace.Trace) error {
 	digests := map[string]string{}
 	for _, t := range traces {
 		for _, f := range filesRead(t) {
@@ -148,4 +148,6 @@ func traceKey(b *config.Base) string {
 }
 
 // Trace returns the trace of a configuration of the grid that was opened.
-func (l *TrialBuilder) Trace(b *config.Base) trace.Trace { return l.traces[traceKey(b)].trace }
+func (l *TrialBuilder) Trace(b *config.Base) trace.Trace {
+	return l.tracesBySettings[traceKey(b)].trace
+}

@@ -29,7 +29,7 @@ func (t Traffic) Run(ctx context.Context, l *TrialBuilder, b *config.Base, abort
 	}
 	p.Variation.AnswerTokens = t.AnswerTokens
 	p.NoGaps = t.NoGaps
-	p.asInner()
+	p.markInner()
 	p.Inner = p.Inner || t.NoFullLoad
 	result, err := l.RunExcerpt(ctx, p, t.Every, abort)
 	return result, p, err

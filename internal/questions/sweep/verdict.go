@@ -23,7 +23,7 @@ func CheckSLO(s *study.Sweep) error {
 	}
 	first := &unmetRows[0]
 	return fmt.Errorf("in %s, first with %s: %s",
-		human.Plural(len(unmetRows), "trial"), describe(s.Axes, first.Labels), first.WhyNotMet(&s.Target))
+		human.Plural(len(unmetRows), "trial"), describePoint(s.Axes, first.Labels), first.WhyNotMet(&s.Target))
 }
 
 // isSearch reports whether rows come from a search for the highest load.
@@ -34,13 +34,13 @@ func isSearch(rows []study.Row) bool {
 // checkAnswers returns an error for the first series of a search that has no highest load.
 func checkAnswers(s *study.Sweep) error {
 	const noAnswer = "the search found no load that meets the SLO"
-	for _, knee := range knees(&s.Rows) { // the sweep of a shard does not list them
+	for _, knee := range findKnees(&s.Rows) { // the sweep of a shard does not list them
 		switch {
 		case knee.Meets != nil:
 		case len(knee.Labels) == 0:
 			return errors.New(noAnswer)
 		default:
-			return fmt.Errorf("with %s, %s", describe(s.Axes[:len(knee.Labels)], knee.Labels), noAnswer)
+			return fmt.Errorf("with %s, %s", describePoint(s.Axes[:len(knee.Labels)], knee.Labels), noAnswer)
 		}
 	}
 	return nil

@@ -14,21 +14,21 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// classes takes the figures of each class from the summaries. A side that lacks a class has none.
-func (c *comparison) classes() (groups []Group) {
-	found := map[string][2][]gjson.Result{}
-	for _, r := range c.all {
+// classGroups takes the figures of each class from the summaries. A side that lacks a class has none.
+func (c *comparison) classGroups() (groups []Group) {
+	entriesByClass := map[string][2][]gjson.Result{}
+	for _, r := range c.allRuns {
 		for _, class := range r.Summary.Get(summarykey.PerClass).Array() {
 			name := class.Get("name").Str
-			sides := found[name]
+			sides := entriesByClass[name]
 			sides[r.side] = append(sides[r.side], class)
-			found[name] = sides
+			entriesByClass[name] = sides
 		}
 	}
-	for _, name := range slices.Sorted(maps.Keys(found)) {
+	for _, name := range slices.Sorted(maps.Keys(entriesByClass)) {
 		g := Group{Name: name}
 		for _, m := range c.groupMeasures() {
-			values := valuesOf(meanOf(found[name][0], &m), meanOf(found[name][1], &m))
+			values := valuesOf(classMean(entriesByClass[name][0], &m), classMean(entriesByClass[name][1], &m))
 			g.Figures = append(g.Figures, GroupFigure{m.Key, m.Label, m.Unit, values})
 		}
 		groups = append(groups, g)
@@ -36,15 +36,15 @@ func (c *comparison) classes() (groups []Group) {
 	return groups
 }
 
-// meanOf averages a figure over the entries of a class in the runs of a side.
-func meanOf(entries []gjson.Result, m *Measure) float64 {
+// classMean averages a figure over the entries of a class in the runs of a side.
+func classMean(entries []gjson.Result, m *Measure) float64 {
 	var values []float64
 	for _, e := range entries {
 		values = append(values, runs.Number(e.Get(m.Summary)))
 	}
 	switch {
 	case values == nil:
-		return float64(missing)
+		return float64(missingNumber)
 	case m.latency == nil:
 		return stats.Mean(values)
 	}

@@ -40,41 +40,41 @@ type Options struct {
 	SameWorkload bool
 }
 
-// seed makes draws repeatable: the same runs give the same result.
-const seed = 42
+// resampleSeed makes draws repeatable: the same runs give the same result.
+const resampleSeed = 42
 
-// run is a run with its derived data.
-type run struct {
+// comparedRun is a run with its derived data.
+type comparedRun struct {
 	*runs.Run
-	coverage
+	requestCoverage
 	side              int
-	equivalentBaseRun *run    // a base run whose trace is another file with the same times and lengths, or nil
-	partner           *run    // the other side's run with the same trace and seed; nil unless all runs have one
-	inFirst           []int32 // for each request, its row in [comparison.reference], or −1
-	paired            int     // requests that have such a row
+	equivalentBaseRun *comparedRun // a base run whose trace is another file with the same times and lengths, or nil
+	partner           *comparedRun // the other side's run with the same trace and seed; nil unless all runs have one
+	referenceRows     []int32      // for each request, its row in [comparison.referenceRun], or −1
+	numPaired         int          // requests that have such a row
 	tasks             []runs.Task
-	facts             []fact
-	// hitsByPrefixes is set if the prefixes that its prompts share stand for its cached tokens.
-	hitsByPrefixes bool
-	// figures holds the value of each figure, and its draws under Stretches.
-	figures map[variant]stats.Drawn
+	workFacts         []runFact
+	// usesPrefixHitRatio is set if the prefixes that its prompts share stand for its cached tokens.
+	usesPrefixHitRatio bool
+	// figureValues holds the value of each figure, and its draws under Stretches.
+	figureValues map[figureVariant]stats.Drawn
 }
 
-// variant identifies a figure and its treatment of failures.
-type variant struct {
-	key      string
-	infinite bool
+// figureVariant identifies a figure and its treatment of failures.
+type figureVariant struct {
+	key            string
+	lostAsInfinite bool
 }
 
 type comparison struct {
 	Result
-	options  Options
-	all      []*run // base, then new
-	sides    [2][]*run
-	shared   shared
-	infinite bool         // lost requests count as infinitely slow
-	draws    *stats.Draws // nil unless stretches give intervals
-	samples  [][]int      // the pairs of each sample, as indexes of a side; nil unless the runs pair up
+	options        Options
+	allRuns        []*comparedRun // base, then new
+	runsBySide     [2][]*comparedRun
+	overlap        workOverlap
+	lostAsInfinite bool         // lost requests count as infinitely slow
+	bootstrap      *stats.Draws // nil unless stretches give intervals
+	pairsBySample  [][]int      // the pairs of each sample, as indexes of a side; nil unless the runs pair up
 }
 
 // Runs compares two sides. The runs must have been read with [Columns].
@@ -88,53 +88,53 @@ func Runs(base, new []*runs.Run, o Options) (*Result, error) {
 }
 
 // newComparison does all of a comparison but its gates.
-func newComparison(base, new []*runs.Run, o Options) (*comparison, error) {
-	c := &comparison{options: o, Result: Result{Schema: "reprise.compare", Version: 1, Level: stats.Level,
-		Show: cmp.Or(o.Show, 0.03), Warnings: []string{}, Regressions: []string{}}}
+func newComparison(base, new []*runs.Run, options Options) (*comparison, error) {
+	c := &comparison{options: options, Result: Result{Schema: "reprise.compare", Version: 1, Level: stats.Level,
+		Show: cmp.Or(options.Show, 0.03), Warnings: []string{}, Regressions: []string{}}}
 	base = c.withoutInterrupted(base)
 	new = c.withoutInterrupted(new)
 	for side, list := range [][]*runs.Run{base, new} {
-		if err := checkSide(list); err != nil {
+		if err := validateSide(list); err != nil {
 			return nil, err
 		}
 		for _, r := range list {
-			one := &run{Run: r, side: side}
-			one.cover()
-			c.sides[side] = append(c.sides[side], one)
+			compared := &comparedRun{Run: r, side: side}
+			compared.computeCoverage()
+			c.runsBySide[side] = append(c.runsBySide[side], compared)
 		}
 	}
-	c.findTwins()
+	c.findEquivalentRuns()
 	obstacle := c.pairRuns()
-	c.all = slices.Concat(c.sides[:]...)
-	c.IsTimedLoop = (o.SameWorkload || c.repeatsAReplaysLoad()) && !slices.ContainsFunc(c.all, func(r *run) bool { return !r.Timed() })
+	c.allRuns = slices.Concat(c.runsBySide[:]...)
+	c.IsTimedLoop = (options.SameWorkload || c.repeatsAReplaysLoad()) && !slices.ContainsFunc(c.allRuns, func(r *comparedRun) bool { return !r.Timed() })
 	c.excuseTimeLimit()
-	c.Base = describe(base, new)
-	c.New = describe(new, base)
+	c.Base = describeSide(base, new)
+	c.New = describeSide(new, base)
 	if c.Pairing != nil {
-		c.Base.count(base...)
-		c.New.count(new...)
+		c.Base.setCounts(base...)
+		c.New.setCounts(new...)
 	}
-	c.settle()
-	c.infinite = o.Failures == FailuresInfinite || o.Failures != FailuresIgnore && slices.ContainsFunc(c.all, (*run).hasFailures)
-	c.standInForCachedTokens()
+	c.findOverlap()
+	c.lostAsInfinite = options.Failures == FailuresInfinite || options.Failures != FailuresIgnore && slices.ContainsFunc(c.allRuns, (*comparedRun).hasFailures)
+	c.fallBackToPrefixHits()
 	c.chooseFigures()
-	if err := c.each(c.read); err != nil {
+	if err := c.forEachRun(c.prepareRun); err != nil {
 		return nil, err
 	}
 	c.Changed = c.changedSettings()
 	c.compareWork()
-	c.weighWork()
+	c.noteLessWork()
 	c.chooseMethod(obstacle)
 	c.describeLogs()
-	c.weighDrafts()
-	if err := c.each(c.measure); err != nil {
+	c.checkDraftReuse()
+	if err := c.forEachRun(c.computeFigures); err != nil {
 		return nil, err
 	}
 	c.estimateAll()
-	c.Parts, c.Pairs = c.breakdown(), c.pairs()
-	c.Classes = c.classes()
-	c.examine()
-	groups, err := c.groups()
+	c.Parts, c.Pairs = c.breakdown(), c.requestPairs()
+	c.Classes = c.classGroups()
+	c.collectFindings()
+	groups, err := c.requestGroups()
 	if err != nil {
 		return nil, fmt.Errorf("--by: %w", err)
 	}
@@ -159,7 +159,7 @@ func (c *comparison) withoutInterrupted(side []*runs.Run) (complete []*runs.Run)
 	return complete
 }
 
-func checkSide(side []*runs.Run) error {
+func validateSide(side []*runs.Run) error {
 	if len(side) == 0 {
 		return usererr.New("one side of the comparison has no run").
 			Remedy("Name runs both before and after --, as in: reprise compare BASE -- NEW")
@@ -182,20 +182,20 @@ func checkSide(side []*runs.Run) error {
 	return nil
 }
 
-func describe(side, other []*runs.Run) Side {
+func describeSide(side, other []*runs.Run) Side {
 	r := side[0]
 	s := Side{Live: r.IsLive(), Log: r.IsLive() && r.Info.Live == nil && !r.Live.Exists()}
-	s.count(r)
+	s.setCounts(r)
 	s.Name = r.Name
 	s.Measured = new(r.Measured())
 	s.Findings = FindingsOf(side)
 	for _, r := range side {
 		s.Runs = append(s.Runs, r.Name)
 	}
-	beside := func(o *runs.Run) bool { return o.IsRepetition() && filepath.Dir(o.Dir) == filepath.Dir(r.Dir) }
+	isSibling := func(o *runs.Run) bool { return o.IsRepetition() && filepath.Dir(o.Dir) == filepath.Dir(r.Dir) }
 	switch {
 	case len(side) == 1:
-	case !slices.ContainsFunc(other, beside) && !slices.ContainsFunc(side, func(o *runs.Run) bool { return !beside(o) }):
+	case !slices.ContainsFunc(other, isSibling) && !slices.ContainsFunc(side, func(o *runs.Run) bool { return !isSibling(o) }):
 		s.Name = r.FolderName()
 	default:
 		s.Name = fmt.Sprintf("%s and %d more", r.Name, len(side)-1)
@@ -203,8 +203,8 @@ func describe(side, other []*runs.Run) Side {
 	return s
 }
 
-// count sets the counts of a side to the sums over some runs.
-func (s *Side) count(list ...*runs.Run) {
+// setCounts sets the counts of a side to the sums over some runs.
+func (s *Side) setCounts(list ...*runs.Run) {
 	sum := func(path string) (total Number) {
 		for _, r := range list {
 			total += Number(r.Figure(path))
@@ -217,18 +217,18 @@ func (s *Side) count(list ...*runs.Run) {
 	s.OutputTokens = sum(summarykey.TotalOutputTokens)
 }
 
-func (c *comparison) each(work func(*run) error) error {
-	return runs.Parallel(len(c.all), func(i int) error { return work(c.all[i]) })
+func (c *comparison) forEachRun(work func(*comparedRun) error) error {
+	return runs.Parallel(len(c.allRuns), func(i int) error { return work(c.allRuns[i]) })
 }
 
-func (r *run) hasFailures() bool { return r.Lost > r.cutOff }
+func (r *comparedRun) hasFailures() bool { return r.Lost > r.numCutOff }
 
-// read pairs a run's requests with those of its reference and collects its workload facts.
-func (c *comparison) read(r *run) (err error) {
-	r.inFirst = runs.Pair(c.reference(r).Run, r.Run)
-	for _, row := range r.inFirst {
+// prepareRun pairs a run's requests with those of its reference and collects its workload facts.
+func (c *comparison) prepareRun(r *comparedRun) (err error) {
+	r.referenceRows = runs.Pair(c.referenceRun(r).Run, r.Run)
+	for _, row := range r.referenceRows {
 		if row >= 0 {
-			r.paired++
+			r.numPaired++
 		}
 	}
 	if slices.ContainsFunc(c.Figures, func(f Figure) bool { return f.latency == Makespan }) {
@@ -237,22 +237,22 @@ func (c *comparison) read(r *run) (err error) {
 			return err
 		}
 	}
-	r.facts, err = c.work(r)
+	r.workFacts, err = c.collectWorkFacts(r)
 	return err
 }
 
 // chooseFigures lists the primary figures, then the others that apply to these runs.
 func (c *comparison) chooseFigures() {
-	primary := c.options.named()
+	primary := c.options.explicitPrimary()
 	if len(c.options.Primary) == 0 {
-		all := Options{Primary: c.defaultPrimary(), Gates: c.options.Gates}.named()
+		withDefaults := Options{Primary: c.defaultPrimary(), Gates: c.options.Gates}.explicitPrimary()
 		// Too few live runs for all of them may still suffice for the gates.
-		if len(primary) == 0 || !c.Base.Live || enough(len(c.sides[0]), len(c.sides[1]), len(all)) {
-			primary = all
+		if len(primary) == 0 || !c.Base.Live || hasEnoughRuns(len(c.runsBySide[0]), len(c.runsBySide[1]), len(withDefaults)) {
+			primary = withDefaults
 		}
 	}
 	var others []Figure
-	for _, m := range measures() {
+	for _, m := range allMeasures() {
 		if m.quantile == 0.9 && !c.isTail(&m) { // another percentile takes its place
 			m.Common = false
 		} else if c.isTail(&m) {
@@ -265,8 +265,8 @@ func (c *comparison) chooseFigures() {
 		switch {
 		case slices.Contains(primary, m.Key):
 			c.Figures = append(c.Figures, Figure{Measure: m, Primary: true})
-		case c.applies(&m):
-			mattersHere := m.Key == cacheHits && c.reuseMatters() || m.perUnit && c.shared.onlyTasks
+		case c.measureApplies(&m):
+			mattersHere := m.Key == cacheHitRatioKey && c.reuseMatters() || m.perUnit && c.overlap.onlyTasks
 			m.Common = m.Common || mattersHere
 			others = append(others, Figure{Measure: m})
 		}
@@ -276,36 +276,36 @@ func (c *comparison) chooseFigures() {
 
 // reuseMatters reports whether the cache hit ratio may explain a difference. A server's cache may be off, or warm.
 func (c *comparison) reuseMatters() bool {
-	const leastChange = 0.02 // as a share of the input tokens
-	hits := c.meanOfSides(cacheHitsPath)
-	return c.Base.Live || c.New.Live || math.Abs(hits[1]-hits[0]) >= leastChange
+	const minChange = 0.02 // as a share of the input tokens
+	hits := c.summaryMeanBySide(cacheHitRatioPath)
+	return c.Base.Live || c.New.Live || math.Abs(hits[1]-hits[0]) >= minChange
 }
 
-func (c *comparison) applies(m *Measure) bool {
+func (c *comparison) measureApplies(m *Measure) bool {
 	switch m.Key {
-	case goodput, attainment:
-		return slices.ContainsFunc(c.all, func(r *run) bool { return r.Good >= 0 })
-	case duration:
+	case goodputKey, attainmentKey:
+		return slices.ContainsFunc(c.allRuns, func(r *comparedRun) bool { return r.Good >= 0 })
+	case durationKey:
 		return c.isBatchJob()
-	case modelTime:
-		return c.shared.onlyTasks
-	case uncachedTokens:
-		return c.shared.onlyTasks && !slices.ContainsFunc(c.all, func(r *run) bool { return math.IsNaN(r.value(m)) })
-	case gpuHours, cost:
-		return !slices.ContainsFunc(c.all, func(r *run) bool { return !(r.value(m) > 0) })
+	case modelTimeKey:
+		return c.overlap.onlyTasks
+	case uncachedTokensKey:
+		return c.overlap.onlyTasks && !slices.ContainsFunc(c.allRuns, func(r *comparedRun) bool { return math.IsNaN(r.summaryValue(m)) })
+	case gpuHoursKey, costKey:
+		return !slices.ContainsFunc(c.allRuns, func(r *comparedRun) bool { return !(r.summaryValue(m) > 0) })
 	}
-	return (m.latency != Makespan || c.Unit == PerTask) && c.isStated(m.Key)
+	return (m.latency != Makespan || c.Unit == PerTask) && c.allSummariesHave(m.Key)
 }
 
-// isStated reports whether every benchmark's summary among the runs has a figure.
-func (c *comparison) isStated(key string) bool {
-	all := measures()
-	m := &all[slices.IndexFunc(all, func(m Measure) bool { return m.Key == key })]
-	return !slices.ContainsFunc(c.all, func(r *run) bool { return r.IsSummary() && r.Calls > r.Lost && math.IsNaN(r.value(m)) })
+// allSummariesHave reports whether every benchmark's summary among the runs has a figure.
+func (c *comparison) allSummariesHave(key string) bool {
+	measures := allMeasures()
+	m := &measures[slices.IndexFunc(measures, func(m Measure) bool { return m.Key == key })]
+	return !slices.ContainsFunc(c.allRuns, func(r *comparedRun) bool { return r.IsSummary() && r.Calls > r.Lost && math.IsNaN(r.summaryValue(m)) })
 }
 
-// named lists the keys of the figures that the options make primary.
-func (o Options) named() []string {
+// explicitPrimary lists the keys of the figures that the options make primary.
+func (o Options) explicitPrimary() []string {
 	keys := slices.Clone(o.Primary)
 	for _, g := range o.Gates {
 		keys = append(keys, g.Key)
@@ -321,41 +321,41 @@ func (c *comparison) adaptsPrimary() bool {
 	return len(c.options.Primary) == 0 && !gatesLiveRuns
 }
 
-// percentile names the statistic that stands for a latency's tail.
-func (c *comparison) percentile() string {
+// tailPercentile names the statistic that stands for a latency's tail.
+func (c *comparison) tailPercentile() string {
 	if c.options.Percentile == "" || !c.adaptsPrimary() {
 		return "p90"
 	}
 	return c.options.Percentile
 }
 
-func (c *comparison) isTail(m *Measure) bool { return strings.HasPrefix(m.Key, c.percentile()+"_") }
+func (c *comparison) isTail(m *Measure) bool { return strings.HasPrefix(m.Key, c.tailPercentile()+"_") }
 
 // isBatchJob reports whether every run is a batch job that was served to its end.
 func (c *comparison) isBatchJob() bool {
-	return !slices.ContainsFunc(c.all, func(r *run) bool { return !r.IsBatchJob() || r.Lost > 0 })
+	return !slices.ContainsFunc(c.allRuns, func(r *comparedRun) bool { return !r.IsBatchJob() || r.Lost > 0 })
 }
 
 func (c *comparison) defaultPrimary() []string {
 	if c.isBatchJob() && c.adaptsPrimary() { // its requests wait by design
-		return []string{duration}
+		return []string{durationKey}
 	}
-	p := c.percentile()
-	keys := []string{p + "_e2e", p + "_tpot", p + "_ttft"}
-	if c.Unit == PerTask && !slices.ContainsFunc(c.all, func(r *run) bool { return r.OutlastedByTasks() }) {
-		keys[0] = p + "_makespan"
+	tail := c.tailPercentile()
+	keys := []string{tail + "_e2e", tail + "_tpot", tail + "_ttft"}
+	if c.Unit == PerTask && !slices.ContainsFunc(c.allRuns, func(r *comparedRun) bool { return r.OutlastedByTasks() }) {
+		keys[0] = tail + "_makespan"
 	}
 	// In an open loop below saturation the arrivals decide the throughput.
-	if slices.ContainsFunc(c.all, func(r *run) bool {
+	if slices.ContainsFunc(c.allRuns, func(r *comparedRun) bool {
 		isLogOfBurst := r.IsLog() && math.IsInf(r.Load().Rate, 1)
 		return r.Setting("arrival.mode").Str == "concurrency" || isLogOfBurst || r.Summary.Get(summarykey.Saturated).Bool()
 	}) {
-		keys = append(keys, outputThroughput)
+		keys = append(keys, outputThroughputKey)
 	}
 	for i, key := range keys {
-		if !c.isStated(key) {
-			keys[i] = strings.Replace(key, p, "p50", 1)
+		if !c.allSummariesHave(key) {
+			keys[i] = strings.Replace(key, tail, "p50", 1)
 		}
 	}
-	return slices.DeleteFunc(keys, func(key string) bool { return !c.isStated(key) })
+	return slices.DeleteFunc(keys, func(key string) bool { return !c.allSummariesHave(key) })
 }

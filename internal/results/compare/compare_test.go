@@ -80,7 +80,7 @@ func TestMethodAndVerdictDependOnTheRuns(t *testing.T) {
 func TestALargeChangeOfReuseIsShown(t *testing.T) {
 	for cached, want := range map[float64]bool{0: true, 0.89: false} {
 		r, err := compareFixtures(t, []fixture{{cached: 0.9}}, []fixture{{cached: cached}}, Options{})
-		if err != nil || slices.ContainsFunc(r.Figures, func(f Figure) bool { return f.Key == cacheHits && f.Common }) != want {
+		if err != nil || slices.ContainsFunc(r.Figures, func(f Figure) bool { return f.Key == cacheHitRatioKey && f.Common }) != want {
 			t.Errorf("from 0.9 to %v: %v", cached, err)
 		}
 	}
@@ -92,7 +92,7 @@ func TestPartsOfAnOlderRunAreMerged(t *testing.T) {
 		t.Fatal(err)
 	}
 	b := r.Parts
-	for k, share := range (Means{queue: 1.0 / 12, ownPrefill: 3.0 / 12, decode: 8.0 / 12}) {
+	for k, share := range (Means{partQueue: 1.0 / 12, partOwnPrefill: 3.0 / 12, partDecode: 8.0 / 12}) {
 		if p := b.Parts[k]; math.Abs(p.Base-share*b.Total.Base)+math.Abs(p.New-2*p.Base) > 1e-5 || b.Note == "" {
 			t.Errorf("%s: %v and %v ms of %v; note %q", p.Key, p.Base, p.New, b.Total.Base, b.Note)
 		}

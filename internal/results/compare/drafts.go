@@ -7,27 +7,27 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/draftreuse"
 )
 
-// drafts returns the draft tokens that a replay's servers accepted, or nil if they are not known.
-func (r *run) drafts() (d *draftreuse.Run) {
+// acceptedDrafts returns the draft tokens that a replay's servers accepted, or nil if they are not known.
+func (r *comparedRun) acceptedDrafts() (d *draftreuse.Run) {
 	if json.Unmarshal([]byte(r.Live.Get("drafts").Raw), &d) != nil || d == nil || d.Outputs <= 0 {
 		return nil
 	}
 	return d
 }
 
-// weighDrafts gives each side its share of accepted drafts, and withholds the verdicts if its server has learnt
+// checkDraftReuse gives each side its share of accepted drafts, and withholds the verdicts if its server has learnt
 // the outputs. Runs of separate replays know nothing of each other, so each is also held against the first.
-func (c *comparison) weighDrafts() {
+func (c *comparison) checkDraftReuse() {
 	for i, side := range []*Side{&c.Base, &c.New} {
-		counted := slices.DeleteFunc(slices.Clone(c.sides[i]), func(r *run) bool { return r.drafts() == nil })
-		if len(counted) == 0 {
+		withDrafts := slices.DeleteFunc(slices.Clone(c.runsBySide[i]), func(r *comparedRun) bool { return r.acceptedDrafts() == nil })
+		if len(withDrafts) == 0 {
 			continue
 		}
-		first := slices.MinFunc(counted, func(a, b *run) int { return a.Info.Wall.Started.Compare(b.Info.Wall.Started) })
-		hasLearnt := slices.ContainsFunc(counted, func(r *run) bool { return r.drafts().Exceeded() != nil })
+		first := slices.MinFunc(withDrafts, func(a, b *comparedRun) int { return a.Info.Wall.Started.Compare(b.Info.Wall.Started) })
+		hasLearnt := slices.ContainsFunc(withDrafts, func(r *comparedRun) bool { return r.acceptedDrafts().Exceeded() != nil })
 		var sum draftreuse.Count
-		for _, r := range counted {
-			d := draftreuse.Run{Count: r.drafts().Count, Earlier: []draftreuse.Earlier{{In: first.Name, Count: first.drafts().Count}}}
+		for _, r := range withDrafts {
+			d := draftreuse.Run{Count: r.acceptedDrafts().Count, Earlier: []draftreuse.Earlier{{In: first.Name, Count: first.acceptedDrafts().Count}}}
 			if !hasLearnt && r.Digest() == first.Digest() && d.Exceeded() != nil {
 				hasLearnt = true
 				d.Examine(&c.Findings, "The "+sideNames[i]+" server")

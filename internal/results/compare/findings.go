@@ -15,29 +15,29 @@ import (
 var sideNames = [2]string{"base", "new"}
 
 // FindingsOf joins the findings of a side's runs. A code that several runs have is listed for the first.
-func FindingsOf(side []*runs.Run) (all metrics.Findings) {
+func FindingsOf(side []*runs.Run) (findings metrics.Findings) {
 	if len(side) == 1 {
 		return side[0].Findings()
 	}
 	for _, r := range side {
-		earlier := all
+		earlier := findings
 		for _, f := range r.Findings() {
 			if earlier.Of(f.Weight).Has(f.Code) {
 				continue
 			}
 			if !slices.ContainsFunc(side, func(other *runs.Run) bool { return !slices.Contains(other.Findings(), f) }) {
-				all.Join(f)
+				findings.Join(f)
 				continue
 			}
-			with := slices.DeleteFunc(slices.Clone(side), func(other *runs.Run) bool { return !other.Findings().Has(f.Code) })
-			all.Join(f.Reworded("%s Found in %d of %d runs, first in %s.", f.Text, len(with), len(side), r.Name))
+			runsWithCode := slices.DeleteFunc(slices.Clone(side), func(other *runs.Run) bool { return !other.Findings().Has(f.Code) })
+			findings.Join(f.Reworded("%s Found in %d of %d runs, first in %s.", f.Text, len(runsWithCode), len(side), r.Name))
 		}
 	}
-	return all
+	return findings
 }
 
-// examine lists the findings of the comparison itself, and fills in the warnings.
-func (c *comparison) examine() {
+// collectFindings lists the findings of the comparison itself, and fills in the warnings.
+func (c *comparison) collectFindings() {
 	for _, name := range c.Interrupted {
 		c.Findings.Add("unfinished_repetitions", "The comparison leaves out %s, which was interrupted.", name)
 	}
@@ -46,16 +46,16 @@ func (c *comparison) examine() {
 	c.warnOfWarmCache()
 	c.warnOfSalt()
 	c.warnOfOneTrace()
-	c.Findings.Join(study.AcrossEngines(append(c.sides[0][0].Deployments(), c.sides[1][0].Deployments()...))...)
-	if c.changed("sla.") {
+	c.Findings.Join(study.AcrossEngines(append(c.runsBySide[0][0].Deployments(), c.runsBySide[1][0].Deployments()...))...)
+	if c.changesSection("sla.") {
 		c.Findings.Add("targets_differ", "The sides have different SLOs, so attainment and goodput are not comparable; give both the same --slo.")
 	}
-	for side := range c.sides {
+	for side := range c.runsBySide {
 		if c.Method == Repeats {
 			c.warnOfOrder(side)
 		}
-		if c.sides[side][0].IsLive() {
-			c.warnOfGroups(side)
+		if c.runsBySide[side][0].IsLive() {
+			c.warnOfBimodalRuns(side)
 		}
 	}
 	for i, side := range []*Side{&c.Base, &c.New} {
@@ -68,21 +68,21 @@ func (c *comparison) examine() {
 	}
 }
 
-// changed reports whether a key of a section differs.
-func (c *comparison) changed(prefix string) bool {
+// changesSection reports whether a key of a section differs.
+func (c *comparison) changesSection(prefix string) bool {
 	return slices.ContainsFunc(c.Changed, func(d Difference) bool { return strings.HasPrefix(d.What, prefix) })
 }
 
 func (c *comparison) warnOfLessWork() {
 	for i, side := range []*Side{&c.Base, &c.New} {
 		switch {
-		case side.LessWork != "" && side.LessWork == c.shared.fewerCalls && c.shared.onlyTasks:
+		case side.LessWork != "" && side.LessWork == c.overlap.fewerCalls && c.overlap.onlyTasks:
 			advice := "check that the tasks still do their job"
-			if c.barred(side) {
+			if c.cannotWin(side) {
 				advice = "if the tasks still do their job, --failures ignore lets that side win"
 			}
 			c.Findings.Add("less_work", "The %s side %s, for no fewer tasks, so its requests are not comparable: judge by the makespan, and %s.", sideNames[i], side.LessWork, advice)
-		case c.barred(side):
+		case c.cannotWin(side):
 			c.Findings.Add("less_work", "The %s side %s, so no verdict favours it; let both sides serve the same requests.", sideNames[i], side.LessWork)
 		case side.LessWork != "":
 			c.Findings.Add("less_work", "The %s side %s, which can make it look faster; leave out --failures ignore.", sideNames[i], side.LessWork)
@@ -93,24 +93,24 @@ func (c *comparison) warnOfLessWork() {
 // warnOfPauses names a side whose streams froze in every run while those of the other never did, unless some
 // verdict is against it anyway. Such pauses are too few to move a percentile of the gaps.
 func (c *comparison) warnOfPauses() {
-	const noticedMs, factor = 1000, 5
-	var longest [2][]float64 // the longest ITL of each run
-	for _, r := range c.all {
-		longest[r.side] = append(longest[r.side], r.Figure(summarykey.MaxITLMs))
+	const minPauseMs, factor = 1000, 5
+	var maxITLMs [2][]float64 // the longest ITL of each run
+	for _, r := range c.allRuns {
+		maxITLMs[r.side] = append(maxITLMs[r.side], r.Figure(summarykey.MaxITLMs))
 	}
 	for side, isAgainst := range [...]func(Verdict) bool{Verdict.Better, Verdict.Worse} {
-		mine := slices.Min(longest[side])
-		other := slices.Max(longest[1-side])
-		froze := mine >= noticedMs && mine >= factor*other
+		pauseMs := slices.Min(maxITLMs[side])
+		otherPauseMs := slices.Max(maxITLMs[1-side])
+		froze := pauseMs >= minPauseMs && pauseMs >= factor*otherPauseMs
 		if froze && !slices.ContainsFunc(c.Figures, func(f Figure) bool { return isAgainst(f.Verdict) }) {
 			c.Findings.Add("long_pauses", "Some stream of the %s side paused for %s or more between two tokens, against at most %s on the other, and the percentiles hide that: "+
-				"if users watch the streams, find the cause first.", sideNames[side], human.Duration(mine), human.Duration(other))
+				"if users watch the streams, find the cause first.", sideNames[side], human.Duration(pauseMs), human.Duration(otherPauseMs))
 		}
 	}
 }
 
 // cacheSalt says which calls shared cached prefixes. In a simulation all calls of the run do.
-func (r *run) cacheSalt() string {
+func (r *comparedRun) cacheSalt() string {
 	if !r.IsLive() {
 		return "run"
 	}
@@ -118,26 +118,26 @@ func (r *run) cacheSalt() string {
 }
 
 // ignoredRecordedSalts reports whether a replay gave all calls one salt, as up to version 0.10.0, which stored no workload.
-func (r *run) ignoredRecordedSalts() bool {
+func (r *comparedRun) ignoredRecordedSalts() bool {
 	return r.Info.Live != nil && r.Info.Live.Workload == nil && r.cacheSalt() == "run"
 }
 
 // warnOfSalt names sides of which only one kept tasks from sharing prefixes.
 func (c *comparison) warnOfSalt() {
-	for side, list := range c.sides {
-		mine, other := list[0], c.sides[1-side][0]
-		if mine.cacheSalt() == "task" && other.cacheSalt() != "task" {
+	for side, list := range c.runsBySide {
+		r, other := list[0], c.runsBySide[1-side][0]
+		if r.cacheSalt() == "task" && other.cacheSalt() != "task" {
 			c.Findings.Add("cache_salt_differs", "Tasks share cached prefixes in %s, but in %s each has its own cache salt: the cache hit ratios are %s and %s; "+
 				"replay with --cache-salt run.", sideNames[1-side], sideNames[side],
-				human.Percent(other.Figure(cacheHitsPath)), human.Percent(mine.Figure(cacheHitsPath)))
+				human.Percent(other.Figure(cacheHitRatioPath)), human.Percent(r.Figure(cacheHitRatioPath)))
 		}
 
 		const minHitRatioGap = 0.01
-		hitsMore := mine.Figure(cacheHitsPath) > other.Figure(cacheHitsPath)+minHitRatioGap
-		if hitsMore && mine.ignoredRecordedSalts() && other.IsLive() && other.cacheSalt() == "run" && !other.ignoredRecordedSalts() {
+		hitsMore := r.Figure(cacheHitRatioPath) > other.Figure(cacheHitRatioPath)+minHitRatioGap
+		if hitsMore && r.ignoredRecordedSalts() && other.IsLive() && other.cacheSalt() == "run" && !other.ignoredRecordedSalts() {
 			c.Findings.Add("cache_salt_differs", "An earlier version ignored recorded cache salts in %s, while they keep tenants apart in %s: the cache hit ratios are %s and %s; "+
 				"if the trace has such salts, replay both with this version.", sideNames[side], sideNames[1-side],
-				human.Percent(mine.Figure(cacheHitsPath)), human.Percent(other.Figure(cacheHitsPath)))
+				human.Percent(r.Figure(cacheHitRatioPath)), human.Percent(other.Figure(cacheHitRatioPath)))
 		}
 	}
 }
@@ -146,11 +146,11 @@ func (c *comparison) warnOfSalt() {
 // settle early into a state that it keeps, such as leaving an instance cold. All tenths of the run then agree, although
 // another trace would lead to another state.
 func (c *comparison) warnOfOneTrace() {
-	base := c.sides[0][0].Info.Policy
-	changed := c.sides[1][0].Info.Policy
-	samePolicy := base == nil && changed == nil
-	if base != nil && changed != nil {
-		samePolicy = *base == *changed && !c.changed("policy.")
+	basePolicy := c.runsBySide[0][0].Info.Policy
+	newPolicy := c.runsBySide[1][0].Info.Policy
+	samePolicy := basePolicy == nil && newPolicy == nil
+	if basePolicy != nil && newPolicy != nil {
+		samePolicy = *basePolicy == *newPolicy && !c.changesSection("policy.")
 	}
 	if c.Method == Stretches && c.NoVerdict == "" && !samePolicy {
 		c.Findings.Add("one_trace", "The verdicts may not hold on other traffic, because a policy program can settle early into a state that lasts for the whole run: "+
@@ -159,19 +159,19 @@ func (c *comparison) warnOfOneTrace() {
 }
 
 func (c *comparison) warnOfOrder(side int) {
-	byStart := func(a, b *run) int { return a.Info.Wall.Started.Compare(b.Info.Wall.Started) }
-	if byStart(slices.MaxFunc(c.sides[side], byStart), slices.MinFunc(c.sides[1-side], byStart)) < 0 {
+	byStart := func(a, b *comparedRun) int { return a.Info.Wall.Started.Compare(b.Info.Wall.Started) }
+	if byStart(slices.MaxFunc(c.runsBySide[side], byStart), slices.MinFunc(c.runsBySide[1-side], byStart)) < 0 {
 		c.Findings.Add("run_order", "All %s runs started before all %s runs, so a drift over time looks like a difference; "+
 			"reprise replay --against interleaves the order.", sideNames[side], sideNames[1-side])
 	}
 }
 
-func (c *comparison) warnOfGroups(side int) {
+func (c *comparison) warnOfBimodalRuns(side int) {
 	for _, f := range c.Figures {
-		if lower, found := stats.Groups(f.values[side]); f.Primary && found {
-			x := stats.Sorted(f.values[side])
+		if numLower, found := stats.Groups(f.runValues[side]); f.Primary && found {
+			sorted := stats.Sorted(f.runValues[side])
 			c.Findings.Add("two_groups", "The %s runs fall into two groups of %d and %d whose %s is %s apart; find what changed between the runs.",
-				sideNames[side], lower, len(x)-lower, f.Label, human.Percent(stats.Mean(x[lower:])/stats.Mean(x[:lower])-1))
+				sideNames[side], numLower, len(sorted)-numLower, f.Label, human.Percent(stats.Mean(sorted[numLower:])/stats.Mean(sorted[:numLower])-1))
 			return
 		}
 	}

@@ -63,7 +63,7 @@ func (f fixture) open(t *testing.T) *runs.Run {
 		summary["mean_ttft_ms"] = stats.Mean(ttfts)
 	}
 	summary["gpu_hours"] = cmp.Or(f.scale, 1)
-	summary[cacheHitsPath] = f.cached
+	summary[cacheHitRatioPath] = f.cached
 	summary[f.without] = nil
 	info := object{"schema": "reprise.run", "version": 1, "traces": []object{{"digest": f.digest}}, "config": object{"seed": f.seed},
 		"wall": object{"started": time.Unix(60*int64(f.minute), 0)}}

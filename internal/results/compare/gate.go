@@ -37,9 +37,9 @@ func ParseGate(text string) (g Gate, err error) {
 
 // ParsePercent reads 5% as 0.05. The percent sign is required, because a bare 0.05 could mean either.
 func ParsePercent(text string) (float64, error) {
-	number, signed := strings.CutSuffix(strings.TrimSpace(text), "%")
+	number, hasPercentSign := strings.CutSuffix(strings.TrimSpace(text), "%")
 	v, err := strconv.ParseFloat(strings.TrimSpace(number), 64)
-	if !signed || err != nil || !(v >= 0) || math.IsInf(v, 0) {
+	if !hasPercentSign || err != nil || !(v >= 0) || math.IsInf(v, 0) {
 		return 0, usererr.Invalid("the change", text, "0% or more with a percent sign, such as 5%")
 	}
 	return v / 100, nil
@@ -47,19 +47,19 @@ func ParsePercent(text string) (float64, error) {
 
 // RunsForGates returns how many live runs a side needs before the gates can be checked.
 func (o Options) RunsForGates() (n int) {
-	for len(o.Gates) > 0 && !enough(n, n, len(o.named())) {
+	for len(o.Gates) > 0 && !hasEnoughRuns(n, n, len(o.explicitPrimary())) {
 		n++
 	}
 	return n
 }
 
 // CheckLive returns an error if live runs cannot have the gate's figure.
-func (g Gate) CheckLive(hasTargets bool) error {
+func (g Gate) CheckLive(hasSLO bool) error {
 	switch {
-	case g.Key == gpuHours, g.Key == cost:
+	case g.Key == gpuHoursKey, g.Key == costKey:
 		return usererr.New("%s cannot be checked in a replay, because only simulations have a cost", g.Key).
 			Remedy("Remove that limit, or check another figure, such as output_throughput=5%%.")
-	case (g.Key == attainment || g.Key == goodput) && !hasTargets:
+	case (g.Key == attainmentKey || g.Key == goodputKey) && !hasSLO:
 		return usererr.Needs(g.Key, "an SLO").Remedy(example.AddSLO)
 	}
 	return nil
@@ -71,81 +71,81 @@ const minLoads = 5
 // checkGates lists the gates that fail, and those that could never fail, for the loads of two systems. Loads with
 // too few repeats for a verdict stand in for each other's.
 func checkGates(loads ...*comparison) {
-	o := loads[0].options
-	var base, new int
+	options := loads[0].options
+	var numBaseRuns, numNewRuns int
 	for _, c := range loads {
-		base += len(c.sides[0])
-		new += len(c.sides[1])
+		numBaseRuns += len(c.runsBySide[0])
+		numNewRuns += len(c.runsBySide[1])
 	}
-	for _, g := range o.Gates {
-		within := func(c *comparison) bool { return !g.exceededBy(c.figure(g.Key)) }
-		across := evidence{
-			enoughRuns: len(loads) > 1 && enough(base, new, len(o.named())),
-			allExceed:  len(loads) >= minLoads && !slices.ContainsFunc(loads, within),
+	for _, g := range options.Gates {
+		withinLimit := func(c *comparison) bool { return !g.exceededBy(c.figureByKey(g.Key)) }
+		evidence := crossLoadEvidence{
+			enoughRuns: len(loads) > 1 && hasEnoughRuns(numBaseRuns, numNewRuns, len(options.explicitPrimary())),
+			allExceed:  len(loads) >= minLoads && !slices.ContainsFunc(loads, withinLimit),
 		}
 		for _, c := range loads {
-			c.check(g, across)
+			c.checkGate(g, evidence)
 		}
 	}
 	for _, c := range loads {
 		switch {
-		case len(o.Gates) == 0:
-		case c.barred(&c.New):
+		case len(options.Gates) == 0:
+		case c.cannotWin(&c.New):
 			c.Regressions = append(c.Regressions, "the new side "+c.New.LessWork)
 		case c.Interrupted != nil: // it may have been stopped because the server hung
 			c.Unchecked = append(c.Unchecked, "no gate can pass until replay --resume completes "+strings.Join(c.Interrupted, " and "))
-		case c.shared.unlike != "" && len(c.Regressions)+len(c.Unchecked) == 0:
-			c.Unchecked = append(c.Unchecked, "no gate can pass: "+c.shared.unlike)
+		case c.overlap.whyNoGatePasses != "" && len(c.Regressions)+len(c.Unchecked) == 0:
+			c.Unchecked = append(c.Unchecked, "no gate can pass: "+c.overlap.whyNoGatePasses)
 		}
 	}
 }
 
-// evidence is what all loads together say about a gate.
-type evidence struct{ enoughRuns, allExceed bool }
+// crossLoadEvidence is what all loads together say about a gate.
+type crossLoadEvidence struct{ enoughRuns, allExceed bool }
 
-func (c *comparison) figure(key string) *Figure {
+func (c *comparison) figureByKey(key string) *Figure {
 	return &c.Figures[slices.IndexFunc(c.Figures, func(f Figure) bool { return f.Key == key })]
 }
 
-// isCounted reports whether a gate takes the figure as it is, without repeats: token counts, and the
+// isExactCount reports whether a gate takes the figure as it is, without repeats: token counts, and the
 // cached tokens of one recording on each side.
-func (c *comparison) isCounted(f *Figure) bool {
-	twoRecordings := len(c.all) == 2 && c.all[0].trace().Recording && c.all[1].trace().Recording
+func (c *comparison) isExactCount(f *Figure) bool {
+	twoRecordings := len(c.allRuns) == 2 && c.allRuns[0].traceInfo().Recording && c.allRuns[1].traceInfo().Recording
 	bothLive := c.Base.Live && c.New.Live
 	return f.isTokens() || f.dependsOnCache() && twoRecordings && bothLive
 }
 
-func (c *comparison) check(g Gate, across evidence) {
-	f := c.asGated(g.Key)
-	exact := !c.Base.Live && !c.New.Live || c.isCounted(f)
+func (c *comparison) checkGate(g Gate, evidence crossLoadEvidence) {
+	f := c.gatedFigure(g.Key)
+	exact := !c.Base.Live && !c.New.Live || c.isExactCount(f)
 	undecided := !exact && (c.NoVerdict != "" || f.Verdict == "")
 	fail := func(f *Figure, basis string) {
 		c.Regressions = append(c.Regressions, fmt.Sprintf("%s is %s, limit %s%s", f.Key, f.worsening(), human.Percent(g.Limit), basis))
 	}
-	leave := func(why string) { c.Unchecked = append(c.Unchecked, g.Key+" can get no verdict: "+why) }
+	leaveUnchecked := func(why string) { c.Unchecked = append(c.Unchecked, g.Key+" can get no verdict: "+why) }
 	switch exceeded := g.exceededBy(f); {
 	case f.Verdict == NotMeasured:
-		leave(f.Reason)
+		leaveUnchecked(f.Reason)
 	case !exact && exceeded && f.flattersBase():
-		leave("the base side " + c.Base.LessWork)
-	case exceeded && c.isCounted(f), across.allExceed:
+		leaveUnchecked("the base side " + c.Base.LessWork)
+	case exceeded && c.isExactCount(f), evidence.allExceed:
 		fail(f, "")
-	case undecided && across.enoughRuns && exceeded:
-		leave(fmt.Sprintf("it is %s, which may be chance: measure this load five times per side", f.worsening()))
-	case undecided && !across.enoughRuns:
-		leave(cmp.Or(f.Reason, c.NoVerdict))
+	case undecided && evidence.enoughRuns && exceeded:
+		leaveUnchecked(fmt.Sprintf("it is %s, which may be chance: measure this load five times per side", f.worsening()))
+	case undecided && !evidence.enoughRuns:
+		leaveUnchecked(cmp.Or(f.Reason, c.NoVerdict))
 	case exceeded && (exact || f.AdjustedP <= stats.Level):
 		fail(f, c.gateBasis())
-	case f.latency == E2E && c.shared.onlyTasks: // more and shorter calls would pass otherwise
-		if whole := c.figure(modelTime); g.exceededBy(whole) && (exact || whole.Low > 1) {
-			fail(whole, " (a limit on E2E also holds for each task's time in the model)")
+	case f.latency == E2E && c.overlap.onlyTasks: // more and shorter calls would pass otherwise
+		if modelTime := c.figureByKey(modelTimeKey); g.exceededBy(modelTime) && (exact || modelTime.Low > 1) {
+			fail(modelTime, " (a limit on E2E also holds for each task's time in the model)")
 		}
-	case exact && g.Key == attainment:
+	case exact && g.Key == attainmentKey:
 		c.checkClasses(g)
-	case g.Key == cacheHits && !c.Base.Log && !c.New.Log:
+	case g.Key == cacheHitRatioKey && !c.Base.Log && !c.New.Log:
 		recorded := *f
-		recorded.Base = recordedHits(c.sides[0])
-		recorded.New = recordedHits(c.sides[1])
+		recorded.Base = recordedHitRatio(c.runsBySide[0])
+		recorded.New = recordedHitRatio(c.runsBySide[1])
 		if g.exceededBy(&recorded) {
 			c.Regressions = append(c.Regressions, fmt.Sprintf("%s is lower on the recorded server: %s → %s, limit %s",
 				g.Key, human.Percent(float64(recorded.Base)), human.Percent(float64(recorded.New)), human.Percent(g.Limit)))
@@ -153,12 +153,12 @@ func (c *comparison) check(g Gate, across evidence) {
 	}
 }
 
-// recordedHits returns the mean hit ratio of the recordings that the runs replay, or NaN. A replay's own cache
+// recordedHitRatio returns the mean hit ratio of the recordings that the runs replay, or NaN. A replay's own cache
 // hides that an agent has stopped asking for caching.
-func recordedHits(side []*run) Number {
+func recordedHitRatio(side []*comparedRun) Number {
 	sum := 0.0
 	for _, r := range side {
-		sum += *cmp.Or(r.trace().RecordedHitRatio, new(math.NaN()))
+		sum += *cmp.Or(r.traceInfo().RecordedHitRatio, new(math.NaN()))
 	}
 	return Number(sum / float64(len(side)))
 }
@@ -168,7 +168,7 @@ func (c *comparison) gateBasis() string {
 	switch {
 	case c.NoVerdict != "":
 		return " (simulations are gated even without a verdict)"
-	case c.barred(&c.Base):
+	case c.cannotWin(&c.Base):
 		return " (but the base side " + c.Base.LessWork + ", which favours it)"
 	}
 	return ""
@@ -181,9 +181,9 @@ func (f *Figure) flattersBase() bool {
 
 func (g Gate) exceededBy(f *Figure) bool {
 	if f.higherIsBetter() {
-		return f.New < f.Base*Number(1-g.Limit-rounding)
+		return f.New < f.Base*Number(1-g.Limit-roundingTolerance)
 	}
-	return f.New > f.Base*Number(1+g.Limit+rounding)
+	return f.New > f.Base*Number(1+g.Limit+roundingTolerance)
 }
 
 // worsening describes a change for the worse.

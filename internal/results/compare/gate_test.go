@@ -15,7 +15,7 @@ import (
 
 // figureOf returns a figure with its values on both sides.
 func figureOf(key string, base, changed float64) Figure {
-	all := measures()
+	all := allMeasures()
 	v := valuesOf(base, changed)
 	return Figure{Measure: all[slices.IndexFunc(all, func(m Measure) bool { return m.Key == key })], Estimate: Estimate{Base: v.Base, New: v.New, Ratio: v.Ratio}}
 }
@@ -23,12 +23,12 @@ func figureOf(key string, base, changed float64) Figure {
 // bare returns a comparison of some figures whose sides have n runs without files.
 func bare(n int, figures ...Figure) *comparison {
 	c := &comparison{Result: Result{Figures: figures}}
-	for side := range c.sides {
+	for side := range c.runsBySide {
 		for range n {
-			c.sides[side] = append(c.sides[side], &run{Run: &runs.Run{Name: sideNames[side], Info: rundir.Info{Traces: []rundir.Trace{{}}}}, side: side})
+			c.runsBySide[side] = append(c.runsBySide[side], &comparedRun{Run: &runs.Run{Name: sideNames[side], Info: rundir.Info{Traces: []rundir.Trace{{}}}}, side: side})
 		}
 	}
-	c.all = slices.Concat(c.sides[:]...)
+	c.allRuns = slices.Concat(c.runsBySide[:]...)
 	return c
 }
 
@@ -63,10 +63,10 @@ func TestAChangeOfExactlyTheLimitPasses(t *testing.T) {
 		{"p90_ttft", 100, 110.1, "fails: p90_ttft is slower: +10.1 %, limit 10 %"},
 		{"p90_ttft", 100, math.Inf(1), "fails: p90_ttft is slower: 100 ms → ∞, limit 10 %"},
 		{"p90_ttft", 0, 0, "passes"},
-		{cost, 0, 1, "fails: cost is higher: from 0, limit 10 %"},
-		{goodput, 100, 89.99999999, "passes"},
-		{goodput, 100, 89.9, "fails: goodput is lower: −10.1 %, limit 10 %"},
-		{goodput, 0, 0, "passes"},
+		{costKey, 0, 1, "fails: cost is higher: from 0, limit 10 %"},
+		{goodputKey, 100, 89.99999999, "passes"},
+		{goodputKey, 100, 89.9, "fails: goodput is lower: −10.1 %, limit 10 %"},
+		{goodputKey, 0, 0, "passes"},
 	} {
 		expect.Same(t, c, gated(bare(1, figureOf(c.key, c.base, c.changed))), c.want)
 	}
@@ -101,7 +101,7 @@ func TestALiveChangeFailsAGateOnlyIfItIsSignificant(t *testing.T) {
 }
 
 func TestCountsAreGatedWithoutRepeats(t *testing.T) {
-	expect.Says(t, "tokens", gated(measured(bare(1, figureOf(inputTokens, 100, 120)))), "fails")
+	expect.Says(t, "tokens", gated(measured(bare(1, figureOf(inputTokensKey, 100, 120)))), "fails")
 	for _, c := range []struct {
 		key        string
 		runs       int
@@ -109,20 +109,20 @@ func TestCountsAreGatedWithoutRepeats(t *testing.T) {
 		live       [2]bool
 		want       bool
 	}{
-		{cacheHits, 1, []int{0, 1}, [2]bool{true, true}, true},
-		{cacheHits, 1, []int{0}, [2]bool{true, true}, false},
-		{cacheHits, 1, []int{1}, [2]bool{true, true}, false},
-		{cacheHits, 2, []int{0, 1}, [2]bool{true, true}, false},
-		{cacheHits, 1, []int{0, 1}, [2]bool{false, true}, false},
-		{cacheHits, 1, []int{0, 1}, [2]bool{true, false}, false},
-		{goodput, 1, []int{0, 1}, [2]bool{true, true}, false},
+		{cacheHitRatioKey, 1, []int{0, 1}, [2]bool{true, true}, true},
+		{cacheHitRatioKey, 1, []int{0}, [2]bool{true, true}, false},
+		{cacheHitRatioKey, 1, []int{1}, [2]bool{true, true}, false},
+		{cacheHitRatioKey, 2, []int{0, 1}, [2]bool{true, true}, false},
+		{cacheHitRatioKey, 1, []int{0, 1}, [2]bool{false, true}, false},
+		{cacheHitRatioKey, 1, []int{0, 1}, [2]bool{true, false}, false},
+		{goodputKey, 1, []int{0, 1}, [2]bool{true, true}, false},
 	} {
 		sides := bare(c.runs, figureOf(c.key, 1, 1))
 		sides.Base.Live, sides.New.Live = c.live[0], c.live[1]
 		for _, i := range c.recordings {
-			sides.all[i].Info.Traces[0].Recording = true
+			sides.allRuns[i].Info.Traces[0].Recording = true
 		}
-		expect.Same(t, c, sides.isCounted(&sides.Figures[0]), c.want)
+		expect.Same(t, c, sides.isExactCount(&sides.Figures[0]), c.want)
 	}
 }
 
@@ -160,10 +160,10 @@ func TestALimitOnE2EAlsoHoldsForTheModelTimeOfOtherTasks(t *testing.T) {
 		{"p90_e2e", true, true, 120, 1.01, "fails"},
 		{"p90_e2e", true, true, 120, 1, "passes"},
 	} {
-		sides := bare(5, figureOf(c.key, 100, 100), figureOf(modelTime, 100, c.modelMs))
+		sides := bare(5, figureOf(c.key, 100, 100), figureOf(modelTimeKey, 100, c.modelMs))
 		sides.Figures[0].Verdict = Same
 		sides.Figures[1].Low = c.low
-		sides.shared.onlyTasks = c.onlyTasks
+		sides.overlap.onlyTasks = c.onlyTasks
 		sides.Base.Live, sides.New.Live = c.live, c.live
 		expect.Says(t, c, gated(sides), c.want)
 	}
@@ -171,11 +171,11 @@ func TestALimitOnE2EAlsoHoldsForTheModelTimeOfOtherTasks(t *testing.T) {
 
 func TestNoGatePassesOnUnlikeWork(t *testing.T) {
 	for changed, want := range map[float64]string{100: "open: no gate can pass: other loads", 120: "fails: cost is higher: +20.0 %, limit 10 %"} {
-		sides := bare(1, figureOf(cost, 100, changed))
-		sides.shared.unlike = "other loads"
+		sides := bare(1, figureOf(costKey, 100, changed))
+		sides.overlap.whyNoGatePasses = "other loads"
 		expect.Same(t, changed, gated(sides), want)
 	}
-	sides := bare(1, figureOf(cost, 100, 120))
+	sides := bare(1, figureOf(costKey, 100, 120))
 	sides.NoVerdict = "too few requests"
 	expect.Says(t, "without a verdict", gated(sides), "simulations are gated even without a verdict")
 }
@@ -185,18 +185,18 @@ func TestRecordedHitsAreAveragedAndGatedOnlyForReplays(t *testing.T) {
 		key  string
 		logs [2]bool
 		want string
-	}{{cacheHits, [2]bool{}, "70 % → 30 %"}, {cacheHits, [2]bool{true, false}, "passes"}, {cacheHits, [2]bool{false, true}, "passes"}, {goodput, [2]bool{}, "passes"}} {
+	}{{cacheHitRatioKey, [2]bool{}, "70 % → 30 %"}, {cacheHitRatioKey, [2]bool{true, false}, "passes"}, {cacheHitRatioKey, [2]bool{false, true}, "passes"}, {goodputKey, [2]bool{}, "passes"}} {
 		sides := bare(2, figureOf(c.key, 1, 1))
 		sides.Base.Log, sides.New.Log = c.logs[0], c.logs[1]
 		for i, hits := range []float64{0.8, 0.6, 0.4, 0.2} {
-			sides.all[i].Info.Traces[0].RecordedHitRatio = &hits
+			sides.allRuns[i].Info.Traces[0].RecordedHitRatio = &hits
 		}
 		expect.Says(t, c, gated(sides), c.want)
 	}
 }
 
 func TestOnlyALatencyThatLeavesOutLostCallsFlattersTheBase(t *testing.T) {
-	latency, counted, rate := figureOf("mean_ttft", 1, 2), figureOf("p90_ttft", 1, 2), figureOf(goodput, 2, 1)
+	latency, counted, rate := figureOf("mean_ttft", 1, 2), figureOf("p90_ttft", 1, 2), figureOf(goodputKey, 2, 1)
 	counted.Completed = &Values{}
 	var got []bool
 	for _, f := range []Figure{latency, counted, rate} {

@@ -57,17 +57,17 @@ type GroupFigure struct {
 	Values
 }
 
-// groups computes the primary latencies and the attainment of each group that has requests.
-func (c *comparison) groups() (groups []Group, err error) {
+// requestGroups computes the primary latencies and the attainment of each group that has requests.
+func (c *comparison) requestGroups() (groups []Group, err error) {
 	by := c.options.By
 	if !by.ByBucket && !by.ByLength {
 		return nil, nil
 	}
-	if i := slices.IndexFunc(c.all, func(r *run) bool { return !r.Requests.Has("input_tokens") }); i >= 0 && c.all[i].IsSummary() {
-		return nil, usererr.New("%s lacks the start of each request, so its requests cannot be grouped", c.all[i].Name).
+	if i := slices.IndexFunc(c.allRuns, func(r *comparedRun) bool { return !r.Requests.Has("input_tokens") }); i >= 0 && c.allRuns[i].IsSummary() {
+		return nil, usererr.New("%s lacks the start of each request, so its requests cannot be grouped", c.allRuns[i].Name).
 			Remedy("Use a detailed result of the benchmark, or remove --by.")
 	} else if i >= 0 {
-		return nil, usererr.New("%s has no per_request.csv, so its requests cannot be grouped", c.all[i].Name).
+		return nil, usererr.New("%s has no per_request.csv, so its requests cannot be grouped", c.allRuns[i].Name).
 			Remedy("Repeat the run with --set output.per_request=true, or remove --by.")
 	}
 	names, groupOf := c.lengthGroups()
@@ -77,11 +77,11 @@ func (c *comparison) groups() (groups []Group, err error) {
 	if err != nil {
 		return nil, err
 	}
-	rows := map[*run][][]int{}
-	for _, r := range c.all {
-		rows[r] = make([][]int, len(names))
+	rowsByGroup := map[*comparedRun][][]int{}
+	for _, r := range c.allRuns {
+		rowsByGroup[r] = make([][]int, len(names))
 		for i, k := range groupOf(r) {
-			rows[r][k] = append(rows[r][k], i)
+			rowsByGroup[r][k] = append(rowsByGroup[r][k], i)
 		}
 	}
 	for _, name := range names {
@@ -89,10 +89,10 @@ func (c *comparison) groups() (groups []Group, err error) {
 	}
 	for _, m := range c.groupMeasures() {
 		values := make([][2][]float64, len(names))
-		for _, r := range c.all {
-			of := c.ofRows(r, m)
+		for _, r := range c.allRuns {
+			evaluate := c.rowsEvaluator(r, m)
 			for k := range names {
-				values[k][r.side] = append(values[k][r.side], of(rows[r][k]))
+				values[k][r.side] = append(values[k][r.side], evaluate(rowsByGroup[r][k]))
 			}
 		}
 		mean := stats.GeometricMean
@@ -114,21 +114,21 @@ const (
 
 func (c *comparison) groupMeasures() []Measure {
 	list := []Measure{{Key: groupCalls, Label: "requests", Unit: "count", Summary: summarykey.MeasuredCalls}}
-	if slices.ContainsFunc(c.all, (*run).hasFailures) {
+	if slices.ContainsFunc(c.allRuns, (*comparedRun).hasFailures) {
 		list = append(list, Measure{Key: groupLost, Label: "lost", Unit: "count", Summary: summarykey.MeasuredLost})
 	}
 	for _, f := range c.Figures {
 		perRequest := f.latency != nil && f.latency.Column != ""
 		isShownLatency := perRequest && (f.Primary || c.isTail(&f.Measure))
-		if isShownLatency || f.Key == attainment {
+		if isShownLatency || f.Key == attainmentKey {
 			list = append(list, f.Measure)
 		}
 	}
 	return list
 }
 
-// ofRows returns a function that computes a figure from some rows of a run.
-func (c *comparison) ofRows(r *run, m Measure) func(rows []int) float64 {
+// rowsEvaluator returns a function that computes a figure from some rows of a run.
+func (c *comparison) rowsEvaluator(r *comparedRun, m Measure) func(rows []int) float64 {
 	count := func(marked []bool, rows []int) (n float64) {
 		for _, i := range rows {
 			if marked[i] {
@@ -137,28 +137,28 @@ func (c *comparison) ofRows(r *run, m Measure) func(rows []int) float64 {
 		}
 		return n
 	}
-	calls := func(rows []int) float64 { return count(r.served, rows) + count(r.lost, rows) }
+	calls := func(rows []int) float64 { return count(r.servedByRow, rows) + count(r.lostByRow, rows) }
 	switch m.Key {
 	case groupCalls:
 		return calls
 	case groupLost:
-		return func(rows []int) float64 { return count(r.lost, rows) }
-	case attainment:
-		good := r.withinTargets()
+		return func(rows []int) float64 { return count(r.lostByRow, rows) }
+	case attainmentKey:
+		good := r.meetsSLOByRow()
 		if r.Good < 0 {
 			return func([]int) float64 { return math.NaN() }
 		}
 		return func(rows []int) float64 { return count(good, rows) / calls(rows) }
 	}
 	ifLost := math.NaN()
-	if c.infinite {
+	if c.lostAsInfinite {
 		ifLost = math.Inf(1)
 	}
-	all := r.latencies(m.latency, ifLost)
+	latencies := r.latencies(m.latency, ifLost)
 	return func(rows []int) float64 {
 		values := make([]float64, len(rows))
 		for k, i := range rows {
-			values[k] = all[i]
+			values[k] = latencies[i]
 		}
 		if m.quantile == 0 {
 			return stats.Mean(stats.Sorted(values))
@@ -169,10 +169,10 @@ func (c *comparison) ofRows(r *run, m Measure) func(rows []int) float64 {
 
 // lengthGroups divides by prompt length: at the given limits, at those of the first run with buckets,
 // or at powers of four.
-func (c *comparison) lengthGroups() (names []string, groupOf func(*run) []int) {
+func (c *comparison) lengthGroups() (names []string, groupOf func(*comparedRun) []int) {
 	limits := c.options.By.Limits
-	for i := 0; limits == nil && i < len(c.all); i++ {
-		for _, limit := range c.all[i].Setting("cluster.buckets.#.input_length_max").Array() {
+	for i := 0; limits == nil && i < len(c.allRuns); i++ {
+		for _, limit := range c.allRuns[i].Setting("cluster.buckets.#.input_length_max").Array() {
 			if limit.Num > 0 {
 				limits = append(limits, limit.Num)
 			}
@@ -186,7 +186,7 @@ func (c *comparison) lengthGroups() (names []string, groupOf func(*run) []int) {
 	for _, limit := range limits {
 		names, from = append(names, fmt.Sprintf("%s to %s tokens", human.Count(from), human.Count(limit))), limit+1
 	}
-	return append(names, fmt.Sprintf("from %s tokens", human.Count(from))), func(r *run) []int {
+	return append(names, fmt.Sprintf("from %s tokens", human.Count(from))), func(r *comparedRun) []int {
 		groups := make([]int, r.Requests.Len)
 		for i, tokens := range r.Requests.Numbers("input_tokens") {
 			groups[i], _ = slices.BinarySearch(limits, tokens)
@@ -197,38 +197,38 @@ func (c *comparison) lengthGroups() (names []string, groupOf func(*run) []int) {
 
 // bucketGroups gives each request the bucket that it had in the first run with buckets, so that a
 // group holds the same requests on both sides. If the runs pair up, that run's side guides each pair.
-func (c *comparison) bucketGroups() (names []string, groupOf func(*run) []int, err error) {
-	i := slices.IndexFunc(c.all, func(r *run) bool { return r.Summary.Get(summarykey.NumBuckets).Int() > 1 })
+func (c *comparison) bucketGroups() (names []string, groupOf func(*comparedRun) []int, err error) {
+	i := slices.IndexFunc(c.allRuns, func(r *comparedRun) bool { return r.Summary.Get(summarykey.NumBuckets).Int() > 1 })
 	if i < 0 {
 		return nil, nil, usererr.New("no run has several buckets").Remedy("Use --by prompt-length instead.")
 	}
-	guide := c.all[i]
-	guideOf := func(r *run) *run {
+	bucketRun := c.allRuns[i]
+	bucketRunFor := func(r *comparedRun) *comparedRun {
 		switch {
 		case r.partner == nil:
-			return guide
-		case r.side == guide.side:
+			return bucketRun
+		case r.side == bucketRun.side:
 			return r
 		}
 		return r.partner
 	}
-	if slices.ContainsFunc(c.all, func(r *run) bool { return r.Digest() != guideOf(r).Digest() }) {
+	if slices.ContainsFunc(c.allRuns, func(r *comparedRun) bool { return r.Digest() != bucketRunFor(r).Digest() }) {
 		return nil, nil, usererr.New("the runs replay different traces, so their buckets hold different requests").
 			Remedy("Use --by prompt-length instead.")
 	}
-	index := map[string]int{}
-	for k, name := range guide.Summary.Get(summarykey.BucketNames).Array() {
-		index[name.Str], names = k, append(names, fmt.Sprintf("bucket %s of %s", name.Str, sideNames[guide.side]))
+	groupByBucket := map[string]int{}
+	for k, name := range bucketRun.Summary.Get(summarykey.BucketNames).Array() {
+		groupByBucket[name.Str], names = k, append(names, fmt.Sprintf("bucket %s of %s", name.Str, sideNames[bucketRun.side]))
 	}
-	none := len(names)
-	return append(names, "no bucket of "+sideNames[guide.side]), func(r *run) []int {
-		groups := slices.Repeat([]int{none}, r.Requests.Len)
-		buckets := guideOf(r).Requests.Texts("bucket")
-		for i, row := range runs.Pair(guideOf(r).Run, r.Run) {
+	noBucketGroup := len(names)
+	return append(names, "no bucket of "+sideNames[bucketRun.side]), func(r *comparedRun) []int {
+		groups := slices.Repeat([]int{noBucketGroup}, r.Requests.Len)
+		buckets := bucketRunFor(r).Requests.Texts("bucket")
+		for i, row := range runs.Pair(bucketRunFor(r).Run, r.Run) {
 			if row < 0 {
 				continue
 			}
-			if k, known := index[buckets.At(int(row))]; known {
+			if k, known := groupByBucket[buckets.At(int(row))]; known {
 				groups[i] = k
 			}
 		}

@@ -12,9 +12,9 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// leastKernelChange is the smallest predicted change that gets a verdict if two simulations differ in hardware or
+// minKernelChange is the smallest predicted change that gets a verdict if two simulations differ in hardware or
 // kernels. The direction of a change is checked against published runs only above it (docs/accuracy.md).
-const leastKernelChange = 0.1
+const minKernelChange = 0.1
 
 // kernelFactor is the error of a predicted ratio of throughputs in eight of ten published pairs. linkFactor takes its
 // place, and is also the least factor for a verdict, if the ratio depends on an assumed PCIe link.
@@ -37,8 +37,8 @@ var poolTraits = map[string]func(*metrics.Deployment) string{
 	tunable.TensorParallel: func(d *metrics.Deployment) string { return d.Layout },
 }
 
-// weighKernels notes whether simulations differ in hardware or kernels. No interval covers the error of those.
-func (c *comparison) weighKernels() {
+// noteKernelChanges notes whether simulations differ in hardware or kernels. No interval covers the error of those.
+func (c *comparison) noteKernelChanges() {
 	if c.Method != Paired && c.Method != Stretches {
 		return
 	}
@@ -68,7 +68,7 @@ func reducesOverAssumedLink(d metrics.Deployment) bool {
 }
 
 func (c *comparison) allPools() []metrics.Deployment {
-	return slices.Concat(c.sides[0][0].Deployments(), c.sides[1][0].Deployments())
+	return slices.Concat(c.runsBySide[0][0].Deployments(), c.runsBySide[1][0].Deployments())
 }
 
 // commonRules returns the rule set that all pools of both sides have, or "".
@@ -87,12 +87,12 @@ func (c *comparison) changesKey(key string) bool {
 // changesPools reports whether the sides differ in one of the [poolTraits]. Pools that are alike may be divided
 // or joined.
 func (c *comparison) changesPools(key string) bool {
-	was := traitsOf(c.sides[0][0].Deployments(), poolTraits[key])
-	is := traitsOf(c.sides[1][0].Deployments(), poolTraits[key])
-	if slices.Contains(was, "") || slices.Contains(is, "") {
+	baseTraits := traitsOf(c.runsBySide[0][0].Deployments(), poolTraits[key])
+	newTraits := traitsOf(c.runsBySide[1][0].Deployments(), poolTraits[key])
+	if slices.Contains(baseTraits, "") || slices.Contains(newTraits, "") {
 		return c.changesKey(key)
 	}
-	return !slices.Equal(was, is)
+	return !slices.Equal(baseTraits, newTraits)
 }
 
 // traitsOf lists a trait of the pools in their order, without direct repeats.
@@ -105,16 +105,16 @@ func traitsOf(pools []metrics.Deployment, trait func(*metrics.Deployment) string
 
 // WithinModelError reports whether a figure changes by less than the latency model can tell for these sides.
 func (r *Result) WithinModelError(f *Figure) bool {
-	isCount := f.isTokens() || f.Key == cacheHits
-	isSmall := math.Abs(float64(f.Ratio)-1) < leastKernelChange
+	isCount := f.isTokens() || f.Key == cacheHitRatioKey
+	isSmall := math.Abs(float64(f.Ratio)-1) < minKernelChange
 	if r.assumesLink {
 		isSmall = max(f.Ratio, 1/f.Ratio) < linkFactor
 	}
 	return r.otherKernels && !isCount && isSmall
 }
 
-// withholdSmall takes back the verdict on such a figure. No further run would give one.
-func (c *comparison) withholdSmall(f *Figure) {
+// withholdForModelError takes back the verdict on such a figure. No further run would give one.
+func (c *comparison) withholdForModelError(f *Figure) {
 	if f.Verdict != Withheld && c.WithinModelError(f) {
 		f.Verdict = Withheld
 		f.Reason = "a change under 10 % is within the prediction error for other hardware, kernels or speculation"

@@ -18,12 +18,12 @@ func (c *comparison) describeLogs() {
 	if !c.Base.Log || !c.New.Log {
 		return
 	}
-	c.Changed = append(c.Changed, c.differences((*run).traffic)...)
+	c.Changed = append(c.Changed, c.differences((*comparedRun).trafficFacts)...)
 	switch {
-	case slices.ContainsFunc(c.sides[:], mixesLoads):
+	case slices.ContainsFunc(c.runsBySide[:], mixesLoads):
 		c.NoVerdict = "The logs of one side had very different loads, so they are no repeats of one measurement: compare one load at a time."
-		c.shared.unlike = c.NoVerdict
-	case c.Method == Single && c.shared.requests:
+		c.overlap.whyNoGatePasses = c.NoVerdict
+	case c.Method == Single && c.overlap.sameRequests:
 		c.NoVerdict = "One log per side cannot tell a change of the system from chance: measure each side five times."
 	case c.Method == Single:
 		c.NoVerdict = "One log per side cannot tell a change of the system from one of the traffic. To see what the traffic alone does, simulate both logs on one fleet."
@@ -32,53 +32,53 @@ func (c *comparison) describeLogs() {
 
 // mixesLoads reports whether the rates of some logs lie further apart than those of one service on several days, as
 // in a benchmark of rising concurrency. Summaries come from benchmarks, whose repeats lie much closer.
-func mixesLoads(logs []*run) bool {
-	if logs[0].statesLoad() {
+func mixesLoads(logs []*comparedRun) bool {
+	if logs[0].logReportsLoad() {
 		return false
 	}
-	apart := 4.0
+	maxRatio := 4.0
 	if logs[0].IsSummary() {
-		apart = 1.25
+		maxRatio = 1.25
 	}
-	least := math.Inf(1)
-	most := 0.0
+	minRate := math.Inf(1)
+	maxRate := 0.0
 	for _, r := range logs {
 		rate := r.Figure(summarykey.RequestThroughput)
-		least = min(least, rate)
-		most = max(most, rate)
+		minRate = min(minRate, rate)
+		maxRate = max(maxRate, rate)
 	}
-	return most > apart*least
+	return maxRate > maxRatio*minRate
 }
 
 // warnOfWarmCache names a side of logs whose prompts took far less time than its decoding suggests, if the logs
 // cannot show cache hits. It looks at the quickest tenth of the requests, which hardly queued.
 func (c *comparison) warnOfWarmCache() {
-	const quickest, suspect = 0.1, 0.5
-	hits := c.meanOfSides(cacheHitsPath)
+	const quickest, suspectRatio = 0.1, 0.5
+	hits := c.summaryMeanBySide(cacheHitRatioPath)
 	hitsKnown := !math.IsNaN(hits[0] + hits[1])
 	if !c.Base.Log || !c.New.Log || hitsKnown {
 		return
 	}
 	var ttft, tpot [2]float64 // means over the logs of a side
-	for _, r := range c.all {
-		logs := float64(len(c.sides[r.side]))
-		ttft[r.side] += stats.Quantile(stats.Sorted(r.OfMeasured(TTFT.Column)), quickest) / logs
-		tpot[r.side] += stats.Quantile(stats.Sorted(r.OfMeasured(TPOT.Column)), quickest) / logs
+	for _, r := range c.allRuns {
+		numLogs := float64(len(c.runsBySide[r.side]))
+		ttft[r.side] += stats.Quantile(stats.Sorted(r.OfMeasured(TTFT.Column)), quickest) / numLogs
+		tpot[r.side] += stats.Quantile(stats.Sorted(r.OfMeasured(TPOT.Column)), quickest) / numLogs
 	}
 	for side, name := range sideNames {
-		prompts := ttft[side] / ttft[1-side]
-		if prompts < suspect*min(1, tpot[side]/tpot[1-side]) {
+		ttftRatio := ttft[side] / ttft[1-side]
+		if ttftRatio < suspectRatio*min(1, tpot[side]/tpot[1-side]) {
 			c.Findings.Add("reuse_differs", "The quickest requests of the %s side had their first token in %s, against %s, which their TPOT does not explain. "+
 				"If its prompts were cached, as when a benchmark is repeated, that is no speed: measure again with new prompts.", name, human.Duration(ttft[side]), human.Duration(ttft[1-side]))
 		}
 	}
 }
 
-// traffic returns what a log shows of its requests and its servers.
-func (r *run) traffic() (facts []fact) {
-	add := func(what string, v float64, format func(float64) string) {
+// trafficFacts returns what a log shows of its requests and its servers.
+func (r *comparedRun) trafficFacts() (facts []runFact) {
+	add := func(name string, v float64, format func(float64) string) {
 		if !math.IsNaN(v) {
-			facts = append(facts, fact{what, format(v)})
+			facts = append(facts, runFact{name, format(v)})
 		}
 	}
 	add("completed requests/s", r.Figure(summarykey.RequestThroughput), human.Number)
@@ -93,13 +93,13 @@ func (r *run) traffic() (facts []fact) {
 	}
 	classes := []string{}
 	for _, class := range r.Summary.Get(summarykey.PerClass).Array() {
-		share := 100 * class.Get("requests").Float() / r.Figure(summarykey.AccountingOffered)
-		classes = append(classes, metrics.ClassName(class.Get("name").Str)+" "+human.Count(share)+" %")
+		percent := 100 * class.Get("requests").Float() / r.Figure(summarykey.AccountingOffered)
+		classes = append(classes, metrics.ClassName(class.Get("name").Str)+" "+human.Count(percent)+" %")
 	}
 	if len(classes) == 0 {
 		classes = append(classes, "none")
 	}
-	return append(facts, fact{"servers", servers}, fact{"classes", strings.Join(classes, ", ")})
+	return append(facts, runFact{"servers", servers}, runFact{"classes", strings.Join(classes, ", ")})
 }
 
 // FormatShare formats a share of a comparison.

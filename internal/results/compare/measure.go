@@ -44,67 +44,69 @@ var (
 )
 
 const (
-	outputThroughput  = "output_throughput"
-	requestThroughput = "request_throughput"
-	goodput           = "goodput"
-	cacheHits         = "cache_hit_ratio"
-	attainment        = "attainment"
-	duration          = "duration"
-	gpuHours          = "gpu_hours"
-	cost              = "cost"
-	inputTokens       = "input_tokens"
-	uncachedTokens    = "uncached_tokens"
-	outputTokens      = "output_tokens"
-	modelTime         = "model_time"
+	outputThroughputKey  = "output_throughput"
+	requestThroughputKey = "request_throughput"
+	goodputKey           = "goodput"
+	cacheHitRatioKey     = "cache_hit_ratio"
+	attainmentKey        = "attainment"
+	durationKey          = "duration"
+	gpuHoursKey          = "gpu_hours"
+	costKey              = "cost"
+	inputTokensKey       = "input_tokens"
+	uncachedTokensKey    = "uncached_tokens"
+	outputTokensKey      = "output_tokens"
+	modelTimeKey         = "model_time"
 
 	// A later admission also finds the blocks that a request computed before it was preempted.
-	cacheHitsPath = summarykey.CacheHitRatio
+	cacheHitRatioPath = summarykey.CacheHitRatio
 )
 
 // Rates are the figures where higher is better.
 var Rates = []Measure{
-	{Key: outputThroughput, Label: "output throughput", Unit: "tok/s", Summary: summarykey.OutputThroughput, Common: true,
+	{Key: outputThroughputKey, Label: "output throughput", Unit: "tok/s", Summary: summarykey.OutputThroughput, Common: true,
 		Definition: "output tokens of completed requests ÷ time to the last completion; in a window, those produced in it ÷ its length"},
-	{Key: requestThroughput, Label: "request throughput", Unit: "req/s", Summary: summarykey.RequestThroughput,
+	{Key: requestThroughputKey, Label: "request throughput", Unit: "req/s", Summary: summarykey.RequestThroughput,
 		Definition: "completed requests ÷ time to the last completion"},
-	{Key: goodput, Label: "goodput", Unit: "req/s", Summary: summarykey.Goodput,
+	{Key: goodputKey, Label: "goodput", Unit: "req/s", Summary: summarykey.Goodput,
 		Definition: "requests that meet the SLO ÷ time to the last completion"},
-	{Key: cacheHits, Label: "cache hit ratio", Unit: "share", Summary: cacheHitsPath,
+	{Key: cacheHitRatioKey, Label: "cache hit ratio", Unit: "share", Summary: cacheHitRatioPath,
 		Definition: "input tokens from the prefix cache at the first admission ÷ input tokens, of completed requests"},
 }
 
-// outcomes are the figures by which a deployment is chosen.
-var outcomes = []Measure{
-	{Key: attainment, Label: "SLO attainment", Unit: "share", Summary: summarykey.Attainment, Common: true,
+// outcomeMeasures are the figures by which a deployment is chosen.
+var outcomeMeasures = []Measure{
+	{Key: attainmentKey, Label: "SLO attainment", Unit: "share", Summary: summarykey.Attainment, Common: true,
 		Definition: "requests that meet the SLO ÷ requests that were due, lost ones included"},
-	{Key: duration, Label: "job time", Unit: "ms", Summary: summarykey.DurationMs, Common: true, Definition: "from the start of a batch job to the end of its last request"},
-	{Key: gpuHours, Label: "GPU-hours", Summary: summarykey.GPUHours, Common: true, Definition: "instances × GPUs of each × hours, over the whole run"},
-	{Key: cost, Label: "cost", Unit: "US$", Summary: summarykey.ScalingUSD, Common: true, Definition: "GPU-hours × the configured price: that of the run until its queues have drained, not that of an hour"},
+	{Key: durationKey, Label: "job time", Unit: "ms", Summary: summarykey.DurationMs, Common: true, Definition: "from the start of a batch job to the end of its last request"},
+	{Key: gpuHoursKey, Label: "GPU-hours", Summary: summarykey.GPUHours, Common: true, Definition: "instances × GPUs of each × hours, over the whole run"},
+	{Key: costKey, Label: "cost", Unit: "US$", Summary: summarykey.ScalingUSD, Common: true, Definition: "GPU-hours × the configured price: that of the run until its queues have drained, not that of an hour"},
 }
 
-// amounts are the figures of what a request or a task uses.
-var amounts = []Measure{
-	{Key: inputTokens, Label: "input tokens", Unit: "count", Summary: summarykey.TotalInputTokens, perUnit: true, Definition: "the mean prompt tokens, cached ones included"},
-	{Key: uncachedTokens, Label: "uncached tokens", Unit: "count", perUnit: true, Definition: "the mean prompt tokens that missed the prefix cache"},
-	{Key: outputTokens, Label: "output tokens", Unit: "count", Summary: summarykey.TotalOutputTokens, perUnit: true, Definition: "the mean output tokens of all choices"},
-	{Key: modelTime, Label: "mean model time", subject: "model time", Unit: "ms", Summary: summarykey.TasksMeanInModelMs, perUnit: true, Definition: "the time in which a task waits for the model"},
+// perUnitMeasures are the figures of what a request or a task uses.
+var perUnitMeasures = []Measure{
+	{Key: inputTokensKey, Label: "input tokens", Unit: "count", Summary: summarykey.TotalInputTokens, perUnit: true, Definition: "the mean prompt tokens, cached ones included"},
+	{Key: uncachedTokensKey, Label: "uncached tokens", Unit: "count", perUnit: true, Definition: "the mean prompt tokens that missed the prefix cache"},
+	{Key: outputTokensKey, Label: "output tokens", Unit: "count", Summary: summarykey.TotalOutputTokens, perUnit: true, Definition: "the mean output tokens of all choices"},
+	{Key: modelTimeKey, Label: "mean model time", subject: "model time", Unit: "ms", Summary: summarykey.TasksMeanInModelMs, perUnit: true, Definition: "the time in which a task waits for the model"},
 }
 
 // Subject returns what the definition is about: the label without a statistic such as p90.
 func (m *Measure) Subject() string { return cmp.Or(m.subject, m.Label) }
 
-func (m *Measure) isTokens() bool { return m.Key == inputTokens || m.Key == outputTokens }
+func (m *Measure) isTokens() bool { return m.Key == inputTokensKey || m.Key == outputTokensKey }
 
 func (m *Measure) isCost() bool {
-	return m.Key == gpuHours || m.Key == cost || m.Key == uncachedTokens || m.isTokens()
+	return m.Key == gpuHoursKey || m.Key == costKey || m.Key == uncachedTokensKey || m.isTokens()
 }
 
-func (m *Measure) dependsOnCache() bool { return m.Key == cacheHits || m.Key == uncachedTokens }
+func (m *Measure) dependsOnCache() bool {
+	return m.Key == cacheHitRatioKey || m.Key == uncachedTokensKey
+}
 
 func (m *Measure) higherIsBetter() bool { return m.Unit != "ms" && !m.isCost() }
 
-// measures lists all figures.
-func measures() (all []Measure) {
+// allMeasures lists all figures.
+func allMeasures() (measures []Measure) {
 	statistics := []struct {
 		name, summary string
 		quantile      float64
@@ -115,31 +117,31 @@ func measures() (all []Measure) {
 		for _, s := range statistics {
 			isMain := l == TTFT || l == TPOT
 			isCommon := s.common && isMain || s.name == "p90" && l != ITL
-			all = append(all, Measure{Key: s.name + "_" + l.Key, Label: s.name + " " + l.Label, subject: l.Label,
+			measures = append(measures, Measure{Key: s.name + "_" + l.Key, Label: s.name + " " + l.Label, subject: l.Label,
 				Unit: "ms", Definition: l.Definition,
 				Summary: fmt.Sprintf(l.Summary, s.summary), Common: isCommon, latency: l, quantile: s.quantile})
 		}
 	}
-	return slices.Concat(all, outcomes, Rates, amounts)
+	return slices.Concat(measures, outcomeMeasures, Rates, perUnitMeasures)
 }
 
 // Key returns the key of a figure. It also accepts the figure's name in summary.json.
 func Key(name string) (string, error) {
-	plain := strings.NewReplacer("median_", "p50_", "_latency", "", "_ms", "").Replace(strings.ToLower(strings.TrimSpace(name)))
-	switch plain {
+	key := strings.NewReplacer("median_", "p50_", "_latency", "", "_ms", "").Replace(strings.ToLower(strings.TrimSpace(name)))
+	switch key {
 	case "throughput":
-		plain = outputThroughput
+		key = outputThroughputKey
 	case "prefix_cache_reused_ratio":
-		plain = cacheHits
+		key = cacheHitRatioKey
 	}
-	all := measures()
-	if i := slices.IndexFunc(all, func(m Measure) bool { return m.Key == plain || m.Summary == name }); i >= 0 && name != "" {
-		return all[i].Key, nil
+	measures := allMeasures()
+	if i := slices.IndexFunc(measures, func(m Measure) bool { return m.Key == key || m.Summary == name }); i >= 0 && name != "" {
+		return measures[i].Key, nil
 	}
 
 	otherFigures := []string{
-		attainment, cost, gpuHours, duration, outputThroughput, requestThroughput, goodput,
-		cacheHits, inputTokens, uncachedTokens, outputTokens, modelTime,
+		attainmentKey, costKey, gpuHoursKey, durationKey, outputThroughputKey, requestThroughputKey, goodputKey,
+		cacheHitRatioKey, inputTokensKey, uncachedTokensKey, outputTokensKey, modelTimeKey,
 	}
 	return "", usererr.Unknown("", "figure", name, nil).
 		Remedy("For a latency, join mean, p50, p75, p90, p95 or p99 to e2e, ttft, tpot, itl or makespan, as in p90_ttft.").

@@ -13,46 +13,46 @@ import (
 )
 
 const (
-	minRequests  = 200 // for intervals over stretches
-	minStretches = 8   // in which requests must arrive
-	minTasks     = 50  // for intervals of makespans
-	minPaired    = 0.9 // share of the requests that simulated runs must have in common
-	minRepeats   = 4   // live runs per side for a verdict
+	minRequests       = 200 // for intervals over stretches
+	minSegments       = 8   // in which requests must arrive
+	minTasks          = 50  // for intervals of makespans
+	minPairedFraction = 0.9 // share of the requests that simulated runs must have in common
+	minRepeats        = 4   // live runs per side for a verdict
 )
 
 // chooseMethod decides how to compare, and whether the runs can give a verdict. obstacle is what
 // keeps the runs from pairing up.
 func (c *comparison) chooseMethod(obstacle string) {
-	fewest := min(len(c.sides[0]), len(c.sides[1]))
+	minRuns := min(len(c.runsBySide[0]), len(c.runsBySide[1]))
 	switch {
 	case c.Base.Live != c.New.Live:
 		c.Method, c.NoVerdict = Crossed, "a difference is the simulation's error only if it describes the measured servers"
-	case c.Base.Live && fewest == 1:
+	case c.Base.Live && minRuns == 1:
 		c.Method = Single
 		c.NoVerdict = "With one run per side, a difference may be chance. Run each side five times: reprise replay … --against URL2 -n 5"
 	case c.Base.Live:
 		c.Method, c.Assumption = Repeats, "the runs are independent, and only the system differs between the sides"
-		if fewest < minRepeats {
-			c.NoVerdict = fmt.Sprintf("%d runs on a side are too few: run each side at least five times", fewest)
+		if minRuns < minRepeats {
+			c.NoVerdict = fmt.Sprintf("%d runs on a side are too few: run each side at least five times", minRuns)
 		}
-	case !c.shared.requests, slices.ContainsFunc(c.all, c.tooFewPaired), obstacle != "" && !c.SameWork:
-		c.Method, c.NoVerdict = SideBySide, cmp.Or(obstacle, c.whyUnpaired())+c.recordedTime()
+	case !c.overlap.sameRequests, slices.ContainsFunc(c.allRuns, c.tooFewPaired), obstacle != "" && !c.SameWork:
+		c.Method, c.NoVerdict = SideBySide, cmp.Or(obstacle, c.whyUnpaired())+c.recordedTimeNote()
 	case c.storedWithoutTerms():
 		c.Method, c.NoVerdict = SideBySide, "one side was simulated without the terms of the correction, as Reprise 0.9 did: simulate both sides again"
 	case c.Pairing != nil:
-		c.judgePairs()
+		c.choosePairedMethod()
 	default:
 		c.Method, c.Assumption = Stretches, "each tenth of the trace is an independent sample of its traffic"
-		if reason := cmp.Or(c.oneJob(), c.tooFewRequests(), c.longMemory()); reason != "" {
+		if reason := cmp.Or(c.batchJobReason(), c.fewRequestsReason(), c.autocorrelationReason()); reason != "" {
 			c.NoVerdict = reason + "; " + cmp.Or(obstacle, c.adviseSeeds())
 		}
 	}
-	c.weighKernels()
-	if c.changed("metrics.") {
+	c.noteKernelChanges()
+	if c.changesSection("metrics.") {
 		c.NoVerdict = "the sides have different warm-ups or windows"
 	}
 	if c.Method == Stretches && c.NoVerdict == "" {
-		c.draws = stats.NewDraws(seed)
+		c.bootstrap = stats.NewDraws(resampleSeed)
 	}
 }
 
@@ -70,8 +70,8 @@ func (c *comparison) storedWithoutTerms() bool {
 
 // whyUnpaired says why simulated runs have too few requests in common.
 func (c *comparison) whyUnpaired() string {
-	allTimed := !slices.ContainsFunc(c.all, func(r *run) bool { return !r.Timed() })
-	if c.shared.requests && allTimed {
+	allTimed := !slices.ContainsFunc(c.allRuns, func(r *comparedRun) bool { return !r.Timed() })
+	if c.overlap.sameRequests && allTimed {
 		return "in a closed loop the faster side sends more requests, so only whole runs pair up; " + seedsAdvice
 	}
 	return "the runs replay different requests"
@@ -79,22 +79,22 @@ func (c *comparison) whyUnpaired() string {
 
 // tooFewPaired reports whether a run and its reference ran too different parts of their trace. In a fixed time, a
 // faster system is rightly given more requests.
-func (c *comparison) tooFewPaired(r *run) bool {
-	theirs := c.reference(r).Requests.Len
+func (c *comparison) tooFewPaired(r *comparedRun) bool {
+	referenceLen := c.referenceRun(r).Requests.Len
 	timedPair := r.partner != nil && r.Timed()
-	return !timedPair && min(theirs, r.Requests.Len) > 0 && float64(r.paired) < minPaired*float64(max(theirs, r.Requests.Len))
+	return !timedPair && min(referenceLen, r.Requests.Len) > 0 && float64(r.numPaired) < minPairedFraction*float64(max(referenceLen, r.Requests.Len))
 }
 
-// oneJob returns a reason if the job's time is all that is judged. Parts of a run say nothing of it.
-func (c *comparison) oneJob() string {
+// batchJobReason returns a reason if the job's time is all that is judged. Parts of a run say nothing of it.
+func (c *comparison) batchJobReason() string {
 	if c.isBatchJob() && c.adaptsPrimary() {
 		return "a batch job is a single sample"
 	}
 	return ""
 }
 
-func (c *comparison) tooFewRequests() string {
-	for _, r := range c.all {
+func (c *comparison) fewRequestsReason() string {
+	for _, r := range c.allRuns {
 		if !r.Requests.Has("arrival_ms") || !r.Requests.Has("end_ms") {
 			return r.Name + " has no per_request.csv with arrival_ms and end_ms (output.per_request)"
 		}
@@ -102,39 +102,39 @@ func (c *comparison) tooFewRequests() string {
 			return fmt.Sprintf("%s completed %s; intervals need %d", r.Name, human.Plural(n, "measured request"), minRequests)
 		}
 	}
-	used := c.stretches(c.all[0])
-	slices.Sort(used)
-	if n := len(slices.Compact(used)); n < minStretches {
-		return fmt.Sprintf("requests arrive in only %d of the ten equal parts of the run; intervals need %d", n, minStretches)
+	segments := c.segmentsByRow(c.allRuns[0])
+	slices.Sort(segments)
+	if n := len(slices.Compact(segments)); n < minSegments {
+		return fmt.Sprintf("requests arrive in only %d of the ten equal parts of the run; intervals need %d", n, minSegments)
 	}
 	return ""
 }
 
-// longMemory returns a reason to withhold verdicts if the number of requests in the system stays
+// autocorrelationReason returns a reason to withhold verdicts if the number of requests in the system stays
 // correlated across stretches. It does so near saturation, and also if it follows a load curve.
-func (c *comparison) longMemory() string {
-	remembers := func(r *run) bool {
-		n := r.arrived()
+func (c *comparison) autocorrelationReason() string {
+	isAutocorrelated := func(r *comparedRun) bool {
+		n := r.numArrived()
 		return stats.Memory(r.sinceStart("arrival_ms")[:n], r.sinceStart("end_ms")[:n]) >= stats.MemoryLimit
 	}
-	if !slices.ContainsFunc(c.all, remembers) {
+	if !slices.ContainsFunc(c.allRuns, isAutocorrelated) {
 		return ""
 	}
 	cause := "the load or the queues change slowly"
-	if i := slices.IndexFunc(c.all, func(r *run) bool { return r.Summary.Get(summarykey.Saturated).Bool() }); i >= 0 {
-		cause = c.all[i].Name + " is saturated"
+	if i := slices.IndexFunc(c.allRuns, func(r *comparedRun) bool { return r.Summary.Get(summarykey.Saturated).Bool() }); i >= 0 {
+		cause = c.allRuns[i].Name + " is saturated"
 	}
 	return cause + ", so the tenths of this trace are not independent samples"
 }
 
-// arrived counts the requests that arrive before the window ends.
-func (r *run) arrived() int {
+// numArrived counts the requests that arrive before the window ends.
+func (r *comparedRun) numArrived() int {
 	arrival := r.Requests.Numbers("arrival_ms")
 	return sort.Search(len(arrival), func(i int) bool { return r.Windowed && arrival[i] > r.EndMs })
 }
 
 // sinceStart returns a column of times relative to the first arrival or the end of the warm-up.
-func (r *run) sinceStart(column string) []float64 {
+func (r *comparedRun) sinceStart(column string) []float64 {
 	times, arrival := r.Requests.Numbers(column), r.Requests.Numbers("arrival_ms")
 	if len(times) == 0 || max(arrival[0], r.StartMs) == 0 {
 		return times
@@ -146,20 +146,20 @@ func (r *run) sinceStart(column string) []float64 {
 	return times
 }
 
-// stretches assigns each request to a stretch by its arrival in the reference run. An unpaired
+// segmentsByRow assigns each request to a stretch by its arrival in the reference run. An unpaired
 // request uses its own arrival.
-func (c *comparison) stretches(r *run) []uint8 {
-	first, stretch := c.reference(r).sinceStart("arrival_ms"), make([]uint8, r.Requests.Len)
-	n := c.reference(r).arrived()
+func (c *comparison) segmentsByRow(r *comparedRun) []uint8 {
+	referenceArrivals, segments := c.referenceRun(r).sinceStart("arrival_ms"), make([]uint8, r.Requests.Len)
+	n := c.referenceRun(r).numArrived()
 	if n == 0 {
-		return stretch
+		return segments
 	}
-	last := slices.Max(first[:n])
-	for i, at := range r.sinceStart("arrival_ms") {
-		if row := r.inFirst[i]; row >= 0 {
-			at = first[row]
+	lastArrivalMs := slices.Max(referenceArrivals[:n])
+	for i, arrivalMs := range r.sinceStart("arrival_ms") {
+		if row := r.referenceRows[i]; row >= 0 {
+			arrivalMs = referenceArrivals[row]
 		}
-		stretch[i] = stats.Stretch(at, last)
+		segments[i] = stats.Stretch(arrivalMs, lastArrivalMs)
 	}
-	return stretch
+	return segments
 }

@@ -24,7 +24,7 @@ func arriving(t *testing.T, summary string, atMs ...float64) *runs.Run {
 // readSides is [sidesOf] with the requests paired.
 func readSides(t *testing.T, base, changed *runs.Run) *comparison {
 	c := sidesOf(base, changed)
-	expect.NoError(t, c.each(c.read))
+	expect.NoError(t, c.forEachRun(c.prepareRun))
 	return c
 }
 
@@ -34,7 +34,7 @@ func TestFourLiveRunsASideAllowAVerdict(t *testing.T) {
 		want          string
 	}{{4, 9, "repeats: ."}, {9, 3, "repeats: 3 runs on a side are too few"}, {1, 9, "single: With one run per side"}} {
 		sides := measured(bare(9))
-		sides.sides = [2][]*run{sides.sides[0][:c.base], sides.sides[1][:c.changed]}
+		sides.runsBySide = [2][]*comparedRun{sides.runsBySide[0][:c.base], sides.runsBySide[1][:c.changed]}
 		sides.chooseMethod("")
 		expect.Says(t, c, fmt.Sprint(sides.Method, ": ", sides.NoVerdict, "."), c.want)
 	}
@@ -50,11 +50,11 @@ func TestSimulationsNeedNineTenthsOfTheirRequestsInCommon(t *testing.T) {
 		{100, 50, 50, true, true, false}, {100, 50, 50, true, false, true}, {100, 50, 50, false, true, true},
 	} {
 		sides := bare(1)
-		r := sides.all[1]
-		sides.all[0].Requests.Len, r.Requests.Len = c.theirs, c.mine
-		r.paired = c.paired
+		r := sides.allRuns[1]
+		sides.allRuns[0].Requests.Len, r.Requests.Len = c.theirs, c.mine
+		r.numPaired = c.paired
 		if c.partner {
-			r.partner = sides.all[0]
+			r.partner = sides.allRuns[0]
 		}
 		if c.timed {
 			r.Summary = gjson.Parse(`{"tasks":{"profile":{}}}`)
@@ -75,18 +75,18 @@ func TestIntervalsNeed200RequestsInEightStretches(t *testing.T) {
 		{`"measured":{"calls":200}`, slices.Delete(slices.Clone(eight), 1, 2), "only 7 of the ten"},
 	} {
 		r := arriving(t, c.summary, c.atMs...)
-		expect.Says(t, c, readSides(t, r, r).tooFewRequests(), c.want)
+		expect.Says(t, c, readSides(t, r, r).fewRequestsReason(), c.want)
 	}
 	r := folder(t, "", "", "status,arrival_ms", "completed,0")
-	expect.Says(t, "no ends", sidesOf(r, r).tooFewRequests(), "has no per_request.csv with")
+	expect.Says(t, "no ends", sidesOf(r, r).fewRequestsReason(), "has no per_request.csv with")
 }
 
 func TestARequestBelongsToTheStretchOfItsArrivalInTheBase(t *testing.T) {
 	sides := readSides(t, arriving(t, "", 1000, 1250, 2000), arriving(t, "", 5000, 5001, 5002, 5550))
-	expect.Same(t, "the last has no partner", sides.stretches(sides.all[1]), []uint8{0, 2, 9, 5})
+	expect.Same(t, "the last has no partner", sides.segmentsByRow(sides.allRuns[1]), []uint8{0, 2, 9, 5})
 
-	r := sidesOf(arriving(t, `"measured":{"windowed":true,"end_ms":20,"calls":2}`, 10, 20, 21), arriving(t, "")).all[0]
-	expect.Same(t, "arrivals up to the window's end", r.arrived(), 2)
+	r := sidesOf(arriving(t, `"measured":{"windowed":true,"end_ms":20,"calls":2}`, 10, 20, 21), arriving(t, "")).allRuns[0]
+	expect.Same(t, "arrivals up to the window's end", r.numArrived(), 2)
 }
 
 func TestAGrowingQueueMakesStretchesDependent(t *testing.T) {
@@ -97,20 +97,20 @@ func TestAGrowingQueueMakesStretchesDependent(t *testing.T) {
 	growing := func(saturated bool) *runs.Run {
 		return folder(t, "", fmt.Sprintf(`"saturated":{"state":%v}`, saturated), rows...)
 	}
-	expect.Says(t, "saturated", sidesOf(growing(true), growing(false)).longMemory(), "is saturated")
-	expect.Says(t, "not", sidesOf(growing(false), growing(false)).longMemory(), "change slowly")
+	expect.Says(t, "saturated", sidesOf(growing(true), growing(false)).autocorrelationReason(), "is saturated")
+	expect.Says(t, "not", sidesOf(growing(false), growing(false)).autocorrelationReason(), "change slowly")
 }
 
 func TestThreeSamplesAllowAPairedVerdict(t *testing.T) {
 	for pairing, want := range map[Pairing]string{{3, OfSeeds}: "between runs; .", {2, OfTraces}: "sample of the traffic; 2 traces are too few"} {
 		c := bare(1)
 		c.Pairing = &pairing
-		c.judgePairs()
+		c.choosePairedMethod()
 		expect.Says(t, pairing, c.Assumption+"; "+c.NoVerdict+".", want)
 	}
 	for config, want := range map[string]string{`{"trace":{"path":["a"]}}`: "five traces", `{}`: "five seeds"} {
 		c := bare(1)
-		c.all[0].Info.Config = []byte(config)
+		c.allRuns[0].Info.Config = []byte(config)
 		expect.Says(t, config, c.adviseSeeds(), want)
 	}
 }
@@ -132,7 +132,7 @@ func TestAnotherFileWithTheSameRequestsIsATwin(t *testing.T) {
 		"no rows":          {folder(t, "", ""), folder(t, "", ""), false},
 		"fewer rows":       {folder(t, "", "", header, "completed,5,6,7", "completed,5,6,7"), one("", "5,6,7"), false},
 	} {
-		all := sidesOf(c.base, c.changed).all
+		all := sidesOf(c.base, c.changed).allRuns
 		expect.Same(t, name, all[1].hasRequestsOf(all[0]), c.want)
 	}
 }
@@ -153,15 +153,15 @@ func TestATwinWithTheSameContentComesBeforeOneWithTheSameShape(t *testing.T) {
 		{rundir.Trace{Digest: "x", Shape: "s", Content: "1"}, []int{0, 1}, -1, false},
 	} {
 		sides := bare(2)
-		copy(sides.all[0].Info.Traces, []rundir.Trace{{Digest: "a", Shape: "s", Content: "1"}})
-		copy(sides.all[1].Info.Traces, []rundir.Trace{{Digest: "b", Shape: "s", Content: "2"}})
-		r := sides.all[2]
+		copy(sides.allRuns[0].Info.Traces, []rundir.Trace{{Digest: "a", Shape: "s", Content: "1"}})
+		copy(sides.allRuns[1].Info.Traces, []rundir.Trace{{Digest: "b", Shape: "s", Content: "2"}})
+		r := sides.allRuns[2]
 		r.Info.Traces[0] = c.trace
 		for _, i := range c.logs {
-			sides.all[i].Info.Kind = rundir.KindLive
+			sides.allRuns[i].Info.Kind = rundir.KindLive
 		}
-		sides.findTwins()
-		expect.Same(t, c, fmt.Sprint(slices.Index(sides.all, r.equivalentBaseRun), r.differsOnlyInPriorities()), fmt.Sprint(c.twin, c.priorities))
+		sides.findEquivalentRuns()
+		expect.Same(t, c, fmt.Sprint(slices.Index(sides.allRuns, r.equivalentBaseRun), r.differsOnlyInPriorities()), fmt.Sprint(c.twin, c.priorities))
 	}
 }
 
@@ -179,13 +179,13 @@ func TestASideIsNamedByItsFolderIfItHoldsAllOfItsRepetitions(t *testing.T) {
 		rep("a", 1) + " and 1 more": {of(rep("a", 1), rep("a", 2)), of(rep("a", 3))},
 		rep("a", 1) + " and 2 more": {of(rep("a", 1), rep("a", 2), "b"), of("c")},
 	} {
-		expect.Same(t, "name", describe(c[0], c[1]).Name, want)
+		expect.Same(t, "name", describeSide(c[0], c[1]).Name, want)
 	}
-	expect.Same(t, "a simulation is no log", describe(of("a"), nil).Log, false)
-	expect.Says(t, "a simulation twice", checkSide(of("a", "a")), "")
+	expect.Same(t, "a simulation is no log", describeSide(of("a"), nil).Log, false)
+	expect.Says(t, "a simulation twice", validateSide(of("a", "a")), "")
 
 	var s Side
-	s.count(folder(t, "", `"total_input_tokens":5`), folder(t, "", `"total_input_tokens":7`))
+	s.setCounts(folder(t, "", `"total_input_tokens":5`), folder(t, "", `"total_input_tokens":7`))
 	expect.Same(t, "paired runs are summed", s.InputTokens, 12)
 }
 
@@ -199,10 +199,10 @@ func TestThroughputIsPrimaryIfTheArrivalsDoNotDecideIt(t *testing.T) {
 		{"live", burst, "", true}, {"", burst, "", false}, {"live", "", "", false},
 	} {
 		sides := bare(1)
-		r := sides.all[1]
+		r := sides.allRuns[1]
 		r.Info.Kind, r.Info.Config = c.kind, []byte(c.config)
 		r.Summary = gjson.Parse(c.summary)
-		expect.Same(t, c, slices.Contains(sides.defaultPrimary(), outputThroughput), c.want)
+		expect.Same(t, c, slices.Contains(sides.defaultPrimary(), outputThroughputKey), c.want)
 	}
 	sides := bare(1)
 	sides.Unit = PerTask
@@ -220,7 +220,7 @@ func TestFewLiveRunsJudgeOnlyTheGatedFigures(t *testing.T) {
 	}{{bare(1), gates, 4}, {measured(bare(5)), gates, 4}, {measured(bare(4)), gates, 1}, {measured(bare(4)), Options{}, 3}} {
 		c.sides.options = c.o
 		c.sides.chooseFigures()
-		expect.Same(t, len(c.sides.all), slices.IndexFunc(c.sides.Figures, func(f Figure) bool { return !f.Primary }), c.want)
+		expect.Same(t, len(c.sides.allRuns), slices.IndexFunc(c.sides.Figures, func(f Figure) bool { return !f.Primary }), c.want)
 	}
 }
 
@@ -230,23 +230,23 @@ func TestAFigureIsListedIfTheRunsHaveIt(t *testing.T) {
 		change func(*comparison)
 		want   string
 	}{
-		{goodput, func(*comparison) {}, "listed"},
-		{goodput, func(c *comparison) { c.all[0].Good, c.all[1].Good = -1, -1 }, "left out"},
-		{gpuHours, func(*comparison) {}, "left out"},
-		{gpuHours, func(c *comparison) { c.all[0].Summary = c.all[1].Summary }, "shown"},
+		{goodputKey, func(*comparison) {}, "listed"},
+		{goodputKey, func(c *comparison) { c.allRuns[0].Good, c.allRuns[1].Good = -1, -1 }, "left out"},
+		{gpuHoursKey, func(*comparison) {}, "left out"},
+		{gpuHoursKey, func(c *comparison) { c.allRuns[0].Summary = c.allRuns[1].Summary }, "shown"},
 		{"p90_makespan", func(*comparison) {}, "left out"},
 		{"p90_makespan", func(c *comparison) { c.Unit = PerTask }, "shown"},
 		{"p50_itl", func(*comparison) {}, "listed"},
-		{"p75_ttft", func(c *comparison) { c.shared.onlyTasks, c.New.Live = true, true }, "listed"},
-		{inputTokens, func(*comparison) {}, "listed"},
-		{inputTokens, func(c *comparison) { c.shared.onlyTasks = true }, "shown"},
-		{cacheHits, func(c *comparison) { c.Base.Live = true }, "shown"},
-		{cacheHits, func(c *comparison) { c.New.Live = true }, "shown"},
-		{cacheHits, func(*comparison) {}, "shown"}, // two points apart
+		{"p75_ttft", func(c *comparison) { c.overlap.onlyTasks, c.New.Live = true, true }, "listed"},
+		{inputTokensKey, func(*comparison) {}, "listed"},
+		{inputTokensKey, func(c *comparison) { c.overlap.onlyTasks = true }, "shown"},
+		{cacheHitRatioKey, func(c *comparison) { c.Base.Live = true }, "shown"},
+		{cacheHitRatioKey, func(c *comparison) { c.New.Live = true }, "shown"},
+		{cacheHitRatioKey, func(*comparison) {}, "shown"}, // two points apart
 	} {
 		sides := bare(1)
-		for i, r := range sides.all {
-			r.Summary = gjson.Parse(fmt.Sprintf(`{"gpu_hours":%d,%q:%v}`, i, cacheHitsPath, 0.02*float64(i)))
+		for i, r := range sides.allRuns {
+			r.Summary = gjson.Parse(fmt.Sprintf(`{"gpu_hours":%d,%q:%v}`, i, cacheHitRatioPath, 0.02*float64(i)))
 		}
 		c.change(sides)
 		sides.chooseFigures()
@@ -261,9 +261,9 @@ func TestAFigureIsListedIfTheRunsHaveIt(t *testing.T) {
 func TestRunsThatDoNotPairUpStillHaveStretchesIfTheyDidTheSameWork(t *testing.T) {
 	for sameWork, want := range map[bool]Method{true: Stretches, false: SideBySide} {
 		c := bare(1)
-		c.shared.requests, c.SameWork = true, sameWork
+		c.overlap.sameRequests, c.SameWork = true, sameWork
 		c.chooseMethod("one has no partner")
-		expect.Same(t, sameWork, fmt.Sprint(c.Method, c.draws == nil), fmt.Sprint(want, true))
+		expect.Same(t, sameWork, fmt.Sprint(c.Method, c.bootstrap == nil), fmt.Sprint(want, true))
 		expect.Says(t, sameWork, c.NoVerdict, "one has no partner")
 	}
 	c := measured(bare(5))
@@ -274,15 +274,15 @@ func TestRunsThatDoNotPairUpStillHaveStretchesIfTheyDidTheSameWork(t *testing.T)
 
 func TestRunsPairUpByTheSeedsThatAllOfThemHave(t *testing.T) {
 	c := bare(1)
-	c.all[0].Info.Config = []byte(`{"seed":1,"router_seed":2,"instances":3}`)
-	c.all[1].Info.Config = []byte(`{"seed":4,"instances":5}`)
-	draws := drawsOf(c.all)
-	expect.Same(t, "draws", draws[c.all[0]]+draws[c.all[1]], " 1 4")
+	c.allRuns[0].Info.Config = []byte(`{"seed":1,"router_seed":2,"instances":3}`)
+	c.allRuns[1].Info.Config = []byte(`{"seed":4,"instances":5}`)
+	draws := pairingKeys(c.allRuns)
+	expect.Same(t, "draws", draws[c.allRuns[0]]+draws[c.allRuns[1]], " 1 4")
 
 	// Two seeds are two samples if the figures of either side vary.
 	for hours, want := range map[[4]int]bool{{1, 1, 1, 1}: false, {1, 2, 1, 1}: true, {1, 1, 1, 2}: true} {
 		c := bare(2)
-		for i, r := range c.all {
+		for i, r := range c.allRuns {
 			r.Info.Config = fmt.Appendf(nil, `{"seed":%d}`, i%2)
 			r.Summary = gjson.Parse(fmt.Sprintf(`{"gpu_hours":%d}`, hours[i]))
 		}
@@ -296,10 +296,10 @@ func TestIntervalsNameTheLatencyModelIfTheKernelsDiffer(t *testing.T) {
 		c := bare(1)
 		c.Changed = []Difference{{What: key, Base: "a", New: "b"}}
 		c.Method = Repeats
-		c.weighKernels()
+		c.noteKernelChanges()
 		expect.Same(t, "live", c.otherKernels, false)
 		c.Method = Paired
-		c.weighKernels()
+		c.noteKernelChanges()
 		expect.Same(t, key, c.otherKernels, want)
 	}
 }
@@ -307,6 +307,6 @@ func TestIntervalsNameTheLatencyModelIfTheKernelsDiffer(t *testing.T) {
 func TestSeedsThatChangedNothingAreNotAdvisedAgain(t *testing.T) {
 	c := bare(2)
 	expect.Says(t, "one seed", c.adviseSeeds(), "five seeds")
-	c.sides[0][1].Info.Seed++
+	c.runsBySide[0][1].Info.Seed++
 	expect.Says(t, "two seeds", c.adviseSeeds(), "trace.spread")
 }

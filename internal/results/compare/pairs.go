@@ -27,42 +27,42 @@ type Pair struct {
 	New     float64 `json:"new_ms"`
 }
 
-const maxLost = 10
+const maxSlowerPairs = 10
 
-func (c *comparison) pairs() *Pairs {
-	base, new := c.all[0], c.all[1]
-	if len(c.all) > 2 || base.Digest() != new.Digest() {
+func (c *comparison) requestPairs() *Pairs {
+	base, new := c.allRuns[0], c.allRuns[1]
+	if len(c.allRuns) > 2 || base.Digest() != new.Digest() {
 		return nil
 	}
 	before, after := base.OfMeasured(E2E.Column), new.OfMeasured(E2E.Column)
-	p, ids := &Pairs{Lost: []Pair{}}, new.Requests.Texts("request_id")
+	pairs, ids := &Pairs{Lost: []Pair{}}, new.Requests.Texts("request_id")
 	var differences []float64
-	for i, row := range new.inFirst {
+	for i, row := range new.referenceRows {
 		if row < 0 || math.IsNaN(after[i]-before[row]) {
 			continue
 		}
-		d := math.Round((after[i]-before[row])*1e6) / 1e6
-		differences = append(differences, d)
+		diffMs := math.Round((after[i]-before[row])*1e6) / 1e6
+		differences = append(differences, diffMs)
 		switch {
-		case d > 0:
-			p.Slower++
-			p.Lost = append(p.Lost, Pair{ids.At(i), before[row], after[i]})
-		case d < 0:
-			p.Faster++
+		case diffMs > 0:
+			pairs.Slower++
+			pairs.Lost = append(pairs.Lost, Pair{ids.At(i), before[row], after[i]})
+		case diffMs < 0:
+			pairs.Faster++
 		default:
-			p.Equal++
+			pairs.Equal++
 		}
 	}
 	if differences == nil {
 		return nil
 	}
 	slices.Sort(differences)
-	p.P5 = stats.Quantile(differences, 0.05)
-	p.P50 = stats.Quantile(differences, 0.5)
-	p.P95 = stats.Quantile(differences, 0.95)
-	slices.SortFunc(p.Lost, func(a, b Pair) int {
+	pairs.P5 = stats.Quantile(differences, 0.05)
+	pairs.P50 = stats.Quantile(differences, 0.5)
+	pairs.P95 = stats.Quantile(differences, 0.95)
+	slices.SortFunc(pairs.Lost, func(a, b Pair) int {
 		return cmp.Or(cmp.Compare(b.New-b.Base, a.New-a.Base), cmp.Compare(a.Request, b.Request))
 	})
-	p.Lost = p.Lost[:min(len(p.Lost), maxLost)]
-	return p
+	pairs.Lost = pairs.Lost[:min(len(pairs.Lost), maxSlowerPairs)]
+	return pairs
 }

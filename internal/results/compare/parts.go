@@ -13,15 +13,15 @@ import (
 
 // The parts of E2E, as indexes of [PartNames] and [Means].
 const (
-	routing = iota
-	queue
-	loads
-	ownPrefill
-	othersPrefill
-	handOff
-	decode
-	recompute
-	rest
+	partRouting = iota
+	partQueue
+	partKVLoads
+	partOwnPrefill
+	partOthersPrefill
+	partKVTransfer
+	partDecode
+	partRecompute
+	partRest
 	partCount
 )
 
@@ -46,17 +46,17 @@ var PartNames = [partCount]PartName{
 }
 
 // PartNamesOf is [PartNames] with the time before the scheduler named for what it is in these runs.
-func PartNamesOf(all ...*runs.Run) [partCount]PartName {
+func PartNamesOf(runList ...*runs.Run) [partCount]PartName {
 	hasRouter := func(r *runs.Run) bool {
 		pools := r.Deployments()
 		return len(pools) != 1 || pools[0].Instances != 1 || r.Figure(summarykey.ScalingStarted) > 0 || r.Info.Policy != nil
 	}
 	names := PartNames
-	names[routing].Label = "tokenization"
-	if slices.ContainsFunc(all, (*runs.Run).IsLive) {
-		names[routing].Label = "dispatch"
-	} else if slices.ContainsFunc(all, hasRouter) {
-		names[routing].Label = "routing and tokenization"
+	names[partRouting].Label = "tokenization"
+	if slices.ContainsFunc(runList, (*runs.Run).IsLive) {
+		names[partRouting].Label = "dispatch"
+	} else if slices.ContainsFunc(runList, hasRouter) {
+		names[partRouting].Label = "routing and tokenization"
 	}
 	return names
 }
@@ -68,10 +68,10 @@ var partColumns = []string{"submit_ms", "queue_ms", "load_wait_ms", "reload_wait
 type Detail int
 
 const (
-	undivided Detail = iota // no first-token times
-	atClient                // first and last token
-	byPhase                 // queue, prefill and decode
-	priced                  // all parts
+	detailNone   Detail = iota // no first-token times
+	detailClient               // first and last token
+	detailPhases               // queue, prefill and decode
+	detailFull                 // all parts
 )
 
 // Note explains which parts are merged.
@@ -84,24 +84,24 @@ func (d Detail) Note() string {
 }
 
 // DetailOf returns the finest split that all runs allow.
-func DetailOf(all ...*runs.Run) Detail {
-	detail := priced
-	for _, r := range all {
+func DetailOf(runList ...*runs.Run) Detail {
+	detail := detailFull
+	for _, r := range runList {
 		switch {
-		case known(r, "queue_ms", "own_prefill_ms", "others_prefill_ms", "decode_ms", "recompute_ms"):
-		case !r.IsLive() && known(r, "queue_ms", "ttft_ms"), known(r, "server_queue_ms", "server_prefill_ms"), known(r, "server_prefill_ms", "server_decode_ms"):
-			detail = min(detail, byPhase)
-		case known(r, "ttft_ms"):
-			detail = min(detail, atClient)
+		case hasAllValues(r, "queue_ms", "own_prefill_ms", "others_prefill_ms", "decode_ms", "recompute_ms"):
+		case !r.IsLive() && hasAllValues(r, "queue_ms", "ttft_ms"), hasAllValues(r, "server_queue_ms", "server_prefill_ms"), hasAllValues(r, "server_prefill_ms", "server_decode_ms"):
+			detail = min(detail, detailPhases)
+		case hasAllValues(r, "ttft_ms"):
+			detail = min(detail, detailClient)
 		default:
-			detail = undivided
+			detail = detailNone
 		}
 	}
 	return detail
 }
 
-// known reports whether columns have a value for every completed request.
-func known(r *runs.Run, columns ...string) bool {
+// hasAllValues reports whether columns have a value for every completed request.
+func hasAllValues(r *runs.Run, columns ...string) bool {
 	e2e := r.Requests.Numbers(E2E.Column)
 	for _, name := range columns {
 		for i, v := range r.Requests.Numbers(name) {
@@ -119,25 +119,25 @@ type Means [partCount]float64
 // Total returns the mean E2E.
 func (m Means) Total() float64 { return lists.Sum(m[:]) }
 
-// queuedLoads sums the loads before the first admission, in ns. Later ones belong to the
+// queuedLoadsNs sums the loads before the first admission, in ns. Later ones belong to the
 // recomputation. For a run without reload_wait_ms, it counts what fits into each request's queue time.
-func queuedLoads(r *runs.Run, rows []int32) (ns int64) {
+func queuedLoadsNs(r *runs.Run, rows []int32) (ns int64) {
 	if !r.Requests.Has("load_wait_ms") {
 		return 0
 	}
-	all, queued := r.Requests.Numbers("load_wait_ms"), r.Requests.Numbers("queue_ms")
-	var outside [][]float64
+	loadWaitMs, queueMs := r.Requests.Numbers("load_wait_ms"), r.Requests.Numbers("queue_ms")
+	var waitsOutsideQueue [][]float64
 	for _, column := range []string{"reload_wait_ms", "prefetch_ms"} {
 		if r.Requests.Has(column) {
-			outside = append(outside, r.Requests.Numbers(column))
+			waitsOutsideQueue = append(waitsOutsideQueue, r.Requests.Numbers(column))
 		}
 	}
 	for _, i := range rows {
-		ms := all[i]
-		for _, part := range outside {
+		ms := loadWaitMs[i]
+		for _, part := range waitsOutsideQueue {
 			ms -= part[i]
 		}
-		ms = min(ms, queued[i])
+		ms = min(ms, queueMs[i])
 		if ms > 0 {
 			ns += metrics.Nanoseconds(ms)
 		}
@@ -147,7 +147,7 @@ func queuedLoads(r *runs.Run, rows []int32) (ns int64) {
 
 // Split breaks down the mean E2E of the given rows. It sums integer nanoseconds and assigns the
 // remainder to rest.
-func Split(r *runs.Run, d Detail, rows []int32) (m Means) {
+func Split(r *runs.Run, detail Detail, rows []int32) (means Means) {
 	sum := func(column string) (ns int64) { // differences of sums stay right if the sums wrap around
 		if !r.Requests.Has(column) {
 			return 0
@@ -160,62 +160,62 @@ func Split(r *runs.Run, d Detail, rows []int32) (m Means) {
 		}
 		return ns
 	}
-	var p [partCount]int64
-	p[routing] = sum("lag_ms") + sum("router_queue_ms")
-	if !r.IsLive() && known(r, "arrival_ms", "submit_ms") {
-		p[routing] = sum("submit_ms") - sum("arrival_ms")
+	var partsNs [partCount]int64
+	partsNs[partRouting] = sum("lag_ms") + sum("router_queue_ms")
+	if !r.IsLive() && hasAllValues(r, "arrival_ms", "submit_ms") {
+		partsNs[partRouting] = sum("submit_ms") - sum("arrival_ms")
 	}
-	if d >= byPhase && !r.IsLive() {
-		p[loads], p[handOff] = queuedLoads(r, rows), sum("reserve_ms")+sum("transfer_ms")+sum("decode_queue_ms")
-		p[queue] = sum("queue_ms") - p[loads]
-		p[loads] += sum("prefetch_ms") // it precedes the submission
-		p[routing] -= sum("prefetch_ms")
+	if detail >= detailPhases && !r.IsLive() {
+		partsNs[partKVLoads], partsNs[partKVTransfer] = queuedLoadsNs(r, rows), sum("reserve_ms")+sum("transfer_ms")+sum("decode_queue_ms")
+		partsNs[partQueue] = sum("queue_ms") - partsNs[partKVLoads]
+		partsNs[partKVLoads] += sum("prefetch_ms") // it precedes the submission
+		partsNs[partRouting] -= sum("prefetch_ms")
 	}
 	switch {
-	case d == priced:
-		p[ownPrefill], p[othersPrefill] = sum("own_prefill_ms"), sum("others_prefill_ms")
-		p[decode], p[recompute] = sum("decode_ms"), sum("recompute_ms")
-	case d == byPhase && r.IsLive():
-		p[queue] = sum("server_queue_ms")
-		p[ownPrefill] = sum("server_prefill_ms")
-		p[decode] = sum("server_decode_ms")
-		if !known(r, "server_queue_ms") { // llama.cpp times only its work
-			p[queue] = max(0, sum("e2e_ms")-p[routing]-p[ownPrefill]-p[decode])
+	case detail == detailFull:
+		partsNs[partOwnPrefill], partsNs[partOthersPrefill] = sum("own_prefill_ms"), sum("others_prefill_ms")
+		partsNs[partDecode], partsNs[partRecompute] = sum("decode_ms"), sum("recompute_ms")
+	case detail == detailPhases && r.IsLive():
+		partsNs[partQueue] = sum("server_queue_ms")
+		partsNs[partOwnPrefill] = sum("server_prefill_ms")
+		partsNs[partDecode] = sum("server_decode_ms")
+		if !hasAllValues(r, "server_queue_ms") { // llama.cpp times only its work
+			partsNs[partQueue] = max(0, sum("e2e_ms")-partsNs[partRouting]-partsNs[partOwnPrefill]-partsNs[partDecode])
 		}
-	case d != undivided && known(r, "ttft_ms"):
-		p[ownPrefill] = sum("ttft_ms") - p[routing] - p[queue] - p[loads] - p[handOff]
-		p[decode] = sum("e2e_ms") - sum("ttft_ms")
+	case detail != detailNone && hasAllValues(r, "ttft_ms"):
+		partsNs[partOwnPrefill] = sum("ttft_ms") - partsNs[partRouting] - partsNs[partQueue] - partsNs[partKVLoads] - partsNs[partKVTransfer]
+		partsNs[partDecode] = sum("e2e_ms") - sum("ttft_ms")
 	}
-	p[rest] = sum("e2e_ms")
-	for _, ns := range p[:rest] {
-		p[rest] -= ns
+	partsNs[partRest] = sum("e2e_ms")
+	for _, ns := range partsNs[:partRest] {
+		partsNs[partRest] -= ns
 	}
-	for k, ns := range p {
-		m[k] = float64(ns) / 1e6 / float64(len(rows))
+	for k, ns := range partsNs {
+		means[k] = float64(ns) / 1e6 / float64(len(rows))
 	}
-	return m
+	return means
 }
 
 // Slowest lists, for each share, the rows of that share of the measured requests with the longest E2E.
-func Slowest(r *runs.Run, shares ...float64) (rows [][]int32) {
+func Slowest(r *runs.Run, fractions ...float64) (rows [][]int32) {
 	e2e := r.OfMeasured(E2E.Column)
 	sorted := stats.Sorted(e2e)
-	for _, share := range shares {
-		rows = append(rows, longest(e2e, sorted, share))
+	for _, fraction := range fractions {
+		rows = append(rows, slowestRows(e2e, sorted, fraction))
 	}
 	return rows
 }
 
-func longest(e2e, sorted []float64, share float64) (rows []int32) {
+func slowestRows(e2e, sorted []float64, fraction float64) (rows []int32) {
 	if len(sorted) == 0 {
 		return nil
 	}
-	n := max(1, int(math.Round(share*float64(len(sorted)))))
+	n := max(1, int(math.Round(fraction*float64(len(sorted)))))
 	var ties []int32
 	for i, ms := range e2e {
-		if least := sorted[len(sorted)-n]; ms > least {
+		if thresholdMs := sorted[len(sorted)-n]; ms > thresholdMs {
 			rows = append(rows, int32(i))
-		} else if ms == least {
+		} else if ms == thresholdMs {
 			ties = append(ties, int32(i))
 		}
 	}
@@ -242,19 +242,19 @@ type Part struct {
 
 func (c *comparison) breakdown() *Breakdown {
 	rows := c.commonRows()
-	var all []*runs.Run
-	for i, r := range c.all {
+	var runList []*runs.Run
+	for i, r := range c.allRuns {
 		if len(rows[i]) == 0 {
 			return nil
 		}
-		all = append(all, r.Run)
+		runList = append(runList, r.Run)
 	}
-	detail := DetailOf(all...)
+	detail := DetailOf(runList...)
 	var common, slowest [2]Means
-	for i, r := range c.all {
+	for i, r := range c.allRuns {
 		means := Split(r.Run, detail, rows[i])
 		slow := Split(r.Run, detail, Slowest(r.Run, 0.1)[0])
-		n := float64(len(c.sides[r.side]))
+		n := float64(len(c.runsBySide[r.side]))
 		for k := range means {
 			common[r.side][k] += means[k] / n
 			slowest[r.side][k] += slow[k] / n
@@ -264,7 +264,7 @@ func (c *comparison) breakdown() *Breakdown {
 	b := &Breakdown{Note: detail.Note(), Total: Part{
 		total, total.Label, common[0].Total(), common[1].Total(), slowest[0].Total(), slowest[1].Total(),
 	}}
-	for k, name := range PartNamesOf(all...) {
+	for k, name := range PartNamesOf(runList...) {
 		b.Parts = append(b.Parts, Part{PartNames[k], name.Label, common[0][k], common[1][k], slowest[0][k], slowest[1][k]})
 	}
 	return b
@@ -273,32 +273,32 @@ func (c *comparison) breakdown() *Breakdown {
 // commonRows lists for each run the requests that all runs with its reference completed and measured. Unpaired
 // runs of different traces have none in common, so each contributes all its completed requests.
 func (c *comparison) commonRows() [][]int32 {
-	rows := make([][]int32, len(c.all))
-	completed := map[*run][]int{} // by reference and its row
-	users := map[*run]int{}       // how many runs use each reference
-	for k, r := range c.all {
-		first := c.reference(r)
-		if users[first] == 0 {
-			completed[first] = make([]int, first.Requests.Len)
+	rows := make([][]int32, len(c.allRuns))
+	completionCounts := map[*comparedRun][]int{} // by reference and its row
+	runsPerReference := map[*comparedRun]int{}   // how many runs use each reference
+	for k, r := range c.allRuns {
+		reference := c.referenceRun(r)
+		if runsPerReference[reference] == 0 {
+			completionCounts[reference] = make([]int, reference.Requests.Len)
 		}
-		users[first]++
+		runsPerReference[reference]++
 		for i, ms := range r.Requests.Numbers(E2E.Column) {
-			if !r.served[i] || math.IsNaN(ms) {
+			if !r.servedByRow[i] || math.IsNaN(ms) {
 				continue
 			}
 			rows[k] = append(rows[k], int32(i))
-			if r.inFirst[i] >= 0 {
-				completed[first][r.inFirst[i]]++
+			if r.referenceRows[i] >= 0 {
+				completionCounts[reference][r.referenceRows[i]]++
 			}
 		}
 	}
-	if slices.ContainsFunc(c.all, func(r *run) bool { return r.Digest() != c.reference(r).Digest() }) {
+	if slices.ContainsFunc(c.allRuns, func(r *comparedRun) bool { return r.Digest() != c.referenceRun(r).Digest() }) {
 		return rows
 	}
-	for k, r := range c.all {
-		first := c.reference(r)
+	for k, r := range c.allRuns {
+		reference := c.referenceRun(r)
 		rows[k] = slices.DeleteFunc(rows[k], func(i int32) bool {
-			return r.inFirst[i] < 0 || completed[first][r.inFirst[i]] < users[first]
+			return r.referenceRows[i] < 0 || completionCounts[reference][r.referenceRows[i]] < runsPerReference[reference]
 		})
 	}
 	return rows

@@ -4,28 +4,28 @@ import (
 	"slices"
 )
 
-// standInForCachedTokens lets the prefixes that prompts share stand for the cached tokens, if a gate is on those and no
+// fallBackToPrefixHits lets the prefixes that prompts share stand for the cached tokens, if a gate is on those and no
 // recording has any. A mock, or a server without a prefix cache, would otherwise pass every agent.
-func (c *comparison) standInForCachedTokens() {
+func (c *comparison) fallBackToPrefixHits() {
 	isOnCache := func(g Gate) bool { return (&Measure{Key: g.Key}).dependsOnCache() }
-	mayHaveHits := func(r *run) bool { return r.PrefixHitRatio == nil }
-	if !slices.ContainsFunc(c.options.Gates, isOnCache) || slices.ContainsFunc(c.all, mayHaveHits) {
+	mayHaveHits := func(r *comparedRun) bool { return r.PrefixHitRatio == nil }
+	if !slices.ContainsFunc(c.options.Gates, isOnCache) || slices.ContainsFunc(c.allRuns, mayHaveHits) {
 		return
 	}
-	if !slices.ContainsFunc(c.all, func(r *run) bool { return *r.PrefixHitRatio > 0 }) {
+	if !slices.ContainsFunc(c.allRuns, func(r *comparedRun) bool { return *r.PrefixHitRatio > 0 }) {
 		return
 	}
-	for _, r := range c.all {
-		r.hitsByPrefixes = true
+	for _, r := range c.allRuns {
+		r.usesPrefixHitRatio = true
 	}
 	c.Findings.Add("reuse_differs", "No recording has a cached token although their prompts share prefixes, so the cache hit ratio, the uncached tokens "+
 		"and their gates are judged by those prefixes, as an unlimited cache would hold them; record on a real server to see what it caches.")
 }
 
 // hitRatio returns the share of a run's prompt tokens that count as cached, or NaN.
-func (r *run) hitRatio() float64 {
-	if r.hitsByPrefixes {
+func (r *comparedRun) hitRatio() float64 {
+	if r.usesPrefixHitRatio {
 		return *r.PrefixHitRatio
 	}
-	return r.Figure(cacheHitsPath)
+	return r.Figure(cacheHitRatioPath)
 }

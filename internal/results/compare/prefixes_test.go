@@ -16,7 +16,7 @@ func TestWithoutAnyCachedTokenGatesJudgeTheSharedPrefixes(t *testing.T) {
 		"nothing is shared":           {new(0.0), new(0.0), false, false},
 		"one has cached tokens":       {new(0.9), nil, false, false},
 	} {
-		for _, key := range []string{uncachedTokens, cacheHits} {
+		for _, key := range []string{uncachedTokensKey, cacheHitRatioKey} {
 			both := recordingsWithHits(t, "live", 0, 1e-12) // the ratio is their digest
 			both[0].PrefixHitRatio, both[1].PrefixHitRatio = c.base, c.new
 			r, err := Runs(both[:1], both[1:], Options{Gates: []Gate{{key, 0.05}}})

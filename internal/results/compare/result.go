@@ -16,7 +16,7 @@ import (
 // Number is a value that may be missing (NaN, null in JSON) or infinite ("inf" in JSON).
 type Number float64
 
-var missing = Number(math.NaN())
+var missingNumber = Number(math.NaN())
 
 // Known reports whether the number is not missing.
 func (n Number) Known() bool { return !math.IsNaN(float64(n)) }
@@ -155,7 +155,7 @@ type Values struct {
 
 func valuesOf(base, new float64) Values {
 	if !(base > 0) || math.IsInf(base+new, 0) {
-		return Values{Number(base), Number(new), missing}
+		return Values{Number(base), Number(new), missingNumber}
 	}
 	return Values{Number(base), Number(new), Number(new / base)}
 }
@@ -180,6 +180,6 @@ type Estimate struct {
 	RunsNeeded  int `json:"runs_needed,omitempty"`
 	LongerTrace int `json:"longer_trace,omitempty"`
 
-	values [2][]float64 // per-run values of each side
-	change stats.Change
+	runValues [2][]float64 // per-run values of each side
+	change    stats.Change
 }

@@ -60,10 +60,10 @@ func compared(t *testing.T, base, changed *runs.Run, o Options) *Result {
 
 // sidesOf returns a comparison that has nothing but its runs.
 func sidesOf(base, changed *runs.Run) *comparison {
-	c := &comparison{all: []*run{{Run: base}, {Run: changed, side: 1}}}
-	for side, r := range c.all {
-		r.cover()
-		c.sides[side] = []*run{r}
+	c := &comparison{allRuns: []*comparedRun{{Run: base}, {Run: changed, side: 1}}}
+	for side, r := range c.allRuns {
+		r.computeCoverage()
+		c.runsBySide[side] = []*comparedRun{r}
 	}
 	c.Base.Log, c.New.Log = base.IsLog(), changed.IsLog()
 	return c
@@ -98,7 +98,7 @@ func TestLogsDidTheSameWorkOnlyWithEqualPromptsAtOneLoad(t *testing.T) {
 		"means within 1 %":      {summary(1000), summary(1010), true},
 		"means beyond it":       {summary(1000), summary(1011), false},
 	} {
-		all := sidesOf(c.base, c.changed).all
+		all := sidesOf(c.base, c.changed).allRuns
 		expect.Same(t, name, all[0].hasPromptsOf(all[1]), c.want)
 	}
 	gated := Options{Gates: []Gate{{"p90_ttft", 0.05}}}
@@ -137,17 +137,17 @@ func TestLogsMixLoadsBeyondWhatRepeatsVary(t *testing.T) {
 		log := func(rate float64) *runs.Run {
 			return folder(t, `"kind":"live"`, fmt.Sprint(`"request_throughput_rps":`, rate), c.rows...)
 		}
-		expect.Same(t, c, mixesLoads(sidesOf(log(4), log(c.other)).all), c.want)
+		expect.Same(t, c, mixesLoads(sidesOf(log(4), log(c.other)).allRuns), c.want)
 	}
-	r := &run{Run: folder(t, `"kind":"live"`, `"total_output_tokens":30,"per_instance":[{},{}],"per_class":[{"name":"a","requests":1}]`, "status,input_tokens", "completed,5", "completed,5")}
-	expect.Same(t, "traffic", r.traffic(), "[{median prompt tokens 5} {p99 prompt tokens 5} {mean output tokens 15} {servers 2} {classes a 50 %}]")
+	r := &comparedRun{Run: folder(t, `"kind":"live"`, `"total_output_tokens":30,"per_instance":[{},{}],"per_class":[{"name":"a","requests":1}]`, "status,input_tokens", "completed,5", "completed,5")}
+	expect.Same(t, "traffic", r.trafficFacts(), "[{median prompt tokens 5} {p99 prompt tokens 5} {mean output tokens 15} {servers 2} {classes a 50 %}]")
 }
 
 func TestPromptsThatAreFasterThanTheirTPOTExplainsMayBeCached(t *testing.T) {
 	for _, c := range []struct {
 		ttftMs, tpotMs float64
 		summary, want  string
-	}{{49, 10, "", "new side"}, {50, 10, "", ""}, {49, 20, "", "new side"}, {25, 5, "", ""}, {24, 5, "", "new side"}, {201, 10, "", "base side"}, {1, 10, `"` + cacheHitsPath + `":0`, ""}} {
+	}{{49, 10, "", "new side"}, {50, 10, "", ""}, {49, 20, "", "new side"}, {25, 5, "", ""}, {24, 5, "", "new side"}, {201, 10, "", "base side"}, {1, 10, `"` + cacheHitRatioPath + `":0`, ""}} {
 		log := func(ttftMs, tpotMs float64) *runs.Run {
 			return folder(t, `"kind":"live"`, c.summary, "status,ttft_ms,tpot_ms", fmt.Sprintf("completed,%v,%v", ttftMs, tpotMs))
 		}
@@ -193,7 +193,7 @@ func TestGatesReadTheirFigureAndLimit(t *testing.T) {
 	// Two sides of n runs have 2n over n orders, of which two are as extreme as can be: 2 of 70, and 2 of 252.
 	gates := []Gate{{Key: "p90_ttft"}, {Key: "p90_tpot"}}
 	expect.Same(t, "runs", []int{Options{}.RunsForGates(), Options{Gates: gates[:1]}.RunsForGates(), Options{Gates: gates}.RunsForGates()}, []int{0, 4, 5})
-	for key, want := range map[string][2]string{cost: {"only simulations", "only simulations"}, goodput: {"needs an SLO", "<nil>"}, attainment: {"needs an SLO", "<nil>"}, "p90_ttft": {"<nil>", "<nil>"}} {
+	for key, want := range map[string][2]string{costKey: {"only simulations", "only simulations"}, goodputKey: {"needs an SLO", "<nil>"}, attainmentKey: {"needs an SLO", "<nil>"}, "p90_ttft": {"<nil>", "<nil>"}} {
 		expect.Says(t, key, fmt.Sprint(Gate{Key: key}.CheckLive(false)), want[0])
 		expect.Says(t, key, fmt.Sprint(Gate{Key: key}.CheckLive(true)), want[1])
 	}
@@ -205,14 +205,14 @@ func TestAGateOnAttainmentHoldsForEachClass(t *testing.T) {
 			`"sla":{"ttft_ms":1},"measured":{"calls":10,"good":9},"per_class":[{"name":"chat","attainment":%v,"measured":{"calls":5},"p90_ttft_ms":8}]`, chat))
 	}
 	for chat, want := range map[float64]string{0.45: "[]", 0.4: "[attainment of the class chat is lower: −20.0 %, limit 10 %]"} {
-		expect.Same(t, chat, compared(t, attaining(0.5), attaining(chat), Options{Gates: []Gate{{attainment, 0.1}}}).Regressions, want)
+		expect.Same(t, chat, compared(t, attaining(0.5), attaining(chat), Options{Gates: []Gate{{attainmentKey, 0.1}}}).Regressions, want)
 	}
 	recorded := func(hits float64) *runs.Run {
-		r := folder(t, `"traces":[{"digest":"a"}]`, `"`+cacheHitsPath+`":0.5`)
+		r := folder(t, `"traces":[{"digest":"a"}]`, `"`+cacheHitRatioPath+`":0.5`)
 		r.Info.Traces[0].RecordedHitRatio = &hits
 		return r
 	}
-	expect.Says(t, "recorded hits", compared(t, recorded(0.8), recorded(0.4), Options{Gates: []Gate{{cacheHits, 0.1}}}).Regressions, "on the recorded server: 80 % → 40 %")
+	expect.Says(t, "recorded hits", compared(t, recorded(0.8), recorded(0.4), Options{Gates: []Gate{{cacheHitRatioKey, 0.1}}}).Regressions, "on the recorded server: 80 % → 40 %")
 }
 
 func TestRequestsAreGroupedByLengthOrByTheirBucket(t *testing.T) {
@@ -252,17 +252,17 @@ func TestRequestsAreGroupedByLengthOrByTheirBucket(t *testing.T) {
 }
 
 func TestAWindowCoversTheCallsThatWereDueInIt(t *testing.T) {
-	r := &run{Run: folder(t, `"config":{"metrics":{"window_s":1}}`, `"measured":{"windowed":true,"start_ms":1000,"end_ms":2000,"calls":6,"lost":4}`,
+	r := &comparedRun{Run: folder(t, `"config":{"metrics":{"window_s":1}}`, `"measured":{"windowed":true,"start_ms":1000,"end_ms":2000,"calls":6,"lost":4}`,
 		"status,arrival_ms,end_ms",
 		"completed,700,1000", "failed,799,1000", "completed,800,1001", "failed,800,1000", "unfinished,1699,2000", "unfinished,1700,2000",
 		"failed,1998,1999", "completed,1999,2000", "failed,2001,9000")}
-	r.cover()
+	r.computeCoverage()
 	var marks string
-	for i := range r.served {
-		marks += map[[2]bool]string{{}: "-", {true, false}: "s", {false, true}: "l"}[[2]bool{r.served[i], r.lost[i]}]
+	for i := range r.servedByRow {
+		marks += map[[2]bool]string{{}: "-", {true, false}: "s", {false, true}: "l"}[[2]bool{r.servedByRow[i], r.lostByRow[i]}]
 	}
-	expect.Same(t, "served and lost, and lost without a row", fmt.Sprint(marks, " ", r.unlisted), "--sll-ls- 1")
-	expect.Same(t, "arrivals in time, and the first since the warm-up", fmt.Sprint(r.arrived(), r.sinceStart("arrival_ms")[0]), "8 -300")
+	expect.Same(t, "served and lost, and lost without a row", fmt.Sprint(marks, " ", r.numLostWithoutRow), "--sll-ls- 1")
+	expect.Same(t, "arrivals in time, and the first since the warm-up", fmt.Sprint(r.numArrived(), r.sinceStart("arrival_ms")[0]), "8 -300")
 }
 
 func TestASideDidLessIfItLeftMoreCallsOrTokens(t *testing.T) {
@@ -277,7 +277,7 @@ func TestASideDidLessIfItLeftMoreCallsOrTokens(t *testing.T) {
 			folder(t, "", `"measured":{"calls":1},"accounting":{"offered":4,"rejected":0,"failed":0}`), folder(t, "", `"measured":{"calls":1},"accounting":{"offered":4,"rejected":2,"failed":1}`)},
 	} {
 		sides := sidesOf(c[0], c[1])
-		sides.weighWork()
+		sides.noteLessWork()
 		expect.Same(t, "new", sides.New.LessWork, want)
 		expect.Same(t, "base", sides.Base.LessWork, "")
 	}
@@ -292,12 +292,12 @@ func TestE2EIsSplitAsFinelyAsARunAllows(t *testing.T) {
 		want              Means
 	}{
 		{"", "arrival_ms,submit_ms,queue_ms,load_wait_ms,reload_wait_ms,prefetch_ms,own_prefill_ms,others_prefill_ms,decode_ms,recompute_ms,reserve_ms,transfer_ms,decode_queue_ms",
-			"1000,1010,50,30,7,3,100,200,400,40,1,2,4", priced, Means{7, 30, 23, 100, 200, 7, 400, 40, 193}},
-		{"", "arrival_ms,submit_ms,queue_ms,load_wait_ms,ttft_ms,transfer_ms", "1000,1010,50,60,300,5", byPhase, Means{10, 0, 50, 235, 0, 5, 700, 0, 0}},
-		{`"kind":"live"`, "lag_ms,server_queue_ms,server_prefill_ms,server_decode_ms", "1,20,300,600", byPhase, Means{1, 20, 0, 300, 0, 0, 600, 0, 79}},
-		{`"kind":"live"`, "lag_ms,ttft_ms,server_prefill_ms,server_decode_ms", "1,900,50,100", byPhase, Means{1, 849, 0, 50, 0, 0, 100, 0, 0}},
-		{`"kind":"live"`, "lag_ms,queue_ms,ttft_ms", "1,50,300", atClient, Means{1, 0, 0, 299, 0, 0, 700, 0, 0}},
-		{`"kind":"live"`, "lag_ms", "1", undivided, Means{1, 0, 0, 0, 0, 0, 0, 0, 999}},
+			"1000,1010,50,30,7,3,100,200,400,40,1,2,4", detailFull, Means{7, 30, 23, 100, 200, 7, 400, 40, 193}},
+		{"", "arrival_ms,submit_ms,queue_ms,load_wait_ms,ttft_ms,transfer_ms", "1000,1010,50,60,300,5", detailPhases, Means{10, 0, 50, 235, 0, 5, 700, 0, 0}},
+		{`"kind":"live"`, "lag_ms,server_queue_ms,server_prefill_ms,server_decode_ms", "1,20,300,600", detailPhases, Means{1, 20, 0, 300, 0, 0, 600, 0, 79}},
+		{`"kind":"live"`, "lag_ms,ttft_ms,server_prefill_ms,server_decode_ms", "1,900,50,100", detailPhases, Means{1, 849, 0, 50, 0, 0, 100, 0, 0}},
+		{`"kind":"live"`, "lag_ms,queue_ms,ttft_ms", "1,50,300", detailClient, Means{1, 0, 0, 299, 0, 0, 700, 0, 0}},
+		{`"kind":"live"`, "lag_ms", "1", detailNone, Means{1, 0, 0, 0, 0, 0, 0, 0, 999}},
 	} {
 		row := "completed,1000," + c.row
 		r := folder(t, c.info, "", "status,e2e_ms,"+c.header, row, row)
@@ -326,8 +326,8 @@ func TestRecordedWaitsAreNamedIfTheyChangeAMakespanByOnePercent(t *testing.T) {
 	tasks := func(waitMs, toolsMs float64) *runs.Run {
 		return folder(t, "", fmt.Sprintf(`"tasks":{"mean_waiting_ms":%v,"mean_in_tools_ms":%v,"mean_in_model_ms":500}`, waitMs, toolsMs))
 	}
-	expect.Says(t, "10 of 1,000 ms", sidesOf(tasks(200, 300), tasks(204, 294)).recordedTime(), "")
-	expect.Says(t, "11", sidesOf(tasks(200, 300), tasks(205, 294)).recordedTime(), "200 ms → 205 ms in recorded waits, 300 ms → 294 ms in tools")
+	expect.Says(t, "10 of 1,000 ms", sidesOf(tasks(200, 300), tasks(204, 294)).recordedTimeNote(), "")
+	expect.Says(t, "11", sidesOf(tasks(200, 300), tasks(205, 294)).recordedTimeNote(), "200 ms → 205 ms in recorded waits, 300 ms → 294 ms in tools")
 }
 
 func TestTotalsSumCallsAndTools(t *testing.T) {
@@ -344,8 +344,8 @@ func TestTotalsSumCallsAndTools(t *testing.T) {
 }
 
 func TestAVerdictFollowsTheDirectionOfItsFigure(t *testing.T) {
-	for key, want := range map[string][2]Verdict{"p90_ttft": {Faster, Slower}, outputThroughput: {Lower, Higher}, cost: {Cheaper, Costlier}} {
-		all := measures()
+	for key, want := range map[string][2]Verdict{"p90_ttft": {Faster, Slower}, outputThroughputKey: {Lower, Higher}, costKey: {Cheaper, Costlier}} {
+		all := allMeasures()
 		f := Figure{Measure: all[slices.IndexFunc(all, func(m Measure) bool { return m.Key == key })]}
 		f.AdjustedP = stats.Level
 		for i, log := range []float64{-1, 1} {

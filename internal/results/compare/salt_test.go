@@ -13,15 +13,15 @@ import (
 
 func TestAnOldReplayWithOtherSaltsIsNamed(t *testing.T) {
 	const oldReplay, newReplay = `{}`, `{"workload": {}}`
-	replay := func(live, salt string, hitRatio float64) []*run {
-		r := &runs.Run{Summary: gjson.Parse(fmt.Sprintf(`{%q: %g}`, cacheHitsPath, hitRatio))}
+	replay := func(live, salt string, hitRatio float64) []*comparedRun {
+		r := &runs.Run{Summary: gjson.Parse(fmt.Sprintf(`{%q: %g}`, cacheHitRatioPath, hitRatio))}
 		info := fmt.Appendf(nil, `{"kind": "live", "live": %s, "config": {"cache_salt": %q}}`, live, salt)
 		expect.NoError(t, json.Unmarshal(info, &r.Info))
-		return []*run{{Run: r}}
+		return []*comparedRun{{Run: r}}
 	}
 
 	for name, test := range map[string]struct {
-		base    []*run
+		base    []*comparedRun
 		isNamed bool
 	}{
 		"a salt for each task":       {replay(oldReplay, "task", 0.2), true},
@@ -29,7 +29,7 @@ func TestAnOldReplayWithOtherSaltsIsNamed(t *testing.T) {
 		"the same hits":              {replay(oldReplay, "run", 0.5), false},
 		"two new replays":            {replay(newReplay, "run", 0.9), false},
 	} {
-		c := comparison{sides: [2][]*run{test.base, replay(newReplay, "run", 0.5)}}
+		c := comparison{runsBySide: [2][]*comparedRun{test.base, replay(newReplay, "run", 0.5)}}
 		c.warnOfSalt()
 		expect.Equal(t, name, c.Findings.Has("cache_salt_differs"), test.isNamed)
 	}

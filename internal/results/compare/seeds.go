@@ -31,25 +31,25 @@ const (
 // both sides in the order of the pairs. It does nothing unless that makes two or more different pairs of
 // all runs. If only some runs prevent it, it returns a sentence that names one.
 func (c *comparison) pairRuns() (obstacle string) {
-	all := slices.Concat(c.sides[:]...)
-	if slices.ContainsFunc(all, func(r *run) bool { return r.IsLive() }) {
+	allRuns := slices.Concat(c.runsBySide[:]...)
+	if slices.ContainsFunc(allRuns, func(r *comparedRun) bool { return r.IsLive() }) {
 		return ""
 	}
-	slices.SortStableFunc(all, func(a, b *run) int { return cmp.Compare(a.Name, b.Name) })
-	draws := drawsOf(all)
-	byDraw := [2]map[string]*run{{}, {}}
-	for _, r := range all {
-		if twin := byDraw[r.side][draws[r]]; twin != nil {
-			obstacle = fmt.Sprintf("%s and %s have the same trace and seed, so they are one sample: leave one out", twin.Name, r.Name)
+	slices.SortStableFunc(allRuns, func(a, b *comparedRun) int { return cmp.Compare(a.Name, b.Name) })
+	keys := pairingKeys(allRuns)
+	runsByKey := [2]map[string]*comparedRun{{}, {}}
+	for _, r := range allRuns {
+		if duplicate := runsByKey[r.side][keys[r]]; duplicate != nil {
+			obstacle = fmt.Sprintf("%s and %s have the same trace and seed, so they are one sample: leave one out", duplicate.Name, r.Name)
 		}
-		byDraw[r.side][draws[r]] = r
+		runsByKey[r.side][keys[r]] = r
 	}
-	var paired [2][]*run
-	for _, r := range all {
-		switch partner := byDraw[1-r.side][draws[r]]; {
+	var paired [2][]*comparedRun
+	for _, r := range allRuns {
+		switch partner := runsByKey[1-r.side][keys[r]]; {
 		case partner == nil:
 			obstacle = fmt.Sprintf("no %s run has the trace and seed of %s: add one, or leave it out", sideNames[1-r.side], r.Name)
-		case r == byDraw[0][draws[r]]:
+		case r == runsByKey[0][keys[r]]:
 			paired[0] = append(paired[0], r)
 			paired[1] = append(paired[1], partner)
 		}
@@ -60,7 +60,7 @@ func (c *comparison) pairRuns() (obstacle string) {
 	case obstacle != "":
 		return obstacle
 	}
-	c.sides = paired
+	c.runsBySide = paired
 	for i, base := range paired[0] {
 		base.partner = paired[1][i]
 		base.partner.partner = base
@@ -69,30 +69,30 @@ func (c *comparison) pairRuns() (obstacle string) {
 	return ""
 }
 
-// drawsOf identifies the trace of each run, and the seeds that all of the runs have.
-func drawsOf(all []*run) map[*run]string {
-	settings := map[*run]map[string]string{}
-	draws := map[*run]string{}
-	for _, r := range all {
+// pairingKeys identifies the trace of each run, and the seeds that all of the runs have.
+func pairingKeys(allRuns []*comparedRun) map[*comparedRun]string {
+	settings := map[*comparedRun]map[string]string{}
+	keys := map[*comparedRun]string{}
+	for _, r := range allRuns {
 		settings[r] = Settings(r.Run)
-		draws[r] = r.Digest()
+		keys[r] = r.Digest()
 	}
-	for _, key := range slices.Sorted(maps.Keys(settings[all[0]])) {
-		lacksKey := func(r *run) bool { return settings[r][key] == "" }
-		if !strings.HasSuffix(key, "seed") || slices.ContainsFunc(all, lacksKey) {
+	for _, key := range slices.Sorted(maps.Keys(settings[allRuns[0]])) {
+		lacksKey := func(r *comparedRun) bool { return settings[r][key] == "" }
+		if !strings.HasSuffix(key, "seed") || slices.ContainsFunc(allRuns, lacksKey) {
 			continue
 		}
-		for _, r := range all {
-			draws[r] += " " + settings[r][key]
+		for _, r := range allRuns {
+			keys[r] += " " + settings[r][key]
 		}
 	}
-	return draws
+	return keys
 }
 
 // allAlike reports whether the runs have one trace and the same figures, as if nothing drew from their seeds.
-func allAlike(side []*run) bool {
-	for _, m := range measures() {
-		differs := func(r *run) bool {
+func allAlike(side []*comparedRun) bool {
+	for _, m := range allMeasures() {
+		differs := func(r *comparedRun) bool {
 			return r.Digest() != side[0].Digest() || r.Summary.Get(m.Summary).Raw != side[0].Summary.Get(m.Summary).Raw
 		}
 		if slices.ContainsFunc(side, differs) {
@@ -105,34 +105,34 @@ func allAlike(side []*run) bool {
 // findSamples groups the pairs. Those of one trace share its traffic, so among several traces they are one sample.
 func (c *comparison) findSamples() {
 	byTrace := map[string][]int{}
-	for i, r := range c.sides[0] {
+	for i, r := range c.runsBySide[0] {
 		byTrace[r.Digest()] = append(byTrace[r.Digest()], i)
 	}
 	if len(byTrace) == 1 {
-		c.samples = slices.Collect(slices.Chunk(byTrace[c.sides[0][0].Digest()], 1))
-		c.Pairing = &Pairing{Samples: len(c.samples), Of: OfSeeds}
+		c.pairsBySample = slices.Collect(slices.Chunk(byTrace[c.runsBySide[0][0].Digest()], 1))
+		c.Pairing = &Pairing{Samples: len(c.pairsBySample), Of: OfSeeds}
 		return
 	}
 	for _, digest := range slices.Sorted(maps.Keys(byTrace)) {
-		c.samples = append(c.samples, byTrace[digest])
+		c.pairsBySample = append(c.pairsBySample, byTrace[digest])
 	}
-	c.Pairing = &Pairing{Samples: len(c.samples), Of: OfTraces}
+	c.Pairing = &Pairing{Samples: len(c.pairsBySample), Of: OfTraces}
 }
 
-// reference returns the run whose requests those of r are held against: the base run of its pair, or else
+// referenceRun returns the run whose requests those of r are held against: the base run of its pair, or else
 // the first base run.
-func (c *comparison) reference(r *run) *run {
+func (c *comparison) referenceRun(r *comparedRun) *comparedRun {
 	switch {
 	case r.partner == nil:
-		return c.all[0]
+		return c.allRuns[0]
 	case r.side == 0:
 		return r
 	}
 	return r.partner
 }
 
-// judgePairs chooses the method [Paired].
-func (c *comparison) judgePairs() {
+// choosePairedMethod chooses the method [Paired].
+func (c *comparison) choosePairedMethod() {
 	c.Method = Paired
 	c.Assumption = "each trace is an independent sample of the traffic"
 	if c.Pairing.Of == OfSeeds {
@@ -147,11 +147,11 @@ const seedsAdvice = "run both sides with five seeds (--seed), and compare all ru
 
 // adviseSeeds says how to get the samples that one simulation a side cannot give.
 func (c *comparison) adviseSeeds() string {
-	if c.all[0].Setting("trace.path.0").Exists() {
+	if c.allRuns[0].Setting("trace.path.0").Exists() {
 		return "run both sides on five traces that trace generate or trace resample writes with different seeds, and compare all runs"
 	}
-	base := c.sides[0]
-	otherSeed := func(r *run) bool { return r.Info.Seed != base[0].Info.Seed }
+	base := c.runsBySide[0]
+	otherSeed := func(r *comparedRun) bool { return r.Info.Seed != base[0].Info.Seed }
 	if slices.ContainsFunc(base, otherSeed) && allAlike(base) {
 		return "no seed changes these runs: vary the lengths (trace.spread), or send more requests"
 	}
@@ -160,21 +160,21 @@ func (c *comparison) adviseSeeds() string {
 
 // estimatePairs sets the values of both sides and their change. reason explains a missing interval.
 func (c *comparison) estimatePairs(f *Figure, e *Estimate) (_ stats.Change, reason string) {
-	all := slices.Concat(e.values[:]...)
+	allValues := slices.Concat(e.runValues[:]...)
 	mean := stats.GeometricMean
 	test := stats.Paired
-	if f.Key == attainment || slices.Min(all) <= 0 {
+	if f.Key == attainmentKey || slices.Min(allValues) <= 0 {
 		mean = stats.Mean
 		test = stats.PairedMeans
 	}
 	var samples [2][]float64
-	for side, values := range e.values {
-		for _, pairs := range c.samples {
-			var ofSample []float64
+	for side, values := range e.runValues {
+		for _, pairs := range c.pairsBySample {
+			var sampleValues []float64
 			for _, i := range pairs {
-				ofSample = append(ofSample, values[i])
+				sampleValues = append(sampleValues, values[i])
 			}
-			samples[side] = append(samples[side], mean(stats.Sorted(ofSample)))
+			samples[side] = append(samples[side], mean(stats.Sorted(sampleValues)))
 		}
 	}
 	v := valuesOf(mean(stats.Sorted(samples[0])), mean(stats.Sorted(samples[1])))
@@ -182,8 +182,8 @@ func (c *comparison) estimatePairs(f *Figure, e *Estimate) (_ stats.Change, reas
 	e.New = v.New
 	e.Ratio = v.Ratio
 	switch {
-	case math.IsInf(slices.Max(all), 1):
-		return lossChange(e.values), "lost calls make it infinite in some runs"
+	case math.IsInf(slices.Max(allValues), 1):
+		return lossChange(e.runValues), "lost calls make it infinite in some runs"
 	case e.Base == 0 || e.New == 0:
 		return stats.Untested(math.NaN()), "a side has 0"
 	}

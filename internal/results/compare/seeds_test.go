@@ -61,7 +61,7 @@ func TestRunsThatPairUpAreSamples(t *testing.T) {
 	}{
 		"five traces":            {base, slower, Options{}, interval},
 		"in another order":       {base, reversed(slower), Options{}, interval},
-		"cost as primary":        {slower, base, Options{Primary: []string{gpuHours}}, want{"gpu_hours.verdict": "cheaper"}},
+		"cost as primary":        {slower, base, Options{Primary: []string{gpuHoursKey}}, want{"gpu_hours.verdict": "cheaper"}},
 		"equal in each pair":     {base, reversed(base), Options{}, want{"ttft.[ratio_low,ratio_high,verdict]": `[1,1,"the same"]`}},
 		"mixed":                  {base, days(1.1, 0.9, 1, 1.05, 0.97), Options{}, want{"ttft.verdict": "no difference shown", "ttft.[runs_needed]": "[191]"}},
 		"seeds of one trace":     {seeds(1, 2, 3), seeds(1.1, 2.21, 3.3), Options{}, want{"pairing.of": "seeds", "changed": "[]", "ttft.verdict": "slower"}},

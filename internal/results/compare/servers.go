@@ -18,15 +18,15 @@ const contextLength = "context length"
 // sizedAtStart lists what a server derives from the memory that it finds, so that a restart may change it.
 var sizedAtStart = []string{"num_gpu_blocks", "num_cpu_blocks", "kv_cache_size_tokens", "kv_cache_max_concurrency", "max_total_num_tokens"}
 
-// label matches a label of a metric, as a replay writes it.
-var label = regexp.MustCompile(`(\w+)=("(?:[^"\\]|\\.)*")`)
+// labelPattern matches a label of a metric, as a replay writes it.
+var labelPattern = regexp.MustCompile(`(\w+)=("(?:[^"\\]|\\.)*")`)
 
-// pythonWords are the values that vLLM reports as Python prints them.
-var pythonWords = map[string]string{"True": "true", "False": "false", "None": "not set", "": "not set"}
+// pythonLiterals are the values that vLLM reports as Python prints them.
+var pythonLiterals = map[string]string{"True": "true", "False": "false", "None": "not set", "": "not set"}
 
 // serverSettings returns the settings that the servers of a replay reported: the labels of metrics such
 // as vllm:cache_config_info. A missing or damaged file has none.
-func (r *run) serverSettings() (facts []fact) {
+func (r *comparedRun) serverSettings() (facts []runFact) {
 	if !r.IsLive() {
 		return nil
 	}
@@ -37,37 +37,37 @@ func (r *run) serverSettings() (facts []fact) {
 	defer f.Close()
 	rows := csv.NewReader(f)
 	rows.ReuseRecord = true
-	head, _ := rows.Read()
-	timeMs := slices.Index(head, "time_ms")
-	target := slices.Index(head, "target")
-	name := slices.Index(head, "name")
-	labels := slices.Index(head, "labels")
-	if min(timeMs, target, name, labels) < 0 {
+	header, _ := rows.Read()
+	timeCol := slices.Index(header, "time_ms")
+	targetCol := slices.Index(header, "target")
+	nameCol := slices.Index(header, "name")
+	labelsCol := slices.Index(header, "labels")
+	if min(timeCol, targetCol, nameCol, labelsCol) < 0 {
 		return nil
 	}
 	// Settings do not change in a run, and the file may be large. Reading ends when a server is scraped so
 	// often that all others have had their turn.
-	const enough = 10
-	scrapes, latest := map[string]int{}, map[string]string{}
-	for row, err := rows.Read(); err == nil && scrapes[row[target]] <= enough; row, err = rows.Read() {
-		if latest[row[target]] != row[timeMs] {
-			latest[row[target]] = row[timeMs]
-			scrapes[row[target]]++
+	const maxScrapes = 10
+	scrapesByTarget, lastScrapeTime := map[string]int{}, map[string]string{}
+	for row, err := rows.Read(); err == nil && scrapesByTarget[row[targetCol]] <= maxScrapes; row, err = rows.Read() {
+		if lastScrapeTime[row[targetCol]] != row[timeCol] {
+			lastScrapeTime[row[targetCol]] = row[timeCol]
+			scrapesByTarget[row[targetCol]]++
 		}
-		if strings.HasSuffix(row[name], "_config_info") {
-			facts = append(facts, settingsIn(row[labels])...)
+		if strings.HasSuffix(row[nameCol], "_config_info") {
+			facts = append(facts, settingsIn(row[labelsCol])...)
 		}
 	}
-	slices.SortFunc(facts, func(a, b fact) int { return cmp.Or(cmp.Compare(a.what, b.what), cmp.Compare(a.value, b.value)) })
+	slices.SortFunc(facts, func(a, b runFact) int { return cmp.Or(cmp.Compare(a.name, b.name), cmp.Compare(a.value, b.value)) })
 	return slices.Compact(facts)
 }
 
 // settingsIn returns the labels of a metric, except those that name its source and private ones.
-func settingsIn(labels string) (facts []fact) {
-	for _, m := range label.FindAllStringSubmatch(labels, -1) {
+func settingsIn(labels string) (facts []runFact) {
+	for _, m := range labelPattern.FindAllStringSubmatch(labels, -1) {
 		value, err := strconv.Unquote(m[2])
 		if err == nil && m[1] != "engine" && !strings.HasPrefix(m[1], "_") {
-			facts = append(facts, fact{m[1], cmp.Or(pythonWords[value], value)})
+			facts = append(facts, runFact{m[1], cmp.Or(pythonLiterals[value], value)})
 		}
 	}
 	return facts

@@ -27,7 +27,7 @@ func TestChangesNameWhatTheServersReported(t *testing.T) {
 	if want := []Difference{{"disable_radix_cache", "false", "true"}, {"enable_prefix_caching", "true", "false"}}; !slices.Equal(r.Changed, want) {
 		t.Errorf("changed %v, want %v", r.Changed, want)
 	}
-	if !slices.ContainsFunc(r.Figures, func(f Figure) bool { return f.Key == cacheHits && f.Common }) {
+	if !slices.ContainsFunc(r.Figures, func(f Figure) bool { return f.Key == cacheHitRatioKey && f.Common }) {
 		t.Error("the cache hit ratio is not shown")
 	}
 	if !sameSystem(replay("True", "9", "false")[0], replay("True", "8", "false")[0]) || sameSystem(replay("True", "9", "false")[0], replay("False", "9", "false")[0]) {

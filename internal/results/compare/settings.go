@@ -33,9 +33,9 @@ func Settings(r *runs.Run) map[string]string {
 		}
 	}
 	walk("", gjson.ParseBytes(r.Info.Config))
-	const host = "cluster.cache.l1_"
-	if !slices.ContainsFunc([]string{"blocks", "gib", "ratio"}, func(size string) bool { return r.Setting(host+size).Float() > 0 }) {
-		delete(flat, host+"gbps") // there is nothing to load from
+	const offloadPrefix = "cluster.cache.l1_"
+	if !slices.ContainsFunc([]string{"blocks", "gib", "ratio"}, func(size string) bool { return r.Setting(offloadPrefix+size).Float() > 0 }) {
+		delete(flat, offloadPrefix+"gbps") // there is nothing to load from
 	}
 	if p := r.Info.Policy; p != nil {
 		flat[policyKey] = fmt.Sprintf("%s (%.15s)", p.Name, p.Digest)
@@ -47,18 +47,18 @@ func Settings(r *runs.Run) map[string]string {
 const policyKey = "--policy"
 
 // Choices returns, for each run, the settings that its user chose and in which the runs differ.
-func Choices(all []*runs.Run) []map[string]string {
+func Choices(runList []*runs.Run) []map[string]string {
 	c := &comparison{}
-	for _, r := range all {
-		c.all = append(c.all, &run{Run: r})
+	for _, r := range runList {
+		c.allRuns = append(c.allRuns, &comparedRun{Run: r})
 	}
 	keys, settings := c.varyingKeys()
-	choices := make([]map[string]string, len(all))
-	for i, r := range c.all {
+	choices := make([]map[string]string, len(runList))
+	for i, r := range c.allRuns {
 		choices[i] = map[string]string{}
 		for _, key := range keys {
-			if value := settings[r][key]; value != "" && (!r.derived(key) || !c.chosen(key, settings)) {
-				choices[i][r.source(key)] = value
+			if value := settings[r][key]; value != "" && (!r.isDerived(key) || !c.isUserSet(key, settings)) {
+				choices[i][r.sourceKey(key)] = value
 			}
 		}
 	}
@@ -69,17 +69,17 @@ func Choices(all []*runs.Run) []map[string]string {
 //
 // It leaves out a key that no user chose, if a choice explains it: more GPUs hold more KV blocks. A
 // derived value that changed by itself, as with another version of the catalogue, stays.
-func (c *comparison) varyingKeys() ([]string, map[*run]map[string]string) {
-	all := map[string]string{}
-	for _, r := range c.all {
-		maps.Copy(all, Settings(r.Run))
+func (c *comparison) varyingKeys() ([]string, map[*comparedRun]map[string]string) {
+	allKeys := map[string]string{}
+	for _, r := range c.allRuns {
+		maps.Copy(allKeys, Settings(r.Run))
 	}
-	settings := c.effectiveSettings(all)
-	var keys, chosen []string
-	for _, key := range slices.Sorted(maps.Keys(all)) {
+	settings := c.effectiveSettings(allKeys)
+	var keys, userKeys []string
+	for _, key := range slices.Sorted(maps.Keys(allKeys)) {
 		values := map[string]bool{}
-		for _, r := range c.all {
-			if c.knows(r, key) {
+		for _, r := range c.allRuns {
+			if c.supportsKey(r, key) {
 				values[settings[r][key]] = true
 			}
 		}
@@ -87,71 +87,71 @@ func (c *comparison) varyingKeys() ([]string, map[*run]map[string]string) {
 			continue
 		}
 		keys = append(keys, key)
-		if c.chosen(key, settings) {
-			chosen = append(chosen, key)
+		if c.isUserSet(key, settings) {
+			userKeys = append(userKeys, key)
 		}
 	}
 	return slices.DeleteFunc(keys, func(key string) bool {
-		return !slices.Contains(chosen, key) && slices.ContainsFunc(chosen, func(cause string) bool { return mayExplain(cause, key) })
+		return !slices.Contains(userKeys, key) && slices.ContainsFunc(userKeys, func(cause string) bool { return mayExplain(cause, key) })
 	}), settings
 }
 
-// knows reports whether the program that wrote a run has a key. Another version, or a replay, may not,
+// supportsKey reports whether the program that wrote a run has a key. Another version, or a replay, may not,
 // and then its absence is no difference.
-func (c *comparison) knows(r *run, key string) bool {
-	section, found := key, r.Setting(key)
-	for !found.Exists() && strings.Contains(section, ".") {
+func (c *comparison) supportsKey(r *comparedRun, key string) bool {
+	section, setting := key, r.Setting(key)
+	for !setting.Exists() && strings.Contains(section, ".") {
 		section = section[:strings.LastIndexByte(section, '.')]
-		found = r.Setting(section)
+		setting = r.Setting(section)
 	}
 	// The run has the key itself, an unset section or a shorter list.
-	isStated := found.Exists() && (section == key || !found.IsObject())
-	if key == policyKey || isStated {
+	isPresent := setting.Exists() && (section == key || !setting.IsObject())
+	if key == policyKey || isPresent {
 		return true
 	}
-	return slices.ContainsFunc(c.all, func(other *run) bool {
+	return slices.ContainsFunc(c.allRuns, func(other *comparedRun) bool {
 		return other.Info.Tool == r.Info.Tool && other.Info.Kind == r.Info.Kind && other.Setting(key).Exists()
 	})
 }
 
-// chosen reports whether some run has a key that it did not derive.
-func (c *comparison) chosen(key string, settings map[*run]map[string]string) bool {
-	return slices.ContainsFunc(c.all, func(r *run) bool { return settings[r][key] != "" && !r.derived(key) })
+// isUserSet reports whether some run has a key that it did not derive.
+func (c *comparison) isUserSet(key string, settings map[*comparedRun]map[string]string) bool {
+	return slices.ContainsFunc(c.allRuns, func(r *comparedRun) bool { return settings[r][key] != "" && !r.isDerived(key) })
 }
 
 var (
-	instanceKey = regexp.MustCompile(`(^|\.)(engine|latency)\.`)
-	memoryKey   = regexp.MustCompile(`^(.*)engine\.(num_gpu_blocks|kv_cache_bytes_per_token)$`)
+	instanceKeyPattern = regexp.MustCompile(`(^|\.)(engine|latency)\.`)
+	memoryKeyPattern   = regexp.MustCompile(`^(.*)engine\.(num_gpu_blocks|kv_cache_bytes_per_token)$`)
 )
 
 // mayExplain reports whether a derived key can follow from another. Except for its seed, the settings
 // of an instance follow only from each other.
 func mayExplain(cause, key string) bool {
-	return instanceKey.MatchString(cause) || !instanceKey.MatchString(key) || strings.HasSuffix(key, ".seed")
+	return instanceKeyPattern.MatchString(cause) || !instanceKeyPattern.MatchString(key) || strings.HasSuffix(key, ".seed")
 }
 
-// derived reports whether the run computed a key's value from other keys.
+// isDerived reports whether the run computed a key's value from other keys.
 //
 // Older runs do not say what they derived. On a named GPU, their KV memory is taken as derived.
-func (r *run) derived(key string) bool {
-	key = r.source(key)
+func (r *comparedRun) isDerived(key string) bool {
+	key = r.sourceKey(key)
 	if r.Info.Derived == nil {
-		m := memoryKey.FindStringSubmatch(key)
+		m := memoryKeyPattern.FindStringSubmatch(key)
 		return m != nil && !r.Info.KeptDerived && r.Setting(r.SettingKey(m[1]+tunable.GPU)).Str != ""
 	}
 	return r.listsAsDerived(key)
 }
 
-// source returns the common key whose value a pool merely inherits, or else the pool's own key.
-func (r *run) source(key string) string {
+// sourceKey returns the common key whose value a pool merely inherits, or else the pool's own key.
+func (r *comparedRun) sourceKey(key string) string {
 	key = r.SettingKey(key)
-	outer, _ := runs.Overridden(key)
-	if outer != "" && r.listsAsDerived(key) && r.Setting(key).String() == r.Setting(r.SettingKey(outer)).String() {
-		return r.source(outer)
+	commonKey, _ := runs.Overridden(key)
+	if commonKey != "" && r.listsAsDerived(key) && r.Setting(key).String() == r.Setting(r.SettingKey(commonKey)).String() {
+		return r.sourceKey(commonKey)
 	}
 	return key
 }
 
-func (r *run) listsAsDerived(key string) bool {
+func (r *comparedRun) listsAsDerived(key string) bool {
 	return slices.ContainsFunc(r.Info.Derived, func(section string) bool { return key == section || strings.HasPrefix(key, section+".") })
 }

@@ -43,7 +43,7 @@ func TestChangesNameWhatTheUserChose(t *testing.T) {
 			if c.derived[side] != older {
 				r.Info.Derived = append([]string{}, strings.Fields(c.derived[side])...)
 			}
-			both, pair.all = append(both, r), append(pair.all, &run{Run: r, side: side})
+			both, pair.allRuns = append(both, r), append(pair.allRuns, &comparedRun{Run: r, side: side})
 		}
 		var changed []string
 		for _, d := range pair.changedSettings() {

@@ -22,11 +22,11 @@ func Systems(base, new []*runs.Run, o Options) (results []*Result, err error) {
 	if areVariants(base, new) {
 		same = func(a, b *runs.Run) bool { return a.Digest() == b.Digest() && sameSystem(a, b) }
 	} else if !slices.ContainsFunc(slices.Concat(base, new), func(r *runs.Run) bool { return !r.IsLog() }) {
-		return byLoad(grouped(base, runs.SameLoad), grouped(new, runs.SameLoad), o)
+		return compareByLoad(groupRuns(base, runs.SameLoad), groupRuns(new, runs.SameLoad), o)
 	}
-	news := grouped(new, same)
-	for _, a := range grouped(base, sameSystem) {
-		for _, b := range news {
+	newSystems := groupRuns(new, same)
+	for _, a := range groupRuns(base, sameSystem) {
+		for _, b := range newSystems {
 			r, err := Runs(a, b, o)
 			if err != nil {
 				return nil, err
@@ -41,34 +41,34 @@ func Systems(base, new []*runs.Run, o Options) (results []*Result, err error) {
 // the agent, and might hide a worse version of it behind a better one.
 func areVariants(base, new []*runs.Run) bool {
 	isOther := func(r *runs.Run) bool { return r.Digest() != base[0].Digest() }
-	isNoRecording := func(r *runs.Run) bool { return !(&run{Run: r}).trace().Recording }
+	isNoRecording := func(r *runs.Run) bool { return !(&comparedRun{Run: r}).traceInfo().Recording }
 	return !slices.ContainsFunc(base, isOther) && !slices.ContainsFunc(slices.Concat(base, new), isNoRecording)
 }
 
 // ErrNoCommonLoad says that two sets of benchmarks cannot be compared.
 var ErrNoCommonLoad = errors.New("the sides have no load in common")
 
-// byLoad compares the loads that both sides have, the lightest first. No gate passes if the new side lacks one.
-func byLoad(base, new [][]*runs.Run, o Options) (results []*Result, err error) {
+// compareByLoad compares the loads that both sides have, the lightest first. No gate passes if the new side lacks one.
+func compareByLoad(base, new [][]*runs.Run, o Options) (results []*Result, err error) {
 	if len(base) == 1 && len(new) == 1 {
 		r, err := Runs(base[0], new[0], o)
 		return []*Result{r}, err
 	}
 	slices.SortStableFunc(base, func(a, b []*runs.Run) int { return compareLoads(a[0], b[0]) })
-	all := slices.Concat(base, new)
+	allGroups := slices.Concat(base, new)
 	var loads []*comparison
 	var unmatched [][]*runs.Run
-	for _, a := range base {
-		i := slices.IndexFunc(new, func(b []*runs.Run) bool { return runs.SameLoad(a[0], b[0]) })
+	for _, baseGroup := range base {
+		i := slices.IndexFunc(new, func(b []*runs.Run) bool { return runs.SameLoad(baseGroup[0], b[0]) })
 		if i < 0 {
-			unmatched = append(unmatched, a)
+			unmatched = append(unmatched, baseGroup)
 			continue
 		}
-		c, err := newComparison(a, new[i], o)
+		c, err := newComparison(baseGroup, new[i], o)
 		if err != nil {
 			return nil, err
 		}
-		c.Load = loadOf(a, all)
+		c.Load = loadLabel(baseGroup, allGroups)
 		new = slices.Delete(new, i, i+1)
 		loads = append(loads, c)
 		results = append(results, &c.Result)
@@ -76,17 +76,17 @@ func byLoad(base, new [][]*runs.Run, o Options) (results []*Result, err error) {
 	if loads == nil {
 		return nil, usererr.New("%w", ErrNoCommonLoad).
 			Remedy("Compare benchmarks with the same rate, concurrency and lengths.").
-			Remedy("The base side has %s.", listLoads(unmatched, all)).
-			Remedy("The new side has %s.", listLoads(new, all))
+			Remedy("The base side has %s.", listLoads(unmatched, allGroups)).
+			Remedy("The new side has %s.", listLoads(new, allGroups))
 	}
 	first := loads[0]
-	if alone := slices.Concat(unmatched, new); alone != nil {
-		finding := metrics.NoEffect(listLoads(alone, all), "the other side has no run with that load and those lengths")
+	if oneSided := slices.Concat(unmatched, new); oneSided != nil {
+		finding := metrics.NoEffect(listLoads(oneSided, allGroups), "the other side has no run with that load and those lengths")
 		first.Findings.Join(finding)
 		first.Warnings = append(first.Warnings, finding.Text)
 	}
 	if unmatched != nil {
-		first.shared.unlike = "the new side has no run like " + listLoads(unmatched, all)
+		first.overlap.whyNoGatePasses = "the new side has no run like " + listLoads(unmatched, allGroups)
 	}
 	checkGates(loads...)
 	return results, nil
@@ -99,28 +99,28 @@ func compareLoads(a, b *runs.Run) int {
 	return cmp.Or(a.Load().Compare(b.Load()), cmp.Compare(inputA+outputA, inputB+outputB))
 }
 
-// loadOf names a group's load, and its mean lengths if those of any other group differ.
-func loadOf(group []*runs.Run, all [][]*runs.Run) string {
+// loadLabel names a group's load, and its mean lengths if those of any other group differ.
+func loadLabel(group []*runs.Run, allGroups [][]*runs.Run) string {
 	r := group[0]
 	load := cmp.Or(r.Load().String(), "an unstated load")
-	if !slices.ContainsFunc(all, func(other []*runs.Run) bool { return runs.OtherLengths(r, other[0]) }) {
+	if !slices.ContainsFunc(allGroups, func(other []*runs.Run) bool { return runs.OtherLengths(r, other[0]) }) {
 		return load
 	}
 	input, output := r.MeanLengths()
 	return fmt.Sprintf("%s, %s in, %s out", load, human.Count(input), human.Count(output))
 }
 
-func listLoads(groups, all [][]*runs.Run) string {
+func listLoads(groups, allGroups [][]*runs.Run) string {
 	var names []string
 	for _, g := range groups {
-		names = append(names, g[0].Name+" at "+loadOf(g, all))
+		names = append(names, g[0].Name+" at "+loadLabel(g, allGroups))
 	}
 	return strings.Join(names, " or ")
 }
 
-// grouped groups runs in the order of their first appearance.
-func grouped(all []*runs.Run, same func(a, b *runs.Run) bool) (systems [][]*runs.Run) {
-	for _, r := range all {
+// groupRuns groups runs in the order of their first appearance.
+func groupRuns(runList []*runs.Run, same func(a, b *runs.Run) bool) (systems [][]*runs.Run) {
+	for _, r := range runList {
 		i := slices.IndexFunc(systems, func(s []*runs.Run) bool { return same(s[0], r) })
 		if i < 0 {
 			i, systems = len(systems), append(systems, nil)
@@ -136,7 +136,7 @@ func sameSystem(a, b *runs.Run) bool {
 	if a.IsRepetition() && b.IsRepetition() && filepath.Dir(a.Dir) == filepath.Dir(b.Dir) {
 		return true
 	}
-	pair := &comparison{all: []*run{{Run: a}, {Run: b, side: 1}}}
+	pair := &comparison{allRuns: []*comparedRun{{Run: a}, {Run: b, side: 1}}}
 	return a.IsLive() == b.IsLive() && !slices.ContainsFunc(pair.changedSettings(), func(d Difference) bool {
 		return d.Base != d.New && d.What != "reprise" && !slices.Contains(sizedAtStart, d.What) && !strings.HasSuffix(d.What, "seed")
 	})

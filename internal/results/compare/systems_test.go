@@ -12,7 +12,7 @@ import (
 func recordingsWithHits(t *testing.T, kind string, hits ...float64) (list []*runs.Run) {
 	for _, ratio := range hits {
 		info := fmt.Sprintf(`"kind":%q,"traces":[{"digest":"%v","recording":true}]`, kind, ratio)
-		summary := fmt.Sprintf(`"total_input_tokens":1000,%q:%v`, cacheHitsPath, ratio)
+		summary := fmt.Sprintf(`"total_input_tokens":1000,%q:%v`, cacheHitRatioPath, ratio)
 		list = append(list, folder(t, info, summary, "status,arrival_ms,end_ms,input_tokens", fmt.Sprintf("completed,%v,1e6,1000", 1e5*ratio)))
 	}
 	return list
@@ -20,7 +20,7 @@ func recordingsWithHits(t *testing.T, kind string, hits ...float64) (list []*run
 
 func TestEachVersionOfAnAgentIsGatedOnItsUncachedTokens(t *testing.T) {
 	for _, kind := range []string{"live", "simulation"} {
-		results, err := Systems(recordingsWithHits(t, kind, 0.96), recordingsWithHits(t, kind, 0.92, 0.99), Options{Gates: []Gate{{uncachedTokens, 0.05}}})
+		results, err := Systems(recordingsWithHits(t, kind, 0.96), recordingsWithHits(t, kind, 0.92, 0.99), Options{Gates: []Gate{{uncachedTokensKey, 0.05}}})
 		expect.NoError(t, err)
 		if len(results) != 2 {
 			t.Fatalf("%s: %d comparisons, want 2", kind, len(results))

@@ -7,48 +7,48 @@ import (
 )
 
 // Digest identifies the run's requests. It is that of its twin, if it has one.
-func (r *run) Digest() string {
+func (r *comparedRun) Digest() string {
 	if r.equivalentBaseRun != nil {
 		return r.equivalentBaseRun.Digest()
 	}
 	return r.Run.Digest()
 }
 
-// findTwins lets a new run whose trace no base run has stand beside one with the same requests. What else their
+// findEquivalentRuns lets a new run whose trace no base run has stand beside one with the same requests. What else their
 // traces say, such as priorities, is then the change under test.
-func (c *comparison) findTwins() {
-	for _, r := range c.sides[1] {
-		if slices.ContainsFunc(c.sides[0], func(base *run) bool { return base.Digest() == r.Digest() }) {
+func (c *comparison) findEquivalentRuns() {
+	for _, r := range c.runsBySide[1] {
+		if slices.ContainsFunc(c.runsBySide[0], func(base *comparedRun) bool { return base.Digest() == r.Digest() }) {
 			continue
 		}
-		i := slices.IndexFunc(c.sides[0], r.hasContentOf)
+		i := slices.IndexFunc(c.runsBySide[0], r.hasContentOf)
 		if i < 0 {
-			i = slices.IndexFunc(c.sides[0], r.hasRequestsOf)
+			i = slices.IndexFunc(c.runsBySide[0], r.hasRequestsOf)
 		}
 		if i >= 0 {
-			r.equivalentBaseRun = c.sides[0][i]
+			r.equivalentBaseRun = c.runsBySide[0][i]
 		}
 	}
 }
 
 // hasShapeOf reports whether two traces have the same graph, lengths and release times.
-func (r *run) hasShapeOf(base *run) bool {
-	return r.trace().Shape != "" && r.trace().Shape == base.trace().Shape && !r.IsLog() && !base.IsLog()
+func (r *comparedRun) hasShapeOf(base *comparedRun) bool {
+	return r.traceInfo().Shape != "" && r.traceInfo().Shape == base.traceInfo().Shape && !r.IsLog() && !base.IsLog()
 }
 
 // hasContentOf reports whether two traces differ in nothing that a run reads but their priorities.
-func (r *run) hasContentOf(base *run) bool {
-	return r.hasShapeOf(base) && r.trace().Content == base.trace().Content
+func (r *comparedRun) hasContentOf(base *comparedRun) bool {
+	return r.hasShapeOf(base) && r.traceInfo().Content == base.traceInfo().Content
 }
 
 // differsOnlyInPriorities reports whether the run did the work of its twin. A priority is a setting.
-func (r *run) differsOnlyInPriorities() bool {
+func (r *comparedRun) differsOnlyInPriorities() bool {
 	return r.equivalentBaseRun != nil && r.hasContentOf(r.equivalentBaseRun)
 }
 
 // hasRequestsOf reports whether two runs were given the same requests. Simulations can also show that by their
 // ids, lengths and arrivals. In a closed loop of single calls, the arrivals are a result and may differ.
-func (r *run) hasRequestsOf(base *run) bool {
+func (r *comparedRun) hasRequestsOf(base *comparedRun) bool {
 	if r.hasShapeOf(base) {
 		return true
 	}
@@ -61,8 +61,8 @@ func (r *run) hasRequestsOf(base *run) bool {
 	}
 	rows := runs.Pair(base.Run, r.Run)
 	for _, column := range columns {
-		theirs := base.Requests.Numbers(column)
-		if !slices.EqualFunc(r.Requests.Numbers(column), rows, func(v float64, row int32) bool { return row >= 0 && v == theirs[row] }) {
+		baseValues := base.Requests.Numbers(column)
+		if !slices.EqualFunc(r.Requests.Numbers(column), rows, func(v float64, row int32) bool { return row >= 0 && v == baseValues[row] }) {
 			return false
 		}
 	}

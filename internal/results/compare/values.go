@@ -9,44 +9,44 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/summarykey"
 )
 
-// measure computes every figure of one run. Values come from summary.json where available. Request
+// computeFigures computes every figure of one run. Values come from summary.json where available. Request
 // rows supply the resamples, the makespans and the figures that count failures.
-func (c *comparison) measure(r *run) error {
-	r.figures = map[variant]stats.Drawn{}
-	draws, stretch := c.draws, c.stretches(r)
-	if draws == nil {
-		draws = &stats.Draws{}
+func (c *comparison) computeFigures(r *comparedRun) error {
+	r.figureValues = map[figureVariant]stats.Drawn{}
+	bootstrap, segments := c.bootstrap, c.segmentsByRow(r)
+	if bootstrap == nil {
+		bootstrap = &stats.Draws{}
 	}
 	for _, l := range Latencies {
-		if l == Makespan || l.Column != "" && c.draws != nil {
-			c.drawLatency(r, l, draws, r.sample(l, stretch, math.NaN()), false)
+		if l == Makespan || l.Column != "" && c.bootstrap != nil {
+			c.resampleLatency(r, l, bootstrap, r.latencySample(l, segments, math.NaN()), false)
 		}
-		if c.infinite && (l == Makespan || r.Requests.Has(l.Column)) {
-			c.drawLatency(r, l, draws, r.sample(l, stretch, math.Inf(1)), true)
+		if c.lostAsInfinite && (l == Makespan || r.Requests.Has(l.Column)) {
+			c.resampleLatency(r, l, bootstrap, r.latencySample(l, segments, math.Inf(1)), true)
 		}
 	}
-	if c.draws != nil {
-		r.drawRates(draws, stretch)
+	if c.bootstrap != nil {
+		r.resampleRates(bootstrap, segments)
 	}
 	for _, f := range c.Figures {
 		if f.perUnit {
-			r.figures[variant{key: f.Key}] = stats.Drawn{All: c.amount(r, &f.Measure)}
-		} else if drawn := r.figures[variant{key: f.Key}]; f.latency != Makespan || r.Summary.Get(f.Summary).Exists() {
-			r.figures[variant{key: f.Key}] = stats.Drawn{All: r.value(&f.Measure), Each: drawn.Each}
+			r.figureValues[figureVariant{key: f.Key}] = stats.Drawn{All: c.amountPerUnit(r, &f.Measure)}
+		} else if resampled := r.figureValues[figureVariant{key: f.Key}]; f.latency != Makespan || r.Summary.Get(f.Summary).Exists() {
+			r.figureValues[figureVariant{key: f.Key}] = stats.Drawn{All: r.summaryValue(&f.Measure), Each: resampled.Each}
 		}
 	}
 	return nil
 }
 
-// amount returns what a mean request or task of a run uses.
-func (c *comparison) amount(r *run, m *Measure) float64 {
-	total := r.value(m)
+// amountPerUnit returns what a mean request or task of a run uses.
+func (c *comparison) amountPerUnit(r *comparedRun, m *Measure) float64 {
+	total := r.summaryValue(m)
 	switch {
-	case m.Key == outputTokens:
-		total *= 1 + r.trace().OtherChoiceShare
-	case m.Key == modelTime && total > 0:
+	case m.Key == outputTokensKey:
+		total *= 1 + r.traceInfo().OtherChoiceShare
+	case m.Key == modelTimeKey && total > 0:
 		return total
-	case m.Key == modelTime:
+	case m.Key == modelTimeKey:
 		total = r.ModelMs()
 	}
 	if c.Unit == PerTask {
@@ -55,82 +55,82 @@ func (c *comparison) amount(r *run, m *Measure) float64 {
 	return total / r.Figure(summarykey.AccountingCompleted)
 }
 
-// value returns a figure from the summary, or NaN.
-func (r *run) value(m *Measure) float64 {
-	if m.Key == attainment && !r.Targets().BoundsTasks() { // older summaries lack the key
+// summaryValue returns a figure from the summary, or NaN.
+func (r *comparedRun) summaryValue(m *Measure) float64 {
+	if m.Key == attainmentKey && !r.Targets().BoundsTasks() { // older summaries lack the key
 		return r.Attainment()
 	}
 	switch m.Key {
-	case cacheHits:
+	case cacheHitRatioKey:
 		return r.hitRatio()
-	case uncachedTokens:
+	case uncachedTokensKey:
 		return r.Figure(summarykey.TotalInputTokens) * (1 - r.hitRatio())
 	}
 	return r.Figure(m.Summary)
 }
 
-// sample returns the values of a latency, with ifLost for lost requests and tasks.
-func (r *run) sample(l *Latency, stretch []uint8, ifLost float64) *stats.Sample {
+// latencySample returns the values of a latency, with ifLost for lost requests and tasks.
+func (r *comparedRun) latencySample(l *Latency, segments []uint8, ifLost float64) *stats.Sample {
 	if l == Makespan {
-		ofTask := make([]uint8, len(r.tasks))
+		taskSegments := make([]uint8, len(r.tasks))
 		for i, t := range r.tasks {
-			ofTask[i] = stretch[t.FirstRow]
+			taskSegments[i] = segments[t.FirstRow]
 		}
-		return stats.NewSample(r.makespans(ifLost), ofTask)
+		return stats.NewSample(r.makespans(ifLost), taskSegments)
 	}
-	values, stretch := r.latencies(l, ifLost), slices.Clip(stretch)
+	values, segments := r.latencies(l, ifLost), slices.Clip(segments)
 	if r.Calls > r.Lost && !slices.ContainsFunc(values, func(ms float64) bool { return ms < math.Inf(1) }) {
 		return stats.NewSample(nil, nil) // completed calls lack this latency
 	}
-	for i := range r.unlisted { // they have no arrival, so all stretches share them
-		values, stretch = append(values, ifLost), append(stretch, uint8(i%stats.Stretches))
+	for i := range r.numLostWithoutRow { // they have no arrival, so all stretches share them
+		values, segments = append(values, ifLost), append(segments, uint8(i%stats.Stretches))
 	}
-	return stats.NewSample(values, stretch)
+	return stats.NewSample(values, segments)
 }
 
-func (c *comparison) drawLatency(r *run, l *Latency, draws *stats.Draws, s *stats.Sample, infinite bool) {
+func (c *comparison) resampleLatency(r *comparedRun, l *Latency, bootstrap *stats.Draws, s *stats.Sample, lostAsInfinite bool) {
 	for _, f := range c.Figures {
-		switch v := (variant{f.Key, infinite}); {
+		switch v := (figureVariant{f.Key, lostAsInfinite}); {
 		case f.latency != l:
 		case f.quantile > 0:
-			r.figures[v] = draws.Quantile(s, f.quantile)
+			r.figureValues[v] = bootstrap.Quantile(s, f.quantile)
 		default:
-			r.figures[v] = draws.Mean(s)
+			r.figureValues[v] = bootstrap.Mean(s)
 		}
 	}
 }
 
-func (r *run) drawRates(draws *stats.Draws, stretch []uint8) {
-	total := func(rows []bool, values []float64) (t stats.Totals) {
-		for i, k := range stretch {
+func (r *comparedRun) resampleRates(bootstrap *stats.Draws, segments []uint8) {
+	sumBySegment := func(rows []bool, values []float64) (t stats.Totals) {
+		for i, k := range segments {
 			if rows[i] {
 				t[k] += values[i]
 			}
 		}
 		return t
 	}
-	column := func(name string) stats.Totals { return total(r.served, r.Requests.Numbers(name)) }
+	sumServed := func(name string) stats.Totals { return sumBySegment(r.servedByRow, r.Requests.Numbers(name)) }
 	ones, arrival := slices.Repeat([]float64{1}, r.Requests.Len), slices.Clone(r.Requests.Numbers("arrival_ms"))
-	for i, at := range arrival {
-		arrival[i] = max(at, r.StartMs)
+	for i, arrivalMs := range arrival {
+		arrival[i] = max(arrivalMs, r.StartMs)
 	}
-	ms := stats.Durations(arrival, stretch, r.EndMs)
-	served := total(r.served, ones)
-	good := total(r.withinTargets(), ones)
-	due := total(r.lost, ones)
+	durationsMs := stats.Durations(arrival, segments, r.EndMs)
+	served := sumBySegment(r.servedByRow, ones)
+	good := sumBySegment(r.meetsSLOByRow(), ones)
+	due := sumBySegment(r.lostByRow, ones)
 	for k := range due {
-		due[k] += served[k] + float64(r.unlisted)/stats.Stretches
+		due[k] += served[k] + float64(r.numLostWithoutRow)/stats.Stretches
 	}
-	r.figures[variant{key: outputThroughput}] = draws.Ratio(r.asProduced(column("output_tokens")), ms)
-	r.figures[variant{key: requestThroughput}] = draws.Ratio(served, ms)
-	r.figures[variant{key: goodput}] = draws.Ratio(good, ms)
-	r.figures[variant{key: attainment}] = draws.Ratio(good, due)
-	r.figures[variant{key: cacheHits}] = draws.Ratio(column("cached_tokens"), column("input_tokens"))
+	r.figureValues[figureVariant{key: outputThroughputKey}] = bootstrap.Ratio(r.scaleToProduced(sumServed("output_tokens")), durationsMs)
+	r.figureValues[figureVariant{key: requestThroughputKey}] = bootstrap.Ratio(served, durationsMs)
+	r.figureValues[figureVariant{key: goodputKey}] = bootstrap.Ratio(good, durationsMs)
+	r.figureValues[figureVariant{key: attainmentKey}] = bootstrap.Ratio(good, due)
+	r.figureValues[figureVariant{key: cacheHitRatioKey}] = bootstrap.Ratio(sumServed("cached_tokens"), sumServed("input_tokens"))
 }
 
-// asProduced scales the output tokens of the requests that ended in a window to those that were produced in it,
+// scaleToProduced scales the output tokens of the requests that ended in a window to those that were produced in it,
 // which the summary's rate counts.
-func (r *run) asProduced(tokens stats.Totals) stats.Totals {
+func (r *comparedRun) scaleToProduced(tokens stats.Totals) stats.Totals {
 	produced := r.Figure(summarykey.OutputThroughput) * (r.EndMs - r.StartMs) / 1000
 	if ended := lists.Sum(tokens[:]); r.Windowed && produced > 0 && ended > 0 {
 		for k := range tokens {
@@ -140,20 +140,20 @@ func (r *run) asProduced(tokens stats.Totals) stats.Totals {
 	return tokens
 }
 
-// withinTargets marks the requests that were served in full and meet all latency targets of their class.
-func (r *run) withinTargets() []bool {
+// meetsSLOByRow marks the requests that were served in full and meet all latency targets of their class.
+func (r *comparedRun) meetsSLOByRow() []bool {
 	ttft := r.latencies(TTFT, math.NaN())
 	tpot := r.Requests.Numbers(TPOT.Column)
 	e2e := r.Requests.Numbers(E2E.Column)
-	output, wanted := r.Requests.Numbers("output_tokens"), r.Requests.Numbers("requested_output_tokens")
+	output, requested := r.Requests.Numbers("output_tokens"), r.Requests.Numbers("requested_output_tokens")
 	sla, classes := r.Targets(), r.Requests.Texts("class")
 	above := func(ms float64, bound *float64) bool { return bound != nil && ms > *bound }
 	good := make([]bool, r.Requests.Len)
 	for i := range good {
-		most := sla.For(classes.At(i))
-		isLate := above(ttft[i], most.TTFTMs) || above(tpot[i], most.ITLMs) || above(e2e[i], most.E2EMs)
-		isCutShort := r.Clipped > 0 && output[i] < wanted[i]
-		good[i] = r.served[i] && !isLate && !isCutShort
+		limits := sla.For(classes.At(i))
+		isLate := above(ttft[i], limits.TTFTMs) || above(tpot[i], limits.ITLMs) || above(e2e[i], limits.E2EMs)
+		isCutShort := r.Clipped > 0 && output[i] < requested[i]
+		good[i] = r.servedByRow[i] && !isLate && !isCutShort
 	}
 	return good
 }

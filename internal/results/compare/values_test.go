@@ -19,7 +19,7 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-func covered(r *runs.Run) *run { return sidesOf(r, r).all[0] }
+func covered(r *runs.Run) *comparedRun { return sidesOf(r, r).allRuns[0] }
 
 func TestAmountsArePerRequestOrPerTask(t *testing.T) {
 	const totals = `"total_input_tokens":80,"total_output_tokens":40,"accounting":{"offered":4,"completed":4}`
@@ -27,11 +27,11 @@ func TestAmountsArePerRequestOrPerTask(t *testing.T) {
 		key, unit, tasks string
 		want             float64
 	}{
-		{inputTokens, PerRequest, "", 80 / 4},
-		{inputTokens, PerTask, "", 80 / 2},
-		{outputTokens, PerRequest, "", 40 * 1.5 / 4},
-		{modelTime, PerTask, `,"mean_in_model_ms":7`, 7},
-		{modelTime, PerTask, `,"mean_in_model_ms":0`, 30 / 2},
+		{inputTokensKey, PerRequest, "", 80 / 4},
+		{inputTokensKey, PerTask, "", 80 / 2},
+		{outputTokensKey, PerRequest, "", 40 * 1.5 / 4},
+		{modelTimeKey, PerTask, `,"mean_in_model_ms":7`, 7},
+		{modelTimeKey, PerTask, `,"mean_in_model_ms":0`, 30 / 2},
 	} {
 		r := folder(t, `"traces":[{}]`, totals+`,"tasks":{"released":2`+c.tasks+"}",
 			"status,arrival_ms,end_ms", "completed,10,40", "completed,40,40", "completed,40,40", "completed,40,40")
@@ -39,7 +39,7 @@ func TestAmountsArePerRequestOrPerTask(t *testing.T) {
 		sides := sidesOf(r, r)
 		sides.Unit = c.unit
 		f := figureOf(c.key, 0, 0)
-		expect.Same(t, c, sides.amount(sides.all[0], &f.Measure), c.want)
+		expect.Same(t, c, sides.amountPerUnit(sides.allRuns[0], &f.Measure), c.want)
 	}
 }
 
@@ -47,10 +47,10 @@ func TestRatesCoverTheWindowAndAttainmentTheLostCallsToo(t *testing.T) {
 	r := covered(folder(t, "", `"sla":{"ttft_ms":10},"measured":{"windowed":true,"start_ms":1000,"end_ms":1100,"calls":5,"lost":3}`,
 		"status,arrival_ms,end_ms,ttft_ms,input_tokens,cached_tokens,output_tokens",
 		"completed,0,500,1,99,99,99", "completed,1000,1020,10,30,10,7", "completed,1030,1060,11,10,0,3", "failed,1070,1080,,99,99,99"))
-	r.figures = map[variant]stats.Drawn{}
-	r.drawRates(&stats.Draws{}, []uint8{0, 0, 3, 7})
-	for key, want := range map[string]float64{outputThroughput: 10.0 / 100, requestThroughput: 2.0 / 100, goodput: 1.0 / 100, attainment: 1.0 / 5, cacheHits: 10.0 / 40} {
-		expect.Near(t, key, r.figures[variant{key: key}].All, want)
+	r.figureValues = map[figureVariant]stats.Drawn{}
+	r.resampleRates(&stats.Draws{}, []uint8{0, 0, 3, 7})
+	for key, want := range map[string]float64{outputThroughputKey: 10.0 / 100, requestThroughputKey: 2.0 / 100, goodputKey: 1.0 / 100, attainmentKey: 1.0 / 5, cacheHitRatioKey: 10.0 / 40} {
+		expect.Near(t, key, r.figureValues[figureVariant{key: key}].All, want)
 	}
 }
 
@@ -59,7 +59,7 @@ func TestARequestIsGoodIfItIsWholeAndWithinEveryBound(t *testing.T) {
 		r := covered(folder(t, "", fmt.Sprintf(`"sla":{"ttft_ms":1,"itl_ms":2,"e2e_ms":3},"measured":{"calls":6,"clipped":%d}`, clipped),
 			"status,ttft_ms,tpot_ms,e2e_ms,output_tokens,requested_output_tokens",
 			"completed,1,2,3,5,5", "completed,2,2,3,5,5", "completed,1,3,3,5,5", "completed,1,2,4,5,5", "completed,1,2,3,4,5", "failed,1,2,3,5,5"))
-		expect.Same(t, clipped, r.withinTargets(), want)
+		expect.Same(t, clipped, r.meetsSLOByRow(), want)
 	}
 }
 
@@ -75,7 +75,7 @@ func TestLostCallsCountInAPercentileWithOrWithoutARow(t *testing.T) {
 		{`"calls":2,"lost":1`, []string{"failed,", "completed,"}, math.NaN()},
 	} {
 		r := covered(folder(t, "", `"measured":{`+c.measured+"}", append([]string{"status,ttft_ms"}, c.rows...)...))
-		median := (&stats.Draws{}).Quantile(r.sample(TTFT, make([]uint8, len(c.rows)), inf), 0.5)
+		median := (&stats.Draws{}).Quantile(r.latencySample(TTFT, make([]uint8, len(c.rows)), inf), 0.5)
 		expect.Same(t, c, median.All, c.want)
 	}
 }
@@ -100,9 +100,9 @@ func TestATaskThatTheEndCutOffHasNoMakespan(t *testing.T) {
 
 func TestCallsAtTheEdgesOfARunAreLost(t *testing.T) {
 	r := covered(folder(t, "", "", "status,arrival_ms,end_ms", "rejected,0,0", "completed,1,2"))
-	expect.Same(t, "at once, without a warm-up", r.lost, "[true false]")
+	expect.Same(t, "at once, without a warm-up", r.lostByRow, "[true false]")
 	r = covered(folder(t, `"config":{"metrics":{"window_s":1}}`, "", "status,arrival_ms,end_ms", "completed,1,2", "failed,1000,1500"))
-	expect.Same(t, "on the window's end", r.lost, "[false true]")
+	expect.Same(t, "on the window's end", r.lostByRow, "[false true]")
 }
 
 func TestTheEffortOfASideIsTheMeanOfItsRuns(t *testing.T) {
@@ -110,12 +110,12 @@ func TestTheEffortOfASideIsTheMeanOfItsRuns(t *testing.T) {
 	first := folder(t, "", `"measured":{"calls":3,"lost":1,"clipped":1},"accounting":{"offered":3,"rejected":2,"failed":1}`,
 		header, "completed,10,5,5", "completed,20,2,6", "failed,30,0,7")
 	second := folder(t, "", `"measured":{"calls":1},"accounting":{"offered":1,"rejected":0,"failed":0}`, header, "completed,1,1,1")
-	want := effort{calls: shortfall{2.0 / 2, 4.0 / 2}, tokens: shortfall{(4 + 37) / 2.0, (15 + 26 + 37 + 2) / 2.0}, refused: shortfall{3.0 / 2, 4.0 / 2}}
-	expect.Same(t, "effort", effortOf(sidesOf(first, second).all), want)
+	want := sideShortfalls{calls: shortfall{2.0 / 2, 4.0 / 2}, tokens: shortfall{(4 + 37) / 2.0, (15 + 26 + 37 + 2) / 2.0}, rejectedOrFailed: shortfall{3.0 / 2, 4.0 / 2}}
+	expect.Same(t, "effort", shortfallsOf(sidesOf(first, second).allRuns), want)
 
 	for level, want := range []float64{37, 4 + 37} { // at level 0 the model chooses the lengths
 		first.Info.Live = &rundir.Live{Level: level}
-		expect.Same(t, level, effortOf([]*run{covered(first)}).tokens.missed, want)
+		expect.Same(t, level, shortfallsOf([]*comparedRun{covered(first)}).tokens.missed, want)
 	}
 	expect.Same(t, "a larger share of as many", shortfall{2, 4}.exceeds(shortfall{2, 8}), false)
 	expect.Same(t, "none of none", shortfall{}.exceeds(shortfall{}), false)
@@ -124,18 +124,18 @@ func TestTheEffortOfASideIsTheMeanOfItsRuns(t *testing.T) {
 func TestFailuresIgnoreExcusesLostCallsButNoMissingTasks(t *testing.T) {
 	for _, c := range []struct {
 		failures Failures
-		shared   shared
+		shared   workOverlap
 		want     string
 	}{
-		{FailuresAuto, shared{}, "so no verdict favours it"},
-		{FailuresIgnore, shared{}, "can make it look faster"},
-		{FailuresIgnore, shared{fewerTasks: "did less", onlyTasks: true}, "so no verdict favours it"},
-		{FailuresAuto, shared{fewerCalls: "did less"}, "so no verdict favours it"},
-		{FailuresAuto, shared{fewerCalls: "did less", onlyTasks: true}, "--failures ignore lets that side win"},
-		{FailuresIgnore, shared{fewerCalls: "did less", onlyTasks: true}, "check that the tasks still do their job"},
+		{FailuresAuto, workOverlap{}, "so no verdict favours it"},
+		{FailuresIgnore, workOverlap{}, "can make it look faster"},
+		{FailuresIgnore, workOverlap{fewerTasks: "did less", onlyTasks: true}, "so no verdict favours it"},
+		{FailuresAuto, workOverlap{fewerCalls: "did less"}, "so no verdict favours it"},
+		{FailuresAuto, workOverlap{fewerCalls: "did less", onlyTasks: true}, "--failures ignore lets that side win"},
+		{FailuresIgnore, workOverlap{fewerCalls: "did less", onlyTasks: true}, "check that the tasks still do their job"},
 	} {
 		sides := bare(1)
-		sides.options.Failures, sides.shared = c.failures, c.shared
+		sides.options.Failures, sides.overlap = c.failures, c.shared
 		sides.New.LessWork = "did less"
 		sides.warnOfLessWork()
 		expect.Same(t, c, len(sides.Findings), 1)
@@ -145,17 +145,17 @@ func TestFailuresIgnoreExcusesLostCallsButNoMissingTasks(t *testing.T) {
 
 func TestClassesAndGroupsAverageLatenciesGeometricallyAndCountsPlainly(t *testing.T) {
 	entries := gjson.Parse(`[{"p90_ttft_ms":1,"attainment":0.1},{"p90_ttft_ms":4,"attainment":0.4}]`).Array()
-	latency, share := figureOf("p90_ttft", 0, 0), figureOf(attainment, 0, 0)
-	expect.Near(t, "a class's latency", meanOf(entries, &latency.Measure), 2)
-	expect.Near(t, "its attainment", meanOf(entries, &share.Measure), 0.25)
+	latency, share := figureOf("p90_ttft", 0, 0), figureOf(attainmentKey, 0, 0)
+	expect.Near(t, "a class's latency", classMean(entries, &latency.Measure), 2)
+	expect.Near(t, "its attainment", classMean(entries, &share.Measure), 0.25)
 
 	const header = "status,input_tokens,ttft_ms"
 	c := sidesOf(folder(t, "", "", header, "completed,9,1"), folder(t, "", `"measured":{"calls":4,"good":0}`, header, "completed,9,1", "completed,9,1", "completed,9,1", "completed,9,13"))
-	c.all = append(c.all, &run{Run: c.all[1].Run, coverage: c.all[1].coverage})
+	c.allRuns = append(c.allRuns, &comparedRun{Run: c.allRuns[1].Run, requestCoverage: c.allRuns[1].requestCoverage})
 	c.options.By.ByLength = true
 	c.Figures = []Figure{figureOf("mean_ttft", 0, 0), latency, figureOf("p50_ttft", 0, 0), figureOf("p90_itl", 0, 0), share}
 	c.Figures[0].Primary = true
-	groups, err := c.groups()
+	groups, err := c.requestGroups()
 	expect.NoError(t, err)
 	var got []string
 	for _, f := range groups[0].Figures {
@@ -171,7 +171,7 @@ func TestGroupsNeedTheRowsOfEveryRun(t *testing.T) {
 	for info, want := range map[string]string{"": "has no per_request.csv", `"kind":"live"`: "Use a detailed result"} {
 		c := sidesOf(folder(t, info, ""), rows)
 		c.options.By.ByLength = true
-		_, err := c.groups()
+		_, err := c.requestGroups()
 		expect.Says(t, info, err, want)
 	}
 	c := sidesOf(rows, folder(t, `"config":{"cluster":{"buckets":[{"input_length_max":0},{"input_length_max":7}]}}`, ""))
@@ -189,13 +189,13 @@ func TestEachPairTakesItsBucketsFromTheSideThatHasSeveral(t *testing.T) {
 		return folder(t, "", summary, rows...)
 	}
 	c := sidesOf(in(`"per_bucket":[{"name":"x"}]`, "x"), in(two, "a"))
-	second := sidesOf(in("", "x", "x"), in(two, "b")).all
+	second := sidesOf(in("", "x", "x"), in(two, "b")).allRuns
 	second[0].partner, second[1].partner = second[1], second[0]
-	c.all = append(c.all, second...)
+	c.allRuns = append(c.allRuns, second...)
 	names, groupOf, err := c.bucketGroups()
 	expect.NoError(t, err)
 	expect.Same(t, "names", names, "[bucket a of new bucket b of new no bucket of new]")
-	expect.Same(t, "groups", fmt.Sprint(groupOf(c.all[0]), groupOf(second[0]), groupOf(second[1])), "[0] [1 2] [1]")
+	expect.Same(t, "groups", fmt.Sprint(groupOf(c.allRuns[0]), groupOf(second[0]), groupOf(second[1])), "[0] [1 2] [1]")
 }
 
 func TestPartsAreAveragedOverTheRunsOfASide(t *testing.T) {
@@ -221,13 +221,13 @@ func TestPartsAreAveragedOverTheRunsOfASide(t *testing.T) {
 func TestTheCoarsestRunDecidesTheDetail(t *testing.T) {
 	const header = "status,e2e_ms,ttft_ms,queue_ms"
 	phases, client := folder(t, "", "", header, "completed,9,1,1", "failed,9,,", "completed,,,"), folder(t, "", "", header, "completed,9,1,")
-	expect.Same(t, "details", fmt.Sprint(DetailOf(phases), DetailOf(client, phases), DetailOf(folder(t, "", "", header, "completed,9,,"), client)), fmt.Sprint(byPhase, atClient, undivided))
+	expect.Same(t, "details", fmt.Sprint(DetailOf(phases), DetailOf(client, phases), DetailOf(folder(t, "", "", header, "completed,9,,"), client)), fmt.Sprint(detailPhases, detailClient, detailNone))
 
 	live := folder(t, `"kind":"live"`, "", "status,e2e_ms,ttft_ms,lag_ms,router_queue_ms,arrival_ms,submit_ms", "completed,100,30,1,2,0,20")
-	expect.Same(t, "a client's lag and a policy's wait", Split(live, atClient, []int32{0}), Means{routing: 3, ownPrefill: 27, decode: 70})
-	expect.Same(t, "undivided", Split(live, undivided, []int32{0}), Means{routing: 3, rest: 97})
+	expect.Same(t, "a client's lag and a policy's wait", Split(live, detailClient, []int32{0}), Means{partRouting: 3, partOwnPrefill: 27, partDecode: 70})
+	expect.Same(t, "undivided", Split(live, detailNone, []int32{0}), Means{partRouting: 3, partRest: 97})
 	queued := folder(t, "", "", "status,e2e_ms,ttft_ms,queue_ms", "completed,100,30,5")
-	expect.Same(t, "a queue is no prefill", Split(queued, byPhase, []int32{0}), Means{queue: 5, ownPrefill: 25, decode: 70})
+	expect.Same(t, "a queue is no prefill", Split(queued, detailPhases, []int32{0}), Means{partQueue: 5, partOwnPrefill: 25, partDecode: 70})
 }
 
 func TestVariationIsTheRatioOfTwoCoefficients(t *testing.T) {
@@ -262,18 +262,18 @@ func TestMakespansComeFromTheSummaryOrElseFromTheRows(t *testing.T) {
 	r := compared(t, agents(t, `"tasks":{"p99_makespan_ms":33}`, 30, "completed"), agents(t, "", 70, "completed"), Options{})
 	c := &comparison{Result: *r}
 	for key, want := range map[string]string{"mean_makespan": "20 40", "p90_makespan": "30 70", "p99_makespan": "33 70"} {
-		expect.Same(t, key, fmt.Sprintf("%.3g %.3g", c.figure(key).Base, c.figure(key).New), want)
+		expect.Same(t, key, fmt.Sprintf("%.3g %.3g", c.figureByKey(key).Base, c.figureByKey(key).New), want)
 	}
-	expect.Same(t, "amounts", c.figure(inputTokens).Label, "input tokens per task")
-	expect.Same(t, "other labels", c.figure("p90_makespan").Label, "p90 task makespan")
+	expect.Same(t, "amounts", c.figureByKey(inputTokensKey).Label, "input tokens per task")
+	expect.Same(t, "other labels", c.figureByKey("p90_makespan").Label, "p90 task makespan")
 
 	for failures, want := range map[Failures]string{FailuresAuto: "+Inf", FailuresIgnore: "10"} {
 		c.Result = *compared(t, agents(t, "", 30, "completed"), agents(t, "", 70, "failed"), Options{Failures: failures})
-		expect.Same(t, "a task that lost a call", fmt.Sprintf("%.3g", c.figure("p90_makespan").New), want)
+		expect.Same(t, "a task that lost a call", fmt.Sprintf("%.3g", c.figureByKey("p90_makespan").New), want)
 	}
 	for failures, want := range map[Failures]bool{FailuresAuto: false, FailuresInfinite: true} {
 		c.Result = *compared(t, agents(t, "", 30, "completed"), agents(t, "", 70, "completed"), Options{Failures: failures})
-		expect.Same(t, "without failures", c.figure("p90_makespan").Infinite != nil, want)
+		expect.Same(t, "without failures", c.figureByKey("p90_makespan").Infinite != nil, want)
 	}
 }
 
@@ -281,11 +281,11 @@ func TestRejectionsInTheWarmUpCountUnlessTheOtherSideLostMoreLater(t *testing.T)
 	rejecting := folder(t, "", `"measured":{"calls":4},"accounting":{"offered":9,"rejected":2,"failed":0}`)
 	losing := folder(t, "", `"measured":{"calls":4,"lost":1},"accounting":{"offered":9,"rejected":0,"failed":1}`)
 	c := sidesOf(rejecting, losing)
-	c.weighWork()
+	c.noteLessWork()
 	expect.Same(t, "less work", c.Base.LessWork+"; "+c.New.LessWork, "; lost or cut short 1 of 4 calls, against 0")
 
 	r := covered(folder(t, "", "", "status,input_tokens,output_tokens,requested_output_tokens", "completed,10,7,5"))
-	expect.Same(t, "a longer answer owes nothing", effortOf([]*run{r}).tokens, shortfall{0, 15})
+	expect.Same(t, "a longer answer owes nothing", shortfallsOf([]*comparedRun{r}).tokens, shortfall{0, 15})
 }
 
 func TestUnderAnSLOForTasksMakespansAreOfThoseThatStartInTheWindow(t *testing.T) {
@@ -304,8 +304,8 @@ func TestUnderAnSLOForTasksMakespansAreOfThoseThatStartInTheWindow(t *testing.T)
 func TestClosedLoopsThatDoNotPairUpAreToldToUseSeeds(t *testing.T) {
 	timed := agents(t, `"tasks":{"profile":{}}`, 30, "completed")
 	c := sidesOf(timed, timed)
-	c.shared.requests = true
+	c.overlap.sameRequests = true
 	expect.Says(t, "one trace", c.whyUnpaired(), "five seeds")
-	c.shared.requests = false
+	c.overlap.sameRequests = false
 	expect.Says(t, "two traces", c.whyUnpaired(), "different requests")
 }

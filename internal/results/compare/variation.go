@@ -16,7 +16,7 @@ import (
 type Totals struct {
 	Turns, InputTokens, OutputTokens, ToolCalls, ModelMs, ToolMs float64
 
-	interrupted string // the folder of a run that did only part of the work
+	interruptedDir string // the folder of a run that did only part of the work
 }
 
 // TotalsOfRun sums a run folder.
@@ -28,7 +28,7 @@ func TotalsOfRun(dir string) (t Totals, err error) {
 	t = Totals{Turns: r.Figure(summarykey.AccountingCompleted), InputTokens: r.Figure(summarykey.TotalInputTokens),
 		OutputTokens: r.Figure(summarykey.TotalOutputTokens), ModelMs: r.Requests.Sum("model_ms")}
 	if r.Info.Interrupted {
-		t.interrupted = dir
+		t.interruptedDir = dir
 	}
 	if !r.IsLive() && r.Requests.Len > 0 {
 		t.ModelMs = 0
@@ -102,7 +102,7 @@ type Spread struct {
 
 var variedTotals = []struct {
 	key, label string
-	of         func(Totals) float64
+	value      func(Totals) float64
 }{
 	{"turns", "turns", func(t Totals) float64 { return t.Turns }},
 	{"input_tokens", "input tokens", func(t Totals) float64 { return t.InputTokens }},
@@ -114,33 +114,33 @@ var variedTotals = []struct {
 
 // Vary compares the variation of two sets of repetitions.
 func Vary(free, replayed []Totals) (*Variation, error) {
-	var leftOut []string
-	complete := func(side []Totals) (kept []Totals) {
+	var interruptedDirs []string
+	dropInterrupted := func(side []Totals) (complete []Totals) {
 		for _, t := range side {
-			if t.interrupted == "" {
-				kept = append(kept, t)
+			if t.interruptedDir == "" {
+				complete = append(complete, t)
 			} else {
-				leftOut = append(leftOut, t.interrupted)
+				interruptedDirs = append(interruptedDirs, t.interruptedDir)
 			}
 		}
-		return kept
+		return complete
 	}
-	free = complete(free)
-	replayed = complete(replayed)
+	free = dropInterrupted(free)
+	replayed = dropInterrupted(replayed)
 	if n := min(len(free), len(replayed)); n < 2 {
 		return nil, usererr.New("--variation needs at least 2 repetitions on each side that ran to their end, but a side has %d", n).
 			Remedy("Name more runs on that side, or repeat the replay with -n 5")
 	}
-	v := &Variation{Schema: "reprise.variation", Version: 1, Free: len(free), Replayed: len(replayed), Interrupted: leftOut}
+	v := &Variation{Schema: "reprise.variation", Version: 1, Free: len(free), Replayed: len(replayed), Interrupted: interruptedDirs}
 	for _, total := range variedTotals {
 		describe := func(side []Totals) (mean, cv Number) {
 			var values []float64
 			for _, t := range side {
-				values = append(values, total.of(t))
+				values = append(values, total.value(t))
 			}
 			return Number(stats.Mean(values)), Number(stats.Variation(values))
 		}
-		s := Spread{Key: total.key, Label: total.label, Factor: missing}
+		s := Spread{Key: total.key, Label: total.label, Factor: missingNumber}
 		s.FreeMean, s.Free = describe(free)
 		s.ReplayedMean, s.Replayed = describe(replayed)
 		if s.Free > 0 && s.Replayed > 0 {

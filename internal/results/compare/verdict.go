@@ -11,11 +11,11 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
-// rounding is the relative tolerance for equal values. A latency is a difference of two clock times,
+// roundingTolerance is the relative tolerance for equal values. A latency is a difference of two clock times,
 // so its last digits depend on when it happened.
-const rounding = 1e-9
+const roundingTolerance = 1e-9
 
-func equal(a, b float64) bool { return max(a, b) <= min(a, b)*(1+rounding) }
+func nearlyEqual(a, b float64) bool { return max(a, b) <= min(a, b)*(1+roundingTolerance) }
 
 // estimateAll compares every figure and judges the primary ones.
 func (c *comparison) estimateAll() {
@@ -23,8 +23,8 @@ func (c *comparison) estimateAll() {
 	for i := range c.Figures {
 		f := &c.Figures[i]
 		f.Estimate = *c.estimate(f, false)
-		if c.infinite && f.quantile > 0 && f.latency != ITL {
-			c.countLost(f)
+		if c.lostAsInfinite && f.quantile > 0 && f.latency != ITL {
+			c.countLostAsInfinite(f)
 		}
 		if f.Primary {
 			primary = append(primary, f)
@@ -33,60 +33,60 @@ func (c *comparison) estimateAll() {
 	c.assignVerdicts(primary)
 }
 
-// countLost lets a percentile count lost requests as infinitely slow. If it is then infinite on both
+// countLostAsInfinite lets a percentile count lost requests as infinitely slow. If it is then infinite on both
 // sides, only the completed requests can tell them apart.
-func (c *comparison) countLost(f *Figure) {
+func (c *comparison) countLostAsInfinite(f *Figure) {
 	f.Infinite = c.estimate(f, true)
 	if f.Infinite.Verdict == NotMeasured || f.Infinite.Base.Infinite() && f.Infinite.New.Infinite() {
 		return
 	}
-	if slices.ContainsFunc(c.all, (*run).hasFailures) {
+	if slices.ContainsFunc(c.allRuns, (*comparedRun).hasFailures) {
 		f.Completed = new(valuesOf(float64(f.Base), float64(f.New)))
 	}
 	f.Estimate, f.Infinite = *f.Infinite, &f.Estimate
 }
 
-func (c *comparison) estimate(f *Figure, infinite bool) *Estimate {
-	e := &Estimate{Ratio: missing, Low: missing, High: missing, P: missing, AdjustedP: missing, change: stats.Untested(math.NaN())}
-	var drawn [2][]stats.Drawn
-	for _, r := range c.all {
-		d, ok := r.figures[variant{f.Key, infinite}]
+func (c *comparison) estimate(f *Figure, lostAsInfinite bool) *Estimate {
+	e := &Estimate{Ratio: missingNumber, Low: missingNumber, High: missingNumber, P: missingNumber, AdjustedP: missingNumber, change: stats.Untested(math.NaN())}
+	var resampled [2][]stats.Drawn
+	for _, r := range c.allRuns {
+		d, ok := r.figureValues[figureVariant{f.Key, lostAsInfinite}]
 		if !ok || math.IsNaN(d.All) {
 			d.All = math.NaN()
 			e.Verdict = NotMeasured
-			e.Reason = r.whyMissing(f, infinite)
+			e.Reason = r.whyMissing(f, lostAsInfinite)
 		}
-		drawn[r.side], e.values[r.side] = append(drawn[r.side], d), append(e.values[r.side], d.All)
+		resampled[r.side], e.runValues[r.side] = append(resampled[r.side], d), append(e.runValues[r.side], d.All)
 	}
-	e.Base, e.New = Number(stats.GeometricMean(e.values[0])), Number(stats.GeometricMean(e.values[1]))
-	if f.Key == attainment { // one run with 0 would make the geometric mean 0
-		e.Base, e.New = Number(stats.Mean(e.values[0])), Number(stats.Mean(e.values[1]))
+	e.Base, e.New = Number(stats.GeometricMean(e.runValues[0])), Number(stats.GeometricMean(e.runValues[1]))
+	if f.Key == attainmentKey { // one run with 0 would make the geometric mean 0
+		e.Base, e.New = Number(stats.Mean(e.runValues[0])), Number(stats.Mean(e.runValues[1]))
 	}
-	e.BaseSpread, e.NewSpread = Number(stats.Variation(e.values[0])), Number(stats.Variation(e.values[1]))
+	e.BaseSpread, e.NewSpread = Number(stats.Variation(e.runValues[0])), Number(stats.Variation(e.runValues[1]))
 	if f.dependsOnCache() && !e.Base.Known() && !e.New.Known() {
 		e.Reason = "neither side reports cached tokens"
 	}
 	if e.Verdict == NotMeasured {
 		return e
 	}
-	all := slices.Concat(e.values[:]...)
+	allValues := slices.Concat(e.runValues[:]...)
 	switch {
 	case c.Method == Paired:
 		e.change, e.Reason = c.estimatePairs(f, e)
-	case math.IsInf(slices.Max(all), 1):
+	case math.IsInf(slices.Max(allValues), 1):
 		e.change = c.extremeChange(e, f.Primary)
-	case slices.Min(all) <= 0:
+	case slices.Min(allValues) <= 0:
 		e.change, e.Reason = c.extremeChange(e, f.Primary), "a run has 0"
 		if e.Base > 0 {
 			e.Ratio = e.New / e.Base
 		}
 	default:
 		e.Ratio = e.New / e.Base
-		e.change, e.Reason = c.change(f, e, drawn)
+		e.change, e.Reason = c.testChange(f, e, resampled)
 	}
 	low, high := e.change.Interval(stats.Confidence)
 	e.Low, e.High = Number(math.Exp(low)), Number(math.Exp(high))
-	if equal(slices.Min(all), slices.Max(all)) || c.Method == Paired && slices.EqualFunc(e.values[0], e.values[1], equal) {
+	if nearlyEqual(slices.Min(allValues), slices.Max(allValues)) || c.Method == Paired && slices.EqualFunc(e.runValues[0], e.runValues[1], nearlyEqual) {
 		e.change.P = max(e.change.P, 1) // NaN stays NaN
 		e.Verdict = Same
 		e.Ratio = 1
@@ -98,13 +98,13 @@ func (c *comparison) estimate(f *Figure, infinite bool) *Estimate {
 	return e
 }
 
-func (r *run) whyMissing(f *Figure, infinite bool) string {
+func (r *comparedRun) whyMissing(f *Figure, lostAsInfinite bool) string {
 	switch {
 	case r.Figure(summarykey.AccountingCompleted) == 0:
 		return "no request completed in " + r.Name
 	case r.Calls == r.Lost:
 		return "no request completed in the window of " + r.Name
-	case r.Good < 0 && (f.Key == attainment || f.Key == goodput):
+	case r.Good < 0 && (f.Key == attainmentKey || f.Key == goodputKey):
 		return r.Name + " has no SLO"
 	case f.latency == Makespan && r.OutlastedByTasks():
 		return "the long tasks outlast " + r.Name + "; a makespan in --slo runs them to their end"
@@ -114,7 +114,7 @@ func (r *run) whyMissing(f *Figure, infinite bool) string {
 		return "1-token outputs"
 	case r.IsSummary() && f.latency != nil:
 		return r.Name + " has no " + f.Label + "; use a statistic that it states, such as p50_tpot, or a detailed result"
-	case infinite:
+	case lostAsInfinite:
 		return r.Name + " has no values by request"
 	}
 	return r.Name + " has no " + f.Label
@@ -123,35 +123,35 @@ func (r *run) whyMissing(f *Figure, infinite bool) string {
 // needsSeeds ends a reason for which one simulation a side gives no interval.
 const needsSeeds = "; run several seeds"
 
-// scales reports whether the size of the fleet changed in the run.
-func (r *run) scales() bool {
+// fleetResized reports whether the size of the fleet changed in the run.
+func (r *comparedRun) fleetResized() bool {
 	return r.Figure(summarykey.ScalingStarted)+r.Figure(summarykey.ScalingStopped) > 0
 }
 
-// change applies the method to positive, finite values. reason explains a missing interval if the
+// testChange applies the method to positive, finite values. reason explains a missing interval if the
 // method normally has one.
-func (c *comparison) change(f *Figure, e *Estimate, drawn [2][]stats.Drawn) (_ stats.Change, reason string) {
-	base, new := e.values[0], e.values[1]
+func (c *comparison) testChange(f *Figure, e *Estimate, resampled [2][]stats.Drawn) (_ stats.Change, reason string) {
+	base, new := e.runValues[0], e.runValues[1]
 	untested := stats.Untested(math.Log(float64(e.Ratio)))
 	hasLiveRepeats := c.Base.Live && len(base) > 1 || c.New.Live && len(new) > 1
 	switch {
 	case c.Method == Repeats && f.Primary:
-		return stats.Repeats(base, new, seed), ""
+		return stats.Repeats(base, new, resampleSeed), ""
 	case c.Method == Repeats, c.Method == Crossed && hasLiveRepeats:
 		return stats.Welch(base, new), ""
-	case c.draws == nil, f.perUnit, f.Key == duration && !f.Primary, f.isCost() && !f.Primary && !slices.ContainsFunc(c.all, (*run).scales):
+	case c.bootstrap == nil, f.perUnit, f.Key == durationKey && !f.Primary, f.isCost() && !f.Primary && !slices.ContainsFunc(c.allRuns, (*comparedRun).fleetResized):
 		return untested, ""
-	case f.isCost(), f.Key == duration:
+	case f.isCost(), f.Key == durationKey:
 		return untested, "a run has only one total" + needsSeeds
-	case f.Key == attainment && slices.ContainsFunc(c.all, func(r *run) bool { return r.Targets().BoundsTasks() }):
+	case f.Key == attainmentKey && slices.ContainsFunc(c.allRuns, func(r *comparedRun) bool { return r.Targets().BoundsTasks() }):
 		return untested, "the SLO covers tasks" + needsSeeds
 	case f.latency == ITL:
 		return untested, "runs do not store individual gaps" + needsSeeds
-	case f.latency == Makespan && len(c.all[0].tasks) < minTasks:
+	case f.latency == Makespan && len(c.allRuns[0].tasks) < minTasks:
 		return untested, fmt.Sprintf("fewer than %d tasks", minTasks) + needsSeeds
 	}
-	change := c.draws.Compare(drawn[0], drawn[1])
-	if math.IsNaN(change.Error) && slices.ContainsFunc(c.all, (*run).hasFailures) {
+	change := c.bootstrap.Compare(resampled[0], resampled[1])
+	if math.IsNaN(change.Error) && slices.ContainsFunc(c.allRuns, (*comparedRun).hasFailures) {
 		return change, "some parts of the run lose too many requests"
 	} else if math.IsNaN(change.Error) {
 		return change, "per_request.csv has too few values"
@@ -165,58 +165,58 @@ func (c *comparison) change(f *Figure, e *Estimate, drawn [2][]stats.Drawn) (_ s
 // extremeChange handles a figure that is 0 in some run, or a percentile that falls among the lost
 // requests. Only the sign of the change is meaningful.
 func (c *comparison) extremeChange(e *Estimate, primary bool) stats.Change {
-	var capped [2][]float64
-	for side, values := range e.values {
+	var clamped [2][]float64
+	for side, values := range e.runValues {
 		for _, v := range values {
-			capped[side] = append(capped[side], min(max(v, 1e-300), 1e300))
+			clamped[side] = append(clamped[side], min(max(v, 1e-300), 1e300))
 		}
 	}
-	change := stats.Untested(stats.Welch(capped[0], capped[1]).Log)
+	change := stats.Untested(stats.Welch(clamped[0], clamped[1]).Log)
 	switch {
 	case c.Method == Repeats && primary:
-		change.P = stats.Repeats(capped[0], capped[1], seed).P
+		change.P = stats.Repeats(clamped[0], clamped[1], resampleSeed).P
 	case c.Method == Stretches && e.Base != e.New && (e.Base + e.New).Infinite():
 		change.P = 0
 	}
 	return change
 }
 
-// enough reports whether so many live runs can give verdicts on so many figures.
-func enough(base, new, figures int) bool {
-	return min(base, new) >= minRepeats && float64(figures)*stats.SmallestP(base, new) <= stats.Level
+// hasEnoughRuns reports whether so many live runs can give verdicts on so many figures.
+func hasEnoughRuns(numBase, numNew, numFigures int) bool {
+	return min(numBase, numNew) >= minRepeats && float64(numFigures)*stats.SmallestP(numBase, numNew) <= stats.Level
 }
 
 // assignVerdicts applies Holm's correction across the primary figures and sets their verdicts.
 func (c *comparison) assignVerdicts(figures []*Figure) {
-	var p []float64
+	var pValues []float64
 	for _, f := range figures {
-		p = append(p, f.change.P)
+		pValues = append(pValues, f.change.P)
 	}
-	tested := len(stats.Sorted(p))
-	a, b := len(c.sides[0]), len(c.sides[1])
-	if c.Method == Repeats && c.NoVerdict == "" && !enough(a, b, tested) {
-		c.NoVerdict = fmt.Sprintf("%d and %d runs are too few for %d primary figures: add runs, or name fewer with --primary", a, b, tested)
+	numTested := len(stats.Sorted(pValues))
+	numBase, numNew := len(c.runsBySide[0]), len(c.runsBySide[1])
+	if c.Method == Repeats && c.NoVerdict == "" && !hasEnoughRuns(numBase, numNew, numTested) {
+		c.NoVerdict = fmt.Sprintf("%d and %d runs are too few for %d primary figures: add runs, or name fewer with --primary", numBase, numNew, numTested)
 	}
-	for i, adjusted := range stats.Holm(p) {
+	for i, adjusted := range stats.Holm(pValues) {
 		f := figures[i]
 		f.AdjustedP = Number(adjusted)
 		if f.Verdict != "" || math.IsNaN(adjusted) {
 			continue
 		}
 		if c.NoVerdict == "" {
-			f.Verdict, f.Reason = f.verdict(), cmp.Or(f.Reason, f.disagreement(tested))
-			c.withhold(&f.Estimate)
-			c.withholdSmall(f)
+			f.Verdict, f.Reason = f.verdict(), cmp.Or(f.Reason, f.disagreement(numTested))
+			c.withholdForLessWork(&f.Estimate)
+			c.withholdForModelError(f)
 		}
 		switch {
 		case f.Verdict != "" && f.Verdict != NotShown, !f.Low.Known():
 		case c.Method == Paired:
-			f.RunsNeeded = stats.PairsNeeded(f.change, tested, c.Show, stats.Level) * len(c.sides[0]) / len(c.samples)
+			f.RunsNeeded = stats.PairsNeeded(f.change, numTested, c.Show, stats.Level) * len(c.runsBySide[0]) / len(c.pairsBySample)
 			f.Reason = cmp.Or(f.Reason, f.spreadOfPairs())
 		case c.Method == Repeats:
-			f.RunsNeeded = stats.RunsNeeded(f.values[0], f.values[1], tested, c.Show, stats.Level)
+			f.RunsNeeded = stats.RunsNeeded(f.runValues[0], f.runValues[1], numTested, c.Show, stats.Level)
 		default:
-			f.LongerTrace = max(1, int(math.Ceil(stats.Longer(f.change, tested, c.Show, stats.Level))))
+			f.LongerTrace = max(1, int(math.Ceil(stats.Longer(f.change, numTested, c.Show, stats.Level))))
 		}
 	}
 }
@@ -226,12 +226,12 @@ const MostAdvised = 100
 
 // spreadOfPairs gives the range of the pairs' changes if it is too wide for more runs to help.
 func (f *Figure) spreadOfPairs() string {
-	if f.RunsNeeded <= MostAdvised || slices.Min(f.values[0]) <= 0 {
+	if f.RunsNeeded <= MostAdvised || slices.Min(f.runValues[0]) <= 0 {
 		return ""
 	}
 	var ratios []float64
-	for i, base := range f.values[0] {
-		ratios = append(ratios, f.values[1][i]/base)
+	for i, base := range f.runValues[0] {
+		ratios = append(ratios, f.runValues[1][i]/base)
 	}
 	return "single pairs change by " + human.Change(slices.Min(ratios)) + " to " + human.Change(slices.Max(ratios))
 }
@@ -255,16 +255,16 @@ func (f *Figure) verdict() Verdict {
 }
 
 // disagreement explains an interval that suggests another verdict than the test gives.
-func (f *Figure) disagreement(tested int) string {
-	excludesZero, shown := f.Low > 1 || f.High < 1, f.AdjustedP <= stats.Level
+func (f *Figure) disagreement(numTested int) string {
+	excludesZero, isSignificant := f.Low > 1 || f.High < 1, f.AdjustedP <= stats.Level
 	roundedUp := max(f.AdjustedP, stats.Level+0.001) // so that it is not printed as equal to the level
 	switch {
-	case !f.Low.Known(), excludesZero == shown:
+	case !f.Low.Known(), excludesZero == isSignificant:
 		return ""
-	case shown:
+	case isSignificant:
 		return fmt.Sprintf("the interval includes 0, but the test assumes no normal distribution and gives p = %.3f", f.AdjustedP)
-	case tested > 1:
-		return fmt.Sprintf("the interval excludes 0, but corrected for %d figures p is %.3f, and a verdict needs %v or less", tested, roundedUp, stats.Level)
+	case numTested > 1:
+		return fmt.Sprintf("the interval excludes 0, but corrected for %d figures p is %.3f, and a verdict needs %v or less", numTested, roundedUp, stats.Level)
 	}
 	return fmt.Sprintf("the interval excludes 0, but p is %.3f, and a verdict needs %v or less", roundedUp, stats.Level)
 }

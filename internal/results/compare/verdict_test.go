@@ -20,10 +20,10 @@ func estimated(method Method, key string, primary bool, base, changed []float64)
 	c := bare(len(base), figureOf(key, 0, 0))
 	c.Method = method
 	for i := range base {
-		c.samples = append(c.samples, []int{i})
+		c.pairsBySample = append(c.pairsBySample, []int{i})
 	}
 	for i, v := range slices.Concat(base, changed) {
-		c.all[i].figures = map[variant]stats.Drawn{{key: key}: {All: v}}
+		c.allRuns[i].figureValues = map[figureVariant]stats.Drawn{{key: key}: {All: v}}
 	}
 	c.Figures[0].Primary = primary
 	return c.estimate(&c.Figures[0], false)
@@ -37,16 +37,16 @@ func TestRunsAreAveragedGeometricallyExceptForSharesAndZeros(t *testing.T) {
 		want          string // both means, the ratio and the reason
 	}{
 		{Repeats, "p90_ttft", []float64{1, 4}, []float64{2, 18}, "2 6 3 "},
-		{Repeats, attainment, []float64{0.1, 0.4}, []float64{0.2, 0.8}, "0.25 0.5 2 "},
-		{Repeats, goodput, []float64{1, 4}, []float64{0, 8}, "2 4 2 a run has 0"},
-		{Repeats, goodput, []float64{0, 0}, []float64{1, 4}, "0 2 NaN a run has 0"},
-		{Repeats, cacheHits, []float64{math.NaN()}, []float64{math.NaN()}, "NaN NaN NaN neither side reports cached tokens"},
-		{Repeats, cacheHits, []float64{1}, []float64{math.NaN()}, "1 NaN NaN no request completed in the window of new"},
+		{Repeats, attainmentKey, []float64{0.1, 0.4}, []float64{0.2, 0.8}, "0.25 0.5 2 "},
+		{Repeats, goodputKey, []float64{1, 4}, []float64{0, 8}, "2 4 2 a run has 0"},
+		{Repeats, goodputKey, []float64{0, 0}, []float64{1, 4}, "0 2 NaN a run has 0"},
+		{Repeats, cacheHitRatioKey, []float64{math.NaN()}, []float64{math.NaN()}, "NaN NaN NaN neither side reports cached tokens"},
+		{Repeats, cacheHitRatioKey, []float64{1}, []float64{math.NaN()}, "1 NaN NaN no request completed in the window of new"},
 		{Paired, "p90_ttft", []float64{1, 4}, []float64{2, 18}, "2 6 3 "},
-		{Paired, attainment, []float64{0.1, 0.4}, []float64{0.2, 0.8}, "0.25 0.5 2 "},
-		{Paired, goodput, []float64{1, 4}, []float64{0, 10}, "2.5 5 2 "},
-		{Paired, goodput, []float64{1, 4}, []float64{0, 0}, "2.5 0 0 a side has 0"},
-		{Paired, goodput, []float64{0, 0}, []float64{1, 4}, "0 2.5 NaN a side has 0"},
+		{Paired, attainmentKey, []float64{0.1, 0.4}, []float64{0.2, 0.8}, "0.25 0.5 2 "},
+		{Paired, goodputKey, []float64{1, 4}, []float64{0, 10}, "2.5 5 2 "},
+		{Paired, goodputKey, []float64{1, 4}, []float64{0, 0}, "2.5 0 0 a side has 0"},
+		{Paired, goodputKey, []float64{0, 0}, []float64{1, 4}, "0 2.5 NaN a side has 0"},
 	} {
 		e := estimated(c.method, c.key, true, c.base, c.changed)
 		expect.Same(t, c, fmt.Sprintf("%.3g %.3g %.3g %s", e.Base, e.New, e.Ratio, e.Reason), c.want)
@@ -101,26 +101,26 @@ func TestAMissingFigureNamesItsCause(t *testing.T) {
 	const outlasted = `{"tasks":{"measured_tasks":1,"profile":{"users":1}}}`
 	for _, c := range []struct {
 		key, summary string
-		change       func(*run)
+		change       func(*comparedRun)
 		want         string
 	}{
 		{"p90_ttft", `{"accounting":{"completed":0}}`, nil, "no request completed in base"},
-		{"p90_ttft", some, func(r *run) { r.Lost = 2 }, "no request completed in the window of base"},
-		{attainment, some, func(r *run) { r.Good = -1 }, "base has no SLO"},
-		{goodput, some, func(r *run) { r.Good = -1 }, "base has no SLO"},
-		{goodput, some, nil, "base has no goodput"},
-		{cost, outlasted, func(r *run) { r.Good, r.tasks = -1, []runs.Task{} }, "base has no cost"},
+		{"p90_ttft", some, func(r *comparedRun) { r.Lost = 2 }, "no request completed in the window of base"},
+		{attainmentKey, some, func(r *comparedRun) { r.Good = -1 }, "base has no SLO"},
+		{goodputKey, some, func(r *comparedRun) { r.Good = -1 }, "base has no SLO"},
+		{goodputKey, some, nil, "base has no goodput"},
+		{costKey, outlasted, func(r *comparedRun) { r.Good, r.tasks = -1, []runs.Task{} }, "base has no cost"},
 		{"p90_makespan", outlasted, nil, "the long tasks outlast base; a makespan in --slo runs them to their end"},
-		{"p90_makespan", some, func(r *run) { r.tasks = []runs.Task{} }, "no task completed in base"},
+		{"p90_makespan", some, func(r *comparedRun) { r.tasks = []runs.Task{} }, "no task completed in base"},
 		{"p90_makespan", some, nil, "base has no p90 task makespan"},
 		{"p90_tpot", `{"total_output_tokens":2,"accounting":{"completed":2}}`, nil, "1-token outputs"},
 		{"p90_tpot", some, nil, "base has no p90 time per output token"},
-		{cost, `{"total_output_tokens":2,"accounting":{"completed":2}}`, func(r *run) { r.Info.Kind = "live" }, "base has no cost"},
-		{"p90_ttft", some, func(r *run) { r.Info.Kind = "live" },
+		{costKey, `{"total_output_tokens":2,"accounting":{"completed":2}}`, func(r *comparedRun) { r.Info.Kind = "live" }, "base has no cost"},
+		{"p90_ttft", some, func(r *comparedRun) { r.Info.Kind = "live" },
 			"base has no p90 time to first token; use a statistic that it states, such as p50_tpot, or a detailed result"},
 	} {
 		sides := bare(1, figureOf(c.key, 0, 0))
-		r := sides.all[0]
+		r := sides.allRuns[0]
 		r.Summary = gjson.Parse(c.summary)
 		r.Calls = 2
 		if c.change != nil {
@@ -132,7 +132,7 @@ func TestAMissingFigureNamesItsCause(t *testing.T) {
 
 func TestOneSimulationASideSaysWhyAFigureHasNoInterval(t *testing.T) {
 	const tooFew = "per_request.csv has too few values"
-	draws := stats.NewDraws(seed)
+	draws := stats.NewDraws(resampleSeed)
 	unknown := []stats.Drawn{draws.Mean(stats.NewSample(nil, nil))}
 	for _, c := range []struct {
 		key, summary string
@@ -141,26 +141,26 @@ func TestOneSimulationASideSaysWhyAFigureHasNoInterval(t *testing.T) {
 		lost         int64
 		want         string
 	}{
-		{key: cost},
-		{key: cost, summary: `{"scaling":{"started":0,"stopped":0}}`},
-		{key: cost, summary: `{"scaling":{"started":1,"stopped":1}}`, want: "only one total"},
-		{key: cost, primary: true, want: "only one total"},
-		{key: attainment, summary: `{"sla":{"makespan_ms":1}}`, want: "the SLO covers tasks"},
-		{key: attainment, want: tooFew},
-		{key: goodput, summary: `{"sla":{"makespan_ms":1}}`, want: tooFew},
+		{key: costKey},
+		{key: costKey, summary: `{"scaling":{"started":0,"stopped":0}}`},
+		{key: costKey, summary: `{"scaling":{"started":1,"stopped":1}}`, want: "only one total"},
+		{key: costKey, primary: true, want: "only one total"},
+		{key: attainmentKey, summary: `{"sla":{"makespan_ms":1}}`, want: "the SLO covers tasks"},
+		{key: attainmentKey, want: tooFew},
+		{key: goodputKey, summary: `{"sla":{"makespan_ms":1}}`, want: tooFew},
 		{key: "p90_itl", want: "individual gaps"},
 		{key: "p90_makespan", tasks: 49, want: "fewer than 50 tasks"},
 		{key: "p90_makespan", tasks: 50, want: tooFew},
 		{key: "p90_ttft", lost: 1, want: "lose too many requests"},
 	} {
 		sides := bare(1, figureOf(c.key, 1, 2))
-		sides.Method, sides.draws = Stretches, draws
-		base, f := sides.all[0], &sides.Figures[0]
+		sides.Method, sides.bootstrap = Stretches, draws
+		base, f := sides.allRuns[0], &sides.Figures[0]
 		base.Summary = gjson.Parse(c.summary)
 		base.tasks = make([]runs.Task, c.tasks)
 		base.Lost = c.lost
 		f.Primary = c.primary
-		_, reason := sides.change(f, &f.Estimate, [2][]stats.Drawn{unknown, unknown})
+		_, reason := sides.testChange(f, &f.Estimate, [2][]stats.Drawn{unknown, unknown})
 		expect.Says(t, c, reason, c.want)
 	}
 }
@@ -178,7 +178,7 @@ func TestAgainstASimulationOnlyRepeatedLiveRunsGiveAnInterval(t *testing.T) {
 		sides := bare(1, figureOf("p90_ttft", 1, 2))
 		sides.Method = Crossed
 		sides.Base.Live, sides.New.Live = c.baseLive, !c.baseLive
-		change, _ := sides.change(&sides.Figures[0], &Estimate{values: c.values}, [2][]stats.Drawn{})
+		change, _ := sides.testChange(&sides.Figures[0], &Estimate{runValues: c.values}, [2][]stats.Drawn{})
 		expect.Same(t, c, change.Error > 0, c.want)
 	}
 }
@@ -197,10 +197,10 @@ func TestAPercentileCountsLostCallsUnlessItIsInfiniteOnBothSides(t *testing.T) {
 		{"p90_itl", [2]float64{3, 4}, "1 2 false false"},
 	} {
 		sides := bare(1, figureOf(c.key, 0, 0))
-		sides.infinite = true
-		for i, r := range sides.all {
+		sides.lostAsInfinite = true
+		for i, r := range sides.allRuns {
 			r.Lost = 1
-			r.figures = map[variant]stats.Drawn{{c.key, false}: {All: float64(i + 1)}, {c.key, true}: {All: c.withLost[i]}}
+			r.figureValues = map[figureVariant]stats.Drawn{{c.key, false}: {All: float64(i + 1)}, {c.key, true}: {All: c.withLost[i]}}
 		}
 		sides.estimateAll()
 		f := sides.Figures[0]
@@ -212,10 +212,10 @@ func TestAnUndecidedFigureSaysHowManyRunsWouldDecideIt(t *testing.T) {
 	judged := func(method Method, p float64) Figure {
 		f := figureOf("p90_ttft", 1, 2)
 		f.change = stats.Change{Log: 0.1, Error: 0.5, Freedom: 2, P: p}
-		f.values = [2][]float64{{2, 4, 8, 2, 4, 8}, {1, 8, 8, 2, 4, 8}}
+		f.runValues = [2][]float64{{2, 4, 8, 2, 4, 8}, {1, 8, 8, 2, 4, 8}}
 		sides := bare(6)
 		sides.Method, sides.Show = method, 0.03
-		sides.samples = [][]int{{0, 1}, {2, 3}, {4, 5}}
+		sides.pairsBySample = [][]int{{0, 1}, {2, 3}, {4, 5}}
 		sides.assignVerdicts([]*Figure{&f})
 		return f
 	}
@@ -225,11 +225,11 @@ func TestAnUndecidedFigureSaysHowManyRunsWouldDecideIt(t *testing.T) {
 	expect.Same(t, "too many", f.spreadOfPairs(), "single pairs change by −50.0 % to +100.0 %")
 	f.RunsNeeded = 100
 	expect.Same(t, "still worth it", f.spreadOfPairs(), "")
-	f.RunsNeeded, f.values[0][0] = 101, 0
+	f.RunsNeeded, f.runValues[0][0] = 101, 0
 	expect.Same(t, "no ratio", f.spreadOfPairs(), "")
 
 	f = judged(Repeats, 0.5)
-	expect.Same(t, "repeats", fmt.Sprint(f.RunsNeeded, f.LongerTrace), fmt.Sprint(stats.RunsNeeded(f.values[0], f.values[1], 1, 0.03, stats.Level), 0))
+	expect.Same(t, "repeats", fmt.Sprint(f.RunsNeeded, f.LongerTrace), fmt.Sprint(stats.RunsNeeded(f.runValues[0], f.runValues[1], 1, 0.03, stats.Level), 0))
 	f = judged(Stretches, 0.5)
 	expect.Same(t, "a longer trace", f.LongerTrace, int(math.Ceil(stats.Longer(f.change, 1, 0.03, stats.Level))))
 	f = judged(Repeats, 0.001)
@@ -241,5 +241,5 @@ func TestAnIntervalThatEndsAtNoChangeIncludesIt(t *testing.T) {
 		expect.Same(t, e, (&Figure{Estimate: e}).disagreement(1), "")
 	}
 	expect.Says(t, "one figure", (&Figure{Estimate: Estimate{Low: 1.1, High: 2, AdjustedP: 0.5}}).disagreement(1), "excludes 0, but p is 0.500")
-	expect.Same(t, "three runs a side never suffice", fmt.Sprint(enough(3, 50, 1), enough(4, 4, 1)), "false true")
+	expect.Same(t, "three runs a side never suffice", fmt.Sprint(hasEnoughRuns(3, 50, 1), hasEnoughRuns(4, 4, 1)), "false true")
 }

@@ -24,32 +24,32 @@ func TestWhatTheSidesShareDecidesTheUnitAndWhatCountsAsLess(t *testing.T) {
 	for name, c := range map[string]struct {
 		changed *runs.Run
 		unit    string
-		want    shared
+		want    workOverlap
 	}{
-		"the same recording":       {side(recording, 1, 4, 3), PerRequest, shared{requests: true}},
-		"other calls":              {side(other, 2, 4, 2), PerTask, shared{onlyTasks: true}},
-		"fewer, but as many ended": {side(other, 2, 3, 3), PerTask, shared{onlyTasks: true}},
+		"the same recording":       {side(recording, 1, 4, 3), PerRequest, workOverlap{sameRequests: true}},
+		"other calls":              {side(other, 2, 4, 2), PerTask, workOverlap{onlyTasks: true}},
+		"fewer, but as many ended": {side(other, 2, 3, 3), PerTask, workOverlap{onlyTasks: true}},
 		"fewer calls and tasks": {side(other, 1, 2, 2), PerTask,
-			shared{onlyTasks: true, fewerCalls: "was given 2 calls, against 4", fewerTasks: "has fewer tasks: 1, against 2"}},
+			workOverlap{onlyTasks: true, fewerCalls: "was given 2 calls, against 4", fewerTasks: "has fewer tasks: 1, against 2"}},
 		"further choices": {side(rundir.Trace{Digest: "b", OtherChoices: 3}, 2, 4, 3), PerTask,
-			shared{onlyTasks: true, unlike: "the runs leave out 0 and 3 further choices (n) of their calls"}},
-		"an older run did not count them": {side(rundir.Trace{Digest: "a", OtherChoices: 3}, 2, 4, 3), PerRequest, shared{requests: true}},
+			workOverlap{onlyTasks: true, whyNoGatePasses: "the runs leave out 0 and 3 further choices (n) of their calls"}},
+		"an older run did not count them": {side(rundir.Trace{Digest: "a", OtherChoices: 3}, 2, 4, 3), PerRequest, workOverlap{sameRequests: true}},
 	} {
 		sides := sidesOf(side(recording, 2, 4, 3), c.changed)
-		sides.settle()
-		expect.Same(t, name, fmt.Sprint(sides.Unit, sides.shared), fmt.Sprint(c.unit, c.want))
+		sides.findOverlap()
+		expect.Same(t, name, fmt.Sprint(sides.Unit, sides.overlap), fmt.Sprint(c.unit, c.want))
 	}
 	for rate, want := range map[float64]string{0: "", 2: "", 4: "the benchmarks differ"} {
 		sides := sidesOf(benchmark(t, 2, 1, 5), benchmark(t, rate, 1, 5))
-		sides.settle()
-		expect.Says(t, rate, sides.shared.unlike, want)
+		sides.findOverlap()
+		expect.Says(t, rate, sides.overlap.whyNoGatePasses, want)
 	}
 }
 
 func TestALogIsHeldAgainstALogByItsPromptsAndAgainstARunByItsTrace(t *testing.T) {
 	simulated := folder(t, `"config":{"arrival":{"rate":2}}`, "", "status,input_tokens", "completed,9")
 	sides := sidesOf(benchmark(t, 2, 1, 5), simulated)
-	expect.Same(t, "one digest", fmt.Sprint(sides.lacksCounterpart(sides.all[1]), sides.all[1].statesLoad()), "false false")
+	expect.Same(t, "one digest", fmt.Sprint(sides.lacksCounterpart(sides.allRuns[1]), sides.allRuns[1].logReportsLoad()), "false false")
 	for name, c := range map[string][2]*runs.Run{
 		"only one states its load": {benchmark(t, 2, 10, 5, 6), benchmark(t, 0, 10, 5, 6)},
 		"the base stopped earlier": {benchmark(t, 2, 10, 5), benchmark(t, 2, 10, 5, 6)},
@@ -58,7 +58,7 @@ func TestALogIsHeldAgainstALogByItsPromptsAndAgainstARunByItsTrace(t *testing.T)
 			folder(t, `"kind":"live"`, `"total_input_tokens":5`, "status,input_tokens", "completed,5")},
 	} {
 		sides := sidesOf(c[0], c[1])
-		expect.Same(t, name, slices.ContainsFunc(sides.all, sides.lacksCounterpart), false)
+		expect.Same(t, name, slices.ContainsFunc(sides.allRuns, sides.lacksCounterpart), false)
 	}
 }
 
@@ -66,8 +66,10 @@ func TestValuesThatVaryAlikeDifferExceptInLogsOfTheSameRequests(t *testing.T) {
 	for _, c := range []struct{ baseLog, newLog, requests, differ bool }{{true, true, true, false}, {false, true, true, true}, {true, false, true, true}, {true, true, false, true}} {
 		sides := bare(2)
 		sides.Base.Log, sides.New.Log = c.baseLog, c.newLog
-		sides.shared.requests = c.requests
-		found := sides.differences(func(r *run) []fact { return []fact{{"seed", fmt.Sprint(slices.Index(sides.all, r) % 2)}} })
+		sides.overlap.sameRequests = c.requests
+		found := sides.differences(func(r *comparedRun) []runFact {
+			return []runFact{{"seed", fmt.Sprint(slices.Index(sides.allRuns, r) % 2)}}
+		})
 		expect.Same(t, c, len(found) > 0, c.differ)
 	}
 	expect.Same(t, "three values", joinFew(strings.Fields("a b c")), "a / b / c")
@@ -90,14 +92,14 @@ func TestTheFactsOfARunsWorkDependOnWhatTheSidesShare(t *testing.T) {
 	} {
 		sides := bare(1)
 		sides.Base.Log, sides.New = c.logs, Side{Name: "b", Log: true}
-		sides.shared.requests = c.requests
-		r := sides.all[1]
+		sides.overlap.sameRequests = c.requests
+		r := sides.allRuns[1]
 		r.Dir = t.TempDir()
 		r.Info = rundir.Info{Kind: rundir.KindLive, Config: []byte(c.config), Traces: []rundir.Trace{{Digest: "sha256:0123456789abcdef", RecordedHitRatio: new(0.5)}}}
 		r.Summary = gjson.Parse(`{"total_input_tokens":10,"total_output_tokens":6,"accounting":{"offered":2,"completed":2}}`)
-		facts, err := sides.work(r)
+		facts, err := sides.collectWorkFacts(r)
 		expect.NoError(t, err)
-		facts = slices.DeleteFunc(facts, func(f fact) bool { return strings.Contains(f.what, "tool") })
+		facts = slices.DeleteFunc(facts, func(f runFact) bool { return strings.Contains(f.name, "tool") })
 		expect.Same(t, c, facts, "["+c.want+"]")
 	}
 }
@@ -117,7 +119,7 @@ func TestOnlyRequestsThatCompletedInBothRunsCanHaveOtherLengths(t *testing.T) {
 	sides := readSides(t,
 		folder(t, "", "", header, "completed,5,5", "completed,5,5", "completed,5,5", "failed,5,0", "completed,5,5"),
 		folder(t, "", "", header, "completed,6,4", "completed,5,6", "completed,5,5", "completed,5,5", "failed,5,0", "completed,9,9"))
-	expect.Says(t, "facts", sides.all[1].facts, "{requests not in "+sides.all[0].Name+" 1} {requests with other token counts 2}")
+	expect.Says(t, "facts", sides.allRuns[1].workFacts, "{requests not in "+sides.allRuns[0].Name+" 1} {requests with other token counts 2}")
 }
 
 func TestChangesNameTheVersionAndTheSaltOfAReplay(t *testing.T) {
@@ -143,7 +145,7 @@ func TestSettingsAreReadFromTheFirstTenScrapes(t *testing.T) {
 				text += fmt.Sprintf(`%d,u,x_config_info,"a=""2"",_b=""1"",engine=""0"",a=""1"""`+"\n", i)
 			}
 		}
-		r := &run{Run: folder(t, `"kind":"live"`, "")}
+		r := &comparedRun{Run: folder(t, `"kind":"live"`, "")}
 		expect.NoError(t, os.WriteFile(r.Path(rundir.ScrapesFile), []byte(text), 0o666))
 		expect.Same(t, scrape, r.serverSettings(), want)
 	}
@@ -163,7 +165,7 @@ func TestRepetitionsInOneFolderAreOneSystem(t *testing.T) {
 }
 
 func TestNoGatePassesIfTheNewSideLacksALoad(t *testing.T) {
-	gates := Options{Gates: []Gate{{inputTokens, 0.1}}}
+	gates := Options{Gates: []Gate{{inputTokensKey, 0.1}}}
 	at := func(rate float64) *runs.Run {
 		return folder(t, fmt.Sprintf(`"kind":"live","config":{"arrival":{"rate":%v}}`, rate), `"total_input_tokens":5`, "status,input_tokens", "completed,5")
 	}
@@ -179,10 +181,10 @@ func TestRunsOfOneSideThatAllCameFirstAreNamed(t *testing.T) {
 	for minutes, want := range map[[4]int]string{{1, 2, 3, 4}: "All base runs started before all new", {3, 4, 1, 2}: "All new runs", {1, 3, 2, 4}: "", {1, 2, 2, 4}: ""} {
 		c := bare(2)
 		c.Method = Repeats
-		for i, r := range c.all {
+		for i, r := range c.allRuns {
 			r.Info.Wall.Started = time.Unix(60*int64(minutes[i]), 0)
 		}
-		c.examine()
+		c.collectFindings()
 		expect.Says(t, minutes, strings.Join(c.Warnings, ""), want)
 	}
 }
@@ -194,10 +196,10 @@ func TestTwoGroupsOfLiveRunsAreNamedForAPrimaryFigure(t *testing.T) {
 		want    string
 	}{{rundir.KindLive, true, "new runs fall into two groups of 4 and 5 whose p90 time to first token is 50 % apart"}, {rundir.KindLive, false, ""}, {"", true, ""}} {
 		sides := bare(1, figureOf("p90_ttft", 1, 1))
-		sides.all[1].Info.Kind = c.kind
+		sides.allRuns[1].Info.Kind = c.kind
 		sides.Figures[0].Primary = c.primary
-		sides.Figures[0].values[1] = []float64{99, 100, 100, 101, 149, 150, 150, 150, 151}
-		sides.examine()
+		sides.Figures[0].runValues[1] = []float64{99, 100, 100, 101, 149, 150, 150, 150, 151}
+		sides.collectFindings()
 		expect.Says(t, c, strings.Join(sides.Warnings, ""), c.want)
 	}
 }
@@ -211,8 +213,8 @@ func TestAPolicyIsTheSameOnlyWithItsSettingsAndWarnedOfOnlyWithAVerdict(t *testi
 		sides := bare(1)
 		sides.Method, sides.NoVerdict = c.method, c.noVerdict
 		sides.Changed = []Difference{{What: c.key}}
-		sides.all[0].Info.Policy, sides.all[1].Info.Policy = &rundir.Policy{}, &rundir.Policy{}
-		sides.examine()
+		sides.allRuns[0].Info.Policy, sides.allRuns[1].Info.Policy = &rundir.Policy{}, &rundir.Policy{}
+		sides.collectFindings()
 		expect.Says(t, c, strings.Join(sides.Warnings, ""), c.want)
 	}
 }
@@ -220,7 +222,7 @@ func TestAPolicyIsTheSameOnlyWithItsSettingsAndWarnedOfOnlyWithAVerdict(t *testi
 func TestEveryRunOfASideMustHaveFrozen(t *testing.T) {
 	for longest, want := range map[[4]int]int{{1, 200, 1000, 9000}: 1, {1, 200, 999, 9000}: 0, {1, 201, 1000, 9000}: 0} {
 		c := bare(2)
-		for i, r := range c.all {
+		for i, r := range c.allRuns {
 			r.Summary = gjson.Parse(fmt.Sprintf(`{"max_itl_ms":%d}`, longest[i]))
 		}
 		c.warnOfPauses()
@@ -245,16 +247,16 @@ func TestTheQuickestRequestsOfLogsAreAveragedOverASide(t *testing.T) {
 	c.warnOfWarmCache()
 	c.describeLogs()
 	expect.Same(t, "a simulation is no log", fmt.Sprint(len(c.Findings), c.NoVerdict), "0")
-	expect.Says(t, "one server and no classes", (&run{Run: folder(t, "", `"per_instance":[{}]`)}).traffic(), "{servers one, or not named} {classes none}")
+	expect.Says(t, "one server and no classes", (&comparedRun{Run: folder(t, "", `"per_instance":[{}]`)}).trafficFacts(), "{servers one, or not named} {classes none}")
 }
 
 func TestOtherCacheHitsLeaveForcedExpertsTheSameWork(t *testing.T) {
-	factsOf := func(forced, verified string) []fact {
+	factsOf := func(forced, verified string) []runFact {
 		sides := bare(1)
-		r := sides.all[1]
+		r := sides.allRuns[1]
 		r.Dir = t.TempDir()
 		r.Live = gjson.Parse(`{"fidelity":{"experts_forced":` + forced + `,"experts_verified":` + verified + `}}`)
-		facts, err := sides.work(r)
+		facts, err := sides.collectWorkFacts(r)
 		expect.NoError(t, err)
 		return facts
 	}

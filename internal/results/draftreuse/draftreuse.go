@@ -48,16 +48,16 @@ type Run struct {
 	Earlier []Earlier `json:"earlier,omitempty"`
 }
 
-// leastGain is the rise of the share that counts in a long run. A short one needs 1 ÷ √tokens more, which is about
+// minFractionGain is the rise of the share that counts in a long run. A short one needs 1 ÷ √tokens more, which is about
 // three standard deviations of the difference between two sampled outputs if a draft is accepted with p = 2/3.
-const leastGain = 0.03
+const minFractionGain = 0.03
 
 // Exceeded returns the first earlier pass in which the server accepted clearly fewer drafts, or nil. A run with
 // fewer tokens than that pass may consist of its best calls, and so must exceed all of its accepted drafts.
 func (r *Run) Exceeded() *Earlier {
 	for _, e := range r.Earlier {
 		tokens := float64(min(r.Outputs, e.Outputs))
-		if tokens > 0 && r.Share()-float64(e.Accepted)/tokens > leastGain+1/math.Sqrt(tokens) {
+		if tokens > 0 && r.Share()-float64(e.Accepted)/tokens > minFractionGain+1/math.Sqrt(tokens) {
 			return &e
 		}
 	}

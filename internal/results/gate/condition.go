@@ -14,74 +14,74 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
-// figure is a number in summary.json.
-type figure struct {
+// summaryMetric is a number in summary.json.
+type summaryMetric struct {
 	path  string
-	scale scale
-	// worse is the direction, '<' or '>', in which the figure gets worse if dropping work can improve
+	units unitScale
+	// worseDirection is the direction, '<' or '>', in which the figure gets worse if dropping work can improve
 	// it, and otherwise 0.
-	worse byte
-	// ranked is the path of the same percentile with lost calls counted as infinitely slow.
-	ranked string
+	worseDirection byte
+	// pathWithLost is the path of the same percentile with lost calls counted as infinitely slow.
+	pathWithLost string
 }
 
 // The figures that bound the share of lost calls.
 const (
-	attainment = "attainment"
-	lost       = "lost"
+	attainmentName = "attainment"
+	lostName       = "lost"
 )
 
-// figures lists the metrics other than latencies.
-var figures = map[string]figure{
-	"output_throughput":  {path: summarykey.OutputThroughput, scale: plain, worse: '<'},
-	"request_throughput": {path: summarykey.RequestThroughput, scale: plain, worse: '<'},
-	"goodput":            {path: summarykey.Goodput, scale: plain, worse: '<'},
-	"cache_hit_ratio":    {path: summarykey.CacheHitRatio, scale: shares, worse: '<'},
-	"preemptions":        {path: summarykey.Preemptions, scale: plain, worse: '>'},
-	"gpu_hours":          {path: summarykey.GPUHours, scale: plain, worse: '>'},
-	"cost":               {path: summarykey.ScalingUSD, scale: plain, worse: '>'},
-	attainment:           {path: summarykey.Attainment, scale: shares},
-	lost:                 {path: summarykey.MeasuredLost, scale: plain},
-	"rejected":           {path: summarykey.AccountingRejected, scale: plain},
-	"failed":             {path: summarykey.AccountingFailed, scale: plain},
-	"unfinished":         {path: summarykey.AccountingUnfinished, scale: plain},
-	"findings":           {path: summarykey.NumFindings, scale: plain},
+// metricsByName lists the metrics other than latencies.
+var metricsByName = map[string]summaryMetric{
+	"output_throughput":  {path: summarykey.OutputThroughput, units: plainUnits, worseDirection: '<'},
+	"request_throughput": {path: summarykey.RequestThroughput, units: plainUnits, worseDirection: '<'},
+	"goodput":            {path: summarykey.Goodput, units: plainUnits, worseDirection: '<'},
+	"cache_hit_ratio":    {path: summarykey.CacheHitRatio, units: fractionUnits, worseDirection: '<'},
+	"preemptions":        {path: summarykey.Preemptions, units: plainUnits, worseDirection: '>'},
+	"gpu_hours":          {path: summarykey.GPUHours, units: plainUnits, worseDirection: '>'},
+	"cost":               {path: summarykey.ScalingUSD, units: plainUnits, worseDirection: '>'},
+	attainmentName:       {path: summarykey.Attainment, units: fractionUnits},
+	lostName:             {path: summarykey.MeasuredLost, units: plainUnits},
+	"rejected":           {path: summarykey.AccountingRejected, units: plainUnits},
+	"failed":             {path: summarykey.AccountingFailed, units: plainUnits},
+	"unfinished":         {path: summarykey.AccountingUnfinished, units: plainUnits},
+	"findings":           {path: summarykey.NumFindings, units: plainUnits},
 }
 
-var latency = regexp.MustCompile(`^(mean|min|max|median|p50|p75|p90|p95|p99)_(ttft|tpot|itl|e2e|makespan)(?:_latency)?(?:_ms)?$`)
+var latencyNamePattern = regexp.MustCompile(`^(mean|min|max|median|p50|p75|p90|p95|p99)_(ttft|tpot|itl|e2e|makespan)(?:_latency)?(?:_ms)?$`)
 
-// figureNamed finds a figure by its short name or its key in summary.json.
-func figureNamed(name string) (figure, bool) {
-	if m := latency.FindStringSubmatch(name); m != nil {
-		stem := strings.NewReplacer("p50", "median", "e2e", "e2e_latency").Replace(m[1] + "_" + m[2])
-		f := figure{path: stem + "_ms", scale: times, worse: '>'}
-		if m[2] == "makespan" {
-			f.path = "tasks." + f.path
-		} else if percentile := m[1][0] == 'p' || m[1] == "median"; percentile && m[2] != "itl" {
-			f.ranked = stem + "_with_failures_ms"
+// lookupMetric finds a figure by its short name or its key in summary.json.
+func lookupMetric(name string) (summaryMetric, bool) {
+	if match := latencyNamePattern.FindStringSubmatch(name); match != nil {
+		stem := strings.NewReplacer("p50", "median", "e2e", "e2e_latency").Replace(match[1] + "_" + match[2])
+		metric := summaryMetric{path: stem + "_ms", units: timeUnits, worseDirection: '>'}
+		if match[2] == "makespan" {
+			metric.path = "tasks." + metric.path
+		} else if isPercentile := match[1][0] == 'p' || match[1] == "median"; isPercentile && match[2] != "itl" {
+			metric.pathWithLost = stem + "_with_failures_ms"
 		}
-		return f, true
+		return metric, true
 	}
 	if name == "prefix_cache_reused_ratio" {
-		return figure{path: name, scale: shares, worse: '<'}, true
+		return summaryMetric{path: name, units: fractionUnits, worseDirection: '<'}, true
 	}
-	for short, f := range figures {
-		if name == short || name == f.path {
-			return f, true
+	for short, metric := range metricsByName {
+		if name == short || name == metric.path {
+			return metric, true
 		}
 	}
-	return figure{}, false
+	return summaryMetric{}, false
 }
 
 // Condition is a comparison that fails a run if it is true.
 type Condition struct {
-	term
-	figure
-	limit float64
-	code  string // the code of a finding whose presence is the condition
+	comparison
+	summaryMetric
+	limit       float64
+	findingCode string // the code of a finding whose presence is the condition
 }
 
-var findingCode = regexp.MustCompile(`^[a-z][a-z0-9_]*$`)
+var findingCodePattern = regexp.MustCompile(`^[a-z][a-z0-9_]*$`)
 
 // ParseConditions parses conditions like "p99_ttft>800ms,attainment<99%,overload". A single word that
 // is neither a figure nor [SLO] is taken for the code of a finding.
@@ -90,37 +90,37 @@ func ParseConditions(list string) ([]Condition, error) {
 	for text := range strings.SplitSeq(list, ",") {
 		word := strings.ToLower(strings.TrimSpace(text))
 		if word == SLO {
-			conditions = append(conditions, Condition{term: term{text: word}})
+			conditions = append(conditions, Condition{comparison: comparison{text: word}})
 			continue
 		}
 
-		_, isFigure := figureNamed(word)
-		if findingCode.MatchString(word) && (!isFigure || word == "rejected") { // rejected is both
-			conditions = append(conditions, Condition{term: term{text: word}, code: word})
+		_, isMetric := lookupMetric(word)
+		if findingCodePattern.MatchString(word) && (!isMetric || word == "rejected") { // rejected is both
+			conditions = append(conditions, Condition{comparison: comparison{text: word}, findingCode: word})
 			continue
 		}
-		parsed, err := terms(text, "p99_ttft>800ms")
+		parsed, err := parseComparisons(text, "p99_ttft>800ms")
 		if err != nil {
 			return nil, err
 		}
-		t := parsed[0]
-		f, known := figureNamed(t.name)
+		term := parsed[0]
+		metric, known := lookupMetric(term.name)
 		if !known {
-			return nil, usererr.Unknown("", "figure", t.name, nil).
+			return nil, usererr.Unknown("", "figure", term.name, nil).
 				Remedy("For a latency, join mean, max, p50, p75, p90, p95 or p99 to ttft, tpot, itl, e2e or makespan, as in p99_ttft.").
-				Remedy("Otherwise use %s.", usererr.Or(slices.Sorted(maps.Keys(figures))))
+				Remedy("Otherwise use %s.", usererr.Or(slices.Sorted(maps.Keys(metricsByName))))
 		}
-		if !strings.ContainsAny(t.operator, "<>") {
-			return nil, usererr.Invalid(usererr.Words("the operator in %q", t.text), t.operator, ">, >=, < or <=")
+		if !strings.ContainsAny(term.operator, "<>") {
+			return nil, usererr.Invalid(usererr.Words("the operator in %q", term.text), term.operator, ">, >=, < or <=")
 		}
-		if f.path == figures[lost].path && t.unit == "%" {
-			f.scale = shares
+		if metric.path == metricsByName[lostName].path && term.unit == "%" {
+			metric.units = fractionUnits
 		}
-		limit, err := t.value(f.scale)
+		limit, err := term.value(metric.units)
 		if err != nil {
 			return nil, err
 		}
-		conditions = append(conditions, Condition{term: t, figure: f, limit: limit})
+		conditions = append(conditions, Condition{comparison: term, summaryMetric: metric, limit: limit})
 	}
 	return conditions, nil
 }
@@ -128,11 +128,11 @@ func ParseConditions(list string) ([]Condition, error) {
 func (c Condition) String() string { return c.text }
 
 // Code returns the code of the finding that the condition asks for, or "" if it asks for none.
-func (c Condition) Code() string { return c.code }
+func (c Condition) Code() string { return c.findingCode }
 
 // NeedsSLO reports whether the figure exists only in a run with latency targets.
 func (c Condition) NeedsSLO() bool {
-	return c.IsVerdict() || strings.HasPrefix(c.path, "goodput") || c.path == attainment
+	return c.IsVerdict() || strings.HasPrefix(c.path, "goodput") || c.path == attainmentName
 }
 
 // Check returns an error for each condition that holds for the text of a summary.json.
@@ -140,62 +140,62 @@ func (c Condition) NeedsSLO() bool {
 // Dropping work never passes a condition. A figure without a value fails it, and percentiles count
 // lost calls as infinitely slow. Other figures cannot count them, so they fail as soon as a call is
 // lost or cut short, unless a condition on lost or attainment says how many may be.
-func Check(conditions []Condition, summary []byte) (held []error) {
-	r := run{Result: gjson.ParseBytes(summary)}
-	r.calls = r.Get(summarykey.MeasuredCalls).Num
-	r.lost = r.Get(summarykey.MeasuredLost).Num
-	r.clipped = r.Get(summarykey.MeasuredClipped).Num
-	r.tolerant = slices.ContainsFunc(conditions, func(c Condition) bool {
-		boundsLost := c.path == figures[lost].path && c.operator[0] == '>'
-		boundsAttainment := c.path == attainment && c.operator[0] == '<'
+func Check(conditions []Condition, summary []byte) (failures []error) {
+	r := runSummary{Result: gjson.ParseBytes(summary)}
+	r.numCalls = r.Get(summarykey.MeasuredCalls).Num
+	r.numLost = r.Get(summarykey.MeasuredLost).Num
+	r.numClipped = r.Get(summarykey.MeasuredClipped).Num
+	r.hasLossLimit = slices.ContainsFunc(conditions, func(c Condition) bool {
+		boundsLost := c.path == metricsByName[lostName].path && c.operator[0] == '>'
+		boundsAttainment := c.path == attainmentName && c.operator[0] == '<'
 		return boundsLost || boundsAttainment
 	})
 	for _, c := range conditions {
-		if why := c.check(&r); why != "" {
-			held = append(held, fmt.Errorf("%v: %s", c, why))
+		if why := c.whyHolds(&r); why != "" {
+			failures = append(failures, fmt.Errorf("%v: %s", c, why))
 		}
 	}
-	return held
+	return failures
 }
 
-// run is a summary with its counts of measured calls.
-type run struct {
+// runSummary is a summary with its counts of measured calls.
+type runSummary struct {
 	gjson.Result
-	calls, lost, clipped float64
-	tolerant             bool // a condition bounds the lost calls
+	numCalls, numLost, numClipped float64
+	hasLossLimit                  bool // a condition bounds the lost calls
 }
 
-// check says why the condition holds, or returns "".
-func (c Condition) check(r *run) string {
+// whyHolds says why the condition holds, or returns "".
+func (c Condition) whyHolds(r *runSummary) string {
 	if c.IsVerdict() {
 		return whyNotMet(r.Raw)
 	}
-	if c.code != "" {
-		return r.Get(`findings.#(code=="` + c.code + `").text`).Str
+	if c.findingCode != "" {
+		return r.Get(`findings.#(code=="` + c.findingCode + `").text`).Str
 	}
-	if why := c.checkClasses(r); why != "" {
+	if why := c.classesBelowLimit(r); why != "" {
 		return why
 	}
-	guards := c.operator[0] == c.worse
-	ranks := guards && c.ranked != ""
-	v := c.valueIn(r, ranks && r.lost > 0)
+	limitsWorsening := c.operator[0] == c.worseDirection
+	countsLost := limitsWorsening && c.pathWithLost != ""
+	v := c.valueIn(r, countsLost && r.numLost > 0)
 	switch {
 	case math.IsNaN(v):
 		return "the run has no " + c.name
 	case math.IsInf(v, 1):
-		return fmt.Sprintf("%s is infinite: %.0f of %.0f calls were lost", c.name, r.lost, r.calls)
+		return fmt.Sprintf("%s is infinite: %.0f of %.0f calls were lost", c.name, r.numLost, r.numCalls)
 	case c.holdsFor(v):
-		return fmt.Sprintf("%s is %.7g%s", c.name, v, c.suffix(r, ranks))
+		return fmt.Sprintf("%s is %.7g%s", c.name, v, c.suffix(r, countsLost))
 	}
-	uncounted := r.lost + r.clipped
-	if ranks && strings.Contains(c.path, "e2e") {
-		uncounted = r.clipped
-	} else if ranks {
+	uncounted := r.numLost + r.numClipped
+	if countsLost && strings.Contains(c.path, "e2e") {
+		uncounted = r.numClipped
+	} else if countsLost {
 		uncounted = 0
 	}
-	if guards && uncounted > 0 && !r.tolerant {
+	if limitsWorsening && uncounted > 0 && !r.hasLossLimit {
 		return fmt.Sprintf("%s cannot account for the %.0f of %.0f calls that were lost or cut short; add a condition such as lost>1%% to allow some",
-			c.name, uncounted, r.calls)
+			c.name, uncounted, r.numCalls)
 	}
 	return ""
 }
@@ -206,14 +206,14 @@ func (c Condition) holdsFor(v float64) bool {
 	return isBeyond || includesLimit && v == c.limit
 }
 
-// checkClasses names the classes that miss a lower limit on attainment, or returns "".
-func (c Condition) checkClasses(r *run) string {
-	if c.path != attainment || c.operator[0] != '<' {
+// classesBelowLimit names the classes that miss a lower limit on attainment, or returns "".
+func (c Condition) classesBelowLimit(r *runSummary) string {
+	if c.path != attainmentName || c.operator[0] != '<' {
 		return ""
 	}
 	var missed []string
 	for _, class := range r.Get("per_class").Array() {
-		if v := class.Get(attainment); v.Type == gjson.Number && c.holdsFor(v.Num) {
+		if v := class.Get(attainmentName); v.Type == gjson.Number && c.holdsFor(v.Num) {
 			missed = append(missed, fmt.Sprintf("%s is %.7g in the class %q", c.name, v.Num, class.Get("name").Str))
 		}
 	}
@@ -221,31 +221,31 @@ func (c Condition) checkClasses(r *run) string {
 }
 
 // valueIn returns the figure, or NaN.
-func (c Condition) valueIn(r *run, ranked bool) float64 {
-	found := r.Get(c.path)
+func (c Condition) valueIn(r *runSummary, countsLost bool) float64 {
+	value := r.Get(c.path)
 	switch {
-	case c.path == figures[lost].path && c.unit == "%":
-		return (r.lost + r.clipped) / r.calls
-	case c.path == figures[lost].path:
-		return r.lost + r.clipped
-	case found.Type != gjson.Number:
+	case c.path == metricsByName[lostName].path && c.unit == "%":
+		return (r.numLost + r.numClipped) / r.numCalls
+	case c.path == metricsByName[lostName].path:
+		return r.numLost + r.numClipped
+	case value.Type != gjson.Number:
 		return math.NaN()
-	case !ranked:
-		return found.Num
-	case r.Get(c.ranked).Type == gjson.Number:
-		return r.Get(c.ranked).Num
+	case !countsLost:
+		return value.Num
+	case r.Get(c.pathWithLost).Type == gjson.Number:
+		return r.Get(c.pathWithLost).Num
 	}
 	return math.Inf(1)
 }
 
 // suffix returns the unit of the figure, or what it counts.
-func (c Condition) suffix(r *run, ranks bool) string {
+func (c Condition) suffix(r *runSummary, countsLost bool) string {
 	switch {
-	case ranks && r.lost > 0:
+	case countsLost && r.numLost > 0:
 		return " ms with lost calls counted as infinitely slow"
 	case strings.HasSuffix(c.path, "_ms"):
 		return " ms"
-	case c.path == figures["findings"].path && r.Get(c.path).Num > 0:
+	case c.path == metricsByName["findings"].path && r.Get(c.path).Num > 0:
 		var codes []string
 		for _, code := range r.Get("findings.#.code").Array() {
 			codes = append(codes, code.Str)

@@ -21,33 +21,33 @@ func newRun() *Run {
 
 // add gives a run a call of 100 prompt tokens and 11 output tokens on an instance.
 func (r *Run) add(instance int32, arrivalMs, queueMs, prefillMs, tpotMs float64) *Call {
-	k := r.fleet.rank(place{}, instance, 0)
-	c := &Call{Input: 100, Output: 11, prompter: k, decoder: k, arrivalMs: arrivalMs, admitMs: arrivalMs + queueMs, measured: true, targets: r.Target}
-	c.firstMs = c.admitMs + prefillMs
-	c.promptMs = c.firstMs
-	c.endMs = c.firstMs + 10*tpotMs
-	c.times = times{queue: queueMs, ownPrefill: prefillMs, decode: 10 * tpotMs}
-	c.missed = [bounds]bool{c.ttftMs() > c.limitMs(ttft), tpotMs > c.limitMs(tpot), c.endMs-arrivalMs > c.limitMs(e2e)}
+	k := r.fleet.ensureRank(poolKey{}, instance, 0)
+	c := &Call{Input: 100, Output: 11, prefillRank: k, decodeRank: k, arrivalMs: arrivalMs, admitMs: arrivalMs + queueMs, isMeasured: true, slo: r.Target}
+	c.firstTokenMs = c.admitMs + prefillMs
+	c.prefillEndMs = c.firstTokenMs
+	c.endMs = c.firstTokenMs + 10*tpotMs
+	c.partsMs = partTimes{partQueue: queueMs, partOwnPrefill: prefillMs, partDecode: 10 * tpotMs}
+	c.missedBounds = [numBounds]bool{c.ttftMs() > c.limitMs(boundTTFT), tpotMs > c.limitMs(boundTPOT), c.endMs-arrivalMs > c.limitMs(boundE2E)}
 	r.calls = append(r.calls, c)
 	return c
 }
 
 // handOff moves a call's decoding to another pool, after a transfer and a wait.
 func (r *Run) handOff(c *Call, transferMs, queueMs float64) {
-	c.decoder = r.fleet.rank(place{role: metrics.DecodePool}, 0, 0)
-	c.times[transfer], c.times[decodeQueue] = transferMs, queueMs
-	c.firstMs += transferMs + queueMs
-	c.decodeAdmitMs = c.firstMs
+	c.decodeRank = r.fleet.ensureRank(poolKey{role: metrics.DecodePool}, 0, 0)
+	c.partsMs[partTransfer], c.partsMs[partDecodeQueue] = transferMs, queueMs
+	c.firstTokenMs += transferMs + queueMs
+	c.decodeAdmitMs = c.firstTokenMs
 	c.endMs += transferMs + queueMs
-	c.missed[ttft] = c.ttftMs() > 1000
+	c.missedBounds[boundTTFT] = c.ttftMs() > 1000
 }
 
 // causesOf examines the first call of a run, which alone would have a TTFT of 100 ms and a TPOT of 10.
 func causesOf(r *Run) string {
 	m := &Miss{Call: r.calls[0], LoneTTFTMs: 100, LoneTPOTMs: 10}
 	var all []string
-	for _, d := range r.newExaminer([]*Miss{m}, false).delays(m) {
-		all = append(all, fmt.Sprint(d.holds, d.limit, d.rank.pool.role))
+	for _, d := range r.newCauseTester([]*Miss{m}, false).delaysOf(m) {
+		all = append(all, fmt.Sprint(d.causes, d.limit, d.rank.pool.role))
 	}
 	return strings.Join(all, "; ")
 }
@@ -75,7 +75,7 @@ func TestEachCauseHoldsFromItsThreshold(t *testing.T) {
 		}
 	}
 	decoding := func(queueMs, othersMs float64) func(*Run) {
-		return func(r *Run) { r.add(0, 0, queueMs, 100, 60).times[interruptions] = othersMs }
+		return func(r *Run) { r.add(0, 0, queueMs, 100, 60).partsMs[partInterruptions] = othersMs }
 	}
 	const load = "[load] 0 aggregated"
 	for i, c := range []struct {
@@ -83,32 +83,32 @@ func TestEachCauseHoldsFromItsThreshold(t *testing.T) {
 		want  string
 	}{
 		{func(r *Run) { slow(r) }, load},
-		{with(func(_ *Run, c *Call) { c.times[clientLag] = 600 }), "[client_lag] 0 aggregated"},
-		{with(func(_ *Run, c *Call) { c.times[clientLag] = 599 }), load},
-		{with(func(_ *Run, c *Call) { c.delayedMs = 1001 }), "[held_back] 4 aggregated"},
-		{with(func(_ *Run, c *Call) { c.delayedMs = 1000 }), load},
-		{with(func(_ *Run, c *Call) { c.times[held] = 601 }), "[held_back] 4 aggregated"},
-		{with(func(_ *Run, c *Call) { c.times[held] = 600 }), load},
+		{with(func(_ *Run, c *Call) { c.partsMs[partClientLag] = 600 }), "[client_lag] 0 aggregated"},
+		{with(func(_ *Run, c *Call) { c.partsMs[partClientLag] = 599 }), load},
+		{with(func(_ *Run, c *Call) { c.policyDelayMs = 1001 }), "[held_back] 4 aggregated"},
+		{with(func(_ *Run, c *Call) { c.policyDelayMs = 1000 }), load},
+		{with(func(_ *Run, c *Call) { c.partsMs[partRouterHold] = 601 }), "[held_back] 4 aggregated"},
+		{with(func(_ *Run, c *Call) { c.partsMs[partRouterHold] = 600 }), load},
 		{with(func(r *Run, c *Call) {
-			c.times[held] = 601
+			c.partsMs[partRouterHold] = 601
 			r.strain = metrics.Peaked
 		}), load},
-		{func(r *Run) { r.add(0, 0, 2900, 100, 30).delayedMs = 1500 }, load},
-		{with(func(_ *Run, c *Call) { c.interrupted = true }), "[fault] 0 aggregated"},
-		{with(func(r *Run, _ *Call) { r.faults = []period{{1500, 9999}} }), "[fault] 0 aggregated"},
-		{with(func(r *Run, _ *Call) { r.faults = []period{{1501, 9999}} }), load},
-		{with(func(_ *Run, c *Call) { c.times[loads] = 400 }), "[slow_store] 0 aggregated"},
-		{with(func(_ *Run, c *Call) { c.times[loads] = 399 }), load},
-		{func(r *Run) { r.add(0, 0, 1400, 100, 30).times[loads] = 500 }, "[slow_store] 0 aggregated"},
-		{func(r *Run) { r.add(0, 0, 2900, 100, 30).times[loads] = 1499 }, load},
-		{func(r *Run) { r.add(0, 0, 2900, 100, 30).times[loads] = 1500 }, "[slow_store] 0 aggregated"},
-		{with(func(_ *Run, c *Call) { c.inPassMs = 101 }), "[slow_store] 0 aggregated"},
-		{with(func(_ *Run, c *Call) { c.inPassMs = 100 }), load},
-		{func(r *Run) { r.add(0, 0, 1100, 75, 30).prompter.pool.StoreMs = 0.25 }, "[slow_store] 0 aggregated"},
-		{func(r *Run) { r.add(0, 0, 1100, 76, 30).prompter.pool.StoreMs = 0.25 }, load},
-		{with(func(_ *Run, c *Call) { c.cached, c.evicted, c.elsewhere = 10, 15, 15 }), "[cache_too_small] 0 aggregated"},
-		{with(func(_ *Run, c *Call) { c.cached, c.evicted, c.elsewhere = 10, 14, 16 }), "[cache_elsewhere] 0 aggregated"},
-		{with(func(_ *Run, c *Call) { c.cached, c.evicted, c.elsewhere = 10, 14, 15 }), load},
+		{func(r *Run) { r.add(0, 0, 2900, 100, 30).policyDelayMs = 1500 }, load},
+		{with(func(_ *Run, c *Call) { c.lostInstance = true }), "[fault] 0 aggregated"},
+		{with(func(r *Run, _ *Call) { r.faults = []faultPeriod{{1500, 9999}} }), "[fault] 0 aggregated"},
+		{with(func(r *Run, _ *Call) { r.faults = []faultPeriod{{1501, 9999}} }), load},
+		{with(func(_ *Run, c *Call) { c.partsMs[partKVLoads] = 400 }), "[slow_store] 0 aggregated"},
+		{with(func(_ *Run, c *Call) { c.partsMs[partKVLoads] = 399 }), load},
+		{func(r *Run) { r.add(0, 0, 1400, 100, 30).partsMs[partKVLoads] = 500 }, "[slow_store] 0 aggregated"},
+		{func(r *Run) { r.add(0, 0, 2900, 100, 30).partsMs[partKVLoads] = 1499 }, load},
+		{func(r *Run) { r.add(0, 0, 2900, 100, 30).partsMs[partKVLoads] = 1500 }, "[slow_store] 0 aggregated"},
+		{with(func(_ *Run, c *Call) { c.inPassLoadMs = 101 }), "[slow_store] 0 aggregated"},
+		{with(func(_ *Run, c *Call) { c.inPassLoadMs = 100 }), load},
+		{func(r *Run) { r.add(0, 0, 1100, 75, 30).prefillRank.pool.StoreMs = 0.25 }, "[slow_store] 0 aggregated"},
+		{func(r *Run) { r.add(0, 0, 1100, 76, 30).prefillRank.pool.StoreMs = 0.25 }, load},
+		{with(func(_ *Run, c *Call) { c.cachedTokens, c.evictedTokens, c.elsewhereTokens = 10, 15, 15 }), "[cache_too_small] 0 aggregated"},
+		{with(func(_ *Run, c *Call) { c.cachedTokens, c.evictedTokens, c.elsewhereTokens = 10, 14, 16 }), "[cache_elsewhere] 0 aggregated"},
+		{with(func(_ *Run, c *Call) { c.cachedTokens, c.evictedTokens, c.elsewhereTokens = 10, 14, 15 }), load},
 		{queuedBehind(0, Limits{}), "[held_back] 0 aggregated"},
 		{queuedBehind(3, Limits{MaxSeqs: 5, KVTokens: 1}), "[held_back] 2 aggregated"},
 		{queuedBehind(3, Limits{MaxSeqs: 6, KVTokens: 600}), "[held_back] 3 aggregated"},
@@ -144,7 +144,7 @@ func TestAPromptIsUnusuallyLongAboveFourTimesTheP90(t *testing.T) {
 		r := newRun()
 		r.add(0, 0, 1100, 100, 30)
 		long := r.add(0, 0, 0, 100, 10)
-		long.Input, long.cached, long.evicted = c.input, c.cached, c.evicted
+		long.Input, long.cachedTokens, long.evictedTokens = c.input, c.cached, c.evicted
 		for i := range 9 {
 			r.add(0, 5000*float64(i+1), 0, 10, 10)
 		}
@@ -165,7 +165,7 @@ func TestEvictionsCountForAHeldCallOnlyIfTheyTookAThirdOfItsWait(t *testing.T) {
 		{399, Limits{MaxSeqs: 9, KVTokens: 999}, "[cache_too_small held_back]"},
 	} {
 		r := newRun()
-		r.add(0, 0, 1200-c.prefillMs, c.prefillMs, 20).evicted = 100
+		r.add(0, 0, 1200-c.prefillMs, c.prefillMs, 20).evictedTokens = 100
 		r.SetLimits(0, metrics.Aggregated, c.limits)
 		expect.Says(t, c, causesOf(r), c.want)
 	}
@@ -175,35 +175,35 @@ func TestABurstIsTwiceTheMeanAndBeyondChance(t *testing.T) {
 	// At 4 a second, chance allows 4 + 4×2 + 4. At 100, twice the mean is more.
 	for perSecond, usual := range map[float64]int{4: 16, 100: 200} {
 		for _, atMs := range []float64{4001, 5000, 5500} {
-			p := &pool{rate: perSecond / 1000, arrivals: slices.Repeat([]float64{atMs}, usual)}
-			expect.Same(t, "usual", p.crowded(5000), false)
-			p.arrivals = append(p.arrivals, atMs)
-			expect.Same(t, atMs, p.crowded(5000), true)
-			expect.Same(t, "later", p.crowded(6500), false)
+			p := &pool{arrivalsPerMs: perSecond / 1000, arrivalsMs: slices.Repeat([]float64{atMs}, usual)}
+			expect.Same(t, "usual", p.isBurstAt(5000), false)
+			p.arrivalsMs = append(p.arrivalsMs, atMs)
+			expect.Same(t, atMs, p.isBurstAt(5000), true)
+			expect.Same(t, "later", p.isBurstAt(6500), false)
 		}
 	}
-	p := &pool{arrivals: []float64{5000, 1000, 2000, 2500, 3000}}
+	p := &pool{arrivalsMs: []float64{5000, 1000, 2000, 2500, 3000}}
 	p.measureRate(&metrics.Measurement{})
-	expect.Near(t, "five in 4 s", p.rate, 5.0/4000)
+	expect.Near(t, "five in 4 s", p.arrivalsPerMs, 5.0/4000)
 	p.measureRate(&metrics.Measurement{Windowed: true, StartMs: 2000, EndMs: 3000})
-	expect.Near(t, "three in a window of 1 s", p.rate, 3.0/1000)
+	expect.Near(t, "three in a window of 1 s", p.arrivalsPerMs, 3.0/1000)
 }
 
 func TestACallIsTooSlowAloneByItsLoneRunOrByCallsThatWereAlone(t *testing.T) {
 	r := newRun()
 	r.Target.E2EMs = new(1500.0)
 	c := r.add(0, 0, 0, 2000, 60)
-	e := r.newExaminer(nil, false)
-	for b := range bounds {
+	e := r.newCauseTester(nil, false)
+	for b := range numBounds {
 		lone := func(ttftMs, tpotMs float64) bool {
-			return e.alone(&delay{Miss: &Miss{Call: c, LoneTTFTMs: ttftMs, LoneTPOTMs: tpotMs}, bound: b})
+			return e.missesAlone(&callDelay{Miss: &Miss{Call: c, LoneTTFTMs: ttftMs, LoneTPOTMs: tpotMs}, bound: b})
 		}
 		expect.Same(t, b, fmt.Sprint(lone(1000, 50), lone(1001, 50.1)), "false true")
 	}
 	unknown := &Miss{Call: c, LoneTTFTMs: math.NaN(), LoneTPOTMs: math.NaN()}
 	for evicted, want := range map[int32]bool{49: true, 50: false} {
-		c.evicted = evicted
-		expect.Same(t, evicted, e.alone(&delay{Miss: unknown, bound: ttft}), want)
+		c.evictedTokens = evicted
+		expect.Same(t, evicted, e.missesAlone(&callDelay{Miss: unknown, bound: boundTTFT}), want)
 	}
 	for soloTPOTMs, want := range map[float64]bool{50: false, 51: true} {
 		r = newRun()
@@ -212,7 +212,7 @@ func TestACallIsTooSlowAloneByItsLoneRunOrByCallsThatWereAlone(t *testing.T) {
 		for i := range 3 {
 			r.add(0, 5000*float64(i+1), 0, 10, soloTPOTMs+float64(i))
 		}
-		expect.Same(t, soloTPOTMs, r.newExaminer([]*Miss{unknown}, false).alone(&delay{Miss: unknown, bound: tpot}), want)
+		expect.Same(t, soloTPOTMs, r.newCauseTester([]*Miss{unknown}, false).missesAlone(&callDelay{Miss: unknown, bound: boundTPOT}), want)
 	}
 }
 
@@ -220,7 +220,7 @@ func TestAnE2EIsLateOnTheSideThatLostMoreTime(t *testing.T) {
 	for tpotMs, early := range map[float64]bool{30: true, 31: false} {
 		r := newRun()
 		m := &Miss{Call: r.add(0, 0, 200, 100, tpotMs), LoneTTFTMs: 100, LoneTPOTMs: 10}
-		expect.Same(t, tpotMs, r.newExaminer(nil, false).locate(m, e2e)[0].early, early)
+		expect.Same(t, tpotMs, r.newCauseTester(nil, false).locateDelays(m, boundE2E)[0].beforeFirstToken, early)
 	}
 }
 
@@ -234,7 +234,7 @@ func TestInstancesAreIdleIfATenthOfThemGetUnderATenth(t *testing.T) {
 			r.Summary.PerInstance = append(r.Summary.PerInstance, metrics.InstanceSummary{Requests: n})
 		}
 		expect.Same(t, "ranks and idle ones", fmt.Sprint(r.sizeOf(&pool{})), want)
-		r.faults = []period{{}}
+		r.faults = []faultPeriod{{}}
 		expect.Same(t, "with a fault", fmt.Sprint(r.sizeOf(&pool{})), fmt.Sprint(len(requests), 0))
 		r.Summary.Scaling = &metrics.Scaling{FleetUse: metrics.FleetUse{Started: 1, Stopped: 1}}
 		expect.Same(t, "scaled", fmt.Sprint(r.sizeOf(&pool{})), "0 0")
@@ -247,7 +247,7 @@ func TestFaultsMatterIfCallsMissThreeTimesAsOftenInThem(t *testing.T) {
 	expect.NoError(t, os.WriteFile(filepath.Join(dir, rundir.FleetFile), []byte(orders), 0o644))
 	faults, err := readFaults(dir)
 	expect.NoError(t, err)
-	expect.Same(t, "periods", faults, []period{{1000, 64_000}, {900_000, math.Inf(1)}})
+	expect.Same(t, "periods", faults, []faultPeriod{{1000, 64_000}, {900_000, math.Inf(1)}})
 	for healthy, want := range map[int]bool{1: false, 2: true} {
 		r := newRun()
 		r.faults = faults
@@ -256,13 +256,13 @@ func TestFaultsMatterIfCallsMissThreeTimesAsOftenInThem(t *testing.T) {
 		for range healthy {
 			r.add(0, 70_000, 0, 0, 0)
 		}
-		expect.Same(t, healthy, r.faultsMatter((*Call).misses), want)
+		expect.Same(t, healthy, r.faultsMatter((*Call).missesSLO), want)
 	}
 	for want, f := range map[string]*metrics.Faults{
 		"an instance had crashed": {Crashes: 1}, "2 instances had hung": {Hangs: 2}, "had failed, slowed": {Crashes: 1, Hangs: 1}, "or was restarting": {Slowdowns: 1, Restarts: 1},
 	} {
 		r := newRun()
 		r.Summary.Faults = f
-		expect.Says(t, f, r.faultWords(""), want)
+		expect.Says(t, f, r.faultText(""), want)
 	}
 }

@@ -17,9 +17,9 @@ func withoutLoneRun(c *Call) *Miss {
 }
 
 func TestTimeBeforeTheFirstTokenExplainsNoSlowDecoding(t *testing.T) {
-	for _, p := range []part{clientLag, imageQueue, held, loads} {
+	for _, p := range []latencyPart{partClientLag, partImageQueue, partRouterHold, partKVLoads} {
 		r := newRun()
-		r.add(0, 0, 0, 100, 60).times[p] = 100
+		r.add(0, 0, 0, 100, 60).partsMs[p] = 100
 		expect.Same(t, partNames[p].key, causesOf(r), "[load] 0 aggregated")
 	}
 	r := newRun()
@@ -27,15 +27,15 @@ func TestTimeBeforeTheFirstTokenExplainsNoSlowDecoding(t *testing.T) {
 	expect.Same(t, "transfer", causesOf(r), "[load] 0 decode")
 
 	r = newRun()
-	r.add(0, 0, 0, 100, 10).missed[ttft] = true
-	r.calls[0].times[interruptions] = 100
+	r.add(0, 0, 0, 100, 10).missedBounds[boundTTFT] = true
+	r.calls[0].partsMs[partInterruptions] = 100
 	expect.Same(t, "nor do interruptions explain a TTFT", causesOf(r), "[load] 0 aggregated")
 }
 
 func TestImagesAreACauseFromAThirdOfTheTTFT(t *testing.T) {
 	for ms, want := range map[float64]string{399: "[load]", 400: "[image_queue]"} {
 		r := newRun()
-		r.add(0, 0, 1100, 100, 30).times[imageQueue] = ms
+		r.add(0, 0, 1100, 100, 30).partsMs[partImageQueue] = ms
 		expect.Says(t, ms, causesOf(r), want)
 	}
 }
@@ -46,13 +46,13 @@ func TestTheQuickestCallOfOverEightTokensStandsInForALoneRun(t *testing.T) {
 	r.add(0, 1000, 0, 10, 4).Output = 9 // 40 ms for 8 gaps
 	r.add(0, 2000, 0, 10, 3)
 	last := r.add(0, 2000, 0, 10, 20)
-	e := r.newExaminer([]*Miss{withoutLoneRun(last)}, false)
-	expect.Same(t, "the quickest, and those that were alone", fmt.Sprint(e.quickestTPOTMs, e.soloTPOTs), "3 [5]")
+	e := r.newCauseTester([]*Miss{withoutLoneRun(last)}, false)
+	expect.Same(t, "the quickest, and those that were alone", fmt.Sprint(e.minTPOTMs, e.soloTPOTs), "3 [5]")
 
 	// Its decoding lost 10 × (20 − 3) ms.
 	for ttftMs, early := range map[float64]bool{169: false, 170: true} {
 		m := withoutLoneRun(r.add(0, 5000, 0, ttftMs, 20))
-		expect.Same(t, ttftMs, e.locate(m, e2e)[0].early, early)
+		expect.Same(t, ttftMs, e.locateDelays(m, boundE2E)[0].beforeFirstToken, early)
 	}
 }
 
@@ -61,7 +61,7 @@ func TestAHandedOffCallIsAloneOnlyIfItIsOnBothRanks(t *testing.T) {
 	first, second := r.add(0, 0, 0, 100, 10), r.add(1, 0, 0, 100, 10)
 	r.handOff(first, 0, 0)
 	r.handOff(second, 0, 0)
-	r.survey()
+	r.buildTimeSeries()
 	expect.Same(t, "until the prefill ends, and later", fmt.Sprint(first.soloUntil(99), first.soloUntil(100)), "true false")
 }
 
@@ -73,10 +73,10 @@ func TestLoadsOrRepeatsOfHalfMakeALoneCallsTTFTAvoidable(t *testing.T) {
 	}{{25, 24, 999, true}, {25, 25, 0, false}, {0, 0, 1000, false}} {
 		r := newRun()
 		call := r.add(0, 0, 0, 2000, 10)
-		call.evicted = c.evicted
-		call.elsewhere = c.elsewhere
-		call.times[loads] = c.loadsMs
-		expect.Same(t, c, r.newExaminer(nil, false).alone(&delay{Miss: withoutLoneRun(call), bound: ttft}), c.want)
+		call.evictedTokens = c.evicted
+		call.elsewhereTokens = c.elsewhere
+		call.partsMs[partKVLoads] = c.loadsMs
+		expect.Same(t, c, r.newCauseTester(nil, false).missesAlone(&callDelay{Miss: withoutLoneRun(call), bound: boundTTFT}), c.want)
 	}
 }
 
@@ -84,19 +84,19 @@ func TestThreeLoneCallsShowThatDecodingIsTooSlowAlone(t *testing.T) {
 	r := newRun()
 	m := withoutLoneRun(r.add(0, 0, 0, 10, 60))
 	r.add(0, 0, 0, 10, 60)
-	e := r.newExaminer(nil, false)
+	e := r.newCauseTester(nil, false)
 	for _, c := range []struct {
-		bound bound
+		bound latencyBound
 		solo  []float64
 		want  bool
 	}{
-		{tpot, []float64{60, 60}, false},
-		{e2e, []float64{60, 60, 60}, false},
-		{tpot, append([]float64{10}, slices.Repeat([]float64{60}, 8)...), false},
-		{tpot, append([]float64{10}, slices.Repeat([]float64{60}, 9)...), true}, // the quickest tenth is left out
+		{boundTPOT, []float64{60, 60}, false},
+		{boundE2E, []float64{60, 60, 60}, false},
+		{boundTPOT, append([]float64{10}, slices.Repeat([]float64{60}, 8)...), false},
+		{boundTPOT, append([]float64{10}, slices.Repeat([]float64{60}, 9)...), true}, // the quickest tenth is left out
 	} {
 		e.soloTPOTs = c.solo
-		expect.Same(t, c, e.alone(&delay{Miss: m, bound: c.bound}), c.want)
+		expect.Same(t, c, e.missesAlone(&callDelay{Miss: m, bound: c.bound}), c.want)
 	}
 }
 
@@ -110,10 +110,10 @@ func TestAWaitBesideAnIdlePrefillRankBelongsToTheDecodePool(t *testing.T) {
 		r := newRun()
 		call := r.add(0, 1000, 1800, 200, 10)
 		r.handOff(call, 10, 0)
-		call.times[queue] = c.queueMs
+		call.partsMs[partQueue] = c.queueMs
 		call.reservedFirstMs = c.reservedMs
 		r.add(0, 1000, 0, c.othersMs, 0)
-		r.survey()
+		r.buildTimeSeries()
 		expect.Same(t, c, call.afterPrefillMs(), c.want)
 	}
 }
@@ -127,15 +127,15 @@ func TestATransferIsSlowOnlyAtTheDecodeRankAndFromHalfOfTheBound(t *testing.T) {
 		call := r.add(0, 7000, 0, c.prefillMs, 10)
 		r.handOff(call, c.transferMs, 0)
 		m := &Miss{Call: call}
-		expect.Same(t, c, (&delay{Miss: m, rank: call.decoder}).slowTransfer(), c.want)
-		expect.Same(t, c, (&delay{Miss: m, rank: call.prompter}).slowTransfer(), false)
+		expect.Same(t, c, (&callDelay{Miss: m, rank: call.decodeRank}).hasSlowTransfer(), c.want)
+		expect.Same(t, c, (&callDelay{Miss: m, rank: call.prefillRank}).hasSlowTransfer(), false)
 	}
 }
 
 func TestEvictionsOfExactlyAThirdOfTheWaitCount(t *testing.T) {
 	for ms, want := range map[float64]bool{799: true, 800: false} { // half of that work was evicted
 		c := newRun().add(0, 0, 1100, 100, 10)
-		d := &delay{Miss: &Miss{Call: c}, rank: c.decoder, limit: maxSeqs, work: work{computed: 100, evicted: 50, ms: ms}}
+		d := &callDelay{Miss: &Miss{Call: c}, rank: c.decodeRank, limit: limitMaxSeqs, work: prefillWork{computedTokens: 100, evictedTokens: 50, passMs: ms}}
 		expect.Same(t, ms, d.waitsForDecodes(), want)
 	}
 }
@@ -150,10 +150,10 @@ func TestBesideIdleInstancesFourCallsAreACrowd(t *testing.T) {
 		for range c.calls {
 			r.add(0, 0, 0, 100, 10)
 		}
-		r.survey()
-		call.decoder.pool.size = c.size
-		call.decoder.pool.idle = c.idle
-		expect.Same(t, c, (&delay{Miss: &Miss{Call: call}, rank: call.decoder}).uneven(), c.want)
+		r.buildTimeSeries()
+		call.decodeRank.pool.fixedSize = c.size
+		call.decodeRank.pool.numIdle = c.idle
+		expect.Same(t, c, (&callDelay{Miss: &Miss{Call: call}, rank: call.decodeRank}).hasUnevenLoad(), c.want)
 	}
 }
 
@@ -166,14 +166,14 @@ func TestARankHadTimeToSpareIfItsCallDecodedAtHalfItsLonePace(t *testing.T) {
 		r := newRun()
 		call := r.add(0, 0, 1100, 100, c.tpotMs)
 		call.Output = c.output
-		expect.Same(t, c, r.newExaminer(nil, false).heldBack(&delay{Miss: &Miss{Call: call, LoneTPOTMs: 10}, rank: call.decoder}), c.want)
+		expect.Same(t, c, r.newCauseTester(nil, false).checkHeldBack(&callDelay{Miss: &Miss{Call: call, LoneTPOTMs: 10}, rank: call.decodeRank}), c.want)
 	}
 	for prefillMs, want := range map[float64]bool{699: true, 700: false} { // of the 1,000 ms in which the call was there
 		r := newRun()
 		call := r.add(0, 0, 900, 100, 10)
 		r.handOff(call, 0, 0)
 		r.add(0, 0, 0, prefillMs-100, 0)
-		expect.Same(t, prefillMs, r.newExaminer(nil, false).heldBack(&delay{Miss: &Miss{Call: call}, rank: call.prompter}), want)
+		expect.Same(t, prefillMs, r.newCauseTester(nil, false).checkHeldBack(&callDelay{Miss: &Miss{Call: call}, rank: call.prefillRank}), want)
 	}
 }
 
@@ -183,15 +183,15 @@ func TestOnAServerThePromptsThatEndedMeanwhileAreTheInterruptions(t *testing.T) 
 		r.Info.Kind = rundir.KindLive
 		call := r.add(0, 0, 0, 100, 60)
 		r.add(0, 200, 0, prefillMs, 0)
-		expect.Same(t, prefillMs, r.newExaminer(nil, false).interrupted(&delay{Miss: &Miss{Call: call}, rank: call.decoder}), want)
+		expect.Same(t, prefillMs, r.newCauseTester(nil, false).wasInterrupted(&callDelay{Miss: &Miss{Call: call}, rank: call.decodeRank}), want)
 	}
 }
 
 func TestTheCallsOfALateTaskWeighByTheirTimeAndShareItsLoneRun(t *testing.T) {
 	r := newRun()
 	r.Target = &metrics.SLA{MakespanMs: new(1000.0)}
-	late := &task{limitMs: 1000, callsMs: 399, inModelMs: 399}
-	r.tasks = &judgedTasks{count: count{all: 2, missed: 1}, late: map[string]*task{"late": late}}
+	late := &lateTask{limitMs: 1000, callsMs: 399, inModelMs: 399}
+	r.tasks = &taskOutcomes{missCounts: missCounts{total: 2, numMissed: 1}, lateByID: map[string]*lateTask{"late": late}}
 	r.add(0, 1000, 0, 99, 0).Task = "late"
 	r.add(0, 2000, 0, 299, 0).Task = "late"
 	r.add(0, 9000, 0, 5, 0).Task = "in time"
@@ -199,14 +199,14 @@ func TestTheCallsOfALateTaskWeighByTheirTimeAndShareItsLoneRun(t *testing.T) {
 	expect.Same(t, "100 and 300 ms, each with one added", fmt.Sprint(len(sample), sample[0].weight, sample[1].weight), "2 0.25 0.75")
 
 	sample[0].LoneTTFTMs, sample[0].LoneTPOTMs = 20, 3
-	r.faults = []period{{9000, 9001}}
-	e := r.newExaminer(sample, true)
+	r.faults = []faultPeriod{{9000, 9001}}
+	e := r.newCauseTester(sample, true)
 	expect.Same(t, "only the first was run alone", fmt.Sprint(late.sampledMs, late.aloneMs), fmt.Sprint(99, 20+10*3))
 	expect.Same(t, "only a task in time met the fault", e.faultsMatter, false)
 
-	sample[0].missed[ttft] = true
-	all := e.delays(sample[0])
-	expect.Same(t, "a task has one delay for each call", fmt.Sprint(len(all), all[0].bound), fmt.Sprint(1, e2e))
+	sample[0].missedBounds[boundTTFT] = true
+	all := e.delaysOf(sample[0])
+	expect.Same(t, "a task has one delay for each call", fmt.Sprint(len(all), all[0].bound), fmt.Sprint(1, boundE2E))
 }
 
 func TestFaultsAreWeighedByTheCallsThatMissed(t *testing.T) {
@@ -214,17 +214,17 @@ func TestFaultsAreWeighedByTheCallsThatMissed(t *testing.T) {
 		r := newRun()
 		r.add(0, 0, 2000, 0, 0)
 		r.add(0, 9000, 0, 0, 0)
-		r.faults = []period{{fromMs, fromMs}}
-		expect.Same(t, fromMs, r.newExaminer(nil, false).faultsMatter, want)
+		r.faults = []faultPeriod{{fromMs, fromMs}}
+		expect.Same(t, fromMs, r.newCauseTester(nil, false).faultsMatter, want)
 	}
 }
 
 func TestATaskIsLateByItsToolsIfTheyFillItsBound(t *testing.T) {
 	for pausesMs, want := range map[float64]bool{399: false, 400: true} {
-		late := task{limitMs: 1000, toolsMs: 600, pausesMs: pausesMs}
+		late := lateTask{limitMs: 1000, toolsMs: 600, pausesMs: pausesMs}
 		expect.Same(t, pausesMs, late.outsideTooLong(), want)
 	}
-	expect.Same(t, "no call was run alone", (&task{limitMs: 1, inModelMs: 5, aloneMs: 5}).missesAlone(), false)
+	expect.Same(t, "no call was run alone", (&lateTask{limitMs: 1, inModelMs: 5, aloneMs: 5}).missesAlone(), false)
 }
 
 func TestTasksStartInsideAWindowUpToItsEnd(t *testing.T) {
@@ -239,26 +239,26 @@ func TestTheLowerOfTheAttainmentsOfCallsAndTasksDecides(t *testing.T) {
 	both, onlyTasks := metrics.SLA{TTFTMs: new(1.0), MakespanMs: new(1.0)}, metrics.SLA{MakespanMs: new(1.0)}
 	for _, c := range []struct {
 		target       metrics.SLA
-		calls, tasks count
+		calls, tasks missCounts
 		ofTasks      bool
 	}{
-		{both, count{all: 4, lost: 2}, count{all: 2, missed: 1}, false},
-		{both, count{all: 4, lost: 1}, count{all: 2, missed: 1}, true},
-		{both, count{all: 4}, count{all: 2}, false},
-		{both, count{}, count{all: 2}, true},
-		{both, count{}, count{}, false},
-		{onlyTasks, count{all: 4}, count{all: 2}, true},
-		{onlyTasks, count{all: 4, lost: 1}, count{all: 2}, false},
-		{metrics.SLA{MakespanMs: new(1.0), Classes: &[]metrics.ClassSLA{{Name: "a"}}}, count{all: 4}, count{all: 2}, false},
+		{both, missCounts{total: 4, numLost: 2}, missCounts{total: 2, numMissed: 1}, false},
+		{both, missCounts{total: 4, numLost: 1}, missCounts{total: 2, numMissed: 1}, true},
+		{both, missCounts{total: 4}, missCounts{total: 2}, false},
+		{both, missCounts{}, missCounts{total: 2}, true},
+		{both, missCounts{}, missCounts{}, false},
+		{onlyTasks, missCounts{total: 4}, missCounts{total: 2}, true},
+		{onlyTasks, missCounts{total: 4, numLost: 1}, missCounts{total: 2}, false},
+		{metrics.SLA{MakespanMs: new(1.0), Classes: &[]metrics.ClassSLA{{Name: "a"}}}, missCounts{total: 4}, missCounts{total: 2}, false},
 	} {
 		r := newRun()
 		r.Target = &c.target
-		r.Summary.Measured = metrics.Measurement{Calls: c.calls.all, Lost: c.calls.lost}
-		for range c.calls.all - c.calls.lost {
+		r.Summary.Measured = metrics.Measurement{Calls: c.calls.total, Lost: c.calls.numLost}
+		for range c.calls.total - c.calls.numLost {
 			r.add(0, 0, 0, 0, 0)
 		}
-		r.tasks = &judgedTasks{count: c.tasks}
-		_, ofTasks := r.judged()
+		r.tasks = &taskOutcomes{missCounts: c.tasks}
+		_, ofTasks := r.decidingCounts()
 		expect.Same(t, c, ofTasks, c.ofTasks)
 	}
 }

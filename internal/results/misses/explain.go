@@ -34,7 +34,7 @@ type Explanation struct {
 	E2E      *Latency `json:"e2e,omitempty"`
 	Makespan *Latency `json:"makespan,omitempty"`
 
-	shares map[place]float64 // the fraction of the completed misses that lost time in each pool
+	fractionByPool map[poolKey]float64 // the fraction of the completed misses that lost time in each pool
 }
 
 // Reason is one cause of a run's misses.
@@ -45,7 +45,7 @@ type Reason struct {
 	Pool   string  `json:"pool,omitempty"`
 	Text   string  `json:"text"` // continues "because"
 
-	prevails bool // it holds for the misses as a whole
+	holdsOverall bool // it holds for the misses as a whole
 }
 
 // Latencies returns the latencies whose bounds were missed.
@@ -55,7 +55,7 @@ func (x *Explanation) Latencies() []*Latency {
 
 // ShareIn returns the share of the completed misses that lost their time in a pool.
 func (x *Explanation) ShareIn(bucket int32, role metrics.Pool) float64 {
-	return x.shares[place{bucket, role}]
+	return x.fractionByPool[poolKey{bucket, role}]
 }
 
 // Has reports whether a cause is among those that were named.
@@ -63,162 +63,162 @@ func (x *Explanation) Has(c Cause) bool {
 	return slices.ContainsFunc(x.Causes, func(r Reason) bool { return r.Cause == c })
 }
 
-// delays is a list in which those of one call are neighbours.
-type delays []*delay
+// delayList is a list in which those of one call are neighbours.
+type delayList []*callDelay
 
-func (all delays) where(keep func(*delay) bool) delays {
-	return slices.DeleteFunc(slices.Clone(all), func(d *delay) bool { return !keep(d) })
+func (all delayList) filter(keep func(*callDelay) bool) delayList {
+	return slices.DeleteFunc(slices.Clone(all), func(d *callDelay) bool { return !keep(d) })
 }
 
-func (all delays) with(c Cause) delays {
-	return all.where(func(d *delay) bool { return slices.Contains(d.holds, c) })
+func (all delayList) withCause(c Cause) delayList {
+	return all.filter(func(d *callDelay) bool { return slices.Contains(d.causes, c) })
 }
 
-// sum adds up a weighted figure over the first delay of each call.
-func (all delays) sum(figure func(*delay) float64) (total float64) {
+// weightedSum adds up a weighted figure over the first delay of each call.
+func (all delayList) weightedSum(valueOf func(*callDelay) float64) (total float64) {
 	for i, d := range all {
 		if i == 0 || all[i-1].Miss != d.Miss {
-			total += float64(d.weight * figure(d))
+			total += float64(d.weight * valueOf(d))
 		}
 	}
 	return total
 }
 
 // weight returns the number of misses that the delays stand for.
-func (all delays) weight() float64 { return all.sum(func(*delay) float64 { return 1 }) }
+func (all delayList) weight() float64 { return all.weightedSum(func(*callDelay) float64 { return 1 }) }
 
-// meanShare returns the mean share that some tokens have in the work that delayed the calls.
-func (all delays) meanShare(tokens func(work) float64) float64 {
+// meanWorkFraction returns the mean share that some tokens have in the work that delayed the calls.
+func (all delayList) meanWorkFraction(tokens func(prefillWork) float64) float64 {
 	if len(all) == 0 {
 		return 0
 	}
-	return all.sum(func(d *delay) float64 { return d.share(tokens(d.work)) }) / all.weight()
+	return all.weightedSum(func(d *callDelay) float64 { return d.workFraction(tokens(d.work)) }) / all.weight()
 }
 
-// commonest returns the value that most of the delays have, and the share of the calls that have it.
-func commonest[T comparable](all delays, of func(*delay) T) (value T, share float64) {
+// mostCommon returns the value that most of the delays have, and the share of the calls that have it.
+func mostCommon[T comparable](delays delayList, valueOf func(*callDelay) T) (value T, maxFraction float64) {
 	seen := map[T]bool{}
-	for _, d := range all {
-		v := of(d)
+	for _, d := range delays {
+		v := valueOf(d)
 		if seen[v] {
 			continue
 		}
 		seen[v] = true
-		if own := all.where(func(o *delay) bool { return of(o) == v }).weight() / all.weight(); own > share {
+		if fraction := delays.filter(func(o *callDelay) bool { return valueOf(o) == v }).weight() / delays.weight(); fraction > maxFraction {
 			value = v
-			share = own
+			maxFraction = fraction
 		}
 	}
-	return value, share
+	return value, maxFraction
 }
 
-func poolOf(d *delay) *pool     { return d.rank.pool }
-func limitOf(d *delay) limit    { return d.limit }
-func besideIdle(d *delay) bool  { return d.rank.pool.idle > 0 }
-func evicted(w work) float64    { return w.evicted }
-func elsewhere(w work) float64  { return w.elsewhere }
-func fromGiants(w work) float64 { return w.giant }
+func poolOf(d *callDelay) *pool              { return d.rank.pool }
+func limitOf(d *callDelay) queueLimit        { return d.limit }
+func poolHasIdle(d *callDelay) bool          { return d.rank.pool.numIdle > 0 }
+func evictedTokens(w prefillWork) float64    { return w.evictedTokens }
+func elsewhereTokens(w prefillWork) float64  { return w.elsewhereTokens }
+func longPromptTokens(w prefillWork) float64 { return w.longPromptTokens }
 
 // The shares of the misses from which a cause is named.
 const (
-	mainShare    = 0.5
-	furtherShare = 0.2
-	// symptomShare is higher: a test fails for some of the misses that have its cause, and these then show only a symptom.
-	symptomShare = 1.0 / 3
-	mostCauses   = 3
+	mainFraction    = 0.5
+	furtherFraction = 0.2
+	// symptomFraction is higher: a test fails for some of the misses that have its cause, and these then show only a symptom.
+	symptomFraction = 1.0 / 3
+	maxCauses       = 3
 )
 
-// verdict weighs the delays of a run.
-type verdict struct {
+// diagnosis weighs the delays of a run.
+type diagnosis struct {
 	*Run
-	count
-	cutOff   int64
-	all      delays
-	evidence map[Cause]float64
+	missCounts
+	numCutOffTasks int64
+	delays         delayList
+	evidence       map[Cause]float64
 }
 
 // Explain names the causes of the misses. sample is the result of [Run.Misses]. It may be called once.
 func (r *Run) Explain(sample []*Miss) *Explanation {
-	n, ofTasks := r.judged()
-	x := &Explanation{
+	counts, ofTasks := r.decidingCounts()
+	result := &Explanation{
 		Causes: []Reason{}, Evidence: map[Cause]float64{}, Judged: "calls",
-		Measured: n.all, Missed: n.missed, Lost: n.lost, Attainment: study.Known(n.attainment()),
-		TTFT: r.latency(ttft), TPOT: r.latency(tpot), Makespan: r.makespan(), shares: map[place]float64{},
+		Measured: counts.total, Missed: counts.numMissed, Lost: counts.numLost, Attainment: study.Known(counts.attainment()),
+		TTFT: r.latencyBreakdown(boundTTFT), TPOT: r.latencyBreakdown(boundTPOT), Makespan: r.makespanBreakdown(), fractionByPool: map[poolKey]float64{},
 	}
 	if ofTasks {
-		x.Judged = "tasks"
-		x.CutOff = r.tasks.cutOff
+		result.Judged = "tasks"
+		result.CutOff = r.tasks.numCutOff
 	}
-	if l := r.latency(e2e); l.Missed > 0 {
-		x.E2E = l
+	if l := r.latencyBreakdown(boundE2E); l.Missed > 0 {
+		result.E2E = l
 	}
-	if n.missed > 0 {
-		v := &verdict{Run: r, count: n, cutOff: x.CutOff, evidence: x.Evidence}
-		e := r.newExaminer(sample, ofTasks)
+	if counts.numMissed > 0 {
+		diag := &diagnosis{Run: r, missCounts: counts, numCutOffTasks: result.CutOff, evidence: result.Evidence}
+		tester := r.newCauseTester(sample, ofTasks)
 		for _, m := range sample {
-			v.all = append(v.all, e.delays(m)...)
+			diag.delays = append(diag.delays, tester.delaysOf(m)...)
 		}
-		x.Causes = v.reasons()
-		x.Cause = &x.Causes[0].Cause
-		x.Bucket = x.Causes[0].Bucket
-		x.Pool = x.Causes[0].Pool
+		result.Causes = diag.reasons()
+		result.Cause = &result.Causes[0].Cause
+		result.Bucket = result.Causes[0].Bucket
+		result.Pool = result.Causes[0].Pool
 		for _, p := range r.fleet.pools {
-			x.shares[p.place] = v.all.where(func(d *delay) bool { return poolOf(d) == p }).weight() / float64(max(1, n.missed-n.lost))
+			result.fractionByPool[p.poolKey] = diag.delays.filter(func(d *callDelay) bool { return poolOf(d) == p }).weight() / float64(max(1, counts.numMissed-counts.numLost))
 		}
 	}
-	x.Text = r.sentences(x)
-	x.Lowest = x.Attainment
-	if name, c := r.lowestClass(); c.missed > 0 {
-		x.Lowest = new(min(n.attainment(), c.attainment()))
-		x.Text += fmt.Sprintf(" The lowest class, %s, has an SLO attainment of %s: %s of its %s missed.",
-			metrics.ClassName(name), human.Attainment(c.attainment()), human.Count(float64(c.missed)), human.Counted(c.all, "request"))
+	result.Text = r.explanationText(result)
+	result.Lowest = result.Attainment
+	if name, c := r.lowestClass(); c.numMissed > 0 {
+		result.Lowest = new(min(counts.attainment(), c.attainment()))
+		result.Text += fmt.Sprintf(" The lowest class, %s, has an SLO attainment of %s: %s of its %s missed.",
+			metrics.ClassName(name), human.Attainment(c.attainment()), human.Count(float64(c.numMissed)), human.Counted(c.total, "request"))
 	}
-	return x
+	return result
 }
 
-func (v *verdict) shareOf(some delays) float64 {
-	const digits = 1e9 // so that sums of weights reach the thresholds that they equal
-	return math.Round(digits*(some.weight()/float64(v.missed))) / digits
+func (v *diagnosis) missFraction(delays delayList) float64 {
+	const precision = 1e9 // so that sums of weights reach the thresholds that they equal
+	return math.Round(precision*(delays.weight()/float64(v.numMissed))) / precision
 }
 
-// holds reports whether a cause holds for half of the misses. Those that are about a share of the work
+// holdsOverall reports whether a cause holds for half of the misses. Those that are about a share of the work
 // also hold if its mean over the misses reaches that share.
-func (v *verdict) holds(c Cause) bool {
-	if v.evidence[c] >= mainShare {
+func (v *diagnosis) holdsOverall(c Cause) bool {
+	if v.evidence[c] >= mainFraction {
 		return true
 	}
-	own, others := v.all.meanShare(evicted), v.all.meanShare(elsewhere)
+	evicted, elsewhere := v.delays.meanWorkFraction(evictedTokens), v.delays.meanWorkFraction(elsewhereTokens)
 	switch c {
 	case LongPrompts:
-		return v.all.meanShare(fromGiants) >= 0.5
+		return v.delays.meanWorkFraction(longPromptTokens) >= 0.5
 	case CacheTooSmall:
-		return own+others >= repeatShare && own >= others
+		return evicted+elsewhere >= repeatFraction && evicted >= elsewhere
 	case CacheElsewhere:
-		return own+others >= repeatShare && own < others
+		return evicted+elsewhere >= repeatFraction && evicted < elsewhere
 	}
 	return false
 }
 
-// main returns the first cause that holds. If none does, it is the one that explains most, which is
+// mainCause returns the first cause that holds. If none does, it is the one that explains most, which is
 // the load unless other causes together explain more. Idle instances come before bursts and caches, because
 // the other instances then have too little time and memory.
-func (v *verdict) main() Cause {
-	specific := causes[:len(causes)-1]
-	if v.shareOf(v.all.with(Uneven).where(besideIdle)) >= mainShare {
+func (v *diagnosis) mainCause() Cause {
+	specific := causesByPriority[:len(causesByPriority)-1]
+	if v.missFraction(v.delays.withCause(Uneven).filter(poolHasIdle)) >= mainFraction {
 		specific = slices.Insert(slices.Clone(specific), slices.Index(specific, Burst), Uneven)
 	}
-	if i := slices.IndexFunc(specific, v.holds); i >= 0 {
+	if i := slices.IndexFunc(specific, v.holdsOverall); i >= 0 {
 		return specific[i]
 	}
 	strongest := slices.MaxFunc(specific, func(a, b Cause) int { return cmp.Compare(v.evidence[a], v.evidence[b]) })
-	if v.evidence[Load] < mainShare && v.evidence[strongest] >= v.evidence[Load] {
+	if v.evidence[Load] < mainFraction && v.evidence[strongest] >= v.evidence[Load] {
 		return strongest
 	}
 	return Load
 }
 
-// independent reports whether a cause that holds for the same misses as the first one is no mere effect of it.
-func (v *verdict) independent(c, first Cause) bool {
+// isIndependent reports whether a cause that holds for the same misses as the first one is no mere effect of it.
+func (v *diagnosis) isIndependent(c, first Cause) bool {
 	switch c {
 	case SlowTransfer, SlowStore, LongPrompts, Burst, CacheTooSmall, CacheElsewhere:
 		return true
@@ -226,78 +226,78 @@ func (v *verdict) independent(c, first Cause) bool {
 		const nearlyAll = 0.8
 		return first != Fault && first != LongPrompts && v.evidence[c] >= nearlyAll
 	case HeldBack: // any backlog meets the token budget
-		held, _ := commonest(v.all.with(c), limitOf)
-		return held == maxSeqs
+		limit, _ := mostCommon(v.delays.withCause(c), limitOf)
+		return limit == limitMaxSeqs
 	}
 	return false
 }
 
 // reasons returns the main cause, then those of the misses that it leaves unexplained, and then independent
 // ones that hold for the same misses. They are ranked by share, after a main cause that holds for half.
-func (v *verdict) reasons() []Reason {
-	for _, c := range causes {
-		v.evidence[c] = v.shareOf(v.all.with(c))
+func (v *diagnosis) reasons() []Reason {
+	for _, c := range causesByPriority {
+		v.evidence[c] = v.missFraction(v.delays.withCause(c))
 	}
-	v.evidence[Lost] = float64(v.lost) / float64(v.missed)
-	first, left := v.take(v.main(), v.all)
+	v.evidence[Lost] = float64(v.numLost) / float64(v.numMissed)
+	first, unexplained := v.takeCause(v.mainCause(), v.delays)
 	reasons := []Reason{first}
-	named := func(c Cause) bool {
+	isNamed := func(c Cause) bool {
 		return slices.ContainsFunc(reasons, func(r Reason) bool { return r.Cause == c || isCache(r.Cause) && isCache(c) })
 	}
-	for _, c := range causes {
-		if named(c) && c != Load {
+	for _, c := range causesByPriority {
+		if isNamed(c) && c != Load {
 			continue
 		}
-		further, rest := v.take(c, left)
-		symptom := c == Load || c == Interrupted || c == Uneven
-		if further.Share >= symptomShare || further.Share >= furtherShare && !symptom {
+		further, rest := v.takeCause(c, unexplained)
+		isSymptom := c == Load || c == Interrupted || c == Uneven
+		if further.Share >= symptomFraction || further.Share >= furtherFraction && !isSymptom {
 			reasons = append(reasons, further)
-			left = rest
+			unexplained = rest
 		}
 	}
-	for _, c := range causes {
-		if !named(c) && v.holds(c) && v.independent(c, first.Cause) && first.Cause != Tools {
-			further, _ := v.take(c, v.all)
+	for _, c := range causesByPriority {
+		if !isNamed(c) && v.holdsOverall(c) && v.isIndependent(c, first.Cause) && first.Cause != Tools {
+			further, _ := v.takeCause(c, v.delays)
 			reasons = append(reasons, further)
 		}
 	}
 	unranked := reasons
-	if first.prevails {
+	if first.holdsOverall {
 		unranked = reasons[1:]
 	}
 	slices.SortStableFunc(unranked, func(a, b Reason) int { return cmp.Compare(b.Share, a.Share) })
-	return reasons[:min(len(reasons), mostCauses)]
+	return reasons[:min(len(reasons), maxCauses)]
 }
 
 func isCache(c Cause) bool { return c == CacheTooSmall || c == CacheElsewhere }
 
-// take returns the reason of the delays that have a cause, and the other delays. The load of each pool is a cause of its own.
-func (v *verdict) take(c Cause, from delays) (Reason, delays) {
+// takeCause returns the reason of the delays that have a cause, and the other delays. The load of each pool is a cause of its own.
+func (v *diagnosis) takeCause(c Cause, candidates delayList) (Reason, delayList) {
 	if c == Lost {
-		return Reason{Cause: c, Share: v.evidence[c], Text: v.whyLost(), prevails: v.holds(c)}, from
+		return Reason{Cause: c, Share: v.evidence[c], Text: v.whyLost(), holdsOverall: v.holdsOverall(c)}, candidates
 	}
-	own := from.with(c)
-	p, share := commonest(own, poolOf)
+	matching := candidates.withCause(c)
+	p, poolFraction := mostCommon(matching, poolOf)
 	if c == Load {
-		own = own.where(func(d *delay) bool { return poolOf(d) == p })
-	} else if share < 2.0/3 || c == Tools || c == ClientLag {
+		matching = matching.filter(func(d *callDelay) bool { return poolOf(d) == p })
+	} else if poolFraction < 2.0/3 || c == Tools || c == ClientLag {
 		p = nil
 	}
-	r := Reason{Cause: c, Share: v.shareOf(own), prevails: v.holds(c)}
+	reason := Reason{Cause: c, Share: v.missFraction(matching), holdsOverall: v.holdsOverall(c)}
 	if p != nil && len(v.Summary.PerBucket) > 1 {
-		r.Bucket = v.bucketName(p.bucket)
+		reason.Bucket = v.bucketName(p.bucket)
 	}
 	if p != nil && p.role != metrics.Aggregated && c != SlowTransfer {
-		r.Pool = p.role.String()
+		reason.Pool = p.role.String()
 	}
-	quoted := own
-	if len(from) == len(v.all) && r.prevails && (isCache(c) || c == LongPrompts) {
-		quoted = from
+	quoted := matching
+	if len(candidates) == len(v.delays) && reason.holdsOverall && (isCache(c) || c == LongPrompts) {
+		quoted = candidates
 	}
-	r.Text = v.because(&r, quoted, p)
-	taken := map[*delay]bool{}
-	for _, d := range own {
+	reason.Text = v.causeText(&reason, quoted, p)
+	taken := map[*callDelay]bool{}
+	for _, d := range matching {
 		taken[d] = true
 	}
-	return r, from.where(func(d *delay) bool { return !taken[d] })
+	return reason, candidates.filter(func(d *callDelay) bool { return !taken[d] })
 }

@@ -16,32 +16,32 @@ import (
 )
 
 // verdictOf returns a verdict on 100 misses. Each group is a count and the causes that hold, such as "30 burst uneven".
-func verdictOf(lost int64, groups ...string) *verdict {
-	v := &verdict{Run: newRun(), count: count{all: 200, missed: 100, lost: lost}, evidence: map[Cause]float64{}}
+func verdictOf(lost int64, groups ...string) *diagnosis {
+	v := &diagnosis{Run: newRun(), missCounts: missCounts{total: 200, numMissed: 100, numLost: lost}, evidence: map[Cause]float64{}}
 	v.Summary.Scaling = &metrics.Scaling{}
 	for _, group := range groups {
 		words := strings.Fields(group)
-		d := &delay{Miss: &Miss{Call: &Call{}}, rank: v.fleet.rank(place{}, 0, 0), work: work{computed: 100}}
+		d := &callDelay{Miss: &Miss{Call: &Call{}}, rank: v.fleet.ensureRank(poolKey{}, 0, 0), work: prefillWork{computedTokens: 100}}
 		fmt.Sscan(words[0], &d.weight)
 		for _, word := range words[1:] {
 			switch name, value, _ := strings.Cut(word, "="); name {
 			case "evicted":
-				fmt.Sscan(value, &d.work.evicted)
+				fmt.Sscan(value, &d.work.evictedTokens)
 			case "elsewhere":
-				fmt.Sscan(value, &d.work.elsewhere)
+				fmt.Sscan(value, &d.work.elsewhereTokens)
 			case "giant":
-				fmt.Sscan(value, &d.work.giant)
+				fmt.Sscan(value, &d.work.longPromptTokens)
 			case "seqs":
-				d.limit = maxSeqs
+				d.limit = limitMaxSeqs
 			case "idle":
-				d.rank.pool.idle = 2
+				d.rank.pool.numIdle = 2
 			case "decode":
-				d.rank = v.fleet.rank(place{role: metrics.DecodePool}, 0, 0)
+				d.rank = v.fleet.ensureRank(poolKey{role: metrics.DecodePool}, 0, 0)
 			default:
-				d.holds = append(d.holds, Cause(word))
+				d.causes = append(d.causes, Cause(word))
 			}
 		}
-		v.all = append(v.all, d)
+		v.delays = append(v.delays, d)
 	}
 	return v
 }
@@ -92,45 +92,45 @@ func TestCausesAreNamedByTheirShareOfTheMisses(t *testing.T) {
 }
 
 func TestACauseIsWordedByWhatItsMissesShow(t *testing.T) {
-	scaled := func(v *verdict) {
+	scaled := func(v *diagnosis) {
 		v.Summary.Scaling = &metrics.Scaling{FleetUse: metrics.FleetUse{Started: 1}}
 		v.add(0, 0, 0, 0, 100)
 		v.add(1, 500, 0, 0, 100)
-		v.survey()
+		v.buildTimeSeries()
 	}
-	crashed := func(toMs float64) func(*verdict) {
-		return func(v *verdict) {
+	crashed := func(toMs float64) func(*diagnosis) {
+		return func(v *diagnosis) {
 			v.Summary.Scaling, v.Summary.Faults = &metrics.Scaling{}, &metrics.Faults{Crashes: 1}
-			v.faults = []period{{0, toMs}}
+			v.faults = []faultPeriod{{0, toMs}}
 		}
 	}
 	for _, c := range []struct {
 		group  string
-		change func(*verdict)
+		change func(*diagnosis)
 		want   string
 	}{
 		{"cache_too_small evicted=30 elsewhere=20", nil, "the cache is too small*: 50 % of the work"},
-		{"cache_too_small", func(v *verdict) { v.fleet.pools[0].NoPrefixCache = true }, "prefix caching is off"},
+		{"cache_too_small", func(v *diagnosis) { v.fleet.pools[0].NoPrefixCache = true }, "prefix caching is off"},
 		{"long_prompts giant=70", nil, "were 70 % of the work"},
 		{"uneven", nil, "more than twice the requests"},
 		{"uneven idle", nil, "left 2 instances idle"},
 		{"held_back seqs decode", nil, "max_num_seqs in the decode pool kept"},
-		{"held_back", func(v *verdict) { v.all[0].limit = policyDelay }, "the policy program delayed"},
+		{"held_back", func(v *diagnosis) { v.delays[0].limit = limitPolicyDelay }, "the policy program delayed"},
 		{"slow_store", nil, "waited until their blocks were stored"},
-		{"slow_store", func(v *verdict) { v.all[0].tier = tier.Store }, "slow to load from"},
+		{"slow_store", func(v *diagnosis) { v.delays[0].tier = tier.Store }, "slow to load from"},
 		{"burst", nil, "they arrived in a burst"},
 		{"burst", scaled, "before the autoscaler"},
-		{"load", func(v *verdict) {
-			for _, d := range v.all {
-				d.early, d.times[unreported] = true, 1
+		{"load", func(v *diagnosis) {
+			for _, d := range v.delays {
+				d.beforeFirstToken, d.partsMs[partUnreported] = true, 1
 			}
 		}, "something that the replay does not show"},
 		{"load", scaled, "had not yet grown"},
 		{"load", crashed(math.Inf(1)), "too small for the load after an instance had crashed"},
 		{"load", crashed(9), "too small for the load."},
-		{"load", func(v *verdict) { v.Summary.PerBucket = []metrics.BucketSummary{{Name: "a"}} }, "the fleet is too small"},
-		{"load", func(v *verdict) { v.Summary.PerBucket = []metrics.BucketSummary{{Name: "a"}, {}} }, "because bucket a is"},
-		{"load decode", func(v *verdict) { v.Summary.PerBucket = []metrics.BucketSummary{{Name: "a"}, {}} }, "the decode pool of bucket a is"},
+		{"load", func(v *diagnosis) { v.Summary.PerBucket = []metrics.BucketSummary{{Name: "a"}} }, "the fleet is too small"},
+		{"load", func(v *diagnosis) { v.Summary.PerBucket = []metrics.BucketSummary{{Name: "a"}, {}} }, "because bucket a is"},
+		{"load decode", func(v *diagnosis) { v.Summary.PerBucket = []metrics.BucketSummary{{Name: "a"}, {}} }, "the decode pool of bucket a is"},
 	} {
 		v := verdictOf(0, "100 "+c.group)
 		if c.change != nil {
@@ -142,9 +142,9 @@ func TestACauseIsWordedByWhatItsMissesShow(t *testing.T) {
 	v.Summary.Accounting.Reasons = map[string]map[metrics.Reason]int64{
 		"failed": {metrics.ServerError: 20, metrics.PredecessorFailed: 99}, "not_released": {metrics.Limit: 99, metrics.BeforeSnapshot: 99}, "rejected": {metrics.QueueFull: 20},
 	}
-	v.cutOff = 30
+	v.numCutOffTasks = 30
 	expect.Same(t, "lost", v.whyLost(), "requests failed (server_error)")
-	v.cutOff = 31
+	v.numCutOffTasks = 31
 	expect.Same(t, "cut off", v.whyLost(), "the run ended before they did")
 }
 
@@ -162,17 +162,17 @@ func TestAnExplanationCountsLostCallsAndTheLowestClass(t *testing.T) {
 	expect.Same(t, "has", fmt.Sprint(x.Has(Lost), x.Has(Load), r.AnyMissed(), len(x.Latencies()), x.E2E == nil), "true false true 1 true")
 	expect.Says(t, "lines", x.TTFT.Lines(), "TTFT above 1 s: 3 requests, 1,400 ms on average")
 
-	r.assumed, r.tail = true, "p99 of TTFT"
-	x.Causes[0].prevails = false
-	expect.Says(t, "assumed", r.sentences(x), "were lost or took longer than the run's p99 of TTFT, 60 % of them because")
+	r.targetIsAssumed, r.assumedTargetName = true, "p99 of TTFT"
+	x.Causes[0].holdsOverall = false
+	expect.Says(t, "assumed", r.explanationText(x), "were lost or took longer than the run's p99 of TTFT, 60 % of them because")
 	x.Lost = 0
-	expect.Says(t, "none lost", r.sentences(x), "requests took longer")
+	expect.Says(t, "none lost", r.explanationText(x), "requests took longer")
 	x.Missed = 0
-	expect.Says(t, "none slow", r.sentences(x), "has no SLO")
-	r.assumed = false
-	expect.Says(t, "none missed", r.sentences(x), "None of 10 requests missed")
-	r.unjudged = 1
-	expect.Says(t, "not all judged", r.sentences(x), "is known to have missed")
+	expect.Says(t, "none slow", r.explanationText(x), "has no SLO")
+	r.targetIsAssumed = false
+	expect.Says(t, "none missed", r.explanationText(x), "None of 10 requests missed")
+	r.numUnchecked = 1
+	expect.Says(t, "not all judged", r.explanationText(x), "is known to have missed")
 }
 
 func TestManyMissesAreSampledEvenly(t *testing.T) {
@@ -186,7 +186,7 @@ func TestManyMissesAreSampledEvenly(t *testing.T) {
 		if int(m.arrivalMs)/4 != i || m.weight != 4 {
 			t.Fatalf("sample %d is call %v with a weight of %v", i, m.arrivalMs, m.weight)
 		}
-		onFirst += 1 - min(1, m.prompter.number)
+		onFirst += 1 - min(1, m.prefillRank.fleetIndex)
 	}
 	expect.Same(t, "in all, and on one of four instances in turn", fmt.Sprint(len(sample), onFirst), "1000 250")
 }
@@ -221,7 +221,7 @@ overtime,completed,false,800,5000,0,0,0
 	expect.Says(t, "heading", x.Makespan.Lines(), "Task time above 1 s or 2 times that on an idle fleet: 2 tasks")
 	expect.Same(t, "tools alone", x.Has(Tools), true)
 
-	late := task{limitMs: 1000, toolsMs: 300, pausesMs: 200, inModelMs: 2000, sampledMs: 400, aloneMs: 100}
+	late := lateTask{limitMs: 1000, toolsMs: 300, pausesMs: 200, inModelMs: 2000, sampledMs: 400, aloneMs: 100}
 	expect.Same(t, "a quarter of its model time fits", late.missesAlone(), false)
 	late.aloneMs++
 	expect.Same(t, "more does not", late.missesAlone(), true)
@@ -233,8 +233,8 @@ func TestAShareOfTheWorkHoldsByItsMeanFromAThird(t *testing.T) {
 		want               string
 	}{{50, 50, "true false"}, {49, 51, "false true"}, {50, 49, "false false"}, {49, 50, "false false"}, {0, 100, "false true"}} {
 		v := verdictOf(0, "1 load")
-		v.all[0].work = work{computed: 300, evicted: c.evicted, elsewhere: c.elsewhere}
-		expect.Same(t, c, fmt.Sprint(v.holds(CacheTooSmall), v.holds(CacheElsewhere)), c.want)
+		v.delays[0].work = prefillWork{computedTokens: 300, evictedTokens: c.evicted, elsewhereTokens: c.elsewhere}
+		expect.Same(t, c, fmt.Sprint(v.holdsOverall(CacheTooSmall), v.holdsOverall(CacheElsewhere)), c.want)
 	}
 }
 
@@ -242,7 +242,7 @@ func TestWithoutACauseOfHalfTheLoadYieldsOnlyBelowHalf(t *testing.T) {
 	for want, evidence := range map[Cause]map[Cause]float64{Fault: {Load: 0.3, Fault: 0.3, Burst: 0.2}, Load: {Load: 0.4, Fault: 0.3}} {
 		v := verdictOf(0)
 		v.evidence = evidence
-		expect.Same(t, evidence, v.main(), want)
+		expect.Same(t, evidence, v.mainCause(), want)
 	}
 	expect.Same(t, "uneven without idle instances", verdictOf(0, "100 burst uneven").reasons()[0].Cause, Burst)
 }
@@ -252,8 +252,8 @@ func TestACauseIsPlacedInAPoolWithTwoThirdsOfItsMisses(t *testing.T) {
 		expect.Same(t, groups, verdictOf(0, strings.Split(groups, ";")...).reasons()[0].Pool, want)
 	}
 	v := verdictOf(0, "66 fault", "33 uneven")
-	v.missed = 99
-	v.all[1].weight = 33.001
+	v.numMissed = 99
+	v.delays[1].weight = 33.001
 	expect.Same(t, "a symptom of just over a third is named", len(v.reasons()), 2)
 }
 
@@ -276,9 +276,9 @@ func TestOnlyAMainCauseQuotesTheWorkOfAllMisses(t *testing.T) {
 
 func TestACallWithTwoDelaysCountsOnce(t *testing.T) {
 	first, second := &Miss{weight: 2}, &Miss{weight: 3}
-	all := delays{{Miss: first, work: work{computed: 10, giant: 10}}, {Miss: first}, {Miss: second, work: work{computed: 10, giant: 5}}}
+	all := delayList{{Miss: first, work: prefillWork{computedTokens: 10, longPromptTokens: 10}}, {Miss: first}, {Miss: second, work: prefillWork{computedTokens: 10, longPromptTokens: 5}}}
 	expect.Same(t, "weight", all.weight(), 5)
-	expect.Near(t, "share", all.meanShare(fromGiants), (2*1+3*0.5)/5)
+	expect.Near(t, "share", all.meanWorkFraction(longPromptTokens), (2*1+3*0.5)/5)
 }
 
 func TestARunWithoutMissesNamesNoCauseAndNoClass(t *testing.T) {
@@ -296,6 +296,6 @@ func TestARunWithoutMissesNamesNoCauseAndNoClass(t *testing.T) {
 	r.Summary.Measured = metrics.Measurement{Calls: 3, Lost: 1}
 	x = r.Explain(r.Misses())
 	expect.Same(t, "its attainment", *x.Lowest, 0.5)
-	x.Causes[0].prevails = false
-	expect.Says(t, "the only cause", r.sentences(x), "mostly because")
+	x.Causes[0].holdsOverall = false
+	expect.Says(t, "the only cause", r.explanationText(x), "mostly because")
 }

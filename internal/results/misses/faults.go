@@ -9,35 +9,35 @@ import (
 	"github.com/reprise-sim/reprise/rundir"
 )
 
-// period is a time during which an instance was at fault, or its backlog was worked off.
-type period struct{ fromMs, toMs float64 }
+// faultPeriod is a time during which an instance was at fault, or its backlog was worked off.
+type faultPeriod struct{ fromMs, toMs float64 }
 
 // aftermathMs is how long a fault counts after its end.
 const aftermathMs = 60_000
 
 // readFaults returns the periods of the faults in fleet.csv.
-func readFaults(dir string) (periods []period, err error) {
+func readFaults(dir string) (periods []faultPeriod, err error) {
 	t, err := (&runs.Run{Dir: dir}).Table(rundir.FleetFile, runs.Columns{Texts: []string{"order"}, Numbers: []string{"time_ms"}})
-	open := 0
+	numActive := 0
 	for i, atMs := range t.Numbers("time_ms") {
 		switch t.Texts("order").At(i) {
 		case "crash", "hang", "slow", "restart":
-			if open == 0 {
-				periods = append(periods, period{atMs, math.Inf(1)})
+			if numActive == 0 {
+				periods = append(periods, faultPeriod{atMs, math.Inf(1)})
 			}
-			open++
+			numActive++
 		case "recover":
-			if open == 1 {
+			if numActive == 1 {
 				periods[len(periods)-1].toMs = atMs + aftermathMs
 			}
-			open = max(0, open-1)
+			numActive = max(0, numActive-1)
 		}
 	}
 	return periods, err
 }
 
 func (r *Run) duringFault(c *Call) bool {
-	return slices.ContainsFunc(r.faults, func(p period) bool { return c.endMs >= p.fromMs && c.arrivalMs <= p.toMs })
+	return slices.ContainsFunc(r.faults, func(p faultPeriod) bool { return c.endMs >= p.fromMs && c.arrivalMs <= p.toMs })
 }
 
 // faultsMatter reports whether calls missed at least three times as often during faults as at other times.
@@ -45,48 +45,48 @@ func (r *Run) faultsMatter(misses func(*Call) bool) bool {
 	if r.faults == nil {
 		return false
 	}
-	var during, outside count
+	var during, outside missCounts
 	for _, c := range r.calls {
 		n := &outside
 		if r.duringFault(c) {
 			n = &during
 		}
-		if c.measured {
-			n.all++
+		if c.isMeasured {
+			n.total++
 		}
-		if c.measured && misses(c) {
-			n.missed++
+		if c.isMeasured && misses(c) {
+			n.numMissed++
 		}
 	}
-	return during.missed*outside.all >= 3*outside.missed*during.all
+	return during.numMissed*outside.total >= 3*outside.numMissed*during.total
 }
 
-// faultWords names the faults of the run. in says where they delayed calls.
-func (r *Run) faultWords(in string) string {
+// faultText names the faults of the run. in says where they delayed calls.
+func (r *Run) faultText(in string) string {
 	f := r.Summary.Faults
 	// The words name the kind of fault only if the run had nothing but crashes, or nothing but hangs.
 	switch {
 	case f == nil || f.Slowdowns+f.Restarts > 0 || f.Crashes > 0 && f.Hangs > 0:
 		return "an instance" + in + " had failed, slowed down or was restarting"
 	case f.Hangs > 0:
-		return instances(f.Hangs) + in + " had hung"
+		return instancesText(f.Hangs) + in + " had hung"
 	}
-	return instances(f.Crashes) + in + " had crashed"
+	return instancesText(f.Crashes) + in + " had crashed"
 }
 
-func instances(n int) string {
+func instancesText(n int) string {
 	if n == 1 {
 		return "an instance"
 	}
 	return human.Plural(n, "instance")
 }
 
-// lostForGood reports whether most of some delays came after a fault from which the fleet never recovered.
-func (r *Run) lostForGood(own delays) bool {
+// followsPermanentFault reports whether most of some delays came after a fault from which the fleet never recovered.
+func (r *Run) followsPermanentFault(delays delayList) bool {
 	if len(r.faults) == 0 || r.Summary.Scaling == nil || r.Summary.Scaling.Started > 0 {
 		return false
 	}
 	last := r.faults[len(r.faults)-1]
-	after, _ := commonest(own, func(d *delay) bool { return d.endMs >= last.fromMs })
+	after, _ := mostCommon(delays, func(d *callDelay) bool { return d.endMs >= last.fromMs })
 	return after && math.IsInf(last.toMs, 1)
 }

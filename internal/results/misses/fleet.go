@@ -9,8 +9,8 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// place identifies a pool.
-type place struct {
+// poolKey identifies a pool.
+type poolKey struct {
 	bucket int32
 	role   metrics.Pool
 }
@@ -25,206 +25,208 @@ type Limits struct {
 
 // pool is what the ranks of one pool did.
 type pool struct {
-	place
+	poolKey
 	Limits
-	ranks []*rank
-	size  int // ranks, with those that got no call; 0 if the number changed
-	idle  int // instances that the router left out, if they are a tenth of the pool or more
-	open  spans
+	ranks     []*rank
+	fixedSize int // ranks, with those that got no call; 0 if the number changed
+	numIdle   int // instances that the router left out, if they are a tenth of the pool or more
+	openCalls callSpans
 
-	giant    int32     // prompts above this length are unusually long
-	arrivals []float64 // in order
-	rate     float64   // mean arrivals per ms
+	longPromptThreshold int32     // prompts above this length are unusually long
+	arrivalsMs          []float64 // in order
+	arrivalsPerMs       float64   // mean arrivals per ms
 }
 
 // rank is what one scheduler with its KV cache did.
 type rank struct {
-	number        int // in the fleet
-	pool          *pool
-	open, running spans
-	prompts       series[work] // by the time at which they were computed
+	fleetIndex              int // in the fleet
+	pool                    *pool
+	openCalls, runningCalls callSpans
+	prefills                timeSeries[prefillWork] // by the time at which they were computed
 }
 
-// work sums up prompts.
-type work struct {
-	computed, evicted, elsewhere, giant float64 // tokens
-	ms, loadMs                          float64 // in passes: in all, and waiting for loads
+// prefillWork sums up prompts.
+type prefillWork struct {
+	computedTokens, evictedTokens, elsewhereTokens, longPromptTokens float64 // tokens
+	passMs, loadMs                                                   float64 // in passes: in all, and waiting for loads
 }
 
 //lint:ignore U1000 a type parameter calls it, which staticcheck does not see
-func (w work) plus(o work, sign float64) work {
-	return work{w.computed + float64(sign*o.computed), w.evicted + float64(sign*o.evicted), w.elsewhere + float64(sign*o.elsewhere),
-		w.giant + float64(sign*o.giant), w.ms + float64(sign*o.ms), w.loadMs + float64(sign*o.loadMs)}
+func (w prefillWork) plus(o prefillWork, sign float64) prefillWork {
+	return prefillWork{w.computedTokens + float64(sign*o.computedTokens), w.evictedTokens + float64(sign*o.evictedTokens), w.elsewhereTokens + float64(sign*o.elsewhereTokens),
+		w.longPromptTokens + float64(sign*o.longPromptTokens), w.passMs + float64(sign*o.passMs), w.loadMs + float64(sign*o.loadMs)}
 }
 
-// load sums up calls.
-type load struct{ calls, tokens float64 }
+// callLoad sums up calls.
+type callLoad struct{ calls, tokens float64 }
 
-func (l load) plus(o load, sign float64) load {
-	return load{l.calls + float64(sign*o.calls), l.tokens + float64(sign*o.tokens)}
+func (l callLoad) plus(o callLoad, sign float64) callLoad {
+	return callLoad{l.calls + float64(sign*o.calls), l.tokens + float64(sign*o.tokens)}
 }
 
-// series holds amounts by time. After accumulate, each is the sum up to it.
-type series[T interface{ plus(T, float64) T }] []event[T]
+// timeSeries holds amounts by time. After accumulate, each is the sum up to it.
+type timeSeries[T interface{ plus(T, float64) T }] []timedAmount[T]
 
-type event[T any] struct {
+type timedAmount[T any] struct {
 	atMs   float64
 	amount T
 }
 
-func (s series[T]) accumulate() {
-	slices.SortStableFunc(s, func(a, b event[T]) int { return cmp.Compare(a.atMs, b.atMs) })
+func (s timeSeries[T]) accumulate() {
+	slices.SortStableFunc(s, func(a, b timedAmount[T]) int { return cmp.Compare(a.atMs, b.atMs) })
 	for i := 1; i < len(s); i++ {
 		s[i].amount = s[i].amount.plus(s[i-1].amount, 1)
 	}
 }
 
-// through returns the sum up to and including a time.
-func (s series[T]) through(atMs float64) (sum T) {
+// sumThrough returns the sum up to and including a time.
+func (s timeSeries[T]) sumThrough(atMs float64) (sum T) {
 	if n := sort.Search(len(s), func(i int) bool { return s[i].atMs > atMs }); n > 0 {
 		return s[n-1].amount
 	}
 	return sum
 }
 
-func (s series[T]) between(fromMs, toMs float64) T {
-	return s.through(toMs).plus(s.through(justBefore(fromMs)), -1)
+func (s timeSeries[T]) sumBetween(fromMs, toMs float64) T {
+	return s.sumThrough(toMs).plus(s.sumThrough(justBefore(fromMs)), -1)
 }
 
 func justBefore(ms float64) float64 { return math.Nextafter(ms, math.Inf(-1)) }
 
-// spans holds the periods for which calls were somewhere.
-type spans struct{ starts, ends series[load] }
+// callSpans holds the periods for which calls were somewhere.
+type callSpans struct{ starts, ends timeSeries[callLoad] }
 
-func (s *spans) add(fromMs, toMs float64, tokens int32) {
-	one := load{1, float64(tokens)}
-	s.starts = append(s.starts, event[load]{fromMs, one})
-	s.ends = append(s.ends, event[load]{toMs, one})
+func (s *callSpans) add(fromMs, toMs float64, tokens int32) {
+	load := callLoad{1, float64(tokens)}
+	s.starts = append(s.starts, timedAmount[callLoad]{fromMs, load})
+	s.ends = append(s.ends, timedAmount[callLoad]{toMs, load})
 }
 
-func (s *spans) accumulate() {
+func (s *callSpans) accumulate() {
 	s.starts.accumulate()
 	s.ends.accumulate()
 }
 
-// during sums the calls that were there at some time of a period.
-func (s *spans) during(fromMs, toMs float64) load {
-	return s.starts.through(toMs).plus(s.ends.through(fromMs), -1)
+// loadDuring sums the calls that were there at some time of a period.
+func (s *callSpans) loadDuring(fromMs, toMs float64) callLoad {
+	return s.starts.sumThrough(toMs).plus(s.ends.sumThrough(fromMs), -1)
 }
 
-// before sums the calls that were there just before a time.
-func (s *spans) before(atMs float64) load { return s.during(justBefore(atMs), justBefore(atMs)) }
+// loadBefore sums the calls that were there just before a time.
+func (s *callSpans) loadBefore(atMs float64) callLoad {
+	return s.loadDuring(justBefore(atMs), justBefore(atMs))
+}
 
 // fleet holds the pools and ranks that served calls.
 type fleet struct {
 	pools []*pool
-	ranks map[seat]*rank
+	ranks map[rankKey]*rank
 }
 
-type seat struct {
-	place
+type rankKey struct {
+	poolKey
 	instance, rank int32
 }
 
-func (f *fleet) pool(at place) *pool {
-	i := slices.IndexFunc(f.pools, func(p *pool) bool { return p.place == at })
+func (f *fleet) ensurePool(key poolKey) *pool {
+	i := slices.IndexFunc(f.pools, func(p *pool) bool { return p.poolKey == key })
 	if i < 0 {
 		i = len(f.pools)
-		f.pools = append(f.pools, &pool{place: at})
+		f.pools = append(f.pools, &pool{poolKey: key})
 	}
 	return f.pools[i]
 }
 
-func (f *fleet) rank(at place, instance, number int32) *rank {
-	key := seat{at, instance, number}
-	if found := f.ranks[key]; found != nil {
-		return found
+func (f *fleet) ensureRank(poolID poolKey, instance, number int32) *rank {
+	key := rankKey{poolID, instance, number}
+	if existing := f.ranks[key]; existing != nil {
+		return existing
 	}
 	if f.ranks == nil {
-		f.ranks = map[seat]*rank{}
+		f.ranks = map[rankKey]*rank{}
 	}
-	made := &rank{number: len(f.ranks), pool: f.pool(at)}
-	made.pool.ranks = append(made.pool.ranks, made)
-	f.ranks[key] = made
-	return made
+	created := &rank{fleetIndex: len(f.ranks), pool: f.ensurePool(poolID)}
+	created.pool.ranks = append(created.pool.ranks, created)
+	f.ranks[key] = created
+	return created
 }
 
 // SetLimits gives the limits of one pool.
 func (r *Run) SetLimits(bucket int32, role metrics.Pool, l Limits) {
-	p := r.fleet.pool(place{bucket, role})
+	p := r.fleet.ensurePool(poolKey{bucket, role})
 	p.Limits = l
 	for _, c := range r.calls {
-		if l.LoadMs > 0 && c.prompter.pool == p && c.hostBlocks > 0 {
-			c.loadInPass(l.LoadMs * float64(c.hostBlocks))
+		if l.LoadMs > 0 && c.prefillRank.pool == p && c.hostBlocks > 0 {
+			c.moveLoadOutOfPrefill(l.LoadMs * float64(c.hostBlocks))
 		}
 	}
 }
 
-// survey sums up what each rank and pool did over time.
-func (r *Run) survey() {
-	lengths := map[*pool][]int32{}
+// buildTimeSeries sums up what each rank and pool did over time.
+func (r *Run) buildTimeSeries() {
+	promptLengths := map[*pool][]int32{}
 	for _, c := range r.calls {
-		p := c.prompter.pool
-		lengths[p] = append(lengths[p], c.Input)
-		p.arrivals = append(p.arrivals, c.arrivalMs)
+		p := c.prefillRank.pool
+		promptLengths[p] = append(promptLengths[p], c.Input)
+		p.arrivalsMs = append(p.arrivalsMs, c.arrivalMs)
 	}
 	window := r.measurement()
 	for _, p := range r.fleet.pools {
-		p.size, p.idle = r.sizeOf(p)
-		if all := lengths[p]; all != nil {
-			slices.Sort(all)
-			p.giant = int32(min(giantFactor*int64(all[len(all)*9/10]), math.MaxInt32))
+		p.fixedSize, p.numIdle = r.sizeOf(p)
+		if lengths := promptLengths[p]; lengths != nil {
+			slices.Sort(lengths)
+			p.longPromptThreshold = int32(min(longPromptFactor*int64(lengths[len(lengths)*9/10]), math.MaxInt32))
 			p.measureRate(&window)
 		}
 	}
 	for _, c := range r.calls {
-		c.enter()
+		c.addToRanks()
 	}
 	for _, p := range r.fleet.pools {
-		p.open.accumulate()
+		p.openCalls.accumulate()
 		for _, k := range p.ranks {
-			k.open.accumulate()
-			k.running.accumulate()
-			k.prompts.accumulate()
+			k.openCalls.accumulate()
+			k.runningCalls.accumulate()
+			k.prefills.accumulate()
 		}
 	}
 }
 
-// enter adds the call to the records of its ranks.
-func (c *Call) enter() {
-	stay := func(k *rank, fromMs, admitMs, toMs float64) {
-		k.pool.open.add(fromMs, toMs, c.Input)
-		k.open.add(fromMs, toMs, c.Input)
-		k.running.add(admitMs, toMs, c.Input+c.Output/2)
+// addToRanks adds the call to the records of its ranks.
+func (c *Call) addToRanks() {
+	addStay := func(k *rank, fromMs, admitMs, toMs float64) {
+		k.pool.openCalls.add(fromMs, toMs, c.Input)
+		k.openCalls.add(fromMs, toMs, c.Input)
+		k.runningCalls.add(admitMs, toMs, c.Input+c.Output/2)
 	}
 	if c.handedOff() {
-		stay(c.prompter, c.arrivalMs, c.admitMs, c.promptMs)
-		stay(c.decoder, c.promptMs, c.decodeAdmitMs, c.endMs)
+		addStay(c.prefillRank, c.arrivalMs, c.admitMs, c.prefillEndMs)
+		addStay(c.decodeRank, c.prefillEndMs, c.decodeAdmitMs, c.endMs)
 	} else {
-		stay(c.decoder, c.arrivalMs, c.admitMs, c.endMs)
+		addStay(c.decodeRank, c.arrivalMs, c.admitMs, c.endMs)
 	}
-	w := work{computed: c.computed(), evicted: float64(c.evicted), elsewhere: float64(c.elsewhere),
-		ms: c.times[ownPrefill] + c.inPassMs, loadMs: c.inPassMs}
-	if c.Input > c.prompter.pool.giant {
-		w.giant = w.computed - w.evicted - w.elsewhere
+	w := prefillWork{computedTokens: c.computedTokens(), evictedTokens: float64(c.evictedTokens), elsewhereTokens: float64(c.elsewhereTokens),
+		passMs: c.partsMs[partOwnPrefill] + c.inPassLoadMs, loadMs: c.inPassLoadMs}
+	if c.Input > c.prefillRank.pool.longPromptThreshold {
+		w.longPromptTokens = w.computedTokens - w.evictedTokens - w.elsewhereTokens
 	}
-	c.prompter.prompts = append(c.prompter.prompts, event[work]{c.promptMs, w})
+	c.prefillRank.prefills = append(c.prefillRank.prefills, timedAmount[prefillWork]{c.prefillEndMs, w})
 }
 
 func (p *pool) measureRate(window *metrics.Measurement) {
-	slices.Sort(p.arrivals)
-	fromMs, toMs := p.arrivals[0], p.arrivals[len(p.arrivals)-1]
+	slices.Sort(p.arrivalsMs)
+	fromMs, toMs := p.arrivalsMs[0], p.arrivalsMs[len(p.arrivalsMs)-1]
 	if window.Windowed && max(fromMs, window.StartMs) < min(toMs, window.EndMs) {
 		fromMs = max(fromMs, window.StartMs)
 		toMs = min(toMs, window.EndMs)
 	}
-	p.rate = p.arrived(justBefore(fromMs), toMs) / max(1, toMs-fromMs)
+	p.arrivalsPerMs = p.countArrivals(justBefore(fromMs), toMs) / max(1, toMs-fromMs)
 }
 
-// arrived counts the arrivals after one time and up to another.
-func (p *pool) arrived(fromMs, toMs float64) float64 {
+// countArrivals counts the arrivals after one time and up to another.
+func (p *pool) countArrivals(fromMs, toMs float64) float64 {
 	through := func(ms float64) int {
-		return sort.Search(len(p.arrivals), func(i int) bool { return p.arrivals[i] > ms })
+		return sort.Search(len(p.arrivalsMs), func(i int) bool { return p.arrivalsMs[i] > ms })
 	}
 	return float64(through(toMs) - through(fromMs))
 }
@@ -237,15 +239,15 @@ func (r *Run) sizeOf(p *pool) (ranks, idle int) {
 		return 0, 0
 	}
 	var requests []int64
-	var most int64
-	for _, in := range s.PerInstance {
-		if in.Bucket == r.bucketName(p.bucket) && cmp.Or(in.Pool, metrics.Aggregated.String()) == p.role.String() {
-			requests = append(requests, in.Requests)
-			most = max(most, in.Requests)
+	var maxRequests int64
+	for _, instance := range s.PerInstance {
+		if instance.Bucket == r.bucketName(p.bucket) && cmp.Or(instance.Pool, metrics.Aggregated.String()) == p.role.String() {
+			requests = append(requests, instance.Requests)
+			maxRequests = max(maxRequests, instance.Requests)
 		}
 	}
 	for _, n := range requests {
-		if 10*n < most && len(r.faults) == 0 {
+		if 10*n < maxRequests && len(r.faults) == 0 {
 			idle++
 		}
 	}
@@ -262,21 +264,21 @@ func (r *Run) bucketName(bucket int32) string {
 	return r.Summary.PerBucket[bucket].Name
 }
 
-// peak returns the most ranks that the pool had.
-func (p *pool) peak() (n int) {
+// peakSize returns the most ranks that the pool had.
+func (p *pool) peakSize() (n int) {
 	for _, k := range p.ranks {
-		n = max(n, p.sizeAt(k.open.starts[0].atMs))
+		n = max(n, p.sizeAt(k.openCalls.starts[0].atMs))
 	}
 	return n
 }
 
 // sizeAt returns the ranks of the pool at a time. If their number changed, a rank counts from its first call to its last.
 func (p *pool) sizeAt(atMs float64) (n int) {
-	if p.size > 0 {
-		return p.size
+	if p.fixedSize > 0 {
+		return p.fixedSize
 	}
 	for _, k := range p.ranks {
-		if o := &k.open; o.starts[0].atMs <= atMs && atMs <= o.ends[len(o.ends)-1].atMs {
+		if o := &k.openCalls; o.starts[0].atMs <= atMs && atMs <= o.ends[len(o.ends)-1].atMs {
 			n++
 		}
 	}

@@ -11,13 +11,13 @@ import (
 )
 
 func TestTheWorkOfAPeriodIncludesBothOfItsEnds(t *testing.T) {
-	var s series[work]
+	var s timeSeries[prefillWork]
 	for _, n := range []float64{100, 1, 1000, 10} {
-		s = append(s, event[work]{n, work{n, 2 * n, 3 * n, 4 * n, 5 * n, 6 * n}})
+		s = append(s, timedAmount[prefillWork]{n, prefillWork{n, 2 * n, 3 * n, 4 * n, 5 * n, 6 * n}})
 	}
 	s.accumulate()
-	expect.Same(t, "from 10 to 100", s.between(10, 100), work{110, 220, 330, 440, 550, 660})
-	expect.Same(t, "before the first", s.through(0.5), work{})
+	expect.Same(t, "from 10 to 100", s.sumBetween(10, 100), prefillWork{110, 220, 330, 440, 550, 660})
+	expect.Same(t, "before the first", s.sumThrough(0.5), prefillWork{})
 }
 
 func TestACallOccupiesEachOfItsRanksForItsOwnPhase(t *testing.T) {
@@ -25,25 +25,25 @@ func TestACallOccupiesEachOfItsRanksForItsOwnPhase(t *testing.T) {
 	c := r.add(0, 100, 100, 100, 10) // admitted at 200, computed at 300
 	c.Output = 20
 	r.handOff(c, 50, 50) // decoded from 400 to 500
-	r.survey()
-	none, open, running := load{}, load{1, 100}, load{1, 100 + 20/2}
-	for atMs, want := range map[float64][4]load{
+	r.buildTimeSeries()
+	none, open, running := callLoad{}, callLoad{1, 100}, callLoad{1, 100 + 20/2}
+	for atMs, want := range map[float64][4]callLoad{
 		100: {}, 101: {open}, 201: {open, running}, 300: {open, running}, 301: {none, none, open}, 401: {none, none, open, running}, 501: {},
 	} {
-		got := [4]load{c.prompter.open.before(atMs), c.prompter.running.before(atMs), c.decoder.open.before(atMs), c.decoder.running.before(atMs)}
+		got := [4]callLoad{c.prefillRank.openCalls.loadBefore(atMs), c.prefillRank.runningCalls.loadBefore(atMs), c.decodeRank.openCalls.loadBefore(atMs), c.decodeRank.runningCalls.loadBefore(atMs)}
 		expect.Same(t, atMs, got, want)
 	}
 }
 
 func TestOnlyTheNewTokensOfAVeryLongPromptCountAsItsOwn(t *testing.T) {
 	c := newRun().add(0, 0, 0, 70, 0)
-	c.cached = 10
-	c.evicted = 20
-	c.elsewhere = 30
-	c.inPassMs = 5
-	c.prompter.pool.giant = 99
-	c.enter()
-	expect.Same(t, "work", c.prompter.prompts[0].amount, work{computed: 90, evicted: 20, elsewhere: 30, giant: 40, ms: 75, loadMs: 5})
+	c.cachedTokens = 10
+	c.evictedTokens = 20
+	c.elsewhereTokens = 30
+	c.inPassLoadMs = 5
+	c.prefillRank.pool.longPromptThreshold = 99
+	c.addToRanks()
+	expect.Same(t, "work", c.prefillRank.prefills[0].amount, prefillWork{computedTokens: 90, evictedTokens: 20, elsewhereTokens: 30, longPromptTokens: 40, passMs: 75, loadMs: 5})
 }
 
 func TestARankOfAScaledPoolCountsFromItsFirstCallToItsLast(t *testing.T) {
@@ -51,28 +51,28 @@ func TestARankOfAScaledPoolCountsFromItsFirstCallToItsLast(t *testing.T) {
 	r.Summary.Scaling = &metrics.Scaling{FleetUse: metrics.FleetUse{Started: 1}}
 	r.add(0, 0, 0, 100, 0)
 	r.add(0, 900, 0, 100, 0)
-	p := r.add(1, 500, 0, 100, 0).prompter.pool
+	p := r.add(1, 500, 0, 100, 0).prefillRank.pool
 	r.add(2, 2000, 0, 100, 0)
-	r.survey()
+	r.buildTimeSeries()
 	for atMs, want := range map[float64]int{499: 1, 500: 2, 600: 2, 601: 1, 1001: 0} {
 		expect.Same(t, atMs, p.sizeAt(atMs), want)
 	}
-	expect.Same(t, "peak", p.peak(), 2)
+	expect.Same(t, "peak", p.peakSize(), 2)
 
 	r.Summary.Scaling.Started = 0
 	expect.Same(t, "a scaler that changed nothing", fmt.Sprint(r.sizeOf(p)), "3 0")
-	v := &verdict{Run: r}
-	at := func(ms float64) delays { return delays{{Miss: &Miss{Call: &Call{arrivalMs: ms}, weight: 1}}} }
-	expect.Same(t, "a pool that only shrank", v.cameEarly(at(499), p), false)
+	v := &diagnosis{Run: r}
+	at := func(ms float64) delayList { return delayList{{Miss: &Miss{Call: &Call{arrivalMs: ms}, weight: 1}}} }
+	expect.Same(t, "a pool that only shrank", v.arrivedBeforeScaleUp(at(499), p), false)
 	r.Summary.Scaling.Started = 1
-	expect.Same(t, "before and at its peak", fmt.Sprint(v.cameEarly(at(499), p), v.cameEarly(at(500), p)), "true false")
+	expect.Same(t, "before and at its peak", fmt.Sprint(v.arrivedBeforeScaleUp(at(499), p), v.arrivedBeforeScaleUp(at(500), p)), "true false")
 }
 
 func TestAWindowWithoutArrivalsLeavesTheRateOfTheWholeRun(t *testing.T) {
 	for _, startMs := range []float64{5000, 6000} {
-		p := &pool{arrivals: []float64{1000, 5000}}
+		p := &pool{arrivalsMs: []float64{1000, 5000}}
 		p.measureRate(&metrics.Measurement{Windowed: true, StartMs: startMs, EndMs: 9000})
-		expect.Near(t, startMs, p.rate, 2.0/4000)
+		expect.Near(t, startMs, p.arrivalsPerMs, 2.0/4000)
 	}
 }
 
@@ -86,19 +86,19 @@ func TestLoadsFromTheHostDelayOnlyThePassesOfTheirPool(t *testing.T) {
 		r := newRun()
 		call := r.add(0, 0, 0, 100, 0)
 		call.hostBlocks = 100
-		call.source = tier.Store
-		call.times[loads] = c.queuedMs
+		call.loadTier = tier.Store
+		call.partsMs[partKVLoads] = c.queuedMs
 		r.SetLimits(0, c.role, Limits{LoadMs: 1})
-		expect.Same(t, c, fmt.Sprint(call.inPassMs, call.source), fmt.Sprint(c.inPassMs, c.source))
+		expect.Same(t, c, fmt.Sprint(call.inPassLoadMs, call.loadTier), fmt.Sprint(c.inPassMs, c.source))
 	}
 	// A server may report no time for a call's own prefill.
 	for blocks, loadMs := range []float64{1, 0} {
 		r := newRun()
 		call := r.add(0, 0, 0, 0, 0)
-		call.times[othersPrefill] = 50
+		call.partsMs[partOthersPrefill] = 50
 		call.hostBlocks = int32(blocks)
 		r.SetLimits(0, metrics.Aggregated, Limits{LoadMs: loadMs})
-		expect.Same(t, "nothing to load", call.times, times{othersPrefill: 50})
+		expect.Same(t, "nothing to load", call.partsMs, partTimes{partOthersPrefill: 50})
 	}
 }
 
@@ -106,7 +106,7 @@ func TestAnyKindOfFaultBesideCrashesOrHangsGetsTheGeneralWords(t *testing.T) {
 	for _, f := range []*metrics.Faults{nil, {Slowdowns: 1}, {Restarts: 1, Crashes: 1}} {
 		r := newRun()
 		r.Summary.Faults = f
-		expect.Says(t, f, r.faultWords(" here"), "an instance here had failed, slowed down")
+		expect.Says(t, f, r.faultText(" here"), "an instance here had failed, slowed down")
 	}
 }
 
@@ -114,17 +114,17 @@ func TestOnlyMeasuredCallsShowWhetherFaultsMatter(t *testing.T) {
 	// Outside of the fault 1 of 6 calls misses, so 1 of 2 inside is three times as often, and 1 of 3 is not.
 	for healthy, want := range map[int]bool{1: true, 2: false} {
 		r := newRun()
-		r.faults = []period{{0, 10}}
+		r.faults = []faultPeriod{{0, 10}}
 		r.add(0, 0, 2000, 0, 0)
 		for range healthy {
 			r.add(0, 0, 0, 0, 0)
 		}
 		r.add(0, 100, 2000, 0, 0)
-		r.add(0, 100, 2000, 0, 0).measured = false
+		r.add(0, 100, 2000, 0, 0).isMeasured = false
 		for range 5 {
 			r.add(0, 100, 0, 0, 0)
 		}
-		expect.Same(t, healthy, r.faultsMatter((*Call).misses), want)
+		expect.Same(t, healthy, r.faultsMatter((*Call).missesSLO), want)
 	}
 }
 
@@ -135,10 +135,10 @@ func TestAnInstanceIsLostForGoodIfNoneReplacedIt(t *testing.T) {
 		want    bool
 	}{{100, 0, true}, {99, 0, false}, {100, 1, false}} {
 		r := newRun()
-		r.faults = []period{{0, 10}, {100, math.Inf(1)}}
-		own := delays{{Miss: &Miss{Call: &Call{endMs: c.endMs}, weight: 1}}}
-		expect.Same(t, "no record of the fleet", r.lostForGood(own), false)
+		r.faults = []faultPeriod{{0, 10}, {100, math.Inf(1)}}
+		own := delayList{{Miss: &Miss{Call: &Call{endMs: c.endMs}, weight: 1}}}
+		expect.Same(t, "no record of the fleet", r.followsPermanentFault(own), false)
 		r.Summary.Scaling = &metrics.Scaling{FleetUse: metrics.FleetUse{Started: c.started}}
-		expect.Same(t, c, r.lostForGood(own), c.want)
+		expect.Same(t, c, r.followsPermanentFault(own), c.want)
 	}
 }

@@ -35,8 +35,8 @@ func TestAReplayIsExplainedByTheServersTimes(t *testing.T) {
 			row.LastMs = row.FirstMs + 20*test.tpot
 			row.EndMs = row.LastMs
 			c := r.newCall(row)
-			c.targets = r.Target
-			c.judge(row, &metrics.Measurement{})
+			c.slo = r.Target
+			c.checkSLO(row, &metrics.Measurement{})
 			r.calls = append(r.calls, c)
 		}
 		x := r.Explain(r.Misses())

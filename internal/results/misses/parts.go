@@ -15,140 +15,140 @@ import (
 	"github.com/reprise-sim/reprise/rundir"
 )
 
-// part is a part of a latency (docs/outputs.md), in the order of a call's life.
-type part uint8
+// latencyPart is a part of a latency (docs/outputs.md), in the order of a call's life.
+type latencyPart uint8
 
 const (
-	routing part = iota
-	clientLag
-	imageQueue
-	ownImages
-	queue
-	loads
-	ownPrefill
-	missedCache
-	othersPrefill
-	recompute
-	reserve
-	transfer
-	decodeQueue
-	firstStep
-	held       // by a policy program, before the routing
-	unreported // by a server that says nothing of its queue
-	rest
+	partRouting latencyPart = iota
+	partClientLag
+	partImageQueue
+	partOwnImages
+	partQueue
+	partKVLoads
+	partOwnPrefill
+	partMissedCache
+	partOthersPrefill
+	partRecompute
+	partReserve
+	partTransfer
+	partDecodeQueue
+	partFirstStep
+	partRouterHold // by a policy program, before the routing
+	partUnreported // by a server that says nothing of its queue
+	partRest
 
-	decode // the first part after the first token
-	interruptions
-	recomputeLater
+	partDecode // the first part after the first token
+	partInterruptions
+	partRecomputeLater
 
-	tools // these two belong to tasks
-	pauses
+	partTools // these two belong to tasks
+	partPauses
 	partCount
 )
 
 // partNames holds the key of each part, and the words for many calls and for one. Parts on both sides of the
 // first token may share a key.
-var partNames = [partCount]struct{ key, many, one string }{
-	routing:        {"routing", "They were tokenized and sent to the engine.", "It was tokenized and sent to the engine."},
-	clientLag:      {"routing", "The client sent them late.", "The client sent it late."},
-	imageQueue:     {"image_queue", "They waited while the CPU preprocessed other images.", "It waited while the CPU preprocessed other images."},
-	ownImages:      {"own_images", "The CPU preprocessed their images.", "The CPU preprocessed its images."},
-	queue:          {"queue", "They waited in the queue.", "It waited in the queue."},
-	loads:          {"loads", "Their cached blocks were loaded.", "Its cached blocks were loaded."},
-	ownPrefill:     {"own_prefill", "Their new prompt tokens were prefilled.", "Its prompt was prefilled."},
-	missedCache:    {"missed_cache", "Prefixes seen before missed the cache and were prefilled again.", ""},
-	othersPrefill:  {"others_prefill", "Other requests delayed their forward passes.", "Other requests delayed its forward passes."},
-	recompute:      {"recompute", "They were preempted and recomputed.", "It was preempted and recomputed."},
-	reserve:        {"reserve", "They waited for KV blocks in the decode pool.", "It waited for KV blocks in the decode pool."},
-	transfer:       {"transfer", "Their KV cache moved to the decode pool.", "Its KV cache moved to the decode pool."},
-	decodeQueue:    {"decode_queue", "They waited in the queue of the decode pool.", "It waited in the queue of the decode pool."},
-	firstStep:      {"first_step", "The decode pool computed their first token.", "The decode pool computed its first token."},
-	held:           {"held", "The router held them.", "The router held it."},
-	unreported:     {"rest", "They were at a server that does not report its queue.", "It was at a server that does not report its queue."},
-	rest:           {"rest", "They were between forward passes, or on the network.", "It was between forward passes, or on the network."},
-	decode:         {"decode", "They were decoded.", "It was decoded."},
-	interruptions:  {"others_prefill", "Other requests' prefills interrupted them.", "Other requests' prefills interrupted it."},
-	recomputeLater: {"recompute", "They were preempted and recomputed.", "It was preempted and recomputed."},
-	tools:          {"tools", "Their tools ran.", ""},
-	pauses:         {"pauses", "They were in think time.", ""},
+var partNames = [partCount]struct{ key, plural, singular string }{
+	partRouting:        {"routing", "They were tokenized and sent to the engine.", "It was tokenized and sent to the engine."},
+	partClientLag:      {"routing", "The client sent them late.", "The client sent it late."},
+	partImageQueue:     {"image_queue", "They waited while the CPU preprocessed other images.", "It waited while the CPU preprocessed other images."},
+	partOwnImages:      {"own_images", "The CPU preprocessed their images.", "The CPU preprocessed its images."},
+	partQueue:          {"queue", "They waited in the queue.", "It waited in the queue."},
+	partKVLoads:        {"loads", "Their cached blocks were loaded.", "Its cached blocks were loaded."},
+	partOwnPrefill:     {"own_prefill", "Their new prompt tokens were prefilled.", "Its prompt was prefilled."},
+	partMissedCache:    {"missed_cache", "Prefixes seen before missed the cache and were prefilled again.", ""},
+	partOthersPrefill:  {"others_prefill", "Other requests delayed their forward passes.", "Other requests delayed its forward passes."},
+	partRecompute:      {"recompute", "They were preempted and recomputed.", "It was preempted and recomputed."},
+	partReserve:        {"reserve", "They waited for KV blocks in the decode pool.", "It waited for KV blocks in the decode pool."},
+	partTransfer:       {"transfer", "Their KV cache moved to the decode pool.", "Its KV cache moved to the decode pool."},
+	partDecodeQueue:    {"decode_queue", "They waited in the queue of the decode pool.", "It waited in the queue of the decode pool."},
+	partFirstStep:      {"first_step", "The decode pool computed their first token.", "The decode pool computed its first token."},
+	partRouterHold:     {"held", "The router held them.", "The router held it."},
+	partUnreported:     {"rest", "They were at a server that does not report its queue.", "It was at a server that does not report its queue."},
+	partRest:           {"rest", "They were between forward passes, or on the network.", "It was between forward passes, or on the network."},
+	partDecode:         {"decode", "They were decoded.", "It was decoded."},
+	partInterruptions:  {"others_prefill", "Other requests' prefills interrupted them.", "Other requests' prefills interrupted it."},
+	partRecomputeLater: {"recompute", "They were preempted and recomputed.", "It was preempted and recomputed."},
+	partTools:          {"tools", "Their tools ran.", ""},
+	partPauses:         {"pauses", "They were in think time.", ""},
 }
 
-// times holds the ms that a call spent in each part. They add up to its E2E.
-type times [partCount]float64
+// partTimes holds the ms that a call spent in each part. They add up to its E2E.
+type partTimes [partCount]float64
 
-// remainder is the time that no part has been given yet. Logged durations may overlap, so each part gets at most
+// timeSplitter is the time that no part has been given yet. Logged durations may overlap, so each part gets at most
 // what is left, and the parts add up to the latency.
-type remainder struct {
-	*times
+type timeSplitter struct {
+	*partTimes
 	leftMs float64
 }
 
-func (s *remainder) give(p part, ms float64) {
+func (s *timeSplitter) assign(p latencyPart, ms float64) {
 	ms = min(max(optional.IfNaN(ms, 0), 0), s.leftMs)
-	s.times[p] += ms
+	s.partTimes[p] += ms
 	s.leftMs -= ms
 }
 
-// divide splits the latency of a completed call.
-func divide(r *rundir.Record) (t times) {
+// splitLatency splits the latency of a completed call.
+func splitLatency(r *rundir.Record) (t partTimes) {
 	firstMs := optional.IfNaN(r.FirstMs, r.EndMs)
-	before := remainder{&t, firstMs - r.ArrivalMs}
-	after := remainder{&t, optional.IfNaN(r.LastMs, r.EndMs) - firstMs}
+	beforeFirstToken := timeSplitter{&t, firstMs - r.ArrivalMs}
+	afterFirstToken := timeSplitter{&t, optional.IfNaN(r.LastMs, r.EndMs) - firstMs}
 	if r.Split.Present && !math.IsNaN(r.Split.DecodeMs) {
-		after.give(decode, r.Split.DecodeMs)
-		after.give(recomputeLater, r.Split.RecomputeMs)
-		after.give(interruptions, after.leftMs)
+		afterFirstToken.assign(partDecode, r.Split.DecodeMs)
+		afterFirstToken.assign(partRecomputeLater, r.Split.RecomputeMs)
+		afterFirstToken.assign(partInterruptions, afterFirstToken.leftMs)
 	}
-	after.give(decode, after.leftMs)
+	afterFirstToken.assign(partDecode, afterFirstToken.leftMs)
 	if r.Live != nil {
-		before.give(held, r.RouterQueueMs)
-		before.onServer(r.Live)
+		beforeFirstToken.assign(partRouterHold, r.RouterQueueMs)
+		beforeFirstToken.assignLiveParts(r.Live)
 	} else {
-		before.simulated(r)
+		beforeFirstToken.assignSimulatedParts(r)
 	}
 	if r.Live == nil && r.LocalPolicy == "program" {
-		t[held] = min(t[routing], optional.IfNaN(r.RouterQueueMs, 0))
-		t[routing] -= t[held]
+		t[partRouterHold] = min(t[partRouting], optional.IfNaN(r.RouterQueueMs, 0))
+		t[partRouting] -= t[partRouterHold]
 	}
-	before.give(rest, before.leftMs)
+	beforeFirstToken.assign(partRest, beforeFirstToken.leftMs)
 	return t
 }
 
-func (s *remainder) onServer(c *rundir.LiveCall) {
-	s.give(clientLag, c.LagMs)
-	s.give(queue, c.ServerQueueMs)
-	s.give(ownPrefill, c.ServerPrefillMs)
+func (s *timeSplitter) assignLiveParts(c *rundir.LiveCall) {
+	s.assign(partClientLag, c.LagMs)
+	s.assign(partQueue, c.ServerQueueMs)
+	s.assign(partOwnPrefill, c.ServerPrefillMs)
 	if math.IsNaN(c.ServerQueueMs + c.ServerPrefillMs) {
-		s.give(unreported, s.leftMs)
+		s.assign(partUnreported, s.leftMs)
 	}
 }
 
-func (s *remainder) simulated(r *rundir.Record) {
-	early := reservedFirstMs(r)
-	s.give(reserve, early)
+func (s *timeSplitter) assignSimulatedParts(r *rundir.Record) {
+	reserveMs := reservedFirstMs(r)
+	s.assign(partReserve, reserveMs)
 	prefetchMs := optional.IfNaN(r.Tiers.PrefetchMs, 0) // it precedes the submission
 	queuedLoadsMs := max(0, min(r.Tiers.LoadWaitMs-r.Tiers.ReloadWaitMs-prefetchMs, r.QueueMs))
 	if m := r.Images; m != nil { // they precede the submission too
-		s.give(ownImages, m.HostMs)
-		s.give(imageQueue, m.QueueMs-m.HostMs)
+		s.assign(partOwnImages, m.HostMs)
+		s.assign(partImageQueue, m.QueueMs-m.HostMs)
 	}
-	s.give(routing, r.SubmitMs-r.ArrivalMs-early-prefetchMs-s.times[ownImages]-s.times[imageQueue])
-	s.give(loads, prefetchMs+queuedLoadsMs)
-	s.give(queue, r.QueueMs-queuedLoadsMs)
+	s.assign(partRouting, r.SubmitMs-r.ArrivalMs-reserveMs-prefetchMs-s.partTimes[partOwnImages]-s.partTimes[partImageQueue])
+	s.assign(partKVLoads, prefetchMs+queuedLoadsMs)
+	s.assign(partQueue, r.QueueMs-queuedLoadsMs)
 	if r.Handoff != nil {
 		p := r.TTFTParts()
-		s.give(reserve, p.Reserve)
-		s.give(transfer, p.Transfer)
-		s.give(decodeQueue, p.DecodeQueue)
-		s.give(firstStep, p.FirstStep)
+		s.assign(partReserve, p.Reserve)
+		s.assign(partTransfer, p.Transfer)
+		s.assign(partDecodeQueue, p.DecodeQueue)
+		s.assign(partFirstStep, p.FirstStep)
 	}
 	if !r.Split.Present || math.IsNaN(r.Split.OwnPrefillMs) {
-		s.give(ownPrefill, r.PrefillMs)
+		s.assign(partOwnPrefill, r.PrefillMs)
 		return
 	}
-	s.give(ownPrefill, r.Split.OwnPrefillMs)
-	s.give(recompute, r.Split.RecomputeMs-s.times[recomputeLater])
-	s.give(othersPrefill, r.PrefillMs-s.times[ownPrefill]-s.times[recompute])
+	s.assign(partOwnPrefill, r.Split.OwnPrefillMs)
+	s.assign(partRecompute, r.Split.RecomputeMs-s.partTimes[partRecomputeLater])
+	s.assign(partOthersPrefill, r.PrefillMs-s.partTimes[partOwnPrefill]-s.partTimes[partRecompute])
 }
 
 // reservedFirstMs returns the wait for a decode rank's blocks if it came before the prefill, as under SGLang.
@@ -159,37 +159,37 @@ func reservedFirstMs(r *rundir.Record) float64 {
 	return 0
 }
 
-// loadInPass moves the time of a load from the call's prefill to its loads, if the passes waited for it: they
+// moveLoadOutOfPrefill moves the time of a load from the call's prefill to its loads, if the passes waited for it: they
 // take the longer of their compute time and their loads.
-func (c *Call) loadInPass(ms float64) {
-	t := &c.times
-	hiddenByCompute := ms < 0.9*t[ownPrefill]
+func (c *Call) moveLoadOutOfPrefill(ms float64) {
+	t := &c.partsMs
+	hiddenByCompute := ms < 0.9*t[partOwnPrefill]
 	if hiddenByCompute {
 		return
 	}
-	prefill := remainder{t, t[ownPrefill] + t[othersPrefill]}
-	t[ownPrefill] = 0
-	t[othersPrefill] = 0
-	c.inPassMs = min(ms, prefill.leftMs)
-	if c.inPassMs > t[loads] {
-		c.source = tier.Host
+	prefill := timeSplitter{t, t[partOwnPrefill] + t[partOthersPrefill]}
+	t[partOwnPrefill] = 0
+	t[partOthersPrefill] = 0
+	c.inPassLoadMs = min(ms, prefill.leftMs)
+	if c.inPassLoadMs > t[partKVLoads] {
+		c.loadTier = tier.Host
 	}
-	prefill.give(loads, ms)
-	prefill.give(othersPrefill, prefill.leftMs)
+	prefill.assign(partKVLoads, ms)
+	prefill.assign(partOthersPrefill, prefill.leftMs)
 }
 
 // add adds other[first:end] × factor to t.
-func (t *times) add(other *times, first, end part, factor float64) {
+func (t *partTimes) add(other *partTimes, first, end latencyPart, factor float64) {
 	for p := first; p < end; p++ {
 		t[p] += float64(other[p] * factor)
 	}
 }
 
 // withRepeats returns the call's times with its own prefill split by tokens into new and repeated.
-func (c *Call) withRepeats() *times {
-	t := c.times
-	t[missedCache] = float64(t[ownPrefill] * (float64(c.evicted+c.elsewhere) / c.computed()))
-	t[ownPrefill] -= t[missedCache]
+func (c *Call) withRepeats() *partTimes {
+	t := c.partsMs
+	t[partMissedCache] = float64(t[partOwnPrefill] * (float64(c.evictedTokens+c.elsewhereTokens) / c.computedTokens()))
+	t[partOwnPrefill] -= t[partMissedCache]
 	return &t
 }
 
@@ -225,16 +225,16 @@ func (parts Parts) MarshalJSON() ([]byte, error) {
 	return object.MarshalJSON()
 }
 
-// list turns the sum of n times into parts.
-func (t *times) list(n int64) (parts Parts, totalMs float64) {
-	const leastMs = 1e-6 // times are whole nanoseconds
+// meanParts turns the sum of n times into parts.
+func (t *partTimes) meanParts(n int64) (parts Parts, totalMs float64) {
+	const minMs = 1e-6 // times are whole nanoseconds
 	for p, sum := range t {
 		name, ms := partNames[p], sum/float64(max(n, 1))
 		totalMs += ms
-		if same := slices.IndexFunc(parts, func(o Part) bool { return o.Key == name.key }); same >= 0 {
-			parts[same].Ms += ms
-		} else if ms >= leastMs {
-			parts = append(parts, Part{name.key, name.many, ms})
+		if i := slices.IndexFunc(parts, func(o Part) bool { return o.Key == name.key }); i >= 0 {
+			parts[i].Ms += ms
+		} else if ms >= minMs {
+			parts = append(parts, Part{name.key, name.plural, ms})
 		}
 	}
 	slices.SortStableFunc(parts, func(a, b Part) int { return cmp.Compare(b.Ms, a.Ms) })
@@ -242,48 +242,48 @@ func (t *times) list(n int64) (parts Parts, totalMs float64) {
 }
 
 // partsOf returns the parts of a call's TTFT, TPOT or E2E. gaps is the number of its output tokens minus one.
-func (t *times) partsOf(b bound, gaps float64) (of times) {
+func (t *partTimes) partsOf(b latencyBound, gaps float64) (parts partTimes) {
 	switch b {
-	case ttft:
-		of.add(t, routing, decode, 1)
-	case tpot:
-		of.add(t, decode, tools, 1/gaps)
+	case boundTTFT:
+		parts.add(t, partRouting, partDecode, 1)
+	case boundTPOT:
+		parts.add(t, partDecode, partTools, 1/gaps)
 	default:
-		of = *t
+		parts = *t
 	}
-	return of
+	return parts
 }
 
-var boundNames = [bounds]string{"TTFT", "TPOT", "E2E"}
+var boundNames = [numBounds]string{"TTFT", "TPOT", "E2E"}
 
-// latency divides a latency of the calls that missed its bound.
-func (r *Run) latency(b bound) *Latency {
-	l := &Latency{unit: "request"}
-	var sum times
+// latencyBreakdown divides a latency of the calls that missed its bound.
+func (r *Run) latencyBreakdown(b latencyBound) *Latency {
+	latency := &Latency{unit: "request"}
+	var sum partTimes
 	var limits []float64
 	for _, c := range r.calls {
-		if !c.missed[b] {
+		if !c.missedBounds[b] {
 			continue
 		}
-		l.Missed++
-		own := c.withRepeats().partsOf(b, c.gaps())
-		sum.add(&own, routing, partCount, 1)
+		latency.Missed++
+		callParts := c.withRepeats().partsOf(b, c.numTokenGaps())
+		sum.add(&callParts, partRouting, partCount, 1)
 		limits = lists.AppendMissing(limits, c.limitMs(b))
 	}
-	l.Parts, l.MeanMs = sum.list(l.Missed)
-	l.heading = boundNames[b] + " above the SLO of their class"
+	latency.Parts, latency.MeanMs = sum.meanParts(latency.Missed)
+	latency.heading = boundNames[b] + " above the SLO of their class"
 	if len(limits) == 1 {
-		l.heading = boundNames[b] + " above " + formatLimit(limits[0])
+		latency.heading = boundNames[b] + " above " + formatLimit(limits[0])
 	}
-	for i, p := range l.Parts {
-		if r.Live() && p.Key == partNames[ownPrefill].key {
-			l.Parts[i].Words = "Their new prompt tokens were prefilled, beside any other prompts."
+	for i, p := range latency.Parts {
+		if r.Live() && p.Key == partNames[partOwnPrefill].key {
+			latency.Parts[i].Words = "Their new prompt tokens were prefilled, beside any other prompts."
 		}
-		if r.Live() && p.Key == partNames[decode].key {
-			l.Parts[i].Words = "They were decoded, and other prompts may have interrupted them."
+		if r.Live() && p.Key == partNames[partDecode].key {
+			latency.Parts[i].Words = "They were decoded, and other prompts may have interrupted them."
 		}
 	}
-	return l
+	return latency
 }
 
 // Lines returns a heading and a line for each part that shows, or nothing if there was no miss.
@@ -299,9 +299,9 @@ func (l *Latency) Lines() []string {
 const TimeColumns = 12
 
 func (parts Parts) lines(totalMs float64) (lines []string) {
-	const leastShare = 0.002
+	const minFraction = 0.002
 	for _, p := range parts {
-		if p.Ms >= leastShare*totalMs {
+		if p.Ms >= minFraction*totalMs {
 			lines = append(lines, fmt.Sprintf("%*s  %s", TimeColumns-2, inUnitOf(p.Ms, totalMs), p.Words))
 		}
 	}
@@ -309,15 +309,15 @@ func (parts Parts) lines(totalMs float64) (lines []string) {
 }
 
 // OfRequest returns the lines that divide the TTFT and the TPOT of one completed request.
-func OfRequest(r *rundir.Record) (first, later []string) {
-	t := divide(r)
-	lines := func(b bound) []string {
-		of := t.partsOf(b, float64(max(1, r.OutputTokens-1)))
+func OfRequest(r *rundir.Record) (ttftLines, tpotLines []string) {
+	t := splitLatency(r)
+	lines := func(b latencyBound) []string {
+		times := t.partsOf(b, float64(max(1, r.OutputTokens-1)))
 		var parts Parts
 		totalMs := 0.0
-		for p, ms := range of {
+		for p, ms := range times {
 			if ms > 0 {
-				parts = append(parts, Part{Words: partNames[p].one, Ms: ms})
+				parts = append(parts, Part{Words: partNames[p].singular, Ms: ms})
 				totalMs += ms
 			}
 		}
@@ -326,16 +326,16 @@ func OfRequest(r *rundir.Record) (first, later []string) {
 		}
 		return append([]string{boundNames[b] + ": " + inUnitOf(totalMs, totalMs)}, parts.lines(totalMs)...)
 	}
-	return lines(ttft), lines(tpot)
+	return lines(boundTTFT), lines(boundTPOT)
 }
 
 // inUnitOf formats a part with the unit and the decimals of its whole.
-func inUnitOf(ms, wholeMs float64) string {
+func inUnitOf(ms, totalMs float64) string {
 	const longMs = 100_000
-	if wholeMs >= longMs {
+	if totalMs >= longMs {
 		return human.Fixed(ms/1000, 1) + " s"
 	}
-	return human.Fixed(ms, human.Decimals(wholeMs)) + " ms"
+	return human.Fixed(ms, human.Decimals(totalMs)) + " ms"
 }
 
 // formatLimit formats a bound without trailing zeros.

@@ -21,23 +21,23 @@ func record(submitMs, queueMs, prefillMs float64) *rundir.Record {
 
 func TestALatencyIsDividedIntoPartsThatAddUp(t *testing.T) {
 	r := record(1100, 400, 490)
-	expect.Same(t, "plain", divide(r), times{routing: 100, queue: 400, ownPrefill: 490, rest: 10, decode: 600})
+	expect.Same(t, "plain", splitLatency(r), partTimes{partRouting: 100, partQueue: 400, partOwnPrefill: 490, partRest: 10, partDecode: 600})
 
 	r.Tiers = metrics.Tiers{PrefetchMs: 30, LoadWaitMs: 100, ReloadWaitMs: 20}
 	r.Split.Present = true
 	r.Split.OwnPrefillMs, r.Split.DecodeMs = 200, 350
-	expect.Same(t, "with loads and other prompts", divide(r),
-		times{routing: 70, loads: 80, queue: 350, ownPrefill: 200, othersPrefill: 290, rest: 10, decode: 350, interruptions: 250})
+	expect.Same(t, "with loads and other prompts", splitLatency(r),
+		partTimes{partRouting: 70, partKVLoads: 80, partQueue: 350, partOwnPrefill: 200, partOthersPrefill: 290, partRest: 10, partDecode: 350, partInterruptions: 250})
 	r.Split.RecomputeMs = 300
-	expect.Same(t, "recomputed on both sides", divide(r),
-		times{routing: 70, loads: 80, queue: 350, ownPrefill: 200, recompute: 50, othersPrefill: 240, rest: 10, decode: 350, recomputeLater: 250})
+	expect.Same(t, "recomputed on both sides", splitLatency(r),
+		partTimes{partRouting: 70, partKVLoads: 80, partQueue: 350, partOwnPrefill: 200, partRecompute: 50, partOthersPrefill: 240, partRest: 10, partDecode: 350, partRecomputeLater: 250})
 
 	r = record(1100, 100, 200)
 	r.Handoff = &metrics.Handoff{HeldMs: 1400, ReservedMs: 1450, ActivatedMs: 1700, DecodeAdmitMs: 1990}
-	expect.Same(t, "handed off", divide(r), times{routing: 100, queue: 100, ownPrefill: 200, reserve: 50, transfer: 250, decodeQueue: 290, firstStep: 10, decode: 600})
+	expect.Same(t, "handed off", splitLatency(r), partTimes{partRouting: 100, partQueue: 100, partOwnPrefill: 200, partReserve: 50, partTransfer: 250, partDecodeQueue: 290, partFirstStep: 10, partDecode: 600})
 	r.Handoff.ReservedMs = 1100
 	r.RouterQueueMs = 30
-	expect.Same(t, "reserved first", divide(r), times{routing: 30, queue: 100, ownPrefill: 200, reserve: 70, transfer: 300, decodeQueue: 290, firstStep: 10, decode: 600})
+	expect.Same(t, "reserved first", splitLatency(r), partTimes{partRouting: 30, partQueue: 100, partOwnPrefill: 200, partReserve: 70, partTransfer: 300, partDecodeQueue: 290, partFirstStep: 10, partDecode: 600})
 
 	first, later := OfRequest(record(1000, 999, 1))
 	expect.Same(t, "one request", strings.Fields(strings.Join(append(first, later...), " ")), "[TTFT: 1,000 ms 999 ms It waited in the queue. TPOT: 300 ms 300 ms It was decoded.]")
@@ -45,18 +45,18 @@ func TestALatencyIsDividedIntoPartsThatAddUp(t *testing.T) {
 }
 
 func TestALoadCountsOnlyIfThePassWaitedForIt(t *testing.T) {
-	for blocks, want := range map[int32]times{
-		89: {ownPrefill: 100, othersPrefill: 50}, 90: {loads: 90, othersPrefill: 60}, 200: {loads: 150},
+	for blocks, want := range map[int32]partTimes{
+		89: {partOwnPrefill: 100, partOthersPrefill: 50}, 90: {partKVLoads: 90, partOthersPrefill: 60}, 200: {partKVLoads: 150},
 	} {
 		r := newRun()
 		c := r.add(0, 0, 0, 100, 0)
-		c.times[othersPrefill] = 50
+		c.partsMs[partOthersPrefill] = 50
 		c.hostBlocks = 2 * blocks
 		r.SetLimits(0, metrics.Aggregated, Limits{LoadMs: 0.5})
-		expect.Same(t, blocks, fmt.Sprint(c.times, c.inPassMs, c.source == tier.Host), fmt.Sprint(want, want[loads], blocks >= 90))
+		expect.Same(t, blocks, fmt.Sprint(c.partsMs, c.inPassLoadMs, c.loadTier == tier.Host), fmt.Sprint(want, want[partKVLoads], blocks >= 90))
 	}
-	c := &Call{Input: 100, cached: 20, evicted: 15, elsewhere: 5, times: times{ownPrefill: 400}}
-	expect.Same(t, "a quarter was computed before", *c.withRepeats(), times{ownPrefill: 300, missedCache: 100})
+	c := &Call{Input: 100, cachedTokens: 20, evictedTokens: 15, elsewhereTokens: 5, partsMs: partTimes{partOwnPrefill: 400}}
+	expect.Same(t, "a quarter was computed before", *c.withRepeats(), partTimes{partOwnPrefill: 300, partMissedCache: 100})
 	expect.Same(t, "reusable", c.Reusable(), 40)
 }
 
@@ -74,26 +74,26 @@ func TestACallWaitedLongestForTheTierWithMostOfItsBlocks(t *testing.T) {
 		row := record(1000, 0, 0)
 		row.Tiers = c.tiers
 		call := newRun().newCall(row)
-		expect.Same(t, c, fmt.Sprint(call.source, call.hostBlocks, call.cached), fmt.Sprint(c.want, c.host, 0))
+		expect.Same(t, c, fmt.Sprint(call.loadTier, call.hostBlocks, call.cachedTokens), fmt.Sprint(c.want, c.host, 0))
 	}
 }
 
 func TestACallIsJudgedOnlyByWhatTheWindowAndTheLogShow(t *testing.T) {
 	sla := metrics.SLA{TTFTMs: new(999.0), ITLMs: new(300.0), E2EMs: new(1599.0)}
-	for want, window := range map[[bounds]bool]metrics.Measurement{
+	for want, window := range map[[numBounds]bool]metrics.Measurement{
 		{true, false, true}:  {Windowed: true, StartMs: 1999, EndMs: 2600},
 		{false, false, true}: {Windowed: true, StartMs: 2000, EndMs: 2600},
 		{}:                   {Windowed: true, EndMs: 2599},
 	} {
-		c := &Call{targets: &sla}
-		c.judge(record(1000, 0, 0), &window)
-		expect.Same(t, window, c.missed, want)
+		c := &Call{slo: &sla}
+		c.checkSLO(record(1000, 0, 0), &window)
+		expect.Same(t, window, c.missedBounds, want)
 	}
 	// Without a first token, an E2E of 1,600 ms shows a TTFT within that, and a TPOT within half of it.
 	for limits, unjudged := range map[[2]float64]int{{1600, 800}: 0, {1599, 800}: 1, {1600, 799}: 1} {
 		r, row := newRun(), record(1000, 0, 0)
 		row.FirstMs = math.NaN()
-		left := r.measurable(metrics.SLA{TTFTMs: &limits[0], ITLMs: &limits[1], E2EMs: sla.E2EMs}, row)
+		left := r.checkableBounds(metrics.SLA{TTFTMs: &limits[0], ITLMs: &limits[1], E2EMs: sla.E2EMs}, row)
 		expect.Same(t, limits, fmt.Sprint(r.Unjudged(), *left == metrics.SLA{E2EMs: sla.E2EMs}), fmt.Sprint(unjudged, true))
 	}
 }
@@ -110,34 +110,34 @@ func TestWithoutAnSLOTheTailOfTheRunIsTheTarget(t *testing.T) {
 func TestWaitsBeforeTheSubmissionAreNotRouting(t *testing.T) {
 	r := record(1500, 0, 500)
 	r.Images = &metrics.Images{QueueMs: 300, HostMs: 100}
-	expect.Same(t, "images", divide(r), times{routing: 200, ownImages: 100, imageQueue: 200, ownPrefill: 500, decode: 600})
+	expect.Same(t, "images", splitLatency(r), partTimes{partRouting: 200, partOwnImages: 100, partImageQueue: 200, partOwnPrefill: 500, partDecode: 600})
 
 	r = record(1500, 0, 500)
 	r.RouterQueueMs = 400
-	expect.Same(t, "a built-in router", divide(r), times{routing: 500, ownPrefill: 500, decode: 600})
+	expect.Same(t, "a built-in router", splitLatency(r), partTimes{partRouting: 500, partOwnPrefill: 500, partDecode: 600})
 	r.LocalPolicy = "program"
-	expect.Same(t, "a policy program", divide(r), times{routing: 100, held: 400, ownPrefill: 500, decode: 600})
+	expect.Same(t, "a policy program", splitLatency(r), partTimes{partRouting: 100, partRouterHold: 400, partOwnPrefill: 500, partDecode: 600})
 	run := newRun()
 	run.Info.Policy = &rundir.Policy{}
-	expect.Same(t, "its delay is all but its queue", run.newCall(r).delayedMs, 100)
+	expect.Same(t, "its delay is all but its queue", run.newCall(r).policyDelayMs, 100)
 }
 
 func TestAServerThatReportsNoTimesLeavesThemUnreported(t *testing.T) {
 	r := record(1000, 0, 0)
 	r.RouterQueueMs = 5
 	r.Live = &rundir.LiveCall{LagMs: 10, ServerQueueMs: 100, ServerPrefillMs: 200}
-	expect.Same(t, "reported", divide(r), times{held: 5, clientLag: 10, queue: 100, ownPrefill: 200, rest: 685, decode: 600})
+	expect.Same(t, "reported", splitLatency(r), partTimes{partRouterHold: 5, partClientLag: 10, partQueue: 100, partOwnPrefill: 200, partRest: 685, partDecode: 600})
 	r.Live.ServerQueueMs = math.NaN()
-	expect.Same(t, "no queue", divide(r), times{held: 5, clientLag: 10, ownPrefill: 200, unreported: 785, decode: 600})
+	expect.Same(t, "no queue", splitLatency(r), partTimes{partRouterHold: 5, partClientLag: 10, partOwnPrefill: 200, partUnreported: 785, partDecode: 600})
 
 	log := newRun()
 	log.Info.Kind = rundir.KindLive
-	expect.Same(t, "a log", log.newCall(record(1000, 0, 0)).times, times{unreported: 1000, decode: 600})
+	expect.Same(t, "a log", log.newCall(record(1000, 0, 0)).partsMs, partTimes{partUnreported: 1000, partDecode: 600})
 }
 
 func TestPartsWithOneKeyAreListedTogether(t *testing.T) {
-	sum := times{routing: 2, clientLag: 4, queue: 20, loads: 2e-6, rest: 1e-6}
-	parts, _ := sum.list(2)
+	sum := partTimes{partRouting: 2, partClientLag: 4, partQueue: 20, partKVLoads: 2e-6, partRest: 1e-6}
+	parts, _ := sum.meanParts(2)
 	var got []string
 	for _, p := range parts {
 		got = append(got, fmt.Sprint(p.Key, " ", p.Ms))
@@ -163,6 +163,6 @@ func TestAServersPhasesMayIncludeOtherPrompts(t *testing.T) {
 			words = append(words, p.Words)
 		}
 		expect.Same(t, kind, words, want)
-		expect.Same(t, "no miss has no lines", len(r.latency(ttft).Lines()), 0)
+		expect.Same(t, "no miss has no lines", len(r.latencyBreakdown(boundTTFT).Lines()), 0)
 	}
 }

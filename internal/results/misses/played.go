@@ -16,7 +16,7 @@ import (
 // Played returns the run's trace t with the copies that the run made of its tasks. It needs no simulation.
 func (r *Run) Played(t trace.Trace) (_ trace.Trace, err error) {
 	if s := r.Summary.Tasks; s != nil && s.Profile != nil {
-		return r.rounds(t, s.Profile.Users > 0)
+		return r.repeatedTasks(t, s.Profile.Users > 0)
 	}
 	var stored struct{ Arrival workload.Settings }
 	if r.Live() || json.Unmarshal(r.Info.Config, &stored) != nil || stored.Arrival.Scale == nil {
@@ -29,8 +29,8 @@ func (r *Run) Played(t trace.Trace) (_ trace.Trace, err error) {
 	return workload.Scaled(t, stored.Arrival, workload.Limits{}, r.Info.Seed)
 }
 
-// rounds returns those tasks of the repeated trace that the run's calls name.
-func (r *Run) rounds(t trace.Trace, joinsSessions bool) (_ trace.Trace, err error) {
+// repeatedTasks returns those tasks of the repeated trace that the run's calls name.
+func (r *Run) repeatedTasks(t trace.Trace, joinsSessions bool) (_ trace.Trace, err error) {
 	if joinsSessions {
 		t, err = transform.JoinSessions(t)
 		if err != nil {
@@ -56,15 +56,15 @@ func (r *Run) rounds(t trace.Trace, joinsSessions bool) (_ trace.Trace, err erro
 
 // positionsIn lists the arguments of [transform.Pool.Repeated] that give the run's tasks, and the whole first round.
 func (r *Run) positionsIn(pool *transform.Pool) (positions []int) {
-	first := map[string]int{}
+	indexByID := map[string]int{}
 	for i := range pool.Len() {
-		first[pool.Repeated(i).ID] = i
+		indexByID[pool.Repeated(i).ID] = i
 		positions = append(positions, i)
 	}
 	for _, c := range r.calls {
 		name, number, _ := strings.Cut(c.Task, tasks.RoundMark)
 		round, _ := strconv.ParseUint(number, 10, 31)
-		if i, known := first[name]; known && round > 1 {
+		if i, known := indexByID[name]; known && round > 1 {
 			positions = append(positions, int(round-1)*pool.Len()+i)
 		}
 	}

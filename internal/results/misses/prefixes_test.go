@@ -25,8 +25,8 @@ func TestRepeatsAreTheLongestEarlierPrefixes(t *testing.T) {
 			for k := range ids {
 				ids[k] = draw.Uint64N(2)
 			}
-			on, arrivalMs := r.fleet.rank(place{}, draw.Int32N(3), 0), float64(draw.IntN(100))
-			c := &Call{ID: fmt.Sprint(i), Input: int32(block * len(ids)), Output: 1, prompter: on, decoder: on, arrivalMs: arrivalMs, promptMs: arrivalMs + 5, endMs: arrivalMs + 9}
+			on, arrivalMs := r.fleet.ensureRank(poolKey{}, draw.Int32N(3), 0), float64(draw.IntN(100))
+			c := &Call{ID: fmt.Sprint(i), Input: int32(block * len(ids)), Output: 1, prefillRank: on, decodeRank: on, arrivalMs: arrivalMs, prefillEndMs: arrivalMs + 5, endMs: arrivalMs + 9}
 			r.calls = append(r.calls, c)
 			prompts = append(prompts, ids)
 			tasks = append(tasks, &trace.Task{ID: c.ID, Nodes: []trace.Node{{ID: c.ID, Input: token.Blocks(ids, block, int(c.Input), 0), InputTokens: c.Input, Extends: -1}}})
@@ -38,16 +38,16 @@ func TestRepeatsAreTheLongestEarlierPrefixes(t *testing.T) {
 			var anywhere, here int32
 			for j, o := range r.calls {
 				same := 0
-				for o.promptMs <= c.arrivalMs && same < min(len(prompts[i])-1, len(prompts[j])) && prompts[i][same] == prompts[j][same] {
+				for o.prefillEndMs <= c.arrivalMs && same < min(len(prompts[i])-1, len(prompts[j])) && prompts[i][same] == prompts[j][same] {
 					same++
 				}
 				anywhere = max(anywhere, int32(block*same))
-				if o.prompter == c.prompter {
+				if o.prefillRank == c.prefillRank {
 					here = max(here, int32(block*same))
 				}
 			}
-			if c.evicted != here || c.elsewhere != anywhere-here {
-				t.Fatalf("seed %d, call %d: %d and %d tokens, want %d and %d", seed, i, c.evicted, c.elsewhere, here, anywhere-here)
+			if c.evictedTokens != here || c.elsewhereTokens != anywhere-here {
+				t.Fatalf("seed %d, call %d: %d and %d tokens, want %d and %d", seed, i, c.evictedTokens, c.elsewhereTokens, here, anywhere-here)
 			}
 		}
 	}
@@ -60,8 +60,8 @@ func TestAnAnswerIsARepeatWhereItWasDecodedExceptForItsLastToken(t *testing.T) {
 		want   int32
 	}{
 		"8 of the prompt and 7 of the answer fill three blocks": {func(*Run, *Call, *Call) {}, 12},
-		"some came from the cache":                              {func(_ *Run, _, second *Call) { second.cached = 4 }, 8},
-		"the server did not say":                                {func(_ *Run, _, second *Call) { second.cached = -1 }, 0},
+		"some came from the cache":                              {func(_ *Run, _, second *Call) { second.cachedTokens = 4 }, 8},
+		"the server did not say":                                {func(_ *Run, _, second *Call) { second.cachedTokens = -1 }, 0},
 		"decoded in another pool":                               {func(r *Run, first, _ *Call) { r.handOff(first, 0, 0) }, 8},
 		"a simulation has no salt":                              {func(r *Run, _, _ *Call) { r.Info.Config = []byte(`{"cache_salt":"task"}`) }, 12},
 		"a salt for each task": {func(r *Run, _, _ *Call) {
@@ -82,10 +82,10 @@ func TestAnAnswerIsARepeatWhereItWasDecodedExceptForItsLastToken(t *testing.T) {
 		found, err := r.FindRepeats(played, block)
 		expect.NoError(t, err)
 		expect.Near(t, name, found, 2.0/3)
-		expect.Same(t, name, fmt.Sprint(second.evicted, second.elsewhere), fmt.Sprint(c.want, 0))
+		expect.Same(t, name, fmt.Sprint(second.evictedTokens, second.elsewhereTokens), fmt.Sprint(c.want, 0))
 	}
 	for cached, want := range map[int32]bool{-1: false, 0: true} {
-		expect.Same(t, cached, (&Run{calls: []*Call{{cached: cached}}}).ReportsCacheHits(), want)
+		expect.Same(t, cached, (&Run{calls: []*Call{{cachedTokens: cached}}}).ReportsCacheHits(), want)
 	}
 }
 

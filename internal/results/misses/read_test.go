@@ -53,7 +53,7 @@ func TestTheTargetIsTheCallersOrTheRunsOrItsTail(t *testing.T) {
 	} {
 		r, err := Read(stored(t, rundir.Info{}, c.summary, row(100, 500), row(200, 500), row(300, 500), row(400, 500)), c.given)
 		expect.NoError(t, err)
-		expect.Same(t, name, fmt.Sprintln(r.countCalls(), r.Assumed(), r.tail), fmt.Sprintln(count{all: 4, missed: c.missed}, c.tail != "", c.tail))
+		expect.Same(t, name, fmt.Sprintln(r.countCalls(), r.Assumed(), r.assumedTargetName), fmt.Sprintln(missCounts{total: 4, numMissed: c.missed}, c.tail != "", c.tail))
 	}
 }
 
@@ -68,7 +68,7 @@ func TestEveryOfferedRequestHasARowUnlessALogLeftItOut(t *testing.T) {
 	log := rundir.Info{Kind: rundir.KindLive, Traces: []rundir.Trace{{LeftOut: map[string]int64{tasks.FailedRequest: 1}}}}
 	r, err := Read(stored(t, log, three, row(1, 2), failed), nil)
 	expect.NoError(t, err)
-	expect.Same(t, "a log", r.countCalls(), count{all: 3, missed: 2, lost: 2})
+	expect.Same(t, "a log", r.countCalls(), missCounts{total: 3, numMissed: 2, numLost: 2})
 
 	expect.NoError(t, os.Remove(filepath.Join(dir, rundir.RequestsFile)))
 	_, err = Read(dir, nil)
@@ -80,13 +80,13 @@ func TestALogsRowIsJudgedByTheTimesThatItHas(t *testing.T) {
 	target := &metrics.SLA{TTFTMs: new(100.0), E2EMs: new(1000.0)}
 	for name, c := range map[string]struct {
 		row      metrics.Row
-		want     count
+		want     missCounts
 		unjudged int
 	}{
-		"both":           {row(200, 500), count{all: 1, missed: 1}, 0},
-		"only the last":  {row(none, 500), count{all: 1}, 1},
-		"only the first": {row(200, none), count{all: 1, missed: 1}, 1},
-		"neither":        {row(none, none), count{}, 1},
+		"both":           {row(200, 500), missCounts{total: 1, numMissed: 1}, 0},
+		"only the last":  {row(none, 500), missCounts{total: 1}, 1},
+		"only the first": {row(200, none), missCounts{total: 1, numMissed: 1}, 1},
+		"neither":        {row(none, none), missCounts{}, 1},
 	} {
 		r, err := Read(stored(t, rundir.Info{Kind: rundir.KindLive}, metrics.Summary{}, c.row), target)
 		expect.NoError(t, err)
@@ -114,6 +114,6 @@ func TestACallKeepsWhatItsRowSaysOfFaultsAndCaches(t *testing.T) {
 	lost.Loss = &metrics.Loss{}
 	for record, want := range map[*rundir.Record]string{plain: "2 0 false", lost: "0 -1 true"} {
 		c := newRun().newCall(record)
-		expect.Same(t, "bucket, cached tokens, interrupted", fmt.Sprint(c.Bucket, c.cached, c.interrupted), want)
+		expect.Same(t, "bucket, cached tokens, interrupted", fmt.Sprint(c.Bucket, c.cachedTokens, c.lostInstance), want)
 	}
 }

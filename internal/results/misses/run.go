@@ -22,14 +22,14 @@ import (
 	"github.com/reprise-sim/reprise/rundir"
 )
 
-// bound is a latency that a target limits.
-type bound uint8
+// latencyBound is a latency that a target limits.
+type latencyBound uint8
 
 const (
-	ttft bound = iota
-	tpot
-	e2e
-	bounds
+	boundTTFT latencyBound = iota
+	boundTPOT
+	boundE2E
+	numBounds
 )
 
 // Call is a completed call.
@@ -39,36 +39,36 @@ type Call struct {
 	Input, Output int32
 	Images        *metrics.Images // nil without images
 
-	class              string
-	cached             int32     // tokens that came from a cache; −1 if a server did not say
-	evicted, elsewhere int32     // computed tokens that its own rank, or only another one, had computed before
-	source             tier.Tier // from which it waited longest for blocks
-	hostBlocks         int32     // came through the host memory
-	inPassMs           float64   // the part of its loads for which its passes waited
+	class                          string
+	cachedTokens                   int32     // tokens that came from a cache; −1 if a server did not say
+	evictedTokens, elsewhereTokens int32     // computed tokens that its own rank, or only another one, had computed before
+	loadTier                       tier.Tier // from which it waited longest for blocks
+	hostBlocks                     int32     // came through the host memory
+	inPassLoadMs                   float64   // the part of its loads for which its passes waited
 
-	prompter, decoder *rank // they differ only with a hand-off
+	prefillRank, decodeRank *rank // they differ only with a hand-off
 
-	arrivalMs, firstMs, endMs float64
-	admitMs, promptMs         float64 // from its admission until its prompt was computed
-	decodeAdmitMs             float64
-	reservedFirstMs           float64 // its wait for a decode rank's blocks before the prefill
-	delayedMs                 float64 // for which a policy program held it back, with its tokenizing
-	times                     times
+	arrivalMs, firstTokenMs, endMs float64
+	admitMs, prefillEndMs          float64 // from its admission until its prompt was computed
+	decodeAdmitMs                  float64
+	reservedFirstMs                float64 // its wait for a decode rank's blocks before the prefill
+	policyDelayMs                  float64 // for which a policy program held it back, with its tokenizing
+	partsMs                        partTimes
 
-	measured, interrupted bool // interrupted: it lost its instance
-	targets               *metrics.SLA
-	missed                [bounds]bool
+	isMeasured, lostInstance bool // lostInstance: it lost its instance
+	slo                      *metrics.SLA
+	missedBounds             [numBounds]bool
 }
 
 // Reusable returns the tokens of the prompt that a cache without limits would have held.
-func (c *Call) Reusable() int32 { return max(c.cached, 0) + c.evicted + c.elsewhere }
+func (c *Call) Reusable() int32 { return max(c.cachedTokens, 0) + c.evictedTokens + c.elsewhereTokens }
 
-func (c *Call) computed() float64 { return float64(max(1, c.Input-max(c.cached, 0))) }
-func (c *Call) ttftMs() float64   { return c.firstMs - c.arrivalMs }
-func (c *Call) gaps() float64     { return float64(max(1, c.Output-1)) }
-func (c *Call) tpotMs() float64   { return (c.endMs - c.firstMs) / c.gaps() }
-func (c *Call) misses() bool      { return c.missed != [bounds]bool{} }
-func (c *Call) handedOff() bool   { return c.prompter != c.decoder }
+func (c *Call) computedTokens() float64 { return float64(max(1, c.Input-max(c.cachedTokens, 0))) }
+func (c *Call) ttftMs() float64         { return c.firstTokenMs - c.arrivalMs }
+func (c *Call) numTokenGaps() float64   { return float64(max(1, c.Output-1)) }
+func (c *Call) tpotMs() float64         { return (c.endMs - c.firstTokenMs) / c.numTokenGaps() }
+func (c *Call) missesSLO() bool         { return c.missedBounds != [numBounds]bool{} }
+func (c *Call) handedOff() bool         { return c.prefillRank != c.decodeRank }
 
 // Run is a run folder, held against a target.
 type Run struct {
@@ -77,14 +77,14 @@ type Run struct {
 	// if no TTFT was measured.
 	Target *metrics.SLA
 
-	assumed  bool    // nobody gave a target
-	tail     string  // name of the percentile that serves as an assumed target
-	calls    []*Call // in order of arrival
-	unjudged int
-	fleet    fleet
-	faults   []period
-	tasks    *judgedTasks   // nil unless tasks have bounds
-	strain   metrics.Strain // under Target, also if that is assumed
+	targetIsAssumed   bool    // nobody gave a target
+	assumedTargetName string  // name of the percentile that serves as an assumed target
+	calls             []*Call // in order of arrival
+	numUnchecked      int
+	fleet             fleet
+	faults            []faultPeriod
+	tasks             *taskOutcomes  // nil unless tasks have bounds
+	strain            metrics.Strain // under Target, also if that is assumed
 }
 
 // Read loads a run. target may be nil.
@@ -98,14 +98,14 @@ func Read(dir string, target *metrics.SLA) (*Run, error) {
 		r.Target = &g.SLA
 	}
 	if r.Target == nil {
-		r.assumed = true
+		r.targetIsAssumed = true
 		r.Target = &metrics.SLA{TTFTMs: new(math.MaxFloat64)}
-		r.tail = "p99 of TTFT"
+		r.assumedTargetName = "p99 of TTFT"
 		if times := &stored.Summary.Latencies; times.TTFT.P99 > 0 {
-			r.Target.TTFTMs, r.tail = tailOf(times.TTFT, "TTFT")
+			r.Target.TTFTMs, r.assumedTargetName = tailOf(times.TTFT, "TTFT")
 		} else if times.E2E.P99 > 0 {
 			r.Target.TTFTMs = nil
-			r.Target.E2EMs, r.tail = tailOf(times.E2E, "E2E")
+			r.Target.E2EMs, r.assumedTargetName = tailOf(times.E2E, "E2E")
 		}
 	}
 	var queues metrics.Queues
@@ -113,7 +113,7 @@ func Read(dir string, target *metrics.SLA) (*Run, error) {
 		return nil, err
 	}
 	underTarget := r.Summary
-	if target != nil || r.assumed {
+	if target != nil || r.targetIsAssumed {
 		queues.Restate(&underTarget)
 	}
 	r.strain = underTarget.Strain()
@@ -133,7 +133,7 @@ func tailOf(d metrics.Distribution, name string) (*float64, string) {
 }
 
 // Assumed reports whether nobody gave a target.
-func (r *Run) Assumed() bool { return r.assumed }
+func (r *Run) Assumed() bool { return r.targetIsAssumed }
 
 // Live reports whether the run was measured on servers.
 func (r *Run) Live() bool { return r.Info.Kind == rundir.KindLive }
@@ -161,12 +161,12 @@ func (r *Run) readCalls(queues *metrics.Queues) error {
 		return err
 	}
 	defer rows.Close()
-	window, byClass := r.measurement(), map[string]*metrics.SLA{}
+	window, sloByClass := r.measurement(), map[string]*metrics.SLA{}
 	var row rundir.Record
-	for n := int64(0); ; n++ {
+	for numRows := int64(0); ; numRows++ {
 		switch err := rows.Next(&row); {
-		case err == io.EOF && n != r.Summary.Accounting.Offered-runs.Unlisted(&r.Info):
-			return runs.RequestCountError(filepath.Join(r.Dir, rundir.RequestsFile), n, r.Summary.Accounting.Offered)
+		case err == io.EOF && numRows != r.Summary.Accounting.Offered-runs.Unlisted(&r.Info):
+			return runs.RequestCountError(filepath.Join(r.Dir, rundir.RequestsFile), numRows, r.Summary.Accounting.Offered)
 		case err == io.EOF:
 			return nil
 		case err != nil:
@@ -174,132 +174,132 @@ func (r *Run) readCalls(queues *metrics.Queues) error {
 		case row.Status != metrics.Completed:
 			continue
 		}
-		if byClass[row.Class] == nil {
-			byClass[row.Class] = new(r.Target.For(row.Class))
+		if sloByClass[row.Class] == nil {
+			sloByClass[row.Class] = new(r.Target.For(row.Class))
 		}
 		if window.Contains(row.EndMs) {
 			queues.Add(0, &row.Row, r.Target)
 		}
 		c := r.newCall(&row)
-		c.targets = byClass[row.Class]
+		c.slo = sloByClass[row.Class]
 		if r.Logged() && math.IsNaN(row.FirstMs+row.LastMs) {
-			c.targets = r.measurable(*c.targets, &row)
+			c.slo = r.checkableBounds(*c.slo, &row)
 		}
-		c.judge(&row, &window)
-		c.measured = c.measured && !(r.Logged() && math.IsNaN(row.FirstMs) && math.IsNaN(row.LastMs))
+		c.checkSLO(&row, &window)
+		c.isMeasured = c.isMeasured && !(r.Logged() && math.IsNaN(row.FirstMs) && math.IsNaN(row.LastMs))
 		r.calls = append(r.calls, c)
 	}
 }
 
-// measurable returns the bounds that a log's row can be held against, although it lacks its first or last token.
+// checkableBounds returns the bounds that a log's row can be held against, although it lacks its first or last token.
 // A whole latency within a bound on TTFT or TPOT shows that bound to be met.
-func (r *Run) measurable(all metrics.SLA, row *rundir.Record) *metrics.SLA {
-	drop := func(bound **float64, atMostMs float64) (open bool) {
-		open = *bound != nil && !(atMostMs <= **bound)
+func (r *Run) checkableBounds(slo metrics.SLA, row *rundir.Record) *metrics.SLA {
+	drop := func(bound **float64, atMostMs float64) (undecided bool) {
+		undecided = *bound != nil && !(atMostMs <= **bound)
 		*bound = nil
-		return open
+		return undecided
 	}
-	openTPOT := drop(&all.ITLMs, row.E2EMs/float64(max(1, row.OutputTokens-1)))
-	openTTFT := math.IsNaN(row.FirstMs) && drop(&all.TTFTMs, row.E2EMs)
-	openE2E := math.IsNaN(row.LastMs) && drop(&all.E2EMs, math.NaN())
-	if openTTFT || openTPOT || openE2E {
-		r.unjudged++
+	undecidedTPOT := drop(&slo.ITLMs, row.E2EMs/float64(max(1, row.OutputTokens-1)))
+	undecidedTTFT := math.IsNaN(row.FirstMs) && drop(&slo.TTFTMs, row.E2EMs)
+	undecidedE2E := math.IsNaN(row.LastMs) && drop(&slo.E2EMs, math.NaN())
+	if undecidedTTFT || undecidedTPOT || undecidedE2E {
+		r.numUnchecked++
 	}
-	return &all
+	return &slo
 }
 
 // Unjudged counts the requests of a log that lack the time for one of their bounds.
-func (r *Run) Unjudged() int { return r.unjudged }
+func (r *Run) Unjudged() int { return r.numUnchecked }
 
 func (r *Run) newCall(row *rundir.Record) *Call {
 	c := &Call{
 		ID: row.Request, Task: row.Task, class: row.Class, Bucket: max(row.Bucket, 0),
-		Input: row.InputTokens, Output: row.OutputTokens, cached: row.CachedTokens,
-		arrivalMs: row.ArrivalMs, firstMs: optional.IfNaN(row.FirstMs, row.EndMs), endMs: optional.IfNaN(row.LastMs, row.EndMs),
-		admitMs: optional.IfNaN(row.AdmitMs, row.ArrivalMs), times: divide(row), interrupted: row.Loss != nil, Images: row.Images,
+		Input: row.InputTokens, Output: row.OutputTokens, cachedTokens: row.CachedTokens,
+		arrivalMs: row.ArrivalMs, firstTokenMs: optional.IfNaN(row.FirstMs, row.EndMs), endMs: optional.IfNaN(row.LastMs, row.EndMs),
+		admitMs: optional.IfNaN(row.AdmitMs, row.ArrivalMs), partsMs: splitLatency(row), lostInstance: row.Loss != nil, Images: row.Images,
 	}
 	if r.Logged() { // it has no times between the arrival and the first token
-		c.times[unreported] += c.times[rest]
-		c.times[rest] = 0
+		c.partsMs[partUnreported] += c.partsMs[partRest]
+		c.partsMs[partRest] = 0
 	}
 	if r.Info.Policy != nil {
-		c.delayedMs = c.times[routing] + c.times[held] - optional.IfNaN(row.RouterQueueMs, 0)
+		c.policyDelayMs = c.partsMs[partRouting] + c.partsMs[partRouterHold] - optional.IfNaN(row.RouterQueueMs, 0)
 	}
 	if row.Admissions == 0 {
-		c.cached = -1
+		c.cachedTokens = -1
 	}
 	for source := tier.Device + 1; source < tier.Count; source++ {
-		if blocks := *row.Tiers.From(source); blocks > 0 && (c.source == tier.Device || blocks > *row.Tiers.From(c.source)) {
-			c.source = source
+		if blocks := *row.Tiers.From(source); blocks > 0 && (c.loadTier == tier.Device || blocks > *row.Tiers.From(c.loadTier)) {
+			c.loadTier = source
 		}
 	}
 	if row.Tiers.PrefetchMs > row.Tiers.LoadWaitMs/2 {
-		c.source = tier.Store
+		c.loadTier = tier.Store
 	}
 	c.hostBlocks = max(0, row.Tiers.L1) + max(0, row.Tiers.Storage)
-	c.promptMs = c.firstMs
+	c.prefillEndMs = c.firstTokenMs
 	c.decodeAdmitMs = c.admitMs
-	c.decoder = r.fleet.rank(place{c.Bucket, row.Pool()}, row.Instance, row.Rank)
-	c.prompter = c.decoder
+	c.decodeRank = r.fleet.ensureRank(poolKey{c.Bucket, row.Pool()}, row.Instance, row.Rank)
+	c.prefillRank = c.decodeRank
 	if h := row.Handoff; h != nil {
-		c.prompter = r.fleet.rank(place{c.Bucket, metrics.PrefillPool}, h.PrefillInstance, h.PrefillRank)
-		c.promptMs = optional.IfNaN(h.HeldMs, c.firstMs)
-		c.decodeAdmitMs = optional.IfNaN(h.DecodeAdmitMs, c.firstMs)
+		c.prefillRank = r.fleet.ensureRank(poolKey{c.Bucket, metrics.PrefillPool}, h.PrefillInstance, h.PrefillRank)
+		c.prefillEndMs = optional.IfNaN(h.HeldMs, c.firstTokenMs)
+		c.decodeAdmitMs = optional.IfNaN(h.DecodeAdmitMs, c.firstTokenMs)
 		c.reservedFirstMs = reservedFirstMs(row)
 	}
 	return c
 }
 
-// judge holds a call against its bounds as the summary does. One that was cut short counts as lost.
-func (c *Call) judge(row *rundir.Record, window *metrics.Measurement) {
-	c.measured = window.Contains(row.EndMs) && row.Reason != metrics.ContextClipped
-	all := *c.targets
+// checkSLO holds a call against its bounds as the summary does. One that was cut short counts as lost.
+func (c *Call) checkSLO(row *rundir.Record, window *metrics.Measurement) {
+	c.isMeasured = window.Contains(row.EndMs) && row.Reason != metrics.ContextClipped
+	slo := *c.slo
 	if window.Windowed && row.FirstMs <= window.StartMs {
-		all.TTFTMs = nil
+		slo.TTFTMs = nil
 	}
-	if !c.measured || all == (metrics.SLA{}) || all.Good(&row.Row) {
+	if !c.isMeasured || slo == (metrics.SLA{}) || slo.Good(&row.Row) {
 		return
 	}
-	for b, one := range [bounds]metrics.SLA{{TTFTMs: all.TTFTMs}, {ITLMs: all.ITLMs}, {E2EMs: all.E2EMs}} {
-		c.missed[b] = one != metrics.SLA{} && !one.Good(&row.Row)
+	for b, singleBound := range [numBounds]metrics.SLA{{TTFTMs: slo.TTFTMs}, {ITLMs: slo.ITLMs}, {E2EMs: slo.E2EMs}} {
+		c.missedBounds[b] = singleBound != metrics.SLA{} && !singleBound.Good(&row.Row)
 	}
 }
 
 // limitMs returns one of the call's bounds, or +Inf.
-func (c *Call) limitMs(b bound) float64 {
-	return *cmp.Or([bounds]*float64{c.targets.TTFTMs, c.targets.ITLMs, c.targets.E2EMs}[b], new(math.Inf(1)))
+func (c *Call) limitMs(b latencyBound) float64 {
+	return *cmp.Or([numBounds]*float64{c.slo.TTFTMs, c.slo.ITLMs, c.slo.E2EMs}[b], new(math.Inf(1)))
 }
 
-// count says how many calls or tasks were judged, and how many of them missed. The lost ones are among those.
-type count struct{ all, missed, lost int64 }
+// missCounts says how many calls or tasks were judged, and how many of them missed. The lost ones are among those.
+type missCounts struct{ total, numMissed, numLost int64 }
 
-func (n count) attainment() float64 { return float64(n.all-n.missed) / float64(n.all) }
+func (c missCounts) attainment() float64 { return float64(c.total-c.numMissed) / float64(c.total) }
 
-func (r *Run) countCalls() count { return countOf(r.calls, r.measurement()) }
+func (r *Run) countCalls() missCounts { return countMisses(r.calls, r.measurement()) }
 
-// countOf counts some completed calls, and the lost ones of their measurement.
-func countOf(calls []*Call, m metrics.Measurement) count {
+// countMisses counts some completed calls, and the lost ones of their measurement.
+func countMisses(calls []*Call, m metrics.Measurement) missCounts {
 	lost := m.Lost + m.Clipped
-	n := count{all: lost, missed: lost, lost: lost}
+	n := missCounts{total: lost, numMissed: lost, numLost: lost}
 	for _, c := range calls {
-		if c.measured {
-			n.all++
+		if c.isMeasured {
+			n.total++
 		}
-		if c.misses() {
-			n.missed++
+		if c.missesSLO() {
+			n.numMissed++
 		}
 	}
 	return n
 }
 
 // lowestClass returns the class that attains least. Its count is zero unless classes have their own targets.
-func (r *Run) lowestClass() (name string, lowest count) {
+func (r *Run) lowestClass() (name string, lowest missCounts) {
 	if r.Target.OwnTargets() == nil {
-		return "", count{}
+		return "", missCounts{}
 	}
 	for _, class := range r.Summary.PerClass {
-		own := slices.DeleteFunc(slices.Clone(r.calls), func(c *Call) bool { return c.class != class.Name })
-		if n := countOf(own, class.Measured); lowest.all == 0 || n.attainment() < lowest.attainment() {
+		classCalls := slices.DeleteFunc(slices.Clone(r.calls), func(c *Call) bool { return c.class != class.Name })
+		if n := countMisses(classCalls, class.Measured); lowest.total == 0 || n.attainment() < lowest.attainment() {
 			name, lowest = class.Name, n
 		}
 	}
@@ -307,19 +307,19 @@ func (r *Run) lowestClass() (name string, lowest count) {
 }
 
 // AnyMissed reports whether a call missed the target.
-func (r *Run) AnyMissed() bool { return r.countCalls().missed > 0 }
+func (r *Run) AnyMissed() bool { return r.countCalls().numMissed > 0 }
 
-// judged returns the count that decides the attainment: that of the calls, or of the tasks if theirs is lower.
-func (r *Run) judged() (n count, ofTasks bool) {
+// decidingCounts returns the count that decides the attainment: that of the calls, or of the tasks if theirs is lower.
+func (r *Run) decidingCounts() (n missCounts, ofTasks bool) {
 	n = r.countCalls()
 	t := r.tasks
-	if t == nil || t.all == 0 {
+	if t == nil || t.total == 0 {
 		return n, false
 	}
 	onlyTasks := r.Target.For("") == metrics.SLA{} && r.Target.Classes == nil
-	onlyTasksMatter := onlyTasks && n.missed == 0 || n.all == 0
+	onlyTasksMatter := onlyTasks && n.numMissed == 0 || n.total == 0
 	if onlyTasksMatter || t.attainment() < n.attainment() {
-		return t.count, true
+		return t.missCounts, true
 	}
 	return n, false
 }

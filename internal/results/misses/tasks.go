@@ -13,8 +13,8 @@ import (
 	"github.com/reprise-sim/reprise/rundir"
 )
 
-// task is a task that completed, but too late.
-type task struct {
+// lateTask is a task that completed, but too late.
+type lateTask struct {
 	limitMs            float64 // its bound on the makespan; +Inf if only its slowdown has one
 	inModelMs          float64
 	toolsMs, pausesMs  float64
@@ -22,11 +22,11 @@ type task struct {
 	sampledMs, aloneMs float64 // the E2E of its calls that were run alone: in the run, and alone
 }
 
-// judgedTasks holds the tasks of a run against their bounds.
-type judgedTasks struct {
-	count
-	cutOff int64 // tasks that were lost because the run ended first
-	late   map[string]*task
+// taskOutcomes holds the tasks of a run against their bounds.
+type taskOutcomes struct {
+	missCounts
+	numCutOff int64 // tasks that were lost because the run ended first
+	lateByID  map[string]*lateTask
 }
 
 var taskColumns = runs.Columns{Texts: []string{"task_id", "status", "resumed"},
@@ -38,44 +38,44 @@ func (r *Run) JudgeTasks(aloneMs func(task string) float64) error {
 	if !r.Target.BoundsTasks() {
 		return nil
 	}
-	t, err := (&runs.Run{Dir: r.Dir}).Table(rundir.TasksFile, taskColumns)
+	rows, err := (&runs.Run{Dir: r.Dir}).Table(rundir.TasksFile, taskColumns)
 	if err != nil {
 		return err
 	}
 	const rounding = 1e-9 // a makespan is a difference of large times
-	r.tasks = &judgedTasks{late: map[string]*task{}}
+	r.tasks = &taskOutcomes{lateByID: map[string]*lateTask{}}
 	limitMs := *cmp.Or(r.Target.MakespanMs, new(math.Inf(1)))
-	starts := t.Numbers("start_ms")
-	inModel := t.Numbers("in_model_ms")
-	inTools := t.Numbers("in_tools_ms")
-	waiting := t.Numbers("waiting_ms")
-	for i, ms := range t.Numbers("makespan_ms") {
-		if table.Truth(t.Texts("resumed").At(i)) == "true" || !r.startsInside(starts[i]) {
+	starts := rows.Numbers("start_ms")
+	inModel := rows.Numbers("in_model_ms")
+	inTools := rows.Numbers("in_tools_ms")
+	waiting := rows.Numbers("waiting_ms")
+	for i, makespanMs := range rows.Numbers("makespan_ms") {
+		if table.Truth(rows.Texts("resumed").At(i)) == "true" || !r.startsInside(starts[i]) {
 			continue
 		}
-		id := t.Texts("task_id").At(i)
+		id := rows.Texts("task_id").At(i)
 		allowedMs := limitMs
 		if r.Target.Slowdown != nil && aloneMs != nil && aloneMs(id) > 0 {
 			allowedMs = min(allowedMs, *r.Target.Slowdown*aloneMs(id))
 		}
-		r.tasks.all++
-		switch status := t.Texts("status").At(i); {
+		r.tasks.total++
+		switch status := rows.Texts("status").At(i); {
 		case !strings.EqualFold(status, metrics.Completed.String()):
-			r.tasks.missed++
-			r.tasks.lost++
+			r.tasks.numMissed++
+			r.tasks.numLost++
 			if strings.EqualFold(status, metrics.Unfinished.String()) {
-				r.tasks.cutOff++
+				r.tasks.numCutOff++
 			}
-		case ms*(1-rounding) > allowedMs:
-			r.tasks.missed++
-			r.tasks.late[id] = &task{
+		case makespanMs*(1-rounding) > allowedMs:
+			r.tasks.numMissed++
+			r.tasks.lateByID[id] = &lateTask{
 				limitMs: limitMs, inModelMs: optional.IfNaN(inModel[i], 0),
 				toolsMs: optional.IfNaN(inTools[i], 0), pausesMs: optional.IfNaN(waiting[i], 0),
 			}
 		}
 	}
 	for _, c := range r.calls {
-		if late := r.tasks.late[c.Task]; late != nil {
+		if late := r.tasks.lateByID[c.Task]; late != nil {
 			late.callsMs += c.endMs - c.arrivalMs
 		}
 	}
@@ -87,43 +87,43 @@ func (r *Run) startsInside(startMs float64) bool {
 	return runs.StartsInside(r.measurement(), r.Summary.Tasks, startMs)
 }
 
-// makespan divides the time of the late tasks. Calls that overlap share their time.
-func (r *Run) makespan() *Latency {
+// makespanBreakdown divides the time of the late tasks. Calls that overlap share their time.
+func (r *Run) makespanBreakdown() *Latency {
 	if r.tasks == nil {
 		return nil
 	}
-	var sum times
-	entered := map[*task]bool{}
+	var sum partTimes
+	seen := map[*lateTask]bool{}
 	for _, c := range r.calls {
-		t := r.tasks.late[c.Task]
+		t := r.tasks.lateByID[c.Task]
 		if t == nil {
 			continue
 		}
 		if t.callsMs > 0 {
-			sum.add(c.withRepeats(), routing, tools, t.inModelMs/t.callsMs)
+			sum.add(c.withRepeats(), partRouting, partTools, t.inModelMs/t.callsMs)
 		}
-		if !entered[t] {
-			entered[t] = true
-			sum[tools] += t.toolsMs
-			sum[pauses] += t.pausesMs
+		if !seen[t] {
+			seen[t] = true
+			sum[partTools] += t.toolsMs
+			sum[partPauses] += t.pausesMs
 		}
 	}
-	var above []string
+	var limitTexts []string
 	if ms := r.Target.MakespanMs; ms != nil {
-		above = append(above, formatLimit(*ms))
+		limitTexts = append(limitTexts, formatLimit(*ms))
 	}
 	if factor := r.Target.Slowdown; factor != nil {
-		above = append(above, human.Short(*factor)+" times that on an idle fleet")
+		limitTexts = append(limitTexts, human.Short(*factor)+" times that on an idle fleet")
 	}
-	l := &Latency{Missed: int64(len(entered)), heading: "Task time above " + strings.Join(above, " or "), unit: "task"}
-	l.Parts, l.MeanMs = sum.list(l.Missed)
+	l := &Latency{Missed: int64(len(seen)), heading: "Task time above " + strings.Join(limitTexts, " or "), unit: "task"}
+	l.Parts, l.MeanMs = sum.meanParts(l.Missed)
 	return l
 }
 
 // outsideTooLong reports whether the task's tools and pauses alone exceed its bound.
-func (t *task) outsideTooLong() bool { return t.toolsMs+t.pausesMs >= t.limitMs }
+func (t *lateTask) outsideTooLong() bool { return t.toolsMs+t.pausesMs >= t.limitMs }
 
 // missesAlone reports whether the task would be late if each of its calls had the fleet to itself.
-func (t *task) missesAlone() bool {
+func (t *lateTask) missesAlone() bool {
 	return t.sampledMs > 0 && t.toolsMs+t.pausesMs+float64(t.inModelMs*(t.aloneMs/t.sampledMs)) > t.limitMs
 }

@@ -13,7 +13,7 @@ import (
 // Cause is the code of a cause, as in docs/results.md.
 type Cause string
 
-// The causes. Their order in [causes] decides between those that hold together.
+// The causes. Their order in [causesByPriority] decides between those that hold together.
 const (
 	Lost           Cause = "lost"
 	Tools          Cause = "tools"
@@ -33,16 +33,16 @@ const (
 	Load           Cause = "load"
 )
 
-var causes = []Cause{
+var causesByPriority = []Cause{
 	Lost, Tools, ClientLag, SlowTransfer, Alone, Fault, SlowStore, ImageQueue, LongPrompts,
 	Burst, CacheTooSmall, CacheElsewhere, Uneven, HeldBack, Interrupted, Load,
 }
 
 const (
-	giantFactor = 4       // times the 90th percentile makes a prompt unusually long
-	repeatShare = 1.0 / 3 // share of the work, from which its repetition is a cause
-	busyShare   = 0.7     // share of the time, from which a prefill rank is busy
-	fullShare   = 0.8     // share of the KV cache, from which it keeps calls waiting
+	longPromptFactor = 4       // times the 90th percentile makes a prompt unusually long
+	repeatFraction   = 1.0 / 3 // share of the work, from which its repetition is a cause
+	busyFraction     = 0.7     // share of the time, from which a prefill rank is busy
+	fullFraction     = 0.8     // share of the KV cache, from which it keeps calls waiting
 )
 
 // Miss is a call that missed a bound, or one of a task that did.
@@ -52,33 +52,33 @@ type Miss struct {
 	// The caller of [Run.Misses] fills them in. They stay NaN if it cannot.
 	LoneTTFTMs, LoneTPOTMs float64
 
-	weight float64 // how many missed calls or tasks it stands for
-	task   *task   // nil if calls are judged
+	weight float64   // how many missed calls or tasks it stands for
+	task   *lateTask // nil if calls are judged
 }
 
-// mostMisses limits the misses that are examined. Shares among 1,000 are right within about 3 points.
-const mostMisses = 1000
+// maxSampledMisses limits the misses that are examined. Shares among 1,000 are right within about 3 points.
+const maxSampledMisses = 1000
 
 // Misses returns the misses that completed, or an even sample of them.
 func (r *Run) Misses() []*Miss {
-	n, ofTasks := r.judged()
-	all := lists.Filter(r.calls, func(c *Call) bool { return r.isMiss(c, ofTasks) })
-	sample := make([]*Miss, min(len(all), mostMisses))
-	total := 0.0
+	counts, ofTasks := r.decidingCounts()
+	missed := lists.Filter(r.calls, func(c *Call) bool { return r.isMiss(c, ofTasks) })
+	sample := make([]*Miss, min(len(missed), maxSampledMisses))
+	totalWeight := 0.0
 	for i := range sample {
 		// The golden ratio moves the pick within its stretch, so that no router's period decides the sample.
-		from, to := i*len(all)/len(sample), (i+1)*len(all)/len(sample)
-		c := all[from+i*618%1000*(to-from)/1000]
+		from, to := i*len(missed)/len(sample), (i+1)*len(missed)/len(sample)
+		c := missed[from+i*618%1000*(to-from)/1000]
 		m := &Miss{Call: c, LoneTTFTMs: math.NaN(), LoneTPOTMs: math.NaN(), weight: 1}
 		if ofTasks {
-			m.task = r.tasks.late[c.Task]
+			m.task = r.tasks.lateByID[c.Task]
 			m.weight = (c.endMs - c.arrivalMs + 1) / (m.task.callsMs + 1)
 		}
 		sample[i] = m
-		total += m.weight
+		totalWeight += m.weight
 	}
 	for _, m := range sample {
-		m.weight *= float64(n.missed-n.lost) / total
+		m.weight *= float64(counts.numMissed-counts.numLost) / totalWeight
 	}
 	return sample
 }
@@ -86,53 +86,53 @@ func (r *Run) Misses() []*Miss {
 // isMiss reports whether a call missed its own bounds or, if tasks are judged, belongs to a late task.
 func (r *Run) isMiss(c *Call, ofTasks bool) bool {
 	if ofTasks {
-		return r.tasks.late[c.Task] != nil
+		return r.tasks.lateByID[c.Task] != nil
 	}
-	return c.misses()
+	return c.missesSLO()
 }
 
 func (m *Miss) loneE2EMs() float64 {
 	return m.LoneTTFTMs + float64(optional.IfNaN(m.LoneTPOTMs, 0)*float64(m.Output-1))
 }
 
-// limit names what kept a call in the queue.
-type limit uint8
+// queueLimit names what kept a call in the queue.
+type queueLimit uint8
 
 const (
-	someLimit limit = iota
-	tokenBudget
-	maxSeqs
-	kvMemory
-	policyDelay
-	limits
+	limitUnknown queueLimit = iota
+	limitTokenBudget
+	limitMaxSeqs
+	limitKVMemory
+	limitPolicyDelay
+	numQueueLimits
 )
 
-// delay is one way in which a call was late, with the causes whose tests hold for it.
-type delay struct {
+// callDelay is one way in which a call was late, with the causes whose tests hold for it.
+type callDelay struct {
 	*Miss
-	bound bound
-	early bool  // the time was lost before the first token
-	rank  *rank // where it was lost
-	work  work  // what its rank computed meanwhile
-	limit limit
-	tier  tier.Tier // Device: it waited for stores, not for loads
-	holds []Cause   // in their order; Load if there is no other
+	bound            latencyBound
+	beforeFirstToken bool        // the time was lost before the first token
+	rank             *rank       // where it was lost
+	work             prefillWork // what its rank computed meanwhile
+	limit            queueLimit
+	tier             tier.Tier // Device: it waited for stores, not for loads
+	causes           []Cause   // in their order; Load if there is no other
 }
 
-// examiner applies the tests.
-type examiner struct {
+// causeTester applies the tests.
+type causeTester struct {
 	*Run
 	faultsMatter bool
 	// Of the calls on a server, these stand in for a lone run.
-	quickestTPOTMs float64
-	soloTPOTs      []float64 // TPOTs of the calls that had their server to themselves, in order
+	minTPOTMs float64
+	soloTPOTs []float64 // TPOTs of the calls that had their server to themselves, in order
 }
 
-func (r *Run) newExaminer(sample []*Miss, ofTasks bool) *examiner {
-	const enoughTokens = 8
-	r.survey()
-	e := &examiner{Run: r, quickestTPOTMs: math.Inf(1)}
-	e.faultsMatter = r.faultsMatter(func(c *Call) bool { return r.isMiss(c, ofTasks) })
+func (r *Run) newCauseTester(sample []*Miss, ofTasks bool) *causeTester {
+	const shortOutputTokens = 8
+	r.buildTimeSeries()
+	tester := &causeTester{Run: r, minTPOTMs: math.Inf(1)}
+	tester.faultsMatter = r.faultsMatter(func(c *Call) bool { return r.isMiss(c, ofTasks) })
 	for _, m := range sample {
 		if m.task != nil && !math.IsNaN(m.LoneTTFTMs) {
 			m.task.sampledMs += m.endMs - m.arrivalMs
@@ -140,124 +140,128 @@ func (r *Run) newExaminer(sample []*Miss, ofTasks bool) *examiner {
 		}
 	}
 	if !slices.ContainsFunc(sample, func(m *Miss) bool { return math.IsNaN(m.LoneTTFTMs) }) {
-		return e
+		return tester
 	}
 	for _, c := range r.calls {
-		if c.Output <= enoughTokens {
+		if c.Output <= shortOutputTokens {
 			continue
 		}
-		e.quickestTPOTMs = min(e.quickestTPOTMs, c.tpotMs())
+		tester.minTPOTMs = min(tester.minTPOTMs, c.tpotMs())
 		if c.soloUntil(c.endMs) {
-			e.soloTPOTs = append(e.soloTPOTs, c.tpotMs())
+			tester.soloTPOTs = append(tester.soloTPOTs, c.tpotMs())
 		}
 	}
-	slices.Sort(e.soloTPOTs)
-	return e
+	slices.Sort(tester.soloTPOTs)
+	return tester
 }
 
 // soloUntil reports whether the call had its ranks to itself from its arrival.
 func (c *Call) soloUntil(atMs float64) bool {
-	return c.prompter.open.during(c.arrivalMs, atMs).calls <= 1 && c.decoder.open.during(c.arrivalMs, atMs).calls <= 1
+	return c.prefillRank.openCalls.loadDuring(c.arrivalMs, atMs).calls <= 1 && c.decodeRank.openCalls.loadDuring(c.arrivalMs, atMs).calls <= 1
 }
 
-// delays examines each way in which a call was late.
-func (e *examiner) delays(m *Miss) (all []*delay) {
-	for b := range bounds {
-		isLate := m.missed[b]
+// delaysOf examines each way in which a call was late.
+func (t *causeTester) delaysOf(m *Miss) (delays []*callDelay) {
+	for b := range numBounds {
+		isLate := m.missedBounds[b]
 		if m.task != nil { // a call delays its task by its whole latency
-			isLate = b == e2e
+			isLate = b == boundE2E
 		}
 		if isLate {
-			all = append(all, e.locate(m, b)...)
+			delays = append(delays, t.locateDelays(m, b)...)
 		}
 	}
-	for _, d := range all {
-		e.examine(d)
+	for _, d := range delays {
+		t.assignCauses(d)
 	}
-	return all
+	return delays
 }
 
-// locate finds where a call lost the time by which it missed a bound. Both sides of a hand-off count if each
+// locateDelays finds where a call lost the time by which it missed a bound. Both sides of a hand-off count if each
 // took longer than the bound on TTFT.
-func (e *examiner) locate(m *Miss, b bound) []*delay {
-	early := b == ttft
-	if b == e2e {
-		usualMs := optional.IfNaN(m.LoneTPOTMs, min(e.quickestTPOTMs, m.tpotMs()))
-		early = m.ttftMs()-optional.IfNaN(m.LoneTTFTMs, 0) >= float64((m.tpotMs()-usualMs)*m.gaps())
+func (t *causeTester) locateDelays(m *Miss, b latencyBound) []*callDelay {
+	beforeFirstToken := b == boundTTFT
+	if b == boundE2E {
+		usualTPOTMs := optional.IfNaN(m.LoneTPOTMs, min(t.minTPOTMs, m.tpotMs()))
+		beforeFirstToken = m.ttftMs()-optional.IfNaN(m.LoneTTFTMs, 0) >= float64((m.tpotMs()-usualTPOTMs)*m.numTokenGaps())
 	}
-	at := func(k *rank) *delay { return &delay{Miss: m, bound: b, early: early, rank: k} }
-	if !early || !m.handedOff() {
-		return []*delay{at(m.decoder)}
+	delayOn := func(k *rank) *callDelay {
+		return &callDelay{Miss: m, bound: b, beforeFirstToken: beforeFirstToken, rank: k}
+	}
+	if !beforeFirstToken || !m.handedOff() {
+		return []*callDelay{delayOn(m.decodeRank)}
 	}
 	afterMs := m.afterPrefillMs()
 	beforeMs := m.ttftMs() - afterMs
-	both := []*delay{at(m.prompter), at(m.decoder)}
+	both := []*callDelay{delayOn(m.prefillRank), delayOn(m.decodeRank)}
 	if afterMs > beforeMs {
 		slices.Reverse(both)
 	}
-	if b == ttft && min(beforeMs, afterMs) > m.limitMs(ttft) {
+	if b == boundTTFT && min(beforeMs, afterMs) > m.limitMs(boundTTFT) {
 		return both
 	}
 	return both[:1]
 }
 
-// examine applies the tests to a delay.
-func (e *examiner) examine(d *delay) {
-	const tokenizingMs = 1000 // at most
+// assignCauses applies the tests to a delay.
+func (t *causeTester) assignCauses(d *callDelay) {
+	const maxTokenizingMs = 1000 // at most
 	// In front of a fleet that cannot keep up, if only during a peak, a holding policy has only moved the queue.
-	heldByChoice := d.times[held] > d.ttftMs()/2 && e.strain == metrics.KeptUp
-	if d.early && (heldByChoice || d.delayedMs > max(tokenizingMs, d.ttftMs()/2)) {
-		d.limit = policyDelay
-		d.holds = []Cause{HeldBack}
+	heldByChoice := d.partsMs[partRouterHold] > d.ttftMs()/2 && t.strain == metrics.KeptUp
+	if d.beforeFirstToken && (heldByChoice || d.policyDelayMs > max(maxTokenizingMs, d.ttftMs()/2)) {
+		d.limit = limitPolicyDelay
+		d.causes = []Cause{HeldBack}
 		return
 	}
 	m, untilMs := d.Miss, d.endMs
-	if d.early {
-		untilMs = m.promptMs
+	if d.beforeFirstToken {
+		untilMs = m.prefillEndMs
 	}
-	d.work = d.rank.prompts.between(m.arrivalMs, untilMs) // a decode rank computes no prompts
-	limited := d.early && e.heldBack(d)
-	if limited && d.waitsForDecodes() {
-		d.work.evicted = 0
+	d.work = d.rank.prefills.sumBetween(m.arrivalMs, untilMs) // a decode rank computes no prompts
+	isHeldBack := d.beforeFirstToken && t.checkHeldBack(d)
+	if isHeldBack && d.waitsForDecodes() {
+		d.work.evictedTokens = 0
 	}
-	repeats := d.share(d.work.evicted+d.work.elsewhere) >= repeatShare
+	repeatsPrefill := d.workFraction(d.work.evictedTokens+d.work.elsewhereTokens) >= repeatFraction
 	holds := map[Cause]bool{
 		Tools:          m.task != nil && m.task.outsideTooLong(),
-		ClientLag:      d.early && m.times[clientLag] >= m.ttftMs()/2,
-		SlowTransfer:   d.early && d.slowTransfer(),
-		Alone:          e.alone(d),
-		Fault:          m.interrupted || e.faultsMatter && e.duringFault(m.Call),
-		SlowStore:      d.slowStore(),
-		ImageQueue:     d.early && m.times[imageQueue] >= m.ttftMs()/3,
-		LongPrompts:    d.share(d.work.giant) >= 0.5,
-		Burst:          m.prompter.pool.crowded(m.arrivalMs),
-		CacheTooSmall:  repeats && d.work.evicted >= d.work.elsewhere,
-		CacheElsewhere: repeats && d.work.evicted < d.work.elsewhere,
-		Uneven:         d.uneven(),
-		HeldBack:       limited,
-		Interrupted:    d.bound == tpot && e.interrupted(d),
+		ClientLag:      d.beforeFirstToken && m.partsMs[partClientLag] >= m.ttftMs()/2,
+		SlowTransfer:   d.beforeFirstToken && d.hasSlowTransfer(),
+		Alone:          t.missesAlone(d),
+		Fault:          m.lostInstance || t.faultsMatter && t.duringFault(m.Call),
+		SlowStore:      d.hasSlowStore(),
+		ImageQueue:     d.beforeFirstToken && m.partsMs[partImageQueue] >= m.ttftMs()/3,
+		LongPrompts:    d.workFraction(d.work.longPromptTokens) >= 0.5,
+		Burst:          m.prefillRank.pool.isBurstAt(m.arrivalMs),
+		CacheTooSmall:  repeatsPrefill && d.work.evictedTokens >= d.work.elsewhereTokens,
+		CacheElsewhere: repeatsPrefill && d.work.evictedTokens < d.work.elsewhereTokens,
+		Uneven:         d.hasUnevenLoad(),
+		HeldBack:       isHeldBack,
+		Interrupted:    d.bound == boundTPOT && t.wasInterrupted(d),
 	}
-	d.holds = slices.DeleteFunc(slices.Clone(causes), func(c Cause) bool { return !holds[c] })
-	if len(d.holds) == 0 {
-		d.holds = []Cause{Load}
+	d.causes = slices.DeleteFunc(slices.Clone(causesByPriority), func(c Cause) bool { return !holds[c] })
+	if len(d.causes) == 0 {
+		d.causes = []Cause{Load}
 	}
 }
 
 // waitsForDecodes reports whether a held call waited for blocks or slots that decoding calls had. Evicted
 // prefixes then took too little of its wait to be the cause. Without prefix caching they cost blocks as well.
-func (d *delay) waitsForDecodes() bool {
-	noRoom := d.limit == maxSeqs || d.limit == kvMemory && !d.rank.pool.NoPrefixCache
-	return noRoom && d.work.ms*d.share(d.work.evicted) < repeatShare*d.ttftMs()
+func (d *callDelay) waitsForDecodes() bool {
+	noRoom := d.limit == limitMaxSeqs || d.limit == limitKVMemory && !d.rank.pool.NoPrefixCache
+	return noRoom && d.work.passMs*d.workFraction(d.work.evictedTokens) < repeatFraction*d.ttftMs()
 }
 
-// share returns tokens as a share of the work that delayed the call.
-func (d *delay) share(tokens float64) float64 { return tokens / max(1, d.work.computed) }
+// workFraction returns tokens as a share of the work that delayed the call.
+func (d *callDelay) workFraction(tokens float64) float64 {
+	return tokens / max(1, d.work.computedTokens)
+}
 
 // blockedMs returns how long a call waited before its prefill although its prefill rank had time. That
 // rank's blocks, or those of the decode pool, were then held by calls that had not moved on.
 func (c *Call) blockedMs() float64 {
-	waitedMs := c.times[queue] + c.reservedFirstMs
-	if c.prompter.prompts.between(c.arrivalMs, c.promptMs).ms >= busyShare*(c.promptMs-c.arrivalMs) {
+	waitedMs := c.partsMs[partQueue] + c.reservedFirstMs
+	if c.prefillRank.prefills.sumBetween(c.arrivalMs, c.prefillEndMs).passMs >= busyFraction*(c.prefillEndMs-c.arrivalMs) {
 		return 0
 	}
 	return waitedMs
@@ -265,65 +269,65 @@ func (c *Call) blockedMs() float64 {
 
 // afterPrefillMs returns the part of the TTFT of a hand-off that is due to the transfer and the decode pool.
 func (c *Call) afterPrefillMs() float64 {
-	afterMs := c.firstMs - c.promptMs
+	afterMs := c.firstTokenMs - c.prefillEndMs
 	// A hand-off that took no longer than the prefill holds no blocks back, so the prefill rank's own limits did.
-	if c.reservedFirstMs > c.times[queue] || afterMs > c.promptMs-c.admitMs {
+	if c.reservedFirstMs > c.partsMs[partQueue] || afterMs > c.prefillEndMs-c.admitMs {
 		afterMs += c.blockedMs()
 	}
 	return afterMs
 }
 
-// slowTransfer tests whether the transfer took most of the time after the prefill, and half of the bound.
-func (d *delay) slowTransfer() bool {
-	if !d.handedOff() || d.rank != d.decoder {
+// hasSlowTransfer tests whether the transfer took most of the time after the prefill, and half of the bound.
+func (d *callDelay) hasSlowTransfer() bool {
+	if !d.handedOff() || d.rank != d.decodeRank {
 		return false
 	}
-	ms := d.times[transfer]
-	return ms >= (d.firstMs-d.promptMs)/2 && ms >= min(d.limitMs(ttft), d.ttftMs())/2
+	ms := d.partsMs[partTransfer]
+	return ms >= (d.firstTokenMs-d.prefillEndMs)/2 && ms >= min(d.limitMs(boundTTFT), d.ttftMs())/2
 }
 
-// alone tests whether the call misses its bound with the fleet to itself. Without a lone run, only calls
+// missesAlone tests whether the call misses its bound with the fleet to itself. Without a lone run, only calls
 // that had their server to themselves can tell.
-func (e *examiner) alone(d *delay) bool {
-	const enough = 3
+func (t *causeTester) missesAlone(d *callDelay) bool {
+	const minSoloCalls = 3
 	switch {
 	case d.task != nil:
 		return d.task.missesAlone()
 	case !math.IsNaN(d.LoneTTFTMs):
-		return [bounds]float64{d.LoneTTFTMs, d.LoneTPOTMs, d.loneE2EMs()}[d.bound] > d.limitMs(d.bound)
-	case d.bound == ttft:
-		avoidable := float64(d.evicted+d.elsewhere) >= d.computed()/2 || d.times[loads] >= d.ttftMs()/2
-		return d.soloUntil(d.firstMs) && !avoidable
-	case d.bound == tpot && len(e.soloTPOTs) >= enough && e.soloTPOTs[len(e.soloTPOTs)/10] > d.limitMs(tpot):
+		return [numBounds]float64{d.LoneTTFTMs, d.LoneTPOTMs, d.loneE2EMs()}[d.bound] > d.limitMs(d.bound)
+	case d.bound == boundTTFT:
+		avoidable := float64(d.evictedTokens+d.elsewhereTokens) >= d.computedTokens()/2 || d.partsMs[partKVLoads] >= d.ttftMs()/2
+		return d.soloUntil(d.firstTokenMs) && !avoidable
+	case d.bound == boundTPOT && len(t.soloTPOTs) >= minSoloCalls && t.soloTPOTs[len(t.soloTPOTs)/10] > d.limitMs(boundTPOT):
 		return true
 	}
 	return d.soloUntil(d.endMs)
 }
 
-// slowStore tests whether loads took half of the TTFT or a third that decided the miss, or whether
+// hasSlowStore tests whether loads took half of the TTFT or a third that decided the miss, or whether
 // passes spent half of their prefill on loads or a third on stores.
-func (d *delay) slowStore() bool {
-	loadsMs := d.times[loads]
-	decidedMiss := loadsMs >= d.ttftMs()/3 && d.ttftMs()-loadsMs <= d.limitMs(ttft)
-	if d.early && (loadsMs >= d.ttftMs()/2 || decidedMiss) {
-		d.tier = d.source
+func (d *callDelay) hasSlowStore() bool {
+	loadsMs := d.partsMs[partKVLoads]
+	decidedMiss := loadsMs >= d.ttftMs()/3 && d.ttftMs()-loadsMs <= d.limitMs(boundTTFT)
+	if d.beforeFirstToken && (loadsMs >= d.ttftMs()/2 || decidedMiss) {
+		d.tier = d.loadTier
 		return true
 	}
-	if d.work.loadMs > d.work.ms/2 {
+	if d.work.loadMs > d.work.passMs/2 {
 		d.tier = tier.Host
 		return true
 	}
-	return d.work.ms > 0 && d.rank.pool.StoreMs*d.work.computed >= d.work.ms/3
+	return d.work.passMs > 0 && d.rank.pool.StoreMs*d.work.computedTokens >= d.work.passMs/3
 }
 
-// crowded tests whether the arrivals of a second, ten seconds or a minute around a time are twice the mean,
+// isBurstAt tests whether the arrivals of a second, ten seconds or a minute around a time are twice the mean,
 // and more than four standard deviations of a Poisson process above it.
-func (p *pool) crowded(atMs float64) bool {
+func (p *pool) isBurstAt(atMs float64) bool {
 	for _, widthMs := range []float64{1000, 10_000, 60_000} {
-		mean := float64(p.rate * widthMs)
-		usual := max(2*mean, mean+float64(4*math.Sqrt(mean))+4)
+		mean := float64(p.arrivalsPerMs * widthMs)
+		threshold := max(2*mean, mean+float64(4*math.Sqrt(mean))+4)
 		for _, toMs := range []float64{atMs, atMs + float64(widthMs/2)} {
-			if p.arrived(toMs-widthMs, toMs) > usual {
+			if p.countArrivals(toMs-widthMs, toMs) > threshold {
 				return true
 			}
 		}
@@ -331,54 +335,54 @@ func (p *pool) crowded(atMs float64) bool {
 	return false
 }
 
-// uneven tests whether the call's rank held twice the calls of the pool's others, plus 4. Beside idle instances,
+// hasUnevenLoad tests whether the call's rank held twice the calls of the pool's others, plus 4. Beside idle instances,
 // 4 are enough.
-func (d *delay) uneven() bool {
+func (d *callDelay) hasUnevenLoad() bool {
 	atMs := d.arrivalMs
-	if d.rank != d.prompter {
-		atMs = d.promptMs
+	if d.rank != d.prefillRank {
+		atMs = d.prefillEndMs
 	}
 	p := d.rank.pool
-	others, own := p.sizeAt(atMs)-1, d.rank.open.before(atMs).calls
-	if p.idle > 0 {
-		return own >= 4
+	numOtherRanks, rankCalls := p.sizeAt(atMs)-1, d.rank.openCalls.loadBefore(atMs).calls
+	if p.numIdle > 0 {
+		return rankCalls >= 4
 	}
-	return others > 0 && own >= float64(2*(p.open.before(atMs).calls-own)/float64(others))+4
+	return numOtherRanks > 0 && rankCalls >= float64(2*(p.openCalls.loadBefore(atMs).calls-rankCalls)/float64(numOtherRanks))+4
 }
 
-// heldBack tests whether the call mostly queued although its rank had time to spare, and notes the limit.
-func (e *examiner) heldBack(d *delay) bool {
-	queuedMs, admitMs := d.times[queue], d.admitMs
-	spare := d.Output > 1 && d.tpotMs() <= 2*optional.IfNaN(d.LoneTPOTMs, e.quickestTPOTMs)
+// checkHeldBack tests whether the call mostly queued although its rank had time to spare, and notes the limit.
+func (t *causeTester) checkHeldBack(d *callDelay) bool {
+	queuedMs, admitMs := d.partsMs[partQueue], d.admitMs
+	hasSpareTime := d.Output > 1 && d.tpotMs() <= 2*optional.IfNaN(d.LoneTPOTMs, t.minTPOTMs)
 	switch {
 	case !d.handedOff():
-	case d.rank == d.prompter:
-		spare = d.blockedMs() > 0
+	case d.rank == d.prefillRank:
+		hasSpareTime = d.blockedMs() > 0
 	default: // a decode pool that has no blocks left is too small, whatever its pace
-		queuedMs = d.times[decodeQueue]
+		queuedMs = d.partsMs[partDecodeQueue]
 		admitMs = d.decodeAdmitMs
 	}
-	if !spare || queuedMs <= d.ttftMs()/2 {
+	if !hasSpareTime || queuedMs <= d.ttftMs()/2 {
 		return false
 	}
-	p, running := d.rank.pool, d.rank.running.during(justBefore(admitMs), admitMs)
+	p, running := d.rank.pool, d.rank.runningCalls.loadDuring(justBefore(admitMs), admitMs)
 	switch {
 	case p.MaxSeqs == 0:
-	case running.calls >= fullShare*float64(p.MaxSeqs):
-		d.limit = maxSeqs
-	case running.tokens >= fullShare*float64(p.KVTokens):
-		d.limit = kvMemory
+	case running.calls >= fullFraction*float64(p.MaxSeqs):
+		d.limit = limitMaxSeqs
+	case running.tokens >= fullFraction*float64(p.KVTokens):
+		d.limit = limitKVMemory
 	default:
-		d.limit = tokenBudget
+		d.limit = limitTokenBudget
 	}
 	return true
 }
 
-// interrupted tests whether other prompts took most of the decoding, and the TTFT could have paid for smaller passes.
-func (e *examiner) interrupted(d *delay) bool {
-	othersMs := d.times[interruptions]
-	if e.Live() {
-		othersMs = d.rank.prompts.through(d.endMs).ms - d.rank.prompts.through(d.firstMs).ms
+// wasInterrupted tests whether other prompts took most of the decoding, and the TTFT could have paid for smaller passes.
+func (t *causeTester) wasInterrupted(d *callDelay) bool {
+	othersMs := d.partsMs[partInterruptions]
+	if t.Live() {
+		othersMs = d.rank.prefills.sumThrough(d.endMs).passMs - d.rank.prefills.sumThrough(d.firstTokenMs).passMs
 	}
-	return d.ttftMs() <= d.limitMs(ttft)/2 && othersMs > (d.endMs-d.firstMs)/2
+	return d.ttftMs() <= d.limitMs(boundTTFT)/2 && othersMs > (d.endMs-d.firstTokenMs)/2
 }

@@ -11,40 +11,40 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// sentences words an explanation: how many missed, and a sentence for each cause.
-func (r *Run) sentences(x *Explanation) string {
-	all := human.Counted(x.Measured, human.Task(x.Judged == "calls"))
+// explanationText words an explanation: how many missed, and a sentence for each cause.
+func (r *Run) explanationText(x *Explanation) string {
+	measured := human.Counted(x.Measured, human.Task(x.Judged == "calls"))
 	switch {
 	case x.Measured == 0:
 		return "The run measured no request."
-	case x.Missed == 0 && r.assumed:
-		return fmt.Sprintf("The run has no SLO, and none of its %s took longer than its %s.", all, r.tail)
-	case x.Missed == 0 && r.unjudged > 0:
-		return fmt.Sprintf("None of %s is known to have missed the SLO.", all)
+	case x.Missed == 0 && r.targetIsAssumed:
+		return fmt.Sprintf("The run has no SLO, and none of its %s took longer than its %s.", measured, r.assumedTargetName)
+	case x.Missed == 0 && r.numUnchecked > 0:
+		return fmt.Sprintf("None of %s is known to have missed the SLO.", measured)
 	case x.Missed == 0:
-		return fmt.Sprintf("None of %s missed the SLO.", all)
+		return fmt.Sprintf("None of %s missed the SLO.", measured)
 	}
-	what := "missed the SLO"
-	if r.assumed && x.Lost == 0 {
-		what = "took longer than the run's " + r.tail
-	} else if r.assumed {
-		what = "were lost or took longer than the run's " + r.tail
+	outcome := "missed the SLO"
+	if r.targetIsAssumed && x.Lost == 0 {
+		outcome = "took longer than the run's " + r.assumedTargetName
+	} else if r.targetIsAssumed {
+		outcome = "were lost or took longer than the run's " + r.assumedTargetName
 	}
 	first, extent := x.Causes[0], "mostly"
-	if !first.prevails && len(x.Causes) > 1 {
+	if !first.holdsOverall && len(x.Causes) > 1 {
 		extent = percent(first.Share) + " of them"
 	}
-	text := fmt.Sprintf("%s of %s %s, %s because %s.", human.Count(float64(x.Missed)), all, what, extent, first.Text)
+	text := fmt.Sprintf("%s of %s %s, %s because %s.", human.Count(float64(x.Missed)), measured, outcome, extent, first.Text)
 	for i, further := range x.Causes[1:] {
-		text += fmt.Sprintf(" A %s cause, for %s of them, is that %s.", [mostCauses - 1]string{"second", "third"}[i], percent(further.Share), further.Text)
+		text += fmt.Sprintf(" A %s cause, for %s of them, is that %s.", [maxCauses - 1]string{"second", "third"}[i], percent(further.Share), further.Text)
 	}
 	return text
 }
 
-func percent(share float64) string { return fmt.Sprintf("%.0f %%", 100*share) }
+func percent(fraction float64) string { return fmt.Sprintf("%.0f %%", 100*fraction) }
 
-// where names the reason's pool and bucket, or returns "".
-func (r *Reason) where() string {
+// location names the reason's pool and bucket, or returns "".
+func (r *Reason) location() string {
 	switch {
 	case r.Pool != "" && r.Bucket != "":
 		return "the " + r.Pool + " pool of bucket " + r.Bucket
@@ -56,20 +56,20 @@ func (r *Reason) where() string {
 	return ""
 }
 
-var limitWords = [limits]string{
-	someLimit:   "a token budget, max_num_seqs or the KV cache's size",
-	tokenBudget: "the token budget of a forward pass",
-	maxSeqs:     "max_num_seqs",
-	kvMemory:    "a full KV cache",
+var limitTexts = [numQueueLimits]string{
+	limitUnknown:     "a token budget, max_num_seqs or the KV cache's size",
+	limitTokenBudget: "the token budget of a forward pass",
+	limitMaxSeqs:     "max_num_seqs",
+	limitKVMemory:    "a full KV cache",
 }
 
-// because words a cause from the delays that have it. p is their pool, or nil.
-func (v *verdict) because(r *Reason, own delays, p *pool) string {
+// causeText words a cause from the delays that have it. p is their pool, or nil.
+func (v *diagnosis) causeText(r *Reason, delays delayList, p *pool) string {
 	in := ""
-	if r.where() != "" {
-		in = " in " + r.where()
+	if r.location() != "" {
+		in = " in " + r.location()
 	}
-	repeated := percent(own.meanShare(evicted)+own.meanShare(elsewhere)) + " of the work that delayed them was repeated prefill"
+	repeated := percent(delays.meanWorkFraction(evictedTokens)+delays.meanWorkFraction(elsewhereTokens)) + " of the work that delayed them was repeated prefill"
 	switch r.Cause {
 	case Tools:
 		return "their tools and think times alone take longer than the SLO allows, which no fleet can change"
@@ -80,18 +80,18 @@ func (v *verdict) because(r *Reason, own delays, p *pool) string {
 	case Alone:
 		return "they are too slow even on an idle instance" + in + ", so that more instances cannot help"
 	case Fault:
-		return v.faultWords(in)
+		return v.faultText(in)
 	case SlowStore:
-		if source, _ := commonest(own, func(d *delay) tier.Tier { return d.tier }); source != tier.Device {
+		if source, _ := mostCommon(delays, func(d *callDelay) tier.Tier { return d.tier }); source != tier.Device {
 			return "their cached blocks" + in + " were slow to load from " + source.Place()
 		}
 		return "forward passes" + in + " waited until their blocks were stored in the CPU offload cache"
 	case ImageQueue:
 		return "they waited in the queue in which the CPU of an instance" + in + " preprocesses images, so that more instances help and more GPUs in each do not"
 	case LongPrompts:
-		return fmt.Sprintf("a few very long prompts%s held them up: these were %s of the work that delayed them", in, percent(own.meanShare(fromGiants)))
+		return fmt.Sprintf("a few very long prompts%s held them up: these were %s of the work that delayed them", in, percent(delays.meanWorkFraction(longPromptTokens)))
 	case Burst:
-		if v.cameEarly(own, p) {
+		if v.arrivedBeforeScaleUp(delays, p) {
 			return "the load" + in + " rose to more than twice its mean before the autoscaler had added the instances for it"
 		}
 		return "they arrived in a burst" + in + ", at more than twice the mean rate"
@@ -103,65 +103,65 @@ func (v *verdict) because(r *Reason, own delays, p *pool) string {
 	case CacheElsewhere:
 		return "another instance" + in + " had their prefix cached: " + repeated
 	case Uneven:
-		if p != nil && p.idle > 0 {
-			return "the router" + in + " left " + human.Plural(p.idle, "instance") + " idle and crowded the others"
+		if p != nil && p.numIdle > 0 {
+			return "the router" + in + " left " + human.Plural(p.numIdle, "instance") + " idle and crowded the others"
 		}
 		return "the router" + in + " sent them to an instance that held more than twice the requests of the others"
 	case HeldBack:
-		held, _ := commonest(own, limitOf)
-		if held == policyDelay {
+		limit, _ := mostCommon(delays, limitOf)
+		if limit == limitPolicyDelay {
 			return "the policy program delayed them before their instance" + in + " got them"
 		}
-		return limitWords[held] + in + " kept them in the queue, although their instance had spare capacity"
+		return limitTexts[limit] + in + " kept them in the queue, although their instance had spare capacity"
 	case Interrupted:
 		return "other prompts" + in + " interrupted their decoding, while their TTFT had time to spare"
 	}
 	if v.Logged() {
 		return "they were delayed by something that the log does not show, such as a queue or a stall"
 	}
-	if unseen, _ := commonest(own, func(d *delay) bool { return d.early && d.times[unreported] > 0 }); unseen {
+	if unseen, _ := mostCommon(delays, func(d *callDelay) bool { return d.beforeFirstToken && d.partsMs[partUnreported] > 0 }); unseen {
 		return "they were delayed by something that the replay does not show, such as a queue or a stall"
 	}
-	if v.lostForGood(own) {
-		return cmp.Or(r.where(), "the fleet") + " is too small for the load after " + v.faultWords("")
+	if v.followsPermanentFault(delays) {
+		return cmp.Or(r.location(), "the fleet") + " is too small for the load after " + v.faultText("")
 	}
-	if v.cameEarly(own, p) {
-		return cmp.Or(r.where(), "the fleet") + " had not yet grown to the size that the load needed"
+	if v.arrivedBeforeScaleUp(delays, p) {
+		return cmp.Or(r.location(), "the fleet") + " had not yet grown to the size that the load needed"
 	}
-	return cmp.Or(r.where(), "the fleet") + " is too small for the load"
+	return cmp.Or(r.location(), "the fleet") + " is too small for the load"
 }
 
-// cameEarly reports whether most of the delayed calls arrived while a growing pool, which may be nil, was below its
+// arrivedBeforeScaleUp reports whether most of the delayed calls arrived while a growing pool, which may be nil, was below its
 // largest size.
-func (v *verdict) cameEarly(own delays, p *pool) bool {
-	grew := p != nil && p.size == 0 && v.Summary.Scaling.Started > 0
+func (v *diagnosis) arrivedBeforeScaleUp(delays delayList, p *pool) bool {
+	grew := p != nil && p.fixedSize == 0 && v.Summary.Scaling.Started > 0
 	if !grew {
 		return false
 	}
-	peak := p.peak()
-	early, _ := commonest(own, func(d *delay) bool { return p.sizeAt(d.arrivalMs) < peak })
+	peak := p.peakSize()
+	early, _ := mostCommon(delays, func(d *callDelay) bool { return p.sizeAt(d.arrivalMs) < peak })
 	return early
 }
 
 // whyLost says how most of the lost calls or tasks ended.
-func (v *verdict) whyLost() string {
-	if 2*v.cutOff > v.lost {
+func (v *diagnosis) whyLost() string {
+	if 2*v.numCutOffTasks > v.numLost {
 		return "the run ended before they did"
 	}
-	text, most := "they did not complete", int64(0)
+	text, maxCount := "they did not complete", int64(0)
 	outcomes := v.Summary.Accounting.Reasons
 	for _, status := range slices.Sorted(maps.Keys(outcomes)) {
 		for _, why := range slices.Sorted(maps.Keys(outcomes[status])) {
-			isOwnReason := why != metrics.Limit && why != metrics.BeforeSnapshot && why != metrics.PredecessorFailed
-			if n := outcomes[status][why]; n > most && isOwnReason {
-				most = n
-				text = fmt.Sprintf("requests %s (%s)", cmp.Or(outcomeWords[status], "were never sent"), why)
+			isRootCause := why != metrics.Limit && why != metrics.BeforeSnapshot && why != metrics.PredecessorFailed
+			if n := outcomes[status][why]; n > maxCount && isRootCause {
+				maxCount = n
+				text = fmt.Sprintf("requests %s (%s)", cmp.Or(outcomeTexts[status], "were never sent"), why)
 			}
 		}
 	}
 	return text
 }
 
-var outcomeWords = map[string]string{
+var outcomeTexts = map[string]string{
 	"completed": "were cut short", "rejected": "were rejected", "failed": "failed", "cancelled": "were cancelled", "unfinished": "did not finish",
 }

@@ -57,20 +57,20 @@ func isGenerated(path string) bool {
 // Write writes all files under temporary names and then renames them, so that a full disk leaves an
 // earlier report whole. It returns the paths that it wrote.
 func (f *Files) Write() (written []string, err error) {
-	temporary := make([]string, len(f.paths))
+	tempPaths := make([]string, len(f.paths))
 	for i, path := range f.paths {
-		temporary[i] = filepath.Join(filepath.Dir(path), ".reprise-"+rand.Text())
-		defer os.Remove(temporary[i])
+		tempPaths[i] = filepath.Join(filepath.Dir(path), ".reprise-"+rand.Text())
+		defer os.Remove(tempPaths[i])
 		err = os.MkdirAll(filepath.Dir(path), 0o777)
 		if err == nil {
-			err = os.WriteFile(temporary[i], f.contents[i], 0o666)
+			err = os.WriteFile(tempPaths[i], f.contents[i], 0o666)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", path, err)
 		}
 	}
 	for i, path := range f.paths {
-		if err := os.Rename(temporary[i], path); err != nil {
+		if err := os.Rename(tempPaths[i], path); err != nil {
 			return written, fmt.Errorf("%s: %w", path, err)
 		}
 		written = append(written, path)

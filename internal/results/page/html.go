@@ -28,10 +28,10 @@ func Folded(id, title string, content ...g.Node) g.Node {
 	return h.Section(h.ID(id), h.Class("folded"), h.Details(h.Summary(h.H2(g.Text(title))), g.Group(content)))
 }
 
-var beforeUnit = regexp.MustCompile(`(\d) (%|(?:ms|s|min|h|GB)\b)`)
+var spaceBeforeUnit = regexp.MustCompile(`(\d) (%|(?:ms|s|min|h|GB)\b)`)
 
 // Prose renders a text whose lines do not break between a number and its unit.
-func Prose(text string) g.Node { return g.Text(beforeUnit.ReplaceAllString(text, "$1\u00a0$2")) }
+func Prose(text string) g.Node { return g.Text(spaceBeforeUnit.ReplaceAllString(text, "$1\u00a0$2")) }
 
 // Paragraph returns nil for empty text.
 func Paragraph(class, text string) g.Node {
@@ -135,7 +135,7 @@ func HTMLCell(c Cell) g.Node {
 func HTMLPlot(p Plot, width, height float64, below ...g.Node) g.Node {
 	content := Paragraph("empty", p.Empty)
 	if len(p.Series) > 0 {
-		content = g.Group{h.Div(h.Class("plot"), Labelled("img", p.Title), g.Raw(p.inline(width, height))), g.Group(below)}
+		content = g.Group{h.Div(h.Class("plot"), Labelled("img", p.Title), g.Raw(p.inlineSVG(width, height))), g.Group(below)}
 	}
 	var targets g.Group
 	for _, s := range p.Series {

@@ -52,9 +52,9 @@ func MemoryBars(name string, colour int, pools []metrics.Deployment) (bars []Mem
 func MemorySection(note string, bars []Memory) g.Node {
 	const meaning = "A bar shows what fills the memory of one GPU, in GB. Together, the KV caches of these GPUs have room for the stated number of requests at once, " +
 		"if those have the mean length and share no prefix."
-	const mostShown = 6
+	const maxUnfolded = 6
 	section := Section
-	if len(bars) > mostShown {
+	if len(bars) > maxUnfolded {
 		section = Folded
 	}
 	return g.If(bars != nil, section("memory", "Memory", Paragraph("note", human.Join(" ", note, meaning)), h.Div(h.Class("plots two"), g.Map(bars, Memory.Bar))))
@@ -62,23 +62,23 @@ func MemorySection(note string, bars []Memory) g.Node {
 
 // Bar renders the memory as a bar with its key.
 func (m Memory) Bar() g.Node {
-	const paler = 0.4
+	const cacheOpacity = 0.4
 	colour := RunColour(max(1, m.Colour))
 	if m.Excess > 0 {
 		colour = "soft"
 	}
-	whole := max(m.Total, m.Weights+m.Runtime+m.Cache, m.Usable+m.Excess)
+	barBytes := max(m.Total, m.Weights+m.Runtime+m.Cache, m.Usable+m.Excess)
 	var bar, keys g.Group
-	add := func(name string, from, bytes float64, colour string, opacity float64) {
+	addSegment := func(name string, from, bytes float64, colour string, opacity float64) {
 		if bytes > 0 {
-			bar = append(bar, rectangle(from/whole, bytes/whole, colour, opacity))
+			bar = append(bar, rectangle(from/barBytes, bytes/barBytes, colour, opacity))
 			keys = append(keys, h.Span(h.Class("key"), swatch(colour, opacity), g.Text(name+" "+human.Fixed(bytes/1e9, 1))))
 		}
 	}
-	add("weights", 0, m.Weights, colour, 1)
-	add("runtime", m.Weights, m.Runtime, "runtime", 1)
-	add("cache", m.Weights+m.Runtime, m.Cache, colour, paler)
-	add("too much", m.Usable, m.Excess, "bad", 1)
+	addSegment("weights", 0, m.Weights, colour, 1)
+	addSegment("runtime", m.Weights, m.Runtime, "runtime", 1)
+	addSegment("cache", m.Weights+m.Runtime, m.Cache, colour, cacheOpacity)
+	addSegment("too much", m.Usable, m.Excess, "bad", 1)
 	title := cmp.Or(m.Title, "Memory per GPU") + ", " + human.Fixed(m.Total/1e9, 1) + " GB"
 	return h.Div(h.Class("memory"), h.P(h.Span(g.Text(title)), h.Span(g.Text(m.Remark))), h.SVG(h.Aria("hidden", "true"), bar), h.P(keys))
 }

@@ -39,7 +39,7 @@ type Answer struct {
 // Tile is a figure, its name, and a remark that puts it in context.
 type Tile struct {
 	Value, Name, Remark, style string
-	unmarked                   string // Value without its check mark, if it has one
+	plainValue                 string // Value without its check mark, if it has one
 }
 
 // Card summarizes one of several systems.
@@ -51,7 +51,7 @@ type Card struct {
 
 // Render lays the opening out. controls go beside the title.
 func (o *Opening) Render(controls ...g.Node) g.Node {
-	o = o.weighed()
+	o = o.adjustedForFindings()
 	return g.Group{
 		h.Header(h.Div(Paragraph("origin", o.Origin), h.H1(g.Text(o.Title)), Paragraph("lead", o.Lead)), g.Group(controls)),
 		h.Div(h.ID("answer"), h.Class(o.Answer.Style), h.Strong(Prose(o.Answer.Headline)), Paragraph("price", o.Answer.Price),
@@ -66,9 +66,9 @@ func (o *Opening) Render(controls ...g.Node) g.Node {
 	}
 }
 
-// weighed returns the opening as its findings allow it. A caution takes the green from the headline.
+// adjustedForFindings returns the opening as its findings allow it. A caution takes the green from the headline.
 // A void takes the place of the answer, and the green from every tile.
-func (o Opening) weighed() *Opening {
+func (o Opening) adjustedForFindings() *Opening {
 	if o.Answer.Style == Good && o.Findings.Of(metrics.Caution) != nil {
 		o.Answer.Style = ""
 	}
@@ -81,19 +81,19 @@ func (o Opening) weighed() *Opening {
 		texts = append(texts, f.Text+" ["+f.Code+"]")
 	}
 	o.Answer = Answer{Headline: texts[0], Style: Bad, Reasons: texts[1:]}
-	o.Tiles = withoutPraise(o.Tiles)
+	o.Tiles = withoutGoodStyle(o.Tiles)
 	o.Cards = slices.Clone(o.Cards)
 	for i := range o.Cards {
-		o.Cards[i].Tiles = withoutPraise(o.Cards[i].Tiles)
+		o.Cards[i].Tiles = withoutGoodStyle(o.Cards[i].Tiles)
 	}
 	return &o
 }
 
-func withoutPraise(tiles []Tile) []Tile {
+func withoutGoodStyle(tiles []Tile) []Tile {
 	tiles = slices.Clone(tiles)
 	for i, t := range tiles {
 		if t.style == Good {
-			tiles[i] = Tile{Value: cmp.Or(t.unmarked, t.Value), Name: t.Name, Remark: t.Remark}
+			tiles[i] = Tile{Value: cmp.Or(t.plainValue, t.Value), Name: t.Name, Remark: t.Remark}
 		}
 	}
 	return tiles
@@ -157,9 +157,9 @@ func (w Hardware) Title(count float64) string {
 
 // ListOf joins names as in a sentence, and counts those beyond the first few.
 func ListOf(names []string) string {
-	const most = 4
-	if len(names) > most {
-		names = append(slices.Clone(names[:most-1]), human.Plural(len(names)-most+1, "other"))
+	const maxNames = 4
+	if len(names) > maxNames {
+		names = append(slices.Clone(names[:maxNames-1]), human.Plural(len(names)-maxNames+1, "other"))
 	}
 	if last := len(names) - 1; last > 0 {
 		return strings.Join(names[:last], ", ") + " and " + names[last]
@@ -192,11 +192,11 @@ func CostTile(usdPerHour, usdPerMillion, gpus float64) Tile {
 }
 
 // AttainmentTile shows the share of the requests within the target, and whether that is enough.
-func AttainmentTile(share *float64, met bool) Tile {
+func AttainmentTile(attainment *float64, met bool) Tile {
 	if met {
-		return Tile{Value: Attained(share) + " ✓", unmarked: Attained(share), Name: "within the SLO", style: Good}
+		return Tile{Value: Attained(attainment) + " ✓", plainValue: Attained(attainment), Name: "within the SLO", style: Good}
 	}
-	return Tile{Value: Attained(share) + " ✗", Name: "within the SLO", style: Bad}
+	return Tile{Value: Attained(attainment) + " ✗", Name: "within the SLO", style: Bad}
 }
 
 // LatencyTile shows a latency beside its bound, which may be nil.

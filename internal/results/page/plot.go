@@ -70,8 +70,8 @@ func (s *Series) ColourName() string {
 	return RunColour(s.Colour)
 }
 
-// measured returns the points of the line and the band that follow the warm-up, or all if none does.
-func (s *Series) measured() [][2]float64 {
+// pointsAfterWarmUp returns the points of the line and the band that follow the warm-up, or all if none does.
+func (s *Series) pointsAfterWarmUp() [][2]float64 {
 	points := slices.Concat(s.Line, s.Band)
 	inWarmUp := func(point [2]float64) bool { return point[0] < s.MeasuredFrom }
 	if s.MeasuredFrom == 0 || All(points, inWarmUp) {
@@ -96,7 +96,7 @@ func (p *Plot) Extent(axis int) (low, high float64) {
 	for _, s := range p.Series {
 		points := slices.Concat(s.Line, s.Band)
 		if axis == 1 {
-			points = s.measured()
+			points = s.pointsAfterWarmUp()
 		}
 		for _, point := range points {
 			low, high = min(low, point[axis]), max(high, point[axis])
@@ -122,8 +122,8 @@ type Phase struct {
 }
 
 // TargetLine returns a horizontal line at the height of a target.
-func TargetLine(from, to, at float64) Series {
-	return Series{Name: "SLO", Dashed: true, Line: [][2]float64{{from, at}, {to, at}}}
+func TargetLine(from, to, y float64) Series {
+	return Series{Name: "SLO", Dashed: true, Line: [][2]float64{{from, y}, {to, y}}}
 }
 
 // Between returns the outline of the area between two curves, for [Series].Band. Their points must be sorted by x.
@@ -137,13 +137,13 @@ func Between(a, b [][2]float64) [][2]float64 {
 	if from >= to {
 		return nil
 	}
-	back := cut(b, from, to)
+	back := clipCurve(b, from, to)
 	slices.Reverse(back)
-	return append(cut(a, from, to), back...)
+	return append(clipCurve(a, from, to), back...)
 }
 
-// cut returns the part of a curve between two x.
-func cut(curve [][2]float64, from, to float64) (part [][2]float64) {
+// clipCurve returns the part of a curve between two x.
+func clipCurve(curve [][2]float64, from, to float64) (part [][2]float64) {
 	for i, q := range curve[1:] {
 		p := curve[i]
 		if q[0] <= from || p[0] >= to || p[0] == q[0] {
@@ -164,7 +164,7 @@ func (p *Plot) Levels() (levels []string) {
 		if len(s.Line) < 2 || high-low > tolerance*high {
 			return nil
 		}
-		levels = AppendNew(levels, (&scale{Axis: p.Y}).label(high))
+		levels = AppendNew(levels, (&axisScale{Axis: p.Y}).tickLabel(high))
 	}
 	return levels
 }

@@ -9,8 +9,8 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
-// scale is an axis with its range and its ticks. assets/scale.js finds the same ones after a zoom.
-type scale struct {
+// axisScale is an axis with its range and its ticks. assets/scale.js finds the same ones after a zoom.
+type axisScale struct {
 	Axis
 	low, high float64 // exponents on a logarithmic axis
 	ticks     []float64
@@ -19,16 +19,16 @@ type scale struct {
 // TimeSteps are the round distances between ticks on a time axis, in ms. Longer ones are whole days.
 var TimeSteps = []float64{1, 5, 20, 50, 100, 200, 500, 1e3, 2e3, 5e3, 10e3, 20e3, 30e3, 60e3, 120e3, 300e3, 600e3, 1200e3, 1800e3, 3600e3, 7200e3, 21600e3}
 
-// scale returns axis 0 or 1 for a length in pixels.
-func (p *Plot) scale(axis int, pixels float64) scale {
+// scaleOf returns axis 0 or 1 for a length in pixels.
+func (p *Plot) scaleOf(axis int, pixels float64) axisScale {
 	low, high := p.Extent(axis)
-	s := scale{Axis: [...]Axis{p.X, p.Y}[axis]}
+	s := axisScale{Axis: [...]Axis{p.X, p.Y}[axis]}
 	switch {
 	case s.Max > 0:
 		s.Log = false
 		s.low = s.From
 		s.high = s.Max
-		s.ticks = multiples(s.step(s.Max-s.From, pixels), s.From, s.Max)
+		s.ticks = multiples(s.tickStep(s.Max-s.From, pixels), s.From, s.Max)
 	case s.Unit == Tail:
 		s.high, s.ticks = s.To, append([]float64{math.Log10(2)}, multiples(1, 1, s.To)...)
 	case s.Unit == ClockTime:
@@ -51,7 +51,7 @@ func (p *Plot) scale(axis int, pixels float64) scale {
 			s.ticks = append(s.ticks, math.Pow(10, exponent))
 		}
 	default:
-		step := s.step(high-s.From, pixels)
+		step := s.tickStep(high-s.From, pixels)
 		if high == s.From && s.From > 0 {
 			step = roundStep(s.From / 100)
 		}
@@ -65,8 +65,8 @@ func (p *Plot) scale(axis int, pixels float64) scale {
 	return s
 }
 
-// step returns the distance between the ticks of a linear axis.
-func (s *scale) step(span, pixels float64) float64 {
+// tickStep returns the distance between the ticks of a linear axis.
+func (s *axisScale) tickStep(span, pixels float64) float64 {
 	step := roundStep(span / min(7, math.Floor(pixels/27)))
 	if s.Unit == "count" {
 		return max(1, step)
@@ -74,8 +74,8 @@ func (s *scale) step(span, pixels float64) float64 {
 	return step
 }
 
-// shows reports whether a value is not beyond a fixed end.
-func (s *scale) shows(v float64) bool { return s.Max <= 0 || s.From <= v && v <= s.Max }
+// inRange reports whether a value is not beyond a fixed end.
+func (s *axisScale) inRange(v float64) bool { return s.Max <= 0 || s.From <= v && v <= s.Max }
 
 // multiples lists the multiples of step in a closed interval, with a margin for rounding errors.
 func multiples(step, from, to float64) (list []float64) {
@@ -99,25 +99,25 @@ func roundStep(x float64) float64 {
 	return 10 * power
 }
 
-func timeStep(leastMs float64) float64 {
+func timeStep(minMs float64) float64 {
 	const day = 86_400_000
 	for _, ms := range TimeSteps {
-		if ms >= leastMs {
+		if ms >= minMs {
 			return ms
 		}
 	}
-	return day * math.Ceil(leastMs/day)
+	return day * math.Ceil(minMs/day)
 }
 
-// share returns how far along the axis a value lies, from 0 to 1.
-func (s *scale) share(v float64) float64 {
+// fractionOf returns how far along the axis a value lies, from 0 to 1.
+func (s *axisScale) fractionOf(v float64) float64 {
 	if s.Log {
 		v = math.Log10(v)
 	}
 	return (v - s.low) / (s.high - s.low)
 }
 
-func (s *scale) label(v float64) string {
+func (s *axisScale) tickLabel(v float64) string {
 	switch {
 	case s.Unit == Tail:
 		return "p" + strconv.FormatFloat(100-float64(100*math.Pow(10, -v)), 'f', max(0, int(v)-2), 64)

@@ -31,7 +31,7 @@ type canvas struct {
 	strings.Builder
 	width, height float64 // for which labels are placed, in pixels
 	colour        func(name string) string
-	x, y          scale
+	x, y          axisScale
 }
 
 // Sizes in pixels. letterWidth is generous for the usual sans-serif fonts at 12 pixels.
@@ -55,7 +55,7 @@ func (p *Plot) WriteSVG(w io.Writer) error {
 	if len(p.Series) == 0 {
 		text(width/2, y/2, "middle", "soft", p.Empty)
 	} else {
-		c.area(p, fmt.Sprintf(`x="%g" y="%g" width="%g"`, left, top, c.width))
+		c.drawArea(p, fmt.Sprintf(`x="%g" y="%g" width="%g"`, left, top, c.width))
 		text(left+float64(c.width/2), y, "middle", "soft", p.X.Label)
 	}
 	for _, s := range p.Series {
@@ -72,20 +72,20 @@ func (p *Plot) WriteSVG(w io.Writer) error {
 	return err
 }
 
-// inline draws the plot for the page, in the colours of its theme.
-func (p *Plot) inline(width, height float64) string {
+// inlineSVG draws the plot for the page, in the colours of its theme.
+func (p *Plot) inlineSVG(width, height float64) string {
 	c := &canvas{width: width, height: height, colour: cssColour}
-	c.area(p, `width="100%"`)
+	c.drawArea(p, `width="100%"`)
 	return c.String()
 }
 
-// area draws a plot that has series. place holds the attributes that position it.
-func (c *canvas) area(p *Plot, place string) {
-	c.x, c.y = p.scale(0, c.width), p.scale(1, c.height)
-	c.printf(`<svg %s height="%g" overflow="visible">`+"\n", place, c.height)
-	c.phases(p.Phases)
-	c.axes()
-	c.rules(p.Limit, p.Floor, p.Here)
+// drawArea draws a plot that has series. place holds the attributes that position it.
+func (c *canvas) drawArea(p *Plot, position string) {
+	c.x, c.y = p.scaleOf(0, c.width), p.scaleOf(1, c.height)
+	c.printf(`<svg %s height="%g" overflow="visible">`+"\n", position, c.height)
+	c.drawPhases(p.Phases)
+	c.drawAxes()
+	c.drawRules(p.Limit, p.Floor, p.Here)
 	// This viewport cuts lines at the sides and at fixed ends. It is higher than the area, so that a line along zero stays whole.
 	top, bottom := -5.0, 105.0 // percent
 	if p.Y.Max > 0 {
@@ -97,35 +97,35 @@ func (c *canvas) area(p *Plot, place string) {
 	c.printf(`<svg class="lines" y="%g%%" height="%g%%" viewBox="0 %g %g %g" preserveAspectRatio="none" stroke-linejoin="round" stroke-linecap="round">`+"\n",
 		top, bottom-top, c.height*top/100, c.width, c.height*(bottom-top)/100)
 	for _, s := range p.Series {
-		c.series(s)
+		c.drawSeries(s)
 	}
 	c.WriteString("</svg>\n")
-	c.events(p.Events)
-	c.marks(c.withinAxes(p.Series))
+	c.drawEvents(p.Events)
+	c.drawMarks(c.withinAxes(p.Series))
 	c.WriteString("</svg>\n")
 }
 
-func (c *canvas) axes() {
+func (c *canvas) drawAxes() {
 	const line = `<line %s="100%%" stroke="%s" shape-rendering="crispEdges"/>`
 	c.printf(`<g class="x" text-anchor="middle" fill="%s">`, c.colour("soft"))
-	free := -c.width
+	prevLabelEnd := -c.width
 	for _, v := range c.x.ticks {
-		label, at := c.x.label(v), float64(c.width*c.x.share(v))
-		if half := float64(textWidth(label) / 2); c.x.Unit == Tail && at-half < free {
+		label, x := c.x.tickLabel(v), float64(c.width*c.x.fractionOf(v))
+		if half := float64(textWidth(label) / 2); c.x.Unit == Tail && x-half < prevLabelEnd {
 			label = ""
 		} else {
-			free = at + half
+			prevLabelEnd = x + half
 		}
-		c.printf(`<svg x="%.2f%%" overflow="visible">`+line+`<text y="100%%" dy="17">%s</text></svg>`+"\n", 100*c.x.share(v), "y2", c.colour("grid"), label)
+		c.printf(`<svg x="%.2f%%" overflow="visible">`+line+`<text y="100%%" dy="17">%s</text></svg>`+"\n", 100*c.x.fractionOf(v), "y2", c.colour("grid"), label)
 	}
 	c.printf(`</g><g class="y" text-anchor="end" fill="%s">`, c.colour("soft"))
 	for _, v := range c.y.ticks {
-		c.printf(`<svg y="%.2f%%" overflow="visible">`+line+`<text x="-8" y="4">%s</text></svg>`+"\n", 100*(1-c.y.share(v)), "x2", c.colour("grid"), c.y.label(v))
+		c.printf(`<svg y="%.2f%%" overflow="visible">`+line+`<text x="-8" y="4">%s</text></svg>`+"\n", 100*(1-c.y.fractionOf(v)), "x2", c.colour("grid"), c.y.tickLabel(v))
 	}
 	c.printf(`</g><line y1="100%%" x2="100%%" y2="100%%" stroke="%s" shape-rendering="crispEdges"/>`+"\n", c.colour("line"))
 }
 
-func (c *canvas) series(s Series) {
+func (c *canvas) drawSeries(s Series) {
 	colour := c.colour(s.ColourName())
 	line := s.Line
 	thickness := 1.8
@@ -138,34 +138,34 @@ func (c *canvas) series(s Series) {
 	}
 	c.WriteString(">")
 	if s.Band != nil {
-		c.printf(`<polygon fill="%s" fill-opacity="%g" points="%s"/>`, colour, bandOpacity, c.points(s.Band))
+		c.printf(`<polygon fill="%s" fill-opacity="%g" points="%s"/>`, colour, bandOpacity, c.formatPoints(s.Band))
 	}
-	c.printf(`<polyline fill="none" stroke="%s" stroke-width="%g" vector-effect="non-scaling-stroke" points="%s"/></g>`+"\n", colour, thickness, c.points(line))
+	c.printf(`<polyline fill="none" stroke="%s" stroke-width="%g" vector-effect="non-scaling-stroke" points="%s"/></g>`+"\n", colour, thickness, c.formatPoints(line))
 }
 
-// rules draws the lines across the area. Each may be nil.
-func (c *canvas) rules(limit, floor, here *Rule) {
-	if limit != nil && c.y.share(limit.At) <= 1 {
+// drawRules draws the lines across the area. Each may be nil.
+func (c *canvas) drawRules(limit, floor, here *Rule) {
+	if limit != nil && c.y.fractionOf(limit.At) <= 1 {
 		c.printf(`<g class="limit" fill="%s"><rect width="100%%" height="%.2f%%" fill-opacity="0.05"/>`+
 			`<line x2="100%%" y1="%.2[2]f%%" y2="%.2[2]f%%" stroke="%[1]s" stroke-dasharray="5 4"/><text x="6" y="%.2[2]f%%" dy="-6">%s</text></g>`+"\n",
-			c.colour("bad"), 100*(1-c.y.share(limit.At)), escape(limit.Label))
+			c.colour("bad"), 100*(1-c.y.fractionOf(limit.At)), escape(limit.Label))
 	}
-	if floor != nil && c.y.shows(floor.At) {
+	if floor != nil && c.y.inRange(floor.At) {
 		c.printf(`<g class="limit" fill="%s"><rect y="%.2f%%" width="100%%" height="%.2f%%" fill-opacity="0.05"/>`+
 			`<line x2="100%%" y1="%.2[2]f%%" y2="%.2[2]f%%" stroke="%[1]s" stroke-dasharray="5 4"/><text x="6" y="%.2[2]f%%" dy="15">%[4]s</text></g>`+"\n",
-			c.colour("bad"), 100*(1-c.y.share(floor.At)), 100*c.y.share(floor.At), escape(floor.Label))
+			c.colour("bad"), 100*(1-c.y.fractionOf(floor.At)), 100*c.y.fractionOf(floor.At), escape(floor.Label))
 	}
-	if here != nil && c.x.share(here.At) <= 1 {
+	if here != nil && c.x.fractionOf(here.At) <= 1 {
 		c.printf(`<svg class="here" x="%.2f%%" overflow="visible"><line y2="100%%" stroke="%s" stroke-dasharray="2 3"/><text y="-6" text-anchor="middle" fill="%s">%s</text></svg>`+"\n",
-			100*c.x.share(here.At), c.colour("soft"), c.colour("ink"), escape(here.Label))
+			100*c.x.fractionOf(here.At), c.colour("soft"), c.colour("ink"), escape(here.Label))
 	}
 }
 
-// phases shades the parts of a run that are not measured. A part shows its name if it has room.
-func (c *canvas) phases(phases []Phase) {
+// drawPhases shades the parts of a run that are not measured. A part shows its name if it has room.
+func (c *canvas) drawPhases(phases []Phase) {
 	for i, p := range phases {
-		from := c.x.share(p.FromMs)
-		to := c.x.share(p.ToMs)
+		from := c.x.fractionOf(p.FromMs)
+		to := c.x.fractionOf(p.ToMs)
 		c.printf(`<svg class="phase" data-from="%g" data-to="%g" x="%.2f%%" width="%.2f%%"><title>%s, not measured</title>`, p.FromMs, p.ToMs, 100*from, 100*(to-from), p.Name)
 		c.printf(`<rect width="100%%" height="100%%" fill="%s" fill-opacity="%.2f"/>`, c.colour("soft"), 0.12*float64(len(phases)-i))
 		if room := float64(c.width * (to - from)); room >= textWidth(p.Name) {
@@ -179,13 +179,13 @@ func (c *canvas) phases(phases []Phase) {
 	}
 }
 
-// events draws a line at each event, and its name where a phone has room for it.
-func (c *canvas) events(events []Event) {
+// drawEvents draws a line at each event, and its name where a phone has room for it.
+func (c *canvas) drawEvents(events []Event) {
 	var taken []box
 	for _, e := range events {
 		c.printf(`<svg class="event" data-run="%d" data-at="%g" x="%.2f%%" overflow="visible"><title>%s</title><line y2="100%%" stroke="%s" stroke-dasharray="2 2"/>`,
-			e.Run, e.AtMs, 100*c.x.share(e.AtMs), escape(e.Detail), c.colour("bad"))
-		label := box{float64(phoneWidth * c.x.share(e.AtMs)), 0, textWidth(e.Name), 14}
+			e.Run, e.AtMs, 100*c.x.fractionOf(e.AtMs), escape(e.Detail), c.colour("bad"))
+		label := box{float64(phoneWidth * c.x.fractionOf(e.AtMs)), 0, textWidth(e.Name), 14}
 		if !slices.ContainsFunc(taken, label.overlaps) {
 			taken = append(taken, label)
 			c.printf(`<text y="-2" text-anchor="middle" fill="%s">%s</text>`, c.colour("bad"), escape(e.Name))
@@ -194,10 +194,10 @@ func (c *canvas) events(events []Event) {
 	}
 }
 
-func (c *canvas) points(line [][2]float64) (text []byte) {
+func (c *canvas) formatPoints(line [][2]float64) (text []byte) {
 	for _, p := range line {
-		text = append(strconv.AppendFloat(text, c.width*c.x.share(p[0]), 'f', 1, 64), ',')
-		text = append(strconv.AppendFloat(text, c.height*(1-c.y.share(p[1])), 'f', 1, 64), ' ')
+		text = append(strconv.AppendFloat(text, c.width*c.x.fractionOf(p[0]), 'f', 1, 64), ',')
+		text = append(strconv.AppendFloat(text, c.height*(1-c.y.fractionOf(p[1])), 'f', 1, 64), ' ')
 	}
 	return text
 }
@@ -222,7 +222,7 @@ func textWidth(text string) float64 { return float64(letterWidth * float64(scree
 func (c *canvas) withinAxes(series []Series) []Series {
 	series = slices.Clone(series)
 	for i, s := range series {
-		series[i].Marks = slices.DeleteFunc(slices.Clone(s.Marks), func(m Mark) bool { return !c.x.shows(m.At[0]) || !c.y.shows(m.At[1]) })
+		series[i].Marks = slices.DeleteFunc(slices.Clone(s.Marks), func(m Mark) bool { return !c.x.inRange(m.At[0]) || !c.y.inRange(m.At[1]) })
 		slices.SortStableFunc(series[i].Marks, func(a, b Mark) int { return cmp.Compare(a.radius(), b.radius()) })
 	}
 	return series
@@ -238,28 +238,28 @@ func (m Mark) radius() float64 {
 	return 5
 }
 
-// marks draws the points of runs. Each name has its point's colour, and the first free place around it. A name
+// drawMarks draws the points of runs. Each name has its point's colour, and the first free place around it. A name
 // that would cover something on a phone has the class "wide".
-func (c *canvas) marks(series []Series) {
+func (c *canvas) drawMarks(series []Series) {
 	dot := func(m Mark, width float64) box {
-		return box{float64(width * c.x.share(m.At[0])), float64(c.height * (1 - c.y.share(m.At[1]))), 10, 10}
+		return box{float64(width * c.x.fractionOf(m.At[0])), float64(c.height * (1 - c.y.fractionOf(m.At[1]))), 10, 10}
 	}
-	var taken, onPhone []box
+	var taken, takenOnPhone []box
 	for _, s := range series {
 		for _, m := range s.Marks {
-			taken, onPhone = append(taken, dot(m, c.width)), append(onPhone, dot(m, phoneWidth))
+			taken, takenOnPhone = append(taken, dot(m, c.width)), append(takenOnPhone, dot(m, phoneWidth))
 		}
 	}
 	dots := slices.Clone(taken)
 	for _, s := range series {
 		for _, m := range s.Marks {
-			at := dot(m, c.width)
+			point := dot(m, c.width)
 			paint := fmt.Sprintf(`fill="%s"`, c.colour(s.ColourName()))
 			if m.Hollow {
 				paint = fmt.Sprintf(`fill="%s" stroke="%s" stroke-width="2"`, c.colour("bg"), c.colour(s.ColourName()))
 			}
 			c.printf(`<svg class="mark" data-run="%d" x="%.2f%%" y="%.2f%%" overflow="visible"><circle r="%g" %s><title>%s at %s</title></circle>`,
-				m.Run, 100*at.x/c.width, 100*at.y/c.height, m.radius(), paint,
+				m.Run, 100*point.x/c.width, 100*point.y/c.height, m.radius(), paint,
 				human.Join(": ", escape(m.Name), human.Number(m.At[1])), human.Number(m.At[0]))
 			if m.Letter != "" {
 				c.printf(`<text class="letter" y="3.7" text-anchor="middle" font-size="10.5" font-weight="bold" pointer-events="none" fill="%s">%s</text>`, c.colour("bg"), escape(m.Letter))
@@ -268,22 +268,22 @@ func (c *canvas) marks(series []Series) {
 				c.WriteString("</svg>\n")
 				continue
 			}
-			if label, found := freePlace(at, textWidth(m.Name), c.width, dots, taken); found {
-				class, narrow := "wide", label
-				narrow.x += dot(m, phoneWidth).x - at.x
-				if narrow.fits(phoneWidth, onPhone) {
-					class, onPhone = "", append(onPhone, narrow)
+			if label, found := placeLabel(point, textWidth(m.Name), c.width, dots, taken); found {
+				class, phoneLabel := "wide", label
+				phoneLabel.x += dot(m, phoneWidth).x - point.x
+				if phoneLabel.fits(phoneWidth, takenOnPhone) {
+					class, takenOnPhone = "", append(takenOnPhone, phoneLabel)
 				}
 				taken = append(taken, label)
-				c.printf(`<text class="%s" x="%.0f" y="%.0f" text-anchor="middle" fill="%s">%s</text>`, class, label.x-at.x, label.y-at.y+4, c.colour(s.ColourName()), escape(m.Name))
+				c.printf(`<text class="%s" x="%.0f" y="%.0f" text-anchor="middle" fill="%s">%s</text>`, class, label.x-point.x, label.y-point.y+4, c.colour(s.ColourName()), escape(m.Name))
 			}
 			c.WriteString("</svg>\n")
 		}
 	}
 }
 
-// freePlace finds room for a text above, below or beside a point, where no other of the dots is nearer to it.
-func freePlace(point box, width, areaWidth float64, dots, taken []box) (box, bool) {
+// placeLabel finds room for a text above, below or beside a point, where no other of the dots is nearer to it.
+func placeLabel(point box, width, areaWidth float64, dots, taken []box) (box, bool) {
 	side := float64(width/2) + 8
 	for _, shift := range [...][2]float64{{0, -14}, {0, 14}, {side, 0}, {-side, 0}, {side, -14}, {-side, -14}, {side, 14}, {-side, 14}} {
 		b := box{point.x + shift[0], point.y + shift[1], width, 14}

@@ -23,12 +23,12 @@ func TestAxesHaveRoundTicksThatCoverTheData(t *testing.T) {
 		{Axis{Unit: ClockTime, To: 7_000_000}, 0, 7_000_000, "0:00|20:00|40:00|1:00:00|1:20:00|1:40:00"},
 	} {
 		p := Plot{Y: c.axis, Series: []Series{{Line: [][2]float64{{0, c.low}, {1, c.high}}}}}
-		s := p.scale(1, 82)
+		s := p.scaleOf(1, 82)
 		var labels []string
 		for _, v := range s.ticks {
-			labels = append(labels, s.label(v))
+			labels = append(labels, s.tickLabel(v))
 		}
-		if got := strings.Join(labels, "|"); got != c.want || s.share(c.low) < 0 || s.share(c.high) > 1 {
+		if got := strings.Join(labels, "|"); got != c.want || s.fractionOf(c.low) < 0 || s.fractionOf(c.high) > 1 {
 			t.Errorf("%+v: %s from %v to %v, want %s", c.axis, got, s.low, s.high, c.want)
 		}
 	}
@@ -38,13 +38,13 @@ func TestNamesOfCoincidingPointsDoNotCoverEachOther(t *testing.T) {
 	point := box{300, 100, 10, 10}
 	taken := []box{point}
 	for range 4 {
-		label, found := freePlace(point, 60, 600, nil, taken)
+		label, found := placeLabel(point, 60, 600, nil, taken)
 		if found && slices.ContainsFunc(taken, label.overlaps) || !found && len(taken) < 3 {
 			t.Fatalf("%v among %v", label, taken)
 		}
 		taken = append(taken, label)
 	}
-	if label, _ := freePlace(box{600, 100, 10, 10}, 200, 600, nil, nil); label.x+100 > 600 {
+	if label, _ := placeLabel(box{600, 100, 10, 10}, 200, 600, nil, nil); label.x+100 > 600 {
 		t.Errorf("%v leaves the plot", label)
 	}
 }

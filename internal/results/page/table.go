@@ -28,12 +28,12 @@ type Table struct {
 }
 
 // findingsIn returns the findings of all tables, and where the texts of their notes are.
-func findingsIn(tables []Table) (all metrics.Findings, notesIn string) {
+func findingsIn(tables []Table) (findings metrics.Findings, notesIn string) {
 	for _, t := range tables {
-		all.Join(t.Findings...)
+		findings.Join(t.Findings...)
 		notesIn = cmp.Or(notesIn, t.NotesIn)
 	}
-	return all, cmp.Or(notesIn, "--json")
+	return findings, cmp.Or(notesIn, "--json")
 }
 
 // Cell is a cell of a table.
@@ -77,19 +77,19 @@ func (t *Table) AddText(name, sentence string) {
 	}
 }
 
-// markdown escapes text. An underscore inside a word has no meaning and stays as it is.
-var markdown = strings.NewReplacer(`\`, `\\`, "|", `\|`, "*", `\*`, "`", "\\`", "[", `\[`, "]", `\]`, "~", `\~`, "$", `\$`,
+// markdownEscaper escapes text. An underscore inside a word has no meaning and stays as it is.
+var markdownEscaper = strings.NewReplacer(`\`, `\\`, "|", `\|`, "*", `\*`, "`", "\\`", "[", `\[`, "]", `\]`, "~", `\~`, "$", `\$`,
 	" _", ` \_`, "<", "&lt;", "&", "&amp;", "@", "@&#8203;")
 
 func escapeMarkdown(s string) string {
-	return strings.TrimSpace(markdown.Replace(" " + human.Printable(s)))
+	return strings.TrimSpace(markdownEscaper.Replace(" " + human.Printable(s)))
 }
 
 // WriteMarkdown prints tables for a pull request.
 func WriteMarkdown(w io.Writer, tables []Table) error {
 	var blocks []string
-	found, _ := findingsIn(tables)
-	for _, f := range found.Of(metrics.Void) {
+	findings, _ := findingsIn(tables)
+	for _, f := range findings.Of(metrics.Void) {
 		blocks = append(blocks, "**"+markdownFinding(f)+"**\n")
 	}
 	for _, t := range tables {
@@ -105,7 +105,7 @@ func WriteMarkdown(w io.Writer, tables []Table) error {
 			blocks = append(blocks, escapeMarkdown(t.Note)+"\n")
 		}
 	}
-	if notes := found.Of(metrics.Note); notes != nil {
+	if notes := findings.Of(metrics.Note); notes != nil {
 		blocks = append(blocks, "Notes: "+escapeMarkdown(strings.Join(notes.Codes(), ", "))+"\n")
 	}
 	_, err := io.WriteString(w, human.Join("\n", blocks...))
@@ -122,20 +122,20 @@ func (t *Table) markdown() string {
 		}
 		return b.String()
 	}
-	rule := make([]Cell, len(t.Head))
+	alignmentRow := make([]Cell, len(t.Head))
 	for i, c := range t.Head {
-		rule[i].Text = "--:"
+		alignmentRow[i].Text = "--:"
 		if i == 0 || c.Style != "" {
-			rule[i].Text = "---"
+			alignmentRow[i].Text = "---"
 		}
 	}
-	for _, row := range slices.Concat([][]Cell{t.Head, rule}, t.Rows) {
+	for _, row := range slices.Concat([][]Cell{t.Head, alignmentRow}, t.Rows) {
 		for _, c := range row {
-			shown := escapeMarkdown(c.Text)
+			text := escapeMarkdown(c.Text)
 			if c.Style == Good || c.Style == Bad {
-				shown = "**" + shown + "**"
+				text = "**" + text + "**"
 			}
-			b.WriteString("| " + shown + " ")
+			b.WriteString("| " + text + " ")
 		}
 		if row != nil {
 			b.WriteString("|\n")

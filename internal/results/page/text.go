@@ -17,22 +17,22 @@ import (
 func WriteText(w io.Writer, tables []Table, colour bool) error {
 	var blocks []string
 	width := cmp.Or(screen.Width(w), screen.Standard)
-	found, notesIn := findingsIn(tables)
-	closing := found
+	findings, notesIn := findingsIn(tables)
+	closingFindings := findings
 	for _, t := range tables {
 		lines := t.lines(width, colour)
 		if t.HoldsCautions {
-			lines = append(lines, found.Of(metrics.Caution).Wrap(width)...)
-			closing = found.Of(metrics.Note)
+			lines = append(lines, findings.Of(metrics.Caution).Wrap(width)...)
+			closingFindings = findings.Of(metrics.Note)
 		}
 		if lines != nil {
 			blocks = append(blocks, strings.Join(lines, "\n")+"\n")
 		}
 	}
-	if lines := closing.Closing(width, notesIn); lines != nil {
+	if lines := closingFindings.Closing(width, notesIn); lines != nil {
 		blocks = append(blocks, strings.Join(lines, "\n")+"\n")
 	}
-	_, err := io.WriteString(w, strings.Join(append(found.Opening(width), strings.Join(blocks, "\n")), "\n"))
+	_, err := io.WriteString(w, strings.Join(append(findings.Opening(width), strings.Join(blocks, "\n")), "\n"))
 	return err
 }
 
@@ -41,17 +41,17 @@ var Abbreviations = strings.NewReplacer(compare.TTFT.Label, "TTFT", compare.TPOT
 	"output throughput, tok/s", "output tok/s")
 
 func (t *Table) lines(width int, colour bool) []string {
-	grid := screen.Table{Head: onScreen(t.Head), Gap: 3, Short: Abbreviations, Colour: colour}
+	grid := screen.Table{Head: screenCells(t.Head), Gap: 3, Short: Abbreviations, Colour: colour}
 	for _, row := range t.Rows {
-		grid.Rows = append(grid.Rows, onScreen(row))
+		grid.Rows = append(grid.Rows, screenCells(row))
 	}
 	wrap := func(text string) []string { return human.Wrap(human.Printable(text), width) }
 	return slices.Concat(wrap(t.Title), grid.Lines(width), wrap(t.Note), screen.Command(human.EscapeControls(t.Command), width))
 }
 
-func onScreen(row []Cell) (shown []screen.Cell) {
+func screenCells(row []Cell) (cells []screen.Cell) {
 	for _, c := range row {
-		shown = append(shown, screen.Cell{Text: c.Text, Style: c.Style})
+		cells = append(cells, screen.Cell{Text: c.Text, Style: c.Style})
 	}
-	return shown
+	return cells
 }

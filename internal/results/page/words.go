@@ -15,7 +15,7 @@ import (
 func OrNaN(v *float64) float64 { return *cmp.Or(v, new(math.NaN())) }
 
 // Attained formats a share with one decimal. It rounds down, so that a miss never looks like the target.
-func Attained(share *float64) string { return human.Attainment(OrNaN(share)) }
+func Attained(attainment *float64) string { return human.Attainment(OrNaN(attainment)) }
 
 // Dollars formats a price, which may be NaN, with at least two decimals, and whole cents with no more.
 func Dollars(usd float64) string {

@@ -34,25 +34,25 @@ func typeOf(name string) pq.Node {
 	return pq.String()
 }
 
-// ordered is a group whose fields keep their order. A plain group sorts them by name.
-type ordered struct {
+// orderedGroup is a group whose fields keep their order. A plain group sorts them by name.
+type orderedGroup struct {
 	pq.Group
 	fields []pq.Field
 }
 
-func (o ordered) Fields() []pq.Field { return o.fields }
+func (o orderedGroup) Fields() []pq.Field { return o.fields }
 
-func schemaOf(header []string) (ordered, error) {
+func schemaOf(header []string) (orderedGroup, error) {
 	group := pq.Group{}
 	for _, name := range header {
 		if group[name] != nil {
-			return ordered{}, usererr.New("the column %q is there twice", name).At("line 1").Remedy("Remove or rename one of the two.")
+			return orderedGroup{}, usererr.New("the column %q is there twice", name).At("line 1").Remedy("Remove or rename one of the two.")
 		}
 		group[name] = pq.Optional(typeOf(name))
 	}
 	fields := group.Fields()
 	slices.SortFunc(fields, func(a, b pq.Field) int { return slices.Index(header, a.Name()) - slices.Index(header, b.Name()) })
-	return ordered{group, fields}, nil
+	return orderedGroup{group, fields}, nil
 }
 
 // validCellsByKind describes the cells of the columns that do not take any text.
@@ -83,7 +83,7 @@ func FromCSV(dst io.Writer, src io.Reader) error {
 			return err
 		}
 		for i, field := range schema.fields {
-			rows[0][i], err = value(in.Header, cells[i], field.Type().Kind(), i)
+			rows[0][i], err = parseCell(in.Header, cells[i], field.Type().Kind(), i)
 			if err != nil {
 				valid := validCellsByKind[field.Type().Kind()]
 				return usererr.Invalid(field.Name(), string(cells[i]), valid).At(fmt.Sprint("line ", in.LineOf(i)))
@@ -95,7 +95,7 @@ func FromCSV(dst io.Writer, src io.Reader) error {
 	}
 }
 
-func value(h *table.Header, cell string, kind pq.Kind, column int) (pq.Value, error) {
+func parseCell(h *table.Header, cell string, kind pq.Kind, column int) (pq.Value, error) {
 	present := func(v pq.Value) pq.Value { return v.Level(0, 1, column) }
 	switch {
 	case cell == "":

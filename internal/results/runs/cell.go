@@ -29,7 +29,7 @@ func parseNumber(cell []byte) (v float64, ok bool) {
 		return float64(digits) / float64(scale), true
 	}
 	// A quotient of at least 63 bits with a sticky bit rounds like the exact one.
-	up, down := bits.LeadingZeros64(digits), bits.LeadingZeros64(scale)
-	quotient, remainder := bits.Div64(digits<<up>>1, digits<<up<<63, scale<<down)
-	return math.Ldexp(float64(quotient|min(remainder, 1)), down-up-63), true
+	digitsShift, scaleShift := bits.LeadingZeros64(digits), bits.LeadingZeros64(scale)
+	quotient, remainder := bits.Div64(digits<<digitsShift>>1, digits<<digitsShift<<63, scale<<scaleShift)
+	return math.Ldexp(float64(quotient|min(remainder, 1)), scaleShift-digitsShift-63), true
 }

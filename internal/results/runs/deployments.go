@@ -35,8 +35,8 @@ func (r *Run) Deployments() (list []metrics.Deployment) {
 	for i := range order {
 		order[i] = i
 	}
-	shortest := func(i int) int64 { return buckets[i].Get("input_length_min").Int() }
-	slices.SortStableFunc(order, func(a, b int) int { return cmp.Compare(shortest(a), shortest(b)) })
+	minInputLength := func(i int) int64 { return buckets[i].Get("input_length_min").Int() }
+	slices.SortStableFunc(order, func(a, b int) int { return cmp.Compare(minInputLength(a), minInputLength(b)) })
 	for _, i := range order {
 		list = append(list, r.configuredPools(buckets[i].Get("name").Str, fmt.Sprint("cluster.buckets.", i))...)
 	}
@@ -66,12 +66,12 @@ func (r *Run) configuredPool(name, section string) metrics.Deployment {
 		return r.Setting(r.SettingKey(section + "." + strings.TrimPrefix(key, "cluster.")))
 	}
 	size := func(key string) int { return max(1, int(setting(key).Int())) }
-	l := work.Layout{
+	layout := work.Layout{
 		TP: size(tunable.TensorParallel), DP: size("engine.dp_size"),
 		PP: size("latency.pipeline_parallel_size"), ExpertEP: size("latency.expert_parallel_size"), DCP: size("engine.decode_context_parallel_size"),
 	}
 	if setting("latency.enable_expert_parallel").Bool() && setting("latency.expert_parallel_size").Int() == 0 {
-		l.ExpertEP = l.StageGPUs()
+		layout.ExpertEP = layout.StageGPUs()
 	}
 	gpu := nameOf(setting(tunable.GPU).Str)
 	if known, err := hardware.Find(gpu); err == nil {
@@ -83,8 +83,8 @@ func (r *Run) configuredPool(name, section string) metrics.Deployment {
 	}
 	return metrics.Deployment{
 		Name: name, Instances: max(1, int(r.Setting(section+".num_instances").Int())), Model: nameOf(setting("latency.model_name").Str), GPU: gpu,
-		TensorParallel: l.TP, DataParallel: l.DP, PipelineParallel: l.PP, ExpertParallel: l.ExpertEP, Layout: l.String(),
-		Rules: setting("engine.rules").Str, Blocks: size(tunable.Blocks), BlockSize: size(tunable.BlockSize) * l.DCP,
+		TensorParallel: layout.TP, DataParallel: layout.DP, PipelineParallel: layout.PP, ExpertParallel: layout.ExpertEP, Layout: layout.String(),
+		Rules: setting("engine.rules").Str, Blocks: size(tunable.Blocks), BlockSize: size(tunable.BlockSize) * layout.DCP,
 		Router: setting(tunable.Router).Str, CalibratedAs: calibratedAs,
 	}
 }

@@ -34,11 +34,11 @@ func Find(path string) ([]string, error) {
 	}
 	var dirs []string
 	for _, e := range entries {
-		if dir := filepath.Join(path, e.Name()); strings.HasPrefix(e.Name(), repetition) && isRun(dir) {
+		if dir := filepath.Join(path, e.Name()); strings.HasPrefix(e.Name(), repetitionPrefix) && isRun(dir) {
 			dirs = append(dirs, dir)
 		}
 	}
-	if incomplete := unfinished(path); dirs == nil && incomplete != nil {
+	if incomplete := unfinishedReplayError(path); dirs == nil && incomplete != nil {
 		return nil, incomplete.At(path)
 	}
 	if sides := Sides(path); dirs == nil && sides != nil {
@@ -51,11 +51,11 @@ func Find(path string) ([]string, error) {
 	return dirs, nil
 }
 
-// repetition begins the name of a repetition's folder.
-const repetition = "repetition-"
+// repetitionPrefix begins the name of a repetition's folder.
+const repetitionPrefix = "repetition-"
 
 // IsRepetition reports whether the run is one of several in a folder.
-func (r *Run) IsRepetition() bool { return strings.HasPrefix(filepath.Base(r.Dir), repetition) }
+func (r *Run) IsRepetition() bool { return strings.HasPrefix(filepath.Base(r.Dir), repetitionPrefix) }
 
 // FolderName names the folder that holds a repetition, as uniquely as the run's own name does.
 func (r *Run) FolderName() string {
@@ -68,7 +68,7 @@ func (r *Run) FolderName() string {
 // Sides returns the folders base and new in one that replay --against wrote, and otherwise nil.
 func Sides(path string) []string {
 	sides := []string{filepath.Join(path, "base"), filepath.Join(path, "new")}
-	lacksRuns := func(dir string) bool { return !isRun(dir) && !isRun(filepath.Join(dir, repetition+"1")) }
+	lacksRuns := func(dir string) bool { return !isRun(dir) && !isRun(filepath.Join(dir, repetitionPrefix+"1")) }
 	if isRun(path) || slices.ContainsFunc(sides, lacksRuns) {
 		return nil
 	}
@@ -86,39 +86,39 @@ func OpenGroups(paths [][]string, want Columns) ([][]*Run, error) {
 	var unfinishedByRun []*usererr.Error
 	for g, group := range paths {
 		for _, path := range group {
-			found, err := Find(path)
+			runDirs, err := Find(path)
 			if err != nil {
 				return nil, err
 			}
-			unfinishedByRun = append(unfinishedByRun, slices.Repeat([]*usererr.Error{unfinished(path)}, len(found))...)
-			dirs, groupOf = append(dirs, found...), append(groupOf, slices.Repeat([]int{g}, len(found))...)
+			unfinishedByRun = append(unfinishedByRun, slices.Repeat([]*usererr.Error{unfinishedReplayError(path)}, len(runDirs))...)
+			dirs, groupOf = append(dirs, runDirs...), append(groupOf, slices.Repeat([]int{g}, len(runDirs))...)
 		}
 	}
-	all := make([]*Run, len(dirs))
+	opened := make([]*Run, len(dirs))
 	err := Parallel(len(dirs), func(i int) (err error) {
-		all[i], err = Open(dirs[i], want)
+		opened[i], err = Open(dirs[i], want)
 		return err
 	})
 	if err != nil {
 		return nil, err
 	}
 	groups := make([][]*Run, len(paths))
-	for i, r := range all {
-		r.Name, r.unfinished = shortName(r.Dir, dirs), unfinishedByRun[i]
+	for i, r := range opened {
+		r.Name, r.unfinishedErr = shortName(r.Dir, dirs), unfinishedByRun[i]
 		groups[groupOf[i]] = append(groups[groupOf[i]], r)
 	}
 	return groups, nil
 }
 
 // shortName returns the shortest unique suffix of a path.
-func shortName(dir string, all []string) string {
+func shortName(dir string, allDirs []string) string {
 	parts := strings.Split(filepath.ToSlash(dir), "/")
 	for i := len(parts) - 1; i > 0; i-- {
 		name := strings.Join(parts[i:], "/")
 		clashes := func(other string) bool {
 			return other != dir && strings.HasSuffix("/"+filepath.ToSlash(other), "/"+name)
 		}
-		if !slices.ContainsFunc(all, clashes) {
+		if !slices.ContainsFunc(allDirs, clashes) {
 			return name
 		}
 	}

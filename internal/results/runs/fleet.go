@@ -23,15 +23,15 @@ func (r *Run) Fleet() (f Fleet, err error) {
 		return f, err
 	}
 	times, instance := t.Numbers("time_ms"), t.Numbers("instance")
-	var order, current []int
+	var rowsByTime, currentRows []int
 	for i, ms := range times {
 		if !math.IsNaN(ms + instance[i]) {
-			order = append(order, i)
+			rowsByTime = append(rowsByTime, i)
 		}
 	}
-	slices.SortStableFunc(order, func(a, b int) int { return cmp.Compare(times[a], times[b]) })
+	slices.SortStableFunc(rowsByTime, func(a, b int) int { return cmp.Compare(times[a], times[b]) })
 	sum := func(values []float64) (total float64) {
-		for _, i := range current {
+		for _, i := range currentRows {
 			total += values[i]
 		}
 		return total
@@ -40,26 +40,26 @@ func (r *Run) Fleet() (f Fleet, err error) {
 	running := t.Numbers("running")
 	used := t.Numbers("kv_blocks_used")
 	blocks := t.Numbers("kv_blocks_total")
-	for k, i := range order {
+	for k, i := range rowsByTime {
 		if r.IsLive() {
-			current = slices.DeleteFunc(current, func(j int) bool { return instance[j] == instance[i] })
+			currentRows = slices.DeleteFunc(currentRows, func(j int) bool { return instance[j] == instance[i] })
 		}
-		current = append(current, i)
-		if k+1 < len(order) && times[order[k+1]] == times[i] {
+		currentRows = append(currentRows, i)
+		if k+1 < len(rowsByTime) && times[rowsByTime[k+1]] == times[i] {
 			continue
 		}
-		f.TimeMs, f.Instances = append(f.TimeMs, times[i]), append(f.Instances, serving(&t, current))
+		f.TimeMs, f.Instances = append(f.TimeMs, times[i]), append(f.Instances, countServing(&t, currentRows))
 		f.Waiting, f.Running = append(f.Waiting, sum(waiting)), append(f.Running, sum(running))
 		f.KVShare = append(f.KVShare, sum(used)/sum(blocks))
 		if !r.IsLive() {
-			current = current[:0]
+			currentRows = currentRows[:0]
 		}
 	}
 	return f, nil
 }
 
-// serving counts the rows whose instance has finished starting.
-func serving(t *Table, rows []int) (n float64) {
+// countServing counts the rows whose instance has finished starting.
+func countServing(t *Table, rows []int) (n float64) {
 	state := t.Texts("state")
 	for _, i := range rows {
 		if state.At(i) != "starting" {

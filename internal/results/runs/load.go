@@ -76,16 +76,16 @@ func (r *Run) MeanLengths() (input, output float64) {
 // SameLoad reports whether two logs can be repeats of one measurement. Benchmarks need the same concurrency, and
 // the same rate within the 2 % by which guidellm's derived rates may vary.
 func SameLoad(a, b *Run) bool {
-	const ratesApart = 1.02
-	return a.Load().Concurrency == b.Load().Concurrency && !apart(a.Load().Rate, b.Load().Rate, ratesApart) && !OtherLengths(a, b)
+	const maxRateRatio = 1.02
+	return a.Load().Concurrency == b.Load().Concurrency && !differByFactor(a.Load().Rate, b.Load().Rate, maxRateRatio) && !OtherLengths(a, b)
 }
 
 // OtherLengths reports whether the mean lengths of two benchmarks differ more than those of two samples of a data set.
 func OtherLengths(a, b *Run) bool {
-	const lengthsApart = 1.5
+	const maxLengthRatio = 1.5
 	inputA, outputA := a.MeanLengths()
 	inputB, outputB := b.MeanLengths()
-	return a.Load() != Load{} && (apart(inputA, inputB, lengthsApart) || apart(outputA, outputB, lengthsApart))
+	return a.Load() != Load{} && (differByFactor(inputA, inputB, maxLengthRatio) || differByFactor(outputA, outputB, maxLengthRatio))
 }
 
-func apart(x, y, factor float64) bool { return max(x, y) > factor*min(x, y) }
+func differByFactor(x, y, factor float64) bool { return max(x, y) > factor*min(x, y) }

@@ -13,11 +13,11 @@ import (
 	"github.com/reprise-sim/reprise/rundir"
 )
 
-// checkDigits refuses requests that lost digits in a spreadsheet: long ids saved as
+// validateDigits refuses requests that lost digits in a spreadsheet: long ids saved as
 // 1.2E+18, or times saved as they were displayed. The maxima in summary.json show the latter.
-func (r *Run) checkDigits() error {
+func (r *Run) validateDigits() error {
 	path, ids := r.Path(rundir.RequestsFile), r.Requests.Texts("request_id")
-	if strings.Contains(ids.all.String(), "E+") {
+	if strings.Contains(ids.buffer.String(), "E+") {
 		for i := range r.Requests.Len {
 			if table.Shortened(ids.At(i)) {
 				cell := &rundir.CellError{File: path, Line: i + 2, Field: "request_id", Value: ids.At(i), Want: "an id with all its digits"}
@@ -26,13 +26,13 @@ func (r *Run) checkDigits() error {
 		}
 	}
 	for _, names := range [][2]string{{"ttft_ms", summarykey.MaxTTFTMs}, {"tpot_ms", summarykey.MaxTPOTMs}, {"e2e_ms", summarykey.MaxE2EMs}} {
-		c, most := r.Requests.columns[names[0]], r.Figure(names[1])
-		if c == nil || slices.ContainsFunc(c.numbers, func(v float64) bool { return math.Abs(v-most) <= 1e-7*most }) {
+		c, maxMs := r.Requests.columns[names[0]], r.Figure(names[1])
+		if c == nil || slices.ContainsFunc(c.numbers, func(v float64) bool { return math.Abs(v-maxMs) <= 1e-7*maxMs }) {
 			continue
 		}
 		for _, scale := range []float64{1000, 100, 10, 1} {
-			if i := slices.Index(c.numbers, math.Round(most*scale)/scale); i >= 0 {
-				exact := fmt.Sprintf("%v, as in %s", most, rundir.SummaryFile)
+			if i := slices.Index(c.numbers, math.Round(maxMs*scale)/scale); i >= 0 {
+				exact := fmt.Sprintf("%v, as in %s", maxMs, rundir.SummaryFile)
 				cell := &rundir.CellError{File: path, Line: i + 2, Field: c.name, Value: fmt.Sprint(c.numbers[i]), Want: exact}
 				return usererr.Of(cell).Remedy("Restore the original file, because the column was rounded when it was saved.")
 			}
@@ -52,21 +52,21 @@ func (r *Run) sortByArrival() {
 		order[i] = i
 	}
 	slices.SortStableFunc(order, func(a, b int) int { return cmp.Compare(arrivals[a], arrivals[b]) })
-	r.Completed = permuted(r.Completed, order)
+	r.Completed = reorder(r.Completed, order)
 	for _, c := range r.Requests.columns {
 		old := c.texts
 		if old == nil {
-			c.numbers = permuted(c.numbers, order)
+			c.numbers = reorder(c.numbers, order)
 			continue
 		}
-		c.texts = &Texts{ends: []int{0}}
+		c.texts = &Texts{offsets: []int{0}}
 		for _, i := range order {
-			c.texts.add([]byte(old.all.String()[old.ends[i]:old.ends[i+1]]))
+			c.texts.add([]byte(old.buffer.String()[old.offsets[i]:old.offsets[i+1]]))
 		}
 	}
 }
 
-func permuted[T any](values []T, order []int) []T {
+func reorder[T any](values []T, order []int) []T {
 	moved := make([]T, len(order))
 	for to, from := range order {
 		moved[to] = values[from]

@@ -12,8 +12,8 @@ import (
 	"github.com/reprise-sim/reprise/rundir"
 )
 
-// maxLine limits a line of the routing log, in bytes.
-const maxLine = 64 << 20
+// maxLineBytes limits a line of the routing log, in bytes.
+const maxLineBytes = 64 << 20
 
 // Decisions counts the routing decisions that had the same reasons.
 type Decisions struct {
@@ -32,25 +32,25 @@ func (r *Run) Routing() ([]Decisions, error) {
 		return nil, err
 	}
 	defer f.Close()
-	var all []Decisions
-	index, lines := map[[2]string]int{}, bufio.NewScanner(f)
-	lines.Buffer(make([]byte, 1<<18), maxLine)
-	for n := 1; lines.Scan(); n++ {
+	var decisions []Decisions
+	indexByReasons, lines := map[[2]string]int{}, bufio.NewScanner(f)
+	lines.Buffer(make([]byte, 1<<18), maxLineBytes)
+	for lineNumber := 1; lines.Scan(); lineNumber++ {
 		// The reasons follow the candidates, which make up most of a line.
-		at := bytes.LastIndex(lines.Bytes(), []byte(`"global_reason"`))
-		if at < 0 {
-			return nil, usererr.New("%s:%d: the line is not a routing decision, because it has no global_reason", f.Name(), n).
+		offset := bytes.LastIndex(lines.Bytes(), []byte(`"global_reason"`))
+		if offset < 0 {
+			return nil, usererr.New("%s:%d: the line is not a routing decision, because it has no global_reason", f.Name(), lineNumber).
 				Remedy(restoreRemedy)
 		}
-		tail := "{" + string(lines.Bytes()[at:])
+		tail := "{" + string(lines.Bytes()[offset:])
 		key := [2]string{gjson.Get(tail, "global_reason").Str, gjson.Get(tail, "local_reason").Str}
-		k, ok := index[key]
+		k, ok := indexByReasons[key]
 		if !ok {
-			k = len(all)
-			index[key], all = k, append(all, Decisions{GlobalReason: key[0], LocalReason: key[1]})
+			k = len(decisions)
+			indexByReasons[key], decisions = k, append(decisions, Decisions{GlobalReason: key[0], LocalReason: key[1]})
 		}
-		all[k].Count++
-		all[k].RegretBlocks += Number(gjson.Get(tail, "regret_blocks"))
+		decisions[k].Count++
+		decisions[k].RegretBlocks += Number(gjson.Get(tail, "regret_blocks"))
 	}
-	return all, lines.Err()
+	return decisions, lines.Err()
 }

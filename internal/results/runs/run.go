@@ -39,11 +39,11 @@ type Run struct {
 	// for any other run.
 	PrefixHitRatio *float64
 
-	unfinished *usererr.Error // what its folder lacks
+	unfinishedErr *usererr.Error // what its folder lacks
 }
 
-// identity lists the columns that are always read.
-var identity = Columns{Texts: []string{"request_id", "task_id", "status"}, Numbers: []string{"arrival_ms", "end_ms"}}
+// baseColumns lists the columns that are always read.
+var baseColumns = Columns{Texts: []string{"request_id", "task_id", "status"}, Numbers: []string{"arrival_ms", "end_ms"}}
 
 // Open reads a run and parses only the wanted columns of its requests.
 func Open(dir string, want Columns) (*Run, error) {
@@ -63,7 +63,7 @@ func Open(dir string, want Columns) (*Run, error) {
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return nil, err
 	}
-	return r, r.readRequests(identity.With(want))
+	return r, r.readRequests(baseColumns.With(want))
 }
 
 // Path returns the path of one of the run's files.
@@ -95,7 +95,7 @@ func RequestCountError(path string, numRows, numOffered int64) error {
 
 func (r *Run) readRequests(want Columns) (err error) {
 	offered, path := r.Summary.Get(summarykey.AccountingOffered), r.Path(rundir.RequestsFile)
-	r.Requests, err = r.table(rundir.RequestsFile, want, offered.Int())
+	r.Requests, err = r.loadTable(rundir.RequestsFile, want, offered.Int())
 	if err != nil || !r.Requests.Has("request_id") {
 		return err
 	}
@@ -118,7 +118,7 @@ func (r *Run) readRequests(want Columns) (err error) {
 		r.Completed[i] = status == metrics.Completed
 	}
 	delete(r.Requests.columns, "status")
-	if err := r.checkDigits(); err != nil {
+	if err := r.validateDigits(); err != nil {
 		return err
 	}
 	r.sortByArrival()
@@ -135,9 +135,9 @@ func Unlisted(info *rundir.Info) int64 {
 }
 
 // Table reads another CSV file of the run. A file that the run did not write has no rows.
-func (r *Run) Table(file string, want Columns) (Table, error) { return r.table(file, want, 0) }
+func (r *Run) Table(file string, want Columns) (Table, error) { return r.loadTable(file, want, 0) }
 
-func (r *Run) table(file string, want Columns, rows int64) (Table, error) {
+func (r *Run) loadTable(file string, want Columns, expectedRows int64) (Table, error) {
 	f, err := os.Open(r.Path(file))
 	if errors.Is(err, os.ErrNotExist) {
 		return Table{}, nil
@@ -146,7 +146,7 @@ func (r *Run) table(file string, want Columns, rows int64) (Table, error) {
 		return Table{}, err
 	}
 	defer f.Close()
-	return readTable(f, f.Name(), want, int(min(max(rows, 0), 1<<20)))
+	return readTable(f, f.Name(), want, int(min(max(expectedRows, 0), 1<<20)))
 }
 
 // IsLive reports whether the run was measured on servers.
@@ -179,10 +179,10 @@ func (r *Run) Digest() string {
 }
 
 // OfCompleted copies a column, substituting other for requests that did not complete.
-func (r *Run) OfCompleted(column string, other float64) []float64 {
+func (r *Run) OfCompleted(column string, fallback float64) []float64 {
 	values := make([]float64, r.Requests.Len)
 	for i, v := range r.Requests.Numbers(column) {
-		values[i] = other
+		values[i] = fallback
 		if r.Completed[i] {
 			values[i] = v
 		}
@@ -213,12 +213,12 @@ func Pair(a, b *Run) []int32 {
 		}
 		return inA
 	}
-	rows := make(map[string]int32, a.Requests.Len) // from 1
+	rowByID := make(map[string]int32, a.Requests.Len) // from 1
 	for i := range a.Requests.Len {
-		rows[trace.CurrentID(idsA.At(i))] = int32(i) + 1
+		rowByID[trace.CurrentID(idsA.At(i))] = int32(i) + 1
 	}
 	for i := range inA {
-		inA[i] = rows[trace.CurrentID(idsB.At(i))] - 1
+		inA[i] = rowByID[trace.CurrentID(idsB.At(i))] - 1
 	}
 	return inA
 }

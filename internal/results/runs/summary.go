@@ -9,8 +9,8 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// section decodes a part of summary.json, and reports whether that was possible.
-func (r *Run) section(key string, into any) bool {
+// decodeSection decodes a part of summary.json, and reports whether that was possible.
+func (r *Run) decodeSection(key string, into any) bool {
 	return json.Unmarshal([]byte(r.Summary.Get(key).Raw), into) == nil
 }
 
@@ -31,13 +31,13 @@ func (r *Run) Timed() bool { return r.Summary.Get(summarykey.TasksProfile).IsObj
 // benchmark sends such a burst in order to measure latencies.
 func (r *Run) IsBatchJob() bool {
 	var l *metrics.Load
-	return !r.IsLog() && r.section(summarykey.Load, &l) && l.IsJob() && l.Concurrency == nil
+	return !r.IsLog() && r.decodeSection(summarykey.Load, &l) && l.IsJob() && l.Concurrency == nil
 }
 
 // WholeRun counts the run's calls without regard to a window.
 func (r *Run) WholeRun() metrics.Measurement {
 	var a metrics.Accounting
-	r.section("accounting", &a)
+	r.decodeSection("accounting", &a)
 	good := int64(-1)
 	if n := r.Summary.Get(summarykey.GoodputCompletedRequests); n.Exists() {
 		good = n.Int()
@@ -47,7 +47,7 @@ func (r *Run) WholeRun() metrics.Measurement {
 
 // Measured says which calls the run's figures cover. Older versions measured the whole run.
 func (r *Run) Measured() (m metrics.Measurement) {
-	if r.section("measured", &m) {
+	if r.decodeSection("measured", &m) {
 		return m
 	}
 	return r.WholeRun()
@@ -56,7 +56,7 @@ func (r *Run) Measured() (m metrics.Measurement) {
 // Targets returns the run's latency targets, which have no bound if it had none.
 func (r *Run) Targets() *metrics.SLA {
 	var sla metrics.SLA
-	r.section("sla", &sla)
+	r.decodeSection("sla", &sla)
 	return &sla
 }
 
@@ -79,41 +79,41 @@ func (r *Run) OfMeasured(column string) []float64 {
 
 // Findings returns the findings of the run. For a run of an older version, which stored none, it
 // derives those that its files still show.
-func (r *Run) Findings() (f metrics.Findings) {
-	if !r.section("findings", &f) {
-		f = r.olderFindings()
+func (r *Run) Findings() (findings metrics.Findings) {
+	if !r.decodeSection("findings", &findings) {
+		findings = r.olderFindings()
 	} else if s := r.Decode(); s != nil {
-		f = s.Findings
+		findings = s.Findings
 	}
-	if r.Info.Interrupted && !f.Has(metrics.InterruptedRun.Code) {
-		f.Join(metrics.InterruptedRun)
+	if r.Info.Interrupted && !findings.Has(metrics.InterruptedRun.Code) {
+		findings.Join(metrics.InterruptedRun)
 	}
-	if r.unfinished != nil {
-		f.Add("unfinished_repetitions", "%s", r.unfinished.OneLine())
+	if r.unfinishedErr != nil {
+		findings.Add("unfinished_repetitions", "%s", r.unfinishedErr.OneLine())
 	}
-	return f
+	return findings
 }
 
-func (r *Run) olderFindings() (f metrics.Findings) {
+func (r *Run) olderFindings() (findings metrics.Findings) {
 	if r.Summary.Get(summarykey.Saturated).Bool() {
-		f.Add("saturated", "The queue keeps growing, so the latencies depend on the length of the trace; add instances or lower the load.")
+		findings.Add("saturated", "The queue keeps growing, so the latencies depend on the length of the trace; add instances or lower the load.")
 	}
 	if r.Setting("metrics.warm_up").IsObject() || r.Setting("metrics.window_s").Num > 0 {
-		f.Add("window_ignored", "The version that wrote this run applied its window to task figures only; run it again.")
+		findings.Add("window_ignored", "The version that wrote this run applied its window to task figures only; run it again.")
 	}
 	if faithful := r.Live.Get("faithful"); faithful.Exists() && !faithful.Bool() {
-		f.Add("unfaithful", "The run is not faithful: calls failed or differ from the recording; live.json lists them.")
+		findings.Add("unfaithful", "The run is not faithful: calls failed or differ from the recording; live.json lists them.")
 	}
 	if n := r.Live.Get("warm_cache.calls").Int(); n > 0 {
-		f.Add("warm_cache", "The prompts of %s were in a warm cache; replay with a cache salt.", human.Plural(n, "call"))
+		findings.Add("warm_cache", "The prompts of %s were in a warm cache; replay with a cache salt.", human.Plural(n, "call"))
 	}
 	if gone := r.Live.Get("failures.servers_gone.0"); gone.Exists() {
-		f.Add("server_lost", "The server %s stopped answering; replay again.", gone)
+		findings.Add("server_lost", "The server %s stopped answering; replay again.", gone)
 	}
 	if valid := r.Live.Get("valid"); valid.Exists() && !valid.Bool() {
-		f.Add("invalid_run", "The run is invalid: the client did not keep up; replay from a larger machine.")
+		findings.Add("invalid_run", "The run is invalid: the client did not keep up; replay from a larger machine.")
 	} else if r.Live.Get("lag.degraded").Bool() {
-		f.Add("client_lag", "Calls were sent late, by %s at p99; replay from a larger machine.", human.Duration(r.Live.Get("lag.p99_ms").Num))
+		findings.Add("client_lag", "Calls were sent late, by %s at p99; replay from a larger machine.", human.Duration(r.Live.Get("lag.p99_ms").Num))
 	}
-	return f
+	return findings
 }

@@ -34,8 +34,8 @@ type column struct {
 
 // Texts is a column of text, stored without a pointer for each cell.
 type Texts struct {
-	all  strings.Builder
-	ends []int
+	buffer  strings.Builder
+	offsets []int
 }
 
 // At returns the text of a row. A missing column is nil and returns "".
@@ -43,11 +43,11 @@ func (t *Texts) At(row int) string {
 	if t == nil {
 		return ""
 	}
-	return table.UnescapeFormula(t.all.String()[t.ends[row]:t.ends[row+1]])
+	return table.UnescapeFormula(t.buffer.String()[t.offsets[row]:t.offsets[row+1]])
 }
 
 func (t *Texts) equal(other *Texts) bool {
-	return t != nil && other != nil && t.all.String() == other.all.String() && slices.Equal(t.ends, other.ends)
+	return t != nil && other != nil && t.buffer.String() == other.buffer.String() && slices.Equal(t.offsets, other.offsets)
 }
 
 // Has reports whether a requested column exists.
@@ -71,19 +71,19 @@ func (t *Table) Texts(name string) *Texts {
 }
 
 // readTable reads the wanted columns. rows is the expected number of rows.
-func readTable(r io.Reader, file string, want Columns, rows int) (t Table, err error) {
+func readTable(r io.Reader, file string, want Columns, expectedRows int) (t Table, err error) {
 	in, err := table.OpenResaved(file, r, want.Texts[0])
 	if err != nil {
 		return t, err
 	}
-	for order := t.header(in.Names, want, rows); ; t.Len++ {
+	for columns := t.allocateColumns(in.Names, want, expectedRows); ; t.Len++ {
 		cells, err := in.NextBytes()
 		if err == io.EOF {
 			return t, nil
 		} else if err != nil {
 			return t, err
 		}
-		for i, c := range order {
+		for i, c := range columns {
 			switch {
 			case c == nil:
 			case c.texts != nil:
@@ -95,32 +95,32 @@ func readTable(r io.Reader, file string, want Columns, rows int) (t Table, err e
 	}
 }
 
-// header allocates the wanted columns and returns them in file order, with nil for the others.
-func (t *Table) header(names []string, want Columns, rows int) []*column {
-	order, keys := make([]*column, len(names)), make([]string, len(names))
+// allocateColumns allocates the wanted columns and returns them in file order, with nil for the others.
+func (t *Table) allocateColumns(names []string, want Columns, expectedRows int) []*column {
+	columns, keys := make([]*column, len(names)), make([]string, len(names))
 	for i, name := range names {
 		keys[i] = table.Key(name)
 	}
 	t.columns = map[string]*column{}
 	for k, name := range slices.Concat(want.Texts, want.Numbers) {
 		i := slices.Index(keys, table.Key(name))
-		if i < 0 || order[i] != nil {
+		if i < 0 || columns[i] != nil {
 			continue
 		}
 		c := &column{name: name}
 		if k < len(want.Texts) {
-			c.texts = &Texts{ends: make([]int, 1, rows+1)}
+			c.texts = &Texts{offsets: make([]int, 1, expectedRows+1)}
 		} else {
-			c.numbers = make([]float64, 0, rows)
+			c.numbers = make([]float64, 0, expectedRows)
 		}
-		order[i], t.columns[name] = c, c
+		columns[i], t.columns[name] = c, c
 	}
-	return order
+	return columns
 }
 
 func (t *Texts) add(cell []byte) {
-	t.all.Write(cell)
-	t.ends = append(t.ends, t.all.Len())
+	t.buffer.Write(cell)
+	t.offsets = append(t.offsets, t.buffer.Len())
 }
 
 // addNumber appends a cell, NaN if it is empty, and reports whether it is valid.

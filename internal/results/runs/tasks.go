@@ -65,27 +65,27 @@ func (r *Run) OutlastedByTasks() bool {
 }
 
 // tasksOfRequests spans each task from its first arrival to its last end.
-func (r *Run) tasksOfRequests() (tasks []Task, index map[string]int) {
+func (r *Run) tasksOfRequests() (tasks []Task, indexByID map[string]int) {
 	ids := r.Requests.Texts("task_id")
 	arrival := r.Requests.Numbers("arrival_ms")
 	end := r.Requests.Numbers("end_ms")
-	index = map[string]int{}
+	indexByID = map[string]int{}
 	for i := range r.Requests.Len {
-		k, ok := index[ids.At(i)]
+		k, ok := indexByID[ids.At(i)]
 		if !ok {
 			k = len(tasks)
-			index[ids.At(i)], tasks = k, append(tasks, Task{FirstRow: i, Completed: true})
+			indexByID[ids.At(i)], tasks = k, append(tasks, Task{FirstRow: i, Completed: true})
 		}
 		t := &tasks[k]
 		t.MakespanMs, t.Completed = max(t.MakespanMs, end[i]-arrival[t.FirstRow]), t.Completed && r.Completed[i]
 	}
-	return tasks, index
+	return tasks, indexByID
 }
 
 // Tasks lists the measured tasks that offered a call. The figures are those of tasks.csv, or
 // follow from the requests if the run has no such file.
 func (r *Run) Tasks() ([]Task, error) {
-	tasks, index := r.tasksOfRequests()
+	tasks, indexByID := r.tasksOfRequests()
 	file, err := r.Table(rundir.TasksFile, Columns{Texts: []string{"task_id", "complete", "measured", "resumed"}, Numbers: []string{"start_ms", "makespan_ms"}})
 	if err != nil {
 		return nil, err
@@ -93,21 +93,21 @@ func (r *Run) Tasks() ([]Task, error) {
 	ids := file.Texts("task_id")
 	complete := file.Texts("complete")
 	measured := file.Texts("measured")
-	users, outlasted := r.Users() > 0, r.OutlastedByTasks()
+	hasUsers, outlasted := r.Users() > 0, r.OutlastedByTasks()
 	window := r.Measured()
 	var summary metrics.TaskSummary
-	r.section(summarykey.TasksProfile, &summary.Profile)
+	r.decodeSection(summarykey.TasksProfile, &summary.Profile)
 	hasSLO := r.Targets().BoundsTasks()
 	for i, ms := range file.Numbers("makespan_ms") {
-		k, ok := index[ids.At(i)]
+		k, ok := indexByID[ids.At(i)]
 		if !ok {
 			continue
 		}
 		t := &tasks[k]
 		t.MakespanMs, t.Completed = ms, table.Truth(complete.At(i)) == "true"
 		resumed := table.Truth(file.Texts("resumed").At(i)) == "true"
-		partial := users && resumed
-		isUnmeasured := outlasted || partial || table.Truth(measured.At(i)) == "false"
+		isPartial := hasUsers && resumed
+		isUnmeasured := outlasted || isPartial || table.Truth(measured.At(i)) == "false"
 		leftOut := t.Completed && isUnmeasured
 		if hasSLO { // the column of older folders marks other tasks
 			t.Judged = !resumed && StartsInside(window, &summary, file.Numbers("start_ms")[i])
@@ -130,10 +130,10 @@ func StartsInside(m metrics.Measurement, s *metrics.TaskSummary, startMs float64
 }
 
 // Makespans lists the makespans of tasks, with other for a task that did not complete.
-func Makespans(tasks []Task, other float64) []float64 {
+func Makespans(tasks []Task, fallback float64) []float64 {
 	values := make([]float64, len(tasks))
 	for i, t := range tasks {
-		values[i] = other
+		values[i] = fallback
 		if t.Completed {
 			values[i] = t.MakespanMs
 		}

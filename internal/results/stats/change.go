@@ -19,8 +19,8 @@ const (
 	Level = 0.032
 	// Confidence is the confidence level of intervals.
 	Confidence = 0.95
-	// power is the probability of detecting a true change with the advised number of runs.
-	power = 0.8
+	// targetPower is the probability of detecting a true change with the advised number of runs.
+	targetPower = 0.8
 )
 
 // Change is new ÷ base as a logarithm, with its standard error and degrees of freedom.
@@ -49,10 +49,10 @@ func Holm(p []float64) []float64 {
 		}
 	}
 	slices.SortStableFunc(order, func(a, b int) int { return cmp.Compare(p[a], p[b]) })
-	adjusted, top := slices.Clone(p), 0.0
+	adjusted, runningMax := slices.Clone(p), 0.0
 	for rank, i := range order {
-		top = max(top, min(1, float64(len(order)-rank)*p[i]))
-		adjusted[i] = top
+		runningMax = max(runningMax, min(1, float64(len(order)-rank)*p[i]))
+		adjusted[i] = runningMax
 	}
 	return adjusted
 }
@@ -70,12 +70,12 @@ func studentQuantile(p, freedom float64) float64 {
 
 // varianceBound returns the factor from a sample variance to its upper 80 % bound.
 func varianceBound(freedom float64) float64 {
-	return freedom / (2 * mathext.GammaIncRegInv(freedom/2, 1-power))
+	return freedom / (2 * mathext.GammaIncRegInv(freedom/2, 1-targetPower))
 }
 
 // precisionNeeded returns the inverse squared standard error at which a test detects a relative change
 // with the target power. The level is split among the primary figures.
-func precisionNeeded(freedom float64, primary int, change, level float64) float64 {
-	x := (studentQuantile(1-level/2/float64(primary), freedom) + studentQuantile(power, freedom)) / math.Log1p(change)
+func precisionNeeded(freedom float64, numPrimary int, change, level float64) float64 {
+	x := (studentQuantile(1-level/2/float64(numPrimary), freedom) + studentQuantile(targetPower, freedom)) / math.Log1p(change)
 	return x * x
 }

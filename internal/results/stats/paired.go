@@ -14,7 +14,7 @@ func Paired(base, new []float64) Change {
 		logs[i] = math.Log(new[i] / base[i])
 	}
 	slices.Sort(logs)
-	return student(Mean(logs), logs)
+	return studentTest(Mean(logs), logs)
 }
 
 // PairedMeans is [Paired] for the ratio of two arithmetic means, which must be above 0. Single values may
@@ -27,11 +27,11 @@ func PairedMeans(base, new []float64) Change {
 		residuals[i] = new[i]/newMean - base[i]/baseMean
 	}
 	slices.Sort(residuals)
-	return student(math.Log(newMean/baseMean), residuals)
+	return studentTest(math.Log(newMean/baseMean), residuals)
 }
 
-// student tests a change whose error is that of the mean of some samples.
-func student(log float64, samples []float64) Change {
+// studentTest tests a change whose error is that of the mean of some samples.
+func studentTest(log float64, samples []float64) Change {
 	n := float64(len(samples))
 	c := Change{Log: log, Error: math.Sqrt(variance(samples) / n), Freedom: n - 1, P: 1}
 	if log != 0 {
@@ -41,11 +41,11 @@ func student(log float64, samples []float64) Change {
 }
 
 // PairsNeeded is [RunsNeeded] for a change that [Paired] or [PairedMeans] has returned.
-func PairsNeeded(c Change, primary int, change, level float64) int {
-	const least, most = 5, 1 << 24
-	bound := c.Error * c.Error * (c.Freedom + 1) * varianceBound(c.Freedom)
-	return least + sort.Search(most-least, func(i int) bool {
-		n := float64(least + i)
-		return n >= bound*precisionNeeded(n-1, primary, change, level)
+func PairsNeeded(c Change, numPrimary int, change, level float64) int {
+	const minPairs, maxPairs = 5, 1 << 24
+	maxVariance := c.Error * c.Error * (c.Freedom + 1) * varianceBound(c.Freedom)
+	return minPairs + sort.Search(maxPairs-minPairs, func(i int) bool {
+		n := float64(minPairs + i)
+		return n >= maxVariance*precisionNeeded(n-1, numPrimary, change, level)
 	})
 }

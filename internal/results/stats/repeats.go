@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	exactArrangements = 200_000 // limit for an exact permutation test
-	drawnArrangements = 100_000 // Monte Carlo samples above that limit
+	maxExactArrangements   = 200_000 // limit for an exact permutation test
+	numSampledArrangements = 100_000 // Monte Carlo samples above that limit
 )
 
 // Repeats compares a positive run-level figure, with two or more runs per side. The interval is
@@ -39,30 +39,30 @@ func Welch(base, new []float64) Change {
 
 // permutationTest returns the fraction of arrangements whose sides differ at least as much as a and b.
 func permutationTest(a, b []float64, seed uint64) float64 {
-	all := slices.Concat(a, b)
-	total := lists.Sum(all)
+	pooled := slices.Concat(a, b)
+	total := lists.Sum(pooled)
 	na := float64(len(a))
 	nb := float64(len(b))
-	seen := math.Abs(Mean(a)-Mean(b)) - 1e-12 // sums in another order round differently
-	extreme := 0.0
-	count := func(sumA float64) {
-		if math.Abs(sumA/na-(total-sumA)/nb) >= seen {
-			extreme++
+	observedDiff := math.Abs(Mean(a)-Mean(b)) - 1e-12 // sums in another order round differently
+	numExtreme := 0.0
+	countIfExtreme := func(sumA float64) {
+		if math.Abs(sumA/na-(total-sumA)/nb) >= observedDiff {
+			numExtreme++
 		}
 	}
-	if n := arrangements(len(a), len(b)); n <= exactArrangements {
-		subsetSums(all, len(a), 0, count)
-		return extreme / n
+	if n := arrangements(len(a), len(b)); n <= maxExactArrangements {
+		subsetSums(pooled, len(a), 0, countIfExtreme)
+		return numExtreme / n
 	}
 	random := rand.New(rand.NewPCG(seed, 0))
-	for range drawnArrangements {
+	for range numSampledArrangements {
 		for i := range a {
-			j := i + random.IntN(len(all)-i)
-			all[i], all[j] = all[j], all[i]
+			j := i + random.IntN(len(pooled)-i)
+			pooled[i], pooled[j] = pooled[j], pooled[i]
 		}
-		count(lists.Sum(all[:len(a)]))
+		countIfExtreme(lists.Sum(pooled[:len(a)]))
 	}
-	return (1 + extreme) / (1 + drawnArrangements)
+	return (1 + numExtreme) / (1 + numSampledArrangements)
 }
 
 // subsetSums visits start plus the sum of each subset of k values.
@@ -95,18 +95,18 @@ func SmallestP(a, b int) float64 {
 
 // RunsNeeded returns the runs per side, at least 5, that detect a relative change with 80 % power. It
 // uses the upper 80 % bound of the variance, which few runs often underestimate.
-func RunsNeeded(base, new []float64, primary int, change, level float64) int {
-	const least, most = 5, 1 << 24
+func RunsNeeded(base, new []float64, numPrimary int, change, level float64) int {
+	const minRuns, maxRuns = 5, 1 << 24
 	fa, fb := float64(len(base)-1), float64(len(new)-1)
 	pooled := (float64(variance(sortedLogs(base))*fa) + float64(variance(sortedLogs(new))*fb)) / (fa + fb)
-	bound := float64(pooled * varianceBound(fa+fb))
-	enough := func(n int) bool {
-		return float64(n) >= 2*bound*precisionNeeded(float64(2*n-2), primary, change, level) &&
-			float64(primary)*SmallestP(min(n, 20), min(n, 20)) <= level
+	maxVariance := float64(pooled * varianceBound(fa+fb))
+	isEnough := func(n int) bool {
+		return float64(n) >= 2*maxVariance*precisionNeeded(float64(2*n-2), numPrimary, change, level) &&
+			float64(numPrimary)*SmallestP(min(n, 20), min(n, 20)) <= level
 	}
-	high := least
-	for high < most && !enough(high) {
+	high := minRuns
+	for high < maxRuns && !isEnough(high) {
 		high *= 2
 	}
-	return least + sort.Search(high-least, func(i int) bool { return enough(least + i) })
+	return minRuns + sort.Search(high-minRuns, func(i int) bool { return isEnough(minRuns + i) })
 }

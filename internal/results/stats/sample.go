@@ -53,10 +53,10 @@ func Quantile(sorted []float64, q float64) float64 {
 	if len(sorted) == 0 {
 		return math.NaN()
 	}
-	return sorted[rank(len(sorted), q)]
+	return sorted[quantileIndex(len(sorted), q)]
 }
 
-func rank(n int, q float64) int { return int(float64(float64(n-1)*q) + 0.5) }
+func quantileIndex(n int, q float64) int { return int(float64(float64(n-1)*q) + 0.5) }
 
 func variance(values []float64) float64 {
 	if len(values) < 2 {
@@ -82,33 +82,33 @@ func sortedLogs(values []float64) []float64 {
 // Groups reports whether 8 or more positive values fall into two groups that are over 2 % apart.
 // lower is the size of the lower group of the best split.
 func Groups(values []float64) (lower int, found bool) {
-	x, n := sortedLogs(values), float64(len(values))
+	logs, n := sortedLogs(values), float64(len(values))
 	if n < groupLimits[0].n {
 		return 0, false
 	}
-	squares := variance(x) * (n - 1)
-	best := 0.0
-	apart := 0.0
-	for k := 2; k <= len(x)-2; k++ {
-		d := Mean(x[k:]) - Mean(x[:k])
-		if explained := float64(k) * (n - float64(k)) / n * d * d / squares; explained >= best {
-			best = explained
+	squares := variance(logs) * (n - 1)
+	maxExplained := 0.0
+	logGap := 0.0
+	for k := 2; k <= len(logs)-2; k++ {
+		d := Mean(logs[k:]) - Mean(logs[:k])
+		if explained := float64(k) * (n - float64(k)) / n * d * d / squares; explained >= maxExplained {
+			maxExplained = explained
 			lower = k
-			apart = d
+			logGap = d
 		}
 	}
-	return lower, best > groupLimit(n) && math.Expm1(apart) > 0.02
+	return lower, maxExplained > groupLimit(n) && math.Expm1(logGap) > 0.02
 }
 
 // groupLimits holds the share of the sum of squares that the best split of n normal samples
 // exceeds in 1 % of cases, found by simulation.
-var groupLimits = [...]struct{ n, share float64 }{{8, 0.936}, {10, 0.909}, {15, 0.860}, {20, 0.831}, {30, 0.794}}
+var groupLimits = [...]struct{ n, fraction float64 }{{8, 0.936}, {10, 0.909}, {15, 0.860}, {20, 0.831}, {30, 0.794}}
 
 func groupLimit(n float64) float64 {
 	for i, high := range groupLimits[1:] {
 		if low := groupLimits[i]; n <= high.n {
-			return low.share + (high.share-low.share)*(n-low.n)/(high.n-low.n)
+			return low.fraction + (high.fraction-low.fraction)*(n-low.n)/(high.n-low.n)
 		}
 	}
-	return groupLimits[len(groupLimits)-1].share
+	return groupLimits[len(groupLimits)-1].fraction
 }

@@ -16,8 +16,8 @@ const (
 	// MemoryLimit is the [Memory] at or above which intervals over stretches are too narrow.
 	MemoryLimit = 0.3
 
-	drawCount = 1000
-	points    = 400 // sample points of Memory
+	numResamples  = 1000
+	numTimePoints = 400 // sample points of Memory
 )
 
 // Stretch returns the stretch of an arrival, given that arrivals span 0 to last.
@@ -31,7 +31,7 @@ func Stretch(arrival, last float64) uint8 {
 // Totals holds one number for each stretch.
 type Totals [Stretches]float64
 
-func (t *Totals) weighted(weights *Totals) (total float64) {
+func (t *Totals) weightedSum(weights *Totals) (total float64) {
 	for k, w := range weights {
 		total += float64(w * t[k])
 	}
@@ -45,7 +45,7 @@ type Draws struct {
 
 // NewDraws returns 1,000 resamples.
 func NewDraws(seed uint64) *Draws {
-	random, d := rand.New(rand.NewPCG(seed, 0)), &Draws{make([]Totals, drawCount)}
+	random, d := rand.New(rand.NewPCG(seed, 0)), &Draws{make([]Totals, numResamples)}
 	for i := range d.weights {
 		for range Stretches {
 			d.weights[i][random.IntN(Stretches)]++
@@ -60,17 +60,17 @@ type Drawn struct {
 	Each []float64
 }
 
-func (d *Draws) draw(figure func(weights *Totals) float64) Drawn {
-	drawn := Drawn{figure(&Totals{1, 1, 1, 1, 1, 1, 1, 1, 1, 1}), make([]float64, len(d.weights))}
+func (d *Draws) resample(statistic func(weights *Totals) float64) Drawn {
+	result := Drawn{statistic(&Totals{1, 1, 1, 1, 1, 1, 1, 1, 1, 1}), make([]float64, len(d.weights))}
 	for i := range d.weights {
-		drawn.Each[i] = figure(&d.weights[i])
+		result.Each[i] = statistic(&d.weights[i])
 	}
-	return drawn
+	return result
 }
 
 // Ratio bootstraps a ratio of sums, such as a mean or a throughput.
 func (d *Draws) Ratio(numerator, denominator Totals) Drawn {
-	return d.draw(func(w *Totals) float64 { return numerator.weighted(w) / denominator.weighted(w) })
+	return d.resample(func(w *Totals) float64 { return numerator.weightedSum(w) / denominator.weightedSum(w) })
 }
 
 // Mean bootstraps the mean of a sample.
@@ -78,25 +78,25 @@ func (d *Draws) Mean(s *Sample) Drawn { return d.Ratio(s.sums, s.counts) }
 
 // Quantile bootstraps a quantile of a sample.
 func (d *Draws) Quantile(s *Sample, q float64) Drawn {
-	return d.draw(func(w *Totals) float64 { return s.quantile(w, q) })
+	return d.resample(func(w *Totals) float64 { return s.quantile(w, q) })
 }
 
 // Compare returns the change between two sides. The runs of a side are averaged within each draw. The
 // spread of the draws is the standard error of the change: draws are never treated as samples.
 func (d *Draws) Compare(base, new []Drawn) Change {
-	logRatio := func(of func(Drawn) float64) float64 { return meanLog(new, of) - meanLog(base, of) }
+	logRatio := func(valueOf func(Drawn) float64) float64 { return meanLog(new, valueOf) - meanLog(base, valueOf) }
 	c := Untested(logRatio(func(x Drawn) float64 { return x.All }))
-	var each []float64
+	var logRatios []float64
 	for i := range d.weights {
 		if v := logRatio(func(x Drawn) float64 { return x.Each[i] }); !math.IsNaN(v) {
-			each = append(each, v)
+			logRatios = append(logRatios, v)
 		}
 	}
-	if 100*len(each) < 99*len(d.weights) { // the figure exists in too few stretches
+	if 100*len(logRatios) < 99*len(d.weights) { // the figure exists in too few stretches
 		return c
 	}
 	c.Freedom = Stretches - 1
-	c.Error = math.Sqrt(variance(each) * Stretches / c.Freedom)
+	c.Error = math.Sqrt(variance(logRatios) * Stretches / c.Freedom)
 	switch {
 	case c.Log == 0:
 		c.P = 1
@@ -106,73 +106,73 @@ func (d *Draws) Compare(base, new []Drawn) Change {
 	return c
 }
 
-func meanLog(side []Drawn, of func(Drawn) float64) float64 {
+func meanLog(side []Drawn, valueOf func(Drawn) float64) float64 {
 	var buffer [16]float64
 	logs := buffer[:0]
 	for _, x := range side {
-		logs = append(logs, math.Log(of(x)))
+		logs = append(logs, math.Log(valueOf(x)))
 	}
 	return Mean(logs)
 }
 
 // Longer returns the factor by which a trace must grow to detect a relative change with 80 % power.
-func Longer(c Change, primary int, change, level float64) float64 {
-	return varianceBound(Stretches-1) * c.Error * c.Error * precisionNeeded(Stretches-1, primary, change, level)
+func Longer(c Change, numPrimary int, change, level float64) float64 {
+	return varianceBound(Stretches-1) * c.Error * c.Error * precisionNeeded(Stretches-1, numPrimary, change, level)
 }
 
 // Sample holds the values of a run, sorted once for the quantiles of all draws.
 type Sample struct {
-	values       []float64
-	stretch      []uint8
-	before       []Totals // counts below each block of values
-	sums, counts Totals
+	values            []float64
+	segments          []uint8
+	countsBeforeBlock []Totals // counts below each block of values
+	sums, counts      Totals
 }
 
 const blockLen = 64
 
 // NewSample sorts values with their stretches. It leaves out NaN.
-func NewSample(values []float64, stretch []uint8) *Sample {
-	s := &Sample{values: make([]float64, 0, len(values)), stretch: make([]uint8, 0, len(values))}
-	var byStretch [Stretches][]float64
+func NewSample(values []float64, segments []uint8) *Sample {
+	s := &Sample{values: make([]float64, 0, len(values)), segments: make([]uint8, 0, len(values))}
+	var bySegment [Stretches][]float64
 	for i, v := range values {
 		if !math.IsNaN(v) {
-			byStretch[stretch[i]] = append(byStretch[stretch[i]], v)
+			bySegment[segments[i]] = append(bySegment[segments[i]], v)
 		}
 	}
 	n := 0
-	for k, list := range byStretch {
+	for k, list := range bySegment {
 		slices.Sort(list)
 		s.sums[k] = lists.Sum(list)
 		n += len(list)
 	}
 	for i := range n {
 		if i%blockLen == 0 {
-			s.before = append(s.before, s.counts)
+			s.countsBeforeBlock = append(s.countsBeforeBlock, s.counts)
 		}
-		next, least := 0, math.Inf(1)
-		for k := range byStretch {
-			if len(byStretch[k]) > 0 && byStretch[k][0] <= least {
-				next, least = k, byStretch[k][0]
+		next, minValue := 0, math.Inf(1)
+		for k := range bySegment {
+			if len(bySegment[k]) > 0 && bySegment[k][0] <= minValue {
+				next, minValue = k, bySegment[k][0]
 			}
 		}
-		s.values = append(s.values, least)
-		s.stretch = append(s.stretch, uint8(next))
-		byStretch[next] = byStretch[next][1:]
+		s.values = append(s.values, minValue)
+		s.segments = append(s.segments, uint8(next))
+		bySegment[next] = bySegment[next][1:]
 		s.counts[next]++
 	}
 	return s
 }
 
 func (s *Sample) quantile(weights *Totals, q float64) float64 {
-	n := int(s.counts.weighted(weights))
+	n := int(s.counts.weightedSum(weights))
 	if n == 0 {
 		return math.NaN()
 	}
-	wanted := float64(rank(n, q))
-	block := sort.Search(len(s.before), func(b int) bool { return s.before[b].weighted(weights) > wanted }) - 1
-	for i, seen := block*blockLen, s.before[block].weighted(weights); ; i++ {
-		seen += weights[s.stretch[i]]
-		if seen > wanted {
+	wantedIndex := float64(quantileIndex(n, q))
+	block := sort.Search(len(s.countsBeforeBlock), func(b int) bool { return s.countsBeforeBlock[b].weightedSum(weights) > wantedIndex }) - 1
+	for i, seen := block*blockLen, s.countsBeforeBlock[block].weightedSum(weights); ; i++ {
+		seen += weights[s.segments[i]]
+		if seen > wantedIndex {
 			return s.values[i]
 		}
 	}
@@ -185,25 +185,25 @@ func Memory(arrival, end []float64) float64 {
 	if len(arrival) == 0 || !(slices.Max(arrival) > 0) {
 		return 0
 	}
-	offsets, random := slices.Repeat([]float64{0.5}, points), rand.New(rand.NewPCG(0, 0))
-	regular := memoryAt(offsets, arrival, end)
+	offsets, random := slices.Repeat([]float64{0.5}, numTimePoints), rand.New(rand.NewPCG(0, 0))
+	regular := correlationTimeAt(offsets, arrival, end)
 	for i := range offsets {
 		offsets[i] = random.Float64()
 	}
 	// Evenly spaced arrivals beat against evenly spaced points, which looks like a long memory.
-	if jittered := memoryAt(offsets, arrival, end); jittered < regular/4 {
+	if jittered := correlationTimeAt(offsets, arrival, end); jittered < regular/4 {
 		return jittered
 	}
 	return regular
 }
 
-// memoryAt counts the requests once in each 400th of the run, at an offset from 0 to 1.
-func memoryAt(offsets, arrival, end []float64) float64 {
-	last, x := slices.Max(arrival), make([]float64, points)
+// correlationTimeAt counts the requests once in each 400th of the run, at an offset from 0 to 1.
+func correlationTimeAt(offsets, arrival, end []float64) float64 {
+	last, inSystem := slices.Max(arrival), make([]float64, numTimePoints)
 	add := func(t, step float64) {
-		if at := max(0, t/last*points); at < points {
-			if next := int(at + 1 - offsets[int(at)]); next < points {
-				x[next] += step
+		if position := max(0, t/last*numTimePoints); position < numTimePoints {
+			if next := int(position + 1 - offsets[int(position)]); next < numTimePoints {
+				inSystem[next] += step
 			}
 		}
 	}
@@ -211,33 +211,33 @@ func memoryAt(offsets, arrival, end []float64) float64 {
 		add(arrival[i], 1)
 		add(end[i], -1)
 	}
-	for i := 1; i < points; i++ {
-		x[i] += x[i-1]
+	for i := 1; i < numTimePoints; i++ {
+		inSystem[i] += inSystem[i-1]
 	}
-	mean := Mean(x)
+	mean := Mean(inSystem)
 	covariance := func(lag int) (total float64) {
-		for i, v := range x[lag:] {
-			total += float64((v - mean) * (x[i] - mean))
+		for i, v := range inSystem[lag:] {
+			total += float64((v - mean) * (inSystem[i] - mean))
 		}
 		return total
 	}
-	lag, whole := 0, covariance(0)
-	for lag < points/2 && covariance(lag)/whole >= 1/math.E {
+	lag, lagZero := 0, covariance(0)
+	for lag < numTimePoints/2 && covariance(lag)/lagZero >= 1/math.E {
 		lag++
 	}
-	return float64(lag) / (points / Stretches)
+	return float64(lag) / (numTimePoints / Stretches)
 }
 
 // Durations returns the length of each stretch in one run: from its first arrival to the next
 // stretch's first arrival, or to the end of the run.
-func Durations(arrival []float64, stretch []uint8, end float64) (took Totals) {
-	first := slices.Repeat([]float64{end}, Stretches+1)
-	for i, k := range stretch {
-		first[k] = min(first[k], arrival[i])
+func Durations(arrival []float64, segments []uint8, end float64) (durations Totals) {
+	firstArrival := slices.Repeat([]float64{end}, Stretches+1)
+	for i, k := range segments {
+		firstArrival[k] = min(firstArrival[k], arrival[i])
 	}
 	for k := Stretches - 1; k >= 0; k-- {
-		first[k] = min(first[k], first[k+1])
-		took[k] = first[k+1] - first[k]
+		firstArrival[k] = min(firstArrival[k], firstArrival[k+1])
+		durations[k] = firstArrival[k+1] - firstArrival[k]
 	}
-	return took
+	return durations
 }

@@ -49,22 +49,22 @@ type Sweep struct {
 }
 
 // WriteJSON writes sweep.json, row by row.
-func (s *Sweep) WriteJSON(to io.Writer) error {
-	frame := *s
-	frame.Rows = Results{}
+func (s *Sweep) WriteJSON(dst io.Writer) error {
+	withoutRows := *s
+	withoutRows.Rows = Results{}
 	var text bytes.Buffer
-	e := json.NewEncoder(&text)
-	e.SetIndent("", "  ")
-	e.SetEscapeHTML(false)
-	if err := e.Encode(&frame); err != nil {
+	encoder := json.NewEncoder(&text)
+	encoder.SetIndent("", "  ")
+	encoder.SetEscapeHTML(false)
+	if err := encoder.Encode(&withoutRows); err != nil {
 		return err
 	}
 	const opening = "\n  \"rows\": ["
 	head, tail, _ := strings.Cut(text.String(), opening)
-	w := bufio.NewWriter(to) // it keeps the first error
+	w := bufio.NewWriter(dst) // it keeps the first error
 	w.WriteString(head + opening)
 	for i := range s.Rows.Rows {
-		row, err := json.Marshal(s.Rows.whole(&s.Rows.Rows[i]))
+		row, err := json.Marshal(s.Rows.jsonRow(&s.Rows.Rows[i]))
 		if err != nil {
 			return err
 		}

@@ -26,8 +26,8 @@ func (b Border) Label() string {
 func (r *Recommendation) RestoreBorders() {
 	for i, a := range r.Alternatives {
 		var b Border
-		read, _ := fmt.Sscanf(strings.Trim(string(a.Value), `"`), BucketsAt+"%d, %s", &b.Tokens, &b.Routing) // the routing may be absent
-		if read > 0 && a.Border == nil {
+		numParsed, _ := fmt.Sscanf(strings.Trim(string(a.Value), `"`), BucketsAt+"%d, %s", &b.Tokens, &b.Routing) // the routing may be absent
+		if numParsed > 0 && a.Border == nil {
 			r.Alternatives[i].Border = &b
 		}
 	}

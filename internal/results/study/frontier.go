@@ -58,8 +58,8 @@ func tokenColumns(column func(string) float64, tokensPerS float64) (o Object) {
 	return o
 }
 
-// complete adds the columns that the results of earlier versions lack.
-func (r Record) complete() {
+// addMissingColumns adds the columns that the results of earlier versions lack.
+func (r Record) addMissingColumns() {
 	for _, m := range tokenColumns(r.Number, 0) {
 		if _, has := r[m.Key]; !has {
 			r[m.Key] = cellOf(m.Value)
@@ -97,16 +97,16 @@ const ComparedSpeeds = 8
 
 // Pareto returns the items than which no other is both faster and cheaper, the slowest first. Of equal
 // items it keeps the first.
-func Pareto[T any](items []T, figures func(T) (speed, cost float64)) (unbeaten []T) {
+func Pareto[T any](items []T, speedAndCost func(T) (speed, cost float64)) (unbeaten []T) {
 	fastestFirst := slices.SortedStableFunc(slices.Values(items), func(a, b T) int {
-		speedA, costA := figures(a)
-		speedB, costB := figures(b)
+		speedA, costA := speedAndCost(a)
+		speedB, costB := speedAndCost(b)
 		return cmp.Or(cmp.Compare(speedB, speedA), cmp.Compare(costA, costB))
 	})
-	least := math.Inf(1)
+	minCost := math.Inf(1)
 	for _, item := range fastestFirst {
-		if _, cost := figures(item); cost < least {
-			least = cost
+		if _, cost := speedAndCost(item); cost < minCost {
+			minCost = cost
 			unbeaten = append(unbeaten, item)
 		}
 	}

@@ -15,7 +15,7 @@ func TestLongPromptsAreSacrificedOnlyIfTheMissesGatherThere(t *testing.T) {
 		{0.95, 0.997, 0.99, 600, false}, // few of them miss
 		{0, 0.95, 0.95, 20, false},      // a single call
 	} {
-		if got := sacrifices(c.long, c.all, c.target, c.calls); got != c.want {
+		if got := sacrificesLongest(c.long, c.all, c.target, c.calls); got != c.want {
 			t.Errorf("%+v: %v", c, got)
 		}
 	}

@@ -13,8 +13,8 @@ import (
 func ShortAxis(name string) string {
 	for _, pool := range []string{"prefill", "decode"} {
 		rest, ok := strings.CutPrefix(name, "cluster."+pool+".")
-		named := tunable.Of(rest).Key == rest && tunable.Of(rest).Short != ""
-		if ok && (named || rest == "layout") {
+		hasShortName := tunable.Of(rest).Key == rest && tunable.Of(rest).Short != ""
+		if ok && (hasShortName || rest == "layout") {
 			return pool + " " + ShortAxis(rest)
 		}
 	}

@@ -68,7 +68,7 @@ func (r *Row) Point(target *Target) Point {
 		job = nil
 	}
 	return Point{
-		Purpose: r.Purpose, Status: r.Status, Reason: r.Reason, ReasonAdvice: r.ReasonAdvice, Meets: r.verdict(target),
+		Purpose: r.Purpose, Status: r.Status, Reason: r.Reason, ReasonAdvice: r.ReasonAdvice, Meets: r.meetsTarget(target),
 		Attainment: r.Attainment, Latency: r.LatencyAt(target),
 		Overloaded: r.Verdict(target) == slo.Overloaded,
 		GPUs:       r.GPUs, USDPerHour: r.USDPerHour, USDPerMillion: usdPerMillion,

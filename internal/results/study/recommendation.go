@@ -122,7 +122,7 @@ func (j *Job) Cost() float64 {
 
 // Deciding returns the attainment that the target is held against, which is nil without one. If that is below
 // the mean, of is "lowest class" or "worst window".
-func (f *Fleet) Deciding(t *Target) (attainment *float64, of string) {
+func (f *Fleet) Deciding(t *Target) (attainment *float64, scope string) {
 	switch {
 	case f.Lowest == nil || f.Attainment == nil || *f.Lowest >= *f.Attainment:
 		return f.Attainment, ""

@@ -100,8 +100,8 @@ type Row struct {
 // WouldNotStart is the reason in the row of a trial that ran, but whose servers would not start.
 const WouldNotStart = "would not start"
 
-// verdict returns whether a row meets a target, which may be nil, or nil if its trial does not tell.
-func (r *Row) verdict(target *Target) *bool {
+// meetsTarget returns whether a row meets a target, which may be nil, or nil if its trial does not tell.
+func (r *Row) meetsTarget(target *Target) *bool {
 	if target == nil {
 		return nil
 	}
@@ -135,51 +135,51 @@ const ReuseColumn = summarykey.CacheHitRatio
 // LowestColumn follows the figures in results.csv. It holds [Score].Lowest.
 const LowestColumn = "lowest_attainment"
 
-// object returns the columns that a row has values for.
-func (r *Results) object(row *Row) (o Object) {
+// rowColumns returns the columns that a row has values for.
+func (r *Results) rowColumns(row *Row) (columns Object) {
 	for i, label := range row.Labels {
-		o = append(o, Member{r.Axes[i], Literal(label)})
+		columns = append(columns, Member{r.Axes[i], Literal(label)})
 	}
-	for i, value := range []any{row.Status, row.Reason, row.GPUs, row.USDPerHour, row.Attainment, row.verdict(r.Target), row.Digest} {
-		o.Add(OwnColumns[i], value)
+	for i, value := range []any{row.Status, row.Reason, row.GPUs, row.USDPerHour, row.Attainment, row.meetsTarget(r.Target), row.Digest} {
+		columns.Add(OwnColumns[i], value)
 	}
-	own := o[:len(o):len(o)]
+	leadingColumns := columns[:len(columns):len(columns)]
 	gjson.ParseBytes(row.Summary).ForEach(func(key, value gjson.Result) bool {
-		isFigure := value.Type == gjson.Number || value.Type == gjson.Null
-		if isFigure && !slices.ContainsFunc(own, func(m Member) bool { return m.Key == key.Str }) {
-			o = append(o, Member{key.Str, json.RawMessage(value.Raw)})
+		isMetric := value.Type == gjson.Number || value.Type == gjson.Null
+		if isMetric && !slices.ContainsFunc(leadingColumns, func(m Member) bool { return m.Key == key.Str }) {
+			columns = append(columns, Member{key.Str, json.RawMessage(value.Raw)})
 		}
 		return true
 	})
 	if row.Status != OK {
-		return o
+		return columns
 	}
-	for _, m := range tokenColumns(o.number, row.TokensPerS) {
-		switch i := slices.IndexFunc(o, func(other Member) bool { return other.Key == m.Key }); {
+	for _, m := range tokenColumns(columns.number, row.TokensPerS) {
+		switch i := slices.IndexFunc(columns, func(other Member) bool { return other.Key == m.Key }); {
 		case i < 0:
-			o = append(o, m)
-		case i >= len(own) && row.TokensPerS > 0: // else an axis or the summary has it
-			o[i] = m
+			columns = append(columns, m)
+		case i >= len(leadingColumns) && row.TokensPerS > 0: // else an axis or the summary has it
+			columns[i] = m
 		}
 	}
-	o.Add(LowestColumn, row.Lowest)
+	columns.Add(LowestColumn, row.Lowest)
 	if row.Longer {
-		o.Add(LongerColumn, true)
+		columns.Add(LongerColumn, true)
 	}
-	return o
+	return columns
 }
 
 // MarshalJSON writes the rows with the columns of results.csv, their settings and their findings.
 func (r Results) MarshalJSON() ([]byte, error) {
 	rows := make([]Object, len(r.Rows))
 	for i := range r.Rows {
-		rows[i] = r.whole(&r.Rows[i])
+		rows[i] = r.jsonRow(&r.Rows[i])
 	}
 	return json.Marshal(rows)
 }
 
-func (r *Results) whole(row *Row) Object {
-	o := r.object(row)
+func (r *Results) jsonRow(row *Row) Object {
+	o := r.rowColumns(row)
 	if e := row.Expected(); e != nil {
 		o.Add(summarykey.Expected, e)
 	}
@@ -199,28 +199,28 @@ func (r *Results) CSV() []byte {
 }
 
 // WriteCSV writes results.csv, row by row.
-func (r *Results) WriteCSV(to io.Writer) error {
-	head, column := slices.Concat(r.Axes, OwnColumns), map[string]int{}
-	for i, name := range head {
-		column[name], head[i] = i, table.EscapeFormula(name)
+func (r *Results) WriteCSV(dst io.Writer) error {
+	header, indexByName := slices.Concat(r.Axes, OwnColumns), map[string]int{}
+	for i, name := range header {
+		indexByName[name], header[i] = i, table.EscapeFormula(name)
 	}
 	for i := range r.Rows {
-		for _, m := range r.object(&r.Rows[i]) {
-			if _, known := column[m.Key]; !known {
-				column[m.Key], head = len(head), append(head, m.Key)
+		for _, m := range r.rowColumns(&r.Rows[i]) {
+			if _, known := indexByName[m.Key]; !known {
+				indexByName[m.Key], header = len(header), append(header, m.Key)
 			}
 		}
 	}
-	w := csv.NewWriter(to)
-	_ = w.Write(head) // w keeps the error
+	w := csv.NewWriter(dst)
+	_ = w.Write(header) // w keeps the error
 	for i := range r.Rows {
-		cells := make([]string, len(head))
-		for _, m := range r.object(&r.Rows[i]) {
+		cells := make([]string, len(header))
+		for _, m := range r.rowColumns(&r.Rows[i]) {
 			cell := cellOf(m.Value)
 			if bytes.HasPrefix(m.Value, []byte(`"`)) {
 				cell = table.EscapeFormula(human.EscapeControls(cell))
 			}
-			cells[column[m.Key]] = cell
+			cells[indexByName[m.Key]] = cell
 		}
 		_ = w.Write(cells)
 	}
@@ -254,9 +254,9 @@ func (r *Results) Records(figures ...string) []Record {
 	records := make([]Record, len(r.Rows))
 	for i := range r.Rows {
 		records[i] = Record{}
-		for _, m := range r.object(&r.Rows[i]) {
-			if at := slices.Index(columns, m.Key); at >= 0 {
-				records[i][columns[at]] = cellOf(m.Value) // m.Key would keep a copy of the summary alive
+		for _, m := range r.rowColumns(&r.Rows[i]) {
+			if index := slices.Index(columns, m.Key); index >= 0 {
+				records[i][columns[index]] = cellOf(m.Value) // m.Key would keep a copy of the summary alive
 			}
 		}
 	}
@@ -274,7 +274,7 @@ func ReadRecords(path string) ([]Record, error) {
 		return nil, damagedFileError(path, err)
 	}
 	for _, r := range records {
-		r.complete()
+		r.addMissingColumns()
 	}
 	return records, nil
 }

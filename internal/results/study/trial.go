@@ -138,7 +138,7 @@ type Misses struct {
 // Facts returns what the verdict on a trial depends on. Without an SLA, it must have served every call.
 func (t *Trial) Facts(target *Target) slo.Facts {
 	f := slo.OfFindings(t.Findings()...)
-	f.Overloaded = t.overloaded()
+	f.Overloaded = t.isOverloaded()
 	f.Lowest = math.NaN()
 	switch lowest := cmp.Or(t.Lowest, t.Attainment); {
 	case t.Status == OK && lowest != nil:
@@ -151,12 +151,12 @@ func (t *Trial) Facts(target *Target) slo.Facts {
 	return f
 }
 
-func (t *Trial) overloaded() bool { return t.Saturated || t.Queue != nil }
+func (t *Trial) isOverloaded() bool { return t.Saturated || t.Queue != nil }
 
 // Strain is [metrics.Summary.Strain] for a trial. A [Trial.Brief] has no buckets, so its finding stands for their periods.
 func (t *Trial) Strain() metrics.Strain {
 	switch {
-	case t.overloaded():
+	case t.isOverloaded():
 		return metrics.FellBehind
 	case !slices.ContainsFunc(t.Findings(), slo.OfStrain):
 		return metrics.KeptUp
@@ -201,16 +201,16 @@ func (t *Trial) FailsByStart(target *Target) bool {
 // SacrificesLongPrompts reports whether the trial spends the misses that the target allows on its longest prompts.
 func (t *Trial) SacrificesLongPrompts(target *Target) bool {
 	return t.LongPrompts != nil && t.Attainment != nil &&
-		sacrifices(*t.LongPrompts, *t.Attainment, target.Attain, t.Figure(summarykey.NumRequests))
+		sacrificesLongest(*t.LongPrompts, *t.Attainment, target.Attain, t.Figure(summarykey.NumRequests))
 }
 
-// sacrifices judges the attainment of the longest twentieth of some calls. They are sacrificed if they
+// sacrificesLongest judges the attainment of the longest twentieth of some calls. They are sacrificed if they
 // miss clearly more often than the target allows, and several times as often as all calls do.
-func sacrifices(long, all, target, calls float64) bool {
-	const leastShare, leastCalls, timesAllowed, timesAll, rounding = 0.1, 2, 2, 4, 1e-9
-	missed := 1 - long + rounding
-	often := missed >= max(leastShare, timesAllowed*(1-target)) && missed*math.Ceil(calls/20) >= leastCalls
-	return often && missed >= timesAll*(1-all)
+func sacrificesLongest(longAttainment, overallAttainment, target, numCalls float64) bool {
+	const minMissFraction, minMisses, timesAllowed, timesAll, rounding = 0.1, 2, 2, 4, 1e-9
+	missed := 1 - longAttainment + rounding
+	missesOften := missed >= max(minMissFraction, timesAllowed*(1-target)) && missed*math.Ceil(numCalls/20) >= minMisses
+	return missesOften && missed >= timesAll*(1-overallAttainment)
 }
 
 // Brief returns a copy with only those parts of the summary that the rows of a sweep need: its single
@@ -220,10 +220,10 @@ func (t *Trial) Brief() *Trial {
 	if t.Summary == nil {
 		return &brief
 	}
-	parts := []string{summarykey.Findings, summarykey.Deployments, summarykey.Expected, summarykey.NotRead}
+	keptKeys := []string{summarykey.Findings, summarykey.Deployments, summarykey.Expected, summarykey.NotRead}
 	var summary Object
 	gjson.ParseBytes(t.Summary).ForEach(func(key, value gjson.Result) bool {
-		if value.Type != gjson.JSON || slices.Contains(parts, key.Str) {
+		if value.Type != gjson.JSON || slices.Contains(keptKeys, key.Str) {
 			summary = append(summary, Member{key.Str, json.RawMessage(value.Raw)})
 		}
 		return true
@@ -274,31 +274,31 @@ func (t *Trial) Deployments() (list []metrics.Deployment) {
 }
 
 // Findings returns the findings of the run.
-func (t *Trial) Findings() (found metrics.Findings) {
-	_ = json.Unmarshal([]byte(gjson.GetBytes(t.Summary, summarykey.Findings).Raw), &found) // without a summary there are none
-	return found
+func (t *Trial) Findings() (findings metrics.Findings) {
+	_ = json.Unmarshal([]byte(gjson.GetBytes(t.Summary, summarykey.Findings).Raw), &findings) // without a summary there are none
+	return findings
 }
 
 // FindingsUnder returns the findings that hold under the target of a study, which the run did not know. A peak that has
 // passed is left out, because the attainment shows it, and so are the explanations of misses that the target allows.
 func (t *Trial) FindingsUnder(target *Target) metrics.Findings {
-	overruled := map[string]bool{"overload": !t.overloaded(), "common_start": true, "long_prompts": t.Meets(target)}
-	found := slices.DeleteFunc(t.Findings(), func(f metrics.Finding) bool { return overruled[f.Code] })
-	if t.Queue != nil && !found.Has("overload") { // the run took itself for a job, but the study tests its load
-		found.Add("overload", "%v", t.Queue)
+	overruled := map[string]bool{"overload": !t.isOverloaded(), "common_start": true, "long_prompts": t.Meets(target)}
+	findings := slices.DeleteFunc(t.Findings(), func(f metrics.Finding) bool { return overruled[f.Code] })
+	if t.Queue != nil && !findings.Has("overload") { // the run took itself for a job, but the study tests its load
+		findings.Add("overload", "%v", t.Queue)
 	}
 	if t.FailsByStart(target) {
-		found.Join(t.Load.Start.Finding())
+		findings.Join(t.Load.Start.Finding())
 	}
-	return found
+	return findings
 }
 
 // WithFindings returns a copy of a whole trial whose summary has other findings.
-func (t *Trial) WithFindings(found metrics.Findings) *Trial {
+func (t *Trial) WithFindings(findings metrics.Findings) *Trial {
 	var summary Object
 	_ = summary.UnmarshalJSON(t.Summary) // it cannot fail
 	summary = slices.DeleteFunc(summary, func(m Member) bool { return m.Key == "findings" })
-	summary.Add("findings", found)
+	summary.Add("findings", findings)
 	other := *t
 	other.Summary, _ = summary.MarshalJSON() // nor can this
 	return &other
@@ -306,7 +306,7 @@ func (t *Trial) WithFindings(found metrics.Findings) *Trial {
 
 // Pressure returns the largest share of a latency bound that a whole trial takes at the target's percentile.
 // The end of a batch job counts against its deadline.
-func (t *Trial) Pressure(target *Target) (share float64) {
+func (t *Trial) Pressure(target *Target) (fraction float64) {
 	sla := target.SLA
 	if deadlineMs := cmp.Or(sla.MakespanMs, sla.E2EMs); deadlineMs != nil && t.Job() != nil && t.Load.SpanS == 0 {
 		return t.Job().EndMs / *deadlineMs
@@ -314,10 +314,10 @@ func (t *Trial) Pressure(target *Target) (share float64) {
 	for latency, boundMs := range map[string]*float64{"ttft": sla.TTFTMs, "tpot": sla.ITLMs, "e2e_latency": sla.E2EMs} {
 		ms := t.Figure(target.FigureOf(latency))
 		if boundMs != nil && ms > 0 {
-			share = max(share, ms / *boundMs)
+			fraction = max(fraction, ms / *boundMs)
 		}
 	}
-	return share
+	return fraction
 }
 
 // Known returns a pointer to v, or nil if v is NaN or infinite.

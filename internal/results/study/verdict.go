@@ -13,11 +13,11 @@ import (
 // A search calls it once its winner is confirmed, and a reader calls it on a stored result, which an
 // older version may have written. A second call changes nothing.
 func (r *Recommendation) ApplyVerdict() {
-	var weighed metrics.Findings
+	var capped metrics.Findings
 	for _, f := range r.Findings {
-		weighed.Join(f.AtMost(r.heaviest(slo.OfFindings(f))))
+		capped.Join(f.AtMost(r.maxWeight(slo.OfFindings(f))))
 	}
-	r.Findings = weighed
+	r.Findings = capped
 	if r.Best == nil {
 		return
 	}
@@ -27,29 +27,29 @@ func (r *Recommendation) ApplyVerdict() {
 	}
 	closest := *r.Best
 	closest.Meets = false
-	void := Recommendation{
+	voided := Recommendation{
 		Schema: r.Schema, Version: r.Version, Target: r.Target, Trace: r.Trace, NotRead: r.NotRead,
 		Closest: &closest, Baseline: r.Baseline, Confirmation: r.Confirmation,
 		Comparisons: []Comparison{}, CheaperIf: []Saving{}, Loads: []Load{}, Alternatives: []Alternative{},
 		Sensitivity: Sensitivity{Factor: r.Sensitivity.Factor}, DependsOn: r.DependsOn,
 		Frontier: r.Frontier, Search: r.Search, Findings: r.Findings,
 	}
-	void.Search.Proven = false
+	voided.Search.Proven = false
 	if r.Refuted() && r.CheaperIf != nil { // a lever can make a fleet hold, but cannot build up a load
-		void.CheaperIf = r.CheaperIf
+		voided.CheaperIf = r.CheaperIf
 	}
-	*r = void
+	*r = voided
 }
 
 // Refuted reports whether the winner has failed on the traffic repeated, and no other fleet holds.
 func (r *Recommendation) Refuted() bool { return r.Confirmation != nil && !r.Confirmation.Holds }
 
-// heaviest returns the most that a finding can weigh in this recommendation, given what it states.
-func (r *Recommendation) heaviest(stated slo.Facts) metrics.Weight {
+// maxWeight returns the most that a finding can weigh in this recommendation, given what it states.
+func (r *Recommendation) maxWeight(facts slo.Facts) metrics.Weight {
 	switch {
-	case stated.NoStart && r.Baseline != nil: // the search itself tries no such fleet
+	case facts.NoStart && r.Baseline != nil: // the search itself tries no such fleet
 		return metrics.Caution
-	case !stated.Unreached || r.Best == nil:
+	case !facts.Unreached || r.Best == nil:
 		return metrics.Void
 	case r.Best.Load == nil || r.Best.Load.Reached: // so it concerns a higher load, such as the margin's
 		return metrics.Caution
@@ -62,24 +62,24 @@ func (r *Recommendation) heaviest(stated slo.Facts) metrics.Weight {
 // useSteadyPrices gives the best fleet the prices of a token while the traffic goes on, if those are
 // clearly lower. On a short trace the fleet is nearly idle while its last calls end.
 func (r *Recommendation) useSteadyPrices() {
-	const clearly = 0.97
+	const maxPriceRatio = 0.97
 	c := r.Confirmation
-	priced := c != nil && c.USDPerMillion != nil && r.Best.USDPerMillion != nil
-	if priced && *c.USDPerMillion < clearly**r.Best.USDPerMillion {
+	hasPrices := c != nil && c.USDPerMillion != nil && r.Best.USDPerMillion != nil
+	if hasPrices && *c.USDPerMillion < maxPriceRatio**r.Best.USDPerMillion {
 		r.Best.USDPerMillion = c.USDPerMillion
 		r.Best.USDPerMillionTokens = c.USDPerMillionTokens
 	}
 }
 
 // AcrossEngines warns if some pools that are shown together have the calibrations of several engines.
-func AcrossEngines(pools []metrics.Deployment) (found metrics.Findings) {
+func AcrossEngines(pools []metrics.Deployment) (findings metrics.Findings) {
 	first := ""
 	for _, d := range pools {
 		first = cmp.Or(first, d.CalibratedAs)
 		if d.CalibratedAs != "" && d.CalibratedAs != first {
-			found.Add("calibration", "Each engine's times are calibrated on other measurements, which may decide between them: "+
+			findings.Add("calibration", "Each engine's times are calibrated on other measurements, which may decide between them: "+
 				"compare their schedulers alone with --set latency.calibration=off, and the real engines with reprise replay --against.")
 		}
 	}
-	return found
+	return findings
 }

@@ -6,14 +6,14 @@ import "github.com/reprise-sim/reprise/internal/base/minheap"
 // zero value is ready to use.
 type Lanes struct {
 	Count      int
-	busy, free minheap.Of[lane] // by the end of their interval; by number
+	busy, free minheap.Of[laneEntry] // by the end of their interval; by number
 }
 
 // Take returns the lane of an interval. Intervals must come in order of their starts.
 func (l *Lanes) Take(start, end float64) int {
 	for len(l.busy) > 0 && l.busy[0].key <= start {
 		n := l.busy.Pop().number
-		l.free.Push(lane{float64(n), n})
+		l.free.Push(laneEntry{float64(n), n})
 	}
 	n := l.Count
 	if len(l.free) > 0 {
@@ -21,13 +21,13 @@ func (l *Lanes) Take(start, end float64) int {
 	} else {
 		l.Count++
 	}
-	l.busy.Push(lane{end, n})
+	l.busy.Push(laneEntry{end, n})
 	return n
 }
 
-type lane struct {
+type laneEntry struct {
 	key    float64
 	number int
 }
 
-func (a lane) Before(b lane) bool { return a.key < b.key }
+func (e laneEntry) Before(b laneEntry) bool { return e.key < b.key }

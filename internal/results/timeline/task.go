@@ -47,26 +47,26 @@ func Observe(r *metrics.Row) Observed {
 // Nodes that never started are left out.
 func Place(t *trace.Task, speedup float64, observed map[string]Observed) Task {
 	times := make([]Observed, len(t.Nodes))
-	place := func(releaseMs float64) (firstDelay float64) {
-		firstDelay = math.NaN()
+	place := func(releaseMs float64) (firstDelayMs float64) {
+		firstDelayMs = math.NaN()
 		for i := range t.Nodes {
 			n := &t.Nodes[i]
-			due := releaseMs + n.NotBeforeMs/speedup
+			dueMs := releaseMs + n.NotBeforeMs/speedup
 			for _, e := range n.After {
-				due = max(due, fires(e, &t.Nodes[e.From], times[e.From])+e.DelayMs/speedup)
+				dueMs = max(dueMs, edgeFireMs(e, &t.Nodes[e.From], times[e.From])+e.DelayMs/speedup)
 			}
-			o, ok := observed[n.ID]
+			o, isObserved := observed[n.ID]
 			switch {
-			case ok && math.IsNaN(firstDelay):
-				firstDelay = o.StartMs - due
-			case !ok && n.Kind == trace.LLM:
+			case isObserved && math.IsNaN(firstDelayMs):
+				firstDelayMs = o.StartMs - dueMs
+			case !isObserved && n.Kind == trace.LLM:
 				o = Observed{StartMs: math.NaN(), EndMs: math.NaN()}
-			case !ok:
-				o = Observed{due, math.NaN(), due + n.DurationMs/speedup, true}
+			case !isObserved:
+				o = Observed{dueMs, math.NaN(), dueMs + n.DurationMs/speedup, true}
 			}
 			times[i] = o
 		}
-		return firstDelay
+		return firstDelayMs
 	}
 	place(max(0, place(0))) // the delay of the first observed node is the release of the task
 	placed := Task{ID: t.ID}
@@ -78,8 +78,8 @@ func Place(t *trace.Task, speedup float64, observed map[string]Observed) Task {
 	return placed
 }
 
-// fires returns when an edge fires, or NaN if it never does. Output positions are interpolated.
-func fires(e trace.Edge, source *trace.Node, o Observed) float64 {
+// edgeFireMs returns when an edge fires, or NaN if it never does. Output positions are interpolated.
+func edgeFireMs(e trace.Edge, source *trace.Node, o Observed) float64 {
 	switch {
 	case e.Trigger == trace.Dispatch:
 		return o.StartMs
@@ -105,15 +105,15 @@ func (w *Writer) writeTasks() {
 	for _, t := range w.tasks {
 		p := w.Process("tasks")
 		start, end := t.Span()
-		var inner Lanes
+		var taskLanes Lanes
 		var tracks []int
 		for _, s := range t.Steps {
-			n := inner.Take(math.Round(s.StartMs*1e6), math.Round(s.EndMs*1e6))
+			n := taskLanes.Take(math.Round(s.StartMs*1e6), math.Round(s.EndMs*1e6))
 			if n == len(tracks) {
-				tracks = append(tracks, p.lane(start, end))
-				p.slice(tracks[n], "task", t.ID, start, end, "")
+				tracks = append(tracks, p.takeLane(start, end))
+				p.writeSlice(tracks[n], "task", t.ID, start, end, "")
 			}
-			p.slice(tracks[n], s.Kind.String(), cmp.Or(s.Name, s.ID), s.StartMs, s.EndMs, "")
+			p.writeSlice(tracks[n], s.Kind.String(), cmp.Or(s.Name, s.ID), s.StartMs, s.EndMs, "")
 		}
 	}
 }

@@ -25,10 +25,10 @@ func ParseWindow(text string) (Window, error) {
 	return w, nil
 }
 
-func parseMs(text string, absent float64) float64 {
+func parseMs(text string, defaultMs float64) float64 {
 	text = strings.TrimSpace(text)
 	if text == "" {
-		return absent
+		return defaultMs
 	}
 	if ms, err := strconv.ParseFloat(text, 64); err == nil {
 		return ms

@@ -65,7 +65,7 @@ func (w *Writer) Process(name string) *Process {
 	if p == nil {
 		p = &Process{w: w, id: len(w.processes) + 1}
 		w.processes[name] = p
-		p.event(`"ph":"M","name":"process_name","args":{"name":%s}`, quote(name))
+		p.writeEvent(`"ph":"M","name":"process_name","args":{"name":%s}`, quote(name))
 	}
 	return p
 }
@@ -84,7 +84,7 @@ func InstanceName(bucket, pool string, instance int) string {
 	return cmp.Or(strings.TrimSpace(bucket+" "+pool), "instance") + " " + strconv.Itoa(instance)
 }
 
-func (p *Process) event(format string, args ...any) {
+func (p *Process) writeEvent(format string, args ...any) {
 	w := p.w
 	fmt.Fprintf(w.out, `%s{"pid":%d,`, w.separator, p.id)
 	fmt.Fprintf(w.out, format, args...)
@@ -98,25 +98,25 @@ func quote(text string) []byte {
 }
 
 func (p *Process) nameTrack(track int, name string) {
-	p.event(`"tid":%d,"ph":"M","name":"thread_name","args":{"name":%q}`, track, name)
+	p.writeEvent(`"tid":%d,"ph":"M","name":"thread_name","args":{"name":%q}`, track, name)
 }
 
-// lane returns the track of the first free lane.
-func (p *Process) lane(start, end float64) int {
-	before := p.lanes.Count
+// takeLane returns the track of the first free lane.
+func (p *Process) takeLane(start, end float64) int {
+	numLanes := p.lanes.Count
 	n := p.lanes.Take(start, end)
-	if n == before {
+	if n == numLanes {
 		p.nameTrack(firstLane+n, fmt.Sprintf("lane %d", n+1))
 	}
 	return firstLane + n
 }
 
-// slice writes an interval. Perfetto does not support slices that overlap without nesting
+// writeSlice writes an interval. Perfetto does not support slices that overlap without nesting
 // (google/perfetto#4280), so a duration is the difference of two rounded times.
-func (p *Process) slice(track int, category, name string, start, end float64, args string) {
+func (p *Process) writeSlice(track int, category, name string, start, end float64, args string) {
 	from := metrics.Nanoseconds(start)
 	ns := metrics.Nanoseconds(end) - from
-	p.event(`"tid":%d,"ph":"X","cat":"%s","name":%s,"ts":%d.%03d,"dur":%d.%03d,"args":{%s}`,
+	p.writeEvent(`"tid":%d,"ph":"X","cat":"%s","name":%s,"ts":%d.%03d,"dur":%d.%03d,"args":{%s}`,
 		track, category, quote(name), from/1000, from%1000, ns/1000, ns%1000, args)
 }
 
@@ -138,33 +138,33 @@ func (p *Process) Pass(pass Pass) {
 	} else if pass.Decodes == 0 {
 		name = "prefill"
 	}
-	p.slice(passTrack, "pass", name, pass.StartMs, pass.EndMs, fmt.Sprintf(`"prefill_tokens":%d,"decodes":%d`, pass.PrefillTokens, pass.Decodes))
+	p.writeSlice(passTrack, "pass", name, pass.StartMs, pass.EndMs, fmt.Sprintf(`"prefill_tokens":%d,"decodes":%d`, pass.PrefillTokens, pass.Decodes))
 }
 
 // Request writes a request with its phases inside. Requests must come in order of arrival.
 // A request with a hand-off is on its prefill instance too, until that releases its blocks.
 func (w *Writer) Request(bucket string, r *metrics.Row) {
 	if h := r.Handoff; h != nil && w.window.Touches(r.ArrivalMs, h.ReleasedMs) {
-		w.Process(InstanceName(bucket, metrics.PrefillPool.String(), int(h.PrefillInstance))).request(r, h.ReleasedMs)
+		w.Process(InstanceName(bucket, metrics.PrefillPool.String(), int(h.PrefillInstance))).writeRequest(r, h.ReleasedMs)
 	}
 	if w.window.Touches(r.ArrivalMs, r.EndMs) {
-		w.Process(InstanceName(bucket, r.Pool().String(), int(r.Instance))).request(r, r.EndMs)
+		w.Process(InstanceName(bucket, r.Pool().String(), int(r.Instance))).writeRequest(r, r.EndMs)
 	}
 }
 
-func (p *Process) request(r *metrics.Row, endMs float64) {
-	track := p.lane(r.ArrivalMs, endMs)
+func (p *Process) writeRequest(r *metrics.Row, endMs float64) {
+	track := p.takeLane(r.ArrivalMs, endMs)
 	args := fmt.Sprintf(`"task":%s,"status":"%s","reason":%s,"input_tokens":%d,"output_tokens":%d`,
 		quote(r.Task), r.Status, quote(r.Reason), r.InputTokens, r.OutputTokens)
-	if own, others, decode, recompute := r.Parts.Ms(); !math.IsNaN(own) {
+	if ownPrefill, othersPrefill, decode, recompute := r.Parts.Ms(); !math.IsNaN(ownPrefill) {
 		args += fmt.Sprintf(`,"cached_tokens":%d,"preemptions":%d,"own_prefill_ms":%g,"others_prefill_ms":%g,"decode_ms":%g,"recompute_ms":%g`,
-			r.CachedTokens, r.Preemptions, own, others, decode, recompute)
+			r.CachedTokens, r.Preemptions, ownPrefill, othersPrefill, decode, recompute)
 	}
-	p.slice(track, "request", r.Request, r.ArrivalMs, endMs, args)
+	p.writeSlice(track, "request", r.Request, r.ArrivalMs, endMs, args)
 	from := r.ArrivalMs
 	for _, phase := range phasesOf(r) {
-		if to := min(phase.until, endMs); to > from {
-			p.slice(track, "phase", phase.name, from, to, "")
+		if to := min(phase.endMs, endMs); to > from {
+			p.writeSlice(track, "phase", phase.name, from, to, "")
 			from = to
 		}
 	}
@@ -173,7 +173,7 @@ func (p *Process) request(r *metrics.Row, endMs float64) {
 // phase is a part of a request's life. One with an unknown end is merged into the next.
 type phase struct {
 	name  string
-	until float64
+	endMs float64
 }
 
 func phasesOf(r *metrics.Row) []phase {
@@ -189,7 +189,7 @@ func (p *Process) Counters(atMs, waiting, running, kvBlocks float64) {
 	names := [...]string{"waiting", "running", "KV cache blocks"}
 	for i, v := range [...]float64{waiting, running, kvBlocks} {
 		if !math.IsNaN(v) && p.w.window.Touches(atMs, atMs) {
-			p.event(`"ph":"C","name":"%s","ts":%.3f,"args":{"count":%g}`, names[i], atMs*1000, v)
+			p.writeEvent(`"ph":"C","name":"%s","ts":%.3f,"args":{"count":%g}`, names[i], atMs*1000, v)
 		}
 	}
 }

@@ -10,12 +10,12 @@ import (
 // noteCheckpoint says what the size of the checkpoint's files does to the memory of the weights.
 func (r *resolver) noteCheckpoint() {
 	const key = "latency.checkpoint_bytes"
-	w := r.Sharded
-	if w.Model.CheckpointBytes == 0 || !checkpoint.Describes(w.Model, w.Weights) {
+	sharded := r.Sharded
+	if sharded.Model.CheckpointBytes == 0 || !checkpoint.Describes(sharded.Model, sharded.Weights) {
 		return
 	}
 	effect := "which confirms the estimate of the weights"
-	if scale := checkpoint.LayerScale(w.Model, w.Weights); scale != 1 {
+	if scale := checkpoint.LayerScale(sharded.Model, sharded.Weights); scale != 1 {
 		effect = fmt.Sprintf("so the layers take %.2f times their estimated memory", scale)
 	}
 	size := cmp.Or(r.Latency.CheckpointBytes, r.Checkpoint().CheckpointBytes)

@@ -7,87 +7,89 @@ import (
 	"github.com/reprise-sim/reprise/internal/base/lists"
 )
 
-// combination is a set of traits that an engine refuses together.
-type combination struct {
-	by     string // the engine's function that refuses
-	traits []trait
+// refusedCombination is a set of traits that an engine refuses together.
+type refusedCombination struct {
+	engineFunc string // the engine's function that refuses
+	traits     []trait
 }
 
-func refusedBy(function string, traits ...trait) combination { return combination{function, traits} }
+func refusedBy(function string, traits ...trait) refusedCombination {
+	return refusedCombination{function, traits}
+}
 
-// combinations holds what vLLM 0.36 and SGLang 1.0 refuse, by backend. A row with a trait of a pair applies to
+// refusedCombinations holds what vLLM 0.36 and SGLang 1.0 refuse, by backend. A row with a trait of a pair applies to
 // the decode pool. SGLang's pools are taken to have its default backend, Mooncake.
-var combinations = map[string][]combination{
+var refusedCombinations = map[string][]refusedCombination{
 	"vllm": {
-		refusedBy("ModelConfig.verify_with_parallel_config", model("inkling2 inkling2_loop mistral_large4"), stages),
-		refusedBy("SpeculativeConfig.__post_init__", model("deepseek_v41"), drafts("mtp")),
-		refusedBy("VllmConfig._resolve_and_verify_engram_config", model("deepseek_v41 hy_v4_flash"), twoBatches),
-		refusedBy("MambaStateDtypeCalculator.kda_state_dtype", model("glm5_next kimi_k31 kimi_linear"), halfStates),
-		refusedBy("MooncakeStoreConnector._validate_kv_cache_config", store, states, noPrefixCache),
+		refusedBy("ModelConfig.verify_with_parallel_config", modelIn("inkling2 inkling2_loop mistral_large4"), pipelineStages),
+		refusedBy("SpeculativeConfig.__post_init__", modelIn("deepseek_v41"), draftMethodIn("mtp")),
+		refusedBy("VllmConfig._resolve_and_verify_engram_config", modelIn("deepseek_v41 hy_v4_flash"), twoBatchOverlap),
+		refusedBy("MambaStateDtypeCalculator.kda_state_dtype", modelIn("glm5_next kimi_k31 kimi_linear"), float16States),
+		refusedBy("MooncakeStoreConnector._validate_kv_cache_config", sharedStore, mambaLayers, noPrefixCache),
 		refusedBy("deep_ep.Buffer", deepEP, severalNodes, beforeHopper),
 		refusedBy("deep_ep.Buffer.low_latency_dispatch", lowLatencyKernels, manyActiveExperts),
 		refusedBy("deep_ep.Buffer", oversizedDispatchBuffer),
 	},
 	"sglang": {
-		refusedBy("check_pipeline_parallel_compat", stages, anyDrafts, outsidePrefillPool),
-		refusedBy("check_pipeline_parallel_compat", stages, drafts("ngram")),
-		refusedBy("check_pipeline_parallel_compat", model("gigachat3_5 mimo_v2 mimo_v2_flash step3p5"), stages, drafts("eagle mtp")),
-		refusedBy("check_pipeline_parallel_compat", stages, delayedPrefills),
-		refusedBy("check_server_args", stages, cappedRequests),
+		refusedBy("check_pipeline_parallel_compat", pipelineStages, anyDrafts, outsidePrefillPool),
+		refusedBy("check_pipeline_parallel_compat", pipelineStages, draftMethodIn("ngram")),
+		refusedBy("check_pipeline_parallel_compat", modelIn("gigachat3_5 mimo_v2 mimo_v2_flash step3p5"), pipelineStages, draftMethodIn("eagle mtp")),
+		refusedBy("check_pipeline_parallel_compat", pipelineStages, delayedPrefills),
+		refusedBy("check_server_args", pipelineStages, cappedRequests),
 		refusedBy("handle_cache_compatibility", hostCache, noPrefixCache),
-		refusedBy("handle_language_model_only", inPool, textOnly, modelOtherThan("deepseek_v41")),
+		refusedBy("handle_language_model_only", inPDPool, textOnly, modelOtherThan("deepseek_v41")),
 		refusedBy("handle_language_model_only", textOnly,
 			modelOtherThan("deepseek_ref deepseek_v4 deepseek_v41 gemma4 hy_v4_flash kimi_k31 kimi_linear minimax_m3 minimax_m3_vl muse_glimmer step5")),
-		refusedBy("_dsa_kv_cache_dtype_default", model("hy_v4"), quantizedCache),
-		refusedBy("handle_a2a_moe", oneSided, oneRank),
-		refusedBy("_handle_ngram", drafts("ngram"), attentionRanks),
-		refusedBy("_handle_dspark", drafts("dspark"), attentionRanks, allToAll, modelOtherThan("bailing_hybrid")),
-		refusedBy("apply_deepseek_v4_defaults", model("deepseek_ref deepseek_v4"), drafts("ngram dflash")),
-		refusedBy("validate_deepseek_v41_features", model("deepseek_v41"), drafts("ngram eagle mtp dflash")),
-		refusedBy("validate_deepseek_v41_features", model("deepseek_v41"), stages),
-		refusedBy("validate_deepseek_v41_features", model("deepseek_v41"), twoBatches),
-		refusedBy("_kimi_k31_overrides", model("kimi_k31"), dividedContext, drafts("ngram eagle mtp")),
+		refusedBy("_dsa_kv_cache_dtype_default", modelIn("hy_v4"), quantizedCache),
+		refusedBy("handle_a2a_moe", oneSided, noAttentionDP),
+		refusedBy("_handle_ngram", draftMethodIn("ngram"), attentionDP),
+		refusedBy("_handle_dspark", draftMethodIn("dspark"), attentionDP, allToAll, modelOtherThan("bailing_hybrid")),
+		refusedBy("apply_deepseek_v4_defaults", modelIn("deepseek_ref deepseek_v4"), draftMethodIn("ngram dflash")),
+		refusedBy("validate_deepseek_v41_features", modelIn("deepseek_v41"), draftMethodIn("ngram eagle mtp dflash")),
+		refusedBy("validate_deepseek_v41_features", modelIn("deepseek_v41"), pipelineStages),
+		refusedBy("validate_deepseek_v41_features", modelIn("deepseek_v41"), twoBatchOverlap),
+		refusedBy("_kimi_k31_overrides", modelIn("kimi_k31"), dividedContext, draftMethodIn("ngram eagle mtp")),
 		// These functions are in the models' files under arg_groups/model_overrides.
-		refusedBy("the model's overrides", model("inkling2 inkling2_loop iquest_q1 lfm3 step5"), attentionRanks),
-		refusedBy("the model's overrides", model("iquest_q1 step5"), stages),
-		refusedBy("the model's overrides", model("lfm3 step5"), anyDrafts),
-		refusedBy("the model's overrides", model("flint step5"), allToAll),
-		refusedBy("_iquest_q1_overrides", model("iquest_q1"), drafts("ngram dflash dspark")),
-		refusedBy("_validate_features", model("step5"), inPool),
-		refusedBy("_validate_features", model("step5"), hostCache),
-		refusedBy("_validate_features", model("step5"), quantizedCache),
-		refusedBy("_validate_features", model("ernie5_5_moe"), twoBatches),
-		refusedBy("_validate_features", model("ernie5_5_moe"), inPool, stages),
-		refusedBy("_validate_speculative", model("ernie5_5_moe"), drafts("ngram dflash")),
+		refusedBy("the model's overrides", modelIn("inkling2 inkling2_loop iquest_q1 lfm3 step5"), attentionDP),
+		refusedBy("the model's overrides", modelIn("iquest_q1 step5"), pipelineStages),
+		refusedBy("the model's overrides", modelIn("lfm3 step5"), anyDrafts),
+		refusedBy("the model's overrides", modelIn("flint step5"), allToAll),
+		refusedBy("_iquest_q1_overrides", modelIn("iquest_q1"), draftMethodIn("ngram dflash dspark")),
+		refusedBy("_validate_features", modelIn("step5"), inPDPool),
+		refusedBy("_validate_features", modelIn("step5"), hostCache),
+		refusedBy("_validate_features", modelIn("step5"), quantizedCache),
+		refusedBy("_validate_features", modelIn("ernie5_5_moe"), twoBatchOverlap),
+		refusedBy("_validate_features", modelIn("ernie5_5_moe"), inPDPool, pipelineStages),
+		refusedBy("_validate_speculative", modelIn("ernie5_5_moe"), draftMethodIn("ngram dflash")),
 		refusedBy("deep_ep.Buffer", deepEP, severalNodes, beforeHopper),
 		refusedBy("deep_ep.Buffer.low_latency_dispatch", lowLatencyKernels, manyActiveExperts),
 		refusedBy("_DeepEPDispatcherImplBase.__init__", oversizedDispatch),
 
-		refusedBy("CommonKVManager._resolve_rank_mapping", stages, unequalStages),
+		refusedBy("CommonKVManager._resolve_rank_mapping", pipelineStages, unequalStages),
 		refusedBy("CommonKVManager._resolve_rank_mapping", indivisibleTP),
-		refusedBy("CommonKVManager._get_mha_head_slice_blocks", prefillStages, unequalTP, groupedWindows),
+		refusedBy("CommonKVManager._get_mha_head_slice_blocks", prefillStages, unequalTP, gqaWindows),
 		refusedBy("CommonKVManager.try_ensure_parallel_info", unequalCacheFormats),
-		refusedBy("CommonKVManager.try_ensure_parallel_info", model("minimax_m3 minimax_m3_vl"), unequalTP),
-		refusedBy("CommonKVManager.try_ensure_parallel_info", model("deepseek_v41"), drafts("dspark"), unequalTP),
+		refusedBy("CommonKVManager.try_ensure_parallel_info", modelIn("minimax_m3 minimax_m3_vl"), unequalTP),
+		refusedBy("CommonKVManager.try_ensure_parallel_info", modelIn("deepseek_v41"), draftMethodIn("dspark"), unequalTP),
 		refusedBy("CommonKVManager.try_ensure_parallel_info", unequalDrafts("dflash dspark")),
 	},
 }
 
 // nixlCombinations holds what vLLM refuses in pools that have NixlConnector.
-var nixlCombinations = []combination{
-	refusedBy("NixlBaseConnector.__init__", inDecodePool, stages),
-	refusedBy("NixlBaseConnectorWorker.__init__", inPool, stages, states, beforeVLLM036),
-	refusedBy("NixlBaseConnectorWorker.__init__", inPool, stages, states, latent),
-	refusedBy("NixlBaseConnectorWorker.__init__", inPool, stages, states, ringCache),
-	refusedBy("NixlBaseConnectorWorker.__init__", inPool, stages, latent, windows),
-	refusedBy("NixlBaseConnectorWorker.__init__", inPool, stages, packedCache),
-	refusedBy("NixlBaseConnectorWorker.__init__", inPool, stages, windows, rules("vllm-0.32")),
+var nixlCombinations = []refusedCombination{
+	refusedBy("NixlBaseConnector.__init__", inDecodePool, pipelineStages),
+	refusedBy("NixlBaseConnectorWorker.__init__", inPDPool, pipelineStages, mambaLayers, beforeVLLM036),
+	refusedBy("NixlBaseConnectorWorker.__init__", inPDPool, pipelineStages, mambaLayers, mlaLayers),
+	refusedBy("NixlBaseConnectorWorker.__init__", inPDPool, pipelineStages, mambaLayers, ringCache),
+	refusedBy("NixlBaseConnectorWorker.__init__", inPDPool, pipelineStages, mlaLayers, slidingWindows),
+	refusedBy("NixlBaseConnectorWorker.__init__", inPDPool, pipelineStages, packedCache),
+	refusedBy("NixlBaseConnectorWorker.__init__", inPDPool, pipelineStages, slidingWindows, rulesIn("vllm-0.32")),
 
 	refusedBy("check_remote_pp_supported", prefillStages, dividedContext),
 	refusedBy("TransferTopology.tp_ratio", indivisibleTP),
 	refusedBy("_validate_remote_agent_handshake", narrowerDecode, replicatedPrefillHeads, beforeVLLM036),
-	refusedBy("_validate_remote_agent_handshake", latent, drafts("dflash"), narrowerDecode, beforeVLLM036),
-	refusedBy("validate_remote_agent_handshake", latent, drafts("dflash"), dividedContext),
+	refusedBy("_validate_remote_agent_handshake", mlaLayers, draftMethodIn("dflash"), narrowerDecode, beforeVLLM036),
+	refusedBy("validate_remote_agent_handshake", mlaLayers, draftMethodIn("dflash"), dividedContext),
 	refusedBy("validate_remote_agent_handshake", unequalStateBlocks),
 	refusedBy("compute_nixl_compatibility_hash", unequalCacheFormats),
 	refusedBy("compute_nixl_compatibility_hash", unequalDrafts("eagle mtp dflash dspark")),
@@ -99,44 +101,44 @@ func (d *Deployment) engineName() string {
 	if !strings.HasPrefix(set.Name, d.Engine.Backend) {
 		return ""
 	}
-	return engineKernels[d.Engine.Backend].name
+	return engineKernels[d.Engine.Backend].engineName
 }
 
 // PairRefusals returns the refusals of a decode pool that depend on its prefill pool; see [Deployment.After].
 func (d *Deployment) PairRefusals() (pairs []Refusal) {
-	var all refusals
-	d.checkCombinations(&all)
-	return lists.Filter(all, func(r Refusal) bool { return r.Kind == BadPair })
+	var refusals refusalList
+	d.checkCombinations(&refusals)
+	return lists.Filter(refusals, func(r Refusal) bool { return r.Kind == BadPair })
 }
 
-// checkCombinations adds the rows of [combinations] that hold.
-func (d *Deployment) checkCombinations(list *refusals) {
+// checkCombinations adds the rows of [refusedCombinations] that hold.
+func (d *Deployment) checkCombinations(refusals *refusalList) {
 	name := d.engineName()
 	if name == "" || d.Sharded == nil {
 		return
 	}
-	rows := combinations[d.Engine.Backend]
+	rows := refusedCombinations[d.Engine.Backend]
 	if d.Engine.Backend == "vllm" && d.use.HandOff && !d.use.OtherConnector {
 		rows = slices.Concat(rows, nixlCombinations)
 	}
 	for _, c := range rows {
-		lacks := func(t trait) bool { return t.ofPair && d.prefill == nil || !t.holds(d) }
+		lacks := func(t trait) bool { return t.isPairTrait && d.prefillPeer == nil || !t.appliesTo(d) }
 		if slices.ContainsFunc(c.traits, lacks) {
 			continue
 		}
 		kind := BadCombination
-		var words []string
+		var traitTexts []string
 		for _, t := range c.traits {
-			words = append(words, t.text)
-			if t.ofPair {
+			traitTexts = append(traitTexts, t.text)
+			if t.isPairTrait {
 				kind = BadPair
 			}
 		}
-		rule := name + " refuses " + words[0]
-		if len(words) > 1 {
-			rule += " together with " + strings.Join(words[1:], " and ")
+		rule := name + " refuses " + traitTexts[0]
+		if len(traitTexts) > 1 {
+			rule += " together with " + strings.Join(traitTexts[1:], " and ")
 		}
-		rule += ", in " + c.by
-		*list = append(*list, Refusal{Kind: kind, Rule: rule, Text: rule, Remedy: c.traits[len(c.traits)-1].remedy})
+		rule += ", in " + c.engineFunc
+		*refusals = append(*refusals, Refusal{Kind: kind, Rule: rule, Text: rule, Remedy: c.traits[len(c.traits)-1].remedy})
 	}
 }

@@ -23,21 +23,21 @@ const DCPKey = "engine.decode_context_parallel_size"
 func (d *Deployment) Stated() engine.Settings {
 	e := d.Engine
 	e.BlockSize /= e.DCP()
-	e.MaxNumSeqs = max(e.MaxNumSeqs, d.askedSequences)
+	e.MaxNumSeqs = max(e.MaxNumSeqs, d.requestedMaxSeqs)
 	return e
 }
 
-// spanBlocks is the inverse of [Deployment.Stated] (vLLM resolve_dcp_kv_block_size, SGLang
+// scaleBlockSizeByDCP is the inverse of [Deployment.Stated] (vLLM resolve_dcp_kv_block_size, SGLang
 // kv_cache_configurator.py).
-func (d *Deployment) spanBlocks() { d.Engine.BlockSize *= d.Engine.DCP() }
+func (d *Deployment) scaleBlockSizeByDCP() { d.Engine.BlockSize *= d.Engine.DCP() }
 
 // attentionKinds is what decides whether a model's context can be divided. The zero value stands for an
 // unknown model.
 type attentionKinds struct {
-	name, family   string
-	grouped        []*arch.Attention // with grouped-query attention
-	window, states bool
-	index          *arch.Index
+	modelName, family     string
+	gqaLayers             []*arch.Attention // with grouped-query attention
+	hasWindows, hasStates bool
+	indexer               *arch.Index
 }
 
 func (d *Deployment) attentionKinds() (k attentionKinds) {
@@ -45,17 +45,17 @@ func (d *Deployment) attentionKinds() (k attentionKinds) {
 	if err != nil {
 		return k
 	}
-	k.name = m.Name
+	k.modelName = m.Name
 	k.family = m.Type
 	for _, l := range m.Caches() {
 		a := &l.Attention
-		k.window = k.window || a.Window > 0
-		k.states = k.states || a.Linear != nil
+		k.hasWindows = k.hasWindows || a.Window > 0
+		k.hasStates = k.hasStates || a.Linear != nil
 		if a.Linear == nil && a.Latent == nil && a.KVHeads > 0 {
-			k.grouped = append(k.grouped, a)
+			k.gqaLayers = append(k.gqaLayers, a)
 		}
 		if a.Index.Scores() {
-			k.index = a.Index
+			k.indexer = a.Index
 		}
 	}
 	return k
@@ -64,54 +64,54 @@ func (d *Deployment) attentionKinds() (k attentionKinds) {
 // dcpObstacle says why the server does not divide the context among n GPUs, or returns "". Sources:
 // vLLM 0.35 config/parallel.py, config/vllm.py and single_type_kv_cache_manager.py; SGLang 1.0
 // parallel_hook.py, hicache_hook.py, kv_cache_configurator.py and disaggregation/common/conn.py.
-func (d *Deployment) dcpObstacle(n int, k *attentionKinds, use Use) string {
-	tp, vllm := d.Engine.TensorParallelSize, d.Engine.Backend == "vllm"
+func (d *Deployment) dcpObstacle(n int, kinds *attentionKinds, use Use) string {
+	tp, isVLLM := d.Engine.TensorParallelSize, d.Engine.Backend == "vllm"
 	switch {
 	case n == 1:
 		return ""
-	case !vllm && d.Engine.Backend != "sglang":
+	case !isVLLM && d.Engine.Backend != "sglang":
 		return "only vLLM and SGLang divide the context among their tensor-parallel GPUs"
 	case tp%n != 0:
 		return fmt.Sprintf("the size must divide engine.tensor_parallel_size, %d", tp)
-	case k.window:
-		return "the server cannot divide the sliding windows or chunks of " + k.name
-	case use.HandOff && k.grouped != nil:
-		return "KV transfer supports decode context parallelism only with MLA, which " + k.name + " does not use"
-	case use.HandOff && vllm && n != tp:
+	case kinds.hasWindows:
+		return "the server cannot divide the sliding windows or chunks of " + kinds.modelName
+	case use.HandOff && kinds.gqaLayers != nil:
+		return "KV transfer supports decode context parallelism only with MLA, which " + kinds.modelName + " does not use"
+	case use.HandOff && isVLLM && n != tp:
 		return fmt.Sprintf("vLLM's NIXL connector needs the context divided among all %d GPUs or not at all", tp)
-	case use.Host && !vllm && k.grouped != nil:
-		return "SGLang's HiCache supports decode context parallelism only with MLA, which " + k.name + " does not use"
-	case vllm:
-		return groupedObstacle(n, tp, k)
+	case use.Host && !isVLLM && kinds.gqaLayers != nil:
+		return "SGLang's HiCache supports decode context parallelism only with MLA, which " + kinds.modelName + " does not use"
+	case isVLLM:
+		return gqaObstacle(n, tp, kinds)
 	}
 	return ""
 }
 
-// groupedObstacle follows vLLM's ModelConfig.verify_with_parallel_config.
-func groupedObstacle(n, tp int, k *attentionKinds) string {
-	for _, a := range k.grouped {
+// gqaObstacle follows vLLM's ModelConfig.verify_with_parallel_config.
+func gqaObstacle(n, tp int, k *attentionKinds) string {
+	for _, a := range k.gqaLayers {
 		switch group := a.Heads / a.KVHeads; {
 		case n > tp/a.KVHeads:
-			return fmt.Sprintf("vLLM divides the context only among GPUs with the same KV head, and %s has %d for %d GPUs", k.name, a.KVHeads, tp)
+			return fmt.Sprintf("vLLM divides the context only among GPUs with the same KV head, and %s has %d for %d GPUs", k.modelName, a.KVHeads, tp)
 		case group%n != 0:
-			return fmt.Sprintf("the size must divide the %d query heads of a KV head of %s", group, k.name)
+			return fmt.Sprintf("the size must divide the %d query heads of a KV head of %s", group, k.modelName)
 		}
 	}
 	return ""
 }
 
-// dcpDoubt is like dcpObstacle for refusals that belong to one model's code or to one release, so that a
+// likelyDCPObstacle is like dcpObstacle for refusals that belong to one model's code or to one release, so that a
 // patched server may well start. Sources: SGLang 1.0 model_overrides/deepseek_v2.py and hicache_hook.py;
 // vLLM 0.35 models/qwen4_exp and models/step5.
-func (d *Deployment) dcpDoubt(k *attentionKinds, use Use) string {
+func (d *Deployment) likelyDCPObstacle(kinds *attentionKinds, use Use) string {
 	sglang := d.Engine.Backend == "sglang"
 	rocm := d.GPU != nil && strings.HasPrefix(d.GPU.Generation, "cdna")
-	sparse := k.index != nil && k.family != "kimi_k31"
+	sparse := kinds.indexer != nil && kinds.family != "kimi_k31"
 	switch {
-	case sparse && k.grouped != nil:
-		return "the sparse attention of " + k.name
-	case sglang && sparse && k.index.Pool > 1:
-		return "the pooled indexer keys of " + k.name
+	case sparse && kinds.gqaLayers != nil:
+		return "the sparse attention of " + kinds.modelName
+	case sglang && sparse && kinds.indexer.Pool > 1:
+		return "the pooled indexer keys of " + kinds.modelName
 	case sglang && sparse && use.HandOff:
 		return "sparse attention in a prefill or decode pool"
 	case sglang && sparse && use.Host && !rocm:
@@ -124,8 +124,8 @@ func (d *Deployment) dcpDoubt(k *attentionKinds, use Use) string {
 
 // dcpSizes lists the sizes with which the server starts, from 1 upwards.
 func (d *Deployment) dcpSizes(k *attentionKinds, use Use) (sizes []int) {
-	const most = 1 << 10
-	for n := 1; n <= min(d.Engine.TensorParallelSize, most); n++ {
+	const maxSize = 1 << 10
+	for n := 1; n <= min(d.Engine.TensorParallelSize, maxSize); n++ {
 		if d.dcpObstacle(n, k, use) == "" {
 			sizes = append(sizes, n)
 		}
@@ -153,11 +153,11 @@ func (d *Deployment) CheckDCP(use Use) error {
 // would otherwise copy. It is 1 if there is none, or if no model is named.
 func (d *Deployment) LargestDCP(use Use) int {
 	k := d.attentionKinds()
-	if k.name == "" || d.dcpDoubt(&k, use) != "" {
+	if k.modelName == "" || d.likelyDCPObstacle(&k, use) != "" {
 		return 1
 	}
 	for _, n := range slices.Backward(d.dcpSizes(&k, use)) {
-		if !slices.ContainsFunc(k.grouped, func(a *arch.Attention) bool { return n > d.Engine.TensorParallelSize/a.KVHeads }) {
+		if !slices.ContainsFunc(k.gqaLayers, func(a *arch.Attention) bool { return n > d.Engine.TensorParallelSize/a.KVHeads }) {
 			return n
 		}
 	}
@@ -167,49 +167,49 @@ func (d *Deployment) LargestDCP(use Use) int {
 // CheckHandOff refuses a decode pool whose DCP size does not go with that of its prefill pool, d. Sources:
 // vLLM 0.35 nixl/base_worker.py, SGLang 1.0 CommonKVManager.requires_dcp_relayout.
 func (d *Deployment) CheckHandOff(decode *Deployment) error {
-	from, to := d.Engine.DCP(), decode.Engine.DCP()
-	if from == to {
+	prefillDCP, decodeDCP := d.Engine.DCP(), decode.Engine.DCP()
+	if prefillDCP == decodeDCP {
 		return nil
 	}
 	obstacle := ""
 	switch sglang := d.Engine.Backend == "sglang"; {
-	case sglang && from > 1:
+	case sglang && prefillDCP > 1:
 		obstacle = "SGLang moves a divided cache only to a pool that divides it alike"
-	case !sglang && d.attentionKinds().states:
+	case !sglang && d.attentionKinds().hasStates:
 		obstacle = "vLLM's NIXL connector moves Mamba states only between pools that divide the context alike"
-	case !sglang && from%to != 0 && to%from != 0:
+	case !sglang && prefillDCP%decodeDCP != 0 && decodeDCP%prefillDCP != 0:
 		obstacle = "vLLM's NIXL connector needs one size to divide the other"
 	default:
 		return nil
 	}
 
-	mismatch := usererr.New("%s cannot be %d beside the prefill pool's %d", usererr.This, to, from).Because("%s", obstacle)
-	return invalid.Setting(DCPKey, to, mismatch.Remedy("Give both pools the same size."))
+	mismatch := usererr.New("%s cannot be %d beside the prefill pool's %d", usererr.This, decodeDCP, prefillDCP).Because("%s", obstacle)
+	return invalid.Setting(DCPKey, decodeDCP, mismatch.Remedy("Give both pools the same size."))
 }
 
-// checkDividedContext adds the refusal of [Deployment.dcpDoubt].
-func (d *Deployment) checkDividedContext(list *refusals) {
+// checkDividedContext adds the refusal of [Deployment.likelyDCPObstacle].
+func (d *Deployment) checkDividedContext(refusals *refusalList) {
 	if d.Engine.DCP() == 1 {
 		return
 	}
 	k := d.attentionKinds()
-	if doubt := d.dcpDoubt(&k, d.use); doubt != "" {
-		list.add(BadCombination, "under %s it does not combine decode context parallelism with %s; set %s=1", d.Engine.Rules, doubt, DCPKey)
+	if obstacle := d.likelyDCPObstacle(&k, d.use); obstacle != "" {
+		refusals.add(BadCombination, "under %s it does not combine decode context parallelism with %s; set %s=1", d.Engine.Rules, obstacle, DCPKey)
 	}
 }
 
 // DCPFindings says where a run with DCP differs from the real server.
-func (d *Deployment) DCPFindings() (found metrics.Findings) {
+func (d *Deployment) DCPFindings() (findings metrics.Findings) {
 	if d.Engine.DCP() == 1 {
 		return nil
 	}
 	k := d.attentionKinds()
 	if d.UnderVLLM() && d.Engine.EnablePrefixCaching && d.Engine.Layout.Has(capacity.State) {
-		found.Add("approximate_cache", "With decode context parallelism, hits on the Mamba states of %s are multiples of %d tokens here, while vLLM also hits inside such a block: the prefix cache hit rate may be too low.",
-			k.name, d.Engine.Layout.Groups[0].BlockSize)
+		findings.Add("approximate_cache", "With decode context parallelism, hits on the Mamba states of %s are multiples of %d tokens here, while vLLM also hits inside such a block: the prefix cache hit rate may be too low.",
+			k.modelName, d.Engine.Layout.Groups[0].BlockSize)
 	}
 	if !d.UsesRoofline() && d.Latency.Model != "fitted" && d.Latency.Model != "table" {
-		found.Add("unpriced_dcp", "Decode context parallelism enlarges the cache of this run, but the latency model %s ignores its effect on speed: name a GPU and a model to include that.", d.Latency.Model)
+		findings.Add("unpriced_dcp", "Decode context parallelism enlarges the cache of this run, but the latency model %s ignores its effect on speed: name a GPU and a model to include that.", d.Latency.Model)
 	}
-	return found
+	return findings
 }

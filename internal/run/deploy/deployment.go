@@ -34,14 +34,14 @@ type Deployment struct {
 	// Shortage is the error of a model that does not fit, or nil. Its cause is a [*capacity.Shortage].
 	Shortage error
 
-	loader *predict.Loader
-	job    metrics.Pool // for which its defaults were derived
+	loader   *predict.Loader
+	poolRole metrics.Pool // for which its defaults were derived
 
-	statesSequences bool // engine.max_num_seqs is not a default
-	askedSequences  int  // its value before [Deployment.fitReservedStates] lowered it, or 0
-	serverSequences int  // the server's default, if only the simulation has a lower one; otherwise 0
-	use             Use
-	prefill         *Deployment // the partner of a decode pool, or nil
+	hasExplicitMaxSeqs bool // engine.max_num_seqs is not a default
+	requestedMaxSeqs   int  // its value before [Deployment.fitReservedStates] lowered it, or 0
+	serverMaxSeqs      int  // the server's default, if only the simulation has a lower one; otherwise 0
+	use                Use
+	prefillPeer        *Deployment // the partner of a decode pool, or nil
 }
 
 // Behaviour is what a server's command says of how it treats requests.
@@ -94,9 +94,9 @@ func (d Deployment) For(use Use) Deployment {
 // After returns the deployment of a decode pool that gets its KV from a prefill pool. Its refusals include
 // those of the pair.
 func (d Deployment) After(prefill Deployment) Deployment {
-	d.prefill = nil
+	d.prefillPeer = nil
 	if prefill.Sharded != nil {
-		d.prefill = &prefill
+		d.prefillPeer = &prefill
 	}
 	return d
 }
@@ -108,19 +108,19 @@ func (d Deployment) With(change func(*engine.Settings, *latency.Settings)) (Depl
 	sequences := d.Engine.MaxNumSeqs
 	change(&d.Engine, &d.Latency)
 	if d.Engine.MaxNumSeqs != sequences {
-		d.serverSequences = 0
+		d.serverMaxSeqs = 0
 	}
-	err := d.load()
+	err := d.loadGPUAndModel()
 	if err == nil {
 		d.planMemory()
 	}
-	d.spanBlocks()
+	d.scaleBlockSizeByDCP()
 	return d, err
 }
 
-// load looks up the GPU and the language model. One without the other only labels a latency model
+// loadGPUAndModel looks up the GPU and the language model. One without the other only labels a latency model
 // that needs neither, so it may be unknown.
-func (d *Deployment) load() (err error) {
+func (d *Deployment) loadGPUAndModel() (err error) {
 	d.Sharded = nil
 	d.GPU = nil
 	d.Memory = nil
@@ -129,7 +129,7 @@ func (d *Deployment) load() (err error) {
 		return err
 	}
 	if d.Latency.GPU != "" {
-		if gpu, unknown := d.loader.GPU(d.Latency.GPU); unknown == nil {
+		if gpu, gpuErr := d.loader.GPU(d.Latency.GPU); gpuErr == nil {
 			d.GPU = &gpu
 		}
 	}
@@ -139,8 +139,8 @@ func (d *Deployment) load() (err error) {
 	if !predict.Hardware(d.Latency) {
 		return nil
 	}
-	if size, ok := errors.AsType[*invalid.Layout](err); ok {
-		return invalid.Setting(size.Key, nil, size.Wording.Wrap(size))
+	if layoutErr, ok := errors.AsType[*invalid.Layout](err); ok {
+		return invalid.Setting(layoutErr.Key, nil, layoutErr.Wording.Wrap(layoutErr))
 	}
 	if err == nil && d.GPU == nil {
 		_, err = d.loader.Memory(d.Latency, d.Server(), capacity.Settings{}) // it names the key at fault
@@ -153,8 +153,8 @@ func (d *Deployment) planMemory() {
 	if d.Sharded == nil || d.GPU == nil {
 		return
 	}
-	wasLowered := d.askedSequences > 0
-	d.askedSequences = 0 // the settings have their stated value again
+	wasLowered := d.requestedMaxSeqs > 0
+	d.requestedMaxSeqs = 0 // the settings have their stated value again
 	d.estimateMemory()
 	if wasLowered {
 		d.fitReservedStates()
@@ -173,26 +173,26 @@ func (d *Deployment) MemoryUnder(e engine.Settings) (capacity.Breakdown, error) 
 	if independentRanks(&e, d.Sharded) {
 		e.DPSize = 1
 	}
-	s := capacity.Settings{
+	settings := capacity.Settings{
 		Utilization: e.GPUMemoryUtilization, BlockSize: e.BlockSize, MaxTokens: *tokenBudget(&e), MaxSeqs: e.MaxNumSeqs,
-		Pools: separatePools(&e), Workspace: d.workspace(), Connector: d.job != metrics.Aggregated,
+		Pools: separatePools(&e), Workspace: d.aiterWorkspaceFraction(), Connector: d.poolRole != metrics.Aggregated,
 	}
 	if e.MaxNumSeqs == d.Engine.MaxNumSeqs {
-		s.SampledSeqs = d.ServerSequences()
+		settings.SampledSeqs = d.ServerSequences()
 	}
 	server := Server(e)
 	server.Version = d.Facts.Version
-	b, err := d.loader.Memory(d.Latency, server, s)
+	memory, err := d.loader.Memory(d.Latency, server, settings)
 	// vLLM measures a larger buffer as it starts, and keeps its safety margin beside it.
-	if more := d.dispatchBuffer(e.MaxNumBatchedTokens - usualDispatchBudget); more > 0 && b.Total > 0 {
-		const least = 0.01 // 0 would stand for the default
-		s.Utilization = max(least, (b.Usable-min(more, largestDispatchBuffer))/b.Total)
-		b, err = d.loader.Memory(d.Latency, server, s)
+	if extraBytes := d.dispatchBufferBytes(e.MaxNumBatchedTokens - defaultDispatchBudget); extraBytes > 0 && memory.Total > 0 {
+		const minUtilization = 0.01 // 0 would stand for the default
+		settings.Utilization = max(minUtilization, (memory.Usable-min(extraBytes, maxDispatchBufferBytes))/memory.Total)
+		memory, err = d.loader.Memory(d.Latency, server, settings)
 	}
 	if err != nil {
-		return b, err
+		return memory, err
 	}
-	return d.correctCache(b)
+	return d.correctCache(memory)
 }
 
 // Server returns the engine settings that a latency model needs.
@@ -273,7 +273,7 @@ func NodeGPUs(gpu *hardware.GPU) int {
 }
 
 // IsNVIDIA reports whether a GPU is of one of NVIDIA's generations.
-func IsNVIDIA(gpu *hardware.GPU) bool { return capabilities[gpu.Generation] > 0 }
+func IsNVIDIA(gpu *hardware.GPU) bool { return capabilityByGeneration[gpu.Generation] > 0 }
 
 // HasCUDAIndices reports whether CUDA_VISIBLE_DEVICES selects GPUs of a type, as it does under CUDA and ROCm.
 func HasCUDAIndices(gpu *hardware.GPU) bool {
@@ -328,22 +328,22 @@ func (d *Deployment) ModelName() string {
 // Describe names the model, the GPU, the layout and the formats that the user chose. It returns ""
 // without a named GPU and model.
 func (d *Deployment) Describe() string {
-	w := d.Sharded
-	if w == nil || d.GPU == nil {
+	sharded := d.Sharded
+	if sharded == nil || d.GPU == nil {
 		return ""
 	}
-	text := fmt.Sprintf("%s on %s %s", d.ModelName(), d.GPU.Name, w.Layout)
-	if w.Exchanging() {
-		text += " by " + w.Exchange.String()
+	text := fmt.Sprintf("%s on %s %s", d.ModelName(), d.GPU.Name, sharded.Layout)
+	if sharded.Exchanging() {
+		text += " by " + sharded.Exchange.String()
 	}
-	if d.Latency.TwoBatches && w.Exchange != work.Gather {
+	if d.Latency.TwoBatches && sharded.Exchange != work.Gather {
 		text += " with two-batch overlap"
 	}
 	if d.Latency.Weights != "" {
-		text += fmt.Sprintf(", %s weights", w.Weights)
+		text += fmt.Sprintf(", %s weights", sharded.Weights)
 	}
-	if w.Cache.Name != "bf16" {
-		text += fmt.Sprintf(", %s KV cache", w.Cache.Name)
+	if sharded.Cache.Name != "bf16" {
+		text += fmt.Sprintf(", %s KV cache", sharded.Cache.Name)
 	}
 	return text
 }

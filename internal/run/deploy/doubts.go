@@ -10,38 +10,38 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// reserveError is the usual error of the estimate of the memory beside the cache, in bytes.
-const reserveError = 1e9
+// estimateErrorBytes is the usual error of the estimate of the memory beside the cache, in bytes.
+const estimateErrorBytes = 1e9
 
-// doubtMemory adds findings where the derived size of the cache may be far from the server's.
-func (d *Deployment) doubtMemory(found *metrics.Findings) {
-	m := d.Memory
+// addMemoryWarnings adds findings where the derived size of the cache may be far from the server's.
+func (d *Deployment) addMemoryWarnings(findings *metrics.Findings) {
+	memory := d.Memory
 	if d.weightsAssumed() {
-		found.Add("assumed_weights", "The weights of %s may be larger and slower than simulated, because %s: %s.",
+		findings.Add("assumed_weights", "The weights of %s may be larger and slower than simulated, because %s: %s.",
 			d.ModelName(), d.Sharded.Model.Assumed,
 			advice.On("latency.model_name", "give --model its config.json, or set latency.checkpoint_bytes to the size of its files, or latency.weights, such as 'int4 attention=bf16'"))
 	}
-	if d.askedSequences > 0 {
-		found.Add("approximate_cache", "Unlike the server, Reprise reserves this model's Mamba states for every sequence, so this run has at most %d on a DP rank instead of %d.",
-			d.Engine.MaxNumSeqs, d.askedSequences)
+	if d.requestedMaxSeqs > 0 {
+		findings.Add("approximate_cache", "Unlike the server, Reprise reserves this model's Mamba states for every sequence, so this run has at most %d on a DP rank instead of %d.",
+			d.Engine.MaxNumSeqs, d.requestedMaxSeqs)
 	}
 	if !d.hasUncertainCache() {
 		return
 	}
-	logged := `the size after "Extended KV cache to", or without that line "Available KV cache memory",`
+	logHint := `the size after "Extended KV cache to", or without that line "Available KV cache memory",`
 	switch d.Engine.Backend {
 	case "sglang":
-		logged = `the sizes after "KV Cache is allocated"`
+		logHint = `the sizes after "KV Cache is allocated"`
 	case "trtllm":
-		logged = `the memory "for max tokens in paged KV cache"`
+		logHint = `the memory "for max tokens in paged KV cache"`
 	}
-	switch cache := m.Bytes(m.Blocks); {
-	case d.repacksExperts() && m.Weights >= cache:
-		found.Add("tight_memory", "Only %.1f GB are left for the KV cache, and on this GPU the server repacks MXFP4 experts, which has added a quarter to such weights (%.1f GB): %s.",
-			cache/1e9, m.Weights/1e9, advice.On("engine.kv_cache_memory_bytes", "set engine.kv_cache_memory_bytes to %s in its start-up log", logged))
-	case cache <= tightBytes:
-		found.Add("tight_memory", "Only %.1f GB are left for the KV cache, so one GB more or less would change it by %.0f %%%s: %s.",
-			cache/1e9, 100*reserveError/cache, d.riskAtStart(), advice.On("engine.kv_cache_memory_bytes", "set engine.kv_cache_memory_bytes to %s in the server's start-up log", logged))
+	switch cacheBytes := memory.Bytes(memory.Blocks); {
+	case d.repacksExperts() && memory.Weights >= cacheBytes:
+		findings.Add("tight_memory", "Only %.1f GB are left for the KV cache, and on this GPU the server repacks MXFP4 experts, which has added a quarter to such weights (%.1f GB): %s.",
+			cacheBytes/1e9, memory.Weights/1e9, advice.On("engine.kv_cache_memory_bytes", "set engine.kv_cache_memory_bytes to %s in its start-up log", logHint))
+	case cacheBytes <= tightCacheBytes:
+		findings.Add("tight_memory", "Only %.1f GB are left for the KV cache, so one GB more or less would change it by %.0f %%%s: %s.",
+			cacheBytes/1e9, 100*estimateErrorBytes/cacheBytes, d.riskAtStart(), advice.On("engine.kv_cache_memory_bytes", "set engine.kv_cache_memory_bytes to %s in the server's start-up log", logHint))
 	}
 }
 
@@ -58,8 +58,8 @@ func (d *Deployment) SurelyHeld() int {
 	if !d.hasUncertainCache() {
 		return d.Longest()
 	}
-	left := 1 - reserveError/d.Memory.Bytes(d.Memory.Blocks)
-	return int(float64(d.Longest()) * max(0, left))
+	sureFraction := 1 - estimateErrorBytes/d.Memory.Bytes(d.Memory.Blocks)
+	return int(float64(d.Longest()) * max(0, sureFraction))
 }
 
 // LoweredContext returns the longest context up to a limit that is surely held, in steps of [ContextStep].
@@ -67,11 +67,11 @@ func (d *Deployment) LoweredContext(limit int) int {
 	return min(d.SurelyHeld(), limit) / ContextStep * ContextStep
 }
 
-// riskAtStart continues a finding if vLLM would refuse a cache that is smaller by [reserveError], since one
+// riskAtStart continues a finding if vLLM would refuse a cache that is smaller by [estimateErrorBytes], since one
 // request of the whole context would no longer fit. Otherwise it is "".
 func (d *Deployment) riskAtStart() string {
-	context, _ := d.context()
-	if !d.UnderVLLM() || d.fitsContext() || context <= d.SurelyHeld() {
+	context, _ := d.contextLimit()
+	if !d.UnderVLLM() || d.autoFitsContext() || context <= d.SurelyHeld() {
 		return ""
 	}
 	return ", and with less the server may not start with this context length"

@@ -11,7 +11,7 @@ import (
 // nil for other keys. The numbers are the defaults of vLLM's SchedulerConfig.
 func (d *Deployment) InEffect(key string) any {
 	v := &d.Engine.VLLM
-	context, _ := d.context()
+	context, _ := d.contextLimit()
 	values := map[string]any{
 		tunable.Context: context, tunable.PipelineParallel: d.Layout().PP, DCPKey: d.Engine.DCP(),
 		"engine.vllm.async_scheduling_depth":          *cmp.Or(v.AsyncDepth, new(2)),
@@ -28,7 +28,7 @@ func (d *Deployment) InEffect(key string) any {
 		values[tunable.AllExpertParallel] = w.Layout.ExpertEP > 1
 		values["latency.all2all_backend"] = w.Exchange
 		if key == "latency.max_cudagraph_capture_size" && d.Latency.GraphTokens == nil {
-			return d.usualGraph()
+			return d.defaultGraphTokens()
 		}
 	}
 	return values[key]
@@ -37,7 +37,7 @@ func (d *Deployment) InEffect(key string) any {
 // StateFormat names the width of the model's recurrent states, or returns "" if it has none.
 func (d *Deployment) StateFormat() string {
 	switch {
-	case d.Sharded == nil || !states.holds(d):
+	case d.Sharded == nil || !mambaLayers.appliesTo(d):
 		return ""
 	case anyAttention(d.Sharded.Model, func(a *arch.Attention) bool { return a.Linear != nil && a.Linear.BF16 }):
 		return "16 bits"
@@ -45,9 +45,9 @@ func (d *Deployment) StateFormat() string {
 	return "float32"
 }
 
-// usualGraph returns the tokens of the largest CUDA graph by default. vLLM captures up to twice its largest batch
+// defaultGraphTokens returns the tokens of the largest CUDA graph by default. vLLM captures up to twice its largest batch
 // (VllmConfig._set_cudagraph_sizes).
-func (d *Deployment) usualGraph() int {
+func (d *Deployment) defaultGraphTokens() int {
 	setup, _ := d.Roofline() // building the model reports an error
 	tokens := setup.Engine.GraphTokens
 	if d.GPU.Generation == "blackwell" {

@@ -20,9 +20,9 @@ const (
 
 // What an encoder reaches of the peaks of a GPU and its link, and the time to launch the kernels of a layer.
 const (
-	encoderComputeShare = 0.45
-	encoderLinkShare    = 0.6
-	encoderLayerMs      = 0.4
+	encoderComputeEfficiency = 0.45
+	encoderLinkEfficiency    = 0.6
+	encoderLayerMs           = 0.4
 )
 
 // Vision returns the image encoder of the model as it is served. It is zero if there is none.
@@ -71,31 +71,31 @@ func (d *Deployment) KnownImageMs() *float64 {
 
 // Images returns the prices of images, or nil without a named GPU and a model with an encoder.
 func (d *Deployment) Images() *latency.Images {
-	v := d.Vision()
-	if v.Hidden == 0 || d.GPU == nil {
+	vision := d.Vision()
+	if vision.Hidden == 0 || d.GPU == nil {
 		return nil
 	}
-	w, gpus := v.Work(), d.Layout().TP
+	encoderWork, gpus := vision.Work(), d.Layout().TP
 	speedup := cmp.Or(d.Latency.Speedup, 1)
 	if c := d.Correction(); c != nil && c.Applies { // its fit took the encoder as a part of the passes
 		speedup /= c.Card.Weights[0]
 	}
-	flopsPerMs := encoderComputeShare * d.GPU.BF16 / 1000 * speedup
+	flopsPerMs := encoderComputeEfficiency * d.GPU.BF16 / 1000 * speedup
 	queueMs, unpackMs := d.ImageMs()
-	m := &latency.Images{
-		QueueMs: queueMs * w.Megapixels / cmp.Or(d.Latency.Speedup, 1), UnpackMs: unpackMs * w.Megapixels / speedup, Queues: 1,
-		TokenMs: w.FLOPs / flopsPerMs, PairMs: w.PairFLOPs / flopsPerMs, LaunchMs: encoderLayerMs * float64(v.Layers) / speedup,
-		GPUs: gpus, WholeImages: d.Latency.EncoderMode == "data", Largest: int32(w.Largest),
+	model := &latency.Images{
+		QueueMs: queueMs * encoderWork.Megapixels / cmp.Or(d.Latency.Speedup, 1), UnpackMs: unpackMs * encoderWork.Megapixels / speedup, Queues: 1,
+		TokenMs: encoderWork.FLOPs / flopsPerMs, PairMs: encoderWork.PairFLOPs / flopsPerMs, LaunchMs: encoderLayerMs * float64(vision.Layers) / speedup,
+		GPUs: gpus, WholeImages: d.Latency.EncoderMode == "data", Largest: int32(encoderWork.Largest),
 	}
 	if gpus > 1 && d.GPU.Link > 0 { // a ring sends all but its own part twice
-		share := encoderLinkShare
+		efficiency := encoderLinkEfficiency
 		if support.JoinedByPCIe(d.GPU) {
-			share = support.PCIeShare
+			efficiency = support.PCIeShare
 		}
-		m.SendMs = 2 * w.Reduced * float64(gpus-1) / float64(gpus) / (share * d.GPU.Link / 1000 * speedup)
+		model.SendMs = 2 * encoderWork.Reduced * float64(gpus-1) / float64(gpus) / (efficiency * d.GPU.Link / 1000 * speedup)
 	}
 	if d.Engine.Backend == "vllm" { // it starts an API server for each data-parallel rank
-		m.Queues = max(1, d.Engine.DPSize)
+		model.Queues = max(1, d.Engine.DPSize)
 	}
-	return m
+	return model
 }

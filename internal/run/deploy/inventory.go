@@ -39,9 +39,9 @@ func CutCount(text string) (name string, count int) {
 			continue
 		}
 		name = m[pattern.SubexpIndex("name")]
-		count = number(m[pattern.SubexpIndex("gpus")])
-		if at := pattern.SubexpIndex("nodes"); at > 0 {
-			count *= number(m[at])
+		count = parseCount(m[pattern.SubexpIndex("gpus")])
+		if nodesIndex := pattern.SubexpIndex("nodes"); nodesIndex > 0 {
+			count *= parseCount(m[nodesIndex])
 		}
 		singular := strings.TrimRight(strings.TrimSuffix(name, "s"), "'’")
 		leadsUnknownGPU := i == len(countForms)-1 && count < 100 // its refusal should be about the name; 4090 is no count
@@ -61,8 +61,8 @@ func isGPU(name string) bool {
 	return err == nil
 }
 
-// number reads digits or a word, and returns 0 for anything else.
-func number(text string) int {
+// parseCount reads digits or a word, and returns 0 for anything else.
+func parseCount(text string) int {
 	n, _ := strconv.Atoi(text)
 	return cmp.Or(n, numberWords[strings.ToLower(text)])
 }

@@ -21,24 +21,24 @@ const (
 	blackwell = 100
 )
 
-// capabilities holds the least compute capability of each of NVIDIA's generations.
-var capabilities = map[string]int{
+// capabilityByGeneration holds the least compute capability of each of NVIDIA's generations.
+var capabilityByGeneration = map[string]int{
 	"volta": volta, "turing": turing, "ampere": ampere, "ada": ada, "hopper": hopper, "blackwell": blackwell, "blackwell-consumer": 120,
 }
 
 var generationNames = map[int]string{turing: "Turing", ampere: "Ampere", ada: "Ada", hopper: "Hopper", blackwell: "Blackwell"}
 
-// kernels holds the least compute capability that an engine needs.
-type kernels struct {
-	name    string
-	least   int
-	weights map[string]int // by number format
+// kernelSupport holds the least compute capability that an engine needs.
+type kernelSupport struct {
+	engineName        string
+	minCapability     int
+	minByWeightFormat map[string]int // by number format
 }
 
 // engineKernels is keyed by backend. Sources: get_min_capability of the quantization methods in vLLM 0.35
 // and SGLang 1.0, SGLang's maybe_downgrade_dtype_for_legacy_gpu, and the hardware matrix on TensorRT-LLM's
 // page on quantization. That matrix lacks MXFP4 on Hopper, on which gpt-oss has been measured.
-var engineKernels = map[string]kernels{
+var engineKernels = map[string]kernelSupport{
 	"vllm":   {"vLLM", volta, map[string]int{"int4": turing, "int8": turing, "w8a8": turing, "fp8": turing, "fp8-block": turing, "nvfp4": turing, "mxfp4": ampere, "mxfp4-fp8": ampere}},
 	"sglang": {"SGLang", turing, map[string]int{"fp8": ampere, "fp8-block": ampere, "nvfp4": ampere, "mxfp4": ampere, "mxfp4-fp8": ampere}},
 	"trtllm": {"TensorRT-LLM", ampere, map[string]int{"fp8": ada, "fp8-block": hopper, "nvfp4": blackwell, "mxfp4": hopper, "mxfp4-fp8": blackwell}},
@@ -46,56 +46,56 @@ var engineKernels = map[string]kernels{
 
 // checkKernels finds the first thing for which the engine has no kernel on the GPU. Of other makers'
 // devices it knows only that TensorRT-LLM does not run there.
-func (d *Deployment) checkKernels(list *refusals) {
+func (d *Deployment) checkKernels(refusals *refusalList) {
 	k, known := engineKernels[d.Engine.Backend]
 	if d.GPU == nil || d.GPU.Generation == "" || !known {
 		return
 	}
-	has, nvidia := capabilities[d.GPU.Generation]
-	if !nvidia {
+	capability, isNVIDIA := capabilityByGeneration[d.GPU.Generation]
+	if !isNVIDIA {
 		if d.Engine.Backend == "trtllm" {
-			list.add(NoKernel, "TensorRT-LLM runs only on NVIDIA's GPUs, not on %s", d.GPU.Name)
+			refusals.add(NoKernel, "TensorRT-LLM runs only on NVIDIA's GPUs, not on %s", d.GPU.Name)
 		}
 		return
 	}
-	for _, n := range d.needs(k) {
-		if has < n.capability {
-			list.add(NoKernel, "%s has "+n.what+" only from %s on, not on %s", k.name, generationNames[n.capability], d.GPU.Name)
+	for _, n := range d.requiredKernels(k) {
+		if capability < n.minCapability {
+			refusals.add(NoKernel, "%s has "+n.description+" only from %s on, not on %s", k.engineName, generationNames[n.minCapability], d.GPU.Name)
 			return
 		}
 	}
 	// Every attention backend of vLLM for CUDA takes multiples of 16; for states, vLLM raises the size itself.
 	if block := d.Stated().BlockSize; d.UnderVLLM() && block%16 != 0 && !d.Engine.Layout.Has(capacity.State) {
-		list.add(NoKernel, "vLLM has no attention kernel for blocks of %d tokens; %s", block, advice.On("engine.block_size", "set engine.block_size to a multiple of 16"))
+		refusals.add(NoKernel, "vLLM has no attention kernel for blocks of %d tokens; %s", block, advice.On("engine.block_size", "set engine.block_size to a multiple of 16"))
 	}
 }
 
-// need is a kind of kernel, and the least compute capability for which an engine has it.
-type need struct {
-	what       string
-	capability int
+// kernelRequirement is a kind of kernel, and the least compute capability for which an engine has it.
+type kernelRequirement struct {
+	description   string
+	minCapability int
 }
 
-// needs lists the kernels of the deployment.
-func (d *Deployment) needs(k kernels) []need {
-	w := d.Sharded
-	list := []need{{"kernels", k.least}}
-	if anyAttention(w.Model, isSparseLatent) && !d.hasAmpereKernels() { // supports_compute_capability of vLLM's sparse MLA backends; DeepGEMM's indexer
-		list = append(list, need{"kernels for sparse MLA", hopper})
+// requiredKernels lists the kernels of the deployment.
+func (d *Deployment) requiredKernels(k kernelSupport) []kernelRequirement {
+	sharded := d.Sharded
+	required := []kernelRequirement{{"kernels", k.minCapability}}
+	if anyAttention(sharded.Model, isSparseLatent) && !d.hasAmpereKernels() { // supports_compute_capability of vLLM's sparse MLA backends; DeepGEMM's indexer
+		required = append(required, kernelRequirement{"kernels for sparse MLA", hopper})
 	}
 	gptq := strings.Contains(strings.ToLower(d.Latency.ModelName+d.Latency.Weights), "gptq") // unlike AWQ, it runs on Volta
-	for c, params := range w.Model.Params() {
-		if f := w.Weights[c]; params > 0 && !(gptq && strings.HasPrefix(f.Name, "int")) {
-			list = append(list, need{"kernels for " + f.Name + " weights", k.weights[f.Name]})
+	for component, params := range sharded.Model.Params() {
+		if f := sharded.Weights[component]; params > 0 && !(gptq && strings.HasPrefix(f.Name, "int")) {
+			required = append(required, kernelRequirement{"kernels for " + f.Name + " weights", k.minByWeightFormat[f.Name]})
 		}
 	}
-	if d.Engine.Backend == "vllm" && w.Cache.Name == precision.FP8.Name && d.onlyTriton() {
-		list = append(list, need{"kernels for this model with an FP8 KV cache", ada})
+	if d.Engine.Backend == "vllm" && sharded.Cache.Name == precision.FP8.Name && d.onlyTriton() {
+		required = append(required, kernelRequirement{"kernels for this model with an FP8 KV cache", ada})
 	}
-	if d.inFloat32() && w.Weights[arch.MLP] != precision.FP32 { // get_supported_act_dtypes of the quantization methods
-		list = append(list, need{"kernels for quantized weights of this model, which overflows in float16,", ampere})
+	if d.inFloat32() && sharded.Weights[arch.MLP] != precision.FP32 { // get_supported_act_dtypes of the quantization methods
+		required = append(required, kernelRequirement{"kernels for quantized weights of this model, which overflows in float16,", ampere})
 	}
-	return list
+	return required
 }
 
 // inFloat32 reports whether the server computes in float32, for want of a 16-bit format.
@@ -122,6 +122,6 @@ func isSparseLatent(a *arch.Attention) bool {
 	return a.Latent != nil && (a.Index != nil || a.Compression.Ratio > 0)
 }
 
-func anyAttention(m *arch.Model, is func(*arch.Attention) bool) bool {
-	return slices.ContainsFunc(m.Layers, func(l arch.Layer) bool { return is(&l.Attention) })
+func anyAttention(m *arch.Model, matches func(*arch.Attention) bool) bool {
+	return slices.ContainsFunc(m.Layers, func(l arch.Layer) bool { return matches(&l.Attention) })
 }

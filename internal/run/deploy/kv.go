@@ -28,7 +28,7 @@ func (d *Deployment) KVShards() int { return d.Layout().KVShards() }
 
 // StoredBytes returns what cache tiers hold for each token, and at each point from which a model with
 // windows or states can go on. The second is 0 if they hold every token of all attention layers.
-func (d *Deployment) StoredBytes() (token, resume float64) {
+func (d *Deployment) StoredBytes() (tokenBytes, resumeBytes float64) {
 	if l := d.Engine.Layout; l.Grouped() && l.Has(capacity.Full) && d.TokenBytes() > 0 {
 		return l.StoredBytes(d.KVShards(), d.TokenBytes())
 	}
@@ -66,9 +66,9 @@ func (d *Deployment) sharesHostRegion() bool {
 	return d.Engine.Backend == "vllm" && d.Sharded.Layout.PP == 1 && d.Engine.DCP() == 1 && !rocm && !recurrent
 }
 
-// hostLinkShare is the share of a link's nominal rate that copies of KV reach. vLLM's post on its offloading
+// hostLinkEfficiency is the share of a link's nominal rate that copies of KV reach. vLLM's post on its offloading
 // connector (2026-01-08) measured 42 to 51 of 64 GB/s on an H100.
-const hostLinkShare = 0.75
+const hostLinkEfficiency = 0.75
 
 // HostGBps returns the bandwidth at which a rank loads KV from the host memory, or 0 if its GPU is unknown.
 // Each GPU has a link of its own.
@@ -76,7 +76,7 @@ func (d *Deployment) HostGBps() float64 {
 	if d.Sharded == nil || d.GPU == nil {
 		return 0
 	}
-	return hostLinkShare * d.linksPerCopy() * d.GPU.Host / 1e9
+	return hostLinkEfficiency * d.linksPerCopy() * d.GPU.Host / 1e9
 }
 
 // linksPerCopy returns how many GPUs of a rank share the transfer of a token's KV. Each needs its own copy

@@ -57,8 +57,8 @@ func (s *LayoutSearch[L]) Starting(layouts []L) iter.Seq[L] {
 // such a reason, and no error.
 func (s *LayoutSearch[L]) Obstacle(layout L) (*Refusal, error) {
 	d, err := s.Resolve(layout)
-	if short, ok := errors.AsType[*capacity.Shortage](err); ok {
-		return &Refusal{Kind: NoMemory, Text: short.Text}, nil
+	if shortage, ok := errors.AsType[*capacity.Shortage](err); ok {
+		return &Refusal{Kind: NoMemory, Text: shortage.Text}, nil
 	}
 	if err != nil {
 		return nil, err

@@ -15,16 +15,16 @@ func (r *resolver) roundDecodeChunk() {
 	e := &r.Engine
 	chunk := e.SGLang.ChunkedPrefillSize
 	page := e.BlockSize * e.DCP()
-	if e.Backend != "sglang" || r.job != metrics.DecodePool || chunk <= 0 || page < 1 {
+	if e.Backend != "sglang" || r.poolRole != metrics.DecodePool || chunk <= 0 || page < 1 {
 		return
 	}
 	e.SGLang.ChunkedPrefillSize = max(chunk/page, e.DPSize) * page
 }
 
-// cacheRoom returns the bytes of a GPU for the KV blocks and the reserved states together.
-func (d *Deployment) cacheRoom() float64 {
-	if stated := d.Engine.KVCacheMemoryBytes; stated > 0 {
-		return float64(stated)
+// cacheRoomBytes returns the bytes of a GPU for the KV blocks and the reserved states together.
+func (d *Deployment) cacheRoomBytes() float64 {
+	if explicitBytes := d.Engine.KVCacheMemoryBytes; explicitBytes > 0 {
+		return float64(explicitBytes)
 	}
 	m := d.Memory
 	return m.Usable - m.Weights - m.Activations - m.Runtime - m.Positions
@@ -38,27 +38,27 @@ func (d *Deployment) fitReservedStates() {
 	if isApproximate := m != nil && m.Reserved == nil && m.States > 0 && d.engineName() != ""; !isApproximate {
 		return
 	}
-	room := d.cacheRoom()
+	room := d.cacheRoomBytes()
 	sequences := int(room / 2 / m.States * float64(d.Engine.MaxNumSeqs))
 	if sequences < 1 || room-m.States >= 2*m.BlockBytes {
 		return
 	}
-	d.askedSequences = d.Engine.MaxNumSeqs
+	d.requestedMaxSeqs = d.Engine.MaxNumSeqs
 	d.Engine.MaxNumSeqs = sequences
 	d.estimateMemory()
 }
 
 // ServerSequences returns the limit on the sequences that the real server has. The simulation of reserved
 // states may have a lower one.
-func (d *Deployment) ServerSequences() int { return max(d.Stated().MaxNumSeqs, d.serverSequences) }
+func (d *Deployment) ServerSequences() int { return max(d.Stated().MaxNumSeqs, d.serverMaxSeqs) }
 
-// stateBlocks returns how many of vLLM's blocks could each hold a state, or 0 for a model without states or
+// numStateBlocks returns how many of vLLM's blocks could each hold a state, or 0 for a model without states or
 // with room for all. A block spans as many layers as the rarer kind has (_get_kv_cache_groups_uniform_page_size).
-func (d *Deployment) stateBlocks() int {
+func (d *Deployment) numStateBlocks() int {
 	if l := d.Engine.Layout; l.Grouped() && l.Has(capacity.State) {
 		return d.Engine.NumGPUBlocks
 	}
-	if d.ServerSequences() == d.Engine.MaxNumSeqs || !states.holds(d) {
+	if d.ServerSequences() == d.Engine.MaxNumSeqs || !mambaLayers.appliesTo(d) {
 		return 0
 	}
 	layers, stateBytes := math.MaxInt, 0.0
@@ -68,19 +68,19 @@ func (d *Deployment) stateBlocks() int {
 			stateBytes = kind.Bytes
 		}
 	}
-	return int(d.cacheRoom() * float64(d.Layout().PP) / (stateBytes * float64(layers)))
+	return int(d.cacheRoomBytes() * float64(d.Layout().PP) / (stateBytes * float64(layers)))
 }
 
 // checkStateBlocks applies a check that vLLM makes only before it captures full CUDA graphs (CompilationConfig).
-func (d *Deployment) checkStateBlocks(list *refusals) {
+func (d *Deployment) checkStateBlocks(refusals *refusalList) {
 	eager := d.Latency.GraphTokens != nil && *d.Latency.GraphTokens == 0 || d.Latency.Engine == "vllm-eager"
 	uncapturable := d.Sharded != nil && d.Sharded.Exchange == work.HighThroughput
 	if eager || uncapturable || d.use.NoFullGraphs {
 		return
 	}
 	sequences := d.ServerSequences()
-	if blocks := d.stateBlocks(); blocks > 0 && sequences > blocks {
-		list.add(NoMemory, "with CUDA graphs vLLM needs a block for the state of each sequence, and has %d; %s", blocks,
+	if blocks := d.numStateBlocks(); blocks > 0 && sequences > blocks {
+		refusals.add(NoMemory, "with CUDA graphs vLLM needs a block for the state of each sequence, and has %d; %s", blocks,
 			advice.On("engine.max_num_seqs", "lower engine.max_num_seqs from %d, which also frees memory", sequences).To(blocks))
 	}
 }

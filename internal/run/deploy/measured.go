@@ -38,24 +38,24 @@ func (d *Deployment) cacheOwner() string {
 // Observe returns the cache of a server with so many simulated blocks, or nil if its memory share did not size them,
 // or they do not fit beside the weights.
 // Unless its memory share is known, a far smaller cache is put down to a lower share, and not to the estimate.
-func (d *Deployment) Observe(source string, blocks int, knowsShare bool) *Observed {
+func (d *Deployment) Observe(source string, blocks int, knowsUtilization bool) *Observed {
 	if !d.derivesCache() || d.Memory.Weights+d.Memory.Bytes(blocks) > d.Memory.Total {
 		return nil
 	}
-	seen := &Observed{Source: source, Of: d.cacheOwner()}
-	seen.CacheBytes = MemoryOf(d.Memory, blocks).Cache
-	seen.EstimatedBytes = d.MemoryUse().Cache
-	if !knowsShare && seen.EstimatedBytes-seen.CacheBytes > UsualErrorBytes {
-		seen.MemoryShare, seen.Inferred = d.ShareFor(blocks)
+	observed := &Observed{Source: source, Of: d.cacheOwner()}
+	observed.CacheBytes = MemoryOf(d.Memory, blocks).Cache
+	observed.EstimatedBytes = d.MemoryUse().Cache
+	if !knowsUtilization && observed.EstimatedBytes-observed.CacheBytes > UsualErrorBytes {
+		observed.MemoryShare, observed.Inferred = d.ShareFor(blocks)
 	}
-	if seen.Inferred {
-		seen.EstimatedBytes = seen.CacheBytes
+	if observed.Inferred {
+		observed.EstimatedBytes = observed.CacheBytes
 	}
-	return seen
+	return observed
 }
 
 // ShareFor returns the memory share with the fewest digits that gives the KV cache exactly so many blocks.
-func (d *Deployment) ShareFor(blocks int) (share float64, exists bool) {
+func (d *Deployment) ShareFor(blocks int) (utilization float64, exists bool) {
 	e := d.Stated()
 	for digits := 2; digits <= 9; digits++ {
 		steps := math.Pow10(digits)
@@ -73,8 +73,8 @@ func (d *Deployment) ShareFor(blocks int) (share float64, exists bool) {
 
 // ObservedCache returns what a report or else a correction knows of the KV cache of this deployment, or nil.
 func (d *Deployment) ObservedCache() *Observed {
-	if seen := d.Facts.Cache; seen != nil && d.Sharded != nil && seen.Of == d.cacheOwner() {
-		return seen
+	if observed := d.Facts.Cache; observed != nil && d.Sharded != nil && observed.Of == d.cacheOwner() {
+		return observed
 	}
 	card := d.loader.CorrectionOf(d.Latency)
 	if card == nil || card.Server == nil || card.Server.CacheBytes <= 0 {
@@ -83,34 +83,34 @@ func (d *Deployment) ObservedCache() *Observed {
 	if card.Deployment.Rules != d.Server().Rules || !d.Correction().Measured() {
 		return nil
 	}
-	seen := &Observed{Source: filepath.Base(d.Latency.Path), ServerCard: *card.Server}
+	observed := &Observed{Source: filepath.Base(d.Latency.Path), ServerCard: *card.Server}
 	if gjson.GetBytes(card.Description, `keys.engine\.gpu_memory_utilization`).Exists() { // it applies as a key
-		seen.MemoryShare = 0
+		observed.MemoryShare = 0
 	}
-	seen.Inferred = card.Description != nil && seen.MemoryShare > 0
-	return seen
+	observed.Inferred = card.Description != nil && observed.MemoryShare > 0
+	return observed
 }
 
 // correctCache moves an estimated cache by the error that the estimate had on the measured server. The measured
 // settings thus get the reported cache, and a larger memory share never gets a smaller one.
 func (d *Deployment) correctCache(b capacity.Breakdown) (capacity.Breakdown, error) {
-	server := d.ObservedCache()
-	if server == nil {
+	observed := d.ObservedCache()
+	if observed == nil {
 		return b, nil
 	}
-	more := server.CacheBytes - server.EstimatedBytes
-	blocks := b.Blocks + int(math.Round(more/b.BlockBytes))
+	extraBytes := observed.CacheBytes - observed.EstimatedBytes
+	blocks := b.Blocks + int(math.Round(extraBytes/b.BlockBytes))
 	for _, part := range []*float64{&b.Runtime, &b.Activations, &b.Weights} { // the least certain first
-		less := min(more, *part)
-		*part -= less
-		more -= less
+		deducted := min(extraBytes, *part)
+		*part -= deducted
+		extraBytes -= deducted
 	}
 	b.Blocks = max(0, blocks)
 	b.Cache = float64(float64(b.Blocks) * b.BlockBytes)
-	if lacks := float64(float64(2-blocks) * b.BlockBytes); lacks > 0 { // engines reserve one block
+	if missingBytes := float64(float64(2-blocks) * b.BlockBytes); missingBytes > 0 { // engines reserve one block
 		return b, &capacity.Shortage{
-			Model: d.ModelName(), GPU: d.GPUName(), Memory: b, Needs: b.Usable + lacks,
-			Text: fmt.Sprintf("the server of %s would lack %.1f GB for a KV cache with these settings", server.Source, max(0.1, lacks/1e9)),
+			Model: d.ModelName(), GPU: d.GPUName(), Memory: b, Needs: b.Usable + missingBytes,
+			Text: fmt.Sprintf("the server of %s would lack %.1f GB for a KV cache with these settings", observed.Source, max(0.1, missingBytes/1e9)),
 		}
 	}
 	return b, nil
@@ -118,8 +118,8 @@ func (d *Deployment) correctCache(b capacity.Breakdown) (capacity.Breakdown, err
 
 // hasMeasuredCache reports whether the KV cache has the size that a server reported.
 func (d *Deployment) hasMeasuredCache() bool {
-	server := d.ObservedCache()
-	return server != nil && d.derivesCache() && math.Abs(d.Memory.Cache-server.CacheBytes) < d.Memory.BlockBytes
+	observed := d.ObservedCache()
+	return observed != nil && d.derivesCache() && math.Abs(d.Memory.Cache-observed.CacheBytes) < d.Memory.BlockBytes
 }
 
 // CacheOrigin returns what the size of the KV cache owes to a server: "measured", "extrapolated" or "".

@@ -17,8 +17,8 @@ func (d *Deployment) MemoryUse() *metrics.Memory {
 
 // DescribeLimits fills in the limits that the engine runs with, and the format of its cache.
 func (d *Deployment) DescribeLimits(into *metrics.Deployment) {
-	into.MaxModelLen, _ = d.context()
-	if d.fitsContext() {
+	into.MaxModelLen, _ = d.contextLimit()
+	if d.autoFitsContext() {
 		into.MaxModelLen = min(into.MaxModelLen, d.Longest())
 	}
 	into.CacheOrigin = d.CacheOrigin()
@@ -47,16 +47,16 @@ func MemoryOf(b *capacity.Breakdown, blocks int) metrics.Memory {
 func (d *Deployment) Holds(prompt, output int) int {
 	e := &d.Engine
 	tokens := max(1, prompt+output-1) // the last token is never computed
-	holds := 0
+	requests := 0
 	if e.Backend == "sglang" {
-		holds = radix.Holds(e, tokens)
+		requests = radix.Holds(e, tokens)
 	} else {
-		holds = paged.Holds(e, prompt, tokens)
+		requests = paged.Holds(e, prompt, tokens)
 	}
 	if reservesStates := e.Layout == nil && d.Memory != nil && d.Memory.States > 0; reservesStates {
-		return min(holds, e.MaxNumSeqs)
+		return min(requests, e.MaxNumSeqs)
 	}
-	return holds
+	return requests
 }
 
 // WeightFormats names the number formats of the weights, or returns "" without a named model.

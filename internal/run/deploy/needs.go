@@ -18,42 +18,42 @@ type Need struct {
 }
 
 // Needs lists what the features of the deployment need.
-func (d *Deployment) Needs() (list []Need) {
+func (d *Deployment) Needs() (needs []Need) {
 	if d.Sharded == nil {
 		return nil
 	}
 	switch d.Engine.Backend {
 	case "vllm":
-		if d.use.HandOff && states.holds(d) { // NixlBaseConnectorWorker.__init__
-			list = append(list, Need{Variable: "VLLM_SSM_CONV_STATE_LAYOUT", Value: "DS"})
+		if d.use.HandOff && mambaLayers.appliesTo(d) { // NixlBaseConnectorWorker.__init__
+			needs = append(needs, Need{Variable: "VLLM_SSM_CONV_STATE_LAYOUT", Value: "DS"})
 		}
-		const usualDepth = 1024 // deep_ep.Buffer.low_latency_dispatch; SGLang raises it by itself
-		if depth := 2 * (d.Engine.MaxNumBatchedTokens + 1); d.Sharded.Exchange == work.LowLatency && depth > usualDepth {
-			list = append(list, Need{Variable: "NVSHMEM_QP_DEPTH", Value: strconv.Itoa(depth)})
+		const defaultDepth = 1024 // deep_ep.Buffer.low_latency_dispatch; SGLang raises it by itself
+		if depth := 2 * (d.Engine.MaxNumBatchedTokens + 1); d.Sharded.Exchange == work.LowLatency && depth > defaultDepth {
+			needs = append(needs, Need{Variable: "NVSHMEM_QP_DEPTH", Value: strconv.Itoa(depth)})
 		}
 	case "sglang":
 		requests := d.Engine.MaxNumSeqs
-		if !d.statesSequences {
-			requests = d.largestGraph()
+		if !d.hasExplicitMaxSeqs {
+			requests = d.maxGraphRequests()
 		}
-		if tokens := min(d.dispatchedTokens(requests), mostDispatchedTokens); tokens > usualDispatchedTokens {
-			list = append(list, Need{Variable: "SGLANG_DEEPEP_NUM_MAX_DISPATCH_TOKENS_PER_RANK", Value: strconv.Itoa(tokens)})
+		if tokens := min(d.dispatchedTokens(requests), maxDispatchedTokens); tokens > defaultDispatchedTokens {
+			needs = append(needs, Need{Variable: "SGLANG_DEEPEP_NUM_MAX_DISPATCH_TOKENS_PER_RANK", Value: strconv.Itoa(tokens)})
 		}
-		if drafts("dflash dspark").holds(d) && attentionRanks.holds(d) { // _handle_dflash, _handle_dspark
-			list = append(list, Need{Flag: "enable-dp-lm-head"})
+		if draftMethodIn("dflash dspark").appliesTo(d) && attentionDP.appliesTo(d) { // _handle_dflash, _handle_dspark
+			needs = append(needs, Need{Flag: "enable-dp-lm-head"})
 		}
-		if model("step5").holds(d) { // _step5_overrides
-			list = append(list, Need{Flag: "language-model-only"})
+		if modelIn("step5").appliesTo(d) { // _step5_overrides
+			needs = append(needs, Need{Flag: "language-model-only"})
 		}
 	}
-	return list
+	return needs
 }
 
 // The tokens that a GPU sends at once with DeepEP's low-latency kernels under SGLang (srt/environ.py and
 // layers/moe/token_dispatcher/deepep.py).
 const (
-	usualDispatchedTokens = 128
-	mostDispatchedTokens  = 1024
+	defaultDispatchedTokens = 128
+	maxDispatchedTokens     = 1024
 	// advisedRequests is the largest decode batch that this file of SGLang advises.
 	advisedRequests = 256
 )
@@ -86,14 +86,14 @@ func (d *Deployment) dispatchedTokens(requests int) int {
 	return requests * (1 + d.Server().Draft.Tokens)
 }
 
-// largestGraph returns the requests in the largest decode pass that SGLang captures as it starts, or a bound
+// maxGraphRequests returns the requests in the largest decode pass that SGLang captures as it starts, or a bound
 // on them (handle_gpu_memory_settings).
-func (d *Deployment) largestGraph() int {
+func (d *Deployment) maxGraphRequests() int {
 	const largestDefault = 512
 	switch {
 	case d.Latency.GraphTokens != nil:
 		return min(d.Engine.MaxNumSeqs, *d.Latency.GraphTokens)
-	case d.statesSequences:
+	case d.hasExplicitMaxSeqs:
 		return d.Engine.MaxNumSeqs
 	}
 	return min(d.Engine.MaxNumSeqs, largestDefault)
@@ -102,23 +102,23 @@ func (d *Deployment) largestGraph() int {
 // SequenceLimit returns the engine.max_num_seqs that SGLang must be given so that no decode pass overflows
 // DeepEP's buffer. It is 0 if none is needed, or the settings state one.
 func (d *Deployment) SequenceLimit() int {
-	if d.Sharded == nil || d.statesSequences || d.dispatchedTokens(d.Engine.MaxNumSeqs) <= usualDispatchedTokens {
+	if d.Sharded == nil || d.hasExplicitMaxSeqs || d.dispatchedTokens(d.Engine.MaxNumSeqs) <= defaultDispatchedTokens {
 		return 0
 	}
-	return max(1, min(d.Engine.MaxNumSeqs, advisedRequests, mostDispatchedTokens/d.dispatchedTokens(1)))
+	return max(1, min(d.Engine.MaxNumSeqs, advisedRequests, maxDispatchedTokens/d.dispatchedTokens(1)))
 }
 
 const (
-	// largestDispatchBuffer is the limit in DeepEP's Buffer::Buffer, which counts units of 16 bytes in an int.
-	largestDispatchBuffer = 1 << 35
-	// usualDispatchBudget is vLLM's token budget under deepep_low_latency.
-	usualDispatchBudget = 256
+	// maxDispatchBufferBytes is the limit in DeepEP's Buffer::Buffer, which counts units of 16 bytes in an int.
+	maxDispatchBufferBytes = 1 << 35
+	// defaultDispatchBudget is vLLM's token budget under deepep_low_latency.
+	defaultDispatchBudget = 256
 )
 
-// dispatchBuffer returns the bytes that each GPU of vLLM gives DeepEP's low-latency kernels for a token
+// dispatchBufferBytes returns the bytes that each GPU of vLLM gives DeepEP's low-latency kernels for a token
 // budget, or 0. Two buffers to send and two to receive each hold all tokens for every expert, in 16 bits
 // (DeepEPLLAll2AllManager._make_all2all_kwargs, and DeepEP's LowLatencyLayout).
-func (d *Deployment) dispatchBuffer(tokens int) float64 {
+func (d *Deployment) dispatchBufferBytes(tokens int) float64 {
 	if d.Sharded == nil || d.Engine.Backend != "vllm" || d.Sharded.Exchange != work.LowLatency {
 		return 0
 	}

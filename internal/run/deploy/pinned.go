@@ -12,38 +12,38 @@ const ContextStep = 1024
 // cache. It is 0 for SGLang too, whose default leaves room for buffers that are not simulated, unless a
 // measured server had that share.
 func (d *Deployment) MemoryShare() float64 {
-	share := d.Engine.GPUMemoryUtilization
-	server := d.ObservedCache()
+	utilization := d.Engine.GPUMemoryUtilization
+	observed := d.ObservedCache()
 	switch {
-	case d.derivesCache() && server != nil && server.MemoryShare == share:
-		if server.Inferred { // the default gives at least that cache, also if it was small for another reason
+	case d.derivesCache() && observed != nil && observed.MemoryShare == utilization:
+		if observed.Inferred { // the default gives at least that cache, also if it was small for another reason
 			return 0
 		}
-		return share
+		return utilization
 	case !d.derivesCache() || !d.UnderVLLM():
 		return 0
-	case share < 1 || d.dispatchBuffer(d.Engine.MaxNumBatchedTokens-usualDispatchBudget) > 0:
-		return share
+	case utilization < 1 || d.dispatchBufferBytes(d.Engine.MaxNumBatchedTokens-defaultDispatchBudget) > 0:
+		return utilization
 	}
 	return math.Floor(1000*d.Memory.Usable/d.Memory.Total) / 1000 // without vLLM's safety margin
 }
 
 // AssumesShare reports whether there is a [Deployment.MemoryShare], and no measured server had it.
 func (d *Deployment) AssumesShare() bool {
-	server := d.ObservedCache()
-	return d.MemoryShare() > 0 && (server == nil || server.MemoryShare != d.Engine.GPUMemoryUtilization)
+	observed := d.ObservedCache()
+	return d.MemoryShare() > 0 && (observed == nil || observed.MemoryShare != d.Engine.GPUMemoryUtilization)
 }
 
 // SafeContext returns the longest context that takes at most a third of vLLM's KV cache, or else the shortest
 // that holds the longest call. It is 0 if the context is set, or the model's own is no longer.
 func (d *Deployment) SafeContext(longestCall int) int {
 	e := &d.Engine
-	isOpen := d.UnderVLLM() && d.derivesCache() && e.MaxModelLen == nil && !d.fitsContext()
+	isOpen := d.UnderVLLM() && d.derivesCache() && e.MaxModelLen == nil && !d.autoFitsContext()
 	if !isOpen || !e.EnableChunkedPrefill { // without chunks, the context sets the token budget
 		return 0
 	}
 	steps := max(1, d.Longest()/3/ContextStep, (longestCall+ContextStep-1)/ContextStep)
-	if own, _ := d.context(); steps*ContextStep >= own {
+	if modelContext, _ := d.contextLimit(); steps*ContextStep >= modelContext {
 		return 0
 	}
 	return steps * ContextStep
@@ -52,10 +52,10 @@ func (d *Deployment) SafeContext(longestCall int) int {
 // SafeSequences returns a limit on the sequences that leaves half of vLLM's state blocks spare, or 0 for a model
 // without states. It holds no request back, because each needs a block for its attention too.
 func (d *Deployment) SafeSequences() int {
-	if d.Memory == nil || !d.UnderVLLM() || !states.holds(d) {
+	if d.Memory == nil || !d.UnderVLLM() || !mambaLayers.appliesTo(d) {
 		return 0
 	}
-	if blocks := d.stateBlocks(); blocks > 1 {
+	if blocks := d.numStateBlocks(); blocks > 1 {
 		return min(d.Engine.MaxNumSeqs, blocks/2)
 	}
 	return d.Engine.MaxNumSeqs

@@ -28,8 +28,8 @@ type Notes struct {
 // resolver derives the settings of a deployment in place.
 type resolver struct {
 	Deployment
-	notes Notes
-	set   func(key string) bool
+	notes     Notes
+	isUserSet func(key string) bool
 	// memoryNote is a sentence on a default that leaves little memory, in case the model does not fit.
 	memoryNote string
 }
@@ -39,46 +39,46 @@ type resolver struct {
 // the pool. The loader may be nil.
 // Errors name full keys, and come with the deployment as far as it is known. It is no error if
 // the model does not fit, but the user has given the number of blocks.
-func Resolve(loader *predict.Loader, e engine.Settings, l latency.Settings, job metrics.Pool, set func(key string) bool) (Deployment, Notes, error) {
-	return Facts{}.Resolve(loader, e, l, job, set)
+func Resolve(loader *predict.Loader, e engine.Settings, l latency.Settings, role metrics.Pool, isUserSet func(key string) bool) (Deployment, Notes, error) {
+	return Facts{}.Resolve(loader, e, l, role, isUserSet)
 }
 
 // Resolve is [Resolve] for a server with these facts.
-func (f Facts) Resolve(loader *predict.Loader, e engine.Settings, l latency.Settings, job metrics.Pool, set func(key string) bool) (Deployment, Notes, error) {
-	r := resolver{Deployment: Deployment{Facts: f, Engine: e, Latency: l, loader: loader, job: job}, set: set}
-	r.statesSequences = set("engine.max_num_seqs") || e.MaxNumSeqs != engine.Defaults().MaxNumSeqs
-	r.followVersion()
-	var p setting.Problems
-	p.Add(r.deriveCache())
-	p.Add(r.validate())
-	r.spanBlocks()
-	if p.Err() == nil && e.DCP() > 1 { // some settings must be multiples of a block
-		p.Add(r.validate())
+func (f Facts) Resolve(loader *predict.Loader, e engine.Settings, l latency.Settings, role metrics.Pool, isUserSet func(key string) bool) (Deployment, Notes, error) {
+	r := resolver{Deployment: Deployment{Facts: f, Engine: e, Latency: l, loader: loader, poolRole: role}, isUserSet: isUserSet}
+	r.hasExplicitMaxSeqs = isUserSet("engine.max_num_seqs") || e.MaxNumSeqs != engine.Defaults().MaxNumSeqs
+	r.applyVersionDefaults()
+	var problems setting.Problems
+	problems.Add(r.deriveCache())
+	problems.Add(r.validate())
+	r.scaleBlockSizeByDCP()
+	if problems.Err() == nil && e.DCP() > 1 { // some settings must be multiples of a block
+		problems.Add(r.validate())
 	}
-	if context, _ := r.context(); p.Err() == nil && r.fitsContext() && r.Memory != nil && context > r.Longest() {
+	if context, _ := r.contextLimit(); problems.Err() == nil && r.autoFitsContext() && r.Memory != nil && context > r.Longest() {
 		r.notes.Lines = append(r.notes.Lines, fmt.Sprintf("context: %d tokens instead of %d, which is what the KV cache holds", r.Longest(), context))
 	}
 	if link, remedy := r.AssumedLink(); link != "" {
 		r.notes.Lines = append(r.notes.Lines, link+" "+remedy.Text)
 	}
-	return r.Deployment, r.notes, p.Err()
+	return r.Deployment, r.notes, problems.Err()
 }
 
 // Repeat returns the deployment with the engine of an earlier run, whose values stand however this
 // version would derive them.
 func (d Deployment) Repeat(stored engine.Settings) (Deployment, error) {
-	err := d.repeat(stored)
-	d.spanBlocks()
+	err := d.restoreEngine(stored)
+	d.scaleBlockSizeByDCP()
 	return d, err
 }
 
-func (d *Deployment) repeat(stored engine.Settings) error {
+func (d *Deployment) restoreEngine(stored engine.Settings) error {
 	hadLayout := d.Engine.Layout != nil
 	d.Engine = stored
 	if err := d.validate(); err != nil {
 		return err
 	}
-	if err := d.load(); err != nil {
+	if err := d.loadGPUAndModel(); err != nil {
 		return err
 	}
 	d.planMemory()
@@ -101,32 +101,32 @@ func (r *resolver) deriveCache() error {
 	e, defaults := &r.Engine, engine.Defaults()
 	e.Layout = nil
 	backend, _ := e.Builder() // validate reports it
-	resized := backend.BlockSize > 0 && !r.set("engine.block_size")
-	if resized {
+	usesBackendBlockSize := backend.BlockSize > 0 && !r.isUserSet("engine.block_size")
+	if usesBackendBlockSize {
 		e.BlockSize = backend.BlockSize
 	}
 	r.roundDecodeChunk()
 	err := r.fitMemory()
 	r.roundDecodeChunk() // the GPU may have changed the page
 	switch {
-	case resized && r.set("engine.num_gpu_blocks"):
+	case usesBackendBlockSize && r.isUserSet("engine.num_gpu_blocks"):
 		r.notes.Findings.Add("block_size", "The %d KV blocks hold %d tokens, because a block of %s has %s by default: %s.",
 			e.NumGPUBlocks, e.NumGPUBlocks*e.BlockSize*e.DCP(), e.Backend, human.Plural(e.BlockSize*e.DCP(), "token"),
 			advice.On("engine.block_size", "set engine.block_size together with engine.num_gpu_blocks"))
-	case resized && !predict.Hardware(r.Latency): // the same memory for every backend
+	case usesBackendBlockSize && !predict.Hardware(r.Latency): // the same memory for every backend
 		e.NumGPUBlocks = defaults.NumGPUBlocks * defaults.BlockSize / e.BlockSize
 	}
 	if err != nil {
 		return err
 	}
-	return r.limitTokens()
+	return r.applyMaxTotalTokens()
 }
 
 // fitMemory derives the number of KV blocks and the bytes per token from the GPU and the model,
 // unless the user set them.
 func (r *resolver) fitMemory() error {
 	e, probe := &r.Engine, r.Deployment
-	if r.budget().set == 0 {
+	if r.tokenBudgetSetting().userValue == 0 {
 		probe.Engine.MaxNumBatchedTokens = max(e.MaxNumBatchedTokens, r.unchunkedBudget())
 	}
 	if probe.validate() != nil {
@@ -142,7 +142,7 @@ func (r *resolver) fitMemory() error {
 		invalid.CheckFraction(&p, false, "engine.gpu_memory_utilization", u, "above 0 and at most 1")
 		return p.Err()
 	}
-	if err := r.load(); err != nil || !predict.Hardware(r.Latency) {
+	if err := r.loadGPUAndModel(); err != nil || !predict.Hardware(r.Latency) {
 		return err
 	}
 	r.noteCheckpoint()
@@ -157,94 +157,94 @@ func (r *resolver) fitMemory() error {
 	}
 	r.planMemory()
 	e.Layout = r.Memory.Layout
-	if r.set("engine.num_gpu_blocks") {
+	if r.isUserSet("engine.num_gpu_blocks") {
 		return nil
 	}
 	r.fitReservedStates()
-	return r.countBlocks()
+	return r.deriveNumBlocks()
 }
 
-// countBlocks gives the engine the KV blocks that its memory holds.
-func (r *resolver) countBlocks() error {
-	e, b := &r.Engine, r.Memory
-	fitsStated := e.KVCacheMemoryBytes > 0 && b.Weights < b.Total
-	if short, ok := errors.AsType[*capacity.Shortage](r.Shortage); ok && !fitsStated {
-		short = new(*short)
-		message := usererr.Of(short)
+// deriveNumBlocks gives the engine the KV blocks that its memory holds.
+func (r *resolver) deriveNumBlocks() error {
+	e, memory := &r.Engine, r.Memory
+	overridesShortage := e.KVCacheMemoryBytes > 0 && memory.Weights < memory.Total
+	if shortage, ok := errors.AsType[*capacity.Shortage](r.Shortage); ok && !overridesShortage {
+		shortage = new(*shortage)
+		message := usererr.Of(shortage)
 		if r.memoryNote != "" {
 			message = message.Remedy("%s.", r.memoryNote)
-			short.Text += ". " + r.memoryNote // a search reports only the cause
+			shortage.Text += ". " + r.memoryNote // a search reports only the cause
 		}
 		return invalid.Setting("latency.gpu", r.Latency.GPU, message)
 	}
-	e.NumGPUBlocks = b.Blocks
+	e.NumGPUBlocks = memory.Blocks
 	if origin := r.CacheOrigin(); origin != "" {
 		r.notes.Lines = append(r.notes.Lines, fmt.Sprintf("KV cache %s by %s, at gpu_memory_utilization %v and max_num_seqs %d", origin, r.ObservedCache().Source, e.GPUMemoryUtilization, e.MaxNumSeqs))
 	}
-	bytes := e.KVCacheMemoryBytes
-	if bytes <= 0 {
-		r.notes.Lines = append(r.notes.Lines, "engine.num_gpu_blocks: "+predict.Explain(b, e.BlockSize*e.DCP()))
+	explicitBytes := e.KVCacheMemoryBytes
+	if explicitBytes <= 0 {
+		r.notes.Lines = append(r.notes.Lines, "engine.num_gpu_blocks: "+predict.Explain(memory, e.BlockSize*e.DCP()))
 		return nil
 	}
-	blocks := int(min((float64(bytes)-b.States)/b.BlockBytes, math.MaxInt32))
+	blocks := int(min((float64(explicitBytes)-memory.States)/memory.BlockBytes, math.MaxInt32))
 	if blocks < 2 { // engines reserve one
-		valid := fmt.Sprintf("at least %s bytes, for two KV blocks", human.Count(math.Ceil(b.States+float64(2*b.BlockBytes))))
-		return &setting.Error{Field: "engine.kv_cache_memory_bytes", Value: bytes, Want: valid}
+		valid := fmt.Sprintf("at least %s bytes, for two KV blocks", human.Count(math.Ceil(memory.States+float64(2*memory.BlockBytes))))
+		return &setting.Error{Field: "engine.kv_cache_memory_bytes", Value: explicitBytes, Want: valid}
 	}
 	e.NumGPUBlocks = blocks
 	r.notes.Lines = append(r.notes.Lines, fmt.Sprintf("engine.num_gpu_blocks: %d blocks of %d tokens fit engine.kv_cache_memory_bytes", blocks, e.BlockSize*e.DCP()))
 	return nil
 }
 
-// byGPU is an engine setting whose default depends on the GPU.
-type byGPU[T comparable] struct {
-	key   string
-	value *T
-	set   T // the user's value; zero if unset
+// gpuSetting is an engine setting whose default depends on the GPU.
+type gpuSetting[T comparable] struct {
+	key       string
+	value     *T
+	userValue T // the user's value; zero if unset
 }
 
-func gpuKey[T comparable](r *resolver, key string, value *T, defaults T) byGPU[T] {
-	k := byGPU[T]{key: key, value: value}
-	if r.set("engine."+key) || *value != defaults {
-		k.set = *value
+func newGPUSetting[T comparable](r *resolver, key string, value *T, defaultValue T) gpuSetting[T] {
+	k := gpuSetting[T]{key: key, value: value}
+	if r.isUserSet("engine."+key) || *value != defaultValue {
+		k.userValue = *value
 	}
 	return k
 }
 
-// take applies the server's choice unless the user set the key, and lists it.
-func (k byGPU[T]) take(chosen T, taken []string) []string {
+// applyDefault applies the server's choice unless the user set the key, and lists it.
+func (s gpuSetting[T]) applyDefault(chosen T, notes []string) []string {
 	var zero T
-	if k.set != zero || chosen == zero {
-		return taken
+	if s.userValue != zero || chosen == zero {
+		return notes
 	}
-	*k.value = chosen
-	return append(taken, fmt.Sprint(k.key, " ", chosen))
+	*s.value = chosen
+	return append(notes, fmt.Sprint(s.key, " ", chosen))
 }
 
-// budget returns the setting that limits the tokens per pass.
-func (r *resolver) budget() byGPU[int] {
+// tokenBudgetSetting returns the setting that limits the tokens per pass.
+func (r *resolver) tokenBudgetSetting() gpuSetting[int] {
 	e, defaults := &r.Engine, engine.Defaults()
 	if e.Backend == "sglang" {
-		return gpuKey(r, "sglang.chunked_prefill_size", &e.SGLang.ChunkedPrefillSize, defaults.SGLang.ChunkedPrefillSize)
+		return newGPUSetting(r, "sglang.chunked_prefill_size", &e.SGLang.ChunkedPrefillSize, defaults.SGLang.ChunkedPrefillSize)
 	}
-	return gpuKey(r, "max_num_batched_tokens", &e.MaxNumBatchedTokens, defaults.MaxNumBatchedTokens)
+	return newGPUSetting(r, "max_num_batched_tokens", &e.MaxNumBatchedTokens, defaults.MaxNumBatchedTokens)
 }
 
-// choose fills the zero fields of set as the server does for the job of its pool.
-func (r *resolver) choose(server latency.Deployment, set capacity.Settings) (predict.Choice, error) {
+// chooseDefaults fills the zero fields of set as the server does for the job of its pool.
+func (r *resolver) chooseDefaults(server latency.Deployment, explicit capacity.Settings) (predict.Choice, error) {
 	l := r.Latency
-	l.TextOnly = l.TextOnly || r.job == metrics.DecodePool // it encodes no images
-	set.Workspace = r.workspace()
-	set.Connector = r.job != metrics.Aggregated
+	l.TextOnly = l.TextOnly || r.poolRole == metrics.DecodePool // it encodes no images
+	explicit.Workspace = r.aiterWorkspaceFraction()
+	explicit.Connector = r.poolRole != metrics.Aggregated
 	server.Version = r.Facts.Version
-	chosen, err := r.loader.Choose(l, server, set)
-	if set.MaxTokens == 0 && chosen.MaxTokens > 0 {
-		chosen.MaxTokens = max(chosen.MaxTokens, r.wholeItemTokens())
+	chosen, err := r.loader.Choose(l, server, explicit)
+	if explicit.MaxTokens == 0 && chosen.MaxTokens > 0 {
+		chosen.MaxTokens = max(chosen.MaxTokens, r.unsplittableItemTokens())
 	}
 	// SGLang would refuse a page that does not divide its chunks, but stored configurations have such chunks.
-	unevenChunks := r.Engine.Backend == "sglang" && r.job != metrics.DecodePool &&
-		set.MaxTokens > 0 && set.MaxTokens%max(1, chosen.BlockSize) != 0
-	if set.BlockSize == 0 && (r.countsPages() || unevenChunks) {
+	unevenChunks := r.Engine.Backend == "sglang" && r.poolRole != metrics.DecodePool &&
+		explicit.MaxTokens > 0 && explicit.MaxTokens%max(1, chosen.BlockSize) != 0
+	if explicit.BlockSize == 0 && (r.countsPages() || unevenChunks) {
 		chosen.BlockSize = r.Engine.BlockSize
 	}
 	return chosen, err
@@ -255,18 +255,18 @@ func (r *resolver) choose(server latency.Deployment, set capacity.Settings) (pre
 func (r *resolver) applyGPUDefaults() error {
 	e := &r.Engine
 	defaults := engine.Defaults()
-	tokens := r.budget()
-	block, seqs := gpuKey(r, "block_size", &e.BlockSize, defaults.BlockSize), gpuKey(r, "max_num_seqs", &e.MaxNumSeqs, defaults.MaxNumSeqs)
-	share := gpuKey(r, "gpu_memory_utilization", &e.GPUMemoryUtilization, defaults.GPUMemoryUtilization)
-	if measured := r.ObservedCache(); measured != nil && share.set == 0 {
-		share.take(measured.MemoryShare, nil)
-		share.set = measured.MemoryShare
+	maxTokens := r.tokenBudgetSetting()
+	blockSize, maxSeqs := newGPUSetting(r, "block_size", &e.BlockSize, defaults.BlockSize), newGPUSetting(r, "max_num_seqs", &e.MaxNumSeqs, defaults.MaxNumSeqs)
+	utilization := newGPUSetting(r, "gpu_memory_utilization", &e.GPUMemoryUtilization, defaults.GPUMemoryUtilization)
+	if measured := r.ObservedCache(); measured != nil && utilization.userValue == 0 {
+		utilization.applyDefault(measured.MemoryShare, nil)
+		utilization.userValue = measured.MemoryShare
 	}
 	server := r.Server()
-	if e.Backend == "sglang" && !r.set("engine.block_size") { // deriveCache has put in the backend's
-		block.set = 0
+	if e.Backend == "sglang" && !r.isUserSet("engine.block_size") { // deriveCache has put in the backend's
+		blockSize.userValue = 0
 	}
-	chosen, err := r.choose(server, capacity.Settings{BlockSize: block.set, MaxTokens: tokens.set, MaxSeqs: seqs.set, Utilization: share.set})
+	chosen, err := r.chooseDefaults(server, capacity.Settings{BlockSize: blockSize.userValue, MaxTokens: maxTokens.userValue, MaxSeqs: maxSeqs.userValue, Utilization: utilization.userValue})
 	if err != nil {
 		return err
 	}
@@ -276,36 +276,36 @@ func (r *resolver) applyGPUDefaults() error {
 	if e.Backend == "sglang" && chosen.BlockSize == e.BlockSize {
 		chosen.BlockSize = 0 // nothing to note
 	}
-	taken := block.take(chosen.BlockSize, nil)
-	taken = share.take(chosen.Utilization, taken)
-	if share.set == 0 && chosen.Rule == capacity.Measured {
-		taken[len(taken)-1] += " (less a safety margin)"
+	notes := blockSize.applyDefault(chosen.BlockSize, nil)
+	notes = utilization.applyDefault(chosen.Utilization, notes)
+	if utilization.userValue == 0 && chosen.Rule == capacity.Measured {
+		notes[len(notes)-1] += " (less a safety margin)"
 	}
 	if n := chosen.RankGraphs; n > 0 {
-		taken[len(taken)-1] += fmt.Sprintf(" (beside CUDA graphs for %d requests on each DP rank)", n)
+		notes[len(notes)-1] += fmt.Sprintf(" (beside CUDA graphs for %d requests on each DP rank)", n)
 		r.memoryNote = r.explainGraphs(&chosen)
 	}
-	if tokens.set == 0 && chosen.MaxTokens == r.unchunkedBudget() && chosen.MaxTokens > 0 {
+	if maxTokens.userValue == 0 && chosen.MaxTokens == r.unchunkedBudget() && chosen.MaxTokens > 0 {
 		r.memoryNote = fmt.Sprintf("Without chunked prefill a forward pass holds the whole context, %d tokens, so a shorter context frees memory", chosen.MaxTokens)
 	}
-	taken = tokens.take(chosen.MaxTokens, taken)
-	taken = seqs.take(chosen.MaxSeqs, taken)
+	notes = maxTokens.applyDefault(chosen.MaxTokens, notes)
+	notes = maxSeqs.applyDefault(chosen.MaxSeqs, notes)
 	if chosen.ServerSeqs > 0 {
-		r.serverSequences = chosen.ServerSeqs
-		taken[len(taken)-1] += fmt.Sprintf(" (the server allows %d, but their linear-attention states would fill the memory)", chosen.ServerSeqs)
+		r.serverMaxSeqs = chosen.ServerSeqs
+		notes[len(notes)-1] += fmt.Sprintf(" (the server allows %d, but their linear-attention states would fill the memory)", chosen.ServerSeqs)
 	}
 	if chosen.Speculative {
 		r.notes.Findings.Add("speculative_batch", "With speculative decoding SGLang runs at most %s at once on a DP rank, unless it is told otherwise: %s.",
 			human.Plural(chosen.MaxSeqs, "request"), advice.On("engine.max_num_seqs", "set engine.max_num_seqs if your server has --max-running-requests"))
 	}
-	if w := r.workspace(); w > 0 {
-		taken = append(taken, fmt.Sprintf("%.0f %% of --mem-fraction-static for AITER's attention", 100*w))
+	if w := r.aiterWorkspaceFraction(); w > 0 {
+		notes = append(notes, fmt.Sprintf("%.0f %% of --mem-fraction-static for AITER's attention", 100*w))
 	}
 	if r.Latency.KVCache == "" && r.Sharded.Cache.Name != "bf16" {
-		taken = append(taken, "kv_cache_dtype "+r.Sharded.Cache.Name)
+		notes = append(notes, "kv_cache_dtype "+r.Sharded.Cache.Name)
 	}
-	if len(taken) > 0 {
-		r.notes.Lines = append(r.notes.Lines, fmt.Sprintf("defaults of %s on %s: %s", server.Rules, r.Latency.GPU, strings.Join(taken, ", ")))
+	if len(notes) > 0 {
+		r.notes.Lines = append(r.notes.Lines, fmt.Sprintf("defaults of %s on %s: %s", server.Rules, r.Latency.GPU, strings.Join(notes, ", ")))
 	}
 	return nil
 }

@@ -80,7 +80,7 @@ func TestAITERTakesItsWorkspaceForLongContextsThatItServes(t *testing.T) {
 			{amd, long}, {underSGLang, long}, {underSGLang, amd, contextOf(8192)}, {underSGLang, amd, noModel}, {underSGLang, amd, long, mla(128), tp(4)},
 			{underSGLang, amd, long, attends(arch.Attention{Heads: 128, Latent: &arch.Latent{}, Index: &arch.Index{}})},
 		},
-	}.check(t, func(d *Deployment) any { return d.workspace() })
+	}.check(t, func(d *Deployment) any { return d.aiterWorkspaceFraction() })
 }
 
 func TestAShardMustHoldWholeGroupsOfItsFormat(t *testing.T) {
@@ -100,7 +100,7 @@ func TestAShardMustHoldWholeGroupsOfItsFormat(t *testing.T) {
 		"32 32":   {{weights(precision.INT4, 288)}, {ints, func(d *Deployment) { d.Sharded.Model.Bits[arch.MLP] = 4.5 }}},
 		"32 0":    {{experts(1), ints}},
 	}.check(t, func(d *Deployment) any {
-		return fmt.Sprint(d.expertGroup(), d.denseGroup(&d.Sharded.Model.Layers[0].FFN))
+		return fmt.Sprint(d.expertGroupSize(), d.denseGroupSize(&d.Sharded.Model.Layers[0].FFN))
 	})
 	outcomes{
 		"29696": {{weights(precision.INT4, 29568), typed("qwen2")}},
@@ -110,7 +110,7 @@ func TestAShardMustHoldWholeGroupsOfItsFormat(t *testing.T) {
 		"0": {{weights(precision.FP8Block, 200)}, {tp(3), attends(arch.Attention{KVHeads: 8, Latent: &arch.Latent{}})}, {tp(3), attends(arch.Attention{KVHeads: 8, Linear: &arch.Linear{}})}},
 		"1": {{weights(precision.FP8Block, 200), tp(2)}, {tp(3)}},
 	}.check(t, func(d *Deployment) any {
-		var list refusals
+		var list refusalList
 		d.checkShards(&list)
 		return len(list)
 	})
@@ -142,14 +142,14 @@ func TestOnlyAContextBeyondAKnownOneIsRefused(t *testing.T) {
 		"1": {{asked, contextOf(99)}},
 		"0": {{asked, contextOf(100)}, {asked}, {asked, contextOf(99), func(d *Deployment) { d.Engine.Backend = "trtllm" }}},
 	}.check(t, func(d *Deployment) any {
-		var list refusals
+		var list refusalList
 		d.checkContext(&list)
 		return len(list)
 	})
 }
 
 func TestADecodeChunkIsRoundedOnlyInADecodePoolOfSGLang(t *testing.T) {
-	decodes := func(d *Deployment) { d.job = metrics.DecodePool }
+	decodes := func(d *Deployment) { d.poolRole = metrics.DecodePool }
 	page := func(tokens int) edit { return func(d *Deployment) { d.Engine.BlockSize = tokens } }
 	outcomes{
 		"200": {{decodes, page(64)}, {underSGLang, page(64)}, {underSGLang, decodes, page(0)}},
@@ -164,7 +164,7 @@ func TestADecodeChunkIsRoundedOnlyInADecodePoolOfSGLang(t *testing.T) {
 
 func TestTheMemoryThatNothingElseTakesIsRoomOrFree(t *testing.T) {
 	b := &capacity.Breakdown{Total: 1000, Usable: 900, Weights: 1, Activations: 2, Runtime: 4, Positions: 8, States: 16, BlockBytes: 10}
-	expect.Near(t, "for blocks and states", (&Deployment{Memory: b}).cacheRoom(), 900-15)
+	expect.Near(t, "for blocks and states", (&Deployment{Memory: b}).cacheRoomBytes(), 900-15)
 	expect.Same(t, "beside 50 blocks, and beside too many", []float64{MemoryOf(b, 50).Free, MemoryOf(b, 100).Free}, []float64{1000 - 31 - 500, 0})
 	expect.Same(t, "without a plan", new(Deployment).MemoryUse() == nil, true)
 }

@@ -35,12 +35,12 @@ func (d *Deployment) explainGraphs(chosen *predict.Choice) string {
 	return text
 }
 
-// workspace returns the part of its memory share, stated or not, that SGLang leaves to AITER's attention
+// aiterWorkspaceFraction returns the part of its memory share, stated or not, that SGLang leaves to AITER's attention
 // for a context above 8,192 tokens (handle_mem_fraction_static). AITER is its default on AMD's GPUs, but
 // for latent attention only with 16 or 128 heads on a GPU, and not for sparse attention
 // (get_default_attn_backend).
-func (d *Deployment) workspace() float64 {
-	context, _ := d.context()
+func (d *Deployment) aiterWorkspaceFraction() float64 {
+	context, _ := d.contextLimit()
 	if d.Engine.Backend != "sglang" || !d.onROCm() || d.Sharded == nil || context <= 8192 {
 		return 0
 	}
@@ -48,20 +48,20 @@ func (d *Deployment) workspace() float64 {
 	otherBackend := func(a *arch.Attention) bool {
 		return isSparseLatent(a) || a.Latent != nil && !slices.Contains([]int{16, 128}, a.Heads/gpus)
 	}
-	named := d.Facts.AttentionBackend
-	isUnknown := named == "" || strings.Contains(named, "$") // a variable
-	usesAITER := named == "aiter" || isUnknown && !anyAttention(d.Sharded.Model, otherBackend)
+	backend := d.Facts.AttentionBackend
+	isUnknown := backend == "" || strings.Contains(backend, "$") // a variable
+	usesAITER := backend == "aiter" || isUnknown && !anyAttention(d.Sharded.Model, otherBackend)
 	if !usesAITER {
 		return 0
 	}
 	return 0.15
 }
 
-// limitTokens applies SGLang's max_total_tokens, which never enlarges the cache that a GPU has room for
+// applyMaxTotalTokens applies SGLang's max_total_tokens, which never enlarges the cache that a GPU has room for
 // (KVCacheConfigurator).
-func (r *resolver) limitTokens() error {
+func (r *resolver) applyMaxTotalTokens() error {
 	e := &r.Engine
-	if e.SGLang.MaxTotalTokens == nil || e.Backend != "sglang" || r.set("engine.num_gpu_blocks") || e.BlockSize < 1 {
+	if e.SGLang.MaxTotalTokens == nil || e.Backend != "sglang" || r.isUserSet("engine.num_gpu_blocks") || e.BlockSize < 1 {
 		return nil
 	}
 	tokens := *e.SGLang.MaxTotalTokens
@@ -78,5 +78,5 @@ func (r *resolver) limitTokens() error {
 // countsPages reports whether the user gives a cache of SGLang in blocks, but not their size. They then
 // keep the one token that they have without a GPU.
 func (r *resolver) countsPages() bool {
-	return r.Engine.Backend == "sglang" && slices.ContainsFunc([]string{"engine.num_gpu_blocks", "cluster.cache.l1_blocks"}, r.set)
+	return r.Engine.Backend == "sglang" && slices.ContainsFunc([]string{"engine.num_gpu_blocks", "cluster.cache.l1_blocks"}, r.isUserSet)
 }

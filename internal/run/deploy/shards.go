@@ -11,27 +11,27 @@ import (
 // The weights along a row that share a scale: in fp8-block and in most int4 checkpoints, and the fewest
 // that kernels take.
 const (
-	usualGroup    = 128
-	smallestGroup = 32
+	usualGroupSize = 128
+	minGroupSize   = 32
 )
 
 // checkShards finds the first weights that the engine cannot split as the layout asks.
-func (d *Deployment) checkShards(list *refusals) {
-	w, l := d.Sharded, d.Sharded.Layout
-	splits := func(width, over, group int) bool { return group > 0 && over > 1 && width%(over*group) != 0 }
-	for i := range w.Model.Layers {
-		a, f := &w.Model.Layers[i].Attention, &w.Model.Layers[i].FFN
+func (d *Deployment) checkShards(refusals *refusalList) {
+	sharded, layout := d.Sharded, d.Sharded.Layout
+	cutsGroup := func(width, shards, group int) bool { return group > 0 && shards > 1 && width%(shards*group) != 0 }
+	for i := range sharded.Model.Layers {
+		a, f := &sharded.Model.Layers[i].Attention, &sharded.Model.Layers[i].FFN
 		switch {
-		case splits(f.ExpertWidth, l.ExpertTP, d.expertGroup()):
-			list.add(BadShard, "a shard of an expert is %d ÷ %d wide, no multiple of the quantization block of %d; %s",
-				f.ExpertWidth, l.ExpertTP, d.expertGroup(), advice.On("latency.expert_parallel_size", "use expert parallelism (latency.expert_parallel_size=%d) or fewer GPUs", l.StageGPUs()))
-		case splits(d.storedWidth(f), l.TP, d.denseGroup(f)):
-			list.add(BadShard, "a shard of an MLP is %d ÷ %d wide, no multiple of the quantization block of %d; %s", d.storedWidth(f), l.TP, d.denseGroup(f),
+		case cutsGroup(f.ExpertWidth, layout.ExpertTP, d.expertGroupSize()):
+			refusals.add(BadShard, "a shard of an expert is %d ÷ %d wide, no multiple of the quantization block of %d; %s",
+				f.ExpertWidth, layout.ExpertTP, d.expertGroupSize(), advice.On("latency.expert_parallel_size", "use expert parallelism (latency.expert_parallel_size=%d) or fewer GPUs", layout.StageGPUs()))
+		case cutsGroup(d.storedWidth(f), layout.TP, d.denseGroupSize(f)):
+			refusals.add(BadShard, "a shard of an MLP is %d ÷ %d wide, no multiple of the quantization block of %d; %s", d.storedWidth(f), layout.TP, d.denseGroupSize(f),
 				advice.On("engine.tensor_parallel_size", "choose another --tp"))
-		case a.Latent == nil && a.Linear == nil && a.KVHeads > 0 && a.KVHeads%l.TP != 0 && l.TP%a.KVHeads != 0:
-			list.add(BadShard, "%d KV heads can be neither split nor replicated over %d GPUs; %s", a.KVHeads, l.TP, advice.On("engine.tensor_parallel_size", "choose another --tp"))
+		case a.Latent == nil && a.Linear == nil && a.KVHeads > 0 && a.KVHeads%layout.TP != 0 && layout.TP%a.KVHeads != 0:
+			refusals.add(BadShard, "%d KV heads can be neither split nor replicated over %d GPUs; %s", a.KVHeads, layout.TP, advice.On("engine.tensor_parallel_size", "choose another --tp"))
 		case d.Engine.Backend == "sglang" && d.hasUnevenExperts(f): // FusedMoE
-			list.add(BadShard, "SGLang cannot divide %d experts evenly among %d EP ranks; %s", f.Experts+d.redundantExperts(), l.ExpertEP,
+			refusals.add(BadShard, "SGLang cannot divide %d experts evenly among %d EP ranks; %s", f.Experts+d.redundantExperts(), layout.ExpertEP,
 				advice.On("latency.expert_parallel_size", "choose another latency.expert_parallel_size"))
 		default:
 			continue
@@ -55,33 +55,33 @@ func (d *Deployment) hasUnevenExperts(f *arch.FFN) bool {
 	return f.Experts > 0 && !listed && (f.Experts+d.redundantExperts())%d.Sharded.Layout.ExpertEP != 0
 }
 
-// expertGroup returns the number of which an expert's shard must be a multiple, or 0. vLLM divides the
+// expertGroupSize returns the number of which an expert's shard must be a multiple, or 0. vLLM divides the
 // scales of fp8 blocks further (refine_fp8_moe_block_shape), and both engines those of integers
 // (MoeWNA16Method.create_weights). SGLang pads fp8 blocks on AMD's GPUs, and otherwise refuses
 // (Fp8MoEMethod.create_weights).
-func (d *Deployment) expertGroup() int {
+func (d *Deployment) expertGroupSize() int {
 	switch f := d.Sharded.Weights[arch.Experts]; {
 	case f == precision.INT4, f == precision.FP8Block && d.Engine.Backend == "vllm":
-		return smallestGroup
+		return minGroupSize
 	case f == precision.FP8Block && !(d.Engine.Backend == "sglang" && d.onROCm()):
-		return usualGroup
+		return usualGroupSize
 	}
 	return 0
 }
 
-// denseGroup is expertGroup for an MLP (vLLM's validate_fp8_block_shape, and create_weights of AWQ in both
+// denseGroupSize is expertGroupSize for an MLP (vLLM's validate_fp8_block_shape, and create_weights of AWQ in both
 // engines). The few MLPs of an int4 model with experts are often not quantized, so they are not checked.
-func (d *Deployment) denseGroup(f *arch.FFN) int {
+func (d *Deployment) denseGroupSize(f *arch.FFN) int {
 	w := d.Sharded
 	switch format := w.Weights[arch.MLP]; {
 	case format == precision.FP8Block:
-		return usualGroup
+		return usualGroupSize
 	case format != precision.INT4 || w.Model.MoE():
 		return 0
-	case w.Model.Bits[arch.MLP] > 0 || d.storedWidth(f)%usualGroup != 0: // its groups may be smaller
-		return smallestGroup
+	case w.Model.Bits[arch.MLP] > 0 || d.storedWidth(f)%usualGroupSize != 0: // its groups may be smaller
+		return minGroupSize
 	}
-	return usualGroup
+	return usualGroupSize
 }
 
 // storedWidth returns the width of an MLP in the checkpoint. Qwen pads that of its 72B models before it

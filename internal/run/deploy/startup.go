@@ -32,32 +32,32 @@ type Refusal struct {
 	Advice advice.Advice // a part of Text
 }
 
-// refusals collects the reasons of one deployment.
-type refusals []Refusal
+// refusalList collects the reasons of one deployment.
+type refusalList []Refusal
 
-func (list *refusals) add(kind Kind, format string, args ...any) {
+func (list *refusalList) add(kind Kind, format string, args ...any) {
 	*list = append(*list, Refusal{Kind: kind, Rule: format, Text: fmt.Sprintf(format, args...), Advice: advice.Among(args...)})
 }
 
 // Refusals finds the reasons for which the real server would not start. All commands share this check.
 func (d *Deployment) Refusals() []Refusal {
-	var list refusals
+	var refusals refusalList
 	if d.Sharded != nil {
-		d.checkKernels(&list)
-		d.checkShards(&list)
-		d.checkContext(&list)
-		d.checkCombinations(&list)
+		d.checkKernels(&refusals)
+		d.checkShards(&refusals)
+		d.checkContext(&refusals)
+		d.checkCombinations(&refusals)
 	}
-	d.checkDividedContext(&list)
-	if d.checkMemory(&list) && d.UnderVLLM() {
-		d.checkVLLM(&list)
+	d.checkDividedContext(&refusals)
+	if d.checkMemory(&refusals) && d.UnderVLLM() {
+		d.checkVLLM(&refusals)
 	}
-	return list
+	return refusals
 }
 
 // StartUp returns the refusals as findings, and then the doubts about the memory. pool is the name of the
 // deployment's pool, or "".
-func (d *Deployment) StartUp(pool string) (found metrics.Findings) {
+func (d *Deployment) StartUp(pool string) (findings metrics.Findings) {
 	server := "The real server"
 	if pool != "" {
 		server += " of " + pool
@@ -67,44 +67,44 @@ func (d *Deployment) StartUp(pool string) (found metrics.Findings) {
 		if r.Kind == BadPair {
 			failure = "would get no KV from its prefill pool"
 		}
-		found.Join(metrics.Finding{Code: "would_not_start", Text: fmt.Sprintf("%s %s: %s.", server, failure, r.Text), Advice: r.Advice})
+		findings.Join(metrics.Finding{Code: "would_not_start", Text: fmt.Sprintf("%s %s: %s.", server, failure, r.Text), Advice: r.Advice})
 	}
-	d.doubtMemory(&found)
+	d.addMemoryWarnings(&findings)
 	if d.inFloat32() {
-		found.Add("missing_peak", "vLLM runs %s in float32 on %s. The memory counts that, but GEMMs are simulated at the 16-bit peak FLOPS, so prefill is too fast: choose a GPU from Ampere on.",
+		findings.Add("missing_peak", "vLLM runs %s in float32 on %s. The memory counts that, but GEMMs are simulated at the 16-bit peak FLOPS, so prefill is too fast: choose a GPU from Ampere on.",
 			d.ModelName(), d.GPU.Name)
 	}
-	return found
+	return findings
 }
 
 // checkContext applies vLLM's _get_and_verify_max_len and SGLang's ModelConfig._derive_context_length.
-func (d *Deployment) checkContext(list *refusals) {
-	asked, own := d.Engine.MaxModelLen, d.Sharded.Model.Positions
-	if asked != nil && own > 0 && *asked > own && d.Engine.Backend != "trtllm" {
-		list.add(BeyondContext, "engine.max_model_len is %d, and the context of %s is %d; %s",
-			*asked, d.ModelName(), own, advice.On("engine.max_model_len", "lower it, or set latency.max_position_embeddings=%d if the server scales RoPE", *asked).To(own))
+func (d *Deployment) checkContext(refusals *refusalList) {
+	requested, modelContext := d.Engine.MaxModelLen, d.Sharded.Model.Positions
+	if requested != nil && modelContext > 0 && *requested > modelContext && d.Engine.Backend != "trtllm" {
+		refusals.add(BeyondContext, "engine.max_model_len is %d, and the context of %s is %d; %s",
+			*requested, d.ModelName(), modelContext, advice.On("engine.max_model_len", "lower it, or set latency.max_position_embeddings=%d if the server scales RoPE", *requested).To(modelContext))
 	}
 }
 
 // checkMemory reports whether the model fits, and refuses a cache that is stated larger than its room.
-func (d *Deployment) checkMemory(list *refusals) (fits bool) {
+func (d *Deployment) checkMemory(refusals *refusalList) (fits bool) {
 	m, e := d.Memory, &d.Engine
 	if m == nil {
 		return true
 	}
-	if stated := float64(e.KVCacheMemoryBytes); stated > 0 { // the memory share does not limit it
-		if room := m.Total - m.Weights - m.Runtime; stated > room {
-			list.add(NoMemory, "engine.kv_cache_memory_bytes is %.1f GB, but the weights leave %.1f", stated/1e9, max(0, room)/1e9)
+	if explicitBytes := float64(e.KVCacheMemoryBytes); explicitBytes > 0 { // the memory share does not limit it
+		if room := m.Total - m.Weights - m.Runtime; explicitBytes > room {
+			refusals.add(NoMemory, "engine.kv_cache_memory_bytes is %.1f GB, but the weights leave %.1f", explicitBytes/1e9, max(0, room)/1e9)
 			return false
 		}
 		return true
 	}
-	if short, ok := errors.AsType[*capacity.Shortage](d.Shortage); ok {
-		list.add(NoMemory, "%s", short.Text)
+	if shortage, ok := errors.AsType[*capacity.Shortage](d.Shortage); ok {
+		refusals.add(NoMemory, "%s", shortage.Text)
 		return false
 	}
-	if slack := max(m.Blocks/20, int(reserveError/m.BlockBytes)); e.NumGPUBlocks > m.Blocks+slack { // real servers are about so near to the estimate
-		list.add(NoMemory, "engine.num_gpu_blocks is %d, but %d fit; leave the key out to get that many", e.NumGPUBlocks, m.Blocks)
+	if slack := max(m.Blocks/20, int(estimateErrorBytes/m.BlockBytes)); e.NumGPUBlocks > m.Blocks+slack { // real servers are about so near to the estimate
+		refusals.add(NoMemory, "engine.num_gpu_blocks is %d, but %d fit; leave the key out to get that many", e.NumGPUBlocks, m.Blocks)
 	}
 	return true
 }

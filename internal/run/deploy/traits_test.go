@@ -34,7 +34,7 @@ func used(u Use) edit         { return func(d *Deployment) { d.use = u } }
 func on(gpus string) edit     { return func(d *Deployment) { d.GPU.Generation = gpus } }
 func typed(name string) edit  { return func(d *Deployment) { d.Sharded.Model.Type = name } }
 func by(x work.Exchange) edit { return func(d *Deployment) { d.Sharded.Exchange = x } }
-func after(e ...edit) edit    { return func(d *Deployment) { d.prefill = plainest(e...) } }
+func after(e ...edit) edit    { return func(d *Deployment) { d.prefillPeer = plainest(e...) } }
 
 func attends(a arch.Attention) edit {
 	return func(d *Deployment) { d.Sharded.Model.Layers[0].Attention = a }
@@ -45,7 +45,7 @@ func speculating(method string) edit {
 }
 
 func sequences(n int) edit {
-	return func(d *Deployment) { d.Engine.MaxNumSeqs, d.statesSequences = n, true }
+	return func(d *Deployment) { d.Engine.MaxNumSeqs, d.hasExplicitMaxSeqs = n, true }
 }
 
 func stateBlocksOf(tokens int) edit {
@@ -78,13 +78,13 @@ func TestEachTraitHoldsFromItsThresholdOn(t *testing.T) {
 		trait      trait
 		holds, not cases
 	}{
-		{attentionRanks, cases{{dp(2)}}, cases{{}}},
-		{oneRank, cases{{}}, cases{{dp(2)}}},
+		{attentionDP, cases{{dp(2)}}, cases{{}}},
+		{noAttentionDP, cases{{}}, cases{{dp(2)}}},
 		{severalNodes, cases{{tp(9)}}, cases{{tp(8), pp(2)}}},
 		{allToAll, cases{{by(work.DeepEP)}}, cases{{}}},
 		{oneSided, cases{{by(work.OneSided)}}, cases{{}, {by(work.OneSided), used(Use{ShardsTokens: true})}}},
 		{deepEP, cases{{by(work.HighThroughput)}, {by(work.LowLatency)}}, cases{{by(work.OneSided)}}},
-		{twoBatches, cases{{overlapping, by(work.DeepEP)}}, cases{{overlapping}, {by(work.DeepEP)}}},
+		{twoBatchOverlap, cases{{overlapping, by(work.DeepEP)}}, cases{{overlapping}, {by(work.DeepEP)}}},
 		{lowLatencyKernels, cases{{by(work.LowLatency), prefills}, {by(work.DeepEP)}}, cases{{}, {by(work.DeepEP), prefills}}},
 		{anyDrafts, cases{{speculating("ngram")}}, cases{{}}},
 		{delayedPrefills, cases{{func(d *Deployment) { d.Engine.SGLang.MinFreeSlotsDelay = new(1) }}}, cases{{}}},
@@ -94,11 +94,11 @@ func TestEachTraitHoldsFromItsThresholdOn(t *testing.T) {
 		{beforeHopper, cases{{on("ada")}}, cases{{}, {on("cdna3")}, {noGPU}}},
 		{oversizedDispatch, cases{{underSGLang, by(work.DeepEP), tp(2), sequences(2049)}}, cases{{underSGLang, by(work.DeepEP), tp(2), sequences(2048)}}},
 		{oversizedDispatchBuffer, cases{{by(work.LowLatency), experts(1), budget(mostTokens + 1)}}, cases{{by(work.LowLatency), experts(1), budget(mostTokens)}}},
-		{windows, cases{{attends(arch.Attention{Window: 1, Latent: mla})}}, cases{{}}},
-		{groupedWindows, cases{{attends(arch.Attention{Window: 1})}}, cases{{}, {attends(arch.Attention{Window: 1, Latent: mla})}}},
+		{slidingWindows, cases{{attends(arch.Attention{Window: 1, Latent: mla})}}, cases{{}}},
+		{gqaWindows, cases{{attends(arch.Attention{Window: 1})}}, cases{{}, {attends(arch.Attention{Window: 1, Latent: mla})}}},
 		{manyActiveExperts, cases{{experts(17)}}, cases{{}, {experts(16)}}},
 		{modelOtherThan("a b"), cases{{typed("c")}}, cases{{typed("b_text")}}},
-		{rules("vllm-0.32"), cases{{func(d *Deployment) { d.Engine.Rules = "vllm-0.32" }}}, cases{{}}},
+		{rulesIn("vllm-0.32"), cases{{func(d *Deployment) { d.Engine.Rules = "vllm-0.32" }}}, cases{{}}},
 
 		{prefillStages, cases{{after(pp(2))}}, cases{{after(), pp(2)}}},
 		{narrowerDecode, cases{{after(tp(2))}}, cases{{after()}, {after(), tp(2)}}},
@@ -110,7 +110,7 @@ func TestEachTraitHoldsFromItsThresholdOn(t *testing.T) {
 	} {
 		for want, list := range map[bool]cases{true: c.holds, false: c.not} {
 			for i, edits := range list {
-				expect.Same(t, []any{c.trait.text, i}, c.trait.holds(plainest(edits...)), want)
+				expect.Same(t, []any{c.trait.text, i}, c.trait.appliesTo(plainest(edits...)), want)
 			}
 		}
 	}

@@ -9,10 +9,10 @@ import (
 // AsyncKey is the key whose default depends on the version of vLLM.
 const AsyncKey = "engine.vllm.async_scheduling"
 
-// followVersion gives an old vLLM its default scheduling, unless a fit of that server assumed the other.
-func (r *resolver) followVersion() {
+// applyVersionDefaults gives an old vLLM its default scheduling, unless a fit of that server assumed the other.
+func (r *resolver) applyVersionDefaults() {
 	isOld := support.IsSerial(r.Facts.Version, r.Latency.Engine) && strings.HasPrefix(r.Server().Rules, "vllm")
-	if !isOld || r.set(AsyncKey) || r.wasFittedAsAsync() {
+	if !isOld || r.isUserSet(AsyncKey) || r.wasFittedAsAsync() {
 		return
 	}
 	r.Engine.VLLM.AsyncScheduling = false

@@ -21,15 +21,15 @@ func (d *Deployment) UnderVLLM() bool {
 func (d *Deployment) IndependentRanks() bool { return independentRanks(&d.Engine, d.Sharded) }
 
 // independentRanks follows vLLM, which couples only the ranks of a model with experts
-// (EngineCoreProc.run_engine_core). w is nil without a named model.
-func independentRanks(e *engine.Settings, w *work.Deployment) bool {
+// (EngineCoreProc.run_engine_core). sharded is nil without a named model.
+func independentRanks(e *engine.Settings, sharded *work.Deployment) bool {
 	set, _ := e.RuleSet()
-	dense := w != nil && !w.Model.MoE()
+	dense := sharded != nil && !sharded.Model.MoE()
 	return e.DPSize > 1 && dense && strings.HasPrefix(set.Name, "vllm")
 }
 
-// context returns the tokens that a request may have, or 0 if that is unknown, and what sets the limit.
-func (d *Deployment) context() (tokens int, limit string) {
+// contextLimit returns the tokens that a request may have, or 0 if that is unknown, and what sets the limit.
+func (d *Deployment) contextLimit() (tokens int, limitName string) {
 	switch {
 	case d.Engine.MaxModelLen != nil:
 		return *d.Engine.MaxModelLen, "engine.max_model_len"
@@ -45,19 +45,19 @@ func (d *Deployment) unchunkedBudget() int {
 	if set, _ := d.Engine.RuleSet(); d.Engine.EnableChunkedPrefill || !strings.HasPrefix(set.Name, "vllm") {
 		return 0
 	}
-	tokens, _ := d.context()
+	tokens, _ := d.contextLimit()
 	return tokens
 }
 
-// fitsContext reports whether vLLM shortens the context to what its cache holds (--max-model-len auto).
-func (d *Deployment) fitsContext() bool {
+// autoFitsContext reports whether vLLM shortens the context to what its cache holds (--max-model-len auto).
+func (d *Deployment) autoFitsContext() bool {
 	return d.Engine.VLLM.AutoFit && d.Engine.MaxModelLen == nil && d.UnderVLLM()
 }
 
-// wholeItemTokens returns the largest image or video that vLLM cannot split over passes, because its tokens
+// unsplittableItemTokens returns the largest image or video that vLLM cannot split over passes, because its tokens
 // attend to each other in both directions, or 0 (is_mm_prefix_lm, compute_mm_encoder_budget). For the
 // large Gemma 4 models it is a video of 32 frames.
-func (d *Deployment) wholeItemTokens() int {
+func (d *Deployment) unsplittableItemTokens() int {
 	if d.Sharded == nil || d.Sharded.Model.Vision.Hidden == 0 || !d.UnderVLLM() {
 		return 0
 	}
@@ -71,32 +71,32 @@ func (d *Deployment) wholeItemTokens() int {
 }
 
 // checkVLLM applies vLLM's check_enough_kv_cache_memory and SchedulerConfig.verify_max_model_len.
-func (d *Deployment) checkVLLM(list *refusals) {
+func (d *Deployment) checkVLLM(refusals *refusalList) {
 	e := &d.Engine
 	if e.MaxNumBatchedTokens < e.MaxNumSeqs && d.Sharded != nil {
-		list.add(SmallBudget, "vLLM needs a token for each sequence in a forward pass; %s",
+		refusals.add(SmallBudget, "vLLM needs a token for each sequence in a forward pass; %s",
 			advice.On("engine.max_num_batched_tokens", "raise engine.max_num_batched_tokens from %d to engine.max_num_seqs, %d", e.MaxNumBatchedTokens, e.MaxNumSeqs).To(e.MaxNumSeqs))
 	}
 	if d.Latency.AllExpertGPUs && d.Sharded != nil && !d.Sharded.Model.MoE() { // ModelConfig._verify_with_expert_parallelism
-		list.add(BadShard, "vLLM refuses expert parallelism for a model without experts; %s", advice.On("latency.enable_expert_parallel", "leave out --enable-expert-parallel"))
+		refusals.add(BadShard, "vLLM refuses expert parallelism for a model without experts; %s", advice.On("latency.enable_expert_parallel", "leave out --enable-expert-parallel"))
 	}
-	if item := d.wholeItemTokens(); e.MaxNumBatchedTokens < item {
-		list.add(SmallBudget, "vLLM needs one forward pass for a whole image or video of this model; %s",
-			advice.On("engine.max_num_batched_tokens", "raise engine.max_num_batched_tokens from %d to %d, or set latency.language_model_only", e.MaxNumBatchedTokens, item).To(item))
+	if itemTokens := d.unsplittableItemTokens(); e.MaxNumBatchedTokens < itemTokens {
+		refusals.add(SmallBudget, "vLLM needs one forward pass for a whole image or video of this model; %s",
+			advice.On("engine.max_num_batched_tokens", "raise engine.max_num_batched_tokens from %d to %d, or set latency.language_model_only", e.MaxNumBatchedTokens, itemTokens).To(itemTokens))
 	}
-	context, limit := d.context()
+	context, limitName := d.contextLimit()
 	if !e.EnableChunkedPrefill && e.MaxNumBatchedTokens < context {
-		list.add(SmallBudget, "without chunked prefill vLLM needs one forward pass for %s, %d tokens; %s", limit, context,
+		refusals.add(SmallBudget, "without chunked prefill vLLM needs one forward pass for %s, %d tokens; %s", limitName, context,
 			advice.On("engine.max_model_len", "set engine.max_model_len to at most %d", e.MaxNumBatchedTokens).To(e.MaxNumBatchedTokens))
 	}
-	checksScheduled := !e.EnableChunkedPrefill && !beforeVLLM036.holds(d) // VllmConfig.resolve_unchunked_prefill
+	checksScheduled := !e.EnableChunkedPrefill && !beforeVLLM036.appliesTo(d) // VllmConfig.resolve_unchunked_prefill
 	if n := e.VLLM.MaxNumScheduledTokens; checksScheduled && n != nil && *n < context-1 {
-		list.add(SmallBudget, "without chunked prefill vLLM needs one forward pass for the longest prompt; %s",
+		refusals.add(SmallBudget, "without chunked prefill vLLM needs one forward pass for the longest prompt; %s",
 			advice.On("engine.vllm.max_num_scheduled_tokens", "raise engine.vllm.max_num_scheduled_tokens from %d to %d", *n, context-1))
 	}
-	d.checkStateBlocks(list)
-	if held, short := d.roomForContext(); short {
-		list.add(NoMemory, "vLLM needs KV cache for one request of %s, %d tokens, and has room for %d; %s", limit, context, held,
+	d.checkStateBlocks(refusals)
+	if maxTokens, isTooSmall := d.roomForContext(); isTooSmall {
+		refusals.add(NoMemory, "vLLM needs KV cache for one request of %s, %d tokens, and has room for %d; %s", limitName, context, maxTokens,
 			advice.On("engine.max_model_len", "lower engine.max_model_len or use more GPUs"))
 	}
 }
@@ -104,22 +104,22 @@ func (d *Deployment) checkVLLM(list *refusals) {
 // ContextThatFits returns the [Deployment.LoweredContext] if vLLM's cache is too small for the present one, or else 0.
 func (d *Deployment) ContextThatFits() int {
 	if d.UnderVLLM() {
-		if held, short := d.roomForContext(); short {
-			return d.LoweredContext(held)
+		if maxTokens, isTooSmall := d.roomForContext(); isTooSmall {
+			return d.LoweredContext(maxTokens)
 		}
 	}
 	return 0
 }
 
 // roomForContext returns the longest request that vLLM's cache holds, and whether that is too little to start.
-func (d *Deployment) roomForContext() (held int, short bool) {
+func (d *Deployment) roomForContext() (maxTokens int, isTooSmall bool) {
 	e := &d.Engine
-	context, _ := d.context()
-	held = d.Longest()
+	context, _ := d.contextLimit()
+	maxTokens = d.Longest()
 	if m := d.Memory; m != nil && e.Layout == nil && capacity.Hybrid(d.Sharded) {
 		// A request needs less than its length in approximated windows, but a pass may need more than is reserved.
-		room := float64(float64(held)*m.TokenBytes) + m.States
-		held = sort.Search(context, func(n int) bool { return capacity.RequestBytes(d.Sharded, n+1, e.MaxNumBatchedTokens) > room })
+		room := float64(float64(maxTokens)*m.TokenBytes) + m.States
+		maxTokens = sort.Search(context, func(n int) bool { return capacity.RequestBytes(d.Sharded, n+1, e.MaxNumBatchedTokens) > room })
 	}
-	return held, context > held && !d.fitsContext()
+	return maxTokens, context > maxTokens && !d.autoFitsContext()
 }

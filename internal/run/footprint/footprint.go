@@ -23,8 +23,8 @@ import (
 	"github.com/reprise-sim/reprise/latency/work"
 )
 
-// usualContext is the length of a request, unless the user states a context or the model's is shorter.
-const usualContext = 8192
+// defaultContextTokens is the length of a request, unless the user states a context or the model's is shorter.
+const defaultContextTokens = 8192
 
 // oneGPU is a server that holds the whole model once.
 var oneGPU = latency.Deployment{Backend: "vllm", TensorParallel: 1, DataParallel: 1}
@@ -55,18 +55,18 @@ func (r *Refusal) Unwrap() error { return r.Cause }
 
 // Size returns the answer, or nil if the model is unknown or its settings are invalid.
 func (q Question) Size() *study.ModelSize {
-	size := q.ofCheckpoint()
+	size := q.checkpointSize()
 	if size == nil {
-		size = q.ofGGUF()
+		size = q.ggufSize()
 	}
 	if size != nil {
-		size.Text = describe(size)
+		size.Text = describeSize(size)
 	}
 	return size
 }
 
-// whole returns the model on one GPU.
-func (q Question) whole() (*work.Deployment, error) {
+// unshardedModel returns the model on one GPU.
+func (q Question) unshardedModel() (*work.Deployment, error) {
 	l := &q.Latency
 	return q.Loader.Deployment(latency.Settings{
 		ModelName: l.ModelName, Weights: l.Weights, KVCache: l.KVCache, StateCache: l.StateCache,
@@ -74,23 +74,23 @@ func (q Question) whole() (*work.Deployment, error) {
 	}, oneGPU)
 }
 
-func (q Question) ofCheckpoint() *study.ModelSize {
-	whole, err := q.whole()
+func (q Question) checkpointSize() *study.ModelSize {
+	unsharded, err := q.unshardedModel()
 	if err != nil {
 		return nil
 	}
 	size := &study.ModelSize{
-		Model: checkpoint.Title(q.Latency.ModelName, whole.Model), Weights: capacity.Weights(whole), Quantized: map[string]float64{},
-		Context: min(usualContext, cmp.Or(whole.Model.Positions, usualContext)),
+		Model: checkpoint.Title(q.Latency.ModelName, unsharded.Model), Weights: capacity.Weights(unsharded), Quantized: map[string]float64{},
+		Context: min(defaultContextTokens, cmp.Or(unsharded.Model.Positions, defaultContextTokens)),
 	}
 	if q.Context != nil && *q.Context > 0 {
 		size.Context = *q.Context
 	}
-	size.Cache = capacity.RequestBytes(whole, size.Context, 1)
+	size.Cache = capacity.RequestBytes(unsharded, size.Context, 1)
 	for _, format := range []precision.Format{precision.FP8, precision.INT4} {
 		// Formats of the same width differ by their scales, which take less than a tenth.
-		if format.Bytes < 0.9*whole.Weights[arch.Experts].Bytes {
-			smaller := *whole
+		if format.Bytes < 0.9*unsharded.Weights[arch.Experts].Bytes {
+			smaller := *unsharded
 			smaller.Weights = arch.Uniform(format)
 			size.Quantized[format.Name] = capacity.Weights(&smaller)
 		}
@@ -98,17 +98,17 @@ func (q Question) ofCheckpoint() *study.ModelSize {
 	return size
 }
 
-func describe(s *study.ModelSize) string {
-	var smaller, speeds []string
+func describeSize(s *study.ModelSize) string {
+	var quantized, speeds []string
 	for _, format := range slices.Sorted(maps.Keys(s.Quantized)) {
-		smaller = append(smaller, human.GB(s.Quantized[format])+" in "+format)
+		quantized = append(quantized, human.GB(s.Quantized[format])+" in "+format)
 	}
 	for _, gpu := range slices.Sorted(maps.Keys(s.Speeds)) {
 		speeds = append(speeds, human.Count(s.Speeds[gpu])+" tok/s on "+gpu)
 	}
 	text := s.Model + " has " + human.Join(" in ", human.GB(s.Weights)+" of weights", s.GGUF)
-	if smaller != nil {
-		text += " (" + strings.Join(smaller, ", ") + ")"
+	if quantized != nil {
+		text += " (" + strings.Join(quantized, ", ") + ")"
 	}
 	cache := human.Join(" in ", human.GB(s.Cache)+" of KV cache", s.CacheType)
 	text += fmt.Sprintf(", and needs %s for a request of %s", cache, human.Counted(s.Context, "token"))

@@ -15,11 +15,11 @@ import (
 	"github.com/reprise-sim/reprise/latency/precision"
 )
 
-// shortRequest is the context for which a speed is stated: the default prompt of llama-bench.
-const shortRequest = 512
+// shortRequestTokens is the context for which a speed is stated: the default prompt of llama-bench.
+const shortRequestTokens = 512
 
-// ofGGUF sizes a GGUF checkpoint as a model of the catalogue with a number of bits for each parameter.
-func (q Question) ofGGUF() *study.ModelSize {
+// ggufSize sizes a GGUF checkpoint as a model of the catalogue with a number of bits for each parameter.
+func (q Question) ggufSize() *study.ModelSize {
 	file, isGGUF := modelname.ReadGGUF(q.Latency.ModelName)
 	name, _ := arch.Match(file.Model)
 	model, err := arch.Find(name)
@@ -35,7 +35,7 @@ func (q Question) ofGGUF() *study.ModelSize {
 	if q.CacheTypes != [2]string{} {
 		q.Latency.KVCache = precision.BF16.Name
 	}
-	size := q.ofCheckpoint()
+	size := q.checkpointSize()
 	if size == nil {
 		return nil
 	}
@@ -55,12 +55,12 @@ func (q Question) ofGGUF() *study.ModelSize {
 	size.GGUF = file.Type
 	size.Quantized = nil
 	size.Speeds = map[string]float64{}
-	for _, given := range q.GPUs {
-		gpu, err := q.Loader.GPU(given)
+	for _, gpuName := range q.GPUs {
+		gpu, err := q.Loader.GPU(gpuName)
 		if err != nil || !deploy.IsNVIDIA(&gpu) || size.Weights > float64(max(1, q.Count))*gpu.Memory {
 			continue
 		}
-		if speed, err := q.decodeSpeed(given, 8*size.Weights/float64(model.Total())); err == nil {
+		if speed, err := q.decodeSpeed(gpuName, 8*size.Weights/float64(model.Total())); err == nil {
 			size.Speeds[gpu.Name] = speed
 		}
 	}
@@ -87,14 +87,14 @@ func hasOtherSizes(name string, model *arch.Model) bool {
 // their type applies to the other tensors (llama.cpp's issue 15117). The experts of other models are converted for
 // the small types (issue 22319), but for the larger ones only by some publishers.
 func weightsOfMXFP4(m *arch.Model, file modelname.GGUF) float64 {
-	const block, largestSmallType = 256, 5
+	const block, smallTypeBitsLimit = 256, 5
 	bits := file.Bits
 	switch {
 	case strings.HasSuffix(file.Model, "mxfp4"):
 		bits = cacheBits["q8_0"] // as llama.cpp's type MXFP4_MOE has it
 	case m.Hidden%block != 0:
 		bits = cmp.Or(bits, 16)
-	case bits < largestSmallType:
+	case bits < smallTypeBitsLimit:
 		return float64(m.Total()) * bits / 8
 	default:
 		return 0
@@ -115,13 +115,13 @@ func (q Question) quantizeCache(size *study.ModelSize, m *arch.Model) {
 	if slices.ContainsFunc(m.Layers, func(l arch.Layer) bool { return l.Attention.Latent != nil }) {
 		values = keys // one vector serves as both
 	}
-	whole, err := q.whole()
+	unsharded, err := q.unshardedModel()
 	if err != nil || cacheBits[keys] == 0 || cacheBits[values] == 0 {
 		size.CacheType = "16 bits"
 		return
 	}
-	states := capacity.RequestBytes(whole, 0, 1)
-	size.Cache = states + float64((size.Cache-states)*(cacheBits[keys]+cacheBits[values])/32)
+	stateBytes := capacity.RequestBytes(unsharded, 0, 1)
+	size.Cache = stateBytes + float64((size.Cache-stateBytes)*(cacheBits[keys]+cacheBits[values])/32)
 	size.CacheType = strings.Join(slices.Compact([]string{keys, values}), " and ")
 }
 
@@ -141,7 +141,7 @@ func (q Question) decodeSpeed(gpu string, bits float64) (float64, error) {
 		return 0, err
 	}
 	pass := latency.Pass{Window: latency.Window(model), Sampled: 1}
-	pass.AddDecode(shortRequest)
+	pass.AddDecode(shortRequestTokens)
 	cost, err := model.Cost(&pass)
 	return 1000 / cost.Ms(), err
 }

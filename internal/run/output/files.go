@@ -39,15 +39,15 @@ type Files struct {
 	setup Setup
 	draft *rundir.Draft // nil: no file is written
 
-	requests *rundir.Requests
-	samples  *rundir.Samples
-	tokens   *rundir.Tokens
-	routing  *rundir.Lines[routing.Decision]
-	trace    *retrace
-	passes   *passFile
-	timeline *runTimeline
-	orders   *rundir.File
-	line     []byte // buffer for a line of the orders file
+	requests   *rundir.Requests
+	samples    *rundir.Samples
+	tokens     *rundir.Tokens
+	routingLog *rundir.Lines[routing.Decision]
+	trace      *traceWriter
+	passes     *passFile
+	timeline   *runTimeline
+	orders     *rundir.File
+	line       []byte // buffer for a line of the orders file
 }
 
 // Open starts the configured files in d, or none if d is nil.
@@ -67,13 +67,13 @@ func Open(d *rundir.Draft, s Setup) (*Files, error) {
 		f.tokens, errs[2] = d.Tokens()
 	}
 	if s.Settings.Trace {
-		f.trace, errs[3] = newRetrace(&s.Arrival, s.Trace, d)
+		f.trace, errs[3] = newTraceWriter(&s.Arrival, s.Trace, d)
 	}
 	if s.Passes {
 		f.passes, errs[4] = newPassFile(d)
 	}
-	if plain := slices.Equal(s.Routing.LocalPolicies, []string{"round_robin"}); s.RoutingLog.Is(!plain) {
-		f.routing, errs[5] = rundir.NewLines(d, rundir.RoutingFile, func(text []byte, d *routing.Decision) []byte {
+	if onlyRoundRobin := slices.Equal(s.Routing.LocalPolicies, []string{"round_robin"}); s.RoutingLog.Is(!onlyRoundRobin) {
+		f.routingLog, errs[5] = rundir.NewLines(d, rundir.RoutingFile, func(text []byte, d *routing.Decision) []byte {
 			return append(d.AppendJSON(text), '\n')
 		})
 	}
@@ -117,20 +117,20 @@ func (f *Files) SampleMs() float64 {
 
 // RoutingLog returns the function that writes a decision, or nil if none are written.
 func (f *Files) RoutingLog() func(*routing.Decision) error {
-	if f.routing == nil {
+	if f.routingLog == nil {
 		return nil
 	}
-	return func(d *routing.Decision) error { return f.routing.Add(d.Clone()) }
+	return func(d *routing.Decision) error { return f.routingLog.Add(d.Clone()) }
 }
 
 // Watch returns the observers of a new instance's passes. Instances run in parallel, so each has its
 // own, and [Files.Flush] collects what they saw.
 func (f *Files) Watch() (observers []cluster.PassObserver) {
 	if f.timeline != nil {
-		observers = append(observers, f.timeline.watch())
+		observers = append(observers, f.timeline.newObserver())
 	}
 	if f.passes != nil {
-		observers = append(observers, f.passes.watch())
+		observers = append(observers, f.passes.newObserver())
 	}
 	return observers
 }
@@ -152,7 +152,7 @@ func (f *Files) Row(row *metrics.Row) error {
 		f.trace.observe(row)
 	}
 	if f.timeline != nil {
-		f.timeline.row(row)
+		f.timeline.addRow(row)
 	}
 	if f.requests != nil {
 		if err := f.requests.Add(row); err != nil {
@@ -181,7 +181,7 @@ func (f *Files) Finish() error {
 // Sample writes the state of an instance. It is called only if [Files.SampleMs] is above 0.
 func (f *Files) Sample(s metrics.Sample) error {
 	if f.timeline != nil {
-		f.timeline.sample(s)
+		f.timeline.addSample(s)
 	}
 	return f.samples.Add(s)
 }

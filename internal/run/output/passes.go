@@ -25,7 +25,7 @@ func newPassFile(d *rundir.Draft) (*passFile, error) {
 	return &passFile{file: file}, err
 }
 
-func (f *passFile) watch() *passLines {
+func (f *passFile) newObserver() *passLines {
 	w := &passLines{}
 	f.instances = append(f.instances, w)
 	return w
@@ -48,65 +48,65 @@ func (f *passFile) flush() error {
 type passLines struct {
 	text   []byte // lines that are not written yet
 	step   int
-	buffer []engine.Share
+	shares []engine.Share
 }
 
 // Passes appends a pass in the format of a server's pass log. Simulated scheduling and forcing take no
 // time.
-func (w *passLines) Passes(in *cluster.Instance, p *latency.Pass, startMs float64, ends []float64) {
-	field := func(name string, v int64) {
+func (w *passLines) Passes(in *cluster.Instance, pass *latency.Pass, startMs float64, ends []float64) {
+	appendField := func(name string, v int64) {
 		w.text = append(w.text, name...)
 		w.text = strconv.AppendInt(w.text, v, 10)
 	}
-	field(`{"bucket":`, int64(in.Bucket()))
-	field(`,"instance":`, int64(in.ID()))
-	field(`,"step":`, int64(w.step))
-	d := in.Decision()
+	appendField(`{"bucket":`, int64(in.Bucket()))
+	appendField(`,"instance":`, int64(in.ID()))
+	appendField(`,"step":`, int64(w.step))
+	decision := in.Decision()
 	if in.Pool() != metrics.Aggregated {
 		w.text = strconv.AppendQuote(append(w.text, `,"pool":`...), in.Pool().String())
 	}
-	field(`,"t_sched_ns":`, int64(math.Round(d.AtMs*1e6)))
-	field(`,"t_sched_end_ns":`, int64(math.Round(d.AtMs*1e6)))
-	field(`,"t_start_ns":`, int64(math.Round(startMs*1e6)))
-	field(`,"t_end_ns":`, int64(math.Round(ends[0]*1e6)))
+	appendField(`,"t_sched_ns":`, int64(math.Round(decision.AtMs*1e6)))
+	appendField(`,"t_sched_end_ns":`, int64(math.Round(decision.AtMs*1e6)))
+	appendField(`,"t_start_ns":`, int64(math.Round(startMs*1e6)))
+	appendField(`,"t_end_ns":`, int64(math.Round(ends[0]*1e6)))
 	w.text = append(w.text, `,"prefill":[`...)
-	if p.PrefillSeqs > 0 {
-		w.prompts(in, p, d.Rank)
+	if pass.PrefillSeqs > 0 {
+		w.appendPrefillChunks(in, pass, decision.Rank)
 	}
 	w.text = append(w.text, ']')
-	field(`,"decode_reqs":`, p.DecodeSeqs)
-	field(`,"decode_ctx_sum":`, p.DecodeContext)
-	field(`,"tokens":`, p.PrefillNew+p.DecodeNew)
-	field(`,"running":`, int64(d.Load.Running))
-	field(`,"waiting":`, int64(d.Load.Waiting))
-	field(`,"preempted":`, int64(d.Preempted))
+	appendField(`,"decode_reqs":`, pass.DecodeSeqs)
+	appendField(`,"decode_ctx_sum":`, pass.DecodeContext)
+	appendField(`,"tokens":`, pass.PrefillNew+pass.DecodeNew)
+	appendField(`,"running":`, int64(decision.Load.Running))
+	appendField(`,"waiting":`, int64(decision.Load.Waiting))
+	appendField(`,"preempted":`, int64(decision.Preempted))
 	w.text = append(w.text, `,"kv_usage":`...)
-	w.text = strconv.AppendFloat(w.text, float64(d.Load.BlocksUsed)/float64(max(1, d.Load.BlocksTotal)), 'g', -1, 64)
+	w.text = strconv.AppendFloat(w.text, float64(decision.Load.BlocksUsed)/float64(max(1, decision.Load.BlocksTotal)), 'g', -1, 64)
 	w.text = append(w.text, ",\"force_ns\":0}\n"...)
 	w.step++
 }
 
-// prompts appends a pass's prefill chunks as [new tokens, preceding tokens]. The engine lists a
+// appendPrefillChunks appends a pass's prefill chunks as [new tokens, preceding tokens]. The engine lists a
 // one-token chunk like a decode, so those chunks are inferred from the totals.
-func (w *passLines) prompts(in *cluster.Instance, p *latency.Pass, rank int32) {
-	seqs, before := p.PrefillSeqs, p.PrefillBefore
-	chunk := func(n, x int64) {
+func (w *passLines) appendPrefillChunks(in *cluster.Instance, p *latency.Pass, rank int32) {
+	seqsLeft, precedingLeft := p.PrefillSeqs, p.PrefillBefore
+	appendChunk := func(newTokens, precedingTokens int64) {
 		if w.text[len(w.text)-1] == ']' {
 			w.text = append(w.text, ',')
 		}
-		w.text = append(strconv.AppendInt(append(w.text, '['), n, 10), ',')
-		w.text = append(strconv.AppendInt(w.text, x, 10), ']')
+		w.text = append(strconv.AppendInt(append(w.text, '['), newTokens, 10), ',')
+		w.text = append(strconv.AppendInt(w.text, precedingTokens, 10), ']')
 	}
-	w.buffer = in.Shares(w.buffer[:0])
-	for _, s := range w.buffer {
-		if s.Rank == rank && s.New > 1 && s.New != 1+s.Drafts && seqs > 0 {
-			chunk(int64(s.New), int64(s.Before))
-			seqs--
-			before -= int64(s.Before)
+	w.shares = in.Shares(w.shares[:0])
+	for _, s := range w.shares {
+		if s.Rank == rank && s.New > 1 && s.New != 1+s.Drafts && seqsLeft > 0 {
+			appendChunk(int64(s.New), int64(s.Before))
+			seqsLeft--
+			precedingLeft -= int64(s.Before)
 		}
 	}
-	for ; seqs > 0; seqs-- {
-		chunk(1, max(0, before/seqs))
-		before -= before / seqs
+	for ; seqsLeft > 0; seqsLeft-- {
+		appendChunk(1, max(0, precedingLeft/seqsLeft))
+		precedingLeft -= precedingLeft / seqsLeft
 	}
 }

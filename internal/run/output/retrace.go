@@ -13,31 +13,31 @@ import (
 	"github.com/reprise-sim/reprise/workload"
 )
 
-// retrace writes a run's input tasks with their simulated times. Replaying the result with the same
+// traceWriter writes a run's input tasks with their simulated times. Replaying the result with the same
 // settings, arrival.speedup 1 and no copies reproduces the run.
-type retrace struct {
-	input   trace.Trace
-	speedup float64
-	zeroMs  float64 // recorded time of the run's start; NaN in a closed loop
-	out     io.Writer
-	seen    map[uint64]callTimes // offered calls, by hashed id
+type traceWriter struct {
+	input       trace.Trace
+	speedup     float64
+	originMs    float64 // recorded time of the run's start; NaN in a closed loop
+	out         io.Writer
+	timesByCall map[uint64]callTimes // offered calls, by hashed id
 }
 
 // callTimes holds a call's simulated times.
 type callTimes struct {
-	arrivalMs, firstMs, endMs float64
-	accepted                  []int32 // tokens per pass; nil without speculation
+	arrivalMs, firstTokenMs, endMs float64
+	acceptedTokens                 []int32 // tokens per pass; nil without speculation
 }
 
 // traceFile is the name of the output trace.
 const traceFile = "trace.jsonl"
 
-func newRetrace(a *workload.Settings, t trace.Trace, d *rundir.Draft) (*retrace, error) {
-	r := &retrace{input: t, speedup: 1, zeroMs: math.NaN(), seen: map[uint64]callTimes{}}
+func newTraceWriter(a *workload.Settings, t trace.Trace, d *rundir.Draft) (*traceWriter, error) {
+	r := &traceWriter{input: t, speedup: 1, originMs: math.NaN(), timesByCall: map[uint64]callTimes{}}
 	if a.Mode == workload.ModeTrace {
-		r.speedup, r.zeroMs = a.Speedup, 0
+		r.speedup, r.originMs = a.Speedup, 0
 		if a.Origin == workload.OriginFirst {
-			r.zeroMs = t.Report().FirstMs
+			r.originMs = t.Report().FirstMs
 		}
 	}
 	out, err := d.File(traceFile)
@@ -46,29 +46,29 @@ func newRetrace(a *workload.Settings, t trace.Trace, d *rundir.Draft) (*retrace,
 }
 
 // observe records a finished call.
-func (r *retrace) observe(row *metrics.Row) {
-	m := callTimes{arrivalMs: row.ArrivalMs, firstMs: row.FirstMs, endMs: row.EndMs}
+func (r *traceWriter) observe(row *metrics.Row) {
+	times := callTimes{arrivalMs: row.ArrivalMs, firstTokenMs: row.FirstMs, endMs: row.EndMs}
 	if row.Bursts != nil {
-		m.accepted = row.Bursts.Sizes
+		times.acceptedTokens = row.Bursts.Sizes
 		if row.OutputTokens == row.RequestedTokens-1 { // readers take a list one token short to omit the first token
-			m.accepted = append(m.accepted, 1)
+			times.acceptedTokens = append(times.acceptedTokens, 1)
 		}
 	}
 	if row.OutputTokens == 0 {
-		m.firstMs = math.NaN()
+		times.firstTokenMs = math.NaN()
 	}
-	r.seen[token.Identity(row.Request)] = m
+	r.timesByCall[token.Identity(row.Request)] = times
 }
 
 // write rereads the trace and writes each task that offered a call or has no calls.
-func (r *retrace) write() error {
+func (r *traceWriter) write() error {
 	w, err := trace.NewWriter(r.out, r.input.Header())
 	if err != nil {
 		return err
 	}
 	var starts []float64
-	if math.IsNaN(r.zeroMs) {
-		starts, err = r.starts()
+	if math.IsNaN(r.originMs) {
+		starts, err = r.estimateStarts()
 		if err != nil {
 			return err
 		}
@@ -76,13 +76,13 @@ func (r *retrace) write() error {
 	i := -1
 	err = trace.Each(r.input, func(t *trace.Task) error {
 		i++
-		if t.Calls() > 0 && math.IsInf(r.firstMs(t), 1) {
+		if t.Calls() > 0 && math.IsInf(r.inferReleaseMs(t), 1) {
 			return nil
 		}
 		if starts != nil {
 			t.ReleaseMs = starts[i]
 		} else {
-			t.ReleaseMs = (t.ReleaseMs - r.zeroMs) / r.speedup // as the driver computes it
+			t.ReleaseMs = (t.ReleaseMs - r.originMs) / r.speedup // as the driver computes it
 		}
 		r.retime(t)
 		return w.Write(t)
@@ -90,14 +90,14 @@ func (r *retrace) write() error {
 	return errors.Join(err, w.Close())
 }
 
-// starts estimates when each task of a closed loop took its slot: no later than its own calls and,
+// estimateStarts estimates when each task of a closed loop took its slot: no later than its own calls and,
 // because slots are taken in trace order, those of later tasks. The written tasks thus keep their
 // order.
-func (r *retrace) starts() ([]float64, error) {
+func (r *traceWriter) estimateStarts() ([]float64, error) {
 	var starts []float64
 	lastMs := 0.0
 	err := trace.Each(r.input, func(t *trace.Task) error {
-		firstMs := r.firstMs(t)
+		firstMs := r.inferReleaseMs(t)
 		if !math.IsInf(firstMs, 1) {
 			lastMs = max(lastMs, firstMs)
 		}
@@ -111,12 +111,12 @@ func (r *retrace) starts() ([]float64, error) {
 	return starts, err
 }
 
-// firstMs infers a task's release from its calls in the run. It returns +Inf if none was offered.
-func (r *retrace) firstMs(t *trace.Task) float64 {
+// inferReleaseMs infers a task's release from its calls in the run. It returns +Inf if none was offered.
+func (r *traceWriter) inferReleaseMs(t *trace.Task) float64 {
 	first := math.Inf(1)
 	for i := range t.Nodes {
 		n := &t.Nodes[i]
-		if m, ok := r.seen[token.Identity(n.ID)]; ok && n.Kind == trace.LLM {
+		if m, ok := r.timesByCall[token.Identity(n.ID)]; ok && n.Kind == trace.LLM {
 			first = min(first, m.arrivalMs-n.NotBeforeMs)
 		}
 	}
@@ -124,22 +124,22 @@ func (r *retrace) firstMs(t *trace.Task) float64 {
 }
 
 // retime replaces a task's recorded times with the simulated ones.
-func (r *retrace) retime(t *trace.Task) {
+func (r *traceWriter) retime(t *trace.Task) {
 	for i := range t.Nodes {
 		n := &t.Nodes[i]
 		r.scaleDelays(n)
 		n.Details = withRecorded(n.Details, nil)
-		if m, ok := r.seen[token.Identity(n.ID)]; ok && n.Kind == trace.LLM {
-			n.Details = withRecorded(n.Details, &trace.Recorded{StartMs: m.arrivalMs, FirstTokenMs: m.firstMs, EndMs: m.endMs})
-			if m.accepted != nil {
-				n.Details.Accepted = m.accepted
+		if m, ok := r.timesByCall[token.Identity(n.ID)]; ok && n.Kind == trace.LLM {
+			n.Details = withRecorded(n.Details, &trace.Recorded{StartMs: m.arrivalMs, FirstTokenMs: m.firstTokenMs, EndMs: m.endMs})
+			if m.acceptedTokens != nil {
+				n.Details.Accepted = m.acceptedTokens
 			}
 		}
 	}
 }
 
 // scaleDelays applies the speedup to a node's delays.
-func (r *retrace) scaleDelays(n *trace.Node) {
+func (r *traceWriter) scaleDelays(n *trace.Node) {
 	n.NotBeforeMs /= r.speedup
 	n.DurationMs /= r.speedup
 	for i := range n.After {
@@ -148,11 +148,11 @@ func (r *retrace) scaleDelays(n *trace.Node) {
 }
 
 // withRecorded returns a copy of d with new recorded times, or nil if both are nil.
-func withRecorded(d *trace.Details, at *trace.Recorded) *trace.Details {
-	if d == nil && at == nil {
+func withRecorded(d *trace.Details, recorded *trace.Recorded) *trace.Details {
+	if d == nil && recorded == nil {
 		return nil
 	}
 	c := optional.Or(d, trace.Details{})
-	c.Recorded = at
+	c.Recorded = recorded
 	return &c
 }

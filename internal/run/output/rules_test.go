@@ -41,11 +41,11 @@ func TestTasksOfAClosedLoopKeepTheirOrder(t *testing.T) {
 	for _, id := range strings.Split("abcdef", "") {
 		tasks = append(tasks, callTask(id, 0))
 	}
-	r := &retrace{input: trace.Of(trace.Header{Depth: trace.Lengths}, tasks...), seen: map[uint64]callTimes{}}
+	r := &traceWriter{input: trace.Of(trace.Header{Depth: trace.Lengths}, tasks...), timesByCall: map[uint64]callTimes{}}
 	for id, arrivalMs := range map[string]float64{"a": 4, "b": 90, "d": 60, "e": 110} {
 		r.observe(rowOf(id, arrivalMs))
 	}
-	starts, err := r.starts()
+	starts, err := r.estimateStarts()
 	expect.NoError(t, err)
 	expect.Same(t, "starts", starts, "[0 50 50 50 100 100]")
 }
@@ -53,9 +53,9 @@ func TestTasksOfAClosedLoopKeepTheirOrder(t *testing.T) {
 func TestOnlyOfferedTasksAreWrittenFromTheRunsStart(t *testing.T) {
 	tool := &trace.Task{ID: "tool", ReleaseMs: 900, Nodes: []trace.Node{{ID: "tool", Kind: trace.Tool, Extends: -1}}}
 	var out bytes.Buffer
-	r := &retrace{
+	r := &traceWriter{
 		input: trace.Of(trace.Header{Depth: trace.Lengths}, callTask("unoffered", 100), callTask("offered", 500), tool),
-		out:   &out, speedup: 2, zeroMs: 100, seen: map[uint64]callTimes{},
+		out:   &out, speedup: 2, originMs: 100, timesByCall: map[uint64]callTimes{},
 	}
 	r.observe(rowOf("offered", 205))
 	expect.NoError(t, r.write())
@@ -74,20 +74,20 @@ func TestOnlyOfferedTasksAreWrittenFromTheRunsStart(t *testing.T) {
 
 func TestBurstsThatAreOneTokenShortGetAnother(t *testing.T) {
 	for requested, want := range map[int32]string{5: "[1 4]", 6: "[1 4 1]", 7: "[1 4]"} {
-		r := &retrace{seen: map[uint64]callTimes{}}
+		r := &traceWriter{timesByCall: map[uint64]callTimes{}}
 		row := rowOf("a", 0)
 		row.OutputTokens = 5
 		row.RequestedTokens = requested
 		row.Bursts = &metrics.Bursts{Sizes: []int32{1, 4}}
 		r.observe(row)
 		r.observe(rowOf("b", 0))
-		expect.Same(t, requested, r.seen[token.Identity("a")].accepted, want)
-		expect.Same(t, "no first token", math.IsNaN(r.seen[token.Identity("b")].firstMs), true)
+		expect.Same(t, requested, r.timesByCall[token.Identity("a")].acceptedTokens, want)
+		expect.Same(t, "no first token", math.IsNaN(r.timesByCall[token.Identity("b")].firstTokenMs), true)
 	}
 }
 
 func TestATimelineHasThePassesThatTouchItsWindow(t *testing.T) {
-	track := (&runTimeline{window: timeline.Window{From: 15, To: 25}}).watch()
+	track := (&runTimeline{window: timeline.Window{From: 15, To: 25}}).newObserver()
 	track.Passes(nil, &latency.Pass{DecodeSeqs: 3}, 0, []float64{10, 20, 30, 40})
 	var got []string
 	for _, p := range track.passes {

@@ -19,14 +19,14 @@ type runTimeline struct {
 	window  timeline.Window
 	buckets []string
 
-	tasks   trace.Trace // nil if every task is a single call
-	speedup float64
-	calls   map[string]timeline.Observed
-	tracks  []*passTrack
+	tasks     trace.Trace // nil if every task is a single call
+	speedup   float64
+	callsByID map[string]timeline.Observed
+	tracks    []*passTrack
 }
 
 func newTimeline(s *Setup, d *rundir.Draft) (t *runTimeline, err error) {
-	t = &runTimeline{buckets: s.Routing.Buckets, speedup: s.Arrival.Speedup, calls: map[string]timeline.Observed{}}
+	t = &runTimeline{buckets: s.Routing.Buckets, speedup: s.Arrival.Speedup, callsByID: map[string]timeline.Observed{}}
 	window := *cmp.Or(s.TimelineWindow, new(""))
 	t.window, err = timeline.ParseWindow(window)
 	if err != nil {
@@ -43,19 +43,19 @@ func newTimeline(s *Setup, d *rundir.Draft) (t *runTimeline, err error) {
 	return t, nil
 }
 
-func (t *runTimeline) instance(bucket int32, pool metrics.Pool, id int32) *timeline.Process {
+func (t *runTimeline) instanceProcess(bucket int32, pool metrics.Pool, id int32) *timeline.Process {
 	return t.Process(timeline.InstanceName(t.buckets[bucket], pool.String(), int(id)))
 }
 
-func (t *runTimeline) row(r *metrics.Row) {
+func (t *runTimeline) addRow(r *metrics.Row) {
 	t.Request(t.buckets[max(0, r.Bucket)], r)
 	if t.tasks != nil {
-		t.calls[r.Request] = timeline.Observe(r)
+		t.callsByID[r.Request] = timeline.Observe(r)
 	}
 }
 
-func (t *runTimeline) sample(s metrics.Sample) {
-	t.instance(s.Bucket, s.Pool, s.Instance).Counters(s.TimeMs, float64(s.Queue), float64(s.Running), float64(s.KVUsed))
+func (t *runTimeline) addSample(s metrics.Sample) {
+	t.instanceProcess(s.Bucket, s.Pool, s.Instance).Counters(s.TimeMs, float64(s.Queue), float64(s.Running), float64(s.KVUsed))
 }
 
 // finish reads the trace again for the tools of each task, and completes the file.
@@ -64,13 +64,13 @@ func (t *runTimeline) finish() error {
 		return t.Close()
 	}
 	err := trace.Each(t.tasks, func(task *trace.Task) error {
-		t.Task(timeline.Place(task, t.speedup, t.calls))
+		t.Task(timeline.Place(task, t.speedup, t.callsByID))
 		return nil
 	})
 	return errors.Join(err, t.Close())
 }
 
-func (t *runTimeline) watch() *passTrack {
+func (t *runTimeline) newObserver() *passTrack {
 	p := &passTrack{timeline: t}
 	t.tracks = append(t.tracks, p)
 	return p
@@ -104,7 +104,7 @@ func (p *passTrack) flush() {
 	if len(p.passes) == 0 {
 		return
 	}
-	process := p.timeline.instance(p.instance.Bucket(), p.instance.Pool(), p.instance.ID())
+	process := p.timeline.instanceProcess(p.instance.Bucket(), p.instance.Pool(), p.instance.ID())
 	for _, pass := range p.passes {
 		process.Pass(pass)
 	}

@@ -8,14 +8,14 @@ import (
 	"github.com/reprise-sim/reprise/routing"
 )
 
-// routeBucket asks for a bucket.
-type routeBucket struct {
-	Type    string   `json:"type"`
-	Request request  `json:"request"`
-	Buckets []bucket `json:"buckets"`
+// routeBucketMessage asks for a bucket.
+type routeBucketMessage struct {
+	Type    string        `json:"type"`
+	Request request       `json:"request"`
+	Buckets []bucketState `json:"buckets"`
 }
 
-type bucket struct {
+type bucketState struct {
 	ID          int32   `json:"id"`
 	Name        string  `json:"name"`
 	Min         int32   `json:"input_length_min"`
@@ -36,12 +36,12 @@ type bucket struct {
 // bucketRouter is the program as the global router.
 type bucketRouter struct {
 	process *Process
-	message routeBucket
+	message routeBucketMessage
 }
 
 // GlobalRouter returns the router that picks a bucket.
 func (p *Process) GlobalRouter() routing.GlobalRouter {
-	return &bucketRouter{process: p, message: routeBucket{Type: "route_bucket"}}
+	return &bucketRouter{process: p, message: routeBucketMessage{Type: "route_bucket"}}
 }
 
 // Needs implements [routing.GlobalRouter].
@@ -53,7 +53,7 @@ func (g *bucketRouter) Needs() routing.Needs {
 func (g *bucketRouter) RouteBucket(r *routing.Request, buckets []routing.BucketView) (routing.BucketChoice, error) {
 	g.message.Request, g.message.Buckets = requestOf(r), g.message.Buckets[:0]
 	for _, v := range buckets {
-		g.message.Buckets = append(g.message.Buckets, g.describe(v))
+		g.message.Buckets = append(g.message.Buckets, g.stateOf(v))
 	}
 	c, err := g.decide(r.Decision)
 	if err != nil {
@@ -62,40 +62,40 @@ func (g *bucketRouter) RouteBucket(r *routing.Request, buckets []routing.BucketV
 	return c, nil
 }
 
-func (g *bucketRouter) describe(v routing.BucketView) bucket {
-	is, has := v.Bucket(), v.Counts()
-	b := bucket{
-		ID: is.ID, Name: is.Name, Min: is.Min, Max: is.Max, MaxSeqs: is.MaxSeqs, BlockSize: is.BlockSize, AgeMs: v.AgeMs(),
-		Instances: has.Instances, Waiting: has.QueueSum, MostWaiting: has.QueueMax, Active: has.Active,
-		BlocksUsed: has.BlocksUsed, BlocksTotal: has.BlocksTotal,
+func (g *bucketRouter) stateOf(v routing.BucketView) bucketState {
+	bucket, counts := v.Bucket(), v.Counts()
+	b := bucketState{
+		ID: bucket.ID, Name: bucket.Name, Min: bucket.Min, Max: bucket.Max, MaxSeqs: bucket.MaxSeqs, BlockSize: bucket.BlockSize, AgeMs: v.AgeMs(),
+		Instances: counts.Instances, Waiting: counts.QueueSum, MostWaiting: counts.QueueMax, Active: counts.Active,
+		BlocksUsed: counts.BlocksUsed, BlocksTotal: counts.BlocksTotal,
 	}
-	if g.process.program.declares("prefixes") {
+	if g.process.program.declaresNeed("prefixes") {
 		b.Predicted = new(v.Predicted())
 	}
-	if g.process.program.declares("prices") {
-		b.DrainMs = new(optional(v.DrainMs()))
+	if g.process.program.declaresNeed("prices") {
+		b.DrainMs = new(numberOrNil(v.DrainMs()))
 	}
 	return b
 }
 
 func (g *bucketRouter) decide(d *routing.Decision) (c routing.BucketChoice, err error) {
-	var a struct {
+	var answer struct {
 		verdict
 		Bucket *int `json:"bucket"`
 	}
-	if err := g.process.call(&g.message, &a); err != nil {
+	if err := g.process.call(&g.message, &answer); err != nil {
 		return c, err
 	}
 	switch n := len(g.message.Buckets); {
-	case a.Bucket == nil:
+	case answer.Bucket == nil:
 		err = usererr.New("chose no bucket").Remedy(`Set "bucket" to an id from 0 to %d.`, n-1)
-	case *a.Bucket < 0 || *a.Bucket >= n:
-		err = usererr.New("chose bucket %d, but the ids go from 0 to %d", *a.Bucket, n-1)
+	case *answer.Bucket < 0 || *answer.Bucket >= n:
+		err = usererr.New("chose bucket %d, but the ids go from 0 to %d", *answer.Bucket, n-1)
 	default:
-		err = a.record(n, func(i int, score float64) { d.ScoreBucket(int32(i), score) })
+		err = answer.logScores(n, func(i int, score float64) { d.ScoreBucket(int32(i), score) })
 	}
 	if err != nil {
 		return c, g.process.fail(err)
 	}
-	return routing.BucketChoice{Bucket: int32(*a.Bucket), Reason: cmp.Or(a.Reason, routing.Program)}, nil
+	return routing.BucketChoice{Bucket: int32(*answer.Bucket), Reason: cmp.Or(answer.Reason, routing.Program)}, nil
 }

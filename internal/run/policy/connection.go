@@ -21,8 +21,8 @@ import (
 )
 
 const (
-	maxLine   = 1 << 22 // bytes of an answer
-	keptBytes = 4096    // how much error output is kept for a message
+	maxAnswerBytes  = 1 << 22 // bytes of an answer
+	stderrTailBytes = 4096    // how much error output is kept for a message
 )
 
 const printOnlyAnswers = "Print each answer as one JSON object on a line, and all other output on standard error."
@@ -34,10 +34,10 @@ type connection struct {
 	messages      *json.Encoder
 	answers       *bufio.Reader
 
-	kill   context.CancelFunc
-	exited chan struct{}
-	exit   error // set when exited is closed
-	said   tail
+	kill       context.CancelFunc
+	exited     chan struct{}
+	exitErr    error // set when exited is closed
+	stderrTail tailBuffer
 }
 
 // connect starts a program. Its error output goes to log, or into error messages if that is nil.
@@ -48,13 +48,13 @@ func connect(ctx context.Context, p *Program, log io.Writer) (*connection, error
 	defer stdout.Close()
 	ctx, kill := context.WithCancel(ctx)
 	c := &connection{
-		timeout: p.timeout, input: input, output: output, messages: json.NewEncoder(input), answers: bufio.NewReaderSize(output, maxLine),
+		timeout: p.timeout, input: input, output: output, messages: json.NewEncoder(input), answers: bufio.NewReaderSize(output, maxAnswerBytes),
 		kill: kill, exited: make(chan struct{}),
 	}
 	cmd := shell.Command(ctx, p.command)
 	cmd.Stdin = stdin
 	cmd.Stdout = stdout
-	cmd.Stderr = cmp.Or[io.Writer](log, &c.said)
+	cmd.Stderr = cmp.Or[io.Writer](log, &c.stderrTail)
 	cmd.WaitDelay = time.Second
 	cmd.Env = append([]string{"PYTHONHASHSEED=0"}, os.Environ()...) // or Python would order sets of strings anew in each run
 	err := cmp.Or(errIn, errOut)
@@ -67,7 +67,7 @@ func connect(ctx context.Context, p *Program, log io.Writer) (*connection, error
 		return nil, fmt.Errorf("the policy program did not start: %w", err)
 	}
 	go func() {
-		c.exit = cmd.Wait()
+		c.exitErr = cmd.Wait()
 		_ = cmd.Cancel() // ends the children that it has left
 		stop()
 		close(c.exited)
@@ -86,21 +86,21 @@ func (c *connection) call(message, answer any) error {
 	if err == nil {
 		line, err = c.answers.ReadSlice('\n')
 	}
-	_, unwritten := errors.AsType[*os.PathError](err)
+	_, isPipeError := errors.AsType[*os.PathError](err)
 	switch {
 	case errors.Is(err, os.ErrDeadlineExceeded):
 		return usererr.New("did not answer within %v", c.timeout).
 			Remedy("End each answer with a newline and flush it, or give the program longer with --policy-timeout.")
 	case errors.Is(err, bufio.ErrBufferFull):
-		return fmt.Errorf("answered with a line of more than %s bytes", human.Count(maxLine))
-	case errors.Is(err, io.EOF) || unwritten:
-		return c.ended()
+		return fmt.Errorf("answered with a line of more than %s bytes", human.Count(maxAnswerBytes))
+	case errors.Is(err, io.EOF) || isPipeError:
+		return c.earlyExitError()
 	case err != nil:
 		return fmt.Errorf("could not be asked: %w", err)
 	}
 	err = jsonfield.Unmarshal(line, answer)
-	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok && wrong.Field != "" {
-		return fmt.Errorf("answered %s, in which %s has the wrong type", excerpt(line), wrong.Field)
+	if typeErr, ok := errors.AsType[*json.UnmarshalTypeError](err); ok && typeErr.Field != "" {
+		return fmt.Errorf("answered %s, in which %s has the wrong type", excerpt(line), typeErr.Field)
 	}
 	if err != nil {
 		return usererr.New("answered %s, which is not a JSON object", excerpt(line)).Remedy(printOnlyAnswers)
@@ -108,16 +108,16 @@ func (c *connection) call(message, answer any) error {
 	return nil
 }
 
-// ended says how a program ended that no longer reads or writes.
-func (c *connection) ended() error {
-	if !c.await() {
+// earlyExitError says how a program ended that no longer reads or writes.
+func (c *connection) earlyExitError() error {
+	if !c.awaitExit() {
 		return errors.New("closed its standard input or output")
 	}
-	return fmt.Errorf("ended without an answer (%v)", cmp.Or(c.exit, errors.New("exit status 0")))
+	return fmt.Errorf("ended without an answer (%v)", cmp.Or(c.exitErr, errors.New("exit status 0")))
 }
 
-// await waits for the program's exit, and reports whether it came in time.
-func (c *connection) await() bool {
+// awaitExit waits for the program's exit, and reports whether it came in time.
+func (c *connection) awaitExit() bool {
 	select {
 	case <-c.exited:
 		return true
@@ -131,8 +131,8 @@ func (c *connection) fail(err error) error {
 	c.release()
 	<-c.exited
 	failure := usererr.New("the policy program %w", err)
-	if said := c.said.String(); said != "" {
-		return failure.Remedy("Its error output:%s", strings.ReplaceAll("\n"+said, "\n", "\n    "))
+	if stderr := c.stderrTail.String(); stderr != "" {
+		return failure.Remedy("Its error output:%s", strings.ReplaceAll("\n"+stderr, "\n", "\n    "))
 	}
 	return failure
 }
@@ -146,10 +146,10 @@ func (c *connection) close() error {
 	switch {
 	case len(surplus) > 0:
 		return c.fail(usererr.New("wrote more lines than answers, such as %s", excerpt(surplus)).Remedy(printOnlyAnswers))
-	case errors.Is(err, os.ErrDeadlineExceeded) || !c.await():
+	case errors.Is(err, os.ErrDeadlineExceeded) || !c.awaitExit():
 		return c.fail(fmt.Errorf("did not exit within %v after the end of its input", c.timeout))
-	case c.exit != nil && !errors.Is(c.exit, exec.ErrWaitDelay):
-		return c.fail(fmt.Errorf("failed after its last answer (%w)", c.exit))
+	case c.exitErr != nil && !errors.Is(c.exitErr, exec.ErrWaitDelay):
+		return c.fail(fmt.Errorf("failed after its last answer (%w)", c.exitErr))
 	}
 	c.release()
 	return nil
@@ -163,23 +163,25 @@ func (c *connection) release() {
 
 // excerpt returns the beginning of a line for a message.
 func excerpt(line []byte) string {
-	const most = 200
+	const maxBytes = 200
 	line = bytes.TrimSpace(line)
-	if len(line) > most {
-		line = append(line[:most:most], "…"...)
+	if len(line) > maxBytes {
+		line = append(line[:maxBytes:maxBytes], "…"...)
 	}
 	return "'" + strings.ToValidUTF8(string(line), "?") + "'"
 }
 
-// tail keeps the last bytes written to it.
-type tail struct{ last []byte }
+// tailBuffer keeps the last bytes written to it.
+type tailBuffer struct{ last []byte }
 
-func (t *tail) Write(b []byte) (int, error) {
+func (t *tailBuffer) Write(b []byte) (int, error) {
 	t.last = append(t.last, b...)
-	if over := len(t.last) - keptBytes; over > 0 {
-		t.last = append(t.last[:0], t.last[over:]...)
+	if excess := len(t.last) - stderrTailBytes; excess > 0 {
+		t.last = append(t.last[:0], t.last[excess:]...)
 	}
 	return len(b), nil
 }
 
-func (t *tail) String() string { return strings.ToValidUTF8(string(bytes.TrimSpace(t.last)), "?") }
+func (t *tailBuffer) String() string {
+	return strings.ToValidUTF8(string(bytes.TrimSpace(t.last)), "?")
+}

@@ -47,9 +47,9 @@ func filesOf(command string) (files []input.Stamp) {
 	return files
 }
 
-// launcher matches the programs that only start another. They differ between machines on which a policy
+// launcherPattern matches the programs that only start another. They differ between machines on which a policy
 // is the same.
-var launcher = regexp.MustCompile(`^(python[0-9.]*|pypy[0-9.]*|uvx?|poetry|pipx|conda|node|npx|deno|bun|ruby|perl|java|julia|Rscript|go|cargo|(ba|da|z)?sh|env|exec|nice|nohup|stdbuf|taskset|time|timeout|tee)$`)
+var launcherPattern = regexp.MustCompile(`^(python[0-9.]*|pypy[0-9.]*|uvx?|poetry|pipx|conda|node|npx|deno|bun|ruby|perl|java|julia|Rscript|go|cargo|(ba|da|z)?sh|env|exec|nice|nohup|stdbuf|taskset|time|timeout|tee)$`)
 
 // programsOnPath returns for each simple command the first of its words that PATH finds, other than a launcher.
 func programsOnPath(command string) (files []string) {
@@ -57,8 +57,8 @@ func programsOnPath(command string) (files []string) {
 	if err != nil {
 		return nil
 	}
-	config := expansion()
-	search := os.Getenv("PATH")
+	config := expandConfig()
+	searchPath := os.Getenv("PATH")
 	syntax.Walk(file, func(n syntax.Node) bool {
 		call, ok := n.(*syntax.CallExpr)
 		if !ok {
@@ -66,11 +66,11 @@ func programsOnPath(command string) (files []string) {
 		}
 		for _, a := range call.Assigns {
 			if a.Name.Value == "PATH" {
-				search, _ = expand.Literal(config, a.Value) // a substitution cannot be followed
+				searchPath, _ = expand.Literal(config, a.Value) // a substitution cannot be followed
 			}
 		}
 		arguments, _ := expand.Fields(config, call.Args...)
-		if path := firstOnPath(arguments, search); path != "" {
+		if path := firstOnPath(arguments, searchPath); path != "" {
 			files = append(files, path)
 		}
 		return true
@@ -78,27 +78,27 @@ func programsOnPath(command string) (files []string) {
 	return files
 }
 
-func firstOnPath(arguments []string, search string) string {
-	for _, word := range arguments {
-		if launcher.MatchString(filepath.Base(word)) {
+func firstOnPath(arguments []string, searchPath string) string {
+	for _, arg := range arguments {
+		if launcherPattern.MatchString(filepath.Base(arg)) {
 			continue
 		}
-		if word == "cd" || word == "-m" || filepath.Base(word) != word {
+		if arg == "cd" || arg == "-m" || filepath.Base(arg) != arg {
 			break // the rest are the arguments of a named file
 		}
-		for _, dir := range filepath.SplitList(search) {
-			if path, err := exec.LookPath(cmp.Or(dir, ".") + string(filepath.Separator) + word); err == nil {
+		for _, dir := range filepath.SplitList(searchPath) {
+			if path, err := exec.LookPath(cmp.Or(dir, ".") + string(filepath.Separator) + arg); err == nil {
 				return path
 			}
 		}
-		if info, err := os.Stat(word); err == nil && info.Mode().IsRegular() {
+		if info, err := os.Stat(arg); err == nil && info.Mode().IsRegular() {
 			break
 		}
 	}
 	return ""
 }
 
-func expansion() *expand.Config {
+func expandConfig() *expand.Config {
 	return &expand.Config{Env: expand.ListEnviron(os.Environ()...), ReadDir2: os.ReadDir}
 }
 
@@ -106,16 +106,16 @@ func expansion() *expand.Config {
 // after "=", or as a Python module after -m. It looks in the working directory and in those of cd.
 func namedFiles(command string) (files []string) {
 	dirs, previous := []string{""}, ""
-	for _, w := range words(command) {
-		_, value, _ := strings.Cut(w, "=")
-		names := []string{w, value}
-		switch module := strings.ReplaceAll(w, ".", "/"); previous {
+	for _, word := range shellWords(command) {
+		_, value, _ := strings.Cut(word, "=")
+		names := []string{word, value}
+		switch module := strings.ReplaceAll(word, ".", "/"); previous {
 		case "-m":
 			names = append(names, module+".py", module+"/__main__.py", module+"/__init__.py")
 		case "cd":
-			dirs = append(dirs, w)
+			dirs = append(dirs, word)
 		}
-		previous = w
+		previous = word
 		for _, name := range names {
 			for _, dir := range dirs {
 				path := filepath.Join(dir, name)
@@ -128,23 +128,23 @@ func namedFiles(command string) (files []string) {
 	return files
 }
 
-// words expands the words of a shell command without running any part of it. It omits the targets of
+// shellWords expands the words of a shell command without running any part of it. It omits the targets of
 // output redirections.
-func words(command string) (all []string) {
+func shellWords(command string) (words []string) {
 	file, err := syntax.NewParser().Parse(strings.NewReader(command), "")
 	if err != nil {
 		return strings.Fields(command)
 	}
-	config := expansion()
+	config := expandConfig()
 	syntax.Walk(file, func(n syntax.Node) bool {
 		switch n := n.(type) {
 		case *syntax.Redirect:
 			return n.Op == syntax.RdrIn
 		case *syntax.Word:
 			fields, _ := expand.Fields(config, n) // a substitution is an error, and its words follow
-			all = append(all, fields...)
+			words = append(words, fields...)
 		}
 		return true
 	})
-	return all
+	return words
 }

@@ -7,8 +7,8 @@ import (
 	"github.com/reprise-sim/reprise/routing"
 )
 
-// event is the first token or the end of a request.
-type event struct {
+// requestEvent is the first token or the end of a request.
+type requestEvent struct {
 	Kind     string  `json:"kind"`
 	Row      int32   `json:"row"`
 	Instance *int32  `json:"instance"` // nil: it was cancelled while it was held
@@ -26,34 +26,34 @@ type event struct {
 
 // eventLog collects the events of a pool until the program's next message. A nil log collects none.
 type eventLog struct {
-	pool   string
-	open   map[int32]request // by row
-	tasks  map[string]openTask
-	unsent []event
+	pool          string
+	requestsByRow map[int32]request // by row
+	tasks         map[string]openTask
+	unsent        []requestEvent
 }
 
 // openTask is a task that has requests in the pool.
 type openTask struct {
-	requests int
-	complete bool // its last call has arrived
+	numRequests     int
+	lastCallArrived bool // its last call has arrived
 }
 
 func newEventLog(pool string) *eventLog {
-	return &eventLog{pool: pool, open: map[int32]request{}, tasks: map[string]openTask{}, unsent: []event{}}
+	return &eventLog{pool: pool, requestsByRow: map[int32]request{}, tasks: map[string]openTask{}, unsent: []requestEvent{}}
 }
 
-// arrive remembers a request until its end.
-func (g *eventLog) arrive(r *routing.Request) {
+// addRequest remembers a request until its end.
+func (g *eventLog) addRequest(r *routing.Request) {
 	if g == nil {
 		return
 	}
 	task := g.tasks[r.Task]
-	if _, again := g.open[r.Row]; !again {
-		task.requests++
+	if _, isKnown := g.requestsByRow[r.Row]; !isKnown {
+		task.numRequests++
 	}
-	task.complete = task.complete || r.LastOfTask
+	task.lastCallArrived = task.lastCallArrived || r.LastOfTask
 	g.tasks[r.Task] = task
-	g.open[r.Row] = requestOf(r)
+	g.requestsByRow[r.Row] = requestOf(r)
 }
 
 // add logs a notice. If atMs is NaN, the event gets the time of the message that carries it.
@@ -61,36 +61,36 @@ func (g *eventLog) add(n routing.Notice, atMs float64) {
 	if g == nil {
 		return
 	}
-	r, open := g.open[n.Row]
+	r, open := g.requestsByRow[n.Row]
 	if !open {
 		return
 	}
-	e := event{
-		Kind: "first_token", Row: n.Row, Instance: ifKnown(n.Target), TimeMs: atMs, Pool: g.pool, Task: r.Task, Session: r.Session, Class: r.Class,
-		InputTokens: r.InputTokens, CachedTokens: ifKnown(n.CachedTokens), OutputTokens: n.OutputTokens,
+	e := requestEvent{
+		Kind: "first_token", Row: n.Row, Instance: nilIfNegative(n.Target), TimeMs: atMs, Pool: g.pool, Task: r.Task, Session: r.Session, Class: r.Class,
+		InputTokens: r.InputTokens, CachedTokens: nilIfNegative(n.CachedTokens), OutputTokens: n.OutputTokens,
 	}
 	if n.Kind != engine.First {
 		e.Kind = "end"
-		e.TaskDone = g.end(r)
+		e.TaskDone = g.endRequest(r)
 	}
 	g.unsent = append(g.unsent, e)
 }
 
-// end forgets a request, and reports whether its task is done.
-func (g *eventLog) end(r request) bool {
-	delete(g.open, r.Row)
+// endRequest forgets a request, and reports whether its task is done.
+func (g *eventLog) endRequest(r request) bool {
+	delete(g.requestsByRow, r.Row)
 	task := g.tasks[r.Task]
-	task.requests--
-	if task.requests > 0 {
+	task.numRequests--
+	if task.numRequests > 0 {
 		g.tasks[r.Task] = task
 		return false
 	}
 	delete(g.tasks, r.Task)
-	return task.complete
+	return task.lastCallArrived
 }
 
-// take returns the events for a message. They are valid until the next is added.
-func (g *eventLog) take(nowMs float64) []event {
+// takeUnsent returns the events for a message. They are valid until the next is added.
+func (g *eventLog) takeUnsent(nowMs float64) []requestEvent {
 	if g == nil {
 		return nil
 	}
@@ -104,8 +104,8 @@ func (g *eventLog) take(nowMs float64) []event {
 	return events
 }
 
-// ifKnown returns nil for a negative number.
-func ifKnown(n int32) *int32 {
+// nilIfNegative returns nil for a negative number.
+func nilIfNegative(n int32) *int32 {
 	if n < 0 {
 		return nil
 	}

@@ -148,7 +148,7 @@ func FuzzDeclaration(f *testing.F) {
 	f.Add(`{"protocol":1,"roles":["router"],"needs":["keys"],"keys":[{"name":"a","type":"number","default":1}]}`)
 	f.Fuzz(func(t *testing.T, line string) {
 		var p Program
-		if json.Unmarshal([]byte(line), &p.declaration) != nil || p.check() != nil {
+		if json.Unmarshal([]byte(line), &p.declaration) != nil || p.validateDeclaration() != nil {
 			return
 		}
 		var sent map[string]any

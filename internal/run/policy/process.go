@@ -11,7 +11,7 @@ import (
 // It is not safe for concurrent use.
 type Process struct {
 	program *Program
-	hello   hello
+	hello   helloMessage
 	log     io.Writer
 	ctx     context.Context // its end kills the program
 
@@ -22,7 +22,7 @@ type Process struct {
 // NewProcess prepares the program for a run. keys has the type of [Program.DefaultKeys]. The program's
 // error output goes to log; if that is nil, errors quote its end.
 func (p *Program) NewProcess(keys any, seed int64, log io.Writer) *Process {
-	return &Process{program: p, hello: hello{Type: "hello", Protocol: protocol, Seed: seed, Keys: keys}, log: log, ctx: context.Background()}
+	return &Process{program: p, hello: helloMessage{Type: "hello", Protocol: protocolVersion, Seed: seed, Keys: keys}, log: log, ctx: context.Background()}
 }
 
 // KillWith makes the end of ctx kill the program. It must be called before the first decision.
@@ -64,8 +64,8 @@ func (p *Process) start() (err error) {
 }
 
 // fail ends a started program for a reason that continues the words "the policy program".
-func (p *Process) fail(why error) error {
-	p.err, p.connection = p.connection.fail(why), nil
+func (p *Process) fail(reason error) error {
+	p.err, p.connection = p.connection.fail(reason), nil
 	return p.err
 }
 

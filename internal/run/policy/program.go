@@ -16,8 +16,8 @@ import (
 	"github.com/reprise-sim/reprise/routing"
 )
 
-// protocol is the version of the messages. New fields do not change it.
-const protocol = 1
+// protocolVersion is the version of the messages. New fields do not change it.
+const protocolVersion = 1
 
 // DefaultTimeout is how long a program may take to start, to answer or to exit.
 const DefaultTimeout = 20 * time.Second
@@ -29,8 +29,8 @@ const (
 	Scaler       = "scaler"
 )
 
-// needs maps what a program may declare to what the run must provide.
-var needs = map[string]routing.Needs{
+// needsByName maps what a program may declare to what the run must provide.
+var needsByName = map[string]routing.Needs{
 	"prefixes": routing.Prefixes, "overlap": routing.Overlap, "keys": routing.Keys, "probes": routing.Probes,
 	"prices": routing.Prices, "gauges": routing.Gauges, "events": routing.FirstToken | routing.Ends,
 	"hold": routing.FirstToken | routing.Ends, "priority": 0,
@@ -41,10 +41,10 @@ var keyTypes = map[string]reflect.Type{
 	"number": reflect.TypeFor[float64](), "integer": reflect.TypeFor[int](), "boolean": reflect.TypeFor[bool](), "text": reflect.TypeFor[string](),
 }
 
-// word matches the names of keys, and the reasons of a scaler.
-var word = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9_]{0,63}$`)
+// identifierPattern matches the names of keys, and the reasons of a scaler.
+var identifierPattern = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9_]{0,63}$`)
 
-const useOneWord = "Use up to 64 letters, digits and underscores, beginning with a letter."
+const identifierRemedy = "Use up to 64 letters, digits and underscores, beginning with a letter."
 
 // Program is a command that has answered the greeting. It is not modified afterwards.
 type Program struct {
@@ -55,8 +55,8 @@ type Program struct {
 	keys []parameter.Parameter
 }
 
-// hello is the first message. Keys is nil if the program is only asked to describe itself.
-type hello struct {
+// helloMessage is the first message. Keys is nil if the program is only asked to describe itself.
+type helloMessage struct {
 	Type     string `json:"type"`
 	Protocol int    `json:"protocol"`
 	Seed     int64  `json:"seed"`
@@ -65,14 +65,14 @@ type hello struct {
 
 // declaration is the answer to hello.
 type declaration struct {
-	Protocol int      `json:"protocol"`
-	Name     string   `json:"name"`
-	Roles    []string `json:"roles"`
-	Needs    []string `json:"needs"`
-	Keys     []key    `json:"keys"`
+	Protocol int           `json:"protocol"`
+	Name     string        `json:"name"`
+	Roles    []string      `json:"roles"`
+	Needs    []string      `json:"needs"`
+	Keys     []declaredKey `json:"keys"`
 }
 
-type key struct {
+type declaredKey struct {
 	Name    string          `json:"name"`
 	Type    string          `json:"type"`
 	Default json.RawMessage `json:"default"`
@@ -100,9 +100,9 @@ func describe(command string, timeout time.Duration) (*Program, error) {
 	if err != nil {
 		return nil, err
 	}
-	err = c.call(hello{Type: "hello", Protocol: protocol}, &p.declaration)
+	err = c.call(helloMessage{Type: "hello", Protocol: protocolVersion}, &p.declaration)
 	if err == nil {
-		err = p.check()
+		err = p.validateDeclaration()
 	}
 	if err != nil {
 		return nil, c.fail(err)
@@ -111,24 +111,24 @@ func describe(command string, timeout time.Duration) (*Program, error) {
 	return p, c.close()
 }
 
-// check validates the declaration and reads its keys.
-func (p *Program) check() (err error) {
-	if p.Protocol != protocol {
-		return usererr.New("answered with protocol %d, but Reprise speaks protocol %d", p.Protocol, protocol).
-			Remedy(`Put "protocol": %d into the answer to hello.`, protocol)
+// validateDeclaration validates the declaration and reads its keys.
+func (p *Program) validateDeclaration() (err error) {
+	if p.Protocol != protocolVersion {
+		return usererr.New("answered with protocol %d, but Reprise speaks protocol %d", p.Protocol, protocolVersion).
+			Remedy(`Put "protocol": %d into the answer to hello.`, protocolVersion)
 	}
 	roles := []string{Router, BucketRouter, Scaler}
 	if len(p.Roles) == 0 {
 		return usererr.New("declared no roles").Remedy(`List %s under "roles" in the answer to hello.`, usererr.Or(roles))
 	}
-	if err := cmp.Or(known("role", roles, p.Roles...), known("need", slices.Sorted(maps.Keys(needs)), p.declaration.Needs...)); err != nil {
+	if err := cmp.Or(checkKnown("role", roles, p.Roles...), checkKnown("need", slices.Sorted(maps.Keys(needsByName)), p.declaration.Needs...)); err != nil {
 		return err
 	}
 	p.keys, err = parametersOf(p.Keys)
 	return err
 }
 
-func known(what string, choices []string, values ...string) error {
+func checkKnown(what string, choices []string, values ...string) error {
 	for _, v := range values {
 		if !slices.Contains(choices, v) {
 			return usererr.New("declared the %s %q, which is unknown", what, v).Remedy("Use %s.", usererr.Or(choices))
@@ -138,24 +138,24 @@ func known(what string, choices []string, values ...string) error {
 }
 
 // parametersOf checks the declared keys, and returns them with their defaults.
-func parametersOf(keys []key) (list []parameter.Parameter, err error) {
+func parametersOf(keys []declaredKey) (params []parameter.Parameter, err error) {
 	for _, k := range keys {
-		if !word.MatchString(k.Name) {
-			return nil, usererr.New("declared the key %q, which is not a valid name", k.Name).Remedy(useOneWord)
+		if !identifierPattern.MatchString(k.Name) {
+			return nil, usererr.New("declared the key %q, which is not a valid name", k.Name).Remedy(identifierRemedy)
 		}
-		if parameter.Find(list, k.Name) != nil {
+		if parameter.Find(params, k.Name) != nil {
 			return nil, usererr.New("declared the key %q twice", k.Name).Remedy("Give each key a name of its own.")
 		}
-		if err := known("type of "+k.Name+" as", slices.Sorted(maps.Keys(keyTypes)), k.Type); err != nil {
+		if err := checkKnown("type of "+k.Name+" as", slices.Sorted(maps.Keys(keyTypes)), k.Type); err != nil {
 			return nil, err
 		}
 		value := reflect.New(keyTypes[k.Type])
 		if string(k.Default) == "null" || json.Unmarshal(k.Default, value.Interface()) != nil {
 			return nil, usererr.New("declared the default of %s as %s, which is not of the type %s", k.Name, excerpt(k.Default), k.Type)
 		}
-		list = append(list, parameter.Parameter{Name: k.Name, Value: value.Elem().Interface()})
+		params = append(params, parameter.Parameter{Name: k.Name, Value: value.Elem().Interface()})
 	}
-	return list, nil
+	return params, nil
 }
 
 // Parameters lists the program's keys with their defaults.
@@ -169,19 +169,19 @@ func (p *Program) Plays(role string) bool { return slices.Contains(p.Roles, role
 
 // Needs returns what the program's routers read. They always get the loads.
 func (p *Program) Needs() routing.Needs {
-	all := routing.Views
+	needs := routing.Views
 	for _, name := range p.declaration.Needs {
-		all |= needs[name]
+		needs |= needsByName[name]
 	}
-	return all
+	return needs
 }
 
 // Lacks lists the declared needs that are among the missing ones.
 func (p *Program) Lacks(missing routing.Needs) []string {
-	return slices.DeleteFunc(slices.Clone(p.declaration.Needs), func(name string) bool { return needs[name]&missing == 0 })
+	return slices.DeleteFunc(slices.Clone(p.declaration.Needs), func(name string) bool { return needsByName[name]&missing == 0 })
 }
 
 // Prioritizes reports whether the program's router gives priorities, which an engine must then schedule by.
-func (p *Program) Prioritizes() bool { return p.declares("priority") }
+func (p *Program) Prioritizes() bool { return p.declaresNeed("priority") }
 
-func (p *Program) declares(need string) bool { return slices.Contains(p.declaration.Needs, need) }
+func (p *Program) declaresNeed(need string) bool { return slices.Contains(p.declaration.Needs, need) }

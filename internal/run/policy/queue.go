@@ -10,19 +10,19 @@ import (
 	"github.com/reprise-sim/reprise/routing"
 )
 
-// release asks which of the held requests go now.
-type release struct {
+// releaseMessage asks which of the held requests go now.
+type releaseMessage struct {
 	Type  string `json:"type"`
 	Queue struct {
-		TimeMs float64 `json:"time_ms"`
-		Pool   string  `json:"pool"`
-		Events []event `json:"events"`
+		TimeMs float64        `json:"time_ms"`
+		Pool   string         `json:"pool"`
+		Events []requestEvent `json:"events"`
 	} `json:"queue"`
-	Instances []instance `json:"instances"`
+	Instances []instanceState `json:"instances"`
 }
 
-// released is the answer to release.
-type released struct {
+// releaseAnswer is the answer to release.
+type releaseAnswer struct {
 	Release []struct {
 		choice
 		Row *int32 `json:"row"`
@@ -36,135 +36,135 @@ const (
 	maxSleepMs = 24 * 3600 * 1000
 )
 
-// queue is the placement of a program that may hold requests. While it holds any, the program is asked what to
+// holdingPlacement is the placement of a program that may hold requests. While it holds any, the program is asked what to
 // release after each arrival, event and change of the pool, and at the time that it has named.
-type queue struct {
+type holdingPlacement struct {
 	*placement
-	held  map[int32]*routing.Decision // by row; nil without a routing log
-	dueMs float64
-	nowMs float64 // of the last message
+	heldByRow     map[int32]*routing.Decision // by row; nil without a routing log
+	nextReleaseMs float64
+	nowMs         float64 // of the last message
 }
 
-func newQueue(l *placement) *queue {
-	return &queue{placement: l, held: map[int32]*routing.Decision{}, dueMs: math.Inf(1)}
+func newHoldingPlacement(l *placement) *holdingPlacement {
+	return &holdingPlacement{placement: l, heldByRow: map[int32]*routing.Decision{}, nextReleaseMs: math.Inf(1)}
 }
 
 // Place implements [routing.Placement].
-func (q *queue) Place(r *routing.Request, v routing.View, nowMs float64) (routing.Choice, bool, error) {
-	q.nowMs = nowMs
-	c, held, err := q.route(r, v, nowMs)
+func (p *holdingPlacement) Place(r *routing.Request, v routing.View, nowMs float64) (routing.Choice, bool, error) {
+	p.nowMs = nowMs
+	c, held, err := p.route(r, v, nowMs)
 	if held {
-		q.held[r.Row] = r.Decision
+		p.heldByRow[r.Row] = r.Decision
 	}
-	q.wake(nowMs)
+	p.scheduleRelease(nowMs)
 	return c, held, err
 }
 
-// wake makes a release due by atMs, if there is anything to release.
-func (q *queue) wake(atMs float64) {
-	q.dueMs = min(q.dueMs, atMs)
-	if len(q.held) == 0 {
-		q.dueMs = math.Inf(1)
+// scheduleRelease makes a release due by atMs, if there is anything to release.
+func (p *holdingPlacement) scheduleRelease(atMs float64) {
+	p.nextReleaseMs = min(p.nextReleaseMs, atMs)
+	if len(p.heldByRow) == 0 {
+		p.nextReleaseMs = math.Inf(1)
 	}
 }
 
 // Tell implements [routing.Placement].
-func (q *queue) Tell(n routing.Notice, nowMs float64, released []routing.Choice) []routing.Choice {
-	q.wake(nowMs)
-	return q.placement.Tell(n, nowMs, released)
+func (p *holdingPlacement) Tell(n routing.Notice, nowMs float64, released []routing.Choice) []routing.Choice {
+	p.scheduleRelease(nowMs)
+	return p.placement.Tell(n, nowMs, released)
 }
 
 // Settled implements [routing.Placement].
-func (q *queue) Settled(nowMs float64, released []routing.Choice) []routing.Choice {
-	q.wake(nowMs)
+func (p *holdingPlacement) Settled(nowMs float64, released []routing.Choice) []routing.Choice {
+	p.scheduleRelease(nowMs)
 	return released
 }
 
 // Cancel implements [routing.Placement].
-func (q *queue) Cancel(row int32) bool {
-	_, held := q.held[row]
+func (p *holdingPlacement) Cancel(row int32) bool {
+	_, held := p.heldByRow[row]
 	if held {
-		delete(q.held, row)
-		q.events.add(routing.Notice{Kind: engine.Finished, Row: row, Target: -1, CachedTokens: -1}, math.NaN())
-		q.wake(q.nowMs)
+		delete(p.heldByRow, row)
+		p.events.add(routing.Notice{Kind: engine.Finished, Row: row, Target: -1, CachedTokens: -1}, math.NaN())
+		p.scheduleRelease(p.nowMs)
 	}
 	return held
 }
 
 // Pending implements [routing.Placement].
-func (q *queue) Pending() int { return len(q.held) }
+func (p *holdingPlacement) Pending() int { return len(p.heldByRow) }
 
 // NextMs implements [routing.Scheduler].
-func (q *queue) NextMs() float64 { return q.dueMs }
+func (p *holdingPlacement) NextMs() float64 { return p.nextReleaseMs }
 
 // Release implements [routing.Scheduler].
-func (q *queue) Release(v routing.View, nowMs float64) ([]routing.Choice, error) {
-	q.nowMs = nowMs
-	q.dueMs = math.Inf(1)
-	q.offer(v, nil, nil)
-	m := release{Type: "release", Instances: q.message.Instances}
-	m.Queue.TimeMs = nowMs
-	m.Queue.Pool = q.pool.Name
-	m.Queue.Events = q.events.take(nowMs)
-	var a released
-	if err := q.process.call(&m, &a); err != nil {
+func (p *holdingPlacement) Release(v routing.View, nowMs float64) ([]routing.Choice, error) {
+	p.nowMs = nowMs
+	p.nextReleaseMs = math.Inf(1)
+	p.fillCandidates(v, nil, nil)
+	message := releaseMessage{Type: "release", Instances: p.message.Instances}
+	message.Queue.TimeMs = nowMs
+	message.Queue.Pool = p.pool.Name
+	message.Queue.Events = p.events.takeUnsent(nowMs)
+	var answer releaseAnswer
+	if err := p.process.call(&message, &answer); err != nil {
 		return nil, fmt.Errorf("releasing held requests: %w", err)
 	}
-	choices, err := q.carryOut(&a)
+	choices, err := p.applyRelease(&answer)
 	if err != nil {
-		return nil, fmt.Errorf("releasing held requests: %w", q.process.fail(err))
+		return nil, fmt.Errorf("releasing held requests: %w", p.process.fail(err))
 	}
 	return choices, nil
 }
 
-// carryOut checks an answer, takes its requests from the queue and sets the timer.
-func (q *queue) carryOut(a *released) (choices []routing.Choice, err error) {
-	if a.Release == nil {
+// applyRelease checks an answer, takes its requests from the queue and sets the timer.
+func (p *holdingPlacement) applyRelease(answer *releaseAnswer) (choices []routing.Choice, err error) {
+	if answer.Release == nil {
 		return nil, usererr.New("gave no release").Remedy(`Set "release" to a list, which may be empty.`)
 	}
-	for _, one := range a.Release {
-		if one.Row == nil {
+	for _, item := range answer.Release {
+		if item.Row == nil {
 			return nil, usererr.New("released no row").Remedy(`Set "row" in each release to that of a held request.`)
 		}
-		d, held := q.held[*one.Row]
+		decision, held := p.heldByRow[*item.Row]
 		if !held {
-			return nil, usererr.New("released row %d, which it does not hold in this pool", *one.Row)
+			return nil, usererr.New("released row %d, which it does not hold in this pool", *item.Row)
 		}
-		c, err := q.accept(&one.choice, *one.Row, d)
+		c, err := p.acceptChoice(&item.choice, *item.Row, decision)
 		if err != nil {
 			return nil, err
 		}
-		delete(q.held, c.Row)
+		delete(p.heldByRow, c.Row)
 		choices = append(choices, c)
 	}
-	if a.WakeMs == nil {
+	if answer.WakeMs == nil {
 		return choices, nil
 	}
-	if *a.WakeMs > q.nowMs+maxSleepMs {
-		return nil, usererr.New("gave wake_ms %v, which is more than a day ahead", *a.WakeMs).
+	if *answer.WakeMs > p.nowMs+maxSleepMs {
+		return nil, usererr.New("gave wake_ms %v, which is more than a day ahead", *answer.WakeMs).
 			Remedy("Give a time on the clock of time_ms.")
 	}
-	q.wake(max(*a.WakeMs, q.nowMs+minSleepMs))
+	p.scheduleRelease(max(*answer.WakeMs, p.nowMs+minSleepMs))
 	return choices, nil
 }
 
 // DeadEnd is the error of a run in which only held requests are left, and no timer.
-func DeadEnd(held int) error {
-	return usererr.New("the run is at a dead end: the router holds %s, and nothing more can happen", human.Plural(held, "request")).
+func DeadEnd(numHeld int) error {
+	return usererr.New("the run is at a dead end: the router holds %s, and nothing more can happen", human.Plural(numHeld, "request")).
 		Remedy("Let the router release them, or name a time to wake it.")
 }
 
 // Watchdog ends a run that only a router's timer keeps alive. The zero value is ready.
 type Watchdog struct {
-	stalled int
-	sinceMs float64
+	numStalled int
+	sinceMs    float64
 }
 
 // Check is called after the router has had its turn. stalled is the number of held requests if nothing else runs
 // or is still to arrive, and otherwise 0.
 func (w *Watchdog) Check(stalled int, nowMs float64) error {
 	const patienceMs = 60_000
-	if stalled != w.stalled {
+	if stalled != w.numStalled {
 		*w = Watchdog{stalled, nowMs}
 	}
 	if stalled == 0 || nowMs-w.sinceMs <= patienceMs {
@@ -173,8 +173,8 @@ func (w *Watchdog) Check(stalled int, nowMs float64) error {
 	return errStalled(stalled)
 }
 
-func errStalled(held int) error {
+func errStalled(numHeld int) error {
 	return usererr.New("the run is at a dead end: the router holds %s, and has been woken for a minute without releasing any",
-		human.Plural(held, "request")).
+		human.Plural(numHeld, "request")).
 		Remedy("Let the router name the time at which it will release one, because nothing else can happen.")
 }

@@ -17,7 +17,7 @@ import (
 var twoInstances = &routingtest.View{Loads: make([]engine.Load, 2)}
 
 // holding returns the queue of a program that holds the rows 0 and 1 at 5 ms, and then gives an answer to release.
-func holding(t *testing.T, pool Pool, answer string) *queue {
+func holding(t *testing.T, pool Pool, answer string) *holdingPlacement {
 	t.Helper()
 	const greeting = `read l; echo '{"protocol":1,"roles":["router"],"needs":["hold","priority"]}'; `
 	program, err := Describe(greeting+strings.Repeat(`read l || exit 0; echo '{"hold":true}'; `, 2)+"read l; echo '"+answer+"'; read l; exit 0", 0)
@@ -26,7 +26,7 @@ func holding(t *testing.T, pool Pool, answer string) *queue {
 	}
 	p := program.NewProcess(program.DefaultKeys(), 1, nil)
 	t.Cleanup(func() { p.Close() })
-	q := p.Placement(pool).(*queue)
+	q := p.Placement(pool).(*holdingPlacement)
 	for row := range int32(2) {
 		if _, held, err := q.Place(&routing.Request{Row: row}, twoInstances, 5); err != nil || !held || q.NextMs() != 5 {
 			t.Fatalf("held %v, due at %v: %v", held, q.NextMs(), err)
@@ -87,7 +87,7 @@ func TestACancelledRequestEndsWithoutAnInstance(t *testing.T) {
 	if !q.Cancel(1) || q.Cancel(1) || q.Pending() != 1 {
 		t.Fatalf("%d are held", q.Pending())
 	}
-	if e := q.events.take(8); len(e) != 1 || e[0].Kind != "end" || e[0].Row != 1 || e[0].Instance != nil || e[0].TimeMs != 8 {
+	if e := q.events.takeUnsent(8); len(e) != 1 || e[0].Kind != "end" || e[0].Row != 1 || e[0].Instance != nil || e[0].TimeMs != 8 {
 		t.Errorf("%+v", e)
 	}
 }
@@ -95,14 +95,14 @@ func TestACancelledRequestEndsWithoutAnInstance(t *testing.T) {
 func TestATaskIsDoneWhenAllOfItsCallsHaveEnded(t *testing.T) {
 	g := newEventLog("")
 	end := func(row int32) { g.add(routing.Notice{Kind: engine.Finished, Row: row}, 0) }
-	g.arrive(&routing.Request{Row: 0, Task: "a"})
+	g.addRequest(&routing.Request{Row: 0, Task: "a"})
 	end(0)
-	g.arrive(&routing.Request{Row: 1, Task: "a"})
-	g.arrive(&routing.Request{Row: 2, Task: "a", LastOfTask: true})
+	g.addRequest(&routing.Request{Row: 1, Task: "a"})
+	g.addRequest(&routing.Request{Row: 2, Task: "a", LastOfTask: true})
 	end(2) // the last to arrive overtakes its sibling
 	end(1)
-	e := g.take(0)
-	if e[0].TaskDone || e[1].TaskDone || !e[2].TaskDone || len(g.tasks)+len(g.open) > 0 {
+	e := g.takeUnsent(0)
+	if e[0].TaskDone || e[1].TaskDone || !e[2].TaskDone || len(g.tasks)+len(g.requestsByRow) > 0 {
 		t.Errorf("%+v", e)
 	}
 }
@@ -125,14 +125,14 @@ func FuzzRelease(f *testing.F) {
 	f.Add(`{"release":[{"row":1,"instance":0,"priority":-3,"scores":[1,null]}],"wake_ms":0}`)
 	f.Fuzz(func(t *testing.T, line string) {
 		program := &Program{declaration: declaration{Needs: []string{"hold", "priority"}}}
-		q := program.NewProcess(nil, 1, nil).Placement(Pool{}).(*queue)
-		q.held = map[int32]*routing.Decision{0: {}, 1: nil}
-		q.offer(twoInstances, nil, nil)
-		var a released
+		q := program.NewProcess(nil, 1, nil).Placement(Pool{}).(*holdingPlacement)
+		q.heldByRow = map[int32]*routing.Decision{0: {}, 1: nil}
+		q.fillCandidates(twoInstances, nil, nil)
+		var a releaseAnswer
 		if json.Unmarshal([]byte(line), &a) != nil {
 			return
 		}
-		if choices, err := q.carryOut(&a); err == nil && (len(choices)+q.Pending() != 2 || q.NextMs() <= 0) {
+		if choices, err := q.applyRelease(&a); err == nil && (len(choices)+q.Pending() != 2 || q.NextMs() <= 0) {
 			t.Errorf("%+v leave %d, due at %v", choices, q.Pending(), q.NextMs())
 		}
 	})

@@ -30,33 +30,33 @@ func requestOf(r *routing.Request) request {
 	return request{r.ID, r.Row, r.InputTokens, r.Session, r.Class, r.Priority, r.StrictPriority, r.Task}
 }
 
-// route asks for an instance. Optional fields are sent only if the program has declared their need.
-type route struct {
+// routeMessage asks for an instance. Optional fields are sent only if the program has declared their need.
+type routeMessage struct {
 	Type    string `json:"type"`
 	Request struct {
 		request
-		TimeMs    float64 `json:"time_ms"`
-		Pool      string  `json:"pool"`
-		BlockSize int     `json:"block_size"`
-		Predicted *int32  `json:"predicted_blocks,omitempty"`
-		Events    []event `json:"events,omitzero"`
+		TimeMs    float64        `json:"time_ms"`
+		Pool      string         `json:"pool"`
+		BlockSize int            `json:"block_size"`
+		Predicted *int32         `json:"predicted_blocks,omitempty"`
+		Events    []requestEvent `json:"events,omitzero"`
 	} `json:"request"`
-	Instances []instance `json:"instances"`
+	Instances []instanceState `json:"instances"`
 }
 
-type instance struct {
+type instanceState struct {
 	ID              int    `json:"id"`
 	Waiting         int    `json:"waiting"`
 	Running         int    `json:"running"`
-	*cache                 // nil in a replay
+	*kvUsage               // nil in a replay
 	PrefillTokens   int    `json:"prefill_tokens"`
 	Prefix          *int32 `json:"prefix_blocks,omitempty"`
 	Overlap         *int32 `json:"overlap_blocks,omitempty"`
 	ReportedWaiting *int   `json:"reported_waiting,omitempty"`
 }
 
-// cache is the KV usage of an instance.
-type cache struct {
+// kvUsage is the KV usage of an instance.
+type kvUsage struct {
 	BlocksUsed   int `json:"blocks_used"`
 	BlocksCached int `json:"blocks_cached"`
 	BlocksTotal  int `json:"blocks_total"`
@@ -68,8 +68,8 @@ type verdict struct {
 	Scores []*float64 `json:"scores"` // by candidate
 }
 
-// record checks that there is a score for each of n candidates, if there are any, and logs them.
-func (v *verdict) record(n int, log func(candidate int, score float64)) error {
+// logScores checks that there is a score for each of n candidates, if there are any, and logs them.
+func (v *verdict) logScores(n int, log func(candidate int, score float64)) error {
 	if v.Scores != nil && len(v.Scores) != n {
 		return usererr.New("gave %s for %s", human.Plural(len(v.Scores), "score"), human.Plural(n, "candidate")).
 			Remedy("Give one score for each candidate, or remove the scores.")
@@ -90,8 +90,8 @@ type choice struct {
 	Priority *int64  `json:"priority"`
 }
 
-// placed is an answer to route: a choice, a hold, or a question about the view.
-type placed struct {
+// routeAnswer is an answer to route: a choice, a hold, or a question about the view.
+type routeAnswer struct {
 	choice
 	Hold bool   `json:"hold"`
 	Ask  string `json:"ask"`
@@ -118,20 +118,20 @@ type placement struct {
 	routing.Placement // adapts this type's RouteInstance
 	process           *Process
 	pool              Pool
-	message           route
+	message           routeMessage
 	events            *eventLog // nil unless the program needs events
 }
 
 // Placement returns the local router of a pool. It is a [routing.Scheduler] if the program may hold requests.
 func (p *Process) Placement(pool Pool) routing.Placement {
-	l := &placement{process: p, pool: pool, message: route{Type: "route"}}
+	l := &placement{process: p, pool: pool, message: routeMessage{Type: "route"}}
 	l.Placement = routing.Immediate(l, p.program.Needs())
 	l.message.Request.Pool = pool.Name
 	if p.program.Needs()&routing.Ends != 0 {
 		l.events = newEventLog(pool.Name)
 	}
-	if p.program.declares("hold") {
-		return newQueue(l)
+	if p.program.declaresNeed("hold") {
+		return newHoldingPlacement(l)
 	}
 	return l
 }
@@ -150,26 +150,26 @@ func (l *placement) RouteInstance(r *routing.Request, v routing.View, nowMs floa
 
 // route asks the program what to do with a request.
 func (l *placement) route(r *routing.Request, v routing.View, nowMs float64) (c routing.Choice, held bool, err error) {
-	l.describe(r, v, nowMs)
-	l.events.arrive(r)
-	a, err := l.decide(r, v)
+	l.fillMessage(r, v, nowMs)
+	l.events.addRequest(r)
+	answer, err := l.decide(r, v)
 	if err == nil {
-		c, err = l.settle(a, r)
+		c, err = l.applyAnswer(answer, r)
 	}
 	if err != nil {
 		return c, false, fmt.Errorf("routing %s: %w", r.ID, err)
 	}
-	return c, a.Hold, nil
+	return c, answer.Hold, nil
 }
 
-// settle checks an answer to route, and ends the program if it is invalid.
-func (l *placement) settle(a *placed, r *routing.Request) (c routing.Choice, err error) {
+// applyAnswer checks an answer to route, and ends the program if it is invalid.
+func (l *placement) applyAnswer(answer *routeAnswer, r *routing.Request) (c routing.Choice, err error) {
 	switch {
-	case !a.Hold:
-		c, err = l.accept(&a.choice, r.Row, r.Decision)
-	case !l.process.program.declares("hold"):
+	case !answer.Hold:
+		c, err = l.acceptChoice(&answer.choice, r.Row, r.Decision)
+	case !l.process.program.declaresNeed("hold"):
 		err = errors.New(`held the request, but has not declared the need "hold"`)
-	case a.Instance != nil || a.Priority != nil || a.DelayMs != 0:
+	case answer.Instance != nil || answer.Priority != nil || answer.DelayMs != 0:
 		err = usererr.New("held the request and gave an instance, a priority or a delay").
 			Remedy("Give those when the program releases the request.")
 	}
@@ -179,32 +179,32 @@ func (l *placement) settle(a *placed, r *routing.Request) (c routing.Choice, err
 	return c, nil
 }
 
-// describe fills the message.
-func (l *placement) describe(r *routing.Request, v routing.View, nowMs float64) {
+// fillMessage fills the message.
+func (l *placement) fillMessage(r *routing.Request, v routing.View, nowMs float64) {
 	m, program := &l.message, l.process.program
 	m.Request.request = requestOf(r)
 	m.Request.TimeMs = nowMs
 	m.Request.BlockSize = v.BlockSize()
-	m.Request.Events = l.events.take(nowMs)
+	m.Request.Events = l.events.takeUnsent(nowMs)
 	var prefix, overlap []int32
-	if program.declares("prefixes") {
+	if program.declaresNeed("prefixes") {
 		prefix, m.Request.Predicted = v.Prefix(), new(v.Predicted())
 	}
-	if o, ok := v.(routing.Overlapping); ok && program.declares("overlap") {
+	if o, ok := v.(routing.Overlapping); ok && program.declaresNeed("overlap") {
 		overlap = o.Overlap()
 	}
-	l.offer(v, prefix, overlap)
+	l.fillCandidates(v, prefix, overlap)
 }
 
-// offer lists the candidates in the message. prefix and overlap are by target, or nil.
-func (l *placement) offer(v routing.View, prefix, overlap []int32) {
+// fillCandidates lists the candidates in the message. prefix and overlap are by target, or nil.
+func (l *placement) fillCandidates(v routing.View, prefix, overlap []int32) {
 	m, program := &l.message, l.process.program
 	m.Instances = m.Instances[:0]
 	for i := range routing.Candidates(v) {
 		load := v.Load(i)
-		in := instance{ID: i, Waiting: load.Waiting, Running: load.Running, PrefillTokens: load.PrefillTokens}
+		in := instanceState{ID: i, Waiting: load.Waiting, Running: load.Running, PrefillTokens: load.PrefillTokens}
 		if !l.pool.Outside {
-			in.cache = &cache{load.BlocksUsed, load.BlocksCached, load.BlocksTotal}
+			in.kvUsage = &kvUsage{load.BlocksUsed, load.BlocksCached, load.BlocksTotal}
 		}
 		if prefix != nil {
 			in.Prefix = &prefix[i]
@@ -212,7 +212,7 @@ func (l *placement) offer(v routing.View, prefix, overlap []int32) {
 		if overlap != nil {
 			in.Overlap = &overlap[i]
 		}
-		if program.declares("gauges") {
+		if program.declaresNeed("gauges") {
 			in.ReportedWaiting = new(routing.Reported(v, i).Waiting)
 		}
 		m.Instances = append(m.Instances, in)
@@ -220,17 +220,17 @@ func (l *placement) offer(v routing.View, prefix, overlap []int32) {
 }
 
 // decide sends the message and answers the program's questions until it decides.
-func (l *placement) decide(r *routing.Request, v routing.View) (*placed, error) {
+func (l *placement) decide(r *routing.Request, v routing.View) (*routeAnswer, error) {
 	var message any = &l.message
 	for range maxQuestions {
-		var a placed
-		if err := l.process.call(message, &a); err != nil {
+		var answer routeAnswer
+		if err := l.process.call(message, &answer); err != nil {
 			return nil, err
 		}
-		if a.Ask == "" {
-			return &a, nil
+		if answer.Ask == "" {
+			return &answer, nil
 		}
-		value, err := l.lookUp(a.Ask, a.Of, r, v)
+		value, err := l.answerQuestion(answer.Ask, answer.Of, r, v)
 		if err != nil {
 			return nil, l.process.fail(err)
 		}
@@ -239,82 +239,82 @@ func (l *placement) decide(r *routing.Request, v routing.View) (*placed, error) 
 	return nil, l.process.fail(fmt.Errorf("asked %d questions without a choice", maxQuestions))
 }
 
-// accept checks a choice, and logs its scores and its priority in d, which may be nil.
-func (l *placement) accept(a *choice, row int32, d *routing.Decision) (c routing.Choice, err error) {
+// acceptChoice checks a choice, and logs its scores and its priority in d, which may be nil.
+func (l *placement) acceptChoice(answer *choice, row int32, d *routing.Decision) (c routing.Choice, err error) {
 	switch {
-	case a.Instance == nil:
-		return c, usererr.New("chose no instance").Remedy(`Set "instance" to %s.`, l.candidates())
-	case !l.offers(int64(*a.Instance)):
-		return c, usererr.New("chose instance %d, which is not %s", *a.Instance, l.candidates())
-	case a.DelayMs < 0 || a.DelayMs > maxDelayMs:
-		return c, usererr.New("gave delay_ms %v, but it must be from 0 to %s", a.DelayMs, human.Count(maxDelayMs))
-	case a.Priority == nil:
+	case answer.Instance == nil:
+		return c, usererr.New("chose no instance").Remedy(`Set "instance" to %s.`, l.describeCandidates())
+	case !l.isCandidate(int64(*answer.Instance)):
+		return c, usererr.New("chose instance %d, which is not %s", *answer.Instance, l.describeCandidates())
+	case answer.DelayMs < 0 || answer.DelayMs > maxDelayMs:
+		return c, usererr.New("gave delay_ms %v, but it must be from 0 to %s", answer.DelayMs, human.Count(maxDelayMs))
+	case answer.Priority == nil:
 	case !l.process.program.Prioritizes():
 		return c, errors.New(`gave a priority, but has not declared the need "priority"`)
-	case *a.Priority < -math.MaxInt32 || *a.Priority > math.MaxInt32:
-		return c, usererr.New("gave the priority %d, but it must be from -%s to %[2]s", *a.Priority, human.Count(math.MaxInt32))
+	case *answer.Priority < -math.MaxInt32 || *answer.Priority > math.MaxInt32:
+		return c, usererr.New("gave the priority %d, but it must be from -%s to %[2]s", *answer.Priority, human.Count(math.MaxInt32))
 	default:
-		priority := int32(*a.Priority)
+		priority := int32(*answer.Priority)
 		if d != nil {
 			d.Priority = new(priority)
 		}
-		if l.pool.LargestFirst != nil && l.pool.LargestFirst(*a.Instance) {
+		if l.pool.LargestFirst != nil && l.pool.LargestFirst(*answer.Instance) {
 			priority = -priority
 		}
 		c.Priority = &priority
 	}
-	c = routing.Choice{Row: row, Target: int32(*a.Instance), Reason: cmp.Or(a.Reason, routing.Program), DelayMs: a.DelayMs, Priority: c.Priority}
+	c = routing.Choice{Row: row, Target: int32(*answer.Instance), Reason: cmp.Or(answer.Reason, routing.Program), DelayMs: answer.DelayMs, Priority: c.Priority}
 	offered := l.message.Instances
-	return c, a.record(len(offered), func(i int, score float64) { d.Score(offered[i].ID, score) })
+	return c, answer.logScores(len(offered), func(i int, score float64) { d.Score(offered[i].ID, score) })
 }
 
-func (l *placement) offers(id int64) bool {
-	return slices.ContainsFunc(l.message.Instances, func(in instance) bool { return int64(in.ID) == id })
+func (l *placement) isCandidate(id int64) bool {
+	return slices.ContainsFunc(l.message.Instances, func(in instanceState) bool { return int64(in.ID) == id })
 }
 
-// candidates lists the ids that may be chosen, for a message.
-func (l *placement) candidates() string {
-	const most = 16
+// describeCandidates lists the ids that may be chosen, for a message.
+func (l *placement) describeCandidates() string {
+	const maxListed = 16
 	var ids []string
-	for _, in := range l.message.Instances[:min(most, len(l.message.Instances))] {
+	for _, in := range l.message.Instances[:min(maxListed, len(l.message.Instances))] {
 		ids = append(ids, fmt.Sprint(in.ID))
 	}
-	if len(l.message.Instances) > most {
+	if len(l.message.Instances) > maxListed {
 		ids = append(ids, "…")
 	}
 	return "the id of an offered instance (" + strings.Join(ids, ", ") + ")"
 }
 
-// questions maps what a program may ask to the need that it must have declared.
-var questions = map[string]string{"block_keys": "keys", "resident_tokens": "probes", "prefill_ms": "prices", "remote_ms": "prices"}
+// needByQuestion maps what a program may ask to the need that it must have declared.
+var needByQuestion = map[string]string{"block_keys": "keys", "resident_tokens": "probes", "prefill_ms": "prices", "remote_ms": "prices"}
 
-// lookUp answers a question about the view.
-func (l *placement) lookUp(ask string, of int64, r *routing.Request, v routing.View) (any, error) {
-	switch need, ok := questions[ask]; {
+// answerQuestion answers a question about the view.
+func (l *placement) answerQuestion(question string, arg int64, r *routing.Request, v routing.View) (any, error) {
+	switch need, ok := needByQuestion[question]; {
 	case !ok:
-		return nil, usererr.New("asked for %q, which is unknown", ask).
+		return nil, usererr.New("asked for %q, which is unknown", question).
 			Remedy("Ask for block_keys, resident_tokens, prefill_ms or remote_ms.")
-	case !l.process.program.declares(need):
-		return nil, fmt.Errorf("asked for %s, but has not declared the need %q", ask, need)
-	case of < 0 || of > math.MaxInt32:
-		return nil, usererr.New("asked for %s of %d, but that number must be from 0 to %s", ask, of, human.Count(math.MaxInt32))
+	case !l.process.program.declaresNeed(need):
+		return nil, fmt.Errorf("asked for %s, but has not declared the need %q", question, need)
+	case arg < 0 || arg > math.MaxInt32:
+		return nil, usererr.New("asked for %s of %d, but that number must be from 0 to %s", question, arg, human.Count(math.MaxInt32))
 	}
-	switch ask {
+	switch question {
 	case "block_keys":
-		return append([]token.Key{}, v.Keys(int(of))...), nil
+		return append([]token.Key{}, v.Keys(int(arg))...), nil
 	case "resident_tokens":
-		if !l.offers(of) {
-			return nil, usererr.New("probed instance %d, which is not %s", of, l.candidates())
+		if !l.isCandidate(arg) {
+			return nil, usererr.New("probed instance %d, which is not %s", arg, l.describeCandidates())
 		}
-		return v.Resident(int(of), r.Prompt), nil
+		return v.Resident(int(arg), r.Prompt), nil
 	case "prefill_ms":
-		return optional(v.PrefillMs(of)), nil
+		return numberOrNil(v.PrefillMs(arg)), nil
 	}
-	return optional(v.RemoteMs(int32(of)), v.Remote()), nil
+	return numberOrNil(v.RemoteMs(int32(arg)), v.Remote()), nil
 }
 
-// optional returns a number for a message, or nil if there is none or JSON cannot express it.
-func optional(v float64, ok bool) any {
+// numberOrNil returns a number for a message, or nil if there is none or JSON cannot express it.
+func numberOrNil(v float64, ok bool) any {
 	if !ok || math.IsNaN(v) || math.IsInf(v, 0) {
 		return nil
 	}

@@ -61,14 +61,14 @@ func (b *Begun) IsLegacy() bool { return b != nil && b.Legacy }
 
 // ThinkSpreadFor returns the think spread of users who repeat a trace, given the one that was asked for, if any.
 // b is nil for a new folder.
-func (b *Begun) ThinkSpreadFor(asked *float64) *float64 {
+func (b *Begun) ThinkSpreadFor(requested *float64) *float64 {
 	switch {
 	case b == nil:
-		return cmp.Or(asked, new(DefaultThinkSpread))
-	case asked == nil, *asked == 0 && b.ThinkSpread == nil:
+		return cmp.Or(requested, new(DefaultThinkSpread))
+	case requested == nil, *requested == 0 && b.ThinkSpread == nil:
 		return b.ThinkSpread
 	}
-	return asked
+	return requested
 }
 
 // Restore returns spec under the rules of the version that began the folder. b is nil for a new folder.

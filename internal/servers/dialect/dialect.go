@@ -24,8 +24,8 @@ type Dialect struct {
 
 	// Pages describe the server; the first that exists is read. describe reads one of them, or the
 	// meta of a model in /v1/models, and reports whether it is this server's.
-	Pages    []string
-	describe func(page gjson.Result, a *About) bool
+	Pages        []string
+	describePage func(page gjson.Result, a *About) bool
 	// ChecksIDs is set if the server refuses a prompt with an id outside the vocabulary. Others may crash.
 	ChecksIDs bool
 	// ReservesByLimit is set if the scheduler reserves memory by a request's output limit.
@@ -34,8 +34,8 @@ type Dialect struct {
 	// An error continues the server's name. It is nil if the server is not known to schedule by priority.
 	PriorityOrder func(page gjson.Result) (largestFirst bool, err error)
 
-	// members read the server's own members of a response or a choice.
-	members map[string]func(gjson.Result, *Reply)
+	// memberReaders read the server's own members of a response or a choice.
+	memberReaders map[string]func(gjson.Result, *Reply)
 	// Ask returns the boolean request fields that make the server return token ids and experts.
 	Ask func(chat, stream bool) []string
 	// AskRefusal is part of the message with which the server refuses the fields of [OpenAI].
@@ -78,7 +78,7 @@ type About struct {
 
 // Describe adds a page, or the meta of a model, to a. It reports whether the page is this server's.
 func (d *Dialect) Describe(page gjson.Result, a *About) bool {
-	return d.describe != nil && d.describe(page, a)
+	return d.describePage != nil && d.describePage(page, a)
 }
 
 // Endpoint says where the parts of a call go in a request. Parameters have the names of vLLM's

@@ -28,21 +28,21 @@ type Reply struct {
 	QueueMs, PrefillMs, DecodeMs float64
 }
 
-// reader reads one member for one server.
-type reader struct {
-	of   *Dialect
-	read func(gjson.Result, *Reply)
+// memberReader reads one member for one server.
+type memberReader struct {
+	dialect *Dialect
+	read    func(gjson.Result, *Reply)
 }
 
-// readers has the members of all servers, since a gateway may hide which one answers.
-var readers = func() map[string]reader {
-	all := map[string]reader{}
+// readersByMember has the members of all servers, since a gateway may hide which one answers.
+var readersByMember = func() map[string]memberReader {
+	byMember := map[string]memberReader{}
 	for _, d := range All {
-		for name, read := range d.members {
-			all[name] = reader{d, read}
+		for name, read := range d.memberReaders {
+			byMember[name] = memberReader{d, read}
 		}
 	}
-	return all
+	return byMember
 }()
 
 // Read adds a member of a response or of its choice. It ignores those that no server defines.
@@ -50,25 +50,25 @@ func (r *Reply) Read(name string, v gjson.Result) {
 	if v.Type != gjson.JSON { // all are lists or objects, which spares most members the lookup
 		return
 	}
-	if one, known := readers[name]; known {
-		r.From = one.of
-		one.read(v, r)
+	if reader, known := readersByMember[name]; known {
+		r.From = reader.dialect
+		reader.read(v, r)
 	}
 }
 
-// count returns a token count, or −1.
-func count(v gjson.Result) int32 {
+// tokenCount returns a token count, or −1.
+func tokenCount(v gjson.Result) int32 {
 	if v.Type != gjson.Number || v.Num < 0 || v.Num > math.MaxInt32 {
 		return -1
 	}
 	return int32(v.Num)
 }
 
-// size returns a limit, or 0.
-func size(v gjson.Result) int { return int(max(0, count(v))) }
+// intOrZero returns a limit, or 0.
+func intOrZero(v gjson.Result) int { return int(max(0, tokenCount(v))) }
 
-// number returns a number, or NaN.
-func number(v gjson.Result) float64 {
+// numberOrNaN returns a number, or NaN.
+func numberOrNaN(v gjson.Result) float64 {
 	if v.Type != gjson.Number {
 		return math.NaN()
 	}

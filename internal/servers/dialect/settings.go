@@ -38,8 +38,8 @@ var Settings = strings.Fields(`model model_path dtype quantization cache_dtype k
 	speculative_num_draft_tokens speculative_eagle_topk speculative_dflash_block_size speculative_dspark_block_size
 	speculative_draft_model_path`)
 
-// members are those that are kept of a setting which is an object, at any depth.
-var members = strings.Fields(`method model num_speculative_tokens rejection_sample_method synthetic_acceptance_length synthetic_acceptance_rates
+// allowedMembers are those that are kept of a setting which is an object, at any depth.
+var allowedMembers = strings.Fields(`method model num_speculative_tokens rejection_sample_method synthetic_acceptance_length synthetic_acceptance_rates
 	text_config max_position_embeddings rope_theta rope_scaling rope_parameters rope_type type factor original_max_position_embeddings
 	image video count kv_connector kv_role kv_connector_extra_config connectors cpu_bytes_to_use cpu_bytes_to_use_per_rank lazy_offload
 	enable_lookup spec_name secondary_tiers`)
@@ -49,19 +49,19 @@ var secretURL = regexp.MustCompile(`://.*[@?]`)
 
 // Setting returns what may be kept of an argument that a server reports, as JSON, or "".
 func Setting(name string, v gjson.Result) string {
-	const deepest = 8 // more than any modelled member needs
+	const maxDepth = 8 // more than any modelled member needs
 	if !slices.Contains(Settings, name) {
 		return ""
 	}
-	return kept(v, deepest)
+	return sanitizeSetting(v, maxDepth)
 }
 
-func kept(v gjson.Result, depth int) string {
+func sanitizeSetting(v gjson.Result, depthLeft int) string {
 	if strings.HasPrefix(strings.TrimSpace(v.Str), "{") { // SGLang reports some objects as text
 		v = gjson.Parse(v.Str)
 	}
 	isMalformed := v.Type != gjson.JSON && !gjson.Valid(v.Raw)
-	if v.Type == gjson.Null || secretURL.MatchString(v.Str) || depth == 0 || isMalformed {
+	if v.Type == gjson.Null || secretURL.MatchString(v.Str) || depthLeft == 0 || isMalformed {
 		return ""
 	}
 	if v.Type != gjson.JSON {
@@ -69,9 +69,9 @@ func kept(v gjson.Result, depth int) string {
 	}
 	var parts []string
 	for name, member := range v.ForEach {
-		if text := kept(member, depth-1); text != "" && v.IsArray() {
+		if text := sanitizeSetting(member, depthLeft-1); text != "" && v.IsArray() {
 			parts = append(parts, text)
-		} else if text != "" && slices.Contains(members, name.Str) {
+		} else if text != "" && slices.Contains(allowedMembers, name.Str) {
 			parts = append(parts, strconv.Quote(name.Str)+":"+text)
 		}
 	}

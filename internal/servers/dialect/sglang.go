@@ -12,18 +12,18 @@ import (
 var SGLang = &Dialect{
 	Name: "SGLang", Provider: "sglang", Owner: "sglang",
 	// Pull request 39157 of sgl-project/sglang adds vLLM's trace_decode_token_ids to the sampling parameters.
-	Native:   []*Endpoint{sglangGenerate},
-	Plugin:   []*Endpoint{sglangCompletions, sglangGenerate},
-	Plain:    []*Endpoint{sglangCompletions, sglangGenerate},
-	Pages:    []string{"/server_info", "/get_server_info"},
-	describe: sglangDescribe,
+	Native:       []*Endpoint{sglangGenerate},
+	Plugin:       []*Endpoint{sglangCompletions, sglangGenerate},
+	Plain:        []*Endpoint{sglangCompletions, sglangGenerate},
+	Pages:        []string{"/server_info", "/get_server_info"},
+	describePage: sglangDescribe,
 	// PrefillAdder reserves by max_new_tokens, and otherwise under ignore_eos.
 	ReservesByLimit: true,
 	PriorityOrder:   sglangPriorityOrder,
-	members: map[string]func(gjson.Result, *Reply){
+	memberReaders: map[string]func(gjson.Result, *Reply){
 		"output_ids":         func(v gjson.Result, r *Reply) { r.OutputIDs = v },
 		"response_token_ids": func(v gjson.Result, r *Reply) { r.OutputIDs = v },
-		"meta_info":          sglangMetaInfo,
+		"meta_info":          readSGLangMetaInfo,
 		Extension: func(v gjson.Result, r *Reply) {
 			r.PromptIDs, r.Experts = v.Get("input_ids"), v.Get("routed_experts").Str
 			if ids := v.Get("output_ids.0"); ids.IsArray() {
@@ -88,9 +88,9 @@ func sglangDescribe(page gjson.Result, a *About) bool {
 	if !page.Get("tp_size").Exists() {
 		return false
 	}
-	a.Version, a.Prompt = page.Get("version").Str, size(page.Get("max_req_input_len"))
-	if most := a.Prompt + 6; a.Prompt > 0 {
-		a.Context = min(most, cmp.Or(a.Context, most))
+	a.Version, a.Prompt = page.Get("version").Str, intOrZero(page.Get("max_req_input_len"))
+	if maxContext := a.Prompt + 6; a.Prompt > 0 {
+		a.Context = min(maxContext, cmp.Or(a.Context, maxContext))
 	}
 	return true
 }
@@ -108,8 +108,8 @@ func sglangPriorityOrder(page gjson.Result) (largestFirst bool, err error) {
 	return !page.Get("schedule_low_priority_values_first").Bool(), nil
 }
 
-// sglangMetaInfo reads the counts in every event of /generate, and the rest in the last.
-func sglangMetaInfo(meta gjson.Result, r *Reply) {
+// readSGLangMetaInfo reads the counts in every event of /generate, and the rest in the last.
+func readSGLangMetaInfo(meta gjson.Result, r *Reply) {
 	r.Counted = true
 	r.Prompt = -1
 	r.Output = -1
@@ -118,11 +118,11 @@ func sglangMetaInfo(meta gjson.Result, r *Reply) {
 	meta.ForEach(func(name, v gjson.Result) bool {
 		switch name.Str {
 		case "prompt_tokens":
-			r.Prompt = count(v)
+			r.Prompt = tokenCount(v)
 		case "completion_tokens":
-			r.Output = count(v)
+			r.Output = tokenCount(v)
 		case "cached_tokens":
-			r.Cached = count(v)
+			r.Cached = tokenCount(v)
 		case "routed_experts":
 			r.Experts = v.Str
 		case "finish_reason":
@@ -135,8 +135,8 @@ func sglangMetaInfo(meta gjson.Result, r *Reply) {
 	}
 	r.Finish = finish.Get("type").Str
 	r.Failure = finish.Get("message").Str
-	r.Status = size(finish.Get("status_code"))
-	seconds := func(name string) float64 { return number(meta.Get(name)) }
+	r.Status = intOrZero(finish.Get("status_code"))
+	seconds := func(name string) float64 { return numberOrNaN(meta.Get(name)) }
 	r.Timed, r.QueueMs = true, 1000*seconds("queue_time")
 	r.PrefillMs = 1000 * (seconds("prefill_finished_time") - seconds("forward_entry_time"))
 	r.DecodeMs = 1000 * (seconds("e2e_latency") - seconds("first_token_latency"))

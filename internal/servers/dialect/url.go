@@ -15,22 +15,22 @@ var (
 
 // WithScheme completes an address such as localhost:8000. A domain name without a port gets https, so that the key
 // of a hosted API is not sent in the clear. Any other text, such as a single word, is returned as it is.
-func WithScheme(typed string) string {
-	typed = strings.TrimSpace(typed)
-	parts := bareAddress.FindStringSubmatch(typed)
+func WithScheme(address string) string {
+	address = strings.TrimSpace(address)
+	parts := bareAddress.FindStringSubmatch(address)
 	if parts == nil {
-		return typed
+		return address
 	}
 	host, port := parts[1], parts[2]
 	isIP := net.ParseIP(strings.Trim(host, "[]")) != nil
 	switch {
 	case port == "443", port == "" && !isIP && strings.Contains(host, "."):
-		return "https://" + typed
+		return "https://" + address
 	case port != "", isIP, host == "localhost":
-		return "http://" + typed
+		return "http://" + address
 	}
-	return typed
+	return address
 }
 
 // Root returns the URL to which the paths of a server's API are appended, given that URL as people type it.
-func Root(typed string) string { return apiPath.ReplaceAllString(WithScheme(typed), "$1") }
+func Root(address string) string { return apiPath.ReplaceAllString(WithScheme(address), "$1") }

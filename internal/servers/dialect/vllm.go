@@ -14,7 +14,7 @@ var VLLM = &Dialect{
 	// says if the engine that it simulates counts the other way.
 	PriorityOrder: func(page gjson.Result) (bool, error) { return page.Get("priority_order").Str == "largest_first", nil },
 	Pages:         []string{"/version"},
-	describe: func(page gjson.Result, a *About) bool {
+	describePage: func(page gjson.Result, a *About) bool {
 		a.Version = page.Get("version").Str
 		return a.Version != ""
 	},

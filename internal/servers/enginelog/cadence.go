@@ -10,101 +10,101 @@ import (
 // their hit rates continuous, as those of one server with a shorter VLLM_LOG_STATS_INTERVAL are.
 
 const (
-	soonSeconds = UsualSeconds - 1 // times are rounded to seconds
-	byChance    = 3                // so many lines show nothing
+	minUsualGapSeconds = UsualSeconds - 1 // times are rounded to seconds
+	maxCoincidences    = 3                // so many lines show nothing
 )
 
-// beat is what tells one periodic line from another.
-type beat struct{ at, prompt, output, hits float64 }
+// lineFingerprint is what tells one periodic line from another.
+type lineFingerprint struct{ atSeconds, promptRate, outputRate, hitRate float64 }
 
-// cadence follows the times of the periodic lines that have one name and one rank.
-type cadence struct {
-	recent []beat  // those of the last interval, and the one before
-	gap    float64 // the latest after a busy line
+// lineCadence follows the times of the periodic lines that have one name and one rank.
+type lineCadence struct {
+	recent         []lineFingerprint // those of the last interval, and the one before
+	lastGapSeconds float64           // the latest after a busy line
 
-	lines, soon, outOfTurn, repeated int
-	soonSum                          float64 // of those gaps
+	numLines, numEarly, numOutOfTurn, numDuplicates int
+	earlyGapSeconds                                 float64 // of those gaps
 }
 
-func (c *cadence) add(s *Sample) {
-	now := beat{s.At, s.prompt, s.Output, s.Hits}
-	c.lines++
-	c.recent = append(c.recent, now)
-	for len(c.recent) > 2 && (math.Abs(now.at-c.recent[1].at) >= UsualSeconds || len(c.recent) > mostServers) {
+func (c *lineCadence) add(s *Sample) {
+	current := lineFingerprint{s.At, s.loggedPromptRate, s.Output, s.Hits}
+	c.numLines++
+	c.recent = append(c.recent, current)
+	for len(c.recent) > 2 && (math.Abs(current.atSeconds-c.recent[1].atSeconds) >= UsualSeconds || len(c.recent) > maxServers) {
 		c.recent = c.recent[1:]
 	}
-	if len(c.recent) == 1 || now.at == 0 {
+	if len(c.recent) == 1 || current.atSeconds == 0 {
 		return
 	}
 	last, intervalAgo := c.recent[len(c.recent)-2], c.recent[0]
-	if last.prompt+last.output == 0 { // an idle engine logs nothing
+	if last.promptRate+last.outputRate == 0 { // an idle engine logs nothing
 		return
 	}
-	gap := now.at - last.at
-	isUneven := gap <= 0 || math.Abs(gap-c.gap) > 1 && c.gap <= UsualSeconds
-	alternates := math.Abs(now.hits-last.hits) > float64(3*math.Abs(now.hits-intervalAgo.hits))+0.01
-	c.gap = gap
-	if math.Abs(gap) >= soonSeconds {
+	gap := current.atSeconds - last.atSeconds
+	isUneven := gap <= 0 || math.Abs(gap-c.lastGapSeconds) > 1 && c.lastGapSeconds <= UsualSeconds
+	alternates := math.Abs(current.hitRate-last.hitRate) > float64(3*math.Abs(current.hitRate-intervalAgo.hitRate))+0.01
+	c.lastGapSeconds = gap
+	if math.Abs(gap) >= minUsualGapSeconds {
 		return
 	}
-	c.soon++
-	c.soonSum += gap
-	if isUneven || alternates || s.Server.overlaps || s.Server.Partial {
-		c.outOfTurn++
+	c.numEarly++
+	c.earlyGapSeconds += gap
+	if isUneven || alternates || s.Server.overlapsStart || s.Server.Partial {
+		c.numOutOfTurn++
 	}
-	if now == last {
-		c.repeated++
+	if current == last {
+		c.numDuplicates++
 	}
 }
 
-func (c *cadence) isOften(n int) bool { return n > byChance && 3*n > c.lines }
+func (c *lineCadence) isFrequent(n int) bool { return n > maxCoincidences && 3*n > c.numLines }
 
 var (
-	errRepeated = usererr.New("the log repeats its throughput lines").
-			Remedy("Remove the duplicates, or export the log again with each line once.")
-	errReversed = usererr.New("only a part of the log has its newest lines first").
-			Remedy("Sort all lines by time.")
-	errMixed = usererr.New("the log's lines cannot be assigned to servers, because its later part mixes several without their names").
+	errDuplicateLines = usererr.New("the log repeats its throughput lines").
+				Remedy("Remove the duplicates, or export the log again with each line once.")
+	errPartlyReversed = usererr.New("only a part of the log has its newest lines first").
+				Remedy("Sort all lines by time.")
+	errMixedServers = usererr.New("the log's lines cannot be assigned to servers, because its later part mixes several without their names").
 			Remedy("Start each line with its server's name, as kubectl logs --prefix does.")
 )
 
-// judgeTimes notes what the times of an engine's lines show, for the next reading of them.
-func (r *reader) judgeTimes(from *Source) {
-	c, server := &from.cadence, from.Server
+// checkCadence notes what the times of an engine's lines show, for the next reading of them.
+func (r *logReader) checkCadence(src *Source) {
+	c, server := &src.cadence, src.Server
 	switch {
-	case c.isOften(c.repeated):
-		r.log.Refusal = errRepeated
-	case from.backward > 1: // time runs backwards once where the log of another pod follows
-		r.log.Refusal = errReversed
-	case c.isOften(c.outOfTurn) && !server.Mixed:
-		r.mixed[server.Name] = true
-		r.log.Refusal = errMixed
-	case c.isOften(c.soon):
-		r.seconds[server.Name] = math.Max(1, c.soonSum/float64(c.soon))
+	case c.isFrequent(c.numDuplicates):
+		r.log.Refusal = errDuplicateLines
+	case src.netBackwardSteps > 1: // time runs backwards once where the log of another pod follows
+		r.log.Refusal = errPartlyReversed
+	case c.isFrequent(c.numOutOfTurn) && !server.Mixed:
+		r.mixedByName[server.Name] = true
+		r.log.Refusal = errMixedServers
+	case c.isFrequent(c.numEarly):
+		r.intervalByName[server.Name] = math.Max(1, c.earlyGapSeconds/float64(c.numEarly))
 	}
 }
 
-// likeliest returns the engine of this rank, among those of a mixed server, that a line continues best. That is a new
+// likeliestSource returns the engine of this rank, among those of a mixed server, that a line continues best. That is a new
 // one if all have just logged.
-func (from *Source) likeliest(s *Sample) (best *Source) {
-	const apart = mostRanks + 1
-	least := math.Inf(1)
-	rank := from.Rank
-	for ; from.Server.sources[rank] != nil; rank += apart {
-		other := from.Server.sources[rank]
-		gap := s.At - other.last.At
-		off := math.Abs(math.Remainder(gap, UsualSeconds)) + math.Abs(max(0, s.Hits)-other.last.hitRate)
-		isDue := math.Abs(gap) >= soonSeconds || len(from.Server.sources) >= mostServers
-		if isDue && off < least {
+func (src *Source) likeliestSource(s *Sample) (best *Source) {
+	const rankStride = maxRanks + 1
+	minMismatch := math.Inf(1)
+	rank := src.Rank
+	for ; src.Server.sourcesByRank[rank] != nil; rank += rankStride {
+		other := src.Server.sourcesByRank[rank]
+		gap := s.At - other.lastSample.At
+		mismatch := math.Abs(math.Remainder(gap, UsualSeconds)) + math.Abs(max(0, s.Hits)-other.lastSample.gpuHitRate)
+		isDue := math.Abs(gap) >= minUsualGapSeconds || len(src.Server.sourcesByRank) >= maxServers
+		if isDue && mismatch < minMismatch {
 			best = other
-			least = off
+			minMismatch = mismatch
 		}
 	}
 	if best != nil {
 		return best
 	}
-	if !from.Server.Partial {
-		from.Server.Further = max(from.Server.Further, rank/apart)
+	if !src.Server.Partial {
+		src.Server.Further = max(src.Server.Further, rank/rankStride)
 	}
-	return from.Server.source(rank)
+	return src.Server.sourceFor(rank)
 }

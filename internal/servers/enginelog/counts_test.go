@@ -10,12 +10,12 @@ import (
 func TestCountsSumUpSamplesAndServers(t *testing.T) {
 	one := Counts{Sources: 1, Seconds: 30, Posts: 9}
 	for _, s := range []Sample{
-		{Running: 2, Waiting: 2, Usage: 0.5, Requests: 4, served: 4, Finished: true},
+		{Running: 2, Waiting: 2, Usage: 0.5, Requests: 4, numServed: 4, Finished: true},
 		{Running: 7, Usage: 0.125, Requests: 50, DecodeOnly: true},
 		{Running: 1, Waiting: 5, Usage: 0.25},
 		{},
 	} {
-		one.count(&s)
+		one.addSample(&s)
 	}
 	var two Counts
 	two.add(&one)
@@ -35,14 +35,14 @@ func TestALongGapIsCoveredOnlyIfItRepeats(t *testing.T) {
 		{gap: 0, tokens: 1, want: 5},
 		{gap: 20, want: 5}, // it was idle
 	} {
-		from := Source{gap: c.before, last: Sample{At: 1000, Seconds: 5, Output: c.tokens, prompt: c.tokens}}
-		expect.Equal(t, c, from.covered(1000+c.gap), c.want)
+		from := Source{lastGapSeconds: c.before, lastSample: Sample{At: 1000, Seconds: 5, Output: c.tokens, loggedPromptRate: c.tokens}}
+		expect.Equal(t, c, from.measureInterval(1000+c.gap), c.want)
 	}
 }
 
 func TestTheClockKnowsLeapYearsAndSkipsOtherText(t *testing.T) {
 	const day = 86400
-	var c clock
+	var c logClock
 	for _, step := range []struct {
 		text string
 		want float64
@@ -54,13 +54,13 @@ func TestTheClockKnowsLeapYearsAndSkipsOtherText(t *testing.T) {
 		{text: "03-01 01:02:03", want: (366+59)*day + 3723},
 		{text: "x3-01 01:02:03"}, {text: "03/01 01:02:03"}, {text: "03-01 01.02:03"}, {text: "03-01 01:02.03"},
 	} {
-		expect.Equal(t, step.text, c.read(step.text), step.want)
+		expect.Equal(t, step.text, c.parseSeconds(step.text), step.want)
 	}
 }
 
 func TestAFieldIsANumberBelowTenBillion(t *testing.T) {
 	for text, want := range map[string]float64{"a=9.5.": 9.5, "a=x b=0": 0, "a=1.2.3": -1, "a=10000000000": -1, "": -1} {
-		expect.Equal(t, text, field(text, "a=", "b="), want)
+		expect.Equal(t, text, numberAfter(text, "a=", "b="), want)
 	}
 }
 

@@ -14,22 +14,22 @@ const maxJSONDepth = 16
 //   - one of the "values" of a "stream", as from Loki's query_range.
 type jsonDocument struct {
 	jsonTokens
-	read func(record) error
-	loki lokiStreams
+	onRecord func(logRecord) error
+	loki     lokiStreams
 }
 
 // eachJSONRecord passes on the records of one or more JSON documents. The text may end anywhere.
-func eachJSONRecord(text *bufio.Reader, read func(record) error) error {
-	d := jsonDocument{jsonTokens: jsonTokens{source: text}, read: read}
+func eachJSONRecord(text *bufio.Reader, read func(logRecord) error) error {
+	d := jsonDocument{jsonTokens: jsonTokens{source: text}, onRecord: read}
 	for d.err == nil {
 		switch d.next() {
 		case '[':
 			d.readList(0)
 		case '{':
-			outermost := record{}
+			outermost := logRecord{}
 			d.readObject(outermost, "", 0, false)
 			if outermost.hasLine() {
-				d.passOn(outermost)
+				d.emitRecord(outermost)
 			}
 		}
 	}
@@ -40,24 +40,24 @@ func eachJSONRecord(text *bufio.Reader, read func(record) error) error {
 	return d.loki.eachRecord(read)
 }
 
-func (r record) hasLine() bool {
-	return r.first("log", "MESSAGE", "message", "line", "textPayload") != ""
+func (r logRecord) hasLine() bool {
+	return r.firstValue("log", "MESSAGE", "message", "line", "textPayload") != ""
 }
 
-// passOn hands over a record, unless the text has ended within it.
-func (d *jsonDocument) passOn(r record) {
+// emitRecord hands over a record, unless the text has ended within it.
+func (d *jsonDocument) emitRecord(r logRecord) {
 	if d.err == nil {
-		d.err = d.read(r)
+		d.err = d.onRecord(r)
 	}
 }
 
 // readList passes on the records in the list that has just been opened.
 func (d *jsonDocument) readList(depth int) {
-	namedFields := record{}
+	namedFields := logRecord{}
 	for token := range d.untilClosed {
 		switch {
 		case depth >= maxJSONDepth:
-			d.skip(token)
+			d.skipValue(token)
 		case token == '[':
 			d.readList(depth + 1)
 		case token == '{':
@@ -66,42 +66,42 @@ func (d *jsonDocument) readList(depth int) {
 	}
 
 	if len(namedFields) > 0 {
-		d.passOn(namedFields)
+		d.emitRecord(namedFields)
 	}
 }
 
 // readElement reads an object in a list. It adds an object that is only one field of a record to namedFields.
-func (d *jsonDocument) readElement(namedFields record, depth int) {
-	element := record{}
+func (d *jsonDocument) readElement(namedFields logRecord, depth int) {
+	element := logRecord{}
 	d.readObject(element, "", depth, true)
 
 	switch {
 	case d.loki.hasOpenStream:
-		d.loki.closeStream(element.server())
+		d.loki.closeStream(element.serverName())
 	case element["field"] != "" && !element.hasLine():
 		namedFields.set(element["field"], element["value"])
 	default:
-		d.passOn(element)
+		d.emitRecord(element)
 	}
 }
 
 // readObject stores the strings of the object that has just been opened below a path of r. Its lists may hold records,
 // unless it is part of one itself.
-func (d *jsonDocument) readObject(r record, path string, depth int, inList bool) {
+func (d *jsonDocument) readObject(r logRecord, path string, depth int, inList bool) {
 	for token := range d.untilClosed {
 		if token != '"' {
-			d.skip(token)
+			d.skipValue(token)
 			continue
 		}
 
-		key := path + d.text()
+		key := path + d.stringValue()
 		switch value := d.next(); {
 		case value == '}' || value == ']': // the last value was no token, such as a number
 			return
 		case value == '"':
-			r.set(key, d.text())
+			r.set(key, d.stringValue())
 		case depth >= maxJSONDepth:
-			d.skip(value)
+			d.skipValue(value)
 		case value == '{':
 			d.readObject(r, key+".", depth+1, inList)
 		case value == '[' && inList && key == "values":
@@ -109,7 +109,7 @@ func (d *jsonDocument) readObject(r record, path string, depth int, inList bool)
 		case value == '[' && !inList && !r.hasLine():
 			d.readList(depth + 1)
 		default:
-			d.skip(value)
+			d.skipValue(value)
 		}
 	}
 }

@@ -36,7 +36,7 @@ func CheckSize(path string) error {
 	}
 
 	head := bytes.TrimPrefix(input.Peek(path), []byte("\ufeff"))
-	if isDownload(head[:min(len(head), longestLine)]) {
+	if isDownload(head[:min(len(head), maxLineBytes)]) {
 		return fmt.Errorf("%s: %w", path, errLargeDownload)
 	}
 	return nil
@@ -47,8 +47,8 @@ func CheckSize(path string) error {
 func isDownload(head []byte) bool {
 	const clearLead = 200
 	lead := 0
-	_ = eachRecord(head, bytes.NewReader(head), func(r record) error { // the only error is the one below
-		if _, text := r.downloadedText(); ownLine.MatchString(text) || r["levelname"] != "" {
+	_ = eachRecord(head, bytes.NewReader(head), func(r logRecord) error { // the only error is the one below
+		if _, text := r.downloadedText(); engineLine.MatchString(text) || r["levelname"] != "" {
 			lead++
 		} else if !strings.HasPrefix(text, " ") {
 			lead--
@@ -65,9 +65,9 @@ func isDownload(head []byte) bool {
 // eachDownloadedLine is [eachLine] for a download that begins with head.
 func eachDownloadedLine(head []byte, text io.Reader, read func(serverLine) error) error {
 	limited := &io.LimitedReader{R: text, N: maxDownloadBytes + 1}
-	err := eachRecord(head, limited, func(r record) error {
+	err := eachRecord(head, limited, func(r logRecord) error {
 		prefix, lines := r.downloadedText()
-		return storedText{server: asUTF8(r.server()), prefix: prefix, lines: asUTF8(lines)}.passOn(read)
+		return storedText{server: asUTF8(r.serverName()), prefix: prefix, lines: asUTF8(lines)}.emitLines(read)
 	})
 	if limited.N == 0 {
 		return errLargeDownload
@@ -87,7 +87,7 @@ var (
 
 // eachRecord passes on the records of a table or a JSON document that begins with head. A text with one record on
 // each line is neither.
-func eachRecord(head []byte, text io.Reader, read func(record) error) error {
+func eachRecord(head []byte, text io.Reader, read func(logRecord) error) error {
 	buffered := bufio.NewReaderSize(text, textfile.HeadSize)
 	skipTo := func(restOfHead []byte) {
 		_, _ = buffered.Discard(len(head) - len(restOfHead)) // the head has been read without an error
@@ -116,7 +116,7 @@ func findTable(text []byte) (fromHeader []byte, separator byte) {
 		return text[bytes.Index(text, header[1]):], cmp.Or(string(header[2]), ",")[0]
 	}
 	holdsLines := func(key string) bool { return slices.Contains([]string{"message", "line", "log", "textpayload"}, key) }
-	h := table.FindHeader(text[:min(len(text), longestLine)], holdsLines)
+	h := table.FindHeader(text[:min(len(text), maxLineBytes)], holdsLines)
 	if h == nil {
 		return nil, 0
 	}
@@ -133,11 +133,11 @@ func findTable(text []byte) (fromHeader []byte, separator byte) {
 // hasRecordLines reports whether a JSON text begins with a record that is whole in its line, and not with a list.
 func hasRecordLines(text []byte) bool {
 	line, _, _ := bytes.Cut(bytes.TrimSpace(text), []byte("\n"))
-	return unwrap(string(line)).prefix != "" && !bytes.HasPrefix(line, []byte("["))
+	return unwrapRecord(string(line)).prefix != "" && !bytes.HasPrefix(line, []byte("["))
 }
 
 // eachRow passes on the rows below the header of a table.
-func eachRow(text io.Reader, separator byte, read func(record) error) error {
+func eachRow(text io.Reader, separator byte, read func(logRecord) error) error {
 	const absentField = "-" // as Kibana writes it
 	rows := csv.NewReader(text)
 	rows.Comma = rune(separator)
@@ -162,13 +162,13 @@ func eachRow(text io.Reader, separator byte, read func(record) error) error {
 			return err
 		}
 
-		r := record{}
+		r := logRecord{}
 		for i, cell := range cells[:min(len(cells), len(names))] {
 			if strings.TrimSpace(cell) != absentField {
 				r.set(names[i], cell)
 			}
 			if names[i] == "labels" { // Grafana's inspector has them as JSON
-				r.add("labels.", gjson.Parse(cell))
+				r.addObject("labels.", gjson.Parse(cell))
 			}
 		}
 		if err := read(r); err != nil {

@@ -94,7 +94,7 @@ func TestLokisStreamsAreMergedByTime(t *testing.T) {
 		`[{"values": [["10", "d"], ["1", "b"], ["1", "a"]]}, {"values": [["11", "e"], ["2", "c"]]}]`,
 	} {
 		var lines string
-		err := eachRecord([]byte(text), strings.NewReader(text), func(r record) error {
+		err := eachRecord([]byte(text), strings.NewReader(text), func(r logRecord) error {
 			lines += r["line"]
 			return nil
 		})
@@ -112,7 +112,7 @@ func TestCompressedRunsGiveTheOrderOfAStableSort(t *testing.T) {
 			t.Setenv("TMPDIR", filepath.Join(folder, "missing"))
 		}
 
-		lines := sorter[[2]int64]{isReversed: c.isReversed}
+		lines := lineSorter[[2]int64]{isReversed: c.isReversed}
 		var got, want [][2]int64
 		for position := range int64(500) {
 			line := [2]int64{random.Int64N(40), position}

@@ -11,23 +11,23 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
-// A log's export is judged by its first lookAhead bytes. One that runs backwards is held whole.
+// A log's export is judged by its first lookAheadBytes bytes. One that runs backwards is held whole.
 const (
-	lookAhead = 16 << 20
-	mostHeld  = 1 << 30
+	lookAheadBytes   = 16 << 20
+	maxReversedBytes = 1 << 30
 )
 
-// export is what only many lines together show of the way in which a log was written down.
-type export struct {
-	counters  []int        // the fields before a line that name no server, by their positions
-	processes map[int]bool // the process ids of syslog that name servers; nil if none do
+// exportFormat is what only many lines together show of the way in which a log was written down.
+type exportFormat struct {
+	counterFields []int        // the fields before a line that name no server, by their positions
+	serverPIDs    map[int]bool // the process ids of syslog that name servers; nil if none do
 	// By a server's name: whether it stands for several, and else its logging interval if that is short.
-	mixed   map[string]bool
-	seconds map[string]float64
+	mixedByName    map[string]bool
+	intervalByName map[string]float64
 }
 
 // readAll reads the lines of a text, the oldest first.
-func (r *reader) readAll(text io.Reader) error {
+func (r *logReader) readAll(text io.Reader) error {
 	lines := lineOrder{reader: r}
 	if err := eachLine(text, lines.add); err != nil {
 		return err
@@ -38,44 +38,44 @@ func (r *reader) readAll(text io.Reader) error {
 // lineOrder hands lines to a reader, the oldest first. It holds them back until their order is known, and to the end
 // if the newest come first.
 type lineOrder struct {
-	reader      *reader
-	firstLines  []entry
-	textBytes   int
-	isStreaming bool
-	reversed    *sorter[serverLine] // nil unless the newest come first
+	reader        *logReader
+	firstLines    []scannedLine
+	textBytes     int
+	isStreaming   bool
+	reversedLines *lineSorter[serverLine] // nil unless the newest come first
 }
 
 func (o *lineOrder) add(line serverLine) error {
 	o.textBytes += len(line.Text)
 	switch {
 	case o.isStreaming:
-		return o.reader.take(entryOf(line))
-	case o.textBytes > mostHeld:
-		return usererr.New("the log has its newest lines first, and exceeds the limit of %d MiB for that order", mostHeld>>20).
+		return o.reader.readLine(findMessage(line))
+	case o.textBytes > maxReversedBytes:
+		return usererr.New("the log has its newest lines first, and exceeds the limit of %d MiB for that order", maxReversedBytes>>20).
 			Remedy("Export it with the oldest lines first, or export a shorter period.")
-	case o.reversed != nil:
+	case o.reversedLines != nil:
 		o.holdReversed(line)
 		return nil
 	}
 
-	o.firstLines = append(o.firstLines, entryOf(line))
-	if o.textBytes+lineOverheadBytes*len(o.firstLines) > lookAhead {
-		return o.decide()
+	o.firstLines = append(o.firstLines, findMessage(line))
+	if o.textBytes+lineOverheadBytes*len(o.firstLines) > lookAheadBytes {
+		return o.decideOrder()
 	}
 	return nil
 }
 
 func (o *lineOrder) holdReversed(line serverLine) {
-	o.reversed.add(0, line, len(line.Server)+len(line.Text))
+	o.reversedLines.add(0, line, len(line.Server)+len(line.Text))
 }
 
-// decide finds the order from the first lines, and passes them on.
-func (o *lineOrder) decide() error {
+// decideOrder finds the order from the first lines, and passes them on.
+func (o *lineOrder) decideOrder() error {
 	firstLines := o.firstLines
 	o.firstLines = nil
 
-	if isReversed := o.reader.survey(firstLines); isReversed {
-		o.reversed = &sorter[serverLine]{isReversed: true}
+	if isReversed := o.reader.surveyLines(firstLines); isReversed {
+		o.reversedLines = &lineSorter[serverLine]{isReversed: true}
 		for _, e := range firstLines {
 			o.holdReversed(e.serverLine)
 		}
@@ -83,9 +83,9 @@ func (o *lineOrder) decide() error {
 	}
 
 	o.isStreaming = true
-	return o.reader.readTwice(func(r *reader) error {
+	return o.reader.readTwice(func(r *logReader) error {
 		for _, e := range firstLines {
-			if err := r.take(e); err != nil {
+			if err := r.readLine(e); err != nil {
 				return err
 			}
 		}
@@ -97,22 +97,22 @@ func (o *lineOrder) decide() error {
 func (o *lineOrder) finish() error {
 	var err error
 	if o.firstLines != nil {
-		err = o.decide()
+		err = o.decideOrder()
 	}
-	if o.reversed == nil {
+	if o.reversedLines == nil {
 		return err
 	}
 
-	return o.reader.readTwice(func(r *reader) error {
-		return o.reversed.each(func(line serverLine) error { return r.take(entryOf(line)) })
+	return o.reader.readTwice(func(r *logReader) error {
+		return o.reversedLines.each(func(line serverLine) error { return r.readLine(findMessage(line)) })
 	})
 }
 
 // readTwice gives lines to a trial reader and then to r, since how a server's first lines count depends on the gaps
 // between all.
-func (r *reader) readTwice(giveLines func(*reader) error) error {
+func (r *logReader) readTwice(giveLines func(*logReader) error) error {
 	trial := newReader("")
-	trial.export = r.export
+	trial.exportFormat = r.exportFormat
 	if err := giveLines(trial); err != nil {
 		return err
 	}
@@ -120,60 +120,60 @@ func (r *reader) readTwice(giveLines func(*reader) error) error {
 	return giveLines(r)
 }
 
-// survey finds out what names the servers in some lines, and reports whether time mostly runs backwards in them.
-func (r *reader) survey(held []entry) (isReversed bool) {
-	held = lists.Filter(held, func(e entry) bool { return e.message != nil })
-	r.counters = r.findCounters(held)
-	latest := map[string]float64{}
-	writer := map[string]int{} // of an engine's last periodic line
-	known := map[int]bool{}
-	var backward, returns int
-	var c clock
-	for _, e := range held {
-		o := r.originOf(e.before())
-		o.name = joinNames(e.Server, o.name)
-		if at := c.read(o.own); at > 0 {
-			backward += cmp.Compare(cmp.Or(latest[o.name], at), at)
-			latest[o.name] = at
+// surveyLines finds out what names the servers in some lines, and reports whether time mostly runs backwards in them.
+func (r *logReader) surveyLines(lines []scannedLine) (isReversed bool) {
+	lines = lists.Filter(lines, func(e scannedLine) bool { return e.message != nil })
+	r.counterFields = r.findCounters(lines)
+	lastTimeByName := map[string]float64{}
+	lastPIDByEngine := map[string]int{} // of an engine's last periodic line
+	seenPIDs := map[int]bool{}
+	var netBackwardSteps, pidReturns int
+	var clock logClock
+	for _, e := range lines {
+		origin := r.originOf(e.prefix())
+		origin.name = joinNames(e.Server, origin.name)
+		if seconds := clock.parseSeconds(origin.enginePrefix); seconds > 0 {
+			netBackwardSteps += cmp.Compare(cmp.Or(lastTimeByName[origin.name], seconds), seconds)
+			lastTimeByName[origin.name] = seconds
 		}
-		if e.message.mark == vllmPeriodic || e.message.mark == sglangPeriodic {
-			engine := fmt.Sprint(o.name, " ", rankOf(e.before()))
-			if known[o.pid] && writer[engine] != 0 && writer[engine] != o.pid {
-				returns++
+		if e.message.marker == vllmPeriodic || e.message.marker == sglangPeriodic {
+			engine := fmt.Sprint(origin.name, " ", rankOf(e.prefix()))
+			if seenPIDs[origin.pid] && lastPIDByEngine[engine] != 0 && lastPIDByEngine[engine] != origin.pid {
+				pidReturns++
 			}
-			known[o.pid] = true
-			writer[engine] = o.pid
+			seenPIDs[origin.pid] = true
+			lastPIDByEngine[engine] = origin.pid
 		}
 	}
-	if returns > 0 && returns >= len(known) { // a restart changes the id too, but for good
-		r.processes = map[int]bool{}
+	if pidReturns > 0 && pidReturns >= len(seenPIDs) { // a restart changes the id too, but for good
+		r.serverPIDs = map[int]bool{}
 	}
-	return backward > 0
+	return netBackwardSteps > 0
 }
 
 // findCounters returns the positions of the fields that have a new value on most lines. So may the names of servers,
 // if none had the time to log again, but only srun numbers them, and it starts at 0.
-func (r *reader) findCounters(held []entry) (positions []int) {
+func (r *logReader) findCounters(lines []scannedLine) (positions []int) {
 	var columns [][]string
 	var times []float64
-	for _, e := range held {
-		o := r.originOf(e.before())
-		for i, value := range fieldsOf(o.name) {
+	for _, e := range lines {
+		origin := r.originOf(e.prefix())
+		for i, value := range fieldsOf(origin.name) {
 			if i == len(columns) {
 				columns = append(columns, nil)
 			}
 			columns[i] = append(columns[i], value)
 		}
-		if at := new(clock).read(o.own); at > 0 {
-			times = append(times, at)
+		if seconds := new(logClock).parseSeconds(origin.enginePrefix); seconds > 0 {
+			times = append(times, seconds)
 		}
 	}
-	isLong := len(times) > 2 && slices.Max(times)-slices.Min(times) > UsualSeconds
+	exceedsInterval := len(times) > 2 && slices.Max(times)-slices.Min(times) > UsualSeconds
 	for i, column := range columns {
-		values := slices.Compact(slices.Sorted(slices.Values(column)))
-		isNumber := values[0] != "0" && strings.Trim(strings.Join(values, ""), "0123456789") == ""
-		mayBeID := isLong && len(values) > 2 && !strings.HasPrefix(values[0], "pod/") // of kubectl logs --prefix
-		if 4*len(values) > 3*len(column) && (isNumber || mayBeID) {
+		distinct := slices.Compact(slices.Sorted(slices.Values(column)))
+		isNumber := distinct[0] != "0" && strings.Trim(strings.Join(distinct, ""), "0123456789") == ""
+		mayBeID := exceedsInterval && len(distinct) > 2 && !strings.HasPrefix(distinct[0], "pod/") // of kubectl logs --prefix
+		if 4*len(distinct) > 3*len(column) && (isNumber || mayBeID) {
 			positions = append(positions, i)
 		}
 	}
@@ -185,31 +185,31 @@ func fieldsOf(name string) []string {
 }
 
 // withoutCounters returns a name without the fields that are none of it.
-func (e *export) withoutCounters(name string) string {
-	if e.counters == nil {
+func (e *exportFormat) withoutCounters(name string) string {
+	if e.counterFields == nil {
 		return name
 	}
-	var kept []string
+	var nameFields []string
 	for i, value := range fieldsOf(name) {
-		if !slices.Contains(e.counters, i) {
-			kept = append(kept, value)
+		if !slices.Contains(e.counterFields, i) {
+			nameFields = append(nameFields, value)
 		}
 	}
-	return strings.Join(kept, " ")
+	return strings.Join(nameFields, " ")
 }
 
-// serverProcess returns the id of the server that a process belongs to. vLLM's engines and workers are started after
+// assignServerPID returns the id of the server that a process belongs to. vLLM's engines and workers are started after
 // their API server, so its id is the nearest below theirs.
-func (e *export) serverProcess(pid int, before string) int {
+func (e *exportFormat) assignServerPID(pid int, prefix string) int {
 	nearest := 0
-	if strings.Contains(before, "EngineCore") || strings.Contains(before, "Worker") {
-		for other := range e.processes {
+	if strings.Contains(prefix, "EngineCore") || strings.Contains(prefix, "Worker") {
+		for other := range e.serverPIDs {
 			if other <= pid {
 				nearest = max(nearest, other)
 			}
 		}
 	}
 	pid = cmp.Or(nearest, pid)
-	e.processes[pid] = true
+	e.serverPIDs[pid] = true
 	return pid
 }

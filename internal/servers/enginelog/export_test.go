@@ -64,17 +64,17 @@ func TestTheEnginesOwnTimesGiveTheOrder(t *testing.T) {
 	}
 	inAnotherZone := prefixed("2026-03-01T19:00:00Z ", post+at(10))
 	expect.Equal(t, "a collector's time", read(t, inAnotherZone).Recent[0].Requests, 1)
-	expect.Same(t, "both orders", read(t, prefixed("a ", at(0, 10, 20, 30, 40))+prefixed("b ", at(30, 20, 10))).Refusal, errReversed)
+	expect.Same(t, "both orders", read(t, prefixed("a ", at(0, 10, 20, 30, 40))+prefixed("b ", at(30, 20, 10))).Refusal, errPartlyReversed)
 }
 
 func TestAnExportHoldsBeyondTheLinesThatShowIt(t *testing.T) {
 	slow.Skip(t)
-	noise := strings.Repeat(strings.Repeat(".", 1<<16)+"\n", lookAhead>>16)
+	noise := strings.Repeat(strings.Repeat(".", 1<<16)+"\n", lookAheadBytes>>16)
 	text := at(0, 10, 20) + noise + at(30, 40, 50)
 	for name, export := range map[string]string{"plain": text, "numbered": numbered("%6d\t", text), "reversed": reversed(text)} {
 		expect.Same(t, name, read(t, export), read(t, at(0, 10, 20, 30, 40, 50)))
 	}
-	expect.Same(t, "a second server", read(t, text+at(53, 60, 63, 70, 73, 80)).Refusal, errMixed)
+	expect.Same(t, "a second server", read(t, text+at(53, 60, 63, 70, 73, 80)).Refusal, errMixedServers)
 }
 
 func TestLinesThatCannotBeToldApartAddUp(t *testing.T) {
@@ -116,7 +116,7 @@ func TestLinesThatCannotBeToldApartAddUp(t *testing.T) {
 		}
 		expect.Same(t, name, []any{l.Refusal, l.Mixed, l.Sources, int(seconds)}, []any{nil, c.engines > 1, c.engines, int(c.seconds)})
 	}
-	expect.Same(t, "each line twice", read(t, at(0, 0, 10, 10, 20, 20, 30, 30)).Refusal, errRepeated)
+	expect.Same(t, "each line twice", read(t, at(0, 0, 10, 10, 20, 20, 30, 30)).Refusal, errDuplicateLines)
 }
 
 func TestADownloadIsALogIfItsRecordsAreMostlyAnEngines(t *testing.T) {

@@ -10,9 +10,9 @@ import (
 // jsonTokens streams the brackets, commas and strings of a JSON text, and skips all else. Unlike encoding/json, it
 // thereby takes the comments, trailing commas and code fences of an edited download.
 type jsonTokens struct {
-	source *bufio.Reader
-	quoted []byte // the last string, as it is stored
-	err    error  // ends the tokens; io.EOF at the end of the text
+	source     *bufio.Reader
+	lastString []byte // the last string, as it is stored
+	err        error  // ends the tokens; io.EOF at the end of the text
 }
 
 // noToken follows the last token.
@@ -44,16 +44,16 @@ func (t *jsonTokens) next() byte {
 
 // readString reads what follows an opening quote, up to the closing one.
 func (t *jsonTokens) readString() {
-	t.quoted = append(t.quoted[:0], '"')
+	t.lastString = append(t.lastString[:0], '"')
 	for {
 		part, err := t.source.ReadSlice('"')
-		t.quoted = append(t.quoted, part...)
+		t.lastString = append(t.lastString, part...)
 		if err == bufio.ErrBufferFull {
 			continue
 		}
 
 		t.err = err
-		beforeQuote := t.quoted[:len(t.quoted)-1]
+		beforeQuote := t.lastString[:len(t.lastString)-1]
 		backslashes := len(beforeQuote) - len(bytes.TrimRight(beforeQuote, `\`))
 		if err != nil || backslashes%2 == 0 {
 			return
@@ -61,8 +61,8 @@ func (t *jsonTokens) readString() {
 	}
 }
 
-// text returns the value of the last string.
-func (t *jsonTokens) text() string { return gjson.ParseBytes(t.quoted).Str }
+// stringValue returns the value of the last string.
+func (t *jsonTokens) stringValue() string { return gjson.ParseBytes(t.lastString).Str }
 
 // untilClosed yields the remaining tokens of the current list or object. The caller must read or skip any list or
 // object that a token opens.
@@ -75,8 +75,8 @@ func (t *jsonTokens) untilClosed(yield func(token byte) bool) {
 	}
 }
 
-// skip reads past the list or object that a token opens, if it opens one.
-func (t *jsonTokens) skip(token byte) {
+// skipValue reads past the list or object that a token opens, if it opens one.
+func (t *jsonTokens) skipValue(token byte) {
 	for depth := 0; token != noToken; token = t.next() {
 		switch token {
 		case '{', '[':

@@ -26,14 +26,14 @@ func KindOf(path string) Kind {
 	if !Is(head) {
 		return NoLog
 	}
-	var whole io.Reader = bytes.NewReader(head)
+	var content io.Reader = bytes.NewReader(head)
 	if info, err := input.Stat(path); path != "-" && err == nil && info.Mode().IsRegular() {
 		if file, err := input.Stream(path); err == nil {
 			defer file.Close()
-			whole = file
+			content = file
 		}
 	}
-	text, err := textfile.NewReader(whole)
+	text, err := textfile.NewReader(content)
 	lines := bufio.NewReaderSize(text, 1<<20)
 	for err == nil || err == bufio.ErrBufferFull { // the file's reader reports other errors
 		var line []byte

@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	longestLine = 1 << 18  // the rest of a longer one is skipped
-	dockerPart  = 16 << 10 // Docker splits longer lines (daemon/logger/copier.go)
+	maxLineBytes    = 1 << 18  // the rest of a longer one is skipped
+	dockerPartBytes = 16 << 10 // Docker splits longer lines (daemon/logger/copier.go)
 )
 
 // serverLine is a line with the name that its record gives the server, if any. The name stays out of the text, where
@@ -23,34 +23,34 @@ type serverLine struct{ Server, Text string }
 
 // eachLine passes on the lines of a text as the engine wrote them: without colours, and out of their records.
 func eachLine(text io.Reader, read func(serverLine) error) error {
-	buffered := bufio.NewReaderSize(text, longestLine)
-	head, err := buffered.Peek(longestLine)
+	buffered := bufio.NewReaderSize(text, maxLineBytes)
+	head, err := buffered.Peek(maxLineBytes)
 	if err != nil && err != io.EOF {
 		return err
 	}
 	if isDownload(head) {
 		return eachDownloadedLine(head, buffered, read)
 	}
-	var begun string
+	var joinedParts string
 	for {
 		stored, err := buffered.ReadSlice('\n')
-		part := unwrap(string(stored))
-		continues := bytes.HasPrefix(stored, []byte(`{"log"`)) && len(part.lines) >= dockerPart && !strings.HasSuffix(part.lines, "\n")
+		part := unwrapRecord(string(stored))
+		continues := bytes.HasPrefix(stored, []byte(`{"log"`)) && len(part.lines) >= dockerPartBytes && !strings.HasSuffix(part.lines, "\n")
 		for err == bufio.ErrBufferFull {
 			_, err = buffered.ReadSlice('\n')
 		}
-		begun += part.lines
-		if continues && err == nil && len(begun) < longestLine {
+		joinedParts += part.lines
+		if continues && err == nil && len(joinedParts) < maxLineBytes {
 			continue
 		}
-		part.lines = begun
-		if refusal := part.passOn(read); refusal != nil || err == io.EOF {
-			return refusal
+		part.lines = joinedParts
+		if emitErr := part.emitLines(read); emitErr != nil || err == io.EOF {
+			return emitErr
 		}
 		if err != nil {
 			return err
 		}
-		begun = ""
+		joinedParts = ""
 	}
 }
 
@@ -61,9 +61,9 @@ type storedText struct {
 	lines  string
 }
 
-// passOn gives each line its server and its prefix.
-func (s storedText) passOn(read func(serverLine) error) error {
-	inner := unwrap(s.lines)                                   // a collector's record may hold one of the engine
+// emitLines gives each line its server and its prefix.
+func (s storedText) emitLines(read func(serverLine) error) error {
+	inner := unwrapRecord(s.lines)                             // a collector's record may hold one of the engine
 	server := strings.Clone(joinNames(s.server, inner.server)) // so that a line does not keep its whole record in memory
 
 	for part := range strings.Lines(inner.lines) {
@@ -76,19 +76,19 @@ func (s storedText) passOn(read func(serverLine) error) error {
 	return nil
 }
 
-// unwrap returns the text in a JSON record, and any other line as it is.
-func unwrap(stored string) storedText {
-	at := strings.IndexByte(stored, '{')
-	if at < 0 || !strings.HasPrefix(strings.TrimLeft(stored[at+1:], " "), `"`) {
+// unwrapRecord returns the text in a JSON record, and any other line as it is.
+func unwrapRecord(stored string) storedText {
+	braceOffset := strings.IndexByte(stored, '{')
+	if braceOffset < 0 || !strings.HasPrefix(strings.TrimLeft(stored[braceOffset+1:], " "), `"`) {
 		return storedText{lines: stored}
 	}
 
-	r := record{}.add("", gjson.Parse(stored[at:]))
+	r := logRecord{}.addObject("", gjson.Parse(stored[braceOffset:]))
 	prefix, lines := r.text()
 	if lines == "" {
 		return storedText{lines: stored}
 	}
-	return storedText{server: r.server(), prefix: stored[:at] + prefix, lines: lines}
+	return storedText{server: r.serverName(), prefix: stored[:braceOffset] + prefix, lines: lines}
 }
 
 // withoutColours is many times as fast as a regular expression, which would take most of the time of reading.
@@ -105,64 +105,64 @@ func withoutColours(text string) string {
 	}
 }
 
-// entry is a line, and the first message in it, if any.
-type entry struct {
+// scannedLine is a line, and the first message in it, if any.
+type scannedLine struct {
 	serverLine
-	message *message
-	at      int
+	message      *messageKind
+	markerOffset int
 }
 
-// entryOf finds a line's message. One that is quoted belongs to a prompt or a traceback.
-func entryOf(l serverLine) entry {
-	for i := range messages {
-		if at := strings.Index(l.Text, messages[i].mark); at >= 0 && !isQuoting(l.Text[:at]) {
-			return entry{serverLine: l, message: &messages[i], at: at}
+// findMessage finds a line's message. One that is quoted belongs to a prompt or a traceback.
+func findMessage(l serverLine) scannedLine {
+	for i := range messageKinds {
+		if offset := strings.Index(l.Text, messageKinds[i].marker); offset >= 0 && !isQuoting(l.Text[:offset]) {
+			return scannedLine{serverLine: l, message: &messageKinds[i], markerOffset: offset}
 		}
 	}
-	return entry{serverLine: l}
+	return scannedLine{serverLine: l}
 }
 
-func (e entry) before() string { return e.Text[:e.at] }
+func (l scannedLine) prefix() string { return l.Text[:l.markerOffset] }
 
-// line is a line with a message. text begins with the message's mark, and rest follows that.
-type line struct {
-	server             *Server
-	before, text, rest string
+// messageLine is a line with a message. text begins with the message's mark, and rest follows that.
+type messageLine struct {
+	server                    *Server
+	prefix, text, afterMarker string
 }
 
 // isQuoting reports whether the start of a line opens a quotation or a comment. Labels, such as Loki's {pod="a"}, do not.
-func isQuoting(before string) bool {
-	if labels, rest, found := strings.Cut(before, `"} `); found && strings.Count(labels, `"`)+1 == 2*strings.Count(labels, `="`) {
-		before = rest
+func isQuoting(prefix string) bool {
+	if labels, rest, found := strings.Cut(prefix, `"} `); found && strings.Count(labels, `"`)+1 == 2*strings.Count(labels, `="`) {
+		prefix = rest
 	}
-	hasQuote := strings.Contains(before, `"`) || hasSingleQuote(before)
-	return hasQuote || strings.HasPrefix(before, "# ")
+	hasQuote := strings.Contains(prefix, `"`) || hasSingleQuote(prefix)
+	return hasQuote || strings.HasPrefix(prefix, "# ")
 }
 
 // openingQuote matches a single quote that is no apostrophe. It follows no word, other than Python's prefix of a string.
 var openingQuote = regexp.MustCompile(`(?:^|[^\pL\pN])'|[ (=][bfr]'`)
 
 // hasSingleQuote reports whether the start of a line has a single quote, other than an apostrophe in the server's name.
-func hasSingleQuote(before string) bool {
-	if !strings.Contains(before, "'") {
+func hasSingleQuote(prefix string) bool {
+	if !strings.Contains(prefix, "'") {
 		return false
 	}
 
-	nameEnd := len(before)
-	if start := ownLine.FindStringIndex(before); start != nil {
+	nameEnd := len(prefix)
+	if start := engineLine.FindStringIndex(prefix); start != nil {
 		nameEnd = start[0]
 	}
-	engineText := strings.ReplaceAll(before[nameEnd:], "model's", "")
-	return strings.Contains(engineText, "'") || openingQuote.MatchString(before[:nameEnd])
+	engineText := strings.ReplaceAll(prefix[nameEnd:], "model's", "")
+	return strings.Contains(engineText, "'") || openingQuote.MatchString(prefix[:nameEnd])
 }
 
 func isDigit(c byte) bool { return '0' <= c && c <= '9' }
 
-// field returns the number after the first of some names that a text has, or -1.
-func field(text string, names ...string) float64 {
-	const largest = 1e10
-	for _, name := range names {
-		_, rest, _ := strings.Cut(text, name)
+// numberAfter returns the number after the first of some names that a text has, or -1.
+func numberAfter(text string, labels ...string) float64 {
+	const maxValue = 1e10
+	for _, label := range labels {
+		_, rest, _ := strings.Cut(text, label)
 		end := 0
 		for end < len(rest) && (isDigit(rest[end]) || rest[end] == '.') {
 			end++
@@ -170,40 +170,40 @@ func field(text string, names ...string) float64 {
 		if end == 0 {
 			continue
 		}
-		if v, err := strconv.ParseFloat(strings.TrimSuffix(rest[:end], "."), 64); err == nil && v < largest {
+		if v, err := strconv.ParseFloat(strings.TrimSuffix(rest[:end], "."), 64); err == nil && v < maxValue {
 			return v
 		}
 	}
 	return -1
 }
 
-// clock counts seconds in lines that have no year.
-type clock struct {
-	last, yearBegan float64
-	leapDay         float64 // its seconds, once this year has had one
+// logClock counts seconds in lines that have no year.
+type logClock struct {
+	lastSeconds, yearStartSeconds float64
+	leapDaySeconds                float64 // its seconds, once this year has had one
 }
 
-// read returns the last time in a text, which is the engine's own, or 0.
-func (c *clock) read(text string) float64 {
-	const form, day, commonYear = "01-02 15:04:05", 86400, 1970
-	for i := len(text) - len(form); i >= 0; i-- {
+// parseSeconds returns the last time in a text, which is the engine's own, or 0.
+func (c *logClock) parseSeconds(text string) float64 {
+	const layout, day, commonYear = "01-02 15:04:05", 86400, 1970
+	for i := len(text) - len(layout); i >= 0; i-- {
 		t := text[i:]
 		if t[11] != ':' || t[8] != ':' || t[2] != '-' || !isDigit(t[0]) {
 			continue
 		}
-		part := func(at int) int { return int(t[at]-'0')*10 + int(t[at+1]-'0') }
-		seconds := float64(time.Date(commonYear, time.Month(part(0)), part(3), part(6), part(9), part(12), 0, time.UTC).Unix())
-		if c.yearBegan+seconds < c.last-183*day {
-			c.yearBegan += 365*day + c.leapDay
-			c.leapDay = 0
+		twoDigits := func(offset int) int { return int(t[offset]-'0')*10 + int(t[offset+1]-'0') }
+		seconds := float64(time.Date(commonYear, time.Month(twoDigits(0)), twoDigits(3), twoDigits(6), twoDigits(9), twoDigits(12), 0, time.UTC).Unix())
+		if c.yearStartSeconds+seconds < c.lastSeconds-183*day {
+			c.yearStartSeconds += 365*day + c.leapDaySeconds
+			c.leapDaySeconds = 0
 		}
 		if strings.HasPrefix(t, "02-29") {
-			c.leapDay = day
-		} else if part(0) > 2 {
-			seconds += c.leapDay
+			c.leapDaySeconds = day
+		} else if twoDigits(0) > 2 {
+			seconds += c.leapDaySeconds
 		}
-		c.last = c.yearBegan + seconds
-		return c.last
+		c.lastSeconds = c.yearStartSeconds + seconds
+		return c.lastSeconds
 	}
 	return 0
 }

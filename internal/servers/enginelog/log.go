@@ -47,10 +47,10 @@ type Log struct {
 
 // Of returns the part of the log that one engine has written.
 func (l *Log) Of(engine *Source) *Log {
-	own := *l
-	own.Counts = engine.Counts
-	own.Recent = lists.Filter(l.Recent, func(s Sample) bool { return s.Source == engine })
-	return &own
+	engineLog := *l
+	engineLog.Counts = engine.Counts
+	engineLog.Recent = lists.Filter(l.Recent, func(s Sample) bool { return s.Source == engine })
+	return &engineLog
 }
 
 // NameOf returns what tells an engine from the others of the log, or "" if there are none.
@@ -103,13 +103,13 @@ type Start struct {
 	Partial         bool    // it has several, and each logs the whole batch but the tokens of only its own requests
 	Memory          Memory
 
-	reached []float64 // in proportion, the drafts of which at least 0, 1, 2… tokens were accepted
+	draftsByMinAccepted []float64 // in proportion, the drafts of which at least 0, 1, 2… tokens were accepted
 }
 
 // Acceptance returns the logged probability that each draft token is accepted if those before it were, or nil.
 func (s *Start) Acceptance() (rates []float64) {
-	for i := 1; i < len(s.reached); i++ {
-		rates = append(rates, min(1, s.reached[i]/cmp.Or(s.reached[i-1], 1)))
+	for i := 1; i < len(s.draftsByMinAccepted); i++ {
+		rates = append(rates, min(1, s.draftsByMinAccepted[i]/cmp.Or(s.draftsByMinAccepted[i-1], 1)))
 	}
 	return rates
 }
@@ -134,11 +134,11 @@ func (s *Start) Argument(names ...string) gjson.Result {
 // Model returns the name or the path of the model, or "".
 func (s *Start) Model() string { return s.Argument("model_tag", "model_path", "model").Str }
 
-var handOver = regexp.MustCompile(`prefill|decode|kv_producer|kv_consumer|NixlConnector`)
+var disaggregationRole = regexp.MustCompile(`prefill|decode|kv_producer|kv_consumer|NixlConnector`)
 
 // HandsOver reports whether the server is a prefill or a decode worker.
 func (s *Start) HandsOver() bool {
-	return handOver.MatchString(s.Argument("disaggregation_mode", "kv_transfer_config.[kv_role,kv_connector]").Raw)
+	return disaggregationRole.MatchString(s.Argument("disaggregation_mode", "kv_transfer_config.[kv_role,kv_connector]").Raw)
 }
 
 // Memory is what a server logs of a lack of memory.
@@ -164,17 +164,17 @@ type Server struct {
 	// Further counts the servers beyond the first that its mixed lines show.
 	Further int
 
-	stated         string // the arguments in other lines, in Python's syntax, each between a space and a comma
-	announced      string // the version of its next start
-	onlyTransfers  bool   // its connector stores no KV
-	overlaps       bool   // it began while another start under its name was in progress
-	stopping, died bool
-	workerFailed   bool // in a call, which vLLM survives unless that was a forward pass
-	sources        map[int]*Source
-	clock          clock
+	scatteredArgs       string // the arguments in other lines, in Python's syntax, each between a space and a comma
+	nextVersion         string // the version of its next start
+	onlyTransfers       bool   // its connector stores no KV
+	overlapsStart       bool   // it began while another start under its name was in progress
+	isStopping, hasDied bool
+	workerFailed        bool // in a call, which vLLM survives unless that was a forward pass
+	sourcesByRank       map[int]*Source
+	clock               logClock
 
-	posts, finished int // since they were last counted
-	ends            Ends
+	pendingPosts, pendingFinished int // since they were last counted
+	cancelCounter                 Ends
 }
 
 // Sample is a periodic line. Its counts are of one moment, and its rates are means since the line before.
@@ -216,12 +216,12 @@ type Sample struct {
 	// attempt to admit a request, and it makes none at max_num_seqs.
 	Recounted bool
 
-	prompt, hitRate float64 // as logged
-	deferred        float64 // the waiting requests that load their KV
-	served          float64 // the requests of this engine alone
-	growth          float64 // of vLLM's usage
-	sameBatch       bool    // no request has ended or had its first token
-	keptRunning     bool    // several have run all the time, and none has had its first token
+	loggedPromptRate, gpuHitRate float64 // as logged
+	numDeferred                  float64 // the waiting requests that load their KV
+	numServed                    float64 // the requests of this engine alone
+	usageGrowth                  float64 // of vLLM's usage
+	sameBatch                    bool    // no request has ended or had its first token
+	keptRunning                  bool    // several have run all the time, and none has had its first token
 }
 
 // Classify decides anew which recent samples are steady or interrupted, once the server's KV cache is known.
@@ -235,22 +235,22 @@ func (l *Log) Classify(cacheTokens, blockSize float64) {
 // its first token, so a long one shows in no other way.
 func (s *Sample) classify(cacheTokens, blockSize float64) {
 	const rounding = 0.001
-	hasPrompt := (s.growth-rounding)*cacheTokens > float64(2*s.Output*s.Seconds)+float64(s.Running*blockSize)
+	hasPrompt := (s.usageGrowth-rounding)*cacheTokens > float64(2*s.Output*s.Seconds)+float64(s.Running*blockSize)
 	s.DecodeOnly = s.sameBatch && !hasPrompt
 	s.Interrupted = s.keptRunning && hasPrompt
 }
 
 // Counts sums up all samples and access lines.
 type Counts struct {
-	Sources    int     `json:"sources"` // the engines that have samples
-	Seconds    float64 `json:"seconds"` // the longest that one server's samples span
-	Samples    int     `json:"samples"`
-	Busy       int     `json:"busy_samples"` // with a request
-	DecodeOnly int     `json:"steady_samples"`
-	Queued     int     `json:"queued_samples"` // with a waiting request
-	Posts      int     `json:"answered_posts"`
-	Finished   float64 `json:"finished_requests,omitempty"`
-	cancelled  float64
+	Sources      int     `json:"sources"` // the engines that have samples
+	Seconds      float64 `json:"seconds"` // the longest that one server's samples span
+	Samples      int     `json:"samples"`
+	Busy         int     `json:"busy_samples"` // with a request
+	DecodeOnly   int     `json:"steady_samples"`
+	Queued       int     `json:"queued_samples"` // with a waiting request
+	Posts        int     `json:"answered_posts"`
+	Finished     float64 `json:"finished_requests,omitempty"`
+	numCancelled float64
 
 	MostRunning float64 `json:"most_running"`
 	MostWaiting float64 `json:"most_waiting"`
@@ -259,9 +259,9 @@ type Counts struct {
 }
 
 // Requests returns the ended requests, or else the answered ones.
-func (c *Counts) Requests() int { return cmp.Or(int(c.Finished+c.cancelled), c.Posts) }
+func (c *Counts) Requests() int { return cmp.Or(int(c.Finished+c.numCancelled), c.Posts) }
 
-func (c *Counts) count(s *Sample) {
+func (c *Counts) addSample(s *Sample) {
 	c.Samples++
 	c.MostRunning = max(c.MostRunning, s.Running)
 	c.MostWaiting = max(c.MostWaiting, s.Waiting)
@@ -272,8 +272,8 @@ func (c *Counts) count(s *Sample) {
 		c.DecodeOnly++
 	}
 	if s.Finished {
-		c.Finished += s.served
-		c.cancelled += s.Requests + s.Unserved - s.served
+		c.Finished += s.numServed
+		c.numCancelled += s.Requests + s.Unserved - s.numServed
 	}
 	if s.Waiting > 0 {
 		c.Queued++
@@ -291,7 +291,7 @@ func (c *Counts) add(other *Counts) {
 	c.Queued += other.Queued
 	c.Posts += other.Posts
 	c.Finished += other.Finished
-	c.cancelled += other.cancelled
+	c.numCancelled += other.numCancelled
 	c.MostRunning = max(c.MostRunning, other.MostRunning)
 	c.MostWaiting = max(c.MostWaiting, other.MostWaiting)
 	c.QueuedRunning += other.QueuedRunning

@@ -5,7 +5,7 @@ import "strconv"
 // lokiStreams merges the streams of Loki's answer by time. Each set of labels has its own stream, so one server's
 // lines are spread over several if a label holds their level, or tells stdout from stderr.
 type lokiStreams struct {
-	lines         sorter[lokiLine]
+	lines         lineSorter[lokiLine]
 	servers       []string // by stream
 	hasOpenStream bool     // its lines have been read, but its labels may still follow
 	knowsOrder    bool
@@ -21,7 +21,7 @@ func (s *lokiStreams) readValues(tokens *jsonTokens) {
 	var previousNs int64
 	for token := range tokens.untilClosed {
 		if token != '[' {
-			tokens.skip(token)
+			tokens.skipValue(token)
 			continue
 		}
 		timeNs, text, isLine := readLokiValue(tokens)
@@ -46,9 +46,9 @@ func readLokiValue(tokens *jsonTokens) (timeNs int64, text string, isLine bool) 
 	var texts []string
 	for token := range tokens.untilClosed {
 		if token == '"' {
-			texts = append(texts, tokens.text())
+			texts = append(texts, tokens.stringValue())
 		}
-		tokens.skip(token)
+		tokens.skipValue(token)
 	}
 	if len(texts) != 2 {
 		return 0, "", false
@@ -65,8 +65,8 @@ func (s *lokiStreams) closeStream(server string) {
 }
 
 // eachRecord passes on the lines of all streams, the oldest first.
-func (s *lokiStreams) eachRecord(read func(record) error) error {
+func (s *lokiStreams) eachRecord(read func(logRecord) error) error {
 	return s.lines.each(func(line lokiLine) error {
-		return read(record{"pod": s.servers[line.Stream], "line": line.Text})
+		return read(logRecord{"pod": s.servers[line.Stream], "line": line.Text})
 	})
 }

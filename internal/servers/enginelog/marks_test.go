@@ -54,8 +54,8 @@ func TestMarksMatchOnlyTheKnownPlacesOfTheEnginesSource(t *testing.T) {
 }
 
 func countMarks(source string, found map[string]int) {
-	for _, m := range messages {
-		mark := strings.TrimPrefix(strings.TrimPrefix(m.mark, "] "), "Error: ") // Python adds these
+	for _, m := range messageKinds {
+		mark := strings.TrimPrefix(strings.TrimPrefix(m.marker, "] "), "Error: ") // Python adds these
 		if !strings.Contains(source, mark) {
 			continue
 		}

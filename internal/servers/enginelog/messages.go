@@ -8,101 +8,101 @@ import (
 	"strings"
 )
 
-type message struct {
-	mark string
-	read func(*reader, line)
+type messageKind struct {
+	marker string
+	read   func(*logReader, messageLine)
 }
 
 // The marks of the periodic lines.
 const vllmPeriodic, sglangPeriodic = "Avg prompt throughput: ", "Decode batch"
 
-// messages are those of vLLM up to 0.36 and of SGLang up to 1.0.1, the frequent ones first.
-var messages = []message{
-	{`"POST /`, (*reader).access},
-	{sglangPeriodic, (*reader).decodeBatch},
-	{vllmPeriodic, (*reader).throughput},
-	{"Prefill batch", (*reader).prefillBatch},
-	{"] Received request ", func(_ *reader, l line) { l.server.Engine = cmp.Or(l.server.Engine, VLLM) }},
-	{"] Receive: obj=", func(_ *reader, l line) { l.server.Engine = SGLang }},
-	{"SpecDecoding metrics", (*reader).acceptance},
-	{"Speculative metrics", func(_ *reader, l line) { l.server.Drafts = true }},
+// messageKinds are those of vLLM up to 0.36 and of SGLang up to 1.0.1, the frequent ones first.
+var messageKinds = []messageKind{
+	{`"POST /`, (*logReader).readAccess},
+	{sglangPeriodic, (*logReader).readDecodeBatch},
+	{vllmPeriodic, (*logReader).readThroughput},
+	{"Prefill batch", (*logReader).readPrefillBatch},
+	{"] Received request ", func(_ *logReader, l messageLine) { l.server.Engine = cmp.Or(l.server.Engine, VLLM) }},
+	{"] Receive: obj=", func(_ *logReader, l messageLine) { l.server.Engine = SGLang }},
+	{"SpecDecoding metrics", (*logReader).readAcceptance},
+	{"Speculative metrics", func(_ *logReader, l messageLine) { l.server.Drafts = true }},
 
-	{"non-default args: ", func(r *reader, l line) { r.arguments(l, VLLM, false) }},
-	{"] args: Namespace", func(r *reader, l line) { r.arguments(l, VLLM, true) }},
-	{"] server_args=", func(r *reader, l line) { r.arguments(l, SGLang, true) }},
-	{"vLLM API server version ", (*reader).banner},
-	{"vLLM server version ", (*reader).banner},
-	{"█  version ", (*reader).banner},
-	{"LLM engine (v", (*reader).config},
-	{"LLM engine with config: ", (*reader).config},
-	{"Checkpoint size: ", (*reader).checkpoint},
-	{"KV cache size: ", (*reader).cache},
-	{"max_total_num_tokens=", (*reader).cache},
-	{"Available KV cache memory: ", (*reader).cacheMemory},
-	{"Extended KV cache to ", (*reader).extendedCache},
-	{"disabling stats logging", func(_ *reader, l line) { l.server.Silent = true }},
-	{"Application startup complete", (*reader).ready},
+	{"non-default args: ", func(r *logReader, l messageLine) { r.readArguments(l, VLLM, false) }},
+	{"] args: Namespace", func(r *logReader, l messageLine) { r.readArguments(l, VLLM, true) }},
+	{"] server_args=", func(r *logReader, l messageLine) { r.readArguments(l, SGLang, true) }},
+	{"vLLM API server version ", (*logReader).readBanner},
+	{"vLLM server version ", (*logReader).readBanner},
+	{"█  version ", (*logReader).readBanner},
+	{"LLM engine (v", (*logReader).readConfig},
+	{"LLM engine with config: ", (*logReader).readConfig},
+	{"Checkpoint size: ", (*logReader).readCheckpointSize},
+	{"KV cache size: ", (*logReader).readCacheSize},
+	{"max_total_num_tokens=", (*logReader).readCacheSize},
+	{"Available KV cache memory: ", (*logReader).readCacheMemory},
+	{"Extended KV cache to ", (*logReader).readExtendedCache},
+	{"disabling stats logging", func(_ *logReader, l messageLine) { l.server.Silent = true }},
+	{"Application startup complete", (*logReader).readReady},
 
-	{"To serve at least one request", smallCache(VLLM)},
-	{"tokens that can be stored in KV cache", smallCache(VLLM)},
-	{"No available memory for the cache blocks", smallCache(VLLM)},
-	{"exceeds available Mamba cache", smallCache(VLLM)},
-	{"Error: Not enough memory", smallCache(SGLang)},
-	{"Error: Not enough GPU memory", smallCache(SGLang)},
-	{"leave no GPU memory for the KV cache", smallCache(SGLang)},
-	{"out of memory. Try to lower your batch size", smallCache(SGLang)},
-	{"Error: Free memory on device", (*reader).fullGPU},
+	{"To serve at least one request", cacheShortageReader(VLLM)},
+	{"tokens that can be stored in KV cache", cacheShortageReader(VLLM)},
+	{"No available memory for the cache blocks", cacheShortageReader(VLLM)},
+	{"exceeds available Mamba cache", cacheShortageReader(VLLM)},
+	{"Error: Not enough memory", cacheShortageReader(SGLang)},
+	{"Error: Not enough GPU memory", cacheShortageReader(SGLang)},
+	{"leave no GPU memory for the KV cache", cacheShortageReader(SGLang)},
+	{"out of memory. Try to lower your batch size", cacheShortageReader(SGLang)},
+	{"Error: Free memory on device", (*logReader).readOutOfMemory},
 
-	{"EngineCore encountered a", (*reader).engineDead},
-	{"EngineDeadError: ", (*reader).fatal},
-	{"EngineCore failed to start", (*reader).fatal},
-	{"hit an exception", (*reader).processFailed},
-	{"Watchdog timeout", (*reader).fatal},
-	{"watchdog timeout", (*reader).fatal},
-	{"Fatal Python error: ", (*reader).fatal},
-	{"out of memory", (*reader).fullGPU},
+	{"EngineCore encountered a", (*logReader).readEngineDead},
+	{"EngineDeadError: ", (*logReader).readFatal},
+	{"EngineCore failed to start", (*logReader).readFatal},
+	{"hit an exception", (*logReader).readProcessFailure},
+	{"Watchdog timeout", (*logReader).readFatal},
+	{"watchdog timeout", (*logReader).readFatal},
+	{"Fatal Python error: ", (*logReader).readFatal},
+	{"out of memory", (*logReader).readOutOfMemory},
 
-	{"Shutting down FastAPI", (*reader).stop},
-	{"Shutdown initiated", (*reader).stop},
-	{"API server: shutdown triggered", (*reader).stop},
-	{"EngineCore: trigger received signal", (*reader).stop},
-	{"SIGTERM received", (*reader).stop},
-	{"Shutting down", func(_ *reader, l line) { l.server.stopping = l.server.stopping || l.rest == "" }}, // of Uvicorn
+	{"Shutting down FastAPI", (*logReader).readShutdown},
+	{"Shutdown initiated", (*logReader).readShutdown},
+	{"API server: shutdown triggered", (*logReader).readShutdown},
+	{"EngineCore: trigger received signal", (*logReader).readShutdown},
+	{"SIGTERM received", (*logReader).readShutdown},
+	{"Shutting down", func(_ *logReader, l messageLine) { l.server.isStopping = l.server.isStopping || l.afterMarker == "" }}, // of Uvicorn
 }
 
 const gib = 1 << 30
 
-// generating lists the routes that generate tokens.
-var generating = []string{"v1/chat/completions", "v1/completions", "v1/responses", "v1/messages", "generate"}
+// generationRoutes lists the routes that generate tokens.
+var generationRoutes = []string{"v1/chat/completions", "v1/completions", "v1/responses", "v1/messages", "generate"}
 
-// access reads a line of Uvicorn, which has a dash between the client and the request.
-func (r *reader) access(l line) {
-	route, answer, _ := strings.Cut(l.rest, " ")
+// readAccess reads a line of Uvicorn, which has a dash between the client and the request.
+func (r *logReader) readAccess(l messageLine) {
+	route, answer, _ := strings.Cut(l.afterMarker, " ")
 	route, _, _ = strings.Cut(route, "?")
-	if strings.HasSuffix(l.before, " - ") && slices.Contains(generating, route) && strings.Contains(answer, `" 200`) {
+	if strings.HasSuffix(l.prefix, " - ") && slices.Contains(generationRoutes, route) && strings.Contains(answer, `" 200`) {
 		l.server.Posts++
-		l.server.posts++
+		l.server.pendingPosts++
 		l.server.Ready = true
 	}
 }
 
-// acceptance reads the shares of drafts that reached each position (SpecDecodingLogging.log).
-func (r *reader) acceptance(l line) {
+// readAcceptance reads the shares of drafts that reached each position (SpecDecodingLogging.log).
+func (r *logReader) readAcceptance(l messageLine) {
 	s := l.server
 	s.Drafts = true
-	_, list, _ := strings.Cut(l.rest, "Per-position acceptance rate: ")
+	_, list, _ := strings.Cut(l.afterMarker, "Per-position acceptance rate: ")
 	list, _, _ = strings.Cut(list, ", Avg")
-	shares := strings.Split("1, "+list, ", ")
-	drafted := field(l.rest, "Drafted: ")
-	if drafted <= 0 || slices.ContainsFunc(shares, func(share string) bool { return field(share, "") < 0 }) {
+	fractions := strings.Split("1, "+list, ", ")
+	drafted := numberAfter(l.afterMarker, "Drafted: ")
+	if drafted <= 0 || slices.ContainsFunc(fractions, func(fraction string) bool { return numberAfter(fraction, "") < 0 }) {
 		return
 	}
-	if len(shares) > len(s.reached) {
-		s.reached = make([]float64, len(shares))
+	if len(fractions) > len(s.draftsByMinAccepted) {
+		s.draftsByMinAccepted = make([]float64, len(fractions))
 	}
-	if len(shares) == len(s.reached) { // a shorter list is cut
-		for i, share := range shares {
-			s.reached[i] += float64(drafted * field(share, ""))
+	if len(fractions) == len(s.draftsByMinAccepted) { // a shorter list is cut
+		for i, fraction := range fractions {
+			s.draftsByMinAccepted[i] += float64(drafted * numberAfter(fraction, ""))
 		}
 	}
 }
@@ -110,32 +110,32 @@ func (r *reader) acceptance(l line) {
 // configField matches the model and the layout in VllmConfig.__str__, which pastes often cut.
 var configField = regexp.MustCompile(`\b(model|max_seq_len|(?:tensor|pipeline|data)_parallel_size|quantization|kv_cache_dtype|enforce_eager|enable_prefix_caching)=('[^']*'|[\w-]+),`)
 
-// state keeps the first value of an argument, since a drafter has a model too.
-func (s *Server) state(name, value string) {
-	if !strings.Contains(s.stated, " "+name+"=") {
-		s.stated += " " + name + "=" + value + ","
+// addArgument keeps the first value of an argument, since a drafter has a model too.
+func (s *Server) addArgument(name, value string) {
+	if !strings.Contains(s.scatteredArgs, " "+name+"=") {
+		s.scatteredArgs += " " + name + "=" + value + ","
 	}
 }
 
-// checkpoint keeps the first size, since a drafter is loaded later.
-func (r *reader) checkpoint(l line) {
-	if size, _, whole := strings.Cut(l.rest, " GiB"); whole {
-		l.server.CheckpointBytes = cmp.Or(l.server.CheckpointBytes, max(0, field(size, ""))*gib)
+// readCheckpointSize keeps the first size, since a drafter is loaded later.
+func (r *logReader) readCheckpointSize(l messageLine) {
+	if size, _, hasUnit := strings.Cut(l.afterMarker, " GiB"); hasUnit {
+		l.server.CheckpointBytes = cmp.Or(l.server.CheckpointBytes, max(0, numberAfter(size, ""))*gib)
 	}
 }
 
-var cacheForm = regexp.MustCompile(`^(?:\d{1,3}(?:,?\d{3})* tokens|\d+, )`)
+var cacheSizePattern = regexp.MustCompile(`^(?:\d{1,3}(?:,?\d{3})* tokens|\d+, )`)
 
-func (r *reader) cache(l line) {
-	if size := cacheForm.FindString(l.rest); size != "" {
-		l.server.CacheTokens = max(0, field(strings.ReplaceAll(size, ",", ""), ""))
-		l.server.Sequences = max(0, field(l.rest, "max_running_requests="))
+func (r *logReader) readCacheSize(l messageLine) {
+	if size := cacheSizePattern.FindString(l.afterMarker); size != "" {
+		l.server.CacheTokens = max(0, numberAfter(strings.ReplaceAll(size, ",", ""), ""))
+		l.server.Sequences = max(0, numberAfter(l.afterMarker, "max_running_requests="))
 	}
 }
 
-func (r *reader) cacheMemory(l line) {
-	size, isNegative := strings.CutPrefix(l.rest, "-")
-	bytes := field(size, "") * gib
+func (r *logReader) readCacheMemory(l messageLine) {
+	size, isNegative := strings.CutPrefix(l.afterMarker, "-")
+	bytes := numberAfter(size, "") * gib
 	if bytes < 0 || !strings.Contains(size, " GiB") {
 		return
 	}
@@ -145,59 +145,59 @@ func (r *reader) cacheMemory(l line) {
 	l.server.Memory.CacheBytes = &bytes
 }
 
-// extendedCache reads the final size of the cache, which vLLM 0.34 and later enlarge after the warm-up.
-func (r *reader) extendedCache(l line) {
-	_, l.rest, _ = strings.Cut(l.rest, "(")
-	r.cacheMemory(l)
+// readExtendedCache reads the final size of the cache, which vLLM 0.34 and later enlarge after the warm-up.
+func (r *logReader) readExtendedCache(l messageLine) {
+	_, l.afterMarker, _ = strings.Cut(l.afterMarker, "(")
+	r.readCacheMemory(l)
 }
 
 // isException tells an exception from a warning, which may also speak of running out of memory.
-func (l *line) isException() bool {
-	return strings.Contains(l.before+l.text, "Error: ") || strings.Contains(l.before, "Exception: ")
+func (l *messageLine) isException() bool {
+	return strings.Contains(l.prefix+l.text, "Error: ") || strings.Contains(l.prefix, "Exception: ")
 }
 
-// smallCache reads an engine's exception for a cache with too little room. The log may be only its traceback.
-func smallCache(engine string) func(*reader, line) {
-	const mostLines = 6
-	return func(r *reader, l line) {
+// cacheShortageReader reads an engine's exception for a cache with too little room. The log may be only its traceback.
+func cacheShortageReader(engine string) func(*logReader, messageLine) {
+	const maxWrappedLines = 6
+	return func(r *logReader, l messageLine) {
 		if !l.isException() {
 			return
 		}
 		l.server.Engine = cmp.Or(l.server.Engine, engine)
 		r.exception = l
-		r.toJoin = mostLines
-		l.readShortage()
+		r.linesToJoin = maxWrappedLines
+		l.readCacheShortage()
 	}
 }
 
-func (l *line) readShortage() {
+func (l *messageLine) readCacheShortage() {
 	m := &l.server.Memory
 	m.Lacking = true
 	m.InCache = true
-	m.Context = max(m.Context, field(l.text, "estimated maximum model length is ", "stored in KV cache ("))
-	m.Sequences = max(m.Sequences, field(l.text, "Mamba cache blocks ("))
-	m.LeastShare = max(m.LeastShare, field(l.text, "--mem-fraction-static above "))
-	if sizes := cacheSizes.FindStringSubmatch(l.text); sizes != nil {
-		m.NeededBytes = field(sizes[1], "") * gib
-		m.CacheBytes = new(field(sizes[2], "") * gib)
+	m.Context = max(m.Context, numberAfter(l.text, "estimated maximum model length is ", "stored in KV cache ("))
+	m.Sequences = max(m.Sequences, numberAfter(l.text, "Mamba cache blocks ("))
+	m.LeastShare = max(m.LeastShare, numberAfter(l.text, "--mem-fraction-static above "))
+	if sizes := cacheShortagePattern.FindStringSubmatch(l.text); sizes != nil {
+		m.NeededBytes = numberAfter(sizes[1], "") * gib
+		m.CacheBytes = new(numberAfter(sizes[2], "") * gib)
 	}
-	if context := field(l.before+l.text, "max seq len ("); context > 0 {
-		l.server.state("max_model_len", strconv.Itoa(int(context)))
+	if context := numberAfter(l.prefix+l.text, "max seq len ("); context > 0 {
+		l.server.addArgument("max_model_len", strconv.Itoa(int(context)))
 	}
 }
 
-var cacheSizes = regexp.MustCompile(`([\d.]+) GiB KV cache is needed.*? available\D*?([\d.]+) GiB`)
+var cacheShortagePattern = regexp.MustCompile(`([\d.]+) GiB KV cache is needed.*? available\D*?([\d.]+) GiB`)
 
-// fullGPU reads an exception for memory that the GPU does not have.
-func (r *reader) fullGPU(l line) {
+// readOutOfMemory reads an exception for memory that the GPU does not have.
+func (r *logReader) readOutOfMemory(l messageLine) {
 	if !l.isException() {
 		return
 	}
 	m := &l.server.Memory
 	m.Lacking = true
 	m.InCache = false
-	if total := field(l.rest, "/"); total > 0 && strings.Contains(l.rest, "less than desired") {
-		m.FreeShare = max(0, field(l.rest, "(")) / total
+	if total := numberAfter(l.afterMarker, "/"); total > 0 && strings.Contains(l.afterMarker, "less than desired") {
+		m.FreeShare = max(0, numberAfter(l.afterMarker, "(")) / total
 		l.server.Engine = VLLM
 	}
 }

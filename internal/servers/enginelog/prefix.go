@@ -12,8 +12,8 @@ import (
 // text in which each digit is 0.
 const (
 	// vLLM prints its processes as Ray does its actors.
-	ownProcess = `\((?:APIServer|ApiServer|MainProcess|(?:DP|DPMoE)?EngineCore|(?:Vllm|Ray)?Worker|DPSupervisor|DPCoordinator)[^()]*\)`
-	ownStart   = ownProcess + `|(?:INFO|DEBUG|WARNING|WARN|ERROR|CRITICAL)\b|\[0000-00-00 00:00:00[0.,]*(?: [A-Z_]+0+)*\]|\[rank0+\]`
+	engineProcess   = `\((?:APIServer|ApiServer|MainProcess|(?:DP|DPMoE)?EngineCore|(?:Vllm|Ray)?Worker|DPSupervisor|DPCoordinator)[^()]*\)`
+	engineLineStart = engineProcess + `|(?:INFO|DEBUG|WARNING|WARN|ERROR|CRITICAL)\b|\[0000-00-00 00:00:00[0.,]*(?: [A-Z_]+0+)*\]|\[rank0+\]`
 
 	date      = `(?:[A-Z][a-z]{2},? +)+0+,? (?:0000,? (?:@ )?)?|(?:0000[/.-])?00?[/.-]00?(?:[/.-]0000)?,?[ T]`
 	timestamp = `(?:` + date + `)?00?:00:00(?:[.,]0+)?(?:Z|[+-]00:?00| [AP]M)?|(?:^|[\s\[:,])(?:(?:0{10,}(?:\.0+)?|0+\.0{3,}s?)(?:[\s\],]|$))+`
@@ -24,102 +24,102 @@ const (
 )
 
 var (
-	startOfLine = regexp.MustCompile(ownStart)
+	startOfLine = regexp.MustCompile(engineLineStart)
 	startOfPID  = regexp.MustCompile(processID)
 	// startOfMessage is for lines that lack the former, as those of a traceback do.
 	startOfMessage = regexp.MustCompile(`Engine 0+:|0+ Engines |Initializing |Dumping |[CG]PU $|[\w.]*(?:Error|Exception): |[\w.]+$`)
-	namesNoServer  = regexp.MustCompile(strings.Join([]string{progressBar, `\r.*`, ownStart, timestamp, channel, `[][()|]`}, "|"))
+	namesNoServer  = regexp.MustCompile(strings.Join([]string{progressBar, `\r.*`, engineLineStart, timestamp, channel, `[][()|]`}, "|"))
 )
 
-// layout says where the server's name is, in all lines that differ only in their digits.
-type layout struct {
-	mask     string // has a space for each byte that is not part of it
-	hasStart bool   // the engine's own start of line ends it
-	pidAt    int    // where the digits of a process id begin, or 0
+// prefixLayout says where the server's name is, in all lines that differ only in their digits.
+type prefixLayout struct {
+	nameMask       string // has a space for each byte that is not part of it
+	hasEngineStart bool   // the engine's own start of line ends it
+	pidOffset      int    // where the digits of a process id begin, or 0
 }
 
-func layoutOf(shape string) (l layout) {
+func layoutOf(shape string) (l prefixLayout) {
 	if starts := startOfLine.FindAllStringIndex(shape, -1); starts != nil {
-		l.hasStart = true
+		l.hasEngineStart = true
 		shape = shape[:starts[len(starts)-1][0]] // a collector may put a level or a time before the name
 	} else if start := startOfMessage.FindStringIndex(shape); start != nil {
 		shape = shape[:start[0]]
 	}
 	if pid := startOfPID.FindStringIndex(shape); pid != nil {
-		l.pidAt = pid[0] + 1
+		l.pidOffset = pid[0] + 1
 	}
-	l.mask = namesNoServer.ReplaceAllStringFunc(shape, func(part string) string { return strings.Repeat(" ", len(part)) })
+	l.nameMask = namesNoServer.ReplaceAllStringFunc(shape, func(part string) string { return strings.Repeat(" ", len(part)) })
 	return l
 }
 
 // shapeOf returns a text with 0 for each digit, and x for each character of a hexadecimal id.
 func shapeOf(text string) []byte {
-	const shortestID = 4
+	const minIDLength = 4
 	shape := []byte(text)
-	word := 0 // where the current one began
+	wordStart := 0 // where the current one began
 	for i := 0; i <= len(shape); i++ {
 		if i < len(shape) && isDigit(shape[i]) {
 			shape[i] = '0'
 		} else if i == len(shape) || !unicode.IsLetter(rune(shape[i])) {
-			id := shape[word:i]
-			if len(id) >= shortestID && len(bytes.TrimLeft(id, "0abcdef")) == 0 && bytes.ContainsAny(id, "abcdef") {
+			id := shape[wordStart:i]
+			if len(id) >= minIDLength && len(bytes.TrimLeft(id, "0abcdef")) == 0 && bytes.ContainsAny(id, "abcdef") {
 				copy(id, bytes.Repeat([]byte("x"), len(id)))
 			}
-			word = i + 1
+			wordStart = i + 1
 		}
 	}
 	return shape
 }
 
-// origin is what the text before a message says of its line.
-type origin struct {
-	name string
-	pid  int    // or 0
-	own  string // the engine's own start of line, with its time
-	layout
+// lineOrigin is what the text before a message says of its line.
+type lineOrigin struct {
+	name         string
+	pid          int    // or 0
+	enginePrefix string // the engine's own start of line, with its time
+	prefixLayout
 }
 
 // originOf reads the text before a message. Layouts are kept, because matching the patterns on each line would take
 // most of the time of reading.
-func (r *reader) originOf(before string) origin {
-	const longest, mostLayouts = 512, 4096
-	text := shapeOf(before[:min(len(before), longest)])
-	l, known := r.layouts[string(text)]
+func (r *logReader) originOf(prefix string) lineOrigin {
+	const maxPrefixBytes, maxLayouts = 512, 4096
+	text := shapeOf(prefix[:min(len(prefix), maxPrefixBytes)])
+	layout, known := r.layoutsByShape[string(text)]
 	if !known {
-		if len(r.layouts) == mostLayouts {
-			clear(r.layouts)
+		if len(r.layoutsByShape) == maxLayouts {
+			clear(r.layoutsByShape)
 		}
-		l = layoutOf(string(text))
-		r.layouts[string(text)] = l
+		layout = layoutOf(string(text))
+		r.layoutsByShape[string(text)] = layout
 	}
-	text = append(text[:0], l.mask...)
+	text = append(text[:0], layout.nameMask...)
 	for i, c := range text {
 		if c != ' ' {
-			text[i] = before[i]
+			text[i] = prefix[i]
 		}
 	}
-	o := origin{name: r.withoutCounters(strings.Join(strings.Fields(string(text)), " ")), layout: l}
-	if l.pidAt > 0 {
-		o.pid = int(field(before[l.pidAt:], ""))
+	o := lineOrigin{name: r.withoutCounters(strings.Join(strings.Fields(string(text)), " ")), prefixLayout: layout}
+	if layout.pidOffset > 0 {
+		o.pid = int(numberAfter(prefix[layout.pidOffset:], ""))
 	}
-	if l.hasStart {
-		o.own = before[len(l.mask):]
+	if layout.hasEngineStart {
+		o.enginePrefix = prefix[len(layout.nameMask):]
 	}
 	return o
 }
 
 // serverName returns the name that a line's record states, with the one in the text before its message.
-func (r *reader) serverName(recordName, before string) string {
-	o := r.originOf(before)
-	if r.processes != nil && o.pid > 0 {
-		recordName = joinNames(fmt.Sprint("process ", r.serverProcess(o.pid, before), " of"), recordName)
+func (r *logReader) serverName(recordName, prefix string) string {
+	o := r.originOf(prefix)
+	if r.serverPIDs != nil && o.pid > 0 {
+		recordName = joinNames(fmt.Sprint("process ", r.assignServerPID(o.pid, prefix), " of"), recordName)
 	}
 	nameUpTo := func(end int) string { return joinNames(recordName, strings.Trim(o.name[:end], " :,.-")) }
 
 	// Without a start of line, the name may run on into the message.
-	for end := len(o.name); !o.hasStart && end >= 0; end-- {
+	for end := len(o.name); !o.hasEngineStart && end >= 0; end-- {
 		endsWord := end == 0 || end == len(o.name) || o.name[end] == ' '
-		if endsWord && r.named[nameUpTo(end)] != nil {
+		if endsWord && r.serversByName[nameUpTo(end)] != nil {
 			return nameUpTo(end)
 		}
 	}

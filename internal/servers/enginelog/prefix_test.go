@@ -29,7 +29,7 @@ func TestAServerIsNamedByTheTextBeforeTheEnginesOwn(t *testing.T) {
 			"[2026-03-01 09:00:00] INFO:     ", "(EngineCore_DP0 pid=8) (RayWorkerWrapper pid=9) ", "[rank0]: ", "torch.OutOfMemoryError: CUDA ",
 			"and any other text ", // of a server that is known by now
 		} {
-			expect.Equal(t, prefix+own, r.server(r.serverName("", prefix+own)).Name, want)
+			expect.Equal(t, prefix+own, r.serverFor(r.serverName("", prefix+own)).Name, want)
 		}
 	}
 	expect.Equal(t, "a collector's time and level", newReader("").serverName("", "[2026-07-07 01:02:03] INFO a-1 INFO: "), "a-1")
@@ -40,5 +40,5 @@ func TestLinesThatDifferInAnIDShareTheirLayout(t *testing.T) {
 	for _, id := range []string{"3f2a91bc-0d4e", "a00000c7-ffff"} {
 		expect.Equal(t, "name", r.serverName("", id+" INFO "), id)
 	}
-	expect.Equal(t, "layouts", len(r.layouts), 1)
+	expect.Equal(t, "layouts", len(r.layoutsByShape), 1)
 }

@@ -14,19 +14,19 @@ var pythonToken = regexp.MustCompile(`'(?:\\.|[^'\\])*'|"(?:\\.|[^"\\])*"|<(?:[^
 // pythonObject converts a dictionary, or the arguments of a call, from Python's repr to JSON. It leaves out the
 // members that are None, and returns "" if the text is cut.
 func pythonObject(text string) string {
-	p := literal(pythonToken.FindAllString(text, -1))
-	object := p.value(0)
+	p := pythonParser(pythonToken.FindAllString(text, -1))
+	object := p.parseValue(0)
 	if !strings.HasPrefix(object, "{") {
 		return ""
 	}
 	return object
 }
 
-// literal holds the tokens that are still to be read.
-type literal []string
+// pythonParser holds the tokens that are still to be read.
+type pythonParser []string
 
-// take reads the next token if it is the given one.
-func (p *literal) take(token string) bool {
+// accept reads the next token if it is the given one.
+func (p *pythonParser) accept(token string) bool {
 	found := len(*p) > 0 && (*p)[0] == token
 	if found {
 		*p = (*p)[1:]
@@ -35,21 +35,21 @@ func (p *literal) take(token string) bool {
 }
 
 var (
-	closers    = map[byte]string{'(': ")", '[': "]", '{': "}"}
-	constants  = map[string]string{"True": "true", "False": "false", "None": "null"}
-	enumMember = regexp.MustCompile(`^<\w+\.(\w+): ('.*')?`)
+	closingBrackets = map[byte]string{'(': ")", '[': "]", '{': "}"}
+	pythonConstants = map[string]string{"True": "true", "False": "false", "None": "null"}
+	enumMember      = regexp.MustCompile(`^<\w+\.(\w+): ('.*')?`)
 )
 
-// value reads a value, or returns "".
-func (p *literal) value(depth int) string {
-	const deepest = 32
-	if len(*p) == 0 || depth > deepest {
+// parseValue reads a value, or returns "".
+func (p *pythonParser) parseValue(depth int) string {
+	const maxDepth = 32
+	if len(*p) == 0 || depth > maxDepth {
 		return ""
 	}
 	token := (*p)[0]
-	p.take(token)
-	if closer := closers[token[len(token)-1]]; closer != "" {
-		return p.items(closer, depth)
+	p.accept(token)
+	if closer := closingBrackets[token[len(token)-1]]; closer != "" {
+		return p.parseItems(closer, depth)
 	}
 	if m := enumMember.FindStringSubmatch(token); m != nil {
 		token = cmp.Or(m[2], m[1])
@@ -57,8 +57,8 @@ func (p *literal) value(depth int) string {
 	switch {
 	case token == "'", token == `"`: // the string has no end
 		return ""
-	case constants[token] != "":
-		return constants[token]
+	case pythonConstants[token] != "":
+		return pythonConstants[token]
 	case token[0] == '\'', token[0] == '"':
 		token = unquote(token)
 	case json.Valid([]byte(token)):
@@ -68,18 +68,18 @@ func (p *literal) value(depth int) string {
 	return string(text)
 }
 
-// items reads up to a closing bracket: an object if the items have names, and otherwise a list.
-func (p *literal) items(closer string, depth int) string {
+// parseItems reads up to a closing bracket: an object if the items have names, and otherwise a list.
+func (p *pythonParser) parseItems(closer string, depth int) string {
 	var members, list []string
 	isObject := false
-	for !p.take(closer) {
-		item := p.value(depth + 1)
+	for !p.accept(closer) {
+		item := p.parseValue(depth + 1)
 		if item == "" {
 			return ""
 		}
-		if !p.take(":") && !p.take("=") {
+		if !p.accept(":") && !p.accept("=") {
 			list = append(list, item)
-		} else if value := p.value(depth + 1); value == "" {
+		} else if value := p.parseValue(depth + 1); value == "" {
 			return ""
 		} else {
 			isObject = true
@@ -88,7 +88,7 @@ func (p *literal) items(closer string, depth int) string {
 				members = append(members, string(name)+":"+value)
 			}
 		}
-		p.take(",")
+		p.accept(",")
 	}
 	if isObject || closer == "}" && list == nil {
 		return "{" + strings.Join(members, ",") + "}"

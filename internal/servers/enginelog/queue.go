@@ -9,83 +9,83 @@ import (
 )
 
 // waitsLong applies Little's law: the wait is the waiting requests divided by the rate of served ones.
-func (s *Sample) waitsLong() bool { return 1000*s.Waiting*s.Seconds > metrics.LongWaitMs*s.served }
+func (s *Sample) waitsLong() bool { return 1000*s.Waiting*s.Seconds > metrics.LongWaitMs*s.numServed }
 
 // backlog follows a queue since it was last empty. Clients that wait for their answers keep the queue of a saturated
 // server short, while the same arrivals at fixed times would make it grow.
 type backlog struct {
-	seconds          float64
-	lines            int
-	waitedMs, served [6]float64 // of the latest lines
+	seconds             float64
+	numLines            int
+	waitedMs, numServed [6]float64 // of the latest lines
 }
 
 // add reports whether the queue stands: it has lasted, and its latest waits are more than a few forward passes.
 func (b *backlog) add(s *Sample) (stands bool) {
-	const leastSeconds, leastWaitMs = 60, 500
-	if s.Waiting <= s.deferred {
+	const minSeconds, minWaitMs = 60, 500
+	if s.Waiting <= s.numDeferred {
 		*b = backlog{}
 		return false
 	}
-	oldest := b.lines % len(b.served)
-	b.waitedMs[oldest] = float64(1000 * (s.Waiting - s.deferred) * s.Seconds)
-	b.served[oldest] = s.served
-	b.lines++
+	oldest := b.numLines % len(b.numServed)
+	b.waitedMs[oldest] = float64(1000 * (s.Waiting - s.numDeferred) * s.Seconds)
+	b.numServed[oldest] = s.numServed
+	b.numLines++
 	b.seconds += s.Seconds
-	hasLasted := b.seconds >= leastSeconds && b.lines >= len(b.served)
-	return hasLasted && lists.Sum(b.waitedMs[:]) > leastWaitMs*lists.Sum(b.served[:])
+	hasLasted := b.seconds >= minSeconds && b.numLines >= len(b.numServed)
+	return hasLasted && lists.Sum(b.waitedMs[:]) > minWaitMs*lists.Sum(b.numServed[:])
 }
 
-// queue finds an engine's periods of overload, in which waits are long by the limits of a run, or the queue stands.
-type queue struct {
-	backlog         backlog
-	served          float64
-	delayed, period float64 // the requests of the earlier periods, and of the latest
-	lines           int     // that are delayed
-	waiting         float64 // their sum
+// overloadTracker finds an engine's periods of overload, in which waits are long by the limits of a run, or the queue stands.
+type overloadTracker struct {
+	backlog                         backlog
+	numServed                       float64
+	delayedEarlier, delayedInPeriod float64 // the requests of the earlier periods, and of the latest
+	delayedLines                    int     // that are delayed
+	waitingSum                      float64 // their sum
 }
 
-func (q *queue) add(s *Sample) {
-	q.served += s.served
-	stands := q.backlog.add(s)
+func (t *overloadTracker) add(s *Sample) {
+	t.numServed += s.numServed
+	stands := t.backlog.add(s)
 	s.Delayed = stands || s.waitsLong()
-	if q.served == 0 { // the wait is unknown, but that for a KV transfer is usually short
-		s.Delayed = s.Waiting > s.deferred
+	if t.numServed == 0 { // the wait is unknown, but that for a KV transfer is usually short
+		s.Delayed = s.Waiting > s.numDeferred
 	}
 	if !s.Delayed {
-		q.delayed = q.allDelayed(0)
-		q.period = 0
+		t.delayedEarlier = t.totalDelayed(0)
+		t.delayedInPeriod = 0
 		return
 	}
-	q.period += s.served + s.Unserved
-	q.lines++
-	q.waiting += s.Waiting
+	t.delayedInPeriod += s.numServed + s.Unserved
+	t.delayedLines++
+	t.waitingSum += s.Waiting
 }
 
-// allDelayed counts the requests of all periods of overload, if the latest has some more.
-func (q *queue) allDelayed(more float64) float64 {
-	if q.period+more < metrics.LeastDelayed {
-		return q.delayed
+// totalDelayed counts the requests of all periods of overload, if the latest has some more.
+func (t *overloadTracker) totalDelayed(extra float64) float64 {
+	if t.delayedInPeriod+extra < metrics.LeastDelayed {
+		return t.delayedEarlier
 	}
-	return q.delayed + q.period + more
+	return t.delayedEarlier + t.delayedInPeriod + extra
 }
 
 // hasQueue reports whether periods of overload delay 1 % of the requests. If the log counts too few for that share,
 // they must wait in a quarter of the busy samples.
-func (from *Source) hasQueue() bool {
-	q := &from.queue
-	delayed := q.delayed
-	if from.last.Delayed && q.served > 0 {
-		delayed = q.allDelayed(from.last.Waiting)
+func (src *Source) hasQueue() bool {
+	q := &src.overload
+	delayed := q.delayedEarlier
+	if src.lastSample.Delayed && q.numServed > 0 {
+		delayed = q.totalDelayed(src.lastSample.Waiting)
 	}
-	isOften := q.lines > 0 && 4*q.lines >= from.Busy
-	return delayed > 0 && 100*delayed >= q.served || q.served < 100 && isOften
+	isOften := q.delayedLines > 0 && 4*q.delayedLines >= src.Busy
+	return delayed > 0 && 100*delayed >= q.numServed || q.numServed < 100 && isOften
 }
 
 // Overloaded returns the engines whose requests queue, the worst first.
 func (l *Log) Overloaded() []*Source {
-	all := lists.Filter(l.Engines, (*Source).hasQueue)
-	slices.SortStableFunc(all, func(a, b *Source) int { return cmp.Compare(b.queue.waiting, a.queue.waiting) })
-	return all
+	engines := lists.Filter(l.Engines, (*Source).hasQueue)
+	slices.SortStableFunc(engines, func(a, b *Source) int { return cmp.Compare(b.overload.waitingSum, a.overload.waitingSum) })
+	return engines
 }
 
 // HasQueue reports whether requests queue at any engine.

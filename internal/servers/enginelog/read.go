@@ -15,37 +15,37 @@ import (
 
 // These limit the memory that a log of any length takes.
 const (
-	mostRecent  = 50_000
-	mostServers = 2048
+	maxRecent  = 50_000
+	maxServers = 2048
 )
 
 // Is reports whether the start of a file, which may be compressed, has a line that only an engine logs.
 func Is(head []byte) bool {
-	const mostBytes = 4 << 20
+	const maxBytes = 4 << 20
 	text, err := textfile.NewReader(bytes.NewReader(head))
 	if err != nil {
 		return false
 	}
-	head, _ = io.ReadAll(io.LimitReader(text, mostBytes))                           // it ends anywhere
-	if tableHeader.Match(head) && !isDownload(head[:min(len(head), longestLine)]) { // its cells may hold pasted logs
+	head, _ = io.ReadAll(io.LimitReader(text, maxBytes))                             // it ends anywhere
+	if tableHeader.Match(head) && !isDownload(head[:min(len(head), maxLineBytes)]) { // its cells may hold pasted logs
 		return false
 	}
 	r := newReader("")
 	// Too many servers make a log too.
-	_ = eachLine(bytes.NewReader(head), func(line serverLine) error { return r.take(entryOf(line)) })
+	_ = eachLine(bytes.NewReader(head), func(line serverLine) error { return r.readLine(findMessage(line)) })
 	mayBeGateway := bytes.Contains(head, []byte(`"message"`)) // its records have access lines and errors too
 	return slices.ContainsFunc(r.servers, func(s *Server) bool { return s.Engine != "" || !mayBeGateway && (s.Posts > 0 || s.Memory.Lacking) })
 }
 
 // Read reads a log, which may be compressed. Unless each is nil, it gets the samples of all starts of all servers.
-func Read(name string, from io.Reader, each func(Sample) error) (*Log, error) {
+func Read(name string, stream io.Reader, onSample func(Sample) error) (*Log, error) {
 	r := newReader(name)
-	r.each = each
-	return r.read(from)
+	r.onSample = onSample
+	return r.read(stream)
 }
 
-func (r *reader) read(from io.Reader) (*Log, error) {
-	text, err := textfile.NewReader(from)
+func (r *logReader) read(stream io.Reader) (*Log, error) {
+	text, err := textfile.NewReader(stream)
 	if err == nil {
 		err = r.readAll(text)
 	}
@@ -72,7 +72,7 @@ func OpenAs(path, version string) (*Log, error) {
 		path = "standard input"
 	}
 	r := newReader(path)
-	r.assumed = version
+	r.assumedVersion = version
 	l, err := r.read(f)
 	if err == nil && l.Engine == "" && !l.Memory.Lacking {
 		return nil, usererr.New("the log has no start-up or throughput lines of vLLM or SGLang").At(path).
@@ -81,53 +81,53 @@ func OpenAs(path, version string) (*Log, error) {
 	return l, err
 }
 
-type reader struct {
-	log     Log
-	servers []*Server // in the order of their last starts
-	named   map[string]*Server
-	each    func(Sample) error
-	err     error
+type logReader struct {
+	log           Log
+	servers       []*Server // in the order of their last starts
+	serversByName map[string]*Server
+	onSample      func(Sample) error
+	err           error
 
-	assumed string // a version
-	layouts map[string]layout
-	export
+	assumedVersion string // a version
+	layoutsByShape map[string]prefixLayout
+	exportFormat
 	// A paste may have broken the last exception into lines, of which so many more are joined to it.
-	exception line
-	toJoin    int
+	exception   messageLine
+	linesToJoin int
 }
 
-func newReader(name string) *reader {
-	return &reader{
-		log: Log{Name: name}, named: map[string]*Server{}, layouts: map[string]layout{},
-		export: export{mixed: map[string]bool{}, seconds: map[string]float64{}},
+func newReader(name string) *logReader {
+	return &logReader{
+		log: Log{Name: name}, serversByName: map[string]*Server{}, layoutsByShape: map[string]prefixLayout{},
+		exportFormat: exportFormat{mixedByName: map[string]bool{}, intervalByName: map[string]float64{}},
 	}
 }
 
-// take reads a line.
-func (r *reader) take(e entry) error {
-	switch text := e.Text[e.at:]; {
+// readLine reads a line.
+func (r *logReader) readLine(e scannedLine) error {
+	switch text := e.Text[e.markerOffset:]; {
 	case e.message != nil && strings.Contains(text, "[repeated "):
 		r.log.Deduplicated = true
 	case e.message != nil:
-		r.toJoin = 0
-		e.message.read(r, line{server: r.server(r.serverName(e.Server, e.before())), before: e.before(), text: text, rest: text[len(e.message.mark):]})
-	case r.toJoin > 0:
-		r.toJoin--
+		r.linesToJoin = 0
+		e.message.read(r, messageLine{server: r.serverFor(r.serverName(e.Server, e.prefix())), prefix: e.prefix(), text: text, afterMarker: text[len(e.message.marker):]})
+	case r.linesToJoin > 0:
+		r.linesToJoin--
 		r.exception.text += " " + text
-		r.exception.readShortage()
+		r.exception.readCacheShortage()
 	}
 	return r.err
 }
 
-func (r *reader) server(name string) *Server {
-	s := r.named[name]
+func (r *logReader) serverFor(name string) *Server {
+	s := r.serversByName[name]
 	if s == nil {
-		s = &Server{Name: strings.Clone(name), Mixed: r.mixed[name], sources: map[int]*Source{}}
-		r.named[s.Name] = s
+		s = &Server{Name: strings.Clone(name), Mixed: r.mixedByName[name], sourcesByRank: map[int]*Source{}}
+		r.serversByName[s.Name] = s
 		r.servers = append(r.servers, s)
 	}
-	if len(r.servers) > mostServers {
-		r.err = usererr.New("the log seems to come from more than %s servers", human.Count(mostServers)).
+	if len(r.servers) > maxServers {
+		r.err = usererr.New("the log seems to come from more than %s servers", human.Count(maxServers)).
 			Remedy("Export the log of fewer servers, with only a server's name and a time before each line.")
 	}
 	return s

@@ -89,7 +89,7 @@ func TestWrappingsAndNoiseChangeNothing(t *testing.T) {
 	w.Write([]byte(plain))
 	w.Close()
 	for line := range bytes.Lines([]byte(plain)) {
-		for part := range slices.Chunk(line, dockerPart) {
+		for part := range slices.Chunk(line, dockerPartBytes) {
 			json.NewEncoder(&docker).Encode(map[string]string{"log": string(part), "time": "2026-07-07T01:02:03Z"})
 		}
 	}
@@ -98,7 +98,7 @@ func TestWrappingsAndNoiseChangeNothing(t *testing.T) {
 		"CRLF": strings.ReplaceAll(plain, "\n", "\r\n"), "gzip": packed.String(), "Docker": docker.String(),
 		"timestamps": prefixed("2026-07-07T01:02:03.123456789Z ", plain), "journald": prefixed("Jul 07 01:02:03 host vllm[12]: ", plain),
 		"pod": prefixed("[pod/chat-0/vllm] ", plain), "compose": prefixed("chat-1  | ", plain), "Ray": prefixed("(Replica pid=7, ip=192.0.2.1) ", plain),
-		"a cut line": plain + last[:len(last)-5], "a long line": strings.Repeat("x", 3*longestLine) + "\n" + plain,
+		"a cut line": plain + last[:len(last)-5], "a long line": strings.Repeat("x", 3*maxLineBytes) + "\n" + plain,
 		"no-break spaces": strings.ReplaceAll(plain, " ", "\u00a0"),
 		"a prompt":        plain + prefixed(info+"Received request 1: prompt: '", plain),
 		"a traceback":     plain + "    server_args=server_args,\n    logger.info(\"non-default args: %s\", args)\n",
@@ -153,8 +153,8 @@ func TestTimeRunsOnWithoutAYear(t *testing.T) {
 }
 
 func TestALongLogIsCountedWholeAndKeptInPart(t *testing.T) {
-	l := read(t, decode(0, 9, 1)+strings.Repeat(decode(0, 2, 1), 2*mostRecent+5))
-	expect.Same(t, "samples, kept, most", []int{l.Samples, len(l.Recent), int(l.MostRunning)}, []int{2*mostRecent + 6, mostRecent, 9})
+	l := read(t, decode(0, 9, 1)+strings.Repeat(decode(0, 2, 1), 2*maxRecent+5))
+	expect.Same(t, "samples, kept, most", []int{l.Samples, len(l.Recent), int(l.MostRunning)}, []int{2*maxRecent + 6, maxRecent, 9})
 }
 
 func TestALackOfMemoryKeepsItsFigures(t *testing.T) {

@@ -10,8 +10,8 @@ import (
 	"github.com/tidwall/gjson"
 )
 
-// record is a line as a collector stores it, in a JSON object or a row of a table. Its keys are dotted paths.
-type record map[string]string
+// logRecord is a line as a collector stores it, in a JSON object or a row of a table. Its keys are dotted paths.
+type logRecord map[string]string
 
 var (
 	// envelopes hold further fields in the records of CloudWatch, Loki, Grafana, Elasticsearch and Google Cloud.
@@ -24,7 +24,7 @@ var (
 )
 
 // set stores a field, unless it is in an envelope and would replace another.
-func (r record) set(path, text string) {
+func (r logRecord) set(path, text string) {
 	key := path
 	for _, envelope := range envelopes {
 		key = strings.TrimPrefix(key, envelope)
@@ -34,12 +34,12 @@ func (r record) set(path, text string) {
 	}
 }
 
-// add stores the members of an object below a path.
-func (r record) add(path string, object gjson.Result) record {
-	const longestPath = 64
+// addObject stores the members of an object below a path.
+func (r logRecord) addObject(path string, object gjson.Result) logRecord {
+	const maxPathLength = 64
 	for key, value := range object.ForEach {
-		if value.IsObject() && len(path) < longestPath {
-			r.add(path+key.Str+".", value)
+		if value.IsObject() && len(path) < maxPathLength {
+			r.addObject(path+key.Str+".", value)
 		} else {
 			r.set(path+key.Str, value.Str)
 		}
@@ -47,7 +47,7 @@ func (r record) add(path string, object gjson.Result) record {
 	return r
 }
 
-func (r record) first(keys ...string) (text string) {
+func (r logRecord) firstValue(keys ...string) (text string) {
 	for _, key := range keys {
 		text = cmp.Or(text, r[key])
 	}
@@ -56,10 +56,10 @@ func (r record) first(keys ...string) (text string) {
 
 var outputStream = regexp.MustCompile(`\W*\bstd(?:out|err)\b`)
 
-// server returns the name of the server that wrote the record, or "".
-func (r record) server() string {
-	name := joinNames(r.first(serverKeys...), r["instanceId"]) // Cloud Run's instances share their other names
-	if strings.Contains(name, "std") {                         // a collector may keep a log for each stream of one server
+// serverName returns the name of the server that wrote the record, or "".
+func (r logRecord) serverName() string {
+	name := joinNames(r.firstValue(serverKeys...), r["instanceId"]) // Cloud Run's instances share their other names
+	if strings.Contains(name, "std") {                              // a collector may keep a log for each stream of one server
 		return outputStream.ReplaceAllString(name, "")
 	}
 	return name
@@ -74,17 +74,17 @@ func joinNames(first, second string) string {
 }
 
 // text returns the record's lines or "", and what a plain log of one server would have before each.
-func (r record) text() (prefix, text string) {
+func (r logRecord) text() (prefix, text string) {
 	prefix = " "
 	if pid := r["_PID"]; pid != "" { // of journald
 		prefix += "pid[" + pid + "]: "
 	}
 	message := r["message"]
-	switch stored := r.first("log", "MESSAGE", "@message", "textPayload"); {
+	switch stored := r.firstValue("log", "MESSAGE", "@message", "textPayload"); {
 	case stored != "" || message == "":
-		return prefix, cmp.Or(stored, r.first("line", "Line"))
-	case r.first("levelname", "level", "severity") != "":
-		return prefix + "INFO " + r.first("asctime", "time", "timestamp") + " [] ", message + "\n" + r["exc_info"]
+		return prefix, cmp.Or(stored, r.firstValue("line", "Line"))
+	case r.firstValue("levelname", "level", "severity") != "":
+		return prefix + "INFO " + r.firstValue("asctime", "time", "timestamp") + " [] ", message + "\n" + r["exc_info"]
 	case isOneLine(message):
 		return prefix, message
 	}
@@ -94,16 +94,16 @@ func (r record) text() (prefix, text string) {
 // isOneLine is false for a prompt with a pasted log.
 func isOneLine(text string) bool { return !strings.Contains(strings.TrimSpace(text), "\n") }
 
-var ownLine = regexp.MustCompile(strings.ReplaceAll(ownStart, "0", `\d`))
+var engineLine = regexp.MustCompile(strings.ReplaceAll(engineLineStart, "0", `\d`))
 
-// downloadedText is [record.text] for any names of the fields. It falls back on the longest that is a line of an engine.
-func (r record) downloadedText() (prefix, text string) {
+// downloadedText is [logRecord.text] for any names of the fields. It falls back on the longest that is a line of an engine.
+func (r logRecord) downloadedText() (prefix, text string) {
 	prefix, text = r.text()
 	if text != "" {
 		return prefix, text
 	}
 	for _, cell := range slices.Sorted(maps.Values(r)) {
-		if len(cell) > len(text) && isOneLine(cell) && ownLine.MatchString(cell) {
+		if len(cell) > len(text) && isOneLine(cell) && engineLine.MatchString(cell) {
 			text = cell
 		}
 	}

@@ -11,9 +11,9 @@ import (
 	"github.com/klauspost/compress/s2"
 )
 
-// sorter orders more lines by time than memory would hold. It compresses them in sorted runs, and merges
+// lineSorter orders more lines by time than memory would hold. It compresses them in sorted runs, and merges
 // those. Lines of equal time keep the order in which they were added. The fields of Line must be exported.
-type sorter[Line any] struct {
+type lineSorter[Line any] struct {
 	isReversed bool // of lines with equal times, the last one added comes first
 
 	runs         []*io.SectionReader
@@ -39,7 +39,7 @@ const (
 	sortedBlockBytes = 64 << 10
 )
 
-func (s *sorter[Line]) add(time int64, line Line, textBytes int) {
+func (s *lineSorter[Line]) add(time int64, line Line, textBytes int) {
 	s.pending = append(s.pending, timedLine[Line]{time, s.numLines, line})
 	s.numLines++
 
@@ -49,7 +49,7 @@ func (s *sorter[Line]) add(time int64, line Line, textBytes int) {
 	}
 }
 
-func (s *sorter[Line]) compare(a, b timedLine[Line]) int {
+func (s *lineSorter[Line]) compare(a, b timedLine[Line]) int {
 	byPosition := cmp.Compare(a.Position, b.Position)
 	if s.isReversed {
 		byPosition = -byPosition
@@ -58,7 +58,7 @@ func (s *sorter[Line]) compare(a, b timedLine[Line]) int {
 }
 
 // compressPending turns the pending lines into a run.
-func (s *sorter[Line]) compressPending() {
+func (s *lineSorter[Line]) compressPending() {
 	if len(s.pending) == 0 {
 		return
 	}
@@ -78,7 +78,7 @@ func (s *sorter[Line]) compressPending() {
 }
 
 // store keeps the first runs in memory, and the others in a temporary file if one can be written.
-func (s *sorter[Line]) store(run []byte) *io.SectionReader {
+func (s *lineSorter[Line]) store(run []byte) *io.SectionReader {
 	if len(s.runs) == maxRunsInMemory {
 		if file, err := os.CreateTemp("", "reprise-*"); err == nil {
 			_ = os.Remove(file.Name()) // best effort: some systems cannot unlink an open file
@@ -98,7 +98,7 @@ func (s *sorter[Line]) store(run []byte) *io.SectionReader {
 }
 
 // each passes on all lines in order. It may be called again.
-func (s *sorter[Line]) each(read func(Line) error) error {
+func (s *lineSorter[Line]) each(read func(Line) error) error {
 	s.compressPending()
 
 	var queue []runCursor[Line]
@@ -124,7 +124,7 @@ type runCursor[Line any] struct {
 }
 
 // enqueueNext puts a run that has another line into a queue that ends with the earliest line.
-func (s *sorter[Line]) enqueueNext(queue []runCursor[Line], run *gob.Decoder) []runCursor[Line] {
+func (s *lineSorter[Line]) enqueueNext(queue []runCursor[Line], run *gob.Decoder) []runCursor[Line] {
 	cursor := runCursor[Line]{rest: run}
 	err := run.Decode(&cursor.next)
 	if err == io.EOF {
@@ -132,6 +132,6 @@ func (s *sorter[Line]) enqueueNext(queue []runCursor[Line], run *gob.Decoder) []
 	}
 	s.err = cmp.Or(s.err, err)
 
-	at, _ := slices.BinarySearchFunc(queue, cursor, func(a, b runCursor[Line]) int { return s.compare(b.next, a.next) })
-	return slices.Insert(queue, at, cursor)
+	index, _ := slices.BinarySearchFunc(queue, cursor, func(a, b runCursor[Line]) int { return s.compare(b.next, a.next) })
+	return slices.Insert(queue, index, cursor)
 }

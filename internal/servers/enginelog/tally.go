@@ -6,15 +6,15 @@ package enginelog
 // In running totals, at least the finished requests have ended, and at least the begun ones that are no longer open.
 // The zero value is for counts from a server's start.
 type Ends struct {
-	unaccounted int // have begun, and are not known to have ended
+	numUnaccounted int // have begun, and are not known to have ended
 }
 
 // Add takes the requests that have begun and finished in an interval, and those that are open at its end. It returns
 // how many more have ended. If open is too low at times, the sum of all results is off by at most the largest such error.
 func (e *Ends) Add(begun, finished, open int) (cancelled int) {
-	e.unaccounted += begun - finished
-	cancelled = max(0, e.unaccounted-open)
-	e.unaccounted -= cancelled
+	e.numUnaccounted += begun - finished
+	cancelled = max(0, e.numUnaccounted-open)
+	e.numUnaccounted -= cancelled
 	return cancelled
 }
 

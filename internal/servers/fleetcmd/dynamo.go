@@ -11,11 +11,11 @@ import (
 
 // dynamoFrontend follows router_args.py and kv_router_args.py in dynamo/common/configuration/groups of NVIDIA Dynamo.
 var dynamoFrontend = &routerProgram{
-	name: "Dynamo's frontend", starts: []string{"dynamo.frontend"}, flag: "router-mode", policy: "round-robin",
-	modes: map[string]string{
+	name: "Dynamo's frontend", entryPoints: []string{"dynamo.frontend"}, policyFlag: "router-mode", defaultPolicy: "round-robin",
+	modeByPolicy: map[string]string{
 		"round-robin": "round_robin", "random": "random", "kv": "kv_router", "power-of-two": "power_of_two", "least-loaded": "least_loaded",
 	},
-	unmodelled: strings.Fields(`router- load-aware kv-overlap- kv-cache-block-size active- admission-control enforce-disagg
+	unmodelledPrefixes: strings.Fields(`router- load-aware kv-overlap- kv-cache-block-size active- admission-control enforce-disagg
 		use-remote-indexer serve-indexer shared-cache- aic-`),
 	renamedFlags: map[string]string{
 		"kv-events":               "router-kv-events",
@@ -42,11 +42,11 @@ var irregularVariables = map[string]string{
 // parseDynamo reads the variables of Dynamo's frontend as flags, and then its arguments, which override them.
 func (r *Router) parseDynamo(variables map[string][]script.Word, args []script.Word) {
 	for _, name := range slices.Sorted(maps.Keys(variables)) {
-		r.parse(dynamoFlagOf(name, script.Join(variables[name]...)))
+		r.parseArgs(dynamoFlagOf(name, script.Join(variables[name]...)))
 	}
-	r.parse(args)
+	r.parseArgs(args)
 
-	if r.has("load-aware") && r.flags["load-aware"] == nil {
+	if r.hasFlag("load-aware") && r.flags["load-aware"] == nil {
 		r.applyLoadAwarePreset()
 	}
 }
@@ -79,7 +79,7 @@ func (r *Router) applyLoadAwarePreset() {
 
 	delete(r.flags, "load-aware")
 	for flag := range strings.FieldsSeq(preset) {
-		r.parse([]script.Word{script.Plain(flag)})
+		r.parseArgs([]script.Word{script.Plain(flag)})
 	}
 }
 
@@ -87,7 +87,7 @@ func (r *Router) applyLoadAwarePreset() {
 func (r *Router) IsDynamo() bool { return r.program == dynamoFrontend }
 
 // IgnoresKVEvents reports whether the router, which may be nil, is told to do without its workers' KV events.
-func (r *Router) IgnoresKVEvents() bool { return r != nil && r.has("no-router-kv-events") }
+func (r *Router) IgnoresKVEvents() bool { return r != nil && r.hasFlag("no-router-kv-events") }
 
 // HiddenFlags names the unknown variables that stand where Dynamo's frontend expects a flag.
 func (r *Router) HiddenFlags() (variables []string) {

@@ -17,26 +17,26 @@ type Fleet struct {
 // ParseFleet reads a pasted command line, or a script with the commands of a fleet. read returns the
 // file that --config names.
 func ParseFleet(text string, read func(path string) ([]byte, error)) (*Fleet, error) {
-	var found Script
-	pools, err := servercmd.ParsePools(text, read, found.takeRouter)
+	var parsed Script
+	pools, err := servercmd.ParsePools(text, read, parsed.addRouter)
 	if err != nil {
 		return nil, err
 	}
-	f := &Fleet{Pools: pools, RouterReplicas: found.RunningRouters()}
-	for _, r := range found.Routers {
+	f := &Fleet{Pools: pools, RouterReplicas: parsed.RunningRouters()}
+	for _, r := range parsed.Routers {
 		if f.Router != nil && !f.Router.Equal(r) {
 			return nil, usererr.New("the command starts two routers with different settings").
 				Remedy("Keep only the router in front of these servers.")
 		}
 		f.Router = r
 	}
-	f.count()
+	f.resolveServerCounts()
 	return f, nil
 }
 
-// count settles the numbers of a script's servers. A router's list of them is more certain than the
+// resolveServerCounts settles the numbers of a script's servers. A router's list of them is more certain than the
 // script, which may run on several machines.
-func (f *Fleet) count() {
+func (f *Fleet) resolveServerCounts() {
 	for i := range f.Pools {
 		p := &f.Pools[i]
 		switch {
@@ -50,13 +50,13 @@ func (f *Fleet) count() {
 }
 
 // Without is [servercmd.Command.Without] for each pool. The fleet may be nil.
-func (f *Fleet) Without(drops func(role, flag, key string) bool) *Fleet {
+func (f *Fleet) Without(shouldDrop func(role, flag, key string) bool) *Fleet {
 	if f == nil {
 		return nil
 	}
 	next := &Fleet{Router: f.Router}
 	for _, p := range f.Pools {
-		p.Commands = []*servercmd.Command{p.Command().Without(func(flag, key string) bool { return drops(p.Role, flag, key) })}
+		p.Commands = []*servercmd.Command{p.Command().Without(func(flag, key string) bool { return shouldDrop(p.Role, flag, key) })}
 		next.Pools = append(next.Pools, p)
 	}
 	return next
@@ -95,15 +95,15 @@ func (s *Script) RunningRouters() (n int) {
 
 // Find reads the command of a container. read returns the file that --config names.
 func Find(words []script.Word, env script.Environment, read func(path string) ([]byte, error)) (*Script, error) {
-	var found Script
-	pools, err := servercmd.FindPools(words, env, read, found.takeRouter)
-	found.Pools = pools
-	return &found, err
+	var parsed Script
+	pools, err := servercmd.FindPools(words, env, read, parsed.addRouter)
+	parsed.Pools = pools
+	return &parsed, err
 }
 
-// takeRouter adds the router that a call starts, and reports whether there is one.
-func (s *Script) takeRouter(call script.Call) bool {
-	r := readRouter(call)
+// addRouter adds the router that a call starts, and reports whether there is one.
+func (s *Script) addRouter(call script.Call) bool {
+	r := parseRouter(call)
 	if r != nil {
 		s.Routers = append(s.Routers, r)
 		s.routerCalls = append(s.routerCalls, call)

@@ -17,15 +17,15 @@ import (
 
 // routerProgram describes the command line of a router.
 type routerProgram struct {
-	name       string
-	starts     []string          // its executables and Python modules
-	gateway    string            // cluster.router.gateway under cache_aware
-	flag       string            // the flag that chooses the policy
-	policy     string            // without that flag
-	modes      map[string]string // cluster.router.mode by policy
-	nearest    map[string]string // the most similar mode of a policy that has none
-	ranks      string            // the flag that makes it address data-parallel ranks; "": it always does, or cannot
-	unmodelled []string          // prefixes of flags that change results but set no key
+	name               string
+	entryPoints        []string          // its executables and Python modules
+	gateway            string            // cluster.router.gateway under cache_aware
+	policyFlag         string            // the flag that chooses the policy
+	defaultPolicy      string            // without that flag
+	modeByPolicy       map[string]string // cluster.router.mode by policy
+	nearestModes       map[string]string // the most similar mode of a policy that has none
+	ranksFlag          string            // the flag that makes it address data-parallel ranks; "": it always does, or cannot
+	unmodelledPrefixes []string          // prefixes of flags that change results but set no key
 
 	renamedFlags   map[string]string // present names by earlier ones, without "no-"
 	toggleDefaults map[string]bool   // of the flags that also have a form with "no-"
@@ -33,7 +33,7 @@ type routerProgram struct {
 
 // affectsResults reports whether a flag, without "no-", must be named if it sets no key.
 func (p *routerProgram) affectsResults(flag string) bool {
-	return slices.ContainsFunc(p.unmodelled, func(prefix string) bool { return strings.HasPrefix(flag, prefix) })
+	return slices.ContainsFunc(p.unmodelledPrefixes, func(prefix string) bool { return strings.HasPrefix(flag, prefix) })
 }
 
 func gatewayModes(sessionPolicy string) map[string]string {
@@ -42,31 +42,31 @@ func gatewayModes(sessionPolicy string) map[string]string {
 	}
 }
 
-var gatewayLimits = []string{"max-concurrent-requests", "rate-limit-", "enable-program-scheduling"}
+var gatewayLimitFlags = []string{"max-concurrent-requests", "rate-limit-", "enable-program-scheduling"}
 
 // routerPrograms follows RouterArgs of vllm-router 0.1.17 and sglang-router 0.3.2, and the arguments of
 // the router of vLLM's production stack.
 var routerPrograms = []*routerProgram{
 	{
-		name: "vllm-router", starts: []string{"vllm-router", "vllm_router.launch_router"}, gateway: "vllm_router",
-		flag: "policy", policy: "cache_aware", modes: gatewayModes("consistent_hash"), ranks: "intra-node-data-parallel-size", unmodelled: gatewayLimits,
+		name: "vllm-router", entryPoints: []string{"vllm-router", "vllm_router.launch_router"}, gateway: "vllm_router",
+		policyFlag: "policy", defaultPolicy: "cache_aware", modeByPolicy: gatewayModes("consistent_hash"), ranksFlag: "intra-node-data-parallel-size", unmodelledPrefixes: gatewayLimitFlags,
 	},
 	{
-		name: "sglang-router", starts: []string{"sglang-router", "sglang_router.launch_router", "sgl-model-gateway"}, gateway: "sglang_router",
-		flag: "policy", policy: "cache_aware", modes: gatewayModes("manual"), ranks: "dp-aware", unmodelled: gatewayLimits,
+		name: "sglang-router", entryPoints: []string{"sglang-router", "sglang_router.launch_router", "sgl-model-gateway"}, gateway: "sglang_router",
+		policyFlag: "policy", defaultPolicy: "cache_aware", modeByPolicy: gatewayModes("manual"), ranksFlag: "dp-aware", unmodelledPrefixes: gatewayLimitFlags,
 	},
 	{
-		name: "smg", starts: []string{"smg", "smg.launch_router"}, gateway: "smg",
-		flag: "policy", policy: "cache_aware", modes: gatewayModes("manual"), ranks: "dp-aware", unmodelled: gatewayLimits,
+		name: "smg", entryPoints: []string{"smg", "smg.launch_router"}, gateway: "smg",
+		policyFlag: "policy", defaultPolicy: "cache_aware", modeByPolicy: gatewayModes("manual"), ranksFlag: "dp-aware", unmodelledPrefixes: gatewayLimitFlags,
 	},
 	dynamoFrontend,
 	productionStack,
 }
 
 var productionStack = &routerProgram{
-	name: "the production stack's router", starts: []string{"vllm_router.app"}, flag: "routing-logic",
-	modes:   map[string]string{"roundrobin": "round_robin", "session": "session_affinity"},
-	nearest: map[string]string{"prefixaware": "cache_aware", "kvaware": "cache_aware"},
+	name: "the production stack's router", entryPoints: []string{"vllm_router.app"}, policyFlag: "routing-logic",
+	modeByPolicy: map[string]string{"roundrobin": "round_robin", "session": "session_affinity"},
+	nearestModes: map[string]string{"prefixaware": "cache_aware", "kvaware": "cache_aware"},
 }
 
 // routerKeys pairs the flags of each mode with the keys under cluster.router.
@@ -86,49 +86,49 @@ var routerKeys = map[string]map[string]string{
 
 // Router is the parsed command line of a router.
 type Router struct {
-	program *routerProgram
-	start   script.Word
-	flags   map[string][]script.Word // the values of each flag, without dashes
-	workers map[string][]script.Word // the URLs of each role
+	program       *routerProgram
+	programWord   script.Word
+	flags         map[string][]script.Word // the values of each flag, without dashes
+	workersByRole map[string][]script.Word // the URLs of each role
 
 	guardedByVariable bool // it has [guardVariable]
 }
 
 // EndpointPicker returns the router of an InferencePool, which is declared at a word.
 func EndpointPicker(at script.Word) *Router {
-	return &Router{program: &routerProgram{name: "llm-d's endpoint picker", policy: "default", modes: map[string]string{"default": "llm_d"}}, start: at}
+	return &Router{program: &routerProgram{name: "llm-d's endpoint picker", defaultPolicy: "default", modeByPolicy: map[string]string{"default": "llm_d"}}, programWord: at}
 }
 
 // Proxy returns an HTTP proxy that is declared at a word, and balances as a mode of cluster.router does.
 func Proxy(name, mode string, at script.Word) *Router {
-	return &Router{program: &routerProgram{name: name, policy: mode, modes: map[string]string{mode: mode}}, start: at}
+	return &Router{program: &routerProgram{name: name, defaultPolicy: mode, modeByPolicy: map[string]string{mode: mode}}, programWord: at}
 }
 
-// workerFlags gives the role of the servers that each flag lists.
-var workerFlags = map[string]string{"worker-urls": "", "static-backends": "", "prefill": servercmd.Prefill, "decode": servercmd.Decode}
+// roleByWorkerFlag gives the role of the servers that each flag lists.
+var roleByWorkerFlag = map[string]string{"worker-urls": "", "static-backends": "", "prefill": servercmd.Prefill, "decode": servercmd.Decode}
 
-// readRouter returns the router that a call starts, or nil.
-func readRouter(call script.Call) *Router {
+// parseRouter returns the router that a call starts, or nil.
+func parseRouter(call script.Call) *Router {
 	for i, w := range call.Words {
 		name := strings.TrimPrefix(path.Base(w.Text()), "-m")
-		p := slices.IndexFunc(routerPrograms, func(p *routerProgram) bool { return slices.Contains(p.starts, name) })
+		programIndex := slices.IndexFunc(routerPrograms, func(programIndex *routerProgram) bool { return slices.Contains(programIndex.entryPoints, name) })
 		switch {
 		case name == "serve", name == "install":
 			return nil
-		case p < 0, i > 0 && strings.HasPrefix(call.Words[i-1].Text(), "--"): // such as docker's --name
+		case programIndex < 0, i > 0 && strings.HasPrefix(call.Words[i-1].Text(), "--"): // such as docker's --name
 			continue
 		}
-		r := &Router{program: routerPrograms[p], start: w, flags: map[string][]script.Word{}, workers: map[string][]script.Word{}}
+		r := &Router{program: routerPrograms[programIndex], programWord: w, flags: map[string][]script.Word{}, workersByRole: map[string][]script.Word{}}
 		r.guardedByVariable = call.Variables[guardVariable] != nil
 		if r.IsDynamo() {
 			variables := maps.Clone(call.Variables)
 			maps.Copy(variables, script.Assignments(call.Words[:i])) // of env or docker run
 			r.parseDynamo(variables, call.Words[i+1:])
 		} else {
-			r.parse(call.Words[i+1:])
+			r.parseArgs(call.Words[i+1:])
 		}
 
-		if r.has("help") || r.has("version") {
+		if r.hasFlag("help") || r.hasFlag("version") {
 			return nil
 		}
 		return r
@@ -136,7 +136,7 @@ func readRouter(call script.Call) *Router {
 	return nil
 }
 
-func (r *Router) parse(args []script.Word) {
+func (r *Router) parseArgs(args []script.Word) {
 	name := ""
 	for _, w := range args {
 		if m := servercmd.FlagForm.FindStringSubmatch(w.Text()); m != nil {
@@ -147,11 +147,11 @@ func (r *Router) parse(args []script.Word) {
 			w = w.Slice(len(w.Text())-len(m[3])+1, len(w.Text()))
 		}
 		r.flags[name] = append(r.flags[name], w)
-		if role, lists := workerFlags[name]; lists && (role == "" || len(r.flags[name]) == 1) { // a bootstrap port may follow
-			r.workers[role] = append(r.workers[role], w)
+		if role, listsWorkers := roleByWorkerFlag[name]; listsWorkers && (role == "" || len(r.flags[name]) == 1) { // a bootstrap port may follow
+			r.workersByRole[role] = append(r.workersByRole[role], w)
 		}
 	}
-	if r.has(productionStack.flag) { // its executable is called vllm-router too
+	if r.hasFlag(productionStack.policyFlag) { // its executable is called vllm-router too
 		r.program = productionStack
 	}
 }
@@ -171,12 +171,12 @@ func (r *Router) beginFlag(spelling string) string {
 	return name
 }
 
-func (r *Router) has(flag string) bool {
+func (r *Router) hasFlag(flag string) bool {
 	_, ok := r.flags[flag]
 	return ok
 }
 
-func (r *Router) value(flag string) script.Word {
+func (r *Router) flagValue(flag string) script.Word {
 	if values := r.flags[flag]; len(values) > 0 {
 		return values[0]
 	}
@@ -186,7 +186,7 @@ func (r *Router) value(flag string) script.Word {
 // Outgrown returns the step that lets the router admit a mean number of requests in flight, or "".
 func (r *Router) Outgrown(inFlight float64) string {
 	const flag = "max-concurrent-requests"
-	limit, _ := strconv.Atoi(r.value(flag).Text()) // any other text counts as no limit
+	limit, _ := strconv.Atoi(r.flagValue(flag).Text()) // any other text counts as no limit
 	if limit > 0 && inFlight > float64(limit) {
 		return fmt.Sprintf("raise the router's --%s from %d to well above %.0f, the mean number of requests in flight", flag, limit, inFlight)
 	}
@@ -197,12 +197,12 @@ func (r *Router) Outgrown(inFlight float64) string {
 func (r *Router) Name() string { return r.program.name }
 
 // Start returns the word that names the router's program.
-func (r *Router) Start() script.Word { return r.start }
+func (r *Router) Start() script.Word { return r.programWord }
 
 // Workers returns the number of a role's servers that the router lists, or 0 if it discovers them or a
 // variable holds the list.
 func (r *Router) Workers(role string) (n int) {
-	for _, w := range r.workers[role] {
+	for _, w := range r.workersByRole[role] {
 		if script.IsUnknown(w.Text()) && role == "" {
 			return 0
 		}
@@ -223,11 +223,11 @@ func (r *Router) Mentions(name string) bool {
 
 // RanksFlag returns the flag that the router lacks to address so many data-parallel ranks of each server, or "".
 func (r *Router) RanksFlag(ranks int) string {
-	flag := r.program.ranks
-	switch given := cmp.Or(r.value(flag).Text(), "1"); {
-	case flag == "dp-aware" && ranks > 1 && !r.has(flag):
+	flag := r.program.ranksFlag
+	switch currentRanks := cmp.Or(r.flagValue(flag).Text(), "1"); {
+	case flag == "dp-aware" && ranks > 1 && !r.hasFlag(flag):
 		return "--" + flag
-	case flag != "" && flag != "dp-aware" && given != strconv.Itoa(ranks):
+	case flag != "" && flag != "dp-aware" && currentRanks != strconv.Itoa(ranks):
 		return fmt.Sprintf("--%s %d", flag, ranks)
 	}
 	return ""
@@ -235,48 +235,48 @@ func (r *Router) RanksFlag(ranks int) string {
 
 // Translate returns the keys under cluster.router for the pool of a role, or why its policy cannot be simulated.
 func (r *Router) Translate(role string) (t servercmd.Translation, gap *servercmd.Gap) {
-	p := r.program
-	flag := p.flag
-	if role != "" && r.has(role+"-policy") {
+	program := r.program
+	flag := program.policyFlag
+	if role != "" && r.hasFlag(role+"-policy") {
 		flag = role + "-policy"
 	}
-	policy := r.value(flag)
-	mode := p.modes[cmp.Or(policy.Text(), p.policy)]
-	if r.has("mini-lb") {
+	policy := r.flagValue(flag)
+	mode := program.modeByPolicy[cmp.Or(policy.Text(), program.defaultPolicy)]
+	if r.hasFlag("mini-lb") {
 		mode = "random"
 	}
 	if mode == "" {
-		at, cause := r.start, "a policy that Reprise does not model"
-		if r.has(flag) {
-			at = policy
+		location, cause := r.programWord, "a policy that Reprise does not model"
+		if r.hasFlag(flag) {
+			location = policy
 			cause = fmt.Sprintf("%.40q is %s", policy.Text(), cause)
 		}
-		if near := p.nearest[policy.Text()]; near != "" {
-			cause += " (the nearest is " + near + ")"
+		if nearestMode := program.nearestModes[policy.Text()]; nearestMode != "" {
+			cause += " (the nearest is " + nearestMode + ")"
 		}
 		return t, &servercmd.Gap{
-			Key: servercmd.RouterKey, Subject: "--" + flag + " of " + p.name, Variables: script.Variables(policy.Text()),
-			Cause: cause, Word: at,
+			Key: servercmd.RouterKey, Subject: "--" + flag + " of " + program.name, Variables: script.Variables(policy.Text()),
+			Cause: cause, Word: location,
 		}
 	}
-	if threshold, _ := strconv.ParseFloat(r.value("cache-threshold").Text(), 64); mode == "cache_aware" && threshold >= 1 {
+	if threshold, _ := strconv.ParseFloat(r.flagValue("cache-threshold").Text(), 64); mode == "cache_aware" && threshold >= 1 {
 		mode = "least_loaded" // no match exceeds it
 	}
-	t.Settings = []servercmd.Setting{{Flag: p.name, Key: servercmd.RouterKey, Value: mode}}
+	t.Settings = []servercmd.Setting{{Flag: program.name, Key: servercmd.RouterKey, Value: mode}}
 	if mode == "cache_aware" {
-		t.Settings = append(t.Settings, servercmd.Setting{Flag: p.name, Key: "cluster.router.gateway", Value: p.gateway})
+		t.Settings = append(t.Settings, servercmd.Setting{Flag: program.name, Key: "cluster.router.gateway", Value: program.gateway})
 	}
 	for _, name := range slices.Sorted(maps.Keys(r.flags)) {
 		option, isNegated := strings.CutPrefix(name, "no-")
 		key := routerKeys[mode][option]
 		value, valid := r.keyValue(name, key)
-		isOnByDefault, isToggle := p.toggleDefaults[option]
+		isOnByDefault, isToggle := program.toggleDefaults[option]
 		repeatsDefault := isToggle && isOnByDefault != isNegated && r.flags[name] == nil
 
 		switch {
 		case key != "" && valid:
 			t.Settings = append(t.Settings, servercmd.Setting{Flag: "--" + name, Key: "cluster.router." + key, Value: value})
-		case key != "", p.affectsResults(option) && name != p.flag && !repeatsDefault:
+		case key != "", program.affectsResults(option) && name != program.policyFlag && !repeatsDefault:
 			t.Unmodelled = append(t.Unmodelled, "--"+name)
 		}
 	}
@@ -286,7 +286,7 @@ func (r *Router) Translate(role string) (t servercmd.Translation, gap *servercmd
 // keyValue returns the value that a flag gives a key under cluster.router. Any number is valid here, so
 // that the configuration refuses one that is out of range.
 func (r *Router) keyValue(flag, key string) (value string, valid bool) {
-	value = r.value(flag).Text()
+	value = r.flagValue(flag).Text()
 	if n, err := strconv.ParseFloat(value, 64); err == nil {
 		return servercmd.Decimal(n), true
 	}
@@ -295,16 +295,16 @@ func (r *Router) keyValue(flag, key string) (value string, valid bool) {
 	} else {
 		value = strconv.Quote(value)
 	}
-	s := routing.Defaults()
-	return value, json.Unmarshal(fmt.Appendf(nil, "{%q: %s}", key, value), &s) == nil && s.Validate() == nil
+	settings := routing.Defaults()
+	return value, json.Unmarshal(fmt.Appendf(nil, "{%q: %s}", key, value), &settings) == nil && settings.Validate() == nil
 }
 
 // Equal reports whether two routers route alike.
 func (r *Router) Equal(other *Router) bool {
 	for _, role := range []string{"", servercmd.Prefill, servercmd.Decode} {
-		own, _ := r.Translate(role)
-		others, _ := other.Translate(role)
-		if !slices.EqualFunc(own.Settings, others.Settings, func(a, b servercmd.Setting) bool { return a.Key == b.Key && a.Value == b.Value }) {
+		ours, _ := r.Translate(role)
+		theirs, _ := other.Translate(role)
+		if !slices.EqualFunc(ours.Settings, theirs.Settings, func(a, b servercmd.Setting) bool { return a.Key == b.Key && a.Value == b.Value }) {
 			return false
 		}
 	}

@@ -10,12 +10,12 @@ import (
 	"github.com/reprise-sim/reprise/routing"
 )
 
-// keyOf returns the router's --api-key with marks, or "". The router may be nil.
-func keyOf(v *servercmd.Variables, r *Router) string {
+// maskedAPIKey returns the router's --api-key with marks, or "". The router may be nil.
+func maskedAPIKey(v *servercmd.Variables, r *Router) string {
 	if r == nil {
 		return ""
 	}
-	return v.Hide("--"+servercmd.KeyFlag, r.value(servercmd.KeyFlag).Text())
+	return v.Hide("--"+servercmd.KeyFlag, r.flagValue(servercmd.KeyFlag).Text())
 }
 
 // ClientKey returns the key that the router asks of its clients, or "". The router may be nil.
@@ -23,7 +23,7 @@ func (r *Router) ClientKey() string {
 	if r == nil || r.program.gateway == routing.VLLMRouter { // the key of vllm-router is only for its workers
 		return ""
 	}
-	return r.value(servercmd.KeyFlag).Text()
+	return r.flagValue(servercmd.KeyFlag).Text()
 }
 
 // guardFlag matches the flags of a router that limit who may use it.
@@ -34,13 +34,13 @@ const guardVariable = "API_KEY_VALIDATION_URLS"
 
 // Lost names what a script loses of the user's router, apart from its key: the settings that guard the
 // fleet, and the others. kept reports that the script starts the same program.
-func (r *Router) Lost(kept bool) (guards, others []string) {
+func (r *Router) Lost(sameProgram bool) (guards, others []string) {
 	if r.guardedByVariable {
 		guards = append(guards, guardVariable)
 	}
 	for _, name := range slices.Sorted(maps.Keys(r.flags)) {
 		switch {
-		case kept, decidedFlag.MatchString(name), name == r.program.flag, strings.HasPrefix(name, "static-"):
+		case sameProgram, scriptManagedFlag.MatchString(name), name == r.program.policyFlag, strings.HasPrefix(name, "static-"):
 		case guardFlag.MatchString(name):
 			guards = append(guards, "--"+name)
 		default:

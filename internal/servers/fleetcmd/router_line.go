@@ -13,16 +13,16 @@ import (
 	"github.com/reprise-sim/reprise/routing"
 )
 
-// gateway is a router that a script can start.
-type gateway struct {
-	command string
-	engine  string // whose pools it can pair
-	pools   string // the flag for that
-	session string // the header by which it keeps a session on a server
+// gatewaySyntax is a router that a script can start.
+type gatewaySyntax struct {
+	command       string
+	engine        string // whose pools it can pair
+	disaggFlag    string // the flag for that
+	sessionHeader string // the header by which it keeps a session on a server
 }
 
 // gateways holds them by cluster.router.gateway.
-var gateways = map[string]gateway{
+var gateways = map[string]gatewaySyntax{
 	routing.VLLMRouter:   {"vllm-router", "vllm", "--vllm-pd-disaggregation", "X-Session-ID"},
 	routing.SGLangRouter: {"python3 -m sglang_router.launch_router", "sglang", "--pd-disaggregation", "X-SMG-Routing-Key"},
 	routing.SMG:          {"python3 -m smg.launch_router", "sglang", "--pd-disaggregation", "X-SMG-Routing-Key"},
@@ -55,7 +55,7 @@ func (p *routerProgram) policyOf(mode string) string {
 	if mode == leastLoaded {
 		return cacheAware
 	}
-	for policy, m := range p.modes {
+	for policy, m := range p.modeByPolicy {
 		if m == mode {
 			return policy
 		}
@@ -89,62 +89,62 @@ type RouterLine struct {
 	KeepsOwn bool
 }
 
-func (r *RouterLine) miss(format string, args ...any) {
+func (r *RouterLine) addMissing(format string, args ...any) {
 	r.Missing = append(r.Missing, fmt.Sprintf(format, args...))
 }
 
-// elsewhere says what has the modes that the engines' routers lack.
-var elsewhere = map[string]string{
+// adviceByMode says what has the modes that the engines' routers lack.
+var adviceByMode = map[string]string{
 	"kv_router": `run "python3 -m dynamo.frontend --router-mode kv", and these servers as Dynamo's workers`,
 	"llm_d":     "put llm-d's endpoint picker before the servers, with an InferencePool",
 }
 
 // NewRouterLine returns the command of the router before one pool, or before a prefill and a decode pool.
 // own is the user's router, or nil.
-func NewRouterLine(v *servercmd.Variables, routes []Route, own *Router) (r RouterLine) {
+func NewRouterLine(v *servercmd.Variables, routes []Route, userRouter *Router) (line RouterLine) {
 	routes = slices.Clone(routes)
 	for i := range routes {
-		r.leaveRanks(&routes[i])
+		line.replaceVLLMDP(&routes[i])
 	}
 	for _, route := range routes {
 		if mode := route.Settings.Mode; !HasPolicy(mode) {
-			r.miss("It starts no router, because those of vLLM and SGLang have no policy %s: %s.", mode, cmp.Or(elsewhere[mode], "your gateway must follow that rule"))
-			return r
+			line.addMissing("It starts no router, because those of vLLM and SGLang have no policy %s: %s.", mode, cmp.Or(adviceByMode[mode], "your gateway must follow that rule"))
+			return line
 		}
 	}
 	if first, last := routes[0].Engine(), routes[len(routes)-1].Engine(); first != last {
-		r.miss("It starts no router, because none pairs a pool of %s with one of %s.", first, last)
-		return r
+		line.addMissing("It starts no router, because none pairs a pool of %s with one of %s.", first, last)
+		return line
 	}
-	name := r.choose(routes, own)
+	name := line.chooseGateway(routes, userRouter)
 	program := gatewayProgram(name)
-	r.KeepsOwn = own != nil && own.program == program
-	policies := r.policies(program, routes)
-	r.Summary = program.name + " " + strings.Join(policies, " ")
+	line.KeepsOwn = userRouter != nil && userRouter.program == program
+	policies := line.policyArgs(program, routes)
+	line.Summary = program.name + " " + strings.Join(policies, " ")
 	if slices.ContainsFunc(routes, func(route Route) bool { return route.Settings.Mode == sessionAffinity }) {
-		r.Summary += "; clients must name their session in the header " + gateways[name].session
+		line.Summary += "; clients must name their session in the header " + gateways[name].sessionHeader
 	}
-	ranks := r.ranks(program, routes)
-	words := slices.Concat([]string{gateways[name].command}, policies, ranks)
+	rankArgs := line.rankArgs(program, routes)
+	args := slices.Concat([]string{gateways[name].command}, policies, rankArgs)
 	// vllm-router passes a client's key on. Its own serves to ask for ranks, and that of the others to register servers.
-	key := cmp.Or(keyOf(v, own), routes[0].Key)
-	needsKey := ranks != nil || name != routing.VLLMRouter
-	if key != "" && (needsKey || r.KeepsOwn && own.has(servercmd.KeyFlag)) {
-		words = append(words, "--"+servercmd.KeyFlag, v.Word(key))
+	key := cmp.Or(maskedAPIKey(v, userRouter), routes[0].Key)
+	needsKey := rankArgs != nil || name != routing.VLLMRouter
+	if key != "" && (needsKey || line.KeepsOwn && userRouter.hasFlag(servercmd.KeyFlag)) {
+		args = append(args, "--"+servercmd.KeyFlag, v.Word(key))
 	}
-	if r.KeepsOwn {
-		words = append(words, otherFlags(v, own)...)
+	if line.KeepsOwn {
+		args = append(args, passThroughArgs(v, userRouter)...)
 	}
-	words = append(words, "--worker-startup-timeout-secs 3600 --worker-startup-check-interval 1")
-	r.Command = strings.Join(append(words, r.workers(gateways[name], routes)...), " ")
+	args = append(args, "--worker-startup-timeout-secs 3600 --worker-startup-check-interval 1")
+	line.Command = strings.Join(append(args, line.workerArgs(gateways[name], routes)...), " ")
 	if routes[0].Scheme() == "https" {
-		r.miss("The router speaks plain HTTP to its clients, and must trust the certificate of --ssl-certfile: end TLS before it instead.")
+		line.addMissing("The router speaks plain HTTP to its clients, and must trust the certificate of --ssl-certfile: end TLS before it instead.")
 	}
-	return r
+	return line
 }
 
-// leaveRanks turns vllm_dp into the policy of a router that leaves the ranks to vLLM.
-func (r *RouterLine) leaveRanks(route *Route) {
+// replaceVLLMDP turns vllm_dp into the policy of a router that leaves the ranks to vLLM.
+func (r *RouterLine) replaceVLLMDP(route *Route) {
 	s := &route.Settings
 	if s.Mode != routing.VLLMDP {
 		return
@@ -156,92 +156,92 @@ func (r *RouterLine) leaveRanks(route *Route) {
 		return
 	}
 	s.Mode = leastLoaded
-	r.miss("Its router takes the least loaded data-parallel rank, in place of vLLM's own balancer: compare with --router %s.", leastLoaded)
+	r.addMissing("Its router takes the least loaded data-parallel rank, in place of vLLM's own balancer: compare with --router %s.", leastLoaded)
 }
 
-// choose returns the gateway whose rules were simulated, or else the user's, or else the engine's.
-func (r *RouterLine) choose(routes []Route, own *Router) string {
+// chooseGateway returns the gateway whose rules were simulated, or else the user's, or else the engine's.
+func (r *RouterLine) chooseGateway(routes []Route, userRouter *Router) string {
 	engine := routes[0].Engine()
-	fits := func(name string) bool { return len(routes) == 1 || gateways[name].engine == engine }
+	supportsPools := func(name string) bool { return len(routes) == 1 || gateways[name].engine == engine }
 	for _, route := range routes {
 		switch name := cmp.Or(route.Settings.Gateway, routing.VLLMRouter); {
 		case route.Settings.Mode != cacheAware:
-		case fits(name):
+		case supportsPools(name):
 			return name
 		default:
-			r.miss("The gateway %s cannot pair pools of %s, so it starts %s, whose cache_aware has other rules.", name, engine, Gateway(engine))
+			r.addMissing("The gateway %s cannot pair pools of %s, so it starts %s, whose cache_aware has other rules.", name, engine, Gateway(engine))
 			return Gateway(engine)
 		}
 	}
-	if own != nil && own.program.gateway != "" && fits(own.program.gateway) {
-		return own.program.gateway
+	if userRouter != nil && userRouter.program.gateway != "" && supportsPools(userRouter.program.gateway) {
+		return userRouter.program.gateway
 	}
 	return Gateway(engine)
 }
 
-// policies returns the flags that choose the policies and set their keys.
-func (r *RouterLine) policies(program *routerProgram, routes []Route) (words []string) {
+// policyArgs returns the flags that choose the policies and set their keys.
+func (r *RouterLine) policyArgs(program *routerProgram, routes []Route) (args []string) {
 	var tuning []string
 	for i, route := range routes {
-		mode, other := route.Settings.Mode, routes[len(routes)-1-i].Settings.Mode
-		if mode == leastLoaded && ShareThreshold(mode, other) {
-			r.miss("The %s pool gets %s instead of %s, which needs the --cache-threshold that cache_aware has in the other pool.", route.Role, LoadPolicy, mode)
+		mode, otherMode := route.Settings.Mode, routes[len(routes)-1-i].Settings.Mode
+		if mode == leastLoaded && ShareThreshold(mode, otherMode) {
+			r.addMissing("The %s pool gets %s instead of %s, which needs the --cache-threshold that cache_aware has in the other pool.", route.Role, LoadPolicy, mode)
 			mode = LoadPolicy
 		}
 		flag := strings.TrimPrefix(route.Role+"-policy", "-")
 		if mode == LoadPolicy && len(route.Servers) == 1 {
-			flag, mode = r.withOneServer(route)
+			flag, mode = r.singleServerPolicy(route)
 		}
-		if !slices.Contains(words, "--"+flag) {
-			words = append(words, "--"+flag, program.policyOf(mode))
+		if !slices.Contains(args, "--"+flag) {
+			args = append(args, "--"+flag, program.policyOf(mode))
 		}
 		if mode == cacheAware && route.Settings.BalanceRelThreshold < 1 {
-			r.miss("The router refuses a --balance-rel-threshold below 1 (ConfigValidator::validate_policy): raise it.")
+			r.addMissing("The router refuses a --balance-rel-threshold below 1 (ConfigValidator::validate_policy): raise it.")
 		}
-		switch own := tuningOf(mode, route.Settings); {
+		switch poolTuning := cacheAwareArgs(mode, route.Settings); {
 		case mode != cacheAware && mode != leastLoaded:
-		case i > 0 && mode == other && !slices.Equal(own, tuning):
-			r.miss("The decode pool gets the prefill pool's settings of cache_aware, because a router has only one set.")
+		case i > 0 && mode == otherMode && !slices.Equal(poolTuning, tuning):
+			r.addMissing("The decode pool gets the prefill pool's settings of cache_aware, because a router has only one set.")
 		default:
-			tuning = own
+			tuning = poolTuning
 		}
 	}
-	return append(words, tuning...)
+	return append(args, tuning...)
 }
 
-// withOneServer returns the flag and the mode for a pool of one server that shall have power_of_two. The routers
+// singleServerPolicy returns the flag and the mode for a pool of one server that shall have power_of_two. The routers
 // refuse that policy for a single URL, whatever its ranks (ConfigValidator::validate_compatibility). They
 // hold --policy against the URLs of both pools, and a pool without a policy of its own follows it.
-func (r *RouterLine) withOneServer(route Route) (flag, mode string) {
+func (r *RouterLine) singleServerPolicy(route Route) (flag, mode string) {
 	switch {
 	case route.Role != "":
 		return "policy", LoadPolicy
 	case route.Ranks > 1:
-		r.miss("Its router takes the least loaded data-parallel rank, because it refuses %s for a single server: compare with --router %s.", LoadPolicy, leastLoaded)
+		r.addMissing("Its router takes the least loaded data-parallel rank, because it refuses %s for a single server: compare with --router %s.", LoadPolicy, leastLoaded)
 	}
 	return "policy", leastLoaded
 }
 
 // NeedsTwoServers reports whether the router would refuse a single URL for the pool of a role; see
-// [RouterLine.withOneServer].
+// [RouterLine.singleServerPolicy].
 func (r *Router) NeedsTwoServers(role string) bool {
-	return r.value(strings.TrimPrefix(role+"-policy", "-")).Text() == LoadPolicy
+	return r.flagValue(strings.TrimPrefix(role+"-policy", "-")).Text() == LoadPolicy
 }
 
-// tuningOf returns the flags of cache_aware that differ from their defaults.
-func tuningOf(mode string, s routing.Settings) (words []string) {
+// cacheAwareArgs returns the flags of cache_aware that differ from their defaults.
+func cacheAwareArgs(mode string, s routing.Settings) (args []string) {
 	if mode == leastLoaded {
 		return []string{"--cache-threshold", "1.0"} // no match exceeds it
 	}
-	add := func(flag string, value, usual float64) {
-		if value != usual {
-			words = append(words, "--"+flag, servercmd.Decimal(value))
+	add := func(flag string, value, defaultValue float64) {
+		if value != defaultValue {
+			args = append(args, "--"+flag, servercmd.Decimal(value))
 		}
 	}
-	usual := routing.Defaults()
-	add("cache-threshold", s.CacheThreshold, usual.CacheThreshold)
-	add("balance-abs-threshold", float64(s.BalanceAbsThreshold), float64(usual.BalanceAbsThreshold))
-	add("balance-rel-threshold", s.BalanceRelThreshold, usual.BalanceRelThreshold)
+	defaults := routing.Defaults()
+	add("cache-threshold", s.CacheThreshold, defaults.CacheThreshold)
+	add("balance-abs-threshold", float64(s.BalanceAbsThreshold), float64(defaults.BalanceAbsThreshold))
+	add("balance-rel-threshold", s.BalanceRelThreshold, defaults.BalanceRelThreshold)
 	if s.EvictionIntervalSecs != nil {
 		const never = math.MaxInt32 // the routers refuse 0
 		add("eviction-interval-secs", cmp.Or(math.Ceil(*s.EvictionIntervalSecs), never), 0)
@@ -249,62 +249,62 @@ func tuningOf(mode string, s routing.Settings) (words []string) {
 	if s.MaxTreeSize != nil {
 		add("max-tree-size", float64(*s.MaxTreeSize), 0)
 	}
-	return words
+	return args
 }
 
-// ranks returns the flag that makes a router address the data-parallel ranks of each server.
-func (r *RouterLine) ranks(program *routerProgram, routes []Route) []string {
+// rankArgs returns the flag that makes a router address the data-parallel ranks of each server.
+func (r *RouterLine) rankArgs(program *routerProgram, routes []Route) []string {
 	first, last := routes[0].Ranks, routes[len(routes)-1].Ranks
 	switch {
 	case max(first, last) == 1:
 		return nil
-	case program.ranks == "dp-aware":
+	case program.ranksFlag == "dp-aware":
 		return []string{"--dp-aware"}
 	case first != last:
-		r.miss("Each server chooses among its data-parallel ranks by itself, because %s takes one number of ranks for both pools: expect fewer cache hits.", program.name)
+		r.addMissing("Each server chooses among its data-parallel ranks by itself, because %s takes one number of ranks for both pools: expect fewer cache hits.", program.name)
 		return nil
 	}
-	return []string{"--" + program.ranks, fmt.Sprint(first)}
+	return []string{"--" + program.ranksFlag, fmt.Sprint(first)}
 }
 
-// workers returns the flags that list the servers.
-func (r *RouterLine) workers(g gateway, routes []Route) []string {
+// workerArgs returns the flags that list the servers.
+func (r *RouterLine) workerArgs(gateway gatewaySyntax, routes []Route) []string {
 	if len(routes) == 1 {
 		return append([]string{"--worker-urls"}, routes[0].Servers...)
 	}
-	words := []string{g.pools}
+	args := []string{gateway.disaggFlag}
 	switch connector := routes[0].Connector; connector {
 	case "", "NixlConnector", "MultiConnector":
 	case "MooncakeConnector":
-		words = append(words, "--kv-connector mooncake")
+		args = append(args, "--kv-connector mooncake")
 	default:
-		r.miss("The router pairs the pools as NixlConnector needs it: check that your KV connector works so too.")
+		r.addMissing("The router pairs the pools as NixlConnector needs it: check that your KV connector works so too.")
 	}
 	for _, route := range routes {
 		for _, url := range route.Servers {
-			words = append(words, "--"+route.Role, url)
+			args = append(args, "--"+route.Role, url)
 		}
 	}
-	return words
+	return args
 }
 
-// decidedFlag matches the flags of a router that say where it runs, or whom it sends what.
-var decidedFlag = regexp.MustCompile(`^(host|port|prometheus-(host|port)|worker-.*|(prefill|decode)(-.*)?|policy|.*pd-.*|mini-lb|kv-.*|api-key|` +
+// scriptManagedFlag matches the flags of a router that say where it runs, or whom it sends what.
+var scriptManagedFlag = regexp.MustCompile(`^(host|port|prometheus-(host|port)|worker-.*|(prefill|decode)(-.*)?|policy|.*pd-.*|mini-lb|kv-.*|api-key|` +
 	`.*discovery.*|selector|dp-aware|intra-node-.*|cache-threshold|balance-.*|eviction-.*|max-tree-size|)$`)
 
-// otherFlags returns the flags of the user's router that a script does not decide.
-func otherFlags(v *servercmd.Variables, own *Router) (words []string) {
-	for _, name := range slices.Sorted(maps.Keys(own.flags)) {
-		if decidedFlag.MatchString(name) {
+// passThroughArgs returns the flags of the user's router that a script does not decide.
+func passThroughArgs(v *servercmd.Variables, userRouter *Router) (args []string) {
+	for _, name := range slices.Sorted(maps.Keys(userRouter.flags)) {
+		if scriptManagedFlag.MatchString(name) {
 			continue
 		}
-		words = append(words, "--"+name)
-		for _, w := range own.flags[name] {
-			words = append(words, v.Word(v.Hide("--"+name, w.Text())))
+		args = append(args, "--"+name)
+		for _, w := range userRouter.flags[name] {
+			args = append(args, v.Word(v.Hide("--"+name, w.Text())))
 		}
 	}
-	return words
+	return args
 }
 
 // Value returns the first value of one of the router's flags, with ${NAME} for what is unknown.
-func (r *Router) Value(flag string) string { return r.value(flag).String() }
+func (r *Router) Value(flag string) string { return r.flagValue(flag).String() }

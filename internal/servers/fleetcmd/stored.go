@@ -32,16 +32,16 @@ type storedRouter struct {
 // MarshalJSON writes the fleet without its secrets.
 func (f *Fleet) MarshalJSON() ([]byte, error) {
 	var v servercmd.Variables
-	f.store(&v) // finds the secrets, which an earlier word may repeat
-	return json.Marshal(f.store(&v))
+	f.toStored(&v) // finds the secrets, which an earlier word may repeat
+	return json.Marshal(f.toStored(&v))
 }
 
-func (f *Fleet) store(v *servercmd.Variables) (s storedFleet) {
+func (f *Fleet) toStored(v *servercmd.Variables) (s storedFleet) {
 	for _, p := range f.Pools {
 		s.Pools = append(s.Pools, storedPool{p.Role, p.Servers, v.Store(p.Command())})
 	}
 	if r := f.Router; r != nil {
-		s.Router = &storedRouter{Name: r.Name(), Mode: r.program.modes[r.program.policy], Guarded: r.guardedByVariable}
+		s.Router = &storedRouter{Name: r.Name(), Mode: r.program.modeByPolicy[r.program.defaultPolicy], Guarded: r.guardedByVariable}
 		for _, name := range slices.Sorted(maps.Keys(r.flags)) {
 			s.Router.Arguments = append(s.Router.Arguments, "--"+name)
 			for _, w := range r.flags[name] {
@@ -54,12 +54,12 @@ func (f *Fleet) store(v *servercmd.Variables) (s storedFleet) {
 
 // UnmarshalJSON reads what [Fleet.MarshalJSON] wrote.
 func (f *Fleet) UnmarshalJSON(text []byte) error {
-	var s storedFleet
-	if err := json.Unmarshal(text, &s); err != nil {
+	var stored storedFleet
+	if err := json.Unmarshal(text, &stored); err != nil {
 		return err
 	}
 	var roles []string
-	for _, p := range s.Pools {
+	for _, p := range stored.Pools {
 		c, err := p.Restore()
 		if err != nil {
 			return err
@@ -70,14 +70,14 @@ func (f *Fleet) UnmarshalJSON(text []byte) error {
 	if !slices.Equal(roles, []string{""}) && !slices.Equal(roles, []string{servercmd.Prefill, servercmd.Decode}) {
 		return usererr.New("pools must hold one pool without a role, or a prefill and a decode pool, but has the roles %q", roles)
 	}
-	if r := s.Router; r != nil {
+	if r := stored.Router; r != nil {
 		f.Router = Proxy(r.Name, r.Mode, script.Word{})
 		if i := slices.IndexFunc(routerPrograms, func(p *routerProgram) bool { return p.name == r.Name }); i >= 0 {
 			f.Router = &Router{
-				program: routerPrograms[i], flags: map[string][]script.Word{}, workers: map[string][]script.Word{},
+				program: routerPrograms[i], flags: map[string][]script.Word{}, workersByRole: map[string][]script.Word{},
 				guardedByVariable: r.Guarded,
 			}
-			f.Router.parse(servercmd.RestoredWords(r.Arguments...))
+			f.Router.parseArgs(servercmd.RestoredWords(r.Arguments...))
 		}
 	}
 	return nil

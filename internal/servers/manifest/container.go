@@ -18,9 +18,9 @@ import (
 
 // container is a mapping whose command may start a server or a router.
 type container struct {
-	*place
-	variables *expander
-	image     string
+	*nestedMapping
+	env   *envExpander
+	image string
 	fleetcmd.Script
 	// err says why its command cannot be read. That matters only if the container is selected.
 	err error
@@ -33,15 +33,15 @@ const maxContainers = 512
 var commandKeys = []string{"entrypoint", "command", "args"}
 
 // readContainers returns the containers that start a server or a router, or that may and cannot be read.
-func readContainers(all *objects) (containers []*container, err error) {
-	candidates := all.places(mayStartServer)
+func readContainers(set *objectSet) (containers []*container, err error) {
+	candidates := set.findMappings(mayStartServer)
 	if len(candidates) > maxContainers {
 		p := candidates[maxContainers]
 		return nil, p.doc.errorAt(p.offset(), errManyContainers)
 	}
 	for _, p := range candidates {
 		c := readContainer(p)
-		if p.doc.variables > maxExpansion {
+		if p.doc.variableBytes > maxExpansion {
 			return nil, p.doc.errorAt(p.offset(), errLongCommands)
 		}
 		if c.Pools != nil || c.Routers != nil || c.err != nil {
@@ -51,24 +51,24 @@ func readContainers(all *objects) (containers []*container, err error) {
 	return containers, nil
 }
 
-// places returns the mappings that pass a test, in the objects that may hold containers of their own.
-func (all *objects) places(passes func(*place) bool) (found []*place) {
-	for _, o := range all.list {
-		if _, owned := o.owner(); owned || slices.Contains(chartKinds, o.kind) || o.kind == "Secret" || o.kind == "ConfigMap" {
+// findMappings returns the mappings that pass a test, in the objects that may hold containers of their own.
+func (all *objectSet) findMappings(passes func(*nestedMapping) bool) (matches []*nestedMapping) {
+	for _, o := range all.objects {
+		if _, owned := o.ownerRef(); owned || slices.Contains(chartKinds, o.kind) || o.kind == "Secret" || o.kind == "ConfigMap" {
 			continue
 		}
-		(&place{node: o.node, object: o}).walk(func(p *place) {
+		(&nestedMapping{yamlNode: o.yamlNode, object: o}).walk(func(p *nestedMapping) {
 			if passes(p) {
-				found = append(found, p)
+				matches = append(matches, p)
 			}
 		})
 	}
-	return found
+	return matches
 }
 
-func mayStartServer(p *place) bool {
+func mayStartServer(p *nestedMapping) bool {
 	has := func(key string) bool { return p.get(key).exists() }
-	mentions := func(key string) bool { return p.get(key).matches(servercmd.Mention) }
+	mentions := func(key string) bool { return p.get(key).containsMatch(servercmd.Mention) }
 	if isFrontend(p) {
 		return true
 	}
@@ -76,27 +76,27 @@ func mayStartServer(p *place) bool {
 		return false
 	}
 	return slices.ContainsFunc(commandKeys, mentions) || slices.ContainsFunc([]string{"image", "env", "environment"}, mentions) ||
-		p.get("image").matches(pickerImage)
+		p.get("image").containsMatch(pickerImage)
 }
 
-func readContainer(p *place) *container {
-	c := &container{place: p, variables: newExpander(p)}
-	c.image = c.variables.value(p.get("image")).String()
-	words, err := c.command()
-	var found *fleetcmd.Script
+func readContainer(p *nestedMapping) *container {
+	c := &container{nestedMapping: p, env: newExpander(p)}
+	c.image = c.env.expand(p.get("image")).String()
+	words, err := c.commandWords()
+	var parsed *fleetcmd.Script
 	if err == nil {
-		found, err = fleetcmd.Find(words, c.variables.Environment, c.mounted)
+		parsed, err = fleetcmd.Find(words, c.env.Environment, c.readMountedFile)
 	}
-	if err == nil && found.Pools == nil && found.Routers == nil {
+	if err == nil && parsed.Pools == nil && parsed.Routers == nil {
 		if entry := c.entryPoint(words); entry != nil {
-			found, err = fleetcmd.Find(slices.Concat(entry, words), c.variables.Environment, c.mounted)
+			parsed, err = fleetcmd.Find(slices.Concat(entry, words), c.env.Environment, c.readMountedFile)
 		}
 	}
 	if err != nil {
-		c.err = c.explain(err)
+		c.err = c.locateError(err)
 		return c
 	}
-	c.Script = *found
+	c.Script = *parsed
 	if pickerImage.MatchString(c.image) {
 		c.Routers = append(c.Routers, fleetcmd.EndpointPicker(p.get("image").word()))
 	}
@@ -104,7 +104,7 @@ func readContainer(p *place) *container {
 	mounts := c.mounts()
 	for _, p := range c.Pools {
 		for _, command := range p.Commands {
-			command.UnreadVariables = c.variables.Open || c.variables.secrets
+			command.UnreadVariables = c.env.Open || c.env.importsSecret
 			command.FollowMounts(mounts)
 		}
 		if templateAction.MatchString(p.Command().Value("model")) {
@@ -114,43 +114,43 @@ func readContainer(p *place) *container {
 	return c
 }
 
-// command returns the words of the container's command.
-func (c *container) command() (words []script.Word, err error) {
-	e := c.variables
-	expand := e.kubernetes
-	if e.compose {
-		expand = e.interpolate
+// commandWords returns the words of the container's command.
+func (c *container) commandWords() (words []script.Word, err error) {
+	env := c.env
+	expand := env.expandKubernetes
+	if env.isCompose {
+		expand = env.interpolate
 	}
 	for _, key := range commandKeys {
 		n := c.get(key)
 		if n.isScalar() {
 			split, closed := script.Split(expand(n.word()))
 			if !closed {
-				return nil, &script.SyntaxError{At: span(n.offset(), n.offset()+1)}
+				return nil, &script.SyntaxError{At: newSpan(n.offset(), n.offset()+1)}
 			}
 			words = append(words, split...)
 		}
 		for _, item := range n.items() {
 			if item.isMapping() {
-				return nil, &servercmd.Error{Word: at(item), Err: errMappingInCommand}
+				return nil, &servercmd.Error{Word: locationOf(item), Err: errMappingInCommand}
 			}
 			words = append(words, expand(item.word()))
 		}
 	}
-	if !e.compose { // tools such as envsubst fill in what no shell will
-		inline := script.Index(words)
+	if !env.isCompose { // tools such as envsubst fill in what no shell will
+		scriptIndex := script.Index(words)
 		for i := range words {
-			if i != inline {
-				words[i] = e.interpolate(words[i])
+			if i != scriptIndex {
+				words[i] = env.interpolate(words[i])
 			}
 		}
 	}
 	return words, nil
 }
 
-// at returns a word that only marks the place of a node.
-func at(n node) script.Word {
-	return script.Written(" ", []script.Span{span(n.offset(), n.offset()+1)})
+// locationOf returns a word that only marks the place of a node.
+func locationOf(n yamlNode) script.Word {
+	return script.Written(" ", []script.Span{newSpan(n.offset(), n.offset()+1)})
 }
 
 var (
@@ -167,7 +167,7 @@ var (
 	// pickerImage matches the endpoint pickers of llm-d and of the Gateway API Inference Extension.
 	pickerImage = regexp.MustCompile(`endpoint-picker|inference-scheduler|inference-extension/epp`)
 	modelFlag   = regexp.MustCompile(`^--(model|config)(=|$)`)
-	sizeFlag    = regexp.MustCompile(`^--tensor.parallel.size(=|$)`)
+	tpSizeFlag  = regexp.MustCompile(`^--tensor.parallel.size(=|$)`)
 	routingFlag = regexp.MustCompile(`^--routing-logic(=|$)`)
 )
 
@@ -175,21 +175,21 @@ var (
 func (c *container) entryPoint(words []script.Word) []script.Word {
 	program := func(names ...string) (entry []script.Word) {
 		for _, name := range names {
-			entry = append(entry, script.Plain(name).Through(at(c.node)))
+			entry = append(entry, script.Plain(name).Through(locationOf(c.yamlNode)))
 		}
 		return entry
 	}
-	has := func(flag *regexp.Regexp) bool {
+	hasFlag := func(flag *regexp.Regexp) bool {
 		return slices.ContainsFunc(words, func(w script.Word) bool { return flag.MatchString(w.Text()) })
 	}
 	isFlag := func(i int) bool { return i >= len(words) || strings.HasPrefix(words[i].Text(), "-") }
-	replaced := c.get("entrypoint").exists() || !c.object.compose && c.get("command").exists()
+	overridesEntryPoint := c.get("entrypoint").exists() || !c.object.isCompose && c.get("command").exists()
 	switch {
-	case isFrontend(c.place):
+	case isFrontend(c.nestedMapping):
 		return program("dynamo.frontend")
-	case replaced, len(words) == 0, script.Index(words) >= 0:
+	case overridesEntryPoint, len(words) == 0, script.Index(words) >= 0:
 		return nil
-	case has(routingFlag):
+	case hasFlag(routingFlag):
 		return program("vllm_router.app")
 	}
 	for _, r := range routerImages {
@@ -197,38 +197,38 @@ func (c *container) entryPoint(words []script.Word) []script.Word {
 			return program(r.program)
 		}
 	}
-	ofVLLM := strings.Contains(c.image, "vllm")
-	positional := !isFlag(0) && isFlag(1) && !has(modelFlag) && (len(words) > 1 || strings.Contains(words[0].Text(), "/"))
-	namesModel := isFlag(0) && has(modelFlag) || positional && ofVLLM
-	if namesModel && (ofVLLM || has(sizeFlag)) {
+	isVLLMImage := strings.Contains(c.image, "vllm")
+	hasPositionalModel := !isFlag(0) && isFlag(1) && !hasFlag(modelFlag) && (len(words) > 1 || strings.Contains(words[0].Text(), "/"))
+	namesModel := isFlag(0) && hasFlag(modelFlag) || hasPositionalModel && isVLLMImage
+	if namesModel && (isVLLMImage || hasFlag(tpSizeFlag)) {
 		return program("vllm", "serve")
 	}
 	return nil
 }
 
-// explain gives an error in the command its place, and leaves out what may quote the file. It returns
+// locateError gives an error in the command its place, and leaves out what may quote the file. It returns
 // nil if the command does not look like a server's.
-func (c *container) explain(err error) error {
+func (c *container) locateError(err error) error {
 	offset := c.offset()
 	mentions := func(pattern *regexp.Regexp) bool {
-		return slices.ContainsFunc(commandKeys, func(key string) bool { return c.get(key).matches(pattern) })
+		return slices.ContainsFunc(commandKeys, func(key string) bool { return c.get(key).containsMatch(pattern) })
 	}
-	var where script.Span
-	inServer := false
+	var errSpan script.Span
+	isServerError := false
 	if e, ok := errors.AsType[*servercmd.Error](err); ok {
-		where = e.Word.Used()
-		inServer = true
+		errSpan = e.Word.Used()
+		isServerError = true
 	}
 	if e, ok := errors.AsType[*script.SyntaxError](err); ok {
-		where = e.At
+		errSpan = e.At
 		err = errShellSyntax
 	}
-	if where.To > 0 {
-		offset = int(where.From)
+	if errSpan.To > 0 {
+		offset = int(errSpan.From)
 	}
-	from, to := c.doc.lineOf(offset)
+	from, to := c.doc.lineBounds(offset)
 	switch {
-	case !inServer && !mentions(serverMention) && !mentions(modelFlag):
+	case !isServerError && !mentions(serverMention) && !mentions(modelFlag):
 		return nil
 	case templateAction.MatchString(c.doc.text[from:to]):
 		err = errTemplate
@@ -242,43 +242,43 @@ func (c *container) folder() string {
 	return filepath.Dir(name)
 }
 
-// filled returns a scalar with the variables that are known.
-func (c *container) filled(n node) string { return c.variables.value(n).String() }
+// expandedText returns a scalar with the variables that are known.
+func (c *container) expandedText(n yamlNode) string { return c.env.expand(n).String() }
 
 // composeMount reads a service's volume in the short or the long syntax.
-func (c *container) composeMount(volume node) servercmd.Mount {
+func (c *container) composeMount(volume yamlNode) servercmd.Mount {
 	if volume.isScalar() {
-		return servercmd.ParseMount(c.filled(volume))
+		return servercmd.ParseMount(c.expandedText(volume))
 	}
-	return servercmd.Mount{Source: c.filled(volume.get("source")), Target: c.filled(volume.get("target"))}
+	return servercmd.Mount{Source: c.expandedText(volume.get("source")), Target: c.expandedText(volume.get("target"))}
 }
 
 // mounts lists those of the container. In a Kubernetes volume without a path, the source starts at the volume's root.
 func (c *container) mounts() (mounts []servercmd.Mount) {
 	for _, volume := range c.get("volumes").items() {
 		m := c.composeMount(volume)
-		beside := filepath.Join(c.folder(), m.Source)
-		if _, err := input.Stat(beside); err == nil && strings.HasPrefix(m.Source, ".") {
-			m.Source = beside
+		localPath := filepath.Join(c.folder(), m.Source)
+		if _, err := input.Stat(localPath); err == nil && strings.HasPrefix(m.Source, ".") {
+			m.Source = localPath
 		}
 		mounts = append(mounts, m)
 	}
-	roots := map[string]string{}
-	for _, volume := range c.nearest("volumes").items() {
-		roots[volume.get("name").text()] = c.filled(volume.get("hostPath", "path")) + c.filled(volume.get("nfs", "path"))
+	rootByVolume := map[string]string{}
+	for _, volume := range c.getNearest("volumes").items() {
+		rootByVolume[volume.get("name").text()] = c.expandedText(volume.get("hostPath", "path")) + c.expandedText(volume.get("nfs", "path"))
 	}
 	for _, mount := range c.get("volumeMounts").items() {
-		source := path.Join("/", roots[mount.get("name").text()], c.filled(mount.get("subPath")), c.filled(mount.get("subPathExpr")))
-		mounts = append(mounts, servercmd.Mount{Source: source, Target: c.filled(mount.get("mountPath"))})
+		source := path.Join("/", rootByVolume[mount.get("name").text()], c.expandedText(mount.get("subPath")), c.expandedText(mount.get("subPathExpr")))
+		mounts = append(mounts, servercmd.Mount{Source: source, Target: c.expandedText(mount.get("mountPath"))})
 	}
 	return mounts
 }
 
-// mounted returns a file that the container sees: an entry of a ConfigMap, or a file that compose binds.
-func (c *container) mounted(file string) ([]byte, error) {
+// readMountedFile returns a file that the container sees: an entry of a ConfigMap, or a file that compose binds.
+func (c *container) readMountedFile(file string) ([]byte, error) {
 	for _, mount := range c.get("volumeMounts").items() {
 		rest, ok := servercmd.Mount{Target: mount.get("mountPath").text()}.Holds(file)
-		for _, volume := range c.nearest("volumes").items() {
+		for _, volume := range c.getNearest("volumes").items() {
 			if !ok || volume.get("name").text() != mount.get("name").text() {
 				continue
 			}

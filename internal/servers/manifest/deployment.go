@@ -24,14 +24,14 @@ type Deployment struct {
 	// AssumedRouter is a sentence on the policy of a router whose files may not state it, or "".
 	AssumedRouter string
 
-	source     *source
-	workload   string       // as it was given to Read
-	containers []*container // with those of other workloads
+	source       *sourceText
+	workloadName string       // as it was given to Read
+	containers   []*container // with those of other workloads
 }
 
 // IsLoneServer reports whether the files have one server, and nothing that would spread requests over more.
 func (d *Deployment) IsLoneServer() bool {
-	return d.Router == nil && len(d.Pools) == 1 && d.Pools[0].Servers == 1 && d.Sites[0].workloads[0].leader().object.compose
+	return d.Router == nil && len(d.Pools) == 1 && d.Pools[0].Servers == 1 && d.Sites[0].workloads[0].leader().object.isCompose
 }
 
 // Site is what the files say about a pool besides its commands.
@@ -47,8 +47,8 @@ type Site struct {
 	// Notes holds sentences on what was assumed.
 	Notes []string
 
-	workloads []*workload
-	selection selection
+	workloads   []*workload
+	selectedGPU gpuSelection
 }
 
 // Read finds the fleet in some files. If they hold unrelated servers, workload names the one to take.
@@ -57,55 +57,55 @@ func Read(files []File, workload string) (*Deployment, error) {
 	if err != nil {
 		return nil, err
 	}
-	return read(s, workload)
+	return readDeployment(s, workload)
 }
 
-func read(s *source, name string) (*Deployment, error) {
-	all, err := readObjects(s)
+func readDeployment(s *sourceText, name string) (*Deployment, error) {
+	set, err := readObjects(s)
 	if err != nil {
 		return nil, err
 	}
-	d := &Deployment{source: s, workload: name}
-	d.containers, err = readContainers(all)
+	d := &Deployment{source: s, workloadName: name}
+	d.containers, err = readContainers(set)
 	if err != nil {
 		return nil, err
 	}
 	servers := lists.Filter(d.containers, func(c *container) bool { return len(c.Pools) > 0 || c.err != nil })
 	if servers == nil {
-		return nil, all.noServer()
+		return nil, set.noServerError()
 	}
 	chosen := servers
 	if name != "" {
-		chosen, err = selected(servers, name)
+		chosen, err = selectServers(servers, name)
 		if err != nil {
 			return nil, err
 		}
 	}
 	for _, c := range chosen {
-		if err := errors.Join(c.err, c.object.checkWhole()); err != nil {
+		if err := errors.Join(c.err, c.object.checkSingleDefinition()); err != nil {
 			return nil, err
 		}
 	}
-	if err := d.findRouter(all, chosen, servers); err != nil {
+	if err := d.findRouter(set, chosen, servers); err != nil {
 		return nil, err
 	}
 	if err := d.findPools(workloadsOf(chosen)); err != nil {
 		return nil, err
 	}
-	d.findPlanner(all, chosen, servers)
+	d.findPlanner(set, chosen, servers)
 	for _, c := range chosen {
-		if err := c.object.checkWhole(); err != nil { // its autoscalers are known only now
+		if err := c.object.checkSingleDefinition(); err != nil { // its autoscalers are known only now
 			return nil, err
 		}
 	}
-	d.findUnread(all, chosen)
+	d.findUnread(set, chosen)
 	return d, nil
 }
 
 // Where returns the file and the line of a word, or "" if it stands nowhere.
 func (d *Deployment) Where(w script.Word) string {
-	if at := w.Used(); at.To > 0 {
-		return d.source.where(int(at.From))
+	if span := w.Used(); span.To > 0 {
+		return d.source.fileLine(int(span.From))
 	}
 	return ""
 }
@@ -120,7 +120,7 @@ func (d *Deployment) Files() (names []string) {
 
 // findRouter finds the router of the chosen servers. If the files hold others too, it is one that
 // shares an object with them or names them, or else one that names no server at all.
-func (d *Deployment) findRouter(all *objects, chosen, servers []*container) error {
+func (d *Deployment) findRouter(set *objectSet, chosen, servers []*container) error {
 	var related, discovering []*fleetcmd.Router
 	for _, c := range d.containers {
 		for _, r := range c.Routers {
@@ -136,8 +136,8 @@ func (d *Deployment) findRouter(all *objects, chosen, servers []*container) erro
 	if related == nil {
 		related = discovering
 	}
-	if i := slices.IndexFunc(all.list, func(o *object) bool { return o.kind == "InferencePool" }); i >= 0 && related == nil {
-		related = append(related, fleetcmd.EndpointPicker(at(all.list[i].node)))
+	if i := slices.IndexFunc(set.objects, func(o *manifestObject) bool { return o.kind == "InferencePool" }); i >= 0 && related == nil {
+		related = append(related, fleetcmd.EndpointPicker(locationOf(set.objects[i].yamlNode)))
 	}
 	for _, r := range related {
 		if d.Router != nil && !d.Router.Equal(r) {
@@ -159,13 +159,13 @@ func (d *Deployment) findRouter(all *objects, chosen, servers []*container) erro
 // addRouterContainer records what a container of the fleet's router says besides its command.
 func (d *Deployment) addRouterContainer(c *container) {
 	replicas := c.RunningRouters()
-	counts, _ := c.counts()
+	counts, _ := c.replicaCounts()
 	for _, count := range counts {
-		replicas = min(replicas*max(count.n, 0), maxCount)
+		replicas = min(replicas*max(count.value, 0), maxCount)
 	}
 	d.RouterReplicas += replicas
 
-	if d.Router.IsDynamo() && c.variables.Open {
+	if d.Router.IsDynamo() && c.env.Open {
 		d.AssumedRouter = "Dynamo's frontend takes variables from a ConfigMap or an env_file that was not read, " +
 			"so the run assumes that none of them configures its router."
 	}
@@ -177,17 +177,17 @@ func (d *Deployment) findPools(workloads []*workload) error {
 	for _, w := range workloads {
 		leaders = append(leaders, w.leader().container)
 	}
-	several := usererr.New("the files hold %d servers that do not form one fleet", len(workloads)).
+	errNotOneFleet := usererr.New("the files hold %d servers that do not form one fleet", len(workloads)).
 		Remedy("Choose one with --workload NAME: %s.", listServers(leaders)).
 		Remedy("If several are equal, also give their number with --instances.")
 	for _, role := range []string{"", servercmd.Prefill, servercmd.Decode} {
-		own := lists.Filter(workloads, func(w *workload) bool { return w.role == role })
-		if own == nil {
+		roleWorkloads := lists.Filter(workloads, func(w *workload) bool { return w.role == role })
+		if roleWorkloads == nil {
 			continue
 		}
-		pool, site := d.newPool(own)
-		if len(own) > 1 && !d.oneFleet(site, pool) {
-			return several
+		pool, site := d.newPool(roleWorkloads)
+		if len(roleWorkloads) > 1 && !d.formsOneFleet(site, pool) {
+			return errNotOneFleet
 		}
 		d.Pools = append(d.Pools, pool)
 		d.Sites = append(d.Sites, site)
@@ -195,21 +195,21 @@ func (d *Deployment) findPools(workloads []*workload) error {
 	first := d.Pools[0]
 	switch {
 	case first.Role == "" && len(d.Pools) > 1:
-		return several
+		return errNotOneFleet
 	case first.Role != "" && len(d.Pools) == 1:
-		other := map[string]string{servercmd.Prefill: servercmd.Decode, servercmd.Decode: servercmd.Prefill}[first.Role]
-		return usererr.New("this %s server has no %s server", first.Role, other).At(d.source.where(leaders[0].offset())).
-			Advise("", "Add the file of the %s server as another --deployment.", other)
+		missingRole := map[string]string{servercmd.Prefill: servercmd.Decode, servercmd.Decode: servercmd.Prefill}[first.Role]
+		return usererr.New("this %s server has no %s server", first.Role, missingRole).At(d.source.fileLine(leaders[0].offset())).
+			Advise("", "Add the file of the %s server as another --deployment.", missingRole)
 	}
 	return nil
 }
 
-// oneFleet reports whether the workloads of a site are equal, and the router lists exactly their servers or
+// formsOneFleet reports whether the workloads of a site are equal, and the router lists exactly their servers or
 // a proxy stands before them.
-func (d *Deployment) oneFleet(site *Site, pool servercmd.Pool) bool {
+func (d *Deployment) formsOneFleet(site *Site, pool servercmd.Pool) bool {
 	workloads := site.workloads
 	describe := func(w *workload) string {
-		return fmt.Sprint(w.command().Signature(), w.leader().selection().gpu, servercmd.ImageVersion(w.command().Engine(), w.leader().image))
+		return fmt.Sprint(w.command().Signature(), w.leader().selectedGPU().gpu, servercmd.ImageVersion(w.command().Engine(), w.leader().image))
 	}
 	equal := !slices.ContainsFunc(workloads, func(w *workload) bool { return describe(w) != describe(workloads[0]) })
 	if d.Router == nil {
@@ -222,40 +222,40 @@ func (d *Deployment) oneFleet(site *Site, pool servercmd.Pool) bool {
 func (d *Deployment) newPool(workloads []*workload) (servercmd.Pool, *Site) {
 	first := workloads[0]
 	leader := first.leader()
-	site := &Site{workloads: workloads, selection: leader.selection()}
+	site := &Site{workloads: workloads, selectedGPU: leader.selectedGPU()}
 	first.command().Version = servercmd.ImageVersion(first.command().Engine(), leader.image)
-	site.GPU = site.selection.gpu
-	site.GPUsPerPod, site.Pods = first.pods()
+	site.GPU = site.selectedGPU.gpu
+	site.GPUsPerPod, site.Pods = first.podLayout()
 	pool := servercmd.Pool{Role: first.role}
 	for _, w := range workloads {
-		servers, known := w.servers()
-		if a := w.autoscaler(); a != nil {
+		servers, known := w.numServers()
+		if a := w.findAutoscaler(); a != nil {
 			site.Autoscaled = true
 			site.Autoscaler = a
-			servers = a.start(servers)
-			statesZeroReplicas := len(w.replicas) == 1 && w.replicas[0].n == 0
+			servers = a.clampReplicas(servers)
+			statesZeroReplicas := len(w.replicaCounts) == 1 && w.replicaCounts[0].value == 0
 			known = known || servers > 0 && statesZeroReplicas
 		}
 		pool.Servers += servers
 		pool.Uncounted = pool.Uncounted || !known
 		for _, m := range w.members {
 			pool.Commands = append(pool.Commands, m.pool.Commands...)
-			site.Fraction = cmp.Or(site.Fraction, m.fraction(d.containers))
+			site.Fraction = cmp.Or(site.Fraction, m.gpuFractionCause(d.containers))
 		}
 	}
 	if site.Autoscaled && len(workloads) > 1 {
 		site.Autoscaler = &Autoscaler{At: site.Autoscaler.At, NotModelled: errors.New("the servers are in several objects")}
 	}
-	site.Notes = d.notes(first, site, pool)
+	site.Notes = d.assumptionNotes(first, site, pool)
 	return pool, site
 }
 
-// pods returns the GPUs of each of a server's pods, or 0, and the number of those pods.
-func (w *workload) pods() (gpus, pods int) {
-	if counts := w.leader().gpus(); counts != nil && counts[0].n > 0 {
-		gpus = counts[0].n
+// podLayout returns the GPUs of each of a server's pods, or 0, and the number of those pods.
+func (w *workload) podLayout() (gpus, pods int) {
+	if counts := w.leader().gpuCounts(); counts != nil && counts[0].value > 0 {
+		gpus = counts[0].value
 	}
-	if gpus == 0 || w.owner.object.compose {
+	if gpus == 0 || w.replicaOwner.object.isCompose {
 		return gpus, w.command().Nodes()
 	}
 	return gpus, (w.command().GPUs() + gpus - 1) / gpus
@@ -264,65 +264,65 @@ func (w *workload) pods() (gpus, pods int) {
 // podsPerServer returns how many of the innermost replicas make one server. Only a StatefulSet, whose
 // pods know their index, counts pods where the others count servers.
 func (w *workload) podsPerServer() int {
-	_, pods := w.pods()
-	if w.owner.object.kind == "StatefulSet" && !w.scattered && len(w.replicas) == 1 && w.replicas[0].n%pods == 0 {
+	_, pods := w.podLayout()
+	if w.replicaOwner.object.kind == "StatefulSet" && !w.hasSeparateWorkers && len(w.replicaCounts) == 1 && w.replicaCounts[0].value%pods == 0 {
 		return pods
 	}
 	return 1
 }
 
-// servers returns the number of the workload's servers, if the files give one above 0.
-func (w *workload) servers() (n int, known bool) {
-	n = w.copies
-	for _, c := range w.replicas {
-		if c.n < 1 {
+// numServers returns the number of the workload's servers, if the files give one above 0.
+func (w *workload) numServers() (n int, known bool) {
+	n = w.serversPerReplica
+	for _, c := range w.replicaCounts {
+		if c.value < 1 {
 			return 0, false
 		}
-		n = min(n*c.n, maxCount)
+		n = min(n*c.value, maxCount)
 	}
-	return n / w.podsPerServer(), !w.leader().pool.Uncounted && w.owner.object.kind != "DaemonSet"
+	return n / w.podsPerServer(), !w.leader().pool.Uncounted && w.replicaOwner.object.kind != "DaemonSet"
 }
 
-// notes returns the sentences on what was assumed about a pool.
-func (d *Deployment) notes(w *workload, site *Site, pool servercmd.Pool) (notes []string) {
+// assumptionNotes returns the sentences on what was assumed about a pool.
+func (d *Deployment) assumptionNotes(w *workload, site *Site, pool servercmd.Pool) (notes []string) {
 	note := func(format string, args ...any) { notes = append(notes, fmt.Sprintf(format, args...)) }
-	servers := strings.TrimSpace(w.role + " server")
+	serverNoun := strings.TrimSpace(w.role + " server")
 	var hidden []string
 	for _, c := range pool.Commands {
 		hidden = append(hidden, c.Hidden()...)
 	}
 	if hidden != nil {
-		note("The command of the %s takes words from %s, which has no value here: if that holds flags, write them out.", servers, servercmd.NameVariables(hidden))
+		note("The command of the %s takes words from %s, which has no value here: if that holds flags, write them out.", serverNoun, servercmd.NameVariables(hidden))
 	}
-	if defaults := w.defaults(); defaults != nil {
-		note(`The %s has the file's default for %s: if your shell or .env sets another value, give the output of "docker compose config".`, servers, servercmd.NameVariables(defaults))
+	if defaults := w.defaultedVariables(); defaults != nil {
+		note(`The %s has the file's default for %s: if your shell or .env sets another value, give the output of "docker compose config".`, serverNoun, servercmd.NameVariables(defaults))
 	}
-	used := w.command().GPUs()
-	held := site.GPUsPerPod * site.Pods
-	switch alone := w.copies == 1 && len(w.leader().Pools) == 1 && w.command().Gaps() == nil; {
-	case held > used && alone:
-		note("Each %s asks for %d GPUs and uses %d; the run counts only those.", servers, held, used)
-	case site.Pods > 1 && used <= 8 && site.Refusal() == "":
-		note("Each %s spreads %s over %d pods. The run assumes the links within one node, which may be much faster.", servers, human.Plural(used, "GPU"), site.Pods)
+	usedGPUs := w.command().GPUs()
+	requestedGPUs := site.GPUsPerPod * site.Pods
+	switch alone := w.serversPerReplica == 1 && len(w.leader().Pools) == 1 && w.command().Gaps() == nil; {
+	case requestedGPUs > usedGPUs && alone:
+		note("Each %s asks for %d GPUs and uses %d; the run counts only those.", serverNoun, requestedGPUs, usedGPUs)
+	case site.Pods > 1 && usedGPUs <= 8 && site.Refusal() == "":
+		note("Each %s spreads %s over %d pods. The run assumes the links within one node, which may be much faster.", serverNoun, human.Plural(usedGPUs, "GPU"), site.Pods)
 	}
 	return notes
 }
 
-// defaults names the variables of a compose file whose defaults decide a modelled flag or the count.
-func (w *workload) defaults() (names []string) {
+// defaultedVariables names the variables of a compose file whose defaults decide a modelled flag or the count.
+func (w *workload) defaultedVariables() (names []string) {
 	t, err := w.command().Translate(nil)
 	if err != nil {
 		return nil
 	}
-	var deciding []script.Span
+	var decidingSpans []script.Span
 	for _, s := range t.Settings {
-		deciding = append(deciding, w.command().Argument(strings.TrimPrefix(s.Flag, "--")).Value.Used())
+		decidingSpans = append(decidingSpans, w.command().Argument(strings.TrimPrefix(s.Flag, "--")).Value.Used())
 	}
-	for _, c := range w.replicas {
-		deciding = append(deciding, c.word.Used())
+	for _, c := range w.replicaCounts {
+		decidingSpans = append(decidingSpans, c.word.Used())
 	}
-	for _, r := range w.leader().variables.defaults {
-		if slices.ContainsFunc(deciding, func(s script.Span) bool { return s.From <= r.at.From && r.at.To <= s.To }) {
+	for _, r := range w.leader().env.usedDefaults {
+		if slices.ContainsFunc(decidingSpans, func(s script.Span) bool { return s.From <= r.span.From && r.span.To <= s.To }) {
 			names = append(names, r.name)
 		}
 	}

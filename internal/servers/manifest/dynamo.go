@@ -9,33 +9,33 @@ import (
 
 // dynamoComponent returns the type and the main container of a component of NVIDIA Dynamo's operator, in the schema
 // v1alpha1 or v1beta1. A component without a main container stands for it. Other places have no type.
-func (p *place) dynamoComponent() (componentType string, main node) {
-	if alphaType := p.get("componentType").text(); alphaType != "" {
-		if main := p.get("extraPodSpec", "mainContainer"); main.isMapping() {
+func (m *nestedMapping) dynamoComponent() (componentType string, main yamlNode) {
+	if alphaType := m.get("componentType").text(); alphaType != "" {
+		if main := m.get("extraPodSpec", "mainContainer"); main.isMapping() {
 			return alphaType, main
 		}
-		return alphaType, p.node
+		return alphaType, m.yamlNode
 	}
 
-	isInGraph := p.object.kind == "DynamoGraphDeployment" && p.key == "components"
-	standsAlone := p.object.kind == "DynamoComponentDeployment" && p.key == "spec"
+	isInGraph := m.object.kind == "DynamoGraphDeployment" && m.key == "components"
+	standsAlone := m.object.kind == "DynamoComponentDeployment" && m.key == "spec"
 	if !isInGraph && !standsAlone {
-		return "", node{}
+		return "", yamlNode{}
 	}
-	for _, container := range p.get("podTemplate", "spec", "containers").items() {
+	for _, container := range m.get("podTemplate", "spec", "containers").items() {
 		if container.get("name").text() == "main" {
 			main = container
 		}
 	}
-	return p.get("type").text(), cmp.Or(main, p.node)
+	return m.get("type").text(), cmp.Or(main, m.yamlNode)
 }
 
-// runsUnnamed reports whether a place is the main container of a component of some type, and does not name the
+// runsImplicitly reports whether a place is the main container of a component of some type, and does not name the
 // program of that type.
-func (p *place) runsUnnamed(componentType string, program *regexp.Regexp) bool {
-	for around := range p.outwards {
-		if foundType, main := around.dynamoComponent(); foundType != "" {
-			return foundType == componentType && main.yaml == p.yaml && !p.matches(program)
+func (m *nestedMapping) runsImplicitly(componentType string, program *regexp.Regexp) bool {
+	for ancestor := range m.selfAndAncestors {
+		if foundType, main := ancestor.dynamoComponent(); foundType != "" {
+			return foundType == componentType && main.raw == m.raw && !m.containsMatch(program)
 		}
 	}
 	return false
@@ -44,10 +44,10 @@ func (p *place) runsUnnamed(componentType string, program *regexp.Regexp) bool {
 var frontendProgram = regexp.MustCompile(`(^|\s|-m)dynamo\.frontend(\s|$)`)
 
 // isFrontend reports whether a place is the container of a frontend that leaves its program to the operator.
-func isFrontend(p *place) bool {
+func isFrontend(p *nestedMapping) bool {
 	args := p.get("args").items()
 	hasOnlyFlags := args == nil || strings.HasPrefix(args[0].text(), "--")
-	return hasOnlyFlags && p.get("command").items() == nil && p.runsUnnamed("frontend", frontendProgram)
+	return hasOnlyFlags && p.get("command").items() == nil && p.runsImplicitly("frontend", frontendProgram)
 }
 
 // dynamoImage matches NVIDIA's images of a release, also in another registry.
@@ -58,7 +58,7 @@ type dynamoVersion struct{ major, minor int }
 
 // dynamoVersion returns the release in the tag of the container's image.
 func (c *container) dynamoVersion() (v dynamoVersion) {
-	if match := dynamoImage.FindStringSubmatch(c.filled(c.get("image"))); match != nil {
+	if match := dynamoImage.FindStringSubmatch(c.expandedText(c.get("image"))); match != nil {
 		v.major, _ = strconv.Atoi(match[1])
 		v.minor, _ = strconv.Atoi(match[2])
 	}

@@ -43,164 +43,164 @@ var ErrNotEditable = errors.New("the changed text does not read back as that fle
 // Edit changes the counts, GPUs and flags of the pools to their targets, and nothing else. The steps by
 // hand, its own and the given ones, head the text as comments. With [ErrNotEditable] it returns no text.
 func (d *Deployment) Edit(targets []Target, byHand ...string) (*Edit, error) {
-	var result *Edit
+	var firstAttempt *Edit
 	// A value is replaced where it stands. If something else uses it too, its reference is replaced instead.
 	for _, atUse := range []bool{false, true} {
-		e := &editor{Deployment: d, atUse: atUse, possible: true, expected: map[*servercmd.Command]*servercmd.Command{}}
+		e := &editor{Deployment: d, replaceAtUse: atUse, isFeasible: true, expectedCommands: map[*servercmd.Command]*servercmd.Command{}}
 		for i, t := range targets {
-			e.pool(i, t)
+			e.editPool(i, t)
 		}
-		e.quotas()
-		edit := &Edit{Changes: e.list(), ByHand: append(e.steps(""), byHand...)}
-		result = cmp.Or(result, edit)
-		if text, ok := d.source.apply(e.splices); ok && e.possible && e.readsBack(text) {
+		e.addQuotaSteps()
+		edit := &Edit{Changes: e.describeChanges(), ByHand: append(e.describeManualSteps(""), byHand...)}
+		firstAttempt = cmp.Or(firstAttempt, edit)
+		if text, ok := d.source.applySplices(e.splices); ok && e.isFeasible && e.readsBack(text) {
 			edit.Lines = differingLines(d.source.text, text)
-			edit.Text = d.source.finish(text, append(e.steps("the original's "), byHand...)) // the comments move the lines
+			edit.Text = d.source.renderOutput(text, append(e.describeManualSteps("the original's "), byHand...)) // the comments move the lines
 			return edit, nil
 		}
 	}
-	return result, ErrNotEditable
+	return firstAttempt, ErrNotEditable
 }
 
 // editor collects the splices of one attempt.
 type editor struct {
 	*Deployment
-	atUse    bool
-	splices  []splice
-	changes  []change
-	byHand   []handStep
-	possible bool
-	total    int // the GPUs of the targets
+	replaceAtUse bool
+	splices      []splice
+	changes      []changeNote
+	manualSteps  []manualStep
+	isFeasible   bool
+	totalGPUs    int // the GPUs of the targets
 
 	// What the result must read as.
-	expected map[*servercmd.Command]*servercmd.Command
-	pools    []outcome
+	expectedCommands map[*servercmd.Command]*servercmd.Command
+	expectedPools    []poolSize
 }
 
-// handStep is a step by hand, and the name of its line.
-type handStep struct{ what, where string }
+// manualStep is a step by hand, and the name of its line.
+type manualStep struct{ text, location string }
 
-// outcome holds the numbers of a pool after the edit.
-type outcome struct{ servers, gpusPerPod int }
+// poolSize holds the numbers of a pool after the edit.
+type poolSize struct{ servers, gpusPerPod int }
 
-// change is a sentence and the places that it is about.
-type change struct {
-	what string
-	at   []int
+// changeNote is a sentence and the places that it is about.
+type changeNote struct {
+	text    string
+	offsets []int
 }
 
-func (e *editor) record(what string, at int, splices ...splice) {
+func (e *editor) recordChange(text string, offset int, splices ...splice) {
 	e.splices = append(e.splices, splices...)
-	if i := slices.IndexFunc(e.changes, func(c change) bool { return c.what == what }); i >= 0 {
-		e.changes[i].at = append(e.changes[i].at, at)
+	if i := slices.IndexFunc(e.changes, func(c changeNote) bool { return c.text == text }); i >= 0 {
+		e.changes[i].offsets = append(e.changes[i].offsets, offset)
 	} else {
-		e.changes = append(e.changes, change{what, []int{at}})
+		e.changes = append(e.changes, changeNote{text, []int{offset}})
 	}
 }
 
-func (e *editor) list() (lines []string) {
-	slices.SortStableFunc(e.changes, func(a, b change) int { return cmp.Compare(slices.Min(a.at), slices.Min(b.at)) })
+func (e *editor) describeChanges() (lines []string) {
+	slices.SortStableFunc(e.changes, func(a, b changeNote) int { return cmp.Compare(slices.Min(a.offsets), slices.Min(b.offsets)) })
 	for _, c := range e.changes {
-		lines = append(lines, e.source.lines(c.at...)+": "+c.what)
+		lines = append(lines, e.source.describeLines(c.offsets...)+": "+c.text)
 	}
 	return lines
 }
 
-// step adds a step by hand at an offset.
-func (e *editor) step(at int, format string, args ...any) {
-	if s := (handStep{fmt.Sprintf(format, args...), e.source.lines(at)}); !slices.Contains(e.byHand, s) {
-		e.byHand = append(e.byHand, s)
+// addManualStep adds a step by hand at an offset.
+func (e *editor) addManualStep(offset int, format string, args ...any) {
+	if s := (manualStep{fmt.Sprintf(format, args...), e.source.describeLines(offset)}); !slices.Contains(e.manualSteps, s) {
+		e.manualSteps = append(e.manualSteps, s)
 	}
 }
 
-// steps words the steps by hand. whose stands before a line that is named without its file.
-func (e *editor) steps(whose string) (texts []string) {
+// describeManualSteps words the steps by hand. whose stands before a line that is named without its file.
+func (e *editor) describeManualSteps(linePrefix string) (texts []string) {
 	if len(e.source.files) > 1 {
-		whose = ""
+		linePrefix = ""
 	}
-	for _, s := range e.byHand {
-		texts = append(texts, s.what+" ("+whose+s.where+")")
+	for _, s := range e.manualSteps {
+		texts = append(texts, s.text+" ("+linePrefix+s.location+")")
 	}
 	return texts
 }
 
-func (e *editor) replace(what string, w script.Word, value string, otherwise int) {
-	p, ok := e.source.replacement(w, value, e.atUse)
+func (e *editor) replaceValue(description string, w script.Word, value string, fallbackOffset int) {
+	replacement, ok := e.source.replacement(w, value, e.replaceAtUse)
 	if !ok {
-		p.from = otherwise
-		e.possible = false
+		replacement.from = fallbackOffset
+		e.isFeasible = false
 	}
-	e.record(what, p.from, p)
+	e.recordChange(description, replacement.from, replacement)
 }
 
-func (e *editor) setCount(c count, n int) {
-	if c.n != n {
-		e.replace(fmt.Sprintf("%s %s → %d", label(c.key), c.shown(), n), c.word, strconv.Itoa(n), int(c.word.Home.From))
+func (e *editor) setCount(c countField, n int) {
+	if c.value != n {
+		e.replaceValue(fmt.Sprintf("%s %s → %d", displayName(c.key), c.displayValue(), n), c.word, strconv.Itoa(n), int(c.word.Home.From))
 	}
 }
 
-func (c count) shown() string {
-	if c.n < 0 {
+func (c countField) displayValue() string {
+	if c.value < 0 {
 		return "?"
 	}
-	return strconv.Itoa(c.n)
+	return strconv.Itoa(c.value)
 }
 
 // needsNoQuotes matches values that mean the same in every style of YAML and in a shell.
 var needsNoQuotes = regexp.MustCompile(`^[\w.+/-]*$`)
 
-// pool edits the i-th pool.
-func (e *editor) pool(i int, t Target) {
+// editPool edits the i-th pool.
+func (e *editor) editPool(i int, target Target) {
 	pool, site := &e.Pools[i], e.Sites[i]
 	leader := site.workloads[0].leader()
-	changes := e.writable(t, pool.Command(), leader.offset())
+	changes := e.applicableChanges(target, pool.Command(), leader.offset())
 	for _, w := range site.workloads {
 		for _, m := range w.members {
 			for _, c := range m.pool.Commands {
-				e.command(m, c, changes)
+				e.editCommand(m, c, changes)
 			}
 		}
 	}
-	after := cmp.Or(e.expected[pool.Command()], pool.Command())
-	e.pools = append(e.pools, outcome{e.count(pool, site, t.Servers), e.gpus(pool, site, t.Simulated, after.GPUs())})
-	e.total += t.Servers * after.GPUs()
-	if t.Changes != nil {
-		e.resources(site, t, pool.Command(), after)
+	after := cmp.Or(e.expectedCommands[pool.Command()], pool.Command())
+	e.expectedPools = append(e.expectedPools, poolSize{e.setServerCount(pool, site, target.Servers), e.setGPUCount(pool, site, target.Simulated, after.GPUs())})
+	e.totalGPUs += target.Servers * after.GPUs()
+	if target.Changes != nil {
+		e.addResourceSteps(site, target, pool.Command(), after)
 	}
-	if t.GPU != "" && t.GPU != site.GPU {
-		where := leader.node
-		if site.selection.at.exists() {
-			where = site.selection.at
+	if target.GPU != "" && target.GPU != site.GPU {
+		location := leader.yamlNode
+		if site.selectedGPU.labelValue.exists() {
+			location = site.selectedGPU.labelValue
 		}
-		e.step(where.offset(), "select %s nodes", t.GPU)
+		e.addManualStep(location.offset(), "select %s nodes", target.GPU)
 	}
 	if r := e.Router; r != nil {
-		if n := r.Workers(pool.Role); n == pool.Servers && n != t.Servers {
-			e.step(int(r.Start().Used().From), "list %s in the router's command", servers(t.Servers, pool.Role))
-			if t.Servers == 1 && r.NeedsTwoServers(pool.Role) {
-				e.step(int(r.Start().Used().From), "give the router another policy, since it refuses %s for one server", fleetcmd.LoadPolicy)
+		if n := r.Workers(pool.Role); n == pool.Servers && n != target.Servers {
+			e.addManualStep(int(r.Start().Used().From), "list %s in the router's command", pluralServers(target.Servers, pool.Role))
+			if target.Servers == 1 && r.NeedsTwoServers(pool.Role) {
+				e.addManualStep(int(r.Start().Used().From), "give the router another policy, since it refuses %s for one server", fleetcmd.LoadPolicy)
 			}
 		}
 		if flag := r.RanksFlag(after.Ranks()); flag != "" {
-			e.step(int(r.Start().Used().From), "give the router %s, so that it chooses among the data-parallel ranks", flag)
+			e.addManualStep(int(r.Start().Used().From), "give the router %s, so that it chooses among the data-parallel ranks", flag)
 		}
 	}
-	if kind, _ := leader.object.owner(); kind != "" && e.splices != nil {
-		e.step(leader.object.offset(), "carry the changes into the %s that owns this object", label(kind))
+	if kind, _ := leader.object.ownerRef(); kind != "" && e.splices != nil {
+		e.addManualStep(leader.object.offset(), "carry the changes into the %s that owns this object", displayName(kind))
 	}
 }
 
-// writable returns the changes of a target that an edit can make, with the flags that they need. The others
+// applicableChanges returns the changes of a target that an edit can make, with the flags that they need. The others
 // become steps at an offset.
-func (e *editor) writable(t Target, c *servercmd.Command, at int) (changes []servercmd.Change) {
-	for _, h := range t.Changes {
-		switch instead, displaces := c.Displaces(h); {
+func (e *editor) applicableChanges(t Target, c *servercmd.Command, offset int) (changes []servercmd.Change) {
+	for _, change := range t.Changes {
+		switch instead, displaces := c.Displaces(change); {
 		case displaces:
-			e.step(at, "%s", instead)
-		case !needsNoQuotes.MatchString(h.Value):
-			e.step(at, "set %s to %s", h.Option, h.Value)
+			e.addManualStep(offset, "%s", instead)
+		case !needsNoQuotes.MatchString(change.Value):
+			e.addManualStep(offset, "set %s to %s", change.Option, change.Value)
 		default:
-			changes = append(changes, h)
+			changes = append(changes, change)
 		}
 	}
 	for _, n := range t.Needs {
@@ -211,51 +211,53 @@ func (e *editor) writable(t Target, c *servercmd.Command, at int) (changes []ser
 	return changes
 }
 
-func servers(n int, role string) string { return human.Plural(n, strings.TrimSpace(role+" server")) }
+func pluralServers(n int, role string) string {
+	return human.Plural(n, strings.TrimSpace(role+" server"))
+}
 
-// command changes the flags of one of a member's commands.
-func (e *editor) command(m member, c *servercmd.Command, changes []servercmd.Change) {
-	after, err := c.With(changes...)
-	e.expected[c] = after
-	e.possible = e.possible && err == nil
+// editCommand changes the flags of one of a member's commands.
+func (e *editor) editCommand(member workloadMember, command *servercmd.Command, changes []servercmd.Change) {
+	after, err := command.With(changes...)
+	e.expectedCommands[command] = after
+	e.isFeasible = e.isFeasible && err == nil
 	var removed []string
 	var added []servercmd.Change
-	for _, h := range changes {
-		arguments, inPlace := c.Affected(h)
+	for _, change := range changes {
+		arguments, inPlace := command.Affected(change)
 		for _, a := range arguments {
 			switch {
 			case inPlace:
-				e.replace(c.Describe(h), a.Value, h.Value, m.offset())
-			case slices.ContainsFunc(a.Words, homeless):
-				e.record(c.Describe(h), m.offset())
-				e.possible = false
+				e.replaceValue(command.Describe(change), a.Value, change.Value, member.offset())
+			case slices.ContainsFunc(a.Words, lacksPosition):
+				e.recordChange(command.Describe(change), member.offset())
+				e.isFeasible = false
 			default:
-				e.record(c.Describe(h), int(a.Words[0].Home.From), e.source.removals(a.Words)...)
+				e.recordChange(command.Describe(change), int(a.Words[0].Home.From), e.source.removals(a.Words)...)
 				removed = append(removed, a.Name)
 			}
 		}
-		if !inPlace && h.Option != "" {
-			added = append(added, h)
+		if !inPlace && change.Option != "" {
+			added = append(added, change)
 		}
 	}
-	neighbour, behind := insertionPoint(c, m.pool.Commands, removed)
-	for _, h := range added {
-		if homeless(neighbour) {
-			e.record(c.Describe(h), m.offset())
-			e.possible = false
+	neighbour, behind := insertionPoint(command, member.pool.Commands, removed)
+	for _, change := range added {
+		if lacksPosition(neighbour) {
+			e.recordChange(command.Describe(change), member.offset())
+			e.isFeasible = false
 			continue
 		}
-		e.record(c.Describe(h), int(neighbour.Home.From), e.source.insertion(h.Word(), neighbour, behind))
+		e.recordChange(command.Describe(change), int(neighbour.Home.From), e.source.insertion(change.Word(), neighbour, behind))
 	}
 }
 
-func homeless(w script.Word) bool { return w.Home.To == 0 }
+func lacksPosition(w script.Word) bool { return w.Home.To == 0 }
 
 // insertionPoint returns the word before or behind which a command gets new flags: its first flag that
 // stays, or else its last word. If the branches of a script share a flag, it serves them all.
 func insertionPoint(c *servercmd.Command, branches []*servercmd.Command, removed []string) (neighbour script.Word, behind bool) {
 	staying := lists.Filter(c.Arguments(), func(a servercmd.Argument) bool {
-		return !slices.Contains(removed, a.Name) && !homeless(a.Words[0])
+		return !slices.Contains(removed, a.Name) && !lacksPosition(a.Words[0])
 	})
 	flags := lists.Filter(staying, servercmd.Argument.IsFlag)
 	shared := lists.Filter(flags, func(a servercmd.Argument) bool {
@@ -275,62 +277,62 @@ func insertionPoint(c *servercmd.Command, branches []*servercmd.Command, removed
 	return c.Start(), true
 }
 
-// count sets the number of a pool's servers, and returns the number that the result has.
-func (e *editor) count(pool *servercmd.Pool, site *Site, want int) int {
+// setServerCount sets the number of a pool's servers, and returns the number that the result has.
+func (e *editor) setServerCount(pool *servercmd.Pool, site *Site, want int) int {
 	w := site.workloads[0]
-	at := w.owner.offset()
-	factor := w.copies
-	for i, c := range w.replicas {
+	offset := w.replicaOwner.offset()
+	serversPerUnit := w.serversPerReplica
+	for i, c := range w.replicaCounts {
 		if i == 0 {
-			at = int(c.word.Home.From)
+			offset = int(c.word.Home.From)
 		} else {
-			factor *= max(1, c.n)
+			serversPerUnit *= max(1, c.value)
 		}
 	}
-	uncountable := w.leader().pool.Uncounted || w.owner.object.kind == "DaemonSet"
+	uncountable := w.leader().pool.Uncounted || w.replicaOwner.object.kind == "DaemonSet"
 	switch {
 	case site.Autoscaled && site.Autoscaler.IsPlanner:
 		minimumKey := strings.TrimPrefix(pool.Role+"_min_endpoint", "_")
-		e.step(int(site.Autoscaler.At.Used().From), "Dynamo's Planner is left as it is: to have %s ready at the peak, set its %s to %d, within its max_gpu_budget",
-			servers(want, pool.Role), minimumKey, want)
+		e.addManualStep(int(site.Autoscaler.At.Used().From), "Dynamo's Planner is left as it is: to have %s ready at the peak, set its %s to %d, within its max_gpu_budget",
+			pluralServers(want, pool.Role), minimumKey, want)
 	case site.Autoscaler.Varies(): // a minimum of that size could make a sound fleet dearer
-		e.step(at, "let the autoscaler have %s ready at the peak", servers(want, pool.Role))
+		e.addManualStep(offset, "let the autoscaler have %s ready at the peak", pluralServers(want, pool.Role))
 	case site.Autoscaled && want == pool.Servers:
 	case site.Autoscaled:
-		e.step(at, "let the autoscaler keep at least %s", servers(want, pool.Role))
+		e.addManualStep(offset, "let the autoscaler keep at least %s", pluralServers(want, pool.Role))
 	case want == pool.Servers && !pool.Uncounted:
-	case w.replicas == nil, len(site.workloads) > 1, w.scattered, uncountable, factor < 1 || want%factor != 0:
-		e.step(at, "run %s", servers(want, pool.Role))
+	case w.replicaCounts == nil, len(site.workloads) > 1, w.hasSeparateWorkers, uncountable, serversPerUnit < 1 || want%serversPerUnit != 0:
+		e.addManualStep(offset, "run %s", pluralServers(want, pool.Role))
 	default:
-		e.setCount(w.replicas[0], want/factor*w.podsPerServer())
+		e.setCount(w.replicaCounts[0], want/serversPerUnit*w.podsPerServer())
 		c := w.leader()
-		replicatesService := c.object.compose && want > 1
+		replicatesService := c.object.isCompose && want > 1
 		if replicatesService && (c.get("container_name").exists() || c.get("ports").exists()) {
-			e.step(c.offset(), "give each replica its own GPUs, port and container name")
+			e.addManualStep(c.offset(), "give each replica its own GPUs, port and container name")
 		}
 		return want
 	}
 	return pool.Servers
 }
 
-// gpus gives each server so many GPUs, and returns those of each pod in the result.
-func (e *editor) gpus(pool *servercmd.Pool, site *Site, gpu *hardware.GPU, want int) int {
+// setGPUCount gives each server so many GPUs, and returns those of each pod in the result.
+func (e *editor) setGPUCount(pool *servercmd.Pool, site *Site, gpu *hardware.GPU, want int) int {
 	first := site.workloads[0]
 	leader := first.leader()
 	changed := want != pool.Command().GPUs() || pool.Command().Gaps() != nil || site.Refusal() != ""
 	if !changed { // even if the pod has more GPUs than it uses
 		return site.GPUsPerPod
 	}
-	if at, ok := leader.pinned(); ok {
-		e.step(cmp.Or(int(at.From), leader.offset()), "list %s for each server", human.Plural(want, "device"))
+	if pin, ok := leader.findDevicePin(); ok {
+		e.addManualStep(cmp.Or(int(pin.From), leader.offset()), "list %s for each server", human.Plural(want, "device"))
 	}
-	sharesPod := first.copies > 1 || len(leader.Pools) > 1
-	if holds := site.Holds(gpu, want); leader.gpus() == nil || sharesPod || !holds {
+	sharesPod := first.serversPerReplica > 1 || len(leader.Pools) > 1
+	if fits := site.Holds(gpu, want); leader.gpuCounts() == nil || sharesPod || !fits {
 		step := fmt.Sprintf("give each %s %s", strings.TrimSpace(pool.Role+" server"), human.Plural(want, "GPU"))
-		if !holds {
+		if !fits {
 			step += ", in another number of pods"
 		}
-		e.step(leader.offset(), "%s", step)
+		e.addManualStep(leader.offset(), "%s", step)
 		return site.GPUsPerPod
 	}
 	perPod := want / site.Pods
@@ -339,21 +341,21 @@ func (e *editor) gpus(pool *servercmd.Pool, site *Site, gpu *hardware.GPU, want 
 			e.setCount(c, perPod)
 		}
 	}
-	if site.selection.machine && perPod > site.GPUsPerPod {
-		e.step(site.selection.at.offset(), "select a type of machine with at least %s", human.Plural(perPod, "GPU"))
+	if site.selectedGPU.isMachineType && perPod > site.GPUsPerPod {
+		e.addManualStep(site.selectedGPU.labelValue.offset(), "select a type of machine with at least %s", human.Plural(perPod, "GPU"))
 	}
 	return perPod
 }
 
 // gpuCounts returns those of the workload's containers, and of workers that only lend it their GPUs, as under Ray.
-func (w *workload) gpuCounts(site *Site) (counts []count) {
+func (w *workload) gpuCounts(site *Site) (counts []countField) {
 	for _, m := range w.members {
-		counts = append(counts, m.gpus()...)
+		counts = append(counts, m.gpuCounts()...)
 	}
 	if site.Pods > 1 {
-		w.owner.walk(func(p *place) {
+		w.replicaOwner.walk(func(p *nestedMapping) {
 			if p.inWorkerTemplate() {
-				counts = append(counts, lists.Filter(w.leader().variables.gpuCounts(p), func(c count) bool { return c.n == site.GPUsPerPod })...)
+				counts = append(counts, lists.Filter(w.leader().env.gpuCounts(p), func(c countField) bool { return c.value == site.GPUsPerPod })...)
 			}
 		})
 	}
@@ -362,75 +364,75 @@ func (w *workload) gpuCounts(site *Site) (counts []count) {
 
 // readsBack reports whether a text describes the edited pools, and all other servers as they were.
 func (e *editor) readsBack(text string) bool {
-	s := &source{text: text, files: []extent{{e.source.files[0].name, 0, len(text)}}, strings: map[script.Span]bool{}}
-	back, err := read(s, e.workload)
-	if err != nil || len(back.Pools) != len(e.Pools) || len(back.containers) != len(e.containers) {
+	s := &sourceText{text: text, files: []fileExtent{{e.source.files[0].name, 0, len(text)}}, unquotedStrings: map[script.Span]bool{}}
+	reread, err := readDeployment(s, e.workloadName)
+	if err != nil || len(reread.Pools) != len(e.Pools) || len(reread.containers) != len(e.containers) {
 		return false
 	}
-	for i, want := range e.pools {
-		if (outcome{back.Pools[i].Servers, back.Sites[i].GPUsPerPod}) != want {
+	for i, want := range e.expectedPools {
+		if (poolSize{reread.Pools[i].Servers, reread.Sites[i].GPUsPerPod}) != want {
 			return false
 		}
 	}
 	for i, c := range e.containers {
 		edited := false
-		same := slices.EqualFunc(c.Pools, back.containers[i].Pools, func(was, is servercmd.Pool) bool {
+		same := slices.EqualFunc(c.Pools, reread.containers[i].Pools, func(was, is servercmd.Pool) bool {
 			return slices.EqualFunc(was.Commands, is.Commands, func(before, after *servercmd.Command) bool {
-				edited = edited || e.expected[before] != nil
-				return cmp.Or(e.expected[before], before).SameFlags(after)
+				edited = edited || e.expectedCommands[before] != nil
+				return cmp.Or(e.expectedCommands[before], before).SameFlags(after)
 			})
 		})
-		if !same || !edited && c.numbers() != back.containers[i].numbers() {
+		if !same || !edited && c.countsSignature() != reread.containers[i].countsSignature() {
 			return false
 		}
 	}
 	return true
 }
 
-// numbers describes the counts of a container's replicas and GPUs.
-func (c *container) numbers() string {
-	counts, _ := c.counts()
-	var all []int
-	for _, one := range append(counts, c.gpus()...) {
-		all = append(all, one.n)
+// countsSignature describes the counts of a container's replicas and GPUs.
+func (c *container) countsSignature() string {
+	counts, _ := c.replicaCounts()
+	var values []int
+	for _, count := range append(counts, c.gpuCounts()...) {
+		values = append(values, count.value)
 	}
-	return fmt.Sprint(all)
+	return fmt.Sprint(values)
 }
 
 // differingLines counts the lines that were replaced, added or removed.
 func differingLines(before, after string) int {
-	left := map[string]int{}
+	unmatched := map[string]int{}
 	for line := range strings.SplitSeq(before, "\n") {
-		left[line]++
+		unmatched[line]++
 	}
 	added := 0
 	for line := range strings.SplitSeq(after, "\n") {
-		if left[line] == 0 {
+		if unmatched[line] == 0 {
 			added++
 		} else {
-			left[line]--
+			unmatched[line]--
 		}
 	}
 	return max(added, added+strings.Count(before, "\n")-strings.Count(after, "\n"))
 }
 
-const stepComment = "# reprise: by hand, "
+const manualStepPrefix = "# reprise: by hand, "
 
-// finish heads a text with the steps by hand, in place of those of an earlier edit, and restores its
+// renderOutput heads a text with the steps by hand, in place of those of an earlier edit, and restores its
 // line ends and its byte order mark.
-func (s *source) finish(text string, byHand []string) []byte {
-	for strings.HasPrefix(text, stepComment) {
+func (s *sourceText) renderOutput(text string, byHand []string) []byte {
+	for strings.HasPrefix(text, manualStepPrefix) {
 		_, text, _ = strings.Cut(text, "\n")
 	}
 	var head strings.Builder
 	for _, step := range byHand {
-		head.WriteString(stepComment + human.EscapeControls(strings.Join(strings.Fields(step), " ")) + "\n")
+		head.WriteString(manualStepPrefix + human.EscapeControls(strings.Join(strings.Fields(step), " ")) + "\n")
 	}
 	text = head.String() + text
-	if s.crlf {
+	if s.usesCRLF {
 		text = strings.ReplaceAll(text, "\n", "\r\n")
 	}
-	if s.marked {
+	if s.hasBOM {
 		text = byteOrderMark + text
 	}
 	return []byte(text)

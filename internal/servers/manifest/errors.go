@@ -18,8 +18,8 @@ var (
 			Remedy(`For the values of a chart, give the output of "helm template", because charts add flags.`).
 			Remedy(`For an engine's own file, use --server-command "vllm serve --config FILE".`)
 
-	errTwice = usererr.New("another object has the same kind and name").
-			Remedy(`Give each object once. For patches, give the output of "kustomize build".`)
+	errDuplicateObject = usererr.New("another object has the same kind and name").
+				Remedy(`Give each object once. For patches, give the output of "kustomize build".`)
 	errMergedService = usererr.New("the service is put together from several definitions").
 				Remedy(`Give the output of "docker compose config".`)
 	errNotMounted = usererr.New("the server reads a file that no ConfigMap or volume of the manifests holds").

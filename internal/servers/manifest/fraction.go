@@ -15,59 +15,59 @@ var (
 	fractionResource = regexp.MustCompile(`^nvidia\.com/(mig-|.*\.shared=)|^amd\.com/[cdqt]px|/.*(gpu[-.]?(mem|core)|vgpu|vcuda|qgpu)|(^|/)gpu=(0?\.\d|\d{1,3}m$)`)
 	fractionLabel    = regexp.MustCompile(`gpu\.product=.*-(mig-.*|shared)$|gke-(gpu-partition-size|gpu-sharing-strategy|max-shared-clients-per-gpu)=|` +
 		`mig\.config=all-(\d|balanced)|gpu\.sharing-strategy=(mps|time)|gpu\.replicas=([2-9]|\d\d)|instance-(type|family)=gr?6f\b|^gpu-(fraction|memory)=`)
-	// wholeShare matches the resources among those that ask for all of a GPU.
-	wholeShare = regexp.MustCompile(`(percentage|ratio|cores?)=[1-9]00$`)
+	// fullGPUResource matches the resources among those that ask for all of a GPU.
+	fullGPUResource = regexp.MustCompile(`(percentage|ratio|cores?)=[1-9]00$`)
 	// migDevice matches a MIG instance in a list of devices, by its UUID or as GPU:INSTANCE.
 	migDevice = regexp.MustCompile(`(^|,)(MIG-|\d+:\d)`)
 )
 
-// fraction says how the files give a container's servers less than a GPU each, or returns "". others
+// gpuFractionCause says how the files give a container's servers less than a GPU each, or returns "". others
 // holds all containers.
-func (c *container) fraction(others []*container) string {
-	for p := range c.outwards {
+func (c *container) gpuFractionCause(containers []*container) string {
+	for p := range c.selfAndAncestors {
 		for _, section := range []string{"limits", "requests"} {
 			for key, value := range p.get("resources", section).entries() {
-				if pair := strings.ToLower(key + "=" + value.text()); fractionResource.MatchString(pair) && !wholeShare.MatchString(pair) {
-					return "the resource " + label(key)
+				if pair := strings.ToLower(key + "=" + value.text()); fractionResource.MatchString(pair) && !fullGPUResource.MatchString(pair) {
+					return "the resource " + displayName(key)
 				}
 			}
 		}
 	}
 	for _, l := range slices.Concat(c.nodeLabels(), c.annotations()) {
 		if fractionLabel.MatchString(strings.ToLower(l.key + "=" + l.value.text())) {
-			return label(l.key)
+			return displayName(l.key)
 		}
 	}
 	for _, p := range c.Pools {
-		if share := p.Command().Variables()[mpsShare].Text(); share != "" && share != "100" {
-			return mpsShare
+		if percent := p.Command().Variables()[mpsPercentVariable].Text(); percent != "" && percent != "100" {
+			return mpsPercentVariable
 		}
-		if slices.ContainsFunc(c.devices(p.Command()), migDevice.MatchString) {
+		if slices.ContainsFunc(c.deviceIDs(p.Command()), migDevice.MatchString) {
 			return "a MIG device"
 		}
 	}
-	if c.sharesDevices(others) {
+	if c.sharesDevices(containers) {
 		return "one device for several servers"
 	}
 	return ""
 }
 
-// mpsShare limits a process to a part of a GPU's processors.
-const mpsShare = "CUDA_MPS_ACTIVE_THREAD_PERCENTAGE"
+// mpsPercentVariable limits a process to a part of a GPU's processors.
+const mpsPercentVariable = "CUDA_MPS_ACTIVE_THREAD_PERCENTAGE"
 
 // annotations returns those of the container's pod.
-func (c *container) annotations() (all []entry) {
-	for key, value := range c.nearest("metadata", "annotations").entries() {
-		all = append(all, entry{key, value})
+func (c *container) annotations() (entries []mappingEntry) {
+	for key, value := range c.getNearest("metadata", "annotations").entries() {
+		entries = append(entries, mappingEntry{key, value})
 	}
-	return all
+	return entries
 }
 
-// devices returns the ids of the GPUs to which a command of the container is tied, or nil.
-func (c *container) devices(command *servercmd.Command) (ids []string) {
+// deviceIDs returns the ids of the GPUs to which a command of the container is tied, or nil.
+func (c *container) deviceIDs(command *servercmd.Command) (ids []string) {
 	for _, device := range c.get("deploy", "resources", "reservations", "devices").items() {
 		for _, id := range device.get("device_ids").items() {
-			ids = append(ids, c.variables.value(id).Text())
+			ids = append(ids, c.env.expand(id).Text())
 		}
 	}
 	variables := command.Variables()
@@ -83,40 +83,40 @@ func (c *container) devices(command *servercmd.Command) (ids []string) {
 
 // sharesDevices reports whether several servers need more GPUs than they have together: in a pod, or on
 // the devices that the services of a compose file name.
-func (c *container) sharesDevices(others []*container) bool {
-	if !c.object.compose {
-		servers, need := c.demand()
-		counts := c.gpus()
-		return servers > 1 && counts != nil && counts[0].n > 0 && counts[0].n < need
+func (c *container) sharesDevices(containers []*container) bool {
+	if !c.object.isCompose {
+		servers, neededGPUs := c.gpuDemand()
+		counts := c.gpuCounts()
+		return servers > 1 && counts != nil && counts[0].value > 0 && counts[0].value < neededGPUs
 	}
-	own := c.devices(c.Pools[0].Command())
-	var servers, need int
-	var have []string
-	for _, other := range others {
+	deviceIDs := c.deviceIDs(c.Pools[0].Command())
+	var servers, neededGPUs int
+	var availableIDs []string
+	for _, other := range containers {
 		// Services with profiles, or in other files, may be alternatives.
-		together := other == c || other.object.doc == c.object.doc && !other.get("profiles").exists() && !c.get("profiles").exists()
-		if len(other.Pools) != 1 || !together {
+		runTogether := other == c || other.object.doc == c.object.doc && !other.get("profiles").exists() && !c.get("profiles").exists()
+		if len(other.Pools) != 1 || !runTogether {
 			continue
 		}
-		ids := other.devices(other.Pools[0].Command())
-		if len(other.Pools[0].Commands) > 1 || !slices.ContainsFunc(ids, func(id string) bool { return slices.Contains(own, id) }) {
+		ids := other.deviceIDs(other.Pools[0].Command())
+		if len(other.Pools[0].Commands) > 1 || !slices.ContainsFunc(ids, func(id string) bool { return slices.Contains(deviceIDs, id) }) {
 			continue
 		}
 		replicas := 1
-		if counts, _ := other.counts(); counts != nil {
-			replicas = max(counts[0].n, 0)
+		if counts, _ := other.replicaCounts(); counts != nil {
+			replicas = max(counts[0].value, 0)
 		}
-		n, gpus := other.demand()
+		n, gpus := other.gpuDemand()
 		servers += replicas * n
-		need += replicas * gpus
-		have = append(have, ids...)
+		neededGPUs += replicas * gpus
+		availableIDs = append(availableIDs, ids...)
 	}
-	slices.Sort(have)
-	return servers > 1 && len(slices.Compact(have)) < need
+	slices.Sort(availableIDs)
+	return servers > 1 && len(slices.Compact(availableIDs)) < neededGPUs
 }
 
-// demand returns the servers that one container starts, and their GPUs on its node.
-func (c *container) demand() (servers, gpus int) {
+// gpuDemand returns the servers that one container starts, and their GPUs on its node.
+func (c *container) gpuDemand() (servers, gpus int) {
 	for _, p := range c.Pools {
 		servers += p.Servers
 		gpus += p.Servers * max(1, p.Command().GPUs()/p.Command().Nodes())

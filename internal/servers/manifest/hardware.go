@@ -10,17 +10,17 @@ import (
 	"github.com/reprise-sim/reprise/latency/hardware"
 )
 
-// count is a number in the files.
-type count struct {
-	key  string
-	word script.Word
-	n    int // -1 if it is no number
+// countField is a number in the files.
+type countField struct {
+	key   string
+	word  script.Word
+	value int // -1 if it is no number
 }
 
-func (e *expander) count(key string, n node) count {
-	c := count{key: key, word: e.value(n), n: -1}
+func (e *envExpander) parseCount(key string, n yamlNode) countField {
+	c := countField{key: key, word: e.expand(n), value: -1}
 	if v, err := strconv.Atoi(c.word.Text()); err == nil && v >= 0 && v <= maxCount {
-		c.n = v
+		c.value = v
 	}
 	return c
 }
@@ -33,37 +33,37 @@ func isGPUCount(resource string) bool {
 }
 
 // gpuCounts returns the GPU limit and request of a mapping with "resources", or the count of a compose service.
-func (e *expander) gpuCounts(p *place) (counts []count) {
+func (e *envExpander) gpuCounts(p *nestedMapping) (counts []countField) {
 	for _, section := range []string{"limits", "requests"} {
 		for key, value := range p.get("resources", section).entries() {
 			if isGPUCount(key) {
-				counts = append(counts, e.count(key, value))
+				counts = append(counts, e.parseCount(key, value))
 			}
 		}
 	}
 	for _, device := range append(p.get("deploy", "resources", "reservations", "devices").items(), p.get("gpus").items()...) {
-		if c := e.count("count", device.get("count")); c.n > 0 {
+		if c := e.parseCount("count", device.get("count")); c.value > 0 {
 			counts = append(counts, c)
 		}
 	}
 	return counts
 }
 
-// gpus returns the counts of the container's GPUs. Custom resources may give them further out.
-func (c *container) gpus() []count {
-	for p := range c.outwards {
-		if counts := c.variables.gpuCounts(p); counts != nil {
+// gpuCounts returns the counts of the container's GPUs. Custom resources may give them further out.
+func (c *container) gpuCounts() []countField {
+	for p := range c.selfAndAncestors {
+		if counts := c.env.gpuCounts(p); counts != nil {
 			return counts
 		}
 	}
 	return nil
 }
 
-// pinned returns where the container is tied to single devices.
-func (c *container) pinned() (at script.Span, ok bool) {
+// findDevicePin returns where the container is tied to single devices.
+func (c *container) findDevicePin() (pin script.Span, ok bool) {
 	for _, device := range c.get("deploy", "resources", "reservations", "devices").items() {
 		if ids := device.get("device_ids"); ids.exists() {
-			return span(ids.offset(), ids.offset()+1), true
+			return newSpan(ids.offset(), ids.offset()+1), true
 		}
 	}
 	for _, p := range c.Pools {
@@ -74,17 +74,17 @@ func (c *container) pinned() (at script.Span, ok bool) {
 			}
 		}
 	}
-	return at, false
+	return pin, false
 }
 
 var deviceList = regexp.MustCompile(`^(\d|GPU-|MIG-)`)
 
-// selection is what a pod's node selector says about its GPU.
-type selection struct {
-	gpu string // its name in the catalogue, or ""
-	at  node   // the label's value; missing if no label is about the GPU
-	// machine reports that the label names a type of machine, and so fixes the number of GPUs too.
-	machine bool
+// gpuSelection is what a pod's node selector says about its GPU.
+type gpuSelection struct {
+	gpu        string   // its name in the catalogue, or ""
+	labelValue yamlNode // the label's value; missing if no label is about the GPU
+	// isMachineType reports that the label names a type of machine, and so fixes the number of GPUs too.
+	isMachineType bool
 }
 
 var (
@@ -99,17 +99,17 @@ var awsFamilies = map[string]string{
 }
 
 // selectionOf reads one label of a node.
-func selectionOf(key string, value node) selection {
+func selectionOf(key string, value yamlNode) gpuSelection {
 	name := strings.ReplaceAll(strings.ToLower(value.text()), "_", "-")
-	s := selection{at: value}
+	s := gpuSelection{labelValue: value}
 	switch {
 	case machineLabel.MatchString(key):
 		family, size, _ := strings.Cut(strings.TrimPrefix(name, "ml."), ".")
 		s.gpu = awsFamilies[family]
-		s.machine = size != "" || s.gpu == ""
+		s.isMachineType = size != "" || s.gpu == ""
 		return s
 	case !productLabel.MatchString(key):
-		return selection{}
+		return gpuSelection{}
 	case name == "nvidia-tesla-a100": // GKE's name for the one with 40 GB
 		name = "a100-40gb"
 	case strings.HasSuffix(name, "v100"): // it has 16 or 32 GB
@@ -121,31 +121,31 @@ func selectionOf(key string, value node) selection {
 	return s
 }
 
-// selection reads what the labels of the container's node say about its GPU.
-func (c *container) selection() (s selection) {
+// selectedGPU reads what the labels of the container's node say about its GPU.
+func (c *container) selectedGPU() (s gpuSelection) {
 	for _, l := range c.nodeLabels() {
 		other := selectionOf(l.key, l.value)
-		machine := s.machine || other.machine
-		if s.gpu == "" && other.at.exists() {
+		isMachineType := s.isMachineType || other.isMachineType
+		if s.gpu == "" && other.labelValue.exists() {
 			s = other
 		}
-		s.machine = machine
+		s.isMachineType = isMachineType
 	}
 	return s
 }
 
 // nodeLabels returns those that the node selector and the required affinity of the container's pod ask for.
-func (c *container) nodeLabels() (labels []entry) {
-	for key, value := range c.nearest("nodeSelector").entries() {
-		labels = append(labels, entry{key, value})
+func (c *container) nodeLabels() (labels []mappingEntry) {
+	for key, value := range c.getNearest("nodeSelector").entries() {
+		labels = append(labels, mappingEntry{key, value})
 	}
-	terms := c.nearest("affinity", "nodeAffinity", "requiredDuringSchedulingIgnoredDuringExecution", "nodeSelectorTerms").items()
+	terms := c.getNearest("affinity", "nodeAffinity", "requiredDuringSchedulingIgnoredDuringExecution", "nodeSelectorTerms").items()
 	if len(terms) != 1 { // any of several may hold
 		return labels
 	}
 	for _, expression := range terms[0].get("matchExpressions").items() {
 		if values := expression.get("values").items(); len(values) == 1 && expression.get("operator").text() == "In" {
-			labels = append(labels, entry{expression.get("key").text(), values[0]})
+			labels = append(labels, mappingEntry{expression.get("key").text(), values[0]})
 		}
 	}
 	return labels

@@ -23,7 +23,7 @@ func describe(d *Deployment) string {
 	var b strings.Builder
 	for i, p := range d.Pools {
 		s, c := d.Sites[i], p.Command()
-		fmt.Fprintf(&b, "%s: %s", servers(p.Servers, p.Role), c.Engine())
+		fmt.Fprintf(&b, "%s: %s", pluralServers(p.Servers, p.Role), c.Engine())
 		if t, err := p.Translate(nil); err == nil {
 			for _, setting := range t.Settings[1:] {
 				fmt.Fprintf(&b, " %s=%s", setting.Key[strings.LastIndexByte(setting.Key, '.')+1:], setting.Value)
@@ -234,7 +234,7 @@ func TestEveryLetterOfAScalarIsFoundInTheText(t *testing.T) {
 		style := rapid.SampledFrom([]yaml.Style{0, yaml.SingleQuotedStyle, yaml.DoubleQuotedStyle, yaml.LiteralStyle, yaml.FoldedStyle}).Draw(t, "style")
 		text, _ := yaml.Marshal(map[string]*yaml.Node{"é": {Kind: yaml.ScalarNode, Tag: "!!str", Value: value, Style: style, Anchor: "x"}})
 		s, _ := newSource([]File{{"a.yaml", text}})
-		roots, _ := s.roots(s.files[0])
+		roots, _ := s.parseDocuments(s.files[0])
 		if len(roots) != 1 {
 			t.Skip("the library does not read its own text")
 		}

@@ -12,127 +12,127 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
-// object is a Kubernetes object, or a service of a compose file.
-type object struct {
-	node
-	identity
-	compose bool
-	configs node // those of its compose file
-	all     *objects
-	refers  []*object // the ConfigMaps and autoscalers that were read for it
+// manifestObject is a Kubernetes object, or a service of a compose file.
+type manifestObject struct {
+	yamlNode
+	objectID
+	isCompose      bool
+	composeConfigs yamlNode // those of its compose file
+	allObjects     *objectSet
+	dependencies   []*manifestObject // the ConfigMaps and autoscalers that were read for it
 }
 
-// identity tells objects apart.
-type identity struct{ kind, namespace, name string }
+// objectID tells objects apart.
+type objectID struct{ kind, namespace, name string }
 
-// objects holds those of all files.
-type objects struct {
-	list       []*object
-	byName     map[identity]*object
-	configMaps map[string][]*object // by name
+// objectSet holds those of all files.
+type objectSet struct {
+	objects    []*manifestObject
+	byID       map[objectID]*manifestObject
+	configMaps map[string][]*manifestObject // by name
 }
 
 const composeKind = "compose service"
 
 // readObjects parses the files.
-func readObjects(s *source) (*objects, error) {
-	all := &objects{byName: map[identity]*object{}, configMaps: map[string][]*object{}}
+func readObjects(s *sourceText) (*objectSet, error) {
+	set := &objectSet{byID: map[objectID]*manifestObject{}, configMaps: map[string][]*manifestObject{}}
 	for _, f := range s.files {
-		roots, err := s.roots(f)
+		roots, err := s.parseDocuments(f)
 		if err != nil {
 			return nil, err
 		}
-		before := len(all.list)
+		numBefore := len(set.objects)
 		for _, root := range roots {
-			if err := all.add(root); err != nil {
+			if err := set.addDocument(root); err != nil {
 				return nil, err
 			}
 		}
-		if len(all.list) == before {
+		if len(set.objects) == numBefore {
 			return nil, s.errorAt(f.from, errNoObjects)
 		}
 	}
-	return all, nil
+	return set, nil
 }
 
-// add adds the objects of a document.
-func (all *objects) add(root node) error {
+// addDocument adds the objects of a document.
+func (all *objectSet) addDocument(root yamlNode) error {
 	kind := root.get("kind").text()
 	switch {
 	case strings.HasSuffix(kind, "List") && root.get("items").exists():
 		for _, item := range root.get("items").items() {
-			if err := all.add(item); err != nil {
+			if err := all.addDocument(item); err != nil {
 				return err
 			}
 		}
 	case kind != "":
 		metadata := root.get("metadata")
-		all.insert(&object{node: root, identity: identity{kind, metadata.get("namespace").text(), metadata.get("name").text()}})
+		all.insert(&manifestObject{yamlNode: root, objectID: objectID{kind, metadata.get("namespace").text(), metadata.get("name").text()}})
 	case root.get("services").isMapping():
 		for name, service := range root.get("services").entries() {
 			if service.isMapping() && !strings.HasPrefix(name, "x-") {
-				all.insert(&object{node: service, identity: identity{kind: composeKind, name: name}, compose: true, configs: root.get("configs")})
+				all.insert(&manifestObject{yamlNode: service, objectID: objectID{kind: composeKind, name: name}, isCompose: true, composeConfigs: root.get("configs")})
 			}
 		}
-	case root.matches(serverMention):
+	case root.containsMatch(serverMention):
 		return root.doc.errorAt(root.offset(), errNoObjects)
 	}
 	return nil
 }
 
-func (all *objects) insert(o *object) {
-	o.all = all
-	all.list = append(all.list, o)
-	all.byName[o.identity] = o
+func (all *objectSet) insert(o *manifestObject) {
+	o.allObjects = all
+	all.objects = append(all.objects, o)
+	all.byID[o.objectID] = o
 	if o.kind == "ConfigMap" && o.name != "" {
 		all.configMaps[o.name] = append(all.configMaps[o.name], o)
 	}
 }
 
 // configMap returns the data of a ConfigMap that the object can refer to.
-func (o *object) configMap(name string) node {
-	for _, other := range o.all.configMaps[name] {
-		if o.reaches(other) {
-			if !slices.Contains(o.refers, other) {
-				o.refers = append(o.refers, other)
+func (o *manifestObject) configMap(name string) yamlNode {
+	for _, other := range o.allObjects.configMaps[name] {
+		if o.mayShareNamespace(other) {
+			if !slices.Contains(o.dependencies, other) {
+				o.dependencies = append(o.dependencies, other)
 			}
 			return other.get("data")
 		}
 	}
-	return node{}
+	return yamlNode{}
 }
 
-// reaches reports whether two objects may be in one namespace. An object without a namespace goes into
+// mayShareNamespace reports whether two objects may be in one namespace. An object without a namespace goes into
 // that of the kubectl context, which may be any.
-func (o *object) reaches(other *object) bool {
+func (o *manifestObject) mayShareNamespace(other *manifestObject) bool {
 	return other.namespace == o.namespace || other.namespace == "" || o.namespace == ""
 }
 
-// owner returns the first of the object's ownerReferences, and whether the files hold it.
-func (o *object) owner() (kind string, given bool) {
+// ownerRef returns the first of the object's ownerReferences, and whether the files hold it.
+func (o *manifestObject) ownerRef() (kind string, isInFiles bool) {
 	for _, ref := range o.get("metadata", "ownerReferences").items() {
 		kind = ref.get("kind").text()
-		return kind, o.all.byName[identity{kind, o.namespace, ref.get("name").text()}] != nil
+		return kind, o.allObjects.byID[objectID{kind, o.namespace, ref.get("name").text()}] != nil
 	}
 	return "", false
 }
 
-// checkWhole refuses an object that other files complete or change, or that refers to such a one.
-func (o *object) checkWhole() error {
-	for _, other := range o.refers {
-		namesakes := lists.Filter(o.all.list, func(one *object) bool {
-			return one.kind == other.kind && one.name == other.name && o.reaches(one)
+// checkSingleDefinition refuses an object that other files complete or change, or that refers to such a one.
+func (o *manifestObject) checkSingleDefinition() error {
+	for _, dependency := range o.dependencies {
+		namesakes := lists.Filter(o.allObjects.objects, func(candidate *manifestObject) bool {
+			return candidate.kind == dependency.kind && candidate.name == dependency.name && o.mayShareNamespace(candidate)
 		})
-		if len(namesakes) > 1 && other.name != "" {
-			return o.doc.errorAt(namesakes[1].offset(), errTwice)
+		if len(namesakes) > 1 && dependency.name != "" {
+			return o.doc.errorAt(namesakes[1].offset(), errDuplicateObject)
 		}
 	}
-	twice := o.name != "" && slices.ContainsFunc(o.all.list, func(other *object) bool { return other != o && other.identity == o.identity })
+	isDuplicate := o.name != "" && slices.ContainsFunc(o.allObjects.objects, func(other *manifestObject) bool { return other != o && other.objectID == o.objectID })
 	switch {
-	case o.compose && (twice || o.get("extends").exists()):
+	case o.isCompose && (isDuplicate || o.get("extends").exists()):
 		return o.doc.errorAt(o.offset(), errMergedService)
-	case twice:
-		return o.doc.errorAt(o.offset(), errTwice)
+	case isDuplicate:
+		return o.doc.errorAt(o.offset(), errDuplicateObject)
 	}
 	return nil
 }
@@ -140,86 +140,86 @@ func (o *object) checkWhole() error {
 // chartKinds are objects that hold a chart's values or patches, and no final command.
 var chartKinds = []string{"HelmRelease", "HelmChart", "Application", "ApplicationSet", "Kustomization"}
 
-// noServer says why the files hold no server, and how to get some that do.
-func (all *objects) noServer() error {
-	startsTRTLLM := func(p *place) bool {
-		return slices.ContainsFunc(commandKeys, func(key string) bool { return p.get(key).matches(servercmd.TRTLLMProgram) })
+// noServerError says why the files hold no server, and how to get some that do.
+func (all *objectSet) noServerError() error {
+	startsTRTLLM := func(p *nestedMapping) bool {
+		return slices.ContainsFunc(commandKeys, func(key string) bool { return p.get(key).containsMatch(servercmd.TRTLLMProgram) })
 	}
-	if servers := all.places(startsTRTLLM); servers != nil {
+	if servers := all.findMappings(startsTRTLLM); servers != nil {
 		return servers[0].doc.errorAt(servers[0].offset(), servercmd.ErrUnreadTRTLLM)
 	}
 
-	first := all.list[0]
-	refusal := usererr.New("no command starts vLLM or SGLang with a model").At(first.doc.where(first.offset()))
+	first := all.objects[0]
+	err := usererr.New("no command starts vLLM or SGLang with a model").At(first.doc.fileLine(first.offset()))
 	switch {
-	case slices.ContainsFunc(all.list, func(o *object) bool { return slices.Contains(chartKinds, o.kind) }):
-		return refusal.Remedy(`Give the output of "helm template" or "kustomize build".`)
-	case first.compose:
-		return refusal.Remedy(`Give the output of "docker compose config", or the command that the image runs with --server-command.`)
+	case slices.ContainsFunc(all.objects, func(o *manifestObject) bool { return slices.Contains(chartKinds, o.kind) }):
+		return err.Remedy(`Give the output of "helm template" or "kustomize build".`)
+	case first.isCompose:
+		return err.Remedy(`Give the output of "docker compose config", or the command that the image runs with --server-command.`)
 	}
-	return refusal.Remedy(`If an operator builds the command, give the output of "kubectl get deployments,leaderworkersets -o yaml".`)
+	return err.Remedy(`If an operator builds the command, give the output of "kubectl get deployments,leaderworkersets -o yaml".`)
 }
 
-// place is a mapping with the way to it.
-type place struct {
-	node
+// nestedMapping is a mapping with the way to it.
+type nestedMapping struct {
+	yamlNode
 	key    string // under which it, or its list, stands
-	parent *place
-	object *object
+	parent *nestedMapping
+	object *manifestObject
 }
 
-// outwards yields the place and those around it.
-func (p *place) outwards(yield func(*place) bool) {
-	for ; p != nil && yield(p); p = p.parent {
+// selfAndAncestors yields the place and those around it.
+func (m *nestedMapping) selfAndAncestors(yield func(*nestedMapping) bool) {
+	for ; m != nil && yield(m); m = m.parent {
 	}
 }
 
-// nearest returns the innermost value of a path at the place or around it.
-func (p *place) nearest(path ...string) node {
-	for around := range p.outwards {
-		if n := around.get(path...); n.exists() {
+// getNearest returns the innermost value of a path at the place or around it.
+func (m *nestedMapping) getNearest(path ...string) yamlNode {
+	for ancestor := range m.selfAndAncestors {
+		if n := ancestor.get(path...); n.exists() {
 			return n
 		}
 	}
-	return node{}
+	return yamlNode{}
 }
 
-// names lists what the place and those around it are called, from the innermost.
-func (p *place) names() (names []string) {
-	for around := range p.outwards {
-		switch name := around.get("name").text(); {
-		case around.parent == nil:
-			names = append(names, p.object.name)
-		case around.key != "":
-			names = append(names, cmp.Or(name, around.key))
+// enclosingNames lists what the place and those around it are called, from the innermost.
+func (m *nestedMapping) enclosingNames() (names []string) {
+	for ancestor := range m.selfAndAncestors {
+		switch name := ancestor.get("name").text(); {
+		case ancestor.parent == nil:
+			names = append(names, m.object.name)
+		case ancestor.key != "":
+			names = append(names, cmp.Or(name, ancestor.key))
 		}
 	}
 	return names
 }
 
-// aside matches the keys whose commands are not a container's own.
-var aside = regexp.MustCompile(`^(metadata|status|lifecycle|healthcheck|\w*Probe|x-.*)$`)
+// ignoredKey matches the keys whose commands are not a container's own.
+var ignoredKey = regexp.MustCompile(`^(metadata|status|lifecycle|healthcheck|\w*Probe|x-.*)$`)
 
 // walk visits the place and the mappings in it.
-func (p *place) walk(visit func(*place)) {
-	visit(p)
-	if p.object.compose {
+func (m *nestedMapping) walk(visit func(*nestedMapping)) {
+	visit(m)
+	if m.object.isCompose {
 		return
 	}
-	for key, value := range p.entries() {
-		if value.isScalar() || aside.MatchString(key) {
+	for key, value := range m.entries() {
+		if value.isScalar() || ignoredKey.MatchString(key) {
 			continue
 		}
 		for _, n := range append(value.items(), value) {
 			if n.isMapping() {
-				(&place{n, key, p, p.object}).walk(visit)
+				(&nestedMapping{n, key, m, m.object}).walk(visit)
 			}
 		}
 	}
 }
 
-// label returns a name from the files for a message.
-func label(name string) string {
+// displayName returns a name from the files for a message.
+func displayName(name string) string {
 	if !plainName.MatchString(name) {
 		return fmt.Sprintf("%.63q", name)
 	}

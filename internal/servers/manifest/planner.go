@@ -16,34 +16,36 @@ import (
 var PlannerProgram = regexp.MustCompile(`(?m)^([^#\n]*[\s/])?(dynamo\.planner|planner_sla)\b`)
 
 // startsPlanner reports whether a place is a container that runs the Planner.
-func startsPlanner(p *place) bool {
-	names := func(key string) bool { return p.get(key).matches(PlannerProgram) }
-	return slices.ContainsFunc(commandKeys, names) || p.runsUnnamed("planner", PlannerProgram)
+func startsPlanner(p *nestedMapping) bool {
+	namesPlanner := func(key string) bool { return p.get(key).containsMatch(PlannerProgram) }
+	return slices.ContainsFunc(commandKeys, namesPlanner) || p.runsImplicitly("planner", PlannerProgram)
 }
 
 // planners returns the containers that run a Planner.
-func (all *objects) planners() (found []*container) {
-	for _, p := range all.places(startsPlanner) {
-		c := &container{place: p, variables: newExpander(p)}
-		counts, _ := c.counts()
-		if isOff := len(counts) > 0 && counts[0].n == 0; !isOff {
-			found = append(found, c)
+func (all *objectSet) planners() (planners []*container) {
+	for _, p := range all.findMappings(startsPlanner) {
+		c := &container{nestedMapping: p, env: newExpander(p)}
+		counts, _ := c.replicaCounts()
+		if isOff := len(counts) > 0 && counts[0].value == 0; !isOff {
+			planners = append(planners, c)
 		}
 	}
-	return found
+	return planners
 }
 
 // findPlanner makes the Planner of the chosen servers the autoscaler of all their pools. It is in their object, or
 // else in one without servers.
-func (d *Deployment) findPlanner(all *objects, chosen, servers []*container) {
-	beside := func(planner *container, some []*container) bool {
-		return slices.ContainsFunc(some, func(c *container) bool { return c.object == planner.object })
+func (d *Deployment) findPlanner(set *objectSet, chosen, servers []*container) {
+	sharesObject := func(planner *container, containers []*container) bool {
+		return slices.ContainsFunc(containers, func(c *container) bool { return c.object == planner.object })
 	}
-	found := all.planners()
-	planners := lists.Filter(found, func(c *container) bool { return beside(c, chosen) })
+	candidates := set.planners()
+	planners := lists.Filter(candidates, func(c *container) bool { return sharesObject(c, chosen) })
 	standsApart := planners == nil
 	if standsApart && d.Pools[0].Command().IsDynamo() {
-		planners = lists.Filter(found, func(c *container) bool { return !beside(c, servers) && c.object.reaches(chosen[0].object) })
+		planners = lists.Filter(candidates, func(c *container) bool {
+			return !sharesObject(c, servers) && c.object.mayShareNamespace(chosen[0].object)
+		})
 	}
 	if planners == nil {
 		return
@@ -63,7 +65,7 @@ func (d *Deployment) findPlanner(all *objects, chosen, servers []*container) {
 		err = errors.New("the files do not show which servers it scales")
 	}
 
-	a := &Autoscaler{At: at(planners[0].node), IsPlanner: true}
+	a := &Autoscaler{At: locationOf(planners[0].yamlNode), IsPlanner: true}
 	if version.isBefore(1, 6) {
 		a.OlderVersion = version.String()
 	}
@@ -104,7 +106,7 @@ func (s *Site) plannerObstacle() error {
 	switch w := s.workloads[0]; {
 	case s.Autoscaled:
 		return errors.New("its servers have another autoscaler too")
-	case len(s.workloads) > 1 || w.copies > 1:
+	case len(s.workloads) > 1 || w.serversPerReplica > 1:
 		return errors.New("its replicas are not single servers of one object")
 	}
 	return nil

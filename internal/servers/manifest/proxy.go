@@ -28,30 +28,30 @@ var (
 )
 
 // inlineConfigs returns the files that a compose service gets from the compose file's own text.
-func (o *object) inlineConfigs() (files []node) {
+func (o *manifestObject) inlineConfigs() (files []yamlNode) {
 	for _, config := range o.get("configs").items() {
-		files = append(files, o.configs.get(cmp.Or(config.text(), config.get("source").text()), "content"))
+		files = append(files, o.composeConfigs.get(cmp.Or(config.text(), config.get("source").text()), "content"))
 	}
 	return files
 }
 
 // proxyProgram returns the name of the HTTP proxy that a compose service runs, or "".
-func (o *object) proxyProgram() string {
+func (o *manifestObject) proxyProgram() string {
 	return proxyName.FindString(cmp.Or(o.get("image").text(), o.name))
 }
 
-// fronts reports whether a compose service is a proxy before all of some servers. The first part of the
+// isProxyFor reports whether a compose service is a proxy before all of some servers. The first part of the
 // service that names any of them must name all. One that names none has them in a mounted file or in labels.
-func (o *object) fronts(servers []*workload) bool {
-	if !o.compose || o.proxyProgram() == "" {
+func (o *manifestObject) isProxyFor(servers []*workload) bool {
+	if !o.isCompose || o.proxyProgram() == "" {
 		return false
 	}
-	for _, part := range append(o.inlineConfigs(), o.node) {
+	for _, part := range append(o.inlineConfigs(), o.yamlNode) {
 		named := lists.Filter(servers, func(w *workload) bool {
 			service := w.leader().object
 			host := cmp.Or(service.get("container_name").text(), service.name)
 			name, err := regexp.Compile(`(^|[^\w-])(` + regexp.QuoteMeta(service.name) + "|" + regexp.QuoteMeta(host) + `)($|[^\w-])`)
-			return err == nil && part.matches(name)
+			return err == nil && part.containsMatch(name)
 		})
 		if named != nil {
 			return len(named) == len(servers)
@@ -65,26 +65,26 @@ func (o *object) fronts(servers []*workload) bool {
 func (d *Deployment) findProxy(site *Site) bool {
 	first := site.workloads[0]
 	isApart := func(w *workload) bool {
-		return !w.leader().object.compose || w.command().ServedName() != first.command().ServedName()
+		return !w.leader().object.isCompose || w.command().ServedName() != first.command().ServedName()
 	}
-	proxies := lists.Filter(first.leader().object.all.list, func(o *object) bool { return o.fronts(site.workloads) })
+	proxies := lists.Filter(first.leader().object.allObjects.objects, func(o *manifestObject) bool { return o.isProxyFor(site.workloads) })
 	if proxies == nil || slices.ContainsFunc(site.workloads, isApart) {
 		return false
 	}
 	proxy := proxies[0]
-	mode, stated := proxy.proxyPolicy()
-	d.Router = fleetcmd.Proxy(proxy.proxyProgram(), mode, at(proxy.node))
-	if !stated {
+	mode, isExplicit := proxy.proxyPolicy()
+	d.Router = fleetcmd.Proxy(proxy.proxyProgram(), mode, locationOf(proxy.yamlNode))
+	if !isExplicit {
 		d.AssumedRouter = fmt.Sprintf("The files show no policy for the proxy %s, so the run assumes %q over the %d equal services: name yours with --router, or for recommend in a configuration file.",
-			label(proxy.name), mode, len(site.workloads))
+			displayName(proxy.name), mode, len(site.workloads))
 	}
 	return true
 }
 
 // proxyPolicy returns the router that stands for a proxy, and whether the files state its policy.
-func (o *object) proxyPolicy() (mode string, stated bool) {
+func (o *manifestObject) proxyPolicy() (mode string, isExplicit bool) {
 	for _, policy := range proxyPolicies {
-		if slices.ContainsFunc(append(o.inlineConfigs(), o.get("command")), func(n node) bool { return n.matches(policy.line) }) {
+		if slices.ContainsFunc(append(o.inlineConfigs(), o.get("command")), func(n yamlNode) bool { return n.containsMatch(policy.line) }) {
 			return policy.mode, true
 		}
 	}

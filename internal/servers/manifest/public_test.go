@@ -150,7 +150,7 @@ func TestPublicFilesSurviveAnEdit(t *testing.T) {
 		}
 		back, _ := Read([]File{{f.Name, edit.Text}}, "")
 		for i, p := range back.Pools {
-			counted := p.Servers == targets[i].Servers || strings.Contains(fmt.Sprint(edit.ByHand), servers(targets[i].Servers, p.Role))
+			counted := p.Servers == targets[i].Servers || strings.Contains(fmt.Sprint(edit.ByHand), pluralServers(targets[i].Servers, p.Role))
 			placed := back.Sites[i].GPUsPerPod*d.Sites[i].Pods == p.Command().GPUs() || strings.Contains(fmt.Sprint(edit.ByHand), "give each")
 			if !counted || p.Command().GPUs() != 2*d.Pools[i].Command().GPUs() || !placed {
 				t.Errorf("%s: %d servers of %d GPUs, %+v; by hand: %q", f.Name, p.Servers, p.Command().GPUs(), back.Sites[i], edit.ByHand)

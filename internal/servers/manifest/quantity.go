@@ -10,8 +10,8 @@ import (
 // quantityForm matches a number, a prefix of its unit, and the "i" that makes the prefix binary.
 var quantityForm = regexp.MustCompile(`^(\+?[\d.]+(?:[eE][+-]?\d+)?) ?(?:([nu]|(?i:[kmgtpe]))([iI]?))?([bB]?)$`)
 
-// fractions holds the suffixes of Kubernetes that divide a number.
-var fractions = map[string]float64{"m": 1e3, "u": 1e6, "n": 1e9}
+// divisorBySuffix holds the suffixes of Kubernetes that divide a number.
+var divisorBySuffix = map[string]float64{"m": 1e3, "u": 1e6, "n": 1e9}
 
 // parseQuantity reads a quantity of Kubernetes (ParseQuantity in apimachinery), or a byte value of compose
 // (RAMInBytes in go-units). In compose every prefix is binary, and "m" is mega.
@@ -25,7 +25,7 @@ func parseQuantity(text string, compose bool) (value float64, ok bool) {
 		return 0, false
 	}
 	prefix := m[2]
-	if divisor := fractions[prefix+m[3]+m[4]]; divisor > 0 && !compose {
+	if divisor := divisorBySuffix[prefix+m[3]+m[4]]; divisor > 0 && !compose {
 		return value / divisor, true
 	}
 	base := 1000.0
@@ -40,16 +40,16 @@ func parseQuantity(text string, compose bool) (value float64, ok bool) {
 }
 
 // quantity returns the value of a Kubernetes quantity such as 500m, or 0.
-func (n node) quantity() float64 {
+func (n yamlNode) quantity() float64 {
 	if value, ok := parseQuantity(n.text(), false); ok {
 		return value
 	}
 	return 0
 }
 
-// bytes returns a size in the container's file. It is +Inf if there is none, or if it is no number.
-func (c *container) bytes(n node) float64 {
-	if size, ok := parseQuantity(c.variables.value(n).Text(), c.object.compose); ok {
+// sizeInBytes returns a size in the container's file. It is +Inf if there is none, or if it is no number.
+func (c *container) sizeInBytes(n yamlNode) float64 {
+	if size, ok := parseQuantity(c.env.expand(n).Text(), c.object.isCompose); ok {
 		return size
 	}
 	return math.Inf(1)

@@ -16,39 +16,39 @@ type splice struct {
 	text     string
 }
 
-// apply returns the text with some splices. ok is false if they contradict each other.
-func (s *source) apply(splices []splice) (text string, ok bool) {
+// applySplices returns the text with some splices. ok is false if they contradict each other.
+func (s *sourceText) applySplices(splices []splice) (text string, ok bool) {
 	slices.SortStableFunc(splices, func(a, b splice) int { return cmp.Or(cmp.Compare(a.from, b.from), cmp.Compare(a.to, b.to)) })
 	var b strings.Builder
-	var made []splice // commands that share words make the same splices
-	done := 0
-	for _, p := range splices {
+	var applied []splice // commands that share words make the same splices
+	consumed := 0
+	for _, next := range splices {
 		switch {
-		case slices.Contains(made, p):
+		case slices.Contains(applied, next):
 			continue
-		case p.from >= done:
-			b.WriteString(s.text[done:p.from])
-		case p.text != "" || made[len(made)-1].text != "": // only removals may overlap
+		case next.from >= consumed:
+			b.WriteString(s.text[consumed:next.from])
+		case next.text != "" || applied[len(applied)-1].text != "": // only removals may overlap
 			return "", false
 		}
-		b.WriteString(p.text)
-		made = append(made, p)
-		done = max(done, p.to)
+		b.WriteString(next.text)
+		applied = append(applied, next)
+		consumed = max(consumed, next.to)
 	}
-	return b.String() + s.text[done:], true
+	return b.String() + s.text[consumed:], true
 }
 
 // replacement returns the splice that gives a word another value: where that stands, which may be in a
 // variable, or else where the word is used.
-func (s *source) replacement(w script.Word, value string, atUse bool) (p splice, ok bool) {
-	at := w.Written()
-	if atUse || at.To == 0 {
-		at = w.Used()
+func (s *sourceText) replacement(w script.Word, value string, atUse bool) (p splice, ok bool) {
+	span := w.Written()
+	if atUse || span.To == 0 {
+		span = w.Used()
 	}
-	if s.strings[at] && notAString.MatchString(value) {
+	if s.unquotedStrings[span] && notAString.MatchString(value) {
 		value = strconv.Quote(value)
 	}
-	return splice{int(at.From), int(at.To), value}, at.To > 0
+	return splice{int(span.From), int(span.To), value}, span.To > 0
 }
 
 var (
@@ -63,41 +63,41 @@ var (
 
 // insertion returns the splice that puts a word, which needs no quotes, before or after a neighbour.
 // It gets a line of its own if the neighbour has one.
-func (s *source) insertion(word string, neighbour script.Word, after bool) splice {
+func (s *sourceText) insertion(word string, neighbour script.Word, after bool) splice {
 	from, to := int(neighbour.Home.From), int(neighbour.Home.To)
-	lineFrom, _ := s.lineOf(from)
-	lead := s.text[lineFrom:from]
-	ownLine := strings.TrimSpace(lead) == ""
-	gap := " "
+	lineFrom, _ := s.lineBounds(from)
+	linePrefix := s.text[lineFrom:from]
+	beginsLine := strings.TrimSpace(linePrefix) == ""
+	separator := " "
 	switch {
-	case ownLine && strings.HasSuffix(s.text[:lineFrom], "\\\n"):
-		gap = " \\\n" + lead
-	case ownLine:
-		gap = "\n" + lead
+	case beginsLine && strings.HasSuffix(s.text[:lineFrom], "\\\n"):
+		separator = " \\\n" + linePrefix
+	case beginsLine:
+		separator = "\n" + linePrefix
 	}
 	if !neighbour.Spaced {
 		if quote := s.text[from : from+1]; quote == `"` || quote == "'" {
 			word = quote + word + quote
 		}
-		gap = "," + gap
+		separator = "," + separator
 	}
-	switch _, lineTo := s.lineOf(to); {
-	case !neighbour.Spaced && blockItem.MatchString(lead) && after:
-		return splice{lineTo, lineTo, "\n" + lead + word}
-	case !neighbour.Spaced && blockItem.MatchString(lead):
-		return splice{lineFrom, lineFrom, lead + word + "\n"}
+	switch _, lineTo := s.lineBounds(to); {
+	case !neighbour.Spaced && blockItem.MatchString(linePrefix) && after:
+		return splice{lineTo, lineTo, "\n" + linePrefix + word}
+	case !neighbour.Spaced && blockItem.MatchString(linePrefix):
+		return splice{lineFrom, lineFrom, linePrefix + word + "\n"}
 	case after:
-		return splice{to, to, gap + word}
+		return splice{to, to, separator + word}
 	}
-	return splice{from, from, word + gap}
+	return splice{from, from, word + separator}
 }
 
 // removal returns the splice that removes a word with its separator, and its line if it has one.
-func (s *source) removal(w script.Word) splice {
+func (s *sourceText) removal(w script.Word) splice {
 	from, to := int(w.Home.From), int(w.Home.To)
-	lineFrom, _ := s.lineOf(from)
+	lineFrom, _ := s.lineBounds(from)
 	if !w.Spaced && blockItem.MatchString(s.text[lineFrom:from]) {
-		_, lineTo := s.lineOf(to)
+		_, lineTo := s.lineBounds(to)
 		return splice{from: max(0, lineFrom-1), to: lineTo}
 	}
 	if comma := commaAfter.FindString(s.text[to:]); !w.Spaced && comma != "" {
@@ -110,9 +110,9 @@ func (s *source) removal(w script.Word) splice {
 }
 
 // spacedRemoval removes words of a script with the separator before them, or else with the one after.
-func (s *source) spacedRemoval(from, to int) splice {
+func (s *sourceText) spacedRemoval(from, to int) splice {
 	before := strings.TrimRight(s.text[:from], " \t")
-	_, lineTo := s.lineOf(to)
+	_, lineTo := s.lineBounds(to)
 	beginsLine := strings.HasSuffix(before, "\n")
 	// After a key, a dash or an opening quote, the space is not a separator.
 	beginsText := len(before) == from || strings.HasSuffix(before, ":") || strings.HasSuffix(before, " -")
@@ -128,7 +128,7 @@ func (s *source) spacedRemoval(from, to int) splice {
 }
 
 // removals removes the words of a flag.
-func (s *source) removals(words []script.Word) (splices []splice) {
+func (s *sourceText) removals(words []script.Word) (splices []splice) {
 	first, last := words[0], words[len(words)-1]
 	between := ""
 	if len(words) == 2 && first.Home.To <= last.Home.From {

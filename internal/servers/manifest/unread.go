@@ -29,84 +29,84 @@ var (
 	limitingField = regexp.MustCompile(`(?i)concurren|in.?flight|max.*(request|conn|queue|pending|ongoing)|rate.?limit|limit[-_](rps|rpm|conn)|hash-by|/affinity$|(^|_)[rt]pm(_limit)?$|^requests\..*gpu$`)
 	// timeoutField matches the timeouts of requests in the Gateway API, Istio, GKE, nginx, HAProxy, Kong and LiteLLM.
 	timeoutField = regexp.MustCompile(`(?i)(^|/)(timeouts\.(backend)?request|(request|stream|(proxy.)?read).?timeout|timeout(Sec|-server)?)$`)
-	// statedNumber matches a name with a number above 0, as YAML, JSON or nginx write them, or else a comment.
-	statedNumber   = regexp.MustCompile(`#.*|([A-Za-z][\w./-]{0,99})"?[:= ] *["']?([0.]*[1-9][\w.]{0,19})`)
+	// namedNumber matches a name with a number above 0, as YAML, JSON or nginx write them, or else a comment.
+	namedNumber    = regexp.MustCompile(`#.*|([A-Za-z][\w./-]{0,99})"?[:= ] *["']?([0.]*[1-9][\w.]{0,19})`)
 	pickerConfig   = regexp.MustCompile(`\bEndpointPickerConfig\b`)
 	flowControl    = regexp.MustCompile(`\bflowControl\b|_flow_control_`)
 	affinityFilter = regexp.MustCompile(`(?m)^[^#\n]*\bprefix-cache-affinity-filter\b`)
 )
 
 // findUnread lists what may bear on the capacity of the chosen servers, and was not visited in reading them.
-func (d *Deployment) findUnread(all *objects, chosen []*container) {
+func (d *Deployment) findUnread(set *objectSet, chosen []*container) {
 	u := &d.Unread
 	for _, c := range chosen {
 		u.addResources(c)
-		u.addNumbers(c)
+		u.addUnvisitedNumbers(c)
 	}
-	for _, o := range all.list {
-		_, owned := o.owner()
-		isRead := func(c *container) bool { return c.object == o || slices.Contains(c.object.refers, o) }
-		isPicker := o.kind != "CustomResourceDefinition" && o.matches(pickerConfig)
+	for _, o := range set.objects {
+		_, owned := o.ownerRef()
+		isRead := func(c *container) bool { return c.object == o || slices.Contains(c.object.dependencies, o) }
+		isPicker := o.kind != "CustomResourceDefinition" && o.containsMatch(pickerConfig)
 		isScaler := o.kind == kedaKind || o.kind == hpaKind
-		if (isPicker || isScaler) && o.matches(flowControl) {
+		if (isPicker || isScaler) && o.containsMatch(flowControl) {
 			u.add(true, "the endpoint picker's flow control")
 		}
 		switch {
 		case isPicker:
-			u.Picker = o.doc.where(o.offset())
-			u.PickerHasAffinity = o.pickerFile().matches(affinityFilter)
+			u.Picker = o.doc.fileLine(o.offset())
+			u.PickerHasAffinity = o.pickerFile().containsMatch(affinityFilter)
 		case o.get("spec", "sessionAffinity").text() == "ClientIP":
 			u.add(true, "sessionAffinity of a Service")
 		case o.kind == "ConfigMap" && !slices.ContainsFunc(d.containers, isRead): // it may configure a gateway
-			u.addStated("", o.get("data"))
+			u.addLimitsAndTimeouts("", o.get("data"))
 		case owned, o.kind == "InferencePool", inertKind.MatchString(o.kind), slices.ContainsFunc(d.containers, isRead):
-		case o.compose:
-			u.add(false, "services."+label(o.name))
+		case o.isCompose:
+			u.add(false, "services."+displayName(o.name))
 			for _, file := range o.inlineConfigs() {
-				u.addStated("", file)
+				u.addLimitsAndTimeouts("", file)
 			}
 		default:
-			u.add(limitingKind.MatchString(o.kind), "kind "+label(o.kind))
+			u.add(limitingKind.MatchString(o.kind), "kind "+displayName(o.kind))
 			if o.kind != "CustomResourceDefinition" {
-				u.addStated("", o.get("spec"))
+				u.addLimitsAndTimeouts("", o.get("spec"))
 			}
 		}
 		for key, value := range o.get("metadata", "annotations").entries() {
 			if limitingField.MatchString(key) {
-				u.add(true, label(key))
+				u.add(true, displayName(key))
 			} else if timeoutField.MatchString(key) {
-				u.addStated(key, value)
+				u.addLimitsAndTimeouts(key, value)
 			}
 		}
 	}
 }
 
-// addStated adds the limits on requests and the timeouts in the value of a key, and in the files that it holds as text.
-func (u *Unread) addStated(key string, n node) {
-	for _, match := range statedNumber.FindAllStringSubmatch(key+": "+n.text(), -1) {
-		name, stated := match[1], match[1]+"="+match[2]
+// addLimitsAndTimeouts adds the limits on requests and the timeouts in the value of a key, and in the files that it holds as text.
+func (u *Unread) addLimitsAndTimeouts(key string, n yamlNode) {
+	for _, match := range namedNumber.FindAllStringSubmatch(key+": "+n.text(), -1) {
+		name, setting := match[1], match[1]+"="+match[2]
 		if limitingField.MatchString(name) {
-			u.add(true, stated)
-		} else if timeoutField.MatchString(name) && !slices.Contains(u.Timeouts, stated) {
-			u.Timeouts = append(u.Timeouts, stated)
+			u.add(true, setting)
+		} else if timeoutField.MatchString(name) && !slices.Contains(u.Timeouts, setting) {
+			u.Timeouts = append(u.Timeouts, setting)
 		}
 	}
 	for _, item := range n.items() {
-		u.addStated(key, item)
+		u.addLimitsAndTimeouts(key, item)
 	}
 	for inner, value := range n.entries() {
 		if key == "timeouts" {
 			inner = key + "." + inner
 		}
-		if !aside.MatchString(inner) {
-			u.addStated(inner, value)
+		if !ignoredKey.MatchString(inner) {
+			u.addLimitsAndTimeouts(inner, value)
 		}
 	}
 }
 
-func (u *Unread) add(limits bool, name string) {
+func (u *Unread) add(isLimit bool, name string) {
 	list := &u.Others
-	if limits {
+	if isLimit {
 		list = &u.Limits
 	}
 	if !slices.Contains(*list, name) {
@@ -117,15 +117,15 @@ func (u *Unread) add(limits bool, name string) {
 // addResources adds a server's limits other than GPUs. An engine keeps one core busy for each of its
 // GPUs, so fewer cores slow its passes.
 func (u *Unread) addResources(c *container) {
-	limits := []entry{{"cpus", c.get("cpus")}, {"mem_limit", c.get("mem_limit")}}
-	for _, section := range []node{c.nearest("resources", "limits"), c.get("deploy", "resources", "limits")} {
+	limits := []mappingEntry{{"cpus", c.get("cpus")}, {"mem_limit", c.get("mem_limit")}}
+	for _, section := range []yamlNode{c.getNearest("resources", "limits"), c.get("deploy", "resources", "limits")} {
 		for key, value := range section.entries() {
-			limits = append(limits, entry{key, value})
+			limits = append(limits, mappingEntry{key, value})
 		}
 	}
-	_, gpus := c.demand()
-	if counts := c.gpus(); counts != nil {
-		gpus = min(gpus, counts[0].n)
+	_, gpus := c.gpuDemand()
+	if counts := c.gpuCounts(); counts != nil {
+		gpus = min(gpus, counts[0].value)
 	}
 	for _, l := range limits {
 		isCPU, cores := l.key == "cpu" || l.key == "cpus", l.value.quantity()
@@ -134,18 +134,18 @@ func (u *Unread) addResources(c *container) {
 		case isCPU && cores > 0 && cores < float64(gpus):
 			u.add(true, fmt.Sprintf("the limit of %g CPUs, less than one for each GPU", cores))
 		default:
-			u.add(false, "limits."+label(l.key))
+			u.add(false, "limits."+displayName(l.key))
 		}
 	}
 }
 
-// addNumbers adds the numbers in a container and in the mappings around it that no lookup has visited.
-func (u *Unread) addNumbers(c *container) {
-	for p := range c.outwards {
+// addUnvisitedNumbers adds the numbers in a container and in the mappings around it that no lookup has visited.
+func (u *Unread) addUnvisitedNumbers(c *container) {
+	for p := range c.selfAndAncestors {
 		for key, value := range p.entries() {
 			isLimit := key == "cpus" || key == "mem_limit"
-			if value.quantity() > 0 && !p.doc.visited[value.yaml] && !inertField.MatchString(key) && !isLimit {
-				u.add(limitingField.MatchString(key), label(key))
+			if value.quantity() > 0 && !p.doc.visitedScalars[value.raw] && !inertField.MatchString(key) && !isLimit {
+				u.add(limitingField.MatchString(key), displayName(key))
 			}
 		}
 	}
@@ -153,13 +153,13 @@ func (u *Unread) addNumbers(c *container) {
 
 // pickerFile returns the picker's configuration in an object. llm-d's chart puts several into one ConfigMap,
 // and the picker's --config-file names one.
-func (o *object) pickerFile() node {
+func (o *manifestObject) pickerFile() yamlNode {
 	for name, file := range o.get("data").entries() {
 		path, err := regexp.Compile("/" + regexp.QuoteMeta(name) + "$")
-		names := func(other *object) bool { return other.matches(path) }
-		if err == nil && file.matches(pickerConfig) && slices.ContainsFunc(o.all.list, names) {
+		namesFile := func(other *manifestObject) bool { return other.containsMatch(path) }
+		if err == nil && file.containsMatch(pickerConfig) && slices.ContainsFunc(o.allObjects.objects, namesFile) {
 			return file
 		}
 	}
-	return o.node
+	return o.yamlNode
 }

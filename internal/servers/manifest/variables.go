@@ -8,27 +8,27 @@ import (
 	"github.com/reprise-sim/reprise/internal/servers/script"
 )
 
-// expander fills the variables of one container in.
-type expander struct {
-	*source
+// envExpander fills the variables of one container in.
+type envExpander struct {
+	*sourceText
 	script.Environment
-	compose bool
-	secrets bool // all entries of a Secret are variables too
-	// defaults lists the variables of a compose file whose defaults were taken.
-	defaults []reference
+	isCompose     bool
+	importsSecret bool // all entries of a Secret are variables too
+	// usedDefaults lists the variables of a compose file whose defaults were taken.
+	usedDefaults []variableRef
 }
 
-type reference struct {
+type variableRef struct {
 	name string
-	at   script.Span
+	span script.Span
 }
 
-// replace replaces the references in a word. resolve gets the rest of the word from each "$", and
+// replaceReferences replaces the references in a word. resolve gets the rest of the word from each "$", and
 // returns the value and the length of the reference there, or 0.
-func (e *expander) replace(w script.Word, resolve func(rest script.Word) (script.Word, int)) script.Word {
+func (e *envExpander) replaceReferences(w script.Word, resolve func(rest script.Word) (script.Word, int)) script.Word {
 	text := w.Text()
 	var pieces []script.Word
-	done := 0
+	consumed := 0
 	for i := 0; i < len(text); i++ {
 		if text[i] != '$' {
 			continue
@@ -37,26 +37,26 @@ func (e *expander) replace(w script.Word, resolve func(rest script.Word) (script
 		if n == 0 {
 			continue
 		}
-		if !e.spend(len(value.Text())) {
+		if !e.chargeExpansion(len(value.Text())) {
 			return script.Unknown("")
 		}
-		pieces = append(pieces, w.Slice(done, i), value.Through(w.Slice(i, i+n)))
-		done = i + n
-		i = done - 1
+		pieces = append(pieces, w.Slice(consumed, i), value.Through(w.Slice(i, i+n)))
+		consumed = i + n
+		i = consumed - 1
 	}
 	if pieces == nil {
 		return w
 	}
-	whole := script.Join(append(pieces, w.Slice(done, len(text)))...)
-	whole.Home = w.Home
-	return whole
+	expanded := script.Join(append(pieces, w.Slice(consumed, len(text)))...)
+	expanded.Home = w.Home
+	return expanded
 }
 
 var kubernetesReference = regexp.MustCompile(`^\$\(([A-Za-z_][\w.-]*)\)`)
 
-// kubernetes expands $(NAME) and $$, as the kubelet does in a command and in the environment.
-func (e *expander) kubernetes(w script.Word) script.Word {
-	return e.replace(w, func(rest script.Word) (script.Word, int) {
+// expandKubernetes expands $(NAME) and $$, as the kubelet does in a command and in the environment.
+func (e *envExpander) expandKubernetes(w script.Word) script.Word {
+	return e.replaceReferences(w, func(rest script.Word) (script.Word, int) {
 		if strings.HasPrefix(rest.Text(), "$$") {
 			return rest.Slice(0, 1), 2
 		}
@@ -84,15 +84,15 @@ const maxNesting = 16
 
 // interpolate expands $NAME, ${NAME} and the forms with a default or an alternative. In a compose file it
 // follows the Compose Specification, "Interpolation", for a host that sets no variable.
-func (e *expander) interpolate(w script.Word) script.Word { return e.interpolateWithin(w, 0) }
+func (e *envExpander) interpolate(w script.Word) script.Word { return e.interpolateWithin(w, 0) }
 
-func (e *expander) interpolateWithin(w script.Word, depth int) script.Word {
-	return e.replace(w, func(rest script.Word) (script.Word, int) {
+func (e *envExpander) interpolateWithin(w script.Word, depth int) script.Word {
+	return e.replaceReferences(w, func(rest script.Word) (script.Word, int) {
 		text := rest.Text()
-		if e.compose && strings.HasPrefix(text, "$$") {
+		if e.isCompose && strings.HasPrefix(text, "$$") {
 			return rest.Slice(0, 1), 2
 		}
-		if m := bareReference.FindStringSubmatch(text); m != nil && (e.compose || m[1] == strings.ToUpper(m[1])) {
+		if m := bareReference.FindStringSubmatch(text); m != nil && (e.isCompose || m[1] == strings.ToUpper(m[1])) {
 			return e.valueOf(m[1]), len(m[0])
 		}
 		m := bracedReference.FindStringSubmatch(text)
@@ -104,20 +104,20 @@ func (e *expander) interpolateWithin(w script.Word, depth int) script.Word {
 			return e.valueOf(name), len(m[0])
 		}
 		end := closingBrace(text)
-		e.spend(end)
-		value, set := e.Values[name]
+		e.chargeExpansion(end)
+		value, isSet := e.Values[name]
 		emptyCountsAsUnset := m[2][0] == ':'
-		set = set && !e.compose && (value.Text() != "" || !emptyCountsAsUnset) // compose looks on the host
+		isSet = isSet && !e.isCompose && (value.Text() != "" || !emptyCountsAsUnset) // compose looks on the host
 		switch operand := rest.Slice(len(m[0]), end); {
-		case end == len(text), depth == maxNesting, e.Open && !e.compose && !set:
+		case end == len(text), depth == maxNesting, e.Open && !e.isCompose && !isSet:
 			return script.Unknown(name), min(end+1, len(text))
-		case operator == '?', operator == '-' && set:
+		case operator == '?', operator == '-' && isSet:
 			return e.valueOf(name), end + 1
-		case operator == '+' && !set:
+		case operator == '+' && !isSet:
 			return script.Word{}, end + 1
 		default:
-			if e.compose {
-				e.defaults = append(e.defaults, reference{name, rest.Slice(0, end+1).Used()})
+			if e.isCompose {
+				e.usedDefaults = append(e.usedDefaults, variableRef{name, rest.Slice(0, end+1).Used()})
 			}
 			return e.interpolateWithin(operand, depth+1), end + 1
 		}
@@ -141,74 +141,74 @@ func closingBrace(text string) int {
 	return len(text)
 }
 
-func (e *expander) valueOf(name string) script.Word {
+func (e *envExpander) valueOf(name string) script.Word {
 	if value, ok := e.Values[name]; ok {
 		return value
 	}
 	return script.Unknown(name)
 }
 
-// value returns a scalar with all its variables filled in.
-func (e *expander) value(n node) script.Word {
-	if e.compose {
+// expand returns a scalar with all its variables filled in.
+func (e *envExpander) expand(n yamlNode) script.Word {
+	if e.isCompose {
 		return e.interpolate(n.word())
 	}
-	return e.interpolate(e.kubernetes(n.word()))
+	return e.interpolate(e.expandKubernetes(n.word()))
 }
 
 // newExpander reads the environment of a container. Secrets are never read.
-func newExpander(c *place) *expander {
-	e := &expander{source: c.doc.source, compose: c.object.compose}
+func newExpander(container *nestedMapping) *envExpander {
+	e := &envExpander{sourceText: container.doc.sourceText, isCompose: container.object.isCompose}
 	e.Values = map[string]script.Word{}
-	if e.compose {
-		e.Open = c.get("env_file").exists()
-		e.define(c.object, c.get("environment"))
+	if e.isCompose {
+		e.Open = container.get("env_file").exists()
+		e.defineVariables(container.object, container.get("environment"))
 		return e
 	}
-	if size := c.nearest("leaderWorkerTemplate", "size"); size.isScalar() { // the controller of a LeaderWorkerSet sets it
+	if size := container.getNearest("leaderWorkerTemplate", "size"); size.isScalar() { // the controller of a LeaderWorkerSet sets it
 		e.Values["LWS_GROUP_SIZE"] = script.Plain(size.text())
 	}
-	for _, from := range c.get("envFrom").items() {
+	for _, from := range container.get("envFrom").items() {
 		name := from.get("configMapRef", "name")
-		data := c.object.configMap(name.text())
+		data := container.object.configMap(name.text())
 		e.Open = e.Open || name.exists() && !data.exists()
-		e.secrets = e.secrets || from.get("secretRef").exists()
+		e.importsSecret = e.importsSecret || from.get("secretRef").exists()
 		for key, value := range data.entries() {
 			e.Values[from.get("prefix").text()+key] = value.word()
 		}
 	}
-	for _, p := range slices.Backward(slices.Collect(c.outwards)) { // custom resources also set them for all containers
-		e.define(c.object, p.get("envs"))
-		e.define(c.object, p.get("env"))
+	for _, p := range slices.Backward(slices.Collect(container.selfAndAncestors)) { // custom resources also set them for all containers
+		e.defineVariables(container.object, p.get("envs"))
+		e.defineVariables(container.object, p.get("env"))
 	}
 	return e
 }
 
-// define reads variables from a mapping, from a list of NAME=VALUE, or from a list of name and value.
-func (e *expander) define(o *object, variables node) {
+// defineVariables reads variables from a mapping, from a list of NAME=VALUE, or from a list of name and value.
+func (e *envExpander) defineVariables(o *manifestObject, variables yamlNode) {
 	for name, value := range variables.entries() {
 		if value.isScalar() {
-			e.Values[name] = e.value(value)
+			e.Values[name] = e.expand(value)
 		} else {
 			e.Values[name] = script.Unknown(name)
 		}
 	}
 	for _, item := range variables.items() {
 		if name, _, assigned := strings.Cut(item.text(), "="); assigned {
-			w := e.value(item)
+			w := e.expand(item)
 			e.Values[name] = w.Slice(len(name)+1, len(w.Text()))
 			continue
 		}
 		name := item.get("name").text()
-		entry := item.get("valueFrom", "configMapKeyRef")
-		switch given := o.configMap(entry.get("name").text()).get(entry.get("key").text()); {
+		keyRef := item.get("valueFrom", "configMapKeyRef")
+		switch configMapValue := o.configMap(keyRef.get("name").text()).get(keyRef.get("key").text()); {
 		case item.isScalar(): // the host passes it through, if it has it
-		case given.isScalar():
-			e.Values[name] = given.word()
+		case configMapValue.isScalar():
+			e.Values[name] = configMapValue.word()
 		case item.get("valueFrom").exists():
 			e.Values[name] = script.Unknown(name)
 		default:
-			e.Values[name] = e.value(item.get("value"))
+			e.Values[name] = e.expand(item.get("value"))
 		}
 	}
 }

@@ -15,48 +15,50 @@ import (
 // other names. Both leave out what the user did not set.
 type aiperfData struct {
 	gjson.Result
-	old, synthetic bool
+	isLegacy, isSynthetic bool
 }
 
 // aiperfTraces matches the formats and public data sets that can hold conversations or the hashes of shared blocks.
 var aiperfTraces = regexp.MustCompile(`trace|weka|multi_turn|dag_jsonl|exgentic|mt_bench|random_pool`)
 
 // readAIPerfPrompts reads what a summary and its input_config say of the prompts.
-func (r *benchmarkResult) readAIPerfPrompts(v, config gjson.Result) {
-	d := aiperfData{Result: config.Get("datasets.0")}
-	d.synthetic = d.Get("type").Str == "synthetic"
+func (r *benchmarkResult) readAIPerfPrompts(summary, config gjson.Result) {
+	data := aiperfData{Result: config.Get("datasets.0")}
+	data.isSynthetic = data.Get("type").Str == "synthetic"
 	if input := config.Get("input"); input.Exists() {
-		d = aiperfData{Result: input, old: true, synthetic: config.Get("loadgen").Exists() && len(optionsOn(input, "file", "public_dataset")) == 0}
+		data = aiperfData{Result: input, isLegacy: true, isSynthetic: config.Get("loadgen").Exists() && len(enabledOptions(input, "file", "public_dataset")) == 0}
 	}
-	r.images = d.images()
-	r.images.inDataSet = r.images.inDataSet || number(v, "num_images.avg") > 0
-	r.images.onlyText = d.synthetic && !r.images.inDataSet
-	r.images.uncounted = !config.Get("endpoint.use_server_token_count").Bool()
-	r.reuse = d.reuse(r.input.mean)
-	r.reuse.cached = cmp.Or(number(v, "overall_usage_prompt_cache_read_pct.avg")/100,
-		number(v, "usage_prompt_cache_read_tokens.avg")/cmp.Or(number(v, "usage_prompt_tokens.avg", "input_sequence_length.avg"), math.Inf(1)))
-	if v.Get("usage_prompt_cache_read_tokens").Exists() { // even if it is 0
-		r.reuse.repeats = repeats{}
+	r.images = data.images()
+	r.images.inDataSet = r.images.inDataSet || positiveNumber(summary, "num_images.avg") > 0
+	r.images.onlyText = data.isSynthetic && !r.images.inDataSet
+	r.images.excludedFromInput = !config.Get("endpoint.use_server_token_count").Bool()
+	r.reuse = data.prefixReuse(r.inputLen.mean)
+	r.reuse.cachedFraction = cmp.Or(positiveNumber(summary, "overall_usage_prompt_cache_read_pct.avg")/100,
+		positiveNumber(summary, "usage_prompt_cache_read_tokens.avg")/cmp.Or(positiveNumber(summary, "usage_prompt_tokens.avg", "input_sequence_length.avg"), math.Inf(1)))
+	if summary.Get("usage_prompt_cache_read_tokens").Exists() { // even if it is 0
+		r.reuse.repeats = promptRepeats{}
 	}
 	// The measured requests go on where the warm-up stopped, and wrap around to its prompts.
-	warmUp := count(config, `phases.#(kind=="warmup").requests`, `phases.#(name=="warmup").requests`, "loadgen.warmup_request_count")
-	entries := r.reuse.repeats.entries
-	warm := min(warmUp, entries, warmUp+r.completed-entries)
-	if 10*warm > r.completed && !strings.HasPrefix(d.cacheBust(), "warmup_isolation") {
-		r.reuse.unknown = append(r.reuse.unknown, "a warm-up on the same prompts")
+	numWarmUp := positiveInt(config, `phases.#(kind=="warmup").requests`, `phases.#(name=="warmup").requests`, "loadgen.warmup_request_count")
+	numPrompts := r.reuse.repeats.numPrompts
+	numWarmed := min(numWarmUp, numPrompts, numWarmUp+r.numCompleted-numPrompts)
+	if 10*numWarmed > r.numCompleted && !strings.HasPrefix(data.cacheBust(), "warmup_isolation") {
+		r.reuse.unmodelledSharing = append(r.reuse.unmodelledSharing, "a warm-up on the same prompts")
 	}
-	r.randomTokens = d.Get("prompts.corpus").Str == "random"
-	r.unmodelled = optionsOn(d.Result, "audio.batch_size", "video.batch_size", "audio_batch_size", "video_batch_size")
-	if d.old {
-		r.unmodelled = optionsOn(d.Result, "audio.length.mean", "video.width")
+	r.usesRandomTokens = data.Get("prompts.corpus").Str == "random"
+	r.unmodelledSettings = enabledOptions(data.Result, "audio.batch_size", "video.batch_size", "audio_batch_size", "video_batch_size")
+	if data.isLegacy {
+		r.unmodelledSettings = enabledOptions(data.Result, "audio.length.mean", "video.width")
 	}
-	if count(d.Result, "prompts.batch_size", "prompt.batch_size", "prompt_batch_size") > 1 {
-		r.unmodelled = append(r.unmodelled, "a batch_size of prompts")
+	if positiveInt(data.Result, "prompts.batch_size", "prompt.batch_size", "prompt_batch_size") > 1 {
+		r.unmodelledSettings = append(r.unmodelledSettings, "a batch_size of prompts")
 	}
 }
 
 // mean returns the mean of a setting that is a number or a simple distribution, or else 0.
-func (d aiperfData) mean(path string) int { return count(d.Result, path, path+".mean", path+".value") }
+func (d aiperfData) mean(path string) int {
+	return positiveInt(d.Result, path, path+".mean", path+".value")
+}
 
 func (d aiperfData) cacheBust() string {
 	return cmp.Or(d.Get("prompts.cache_bust.target").Str, d.Get("cache_bust.target").Str)
@@ -76,64 +78,64 @@ func (d aiperfData) images() Images {
 	return sizedImages(d.mean("images.batch_size"), side("images.width"), side("images.height"))
 }
 
-// reuse reads the prefixes and the repeats of prompts with a mean length.
-func (d aiperfData) reuse(input float64) (r reuse) {
-	const now, old = "prefix_prompts.", "prompt.prefix_prompt."
-	r.repeats = repeats{entries: count(d.Result, "entries", "conversation.num_dataset_entries"), sampling: d.Get("sampling").Str}
-	if d.synthetic {
-		r.repeats.entries = cmp.Or(r.repeats.entries, 100)
+// prefixReuse reads the prefixes and the repeats of prompts with a mean length.
+func (d aiperfData) prefixReuse(meanInput float64) (r prefixReuse) {
+	const currentPath, legacyPath = "prefix_prompts.", "prompt.prefix_prompt."
+	r.repeats = promptRepeats{numPrompts: positiveInt(d.Result, "entries", "conversation.num_dataset_entries"), sampling: d.Get("sampling").Str}
+	if d.isSynthetic {
+		r.repeats.numPrompts = cmp.Or(r.repeats.numPrompts, 100)
 	}
-	if d.synthetic && d.old {
+	if d.isSynthetic && d.isLegacy {
 		r.repeats.sampling = cmp.Or(d.Get("dataset_sampling_strategy").Str, "shuffle")
 	}
 	if max(d.mean("turns"), d.mean("conversation.turn")) > 1 {
-		r.dataSet = conversations
+		r.sharingDataSet = multiTurnDataSet
 	}
-	system := count(d.Result, now+"shared_system_length", old+"shared_system_prompt_length")
-	verbatim := optionsOn(d.Result, "system_prompt", "system_prompt_file")
-	if own := d.mean("prompts.isl"); len(verbatim) > 0 && own > 0 && r.dataSet == "" && !d.images().inDataSet {
-		system = max(0, int(min(input, longestCall))-own-d.mean(now+"user_context_length")) // it adds to the set length
+	systemTokens := positiveInt(d.Result, currentPath+"shared_system_length", legacyPath+"shared_system_prompt_length")
+	verbatim := enabledOptions(d.Result, "system_prompt", "system_prompt_file")
+	if userTokens := d.mean("prompts.isl"); len(verbatim) > 0 && userTokens > 0 && r.sharingDataSet == "" && !d.images().inDataSet {
+		systemTokens = max(0, int(min(meanInput, maxCallTokens))-userTokens-d.mean(currentPath+"user_context_length")) // it adds to the set length
 	} else {
-		r.unknown = append(r.unknown, verbatim...)
+		r.unmodelledSharing = append(r.unmodelledSharing, verbatim...)
 	}
-	r.prefixTokens = system
-	r.prefixes = count(d.Result, now+"pool_size", old+"pool_size")
-	if r.prefixes > 0 {
-		r.prefixTokens = count(d.Result, now+"length", old+"length")
+	r.prefixTokens = systemTokens
+	r.numPrefixes = positiveInt(d.Result, currentPath+"pool_size", legacyPath+"pool_size")
+	if r.numPrefixes > 0 {
+		r.prefixTokens = positiveInt(d.Result, currentPath+"length", legacyPath+"length")
 	}
 	// A marker ends what conversations share (_apply_cache_bust). One at the end of the first turn changes no hit.
 	switch bust := d.cacheBust(); {
 	case bust == "system_prefix":
-		r = reuse{dataSet: r.dataSet, unique: true}
-	case bust == "first_turn_prefix", bust == "system_suffix" && system+len(verbatim) > 0:
-		r = reuse{dataSet: r.dataSet, unique: true, prefixTokens: system, unknown: r.unknown}
+		r = prefixReuse{sharingDataSet: r.sharingDataSet, bustsCache: true}
+	case bust == "first_turn_prefix", bust == "system_suffix" && systemTokens+len(verbatim) > 0:
+		r = prefixReuse{sharingDataSet: r.sharingDataSet, bustsCache: true, prefixTokens: systemTokens, unmodelledSharing: r.unmodelledSharing}
 	}
 	if name := cmp.Or(d.Get("format").Str, d.Get("dataset").Str, d.Get("custom_dataset_type").Str); aiperfTraces.MatchString(name) {
-		r.unknown = append(r.unknown, "the data set "+name)
+		r.unmodelledSharing = append(r.unmodelledSharing, "the data set "+name)
 	}
 	if source := d.Get("images.source").Str; source != "" && source != "noise" {
-		r.unknown = append(r.unknown, "images.source")
+		r.unmodelledSharing = append(r.unmodelledSharing, "images.source")
 	}
 	return r
 }
 
 // aiperfSummary returns the summary that AIPerf wrote beside its file of requests, with the entry of the data set
 // that each request sent. Without a summary, it returns only what the requests say.
-func aiperfSummary(requests string) benchmarkResult {
-	records, _ := textfile.ReadFile(requests) // it has just been read as a trace
+func aiperfSummary(requestsPath string) benchmarkResult {
+	records, _ := textfile.ReadFile(requestsPath) // it has just been read as a trace
 	r := benchmarkResult{drafts: draftsOfAIPerfRecords(records)}
-	text, _ := textfile.ReadFile(strings.TrimSuffix(requests, ".jsonl") + "_aiperf.json") // it may be missing
+	text, _ := textfile.ReadFile(strings.TrimSuffix(requestsPath, ".jsonl") + "_aiperf.json") // it may be missing
 	if results := readResults(text); results != nil {
 		r = results[0]
 	}
-	entries := map[string]int{} // from 1
-	r.reuse.repeats.listed = map[string]int{}
+	numberByEntry := map[string]int{} // from 1
+	r.reuse.repeats.promptByRequestID = map[string]int{}
 	gjson.ForEachLine(string(records), func(line gjson.Result) bool {
-		r.images.inDataSet = r.images.inDataSet || number(line, "metrics.num_images.value") > 0
+		r.images.inDataSet = r.images.inDataSet || positiveNumber(line, "metrics.num_images.value") > 0
 		entry := line.Get("metadata.conversation_id").Str
-		if entry != "" && !r.reuse.unique && !line.Get("metrics.usage_prompt_cache_read_tokens").Exists() {
-			entries[entry] = cmp.Or(entries[entry], len(entries)+1)
-			r.reuse.repeats.listed[line.Get("metadata.x_request_id").Str] = entries[entry] - 1
+		if entry != "" && !r.reuse.bustsCache && !line.Get("metrics.usage_prompt_cache_read_tokens").Exists() {
+			numberByEntry[entry] = cmp.Or(numberByEntry[entry], len(numberByEntry)+1)
+			r.reuse.repeats.promptByRequestID[line.Get("metadata.x_request_id").Str] = numberByEntry[entry] - 1
 		}
 		return true
 	})

@@ -26,7 +26,7 @@ func timesWith(stepMs float64, multiples int) *timeSet {
 
 func TestAClocksStepDividesNineInTenOfItsTimes(t *testing.T) {
 	equal := func(n, untimed int, ms float64) *timeSet {
-		return &timeSet{times: slices.Repeat([]Times{{TTFTMs: ms}}, n), untimed: untimed}
+		return &timeSet{times: slices.Repeat([]Times{{TTFTMs: ms}}, n), numUntimed: untimed}
 	}
 	for i, c := range []struct {
 		set  *timeSet
@@ -36,7 +36,7 @@ func TestAClocksStepDividesNineInTenOfItsTimes(t *testing.T) {
 		{equal(10, 0, 1000), 1000}, {equal(9, 0, 1000), 0}, {equal(10, 0, 100), 0}, {equal(10, 0, 0), 0},
 		{equal(9, 1, 100), 100}, // the tenth was logged as 0
 	} {
-		expect.Near(t, i, c.set.clockStep(func(t Times) float64 { return t.TTFTMs }), c.want)
+		expect.Near(t, i, c.set.clockStepMs(func(t Times) float64 { return t.TTFTMs }), c.want)
 	}
 }
 
@@ -44,10 +44,10 @@ func TestATimeNeedsEnoughStepsOfItsClock(t *testing.T) {
 	for _, c := range []struct {
 		ttftS, e2eS float64
 		streamed    int // of 10
-		want        coarseness
+		want        clockCoarseness
 	}{
-		{4, 20, 10, coarseness{}}, {3, 20, 5, coarseness{ttft: true}}, {3, 20, 4, coarseness{ttft: true, tpot: true}}, {4, 20, 4, coarseness{}},
-		{9, 19, 10, coarseness{e2e: true}}, {11, 20, 10, coarseness{tpot: true}},
+		{4, 20, 10, clockCoarseness{}}, {3, 20, 5, clockCoarseness{ttft: true}}, {3, 20, 4, clockCoarseness{ttft: true, tpot: true}}, {4, 20, 4, clockCoarseness{}},
+		{9, 19, 10, clockCoarseness{e2e: true}}, {11, 20, 10, clockCoarseness{tpot: true}},
 	} {
 		set := timeSet{times: slices.Repeat([]Times{{1000 * c.ttftS, 0, 1000 * c.e2eS}}, 10)}
 		for i := range c.streamed {
@@ -58,17 +58,17 @@ func TestATimeNeedsEnoughStepsOfItsClock(t *testing.T) {
 	}
 	nan := math.NaN()
 	for i, c := range []struct {
-		coarse  coarseness
+		coarse  clockCoarseness
 		medians Times
 		want    string
 	}{
-		{coarseness{ttft: true}, Times{1, 1, 1}, "for the TTFT Export*false true"},
-		{coarseness{tpot: true}, Times{1, 1, 1}, "requests this short*false true"},
-		{coarseness{e2e: true}, Times{1, 1, 1}, "requests this short*false true"},
-		{coarseness{tpot: true, e2e: true}, Times{1, 1, 1}, "true true"},
-		{coarseness{tpot: true, e2e: true}, Times{1, nan, nan}, "false true"},
+		{clockCoarseness{ttft: true}, Times{1, 1, 1}, "for the TTFT Export*false true"},
+		{clockCoarseness{tpot: true}, Times{1, 1, 1}, "requests this short*false true"},
+		{clockCoarseness{e2e: true}, Times{1, 1, 1}, "requests this short*false true"},
+		{clockCoarseness{tpot: true, e2e: true}, Times{1, 1, 1}, "true true"},
+		{clockCoarseness{tpot: true, e2e: true}, Times{1, nan, nan}, "false true"},
 	} {
-		expect.Says(t, i, c.coarse.doubt(c.medians), c.want)
+		expect.Says(t, i, c.coarse.warning(c.medians), c.want)
 	}
 }
 
@@ -76,12 +76,12 @@ func TestReversedTimesAreImpossibleIfTheyAreMost(t *testing.T) {
 	var c timeSet
 	c.add(Times{11, 11, 33}, "", 3)
 	for _, want := range []string{"", "first token after their last"} {
-		c.add(unknown(), reasonReversed, 3)
-		expect.Says(t, c.reversed, c.doubt().Text, want)
+		c.add(unknownTimes(), reasonReversed, 3)
+		expect.Says(t, c.numReversed, c.warning().Text, want)
 	}
 	c = timeSet{}
 	c.add(Times{5000, math.NaN(), 5000}, "", 1)
-	expect.Says(t, "a single token has no time per token", c.doubt().Text, "")
+	expect.Says(t, "a single token has no time per token", c.warning().Text, "")
 	expect.Near(t, "to a microsecond", func() float64 {
 		times, _ := timesOf(&loggedCall("a", 0, func(d *trace.Details) { d.Recorded.FirstTokenMs = 21.0014 }).Nodes[0])
 		return times.TTFTMs
@@ -94,7 +94,7 @@ func TestTheCallsOfTasksAreVisitedByTheirRecordedStarts(t *testing.T) {
 	task.Nodes[3].Kind = trace.Tool
 	log := trace.Of(trace.Header{}, task)
 	var order []string
-	expect.NoError(t, eachCall(log, func(c call) error {
+	expect.NoError(t, eachCall(log, func(c timedCall) error {
 		order = append(order, fmt.Sprint(c.ID, c.startMs))
 		return nil
 	}))

@@ -10,18 +10,18 @@ import (
 
 func TestCopiesOfABenchmarkKeepItsHits(t *testing.T) {
 	for name, c := range map[string]struct {
-		reuse         reuse
+		reuse         prefixReuse
 		listedHit     int32
 		wantHitTokens int // of ten prompts with 100 tokens
 	}{
-		"one prefix":       {reuse: reuse{prefixTokens: 80}, wantHitTokens: 9 * 80},
-		"two prefixes":     {reuse: reuse{prefixTokens: 80, prefixes: 2, inTurn: true}, wantHitTokens: 8 * 80},
-		"a cached share":   {reuse: reuse{cached: 0.4}, wantHitTokens: 9 * 40},
+		"one prefix":       {reuse: prefixReuse{prefixTokens: 80}, wantHitTokens: 9 * 80},
+		"two prefixes":     {reuse: prefixReuse{prefixTokens: 80, numPrefixes: 2, isRoundRobin: true}, wantHitTokens: 8 * 80},
+		"a cached share":   {reuse: prefixReuse{cachedFraction: 0.4}, wantHitTokens: 9 * 40},
 		"listed hits":      {listedHit: 60, wantHitTokens: 9 * 60},
-		"repeated prompts": {reuse: reuse{repeats: repeats{entries: 3}}, wantHitTokens: 7 * 100},
+		"repeated prompts": {reuse: prefixReuse{repeats: promptRepeats{numPrompts: 3}}, wantHitTokens: 7 * 100},
 	} {
 		t.Run(name, func(t *testing.T) {
-			requests := slices.Repeat([]request{{input: 100, output: 5, cached: c.listedHit}}, 10)
+			requests := slices.Repeat([]request{{inputTokens: 100, outputTokens: 5, cachedTokens: c.listedHit}}, 10)
 			benchmark := traceOf(requests, c.reuse, Images{})
 			expect.Equal(t, "cached tokens", copylaw.Check(t, benchmark), c.wantHitTokens)
 		})

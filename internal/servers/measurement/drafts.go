@@ -43,36 +43,36 @@ func newDrafts(acceptanceLength, chunkTokens float64) (d Drafts) {
 // draftsOfServingBenchmark reads what vLLM's benchmark takes from the server's metrics, and SGLang's from
 // its /get_server_info. vLLM's ITL is the gap between chunks; SGLang's divides that by their tokens.
 func draftsOfServingBenchmark(v gjson.Result) Drafts {
-	d := newDrafts(number(v, "spec_decode_acceptance_length", "accept_length"), number(v, "mean_itl_ms")/number(v, "mean_tpot_ms"))
-	d.AllowStreamInterval(count(v, "server_info.stream_interval", "server_info.decode.0.stream_interval"))
-	d.Tokens = count(v, "spec_decode_per_position_acceptance_rates.#")
+	d := newDrafts(positiveNumber(v, "spec_decode_acceptance_length", "accept_length"), positiveNumber(v, "mean_itl_ms")/positiveNumber(v, "mean_tpot_ms"))
+	d.AllowStreamInterval(positiveInt(v, "server_info.stream_interval", "server_info.decode.0.stream_interval"))
+	d.Tokens = positiveInt(v, "spec_decode_per_position_acceptance_rates.#")
 	d.Used = d.Used || cmp.Or(v.Get("server_info.speculative_algorithm").Str, v.Get("server_info.decode.0.speculative_algorithm").Str) != ""
 	return d
 }
 
 // draftsOfAIPerf reads the metrics of AIPerf's summary.
 func draftsOfAIPerf(v gjson.Result) Drafts {
-	return newDrafts(number(v, "spec_decode_token_weighted_acceptance_length.avg", "spec_decode_acceptance_length.avg"),
-		number(v, "inter_chunk_latency.avg")/number(v, "inter_token_latency.avg"))
+	return newDrafts(positiveNumber(v, "spec_decode_token_weighted_acceptance_length.avg", "spec_decode_acceptance_length.avg"),
+		positiveNumber(v, "inter_chunk_latency.avg")/positiveNumber(v, "inter_token_latency.avg"))
 }
 
 // draftsOfAIPerfRecords reads the same metrics of the first lines of profile_export.jsonl.
 func draftsOfAIPerfRecords(text []byte) Drafts {
-	const enough = 1000
-	var lengths, drafted, tokens, chunks float64
+	const maxLines = 1000
+	var lengthSum, numWithDrafts, tokens, chunks float64
 	lines := 0
 	gjson.ForEachLine(string(text), func(line gjson.Result) bool {
 		m := line.Get("metrics")
-		if length := number(m, "spec_decode_acceptance_length.value"); length > 0 {
-			lengths += length
-			drafted++
+		if length := positiveNumber(m, "spec_decode_acceptance_length.value"); length > 0 {
+			lengthSum += length
+			numWithDrafts++
 		}
-		if gaps := number(m, "inter_chunk_latency.value.#"); gaps > 0 {
-			tokens += number(m, "output_sequence_length.value") - 1
+		if gaps := positiveNumber(m, "inter_chunk_latency.value.#"); gaps > 0 {
+			tokens += positiveNumber(m, "output_sequence_length.value") - 1
 			chunks += gaps
 		}
 		lines++
-		return lines < enough
+		return lines < maxLines
 	})
-	return newDrafts(lengths/drafted, tokens/chunks)
+	return newDrafts(lengthSum/numWithDrafts, tokens/chunks)
 }

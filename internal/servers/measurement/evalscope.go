@@ -11,16 +11,16 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
-// evalScope is the benchmark_summary.json of evalscope perf, by its keys in lower case. Its versions name the figures
+// evalScopeSummary is the benchmark_summary.json of evalscope perf, by its keys in lower case. Its versions name the figures
 // in different ways (Metrics in evalscope/perf/utils/perf_constants.py).
-type evalScope map[string]gjson.Result
+type evalScopeSummary map[string]gjson.Result
 
 func isEvalScope(v gjson.Result) bool {
 	return v.Get("Success Requests").Exists() || v.Get("Succeed requests").Exists()
 }
 
 // field returns the first of the fields that exists.
-func (e evalScope) field(keys ...string) gjson.Result {
+func (e evalScopeSummary) field(keys ...string) gjson.Result {
 	for _, key := range keys {
 		if v, exists := e[key]; exists {
 			return v
@@ -29,24 +29,26 @@ func (e evalScope) field(keys ...string) gjson.Result {
 	return gjson.Result{}
 }
 
-func (e evalScope) number(keys ...string) float64 { return number(e.field(keys...), "@this") }
+func (e evalScopeSummary) number(keys ...string) float64 {
+	return positiveNumber(e.field(keys...), "@this")
+}
 
-// ofEvalScope reads such a summary, which has only means. A rate or a concurrency without a limit is −1.
-func ofEvalScope(v gjson.Result) benchmarkResult {
-	e := evalScope{}
+// parseEvalScope reads such a summary, which has only means. A rate or a concurrency without a limit is −1.
+func parseEvalScope(v gjson.Result) benchmarkResult {
+	e := evalScopeSummary{}
 	for key, value := range v.ForEach {
 		e[strings.ToLower(key.Str)] = value
 	}
 	output := e.field("avg output tokens", "average output tokens per request")
-	r := benchmarkResult{completed: count(e.field("success requests", "succeed requests"), "@this"), counted: true, readSettings: readEvalScopeSettings}
-	r.failed = max(0, count(e.field("total requests"), "@this")-r.completed)
-	r.input.mean = e.number("avg input tokens", "average input tokens per request")
-	r.output.mean = number(output, "@this")
-	r.textless = r.completed > 0 && isZero(output)
+	r := benchmarkResult{numCompleted: positiveInt(e.field("success requests", "succeed requests"), "@this"), hasFixedCount: true, readSettings: readEvalScopeSettings}
+	r.numFailed = max(0, positiveInt(e.field("total requests"), "@this")-r.numCompleted)
+	r.inputLen.mean = e.number("avg input tokens", "average input tokens per request")
+	r.outputLen.mean = positiveNumber(output, "@this")
+	r.hasEmptyAnswers = r.numCompleted > 0 && isZero(output)
 	seconds := cmp.Or(e.number("test duration (s)", "time taken for tests (s)"), math.Inf(1))
-	r.outputRate = r.output.mean * float64(r.completed) / seconds
-	r.pace = Pace{Rate: e.number("request rate (req/s)"), Concurrency: count(e.field("concurrency", "number of concurrency"), "@this")}
-	r.reuse.cached = e.number("kv cache hit rate (%)", "average approx kv cache hit rate (%)") / 100
+	r.outputRate = r.outputLen.mean * float64(r.numCompleted) / seconds
+	r.pace = Pace{Rate: e.number("request rate (req/s)"), Concurrency: positiveInt(e.field("concurrency", "number of concurrency"), "@this")}
+	r.reuse.cachedFraction = e.number("kv cache hit rate (%)", "average approx kv cache hit rate (%)") / 100
 	r.drafts = newDrafts(0, e.number("avg decoded tok/iter", "decoded tok/iter", "average decoded tokens per iter (tok/iter)"))
 	meansMs := map[string]float64{
 		"ttft": cmp.Or(e.number("avg ttft (ms)", "ttft (ms)"), 1000*e.number("average time to first token (s)")),
@@ -65,39 +67,39 @@ func ofEvalScope(v gjson.Result) benchmarkResult {
 // readEvalScopeSettings reads the benchmark_args.json beside a summary (Arguments of evalscope 1.14). That has the
 // defaults of every data set, such as one image.
 func readEvalScopeSettings(r *benchmarkResult, path string) error {
-	args, err := settingsBeside(path, "benchmark_args.json")
+	args, err := readAdjacentSettings(path, "benchmark_args.json")
 	prefix := args.Get("prefix_length")
-	tokens := number(prefix, "@this")
+	tokens := positiveNumber(prefix, "@this")
 	statesPrefix := prefix.Exists() && !isZero(prefix)
-	if statesPrefix && (tokens == 0 || tokens > longestCall) {
-		valid := usererr.Words("a number of tokens from 0 to %s", human.Count(longestCall))
+	if statesPrefix && (tokens == 0 || tokens > maxCallTokens) {
+		valid := usererr.Words("a number of tokens from 0 to %s", human.Count(maxCallTokens))
 		return usererr.Invalid("prefix_length", usererr.Words("%s", prefix.Raw), valid).At("benchmark_args.json")
 	}
-	r.counted = number(args, "duration") == 0
-	r.reuse.unknown = optionsOn(args, "dataset_args.prefix_file", "query_template")
-	if count(args, "n_choices") > 1 {
-		r.unmodelled = []string{"n_choices"}
+	r.hasFixedCount = positiveNumber(args, "duration") == 0
+	r.reuse.unmodelledSharing = enabledOptions(args, "dataset_args.prefix_file", "query_template")
+	if positiveInt(args, "n_choices") > 1 {
+		r.unmodelledSettings = []string{"n_choices"}
 	}
 	switch name := args.Get("dataset").Str; {
 	case args.Get("multi_turn").Bool():
-		r.reuse.dataSet = conversations
+		r.reuse.sharingDataSet = multiTurnDataSet
 	case args.Get("prompt").Str != "": // it replaces the data set
-		r.reuse.repeats.entries = 1
+		r.reuse.repeats.numPrompts = 1
 	case name == "random", name == "random_vl":
-		r.randomTokens = true
-		r.reuse.prefixTokens = count(args, "prefix_length")
-		r.reuse.prefixes = count(args, "prefix_count")
-		r.reuse.inTurn = true
+		r.usesRandomTokens = true
+		r.reuse.prefixTokens = positiveInt(args, "prefix_length")
+		r.reuse.numPrefixes = positiveInt(args, "prefix_count")
+		r.reuse.isRoundRobin = true
 		r.images.onlyText = true
 		if name == "random_vl" {
-			r.images = sizedImages(cmp.Or(count(args, "image_num"), 1), count(args, "image_width"), count(args, "image_height"))
+			r.images = sizedImages(cmp.Or(positiveInt(args, "image_num"), 1), positiveInt(args, "image_width"), positiveInt(args, "image_height"))
 		}
 	case name == "flickr8k", name == "kontext_bench", name == "mmmu_multi_image":
 		r.images.inDataSet = true
 	case name == "workload_trace", strings.HasPrefix(name, "speed_benchmark"):
-		r.reuse.unknown = append(r.reuse.unknown, "the data set "+name)
+		r.reuse.unmodelledSharing = append(r.reuse.unmodelledSharing, "the data set "+name)
 	case name != "openqa": // the default ignores a prefix, but a plug-in may not
-		r.reuse.unknown = append(r.reuse.unknown, optionsOn(args, "prefix_length")...)
+		r.reuse.unmodelledSharing = append(r.reuse.unmodelledSharing, enabledOptions(args, "prefix_length")...)
 	}
 	return err
 }

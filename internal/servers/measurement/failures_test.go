@@ -68,7 +68,7 @@ func TestAVerdictOnOneRequestFollowsItsRowAndItsBounds(t *testing.T) {
 		{Times{nan, nan, 9}, metrics.Row{Status: metrics.Completed, RequestedTokens: 2}, missCounts{}},
 		{Times{nan, 10, 9}, metrics.Row{Status: metrics.Rejected, RequestedTokens: 2}, missCounts{requests: 1, simulatedMisses: 1}},
 		{Times{nan, 11, 9}, metrics.Row{Status: metrics.Completed, RequestedTokens: 2, OutputTokens: 2, LastMs: 11}, missCounts{requests: 1, loggedMisses: 1, simulatedMisses: 1}},
-		{failedTimes, metrics.Row{Status: metrics.Completed, OutputTokens: 1, Reason: metrics.ContextClipped}, missCounts{requests: 1, loggedMisses: 1, simulatedMisses: 1, failed: 1}},
+		{failedTimes, metrics.Row{Status: metrics.Completed, OutputTokens: 1, Reason: metrics.ContextClipped}, missCounts{requests: 1, loggedMisses: 1, simulatedMisses: 1, loggedFailures: 1}},
 		{failedTimes, metrics.Row{Status: metrics.Unfinished}, missCounts{}},
 	} {
 		v := sloComparison{&metrics.SLA{ITLMs: new(10.0)}, map[string]*missCounts{}}
@@ -90,7 +90,7 @@ func TestRowsThatCannotBeSimulatedAreNamedAboveFivePercent(t *testing.T) {
 		left := []trace.LeftOut{{Reason: "no token counts", Rows: lost}, {Reason: trace.Duplicate, Rows: 50}}
 		log := &tasks.Derived{Counts: trace.Report{Rows: 150, Calls: 100 - lost, LeftOut: left}}
 		l := Load{LeftOut: map[string]int{}}
-		l.takeReport(log, Options{})
+		l.applyTraceReport(log, Options{})
 		expect.Same(t, lost, strings.Contains(fmt.Sprint(l.Findings), "6 % of the requests"), want)
 		expect.Same(t, lost, l.Findings.Has("rows_left_out"), want)
 	}

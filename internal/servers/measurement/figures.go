@@ -26,28 +26,28 @@ type Figures struct {
 
 // Figures returns those of a source without a Trace. They come from its requests if it lists them with times.
 func (s *Source) Figures() Figures {
-	r := &s.summary
-	f := Figures{Latencies: r.latencies, Completed: r.completed, Failed: r.failed,
-		InputTokens: r.input.mean, OutputTokens: r.output.mean, OutputRate: math.NaN()}
+	r := &s.result
+	f := Figures{Latencies: r.latencies, Completed: r.numCompleted, Failed: r.numFailed,
+		InputTokens: r.inputLen.mean, OutputTokens: r.outputLen.mean, OutputRate: math.NaN()}
 	if r.outputRate > 0 && !math.IsInf(r.outputRate, 0) {
 		f.OutputRate = r.outputRate
 	}
 	if r.requests != nil {
-		f.describe(r.requests)
+		f.setFromRequests(r.requests)
 	}
 	return f
 }
 
-// figures returns those of the compared requests of a load with starts. Segments of a log have no throughput.
-func (l *Load) figures() Figures {
+// computeFigures returns those of the compared requests of a load with starts. Segments of a log have no throughput.
+func (l *Load) computeFigures() Figures {
 	var requests []request
 	var span Span
 	var lastStartMs float64
 	for _, part := range l.Parts {
 		_ = trace.Each(part.Trace, func(t *trace.Task) error { // it is in memory
 			n := &t.Nodes[0]
-			if times, compared := l.byID[n.ID]; compared {
-				requests = append(requests, request{input: n.InputTokens, output: n.OutputTokens, ttftMs: times.TTFTMs, e2eMs: times.E2EMs})
+			if times, compared := l.timesByID[n.ID]; compared {
+				requests = append(requests, request{inputTokens: n.InputTokens, outputTokens: n.OutputTokens, ttftMs: times.TTFTMs, e2eMs: times.E2EMs})
 				lastStartMs = max(lastStartMs, t.ReleaseMs)
 				span.Add(t.ReleaseMs, t.ReleaseMs+times.E2EMs, n.OutputTokens)
 			}
@@ -55,7 +55,7 @@ func (l *Load) figures() Figures {
 		})
 	}
 	f := Figures{Completed: l.Measured, Failed: l.LeftOut[reasonFailed] + l.LeftOut[tasks.FailedRequest], OutputRate: math.NaN()}
-	f.describe(requests)
+	f.setFromRequests(requests)
 	if l.Compared == l.Measured && len(l.Parts) == 1 {
 		f.OutputRate = span.OutputRate()
 	}
@@ -80,45 +80,45 @@ func (s *Span) Add(startMs, endMs float64, outputTokens int32) {
 // OutputRate returns the output tokens per second.
 func (s *Span) OutputRate() float64 { return 1000 * s.tokens / (s.toMs - s.fromMs) }
 
-// latency is one of the three times of a request.
-type latency struct {
+// latencyMetric is one of the three times of a request.
+type latencyMetric struct {
 	name       string
 	statistics *metrics.Distribution
-	of         func(Times) float64
+	valueOf    func(Times) float64
 }
 
-func (f *Figures) latencies() [3]latency {
-	return [...]latency{
+func (f *Figures) latencies() [3]latencyMetric {
+	return [...]latencyMetric{
 		{"TTFT", &f.TTFT, func(t Times) float64 { return t.TTFTMs }},
 		{"TPOT", &f.TPOT, func(t Times) float64 { return t.TPOTMs }},
 		{"E2E", &f.E2E, func(t Times) float64 { return t.E2EMs }},
 	}
 }
 
-// sorted returns the known values of a latency.
-func (f *Figures) sorted(l latency) []float64 {
+// sortedValues returns the known values of a latency.
+func (f *Figures) sortedValues(l latencyMetric) []float64 {
 	values := make([]float64, len(f.times))
 	for i, t := range f.times {
-		values[i] = l.of(t)
+		values[i] = l.valueOf(t)
 	}
 	return stats.Sorted(values)
 }
 
-func (f *Figures) describe(requests []request) {
+func (f *Figures) setFromRequests(requests []request) {
 	var input, output float64
 	for _, r := range requests {
-		input += float64(r.input)
-		output += float64(r.output)
-		times, _ := derive(r.ttftMs, r.e2eMs, r.output)
+		input += float64(r.inputTokens)
+		output += float64(r.outputTokens)
+		times, _ := deriveTimes(r.ttftMs, r.e2eMs, r.outputTokens)
 		f.times = append(f.times, times)
 	}
 	f.InputTokens = input / float64(len(requests))
 	f.OutputTokens = output / float64(len(requests))
 	for _, l := range f.latencies() {
-		if v := f.sorted(l); len(v) > 0 {
-			at := func(q float64) float64 { return stats.Quantile(v, q) }
+		if v := f.sortedValues(l); len(v) > 0 {
+			atQuantile := func(q float64) float64 { return stats.Quantile(v, q) }
 			*l.statistics = metrics.Distribution{N: int64(len(v)), Mean: stats.Mean(v), Std: math.NaN(),
-				Min: at(0), Median: at(0.5), P75: at(0.75), P90: at(0.9), P95: at(0.95), P99: at(0.99), Max: at(1)}
+				Min: atQuantile(0), Median: atQuantile(0.5), P75: atQuantile(0.75), P90: atQuantile(0.9), P95: atQuantile(0.95), P99: atQuantile(0.99), Max: atQuantile(1)}
 		}
 	}
 }
@@ -131,25 +131,25 @@ func (f *Figures) Judge(slo *metrics.SLA) (sentences []string) {
 			continue
 		}
 		l := f.latencies()[i]
-		low, high := f.within(l, *bound)
-		share := human.Percent(low) + " to " + human.Percent(high)
+		low, high := f.attainmentRange(l, *bound)
+		attainment := human.Percent(low) + " to " + human.Percent(high)
 		switch high - low {
 		case 0:
-			share = human.Attainment(low)
+			attainment = human.Attainment(low)
 		case 1:
-			share = "an unknown share"
+			attainment = "an unknown share"
 		}
-		sentences = append(sentences, fmt.Sprintf("The measured %s is within %s for %s of the completed requests.", l.name, human.Duration(*bound), share))
+		sentences = append(sentences, fmt.Sprintf("The measured %s is within %s for %s of the completed requests.", l.name, human.Duration(*bound), attainment))
 	}
 	return sentences
 }
 
-// within returns the least and the largest share of the requests that can have met a bound.
-func (f *Figures) within(l latency, boundMs float64) (low, high float64) {
-	if v := f.sorted(l); len(v) > 0 {
+// attainmentRange returns the least and the largest share of the requests that can have met a bound.
+func (f *Figures) attainmentRange(l latencyMetric, boundMs float64) (low, high float64) {
+	if v := f.sortedValues(l); len(v) > 0 {
 		met, _ := slices.BinarySearch(v, math.Nextafter(boundMs, math.Inf(1)))
-		share := float64(met) / float64(len(v))
-		return share, share
+		fraction := float64(met) / float64(len(v))
+		return fraction, fraction
 	}
 	d := l.statistics
 	for _, p := range []struct{ share, ms float64 }{
@@ -166,11 +166,11 @@ func (f *Figures) within(l latency, boundMs float64) (low, high float64) {
 }
 
 // Findings names the failed requests.
-func (f *Figures) Findings() (found metrics.Findings) {
+func (f *Figures) Findings() (findings metrics.Findings) {
 	if f.Failed > 0 {
-		found.Add("not_completed", "%d of %s failed, and the latencies cover only the others: see the server's log.", f.Failed, human.Plural(f.Failed+f.Completed, "request"))
+		findings.Add("not_completed", "%d of %s failed, and the latencies cover only the others: see the server's log.", f.Failed, human.Plural(f.Failed+f.Completed, "request"))
 	}
-	return found
+	return findings
 }
 
 // Overload says that a server completed far fewer requests a second than were sent, so that they queued.
@@ -190,9 +190,9 @@ func (f *Figures) Overload(pace Pace, serviceMs float64) *Overload {
 		return nil
 	}
 	o := &Overload{Sent: pace.Rate, Served: f.OutputRate / f.OutputTokens}
-	chance := 2 / math.Sqrt(float64(f.Completed)) // of drawn arrivals
+	tolerance := 2 / math.Sqrt(float64(f.Completed)) // of drawn arrivals
 	ttftMs := optional.IfNaN(f.TTFT.Median, f.TTFT.Mean)
-	if ttftMs-serviceMs > max(longWaitMs, serviceMs) && o.Served*(1+chance) < o.Sent {
+	if ttftMs-serviceMs > max(longWaitMs, serviceMs) && o.Served*(1+tolerance) < o.Sent {
 		return o
 	}
 	return nil

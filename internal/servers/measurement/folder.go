@@ -22,90 +22,90 @@ func (s *Source) Load() runs.Load { return s.pace().Load() }
 // log gives them. A source without a Trace has only a summary.
 func (s *Source) WriteRun(dir string, tool rundir.Tool) error {
 	if s.Trace != nil && s.Trace.Report().Measured == 0 {
-		return whyUnmeasured(s.Trace.Report(), errUnmeasured.Remedy("Or give a benchmark's result, or the folder of a run."))
+		return unmeasuredError(s.Trace.Report(), errUnmeasured.Remedy("Or give a benchmark's result, or the folder of a run."))
 	}
 	draft, err := rundir.Create(dir, false)
 	if err != nil {
 		return err
 	}
-	about := rundir.Trace{Path: filepath.Base(s.Name), Format: "summary", Digest: s.digest}
+	traceInfo := rundir.Trace{Path: filepath.Base(s.Name), Format: "summary", Digest: s.digest}
 	var summary *metrics.Summary
 	if s.Trace == nil {
-		summary, err = s.statedSummary()
-		about.Rows = int64(s.summary.completed + s.summary.failed)
-		about.Used = about.Rows
+		summary, err = s.summaryFromResult()
+		traceInfo.Rows = int64(s.result.numCompleted + s.result.numFailed)
+		traceInfo.Used = traceInfo.Rows
 	} else {
 		summary, err = writeRequests(draft, s.Trace)
-		about = rundir.TraceOf(s.Trace)
+		traceInfo = rundir.TraceOf(s.Trace)
 		if listed := int64(len(s.Trace.Report().Failed)); listed > 0 {
-			about.LeftOut[tasks.FailedRequest] -= listed
-			about.Used += listed
+			traceInfo.LeftOut[tasks.FailedRequest] -= listed
+			traceInfo.Used += listed
 		}
 	}
-	if err == nil && about.Recording {
+	if err == nil && traceInfo.Recording {
 		summary.Tasks, err = writeTasks(draft, s.Trace)
 	}
 	if err != nil {
 		return errors.Join(err, draft.Abort())
 	}
-	config := runs.LogConfig(s.Load(), !about.Recording && s.coversPeriod())
+	config := runs.LogConfig(s.Load(), !traceInfo.Recording && s.coversPeriod())
 	return draft.Close(&rundir.Info{
 		Kind: rundir.KindLive, Tool: tool, LatencyModel: metrics.Measured,
-		Traces: []rundir.Trace{about}, Config: config,
+		Traces: []rundir.Trace{traceInfo}, Config: config,
 	}, summary)
 }
 
 // coversPeriod reports whether the source holds whatever came in some time, and not a fixed amount of work.
 func (s *Source) coversPeriod() bool {
 	if s.Trace == nil || IsBenchmark(s.Trace) {
-		return !s.summary.counted
+		return !s.result.hasFixedCount
 	}
 	return s.Trace.Report().Independent || slices.Contains(lengthFormats, s.Trace.Header().Format)
 }
 
-// statedSummary returns the summary of a source without a Trace.
-func (s *Source) statedSummary() (*metrics.Summary, error) {
-	f := s.Figures()
-	timed := f.TTFT.Median > 0 || f.TPOT.Median > 0 || f.E2E.Median > 0 || f.OutputRate > 0
+// summaryFromResult returns the summary of a source without a Trace.
+func (s *Source) summaryFromResult() (*metrics.Summary, error) {
+	figures := s.Figures()
+	hasTimes := figures.TTFT.Median > 0 || figures.TPOT.Median > 0 || figures.E2E.Median > 0 || figures.OutputRate > 0
 	// Only a result in which every request failed may lack times.
-	if !timed && (f.Completed > 0 || f.Failed == 0) {
+	if !hasTimes && (figures.Completed > 0 || figures.Failed == 0) {
 		return nil, usererr.New("the result has no measured times").
 			Remedy("Give a result with the median of TTFT, TPOT or E2E, or with its throughput.")
 	}
 	tally := metrics.NewTally(metrics.Setup{Buckets: []string{"default"}})
 	defer tally.Close()
-	sum, err := tally.Summary(metrics.Run{LatencyModel: metrics.Measured, Uses: usesOf(1, nil)})
+	summary, err := tally.Summary(metrics.Run{LatencyModel: metrics.Measured, Uses: usesOf(1, nil)})
 	if err != nil {
 		return nil, err
 	}
-	sum.Outside([]int64{-1})
-	sum.PerBucket = nil
-	sum.PerInstance = nil
-	sum.Elapsed = nil
-	sum.Findings = f.Findings()
-	offered := int64(f.Completed + f.Failed)
-	sum.Accounting = metrics.Accounting{InTrace: offered, Offered: offered, Completed: int64(f.Completed), Failed: int64(f.Failed)}
-	if f.Failed > 0 {
-		sum.Accounting.Reasons = map[string]map[metrics.Reason]int64{metrics.Failed.String(): {metrics.ServerError: int64(f.Failed)}}
+	summary.Outside([]int64{-1})
+	summary.PerBucket = nil
+	summary.PerInstance = nil
+	summary.Elapsed = nil
+	summary.Findings = figures.Findings()
+	offered := int64(figures.Completed + figures.Failed)
+	summary.Accounting = metrics.Accounting{InTrace: offered, Offered: offered, Completed: int64(figures.Completed), Failed: int64(figures.Failed)}
+	if figures.Failed > 0 {
+		summary.Accounting.Reasons = map[string]map[metrics.Reason]int64{metrics.Failed.String(): {metrics.ServerError: int64(figures.Failed)}}
 	}
-	if f.Completed > 0 {
+	if figures.Completed > 0 {
 		total := func(mean float64) int64 {
-			return cmp.Or(int64(math.Round(min(mean, longestCall)*float64(f.Completed))), -1)
+			return cmp.Or(int64(math.Round(min(mean, maxCallTokens)*float64(figures.Completed))), -1)
 		}
-		sum.InputTokens = total(f.InputTokens)
-		sum.OutputTokens = total(f.OutputTokens)
+		summary.InputTokens = total(figures.InputTokens)
+		summary.OutputTokens = total(figures.OutputTokens)
 	}
-	sum.Latencies = f.Latencies
-	sum.OutputRate = f.OutputRate
-	sum.RequestRate = f.OutputRate / cmp.Or(f.OutputTokens, math.NaN())
-	sum.InputRate = float64(sum.RequestRate * f.InputTokens)
-	sum.TotalRate = sum.InputRate + sum.OutputRate
-	sum.DurationMs = 1000 * float64(f.Completed) / sum.RequestRate
-	sum.Measured = sum.Accounting.WholeRun(-1, sum.DurationMs, false)
-	sum.ReuseRatio = cmp.Or(min(s.summary.reuse.cached, 1), math.NaN())
-	sum.FirstReuse = sum.ReuseRatio
-	sum.AcceptanceLength = s.summary.drafts.AcceptanceLength
-	return sum, nil
+	summary.Latencies = figures.Latencies
+	summary.OutputRate = figures.OutputRate
+	summary.RequestRate = figures.OutputRate / cmp.Or(figures.OutputTokens, math.NaN())
+	summary.InputRate = float64(summary.RequestRate * figures.InputTokens)
+	summary.TotalRate = summary.InputRate + summary.OutputRate
+	summary.DurationMs = 1000 * float64(figures.Completed) / summary.RequestRate
+	summary.Measured = summary.Accounting.WholeRun(-1, summary.DurationMs, false)
+	summary.ReuseRatio = cmp.Or(min(s.result.reuse.cachedFraction, 1), math.NaN())
+	summary.FirstReuse = summary.ReuseRatio
+	summary.AcceptanceLength = s.result.drafts.AcceptanceLength
+	return summary, nil
 }
 
 // logRows turns the calls of a log into rows, and keeps what the summary must say about them.
@@ -113,39 +113,39 @@ type logRows struct {
 	originMs float64
 	write    func(*metrics.Row) error
 
-	units                  timeSet
-	calls, untimed, cutOff int64
-	cached                 bool             // some server reported its cached tokens
-	servers                map[string]int32 // their numbers, by the names that the log gives them
+	timeSample                      timeSet
+	numCalls, numUntimed, numCutOff int64
+	reportsCached                   bool             // some server reported its cached tokens
+	instanceByName                  map[string]int32 // their numbers, by the names that the log gives them
 }
 
-func (l *logRows) add(c call) error {
-	times, unusable := timesOf(c.Node)
-	if unusable == reasonCutOff {
-		l.cutOff++
+func (l *logRows) add(c timedCall) error {
+	times, skipReason := timesOf(c.Node)
+	if skipReason == reasonCutOff {
+		l.numCutOff++
 		return nil
 	}
-	if l.calls < sampleSize {
-		l.units.add(times, unusable, c.OutputTokens)
+	if l.numCalls < sampleSize {
+		l.timeSample.add(times, skipReason, c.OutputTokens)
 	}
-	l.calls++
-	row := rowOf(c, c.startMs-l.originMs, times, unusable)
-	if !times.known() && row.Status == metrics.Completed {
-		l.untimed++
+	l.numCalls++
+	row := rowOf(c, c.startMs-l.originMs, times, skipReason)
+	if !times.hasTTFTOrE2E() && row.Status == metrics.Completed {
+		l.numUntimed++
 	}
 	if name := instanceOf(c.Node); name != "" {
-		if _, known := l.servers[name]; !known {
-			l.servers[name] = int32(len(l.servers))
+		if _, known := l.instanceByName[name]; !known {
+			l.instanceByName[name] = int32(len(l.instanceByName))
 		}
-		row.Instance = l.servers[name]
+		row.Instance = l.instanceByName[name]
 	}
-	l.cached = l.cached || row.Admissions > 0
+	l.reportsCached = l.reportsCached || row.Admissions > 0
 	return l.write(&row)
 }
 
 // addAll adds the calls of a log, and then the requests that failed without output.
 func (l *logRows) addAll(t trace.Trace) error {
-	l.units.recorded = t.Header().Date != ""
+	l.timeSample.isRecording = t.Header().Date != ""
 	failed := t.Report().Failed
 	l.originMs = t.Report().FirstMs
 	for _, n := range failed {
@@ -153,13 +153,13 @@ func (l *logRows) addAll(t trace.Trace) error {
 	}
 	err := eachCall(t, l.add)
 	for _, n := range failed {
-		row := rowOf(call{Node: &n, task: n.ID}, n.Details.Recorded.StartMs-l.originMs, unknown(), reasonFailed)
+		row := rowOf(timedCall{Node: &n, taskID: n.ID}, n.Details.Recorded.StartMs-l.originMs, unknownTimes(), reasonFailed)
 		row.Instance = -1
-		l.calls++
+		l.numCalls++
 		err = cmp.Or(err, l.write(&row))
 	}
-	if doubt := l.units.doubt(); err == nil && doubt.Impossible {
-		return doubt.Message()
+	if warning := l.timeSample.warning(); err == nil && warning.Impossible {
+		return warning.Message()
 	}
 	return err
 }
@@ -169,13 +169,13 @@ func (l *logRows) addAll(t trace.Trace) error {
 func writeRequests(draft *rundir.Draft, t trace.Trace) (*metrics.Summary, error) {
 	buckets := []string{"default"}
 	report := t.Report()
-	unlisted := failures(report) - len(report.Failed)
+	numUnlisted := numFailedRequests(report) - len(report.Failed)
 	classes, err := rundir.ClassesOf(t, nil)
 	if err != nil {
 		return nil, err
 	}
 	if classes != nil {
-		classes[""] += unlisted
+		classes[""] += numUnlisted
 		for _, n := range report.Failed {
 			classes[n.Class()]++
 		}
@@ -186,24 +186,24 @@ func writeRequests(draft *rundir.Draft, t trace.Trace) (*metrics.Summary, error)
 	}
 	tally := metrics.NewTally(metrics.Setup{Buckets: buckets, Classes: classes})
 	defer tally.Close()
-	rows := logRows{servers: map[string]int32{}, write: func(r *metrics.Row) error { return cmp.Or(tally.Add(r), file.Add(r)) }}
+	rows := logRows{instanceByName: map[string]int32{}, write: func(r *metrics.Row) error { return cmp.Or(tally.Add(r), file.Add(r)) }}
 	err = rows.addAll(t)
-	for range unlisted {
+	for range numUnlisted {
 		err = cmp.Or(err, tally.Add(&metrics.Row{Status: metrics.Failed, Reason: metrics.ServerError, Bucket: -1, Instance: -1}))
-		rows.calls++
+		rows.numCalls++
 	}
 	if err != nil {
 		return nil, err
 	}
-	uses := usesOf(len(rows.servers), report.GapsMs)
-	summary, err := tally.Summary(metrics.Run{LatencyModel: metrics.Measured, InTrace: rows.calls, Uses: uses})
+	uses := usesOf(len(rows.instanceByName), report.GapsMs)
+	summary, err := tally.Summary(metrics.Run{LatencyModel: metrics.Measured, InTrace: rows.numCalls, Uses: uses})
 	if err != nil {
 		return nil, err
 	}
 	summary.Outside(slices.Repeat([]int64{-1}, len(uses)))
 	// A log does not say for how long a server existed.
 	summary.Findings = slices.DeleteFunc(summary.Findings, func(f metrics.Finding) bool { return f.Code == "idle_instances" })
-	if !rows.cached { // logs write 0 for a count that their servers do not report
+	if !rows.reportsCached { // logs write 0 for a count that their servers do not report
 		summary.ReuseRatio = math.NaN()
 		summary.FirstReuse = math.NaN()
 	}
@@ -235,43 +235,43 @@ func usesOf(servers int, gapsMs []float64) []metrics.Use {
 }
 
 // findings names a doubt about the log's times, and the calls that have none.
-func (l *logRows) findings() (found metrics.Findings) {
-	if doubt := l.units.doubt(); doubt.Text != "" {
-		found.Add("times_in_doubt", "In the log, %s", doubt.Message().OneLine())
+func (l *logRows) findings() (findings metrics.Findings) {
+	if warning := l.timeSample.warning(); warning.Text != "" {
+		findings.Add("times_in_doubt", "In the log, %s", warning.Message().OneLine())
 	}
-	if l.untimed > 0 {
-		found.AddAtMost(metrics.WeightOfShare(l.untimed, l.calls), "untimed_requests", "%d of the log's %d requests have no measured time, so its latencies cover only the others.", l.untimed, l.calls)
+	if l.numUntimed > 0 {
+		findings.AddAtMost(metrics.WeightOfShare(l.numUntimed, l.numCalls), "untimed_requests", "%d of the log's %d requests have no measured time, so its latencies cover only the others.", l.numUntimed, l.numCalls)
 	}
-	if l.cutOff > 0 {
-		found.AddAtMost(metrics.Note, "untimed_requests", "The benchmark's end cut off %d of its %d requests, which count neither as served nor as lost.", l.cutOff, l.calls+l.cutOff)
+	if l.numCutOff > 0 {
+		findings.AddAtMost(metrics.Note, "untimed_requests", "The benchmark's end cut off %d of its %d requests, which count neither as served nor as lost.", l.numCutOff, l.numCalls+l.numCutOff)
 	}
-	return found
+	return findings
 }
 
 // rowOf returns the row of a call that arrived at a time of the run.
-func rowOf(c call, atMs float64, t Times, unusable string) metrics.Row {
+func rowOf(c timedCall, arrivalMs float64, t Times, skipReason string) metrics.Row {
 	nan := math.NaN()
-	r := metrics.Row{
-		Label:     metrics.Label{Request: c.ID, Task: c.task, Session: c.Session, Turn: c.Turn, Line: c.Line, Class: c.Class()},
-		ArrivalMs: atMs, SubmitMs: atMs, AdmitMs: nan, FirstMs: atMs + t.TTFTMs, SecondMs: nan, LastMs: atMs + t.E2EMs, EndMs: atMs,
+	row := metrics.Row{
+		Label:     metrics.Label{Request: c.ID, Task: c.taskID, Session: c.Session, Turn: c.Turn, Line: c.Line, Class: c.Class()},
+		ArrivalMs: arrivalMs, SubmitMs: arrivalMs, AdmitMs: nan, FirstMs: arrivalMs + t.TTFTMs, SecondMs: nan, LastMs: arrivalMs + t.E2EMs, EndMs: arrivalMs,
 		InputTokens: c.InputTokens, OutputTokens: c.OutputTokens, RequestedTokens: c.OutputTokens,
 		Status: metrics.Completed, Tiers: metrics.Tiers{PredictedPrefix: -1, L0: -1, L1: -1, Remote: -1, Miss: -1},
 	}
-	for _, ms := range []float64{r.FirstMs, r.LastMs} {
-		if ms > r.EndMs {
-			r.EndMs = ms
+	for _, ms := range []float64{row.FirstMs, row.LastMs} {
+		if ms > row.EndMs {
+			row.EndMs = ms
 		}
 	}
 	if recorded := tasks.Recorded(c.Node); recorded != nil && (recorded.CachedTokens > 0 || recorded.CacheMiss) {
-		r.CachedTokens = min(recorded.CachedTokens, c.InputTokens)
-		r.CachedMax = r.CachedTokens
-		r.Admissions = 1
+		row.CachedTokens = min(recorded.CachedTokens, c.InputTokens)
+		row.CachedMax = row.CachedTokens
+		row.Admissions = 1
 	}
-	switch unusable {
+	switch skipReason {
 	case reasonFailed:
-		r.Status, r.Reason = metrics.Failed, metrics.ServerError
+		row.Status, row.Reason = metrics.Failed, metrics.ServerError
 	case reasonCancelled:
-		r.Status, r.Reason = metrics.Cancelled, metrics.ClientCancelled
+		row.Status, row.Reason = metrics.Cancelled, metrics.ClientCancelled
 	}
-	return r
+	return row
 }

@@ -34,7 +34,7 @@ func TestALogBecomesARunThatCountsEachRequestOnce(t *testing.T) {
 		loggedCall("e", 5400, func(d *trace.Details) { d.Finish = tasks.FinishCutOff }),
 		loggedCall("f", 5500, func(d *trace.Details) { d.Recorded.FirstTokenMs, d.Recorded.EndMs = math.NaN(), math.NaN() }))
 	var rows []string
-	l := logRows{servers: map[string]int32{}, write: func(r *metrics.Row) error {
+	l := logRows{instanceByName: map[string]int32{}, write: func(r *metrics.Row) error {
 		rows = append(rows, fmt.Sprint(r.ArrivalMs, r.FirstMs, r.EndMs, r.Status, r.Instance, r.CachedTokens, r.Admissions))
 		return nil
 	}}
@@ -53,14 +53,14 @@ func TestALogBecomesARunThatCountsEachRequestOnce(t *testing.T) {
 }
 
 func TestASummaryBecomesARunWithTheRatesThatFollowFromIt(t *testing.T) {
-	source := &Source{summary: benchmarkResult{completed: 10, failed: 2, input: lengths{mean: 30}, output: lengths{mean: 5}, outputRate: 20, reuse: reuse{cached: 0.25}}}
-	s, err := source.statedSummary()
+	source := &Source{result: benchmarkResult{numCompleted: 10, numFailed: 2, inputLen: lengthStats{mean: 30}, outputLen: lengthStats{mean: 5}, outputRate: 20, reuse: prefixReuse{cachedFraction: 0.25}}}
+	s, err := source.summaryFromResult()
 	expect.NoError(t, err)
 	expect.Same(t, "counts", []int64{s.Accounting.Offered, s.Measured.Lost, s.InputTokens, s.OutputTokens}, []int64{12, 2, 300, 50})
 	expect.Same(t, "rates", []float64{s.RequestRate, s.InputRate, s.TotalRate, s.DurationMs, s.ReuseRatio}, []float64{4, 120, 140, 2500, 0.25})
-	for want, r := range map[string]benchmarkResult{"no measured times": {completed: 1, failed: 1}, "": {failed: 1}} {
-		_, err := (&Source{summary: r}).statedSummary()
-		expect.Says(t, r.completed, err, want)
+	for want, r := range map[string]benchmarkResult{"no measured times": {numCompleted: 1, numFailed: 1}, "": {numFailed: 1}} {
+		_, err := (&Source{result: r}).summaryFromResult()
+		expect.Says(t, r.numCompleted, err, want)
 	}
 }
 
@@ -71,38 +71,38 @@ func TestInstancesAreSimulatedApartOnlyIfTheirNamesAreServers(t *testing.T) {
 		want            string
 	}{
 		{18, 20, Options{}, "true []"}, {10, 10, Options{Fleet: 2}, "true []"}, {17, 20, Options{}, "false*more than a tenth"}, {9, 9, Options{}, "false*too many"},
-		{10, 10, Options{Fleet: 3}, "false*--instances 2"}, {10, 10, Options{Pooled: true}, "false*as a whole"}, {10, 10, Options{Pooled: true, ofRun: true}, "false []"},
+		{10, 10, Options{Fleet: 3}, "false*--instances 2"}, {10, 10, Options{Pooled: true}, "false*as a whole"}, {10, 10, Options{Pooled: true, isRunLog: true}, "false []"},
 	} {
 		var l Load
-		apart := l.separable(&logIndex{instances: map[string]bool{"x": true, "y": true}, withInstance: c.named, measured: c.measured}, c.options)
+		apart := l.decideInstanceSplit(&logIndex{instances: map[string]bool{"x": true, "y": true}, numWithInstance: c.named, numMeasured: c.measured}, c.options)
 		expect.Says(t, c, fmt.Sprint(apart, l.Findings), c.want)
 	}
 	var calls []*trace.Task
 	for i, name := range []string{"y", "", "x", "y", "y", "y"} {
 		calls = append(calls, loggedCall(fmt.Sprint(i), float64(min(i, 4)), func(d *trace.Details) { d.Recorded.Instance, d.Recorded.CachedTokens = name, 10 }))
 	}
-	l := Load{byID: map[string]Times{}}
-	kept, err := l.collect(trace.Of(trace.Header{}, calls...), []role{unused, loadOnly, compared, loadOnly, compared, compared})
+	l := Load{timesByID: map[string]Times{}}
+	kept, err := l.collectCalls(trace.Of(trace.Header{}, calls...), []callRole{roleSkipped, roleLoadOnly, roleCompared, roleLoadOnly, roleCompared, roleCompared})
 	expect.NoError(t, err)
-	l.divide(trace.Header{}, kept, true)
+	l.divideIntoParts(trace.Header{}, kept, true)
 	expect.Same(t, "compared, duplicates, cached, parts", fmt.Sprint(l.Compared, l.Duplicates, l.Cached, len(l.Parts), l.Parts[1].Trace.Report().Calls), "3 2 0.1 2 3")
-	expect.Same(t, "figures", fmt.Sprint(l.figures().TPOT.Median), 21)
+	expect.Same(t, "figures", fmt.Sprint(l.computeFigures().TPOT.Median), 21)
 }
 
 func TestCachedTokensBecomeACommonPrefix(t *testing.T) {
 	for want, c := range map[int]struct {
-		reuse  reuse
+		reuse  prefixReuse
 		cached []int32
 	}{
-		7: {reuse{}, []int32{9, 7}}, 30: {reuse{cached: 0.3, prefixTokens: 40}, []int32{0, 0}}, 40: {reuse{cached: 0.24, prefixTokens: 40}, []int32{0, 0}},
+		7: {prefixReuse{}, []int32{9, 7}}, 30: {prefixReuse{cachedFraction: 0.3, prefixTokens: 40}, []int32{0, 0}}, 40: {prefixReuse{cachedFraction: 0.24, prefixTokens: 40}, []int32{0, 0}},
 	} {
 		calls := []*trace.Task{loggedCall("a", 0, nil), loggedCall("b", 0, nil)}
-		c.reuse.share(calls, c.cached)
+		c.reuse.assignPrompts(calls, c.cached)
 		expect.Same(t, c, lists.CommonPrefixLen(calls[0].Nodes[0].Input.Words(nil, 1), calls[1].Nodes[0].Input.Words(nil, 1)), want)
 	}
 	r := reuseOfGuideLLM(gjson.Parse(`{"requests":{"successful":[{"cached_tokens":1,"prompt_tokens":4},{"cached_tokens":2,"prompt_tokens":8}]}}`), gjson.Result{})
-	expect.Same(t, "GuideLLM's share", r.cached, 0.25)
-	random := ofServingBenchmark(gjson.Parse(`{"completed":2,"total_input_tokens":150,"total_output_tokens":30,"dataset_name":"random","random_range_ratio":0.5}`))
-	expect.Near(t, "prompts from 50 to 100", random.input.deviation, 50/math.Sqrt(12))
-	expect.Near(t, "outputs from 10 to 20", random.output.deviation, 10/math.Sqrt(12))
+	expect.Same(t, "GuideLLM's share", r.cachedFraction, 0.25)
+	random := parseServingBenchmark(gjson.Parse(`{"completed":2,"total_input_tokens":150,"total_output_tokens":30,"dataset_name":"random","random_range_ratio":0.5}`))
+	expect.Near(t, "prompts from 50 to 100", random.inputLen.stdDev, 50/math.Sqrt(12))
+	expect.Near(t, "outputs from 10 to 20", random.outputLen.stdDev, 10/math.Sqrt(12))
 }

@@ -25,12 +25,12 @@ type Images struct {
 	// Rule gives the tokens of an image. It is nil if the servers take none, or the user has ruled them out.
 	Rule func(width, height int) int
 
-	inDataSet   bool           // the benchmark's data set has images
-	onlyText    bool           // it is known to have none
-	randomFlags string         // see randomMedia
-	textTokens  float64        // of a prompt of random-mm
-	size        imagesize.Size // of each, by the benchmark's settings
-	uncounted   bool           // the stated input length is known to lack their tokens
+	inDataSet         bool           // the benchmark's data set has images
+	onlyText          bool           // it is known to have none
+	randomFlags       string         // see randomMedia
+	textTokens        float64        // of a prompt of random-mm
+	size              imagesize.Size // of each, by the benchmark's settings
+	excludedFromInput bool           // the stated input length is known to lack their tokens
 }
 
 // sizedImages returns the images that a benchmark's settings state. An impossible number or size stays unknown.
@@ -46,9 +46,9 @@ func sizedImages(count, width, height int) Images {
 func imagesOfGuideLLM(benchmark, report gjson.Result) Images {
 	sources := report.Get(`config.spec.data.#(kind=="synthetic_image")#`).Array()
 	if len(sources) != 1 {
-		return Images{inDataSet: len(sources) > 0 || number(benchmark, "metrics.image.pixels.input.successful.mean") > 0}
+		return Images{inDataSet: len(sources) > 0 || positiveNumber(benchmark, "metrics.image.pixels.input.successful.mean") > 0}
 	}
-	return sizedImages(cmp.Or(count(sources[0], "images_per_request"), 1), count(sources[0], "width"), count(sources[0], "height"))
+	return sizedImages(cmp.Or(positiveInt(sources[0], "images_per_request"), 1), positiveInt(sources[0], "width"), positiveInt(sources[0], "height"))
 }
 
 // HasImages reports whether some requests of the load have images.
@@ -59,10 +59,10 @@ func (l *Load) HasImages() bool {
 // imagesOfServingBenchmark reads SGLang's vision tokens, which are part of the input. Only the benchmark's
 // arguments count the images. vLLM's results state neither.
 func imagesOfServingBenchmark(v gjson.Result, completed int) (m Images) {
-	m.Tokens = int(min(math.Round(number(v, "total_input_vision_tokens")/float64(max(1, completed))), longestCall/2))
+	m.Tokens = int(min(math.Round(positiveNumber(v, "total_input_vision_tokens")/float64(max(1, completed))), maxCallTokens/2))
 	name := dataSetOf(v)
 	if m.Tokens > 0 && (name == "" || name == "image") {
-		m.Count = count(v, "image_count")
+		m.Count = positiveInt(v, "image_count")
 		if v.Get("random_image_count").Bool() { // from 1 to that number
 			m.Count = (1 + m.Count) / 2
 		}
@@ -75,7 +75,7 @@ func imagesOfServingBenchmark(v gjson.Result, completed int) (m Images) {
 		m.inDataSet = imageSets.MatchString(v.Get("dataset_path").Str + v.Get("hf_name").Str)
 	case "random-mm":
 		m.randomFlags = v.Get(randomMedia).Str
-		m.textTokens = number(v, "random_input_len")
+		m.textTokens = positiveNumber(v, "random_input_len")
 	}
 	return m
 }
@@ -95,8 +95,8 @@ var (
 // readRandomFlags takes the mean images of random-mm from its flags, unless they lack the sizes or ask for videos.
 func (m *Images) readRandomFlags(rule func(width, height int) int) {
 	items := int64(1)
-	if stated := randomItems.FindStringSubmatch(m.randomFlags); stated != nil {
-		items = gjson.Parse(stated[1]).Int()
+	if match := randomItems.FindStringSubmatch(m.randomFlags); match != nil {
+		items = gjson.Parse(match[1]).Int()
 	}
 	var tokens, weights float64
 	for _, bucket := range randomBucket.FindAllStringSubmatch(m.randomFlags, -1) {
@@ -114,83 +114,83 @@ func (m *Images) readRandomFlags(rule func(width, height int) int) {
 	}
 }
 
-// takeImages completes the images of a result by what the user has stated, or else by the benchmark's settings.
+// resolveImages completes the images of a result by what the user has stated, or else by the benchmark's settings.
 // Their tokens add to an input that is known to lack them, or is too short to include them, because
 // older versions of vLLM's benchmark count only text.
-func (r *benchmarkResult) takeImages(stated Images, l *Load) error {
+func (r *benchmarkResult) resolveImages(userImages Images, l *Load) error {
 	l.TakesImages = true
-	m := &r.images
-	m.Count = cmp.Or(stated.Count, m.Count)
+	images := &r.images
+	images.Count = cmp.Or(userImages.Count, images.Count)
 	switch {
-	case m.Tokens > 0:
+	case images.Tokens > 0:
 		return nil
-	case m.onlyText:
-		if stated.Count > 0 || stated.Tokens > 0 {
+	case images.onlyText:
+		if userImages.Count > 0 || userImages.Tokens > 0 {
 			l.Findings.AddAtMost(metrics.Note, "images", "The stated images do not apply to %s, whose data set has only text.", l.Name)
 		}
 		return nil
-	case stated.Tokens > 0:
-		m.Count = max(1, m.Count)
-		m.Tokens = stated.Tokens / max(1, stated.Count) * m.Count
-	case stated.Rule != nil && m.size.Width > 0:
-		m.Tokens = m.Count * m.size.In(stated.Rule)
-	case stated.Rule != nil:
-		m.readRandomFlags(stated.Rule)
+	case userImages.Tokens > 0:
+		images.Count = max(1, images.Count)
+		images.Tokens = userImages.Tokens / max(1, userImages.Count) * images.Count
+	case userImages.Rule != nil && images.size.Width > 0:
+		images.Tokens = images.Count * images.size.In(userImages.Rule)
+	case userImages.Rule != nil:
+		images.readRandomFlags(userImages.Rule)
 	}
-	l.silentOnImages = !m.inDataSet
+	l.silentOnImages = !images.inDataSet
 	switch {
-	case m.Tokens > 0 && m.uncounted:
+	case images.Tokens > 0 && images.excludedFromInput:
 		l.countsOnlyText = true
-	case m.Tokens > 0:
-		l.countsOnlyText = r.input.mean <= float64(m.Tokens) || r.input.mean < m.textTokens+float64(m.Tokens/2)
-	case stated.Count > 0:
+	case images.Tokens > 0:
+		l.countsOnlyText = r.inputLen.mean <= float64(images.Tokens) || r.inputLen.mean < images.textTokens+float64(images.Tokens/2)
+	case userImages.Count > 0:
 		return usererr.New("the file does not say how many tokens its images have").
 			Advise("", "Add their size beside --images, such as --image-size 1280x720.")
-	case m.size.Width > 0:
+	case images.size.Width > 0:
 		l.Findings.Add("images", "The requests of %s have images, which the described servers do not encode: %s.", l.Name,
 			advice.On("latency.model_name", "give --model a vision model, without --images 0"))
-	case m.inDataSet:
+	case images.inDataSet:
 		l.Findings.Add("images", "The requests of %s have images, which count as text because it does not describe them: %s.", l.Name, advice.On("", "give --images and --image-size"))
 	}
 	if l.countsOnlyText {
-		r.input.mean += float64(m.Tokens)
-		r.input.median = 0
+		r.inputLen.mean += float64(images.Tokens)
+		r.inputLen.median = 0
 		r.requests = slices.Clone(r.requests)
 		for i := range r.requests {
-			r.requests[i].input += int32(m.Tokens)
+			r.requests[i].inputTokens += int32(images.Tokens)
 		}
 	}
 	return nil
 }
 
 // addImages gives the listed calls of a benchmark the images of its data set. Each turn adds its own to the prompt.
-func (l *Load) addImages(calls []*trace.Task, summary benchmarkResult, stated Images) error {
-	if !summary.images.inDataSet {
+func (l *Load) addImages(calls []*trace.Task, result benchmarkResult, userImages Images) error {
+	if !result.images.inDataSet {
 		return nil
 	}
-	if err := summary.takeImages(stated, l); err != nil || summary.images.Tokens == 0 {
+	if err := result.resolveImages(userImages, l); err != nil || result.images.Tokens == 0 {
 		return err
 	}
-	var cached, prompt float64
+	var cachedTokens, promptTokens float64
 	for _, c := range calls {
 		n := &c.Nodes[0]
 		recorded := tasks.Recorded(n)
 		if recorded == nil {
 			continue
 		}
-		tokens := int32(min(int(n.Turn+1)*summary.images.Tokens, longestCall))
+		imageTokens := int32(min(int(n.Turn+1)*result.images.Tokens, maxCallTokens))
 		if l.countsOnlyText {
 			if recorded.CachedTokens == n.InputTokens { // the reader has cut a hit to the text
-				recorded.CachedTokens += tokens
+				recorded.CachedTokens += imageTokens
 			}
-			n.InputTokens += tokens
+			n.InputTokens += imageTokens
 		}
-		n.Details.Images = (n.Turn + 1) * int32(summary.images.Count)
-		n.Details.ImageTokens = min(tokens, n.InputTokens)
-		cached += float64(recorded.CachedTokens)
-		prompt += float64(n.InputTokens)
+		n.Details.Images = (n.Turn + 1) * int32(result.images.Count)
+		n.Details.ImageTokens = min(imageTokens, n.InputTokens)
+		cachedTokens += float64(recorded.CachedTokens)
+		promptTokens += float64(n.InputTokens)
 	}
-	l.Cached = cmp.Or(cached/prompt, math.NaN())
+	l.Cached = cmp.Or(cachedTokens/promptTokens, math.NaN())
 	return nil
 }
 
@@ -209,22 +209,22 @@ func (l *Load) WithImage(tokens int) *Load {
 
 // CheckStatedImages names the results, among several, that have images only on the user's word. It refuses one whose
 // input is taken to include them while that of another cannot, since the same benchmark counts in only one way.
-func CheckStatedImages(loads []*Load, found *metrics.Findings) error {
-	short := slices.IndexFunc(loads, func(l *Load) bool { return l.countsOnlyText })
+func CheckStatedImages(loads []*Load, findings *metrics.Findings) error {
+	textOnlyIndex := slices.IndexFunc(loads, func(l *Load) bool { return l.countsOnlyText })
 	var names []string
 	for _, l := range loads {
 		if !l.silentOnImages || !l.HasImages() {
 			continue
 		}
-		if short >= 0 && !l.countsOnlyText {
+		if textOnlyIndex >= 0 && !l.countsOnlyText {
 			return usererr.New("it is unclear whether --images applies to %s as it does to %s, whose prompts are shorter than their images",
-				l.Name, loads[short].Name).
+				l.Name, loads[textOnlyIndex].Name).
 				Remedy("Give these files one at a time, or paste the benchmark's command with its --dataset-name above the printed result.")
 		}
 		names = append(names, l.Name)
 	}
 	if len(loads) > 1 && names != nil {
-		found.Add("images", "The stated images apply to every request of %s. Above a printed result that had only text, paste its command with --dataset-name.", strings.Join(names, ", "))
+		findings.Add("images", "The stated images apply to every request of %s. Above a printed result that had only text, paste its command with --dataset-name.", strings.Join(names, ", "))
 	}
 	return nil
 }

@@ -11,7 +11,7 @@ import (
 func printedWithImages(flags string, input, statedTokens int) (*Load, error) {
 	text := fmt.Sprintf("vllm bench serve --port 1 %s\nSuccessful requests: 1\nTotal input tokens: %d\nTotal generated tokens: 50\nMedian TTFT (ms): 99\nMedian TPOT (ms): 9", flags, input)
 	stated := Images{Tokens: statedTokens, Rule: func(width, height int) int { return width * height / 100 }}
-	return readPrinted([]byte(text))[0].rebuild("result", Options{Images: stated, Rerun: true, Pace: Pace{Concurrency: 1}})
+	return readPrinted([]byte(text))[0].rebuildLoad("result", Options{Images: stated, Rerun: true, Pace: Pace{Concurrency: 1}})
 }
 
 func TestAPastedCommandTellsTheImages(t *testing.T) {

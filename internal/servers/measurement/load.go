@@ -66,12 +66,12 @@ type Load struct {
 	// TakesImages is set if the images that the user states apply to it, as they do not to a log.
 	TakesImages bool
 
-	byID  map[string]Times
-	means []string // the names of the times in Medians that are means
+	timesByID map[string]Times
+	meanNames []string // the names of the times in Medians that are means
 
 	silentOnImages bool         // it is rebuilt from a result that does not say whether it had images
 	countsOnlyText bool         // the tokens of images were added to the input that it states
-	guess          *spreadGuess // nil unless the spread of its outputs is inferred
+	spreadGuess    *spreadGuess // nil unless the spread of its outputs is inferred
 	rebuildWith    func(Images) (*Load, error)
 }
 
@@ -80,7 +80,7 @@ func (l *Load) Statistic() string { return l.StatisticOf("E2E") }
 
 // StatisticOf is [Load.Statistic] for "TTFT", "TPOT" or "E2E". A summary may mix the two.
 func (l *Load) StatisticOf(name string) string {
-	if slices.Contains(l.means, name) {
+	if slices.Contains(l.meanNames, name) {
 		return "mean"
 	}
 	return "median"
@@ -90,8 +90,8 @@ func (l *Load) StatisticOf(name string) string {
 func (l *Load) Summarize(list []Times) Times {
 	t, f := Quantiles(list, 0.5), Figures{times: list}
 	for i, ms := range []*float64{&t.TTFTMs, &t.TPOTMs, &t.E2EMs} {
-		if slices.Contains(l.means, timeNames[i]) {
-			*ms = stats.Mean(f.sorted(f.latencies()[i]))
+		if slices.Contains(l.meanNames, timeNames[i]) {
+			*ms = stats.Mean(f.sortedValues(f.latencies()[i]))
 		}
 	}
 	return t
@@ -108,22 +108,22 @@ type Part struct {
 // Compares returns the measured times of a request, and whether it is compared. A request that is not compared is
 // simulated only for its effect on the others.
 func (l *Load) Compares(id string) (Times, bool) {
-	if l.byID == nil {
+	if l.timesByID == nil {
 		return l.Medians, true
 	}
-	t, ok := l.byID[id]
+	t, ok := l.timesByID[id]
 	return t, ok
 }
 
 // setTimes stores the times to compare, without the metrics for which their clock is too coarse.
-func (l *Load) setTimes(c *timeSet) {
-	l.Doubt = c.doubt()
-	coarse := c.coarseness()
-	for _, t := range c.times {
-		l.Times = append(l.Times, coarse.usable(t))
+func (l *Load) setTimes(set *timeSet) {
+	l.Doubt = set.warning()
+	coarse := set.coarseness()
+	for _, t := range set.times {
+		l.Times = append(l.Times, coarse.usableTimes(t))
 	}
-	for id, t := range l.byID {
-		l.byID[id] = coarse.usable(t)
+	for id, t := range l.timesByID {
+		l.timesByID[id] = coarse.usableTimes(t)
 	}
 	l.Medians = Quantiles(l.Times, 0.5)
 	l.Compared = len(l.Times)
@@ -155,7 +155,7 @@ type Options struct {
 	Rerun bool
 
 	sweepSpread float64 // of the outputs of a closed loop whose own times show none
-	ofRun       bool    // the log is that of a run
+	isRunLog    bool    // the log is that of a run
 }
 
 // Formats of the trace readers for the results of benchmark tools.
@@ -171,29 +171,29 @@ func IsBenchmark(t trace.Trace) bool { return slices.Contains(benchmarkFormats, 
 
 // Read returns a load for each [Source] of a path, or that of a run's folder. A result is rebuilt from its summary
 // if it lacks the starts of its requests, or lists only a sample of them.
-func Read(path string, o Options) (loads []*Load, err error) {
+func Read(path string, opts Options) (loads []*Load, err error) {
 	if _, err := os.Stat(filepath.Join(path, rundir.InfoFile)); err == nil {
-		if o.Complete != nil {
-			if err := o.Complete(&serverinfo.Report{}, &o); err != nil {
+		if opts.Complete != nil {
+			if err := opts.Complete(&serverinfo.Report{}, &opts); err != nil {
 				return nil, err
 			}
 		}
-		return readRun(path, o)
+		return readRun(path, opts)
 	}
-	r := Reader{Open: o.Open, Stages: o.Rerun}
+	r := Reader{Open: opts.Open, Stages: opts.Rerun}
 	defer r.Close()
 	sources, err := r.Sources(path)
 	if err != nil {
 		return nil, err
 	}
 	for _, s := range sources {
-		report := s.report()
-		if o.Complete != nil {
-			if err := o.Complete(&report, &o); err != nil {
+		report := s.serverReport()
+		if opts.Complete != nil {
+			if err := opts.Complete(&report, &opts); err != nil {
 				return nil, err
 			}
 		}
-		l, err := s.load(o)
+		l, err := s.buildLoad(opts)
 		if err != nil {
 			return nil, invalid.InFile(s.Name, err)
 		}
@@ -204,19 +204,19 @@ func Read(path string, o Options) (loads []*Load, err error) {
 }
 
 // readRun returns the load of a replay or a simulation.
-func readRun(dir string, o Options) ([]*Load, error) {
-	t, err := o.Open(filepath.Join(dir, rundir.RequestsFile), false)
+func readRun(dir string, opts Options) ([]*Load, error) {
+	t, err := opts.Open(filepath.Join(dir, rundir.RequestsFile), false)
 	if err != nil {
 		return nil, err
 	}
-	o.ofRun = true
-	l, err := ofTrace(dir, t, benchmarkResult{}, o)
+	opts.isRunLog = true
+	l, err := loadFromTrace(dir, t, benchmarkResult{}, opts)
 	if err != nil {
 		return nil, usererr.Of(err).At(dir)
 	}
 	l.NotRead = nil // the columns are Reprise's own
 	l.Benchmark = true
-	l.Figures = l.figures()
+	l.Figures = l.computeFigures()
 	r, err := rundir.Open(dir)
 	if err != nil {
 		return nil, err
@@ -242,9 +242,9 @@ var (
 			Remedy("Or give a benchmark's result (see reprise fit --help).")
 )
 
-// whyUnmeasured returns the error for a trace without measured times. A reader takes those only beside arrivals, so
+// unmeasuredError returns the error for a trace without measured times. A reader takes those only beside arrivals, so
 // if these are missing, the error has its note on them.
-func whyUnmeasured(r *trace.Report, general error) error {
+func unmeasuredError(r *trace.Report, general error) error {
 	notes := r.AllNotes()
 	first := slices.IndexFunc(notes, func(note trace.Note) bool { return note.OnArrivals })
 	if r.Untimed == 0 || first < 0 {
@@ -252,17 +252,17 @@ func whyUnmeasured(r *trace.Report, general error) error {
 	}
 
 	note := notes[first]
-	refusal := usererr.Needs("the log", "each request's arrival time beside its measured times")
+	err := usererr.Needs("the log", "each request's arrival time beside its measured times")
 	if note.Advice.Text != "" {
-		return refusal.Advise(note.Advice.Key, "%s", human.Sentence(note.Text))
+		return err.Advise(note.Advice.Key, "%s", human.Sentence(note.Text))
 	}
-	return refusal.Remedy("%s", human.Sentence(note.Text))
+	return err.Remedy("%s", human.Sentence(note.Text))
 }
 
-// ofTrace returns the load of a trace whose calls have recorded times. summary is zero for a log.
-func ofTrace(path string, t trace.Trace, summary benchmarkResult, o Options) (*Load, error) {
+// loadFromTrace returns the load of a trace whose calls have recorded times. summary is zero for a log.
+func loadFromTrace(path string, t trace.Trace, result benchmarkResult, opts Options) (*Load, error) {
 	if t.Report().Measured == 0 {
-		return nil, whyUnmeasured(t.Report(), errNoTimes)
+		return nil, unmeasuredError(t.Report(), errNoTimes)
 	}
 	t, err := tasks.Opposite(t, tasks.UnexplainedHits) // the measured times are those with all logged hits
 	if err != nil {
@@ -270,23 +270,23 @@ func ofTrace(path string, t trace.Trace, summary benchmarkResult, o Options) (*L
 	}
 	l := &Load{
 		Name: path, Digest: rundir.Digest(t), Benchmark: IsBenchmark(t), NotRead: t.Report().NotRead,
-		LeftOut: map[string]int{}, byID: map[string]Times{},
+		LeftOut: map[string]int{}, timesByID: map[string]Times{},
 	}
-	l.Drafts = summary.drafts
-	l.RandomTokens = summary.randomTokens
-	l.takeReport(t, o)
-	if o.Pace != (Pace{}) {
+	l.Drafts = result.drafts
+	l.RandomTokens = result.usesRandomTokens
+	l.applyTraceReport(t, opts)
+	if opts.Pace != (Pace{}) {
 		l.Findings.Join(metrics.NoEffect("--rate or --concurrency", path+" has the start of each request"))
 	}
-	all, err := indexLog(t, l.LeftOut)
+	index, err := indexLog(t, l.LeftOut)
 	if err != nil {
 		return nil, err
 	}
-	if err := all.confine(o.Window); err != nil {
+	if err := index.applyWindow(opts.Window); err != nil {
 		return nil, err
 	}
-	l.Measured = all.measured
-	calls, err := l.collect(t, all.choose(t))
+	l.Measured = index.numMeasured
+	calls, err := l.collectCalls(t, index.chooseRoles(t))
 	if err != nil {
 		return nil, err
 	}
@@ -295,159 +295,159 @@ func ofTrace(path string, t trace.Trace, summary benchmarkResult, o Options) (*L
 	}
 	if tasks.HasNote(t, tasks.StampedAtEnd) {
 		l.FromEnds = true
-		startEarlier(calls)
+		shiftEndsToStarts(calls)
 	}
-	h := t.Header()
-	l.Shares = h.Depth != trace.Lengths || h.Extended
+	header := t.Header()
+	l.Shares = header.Depth != trace.Lengths || header.Extended
 	if l.Benchmark && !l.Shares {
-		if err := l.addImages(calls, summary, o.Images); err != nil {
+		if err := l.addImages(calls, result, opts.Images); err != nil {
 			return nil, err
 		}
-		if err := l.share(calls, &summary, o.SharedPrefix); err != nil {
+		if err := l.sharePrefixes(calls, &result, opts.SharedPrefix); err != nil {
 			return nil, err
 		}
-		h.Extended = l.Shares
+		header.Extended = l.Shares
 	}
-	l.divide(h, calls, l.separable(all, o))
+	l.divideIntoParts(header, calls, l.decideInstanceSplit(index, opts))
 	return l, nil
 }
 
-// noLoad lists the reasons for leaving out a row that put no load on the servers.
-var noLoad = []string{
+// noLoadReasons lists the reasons for leaving out a row that put no load on the servers.
+var noLoadReasons = []string{
 	trace.Duplicate, trace.ResponseCache, trace.WarmUp, trace.SumOfRows,
 	trace.OtherModel, trace.NoCall, tasks.NeverBegun, tasks.ClientError,
 }
 
-// takeReport counts the rows that the reader left out, and keeps its findings. Rows that cannot be simulated, such
+// applyTraceReport counts the rows that the reader left out, and keeps its findings. Rows that cannot be simulated, such
 // as those without token counts, make the load too light and the servers look slow. Up to 5 % of them change the
 // factor too little for a finding.
-func (l *Load) takeReport(t trace.Trace, o Options) {
-	const mostLost = 0.05
-	lost := 0
-	for _, left := range t.Report().LeftOut {
-		l.LeftOut[left.Reason] += left.Rows
-		if !slices.Contains(noLoad, left.Reason) {
-			lost += left.Rows
+func (l *Load) applyTraceReport(t trace.Trace, opts Options) {
+	const maxLostFraction = 0.05
+	lostRows := 0
+	for _, leftOut := range t.Report().LeftOut {
+		l.LeftOut[leftOut.Reason] += leftOut.Rows
+		if !slices.Contains(noLoadReasons, leftOut.Reason) {
+			lostRows += leftOut.Rows
 		}
 	}
-	found := rundir.TraceFindings(t, !l.Benchmark)
-	if share := float64(lost) / float64(lost+t.Report().Calls); share > mostLost && found.Has("rows_left_out") {
+	findings := rundir.TraceFindings(t, !l.Benchmark)
+	if fraction := float64(lostRows) / float64(lostRows+t.Report().Calls); fraction > maxLostFraction && findings.Has("rows_left_out") {
 		l.Findings.Add("rows_left_out", "%s of the requests of %s cannot be simulated. If the servers worked on them, as on those that timed out, they seem slower than they are: "+
-			"give them token counts, and remove only those that were refused.", human.Percent(share), l.Name)
+			"give them token counts, and remove only those that were refused.", human.Percent(fraction), l.Name)
 	}
-	for _, f := range found {
+	for _, f := range findings {
 		counted := f.Code == "not_requests" || f.Code == "rows_left_out" // LeftOut has those
-		if !counted && !o.ofRun {
+		if !counted && !opts.isRunLog {
 			l.Findings.Join(f)
 		}
 	}
 }
 
-// share gives the calls of a benchmark the prefixes that they or their summary state.
-func (l *Load) share(calls []*trace.Task, summary *benchmarkResult, sharedPrefix int) error {
-	r := summary.reuse
-	if r.dataSet == conversations { // Each call names its conversation, so the shared prefixes are known.
-		r.dataSet = ""
+// sharePrefixes gives the calls of a benchmark the prefixes that they or their summary state.
+func (l *Load) sharePrefixes(calls []*trace.Task, result *benchmarkResult, sharedPrefix int) error {
+	reuse := result.reuse
+	if reuse.sharingDataSet == multiTurnDataSet { // Each call names its conversation, so the shared prefixes are known.
+		reuse.sharingDataSet = ""
 	}
 	if l.Cached > 0 {
-		r.cached = l.Cached
+		reuse.cachedFraction = l.Cached
 	}
-	r, err := r.with(sharedPrefix)
+	reuse, err := reuse.withSharedPrefix(sharedPrefix)
 	if err != nil {
 		return err
 	}
-	cached := make([]int32, len(calls))
+	cachedTokens := make([]int32, len(calls))
 	for i, c := range calls {
 		if recorded := tasks.Recorded(&c.Nodes[0]); recorded != nil {
-			cached[i] = recorded.CachedTokens
+			cachedTokens[i] = recorded.CachedTokens
 		}
 	}
-	l.Cached = cmp.Or(min(r.cached, 1), math.NaN())
-	l.Shares = r.share(calls, cached)
-	l.nameUnrebuilt(summary, r)
+	l.Cached = cmp.Or(min(reuse.cachedFraction, 1), math.NaN())
+	l.Shares = reuse.assignPrompts(calls, cachedTokens)
+	l.warnOfUnmodelled(result, reuse)
 	return nil
 }
 
-// collect reads the chosen calls, each as a task of its own, and keeps the times of those to compare.
-func (l *Load) collect(t trace.Trace, roles []role) (calls []*trace.Task, err error) {
-	c := timeSet{recorded: t.Header().Date != ""}
-	var cached, prompt int64
+// collectCalls reads the chosen calls, each as a task of its own, and keeps the times of those to compare.
+func (l *Load) collectCalls(t trace.Trace, roles []callRole) (calls []*trace.Task, err error) {
+	set := timeSet{isRecording: t.Header().Date != ""}
+	var cachedTokens, promptTokens int64
 	type identity struct {
 		recorded      string
 		input, output int32
 	}
-	alike := map[identity]int{}
+	countByIdentity := map[identity]int{}
 	next := 0
-	err = eachCall(t, func(one call) error {
+	err = eachCall(t, func(call timedCall) error {
 		if next == len(roles) {
 			return usererr.New("the file changed while it was being read").Remedy("Give a copy that nothing writes to.")
 		}
 		role := roles[next]
 		next++
-		if role == unused {
+		if role == roleSkipped {
 			return nil
 		}
-		n := *one.Node
+		n := *call.Node
 		n.After, n.NotBeforeMs = nil, 0
 		n.Extends, n.Keep = -1, 0
-		calls = append(calls, (&trace.Task{ID: n.ID, ReleaseMs: one.startMs, Nodes: []trace.Node{n}}).Clone())
-		times, unusable := timesOf(&n)
-		if role == compared && c.add(times, unusable, n.OutputTokens) {
-			l.byID[n.ID] = times
+		calls = append(calls, (&trace.Task{ID: n.ID, ReleaseMs: call.startMs, Nodes: []trace.Node{n}}).Clone())
+		times, skipReason := timesOf(&n)
+		if role == roleCompared && set.add(times, skipReason, n.OutputTokens) {
+			l.timesByID[n.ID] = times
 			if r := n.Details.Recorded; math.IsNaN(times.TTFTMs) && r.FirstTokenMs > r.StartMs {
 				l.Unstreamed++
 			}
-			cached += int64(n.Details.Recorded.CachedTokens)
-			prompt += int64(n.InputTokens)
-			alike[identity{fmt.Sprint(*n.Details.Recorded), n.InputTokens, n.OutputTokens}]++
+			cachedTokens += int64(n.Details.Recorded.CachedTokens)
+			promptTokens += int64(n.InputTokens)
+			countByIdentity[identity{fmt.Sprint(*n.Details.Recorded), n.InputTokens, n.OutputTokens}]++
 		}
 		return nil
 	})
-	l.setTimes(&c)
-	for _, n := range alike {
+	l.setTimes(&set)
+	for _, n := range countByIdentity {
 		if n == 2 { // More than two are taken for a burst of equal requests.
 			l.Duplicates += n
 		}
 	}
 	l.Cached = math.NaN()
-	if cached > 0 {
-		l.Cached = float64(cached) / float64(prompt)
+	if cachedTokens > 0 {
+		l.Cached = float64(cachedTokens) / float64(promptTokens)
 	}
 	return calls, err
 }
 
-// separable reports whether the instances that a log names are simulated one by one, and if so, stores their
+// decideInstanceSplit reports whether the instances that a log names are simulated one by one, and if so, stores their
 // number. If it ignores a column with several names, a finding says why. A number of instances that the user
 // states wins over the column.
-func (l *Load) separable(all *logIndex, o Options) bool {
-	const fewest = 5 // requests of an instance on average; fewer suggest that the names are those of connections
-	named := len(all.instances)
-	ignored := func(why string) bool {
+func (l *Load) decideInstanceSplit(index *logIndex, opts Options) bool {
+	const minRequests = 5 // requests of an instance on average; fewer suggest that the names are those of connections
+	numNamed := len(index.instances)
+	ignoreColumn := func(why string) bool {
 		l.Findings.Join(metrics.NoEffect("The column of instances in "+l.Name, why))
 		return false
 	}
 	switch {
-	case named <= 1: // one name may be that of a router or a Service
+	case numNamed <= 1: // one name may be that of a router or a Service
 		return false
-	case o.ofRun && o.Pooled: // every run has the column
+	case opts.isRunLog && opts.Pooled: // every run has the column
 		return false
-	case o.Pooled:
-		return ignored("the fleet has several pools or shares its caches, so it is simulated as a whole")
-	case 10*all.withInstance < 9*all.measured:
-		return ignored("it is empty in more than a tenth of the rows")
-	case all.withInstance < fewest*named:
-		return ignored(fmt.Sprintf("its %d values are too many to be servers", named))
-	case o.Fleet > 0 && o.Fleet != named:
-		l.Findings.Add("description_in_doubt", "%s names %d instances, but the fit simulates the %d that you state: if the log is right, state --instances %[2]d.", l.Name, named, o.Fleet)
+	case opts.Pooled:
+		return ignoreColumn("the fleet has several pools or shares its caches, so it is simulated as a whole")
+	case 10*index.numWithInstance < 9*index.numMeasured:
+		return ignoreColumn("it is empty in more than a tenth of the rows")
+	case index.numWithInstance < minRequests*numNamed:
+		return ignoreColumn(fmt.Sprintf("its %d values are too many to be servers", numNamed))
+	case opts.Fleet > 0 && opts.Fleet != numNamed:
+		l.Findings.Add("description_in_doubt", "%s names %d instances, but the fit simulates the %d that you state: if the log is right, state --instances %[2]d.", l.Name, numNamed, opts.Fleet)
 		return false
 	}
-	l.Instances = named
+	l.Instances = numNamed
 	return true
 }
 
-// divide makes the parts: one for all calls, or one for each instance. In the second case, calls that name no
+// divideIntoParts makes the parts: one for all calls, or one for each instance. In the second case, calls that name no
 // instance are not simulated.
-func (l *Load) divide(h trace.Header, calls []*trace.Task, separate bool) {
+func (l *Load) divideIntoParts(h trace.Header, calls []*trace.Task, separate bool) {
 	instance := func(t *trace.Task) string {
 		if !separate {
 			return ""

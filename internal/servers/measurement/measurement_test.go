@@ -170,19 +170,19 @@ func TestSegmentsCoverALongLogWithinTheBudget(t *testing.T) {
 		for i := range n {
 			o.startsMs = append(o.startsMs, float64(i)*gapMs)
 		}
-		roles := o.choose(trace.Of(trace.Header{}))
+		roles := o.chooseRoles(trace.Of(trace.Header{}))
 		simulated, count, sum := 0, 0, 0
 		for i, r := range roles {
-			if r != unused {
+			if r != roleSkipped {
 				simulated++
 			}
-			if r == compared {
+			if r == roleCompared {
 				count++
 				sum += i
 			}
 		}
-		leadMs := o.startsMs[slices.Index(roles, compared)] - o.startsMs[slices.Index(roles, loadOnly)]
-		if middle := sum / count; count < segmentCalls || simulated > (1+mostAround)*budgetCalls || middle < n*49/100 || middle > n*51/100 || leadMs < 15000 {
+		leadMs := o.startsMs[slices.Index(roles, roleCompared)] - o.startsMs[slices.Index(roles, roleLoadOnly)]
+		if middle := sum / count; count < segmentCalls || simulated > (1+maxPaddingFactor)*budgetCalls || middle < n*49/100 || middle > n*51/100 || leadMs < 15000 {
 			t.Errorf("gaps of %v ms: %d of %d compared around row %d, after %v ms", gapMs, count, simulated, middle, leadMs)
 		}
 	}
@@ -194,8 +194,8 @@ func FuzzResults(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, text string) {
 		for _, result := range readResults([]byte(text)) {
-			s := Source{summary: result}
-			l, err := s.load(Options{})
+			s := Source{result: result}
+			l, err := s.buildLoad(Options{})
 			if err != nil {
 				continue
 			}

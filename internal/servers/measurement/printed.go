@@ -31,8 +31,8 @@ var printedSettings = map[string]string{
 	"max reqeuest concurrency":      "max_concurrency", // as older versions of SGLang spell it
 }
 
-// printedFigures does the same for the figures, except the latencies.
-var printedFigures = map[string]string{
+// printedMetrics does the same for the figures, except the latencies.
+var printedMetrics = map[string]string{
 	"successful requests":                  "completed",
 	"failed requests":                      "failed",
 	"benchmark duration (s)":               "duration",
@@ -72,23 +72,23 @@ var (
 
 // printedBlock holds the values of one run by their keys.
 type printedBlock struct {
-	values map[string]any
-	fault  error
-	offset int
-	// commanded is set if the benchmark's command stands before the block, and paced if that may limit its load.
-	commanded, paced bool
+	values   map[string]any
+	parseErr error
+	offset   int
+	// hasCommand is set if the benchmark's command stands before the block, and paced if that may limit its load.
+	hasCommand, mayLimitLoad bool
 }
 
 // readPrinted returns the results among the output of a terminal.
-func readPrinted(text []byte) (all []benchmarkResult) {
+func readPrinted(text []byte) (results []benchmarkResult) {
 	if !bytes.Contains(text, []byte("Successful")) {
 		return nil
 	}
-	b := printedBlock{values: map[string]any{}}
+	block := printedBlock{values: map[string]any{}}
 	endBlock := func() {
-		if b.values["completed"] != nil && b.values["total_input_tokens"] != nil {
-			all = append(all, b.result())
-			b = printedBlock{values: map[string]any{}}
+		if block.values["completed"] != nil && block.values["total_input_tokens"] != nil {
+			results = append(results, block.result())
+			block = printedBlock{values: map[string]any{}}
 		}
 	}
 	offset := 0
@@ -97,27 +97,27 @@ func readPrinted(text []byte) (all []benchmarkResult) {
 		line = strings.Join(strings.Fields(decoration.ReplaceAllString(line, "")), " ")
 		if printedCommand.MatchString(line) {
 			endBlock()
-			b.commanded = true
+			block.hasCommand = true
 		}
-		if b.values["completed"] == nil && printedPace.MatchString(line) {
-			b.paced = true
+		if block.values["completed"] == nil && printedPace.MatchString(line) {
+			block.mayLimitLoad = true
 		}
 		for _, m := range printedArgument.FindAllStringSubmatch(line, -1) {
 			endBlock()
-			b.values[strings.ReplaceAll(m[1], "-", "_")] = m[2]
+			block.values[strings.ReplaceAll(m[1], "-", "_")] = m[2]
 		}
-		inCommand := b.commanded && b.values["completed"] == nil
+		inCommand := block.hasCommand && block.values["completed"] == nil
 		if m := printedModel.FindStringSubmatch(line); m != nil && (inCommand || m[2] != "") {
-			b.values["model_id"] = cmp.Or(m[1], m[2])
+			block.values["model_id"] = cmp.Or(m[1], m[2])
 		}
 		for _, m := range printedSwitch.FindAllStringSubmatch(line, -1) {
 			endBlock()
-			b.values[strings.ReplaceAll(m[1], "-", "_")] = "True"
+			block.values[strings.ReplaceAll(m[1], "-", "_")] = "True"
 		}
 		if randomMediaFlag.MatchString(line) {
 			endBlock()
-			earlier, _ := b.values[randomMedia].(string)
-			b.values[randomMedia] = earlier + " " + line
+			earlier, _ := block.values[randomMedia].(string)
+			block.values[randomMedia] = earlier + " " + line
 		}
 		m := printedRow.FindStringSubmatch(line)
 		if m == nil {
@@ -129,65 +129,65 @@ func readPrinted(text []byte) (all []benchmarkResult) {
 		}
 		switch {
 		case isSetting:
-			b.values[key] = m[2]
-		case key != "" && b.values[key] == nil: // SGLang's steady-state block repeats a label
-			b.setFigure(key, m[1], m[2], i+1)
-			b.offset = cmp.Or(b.offset, offset)
+			block.values[key] = m[2]
+		case key != "" && block.values[key] == nil: // SGLang's steady-state block repeats a label
+			block.setMetric(key, m[1], m[2], i+1)
+			block.offset = cmp.Or(block.offset, offset)
 		}
 	}
 	endBlock()
 
-	if len(all) > 0 {
-		all[0].server.HasUnreadCommand = printedServerCommand.Match(text)
+	if len(results) > 0 {
+		results[0].server.HasUnreadCommand = printedServerCommand.Match(text)
 	}
-	return all
+	return results
 }
 
 // printedKey returns the key of the label with which some words end, or "".
-func printedKey(words string) (key string, isSetting bool) {
-	for ; words != ""; _, words, _ = strings.Cut(words, " ") {
-		if m := printedLatency.FindStringSubmatch(words); m != nil {
+func printedKey(text string) (key string, isSetting bool) {
+	for ; text != ""; _, text, _ = strings.Cut(text, " ") {
+		if m := printedLatency.FindStringSubmatch(text); m != nil {
 			return m[1] + "_" + strings.ReplaceAll(m[2], " ", "_") + "_ms", false
 		}
-		if key := cmp.Or(printedSettings[words], printedFigures[words]); key != "" {
-			return key, printedSettings[words] != ""
+		if key := cmp.Or(printedSettings[text], printedMetrics[text]); key != "" {
+			return key, printedSettings[text] != ""
 		}
 	}
 	return "", false
 }
 
-func (b *printedBlock) setFigure(key, label, text string, line int) {
+func (b *printedBlock) setMetric(key, label, text string, line int) {
 	plain := strings.ReplaceAll(text, ",", ".")
 	if groupedDigits.MatchString(text) {
 		plain = strings.ReplaceAll(text, ",", "")
 	}
 	n, err := strconv.ParseFloat(plain, 64)
 	if err != nil || n < 0 {
-		b.fault = cmp.Or(b.fault, invalid.OnLine(line, usererr.Invalid(label, text, "a number of at least 0")))
+		b.parseErr = cmp.Or(b.parseErr, invalid.OnLine(line, usererr.Invalid(label, text, "a number of at least 0")))
 	}
 	b.values[key] = strconv.FormatFloat(n, 'f', -1, 64)
 }
 
 func (b *printedBlock) result() benchmarkResult {
-	v := b.values
+	values := b.values
 	// The list of arguments has the defaults of every data set.
 	for prefix, dataSet := range map[string]string{"gsp_": "generated-shared-prefix", "prefix_repetition_": "prefix_repetition", "random_prefix": "random", "sonnet_": "sonnet"} {
-		if name, named := v["dataset_name"].(string); named && !strings.HasPrefix(name, dataSet) {
-			maps.DeleteFunc(v, func(key string, _ any) bool { return strings.HasPrefix(key, prefix) })
+		if name, named := values["dataset_name"].(string); named && !strings.HasPrefix(name, dataSet) {
+			maps.DeleteFunc(values, func(key string, _ any) bool { return strings.HasPrefix(key, prefix) })
 		}
 	}
-	if v["backend"] == nil && v["random_input_len"] == nil { // nothing tells what vLLM's ratio means
-		delete(v, "random_range_ratio")
+	if values["backend"] == nil && values["random_input_len"] == nil { // nothing tells what vLLM's ratio means
+		delete(values, "random_range_ratio")
 	}
 	// vLLM omits an unlimited rate and concurrency, which are the defaults. Its command or the peak then shows that
 	// all requests were sent at once.
-	atOnce := b.commanded && !b.paced || v["max_concurrent_requests"] == v["completed"]
-	if v["request_rate"] == nil && atOnce {
-		v["request_rate"] = "inf"
+	atOnce := b.hasCommand && !b.mayLimitLoad || values["max_concurrent_requests"] == values["completed"]
+	if values["request_rate"] == nil && atOnce {
+		values["request_rate"] = "inf"
 	}
-	text, _ := json.Marshal(v) // it holds only texts
-	r := ofServingBenchmark(gjson.ParseBytes(text))
-	r.fault = b.fault
-	r.offset = b.offset
+	text, _ := json.Marshal(values) // it holds only texts
+	r := parseServingBenchmark(gjson.ParseBytes(text))
+	r.parseErr = b.parseErr
+	r.fileOffset = b.offset
 	return r
 }

@@ -91,7 +91,7 @@ func TestAPrintedResultHasTheModelThatItsBenchmarkAskedFor(t *testing.T) {
 }
 
 func TestASummaryHasNoFigureThatItLacks(t *testing.T) {
-	s := Source{summary: readResults([]byte(printedByVLLM))[0]}
+	s := Source{result: readResults([]byte(printedByVLLM))[0]}
 	f := s.Figures()
 	if f.OutputRate != 200 || f.TTFT.P99 != 300 || !math.IsNaN(f.TTFT.P90) || !math.IsNaN(f.E2E.Median) {
 		t.Errorf("%+v", f)

@@ -57,95 +57,95 @@ func (p Pace) arrival() workload.Settings {
 // A short benchmark is simulated several times, each with other draws, until it has about this many
 // requests. One draw of a hundred arrivals misses its rate by a tenth.
 const (
-	rebuiltRequests = 1000
-	mostDraws       = 10
+	targetRebuiltRequests = 1000
+	maxRepetitions        = 10
 )
 
-// longestCall limits the lengths that a summary may state.
-const longestCall = 1 << 24
+// maxCallTokens limits the lengths that a summary may state.
+const maxCallTokens = 1 << 24
 
-// rebuild returns the load of a result that lacks the starts of its requests.
-func (r benchmarkResult) rebuild(name string, o Options) (*Load, error) {
-	pace := Pace{cmp.Or(o.Pace.Rate, r.pace.Rate), cmp.Or(o.Pace.Concurrency, r.pace.Concurrency), r.pace.Smoothness}
-	usable := func(l lengths) bool { return l.mean >= 1 && l.mean <= longestCall/2 }
+// rebuildLoad returns the load of a result that lacks the starts of its requests.
+func (r benchmarkResult) rebuildLoad(name string, opts Options) (*Load, error) {
+	pace := Pace{cmp.Or(opts.Pace.Rate, r.pace.Rate), cmp.Or(opts.Pace.Concurrency, r.pace.Concurrency), r.pace.Smoothness}
+	usable := func(l lengthStats) bool { return l.mean >= 1 && l.mean <= maxCallTokens/2 }
 	switch {
-	case r.completed == 0:
+	case r.numCompleted == 0:
 		return nil, usererr.New("no request of the benchmark completed").Remedy(giveCompletedRequests)
 	case pace.Rate == 0 && pace.Concurrency == 0:
 		return nil, usererr.New("the file does not say how its requests were sent").OfFlag("--rate").
 			Advise("", "Add the benchmark's --rate N, its --concurrency N, or both. If it sent all requests at once, add --rate inf.")
-	case r.requests == nil && !(usable(r.input) && usable(r.output)):
+	case r.requests == nil && !(usable(r.inputLen) && usable(r.outputLen)):
 		return nil, usererr.New("the file lacks the lengths of its prompts or outputs").
 			Remedy("Give a result that has its input and output token counts, or that lists each request.")
 	}
-	reuse, err := r.reuse.with(o.SharedPrefix)
+	reuse, err := r.reuse.withSharedPrefix(opts.SharedPrefix)
 	if err != nil {
 		return nil, err
 	}
-	l := &Load{Name: name, Benchmark: true, Drafts: r.drafts, Rebuilt: true, Pace: pace, Measured: r.completed, LeftOut: map[string]int{}}
-	asRead := r
+	l := &Load{Name: name, Benchmark: true, Drafts: r.drafts, Rebuilt: true, Pace: pace, Measured: r.numCompleted, LeftOut: map[string]int{}}
+	original := r
 	l.rebuildWith = func(m Images) (*Load, error) {
-		changed := o
+		changed := opts
 		changed.Images = m
-		return asRead.rebuild(name, changed)
+		return original.rebuildLoad(name, changed)
 	}
-	l.RandomTokens = r.randomTokens
-	l.Cached = cmp.Or(min(reuse.cached, 1), math.NaN())
-	if o.Window != (metrics.Window{}) {
+	l.RandomTokens = r.usesRandomTokens
+	l.Cached = cmp.Or(min(reuse.cachedFraction, 1), math.NaN())
+	if opts.Window != (metrics.Window{}) {
 		l.Findings.Join(metrics.NoEffect("metrics.warm_up or metrics.window_s", name+" does not say when its requests started"))
 	}
-	if r.failed > 0 {
-		l.LeftOut[reasonFailed] = r.failed
+	if r.numFailed > 0 {
+		l.LeftOut[reasonFailed] = r.numFailed
 	}
 	r.requests = r.requests[:min(len(r.requests), budgetCalls)]
-	if !l.takeRequests(r.requests) {
-		if err := l.takeMedians(&r); err != nil {
+	if !l.setRequestTimes(r.requests) {
+		if err := l.setMedians(&r); err != nil {
 			return nil, err
 		}
 	}
 	if err := pace.arrival().Validate(); err != nil {
 		return nil, usererr.New("the benchmark's load cannot be simulated, because %w", err)
 	}
-	if err := r.takeImages(o.Images, l); err != nil {
+	if err := r.resolveImages(opts.Images, l); err != nil {
 		return nil, err
 	}
-	l.nameUnrebuilt(&r, reuse)
-	isGuessed := o.Spread == nil && r.requests == nil && r.lacksDeviation(pace)
-	r.spreadLengths(o.Spread, pace)
+	l.warnOfUnmodelled(&r, reuse)
+	isGuessed := opts.Spread == nil && r.requests == nil && r.lacksDeviation(pace)
+	r.setLengthSpread(opts.Spread, pace)
 	if isGuessed {
-		r.output.deviation = cmp.Or(r.output.deviation, o.sweepSpread*r.output.mean)
-		l.guess = &spreadGuess{spread: r.output.deviation / r.output.mean, result: asRead, options: o}
+		r.outputLen.stdDev = cmp.Or(r.outputLen.stdDev, opts.sweepSpread*r.outputLen.mean)
+		l.spreadGuess = &spreadGuess{spread: r.outputLen.stdDev / r.outputLen.mean, result: original, options: opts}
 	}
-	if err := l.drawParts(&r, reuse, o.Rerun); err != nil {
+	if err := l.generateParts(&r, reuse, opts.Rerun); err != nil {
 		return nil, err
 	}
-	if 10*r.failed > r.completed {
-		l.Findings.Add("rows_left_out", "%s of %s did not complete, so the rebuilt load may be lower than the benchmark's: measure a load that the server can serve.", human.Plural(r.failed, "request"), name)
+	if 10*r.numFailed > r.numCompleted {
+		l.Findings.Add("rows_left_out", "%s of %s did not complete, so the rebuilt load may be lower than the benchmark's: measure a load that the server can serve.", human.Plural(r.numFailed, "request"), name)
 	}
 	return l, nil
 }
 
-// drawParts gives a load the requests of a result, in several draws if they are few. For rerun, see [Options].
-func (l *Load) drawParts(r *benchmarkResult, reuse reuse, rerun bool) (err error) {
-	n := min(r.completed+r.unfinished, budgetCalls)
-	if r.unfinished > 0 { // Requests that were cut off are simulated as the last ones, but not compared.
-		l.LeftOut[reasonCancelled] = r.unfinished
-		l.byID = map[string]Times{}
-		for i := range min(r.completed, n) {
-			l.byID[requestID(i)] = l.Medians
+// generateParts gives a load the requests of a result, in several draws if they are few. For rerun, see [Options].
+func (l *Load) generateParts(r *benchmarkResult, reuse prefixReuse, rerun bool) (err error) {
+	numRequests := min(r.numCompleted+r.numUnfinished, budgetCalls)
+	if r.numUnfinished > 0 { // Requests that were cut off are simulated as the last ones, but not compared.
+		l.LeftOut[reasonCancelled] = r.numUnfinished
+		l.timesByID = map[string]Times{}
+		for i := range min(r.numCompleted, numRequests) {
+			l.timesByID[requestID(i)] = l.Medians
 		}
 	}
-	entries := reuse.repeats.order(n)
-	for draw := range min(mostDraws, (rebuiltRequests+n-1)/n) {
+	promptOrder := reuse.repeats.order(numRequests)
+	for repetition := range min(maxRepetitions, (targetRebuiltRequests+numRequests-1)/numRequests) {
 		requests := slices.Clone(r.requests)
-		for len(requests) < n {
-			input, _ := evenQuantiles(draw*n + entries[len(requests)])
-			_, output := evenQuantiles(draw*n + len(requests))
-			requests = append(requests, request{input: r.input.at(input), output: r.output.at(output)})
+		for len(requests) < numRequests {
+			input, _ := evenQuantiles(repetition*numRequests + promptOrder[len(requests)])
+			_, output := evenQuantiles(repetition*numRequests + len(requests))
+			requests = append(requests, request{inputTokens: r.inputLen.atQuantile(input), outputTokens: r.outputLen.atQuantile(output)})
 		}
 		part := Part{traceOf(requests, reuse, r.images), l.Pace.arrival()}
 		if !rerun {
-			part, err = l.Pace.withStarts(part, requests, int64(draw))
+			part, err = l.Pace.withStarts(part, requests, int64(repetition))
 		}
 		if err != nil {
 			return err
@@ -160,18 +160,18 @@ func (l *Load) drawParts(r *benchmarkResult, reuse reuse, rerun bool) (err error
 // reports whether it did. Held against the E2E alone, a long wait would pass for slow decoding, or hide in it.
 func (r *benchmarkResult) deriveTPOT() bool {
 	t := &r.latencies
-	statesTPOT := t.TPOT.Median > 0 || t.TPOT.Mean > 0 && !r.medians.known()
-	if r.requests != nil || statesTPOT || r.output.mean < 2 {
+	statesTPOT := t.TPOT.Median > 0 || t.TPOT.Mean > 0 && !r.medians.hasTTFTOrE2E()
+	if r.requests != nil || statesTPOT || r.outputLen.mean < 2 {
 		return false
 	}
-	tokenMs := (t.E2E.Mean - t.TTFT.Mean) / (r.output.mean - 1)
+	tokenMs := (t.E2E.Mean - t.TTFT.Mean) / (r.outputLen.mean - 1)
 	if math.IsNaN(tokenMs) {
-		tokenMs = (t.E2E.Median - t.TTFT.Median) / (cmp.Or(r.output.median, r.output.mean) - 1)
+		tokenMs = (t.E2E.Median - t.TTFT.Median) / (cmp.Or(r.outputLen.median, r.outputLen.mean) - 1)
 	}
-	if !(tokenMs >= shortestTokenMs) || math.IsInf(tokenMs, 0) { // nothing was streamed
+	if !(tokenMs >= minTokenMs) || math.IsInf(tokenMs, 0) { // nothing was streamed
 		return false
 	}
-	if r.medians.known() {
+	if r.medians.hasTTFTOrE2E() {
 		r.medians.TPOTMs = tokenMs
 	} else {
 		t.TPOT.Mean = tokenMs
@@ -179,14 +179,14 @@ func (r *benchmarkResult) deriveTPOT() bool {
 	return true
 }
 
-// spreadLengths sets the deviations of a summary's lengths: by the user's coefficient of variation if there is one,
+// setLengthSpread sets the deviations of a summary's lengths: by the user's coefficient of variation if there is one,
 // and else from the times of a closed loop that states only means.
-func (r *benchmarkResult) spreadLengths(spread *float64, pace Pace) {
+func (r *benchmarkResult) setLengthSpread(spread *float64, pace Pace) {
 	if spread != nil {
-		r.input = lengths{mean: r.input.mean, deviation: *spread * r.input.mean}
-		r.output = lengths{mean: r.output.mean, deviation: *spread * r.output.mean}
+		r.inputLen = lengthStats{mean: r.inputLen.mean, stdDev: *spread * r.inputLen.mean}
+		r.outputLen = lengthStats{mean: r.outputLen.mean, stdDev: *spread * r.outputLen.mean}
 	} else if r.lacksDeviation(pace) {
-		r.output.deviation = r.outputDeviation(pace, max(1, float64(r.completed)/float64(pace.Concurrency)))
+		r.outputLen.stdDev = r.outputDeviation(pace, max(1, float64(r.numCompleted)/float64(pace.Concurrency)))
 	}
 }
 
@@ -200,20 +200,20 @@ func (r *benchmarkResult) spreadLengths(spread *float64, pace Pace) {
 // A mean that is a whole number overrules the second sign, except in a summary without a p99 TTFT. That was copied
 // from a table, whose lengths may be nominal.
 func (r *benchmarkResult) outputDeviation(pace Pace, rounds float64) (tokens float64) {
-	const leastIdle, mostIdle = 0.1, 0.5 // in requests
+	const minIdle, maxIdle = 0.1, 0.5 // in requests
 	t := &r.latencies
-	mean := r.output.mean
-	if longest := 1 + (t.E2E.P99-t.TTFT.P99)/t.TPOT.P99; longest > 1.01*mean {
-		tokens = (longest - mean) / math.Sqrt(3)
+	mean := r.outputLen.mean
+	if longestOutput := 1 + (t.E2E.P99-t.TTFT.P99)/t.TPOT.P99; longestOutput > 1.01*mean {
+		tokens = (longestOutput - mean) / math.Sqrt(3)
 	}
 	requestMs := optional.IfNaN(t.E2E.Mean, t.TTFT.Mean+float64((mean-1)*t.TPOT.Mean))
-	lasted := 1000 * mean * float64(r.completed) / r.outputRate / requestMs // in requests
-	idle := mostIdle
-	if lasted-rounds < mostIdle { // false if a figure is unknown
-		idle = lasted - rounds
+	runLength := 1000 * mean * float64(r.numCompleted) / r.outputRate / requestMs // in requests
+	idle := maxIdle
+	if runLength-rounds < maxIdle { // false if a figure is unknown
+		idle = runLength - rounds
 	}
 	hasOtherCause := pace.Load().Rate > 0 || t.TTFT.Mean > idle*requestMs // a limited rate, or a queue
-	isNominal := math.IsNaN(t.TTFT.P99) && r.outputRate > 0 && lasted-math.Ceil(rounds) > leastIdle && !hasOtherCause
+	isNominal := math.IsNaN(t.TTFT.P99) && r.outputRate > 0 && runLength-math.Ceil(rounds) > minIdle && !hasOtherCause
 	if mean != math.Round(mean) || isNominal {
 		tokens = max(tokens, idle*mean/(2*math.Sqrt(rounds)))
 	}
@@ -224,85 +224,85 @@ func (r *benchmarkResult) outputDeviation(pace Pace, rounds float64) (tokens flo
 // has ended. That needs all measured durations. Otherwise the part stays a closed loop, in which the simulated
 // durations decide.
 func (p Pace) withStarts(part Part, requests []request, seed int64) (Part, error) {
-	lacksDuration := func(r request) bool { return !(r.e2eMs > r.ttftMs || r.e2eMs > 0 && r.output == 1) }
+	lacksDuration := func(r request) bool { return !(r.e2eMs > r.ttftMs || r.e2eMs > 0 && r.outputTokens == 1) }
 	if p.Concurrency == 0 || slices.ContainsFunc(requests, lacksDuration) {
 		return part, nil
 	}
-	drawn, err := workload.Drawn(part.Trace, cmp.Or(part.Arrival.DrawnArrivals(), &arrival.ProcessSettings{Process: "burst"}), seed)
+	withArrivals, err := workload.Drawn(part.Trace, cmp.Or(part.Arrival.DrawnArrivals(), &arrival.ProcessSettings{Process: "burst"}), seed)
 	if err != nil {
 		return part, err
 	}
-	calls, err := tasks.All(drawn)
-	freeMs := make([]float64, min(p.Concurrency, len(calls))) // by client
+	calls, err := tasks.All(withArrivals)
+	clientFreeMs := make([]float64, min(p.Concurrency, len(calls))) // by client
 	for i, c := range calls {
-		client := slices.Index(freeMs, slices.Min(freeMs))
-		c.ReleaseMs = max(c.ReleaseMs, freeMs[client])
-		freeMs[client] = c.ReleaseMs + requests[i].e2eMs
+		client := slices.Index(clientFreeMs, slices.Min(clientFreeMs))
+		c.ReleaseMs = max(c.ReleaseMs, clientFreeMs[client])
+		clientFreeMs[client] = c.ReleaseMs + requests[i].e2eMs
 	}
 	return Part{trace.Of(part.Trace.Header(), calls...), workload.Defaults()}, err
 }
 
-// takeRequests keeps the times of a detailed result, and reports whether it has some.
-func (l *Load) takeRequests(requests []request) bool {
-	var c timeSet
+// setRequestTimes keeps the times of a detailed result, and reports whether it has some.
+func (l *Load) setRequestTimes(requests []request) bool {
+	var set timeSet
 	byID := map[string]Times{}
 	for i, r := range requests {
-		times, unusable := derive(r.ttftMs, r.e2eMs, r.output)
-		if c.add(times, unusable, r.output) {
+		times, skipReason := deriveTimes(r.ttftMs, r.e2eMs, r.outputTokens)
+		if set.add(times, skipReason, r.outputTokens) {
 			byID[requestID(i)] = times
 		}
 	}
 	if len(byID) == 0 {
 		return false
 	}
-	l.byID = byID
-	l.setTimes(&c)
+	l.timesByID = byID
+	l.setTimes(&set)
 	return true
 }
 
-// takeMedians keeps the medians of a summary, and the mean of a time that has no median. It drops TTFT and TPOT if
+// setMedians keeps the medians of a summary, and the mean of a time that has no median. It drops TTFT and TPOT if
 // nothing was streamed.
-func (l *Load) takeMedians(r *benchmarkResult) error {
-	m := r.medians
+func (l *Load) setMedians(r *benchmarkResult) error {
+	medians := r.medians
 	means := Times{r.latencies.TTFT.Mean, r.latencies.TPOT.Mean, r.latencies.E2E.Mean}
-	if !m.known() && math.IsNaN(m.TPOTMs) {
-		m, l.means = means, timeNames
+	if !medians.hasTTFTOrE2E() && math.IsNaN(medians.TPOTMs) {
+		medians, l.meanNames = means, timeNames
 	}
-	if math.IsNaN(m.TTFTMs) && means.TTFTMs > 0 {
-		m.TTFTMs, l.means = means.TTFTMs, append(l.means, "TTFT")
+	if math.IsNaN(medians.TTFTMs) && means.TTFTMs > 0 {
+		medians.TTFTMs, l.meanNames = means.TTFTMs, append(l.meanNames, "TTFT")
 	}
-	if math.IsNaN(m.TPOTMs) && means.TPOTMs > 0 {
-		m.TPOTMs, l.means = means.TPOTMs, append(l.means, "TPOT")
+	if math.IsNaN(medians.TPOTMs) && means.TPOTMs > 0 {
+		medians.TPOTMs, l.meanNames = means.TPOTMs, append(l.meanNames, "TPOT")
 	}
-	if notStreamed := math.Abs(m.E2EMs-m.TTFTMs) <= m.E2EMs/100 && !(m.TPOTMs >= shortestTokenMs); notStreamed {
-		m.TTFTMs, m.TPOTMs = math.NaN(), math.NaN()
+	if notStreamed := math.Abs(medians.E2EMs-medians.TTFTMs) <= medians.E2EMs/100 && !(medians.TPOTMs >= minTokenMs); notStreamed {
+		medians.TTFTMs, medians.TPOTMs = math.NaN(), math.NaN()
 	}
-	if !m.known() && math.IsNaN(m.TPOTMs) {
+	if !medians.hasTTFTOrE2E() && math.IsNaN(medians.TPOTMs) {
 		return usererr.New("the result has no median or mean of TTFT, TPOT or latency").
 			Remedy("Give a result that has one of them, or that lists each request.")
 	}
-	var c timeSet
-	c.add(m, "", int32(r.output.mean))
-	l.Medians, l.Compared = m, r.completed
-	l.Doubt = c.doubt()
+	var set timeSet
+	set.add(medians, "", int32(r.outputLen.mean))
+	l.Medians, l.Compared = medians, r.numCompleted
+	l.Doubt = set.warning()
 	return nil
 }
 
-// at returns the length at a quantile. Half of the lengths lie evenly below the median and half evenly above it,
+// atQuantile returns the length at a quantile. Half of the lengths lie evenly below the median and half evenly above it,
 // over ranges that approximate the mean and the deviation. If only a mean of 100.25 is known, three quarters of
 // the lengths are 100 and the others 101.
-func (l lengths) at(quantile float64) int32 {
+func (l lengthStats) atQuantile(quantile float64) int32 {
 	median := l.mean
 	if l.median >= 1 {
 		median = min(l.median, 2*l.mean)
 	}
 	skew := float64(4 * (l.mean - median)) // how much further the upper half reaches
-	below := max(float64(l.deviation*math.Sqrt(3)), math.Abs(skew)/2, -skew)
+	below := max(float64(l.stdDev*math.Sqrt(3)), math.Abs(skew)/2, -skew)
 	reach := max(0.5, min(below, median-1))
 	if quantile > 0.5 {
 		reach = max(0, reach+skew)
 	}
-	return int32(min(max(1, math.Round(median+float64(reach*(float64(2*quantile)-1)))), longestCall))
+	return int32(min(max(1, math.Round(median+float64(reach*(float64(2*quantile)-1)))), maxCallTokens))
 }
 
 // evenQuantiles returns point i of the R2 sequence (Roberts, 2018), which covers the unit square more
@@ -317,13 +317,13 @@ func evenQuantiles(i int) (first, second float64) {
 func requestID(i int) string { return "request_" + strconv.Itoa(i+1) }
 
 // traceOf returns requests as a trace without times.
-func traceOf(requests []request, reuse reuse, images Images) trace.Trace {
+func traceOf(requests []request, reuse prefixReuse, images Images) trace.Trace {
 	calls := make([]*trace.Task, len(requests))
-	cached := make([]int32, len(requests))
+	cachedTokens := make([]int32, len(requests))
 	for i, r := range requests {
-		n := trace.Node{ID: requestID(i), Line: int32(i + 1), InputTokens: r.input, OutputTokens: r.output, Extends: -1, Details: images.details()}
+		n := trace.Node{ID: requestID(i), Line: int32(i + 1), InputTokens: r.inputTokens, OutputTokens: r.outputTokens, Extends: -1, Details: images.details()}
 		calls[i] = &trace.Task{ID: n.ID, ReleaseMs: trace.Untimed(), Nodes: []trace.Node{n}}
-		cached[i] = r.cached
+		cachedTokens[i] = r.cachedTokens
 	}
-	return trace.Of(trace.Header{Extended: reuse.share(calls, cached)}, calls...)
+	return trace.Of(trace.Header{Extended: reuse.assignPrompts(calls, cachedTokens)}, calls...)
 }

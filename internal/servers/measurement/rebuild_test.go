@@ -36,13 +36,13 @@ func TestAShortBenchmarkIsDrawnUntilItHas1000Requests(t *testing.T) {
 }
 
 func TestLengthsLieEvenlyOnBothSidesOfTheirMedian(t *testing.T) {
-	for l, want := range map[lengths][]int32{
-		{mean: 100, deviation: 20 / math.Sqrt(3)}: {80, 90, 110, 120},
-		{mean: 10, deviation: 99}:                 {1, 6, 15, 19},
-		{mean: 90, median: 100}:                   {60, 80, 100, 100},
-		{mean: 100.25}:                            {100, 100, 101, 101},
+	for l, want := range map[lengthStats][]int32{
+		{mean: 100, stdDev: 20 / math.Sqrt(3)}: {80, 90, 110, 120},
+		{mean: 10, stdDev: 99}:                 {1, 6, 15, 19},
+		{mean: 90, median: 100}:                {60, 80, 100, 100},
+		{mean: 100.25}:                         {100, 100, 101, 101},
 	} {
-		expect.Same(t, l, []int32{l.at(0), l.at(0.25), l.at(0.75), l.at(1)}, want)
+		expect.Same(t, l, []int32{l.atQuantile(0), l.atQuantile(0.25), l.atQuantile(0.75), l.atQuantile(1)}, want)
 	}
 }
 
@@ -60,7 +60,7 @@ func TestASummaryUsesAMeanOnlyWhereItHasNoMedian(t *testing.T) {
 		l := rebuilt(t, head+fields, Options{})
 		expect.Same(t, fields, fmt.Sprintln(l.Medians, l.StatisticOf("TTFT"), l.StatisticOf("TPOT"), l.Statistic(), l.DerivedTPOT), want+"\n")
 	}
-	l := &Load{means: []string{"TPOT"}}
+	l := &Load{meanNames: []string{"TPOT"}}
 	expect.Same(t, "simulated times", l.Summarize([]Times{{1, 1, 1}, {2, 2, 2}, {9, 9, 9}}), Times{2, 4, 2})
 	expect.Same(t, "as printed", rebuilt(t, head+`"median_ttft_ms":80.126`, Options{Rerun: true}).Medians.TTFTMs, 80.13)
 }
@@ -86,27 +86,27 @@ func TestImagesComeFromTheResultOrFromTheUser(t *testing.T) {
 		expect.Says(t, i, fmt.Sprint(n.InputTokens, d.Images, d.ImageTokens, l.Findings), c.want)
 		expect.Same(t, i, l.HasImages(), d.ImageTokens > 0)
 	}
-	r := benchmarkResult{requests: []request{{input: 5}}}
-	expect.Says(t, "no size", r.takeImages(Images{Count: 1}, new(Load)), "Add their size*--image-size")
-	expect.NoError(t, r.takeImages(Images{Tokens: 100}, new(Load)))
-	expect.Same(t, "listed requests", r.requests[0].input, 105)
+	r := benchmarkResult{requests: []request{{inputTokens: 5}}}
+	expect.Says(t, "no size", r.resolveImages(Images{Count: 1}, new(Load)), "Add their size*--image-size")
+	expect.NoError(t, r.resolveImages(Images{Tokens: 100}, new(Load)))
+	expect.Same(t, "listed requests", r.requests[0].inputTokens, 105)
 }
 
 func TestALongLogOfLongPromptsHasASmallerBudget(t *testing.T) {
 	// Prompts of 25,000 tokens allow for 3,999 calls: three segments of 999, with six calls before and one after each.
 	log := &tasks.Derived{Head: trace.Header{Depth: trace.Blocks}, Counts: trace.Report{Calls: 8000, InputTokens: 8000 * 25_000}}
-	counts := map[role]int{}
-	for _, r := range everySecond(8000).choose(log) {
+	counts := map[callRole]int{}
+	for _, r := range everySecond(8000).chooseRoles(log) {
 		counts[r]++
 	}
-	expect.Same(t, "compared, and only load", []int{counts[compared], counts[loadOnly]}, []int{3 * 999, 3 * 7})
+	expect.Same(t, "compared, and only load", []int{counts[roleCompared], counts[roleLoadOnly]}, []int{3 * 999, 3 * 7})
 
 	// If requests outlast the log, three budgets of calls surround the one segment: three quarters before it.
 	o := everySecond(100_000)
 	o.durationsMs = append(slices.Repeat([]float32{1}, 9), 1e9)
-	roles := o.choose(trace.Of(trace.Header{Depth: trace.Lengths}))
-	first := slices.Index(roles, compared)
-	expect.Same(t, "the segment", []int{first, first - slices.Index(roles, loadOnly), slices.Index(roles[first:], unused)}, []int{49_500, 36_000, 13_000})
+	roles := o.chooseRoles(trace.Of(trace.Header{Depth: trace.Lengths}))
+	first := slices.Index(roles, roleCompared)
+	expect.Same(t, "the segment", []int{first, first - slices.Index(roles, roleLoadOnly), slices.Index(roles[first:], roleSkipped)}, []int{49_500, 36_000, 13_000})
 }
 
 func TestALoadWithoutASignTakesTheSpreadOfItsSweep(t *testing.T) {

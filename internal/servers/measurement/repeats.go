@@ -7,42 +7,42 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// repeats says which requests of a benchmark have the same prompt. With the zero value, none do.
-type repeats struct {
-	entries  int            // the number of different prompts
-	sampling string         // "shuffle" for a new order in each round, "random" for draws, or else one fixed order
-	listed   map[string]int // the prompt of each request by its id, if the file tells
+// promptRepeats says which requests of a benchmark have the same prompt. With the zero value, none do.
+type promptRepeats struct {
+	numPrompts        int            // the number of different prompts
+	sampling          string         // "shuffle" for a new order in each round, "random" for draws, or else one fixed order
+	promptByRequestID map[string]int // the prompt of each request by its id, if the file tells
 }
 
 // order returns the number of the prompt with which each of n conversations starts.
-func (r repeats) order(n int) []int {
-	draw := rand.New(rand.NewPCG(1, 1))
+func (r promptRepeats) order(n int) []int {
+	rng := rand.New(rand.NewPCG(1, 1))
 	var order []int
 	for i := 0; i < n; i = len(order) {
 		switch {
-		case r.entries == 0:
+		case r.numPrompts == 0:
 			order = append(order, i)
 		case r.sampling == "random":
-			order = append(order, draw.IntN(r.entries))
-		case r.sampling == "shuffle" && i >= r.entries:
-			order = append(order, draw.Perm(r.entries)...)
+			order = append(order, rng.IntN(r.numPrompts))
+		case r.sampling == "shuffle" && i >= r.numPrompts:
+			order = append(order, rng.Perm(r.numPrompts)...)
 		default:
-			order = append(order, i%r.entries)
+			order = append(order, i%r.numPrompts)
 		}
 	}
 	return order[:n]
 }
 
-// start is the first prompt of a session.
-type start struct {
-	entry, tokens int
-	session       string // the first one that sent it
+// firstPrompt is the first prompt of a session.
+type firstPrompt struct {
+	promptIndex, numTokens int
+	firstSender            string // the first one that sent it
 }
 
-// starts returns the start of each session, or of each call without one, and reports whether some are equal.
-func (r repeats) starts(calls []*trace.Task) (bySession map[string]start, repeated bool) {
-	bySession = map[string]start{}
-	senders := map[int]string{}
+// firstPrompts returns the start of each session, or of each call without one, and reports whether some are equal.
+func (r promptRepeats) firstPrompts(calls []*trace.Task) (bySession map[string]firstPrompt, repeated bool) {
+	bySession = map[string]firstPrompt{}
+	firstSenderByPrompt := map[int]string{}
 	order := r.order(len(calls))
 	for _, c := range calls {
 		n := &c.Nodes[0]
@@ -50,12 +50,12 @@ func (r repeats) starts(calls []*trace.Task) (bySession map[string]start, repeat
 		if _, known := bySession[session]; known {
 			continue
 		}
-		entry, listed := r.listed[n.ID]
+		promptIndex, listed := r.promptByRequestID[n.ID]
 		if !listed {
-			entry = len(r.listed) + order[len(bySession)]
+			promptIndex = len(r.promptByRequestID) + order[len(bySession)]
 		}
-		senders[entry] = cmp.Or(senders[entry], session)
-		bySession[session] = start{entry: entry, tokens: int(n.InputTokens), session: senders[entry]}
+		firstSenderByPrompt[promptIndex] = cmp.Or(firstSenderByPrompt[promptIndex], session)
+		bySession[session] = firstPrompt{promptIndex: promptIndex, numTokens: int(n.InputTokens), firstSender: firstSenderByPrompt[promptIndex]}
 	}
-	return bySession, len(senders) < len(bySession)
+	return bySession, len(firstSenderByPrompt) < len(bySession)
 }

@@ -57,7 +57,7 @@ func TestOnlyRequestsThatWereSentCanHaveFailed(t *testing.T) {
 		"dataset_name='generated-shared-prefix', num_prompts=1000, gsp_num_groups=3, gsp_prompts_per_group=5": 5,
 		"dataset_name='prefix_repetition', num_prompts=12)\nFailed requests: 0\n(":                            0,
 	} {
-		if got := readResults([]byte("Namespace(" + arguments + ")\n" + printedByVLLM))[0].failed; got != want {
+		if got := readResults([]byte("Namespace(" + arguments + ")\n" + printedByVLLM))[0].numFailed; got != want {
 			t.Errorf("%s: %d failed, want %d", arguments, got, want)
 		}
 	}

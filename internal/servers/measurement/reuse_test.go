@@ -11,20 +11,20 @@ func TestWhatAResultStatesOfLessWorkIsRead(t *testing.T) {
 	const aiperfLoad, guideLLMLoad = `"phases":[{"concurrency":2}]`, `"benchmarks":[{"config":{"strategy":{"type_":"synchronous"}},` + guideLLM + `}]`
 	for _, c := range []struct {
 		fields string
-		reuse  reuse
+		reuse  prefixReuse
 		drafts Drafts
 	}{
-		{totals + `,"accept_length":null,"cache_report":{"total_prompt_tokens":5000,"total_cached_tokens":0}`, reuse{}, Drafts{}},
-		{totals + `,"gsp_num_groups":4,"gsp_system_prompt_len":400,"cache_report":{"total_cached_tokens":2500}`, reuse{cached: 0.5, prefixes: 4, prefixTokens: 400}, Drafts{}},
-		{totals + `,"gsp_system_prompt_len":400,"server_info":{"disable_radix_cache":true,"speculative_algorithm":"EAGLE"}`, reuse{}, Drafts{Used: true}},
-		{totals + `,"dataset_name":"mooncake","accept_length":2.5`, reuse{dataSet: "the data set mooncake"}, Drafts{Used: true, AcceptanceLength: 2.5}},
-		{totals + `,"random-prefix-len":"300","spec_decode_acceptance_length":2,"spec_decode_per_position_acceptance_rates":[0.7,0.3]`, reuse{prefixTokens: 300}, Drafts{true, 2, 2, 0}},
-		{totals + `,"mean_tpot_ms":20,"mean_itl_ms":50`, reuse{}, Drafts{ChunkTokens: 2.5}},
-		{aiperfRun + `,"usage_prompt_cache_read_tokens":{"avg":125},"input_config":{` + aiperfLoad + `}`, reuse{cached: 0.25}, Drafts{}},
-		{aiperfRun + `,"input_config":{"datasets":[{"prefix_prompts":{"pool_size":3,"length":200},"turns":{"mean":4}}]}`, reuse{prefixes: 3, prefixTokens: 200, dataSet: conversations}, Drafts{}},
-		{aiperfRun + `,"input_config":{"input":{"prompt":{"prefix_prompt":{"pool_size":0,"length":200}}}}`, reuse{}, Drafts{}},
-		{guideLLMLoad + `,"args":{"data":["prompt_tokens=100,prefix_tokens=400,prefix_count=2"]}`, reuse{prefixes: 2, prefixTokens: 400}, Drafts{}},
-		{guideLLMLoad + `,"args":{"data":["{\"prefix_tokens\": 400, \"turns\": 1}"]}`, reuse{prefixTokens: 400}, Drafts{}},
+		{totals + `,"accept_length":null,"cache_report":{"total_prompt_tokens":5000,"total_cached_tokens":0}`, prefixReuse{}, Drafts{}},
+		{totals + `,"gsp_num_groups":4,"gsp_system_prompt_len":400,"cache_report":{"total_cached_tokens":2500}`, prefixReuse{cachedFraction: 0.5, numPrefixes: 4, prefixTokens: 400}, Drafts{}},
+		{totals + `,"gsp_system_prompt_len":400,"server_info":{"disable_radix_cache":true,"speculative_algorithm":"EAGLE"}`, prefixReuse{}, Drafts{Used: true}},
+		{totals + `,"dataset_name":"mooncake","accept_length":2.5`, prefixReuse{sharingDataSet: "the data set mooncake"}, Drafts{Used: true, AcceptanceLength: 2.5}},
+		{totals + `,"random-prefix-len":"300","spec_decode_acceptance_length":2,"spec_decode_per_position_acceptance_rates":[0.7,0.3]`, prefixReuse{prefixTokens: 300}, Drafts{true, 2, 2, 0}},
+		{totals + `,"mean_tpot_ms":20,"mean_itl_ms":50`, prefixReuse{}, Drafts{ChunkTokens: 2.5}},
+		{aiperfRun + `,"usage_prompt_cache_read_tokens":{"avg":125},"input_config":{` + aiperfLoad + `}`, prefixReuse{cachedFraction: 0.25}, Drafts{}},
+		{aiperfRun + `,"input_config":{"datasets":[{"prefix_prompts":{"pool_size":3,"length":200},"turns":{"mean":4}}]}`, prefixReuse{numPrefixes: 3, prefixTokens: 200, sharingDataSet: multiTurnDataSet}, Drafts{}},
+		{aiperfRun + `,"input_config":{"input":{"prompt":{"prefix_prompt":{"pool_size":0,"length":200}}}}`, prefixReuse{}, Drafts{}},
+		{guideLLMLoad + `,"args":{"data":["prompt_tokens=100,prefix_tokens=400,prefix_count=2"]}`, prefixReuse{numPrefixes: 2, prefixTokens: 400}, Drafts{}},
+		{guideLLMLoad + `,"args":{"data":["{\"prefix_tokens\": 400, \"turns\": 1}"]}`, prefixReuse{prefixTokens: 400}, Drafts{}},
 	} {
 		if r := readResults([]byte("{" + c.fields + "}"))[0]; !reflect.DeepEqual(r.reuse, c.reuse) || r.drafts != c.drafts {
 			t.Errorf("%s: %+v, %+v", c.fields, r.reuse, r.drafts)

@@ -16,14 +16,14 @@ import (
 
 func TestFiguresSayWhichShareMetABound(t *testing.T) {
 	var f Figures
-	f.describe([]request{{input: 10, output: 3, ttftMs: 100, e2eMs: 140}, {input: 30, output: 5, ttftMs: 300, e2eMs: 340}})
+	f.setFromRequests([]request{{inputTokens: 10, outputTokens: 3, ttftMs: 100, e2eMs: 140}, {inputTokens: 30, outputTokens: 5, ttftMs: 300, e2eMs: 340}})
 	expect.Same(t, "figures", []float64{f.InputTokens, f.OutputTokens, f.TTFT.Mean, f.TPOT.Min, f.TPOT.Max, f.E2E.Min}, []float64{20, 4, 200, 10, 20, 140})
 	expect.Says(t, "requests", f.Judge(&metrics.SLA{TTFTMs: new(100.0), E2EMs: new(340.0)}), "TTFT is within 100 ms for 50*E2E is within 340 ms for 100")
 
 	f = Figures{Completed: 9, Failed: 1}
 	f.TTFT = metrics.Distribution{Min: 1, Median: 10, P90: 30, P99: 50}
 	for ms, want := range map[float64]string{0.5: "0 0", 9: "0 0.5", 10: "0.5 0.9", 49: "0.9 0.99", 50: "0.99 1"} {
-		expect.Same(t, ms, fmt.Sprint(f.within(f.latencies()[0], ms)), want)
+		expect.Same(t, ms, fmt.Sprint(f.attainmentRange(f.latencies()[0], ms)), want)
 	}
 	expect.Says(t, "a summary", f.Judge(&metrics.SLA{TTFTMs: new(10.0), ITLMs: new(1.0)}), "50 % to 90 %*an unknown share")
 	expect.Says(t, "failures", f.Findings(), "1 of 10 requests failed")
@@ -53,24 +53,24 @@ func TestAWindowLeavesOutEarlyAndLateCalls(t *testing.T) {
 		"10 requests*start within 9": {WarmUp: &metrics.WarmUp{Tasks: new(10)}},
 	} {
 		o := everySecond(10)
-		err := o.confine(w)
-		expect.Says(t, want, fmt.Sprint(o.early, o.late, err), want)
+		err := o.applyWindow(w)
+		expect.Says(t, want, fmt.Sprint(o.numBeforeWindow, o.numAfterWindow, err), want)
 	}
 }
 
 func TestASegmentHasThreeDurationsBeforeItAndOneAfter(t *testing.T) {
 	lengths := trace.Of(trace.Header{Depth: trace.Lengths})
 	o := everySecond(4)
-	o.early, o.late = 1, 1
-	expect.Same(t, "a short log", o.choose(lengths), []role{loadOnly, compared, compared, loadOnly})
+	o.numBeforeWindow, o.numAfterWindow = 1, 1
+	expect.Same(t, "a short log", o.chooseRoles(lengths), []callRole{roleLoadOnly, roleCompared, roleCompared, roleLoadOnly})
 	// Eight segments of 1,000 begin at the odd sixteenths of 16,000 calls.
-	roles := everySecond(17_000).choose(lengths)
-	expect.Same(t, "before the first", roles[993:1001], []role{unused, loadOnly, loadOnly, loadOnly, loadOnly, loadOnly, loadOnly, compared})
-	expect.Same(t, "after the last", roles[15_999:16_002], []role{compared, loadOnly, unused})
+	roles := everySecond(17_000).chooseRoles(lengths)
+	expect.Same(t, "before the first", roles[993:1001], []callRole{roleSkipped, roleLoadOnly, roleLoadOnly, roleLoadOnly, roleLoadOnly, roleLoadOnly, roleLoadOnly, roleCompared})
+	expect.Same(t, "after the last", roles[15_999:16_002], []callRole{roleCompared, roleLoadOnly, roleSkipped})
 
 	for segment, want := range map[int]string{2: "[0 0 0 0 0 1 0 1]", 6: "[0 0 1 1 0 1 0 1]"} {
 		o := &logIndex{sessions: []uint64{1, 1, 1, 1, 0, 1, 2, 1, 1, 0, 0, 0, 0, 0}}
-		roles := make([]role, 14)
+		roles := make([]callRole, 14)
 		o.addEarlierTurns(roles, 8, 8+segment)
 		expect.Same(t, segment, roles[:8], want)
 	}
@@ -86,7 +86,7 @@ func TestTimesFollowFromTheFirstAndTheLastToken(t *testing.T) {
 		{10, 100, 4, "{10 30 100}"}, {10, 100, 1, "{10 NaN 100}"}, {0, 100, 4, "{NaN NaN 100}"}, {0, 0, 4, "{NaN NaN NaN}" + reasonUntimed},
 		{99, 100, 3, "{NaN NaN 100}"}, {99, 100, 2, "{99 1 100}"}, {98, 100, 5, "{98 0.5 100}"}, {101, 100, 3, "{NaN NaN 100}"}, {102, 100, 3, "{NaN NaN NaN}" + reasonReversed},
 	} {
-		expect.Same(t, c, fmt.Sprint(derive(c.ttftMs, c.e2eMs, c.tokens)), c.want)
+		expect.Same(t, c, fmt.Sprint(deriveTimes(c.ttftMs, c.e2eMs, c.tokens)), c.want)
 	}
 	for want, all := range map[string][]Times{
 		"":                      {{1, 1, 9}, {1, 1000, 9}, {math.NaN(), math.NaN(), 4000}},
@@ -96,7 +96,7 @@ func TestTimesFollowFromTheFirstAndTheLastToken(t *testing.T) {
 		for _, times := range all {
 			var c timeSet
 			c.add(times, "", 4)
-			expect.Says(t, times, strings.TrimPrefix(fmt.Sprint(c.doubt()), fmt.Sprint(Doubt{})), want)
+			expect.Says(t, times, strings.TrimPrefix(fmt.Sprint(c.warning()), fmt.Sprint(Doubt{})), want)
 		}
 	}
 }
@@ -126,11 +126,11 @@ func TestAPaceBecomesArrivals(t *testing.T) {
 		s := pace.arrival()
 		expect.Same(t, pace, fmt.Sprint(s.Process, " ", s.Mode, " ", s.Rate != nil), want)
 	}
-	pace, requests := Pace{Concurrency: 2}, []request{{input: 1, output: 2, e2eMs: 50}, {input: 1, output: 2, e2eMs: 20}, {input: 1, output: 1, ttftMs: 40, e2eMs: 40}, {input: 1, output: 2, e2eMs: 5}}
-	part, err := pace.withStarts(Part{traceOf(requests, reuse{}, Images{}), pace.arrival()}, requests, 0)
+	pace, requests := Pace{Concurrency: 2}, []request{{inputTokens: 1, outputTokens: 2, e2eMs: 50}, {inputTokens: 1, outputTokens: 2, e2eMs: 20}, {inputTokens: 1, outputTokens: 1, ttftMs: 40, e2eMs: 40}, {inputTokens: 1, outputTokens: 2, e2eMs: 5}}
+	part, err := pace.withStarts(Part{traceOf(requests, prefixReuse{}, Images{}), pace.arrival()}, requests, 0)
 	expect.NoError(t, err)
 	var startsMs []float64
-	expect.NoError(t, eachCall(part.Trace, func(c call) error {
+	expect.NoError(t, eachCall(part.Trace, func(c timedCall) error {
 		startsMs = append(startsMs, c.startMs)
 		return nil
 	}))
@@ -144,18 +144,18 @@ func TestOutputsVaryIfTheTailOrIdleClientsShowIt(t *testing.T) {
 		{100, 4.4, 10, 20, 1020, 0}, {100, 4.4, 10, 20, 2742, 100}, {100.5, 4.4, 10, 20, 1020, 10}, {100.5, 9, 10, 20, 1020, 13},
 		{100, 4.4, 10, nan, nan, 10}, {100, 4.05, 10, nan, nan, 0}, {100, 4.4, 500, nan, nan, 0},
 	} {
-		r := benchmarkResult{completed: 8, output: lengths{mean: c.mean}, outputRate: 8 * c.mean / c.seconds}
+		r := benchmarkResult{numCompleted: 8, outputLen: lengthStats{mean: c.mean}, outputRate: 8 * c.mean / c.seconds}
 		r.latencies = metrics.Latencies{
 			TTFT: metrics.Distribution{Mean: c.meanTTFT, P99: c.p99TTFT}, TPOT: metrics.Distribution{P99: 10}, E2E: metrics.Distribution{Mean: 1000, P99: c.p99E2E},
 		}
-		r.spreadLengths(nil, Pace{Concurrency: 2})
-		expect.Same(t, c, r.output.deviation, c.want)
+		r.setLengthSpread(nil, Pace{Concurrency: 2})
+		expect.Same(t, c, r.outputLen.stdDev, c.want)
 	}
-	r := benchmarkResult{input: lengths{mean: 10}, output: lengths{mean: 30}}
-	r.spreadLengths(new(0.5), Pace{})
-	expect.Same(t, "a stated spread", []float64{r.input.deviation, r.output.deviation}, []float64{5, 15})
-	skewed := lengths{mean: 110, median: 100}
-	expect.Same(t, "the ends of skewed lengths", []int32{skewed.at(0), skewed.at(0.5), skewed.at(1)}, []int32{80, 100, 160})
+	r := benchmarkResult{inputLen: lengthStats{mean: 10}, outputLen: lengthStats{mean: 30}}
+	r.setLengthSpread(new(0.5), Pace{})
+	expect.Same(t, "a stated spread", []float64{r.inputLen.stdDev, r.outputLen.stdDev}, []float64{5, 15})
+	skewed := lengthStats{mean: 110, median: 100}
+	expect.Same(t, "the ends of skewed lengths", []int32{skewed.atQuantile(0), skewed.atQuantile(0.5), skewed.atQuantile(1)}, []int32{80, 100, 160})
 }
 
 func TestASamplePairsTheTimesOfTheSameRequests(t *testing.T) {
@@ -183,7 +183,7 @@ func TestASamplePairsTheTimesOfTheSameRequests(t *testing.T) {
 	expect.Same(t, "attainment", fmt.Sprint(l.Attainment.Requests, l.Attainment.Measured, l.Attainment.Simulated), "4 0.5 1")
 	expect.Says(t, "advice", l.Advice, "reprise fit")
 
-	startEarlier(calls[:2])
+	shiftEndsToStarts(calls[:2])
 	expect.Same(t, "stamps at the end", []float64{calls[0].ReleaseMs, calls[1].ReleaseMs}, []float64{0, 999})
 }
 

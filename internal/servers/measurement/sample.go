@@ -17,22 +17,22 @@ const sampleSize = 100_000
 // Sample pairs the measured times of a log's requests with those of a simulation. Of a long log it
 // takes the requests whose hashed ids are multiples of a step.
 type Sample struct {
-	step      uint64
-	waiting   map[uint64]sampled
-	timeSet   timeSet
-	simulated []Times
-	verdicts  sloComparison
+	stride         uint64
+	loggedByHash   map[uint64]loggedRequest
+	timeSet        timeSet
+	simulatedTimes []Times
+	slo            sloComparison
 
 	report *trace.Report
 	// The simulation has ended this many of the waiting requests, whose logged starts span fromMs to toMs.
-	ended        int
+	numEnded     int
 	fromMs, toMs float64
 }
 
-type sampled struct {
-	times    Times
-	unusable string
-	startMs  float64
+type loggedRequest struct {
+	times      Times
+	skipReason string
+	startMs    float64
 }
 
 // Comparable reports whether a simulation can be compared with the measured times of its trace. The trace must
@@ -47,13 +47,13 @@ func Comparable(t trace.Trace, a workload.Settings) bool {
 
 // NewSample reads the measured times of a trace. sla may be nil.
 func NewSample(t trace.Trace, sla *metrics.SLA) (*Sample, error) {
-	s := &Sample{step: uint64(t.Report().Measured/sampleSize + 1), waiting: map[uint64]sampled{}, verdicts: sloComparison{sla, map[string]*missCounts{}}}
+	s := &Sample{stride: uint64(t.Report().Measured/sampleSize + 1), loggedByHash: map[uint64]loggedRequest{}, slo: sloComparison{sla, map[string]*missCounts{}}}
 	s.report = t.Report()
 	s.fromMs = math.Inf(1)
-	return s, eachCall(t, func(c call) error {
-		if id := token.Identity(c.ID); id%s.step == 0 {
-			times, unusable := timesOf(c.Node)
-			s.waiting[id] = sampled{times, unusable, c.startMs}
+	return s, eachCall(t, func(c timedCall) error {
+		if id := token.Identity(c.ID); id%s.stride == 0 {
+			times, skipReason := timesOf(c.Node)
+			s.loggedByHash[id] = loggedRequest{times, skipReason, c.startMs}
 		}
 		return nil
 	})
@@ -61,38 +61,38 @@ func NewSample(t trace.Trace, sla *metrics.SLA) (*Sample, error) {
 
 // Add takes a simulated request that has ended.
 func (s *Sample) Add(r *metrics.Row) {
-	one, ok := s.waiting[token.Identity(r.Request)]
+	logged, ok := s.loggedByHash[token.Identity(r.Request)]
 	if !ok {
 		return
 	}
-	s.ended++
-	s.fromMs = min(s.fromMs, one.startMs)
-	s.toMs = max(s.toMs, one.startMs)
-	switch one.unusable {
+	s.numEnded++
+	s.fromMs = min(s.fromMs, logged.startMs)
+	s.toMs = max(s.toMs, logged.startMs)
+	switch logged.skipReason {
 	case "":
-		s.verdicts.add(one.times, r)
+		s.slo.add(logged.times, r)
 	case reasonFailed:
-		s.verdicts.add(failedTimes, r)
+		s.slo.add(failedTimes, r)
 	}
-	if r.Status == metrics.Completed && s.timeSet.add(one.times, one.unusable, r.RequestedTokens) {
-		s.simulated = append(s.simulated, one.times.Of(r))
+	if r.Status == metrics.Completed && s.timeSet.add(logged.times, logged.skipReason, r.RequestedTokens) {
+		s.simulatedTimes = append(s.simulatedTimes, logged.times.Of(r))
 	}
 }
 
 // addUnsimulated judges the requests that failed without output, in the part of the log that was simulated. Those
 // without a known start count in proportion to that part.
 func (s *Sample) addUnsimulated() {
-	whole := s.ended >= len(s.waiting)
+	allEnded := s.numEnded >= len(s.loggedByHash)
 	for i, n := range s.report.Failed {
 		startMs := n.Details.Recorded.StartMs
-		inPart := whole || s.fromMs <= startMs && startMs <= s.toMs
-		if inPart && uint64(i)%s.step == 0 {
-			s.verdicts.add(failedTimes, &metrics.Row{Label: metrics.Label{Class: n.Class()}, Status: metrics.Open})
+		inPart := allEnded || s.fromMs <= startMs && startMs <= s.toMs
+		if inPart && uint64(i)%s.stride == 0 {
+			s.slo.add(failedTimes, &metrics.Row{Label: metrics.Label{Class: n.Class()}, Status: metrics.Open})
 		}
 	}
-	unlisted := (failures(s.report) - len(s.report.Failed)) / int(s.step)
-	for range unlisted * s.ended / len(s.waiting) {
-		s.verdicts.add(failedTimes, &metrics.Row{Status: metrics.Open})
+	numUnlisted := (numFailedRequests(s.report) - len(s.report.Failed)) / int(s.stride)
+	for range numUnlisted * s.numEnded / len(s.loggedByHash) {
+		s.slo.add(failedTimes, &metrics.Row{Status: metrics.Open})
 	}
 }
 
@@ -100,14 +100,14 @@ func (s *Sample) addUnsimulated() {
 // times are in doubt, it adds a finding instead. wroteLog says that the simulated fleet is the one that wrote the
 // log.
 func (s *Sample) Describe(summary *metrics.Summary, wroteLog bool) {
-	if d := s.timeSet.doubt(); d.Text != "" {
-		summary.Findings.Add("times_in_doubt", "In the log, %s", d.Message().OneLine())
+	if warning := s.timeSet.warning(); warning.Text != "" {
+		summary.Findings.Add("times_in_doubt", "In the log, %s", warning.Message().OneLine())
 		return
 	}
-	if len(s.simulated) == 0 {
+	if len(s.simulatedTimes) == 0 {
 		return
 	}
-	measured, simulated := Quantiles(s.timeSet.times, 0.5), Quantiles(s.simulated, 0.5)
+	measured, simulated := Quantiles(s.timeSet.times, 0.5), Quantiles(s.simulatedTimes, 0.5)
 	pair := func(measuredMs, simulatedMs float64) *metrics.MedianPair {
 		if math.IsNaN(measuredMs) || math.IsNaN(simulatedMs) {
 			return nil
@@ -115,7 +115,7 @@ func (s *Sample) Describe(summary *metrics.Summary, wroteLog bool) {
 		return &metrics.MedianPair{MeasuredMs: measuredMs, SimulatedMs: simulatedMs}
 	}
 	summary.Logged = &metrics.Logged{
-		Requests: len(s.simulated),
+		Requests: len(s.simulatedTimes),
 		TTFT:     pair(measured.TTFTMs, simulated.TTFTMs),
 		TPOT:     pair(measured.TPOTMs, simulated.TPOTMs),
 		E2E:      pair(measured.E2EMs, simulated.E2EMs),
@@ -124,15 +124,15 @@ func (s *Sample) Describe(summary *metrics.Summary, wroteLog bool) {
 		summary.Logged.Advice = "if this fleet wrote the log, reprise fit --requests LOG corrects the prediction"
 	}
 	s.addUnsimulated()
-	s.verdicts.addToSummary(summary, wroteLog || !summary.Logged.Differs())
+	s.slo.addToSummary(summary, wroteLog || !summary.Logged.Differs())
 }
 
 // fitWouldHelp reports whether a simulated median misses the logged one, and a fit to the log would change it.
 func fitWouldHelp(summary *metrics.Summary) bool {
-	open := *summary.Logged
+	fixable := *summary.Logged
 	isUnfitted := func(d metrics.Deployment) bool { return d.Correction == 0 || d.CorrectionAssumed }
 	if !slices.ContainsFunc(summary.Deployments, isUnfitted) {
-		open.TTFT = nil // another fit would not change it
+		fixable.TTFT = nil // another fit would not change it
 	}
-	return open.Differs()
+	return fixable.Differs()
 }

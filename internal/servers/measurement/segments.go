@@ -22,34 +22,34 @@ type logIndex struct {
 	sessions    []uint64  // hashed; 0 for none
 	durationsMs []float32 // durations of the calls with a known end
 
-	measured     int             // calls with times
-	withInstance int             // those of them that name their instance
-	instances    map[string]bool // their names
+	numMeasured     int             // calls with times
+	numWithInstance int             // those of them that name their instance
+	instances       map[string]bool // their names
 
-	early, late int // calls before and after the window
+	numBeforeWindow, numAfterWindow int // calls before and after the window
 }
 
-// confine counts the calls that start before or after a window. They are simulated, but not compared.
-func (o *logIndex) confine(w metrics.Window) error {
-	n := len(o.startsMs)
+// applyWindow counts the calls that start before or after a window. They are simulated, but not compared.
+func (index *logIndex) applyWindow(w metrics.Window) error {
+	n := len(index.startsMs)
 	if n == 0 {
 		return nil
 	}
-	fromMs := o.startsMs[0]
+	fromMs := index.startsMs[0]
 	if w.WarmUp != nil && w.WarmUp.Seconds != nil {
 		fromMs += float64(1000 * *w.WarmUp.Seconds)
-		o.early = sort.SearchFloat64s(o.startsMs, fromMs)
+		index.numBeforeWindow = sort.SearchFloat64s(index.startsMs, fromMs)
 	} else if w.WarmUp != nil && w.WarmUp.Tasks != nil {
-		o.early = *w.WarmUp.Tasks
-		fromMs = o.startsMs[min(o.early, n-1)]
+		index.numBeforeWindow = *w.WarmUp.Tasks
+		fromMs = index.startsMs[min(index.numBeforeWindow, n-1)]
 	}
 	if w.Seconds != nil {
-		o.late = n - sort.SearchFloat64s(o.startsMs, fromMs+float64(1000**w.Seconds))
+		index.numAfterWindow = n - sort.SearchFloat64s(index.startsMs, fromMs+float64(1000**w.Seconds))
 	}
-	if o.early >= n-o.late {
+	if index.numBeforeWindow >= n-index.numAfterWindow {
 		return usererr.New("none of its %s starts in the measured window", human.Plural(n, "request")).
 			Remedy("Lower metrics.warm_up or raise metrics.window_s. The requests start within %s.",
-				human.Duration(o.startsMs[n-1]-o.startsMs[0]))
+				human.Duration(index.startsMs[n-1]-index.startsMs[0]))
 	}
 	return nil
 }
@@ -63,40 +63,40 @@ func instanceOf(n *trace.Node) string {
 
 // indexLog reads a log once, and counts the calls without usable times in leftOut.
 func indexLog(t trace.Trace, leftOut map[string]int) (*logIndex, error) {
-	o := &logIndex{instances: map[string]bool{}}
-	return o, eachCall(t, func(c call) error {
+	index := &logIndex{instances: map[string]bool{}}
+	return index, eachCall(t, func(c timedCall) error {
 		session := uint64(0)
 		if c.Session != "" {
 			session = token.Identity(c.Session)
 		}
-		o.startsMs = append(o.startsMs, c.startMs)
-		o.sessions = append(o.sessions, session)
-		times, unusable := timesOf(c.Node)
-		if unusable != "" {
-			leftOut[unusable]++
+		index.startsMs = append(index.startsMs, c.startMs)
+		index.sessions = append(index.sessions, session)
+		times, skipReason := timesOf(c.Node)
+		if skipReason != "" {
+			leftOut[skipReason]++
 			return nil
 		}
-		o.measured++
+		index.numMeasured++
 		if times.E2EMs > 0 {
-			o.durationsMs = append(o.durationsMs, float32(times.E2EMs))
+			index.durationsMs = append(index.durationsMs, float32(times.E2EMs))
 		}
 		if name := instanceOf(c.Node); name != "" {
-			o.withInstance++
-			if !o.instances[name] {
-				o.instances[strings.Clone(name)] = true
+			index.numWithInstance++
+			if !index.instances[name] {
+				index.instances[strings.Clone(name)] = true
 			}
 		}
 		return nil
 	})
 }
 
-// role is the part that a call plays in a fit.
-type role uint8
+// callRole is the part that a call plays in a fit.
+type callRole uint8
 
 const (
-	unused   role = iota
-	loadOnly      // it is simulated for its effect on the others
-	compared
+	roleSkipped  callRole = iota
+	roleLoadOnly          // it is simulated for its effect on the others
+	roleCompared
 )
 
 // Limits on what is simulated of a long log. A fit simulates it a few dozen times.
@@ -104,60 +104,60 @@ const (
 	budgetCalls  = 16_000
 	budgetTokens = 100e6 // tokens of prompts with content, whose block ids are held in memory
 	segmentCalls = 1000  // compared calls of a segment; fewer if the budget is small
-	mostSegments = 8
-	// mostAround limits the calls before and after a segment, as a multiple of the budget.
-	mostAround = 3
+	maxSegments  = 8
+	// maxPaddingFactor limits the calls before and after a segment, as a multiple of the budget.
+	maxPaddingFactor = 3
 	// assumedDurationMs stands for the duration of requests in a log that has only their TTFT.
 	assumedDurationMs = 30e3
 )
 
-// choose returns the role of each call. A log within the budget is simulated whole. The budget is 16,000 calls, or
+// chooseRoles returns the role of each call. A log within the budget is simulated whole. The budget is 16,000 calls, or
 // fewer if the prompts have content and are long.
 //
 // Of a longer log, up to eight segments of 1,000 calls are compared, as many as fit the budget. They lie at equal
 // steps of the rows, so that each period counts by its traffic. The calls of three request durations before a
 // segment fill the servers, and those of one duration after it keep them busy. That duration is the 90th
 // percentile of the total latency.
-func (o *logIndex) choose(t trace.Trace) []role {
-	n, budget := len(o.startsMs), budgetCalls
+func (index *logIndex) chooseRoles(t trace.Trace) []callRole {
+	n, budget := len(index.startsMs), budgetCalls
 	hasContent := t.Header().Depth != trace.Lengths
 	if r := t.Report(); hasContent {
 		budget = int(max(segmentCalls, min(budgetCalls, budgetTokens*float64(r.Calls)/float64(r.InputTokens+1))))
 	}
-	inWindow := n - o.early - o.late
+	inWindow := n - index.numBeforeWindow - index.numAfterWindow
 	if n <= budget {
-		roles := slices.Repeat([]role{loadOnly}, n)
-		copy(roles[o.early:], slices.Repeat([]role{compared}, inWindow))
+		roles := slices.Repeat([]callRole{roleLoadOnly}, n)
+		copy(roles[index.numBeforeWindow:], slices.Repeat([]callRole{roleCompared}, inWindow))
 		return roles
 	}
 	durationMs := assumedDurationMs
-	if len(o.durationsMs) > 0 {
-		slices.Sort(o.durationsMs)
-		durationMs = float64(o.durationsMs[len(o.durationsMs)*9/10])
+	if len(index.durationsMs) > 0 {
+		slices.Sort(index.durationsMs)
+		durationMs = float64(index.durationsMs[len(index.durationsMs)*9/10])
 	}
-	size := min(segmentCalls, budget/4, inWindow)
-	around := func(first int) (from, to int) {
-		from = sort.SearchFloat64s(o.startsMs, o.startsMs[first]-float64(3*durationMs))
-		to = sort.SearchFloat64s(o.startsMs, o.startsMs[first+size-1]+durationMs)
-		return max(from, first-mostAround*budget*3/4), min(max(to, first+size), first+size+mostAround*budget/4)
+	segmentSize := min(segmentCalls, budget/4, inWindow)
+	paddedRange := func(first int) (from, to int) {
+		from = sort.SearchFloat64s(index.startsMs, index.startsMs[first]-float64(3*durationMs))
+		to = sort.SearchFloat64s(index.startsMs, index.startsMs[first+segmentSize-1]+durationMs)
+		return max(from, first-maxPaddingFactor*budget*3/4), min(max(to, first+segmentSize), first+segmentSize+maxPaddingFactor*budget/4)
 	}
-	var roles []role
-	for count := mostSegments; count > 0; count-- {
-		roles = make([]role, n)
-		simulated := 0
-		for k := range count {
-			first := o.early + (inWindow-size)*(2*k+1)/(2*count)
-			from, to := around(first)
-			simulated += to - from
+	var roles []callRole
+	for numSegments := maxSegments; numSegments > 0; numSegments-- {
+		roles = make([]callRole, n)
+		numSimulated := 0
+		for k := range numSegments {
+			first := index.numBeforeWindow + (inWindow-segmentSize)*(2*k+1)/(2*numSegments)
+			from, to := paddedRange(first)
+			numSimulated += to - from
 			for i := from; i < to; i++ {
-				roles[i] = max(roles[i], loadOnly)
+				roles[i] = max(roles[i], roleLoadOnly)
 			}
-			copy(roles[first:], slices.Repeat([]role{compared}, size))
+			copy(roles[first:], slices.Repeat([]callRole{roleCompared}, segmentSize))
 			if hasContent {
-				o.addEarlierTurns(roles, from, to)
+				index.addEarlierTurns(roles, from, to)
 			}
 		}
-		if simulated <= budget {
+		if numSimulated <= budget {
 			break
 		}
 	}
@@ -166,26 +166,26 @@ func (o *logIndex) choose(t trace.Trace) []role {
 
 // addEarlierTurns adds up to four earlier turns of each session in a segment, so that the caches hold the prefixes
 // that those sessions continue. The added calls at most double the segment.
-func (o *logIndex) addEarlierTurns(roles []role, from, to int) {
-	const turns = 4 // turns per session; a router may have spread them over instances
-	wanted := map[uint64]int{}
-	for _, session := range o.sessions[from:to] {
-		wanted[session] = turns
+func (index *logIndex) addEarlierTurns(roles []callRole, from, to int) {
+	const maxTurns = 4 // turns per session; a router may have spread them over instances
+	turnsLeft := map[uint64]int{}
+	for _, session := range index.sessions[from:to] {
+		turnsLeft[session] = maxTurns
 	}
-	delete(wanted, 0)
-	left := to - from
-	for i := from - 1; i >= 0 && left > 0 && len(wanted) > 0; i-- {
-		if wanted[o.sessions[i]] > 0 {
-			wanted[o.sessions[i]]--
-			roles[i] = max(roles[i], loadOnly)
-			left--
+	delete(turnsLeft, 0)
+	callsLeft := to - from
+	for i := from - 1; i >= 0 && callsLeft > 0 && len(turnsLeft) > 0; i-- {
+		if turnsLeft[index.sessions[i]] > 0 {
+			turnsLeft[index.sessions[i]]--
+			roles[i] = max(roles[i], roleLoadOnly)
+			callsLeft--
 		}
 	}
 }
 
-// startEarlier subtracts each call's latency from its timestamp, for a log whose timestamps are ends. The first
+// shiftEndsToStarts subtracts each call's latency from its timestamp, for a log whose timestamps are ends. The first
 // start then becomes time 0.
-func startEarlier(calls []*trace.Task) {
+func shiftEndsToStarts(calls []*trace.Task) {
 	for _, c := range calls {
 		lastedMs, _ := tasks.Duration(&c.Nodes[0])
 		c.ReleaseMs -= lastedMs

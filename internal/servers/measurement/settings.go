@@ -14,9 +14,9 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
-// settingsBeside reads the JSON or YAML file in which a tool keeps the settings of a result. It may be missing.
-func settingsBeside(result, name string) (gjson.Result, error) {
-	text, err := textfile.ReadFile(filepath.Join(filepath.Dir(result), name))
+// readAdjacentSettings reads the JSON or YAML file in which a tool keeps the settings of a result. It may be missing.
+func readAdjacentSettings(resultPath, name string) (gjson.Result, error) {
+	text, err := textfile.ReadFile(filepath.Join(filepath.Dir(resultPath), name))
 	if errors.Is(err, fs.ErrNotExist) {
 		return gjson.Result{}, nil
 	}
@@ -25,33 +25,33 @@ func settingsBeside(result, name string) (gjson.Result, error) {
 	}
 	text = textfile.JSON(text)
 	settings := gjson.ParseBytes(text)
-	isWhole := settings.IsObject() && strings.HasSuffix(strings.TrimSpace(string(text)), "}")
-	if err != nil || !isWhole { // The parser's message would quote the file, which may hold an API key.
+	isComplete := settings.IsObject() && strings.HasSuffix(strings.TrimSpace(string(text)), "}")
+	if err != nil || !isComplete { // The parser's message would quote the file, which may hold an API key.
 		return settings, usererr.New("the %s beside it cannot be read as a JSON object", name).
 			Remedy("Restore that file as the benchmark wrote it.")
 	}
 	return settings, nil
 }
 
-// optionsOn returns those of the options that are on, in JSON or as Python prints them.
-func optionsOn(v gjson.Result, options ...string) []string {
+// enabledOptions returns those of the options that are on, in JSON or as Python prints them.
+func enabledOptions(v gjson.Result, options ...string) []string {
 	return slices.DeleteFunc(options, func(option string) bool {
 		return slices.Contains([]string{"", "0", "[]", "false", "False", "None"}, v.Get(option).String())
 	})
 }
 
 // otherMedia returns those of "video" and "audio" for which a summary has a figure above 0.
-func otherMedia(v gjson.Result, figure string) []string {
-	return slices.DeleteFunc([]string{"video", "audio"}, func(medium string) bool { return number(v, medium+"."+figure) == 0 })
+func otherMedia(v gjson.Result, metric string) []string {
+	return slices.DeleteFunc([]string{"video", "audio"}, func(medium string) bool { return positiveNumber(v, medium+"."+metric) == 0 })
 }
 
-// nameUnrebuilt names the settings of a benchmark that its simulated requests do not follow. shared is what they share.
-func (l *Load) nameUnrebuilt(r *benchmarkResult, shared reuse) {
-	if len(shared.unknown) > 0 && shared.cached == 0 {
+// warnOfUnmodelled names the settings of a benchmark that its simulated requests do not follow. shared is what they share.
+func (l *Load) warnOfUnmodelled(r *benchmarkResult, reuse prefixReuse) {
+	if len(reuse.unmodelledSharing) > 0 && reuse.cachedFraction == 0 {
 		l.Findings.Add("reuse_differs", "%s was measured with %s, whose cache hits are not simulated and count as speed: have the server report its cached tokens.",
-			l.Name, strings.Join(shared.unknown, ", "))
+			l.Name, strings.Join(reuse.unmodelledSharing, ", "))
 	}
-	if len(r.unmodelled) > 0 {
-		l.Findings.Add("description_in_doubt", "%s was measured with %s, which the simulated requests lack: measure without that.", l.Name, strings.Join(r.unmodelled, ", "))
+	if len(r.unmodelledSettings) > 0 {
+		l.Findings.Add("description_in_doubt", "%s was measured with %s, which the simulated requests lack: measure without that.", l.Name, strings.Join(r.unmodelledSettings, ", "))
 	}
 }

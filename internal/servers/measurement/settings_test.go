@@ -171,7 +171,7 @@ func TestAIPerfRepeatsAHundredPromptsByDefault(t *testing.T) {
 func TestTheMeanLengthTellsWhatARangeRatioMeans(t *testing.T) {
 	for length, reach := range map[int]float64{500: 0.6, 625: 0.25} { // from 200 to 800, and from 375 to 625
 		r := resultOf(fmt.Sprintf(`%s,"dataset-name":"random","random-range-ratio":0.6,"random-input-len":%d`, totals, length))
-		expect.Near(t, fmt.Sprint(length), r.input.deviation, 500*reach/math.Sqrt(3))
+		expect.Near(t, fmt.Sprint(length), r.inputLen.stdDev, 500*reach/math.Sqrt(3))
 	}
 }
 

@@ -31,8 +31,8 @@ type Source struct {
 	// Trace holds its requests. It is nil for a result that lacks their starts, or lists only a sample.
 	Trace trace.Trace
 
-	summary benchmarkResult // zero for a log
-	digest  string          // identifies a source without a Trace
+	result benchmarkResult // zero for a log
+	digest string          // identifies a source without a Trace
 }
 
 // Reader finds the measurements in files and folders. It must be closed after their last use.
@@ -42,25 +42,25 @@ type Reader struct {
 	// Stages makes each run in a file a source of its own, even if all form one trace.
 	Stages bool
 
-	dirs []string
+	tempDirs []string
 }
 
 // TempDir returns a new folder that lasts until the reader is closed.
 func (r *Reader) TempDir() (string, error) {
 	dir, err := os.MkdirTemp("", "reprise-log-")
-	r.dirs = append(r.dirs, dir)
+	r.tempDirs = append(r.tempDirs, dir)
 	return dir, err
 }
 
 // Close removes the temporary folders.
 func (r *Reader) Close() {
-	for _, dir := range r.dirs {
+	for _, dir := range r.tempDirs {
 		_ = os.RemoveAll(dir) // the system clears what is left
 	}
 }
 
-// keep copies a stream to a temporary file, and returns its path.
-func (r *Reader) keep(name string, from io.Reader) (string, error) {
+// copyToTemp copies a stream to a temporary file, and returns its path.
+func (r *Reader) copyToTemp(name string, from io.Reader) (string, error) {
 	dir, err := r.TempDir()
 	if err != nil {
 		return "", err
@@ -110,7 +110,7 @@ func resultsIn(dir string, depth int) (files []string) {
 
 // Sources returns the measurements of a file, of a folder, or of standard input if path is "-". A folder without
 // results is one log in parts.
-func (r *Reader) Sources(path string) (all []*Source, err error) {
+func (r *Reader) Sources(path string) (sources []*Source, err error) {
 	name := path
 	if path == "-" {
 		name = "standard input"
@@ -123,99 +123,99 @@ func (r *Reader) Sources(path string) (all []*Source, err error) {
 			return nil, err
 		}
 		defer pipe.Close()
-		return r.ofStream(name, pipe)
+		return r.sourcesOfStream(name, pipe)
 	}
 	files := ResultsIn(path)
 	if files == nil {
-		return r.ofFile(path, path)
+		return r.sourcesOfFile(path, path)
 	}
 	for _, file := range files {
-		more, err := r.ofFile(file, file)
+		fileSources, err := r.sourcesOfFile(file, file)
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, more...)
+		sources = append(sources, fileSources...)
 	}
-	return slices.DeleteFunc(slices.Clone(all), func(s *Source) bool { return slices.ContainsFunc(all, s.isPrintOf) }), nil
+	return slices.DeleteFunc(slices.Clone(sources), func(s *Source) bool { return slices.ContainsFunc(sources, s.isPrintOf) }), nil
 }
 
 // isPrintOf reports whether s is the printed form of a run that was also saved.
 func (s *Source) isPrintOf(saved *Source) bool {
 	const lastDigit = 0.01
-	a := &s.summary
-	b := &saved.summary
-	apart := max(math.Abs(a.medians.TTFTMs-b.medians.TTFTMs), math.Abs(a.outputRate-b.outputRate))
-	return a.text == "" && b.text != "" && a.completed == b.completed && apart < lastDigit
+	a := &s.result
+	b := &saved.result
+	difference := max(math.Abs(a.medians.TTFTMs-b.medians.TTFTMs), math.Abs(a.outputRate-b.outputRate))
+	return a.rawJSON == "" && b.rawJSON != "" && a.numCompleted == b.numCompleted && difference < lastDigit
 }
 
-func (r *Reader) ofStream(name string, from io.Reader) ([]*Source, error) {
-	path, err := r.keep(name, from)
+func (r *Reader) sourcesOfStream(name string, from io.Reader) ([]*Source, error) {
+	path, err := r.copyToTemp(name, from)
 	if err != nil {
 		return nil, err
 	}
-	all, err := r.ofFile(name, path)
+	sources, err := r.sourcesOfFile(name, path)
 	if err != nil {
 		return nil, usererr.Of(err).Edited(strings.NewReplacer(path, name).Replace)
 	}
-	return all, nil
+	return sources, nil
 }
 
-func (r *Reader) ofFile(name, path string) ([]*Source, error) {
+func (r *Reader) sourcesOfFile(name, path string) ([]*Source, error) {
 	if err := enginelog.CheckSize(path); err != nil {
 		return nil, err
 	}
 	if enginelog.KindOf(path) == enginelog.WithResult {
-		return r.ofServerAndClient(name, path)
+		return r.sourcesOfEngineLog(name, path)
 	}
-	t, unreadable := r.Open(path, false)
-	if unreadable == nil && t.Header().Format == "mooncake" && t.Report().Measured == 0 {
+	t, traceErr := r.Open(path, false)
+	if traceErr == nil && t.Header().Format == "mooncake" && t.Report().Measured == 0 {
 		if log, err := r.Open(path, true); err == nil { // the detected format ignores the measured times of sessions
 			t = log
 		}
 	}
-	if unreadable == nil && IsBenchmark(t) && t.Report().Calls > 0 && t.Report().OutputTokens == 0 {
+	if traceErr == nil && IsBenchmark(t) && t.Report().Calls > 0 && t.Report().OutputTokens == 0 {
 		return nil, fmt.Errorf("%s: %w", name, errNoText)
 	}
-	if unreadable == nil && t.Header().Format == "aiperf-profile" {
-		return []*Source{{Name: name, Trace: t, summary: aiperfSummary(path)}}, nil
+	if traceErr == nil && t.Header().Format == "aiperf-profile" {
+		return []*Source{{Name: name, Trace: t, result: aiperfSummary(path)}}, nil
 	}
 	var text []byte
-	if unreadable != nil || slices.Contains(resultFormats, t.Header().Format) {
+	if traceErr != nil || slices.Contains(resultFormats, t.Header().Format) {
 		text, _ = textfile.ReadFile(path) // If it is no result, the trace readers' error is returned below.
 	}
 	results := readResults(text)
 	if results == nil {
-		return []*Source{{Name: name, Trace: t}}, cmp.Or(unread(name, text), unreadable)
+		return []*Source{{Name: name, Trace: t}}, cmp.Or(unsupportedFormatError(name, text), traceErr)
 	}
-	if err := checkText(name, results); err != nil {
+	if err := checkAnswersHaveText(name, results); err != nil {
 		return nil, err
 	}
 	for i := range results {
-		if one := &results[i]; one.readSettings != nil {
-			one.fault = cmp.Or(one.fault, one.readSettings(one, path))
+		if result := &results[i]; result.readSettings != nil {
+			result.parseErr = cmp.Or(result.parseErr, result.readSettings(result, path))
 		}
 	}
-	_, hasBadRows := errors.AsType[*trace.Refusal](unreadable)
+	_, hasBadRows := errors.AsType[*trace.Refusal](traceErr)
 	if hasBadRows && !slices.ContainsFunc(results, func(r benchmarkResult) bool { return r.requests == nil }) {
-		return nil, unreadable
+		return nil, traceErr
 	}
-	timed := unreadable == nil && t.Report().Untimed == 0 && !slices.ContainsFunc(results, func(r benchmarkResult) bool { return r.sampled })
-	if timed && (len(results) == 1 || !r.Stages) {
+	hasStarts := traceErr == nil && t.Report().Untimed == 0 && !slices.ContainsFunc(results, func(r benchmarkResult) bool { return r.listsOnlySample })
+	if hasStarts && (len(results) == 1 || !r.Stages) {
 		if len(results) > 1 {
 			results[0].pace = Pace{}
 		}
-		return []*Source{{Name: name, Trace: t, summary: results[0]}}, nil
+		return []*Source{{Name: name, Trace: t, result: results[0]}}, nil
 	}
-	return r.ofResults(name, text, results, timed)
+	return r.sourcesOfResults(name, text, results, hasStarts)
 }
 
-// ofServerAndClient reads the results within an engine's log. Each was measured on the server that started last
+// sourcesOfEngineLog reads the results within an engine's log. Each was measured on the server that started last
 // before it, or else on that of the whole file. Of servers that differ and ran side by side, none is taken.
-func (r *Reader) ofServerAndClient(name, path string) ([]*Source, error) {
+func (r *Reader) sourcesOfEngineLog(name, path string) ([]*Source, error) {
 	text, err := textfile.ReadFile(path)
 	results := readPrinted(text)
 	if results == nil {
-		return nil, cmp.Or(err, unread(name, text))
+		return nil, cmp.Or(err, unsupportedFormatError(name, text))
 	}
 	var server serverinfo.Report
 	readStart := func(part []byte) {
@@ -230,20 +230,20 @@ func (r *Reader) ofServerAndClient(name, path string) ([]*Source, error) {
 	readStart(text)
 	from := 0
 	for i := range results {
-		one := &results[i]
-		readStart(text[from:one.offset])
-		from = one.offset
+		result := &results[i]
+		readStart(text[from:result.fileOffset])
+		from = result.fileOffset
 		if !server.IsEmpty() {
-			one.server = server
+			result.server = server
 		}
 	}
-	all, err := r.ofResults(name, text, results, false)
-	return all, cmp.Or(checkText(name, results), err)
+	sources, err := r.sourcesOfResults(name, text, results, false)
+	return sources, cmp.Or(checkAnswersHaveText(name, results), err)
 }
 
-// checkText refuses a run whose answers were empty.
-func checkText(name string, results []benchmarkResult) error {
-	if i := slices.IndexFunc(results, func(r benchmarkResult) bool { return r.textless }); i >= 0 {
+// checkAnswersHaveText refuses a run whose answers were empty.
+func checkAnswersHaveText(name string, results []benchmarkResult) error {
+	if i := slices.IndexFunc(results, func(r benchmarkResult) bool { return r.hasEmptyAnswers }); i >= 0 {
 		return fmt.Errorf("%s: %w", runName(name, i, len(results)), errNoText)
 	}
 	return nil
@@ -262,35 +262,35 @@ func runName(file string, i, runs int) string {
 	return file + " #" + strconv.Itoa(i+1)
 }
 
-// ofResults returns a source for each run of a file. timed says that they list their requests with starts.
-func (r *Reader) ofResults(name string, text []byte, results []benchmarkResult, timed bool) (all []*Source, err error) {
+// sourcesOfResults returns a source for each run of a file. timed says that they list their requests with starts.
+func (r *Reader) sourcesOfResults(name string, text []byte, results []benchmarkResult, hasStarts bool) (sources []*Source, err error) {
 	digest := fmt.Sprintf("sha256:%x", sha256.Sum256(text))
-	for i, one := range results {
-		s := &Source{Name: runName(name, i, len(results)), summary: one, digest: digest}
-		err := one.fault
-		if timed {
-			s.Trace, err = r.openText(s.Name, one.text)
+	for i, result := range results {
+		s := &Source{Name: runName(name, i, len(results)), result: result, digest: digest}
+		err := result.parseErr
+		if hasStarts {
+			s.Trace, err = r.openText(s.Name, result.rawJSON)
 		}
-		allFailed := timed && one.completed == 0 && one.failed+one.unfinished > 0 // its summary stands for it
+		allFailed := hasStarts && result.numCompleted == 0 && result.numFailed+result.numUnfinished > 0 // its summary stands for it
 		if err != nil && !allFailed {
 			return nil, invalid.InFile(s.Name, err)
 		}
-		all = append(all, s)
+		sources = append(sources, s)
 	}
-	return all, nil
+	return sources, nil
 }
 
 func (r *Reader) openText(name, text string) (trace.Trace, error) {
-	path, err := r.keep(name, strings.NewReader(text))
+	path, err := r.copyToTemp(name, strings.NewReader(text))
 	if err != nil {
 		return nil, err
 	}
 	return r.Open(path, false)
 }
 
-// report returns what a result or a recording says of its servers.
-func (s *Source) report() serverinfo.Report {
-	r := s.summary.server
+// serverReport returns what a result or a recording says of its servers.
+func (s *Source) serverReport() serverinfo.Report {
+	r := s.result.server
 	if s.Trace != nil && s.Trace.Header().Server != nil {
 		r.Server = *s.Trace.Header().Server
 	}
@@ -300,22 +300,22 @@ func (s *Source) report() serverinfo.Report {
 
 // pace returns the load that the source states, or else the concurrency that its starts show.
 func (s *Source) pace() Pace {
-	p := s.summary.pace
+	p := s.result.pace
 	if p.Rate == 0 && p.Concurrency == 0 && s.Trace != nil {
 		p.Concurrency = s.Trace.Report().Concurrency
 	}
 	return p
 }
 
-func (s *Source) load(o Options) (*Load, error) {
+func (s *Source) buildLoad(opts Options) (*Load, error) {
 	if s.Trace == nil {
-		derived := s.summary.deriveTPOT()
-		if r := &s.summary; o.Rerun { // with the printed digits, a block and its JSON get one answer
+		derived := s.result.deriveTPOT()
+		if r := &s.result; opts.Rerun { // with the printed digits, a block and its JSON get one answer
 			for _, v := range []*float64{&r.medians.TTFTMs, &r.medians.TPOTMs, &r.medians.E2EMs, &r.outputRate} {
 				*v = math.Round(*v*100) / 100
 			}
 		}
-		l, err := s.summary.rebuild(s.Name, o)
+		l, err := s.result.rebuildLoad(s.Name, opts)
 		if err == nil {
 			l.Digest = s.digest
 			l.DerivedTPOT = derived
@@ -323,13 +323,13 @@ func (s *Source) load(o Options) (*Load, error) {
 		}
 		return l, err
 	}
-	l, err := ofTrace(s.Name, s.Trace, s.summary, o)
+	l, err := loadFromTrace(s.Name, s.Trace, s.result, opts)
 	if err != nil {
 		return nil, err
 	}
 	l.Pace = s.pace()
-	l.Figures = l.figures()
-	if r := s.Trace.Report(); o.Rerun && r.Concurrency > 0 && r.Independent && len(l.Parts) == 1 {
+	l.Figures = l.computeFigures()
+	if r := s.Trace.Report(); opts.Rerun && r.Concurrency > 0 && r.Independent && len(l.Parts) == 1 {
 		l.Pace.Concurrency = r.Concurrency
 		l.Parts[0].Arrival = l.Pace.arrival()
 	}

@@ -14,14 +14,14 @@ type spreadGuess struct {
 
 // lacksDeviation reports whether a result is of a closed loop, and states only the mean of its outputs.
 func (r *benchmarkResult) lacksDeviation(pace Pace) bool {
-	return r.output.median == 0 && r.output.deviation == 0 && pace.Concurrency > 1
+	return r.outputLen.median == 0 && r.outputLen.stdDev == 0 && pace.Concurrency > 1
 }
 
 // InferredSpreads returns the spread of each load whose times had to show it, in ascending order.
 func InferredSpreads(loads []*Load) (spreads []float64) {
 	for _, l := range loads {
-		if l.guess != nil {
-			spreads = append(spreads, l.guess.spread)
+		if l.spreadGuess != nil {
+			spreads = append(spreads, l.spreadGuess.spread)
 		}
 	}
 	slices.Sort(spreads)
@@ -31,23 +31,23 @@ func InferredSpreads(loads []*Load) (spreads []float64) {
 // ShareSpread gives a load whose times show no spread the median of its sweep: the loads whose mean lengths are within
 // 5 % of its own. They come from one data set, and the few requests of a light load can hide the signs.
 func ShareSpread(loads []*Load) error {
-	alike := func(a, b lengths) bool { return math.Abs(a.mean/b.mean-1) <= 0.05 }
+	alike := func(a, b lengthStats) bool { return math.Abs(a.mean/b.mean-1) <= 0.05 }
 	for _, l := range loads {
-		g := l.guess
-		if g == nil || g.spread > 0 {
+		guess := l.spreadGuess
+		if guess == nil || guess.spread > 0 {
 			continue
 		}
 		spreads := InferredSpreads(slices.DeleteFunc(slices.Clone(loads), func(other *Load) bool {
-			return other.guess == nil || !alike(other.guess.result.input, g.result.input) || !alike(other.guess.result.output, g.result.output)
+			return other.spreadGuess == nil || !alike(other.spreadGuess.result.inputLen, guess.result.inputLen) || !alike(other.spreadGuess.result.outputLen, guess.result.outputLen)
 		}))
-		g.spread = spreads[len(spreads)/2]
-		g.options.sweepSpread = g.spread
-		again, err := g.result.rebuild(l.Name, g.options)
+		guess.spread = spreads[len(spreads)/2]
+		guess.options.sweepSpread = guess.spread
+		rebuilt, err := guess.result.rebuildLoad(l.Name, guess.options)
 		if err != nil {
 			return err
 		}
-		l.Parts = again.Parts
-		l.rebuildWith = again.rebuildWith
+		l.Parts = rebuilt.Parts
+		l.rebuildWith = rebuilt.rebuildWith
 	}
 	return nil
 }
@@ -57,18 +57,18 @@ func ShareSpread(loads []*Load) error {
 // not full, so the narrowest outputs are those of a run that filled it in the same time.
 func (l *Load) OtherSpreads() (others []*Load, err error) {
 	const wideSpread = 0.3
-	g := l.guess
-	if g == nil || g.spread == 0 && g.result.output.mean == math.Round(g.result.output.mean) {
+	guess := l.spreadGuess
+	if guess == nil || guess.spread == 0 && guess.result.outputLen.mean == math.Round(guess.result.outputLen.mean) {
 		return nil, nil
 	}
-	r := g.result
-	deviations := []float64{wideSpread * r.output.mean}
-	if rounds := float64(r.completed) / float64(l.Pace.Concurrency); rounds != math.Ceil(rounds) {
+	r := guess.result
+	deviations := []float64{wideSpread * r.outputLen.mean}
+	if rounds := float64(r.numCompleted) / float64(l.Pace.Concurrency); rounds != math.Ceil(rounds) {
 		deviations = append(deviations, r.outputDeviation(l.Pace, math.Ceil(rounds)))
 	}
 	for _, tokens := range deviations {
-		r.output = lengths{mean: r.output.mean, median: r.output.mean, deviation: tokens}
-		other, err := r.rebuild(l.Name, g.options)
+		r.outputLen = lengthStats{mean: r.outputLen.mean, median: r.outputLen.mean, stdDev: tokens}
+		other, err := r.rebuildLoad(l.Name, guess.options)
 		if err != nil {
 			return nil, err
 		}

@@ -10,8 +10,8 @@ import (
 
 func TestALogOfUpTo16000CallsIsSimulatedWhole(t *testing.T) {
 	for calls, want := range map[int]bool{16_000: true, 16_001: false} {
-		roles := everySecond(calls).choose(trace.Of(trace.Header{Depth: trace.Lengths}))
-		expect.Equal(t, calls, !slices.Contains(roles, unused), want)
+		roles := everySecond(calls).chooseRoles(trace.Of(trace.Header{Depth: trace.Lengths}))
+		expect.Equal(t, calls, !slices.Contains(roles, roleSkipped), want)
 	}
 }
 

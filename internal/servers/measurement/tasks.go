@@ -27,8 +27,8 @@ func writeTasks(draft *rundir.Draft, t trace.Trace) (*metrics.TaskSummary, error
 
 // addTask adds a task at the recorded times of its nodes.
 func addTask(results *metrics.Tasks, task *trace.Task, originMs float64) error {
-	open := results.Release(task.ID, task.Calls(), math.Inf(1))
-	open.EndMs = 0
+	record := results.Release(task.ID, task.Calls(), math.Inf(1))
+	record.EndMs = 0
 	for i := range task.Nodes {
 		n := &task.Nodes[i]
 		recorded := tasks.Recorded(n)
@@ -36,22 +36,22 @@ func addTask(results *metrics.Tasks, task *trace.Task, originMs float64) error {
 			continue
 		}
 		startMs := recorded.StartMs - originMs
-		ms, _ := tasks.Duration(n)
-		open.StartMs = min(open.StartMs, startMs)
-		open.EndMs = max(open.EndMs, startMs+ms)
+		durationMs, _ := tasks.Duration(n)
+		record.StartMs = min(record.StartMs, startMs)
+		record.EndMs = max(record.EndMs, startMs+durationMs)
 		switch n.Kind {
 		case trace.Tool:
-			open.ToolCalls++
-			open.Tools = append(open.Tools, metrics.Span{StartMs: startMs, Ms: ms})
+			record.ToolCalls++
+			record.Tools = append(record.Tools, metrics.Span{StartMs: startMs, Ms: durationMs})
 		case trace.LLM:
-			times, unusable := timesOf(n)
-			results.Send(open, math.NaN())
-			if err := results.Add(new(rowOf(call{Node: n}, startMs, times, unusable)), ms); err != nil {
+			times, skipReason := timesOf(n)
+			results.Send(record, math.NaN())
+			if err := results.Add(new(rowOf(timedCall{Node: n}, startMs, times, skipReason)), durationMs); err != nil {
 				return err
 			}
 		}
 	}
-	open.StartMs = min(open.StartMs, open.EndMs)
-	results.End(open, open.EndMs)
+	record.StartMs = min(record.StartMs, record.EndMs)
+	results.End(record, record.EndMs)
 	return nil
 }

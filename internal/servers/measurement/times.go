@@ -16,27 +16,27 @@ import (
 // Times are the latencies of a request, or their medians, in ms. Unknown ones are NaN.
 type Times struct{ TTFTMs, TPOTMs, E2EMs float64 }
 
-func unknown() Times { return Times{math.NaN(), math.NaN(), math.NaN()} }
+func unknownTimes() Times { return Times{math.NaN(), math.NaN(), math.NaN()} }
 
-func (t Times) known() bool { return t.TTFTMs > 0 || t.E2EMs > 0 }
+func (t Times) hasTTFTOrE2E() bool { return t.TTFTMs > 0 || t.E2EMs > 0 }
 
 // Of returns the times of a simulated row, with NaN wherever t has NaN, so that the measured and the simulated
 // medians cover the same requests.
 func (t Times) Of(r *metrics.Row) Times {
-	where := func(measured, simulated float64) float64 {
+	ifMeasured := func(measured, simulated float64) float64 {
 		if math.IsNaN(measured) {
 			return measured
 		}
 		return simulated
 	}
-	return Times{where(t.TTFTMs, r.TTFTMs()), where(t.TPOTMs, r.TPOTMs()), where(t.E2EMs, r.E2EMs())}
+	return Times{ifMeasured(t.TTFTMs, r.TTFTMs()), ifMeasured(t.TPOTMs, r.TPOTMs()), ifMeasured(t.E2EMs, r.E2EMs())}
 }
 
 // The usual range of the time per token. Each unit of time is a thousand times the next, so a time in
 // the wrong unit lies outside.
 const (
-	shortestTokenMs = 1
-	longestTokenMs  = 1000
+	minTokenMs = 1
+	maxTokenMs = 1000
 )
 
 // Why a request's times are not used.
@@ -49,26 +49,26 @@ const (
 )
 
 // timesOf returns the measured times of a call, or else the reason why it has none that can be used.
-func timesOf(n *trace.Node) (t Times, unusable string) {
+func timesOf(n *trace.Node) (t Times, skipReason string) {
 	r := tasks.Recorded(n)
 	switch {
 	case r == nil:
-		return unknown(), reasonUntimed
+		return unknownTimes(), reasonUntimed
 	case n.Details.Finish == trace.FinishFailed:
-		return unknown(), reasonFailed
+		return unknownTimes(), reasonFailed
 	case n.Details.Finish == trace.FinishCancelled:
-		return unknown(), reasonCancelled
+		return unknownTimes(), reasonCancelled
 	case n.Details.Finish == tasks.FinishCutOff:
-		return unknown(), reasonCutOff
+		return unknownTimes(), reasonCutOff
 	}
 	since := func(ms float64) float64 { return math.Round((ms-r.StartMs)*1e3) / 1e3 } // Unix times are not exact below that
-	return derive(since(r.FirstTokenMs), since(r.EndMs), n.OutputTokens)
+	return deriveTimes(since(r.FirstTokenMs), since(r.EndMs), n.OutputTokens)
 }
 
-// derive returns the times of a request from its TTFT, its total latency and its output tokens. If the last token
+// deriveTimes returns the times of a request from its TTFT, its total latency and its output tokens. If the last token
 // came within 1 % of the first, at less than 1 ms a token, the answer was not streamed, and its TTFT is not used.
-func derive(ttftMs, e2eMs float64, tokens int32) (t Times, unusable string) {
-	t = unknown()
+func deriveTimes(ttftMs, e2eMs float64, tokens int32) (t Times, skipReason string) {
+	t = unknownTimes()
 	if ttftMs > 0 {
 		t.TTFTMs = ttftMs
 	}
@@ -77,14 +77,14 @@ func derive(ttftMs, e2eMs float64, tokens int32) (t Times, unusable string) {
 	}
 	decodeMs := t.E2EMs - t.TTFTMs
 	tokenMs := decodeMs / float64(tokens-1)
-	atOnce := math.Abs(decodeMs) <= t.E2EMs/100 && tokenMs < shortestTokenMs
+	notStreamed := math.Abs(decodeMs) <= t.E2EMs/100 && tokenMs < minTokenMs
 	switch {
-	case !t.known():
+	case !t.hasTTFTOrE2E():
 		return t, reasonUntimed
 	case decodeMs < -t.E2EMs/100:
-		return unknown(), reasonReversed
+		return unknownTimes(), reasonReversed
 	case tokens < 2:
-	case atOnce:
+	case notStreamed:
 		t.TTFTMs = math.NaN()
 	default:
 		t.TPOTMs = tokenMs
@@ -114,23 +114,23 @@ func Quantiles(list []Times, q float64) Times {
 
 // timeSet holds the times of the requests that are compared, and the counts that show a wrong unit or clock.
 type timeSet struct {
-	recorded bool // Reprise took the times, so their unit is certain
+	isRecording bool // Reprise took the times, so their unit is certain
 
-	times    []Times
-	tokensMs []float64 // the time per token of each, or NaN
-	reversed int
-	untimed  int
+	times       []Times
+	perTokenMs  []float64 // the time per token of each, or NaN
+	numReversed int
+	numUntimed  int
 }
 
 // add counts a request, and reports whether it has times.
-func (c *timeSet) add(t Times, unusable string, tokens int32) bool {
-	if unusable == reasonReversed {
-		c.reversed++
+func (c *timeSet) add(t Times, skipReason string, tokens int32) bool {
+	if skipReason == reasonReversed {
+		c.numReversed++
 	}
-	if unusable == reasonUntimed {
-		c.untimed++
+	if skipReason == reasonUntimed {
+		c.numUntimed++
 	}
-	if unusable != "" {
+	if skipReason != "" {
 		return false
 	}
 	tokenMs := t.TPOTMs
@@ -138,7 +138,7 @@ func (c *timeSet) add(t Times, unusable string, tokens int32) bool {
 		tokenMs = t.E2EMs / float64(tokens)
 	}
 	c.times = append(c.times, t)
-	c.tokensMs = append(c.tokensMs, tokenMs)
+	c.perTokenMs = append(c.perTokenMs, tokenMs)
 	return true
 }
 
@@ -153,39 +153,39 @@ type Doubt struct {
 // Message returns the doubt as a statement with its remedy.
 func (d Doubt) Message() *usererr.Error { return usererr.New("%s", d.Text).Remedy("%s", d.Remedy) }
 
-// doubt questions the unit of the times if most first tokens come after the last, if the median token takes less
+// warning questions the unit of the times if most first tokens come after the last, if the median token takes less
 // than 1 ms or more than 1 s, or if the median TTFT is below 1 ms. Otherwise it checks the clock.
-func (c *timeSet) doubt() Doubt {
+func (c *timeSet) warning() Doubt {
 	remedy := "Check the unit of the times, which a column's name states, as in ttft_ms or latency_s."
-	if c.recorded {
+	if c.isRecording {
 		remedy = "Check that a real model answered, because a mock's times say nothing of a server."
 	}
-	ttftMs, tokenMs := Quantiles(c.times, 0.5).TTFTMs, quantile(c.tokensMs, 0.5, func(ms float64) float64 { return ms })
+	ttftMs, tokenMs := Quantiles(c.times, 0.5).TTFTMs, quantile(c.perTokenMs, 0.5, func(ms float64) float64 { return ms })
 	switch {
-	case c.reversed > len(c.times):
+	case c.numReversed > len(c.times):
 		return Doubt{Text: "most requests have their first token after their last", Remedy: remedy, Impossible: true}
-	case tokenMs < shortestTokenMs || tokenMs > longestTokenMs:
+	case tokenMs < minTokenMs || tokenMs > maxTokenMs:
 		return Doubt{Text: "a token takes " + human.Duration(tokenMs) + ", which is implausible", Remedy: remedy}
-	case ttftMs < shortestTokenMs:
+	case ttftMs < minTokenMs:
 		return Doubt{Text: "the first token takes only " + human.Duration(ttftMs), Remedy: remedy, Impossible: true}
 	}
-	return c.coarseness().doubt(Quantiles(c.times, 0.5))
+	return c.coarseness().warning(Quantiles(c.times, 0.5))
 }
 
-// call is a call of a trace, with its recorded start.
-type call struct {
+// timedCall is a call of a trace, with its recorded start.
+type timedCall struct {
 	*trace.Node
-	task    string
+	taskID  string
 	startMs float64
 }
 
 // eachCall visits the calls whose start is known, in the order of their starts.
-func eachCall(t trace.Trace, visit func(call) error) error {
+func eachCall(t trace.Trace, visit func(timedCall) error) error {
 	independent := t.Report().Independent
-	var unsorted []call
+	var unsorted []timedCall
 	err := trace.Each(t, func(task *trace.Task) error {
 		for i := range task.Nodes {
-			c := call{&task.Nodes[i], task.ID, math.NaN()}
+			c := timedCall{&task.Nodes[i], task.ID, math.NaN()}
 			if r := tasks.Recorded(c.Node); independent {
 				c.startMs = task.ReleaseMs
 			} else if r != nil {
@@ -201,18 +201,18 @@ func eachCall(t trace.Trace, visit func(call) error) error {
 		}
 		return nil
 	})
-	slices.SortStableFunc(unsorted, func(a, b call) int { return cmp.Compare(a.startMs, b.startMs) })
+	slices.SortStableFunc(unsorted, func(a, b timedCall) int { return cmp.Compare(a.startMs, b.startMs) })
 	for i := 0; i < len(unsorted) && err == nil; i++ {
 		err = visit(unsorted[i])
 	}
 	return err
 }
 
-// failures counts the requests of a log that failed without any output.
-func failures(r *trace.Report) (n int) {
-	for _, left := range r.LeftOut {
-		if left.Reason == tasks.FailedRequest {
-			n += left.Rows
+// numFailedRequests counts the requests of a log that failed without any output.
+func numFailedRequests(r *trace.Report) (n int) {
+	for _, leftOut := range r.LeftOut {
+		if leftOut.Reason == tasks.FailedRequest {
+			n += leftOut.Rows
 		}
 	}
 	return n

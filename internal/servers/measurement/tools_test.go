@@ -21,17 +21,17 @@ import (
 func resultOf(fields string) benchmarkResult { return readResults([]byte("{" + fields + "}"))[0] }
 
 func TestEachToolsFiguresAreReadInTheirUnits(t *testing.T) {
-	scope := ofEvalScope(gjson.Parse(strings.Replace(evalScopeNew, "{", `{"KV Cache Hit Rate (%)":25,`, 1)))
+	scope := parseEvalScope(gjson.Parse(strings.Replace(evalScopeNew, "{", `{"KV Cache Hit Rate (%)":25,`, 1)))
 	expect.Near(t, "evalscope's throughput", scope.outputRate, 1010/5.05)
-	expect.Near(t, "evalscope's hits", scope.reuse.cached, 0.25)
+	expect.Near(t, "evalscope's hits", scope.reuse.cachedFraction, 0.25)
 	expect.Near(t, "a throughput from the duration", resultOf(totals+`,"duration":5`).outputRate, 202)
 	for unit, ms := range map[string]float64{"s": 2000, "sec": 2000, "us": 0.002, "ns": 2e-6} {
 		expect.Near(t, unit, resultOf(`"request_latency":{"avg":2,"unit":"`+unit+`"}`).latencies.E2E.Mean, ms)
 	}
 	aiperf := resultOf(`"aiperf_version":"1","overall_usage_prompt_cache_read_pct":{"avg":30},"inter_chunk_latency":{"avg":30},"inter_token_latency":{"avg":10}`)
-	expect.Same(t, "AIPerf's hits and chunks", fmt.Sprint(aiperf.reuse.cached, aiperf.drafts.ChunkTokens), "0.3 3")
+	expect.Same(t, "AIPerf's hits and chunks", fmt.Sprint(aiperf.reuse.cachedFraction, aiperf.drafts.ChunkTokens), "0.3 3")
 	listed := resultOf(`"input_lens":[9,9,9,0],"output_lens":[3,3,3,3],"ttfts":[0,0.1,0.1,0.1],"latencies":[1,2,3,4],"generated_texts":["","a","a","a"],"output_throughput":90`)
-	expect.Same(t, "without the empty answer", fmt.Sprint(listed.completed, listed.failed, listed.outputRate, listed.requests[0].e2eMs), "2 2 60 2000")
+	expect.Same(t, "without the empty answer", fmt.Sprint(listed.numCompleted, listed.numFailed, listed.outputRate, listed.requests[0].e2eMs), "2 2 60 2000")
 	expect.Same(t, "a printed line after JSON that is no result", len(readJSON([]byte("{\"a\":1}\n{"+totals+"}"))), 0)
 }
 
@@ -45,10 +45,10 @@ func TestOnlyAFixedNumberOfRequestsIsCountedWork(t *testing.T) {
 		aiperfRun: false, aiperfRun + `,"input_config":{"phases":[{"requests":9},{"kind":"warmup"},{"exclude_from_results":true}]}`: true,
 		aiperfRun + `,"input_config":{"phases":[{"requests":9,"duration":9}]}`: false,
 	} {
-		expect.Same(t, fields, (&Source{summary: resultOf(fields)}).coversPeriod(), !counted)
+		expect.Same(t, fields, (&Source{result: resultOf(fields)}).coversPeriod(), !counted)
 	}
 	for want, log := range map[bool]trace.Trace{true: trace.Of(trace.Header{}, loggedCall("a", 0, nil)), false: &tasks.Derived{}} {
-		expect.Same(t, "single calls", (&Source{Trace: log, summary: benchmarkResult{counted: true}}).coversPeriod(), want)
+		expect.Same(t, "single calls", (&Source{Trace: log, result: benchmarkResult{hasFixedCount: true}}).coversPeriod(), want)
 	}
 }
 
@@ -58,7 +58,7 @@ func TestWhichDataSetsSendRandomTokens(t *testing.T) {
 		even: true, uneven: false, uneven + `"dataset_name":"random",`: true, `"dataset-name":"sharegpt",`: false,
 		`"backend":"sglang",`: false, `"backend":"sglang","dataset_name":"random",`: false, `"backend":"sglang","dataset_name":"random-ids",`: true,
 	} {
-		expect.Same(t, fields, resultOf(fields+totals).randomTokens, want)
+		expect.Same(t, fields, resultOf(fields+totals).usesRandomTokens, want)
 	}
 	for attention, want := range map[bool]trace.Parallel{false: {Tensor: 8, Data: 4}, true: {Tensor: 2, Data: 4}} {
 		expect.Same(t, attention, resultOf(fmt.Sprintf(`%s,"server_info":{"tp_size":8,"dp_size":4,"enable_dp_attention":%v}`, totals, attention)).server.Parallel, want)
@@ -85,10 +85,10 @@ func TestAFolderHasEachResultOnceFromThreeLevelsBelow(t *testing.T) {
 	}
 	expect.Same(t, "sources", names, []string{"saved.json", "other.txt", "summary.json"})
 
-	sources, err = r.ofStream("pipe", strings.NewReader(saved+"\n"+saved))
+	sources, err = r.sourcesOfStream("pipe", strings.NewReader(saved+"\n"+saved))
 	expect.NoError(t, err)
 	expect.Same(t, "a stream", sources[1].Name, "pipe #2")
-	_, err = r.ofStream("pipe", strings.NewReader("Serving Benchmark Result"))
+	_, err = r.sourcesOfStream("pipe", strings.NewReader("Serving Benchmark Result"))
 	expect.Says(t, "its fault", err, "pipe: a part")
 }
 

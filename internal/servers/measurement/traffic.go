@@ -12,7 +12,7 @@ const unevenSpread = 0.05
 
 // Traffic returns the configuration keys of synthetic traffic that resembles the load. One shared prefix stands for
 // the cached share of its prompts. Synthetic lengths have one spread, which is that of the prompts, since they decide TTFT.
-func (l *Load) Traffic(cached float64, routesAtRandom bool) map[string]any {
+func (l *Load) Traffic(cachedFraction float64, routesAtRandom bool) map[string]any {
 	var inputs, outputs []float64
 	var images, imageTokens float64
 	for _, part := range l.Parts {
@@ -27,35 +27,35 @@ func (l *Load) Traffic(cached float64, routesAtRandom bool) map[string]any {
 			return nil
 		})
 	}
-	requests := float64(len(inputs))
-	text := max(1, math.Round(stats.Mean(inputs)-imageTokens/requests))
-	keys := map[string]any{"trace.input": text, "trace.output": math.Round(stats.Mean(outputs)), "trace.spread": 0.0}
+	numRequests := float64(len(inputs))
+	textTokens := max(1, math.Round(stats.Mean(inputs)-imageTokens/numRequests))
+	keys := map[string]any{"trace.input": textTokens, "trace.output": math.Round(stats.Mean(outputs)), "trace.spread": 0.0}
 	if spread := max(stats.Variation(inputs), min(stats.Variation(outputs), unevenSpread)); spread > 0 {
 		keys["trace.spread"] = math.Round(100*spread) / 100
 	}
-	if cached > 0 {
-		keys["trace.shared_prefix"] = min(math.Round(cached*stats.Mean(inputs)), math.Floor(0.99*text))
+	if cachedFraction > 0 {
+		keys["trace.shared_prefix"] = min(math.Round(cachedFraction*stats.Mean(inputs)), math.Floor(0.99*textTokens))
 	}
-	if each := max(1, math.Round(images/requests)); imageTokens > 0 {
-		keys["trace.images"] = each
-		keys["trace.image_size"] = math.Ceil(imageTokens / requests / each)
+	if imagesPerRequest := max(1, math.Round(images/numRequests)); imageTokens > 0 {
+		keys["trace.images"] = imagesPerRequest
+		keys["trace.image_size"] = math.Ceil(imageTokens / numRequests / imagesPerRequest)
 	}
 	if routesAtRandom {
 		keys["latency.routing"] = "random"
 	}
 	// Of a rate and a limit on concurrency, only one is the load. Little's law says which.
-	p := l.Pace
+	pace := l.Pace
 	requestMs := l.Medians.TTFTMs + float64(l.Medians.TPOTMs*stats.Mean(outputs))
-	staysBelowLimit := p.Rate > 0 && p.Rate*requestMs/1000 < float64(p.Concurrency)
+	staysBelowLimit := pace.Rate > 0 && pace.Rate*requestMs/1000 < float64(pace.Concurrency)
 	switch {
-	case p.Concurrency > 0 && !staysBelowLimit:
-		keys["arrival.concurrency"] = p.Concurrency
-	case math.IsInf(p.Rate, 1):
+	case pace.Concurrency > 0 && !staysBelowLimit:
+		keys["arrival.concurrency"] = pace.Concurrency
+	case math.IsInf(pace.Rate, 1):
 		keys["limits.requests"] = l.Measured
-	case p.Rate > 0:
-		keys["arrival.rate"] = p.Rate
-		if p.Smoothness > 0 && p.Smoothness != 1 {
-			keys["arrival.cv"] = max(1, math.Round(100/math.Sqrt(p.Smoothness))) / 100
+	case pace.Rate > 0:
+		keys["arrival.rate"] = pace.Rate
+		if pace.Smoothness > 0 && pace.Smoothness != 1 {
+			keys["arrival.cv"] = max(1, math.Round(100/math.Sqrt(pace.Smoothness))) / 100
 		}
 	}
 	return keys

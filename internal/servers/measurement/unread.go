@@ -6,10 +6,10 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
-// unreadForms are the outputs of benchmarks that are recognized but not read, each with what to give instead.
-var unreadForms = []struct {
-	sign    *regexp.Regexp
-	refusal *usererr.Error
+// unsupportedFormats are the outputs of benchmarks that are recognized but not read, each with what to give instead.
+var unsupportedFormats = []struct {
+	pattern *regexp.Regexp
+	err     *usererr.Error
 }{
 	{regexp.MustCompile(`Serving Benchmark Result|Median TPOT \(ms\):`),
 		usererr.New("a part of the benchmark's result is missing").
@@ -25,11 +25,11 @@ var unreadForms = []struct {
 			Remedy("Run vllm bench serve or AIPerf against trtllm-serve, and give that result.")},
 }
 
-// unread returns an error for a text that comes from a benchmark but holds no result that is read.
-func unread(name string, text []byte) error {
-	for _, form := range unreadForms {
-		if form.sign.Match(text) {
-			return form.refusal.At(name)
+// unsupportedFormatError returns an error for a text that comes from a benchmark but holds no result that is read.
+func unsupportedFormatError(name string, text []byte) error {
+	for _, form := range unsupportedFormats {
+		if form.pattern.Match(text) {
+			return form.err.At(name)
 		}
 	}
 	return nil

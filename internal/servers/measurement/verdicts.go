@@ -24,8 +24,8 @@ type missCounts struct {
 	partlyTimed     int // the log lacks one of the latencies that the SLO limits
 	loggedMisses    int // includes the failed requests
 	simulatedMisses int
-	failed          int // in the log
-	unsimulated     int // failed without output, so the simulation lacks them
+	loggedFailures  int // in the log
+	numUnsimulated  int // failed without output, so the simulation lacks them
 }
 
 // failedTimes are the latencies of a failed request, which exceed every limit.
@@ -46,7 +46,7 @@ func (c *sloComparison) countsFor(class string) *missCounts {
 
 // attainments returns the fraction of the requests that meet the SLO, in the log and in the simulation.
 func (m *missCounts) attainments() (logged, simulated float64) {
-	numSimulated := m.requests - m.unsimulated
+	numSimulated := m.requests - m.numUnsimulated
 	logged = float64(m.requests-m.loggedMisses) / float64(m.requests)
 	simulated = float64(numSimulated-m.simulatedMisses) / float64(numSimulated)
 	return logged, simulated
@@ -90,7 +90,7 @@ func (c *sloComparison) add(logged Times, simulated *metrics.Row) {
 		counts.partlyTimed++
 	}
 	if failed {
-		counts.failed++
+		counts.loggedFailures++
 	}
 	if failed || exceedsLimits(slo, logged) {
 		counts.loggedMisses++
@@ -99,7 +99,7 @@ func (c *sloComparison) add(logged Times, simulated *metrics.Row) {
 	served := simulated.Status == metrics.Completed && simulated.Reason != metrics.ContextClipped
 	switch {
 	case simulated.Status == metrics.Open:
-		counts.unsimulated++
+		counts.numUnsimulated++
 	case !served, hasLimits && !slo.Good(simulated):
 		counts.simulatedMisses++
 	}
@@ -130,7 +130,7 @@ func exceedsLimits(slo metrics.SLA, logged Times) bool {
 // wrote the log; only then is a difference a contradiction, which gets a finding.
 func (c *sloComparison) addToSummary(summary *metrics.Summary, sameFleet bool) {
 	// A class of which only failures were counted has no latencies to compare.
-	maps.DeleteFunc(c.countsByClass, func(_ string, m *missCounts) bool { return m.failed == m.requests })
+	maps.DeleteFunc(c.countsByClass, func(_ string, m *missCounts) bool { return m.loggedFailures == m.requests })
 	limitsRequests := c.sla != nil && (c.sla.For("") != metrics.SLA{} || c.sla.OwnTargets() != nil)
 	if len(c.countsByClass) == 0 || !limitsRequests {
 		return

@@ -8,39 +8,39 @@ import (
 	"mvdan.cc/sh/v3/syntax"
 )
 
-// arithmetic expands $((…)) for sums, products and quotients of known whole numbers. Anything else is
+// evalArithmetic expands $((…)) for sums, products and quotients of known whole numbers. Anything else is
 // unknown, under the name of the first variable that has no value.
-func (r *reader) arithmetic(x syntax.ArithmExpr) Word {
+func (r *interpreter) evalArithmetic(x syntax.ArithmExpr) Word {
 	switch e := x.(type) {
 	case *syntax.ParenArithm:
-		return r.arithmetic(e.X)
+		return r.evalArithmetic(e.X)
 	case *syntax.Word:
-		return r.operand(e)
+		return r.evalOperand(e)
 	case *syntax.UnaryArithm:
 		if e.Op == syntax.Minus {
-			return calculate(syntax.Sub, Plain("0"), r.arithmetic(e.X))
+			return calculate(syntax.Sub, Plain("0"), r.evalArithmetic(e.X))
 		}
 	case *syntax.BinaryArithm:
-		return calculate(e.Op, r.arithmetic(e.X), r.arithmetic(e.Y))
+		return calculate(e.Op, r.evalArithmetic(e.X), r.evalArithmetic(e.Y))
 	}
 	return Unknown("")
 }
 
-// assigned matches the variable in N=…, N*=…, N++ and ++N. It is a pattern because the parser does not
+// arithmeticAssignment matches the variable in N=…, N*=…, N++ and ++N. It is a pattern because the parser does not
 // look into the quoted arguments of let.
-var assigned = regexp.MustCompile(`([A-Za-z_]\w*)\s*(?:\+\+|--|(?:[-+*/%&|^]|<<|>>)?=[^=])|(?:\+\+|--)([A-Za-z_]\w*)`)
+var arithmeticAssignment = regexp.MustCompile(`([A-Za-z_]\w*)\s*(?:\+\+|--|(?:[-+*/%&|^]|<<|>>)?=[^=])|(?:\+\+|--)([A-Za-z_]\w*)`)
 
 // forgetAssigned makes the variables unknown that an arithmetic command or expansion assigns.
-func (r *reader) forgetAssigned(n syntax.Node) {
-	for _, m := range assigned.FindAllStringSubmatch(r.source(n).text, -1) {
+func (r *interpreter) forgetAssigned(n syntax.Node) {
+	for _, m := range arithmeticAssignment.FindAllStringSubmatch(r.sourceText(n).text, -1) {
 		name := m[1] + m[2]
 		r.variables[name] = []Word{Unknown(name)}
 	}
 }
 
-// operand returns a number, or the value of a variable, which needs no "$" here.
-func (r *reader) operand(w *syntax.Word) Word {
-	value := r.value(w, true)
+// evalOperand returns a number, or the value of a variable, which needs no "$" here.
+func (r *interpreter) evalOperand(w *syntax.Word) Word {
+	value := r.expandValue(w, true)
 	if name := value.text; syntax.ValidName(name) {
 		items, set := r.variables[name]
 		if !set {
@@ -58,7 +58,7 @@ func (r *reader) operand(w *syntax.Word) Word {
 	return Plain(strconv.FormatInt(n, 10))
 }
 
-// calculate applies an operator to two results of [reader.arithmetic]. Like a shell, it counts in 64 bits.
+// calculate applies an operator to two results of [interpreter.evalArithmetic]. Like a shell, it counts in 64 bits.
 func calculate(op syntax.BinAritOperator, left, right Word) Word {
 	x, err := strconv.ParseInt(left.text, 10, 64)
 	if err != nil {

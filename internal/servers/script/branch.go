@@ -8,46 +8,46 @@ import (
 	"mvdan.cc/sh/v3/syntax"
 )
 
-// arm is one of the branches of a choice, which exclude each other.
-type arm struct{ choice, index int }
+// branchID is one of the branches of a choice, which exclude each other.
+type branchID struct{ choice, index int }
 
-// exits is the choice between the branches that end the script, and the rest of the script.
-const exits = -1
+// exitChoice is the choice between the branches that end the script, and the rest of the script.
+const exitChoice = -1
 
 // branch is a part of a script that may or may not run.
 type branch struct {
 	body []*syntax.Stmt
-	// node: the script's argument selects it by a number. Each machine of a fleet runs one such branch.
-	node bool
+	// isPerMachine: the script's argument selects it by a number. Each machine of a fleet runs one such branch.
+	isPerMachine bool
 }
 
-// choose reads branches. Afterwards, what any of them has assigned is unknown.
-func (r *reader) choose(branches ...branch) {
-	r.choices++
-	choice := r.choices
+// readBranches reads branches. Afterwards, what any of them has assigned is unknown.
+func (r *interpreter) readBranches(branches ...branch) {
+	r.numChoices++
+	choice := r.numChoices
 	before := r.variables
 	outer := r.frame
-	path := r.arms
-	after := r.snapshot()
+	path := r.branchPath
+	after := r.copyVariables()
 	for i, b := range branches {
 		switch {
-		case b.node:
-			r.arms = append(slices.Clip(path), arm{choice, -1})
+		case b.isPerMachine:
+			r.branchPath = append(slices.Clip(path), branchID{choice, -1})
 		case endsScript(b.body):
-			r.choices++
-			r.arms = append(slices.Clip(path), arm{choice, i}, arm{exits, r.choices})
+			r.numChoices++
+			r.branchPath = append(slices.Clip(path), branchID{choice, i}, branchID{exitChoice, r.numChoices})
 		default:
-			r.arms = append(slices.Clip(path), arm{choice, i})
+			r.branchPath = append(slices.Clip(path), branchID{choice, i})
 		}
 		r.variables = before
-		r.variables = r.snapshot()
-		r.statements(b.body)
+		r.variables = r.copyVariables()
+		r.readStatements(b.body)
 		if !endsScript(b.body) {
 			for name, items := range r.variables {
-				after[name] = merged(name, before[name], items, after[name])
+				after[name] = mergeVariable(name, before[name], items, after[name])
 			}
 			if !sameText(outer.arguments, r.arguments) {
-				after["@"] = merged("", outer.arguments, r.arguments, outer.arguments)
+				after["@"] = mergeVariable("", outer.arguments, r.arguments, outer.arguments)
 			}
 		}
 		r.frame = outer
@@ -57,16 +57,16 @@ func (r *reader) choose(branches ...branch) {
 		delete(after, "@")
 	}
 	r.variables = after
-	r.arms = path
+	r.branchPath = path
 }
 
 func sameText(a, b []Word) bool {
 	return slices.EqualFunc(a, b, func(x, y Word) bool { return x.text == y.text })
 }
 
-// merged returns what is known of a variable after a branch changed it from before to now, given what
+// mergeVariable returns what is known of a variable after a branch changed it from before to now, given what
 // is known from the other branches. If the branch only appended items, the earlier ones stay known.
-func merged(name string, before, now, known []Word) []Word {
+func mergeVariable(name string, before, now, known []Word) []Word {
 	switch appended := len(now) > len(before) && sameText(before, now[:len(before)]); {
 	case sameText(before, now):
 		return known
@@ -88,7 +88,7 @@ func endsScript(body []*syntax.Stmt) bool {
 	return call.Args[0].Lit() == "exit" || call.Args[0].Lit() == "exec" && len(call.Args) > 1
 }
 
-func (r *reader) binary(c *syntax.BinaryCmd) {
+func (r *interpreter) readBinary(c *syntax.BinaryCmd) {
 	switch c.Op {
 	case syntax.AndStmt: // each command of a chain runs only after all before it
 		chain := []*syntax.Stmt{c.Y}
@@ -98,117 +98,117 @@ func (r *reader) binary(c *syntax.BinaryCmd) {
 			first = inner.X
 		}
 		slices.Reverse(chain)
-		r.statement(first)
-		r.choose(branch{body: chain})
+		r.readStatement(first)
+		r.readBranches(branch{body: chain})
 	case syntax.OrStmt: // the second command stands in for the first
-		r.choices++
-		path := r.arms
-		choice := r.choices
-		r.arms = append(slices.Clip(path), arm{choice, 0})
-		r.statement(c.X)
-		r.arms = append(slices.Clip(path), arm{choice, 1})
-		r.choose(branch{body: []*syntax.Stmt{c.Y}})
-		r.arms = path
+		r.numChoices++
+		path := r.branchPath
+		choice := r.numChoices
+		r.branchPath = append(slices.Clip(path), branchID{choice, 0})
+		r.readStatement(c.X)
+		r.branchPath = append(slices.Clip(path), branchID{choice, 1})
+		r.readBranches(branch{body: []*syntax.Stmt{c.Y}})
+		r.branchPath = path
 	default:
-		r.statement(c.X)
-		r.statement(c.Y)
+		r.readStatement(c.X)
+		r.readStatement(c.Y)
 	}
 }
 
-func (r *reader) ifClause(c *syntax.IfClause) {
+func (r *interpreter) readIf(c *syntax.IfClause) {
 	var branches []branch
 	for ; c != nil; c = c.Else {
-		r.statements(c.Cond)
+		r.readStatements(c.Cond)
 		branches = append(branches, branch{body: c.Then})
 	}
-	r.choose(branches...)
+	r.readBranches(branches...)
 }
 
-var number = regexp.MustCompile(`^\d+$`)
+var onlyDigits = regexp.MustCompile(`^\d+$`)
 
-func (r *reader) caseClause(c *syntax.CaseClause) {
-	byArgument := r.value(c.Word, false).text == Unknown("1").text
+func (r *interpreter) readCase(c *syntax.CaseClause) {
+	byArgument := r.expandValue(c.Word, false).text == Unknown("1").text
 	var branches []branch
 	for _, item := range c.Items {
-		numbered := slices.ContainsFunc(item.Patterns, func(w *syntax.Word) bool { return number.MatchString(w.Lit()) })
+		numbered := slices.ContainsFunc(item.Patterns, func(w *syntax.Word) bool { return onlyDigits.MatchString(w.Lit()) })
 		branches = append(branches, branch{item.Stmts, byArgument && numbered})
 	}
-	r.choose(branches...)
+	r.readBranches(branches...)
 }
 
-// loop reads once the body of a loop whose rounds are not known. What it starts in the background piles up with
+// readLoopOnce reads once the body of a loop whose rounds are not known. What it starts in the background piles up with
 // each round, unless the loop also waits for a process or kills one, as a loop that restarts a server does.
-func (r *reader) loop(condition, body []*syntax.Stmt) {
-	outer := r.background
-	r.background = false // A loop that runs in the background still waits for its own commands.
+func (r *interpreter) readLoopOnce(condition, body []*syntax.Stmt) {
+	outer := r.inBackground
+	r.inBackground = false // A loop that runs in the background still waits for its own commands.
 	first := len(r.calls)
-	r.statements(condition)
-	r.choose(branch{body: body})
-	r.background = outer
+	r.readStatements(condition)
+	r.readBranches(branch{body: body})
+	r.inBackground = outer
 	calls := r.calls[first:]
-	restarts := slices.ContainsFunc(calls, func(c Call) bool { return slices.Contains([]string{"wait", "kill", "pkill"}, c.Words[0].text) })
+	restartsServer := slices.ContainsFunc(calls, func(c Call) bool { return slices.Contains([]string{"wait", "kill", "pkill"}, c.Words[0].text) })
 	for i := range calls {
-		calls[i].Repeated = calls[i].Repeated || calls[i].background && !restarts
-		calls[i].background = calls[i].background || outer
+		calls[i].Repeated = calls[i].Repeated || calls[i].inBackground && !restartsServer
+		calls[i].inBackground = calls[i].inBackground || outer
 	}
 }
 
-// forClause reads the body once for each item of a known list. It reads it once if the list is unknown, or if
+// readFor reads the body once for each item of a known list. It reads it once if the list is unknown, or if
 // rounds may be skipped.
-func (r *reader) forClause(c *syntax.ForClause) {
+func (r *interpreter) readFor(c *syntax.ForClause) {
 	if loop, ok := c.Loop.(*syntax.WordIter); ok {
-		items := r.words(loop.Items)
+		items := r.expandWords(loop.Items)
 		known := len(items) > 0 && !unknownList.MatchString(Join(items...).text)
 		if known && !mayJump(c) {
 			for _, item := range items {
 				r.variables[loop.Name.Value] = []Word{item}
-				r.statements(c.Do)
+				r.readStatements(c.Do)
 			}
 			return
 		}
 		if known {
 			r.variables[loop.Name.Value] = items[:1]
-			r.loop(nil, c.Do)
+			r.readLoopOnce(nil, c.Do)
 			return
 		}
 		r.variables[loop.Name.Value] = []Word{Unknown(loop.Name.Value)}
 	}
-	outer := r.repeated
-	r.repeated = true
-	r.choose(branch{body: c.Do})
-	r.repeated = outer
+	outer := r.inUnknownLoop
+	r.inUnknownLoop = true
+	r.readBranches(branch{body: c.Do})
+	r.inUnknownLoop = outer
 }
 
 // mayJump reports whether a loop has a break or a continue outside the loops within it.
-func mayJump(loop *syntax.ForClause) (found bool) {
+func mayJump(loop *syntax.ForClause) (jumps bool) {
 	syntax.Walk(loop, func(node syntax.Node) bool {
 		switch n := node.(type) {
 		case *syntax.WhileClause, *syntax.ForClause:
 			return node == loop
 		case *syntax.CallExpr:
-			found = found || len(n.Args) > 0 && slices.Contains([]string{"break", "continue"}, n.Args[0].Lit())
+			jumps = jumps || len(n.Args) > 0 && slices.Contains([]string{"break", "continue"}, n.Args[0].Lit())
 		}
 		return true
 	})
-	return found
+	return jumps
 }
 
 // unknownList matches variables, patterns of file names and ranges in braces.
-var unknownList = regexp.MustCompile(`[*?{` + opening + `]`)
+var unknownList = regexp.MustCompile(`[*?{` + unknownStart + `]`)
 
 // Together reports which of some calls run together. Of branches that exclude each other, it takes the
 // first one with the most calls.
 func Together(calls []Call) []bool {
-	path := func(c Call) []arm {
-		if slices.ContainsFunc(c.arms, func(a arm) bool { return a.choice == exits }) {
-			return c.arms
+	pathOf := func(c Call) []branchID {
+		if slices.ContainsFunc(c.branchPath, func(a branchID) bool { return a.choice == exitChoice }) {
+			return c.branchPath
 		}
-		return append(slices.Clip(c.arms), arm{exits, 0})
+		return append(slices.Clip(c.branchPath), branchID{exitChoice, 0})
 	}
-	counts := map[arm]int{}
+	callsByBranch := map[branchID]int{}
 	for _, c := range calls {
-		for _, a := range path(c) {
-			counts[a]++
+		for _, a := range pathOf(c) {
+			callsByBranch[a]++
 		}
 	}
 	order := make([]int, len(calls))
@@ -216,26 +216,26 @@ func Together(calls []Call) []bool {
 	for i, c := range calls {
 		order[i] = i
 		weights[i] = len(calls)
-		for _, a := range path(c) {
-			weights[i] = min(weights[i], counts[a])
+		for _, a := range pathOf(c) {
+			weights[i] = min(weights[i], callsByBranch[a])
 		}
 	}
 	slices.SortStableFunc(order, func(a, b int) int { return weights[b] - weights[a] })
-	taken := map[int]int{}
+	chosenByChoice := map[int]int{}
 	together := make([]bool, len(calls))
 	for _, i := range order {
-		own := map[int]int{}
+		neededByChoice := map[int]int{}
 		together[i] = true
-		for _, a := range path(calls[i]) {
-			own[a.choice] = a.index
+		for _, a := range pathOf(calls[i]) {
+			neededByChoice[a.choice] = a.index
 		}
-		for choice, index := range own {
-			if other, decided := taken[choice]; decided && other != index {
+		for choice, index := range neededByChoice {
+			if other, decided := chosenByChoice[choice]; decided && other != index {
 				together[i] = false
 			}
 		}
 		if together[i] {
-			maps.Copy(taken, own)
+			maps.Copy(chosenByChoice, neededByChoice)
 		}
 	}
 	return together

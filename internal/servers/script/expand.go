@@ -8,78 +8,78 @@ import (
 	"mvdan.cc/sh/v3/syntax"
 )
 
-// fields collects the words that one word of a script expands to.
-type fields struct {
-	done    []Word
-	pieces  []Word // the parts of the current word so far
-	home    Span   // where the current word is defined, if it began in a variable
-	divided bool
+// wordSplitter collects the words that one word of a script expands to.
+type wordSplitter struct {
+	words    []Word
+	pieces   []Word // the parts of the current word so far
+	home     Span   // where the current word is defined, if it began in a variable
+	wasSplit bool
 }
 
-func (f *fields) end() {
-	if f.pieces != nil {
-		f.done = append(f.done, Join(f.pieces...).at(f.home))
+func (s *wordSplitter) endWord() {
+	if s.pieces != nil {
+		s.words = append(s.words, Join(s.pieces...).withHome(s.home))
 	}
-	f.pieces = nil
+	s.pieces = nil
 }
 
 var spaceOrField = regexp.MustCompile(`\s+|\S+`)
 
 // split adds the value of a variable without quotes, which white space divides.
-func (f *fields) split(value Word) {
+func (s *wordSplitter) split(value Word) {
 	for _, m := range spaceOrField.FindAllStringIndex(value.text, -1) {
 		if strings.TrimSpace(value.text[m[0]:m[1]]) == "" {
-			f.end()
-			f.divided = true
+			s.endWord()
+			s.wasSplit = true
 			continue
 		}
-		f.pieces = append(f.pieces, value.Slice(m[0], m[1]))
-		f.home = value.place(m[0], m[1])
+		s.pieces = append(s.pieces, value.Slice(m[0], m[1]))
+		s.home = value.homeOf(m[0], m[1])
 	}
 }
 
-// source returns the text of a node of the script.
-func (r *reader) source(n syntax.Node) Word {
+// sourceText returns the text of a node of the script.
+func (r *interpreter) sourceText(n syntax.Node) Word {
 	return r.text.Slice(int(n.Pos().Offset()), int(n.End().Offset()))
 }
 
-// words expands the words of a command.
-func (r *reader) words(list []*syntax.Word) (words []Word) {
+// expandWords expands the words of a command.
+func (r *interpreter) expandWords(list []*syntax.Word) (words []Word) {
 	for _, w := range list {
-		words = append(words, r.expand(w)...)
+		words = append(words, r.expandWord(w)...)
 	}
 	return words
 }
 
-func (r *reader) expand(w *syntax.Word) []Word {
-	if items, ok := r.list(w); ok {
+func (r *interpreter) expandWord(w *syntax.Word) []Word {
+	if items, ok := r.expandList(w); ok {
 		return items
 	}
-	var f fields
+	var splitter wordSplitter
 	for i, part := range w.Parts {
-		value := r.part(part, false)
+		value := r.expandPart(part, false)
 		if _, variable := part.(*syntax.ParamExp); variable {
-			f.split(value)
+			splitter.split(value)
 			continue
 		}
 		// Where continued lines were joined into one, a backslash escapes the space before the next word.
-		if i == 0 && strings.HasPrefix(r.source(part).text, `\ `) {
+		if i == 0 && strings.HasPrefix(r.sourceText(part).text, `\ `) {
 			value = value.Slice(len(value.text)-len(strings.TrimLeft(value.text, " ")), len(value.text))
 			if value.text == "" {
 				continue
 			}
 		}
-		f.pieces = append(f.pieces, value)
+		splitter.pieces = append(splitter.pieces, value)
 	}
-	f.end()
-	if len(f.done) == 1 && !f.divided {
-		f.done[0].Home = r.text.place(int(w.Pos().Offset()), int(w.End().Offset()))
+	splitter.endWord()
+	if len(splitter.words) == 1 && !splitter.wasSplit {
+		splitter.words[0].Home = r.text.homeOf(int(w.Pos().Offset()), int(w.End().Offset()))
 	}
-	return f.done
+	return splitter.words
 }
 
-// list expands a word that is all of "$@" or "${NAME[@]}". The items keep their homes.
-func (r *reader) list(w *syntax.Word) (items []Word, ok bool) {
+// expandList expands a word that is all of "$@" or "${NAME[@]}". The items keep their homes.
+func (r *interpreter) expandList(w *syntax.Word) (items []Word, ok bool) {
 	parts := w.Parts
 	quotes, quoted := parts[0].(*syntax.DblQuoted)
 	if quoted && len(parts) == 1 {
@@ -89,59 +89,59 @@ func (r *reader) list(w *syntax.Word) (items []Word, ok bool) {
 		return nil, false
 	}
 	p, _ := parts[0].(*syntax.ParamExp)
-	if p == nil || p.Exp != nil || transforms(p) || p.Param.Value != "@" && !allItems(p) {
+	if p == nil || p.Exp != nil || transformsValue(p) || p.Param.Value != "@" && !selectsAllItems(p) {
 		return nil, false
 	}
-	all, set := r.lookUp(p.Param.Value)
+	values, set := r.lookUp(p.Param.Value)
 	if !set {
 		return []Word{Unknown(p.Param.Value)}, true
 	}
-	for _, item := range all {
-		r.spend(len(item.text) + 1)
+	for _, item := range values {
+		r.chargeWork(len(item.text) + 1)
 		if quoted || !strings.ContainsAny(item.text, " \t\n") && item.text != "" {
 			items = append(items, item)
 			continue
 		}
-		var f fields
-		f.split(item)
-		f.end()
-		items = append(items, f.done...)
+		var splitter wordSplitter
+		splitter.split(item)
+		splitter.endWord()
+		items = append(items, splitter.words...)
 	}
 	return items, true
 }
 
-func allItems(p *syntax.ParamExp) bool {
+func selectsAllItems(p *syntax.ParamExp) bool {
 	index, _ := p.Index.(*syntax.Word)
 	return index != nil && (index.Lit() == "@" || index.Lit() == "*")
 }
 
-// transforms reports whether an expansion computes something from its variable.
-func transforms(p *syntax.ParamExp) bool {
-	hasSubscript := p.Index != nil && !allItems(p)
+// transformsValue reports whether an expansion computes something from its variable.
+func transformsValue(p *syntax.ParamExp) bool {
+	hasSubscript := p.Index != nil && !selectsAllItems(p)
 	return p.Param == nil || p.Excl || p.Length || p.Width || p.Slice != nil || p.Repl != nil || p.Names != 0 || hasSubscript
 }
 
-// value expands a word without dividing it, as in an assignment. The word may be nil.
-func (r *reader) value(w *syntax.Word, quoted bool) Word {
+// expandValue expands a word without dividing it, as in an assignment. The word may be nil.
+func (r *interpreter) expandValue(w *syntax.Word, quoted bool) Word {
 	if w == nil {
 		return Word{}
 	}
-	return r.parts(w.Parts, quoted)
+	return r.expandParts(w.Parts, quoted)
 }
 
-func (r *reader) parts(parts []syntax.WordPart, quoted bool) Word {
+func (r *interpreter) expandParts(parts []syntax.WordPart, quoted bool) Word {
 	var pieces []Word
 	for _, part := range parts {
-		pieces = append(pieces, r.part(part, quoted))
+		pieces = append(pieces, r.expandPart(part, quoted))
 	}
 	return Join(pieces...)
 }
 
-func (r *reader) part(part syntax.WordPart, quoted bool) (value Word) {
+func (r *interpreter) expandPart(part syntax.WordPart, quoted bool) (value Word) {
 	if r.err != nil {
 		return Word{}
 	}
-	text := r.source(part)
+	text := r.sourceText(part)
 	switch p := part.(type) {
 	case *syntax.Lit:
 		special := ""
@@ -152,11 +152,11 @@ func (r *reader) part(part syntax.WordPart, quoted bool) (value Word) {
 	case *syntax.SglQuoted:
 		value = text.Slice(strings.IndexByte(text.text, '\'')+1, len(text.text)-1)
 	case *syntax.DblQuoted:
-		value = r.parts(p.Parts, true)
+		value = r.expandParts(p.Parts, true)
 	case *syntax.ParamExp:
-		value = r.parameter(p, quoted).Through(text)
+		value = r.expandParameter(p, quoted).Through(text)
 	case *syntax.ArithmExp:
-		value = r.arithmetic(p.X).Through(text)
+		value = r.evalArithmetic(p.X).Through(text)
 		r.forgetAssigned(p)
 	default: // $(NAME) is how Kubernetes refers to a variable
 		name := strings.TrimSuffix(strings.TrimPrefix(text.text, "$("), ")")
@@ -165,22 +165,22 @@ func (r *reader) part(part syntax.WordPart, quoted bool) (value Word) {
 		}
 		value = Unknown(name).Through(text)
 	}
-	r.spend(len(value.text) + 1)
+	r.chargeWork(len(value.text) + 1)
 	return value
 }
 
-// parameter expands $NAME and its forms with a default or an alternative.
-func (r *reader) parameter(p *syntax.ParamExp, quoted bool) Word {
+// expandParameter expands $NAME and its forms with a default or an alternative.
+func (r *interpreter) expandParameter(p *syntax.ParamExp, quoted bool) Word {
 	if p.Param == nil {
 		return Unknown("")
 	}
 	name := p.Param.Value
 	items, set := r.lookUp(name)
-	if transforms(p) {
+	if transformsValue(p) {
 		return Unknown(name)
 	}
 	value := joinSpaced(items)
-	undecided := IsUnknown(value.text) || !set && (r.open || p.Exp == nil)
+	undecided := IsUnknown(value.text) || !set && (r.hasOpenEnv || p.Exp == nil)
 	if undecided && !set {
 		return Unknown(name)
 	}
@@ -192,9 +192,9 @@ func (r *reader) parameter(p *syntax.ParamExp, quoted bool) Word {
 	}
 	switch op := strings.TrimPrefix(p.Exp.Op.String(), ":"); {
 	case op == "+" && set, op == "-" && !set:
-		return r.value(p.Exp.Word, quoted)
+		return r.expandValue(p.Exp.Word, quoted)
 	case op == "=" && !set:
-		value = r.value(p.Exp.Word, quoted)
+		value = r.expandValue(p.Exp.Word, quoted)
 		r.variables[name] = []Word{value}
 		return value
 	case op == "+", op == "-", op == "=", op == "?" && set:
@@ -204,7 +204,7 @@ func (r *reader) parameter(p *syntax.ParamExp, quoted bool) Word {
 }
 
 // lookUp returns the items of a variable or of the script's arguments. A scalar is one item.
-func (r *reader) lookUp(name string) (items []Word, set bool) {
+func (r *interpreter) lookUp(name string) (items []Word, set bool) {
 	n, err := strconv.Atoi(name)
 	switch {
 	case name == "@", name == "*":
@@ -212,7 +212,7 @@ func (r *reader) lookUp(name string) (items []Word, set bool) {
 	case err != nil:
 		items, set = r.variables[name]
 		return items, set
-	case r.pasted && r.depth == 1:
+	case r.hasUnknownArgs && r.depth == 1:
 		return []Word{Unknown(name)}, true
 	case n < 1 || n > len(r.arguments):
 		return nil, false
@@ -221,7 +221,7 @@ func (r *reader) lookUp(name string) (items []Word, set bool) {
 }
 
 // assign carries out an assignment.
-func (r *reader) assign(a *syntax.Assign) {
+func (r *interpreter) assign(a *syntax.Assign) {
 	if a.Name == nil || a.Naked {
 		return
 	}
@@ -229,7 +229,7 @@ func (r *reader) assign(a *syntax.Assign) {
 	var items []Word
 	if a.Append {
 		items = append(items, r.variables[name]...)
-		r.spend(len(joinSpaced(items).text))
+		r.chargeWork(len(joinSpaced(items).text))
 	}
 	switch {
 	case a.Index != nil:
@@ -237,11 +237,11 @@ func (r *reader) assign(a *syntax.Assign) {
 	case a.Array != nil:
 		for _, element := range a.Array.Elems {
 			if element.Value != nil {
-				items = append(items, r.expand(element.Value)...)
+				items = append(items, r.expandWord(element.Value)...)
 			}
 		}
 	default:
-		items = []Word{Join(append(items, r.value(a.Value, false))...)}
+		items = []Word{Join(append(items, r.expandValue(a.Value, false))...)}
 	}
 	r.variables[name] = items
 }

@@ -36,8 +36,8 @@ type Call struct {
 	// Launcher holds the words that start the shells around the call, such as "docker run IMAGE sh -c".
 	Launcher []Word
 
-	arms       []arm // the branches that lead to it
-	background bool  // the script goes on without waiting for it
+	branchPath   []branchID // the branches that lead to it
+	inBackground bool       // the script goes on without waiting for it
 }
 
 // Environment is what a script knows of its variables.
@@ -74,45 +74,45 @@ func CheckLength(text string) error {
 		Remedy(giveOnlyServer)
 }
 
-// reader follows a script.
-type reader struct {
+// interpreter follows a script.
+type interpreter struct {
 	frame
-	open      bool
-	pasted    bool // the arguments of the outermost script are unknown
-	variables map[string][]Word
-	functions map[string]*function
-	exported  map[string]bool
+	hasOpenEnv     bool
+	hasUnknownArgs bool // the arguments of the outermost script are unknown
+	variables      map[string][]Word
+	functions      map[string]*shellFunction
+	exportedNames  map[string]bool
 
-	arms       []arm
-	choices    int // how many there have been
-	repeated   bool
-	background bool
-	launcher   []Word
+	branchPath    []branchID
+	numChoices    int // how many there have been
+	inUnknownLoop bool
+	inBackground  bool
+	launcher      []Word
 
-	calls []Call
-	work  int
-	err   error
+	calls     []Call
+	workBytes int
+	err       error
 }
 
 // frame is the script or the function that is being read.
 type frame struct {
+	text              Word
+	arguments         []Word
+	depth             int
+	shadowedVariables map[string][]Word // the outer values of a function's local variables; nil if they had none
+}
+
+type shellFunction struct {
 	text      Word
-	arguments []Word
-	depth     int
-	hidden    map[string][]Word // the outer values of a function's local variables; nil if they had none
+	body      *syntax.Stmt
+	wasCalled bool
 }
 
-type function struct {
-	text   Word
-	body   *syntax.Stmt
-	called bool
-}
-
-func newReader(env Environment) *reader {
-	r := &reader{open: env.Open, variables: map[string][]Word{}, functions: map[string]*function{}, exported: map[string]bool{}}
+func newReader(env Environment) *interpreter {
+	r := &interpreter{hasOpenEnv: env.Open, variables: map[string][]Word{}, functions: map[string]*shellFunction{}, exportedNames: map[string]bool{}}
 	for name, value := range env.Values {
 		r.variables[name] = []Word{value}
-		r.exported[name] = true
+		r.exportedNames[name] = true
 	}
 	return r
 }
@@ -120,15 +120,15 @@ func newReader(env Environment) *reader {
 // Read returns the calls of a script whose arguments are unknown, with those of functions that it only defines.
 func Read(text string) ([]Call, error) {
 	r := newReader(Environment{})
-	r.pasted = true
-	whole := Plain(text)
-	for i := range whole.from {
-		whole.from[i].pasted = int32(i + 1)
+	r.hasUnknownArgs = true
+	source := Plain(text)
+	for i := range source.origins {
+		source.origins[i].pastePosition = int32(i + 1)
 	}
-	r.script(whole, nil)
+	r.readScript(source, nil)
 	for _, name := range slices.Sorted(maps.Keys(r.functions)) {
-		if f := r.functions[name]; !f.called {
-			r.within(f.text, nil, func() { r.statement(f.body) })
+		if f := r.functions[name]; !f.wasCalled {
+			r.withFrame(f.text, nil, func() { r.readStatement(f.body) })
 		}
 	}
 	return r.calls, r.err
@@ -137,29 +137,29 @@ func Read(text string) ([]Call, error) {
 // Run returns the calls that a command line stands for: those of its script if it is "sh -c", or else itself.
 func Run(words []Word, env Environment) ([]Call, error) {
 	r := newReader(env)
-	r.call(words)
+	r.followCall(words)
 	return r.calls, r.err
 }
 
-func (r *reader) spend(bytes int) {
-	r.work += bytes
-	if r.work > maxWork && r.err == nil {
+func (r *interpreter) chargeWork(bytes int) {
+	r.workBytes += bytes
+	if r.workBytes > maxWork && r.err == nil {
 		r.err = usererr.New("the script's variables, loops and functions expand beyond the limit of %d MiB", maxWork>>20).
 			Remedy(giveOnlyServer)
 	}
 }
 
-// within reads a script or a function.
-func (r *reader) within(text Word, arguments []Word, read func()) {
+// withFrame reads a script or a function.
+func (r *interpreter) withFrame(text Word, arguments []Word, read func()) {
 	outer := r.frame
 	r.frame = frame{text, arguments, outer.depth + 1, map[string][]Word{}}
 	if r.depth > maxDepth {
-		r.spend(maxWork + 1)
+		r.chargeWork(maxWork + 1)
 	}
 	if r.err == nil {
 		read()
 	}
-	for name, items := range r.hidden {
+	for name, items := range r.shadowedVariables {
 		r.variables[name] = items
 		if items == nil {
 			delete(r.variables, name)
@@ -168,12 +168,12 @@ func (r *reader) within(text Word, arguments []Word, read func()) {
 	r.frame = outer
 }
 
-func (r *reader) script(text Word, arguments []Word) {
-	r.spend(len(text.text))
+func (r *interpreter) readScript(text Word, arguments []Word) {
+	r.chargeWork(len(text.text))
 	if err := CheckLength(text.text); err != nil {
 		r.err = err
 	}
-	r.within(text, arguments, func() {
+	r.withFrame(text, arguments, func() {
 		file, err := syntax.NewParser().Parse(strings.NewReader(text.text), "")
 		if err != nil {
 			where, _ := errors.AsType[syntax.ParseError](err)
@@ -181,135 +181,135 @@ func (r *reader) script(text Word, arguments []Word) {
 			r.err = &SyntaxError{text.Slice(offset, offset+1).Used(), err}
 			return
 		}
-		r.statements(file.Stmts)
+		r.readStatements(file.Stmts)
 	})
 }
 
-func (r *reader) statements(list []*syntax.Stmt) {
+func (r *interpreter) readStatements(list []*syntax.Stmt) {
 	for _, s := range list {
-		r.statement(s)
+		r.readStatement(s)
 	}
 }
 
-func (r *reader) statement(s *syntax.Stmt) {
-	r.spend(1)
+func (r *interpreter) readStatement(s *syntax.Stmt) {
+	r.chargeWork(1)
 	if s == nil || r.err != nil {
 		return
 	}
-	if s.Background && !r.background {
-		r.background = true
-		defer func() { r.background = false }()
+	if s.Background && !r.inBackground {
+		r.inBackground = true
+		defer func() { r.inBackground = false }()
 	}
 	switch c := s.Cmd.(type) {
 	case *syntax.CallExpr:
-		r.simple(c)
+		r.readSimpleCommand(c)
 	case *syntax.DeclClause:
 		r.declare(c)
 	case *syntax.BinaryCmd:
-		r.binary(c)
+		r.readBinary(c)
 	case *syntax.Block:
-		r.statements(c.Stmts)
+		r.readStatements(c.Stmts)
 	case *syntax.Subshell:
-		r.isolated(func() { r.statements(c.Stmts) })
+		r.withIsolatedVariables(func() { r.readStatements(c.Stmts) })
 	case *syntax.TimeClause:
-		r.statement(c.Stmt)
+		r.readStatement(c.Stmt)
 	case *syntax.IfClause:
-		r.ifClause(c)
+		r.readIf(c)
 	case *syntax.CaseClause:
-		r.caseClause(c)
+		r.readCase(c)
 	case *syntax.WhileClause:
-		r.loop(c.Cond, c.Do)
+		r.readLoopOnce(c.Cond, c.Do)
 	case *syntax.ForClause:
-		r.forClause(c)
+		r.readFor(c)
 	case *syntax.ArithmCmd, *syntax.LetClause:
 		r.forgetAssigned(c)
 	case *syntax.FuncDecl:
-		r.functions[c.Name.Value] = &function{text: r.text, body: c.Body}
+		r.functions[c.Name.Value] = &shellFunction{text: r.text, body: c.Body}
 	}
 }
 
 // declare carries out the assignments of export, local and the like. Those of local end with the function.
-func (r *reader) declare(c *syntax.DeclClause) {
+func (r *interpreter) declare(c *syntax.DeclClause) {
 	for _, a := range c.Args {
 		if c.Variant.Value == "local" && a.Name != nil {
-			if _, already := r.hidden[a.Name.Value]; !already {
-				r.hidden[a.Name.Value] = r.variables[a.Name.Value]
+			if _, already := r.shadowedVariables[a.Name.Value]; !already {
+				r.shadowedVariables[a.Name.Value] = r.variables[a.Name.Value]
 			}
 		}
 		if c.Variant.Value == "export" && a.Name != nil {
-			r.exported[a.Name.Value] = true
+			r.exportedNames[a.Name.Value] = true
 		}
 		r.assign(a)
 	}
 }
 
-// snapshot returns a copy of the variables.
-func (r *reader) snapshot() map[string][]Word {
-	r.spend(len(r.variables))
+// copyVariables returns a copy of the variables.
+func (r *interpreter) copyVariables() map[string][]Word {
+	r.chargeWork(len(r.variables))
 	return maps.Clone(r.variables)
 }
 
-// isolated reads something whose assignments do not outlast it.
-func (r *reader) isolated(read func()) {
-	outer := r.snapshot()
+// withIsolatedVariables reads something whose assignments do not outlast it.
+func (r *interpreter) withIsolatedVariables(read func()) {
+	outer := r.copyVariables()
 	read()
 	r.variables = outer
 }
 
-var comment = regexp.MustCompile(`\s#`)
+var commentStart = regexp.MustCompile(`\s#`)
 
-func (r *reader) simple(c *syntax.CallExpr) {
+func (r *interpreter) readSimpleCommand(c *syntax.CallExpr) {
 	// A comment ends a command even if it ends with a backslash, where the parser goes on.
 	for i := 1; i < len(c.Args); i++ {
-		if comment.MatchString(r.text.Slice(int(c.Args[i-1].End().Offset()), int(c.Args[i].Pos().Offset())).text) {
-			r.simple(&syntax.CallExpr{Assigns: c.Assigns, Args: c.Args[:i]})
-			r.simple(&syntax.CallExpr{Args: c.Args[i:]})
+		if commentStart.MatchString(r.text.Slice(int(c.Args[i-1].End().Offset()), int(c.Args[i].Pos().Offset())).text) {
+			r.readSimpleCommand(&syntax.CallExpr{Assigns: c.Assigns, Args: c.Args[:i]})
+			r.readSimpleCommand(&syntax.CallExpr{Args: c.Args[i:]})
 			return
 		}
 	}
-	words := r.words(c.Args)
+	words := r.expandWords(c.Args)
 	run := func() {
 		for _, a := range c.Assigns {
 			r.assign(a)
 			if len(words) > 0 && a.Name != nil {
-				r.exported[a.Name.Value] = true
+				r.exportedNames[a.Name.Value] = true
 			}
 		}
-		r.call(words)
+		r.followCall(words)
 	}
 	if len(words) > 0 && len(c.Assigns) > 0 {
-		r.isolated(run)
+		r.withIsolatedVariables(run)
 	} else {
 		run()
 	}
 }
 
-// call follows a simple command.
-func (r *reader) call(words []Word) {
-	if len(words) == 0 || r.builtIn(words[0].text, words[1:]) {
+// followCall follows a simple command.
+func (r *interpreter) followCall(words []Word) {
+	if len(words) == 0 || r.followBuiltIn(words[0].text, words[1:]) {
 		return
 	}
 	if f, ok := r.functions[words[0].text]; ok {
-		f.called = true
-		r.within(f.text, words[1:], func() { r.statement(f.body) })
+		f.wasCalled = true
+		r.withFrame(f.text, words[1:], func() { r.readStatement(f.body) })
 		return
 	}
 	for name := range Assignments(words) {
-		r.exported[name] = true
+		r.exportedNames[name] = true
 	}
-	i := Index(words)
-	if i < 0 {
+	scriptIndex := Index(words)
+	if scriptIndex < 0 {
 		r.calls = append(r.calls, Call{
-			Words: words, Variables: r.snapshot(), Exported: r.exported, Repeated: r.repeated,
-			Launcher: r.launcher, arms: slices.Clone(r.arms), background: r.background,
+			Words: words, Variables: r.copyVariables(), Exported: r.exportedNames, Repeated: r.inUnknownLoop,
+			Launcher: r.launcher, branchPath: slices.Clone(r.branchPath), inBackground: r.inBackground,
 		})
 		return
 	}
 	outer := r.launcher
-	r.launcher = slices.Concat(outer, words[:i])
-	r.isolated(func() {
-		maps.Copy(r.variables, Assignments(words[:i]))
-		r.script(words[i], words[min(i+2, len(words)):]) // the word after the script is its $0
+	r.launcher = slices.Concat(outer, words[:scriptIndex])
+	r.withIsolatedVariables(func() {
+		maps.Copy(r.variables, Assignments(words[:scriptIndex]))
+		r.readScript(words[scriptIndex], words[min(scriptIndex+2, len(words)):]) // the word after the script is its $0
 	})
 	r.launcher = outer
 }
@@ -327,12 +327,12 @@ func Assignments(words []Word) map[string][]Word {
 	return variables
 }
 
-// builtIn follows the shell's own commands that matter to the others.
-func (r *reader) builtIn(name string, arguments []Word) bool {
+// followBuiltIn follows the shell's own commands that matter to the others.
+func (r *interpreter) followBuiltIn(name string, arguments []Word) bool {
 	switch name {
 	case "echo", "printf", ":": // their words only look like commands
 	case "eval":
-		r.script(joinSpaced(arguments), r.arguments)
+		r.readScript(joinSpaced(arguments), r.arguments)
 	case "set":
 		if len(arguments) > 0 && arguments[0].text == "--" {
 			r.arguments = arguments[1:]
@@ -366,18 +366,18 @@ const entryPoint = "--entrypoint"
 
 // Index returns the index of the script in "… sh -c SCRIPT …" or in "… --entrypoint sh … IMAGE -c SCRIPT …", or -1.
 func Index(words []Word) int {
-	shell := slices.IndexFunc(words, func(w Word) bool {
+	shellIndex := slices.IndexFunc(words, func(w Word) bool {
 		return slices.Contains(shells, path.Base(strings.TrimPrefix(w.text, entryPoint+"=")))
 	})
-	isEntryPoint := shell > 0 && (words[shell-1].text == entryPoint || strings.HasPrefix(words[shell].text, entryPoint))
-	inline := false
-	for i := shell + 1; shell >= 0 && i < len(words); i++ {
+	isEntryPoint := shellIndex > 0 && (words[shellIndex-1].text == entryPoint || strings.HasPrefix(words[shellIndex].text, entryPoint))
+	hasDashC := false
+	for i := shellIndex + 1; shellIndex >= 0 && i < len(words); i++ {
 		switch text := words[i].text; {
 		case shortOptions.MatchString(text):
-			inline = inline || strings.Contains(text, "c")
+			hasDashC = hasDashC || strings.Contains(text, "c")
 			i += strings.Count(strings.ToLower(text), "o") // as in -o pipefail
 		case strings.HasPrefix(text, "--"):
-		case inline:
+		case hasDashC:
 			return i
 		case isEntryPoint: // the image and the values of docker's options stand before the shell's
 		default:

@@ -9,16 +9,16 @@ import (
 // Span is a range of bytes in the caller's input. The zero Span is nowhere.
 type Span struct{ From, To int32 }
 
-// origin says where a byte was written. If a variable carried it, used is the reference to that variable.
-type origin struct {
-	written, used Span
-	pasted        int32 // its position from 1 in a text that stands in no file
+// byteOrigin says where a byte was written. If a variable carried it, used is the reference to that variable.
+type byteOrigin struct {
+	writtenAt, usedAt Span
+	pastePosition     int32 // its position from 1 in a text that stands in no file
 }
 
 // Word is a text that remembers where its bytes came from. Parts of it may be unknown.
 type Word struct {
-	text string
-	from []origin // one for each byte
+	text    string
+	origins []byteOrigin // one for each byte
 
 	// Home is where the word stands among its neighbours, with its quotes.
 	Home Span
@@ -28,18 +28,18 @@ type Word struct {
 
 // An unknown part is its variable's name between two characters of Unicode's private use area,
 // which pass through the shell's grammar and JSON strings as letters do.
-const opening, closing = "\ue000", "\ue001"
+const unknownStart, unknownEnd = "\ue000", "\ue001"
 
-var unknownPart = regexp.MustCompile(opening + `(\w*)` + closing)
+var unknownPart = regexp.MustCompile(unknownStart + `(\w*)` + unknownEnd)
 
 // Plain returns a word that stands nowhere.
-func Plain(text string) Word { return Word{text: text, from: make([]origin, len(text))} }
+func Plain(text string) Word { return Word{text: text, origins: make([]byteOrigin, len(text))} }
 
 // Written returns a word whose i-th byte was written at spans[i].
 func Written(text string, spans []Span) Word {
 	w := Plain(text)
 	for i, s := range spans {
-		w.from[i] = origin{written: s, used: s}
+		w.origins[i] = byteOrigin{writtenAt: s, usedAt: s}
 	}
 	return w
 }
@@ -51,7 +51,7 @@ func Unknown(name string) Word {
 	if !identifier.MatchString(name) {
 		name = ""
 	}
-	return Plain(opening + name + closing)
+	return Plain(unknownStart + name + unknownEnd)
 }
 
 // Text returns the word with a mark for each unknown part. [Variables], [Show] and [Parts] read the marks.
@@ -106,46 +106,46 @@ func (w Word) Slice(i, j int) Word {
 	j = max(0, min(j, len(w.text)))
 	i = max(0, min(i, j))
 	w.text = w.text[i:j]
-	w.from = w.from[i:j:j]
+	w.origins = w.origins[i:j:j]
 	return w
 }
 
 // Join concatenates words. The result has no home.
 func Join(words ...Word) Word {
 	var text strings.Builder
-	var from []origin
+	var from []byteOrigin
 	for _, w := range words {
 		text.WriteString(w.text)
-		from = append(from, w.from...)
+		from = append(from, w.origins...)
 	}
-	return Word{text: text.String(), from: from}
+	return Word{text: text.String(), origins: from}
 }
 
 func joinSpaced(words []Word) Word {
-	var all []Word
+	var pieces []Word
 	for i, w := range words {
 		if i > 0 {
-			all = append(all, Plain(" "))
+			pieces = append(pieces, Plain(" "))
 		}
-		all = append(all, w)
+		pieces = append(pieces, w)
 	}
-	return Join(all...)
+	return Join(pieces...)
 }
 
 // Holds reports whether the word was made from the start of a value, and does not just read the same.
 func (w Word) Holds(value Word) bool {
-	return value.text != "" && slices.ContainsFunc(w.from, func(o origin) bool {
-		isPlaced := o.pasted > 0 || o.written != Span{}
-		return isPlaced && o.pasted == value.from[0].pasted && o.written == value.from[0].written
+	return value.text != "" && slices.ContainsFunc(w.origins, func(o byteOrigin) bool {
+		isPlaced := o.pastePosition > 0 || o.writtenAt != Span{}
+		return isPlaced && o.pastePosition == value.origins[0].pastePosition && o.writtenAt == value.origins[0].writtenAt
 	})
 }
 
 // Through returns the value of a variable as a reference to it yields it.
 func (w Word) Through(reference Word) Word {
 	used := reference.Used()
-	w.from = slices.Clone(w.from)
-	for i := range w.from {
-		w.from[i].used = used
+	w.origins = slices.Clone(w.origins)
+	for i := range w.origins {
+		w.origins[i].usedAt = used
 	}
 	return w
 }
@@ -156,14 +156,14 @@ func (w Word) Written() Span {
 	if w.text == "" {
 		return Span{}
 	}
-	whole := w.from[0].written
-	for _, o := range w.from[1:] {
-		if o.written.From != whole.To {
+	span := w.origins[0].writtenAt
+	for _, o := range w.origins[1:] {
+		if o.writtenAt.From != span.To {
 			return Span{}
 		}
-		whole.To = o.written.To
+		span.To = o.writtenAt.To
 	}
-	return whole
+	return span
 }
 
 // Used returns where the word stands with the references to its variables.
@@ -171,7 +171,7 @@ func (w Word) Used() Span {
 	if w.text == "" {
 		return Span{}
 	}
-	return spanning(w.from[0].used, w.from[len(w.from)-1].used)
+	return spanning(w.origins[0].usedAt, w.origins[len(w.origins)-1].usedAt)
 }
 
 func spanning(first, last Span) Span {
@@ -181,19 +181,19 @@ func spanning(first, last Span) Span {
 	return Span{first.From, last.To}
 }
 
-// place returns the home of the word that the bytes from i up to j make. If one variable carried it
+// homeOf returns the home of the word that the bytes from i up to j make. If one variable carried it
 // together with its neighbours, that is in the variable's value.
-func (w Word) place(i, j int) Span {
+func (w Word) homeOf(i, j int) Span {
 	if i >= j || j > len(w.text) {
 		return Span{}
 	}
-	first, last := w.from[i], w.from[j-1]
-	carriedWithPrevious := i > 0 && w.from[i-1].used == first.used
-	carriedWithNext := j < len(w.text) && w.from[j].used == last.used
+	first, last := w.origins[i], w.origins[j-1]
+	carriedWithPrevious := i > 0 && w.origins[i-1].usedAt == first.usedAt
+	carriedWithNext := j < len(w.text) && w.origins[j].usedAt == last.usedAt
 	if carriedWithPrevious || carriedWithNext {
-		return spanning(first.written, last.written)
+		return spanning(first.writtenAt, last.writtenAt)
 	}
-	return spanning(first.used, last.used)
+	return spanning(first.usedAt, last.usedAt)
 }
 
 // unescape removes the backslashes before line feeds and the given characters; "" stands for all.
@@ -241,13 +241,13 @@ func Split(text Word) (words []Word, ok bool) {
 			}
 			pieces = append(pieces, piece)
 		}
-		words = append(words, Join(pieces...).at(text.place(m[0], m[1])))
+		words = append(words, Join(pieces...).withHome(text.homeOf(m[0], m[1])))
 	}
 	return words, !strings.ContainsAny(quotedWord.ReplaceAllString(text.text, ""), `'"`)
 }
 
-// at gives a home to a word of a text.
-func (w Word) at(home Span) Word {
+// withHome gives a home to a word of a text.
+func (w Word) withHome(home Span) Word {
 	w.Home = home
 	w.Spaced = true
 	return w

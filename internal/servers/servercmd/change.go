@@ -36,36 +36,36 @@ func (h Change) SizesHostCache() bool {
 
 // Displaces reports whether a change would overwrite the command's connector between the pools
 // (VllmConfig._post_init_kv_transfer_config). The result says what to do instead.
-func (c *Command) Displaces(h Change) (instead string, displaces bool) {
-	if h.Name != offloadFlag || h.Option == "" || !c.handsOff() {
+func (c *Command) Displaces(change Change) (instead string, displaces bool) {
+	if change.Name != offloadFlag || change.Option == "" || !c.hasHandOffConnector() {
 		return "", false
 	}
-	return fmt.Sprintf("join the connector of --%s and %s in a %s", transferFlag, offloadingJSON(positive(h.Value), ""), multi), true
+	return fmt.Sprintf("join the connector of --%s and %s in a %s", transferFlag, offloadingJSON(positiveOrZero(change.Value), ""), multiConnector), true
 }
 
-func (c *Command) handsOff() bool {
-	return slices.ContainsFunc(connectorsOf(c.values), func(k connector) bool { return k.handsOff() })
+func (c *Command) hasHandOffConnector() bool {
+	return slices.ContainsFunc(connectorsOf(c.flagValues), func(k kvConnector) bool { return k.isHandOff() })
 }
 
 // Describe says what a change does to the command, such as "--tensor-parallel-size 1 → 2".
-func (c *Command) Describe(h Change) string {
-	switch old := c.Value(h.Name); {
-	case h.Option == "":
-		return "remove --" + h.Name
-	case old != "" && h.Value != "":
-		return fmt.Sprintf("%s %s → %s", h.Option, old, h.Value)
+func (c *Command) Describe(change Change) string {
+	switch old := c.Value(change.Name); {
+	case change.Option == "":
+		return "remove --" + change.Name
+	case old != "" && change.Value != "":
+		return fmt.Sprintf("%s %s → %s", change.Option, old, change.Value)
 	}
-	return "add " + h.Word()
+	return "add " + change.Word()
 }
 
 // Affected returns the arguments that a change concerns. If inPlace, each only gets another value.
 // Otherwise they go, and [Change.Word] is added.
-func (c *Command) Affected(h Change) (arguments []Argument, inPlace bool) {
-	inPlace = h.Value != ""
+func (c *Command) Affected(change Change) (arguments []Argument, inPlace bool) {
+	inPlace = change.Value != ""
 	for _, a := range c.arguments {
-		if name, _, _ := strings.Cut(a.Name, "."); name == h.Name {
+		if name, _, _ := strings.Cut(a.Name, "."); name == change.Name {
 			arguments = append(arguments, a)
-			inPlace = inPlace && a.Name == h.Name && a.Value.Text() != ""
+			inPlace = inPlace && a.Name == change.Name && a.Value.Text() != ""
 		}
 	}
 	return arguments, inPlace && arguments != nil
@@ -74,26 +74,26 @@ func (c *Command) Affected(h Change) (arguments []Argument, inPlace bool) {
 // With returns the command after some changes. A new flag stands before the first one.
 func (c *Command) With(changes ...Change) (*Command, error) {
 	next := *c
-	for _, h := range changes {
+	for _, change := range changes {
 		var words []script.Word
-		affected, inPlace := next.Affected(h)
-		pending := !inPlace && h.Option != ""
+		affected, inPlace := next.Affected(change)
+		needsInsert := !inPlace && change.Option != ""
 		for _, a := range next.arguments {
-			if pending && a.IsFlag() {
-				words = append(words, script.Plain(h.Word()))
-				pending = false
+			if needsInsert && a.IsFlag() {
+				words = append(words, script.Plain(change.Word()))
+				needsInsert = false
 			}
 			switch last := a.Words[len(a.Words)-1]; {
 			case !slices.ContainsFunc(affected, func(other Argument) bool { return other.Name == a.Name }):
 				words = append(words, a.Words...)
 			case inPlace && len(a.Words) == 1:
-				words = append(words, script.Join(last.Slice(0, len(last.Text())-len(a.Value.Text())), script.Plain(h.Value)))
+				words = append(words, script.Join(last.Slice(0, len(last.Text())-len(a.Value.Text())), script.Plain(change.Value)))
 			case inPlace:
-				words = append(words, a.Words[0], script.Plain(h.Value))
+				words = append(words, a.Words[0], script.Plain(change.Value))
 			}
 		}
-		if pending {
-			words = append(words, script.Plain(h.Word()))
+		if needsInsert {
+			words = append(words, script.Plain(change.Word()))
 		}
 		if err := next.parse(words); err != nil {
 			return nil, err
@@ -103,10 +103,10 @@ func (c *Command) With(changes ...Change) (*Command, error) {
 }
 
 // Without returns the command without some flags. drops gets the usual name of each, and its key or "".
-func (c *Command) Without(drops func(flag, key string) bool) *Command {
+func (c *Command) Without(shouldDrop func(flag, key string) bool) *Command {
 	var words []script.Word
 	for _, a := range c.arguments {
-		if flag, _, _ := strings.Cut(a.Name, "."); !drops(flag, c.server.keyOf(flag)) {
+		if flag, _, _ := strings.Cut(a.Name, "."); !shouldDrop(flag, c.syntax.keyOf(flag)) {
 			words = append(words, a.Words...)
 		}
 	}
@@ -128,50 +128,50 @@ type Revision struct {
 // start so many independent engines. It keeps the keys that settings lacks, and the model, which is m
 // or unknown. If reading the result back gives other settings, it returns an error with the changes.
 func (c *Command) Changes(m *arch.Model, settings map[string]json.RawMessage, engines int) (r Revision, err error) {
-	has, _, err := c.settings(m)
+	original, _, err := c.settings(m)
 	if err != nil {
 		return r, err
 	}
-	want := maps.Clone(has)
-	if string(settings[speculation]) == "null" {
-		maps.DeleteFunc(want, func(key string, _ json.RawMessage) bool { return strings.HasPrefix(key, speculation) })
+	want := maps.Clone(original)
+	if string(settings[speculationSection]) == "null" {
+		maps.DeleteFunc(want, func(key string, _ json.RawMessage) bool { return strings.HasPrefix(key, speculationSection) })
 	}
 	maps.Copy(want, settings)
-	want["engine.rules"] = c.spellingOfRanks(settings["engine.rules"])
-	if has[tunable.Weights] == nil && strings.Trim(string(want[tunable.Weights]), `"`) == c.NamedWeights(m) {
+	want["engine.rules"] = c.rulesForRankFlags(settings["engine.rules"])
+	if original[tunable.Weights] == nil && strings.Trim(string(want[tunable.Weights]), `"`) == c.NamedWeights(m) {
 		delete(want, tunable.Weights) // the checkpoint names its own method
 	}
-	obsolete := c.obsolete(want, engines)
-	wanted, flagless := c.flagsFor(want, engines)
+	obsolete := c.obsoleteFlagChanges(want, engines)
+	wantedFlags, flagless := c.flagsFor(want, engines)
 	for _, key := range slices.Sorted(maps.Keys(flagless)) {
-		if key != "engine.rules" && strings.Trim(string(has[key]), `"`) != strings.Trim(string(want[key]), `"`) {
+		if key != "engine.rules" && strings.Trim(string(original[key]), `"`) != strings.Trim(string(want[key]), `"`) {
 			r.Flagless = append(r.Flagless, key)
 		}
 	}
 	// A flag can imply the value of another, which must be written once the first has changed.
-	const rounds = 5
-	before := c.layoutRules()
-	for range rounds {
-		has, replicas, err := c.settings(m)
+	const maxRounds = 5
+	originalRules := c.layoutRules()
+	for range maxRounds {
+		current, replicas, err := c.settings(m)
 		if err != nil {
 			return r, err
 		}
-		has["engine.rules"] = want["engine.rules"]
+		current["engine.rules"] = want["engine.rules"]
 		if gpu, named := want[gpuKey]; named { // no flag sets it, but it decides among flags
-			has[gpuKey] = gpu
+			current[gpuKey] = gpu
 		}
-		given, _ := c.flagsFor(has, replicas)
-		changes := append(c.differences(given, wanted), obsolete...)
-		changes, refused := c.sparingConnectors(changes)
+		currentFlags, _ := c.flagsFor(current, replicas)
+		changes := append(c.diffFlags(currentFlags, wantedFlags), obsolete...)
+		changes, connectorErr := c.preserveConnectors(changes)
 		if len(changes) == 0 {
-			changes = c.stranded(before)
+			changes = c.fixLayoutFlags(originalRules)
 		}
 		if len(changes) == 0 {
-			return r, refused
+			return r, connectorErr
 		}
 		obsolete = nil
-		for _, h := range changes {
-			r.Changes = append(slices.DeleteFunc(r.Changes, func(earlier Change) bool { return earlier.Name == h.Name }), h)
+		for _, change := range changes {
+			r.Changes = append(slices.DeleteFunc(r.Changes, func(earlier Change) bool { return earlier.Name == change.Name }), change)
 		}
 		c, err = c.With(changes...)
 		if err != nil {
@@ -181,46 +181,46 @@ func (c *Command) Changes(m *arch.Model, settings map[string]json.RawMessage, en
 	return r, fmt.Errorf("--%s does not give the server the simulated setting", r.Changes[len(r.Changes)-1].Name)
 }
 
-// sparingConnectors leaves out a change of --kv-transfer-config that would lose the connector between the
+// preserveConnectors leaves out a change of --kv-transfer-config that would lose the connector between the
 // pools or LMCache, whose size no flag sets, and then returns an error too.
-func (c *Command) sparingConnectors(changes []Change) ([]Change, error) {
-	at := slices.IndexFunc(changes, func(h Change) bool { return h.Name == transferFlag })
-	if at < 0 {
+func (c *Command) preserveConnectors(changes []Change) ([]Change, error) {
+	index := slices.IndexFunc(changes, func(change Change) bool { return change.Name == transferFlag })
+	if index < 0 {
 		return changes, nil
 	}
-	tiers := cmp.Or(changes[at].Value, "none")
-	isLMCache := func(k connector) bool { return strings.HasPrefix(k.name, lmCache) }
+	tiers := cmp.Or(changes[index].Value, "none")
+	isLMCache := func(k kvConnector) bool { return strings.HasPrefix(k.name, lmCacheConnector) }
 	var err error
 	switch {
-	case c.handsOff():
-		err = fmt.Errorf("--%s also connects the pools, so its %s must be given the cache tiers by hand: %s", transferFlag, multi, tiers)
-	case slices.ContainsFunc(connectorsOf(c.values), isLMCache):
-		err = fmt.Errorf("no flag sets the size of %s, so it must be given the cache tiers by hand: %s", lmCache, tiers)
+	case c.hasHandOffConnector():
+		err = fmt.Errorf("--%s also connects the pools, so its %s must be given the cache tiers by hand: %s", transferFlag, multiConnector, tiers)
+	case slices.ContainsFunc(connectorsOf(c.flagValues), isLMCache):
+		err = fmt.Errorf("no flag sets the size of %s, so it must be given the cache tiers by hand: %s", lmCacheConnector, tiers)
 	default:
 		return changes, nil
 	}
-	return slices.Delete(changes, at, at+1), err
+	return slices.Delete(changes, index, index+1), err
 }
 
-// settings returns the keys that the command sets, as [composed] takes them, and its independent engines.
+// settings returns the keys that the command sets, as [composeCommand] takes them, and its independent engines.
 func (c *Command) settings(m *arch.Model) (map[string]json.RawMessage, int, error) {
 	t, err := c.Translate(m)
 	if err != nil {
 		return nil, 0, err
 	}
-	all := map[string]json.RawMessage{"engine.tensor_parallel_size": json.RawMessage("1")}
+	settings := map[string]json.RawMessage{"engine.tensor_parallel_size": json.RawMessage("1")}
 	for _, s := range t.Settings {
-		all[s.Key] = json.RawMessage(s.Value)
+		settings[s.Key] = json.RawMessage(s.Value)
 	}
-	return all, t.Replicas, nil
+	return settings, t.Replicas, nil
 }
 
-// spellingOfRanks returns the rules under which SGLang's attention ranks are written as the user wrote them.
-func (c *Command) spellingOfRanks(rules json.RawMessage) json.RawMessage {
+// rulesForRankFlags returns the rules under which SGLang's attention ranks are written as the user wrote them.
+func (c *Command) rulesForRankFlags(rules json.RawMessage) json.RawMessage {
 	switch {
-	case c.values["attn-dp-size"] != "":
+	case c.flagValues["attn-dp-size"] != "":
 		return json.RawMessage("null")
-	case c.values["enable-dp-attention"] == "true":
+	case c.flagValues["enable-dp-attention"] == "true":
 		return json.RawMessage(`"sglang-0.5"`)
 	case rules == nil:
 		return json.RawMessage("null")
@@ -228,62 +228,62 @@ func (c *Command) spellingOfRanks(rules json.RawMessage) json.RawMessage {
 	return rules
 }
 
-// obsolete returns the changes to flags that only restate the layout, and takes their keys from want.
-func (c *Command) obsolete(want map[string]json.RawMessage, engines int) (changes []Change) {
-	layout := commandBuilder{left: want}
-	if string(want["latency.expert_parallel_size"]) == "1" && c.values["moe-a2a-backend"] != "" { // it implies expert parallelism
+// obsoleteFlagChanges returns the changes to flags that only restate the layout, and takes their keys from want.
+func (c *Command) obsoleteFlagChanges(want map[string]json.RawMessage, engines int) (changes []Change) {
+	layout := commandBuilder{remaining: want}
+	if string(want["latency.expert_parallel_size"]) == "1" && c.flagValues["moe-a2a-backend"] != "" { // it implies expert parallelism
 		delete(want, "latency.all2all_backend")
 		delete(want, "latency.two_batch_overlap")
 		for _, name := range []string{"moe-a2a-backend", "deepep-mode", "enable-two-batch-overlap"} {
-			if c.values[name] != "" {
+			if c.flagValues[name] != "" {
 				changes = append(changes, Change{Name: name})
 			}
 		}
 	}
-	const local = "data-parallel-size-local"
-	ranks := max(engines, layout.count("engine.dp_size"))
-	allRanksAreLocal := c.values[local] != "" && c.count(local) == c.count(c.server.replicas)
-	if allRanksAreLocal && ranks != c.count(local) {
-		changes = append(changes, Change{local, "--" + local, strconv.Itoa(ranks)})
+	const localSizeFlag = "data-parallel-size-local"
+	ranks := max(engines, layout.peekCount("engine.dp_size"))
+	allRanksAreLocal := c.flagValues[localSizeFlag] != "" && c.flagCount(localSizeFlag) == c.flagCount(c.syntax.replicasFlag)
+	if allRanksAreLocal && ranks != c.flagCount(localSizeFlag) {
+		changes = append(changes, Change{localSizeFlag, "--" + localSizeFlag, strconv.Itoa(ranks)})
 	}
 	return changes
 }
 
 // flagsFor returns the flags that stand for some settings by name, and the settings that have no flag.
 func (c *Command) flagsFor(settings map[string]json.RawMessage, engines int) (flags map[string]Change, flagless map[string]json.RawMessage) {
-	made := composed(c.server.name, settings)
+	builder := composeCommand(c.syntax.name, settings)
 	if engines > 1 {
-		made.add(c.server.replicas, engines)
+		builder.addFlag(c.syntax.replicasFlag, engines)
 	}
-	read := Command{server: c.server, values: map[string]string{}}
-	_ = read.apply(c.server.spellings(), plainWords(made.words[2:]...)) // a flag that it refuses shows as a difference
+	parsed := Command{syntax: c.syntax, flagValues: map[string]string{}}
+	_ = parsed.applyArgs(c.syntax.spellings(), plainWords(builder.words[2:]...)) // a flag that it refuses shows as a difference
 	flags = map[string]Change{}
-	for _, a := range read.arguments {
-		if a.Name != c.server.model {
+	for _, a := range parsed.arguments {
+		if a.Name != c.syntax.modelFlag {
 			option, _, _ := strings.Cut(a.Words[0].Text(), "=")
 			flags[a.Name] = Change{a.Name, option, a.Value.Text()}
 		}
 	}
-	return flags, made.left
+	return flags, builder.remaining
 }
 
 // HasFlagFor reports whether a flag of the command's engine stands for a key of some settings.
 func (c *Command) HasFlagFor(key string, settings map[string]json.RawMessage) bool {
-	if c.server == trtllm {
-		return slices.ContainsFunc(trtllm.flags, func(f flag) bool { return f.key == key })
+	if c.syntax == trtllm {
+		return slices.ContainsFunc(trtllm.flags, func(f flagSpec) bool { return f.configKey == key })
 	}
-	_, flagless := composed(c.server.name, settings).left[key]
+	_, flagless := composeCommand(c.syntax.name, settings).remaining[key]
 	return !flagless
 }
 
-// differences returns the changes from the given flags of the command to the wanted ones.
-func (c *Command) differences(given, wanted map[string]Change) (changes []Change) {
-	for name, h := range wanted {
-		if _, unknown := c.gapKey(name, c.values[name]); h != given[name] || unknown {
-			changes = append(changes, h)
+// diffFlags returns the changes from the given flags of the command to the wanted ones.
+func (c *Command) diffFlags(current, wanted map[string]Change) (changes []Change) {
+	for name, change := range wanted {
+		if _, unknown := c.gapKey(name, c.flagValues[name]); change != current[name] || unknown {
+			changes = append(changes, change)
 		}
 	}
-	for name := range given {
+	for name := range current {
 		if _, stays := wanted[name]; !stays {
 			changes = append(changes, Change{Name: name})
 		}

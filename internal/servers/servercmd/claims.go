@@ -22,44 +22,44 @@ var (
 	// boundAddress matches any address that it binds, also a socket's file or a port in a variable.
 	boundAddress  = regexp.MustCompile(`ipc://|tcp://(\*|\[::\]):[^0]`)
 	eventsAddress = regexp.MustCompile(`[".]endpoint\b`)
-	// ownName matches the flags and variables for what a server opens, unless otherName does too.
-	ownName   = regexp.MustCompile(`(?i)[-_](port|bind-endpoint|ipc-name|shm_buffer_name)$|^ec-events-config`)
-	otherName = regexp.MustCompile(`(?i)remote|master|proxy|\.|^SGLANG_PORT$`)
-	engineID  = regexp.MustCompile(`engine[-_]id\W+[^,}]*`)
+	// endpointName matches the flags and variables for what a server opens, unless excludedEndpointName does too.
+	endpointName         = regexp.MustCompile(`(?i)[-_](port|bind-endpoint|ipc-name|shm_buffer_name)$|^ec-events-config`)
+	excludedEndpointName = regexp.MustCompile(`(?i)remote|master|proxy|\.|^SGLANG_PORT$`)
+	engineID             = regexp.MustCompile(`engine[-_]id\W+[^,}]*`)
 )
 
 // findClaims lists the line's claims. Sources: vLLM's ZmqEventPublisher, get_mooncake_bootstrap_addr and
 // get_zmq_rpc_path_lookup, and SGLang's ServerArgs.
 func (l *Line) findClaims(c *Command) {
-	claim := func(holds bool, what, value string) {
-		if holds {
+	claimIf := func(condition bool, what, value string) {
+		if condition {
 			l.Claims = append(l.Claims, Claim{What: what, value: value})
 		}
 	}
-	opens := func(name, value string) bool {
-		namesOwn := ownName.MatchString(name) && !otherName.MatchString(name)
-		return namesOwn && value != "0" || boundAddress.MatchString(value)
+	opensEndpoint := func(name, value string) bool {
+		namesEndpoint := endpointName.MatchString(name) && !excludedEndpointName.MatchString(name)
+		return namesEndpoint && value != "0" || boundAddress.MatchString(value)
 	}
 	for _, e := range l.environment {
-		claim(opens(e[0], e[1]), e[0], e[1])
+		claimIf(opensEndpoint(e[0], e[1]), e[0], e[1])
 	}
 	var events, transfers string
 	for _, a := range l.arguments {
 		switch text := strings.Join(a.words, " "); {
-		case a.is(eventsFlag):
+		case a.setsFlag(eventsFlag):
 			events += text
-		case a.is(transferFlag):
+		case a.setsFlag(transferFlag):
 			transfers += text
 		default:
-			claim(opens(a.name, a.value()), "--"+a.name, a.value())
+			claimIf(opensEndpoint(a.name, a.value()), "--"+a.name, a.value())
 		}
 	}
-	hasEvents := events != "" || c.values[eventsFlag] != ""
+	hasEvents := events != "" || c.flagValues[eventsFlag] != ""
 	isFixed := !eventsAddress.MatchString(events) || boundAddress.MatchString(boundPort.ReplaceAllString(events, ""))
-	claim(hasEvents && isFixed, "the address of --"+eventsFlag, events)
+	claimIf(hasEvents && isFixed, "the address of --"+eventsFlag, events)
 	mooncake := strings.Contains(transfers, "MooncakeConnector") || strings.Contains(transfers, "MooncakePullConnector")
-	claim(l.Role == Prefill && mooncake && !l.sets(mooncakePort), mooncakePort, "")
-	claim(strings.Contains(transfers, mooncakeStore), "lookup_rpc_port in --"+transferFlag, transfers)
+	claimIf(l.Role == Prefill && mooncake && !l.hasVariable(mooncakePort), mooncakePort, "")
+	claimIf(strings.Contains(transfers, mooncakeStoreConnector), "lookup_rpc_port in --"+transferFlag, transfers)
 	if id := engineID.FindString(transfers); id != "" {
 		l.Claims = append(l.Claims, Claim{What: "engine_id in --" + transferFlag, FleetWide: true, value: id})
 	}
@@ -67,8 +67,8 @@ func (l *Line) findClaims(c *Command) {
 
 const mooncakePort = "VLLM_MOONCAKE_BOOTSTRAP_PORT"
 
-// spellOutEvents adds both engines' default address to a configuration of KV events that has none.
-func (l *Line) spellOutEvents() {
+// addDefaultEventsAddress adds both engines' default address to a configuration of KV events that has none.
+func (l *Line) addDefaultEventsAddress() {
 	for _, a := range l.arguments {
 		if last := len(a.words) - 1; a.name == eventsFlag && strings.Contains(a.value(), ":") && !eventsAddress.MatchString(a.value()) {
 			a.words[last] = strings.Replace(a.words[last], "{", `{"endpoint":"tcp://*:5557",`, 1)
@@ -76,13 +76,13 @@ func (l *Line) spellOutEvents() {
 	}
 }
 
-// withOwnEvents returns the arguments of the server whose first GPU on its node has a number. That on GPU 0
+// withUniqueEventPorts returns the arguments of the server whose first GPU on its node has a number. That on GPU 0
 // keeps the user's ports for KV events. The others' leave room for the ports that ranks count up from them.
-func (l *Line) withOwnEvents(gpu int) []lineArgument {
+func (l *Line) withUniqueEventPorts(firstGPU int) []lineArgument {
 	arguments := slices.Clone(l.arguments)
-	port := 25000 + 100*gpu
+	port := 25000 + 100*firstGPU
 	for i, a := range arguments {
-		if last := len(a.words) - 1; gpu > 0 && a.is(eventsFlag) {
+		if last := len(a.words) - 1; firstGPU > 0 && a.setsFlag(eventsFlag) {
 			arguments[i].words = append(a.words[:last:last], boundPort.ReplaceAllStringFunc(a.words[last], func(address string) string {
 				address = boundPort.ReplaceAllString(address, fmt.Sprint("${1}", port))
 				port += 50

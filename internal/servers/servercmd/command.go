@@ -30,24 +30,24 @@ type Command struct {
 	// Resolved is a JSON object of the settings that such a log states beside its arguments.
 	Resolved gjson.Result
 
-	server    *engineSyntax
-	start     script.Word // the last word before the arguments
-	arguments []Argument
-	variables map[string][]script.Word
-	exported  map[string]bool // the variables that are more than a script's own
-	pasted    bool            // it is text that the user can complete, and no container's command
-	restored  bool            // from a file, which has only the variables that a script sets
-	read      func(path string) ([]byte, error)
+	syntax            *engineSyntax
+	programWord       script.Word // the last word before the arguments
+	arguments         []Argument
+	env               map[string][]script.Word
+	exportedVariables map[string]bool // the variables that are more than a script's own
+	isPasted          bool            // it is text that the user can complete, and no container's command
+	isRestored        bool            // from a file, which has only the variables that a script sets
+	readFile          func(path string) ([]byte, error)
 
 	// [Command.FollowMounts] sets these.
 	modelSource    string // a path, or a name of the catalogue
 	mountedFormats string // the parts of the mount's source that may state a number format
-	mountDoubt     string
+	mountWarning   string
 
-	// values holds the last value of each flag by its usual name, and that of each field of an
+	// flagValues holds the last value of each flag by its usual name, and that of each field of an
 	// object as "flag.field". Toggles are true or false, and sizes have no suffix.
-	values  map[string]string
-	unknown []string // flags outside the table and environment variables, without their values
+	flagValues   map[string]string
+	unknownNames []string // flags outside the table and environment variables, without their values
 }
 
 // Argument is a flag with its values, the model, or a variable that may hold flags.
@@ -73,25 +73,25 @@ func (e *Error) Unwrap() error { return e.Err }
 
 // parse reads the arguments of a command whose other fields are set.
 func (c *Command) parse(args []script.Word) error {
-	c.values = map[string]string{}
+	c.flagValues = map[string]string{}
 	c.arguments = nil
-	c.unknown = nil
-	for _, name := range slices.Sorted(maps.Keys(c.variables)) {
-		neutral := name == "VLLM_USE_V1" && script.Join(c.variables[name]...).Text() == "1" // the only engine since 0.11
+	c.unknownNames = nil
+	for _, name := range slices.Sorted(maps.Keys(c.env)) {
+		neutral := name == "VLLM_USE_V1" && script.Join(c.env[name]...).Text() == "1" // the only engine since 0.11
 		abortsRequests := name == "SGLANG_REQ_WAITING_TIMEOUT" || name == "SGLANG_REQ_RUNNING_TIMEOUT"
-		value := script.Join(c.variables[name]...).Text()
+		value := script.Join(c.env[name]...).Text()
 		slowsPasses := name == "CUDA_LAUNCH_BLOCKING" && value == "1" ||
 			name == "CUDA_MPS_ACTIVE_THREAD_PERCENTAGE" && value != "100"
-		configuresEngine := c.server.variables.MatchString(name) && !harmlessVariable.MatchString(name) && !neutral
+		configuresEngine := c.syntax.variablePattern.MatchString(name) && !harmlessVariable.MatchString(name) && !neutral
 		if abortsRequests || slowsPasses || configuresEngine {
-			c.unknown = append(c.unknown, name)
+			c.unknownNames = append(c.unknownNames, name)
 		}
 	}
-	if err := c.apply(c.server.spellings(), args); err != nil {
+	if err := c.applyArgs(c.syntax.spellings(), args); err != nil {
 		return err
 	}
-	if file, ok := c.values["config"]; ok {
-		if err := c.underlay(script.Show(file), c.read); err != nil {
+	if file, ok := c.flagValues["config"]; ok {
+		if err := c.mergeConfigFile(script.Show(file), c.readFile); err != nil {
 			return &Error{c.Argument("config").Value, fmt.Errorf("--config: %w", err)}
 		}
 	}
@@ -99,10 +99,10 @@ func (c *Command) parse(args []script.Word) error {
 }
 
 // Engine returns the name of the server, as in engine.backend.
-func (c *Command) Engine() string { return c.server.name }
+func (c *Command) Engine() string { return c.syntax.name }
 
 // Start returns the last word before the arguments, such as "serve". It is empty if an image's entry point is the server.
-func (c *Command) Start() script.Word { return c.start }
+func (c *Command) Start() script.Word { return c.programWord }
 
 // Arguments lists what follows "vllm serve" or its equivalent. Values may be secrets.
 func (c *Command) Arguments() []Argument { return c.arguments }
@@ -119,13 +119,13 @@ func (c *Command) Argument(name string) Argument {
 
 // Variables returns the environment that the script or the container gives the server. Values may be secrets.
 func (c *Command) Variables() map[string]script.Word {
-	all := map[string]script.Word{}
-	for name, items := range c.variables {
+	values := map[string]script.Word{}
+	for name, items := range c.env {
 		if len(items) == 1 {
-			all[name] = items[0]
+			values[name] = items[0]
 		}
 	}
-	return all
+	return values
 }
 
 // credentials matches the user and the query of a URL.
@@ -142,14 +142,14 @@ func (c *Command) Model() string {
 }
 
 func (c *Command) repository() string {
-	name := credentials.ReplaceAllString(c.known(c.server.model), "$1$2")
+	name := credentials.ReplaceAllString(c.knownValue(c.syntax.modelFlag), "$1$2")
 	return cmp.Or(c.modelSource, strings.TrimRight(name, "/"), name)
 }
 
 // revision returns the revision of a repository, if it may hold another checkpoint than the id stands for. A
 // commit only pins a published one.
 func (c *Command) revision() string {
-	id, revision := c.repository(), c.values["revision"]
+	id, revision := c.repository(), c.flagValues["revision"]
 	if !hub.IsID(id) || revision == "main" || hub.IsCommit(revision) && hub.IsPublished(id) {
 		return ""
 	}
@@ -157,36 +157,36 @@ func (c *Command) revision() string {
 }
 
 // ModelWord returns the word that names the model. It is empty if the file of --config does.
-func (c *Command) ModelWord() script.Word { return c.Argument(c.server.model).Value }
+func (c *Command) ModelWord() script.Word { return c.Argument(c.syntax.modelFlag).Value }
 
 // ServedName returns the name under which the server offers its model.
 func (c *Command) ServedName() string {
-	return credentials.ReplaceAllString(cmp.Or(c.known("served-model-name"), c.known(c.server.model)), "$1$2")
+	return credentials.ReplaceAllString(cmp.Or(c.knownValue("served-model-name"), c.knownValue(c.syntax.modelFlag)), "$1$2")
 }
 
 // Value returns the value of a flag by its usual name, with ${NAME} for what is unknown. The name "model"
 // is good for both engines.
 func (c *Command) Value(name string) string {
 	if name == "model" {
-		name = c.server.model
+		name = c.syntax.modelFlag
 	}
-	return script.Show(c.values[name])
+	return script.Show(c.flagValues[name])
 }
 
-// known returns the value of a flag, or "" if a variable holds it.
-func (c *Command) known(name string) string {
-	if script.Variables(c.values[name]) != nil {
+// knownValue returns the value of a flag, or "" if a variable holds it.
+func (c *Command) knownValue(name string) string {
+	if script.Variables(c.flagValues[name]) != nil {
 		return ""
 	}
-	return c.values[name]
+	return c.flagValues[name]
 }
 
-func (c *Command) hasModel() bool { return c.values[c.server.model] != "" }
+func (c *Command) hasModel() bool { return c.flagValues[c.syntax.modelFlag] != "" }
 
-// count returns the value of the first of some flags that is a count, or else 1.
-func (c *Command) count(names ...string) int {
+// flagCount returns the value of the first of some flags that is a count, or else 1.
+func (c *Command) flagCount(names ...string) int {
 	for _, name := range names {
-		if n, err := strconv.Atoi(c.values[name]); err == nil && n > 0 && n <= maxCount {
+		if n, err := strconv.Atoi(c.flagValues[name]); err == nil && n > 0 && n <= maxCount {
 			return n
 		}
 	}
@@ -195,35 +195,37 @@ func (c *Command) count(names ...string) int {
 
 // GPUs returns the number of GPUs that the server uses, on all its nodes.
 func (c *Command) GPUs() int {
-	gpus := c.count("tensor-parallel-size", "tp-size") * c.count("pipeline-parallel-size", "pp-size")
-	if c.values["enable-dp-attention"] == "true" && c.count("attn-dp-size") == 1 { // --tp-size counts these ranks
+	gpus := c.flagCount("tensor-parallel-size", "tp-size") * c.flagCount("pipeline-parallel-size", "pp-size")
+	if c.flagValues["enable-dp-attention"] == "true" && c.flagCount("attn-dp-size") == 1 { // --tp-size counts these ranks
 		return gpus
 	}
-	return gpus * c.count(c.server.replicas)
+	return gpus * c.flagCount(c.syntax.replicasFlag)
 }
 
 // Ranks returns the number of the server's data-parallel ranks, independent or not.
-func (c *Command) Ranks() int { return c.count(c.server.replicas) * c.count("attn-dp-size") }
+func (c *Command) Ranks() int {
+	return c.flagCount(c.syntax.replicasFlag) * c.flagCount("attn-dp-size")
+}
 
 // Nodes returns the number of nodes that the flags spread the server over.
-func (c *Command) Nodes() int { return c.count("nnodes") }
+func (c *Command) Nodes() int { return c.flagCount("nnodes") }
 
 // JoinsNodes reports whether the server may take GPUs of other machines, or leave ranks to them.
 func (c *Command) JoinsNodes() bool {
 	flags := strings.Fields("nnodes use-ray headless data-parallel-size-local data-parallel-rank data-parallel-address")
-	onRay := c.values[executorFlag] == "ray" || c.values["data-parallel-backend"] == "ray"
-	return onRay || slices.ContainsFunc(flags, func(name string) bool { return c.values[name] != "" })
+	onRay := c.flagValues[executorFlag] == "ray" || c.flagValues["data-parallel-backend"] == "ray"
+	return onRay || slices.ContainsFunc(flags, func(name string) bool { return c.flagValues[name] != "" })
 }
 
 // SplitsRanks reports whether a tensor-parallel group spans several nodes.
 func (c *Command) SplitsRanks() bool {
-	return c.Nodes() > c.Ranks()*c.count("pipeline-parallel-size", "pp-size")
+	return c.Nodes() > c.Ranks()*c.flagCount("pipeline-parallel-size", "pp-size")
 }
 
 // SameFlags reports whether two commands give their flags the same values, in any order.
 func (c *Command) SameFlags(other *Command) bool {
-	return maps.Equal(c.values, other.values) && len(c.arguments) == len(other.arguments) &&
-		slices.Equal(slices.Sorted(slices.Values(c.unknown)), slices.Sorted(slices.Values(other.unknown)))
+	return maps.Equal(c.flagValues, other.flagValues) && len(c.arguments) == len(other.arguments) &&
+		slices.Equal(slices.Sorted(slices.Values(c.unknownNames)), slices.Sorted(slices.Values(other.unknownNames)))
 }
 
 // The roles of servers that hand KV caches over.
@@ -234,7 +236,7 @@ const (
 
 // Role returns the role that the flags give the server, or "".
 func (c *Command) Role() string {
-	mode := cmp.Or(c.values["disaggregation-mode"], c.Argument("disaggregation-mode").Value.Text()) // Dynamo adds it to vLLM
+	mode := cmp.Or(c.flagValues["disaggregation-mode"], c.Argument("disaggregation-mode").Value.Text()) // Dynamo adds it to vLLM
 	switch connector := c.transferRole(); {
 	case mode == Prefill, mode == Decode:
 		return mode
@@ -247,22 +249,22 @@ func (c *Command) Role() string {
 }
 
 // IsDynamo reports whether the server is a worker of Dynamo.
-func (c *Command) IsDynamo() bool { return strings.Contains(c.start.Text(), "dynamo.") }
+func (c *Command) IsDynamo() bool { return strings.Contains(c.programWord.Text(), "dynamo.") }
 
 // Follows reports whether the command joins a server that another command leads.
 func (c *Command) Follows() bool {
-	ranked := func(name string) bool {
-		n, err := strconv.Atoi(c.values[name])
+	isAboveZero := func(name string) bool {
+		n, err := strconv.Atoi(c.flagValues[name])
 		return err == nil && n > 0
 	}
-	return c.values["headless"] == "true" || slices.ContainsFunc([]string{"node-rank", "data-parallel-rank", "data-parallel-start-rank"}, ranked)
+	return c.flagValues["headless"] == "true" || slices.ContainsFunc([]string{"node-rank", "data-parallel-rank", "data-parallel-start-rank"}, isAboveZero)
 }
 
 // Hidden names the variables without a value that may hold further flags.
 func (c *Command) Hidden() (names []string) {
 	for _, a := range c.arguments {
 		text := a.Words[0].Text()
-		inModelsPlace := a.Name == c.server.model && script.IsUnknown(text) && !strings.Contains(strings.ToUpper(text), "MODEL")
+		inModelsPlace := a.Name == c.syntax.modelFlag && script.IsUnknown(text) && !strings.Contains(strings.ToUpper(text), "MODEL")
 		if a.Name == "" || inModelsPlace {
 			names = append(names, script.Variables(text)...)
 		}
@@ -272,8 +274,8 @@ func (c *Command) Hidden() (names []string) {
 
 // The sections that several flags decide together.
 const (
-	hostCache   = "cluster.cache"
-	speculation = "engine.speculative"
+	cacheSection       = "cluster.cache"
+	speculationSection = "engine.speculative"
 )
 
 // Gap is a setting that cannot be read. Only the user can supply it.
@@ -287,27 +289,27 @@ type Gap struct {
 
 // NameVariables names some unknown variables for a message.
 func NameVariables(names []string) string {
-	var shown []string
+	var labels []string
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
 		if name == "" {
-			shown = append(shown, "the output of a command")
+			labels = append(labels, "the output of a command")
 		} else {
-			shown = append(shown, "$"+name)
+			labels = append(labels, "$"+name)
 		}
 	}
-	return strings.Join(shown, " or ")
+	return strings.Join(labels, " or ")
 }
 
 // gapKey returns the key that a flag or field decides, if its value is unknown.
-func (c *Command) gapKey(name, value string) (key string, open bool) {
-	if name == c.server.model || script.Variables(value) == nil {
+func (c *Command) gapKey(name, value string) (key string, isGap bool) {
+	if name == c.syntax.modelFlag || script.Variables(value) == nil {
 		return "", false
 	}
-	key = c.server.combined[name]
-	if i := slices.IndexFunc(c.server.flags, func(f flag) bool { return f.name() == name }); i >= 0 {
-		f := c.server.flags[i]
-		key = cmp.Or(f.key, key)
-		if c.pasted && f.kind == word { // it counts as unmodelled
+	key = c.syntax.combinedKeys[name]
+	if i := slices.IndexFunc(c.syntax.flags, func(f flagSpec) bool { return f.name() == name }); i >= 0 {
+		f := c.syntax.flags[i]
+		key = cmp.Or(f.configKey, key)
+		if c.isPasted && f.kind == kindWord { // it counts as unmodelled
 			return "", false
 		}
 	}
@@ -316,14 +318,14 @@ func (c *Command) gapKey(name, value string) (key string, open bool) {
 
 // Gaps lists the modelled flags whose values are unknown. [Command.Translate] leaves them out.
 func (c *Command) Gaps() (gaps []Gap) {
-	for _, name := range slices.Sorted(maps.Keys(c.values)) {
-		if key, open := c.gapKey(name, c.values[name]); open {
+	for _, name := range slices.Sorted(maps.Keys(c.flagValues)) {
+		if key, isGap := c.gapKey(name, c.flagValues[name]); isGap {
 			option, _, _ := strings.Cut(name, ".")
-			at := c.Argument(name)
-			if at.Name == "" {
-				at = c.Argument(option)
+			argument := c.Argument(name)
+			if argument.Name == "" {
+				argument = c.Argument(option)
 			}
-			gaps = append(gaps, Gap{Key: key, Subject: "--" + option, Variables: script.Variables(c.values[name]), Word: at.Value})
+			gaps = append(gaps, Gap{Key: key, Subject: "--" + option, Variables: script.Variables(c.flagValues[name]), Word: argument.Value})
 		}
 	}
 	return gaps
@@ -331,9 +333,9 @@ func (c *Command) Gaps() (gaps []Gap) {
 
 // Signature is equal for commands that set the same keys to the same values. They may mount copies of one model.
 func (c *Command) Signature() string {
-	inside := *c
-	inside.modelSource = ""
-	t, err := inside.Translate(nil)
+	unmounted := *c
+	unmounted.modelSource = ""
+	t, err := unmounted.Translate(nil)
 	if err != nil {
 		return err.Error()
 	}
@@ -346,5 +348,5 @@ func (c *Command) Signature() string {
 	}
 	slices.Sort(parts)
 	model, _ := arch.Match(c.repository())
-	return fmt.Sprint(t.Replicas, script.Variables(c.values[c.server.model]), parts, model)
+	return fmt.Sprint(t.Replicas, script.Variables(c.flagValues[c.syntax.modelFlag]), parts, model)
 }

@@ -13,15 +13,15 @@ func everyRow(s *engineSyntax) string {
 	settings := map[string]any{}
 	for _, f := range s.flags {
 		switch {
-		case f.key == "" || slices.Contains([]string{"latency.model_name", "latency.weights", "latency.kv_cache_dtype"}, f.key):
-		case f.kind == toggle:
-			settings[f.key] = !f.inverted
-		case f.kind == number:
-			settings[f.key] = 0.5
-		case f.values != "":
-			settings[f.key] = strings.Fields(f.values)[0]
-		case f.kind != word:
-			settings[f.key] = 2
+		case f.configKey == "" || slices.Contains([]string{"latency.model_name", "latency.weights", "latency.kv_cache_dtype"}, f.configKey):
+		case f.kind == kindToggle:
+			settings[f.configKey] = !f.inverted
+		case f.kind == kindNumber:
+			settings[f.configKey] = 0.5
+		case f.choices != "":
+			settings[f.configKey] = strings.Fields(f.choices)[0]
+		case f.kind != kindWord:
+			settings[f.configKey] = 2
 		}
 	}
 	text, _ := json.Marshal(settings)
@@ -31,7 +31,7 @@ func everyRow(s *engineSyntax) string {
 // The servers' own parsers read testdata/composed.sh in make reference.
 func TestComposedCommands(t *testing.T) {
 	var got strings.Builder
-	for _, s := range servers {
+	for _, s := range writableEngines {
 		for _, settings := range []string{
 			`{"latency.model_name": "meta-llama/Llama-3.1-70B", "engine.tensor_parallel_size": 4, "latency.weights": "fp8", "latency.kv_cache_dtype": "fp8"}`,
 			`{"latency.model_name": "deepseek-v3", "engine.dp_size": 8, "latency.expert_parallel_size": 8, "engine.max_num_seqs": 16, "cluster.cache.l1_gib": 800}`,

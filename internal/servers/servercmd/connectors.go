@@ -11,41 +11,41 @@ import (
 )
 
 const (
-	transferFlag = "kv-transfer-config"
-	offloadFlag  = "kv-offloading-size"
-	prefixFlag   = "enable-prefix-caching"
-	extraField   = "kv_connector_extra_config"
+	transferFlag      = "kv-transfer-config"
+	offloadFlag       = "kv-offloading-size"
+	prefixCachingFlag = "enable-prefix-caching"
+	extraConfigField  = "kv_connector_extra_config"
 
 	rankBytesField = "cpu_bytes_to_use_per_rank"
 )
 
 // The KV connectors of vLLM 0.35 that keep KV outside the GPU, and the one that joins others.
 const (
-	offloading    = "OffloadingConnector"
-	simple        = "SimpleCPUOffloadConnector"
-	lmCache       = "LMCacheConnectorV1"
-	lmCacheServer = "LMCacheMPConnector"
-	mooncakeStore = "MooncakeStoreConnector"
-	multi         = "MultiConnector"
+	offloadingConnector    = "OffloadingConnector"
+	simpleOffloadConnector = "SimpleCPUOffloadConnector"
+	lmCacheConnector       = "LMCacheConnectorV1"
+	lmCacheMPConnector     = "LMCacheMPConnector"
+	mooncakeStoreConnector = "MooncakeStoreConnector"
+	multiConnector         = "MultiConnector"
 )
 
 // handOffConnectors only move KV between pools.
 var handOffConnectors = strings.Fields("NixlConnector NixlPullConnector NixlPushConnector P2pNcclConnector MooncakeConnector MooncakePullConnector MoRIIOConnector")
 
-// connector is a KV connector with the fields of its kv_connector_extra_config.
-type connector struct {
-	name, role string
-	extra      map[string]string
+// kvConnector is a KV connector with the fields of its kv_connector_extra_config.
+type kvConnector struct {
+	name, role  string
+	extraConfig map[string]string
 }
 
-func (k *connector) handsOff() bool { return slices.Contains(handOffConnectors, k.name) }
+func (k *kvConnector) isHandOff() bool { return slices.Contains(handOffConnectors, k.name) }
 
 // connectorsOf returns the connectors among the values of a command. A MultiConnector stands for those in it.
-func connectorsOf(values map[string]string) []connector {
-	k := connector{values[transferFlag+".kv_connector"], values[transferFlag+".kv_role"], fieldsOf(gjson.Parse(values[transferFlag+"."+extraField]))}
+func connectorsOf(values map[string]string) []kvConnector {
+	k := kvConnector{values[transferFlag+".kv_connector"], values[transferFlag+".kv_role"], fieldsOf(gjson.Parse(values[transferFlag+"."+extraConfigField]))}
 	for name, value := range values {
-		if field, ok := strings.CutPrefix(name, transferFlag+"."+extraField+"."); ok {
-			k.extra[field] = value
+		if field, ok := strings.CutPrefix(name, transferFlag+"."+extraConfigField+"."); ok {
+			k.extraConfig[field] = value
 		}
 	}
 	return k.flatten()
@@ -61,27 +61,27 @@ func fieldsOf(object gjson.Result) map[string]string {
 	return fields
 }
 
-func (k connector) flatten() (list []connector) {
+func (k kvConnector) flatten() (connectors []kvConnector) {
 	if k.name == "" {
 		return nil
 	}
-	if k.name == multi {
-		for _, item := range gjson.Parse(k.extra["connectors"]).Array() {
-			inner := connector{item.Get("kv_connector").String(), item.Get("kv_role").String(), fieldsOf(item.Get(extraField))}
-			list = append(list, inner.flatten()...)
+	if k.name == multiConnector {
+		for _, item := range gjson.Parse(k.extraConfig["connectors"]).Array() {
+			inner := kvConnector{item.Get("kv_connector").String(), item.Get("kv_role").String(), fieldsOf(item.Get(extraConfigField))}
+			connectors = append(connectors, inner.flatten()...)
 		}
 	}
-	if list == nil {
-		return []connector{k}
+	if connectors == nil {
+		return []kvConnector{k}
 	}
-	return list
+	return connectors
 }
 
 // transferRole returns the kv_role that says to which pool the server belongs, or "".
 func (c *Command) transferRole() string {
-	role := c.values[transferFlag+".kv_role"]
-	for _, k := range connectorsOf(c.values) {
-		if k.handsOff() && k.role != "kv_both" {
+	role := c.flagValues[transferFlag+".kv_role"]
+	for _, k := range connectorsOf(c.flagValues) {
+		if k.isHandOff() && k.role != "kv_both" {
 			role = cmp.Or(k.role, role)
 		}
 	}
@@ -90,22 +90,22 @@ func (c *Command) transferRole() string {
 
 // HasOtherConnector reports whether the server names KV connectors, and none of them pulls KV with NIXL.
 func (c *Command) HasOtherConnector() bool {
-	list := connectorsOf(c.values)
-	pulls := func(k connector) bool { return k.name == "NixlConnector" || k.name == "NixlPullConnector" }
-	return list != nil && !slices.ContainsFunc(list, pulls)
+	connectors := connectorsOf(c.flagValues)
+	pulls := func(k kvConnector) bool { return k.name == "NixlConnector" || k.name == "NixlPullConnector" }
+	return connectors != nil && !slices.ContainsFunc(connectors, pulls)
 }
 
 // take returns a field, and counts it as translated.
-func (k *connector) take(field string) string {
-	defer delete(k.extra, field)
-	return k.extra[field]
+func (k *kvConnector) take(field string) string {
+	defer delete(k.extraConfig, field)
+	return k.extraConfig[field]
 }
 
-// gib takes a field that counts bytes. It is 0 if the field is missing or no number.
-func (k *connector) gib(field string) float64 { return positive(k.take(field)) / (1 << 30) }
+// takeGiB takes a field that counts bytes. It is 0 if the field is missing or no number.
+func (k *kvConnector) takeGiB(field string) float64 { return positiveOrZero(k.take(field)) / (1 << 30) }
 
-// positive returns the number in a text if it is above 0 and not absurd, and otherwise 0.
-func positive(text string) float64 {
+// positiveOrZero returns the number in a text if it is above 0 and not absurd, and otherwise 0.
+func positiveOrZero(text string) float64 {
 	if v, err := strconv.ParseFloat(text, 64); err == nil && v > 0 && v < 1<<53 {
 		return v
 	}
@@ -123,8 +123,8 @@ const plumbingFields = `*-port *-host *.host *.port *-timeout *-timeout-* lmcach
 	*-layout enable-cross-layers-blocks enable-telemetry *-kv-events cpu-hugepage-* custom-mem-pool lookup-async mooncake-protocol use-native`
 
 // hasUnreadFields reports whether a field is left that may change a result.
-func (k *connector) hasUnreadFields() bool {
-	for field, value := range k.extra {
+func (k *kvConnector) hasUnreadFields() bool {
+	for field, value := range k.extraConfig {
 		if !slices.Contains(strings.Fields(neutralFields[field]), value) && !matchesAny(plumbingFields, field) {
 			return true
 		}
@@ -132,120 +132,120 @@ func (k *connector) hasUnreadFields() bool {
 	return false
 }
 
-// offloader translates the connectors of one command.
-type offloader struct {
-	*translation
-	flag        string  // the flag that named the connectors
-	ranks, gpus float64 // ranks per instance, and GPUs per rank
-	host, store bool    // a connector has provided that tier
+// offloadTranslator translates the connectors of one command.
+type offloadTranslator struct {
+	*translator
+	flag                          string  // the flag that named the connectors
+	ranksPerInstance, gpusPerRank float64 // ranks per instance, and GPUs per rank
+	hasHostCache, hasStore        bool    // a connector has provided that tier
 }
 
-// offloadVLLM translates KV offloading. A host memory's size is that of one data-parallel rank, over all its
+// translateOffloadVLLM translates KV offloading. A host memory's size is that of one data-parallel rank, over all its
 // GPUs.
-func offloadVLLM(t *translation, ranks float64) {
-	o := offloader{translation: t, flag: transferFlag, ranks: ranks, gpus: t.peek("tensor-parallel-size", 1) * t.peek("pipeline-parallel-size", 1)}
-	list := o.connectors()
-	handOffs, unread := 0, false
-	for i := range list {
-		if k := &list[i]; k.handsOff() {
-			handOffs++
+func translateOffloadVLLM(t *translator, ranks float64) {
+	o := offloadTranslator{translator: t, flag: transferFlag, ranksPerInstance: ranks, gpusPerRank: t.peekNumber("tensor-parallel-size", 1) * t.peekNumber("pipeline-parallel-size", 1)}
+	connectors := o.resolveConnectors()
+	numHandOffs, hasUnmodelled := 0, false
+	for i := range connectors {
+		if k := &connectors[i]; k.isHandOff() {
+			numHandOffs++
 		} else if !o.translate(k) || k.hasUnreadFields() {
-			unread = true
+			hasUnmodelled = true
 		}
 	}
-	o.keepPrefixCache(list)
-	if list == nil || unread {
+	o.keepPrefixCache(connectors)
+	if connectors == nil || hasUnmodelled {
 		return
 	}
 	t.onlyHandOffsLeft = true
-	if handOffs == 0 {
-		maps.DeleteFunc(t.left, func(name, _ string) bool { return strings.HasPrefix(name, transferFlag+".") })
+	if numHandOffs == 0 {
+		maps.DeleteFunc(t.remaining, func(name, _ string) bool { return strings.HasPrefix(name, transferFlag+".") })
 	}
 }
 
 // keepPrefixCache leaves the GPU's prefix cache on beside a cache tier. vLLM offloads without it too, but the
 // simulated tiers are filled from it. A decode pool needs none, and Mooncake's store needs it for recurrent states.
-func (o *offloader) keepPrefixCache(list []connector) {
-	hasTier := o.host || o.store
-	staysOff := slices.ContainsFunc(list, func(k connector) bool {
-		isOfDecodePool := k.handsOff() && k.role == "kv_consumer"
-		return isOfDecodePool || k.name == mooncakeStore && isRecurrent(o.model)
+func (o *offloadTranslator) keepPrefixCache(connectors []kvConnector) {
+	hasTier := o.hasHostCache || o.hasStore
+	staysOff := slices.ContainsFunc(connectors, func(k kvConnector) bool {
+		isOfDecodePool := k.isHandOff() && k.role == "kv_consumer"
+		return isOfDecodePool || k.name == mooncakeStoreConnector && isRecurrent(o.model)
 	})
-	if hasTier && !staysOff && o.left[prefixFlag] == "false" {
-		o.take(prefixFlag)
-		o.Unmodelled = append(o.Unmodelled, "--no-"+prefixFlag)
+	if hasTier && !staysOff && o.remaining[prefixCachingFlag] == "false" {
+		o.take(prefixCachingFlag)
+		o.Unmodelled = append(o.Unmodelled, "--no-"+prefixCachingFlag)
 	}
 }
 
-// connectors returns those that the server runs with. --kv-offloading-size replaces the one of
+// resolveConnectors returns those that the server runs with. --kv-offloading-size replaces the one of
 // --kv-transfer-config (VllmConfig._post_init_kv_transfer_config).
-func (o *offloader) connectors() []connector {
+func (o *offloadTranslator) resolveConnectors() []kvConnector {
 	const sizeFlag, backendFlag, variable = "kv-offloading-size", "kv-offloading-backend", "VLLM_USE_SIMPLE_KV_OFFLOAD"
-	list, gib := connectorsOf(o.left), o.peek(sizeFlag, 0)
-	k := connector{name: offloading, extra: map[string]string{}}
-	if len(list) == 1 && !list[0].handsOff() {
-		k.extra = list[0].extra
+	connectors, gib := connectorsOf(o.remaining), o.peekNumber(sizeFlag, 0)
+	replacement := kvConnector{name: offloadingConnector, extraConfig: map[string]string{}}
+	if len(connectors) == 1 && !connectors[0].isHandOff() {
+		replacement.extraConfig = connectors[0].extraConfig
 	}
-	switch backend := o.left[backendFlag]; {
+	switch backend := o.remaining[backendFlag]; {
 	case gib == 0, backend != "" && backend != "lmcache":
-		return list
+		return connectors
 	case backend == "lmcache": // its server has a size of its own
-		k.name = lmCacheServer
+		replacement.name = lmCacheMPConnector
 		o.take(backendFlag)
 	default:
-		k.extra["cpu_bytes_to_use"] = Decimal(gib * (1 << 30))
-		if o.variable(variable) == "1" {
-			k.name = simple
+		replacement.extraConfig["cpu_bytes_to_use"] = Decimal(gib * (1 << 30))
+		if o.envValue(variable) == "1" {
+			replacement.name = simpleOffloadConnector
 		}
-		o.readVariables(variable)
+		o.markVariablesTranslated(variable)
 	}
 	o.flag = sizeFlag
-	return append(slices.DeleteFunc(list, func(k connector) bool { return !k.handsOff() }), k)
+	return append(slices.DeleteFunc(connectors, func(replacement kvConnector) bool { return !replacement.isHandOff() }), replacement)
 }
 
 // translate sets the keys of a connector, and reports whether they describe it.
-func (o *offloader) translate(k *connector) bool {
+func (o *offloadTranslator) translate(k *kvConnector) bool {
 	switch k.name {
-	case offloading:
-		return o.addHost(k.gib("cpu_bytes_to_use"), false) && o.secondaryTiers(k.take("secondary_tiers"))
-	case simple:
-		return o.left[prefixFlag] != "false" && o.simpleConnector(k) // it turns itself off without prefix caching
-	case lmCache, lmCache + "Dynamic":
-		return o.lmCache()
-	case mooncakeStore:
+	case offloadingConnector:
+		return o.addHostCache(k.takeGiB("cpu_bytes_to_use"), false) && o.translateSecondaryTiers(k.take("secondary_tiers"))
+	case simpleOffloadConnector:
+		return o.remaining[prefixCachingFlag] != "false" && o.translateSimpleOffload(k) // it turns itself off without prefix caching
+	case lmCacheConnector, lmCacheConnector + "Dynamic":
+		return o.translateLMCache()
+	case mooncakeStoreConnector:
 		return k.take("enable_lookup") == "false" || o.addStore() // without lookups it never reads
-	case lmCacheServer:
-		o.StorePerNode = !o.store
+	case lmCacheMPConnector:
+		o.StorePerNode = !o.hasStore
 		return o.addStore()
 	}
 	return false
 }
 
-// addHost gives each rank a host memory, unless it has one or the size is unknown.
-func (o *offloader) addHost(gib float64, perGPU bool) bool {
-	if o.host || gib <= 0 {
+// addHostCache gives each rank a host memory, unless it has one or the size is unknown.
+func (o *offloadTranslator) addHostCache(gib float64, perGPU bool) bool {
+	if o.hasHostCache || gib <= 0 {
 		return false
 	}
-	o.host = true
-	o.hostMemory(o.flag, "l1_gib", gib*o.ranks)
+	o.hasHostCache = true
+	o.setHostCache(o.flag, "l1_gib", gib*o.ranksPerInstance)
 	if perGPU {
-		o.set(o.flag, perGPUKey, true)
+		o.setKey(o.flag, perGPUKey, true)
 	}
 	return true
 }
 
 // addStore gives the instances a store, unless they have one.
-func (o *offloader) addStore() bool {
-	if o.store {
+func (o *offloadTranslator) addStore() bool {
+	if o.hasStore {
 		return false
 	}
-	o.store = true
-	o.sharedStore(o.flag)
+	o.hasStore = true
+	o.enableSharedStore(o.flag)
 	return true
 }
 
-// secondaryTiers translates the list of that name. Peer tiers and a second store are unmodelled.
-func (o *offloader) secondaryTiers(list string) (modelled bool) {
+// translateSecondaryTiers translates the list of that name. Peer tiers and a second store are unmodelled.
+func (o *offloadTranslator) translateSecondaryTiers(list string) (modelled bool) {
 	modelled = list == "" || gjson.Parse(list).IsArray()
 	for _, tier := range gjson.Parse(list).Array() {
 		kind := tier.Get("type").String()
@@ -258,55 +258,55 @@ func (o *offloader) secondaryTiers(list string) (modelled bool) {
 	return modelled
 }
 
-func (o *offloader) simpleConnector(k *connector) bool {
-	const all, perGPU, defaultGiB = "cpu_bytes_to_use", rankBytesField, 8
+func (o *offloadTranslator) translateSimpleOffload(k *kvConnector) bool {
+	const totalField, perGPUField, defaultGiB = "cpu_bytes_to_use", rankBytesField, 8
 	gib := float64(defaultGiB)
-	if k.extra[all] != "" {
-		gib = k.gib(all)
+	if k.extraConfig[totalField] != "" {
+		gib = k.takeGiB(totalField)
 	}
-	if k.extra[perGPU] != "" {
-		gib = k.gib(perGPU) * o.gpus
+	if k.extraConfig[perGPUField] != "" {
+		gib = k.takeGiB(perGPUField) * o.gpusPerRank
 	}
-	if !o.addHost(gib, true) {
+	if !o.addHostCache(gib, true) {
 		return false
 	}
 	if lazy, _ := strconv.ParseBool(k.take("lazy_offload")); lazy {
-		o.set(o.flag, writeKey, "back")
+		o.setKey(o.flag, hostWriteKey, "back")
 	}
 	return true
 }
 
-// lmCache translates LMCache 0.5's variables. Each GPU has its own memory, and only the first one's holds a
+// translateLMCache translates LMCache 0.5's variables. Each GPU has its own memory, and only the first one's holds a
 // latent cache, so that gains as little from the others as with a copy on each.
-func (o *offloader) lmCache() bool {
+func (o *offloadTranslator) translateLMCache() bool {
 	const defaultGiB = "5"
-	size := o.variable("LMCACHE_MAX_LOCAL_CPU_SIZE")
-	inFile := o.variable("LMCACHE_CONFIG_FILE") != ""
-	if inFile && size == "" {
+	size := o.envValue("LMCACHE_MAX_LOCAL_CPU_SIZE")
+	hasConfigFile := o.envValue("LMCACHE_CONFIG_FILE") != ""
+	if hasConfigFile && size == "" {
 		return false
 	}
-	if on, err := strconv.ParseBool(o.variable("LMCACHE_LOCAL_CPU")); on || err != nil {
-		if !o.addHost(positive(cmp.Or(size, defaultGiB))*o.gpus, true) {
+	if on, err := strconv.ParseBool(o.envValue("LMCACHE_LOCAL_CPU")); on || err != nil {
+		if !o.addHostCache(positiveOrZero(cmp.Or(size, defaultGiB))*o.gpusPerRank, true) {
 			return false
 		}
 		o.Settings = slices.DeleteFunc(o.Settings, func(s Setting) bool { return s.Key == storeRateKey })
-		o.set(o.flag, storeRateKey, 0) // it stores inside the pass, at the rate of its loads
+		o.setKey(o.flag, storeRateKey, 0) // it stores inside the pass, at the rate of its loads
 	}
-	disk := positive(o.variable("LMCACHE_MAX_LOCAL_DISK_SIZE"))
-	hasDisk := disk > 0 && o.variable("LMCACHE_LOCAL_DISK") != ""
-	if url := o.variable("LMCACHE_REMOTE_URL"); url != "" {
-		if !o.store {
+	diskGiB := positiveOrZero(o.envValue("LMCACHE_MAX_LOCAL_DISK_SIZE"))
+	hasDisk := diskGiB > 0 && o.envValue("LMCACHE_LOCAL_DISK") != ""
+	if url := o.envValue("LMCACHE_REMOTE_URL"); url != "" {
+		if !o.hasStore {
 			o.StoreOnDisk = strings.HasPrefix(url, "fs://")
 		}
-		return o.addStore() && !hasDisk && !inFile
+		return o.addStore() && !hasDisk && !hasConfigFile
 	}
 	if hasDisk {
 		if !o.addStore() {
 			return false
 		}
 		o.StoreOnDisk = true
-		o.set(o.flag, StoreKey+".shared_by", 1)
-		o.set(o.flag, StoreKey+".gib_per_gpu", Decimal(disk))
+		o.setKey(o.flag, StoreKey+".shared_by", 1)
+		o.setKey(o.flag, StoreKey+".gib_per_gpu", Decimal(diskGiB))
 	}
-	return !inFile
+	return !hasConfigFile
 }

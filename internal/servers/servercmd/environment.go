@@ -14,49 +14,49 @@ var (
 	// serverVariable matches the variables that the engines and their libraries read.
 	serverVariable = regexp.MustCompile(`^(VLLM|SGL|SGLANG|NCCL|RCCL|UCX|NIXL|NVSHMEM|GLOO|MC|MOONCAKE|LMCACHE|CUDA|HIP|HSA|TORCH\w*|PYTORCH|TRITON|FLASHINFER|DG|` +
 		`OMP|HF|TRANSFORMERS|TOKENIZERS|SAFETENSORS|TIKTOKEN|RUNAI|AWS|OTEL|DO_NOT)_\w+$`)
-	// placedVariable matches those that say where a server runs.
-	placedVariable = regexp.MustCompile(`_VISIBLE_DEVICES$|^VLLM_(NIXL_SIDE_CHANNEL_\w+|PORT|DP_\w+)$|_HOST_IP$`)
-	// scriptVariable matches those that a launcher sets anew.
-	scriptVariable = regexp.MustCompile(`^(MODEL|HOSTS?|PORT|MASTER_(ADDR|PORT)|(\w+_)?RANK|WORLD_SIZE|ZE_AFFINITY_MASK|(LWS|DYN|DYNAMO)_\w+)$`)
+	// placementVariable matches those that say where a server runs.
+	placementVariable = regexp.MustCompile(`_VISIBLE_DEVICES$|^VLLM_(NIXL_SIDE_CHANNEL_\w+|PORT|DP_\w+)$|_HOST_IP$`)
+	// launcherVariable matches those that a launcher sets anew.
+	launcherVariable = regexp.MustCompile(`^(MODEL|HOSTS?|PORT|MASTER_(ADDR|PORT)|(\w+_)?RANK|WORLD_SIZE|ZE_AFFINITY_MASK|(LWS|DYN|DYNAMO)_\w+)$`)
 	// hubToken matches those of Hugging Face's token, which is optional: a login or a cached model does too.
 	hubToken = regexp.MustCompile(`^(HF|HUGGING_FACE_HUB)_TOKEN$`)
 )
 
-// takeEnvironment keeps the variables that configure a server, and its secrets. It names the others.
-func (l *Line) takeEnvironment(c *Command) {
-	all := c.Variables()
+// copyEnvironment keeps the variables that configure a server, and its secrets. It names the others.
+func (l *Line) copyEnvironment(c *Command) {
+	variables := c.Variables()
 	var inherited []string
-	for _, name := range slices.Sorted(maps.Keys(all)) {
-		value := all[name].Text()
-		passed := slices.ContainsFunc(c.arguments, func(a Argument) bool { return value != "" && a.Value.Text() == value })
-		hidden := l.variables.Hide(name, value)
-		known := script.Variables(value) == nil || c.restored
-		isUnpassedSecret := isSecret(name) && !passed
-		configuresServer := serverVariable.MatchString(name) && (known || isSecret(name))
+	for _, name := range slices.Sorted(maps.Keys(variables)) {
+		value := variables[name].Text()
+		isFlagValue := slices.ContainsFunc(c.arguments, func(a Argument) bool { return value != "" && a.Value.Text() == value })
+		masked := l.variables.Hide(name, value)
+		isKnown := script.Variables(value) == nil || c.isRestored
+		isUnpassedSecret := isSecret(name) && !isFlagValue
+		configuresServer := serverVariable.MatchString(name) && (isKnown || isSecret(name))
 		switch wanted := isUnpassedSecret || configuresServer; {
-		case placedVariable.MatchString(name):
+		case placementVariable.MatchString(name):
 		case wanted && shellName.MatchString(name) && !hubToken.MatchString(name):
-			if !isHarmless(name, value) && !script.IsUnknown(hidden) {
-				hidden = l.variables.standIn(name, name, value)
+			if !isHarmless(name, value) && !script.IsUnknown(masked) {
+				masked = l.variables.placeholderFor(name, name, value)
 			}
-			l.environment = append(l.environment, [2]string{name, hidden})
+			l.environment = append(l.environment, [2]string{name, masked})
 			if name == "VLLM_API_KEY" {
-				l.Key = cmp.Or(l.Key, hidden)
+				l.Key = cmp.Or(l.Key, masked)
 			}
-		case !isSecret(name) && shellName.MatchString(name) && c.isForServer(name, all[name]):
+		case !isSecret(name) && shellName.MatchString(name) && c.isForServer(name, variables[name]):
 			if !isHarmless(name, value) { // the script asks for it, but other words may repeat it
-				hidden = script.Unknown(name).Text()
+				masked = script.Unknown(name).Text()
 			}
-			l.environment = append(l.environment, [2]string{name, hidden})
-		case !passed:
+			l.environment = append(l.environment, [2]string{name, masked})
+		case !isFlagValue:
 			inherited = append(inherited, name)
 		}
 	}
 	if inherited != nil {
-		l.note("Of your variables, the servers get these only if you export them: %s.", strings.Join(inherited, ", "))
+		l.addNote("Of your variables, the servers get these only if you export them: %s.", strings.Join(inherited, ", "))
 	}
 	if c.UnreadVariables {
-		l.note("Your servers also have the variables of envFrom or env_file, which were not read: export those too, above all an API key.")
+		l.addNote("Your servers also have the variables of envFrom or env_file, which were not read: export those too, above all an API key.")
 	}
 }
 
@@ -68,8 +68,8 @@ func (c *Command) isForServer(name string, value script.Word) bool {
 		return script.Join(a.Words...).Holds(value) || script.IsUnknown(value.Text()) && a.Value.Text() == value.Text()
 	})
 	isPlain := script.Variables(value.Text()) == nil && isHarmless(name, value.Text()) && name != "HOME" && name != "PATH"
-	isOwn := !fillsFlag && !scriptVariable.MatchString(name) || strings.HasPrefix(name, "PYTHON")
-	return c.restored || c.exported[name] && isOwn && (c.pasted || isPlain)
+	isPortable := !fillsFlag && !launcherVariable.MatchString(name) || strings.HasPrefix(name, "PYTHON")
+	return c.isRestored || c.exportedVariables[name] && isPortable && (c.isPasted || isPlain)
 }
 
 // assignment writes a variable for a script. A search path may extend itself although it is unset.
@@ -89,16 +89,16 @@ func (l *Line) assignment(name, value string) string {
 
 // resizeLMCache returns the user's command, with another size of LMCache if it needs just that for the settings.
 func (s *Server) resizeLMCache() *Command {
-	revision, unreached := s.Own.Changes(s.Model, s.Settings, 1)
+	revision, changesErr := s.Own.Changes(s.Model, s.Settings, 1)
 	revised, err := s.Own.With(revision.Changes...)
-	if unreached == nil || err != nil {
+	if changesErr == nil || err != nil {
 		return s.Own
 	}
-	perGPU := positive(string(s.Settings[hostSizeKey])) / float64(revised.GPUs())
+	perGPU := positiveOrZero(string(s.Settings[hostSizeKey])) / float64(revised.GPUs())
 	resized := *s.Own
-	resized.variables = map[string][]script.Word{}
-	maps.Copy(resized.variables, s.Own.variables)
-	resized.variables["LMCACHE_MAX_LOCAL_CPU_SIZE"] = plainWords(Decimal(perGPU))
+	resized.env = map[string][]script.Word{}
+	maps.Copy(resized.env, s.Own.env)
+	resized.env["LMCACHE_MAX_LOCAL_CPU_SIZE"] = plainWords(Decimal(perGPU))
 	if _, err := resized.Changes(s.Model, s.Settings, 1); err != nil {
 		return s.Own
 	}

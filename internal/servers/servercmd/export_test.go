@@ -8,10 +8,10 @@ type Row struct {
 
 // RowsOf lists the rows of an engine.
 func RowsOf(engine string) (rows []Row) {
-	for _, f := range serverNamed(engine).flags {
-		isRetired := f.exact && engine == "vllm"
-		if !f.harmless && !isRetired && f.name() != serverNamed(engine).model {
-			rows = append(rows, Row{Name: f.name(), Values: f.values, IsToggle: f.kind == toggle, IsNumber: f.kind == number})
+	for _, f := range syntaxOf(engine).flags {
+		isRetired := f.needsFullName && engine == "vllm"
+		if !f.harmless && !isRetired && f.name() != syntaxOf(engine).modelFlag {
+			rows = append(rows, Row{Name: f.name(), Values: f.choices, IsToggle: f.kind == kindToggle, IsNumber: f.kind == kindNumber})
 		}
 	}
 	return rows

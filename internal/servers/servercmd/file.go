@@ -16,34 +16,34 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
-// underlay reads the YAML file of --config, whose keys are flags. The command line wins over it.
-func (c *Command) underlay(file string, read func(path string) ([]byte, error)) error {
+// mergeConfigFile reads the YAML file of --config, whose keys are flags. The command line wins over it.
+func (c *Command) mergeConfigFile(file string, read func(path string) ([]byte, error)) error {
 	text, err := read(file)
 	if err != nil {
 		return err
 	}
-	entries, err := mapping(file, text)
+	entries, err := parseYAMLMapping(file, text)
 	if err != nil {
 		return err
 	}
-	under := &Command{server: c.server, values: map[string]string{}, pasted: true}
-	spellings := c.server.spellings()
+	fromFile := &Command{syntax: c.syntax, flagValues: map[string]string{}, isPasted: true}
+	spellings := c.syntax.spellings()
 	for _, e := range entries {
 		option := strings.ReplaceAll(fmt.Sprint("--", e.Key), "_", "-")
 		if _, known := spellings[option]; !known && e.Value == false { // as good as left out
 			continue
 		}
-		if err := under.apply(spellings, plainWords(arguments(option, e.Value)...)); err != nil {
+		if err := fromFile.applyArgs(spellings, plainWords(configEntryArgs(option, e.Value)...)); err != nil {
 			return fmt.Errorf("%s: %w", file, errors.Unwrap(err)) // its word stands nowhere
 		}
 	}
-	maps.Copy(under.values, c.values)
-	c.values, c.unknown = under.values, append(c.unknown, under.unknown...)
+	maps.Copy(fromFile.flagValues, c.flagValues)
+	c.flagValues, c.unknownNames = fromFile.flagValues, append(c.unknownNames, fromFile.unknownNames...)
 	return nil
 }
 
-// mapping decodes a YAML mapping. It refuses aliases, which can expand without bound.
-func mapping(file string, text []byte) (entries yaml.MapSlice, err error) {
+// parseYAMLMapping decodes a YAML mapping. It refuses aliases, which can expand without bound.
+func parseYAMLMapping(file string, text []byte) (entries yaml.MapSlice, err error) {
 	if _, err := keys.Parse(file, text); err != nil {
 		return nil, err
 	}
@@ -62,8 +62,8 @@ func mapping(file string, text []byte) (entries yaml.MapSlice, err error) {
 	return entries, nil
 }
 
-// arguments writes an entry of the file as on a command line.
-func arguments(option string, value any) []string {
+// configEntryArgs writes an entry of the file as on a command line.
+func configEntryArgs(option string, value any) []string {
 	switch v := value.(type) {
 	case nil:
 		return nil

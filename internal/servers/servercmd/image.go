@@ -18,15 +18,15 @@ var releaseImages = map[string]*regexp.Regexp{
 
 // ImageVersion returns the version of an engine in a container image, or "".
 func ImageVersion(engine, image string) string {
-	if own := releaseImages[engine]; own != nil && own.MatchString(image) {
-		return own.FindStringSubmatch(image)[1]
+	if pattern := releaseImages[engine]; pattern != nil && pattern.MatchString(image) {
+		return pattern.FindStringSubmatch(image)[1]
 	}
 	return ""
 }
 
 // EarlierShare returns the default memory share of a version, if it differs from that of the oldest rules.
 // vLLM's CacheConfig has 0.9 up to version 0.19.1, and 0.92 in 0.20.0.
-func EarlierShare(engine, version string) (share Setting, differs bool) {
+func EarlierShare(engine, version string) (utilization Setting, differs bool) {
 	if !isVLLMBefore(20, engine, version) {
 		return Setting{}, false
 	}
@@ -61,20 +61,20 @@ var (
 
 // containerOf returns the image, or "", and the mounts in words such as "docker run OPTIONS IMAGE …".
 func containerOf(words []script.Word) (image string, mounts []Mount) {
-	runs := false
+	afterRun := false
 	for i := 1; i < len(words); i++ {
-		before, word := words[i-1].Text(), script.Show(words[i].Text())
-		isValue := runOption.MatchString(before) && !runToggle.MatchString(before)
-		if runs && !isValue && imageName.MatchString(word) {
+		previous, word := words[i-1].Text(), script.Show(words[i].Text())
+		isValue := runOption.MatchString(previous) && !runToggle.MatchString(previous)
+		if afterRun && !isValue && imageName.MatchString(word) {
 			return word, mounts
 		}
 		if isValue {
-			word = before + "=" + word
+			word = previous + "=" + word
 		}
-		if m := mountOption.FindStringSubmatch(word); runs && m != nil {
+		if m := mountOption.FindStringSubmatch(word); afterRun && m != nil {
 			mounts = append(mounts, ParseMount(m[1]))
 		}
-		runs = runs || word == "run" && containerTool.MatchString(before)
+		afterRun = afterRun || word == "run" && containerTool.MatchString(previous)
 	}
 	return "", mounts
 }

@@ -10,10 +10,10 @@ import (
 
 // The keys that choose kernels.
 const (
-	graphKey       = "latency.max_cudagraph_capture_size"
-	promptGraphKey = "latency.max_prefill_cudagraph_size"
-	moeKey         = "latency.moe_backend"
-	linearKey      = "latency.linear_backend"
+	graphKey        = "latency.max_cudagraph_capture_size"
+	prefillGraphKey = "latency.max_prefill_cudagraph_size"
+	moeKey          = "latency.moe_backend"
+	linearKey       = "latency.linear_backend"
 )
 
 // kernelFlags holds an engine's names for the flags that choose kernels.
@@ -31,94 +31,94 @@ var moeBackends = [][2]string{
 	{"triton", "triton"}, {"marlin", "marlin"},
 }
 
-// kernels translates the flags and variables that choose kernels. It must see --quantization.
-func (t *translation) kernels(c *Command) {
-	names := kernelFlagsOf[c.server.name]
-	t.graphsSGLang()
-	if t.left[names.eager] != "" {
+// translateKernels translates the flags and variables that choose kernels. It must see --quantization.
+func (t *translator) translateKernels(c *Command) {
+	names := kernelFlagsOf[c.syntax.name]
+	t.translateGraphsSGLang()
+	if t.remaining[names.eager] != "" {
 		t.take(names.graph)
-		t.set(names.eager, graphKey, 0)
+		t.setKey(names.eager, graphKey, 0)
 	}
-	method := t.left["quantization"]
+	method := t.remaining["quantization"]
 	if method == "awq" {
 		t.Settings = append(t.Settings, Setting{"--quantization", linearKey, "awq"})
 	}
-	var experts precision.Format
+	var expertFormat precision.Format
 	if t.model != nil && t.model.MoE() {
-		experts = t.model.Weights[arch.Experts]
+		expertFormat = t.model.Weights[arch.Experts]
 	}
-	usual := t.left[names.moe] == "" || t.left[names.moe] == names.mxfp8
-	switch i := slices.IndexFunc(moeBackends, func(b [2]string) bool { return b[0] == t.left[names.moe] }); {
-	case usual && t.left[mxfp4Precision] == "bf16":
+	precisionApplies := t.remaining[names.moe] == "" || t.remaining[names.moe] == names.mxfp8
+	switch i := slices.IndexFunc(moeBackends, func(b [2]string) bool { return b[0] == t.remaining[names.moe] }); {
+	case precisionApplies && t.remaining[mxfp4PrecisionFlag] == "bf16":
 		t.take(names.moe)
-		t.set(mxfp4Precision, moeKey, "trtllm")
-	case t.left[names.moe] == names.mxfp8:
-		t.set(names.moe, moeKey, "trtllm_mxfp8")
+		t.setKey(mxfp4PrecisionFlag, moeKey, "trtllm")
+	case t.remaining[names.moe] == names.mxfp8:
+		t.setKey(names.moe, moeKey, "trtllm_mxfp8")
 	case i >= 0:
-		t.set(names.moe, moeKey, moeBackends[i][1])
-	case t.left[names.moe] != "":
-	case c.server.name == "vllm":
-		t.moeVariables(c, experts)
-	case method == "modelopt" && experts == precision.NVFP4:
+		t.setKey(names.moe, moeKey, moeBackends[i][1])
+	case t.remaining[names.moe] != "":
+	case c.syntax.name == "vllm":
+		t.translateMoEVariables(c, expertFormat)
+	case method == "modelopt" && expertFormat == precision.NVFP4:
 		// SGLang picks flashinfer_trtllm by the method's name, and this one is not in its list (arg_groups/overrides.py).
 		t.Settings = append(t.Settings, Setting{"--quantization", moeKey, "cutlass"})
 	}
 }
 
-// mxfp4Precision is SGLang's flag for the activations of mxfp4 experts.
-const mxfp4Precision = "flashinfer-mxfp4-moe-precision"
+// mxfp4PrecisionFlag is SGLang's flag for the activations of mxfp4 experts.
+const mxfp4PrecisionFlag = "flashinfer-mxfp4-moe-precision"
 
-// largestChunk is the largest of SGLang's defaults for chunked_prefill_size, and so for the graphs of prompts.
-const largestChunk = 16384
+// maxDefaultChunkTokens is the largest of SGLang's defaults for chunked_prefill_size, and so for the graphs of prompts.
+const maxDefaultChunkTokens = 16384
 
-// graphsSGLang translates SGLang's flags that turn off the CUDA graphs of prompts or of decodes alone. A
-// [graphKey] of 0 turns off both, unless [promptGraphKey] is set.
-func (t *translation) graphsSGLang() {
-	const prompts, backend, size, decodes = "disable-prefill-cuda-graph", "cuda-graph-backend-prefill", "cuda-graph-max-bs-prefill", "disable-decode-cuda-graph"
+// translateGraphsSGLang translates SGLang's flags that turn off the CUDA graphs of prompts or of decodes alone. A
+// [graphKey] of 0 turns off both, unless [prefillGraphKey] is set.
+func (t *translator) translateGraphsSGLang() {
+	const noPrefillGraphs, prefillBackend, prefillSize, noDecodeGraphs = "disable-prefill-cuda-graph", "cuda-graph-backend-prefill", "cuda-graph-max-bs-prefill", "disable-decode-cuda-graph"
 	switch {
-	case t.left["disable-cuda-graph"] != "":
-		t.take(prompts)
-		t.take(size)
-		t.take(decodes)
-	case t.left[backend] == "disabled":
-		t.take(prompts)
-		t.take(size)
-		t.set(backend, promptGraphKey, 0)
-	case t.left[prompts] != "":
-		t.take(size)
-		t.set(prompts, promptGraphKey, 0)
-	case t.left[decodes] != "" && t.left[size] == "":
-		t.Settings = append(t.Settings, Setting{"--" + decodes, promptGraphKey, strconv.Itoa(largestChunk)})
+	case t.remaining["disable-cuda-graph"] != "":
+		t.take(noPrefillGraphs)
+		t.take(prefillSize)
+		t.take(noDecodeGraphs)
+	case t.remaining[prefillBackend] == "disabled":
+		t.take(noPrefillGraphs)
+		t.take(prefillSize)
+		t.setKey(prefillBackend, prefillGraphKey, 0)
+	case t.remaining[noPrefillGraphs] != "":
+		t.take(prefillSize)
+		t.setKey(noPrefillGraphs, prefillGraphKey, 0)
+	case t.remaining[noDecodeGraphs] != "" && t.remaining[prefillSize] == "":
+		t.Settings = append(t.Settings, Setting{"--" + noDecodeGraphs, prefillGraphKey, strconv.Itoa(maxDefaultChunkTokens)})
 	}
-	if t.left[decodes] != "" {
+	if t.remaining[noDecodeGraphs] != "" {
 		t.take(kernelFlagsOf["sglang"].graph)
-		t.set(decodes, graphKey, 0)
+		t.setKey(noDecodeGraphs, graphKey, 0)
 	}
 }
 
-// moeVariables translates the variables that chose the experts' kernel before vLLM had --moe-backend.
-func (t *translation) moeVariables(c *Command, experts precision.Format) {
+// translateMoEVariables translates the variables that chose the experts' kernel before vLLM had --moe-backend.
+func (t *translator) translateMoEVariables(c *Command, expertFormat precision.Format) {
 	const prefix, variant = "VLLM_USE_FLASHINFER_MOE_", "VLLM_FLASHINFER_MOE_BACKEND"
 	values := c.Variables()
-	on := "trtllm"
+	flashInferBackend := "trtllm"
 	if values[variant].Text() == "throughput" {
-		on = "cutlass"
+		flashInferBackend = "cutlass"
 	}
 	for _, v := range []struct {
 		name    string
 		format  precision.Format
 		on, off string
 	}{
-		{prefix + "FP16", precision.BF16, on, "triton"},
-		{prefix + "FP8", precision.FP8, on, "triton"},
-		{prefix + "FP8", precision.FP8Block, on, ""},
-		{prefix + "FP4", precision.NVFP4, on, "cutlass"},
+		{prefix + "FP16", precision.BF16, flashInferBackend, "triton"},
+		{prefix + "FP8", precision.FP8, flashInferBackend, "triton"},
+		{prefix + "FP8", precision.FP8Block, flashInferBackend, ""},
+		{prefix + "FP4", precision.NVFP4, flashInferBackend, "cutlass"},
 		{prefix + "MXFP4_BF16", precision.MXFP4, "trtllm", ""},
 		{prefix + "MXFP4_MXFP8", precision.MXFP4, "trtllm_mxfp8", ""},
 		{"VLLM_MXFP4_USE_MARLIN", precision.MXFP4, "marlin", ""},
 	} {
 		backend := map[string]string{"1": v.on, "0": v.off}[values[v.name].Text()]
-		if backend == "" || v.format != experts {
+		if backend == "" || v.format != expertFormat {
 			continue
 		}
 		t.Settings = append(slices.DeleteFunc(t.Settings, func(s Setting) bool { return s.Key == moeKey }), Setting{v.name, moeKey, backend})
@@ -126,50 +126,50 @@ func (t *translation) moeVariables(c *Command, experts precision.Format) {
 	}
 }
 
-// kernels writes the flags that choose kernels.
-func (c *commandBuilder) kernels() {
-	names := kernelFlagsOf[c.server.name]
-	if c.server.name == "sglang" {
-		c.graphsSGLang()
+// writeKernels writes the flags that choose kernels.
+func (c *commandBuilder) writeKernels() {
+	names := kernelFlagsOf[c.syntax.name]
+	if c.syntax.name == "sglang" {
+		c.writeGraphsSGLang()
 	}
 	if c.peek(graphKey) == "0" {
 		c.take(graphKey)
-		c.add(names.eager)
+		c.addFlag(names.eager)
 	}
 	m, err := arch.Find(c.model)
-	mxfp4 := err == nil && m.Weights[arch.Experts] == precision.MXFP4
+	hasMXFP4Experts := err == nil && m.Weights[arch.Experts] == precision.MXFP4
 	switch backend := c.peek(moeKey); {
 	case backend == "trtllm_mxfp8":
 		c.take(moeKey)
-		c.add(names.moe, names.mxfp8)
-	case backend == "trtllm" && mxfp4 && c.server.name == "sglang":
+		c.addFlag(names.moe, names.mxfp8)
+	case backend == "trtllm" && hasMXFP4Experts && c.syntax.name == "sglang":
 		c.take(moeKey)
-		c.add(mxfp4Precision, "bf16")
+		c.addFlag(mxfp4PrecisionFlag, "bf16")
 	}
 	if i := slices.IndexFunc(moeBackends, func(b [2]string) bool { return b[1] == c.peek(moeKey) }); i >= 0 {
 		c.take(moeKey)
-		c.add(names.moe, moeBackends[i][0])
+		c.addFlag(names.moe, moeBackends[i][0])
 	}
 	if c.take(linearKey) == "awq" {
 		c.take("latency.weights")
-		c.add("quantization", "awq")
+		c.addFlag("quantization", "awq")
 	}
 }
 
-// graphsSGLang is the inverse of [translation.graphsSGLang]. Version 0.5 has one flag for all graphs.
-func (c *commandBuilder) graphsSGLang() {
+// writeGraphsSGLang is the inverse of [translator.translateGraphsSGLang]. Version 0.5 has one flag for all graphs.
+func (c *commandBuilder) writeGraphsSGLang() {
 	if c.peek("engine.rules") == "sglang-0.5" {
-		c.take(promptGraphKey) // these rules have no graphs for prompts
+		c.take(prefillGraphKey) // these rules have no graphs for prompts
 		return
 	}
-	noDecodes := c.peek(graphKey) == "0"
-	if noDecodes {
+	noDecodeGraphs := c.peek(graphKey) == "0"
+	if noDecodeGraphs {
 		c.take(graphKey)
-		c.add("disable-decode-cuda-graph")
+		c.addFlag("disable-decode-cuda-graph")
 	}
-	prompts := c.peek(promptGraphKey)
-	if prompts == "0" || prompts == "" && noDecodes {
-		c.take(promptGraphKey)
-		c.add("disable-prefill-cuda-graph")
+	prefillSize := c.peek(prefillGraphKey)
+	if prefillSize == "0" || prefillSize == "" && noDecodeGraphs {
+		c.take(prefillGraphKey)
+		c.addFlag("disable-prefill-cuda-graph")
 	}
 }

@@ -14,17 +14,17 @@ var eventsEnabled = map[*engineSyntax]*regexp.Regexp{
 
 // LacksKVEvents reports whether the server is a worker of Dynamo that is known not to be told to publish KV events.
 func (c *Command) LacksKVEvents() bool {
-	hasUnreadFile := c.restored && c.values["config"] != ""
-	if !c.IsDynamo() || eventsEnabled[c.server] == nil || hasUnreadFile {
+	hasUnreadFile := c.isRestored && c.flagValues["config"] != ""
+	if !c.IsDynamo() || eventsEnabled[c.syntax] == nil || hasUnreadFile {
 		return false
 	}
 
 	// The object may be given as a whole or by fields, and need not be valid JSON before its variables are filled in.
-	config := c.values[eventsFlag]
+	config := c.flagValues[eventsFlag]
 	for _, a := range c.arguments {
 		if a.Name == eventsFlag+".enable_kv_cache_events" {
 			config = a.Name + "=" + a.Value.Text()
 		}
 	}
-	return !script.IsUnknown(config) && !eventsEnabled[c.server].MatchString(config)
+	return !script.IsUnknown(config) && !eventsEnabled[c.syntax].MatchString(config)
 }

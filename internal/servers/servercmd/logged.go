@@ -26,29 +26,29 @@ func Logged(r *serverinfo.Report) (c *Command, reportedKeys []string, err error)
 	c.CheckpointBytes = int64(r.Log.CheckpointBytes)
 	arguments := gjson.Parse(r.Log.Arguments)
 	model := cmp.Or(arguments.Get("model_tag").Str, arguments.Get("model_path").Str, arguments.Get("model").Str)
-	words := plainWords(optionWith("--"+c.server.model, model)...)
+	words := plainWords(optionWith("--"+c.syntax.modelFlag, model)...)
 	for _, a := range c.arguments {
-		if r.Log.HasDefaults && a.Name != c.server.model {
+		if r.Log.HasDefaults && a.Name != c.syntax.modelFlag {
 			words = append(words, a.Words...)
 		}
 	}
-	spellings := c.server.spellings()
+	spellings := c.syntax.spellings()
 	for key, value := range arguments.ForEach {
 		name := strings.ReplaceAll(key.Str, "_", "-")
-		f := cmp.Or(spellings["--"+name].flag, &flag{kind: list})
-		isOwn := !r.Log.HasDefaults || value.Str != model && wasGiven(name, f, value)
-		if isOwn && !slices.Contains(notFlags, name) {
+		f := cmp.Or(spellings["--"+name].flagSpec, &flagSpec{kind: kindList})
+		isFromUser := !r.Log.HasDefaults || value.Str != model && isUserSet(name, f, value)
+		if isFromUser && !slices.Contains(notFlags, name) {
 			words = append(words, plainWords(loggedWords(name, f, value)...)...)
 		}
 	}
 	c.Resolved = gjson.Parse(r.Log.Stated)
 	for _, s := range [][2]string{{"enable_prefix_caching", "false"}, {"enforce_eager", "true"}} { // vLLM may choose these itself
 		if value := c.Resolved.Get(s[0]); value.Raw == s[1] && arguments.Get(s[0]).Raw != s[1] {
-			words = append(words, plainWords(loggedWords(strings.ReplaceAll(s[0], "_", "-"), &flag{}, value)...)...)
+			words = append(words, plainWords(loggedWords(strings.ReplaceAll(s[0], "_", "-"), &flagSpec{}, value)...)...)
 		}
 	}
-	for _, f := range c.server.flags { // silence means the default
-		if key := c.server.keyOf(f.name()); strings.HasPrefix(key, "engine.") || key == graphKey {
+	for _, f := range c.syntax.flags { // silence means the default
+		if key := c.syntax.keyOf(f.name()); strings.HasPrefix(key, "engine.") || key == graphKey {
 			reportedKeys = append(reportedKeys, key)
 		}
 	}
@@ -60,7 +60,7 @@ func (c *Command) CheckpointDefaults(m *arch.Model) (defaults []Setting) {
 	if f, err := precision.Find(c.Resolved.Get("kv_cache_dtype").Str); err == nil {
 		defaults = append(defaults, Setting{Key: tunable.KVCache, Value: f.Name})
 	}
-	if f, known := quantizations[c.Resolved.Get("quantization").Str]; known && m.Weights[arch.Experts].Bytes >= 2 {
+	if f, known := formatByMethod[c.Resolved.Get("quantization").Str]; known && m.Weights[arch.Experts].Bytes >= 2 {
 		defaults = append(defaults, Setting{Key: tunable.Weights, Value: f.Name})
 	}
 	if n := c.Resolved.Get("max_model_len"); n.Int() > 0 && n.Int() < int64(m.Positions) && c.Value("max-model-len") == "" {
@@ -72,8 +72,8 @@ func (c *Command) CheckpointDefaults(m *arch.Model) (defaults []Setting) {
 // notFlags are the arguments that name the model or the subcommand, and the file whose flags are among the others.
 var notFlags = strings.Fields("model model-tag model-path subparser dispatch-function config")
 
-// seldomDerived lists the unmodelled flags whose value, if there is one, is the user's or holds for any layout.
-var seldomDerived = strings.Fields(`api-key admin-api-key served-model-name host port revision tokenizer tokenizer-path download-dir
+// userSetFlags lists the unmodelled flags whose value, if there is one, is the user's or holds for any layout.
+var userSetFlags = strings.Fields(`api-key admin-api-key served-model-name host port revision tokenizer tokenizer-path download-dir
 	chat-template reasoning-parser tool-call-parser ssl-keyfile ssl-certfile ssl-ca-certs ssl-keyfile-password`)
 
 // IsReported reports whether [Reported] reads a flag.
@@ -81,24 +81,24 @@ func IsReported(name string) bool {
 	return name != "dtype" && slices.Contains(dialect.Settings, strings.ReplaceAll(name, "-", "_"))
 }
 
-// wasGiven tells the user's unmodelled flags from the defaults in a list of all arguments.
-func wasGiven(name string, f *flag, value gjson.Result) bool {
+// isUserSet tells the user's unmodelled flags from the defaults in a list of all arguments.
+func isUserSet(name string, f *flagSpec, value gjson.Result) bool {
 	switch {
 	case IsReported(name):
 		return false
-	case f.neutral != "":
-		return !slices.Contains(strings.Fields(f.neutral), value.String())
+	case f.neutralValues != "":
+		return !slices.Contains(strings.Fields(f.neutralValues), value.String())
 	case value.Type == gjson.True:
 		return f.harmless || strings.HasPrefix(name, "enable-")
 	}
-	return slices.Contains(seldomDerived, name)
+	return slices.Contains(userSetFlags, name)
 }
 
-// ownID matches the id that vLLM draws for a KV connector. No two servers may share it.
-var ownID = regexp.MustCompile(`,"engine_id":"[^"]*"`)
+// engineIDField matches the id that vLLM draws for a KV connector. No two servers may share it.
+var engineIDField = regexp.MustCompile(`,"engine_id":"[^"]*"`)
 
 // loggedWords writes an argument as on a command line.
-func loggedWords(name string, f *flag, value gjson.Result) []string {
+func loggedWords(name string, f *flagSpec, value gjson.Result) []string {
 	switch {
 	case value.Type == gjson.True:
 		return []string{"--" + name}
@@ -112,14 +112,14 @@ func loggedWords(name string, f *flag, value gjson.Result) []string {
 			words = append(words, optionWith("--"+name, item.String())...)
 		}
 		return words
-	case value.IsArray() && f.kind == list:
+	case value.IsArray() && f.kind == kindList:
 		var items []string
 		for _, item := range value.Array() {
 			items = append(items, item.String())
 		}
 		return optionWith("--"+name, items...)
 	}
-	return optionWith("--"+name, ownID.ReplaceAllString(value.String(), ""))
+	return optionWith("--"+name, engineIDField.ReplaceAllString(value.String(), ""))
 }
 
 // optionWith returns an option and its values, or nothing without one. A key may look like a flag.

@@ -15,7 +15,7 @@ type Hint struct{ Flag, Name string }
 // Hints returns the served name and the tokenizer, as far as the command states them.
 func (c *Command) Hints() (hints []Hint) {
 	for _, flag := range []string{"served-model-name", "tokenizer", "tokenizer-path"} {
-		if name := c.known(flag); name != "" {
+		if name := c.knownValue(flag); name != "" {
 			hints = append(hints, Hint{"--" + flag, name})
 		}
 	}
@@ -44,29 +44,29 @@ func (v *Variables) Checkpoints() (list []Checkpoint) {
 	return list
 }
 
-// address returns the checkpoint that a server loads, and its revision or "".
-func (s Server) address() (checkpoint, revision string) {
+// checkpointAndRevision returns the checkpoint that a server loads, and its revision or "".
+func (s Server) checkpointAndRevision() (checkpoint, revision string) {
 	if s.Own != nil && s.Own.hasModel() && !s.OtherModel {
-		return s.Own.values[s.Own.server.model], s.Own.values["revision"]
+		return s.Own.flagValues[s.Own.syntax.modelFlag], s.Own.flagValues["revision"]
 	}
 	return hub.CutRevision(s.Checkpoint)
 }
 
-// codeVariable is the variable by which a script's caller lets a server run the code of a repository.
-const codeVariable = "TRUST_REMOTE_CODE"
+// remoteCodeVariable is the variable by which a script's caller lets a server run the code of a repository.
+const remoteCodeVariable = "TRUST_REMOTE_CODE"
 
-// completeAddress adds the flags without which a server does not load its checkpoint.
-func (l *Line) completeAddress(s Server) {
-	id, revision := s.address()
+// addCheckpointFlags adds the flags without which a server does not load its checkpoint.
+func (l *Line) addCheckpointFlags(s Server) {
+	id, revision := s.checkpointAndRevision()
 	if s.OtherModel { // the revision was that of the user's checkpoint
-		l.arguments = slices.DeleteFunc(l.arguments, func(a lineArgument) bool { return a.is("revision") })
+		l.arguments = slices.DeleteFunc(l.arguments, func(a lineArgument) bool { return a.setsFlag("revision") })
 	}
-	if revision != "" && !l.has("revision") {
+	if revision != "" && !l.hasFlag("revision") {
 		l.arguments = append(l.arguments, lineArgument{"revision", []string{"--revision", revision}})
 	}
-	l.offersCode = hub.NeedsCode(id) && !l.has("trust-remote-code")
-	if l.offersCode {
-		l.note("vLLM's recipes serve %s with --trust-remote-code, which runs code from its repository: set %s=1 to allow that.", id, codeVariable)
+	l.offersRemoteCode = hub.NeedsCode(id) && !l.hasFlag("trust-remote-code")
+	if l.offersRemoteCode {
+		l.addNote("vLLM's recipes serve %s with --trust-remote-code, which runs code from its repository: set %s=1 to allow that.", id, remoteCodeVariable)
 	}
 }
 
@@ -74,28 +74,28 @@ func (l *Line) completeAddress(s Server) {
 // own variable for that, or another use for MODEL, the model stays as it is written.
 func (l *Line) modelWord(c *Command, s Server) string {
 	v := l.variables
-	given, _ := s.address()
-	given = v.Hide("--"+c.server.model, expandHome(c, given))
-	if strings.HasPrefix(given, "-") {
-		given = "./" + given
+	model, _ := s.checkpointAndRevision()
+	model = v.Hide("--"+c.syntax.modelFlag, expandHome(c, model))
+	if strings.HasPrefix(model, "-") {
+		model = "./" + model
 	}
-	hasVariable := slices.ContainsFunc(script.Variables(given), func(name string) bool { return name != "HOME" })
+	hasVariable := slices.ContainsFunc(script.Variables(model), func(name string) bool { return name != "HOME" })
 	nameTaken := slices.ContainsFunc(c.arguments, func(a Argument) bool {
 		return slices.Contains(script.Variables(a.Value.Text()), modelVariable)
 	})
-	if hasVariable || nameTaken && given != "" {
-		return given
+	if hasVariable || nameTaken && model != "" {
+		return model
 	}
-	one := Checkpoint{Name: modelVariable, Default: given}
-	if given == "" {
-		one.model = string(s.Settings["latency.model_name"]) + string(s.Settings["latency.weights"])
+	checkpoint := Checkpoint{Name: modelVariable, Default: model}
+	if model == "" {
+		checkpoint.model = string(s.Settings["latency.model_name"]) + string(s.Settings["latency.weights"])
 	}
-	for i, known := range v.checkpoints {
-		if known == one {
-			return script.Unknown(one.Name).Text()
+	for i, existing := range v.checkpoints {
+		if existing == checkpoint {
+			return script.Unknown(checkpoint.Name).Text()
 		}
-		one.Name = fmt.Sprint(modelVariable, "_", i+2)
+		checkpoint.Name = fmt.Sprint(modelVariable, "_", i+2)
 	}
-	v.checkpoints = append(v.checkpoints, one)
-	return script.Unknown(one.Name).Text()
+	v.checkpoints = append(v.checkpoints, checkpoint)
+	return script.Unknown(checkpoint.Name).Text()
 }

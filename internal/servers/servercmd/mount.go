@@ -41,10 +41,10 @@ var variableFolder = regexp.MustCompile(`[^/]*\$[^/]*`)
 // FollowMounts lets the source of the innermost mount above the model's path add to [Command.Model] what that path
 // leaves open. A source whose config.json is on this machine replaces it. The arguments keep their path.
 func (c *Command) FollowMounts(mounts []Mount) {
-	inside := c.known(c.server.model)
+	containerPath := c.knownValue(c.syntax.modelFlag)
 	var source, target string
 	for _, m := range mounts {
-		if rest, ok := m.Holds(inside); ok && len(m.Target) > len(target) {
+		if rest, ok := m.Holds(containerPath); ok && len(m.Target) > len(target) {
 			target = m.Target
 			source = strings.TrimRight(strings.TrimRight(m.Source, "/")+"/"+rest, "/")
 		}
@@ -52,29 +52,29 @@ func (c *Command) FollowMounts(mounts []Mount) {
 	if source == "" {
 		return
 	}
-	if _, absent := input.Stat(path.Join(source, "config.json")); absent == nil {
+	if _, err := input.Stat(path.Join(source, "config.json")); err == nil {
 		c.modelSource = source
 		return
 	}
-	in, from := readPath(inside), readPath(variableFolder.ReplaceAllString(source, ""))
-	c.mountedFormats = from.formats
-	taken := in.completedBy(from)
-	own, _ := arch.Match(inside)
-	spelling, whole := arch.Match(source)
+	containerInfo, sourceInfo := parseCheckpointPath(containerPath), parseCheckpointPath(variableFolder.ReplaceAllString(source, ""))
+	c.mountedFormats = sourceInfo.formats
+	chosenName := containerInfo.completedBy(sourceInfo)
+	containerName, _ := arch.Match(containerPath)
+	sourceName, isExactMatch := arch.Match(source)
 	switch {
-	case taken == "":
+	case chosenName == "":
 		return
-	case isSameCheckpoint(taken, own):
-		taken = own
-	case taken == spelling:
+	case isSameCheckpoint(chosenName, containerName):
+		chosenName = containerName
+	case chosenName == sourceName:
 		c.modelSource = source
 	default:
-		c.modelSource = taken
+		c.modelSource = chosenName
 	}
-	hasOwnCaution := c.modelSource == source && !whole // as every loosely matched path does
-	addsUnnoticed := taken != own && !hasOwnCaution
-	if addsUnnoticed || in.conflictsWith(from) {
-		c.mountDoubt = fmt.Sprintf("The folder %s is not on this machine, and is mounted as %s, so the run takes %s from these names", source, inside, taken)
+	isWarnedElsewhere := c.modelSource == source && !isExactMatch // as every loosely matched path does
+	addsUnnoticed := chosenName != containerName && !isWarnedElsewhere
+	if addsUnnoticed || containerInfo.conflictsWith(sourceInfo) {
+		c.mountWarning = fmt.Sprintf("The folder %s is not on this machine, and is mounted as %s, so the run takes %s from these names", source, containerPath, chosenName)
 	}
 }
 
@@ -86,18 +86,18 @@ func isSameCheckpoint(name, other string) bool {
 }
 
 // MountDoubt says which checkpoint was assumed, if a mount's source adds to the model's path or contradicts it.
-func (c *Command) MountDoubt() string { return c.mountDoubt }
+func (c *Command) MountDoubt() string { return c.mountWarning }
 
 // checkpointPath is what the path of a checkpoint says.
 type checkpointPath struct {
-	spelling string      // the catalogue's name of the model; "" if the path names none
-	model    *arch.Model // nil likewise
-	formats  string      // the parts of the path that may state a number format
+	modelName string      // the catalogue's name of the model; "" if the path names none
+	model     *arch.Model // nil likewise
+	formats   string      // the parts of the path that may state a number format
 }
 
-// readPath reads a path. A folder that is only a number format, as in /srv/awq/NAME or NAME/fp8, is no part of a
+// parseCheckpointPath reads a path. A folder that is only a number format, as in /srv/awq/NAME or NAME/fp8, is no part of a
 // model's name.
-func readPath(file string) checkpointPath {
+func parseCheckpointPath(file string) checkpointPath {
 	var formats, others []string
 	for folder := range strings.SplitSeq(file, "/") {
 		if isFormat(folder) {
@@ -107,14 +107,14 @@ func readPath(file string) checkpointPath {
 		}
 	}
 	rest := strings.Join(others, "/")
-	p := checkpointPath{formats: path.Join(path.Join(formats...), fromModel(rest))}
-	p.spelling, _ = arch.Match(rest)
-	p.model, _ = arch.Find(p.spelling)
+	p := checkpointPath{formats: path.Join(path.Join(formats...), trimBeforeModel(rest))}
+	p.modelName, _ = arch.Match(rest)
+	p.model, _ = arch.Find(p.modelName)
 	return p
 }
 
-// anyModel begins a name by which the catalogue reads a number format.
-const anyModel = "gpt2-"
+// probeModelPrefix begins a name by which the catalogue reads a number format.
+const probeModelPrefix = "gpt2-"
 
 // isFormat reports whether a text is a number format that may end any model's name.
 func isFormat(text string) bool {
@@ -122,13 +122,13 @@ func isFormat(text string) bool {
 	if first != "bf16" && !modelname.Quantized(first) {
 		return false
 	}
-	_, err := arch.Find(anyModel + text)
+	_, err := arch.Find(probeModelPrefix + text)
 	return err == nil
 }
 
 // format returns the last number format that the path states, or "".
 func (p checkpointPath) format() string {
-	endings := endingsOf(p.formats)
+	endings := formatCandidates(p.formats)
 	if i := slices.IndexFunc(endings, isFormat); i >= 0 {
 		return endings[i]
 	}
@@ -136,7 +136,7 @@ func (p checkpointPath) format() string {
 }
 
 // name returns the catalogue's name of the path's checkpoint, or "".
-func (p checkpointPath) name() string { return withFormat(p.spelling, p.format()) }
+func (p checkpointPath) name() string { return withFormat(p.modelName, p.format()) }
 
 // withFormat adds a number format to the name of a model that has none.
 func withFormat(name, format string) string {
@@ -152,7 +152,7 @@ func statesFormat(name string) bool {
 
 // completedBy returns the name of the checkpoint at a container's path, given the mount's source, or "".
 func (p checkpointPath) completedBy(source checkpointPath) string {
-	mounted := withFormat(withFormat(source.spelling, p.format()), source.format())
+	mounted := withFormat(withFormat(source.modelName, p.format()), source.format())
 	isLost := func(word string) bool { return !slices.Contains(strings.Split(mounted, "-"), word) }
 	switch {
 	case p.model == nil:
@@ -177,15 +177,15 @@ func (p checkpointPath) conflictsWith(source checkpointPath) bool {
 
 // differsInFormat reports whether two paths state different number formats.
 func (p checkpointPath) differsInFormat(other checkpointPath) bool {
-	stored := func(format string) string {
-		m, _ := arch.Find(anyModel + format)
-		return family(m.Weights[arch.Experts])
+	familyOf := func(format string) string {
+		m, _ := arch.Find(probeModelPrefix + format)
+		return formatFamily(m.Weights[arch.Experts])
 	}
-	return p.format() != "" && other.format() != "" && stored(p.format()) != stored(other.format())
+	return p.format() != "" && other.format() != "" && familyOf(p.format()) != familyOf(other.format())
 }
 
-// fromModel returns a path from the first folder that names a model, or else its last element.
-func fromModel(file string) string {
+// trimBeforeModel returns a path from the first folder that names a model, or else its last element.
+func trimBeforeModel(file string) string {
 	for {
 		folder, rest, hasMore := strings.Cut(file, "/")
 		if name, _ := arch.Match(folder); name != "" || !hasMore {

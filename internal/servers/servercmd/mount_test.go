@@ -93,7 +93,7 @@ func FuzzFollowMounts(f *testing.F) {
 	f.Add("/srv/awq/Qwen3-8B", "/models/Qwen3-8B-FP8")
 	f.Add("x/fp8_e4m3", "/m/llama-3.1-8b")
 	f.Fuzz(func(t *testing.T, source, target string) {
-		c := &Command{server: vllm, values: map[string]string{vllm.model: target}}
+		c := &Command{syntax: vllm, flagValues: map[string]string{vllm.modelFlag: target}}
 		before, _ := arch.Match(c.Model())
 		c.FollowMounts([]Mount{{Source: "/nowhere/" + source, Target: target}})
 		if after, _ := arch.Match(c.Model()); before != "" && after == "" {

@@ -31,8 +31,8 @@ func (e *OtherEngineError) Message() *usererr.Error {
 		Remedy("Give a command of vLLM, SGLang or TensorRT-LLM.")
 }
 
-// refuseOtherEngine reads the model, the context and the KV cache's types from the command of llama.cpp or Ollama.
-func refuseOtherEngine(engine string, calls []script.Call) error {
+// newOtherEngineError reads the model, the context and the KV cache's types from the command of llama.cpp or Ollama.
+func newOtherEngineError(engine string, calls []script.Call) error {
 	e := &OtherEngineError{Engine: engine}
 	const ollamaCache = "OLLAMA_KV_CACHE_TYPE"
 	var file string // of the repository; it names the type

@@ -21,14 +21,14 @@ var FlagForm = regexp.MustCompile(`(?s)^(--?[A-Za-z][\w-]*)(\.[^=\s]*)?(=.*)?$`)
 
 func isFlag(w script.Word) bool { return FlagForm.MatchString(w.Text()) }
 
-// apply reads the arguments of the server.
-func (c *Command) apply(spellings map[string]spelling, args []script.Word) error {
+// applyArgs reads the arguments of the server.
+func (c *Command) applyArgs(spellings map[string]flagSpelling, args []script.Word) error {
 	after := "the command"
 	for len(args) > 0 {
-		taken := 1
+		numWords := 1
 		var err error
 		if isFlag(args[0]) {
-			after, taken, err = c.applyFlag(spellings, args, after)
+			after, numWords, err = c.applyFlag(spellings, args, after)
 		} else {
 			err = c.applyPositional(args[0], after)
 			after = "the model"
@@ -36,7 +36,7 @@ func (c *Command) apply(spellings map[string]spelling, args []script.Word) error
 		if err != nil {
 			return &Error{args[0], err}
 		}
-		args = args[taken:]
+		args = args[numWords:]
 	}
 	return nil
 }
@@ -45,13 +45,13 @@ func (c *Command) apply(spellings map[string]spelling, args []script.Word) error
 func (c *Command) applyPositional(w script.Word, after string) error {
 	unknown := script.IsUnknown(w.Text())
 	if !unknown {
-		c.doubtModel()
+		c.dropGuessedModel()
 	}
 	switch {
 	case !c.hasModel():
-		c.values[c.server.model] = w.Text()
-		c.arguments = append(c.arguments, Argument{c.server.model, []script.Word{w}, w})
-	case unknown && !c.pasted:
+		c.flagValues[c.syntax.modelFlag] = w.Text()
+		c.arguments = append(c.arguments, Argument{c.syntax.modelFlag, []script.Word{w}, w})
+	case unknown && !c.isPasted:
 		c.arguments = append(c.arguments, Argument{Words: []script.Word{w}})
 	default:
 		return usererr.New("a stray word after %s belongs to no flag", after).
@@ -60,108 +60,108 @@ func (c *Command) applyPositional(w script.Word, after string) error {
 	return nil
 }
 
-// doubtModel is called where the command names its model. A variable that was taken for it is none.
-func (c *Command) doubtModel() {
+// dropGuessedModel is called where the command names its model. A variable that was taken for it is none.
+func (c *Command) dropGuessedModel() {
 	for i, a := range c.arguments {
-		if a.Name == c.server.model && script.IsUnknown(a.Words[0].Text()) {
+		if a.Name == c.syntax.modelFlag && script.IsUnknown(a.Words[0].Text()) {
 			c.arguments[i] = Argument{Words: a.Words}
-			delete(c.values, c.server.model)
+			delete(c.flagValues, c.syntax.modelFlag)
 		}
 	}
 }
 
 // applyFlag reads the flag that begins args. It returns its option and the number of its words.
-func (c *Command) applyFlag(spellings map[string]spelling, args []script.Word, after string) (option string, taken int, err error) {
+func (c *Command) applyFlag(spellings map[string]flagSpelling, args []script.Word, after string) (option string, numWords int, err error) {
 	first := args[0]
 	m := FlagForm.FindStringSubmatch(first.Text())
 	option = strings.ReplaceAll(m[1], "_", "-")
 	field, attached := m[2], m[3]
-	found := resolve(spellings, option)
-	if _, short := spellings[option[:2]]; short && found == nil { // as in -O3
+	matches := resolveOption(spellings, option)
+	if _, short := spellings[option[:2]]; short && matches == nil { // as in -O3
 		option = option[:2]
 		field = ""
 		attached = "=" + first.Text()[2:]
-		found = resolve(spellings, option)
+		matches = resolveOption(spellings, option)
 	}
-	if found == nil && option[1] != '-' { // it may be a secret that begins with a dash
-		return "", 0, usererr.New("the short flag after %s is not a known flag of %s", after, c.server.name).
+	if matches == nil && option[1] != '-' { // it may be a secret that begins with a dash
+		return "", 0, usererr.New("the short flag after %s is not a known flag of %s", after, c.syntax.name).
 			Remedy("Write its full name with two dashes. If it is a value, write --FLAG=VALUE.")
 	}
-	f, err := c.choose(option, found)
+	f, err := c.chooseFlag(option, matches)
 	if err != nil {
 		return "", 0, err
 	}
-	if f.name() == c.server.model {
-		c.doubtModel()
+	if f.name() == c.syntax.modelFlag {
+		c.dropGuessedModel()
 	}
-	taken = 1
+	numWords = 1
 	values := []script.Word{first.Slice(len(first.Text())-len(attached)+1, len(first.Text()))}
 	if attached == "" {
-		values = args[1 : 1+c.arity(f.flag, args[1:])]
-		taken += len(values)
+		values = args[1 : 1+c.arity(f.flagSpec, args[1:])]
+		numWords += len(values)
 	}
-	a := Argument{Name: cmp.Or(f.name(), strings.TrimLeft(option, "-")) + field, Words: args[:taken:taken]}
+	a := Argument{Name: cmp.Or(f.name(), strings.TrimLeft(option, "-")) + field, Words: args[:numWords:numWords]}
 	if len(values) > 0 {
 		a.Value = values[0]
 	}
 	c.arguments = append(c.arguments, a)
-	if err := c.store(f, option, field, values); err != nil {
+	if err := c.storeValue(f, option, field, values); err != nil {
 		return "", 0, err
 	}
-	return option, taken, nil
+	return option, numWords, nil
 }
 
-// choose returns the flag that an option stands for. It makes up a row for an unknown one.
-func (c *Command) choose(option string, found []spelling) (spelling, error) {
+// chooseFlag returns the flag that an option stands for. It makes up a row for an unknown one.
+func (c *Command) chooseFlag(option string, matches []flagSpelling) (flagSpelling, error) {
 	switch {
-	case len(found) == 1, len(found) > 1 && found[0].key != "" && strings.HasPrefix(found[len(found)-1].name(), found[0].name()):
-		return found[0], nil // the others extend its name, and older versions lack them
-	case slices.ContainsFunc(found, func(f spelling) bool { return f.key != "" }):
-		return spelling{}, usererr.New("%s is ambiguous, because it may mean --%s or --%s", option, found[0].name(), found[1].name()).
+	case len(matches) == 1, len(matches) > 1 && matches[0].configKey != "" && strings.HasPrefix(matches[len(matches)-1].name(), matches[0].name()):
+		return matches[0], nil // the others extend its name, and older versions lack them
+	case slices.ContainsFunc(matches, func(f flagSpelling) bool { return f.configKey != "" }):
+		return flagSpelling{}, usererr.New("%s is ambiguous, because it may mean --%s or --%s", option, matches[0].name(), matches[1].name()).
 			Remedy("Write the flag's full name.")
 	}
-	c.unknown = append(c.unknown, option)
-	f := &flag{kind: list}
+	c.unknownNames = append(c.unknownNames, option)
+	f := &flagSpec{kind: kindList}
 	if !c.hasModel() { // the model may follow
-		f.kind = word
+		f.kind = kindWord
 		if togglePrefix.MatchString(option) {
-			f.kind = toggle
+			f.kind = kindToggle
 		}
 	}
-	return spelling{flag: f}, nil
+	return flagSpelling{flagSpec: f}, nil
 }
 
 var togglePrefix = regexp.MustCompile(`^--(enable|disable|no|use|skip)-`)
 
 // arity returns how many of the following arguments are values of a flag.
-func (c *Command) arity(f *flag, args []script.Word) int {
+func (c *Command) arity(f *flagSpec, args []script.Word) int {
 	n := slices.IndexFunc(args, isFlag)
 	if n < 0 {
 		n = len(args)
 	}
 	switch {
-	case f.kind == list:
-		for n > 1 && !c.pasted && script.IsUnknown(args[n-1].Text()) { // it may hold flags
+	case f.kind == kindList:
+		for n > 1 && !c.isPasted && script.IsUnknown(args[n-1].Text()) { // it may hold flags
 			n--
 		}
 		return n
-	case f.kind == toggle && (n == 0 || !isTruth(args[0].Text())): // older versions take true or false
+	case f.kind == kindToggle && (n == 0 || !isBoolText(args[0].Text())): // older versions take true or false
 		return 0
 	}
 	return min(n, 1)
 }
 
-func isTruth(text string) bool {
+func isBoolText(text string) bool {
 	return strings.EqualFold(text, "true") || strings.EqualFold(text, "false")
 }
 
-// store checks and keeps the value of a flag, or of one of its fields. option is the flag as it was typed.
-func (c *Command) store(f spelling, option, field string, values []script.Word) error {
+// storeValue checks and keeps the value of a flag, or of one of its fields. option is the flag as it was typed.
+func (c *Command) storeValue(f flagSpelling, option, field string, values []script.Word) error {
 	name := f.name()
 	switch {
 	case name == "":
 		return nil
-	case f.kind == toggle && len(values) == 0:
+	case f.kind == kindToggle && len(values) == 0:
 		values = []script.Word{script.Plain("true")}
 	case len(values) == 0 && f.harmless:
 		return nil
@@ -170,10 +170,10 @@ func (c *Command) store(f spelling, option, field string, values []script.Word) 
 	}
 	value, ok := values[0].Text(), true
 	switch {
-	case f.harmless, slices.Contains(strings.Fields(f.neutral), value):
-	case (f.kind == object || name == mediaLimits) && field != "":
+	case f.harmless, slices.Contains(strings.Fields(f.neutralValues), value):
+	case (f.kind == kindObject || name == mediaLimitsFlag) && field != "":
 		name += strings.ReplaceAll(field, "-", "_")
-	case f.kind == object && !script.IsUnknown(value):
+	case f.kind == kindObject && !script.IsUnknown(value):
 		text := script.QuoteUnknown(value)
 		fields := gjson.Parse(text)
 		if !gjson.Valid(text) || !fields.IsObject() { // The text is not shown, because it may hold a secret.
@@ -185,12 +185,12 @@ func (c *Command) store(f spelling, option, field string, values []script.Word) 
 		return nil
 	case script.Variables(value) != nil: // see [Command.Gaps]
 	default:
-		value, ok = c.server.normal(f, value)
+		value, ok = c.syntax.normalizeValue(f, value)
 	}
 	if !ok {
-		return invalidValue(option, usererr.Words("%s", shown(values[0].Text())), validValues[f.kind])
+		return invalidValue(option, usererr.Words("%s", quoteValue(values[0].Text())), validValues[f.kind])
 	}
-	c.values[name] = value
+	c.flagValues[name] = value
 	return nil
 }
 
@@ -199,32 +199,32 @@ func invalidValue(option string, value any, valid string) error {
 	return usererr.Invalid(option, value, valid).OfFlag("")
 }
 
-var validValues = map[kind]string{
-	word: "a word", toggle: "true, false or without a value", integer: "a whole number", size: "a whole number, such as 32768 or 32k",
-	number: "a number", object: "a JSON object in quotes",
+var validValues = map[valueKind]string{
+	kindWord: "a word", kindToggle: "true, false or without a value", kindInteger: "a whole number", kindSize: "a whole number, such as 32768 or 32k",
+	kindNumber: "a number", kindObject: "a JSON object in quotes",
 }
 
-// shown formats a value for a message.
-func shown(value string) string {
+// quoteValue formats a value for a message.
+func quoteValue(value string) string {
 	return human.Printable(strconv.Quote(script.Show(value)))
 }
 
 var sizeForm = regexp.MustCompile(`^(\d+(?:\.\d+)?)([A-Za-z]+)$`)
 
-// normal returns a value in the form that the configuration reads.
-func (s *engineSyntax) normal(f spelling, value string) (_ string, ok bool) {
+// normalizeValue returns a value in the form that the configuration reads.
+func (s *engineSyntax) normalizeValue(f flagSpelling, value string) (_ string, ok bool) {
 	value = strings.TrimSpace(value)
 	switch m := sizeForm.FindStringSubmatch(value); {
-	case f.kind == toggle:
-		return strconv.FormatBool(strings.EqualFold(value, "true") != f.negative), isTruth(value)
-	case f.kind == size && m != nil:
+	case f.kind == kindToggle:
+		return strconv.FormatBool(strings.EqualFold(value, "true") != f.isNegated), isBoolText(value)
+	case f.kind == kindSize && m != nil:
 		n, _ := strconv.ParseFloat(m[1], 64)
-		n *= s.suffixes[m[2]]
-		return strconv.FormatInt(int64(min(n, 1<<53)), 10), s.suffixes[m[2]] > 0 && n < 1<<53
-	case f.kind == size, f.kind == integer:
+		n *= s.sizeSuffixes[m[2]]
+		return strconv.FormatInt(int64(min(n, 1<<53)), 10), s.sizeSuffixes[m[2]] > 0 && n < 1<<53
+	case f.kind == kindSize, f.kind == kindInteger:
 		n, err := strconv.ParseInt(strings.ReplaceAll(value, "_", ""), 10, 54)
 		return strconv.FormatInt(n, 10), err == nil
-	case f.kind == number:
+	case f.kind == kindNumber:
 		v, err := strconv.ParseFloat(value, 64)
 		return Decimal(v), err == nil && math.Abs(v) < 1<<53
 	}
@@ -243,10 +243,10 @@ func (c *Command) storeFields(name string, doc gjson.Result) {
 			c.storeFields(field, value)
 		case value.IsObject():
 			for inner, value := range value.ForEach {
-				c.values[field+"."+inner.Str] = value.String()
+				c.flagValues[field+"."+inner.Str] = value.String()
 			}
 		case value.Type != gjson.Null:
-			c.values[field] = value.String()
+			c.flagValues[field] = value.String()
 		}
 	}
 }

@@ -25,7 +25,7 @@ func (p Pool) Command() *Command { return p.Commands[0] }
 // ListsRanks reports whether the data-parallel ranks of a server have several addresses.
 func (p Pool) ListsRanks() bool {
 	return slices.ContainsFunc(p.Commands, func(c *Command) bool {
-		return c.values["data-parallel-rank"] != "" || c.values["data-parallel-hybrid-lb"] == "true"
+		return c.flagValues["data-parallel-rank"] != "" || c.flagValues["data-parallel-hybrid-lb"] == "true"
 	})
 }
 
@@ -44,7 +44,7 @@ func (p Pool) Translate(m *arch.Model) (*Translation, error) {
 			t.Tuning = append(t.Tuning, other.Tuning...)
 		}
 	}
-	t.Tuning = slices.DeleteFunc(sorted(t.Tuning), func(name string) bool { return slices.Contains(roleFlags, name) })
+	t.Tuning = slices.DeleteFunc(sortedUnique(t.Tuning), func(name string) bool { return slices.Contains(roleFlags, name) })
 	t.Unmodelled = slices.DeleteFunc(slices.Compact(slices.Sorted(slices.Values(t.Unmodelled))), func(name string) bool {
 		onlyHandsOff := name == "--kv-transfer-config" && t.onlyHandOffsLeft
 		return p.Role != "" && (slices.Contains(roleFlags, name) || onlyHandsOff)
@@ -55,37 +55,37 @@ func (p Pool) Translate(m *arch.Model) (*Translation, error) {
 // poolsOf groups the commands of a script by role. calls holds the call of each.
 func poolsOf(commands []*Command, calls []script.Call) (pools []Pool, err error) {
 	var leaders, others []*Command
-	var leading []script.Call
+	var leaderCalls []script.Call
 	for i, c := range commands {
 		if c.Follows() {
 			others = append(others, c)
 		} else {
 			leaders = append(leaders, c)
-			leading = append(leading, calls[i])
+			leaderCalls = append(leaderCalls, calls[i])
 		}
 	}
-	for i, runs := range script.Together(leading) {
+	for i, runs := range script.Together(leaderCalls) {
 		c := leaders[i]
 		if !runs {
 			others = append(others, c)
 			continue
 		}
-		p := poolFor(&pools, c)
+		p := addToPool(&pools, c)
 		p.Servers++
-		p.Uncounted = p.Uncounted || leading[i].Repeated
+		p.Uncounted = p.Uncounted || leaderCalls[i].Repeated
 		if c.Signature() != p.Command().Signature() {
-			return nil, &Error{c.start, ErrTwoServers}
+			return nil, &Error{c.programWord, ErrTwoServers}
 		}
 	}
 	for _, c := range others {
 		signature := c.Signature()
-		same := func(p Pool) bool { return p.Command().Signature() == signature }
+		hasSameSettings := func(p Pool) bool { return p.Command().Signature() == signature }
 		switch i := slices.IndexFunc(pools, func(p Pool) bool { return p.Role == c.Role() }); {
 		case c.Follows() && i < 0 && len(pools) == 2: // it joins a server that the script starts by itself
-		case c.Follows() || i >= 0 && same(pools[i]):
-			poolFor(&pools, c)
-		case len(pools) < 2 || !slices.ContainsFunc(pools, same): // a script may also start a pool's server by itself
-			return nil, &Error{c.start, errBranchesDiffer}
+		case c.Follows() || i >= 0 && hasSameSettings(pools[i]):
+			addToPool(&pools, c)
+		case len(pools) < 2 || !slices.ContainsFunc(pools, hasSameSettings): // a script may also start a pool's server by itself
+			return nil, &Error{c.programWord, errBranchesDiffer}
 		}
 	}
 	return pools, nil
@@ -98,8 +98,8 @@ var errBranchesDiffer = usererr.New("the script's branches start the server with
 var ErrTwoServers = usererr.New("the command starts two servers that differ, and are not a prefill and a decode server").
 	Remedy("Keep one of them, or describe them under cluster.buckets in a configuration file.")
 
-// poolFor adds a command to the pool of its role, and returns that pool.
-func poolFor(pools *[]Pool, c *Command) *Pool {
+// addToPool adds a command to the pool of its role, and returns that pool.
+func addToPool(pools *[]Pool, c *Command) *Pool {
 	i := slices.IndexFunc(*pools, func(p Pool) bool { return p.Role == c.Role() })
 	if i < 0 {
 		i = len(*pools)
@@ -117,7 +117,7 @@ func ParsePools(text string, read func(path string) ([]byte, error), isRouter fu
 	if err != nil {
 		return nil, err
 	}
-	pools, err := find(calls, Command{pasted: true, read: read}, isRouter)
+	pools, err := poolsInCalls(calls, Command{isPasted: true, readFile: read}, isRouter)
 	if err != nil {
 		return nil, err
 	}
@@ -126,7 +126,7 @@ func ParsePools(text string, read func(path string) ([]byte, error), isRouter fu
 	case len(pools) == 0 && yamlLine.MatchString(text):
 		return nil, ErrYAML
 	case len(pools) == 0 && otherEngine.MatchString(text):
-		return nil, refuseOtherEngine(otherEngine.FindString(text), calls)
+		return nil, newOtherEngineError(otherEngine.FindString(text), calls)
 	case len(pools) == 0 && TRTLLMProgram.MatchString(text):
 		return nil, ErrUnreadTRTLLM
 	case len(pools) == 0:

@@ -8,8 +8,8 @@ import (
 	"github.com/reprise-sim/reprise/latency/precision"
 )
 
-// quantizations maps the methods of both engines that imply a number format to it.
-var quantizations = map[string]precision.Format{
+// formatByMethod maps the methods of both engines that imply a number format to it.
+var formatByMethod = map[string]precision.Format{
 	"fp8": precision.FP8, "fp8_per_tensor": precision.FP8, "fp8_per_channel": precision.FP8, "fbgemm_fp8": precision.FP8,
 	"modelopt_fp8": precision.FP8, "w8a8_fp8": precision.FP8, "w8a8_int8": precision.W8A8,
 	"fp8_per_block": precision.FP8Block, "mxfp8": precision.FP8Block, "modelopt_mxfp8": precision.FP8Block,
@@ -18,12 +18,12 @@ var quantizations = map[string]precision.Format{
 	"modelopt_fp4": precision.NVFP4, "nvfp4_online": precision.NVFP4, "petit_nvfp4": precision.NVFP4, "mxfp4": precision.MXFP4,
 }
 
-// loaders are the methods that read the format from a quantized checkpoint. moe_wna16 does too, but it
+// loaderMethods are the methods that read the format from a quantized checkpoint. moe_wna16 does too, but it
 // forces a slow kernel of which there is no table, so it counts as unmodelled.
-var loaders = []string{"compressed-tensors", "modelopt", "modelopt_mixed", "quark", "gpt_oss_mxfp4", "deepseek_v4_fp8"}
+var loaderMethods = []string{"compressed-tensors", "modelopt", "modelopt_mixed", "quark", "gpt_oss_mxfp4", "deepseek_v4_fp8"}
 
-// family returns the name that the variants of a format share, such as fp8 for fp8-block.
-func family(f precision.Format) string {
+// formatFamily returns the name that the variants of a format share, such as fp8 for fp8-block.
+func formatFamily(f precision.Format) string {
 	name, _, _ := strings.Cut(f.Name, "-")
 	return name
 }
@@ -32,7 +32,7 @@ func isQuantized(f precision.Format) bool { return f.Bytes < 2 }
 
 // hasFP4Experts reports whether a method is that of an fp8 checkpoint whose experts are in mxfp4, as DeepSeek V4's are.
 func hasFP4Experts(m *arch.Model, method string) bool {
-	return method == "fp8" && family(m.Weights[arch.Experts]) == "mxfp4" && family(m.Weights[arch.AttentionProj]) == "fp8"
+	return method == "fp8" && formatFamily(m.Weights[arch.Experts]) == "mxfp4" && formatFamily(m.Weights[arch.AttentionProj]) == "fp8"
 }
 
 // int4Tool returns awq or gptq if a method or a checkpoint is named after one of them, or else "".
@@ -51,7 +51,7 @@ func (c *Command) NamedWeights(m *arch.Model) string {
 	if m == nil {
 		return ""
 	}
-	for _, suffix := range endingsOf(c.mountedFormats + "/" + c.Model()) {
+	for _, suffix := range formatCandidates(c.mountedFormats + "/" + c.Model()) {
 		named, err := arch.Find(m.Name + "-" + suffix)
 		if err == nil && named.Weights[arch.Experts].Bytes < m.Weights[arch.Experts].Bytes {
 			return named.Weights[arch.Experts].Name
@@ -60,20 +60,20 @@ func (c *Command) NamedWeights(m *arch.Model) string {
 	return ""
 }
 
-// endingsOf lists the words of a path, each after its pair with the word before it, that may state the format of
+// formatCandidates lists the words of a path, each after its pair with the word before it, that may state the format of
 // the weights. The last comes first, and none that stands before a format of 16 bits counts.
-func endingsOf(file string) (endings []string) {
+func formatCandidates(file string) (candidates []string) {
 	words := strings.FieldsFunc(strings.ToLower(file), func(r rune) bool { return strings.ContainsRune("/-_.", r) })
 	words = slices.Insert(words, 0, "")
 	for i := len(words) - 1; i > 0; i-- {
 		if unquantized := words[i] == "bf16" || words[i] == "fp16"; unquantized {
-			return append(endings, "bf16")
+			return append(candidates, "bf16")
 		}
 		if ofKVCache := words[i-1] == "kv"; !ofKVCache {
-			endings = append(endings, words[i-1]+"-"+words[i], words[i])
+			candidates = append(candidates, words[i-1]+"-"+words[i], words[i])
 		}
 	}
-	return endings
+	return candidates
 }
 
 // Contradicts reports whether the server cannot bring a checkpoint into the format of its --quantization.
@@ -84,12 +84,12 @@ func endingsOf(file string) (endings []string) {
 func (c *Command) Contradicts(m *arch.Model) bool {
 	method := c.Value("quantization")
 	stored := m.Weights[arch.Experts]
-	asked, known := quantizations[method]
-	sglang := c.Engine() == "sglang"
-	readsScales := int4Tool(method) != "" || !sglang && strings.HasPrefix(method, "modelopt")
-	convertsToNVFP4 := sglang && family(stored) == "fp8" && slices.Contains([]string{"modelopt_fp4", "nvfp4_online"}, method)
+	requested, known := formatByMethod[method]
+	isSGLang := c.Engine() == "sglang"
+	readsScales := int4Tool(method) != "" || !isSGLang && strings.HasPrefix(method, "modelopt")
+	convertsToNVFP4 := isSGLang && formatFamily(stored) == "fp8" && slices.Contains([]string{"modelopt_fp4", "nvfp4_online"}, method)
 	bothNameTools := int4Tool(method) != "" && int4Tool(m.Name) != ""
-	loadsINT8 := int4Tool(method) == "gptq" || asked == precision.W8A8
+	loadsINT8 := int4Tool(method) == "gptq" || requested == precision.W8A8
 	switch {
 	case !known, hasFP4Experts(m, method):
 		return false
@@ -99,10 +99,10 @@ func (c *Command) Contradicts(m *arch.Model) bool {
 		return false
 	case bothNameTools:
 		return int4Tool(method) != int4Tool(m.Name)
-	case family(stored) == "int8" && loadsINT8:
+	case formatFamily(stored) == "int8" && loadsINT8:
 		return false
 	}
-	return family(asked) != family(stored)
+	return formatFamily(requested) != formatFamily(stored)
 }
 
 // NeedsCheckpoint reports whether weights in a format take another checkpoint than one that is stored so.
@@ -116,5 +116,5 @@ func NeedsCheckpoint(stored precision.Format, weights string) bool {
 	case !isQuantized(stored):
 		return isQuantized(wanted) && wanted != precision.FP8
 	}
-	return family(wanted) != family(stored)
+	return formatFamily(wanted) != formatFamily(stored)
 }

@@ -29,7 +29,7 @@ var notInParser = map[string]string{
 }
 
 func TestTheTablesAgreeWithTheServersParsers(t *testing.T) {
-	for _, s := range servers {
+	for _, s := range writableEngines {
 		t.Run(s.name, func(t *testing.T) {
 			text, err := os.ReadFile(filepath.Join(os.Getenv("REPRISE_ORACLE"), "flags-"+s.name+".json"))
 			if err != nil {
@@ -51,7 +51,7 @@ func TestTheTablesAgreeWithTheServersParsers(t *testing.T) {
 			for _, f := range s.flags {
 				for name := range strings.FieldsSeq(f.names) {
 					found := slices.Contains(options, name) || slices.Contains(options, "--"+name)
-					if pinned && !found && !f.exact && !slices.Contains(strings.Fields(absent), name) {
+					if pinned && !found && !f.needsFullName && !slices.Contains(strings.Fields(absent), name) {
 						t.Errorf("%s: the parser has no such flag", name)
 					}
 				}
@@ -64,41 +64,41 @@ func TestTheTablesAgreeWithTheServersParsers(t *testing.T) {
 // The shortest abbreviations differ between versions, so only those of the pinned one must work.
 func compareFlag(t *testing.T, s *engineSyntax, real realFlag, pinned bool) {
 	spellings := s.spellings()
-	var f *flag
-	if i := slices.IndexFunc(real.Options, func(option string) bool { return spellings[option].flag != nil }); i >= 0 {
-		f = spellings[real.Options[i]].flag
+	var f *flagSpec
+	if i := slices.IndexFunc(real.Options, func(option string) bool { return spellings[option].flagSpec != nil }); i >= 0 {
+		f = spellings[real.Options[i]].flagSpec
 	}
-	if f != nil && len(real.Read) > 0 && ((f.kind == toggle) != (real.Nargs == "0") || (f.kind == list) != strings.ContainsAny(real.Nargs, "+*")) {
+	if f != nil && len(real.Read) > 0 && ((f.kind == kindToggle) != (real.Nargs == "0") || (f.kind == kindList) != strings.ContainsAny(real.Nargs, "+*")) {
 		t.Errorf("%s: kind %d, but the parser takes %s values", f.name(), f.kind, real.Nargs)
 	}
-	if f != nil && f.neutral != "" && len(real.Read) > 0 && real.Default != nil && !slices.Contains(strings.Fields(f.neutral), plain(real.Default)) {
+	if f != nil && f.neutralValues != "" && len(real.Read) > 0 && real.Default != nil && !slices.Contains(strings.Fields(f.neutralValues), plain(real.Default)) {
 		t.Errorf("%s: the default %v is not among the neutral values", f.name(), real.Default)
 	}
 	for _, read := range real.Read {
-		c := &Command{server: s, values: map[string]string{s.model: "M"}}
-		err := c.apply(spellings, plainWords(read.Arguments...))
+		c := &Command{syntax: s, flagValues: map[string]string{s.modelFlag: "M"}}
+		err := c.applyArgs(spellings, plainWords(read.Arguments...))
 		option, _, _ := strings.Cut(strings.ReplaceAll(read.Arguments[0], "_", "-"), "=")
 		abbreviated := !slices.Contains(real.Options, option)
 		switch {
-		case abbreviated && (!pinned || f != nil && f.key == "" && len(c.unknown) > 0):
-		case f != nil && f.kind == object: // the server refuses other JSON only after parsing
-			if _, isObject := read.Value.(map[string]any); isObject && c.values[f.name()+".method"] != "ngram" {
-				t.Errorf("%q: read as %v, %v", read.Arguments, c.values, err)
+		case abbreviated && (!pinned || f != nil && f.configKey == "" && len(c.unknownNames) > 0):
+		case f != nil && f.kind == kindObject: // the server refuses other JSON only after parsing
+			if _, isObject := read.Value.(map[string]any); isObject && c.flagValues[f.name()+".method"] != "ngram" {
+				t.Errorf("%q: read as %v, %v", read.Arguments, c.flagValues, err)
 			}
 		case err != nil:
 			t.Errorf("%q: %v", read.Arguments, err)
 		case f == nil:
-			if len(c.unknown) != 1 || len(c.values) != 1 {
-				t.Errorf("%q is in no row, but was read as %v", read.Arguments, c.values)
+			if len(c.unknownNames) != 1 || len(c.flagValues) != 1 {
+				t.Errorf("%q is in no row, but was read as %v", read.Arguments, c.flagValues)
 			}
-		case len(c.unknown) > 0:
+		case len(c.unknownNames) > 0:
 			t.Errorf("%q: unknown, want %s", read.Arguments, f.name())
-		case f.harmless, f.kind == word:
-			if _, ok := c.values[f.name()]; !ok {
-				t.Errorf("%q: read as %v, want %s", read.Arguments, c.values, f.name())
+		case f.harmless, f.kind == kindWord:
+			if _, ok := c.flagValues[f.name()]; !ok {
+				t.Errorf("%q: read as %v, want %s", read.Arguments, c.flagValues, f.name())
 			}
-		case c.values[f.name()] != plain(read.Value) && c.values[f.name()] != "auto":
-			t.Errorf("%q: read as %v, want %s %v", read.Arguments, c.values, f.name(), read.Value)
+		case c.flagValues[f.name()] != plain(read.Value) && c.flagValues[f.name()] != "auto":
+			t.Errorf("%q: read as %v, want %s %v", read.Arguments, c.flagValues, f.name(), read.Value)
 		}
 	}
 }

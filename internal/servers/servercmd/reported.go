@@ -15,9 +15,9 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// reportedAs pairs flags with the other names under which servers report them.
-var reportedAs = map[string]string{
-	"kv-cache-dtype": "cache-dtype", "scheduling-policy": "policy", mediaLimits: "limit-per-prompt", "context-length": "max-model-len",
+// reportedNames pairs flags with the other names under which servers report them.
+var reportedNames = map[string]string{
+	"kv-cache-dtype": "cache-dtype", "scheduling-policy": "policy", mediaLimitsFlag: "limit-per-prompt", "context-length": "max-model-len",
 	"spec-tokens": "num-speculative-tokens", "page-size": "block-size",
 }
 
@@ -26,32 +26,32 @@ var releaseForm = regexp.MustCompile(`^\d{1,4}\.\d{1,4}(\.\d{1,4})?`)
 // Reported returns the command that starts a server as it reports itself, and the keys of which the report speaks,
 // if only by a default. An unknown engine is read by vLLM's names.
 func Reported(s *trace.Server) (c *Command, reportedKeys []string, err error) {
-	c = &Command{server: cmp.Or(serverNamed(s.Engine), vllm), pasted: true, read: noFile}
+	c = &Command{syntax: cmp.Or(syntaxOf(s.Engine), vllm), isPasted: true, readFile: noFile}
 	c.Version = releaseForm.FindString(strings.TrimPrefix(s.Version, "v"))
 	values := reportedValues(s)
 	var words []string
-	for _, f := range c.server.flags {
-		names := strings.Fields(f.names + " " + reportedAs[f.name()])
+	for _, f := range c.syntax.flags {
+		names := strings.Fields(f.names + " " + reportedNames[f.name()])
 		i := slices.IndexFunc(names, func(name string) bool { return values[name] != "" })
 		if i < 0 || f.harmless {
 			continue
 		}
 		name := names[i] // its version knows this spelling
 		value := values[name]
-		if name == reportedAs[f.name()] {
+		if name == reportedNames[f.name()] {
 			name = f.name()
 		}
-		if key := c.server.keyOf(f.name()); key != "" && f.name() != c.server.model {
+		if key := c.syntax.keyOf(f.name()); key != "" && f.name() != c.syntax.modelFlag {
 			reportedKeys = append(reportedKeys, key)
 		}
 		switch {
-		case f.name() == c.server.model && !hub.IsID(value): // a report chooses no files to read
-		case slices.Contains(strings.Fields(f.neutral), value) && !IsOfDrafts(name):
-		case f.kind != toggle || !isTruth(value):
+		case f.name() == c.syntax.modelFlag && !hub.IsID(value): // a report chooses no files to read
+		case slices.Contains(strings.Fields(f.neutralValues), value) && !IsOfDrafts(name):
+		case f.kind != kindToggle || !isBoolText(value):
 			words = append(words, "--"+name, value)
 		case value == "true":
 			words = append(words, "--"+name)
-		case c.server.negates:
+		case c.syntax.negatesToggles:
 			words = append(words, "--no-"+name)
 		}
 	}
@@ -71,37 +71,37 @@ func reportedValues(s *trace.Server) map[string]string {
 	if values["speculative-config"] != "" {
 		delete(values, "num-speculative-tokens")
 	}
-	p := s.Parallel
+	parallel := s.Parallel
 	ranks, _ := strconv.Atoi(values["attn-dp-size"])
 	if values["enable-dp-attention"] == "true" {
-		ranks = max(ranks, p.Data)
+		ranks = max(ranks, parallel.Data)
 	}
 	if ranks > 1 {
-		p.Tensor *= ranks
-		perRank(values, float64(ranks))
+		parallel.Tensor *= ranks
+		undoAttentionDP(values, float64(ranks))
 	}
 	if values["attn-dp-size"] == "1" || values["enable-dp-attention"] == "true" && values["attn-dp-size"] == values["dp-size"] {
 		delete(values, "attn-dp-size") // --dp-size counts the ranks
 	} else if values["attn-dp-size"] != "" {
-		p.Data = 0
+		parallel.Data = 0
 	}
-	sizes := map[string]int{"tensor-parallel-size": p.Tensor, "pipeline-parallel-size": p.Pipeline, "data-parallel-size": p.Data, "ep-size": p.Expert, "block-size": s.BlockSize}
+	sizes := map[string]int{"tensor-parallel-size": parallel.Tensor, "pipeline-parallel-size": parallel.Pipeline, "data-parallel-size": parallel.Data, "ep-size": parallel.Expert, "block-size": s.BlockSize}
 	for name, n := range sizes {
 		if n > 0 && values[name] == "" {
 			values[name] = strconv.Itoa(n)
 		}
 	}
-	if p.Expert > 1 {
+	if parallel.Expert > 1 {
 		values["enable-expert-parallel"] = "true"
 	}
 	return values
 }
 
-// perRank undoes what SGLang does to its arguments under attention data parallelism: it divides the chunk among
+// undoAttentionDP undoes what SGLang does to its arguments under attention data parallelism: it divides the chunk among
 // the ranks, and multiplies the conservativeness by 0.3.
-func perRank(values map[string]string, ranks float64) {
+func undoAttentionDP(values map[string]string, ranks float64) {
 	for name, factor := range map[string]float64{"chunked-prefill-size": ranks, "schedule-conservativeness": 1 / 0.3} {
-		if v := positive(values[name]); v > 0 {
+		if v := positiveOrZero(values[name]); v > 0 {
 			values[name] = Decimal(math.Round(v*factor*1e9) / 1e9)
 		}
 	}

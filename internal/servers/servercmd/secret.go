@@ -15,12 +15,12 @@ import (
 // Variables stands between the user's words and a script. It replaces secrets, and values that only the
 // user's own environment knows, by variables that the script's caller sets. All else stays text.
 type Variables struct {
-	known       []Variable
-	used        []string // with repeats
+	secrets     []Variable
+	usedNames   []string // with repeats
 	checkpoints []Checkpoint
 
-	names    map[string]map[string]string // of the known ones, by their name without a number and their value
-	repeated *strings.Replacer            // of their values; nil after a new one
+	assignedNames  map[string]map[string]string // of the known ones, by their name without a number and their value
+	secretReplacer *strings.Replacer            // of their values; nil after a new one
 }
 
 // Variable is a value that a script does not hold.
@@ -34,14 +34,14 @@ type Variable struct {
 // Required lists the variables that the quoted words refer to, other than [Variables.Checkpoints].
 func (v *Variables) Required() (list []Variable) {
 	meanings := map[string]string{}
-	for _, k := range slices.Backward(v.known) {
-		meanings[k.Name] = k.For
+	for _, secret := range slices.Backward(v.secrets) {
+		meanings[secret.Name] = secret.For
 	}
 	listed := map[string]bool{"HOME": true}
 	for _, c := range v.checkpoints {
 		listed[c.Name] = true
 	}
-	for _, name := range v.used {
+	for _, name := range v.usedNames {
 		if !listed[name] {
 			list = append(list, Variable{Name: name, For: meanings[name]})
 		}
@@ -69,23 +69,23 @@ func variableName(name string) string {
 // isSecret reports whether the name of a flag, variable or field says that its value is a secret.
 func isSecret(name string) bool { return secretPart.MatchString(variableName(name)) }
 
-// standIn returns the mark of the variable for a value. Other values of the same name get numbers.
-func (v *Variables) standIn(name, meaning, value string) string {
+// placeholderFor returns the mark of the variable for a value. Other values of the same name get numbers.
+func (v *Variables) placeholderFor(name, meaning, value string) string {
 	name = variableName(name)
-	if v.names == nil {
-		v.names = map[string]map[string]string{}
+	if v.assignedNames == nil {
+		v.assignedNames = map[string]map[string]string{}
 	}
-	if v.names[name] == nil {
-		v.names[name] = map[string]string{}
+	if v.assignedNames[name] == nil {
+		v.assignedNames[name] = map[string]string{}
 	}
-	namesakes := v.names[name]
+	namesakes := v.assignedNames[name]
 	if namesakes[value] == "" {
 		if len(namesakes) > 0 {
 			name = fmt.Sprint(name, "_", len(namesakes)+1)
 		}
 		namesakes[value] = name
-		v.known = append(v.known, Variable{Name: name, For: meaning, value: value})
-		v.repeated = nil
+		v.secrets = append(v.secrets, Variable{Name: name, For: meaning, value: value})
+		v.secretReplacer = nil
 	}
 	return script.Unknown(namesakes[value]).Text()
 }
@@ -96,17 +96,17 @@ func (v *Variables) Hide(meaning, value string) string {
 	names := script.Variables(value)
 	switch computed := slices.ContainsFunc(names, func(name string) bool { return !shellName.MatchString(name) }); {
 	case computed: // by a command, which the script must not run
-		return v.standIn(meaning, meaning, value)
+		return v.placeholderFor(meaning, meaning, value)
 	case value == "", script.IsUnknown(value):
 		return value
 	case isSecret(meaning), isFreeField(meaning, value):
-		return v.standIn(meaning, meaning, value)
+		return v.placeholderFor(meaning, meaning, value)
 	}
 	value = secretURL.ReplaceAllStringFunc(value, func(url string) string {
 		if url == value {
-			return v.standIn(meaning, meaning, url)
+			return v.placeholderFor(meaning, meaning, url)
 		}
-		return v.standIn(meaning+"_url", "a URL in "+meaning, url)
+		return v.placeholderFor(meaning+"_url", "a URL in "+meaning, url)
 	})
 	return v.hideTokens(meaning, v.hideFields(meaning, value))
 }
@@ -118,7 +118,7 @@ var secretToken = regexp.MustCompile(`(\bBearer +)[\w.~+/=-]+|` +
 
 // hideTokens hides the secrets in a text that their form gives away.
 func (v *Variables) hideTokens(meaning, text string) string {
-	var done strings.Builder
+	var out strings.Builder
 	last := 0
 	for _, m := range secretToken.FindAllStringSubmatchIndex(text, -1) {
 		from, to := max(m[3], m[5]), m[1]
@@ -126,12 +126,12 @@ func (v *Variables) hideTokens(meaning, text string) string {
 		case strings.HasPrefix(text[to:], "/"): // the owner of a model, or a folder
 			continue
 		case to-from == len(text):
-			return v.standIn(meaning, meaning, text)
+			return v.placeholderFor(meaning, meaning, text)
 		}
-		done.WriteString(text[last:from] + v.standIn(meaning+"_token", "a token in "+meaning, text[from:to]))
+		out.WriteString(text[last:from] + v.placeholderFor(meaning+"_token", "a token in "+meaning, text[from:to]))
 		last = to
 	}
-	return done.String() + text[last:]
+	return out.String() + text[last:]
 }
 
 var (
@@ -147,14 +147,14 @@ var (
 
 // hideFields hides the values of the secret fields in a text, at any depth.
 func (v *Variables) hideFields(meaning, text string) string {
-	var done strings.Builder
+	var out strings.Builder
 	for {
 		m := fieldStart.FindStringSubmatchIndex(text)
 		if m == nil {
-			return done.String() + text
+			return out.String() + text
 		}
 		field := text[m[2]:m[3]]
-		done.WriteString(text[:m[1]])
+		out.WriteString(text[:m[1]])
 		text = text[m[1]:]
 		isFree := freeFields.MatchString(meaning) && (strings.HasPrefix(text, `"`) || strings.HasPrefix(text, `\"`))
 		if !isSecret(field) && !isFree {
@@ -166,9 +166,9 @@ func (v *Variables) hideFields(meaning, text string) string {
 			continue
 		}
 		if !noSecret.MatchString(strings.TrimSpace(value)) && !script.IsUnknown(value) {
-			value = v.standIn(meaning+"_"+field, field+" in "+meaning, value)
+			value = v.placeholderFor(meaning+"_"+field, field+" in "+meaning, value)
 		}
-		done.WriteString(text[:from] + value)
+		out.WriteString(text[:from] + value)
 		text = text[to:]
 	}
 }
@@ -176,11 +176,11 @@ func (v *Variables) hideFields(meaning, text string) string {
 // valueSpan returns where the value at the start of a text lies, without its quotes.
 func valueSpan(text string) (from, to int) {
 	if strings.HasPrefix(text, "{") || strings.HasPrefix(text, "[") {
-		var whole json.RawMessage
-		if json.NewDecoder(strings.NewReader(text)).Decode(&whole) != nil {
+		var value json.RawMessage
+		if json.NewDecoder(strings.NewReader(text)).Decode(&value) != nil {
 			return 0, len(text)
 		}
-		return 0, len(whole)
+		return 0, len(value)
 	}
 	m := fieldValue.FindStringSubmatchIndex(text)
 	for m = m[2:]; m[0] < 0; {
@@ -189,31 +189,31 @@ func valueSpan(text string) (from, to int) {
 	return m[0], m[1]
 }
 
-// shortestRepeated is the length from which a secret is looked for in other words. A shorter one may
+// minRepeatedSecretLen is the length from which a secret is looked for in other words. A shorter one may
 // be part of them by chance.
-const shortestRepeated = 8
+const minRepeatedSecretLen = 8
 
 // hideRepeated hides the known secrets in a text that no name marks as secret.
 func (v *Variables) hideRepeated(text string) string {
-	if v.repeated == nil {
-		longestFirst := slices.SortedStableFunc(slices.Values(v.known), func(a, b Variable) int { return cmp.Compare(len(b.value), len(a.value)) })
+	if v.secretReplacer == nil {
+		longestFirst := slices.SortedStableFunc(slices.Values(v.secrets), func(a, b Variable) int { return cmp.Compare(len(b.value), len(a.value)) })
 		var pairs []string
-		for _, k := range longestFirst {
-			if len(k.value) >= shortestRepeated && script.Variables(k.value) == nil {
-				pairs = append(pairs, k.value, script.Unknown(k.Name).Text())
+		for _, secret := range longestFirst {
+			if len(secret.value) >= minRepeatedSecretLen && script.Variables(secret.value) == nil {
+				pairs = append(pairs, secret.value, script.Unknown(secret.Name).Text())
 			}
 		}
-		v.repeated = strings.NewReplacer(pairs...)
+		v.secretReplacer = strings.NewReplacer(pairs...)
 	}
-	var done strings.Builder
+	var out strings.Builder
 	for _, part := range script.Parts(text) {
 		if part.Variable {
-			done.WriteString(script.Unknown(part.Text).Text())
+			out.WriteString(script.Unknown(part.Text).Text())
 		} else {
-			done.WriteString(v.repeated.Replace(part.Text))
+			out.WriteString(v.secretReplacer.Replace(part.Text))
 		}
 	}
-	return done.String()
+	return out.String()
 }
 
 // Word writes a text with marks as one word of a script.
@@ -226,7 +226,7 @@ func (v *Variables) Word(text string) string {
 		}
 		name := cmp.Or(part.Text, "VALUE")
 		word.WriteString(`"$` + name + `"`)
-		v.used = append(v.used, name)
+		v.usedNames = append(v.usedNames, name)
 	}
 	return cmp.Or(word.String(), "''")
 }

@@ -53,7 +53,7 @@ func translated(text string, read func(string) ([]byte, error)) (string, error) 
 	}
 	var words []string
 	for _, s := range t.Settings[1:] {
-		if name := s.Key[strings.LastIndexByte(s.Key, '.')+1:]; name != "model_name" && (s.Value != "0" || s.Key == graphKey || s.Key == promptGraphKey) {
+		if name := s.Key[strings.LastIndexByte(s.Key, '.')+1:]; name != "model_name" && (s.Value != "0" || s.Key == graphKey || s.Key == prefillGraphKey) {
 			words = append(words, name+"="+strings.Trim(s.Value, `"`))
 		}
 	}
@@ -130,18 +130,18 @@ func TestFlagsBecomeKeysOrAreNamed(t *testing.T) {
 		{moe + "-tp 2 -dp 4 -ep --kv-offloading-size 64", "dp_size=4 enable_expert_parallel=true l1_gib=256 l1_store_gbps=.inf tensor_parallel_size=2"},
 		{dense + "--kv-offloading-size 64 --kv-offloading-backend lmcache", "storage={}"},
 		{"VLLM_USE_SIMPLE_KV_OFFLOAD=1 " + dense + "--kv-offloading-size 64", "l1_gib=64 l1_per_gpu=true l1_store_gbps=.inf"},
-		{dense + "-tp 2" + connecting(simple, `"cpu_bytes_to_use_per_rank": 1073741824, "lazy_offload": true`), "l1_gib=2 l1_per_gpu=true l1_store_gbps=.inf l1_write=back tensor_parallel_size=2"},
-		{dense + connecting(mooncakeStore, `"load_async": true, "lookup_async": true, "enable_offload": false`), "storage={}"},
-		{dense + connecting(mooncakeStore, `"enable_lookup": false`), ""},
-		{dense + connecting(simple, ""), "l1_gib=8 l1_per_gpu=true l1_store_gbps=.inf"},
-		{"LMCACHE_MAX_LOCAL_CPU_SIZE=20 " + dense + "-tp 4" + connecting(lmCache, ""), "l1_gib=80 l1_per_gpu=true tensor_parallel_size=4"},
-		{"LMCACHE_LOCAL_DISK=/d LMCACHE_MAX_LOCAL_DISK_SIZE=99 " + dense + connecting(lmCache, ""), "gib_per_gpu=99 l1_gib=5 l1_per_gpu=true shared_by=1 storage={}"},
-		{"LMCACHE_CONFIG_FILE=l.yaml " + dense + connecting(lmCache, ""), "!--kv-transfer-config"},
-		{dense + connecting(offloading, `"cpu_bytes_to_use": 1073741824, "secondary_tiers": [{"type": "fs", "root_dir": "/kv"}]`), "l1_gib=1 l1_store_gbps=.inf storage={}"},
-		{dense + connecting(offloading, `"cpu_bytes_to_use": 1073741824, "secondary_tiers": [{"type": "p2p"}]`), "l1_gib=1 l1_store_gbps=.inf !--kv-transfer-config"},
-		{dense + connecting(offloading, `"cpu_bytes_to_use": 1073741824, "eviction_policy": "arc"`), "l1_gib=1 l1_store_gbps=.inf !--kv-transfer-config"},
-		{dense + connecting(multi, `"connectors": [{"kv_connector": "MooncakeStoreConnector"}, {"kv_connector": "SimpleCPUOffloadConnector"}]`), "l1_gib=8 l1_per_gpu=true l1_store_gbps=.inf storage={}"},
-		{dense + connecting(multi, `"connectors": [{"kv_connector": "MooncakeStoreConnector"}, {"kv_connector": "LMCacheMPConnector"}]`), "storage={} !--kv-transfer-config"},
+		{dense + "-tp 2" + connecting(simpleOffloadConnector, `"cpu_bytes_to_use_per_rank": 1073741824, "lazy_offload": true`), "l1_gib=2 l1_per_gpu=true l1_store_gbps=.inf l1_write=back tensor_parallel_size=2"},
+		{dense + connecting(mooncakeStoreConnector, `"load_async": true, "lookup_async": true, "enable_offload": false`), "storage={}"},
+		{dense + connecting(mooncakeStoreConnector, `"enable_lookup": false`), ""},
+		{dense + connecting(simpleOffloadConnector, ""), "l1_gib=8 l1_per_gpu=true l1_store_gbps=.inf"},
+		{"LMCACHE_MAX_LOCAL_CPU_SIZE=20 " + dense + "-tp 4" + connecting(lmCacheConnector, ""), "l1_gib=80 l1_per_gpu=true tensor_parallel_size=4"},
+		{"LMCACHE_LOCAL_DISK=/d LMCACHE_MAX_LOCAL_DISK_SIZE=99 " + dense + connecting(lmCacheConnector, ""), "gib_per_gpu=99 l1_gib=5 l1_per_gpu=true shared_by=1 storage={}"},
+		{"LMCACHE_CONFIG_FILE=l.yaml " + dense + connecting(lmCacheConnector, ""), "!--kv-transfer-config"},
+		{dense + connecting(offloadingConnector, `"cpu_bytes_to_use": 1073741824, "secondary_tiers": [{"type": "fs", "root_dir": "/kv"}]`), "l1_gib=1 l1_store_gbps=.inf storage={}"},
+		{dense + connecting(offloadingConnector, `"cpu_bytes_to_use": 1073741824, "secondary_tiers": [{"type": "p2p"}]`), "l1_gib=1 l1_store_gbps=.inf !--kv-transfer-config"},
+		{dense + connecting(offloadingConnector, `"cpu_bytes_to_use": 1073741824, "eviction_policy": "arc"`), "l1_gib=1 l1_store_gbps=.inf !--kv-transfer-config"},
+		{dense + connecting(multiConnector, `"connectors": [{"kv_connector": "MooncakeStoreConnector"}, {"kv_connector": "SimpleCPUOffloadConnector"}]`), "l1_gib=8 l1_per_gpu=true l1_store_gbps=.inf storage={}"},
+		{dense + connecting(multiConnector, `"connectors": [{"kv_connector": "MooncakeStoreConnector"}, {"kv_connector": "LMCacheMPConnector"}]`), "storage={} !--kv-transfer-config"},
 		{dense + `--kv-transfer-config '{"kv_connector": "OffloadingConnector", "kv_role": "kv_both", "kv_connector_extra_config": {"cpu_bytes_to_use": 2147483648}}'`, "l1_gib=2 l1_store_gbps=.inf"},
 		{dense + `--kv-transfer-config '{"kv_connector": "NixlConnector", "key": "SECRET"}'`, "!--kv-transfer-config"},
 		{dense + `--speculative-config "{\"model\": \"a/EAGLE3-b\", \"num_speculative_tokens\": 3}"`, "method=eagle num_speculative_tokens=3"},
@@ -222,11 +222,11 @@ func TestBadCommandsAreRefusedWithoutTheirSecrets(t *testing.T) {
 }
 
 func TestNoSpellingBelongsToTwoFlags(t *testing.T) {
-	for _, s := range servers {
+	for _, s := range writableEngines {
 		spellings := s.spellings()
 		for i := range s.flags {
 			for name := range strings.FieldsSeq(s.flags[i].names) {
-				if own := (spelling{&s.flags[i], name == "no-"+s.flags[i].name()}); spellings[name] != own && spellings["--"+name] != own {
+				if own := (flagSpelling{&s.flags[i], name == "no-"+s.flags[i].name()}); spellings[name] != own && spellings["--"+name] != own {
 					t.Errorf("%s: %s has another meaning", s.name, name)
 				}
 			}

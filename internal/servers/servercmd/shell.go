@@ -14,11 +14,11 @@ import (
 )
 
 var (
-	// continuation matches a line's final backslash, with the spaces that pasting leaves after it.
-	continuation = regexp.MustCompile(`\\[ \t]*\n`)
-	// typeset undoes what word processors and other systems do to a command.
-	typeset = strings.NewReplacer("\r\n", "\n", "\r", "\n", "\u00a0", " ", "\ufeff", "", "“", `"`, "”", `"`, "‘", "'", "’", "'", "–", "--", "—", "--")
-	fence   = regexp.MustCompile("(?m)^[ \t]*```\\w*[ \t]*$")
+	// lineContinuation matches a line's final backslash, with the spaces that pasting leaves after it.
+	lineContinuation = regexp.MustCompile(`\\[ \t]*\n`)
+	// undoTypesetting undoes what word processors and other systems do to a command.
+	undoTypesetting = strings.NewReplacer("\r\n", "\n", "\r", "\n", "\u00a0", " ", "\ufeff", "", "“", `"`, "”", `"`, "‘", "'", "’", "'", "–", "--", "—", "--")
+	codeFence       = regexp.MustCompile("(?m)^[ \t]*```\\w*[ \t]*$")
 	// yamlLine matches an item of a list that is a flag, and the keys around a container's command.
 	yamlLine = regexp.MustCompile(`(?m)^[ \t]*(?:- +["']?--?[A-Za-z]|(?:- +)?"?(?:apiVersion|kind|services|containers|image|command|args|entrypoint)"?:(?:\s|$))`)
 )
@@ -43,13 +43,13 @@ func pastedCalls(text string) (calls []script.Call, err error) {
 	if err := script.CheckLength(text); err != nil {
 		return nil, err
 	}
-	text = fence.ReplaceAllString(continuation.ReplaceAllString(typeset.Replace(text), "\\\n"), "")
+	text = codeFence.ReplaceAllString(lineContinuation.ReplaceAllString(undoTypesetting.Replace(text), "\\\n"), "")
 	var list []string
 	if json.Unmarshal([]byte(text), &list) == nil {
 		return script.Run(plainWords(list...), script.Environment{})
 	}
-	all, err := script.Read(text)
-	for _, call := range all {
+	parsed, err := script.Read(text)
+	for _, call := range parsed {
 		first := call.Words[0].Text()
 		switch last := len(calls) - 1; {
 		case first == "-", yamlLine.MatchString(first):
@@ -66,14 +66,14 @@ func pastedCalls(text string) (calls []script.Call, err error) {
 	return calls, err
 }
 
-// searchers are programs whose arguments may name a server without starting it.
-var searchers = []string{"pgrep", "pkill", "killall", "grep", "which", "type", "hash", "pip", "pip3"}
+// nonLaunchers are programs whose arguments may name a server without starting it.
+var nonLaunchers = []string{"pgrep", "pkill", "killall", "grep", "which", "type", "hash", "pip", "pip3"}
 
-// start returns the server that a command starts and the index of its first argument, or nil.
+// findServerStart returns the server that a command starts and the index of its first argument, or nil.
 // Whatever comes before, such as python, nohup or docker run, is skipped.
-func start(words []script.Word) (*engineSyntax, int) {
+func findServerStart(words []script.Word) (*engineSyntax, int) {
 	for i, w := range words {
-		for _, s := range servers {
+		for _, s := range writableEngines {
 			switch {
 			case path.Base(w.Text()) == s.name && i+1 < len(words) && words[i+1].Text() == "serve":
 				return s, i + 2
@@ -107,56 +107,56 @@ func FindPools(words []script.Word, env script.Environment, read func(path strin
 		if i == 0 || !isFlag(call.Words[0]) {
 			continue
 		}
-		if s, _ := start(calls[i-1].Words); s != nil {
+		if s, _ := findServerStart(calls[i-1].Words); s != nil {
 			return nil, &Error{call.Words[0], errDetachedFlag}
 		}
 	}
-	return find(calls, Command{read: read}, isRouter)
+	return poolsInCalls(calls, Command{readFile: read}, isRouter)
 }
 
-// find picks the servers from a script's calls. Each command starts as a copy of like.
-func find(calls []script.Call, like Command, isRouter func(script.Call) bool) ([]Pool, error) {
+// poolsInCalls picks the servers from a script's calls. Each command starts as a copy of like.
+func poolsInCalls(calls []script.Call, template Command, isRouter func(script.Call) bool) ([]Pool, error) {
 	var commands []*Command
-	var starting []script.Call
+	var serverCalls []script.Call
 	for _, call := range calls {
 		looksUp := len(call.Words) > 1 && call.Words[0].Text() == "command" && strings.EqualFold(call.Words[1].Text(), "-v")
-		if looksUp || slices.Contains(searchers, path.Base(call.Words[0].Text())) {
+		if looksUp || slices.Contains(nonLaunchers, path.Base(call.Words[0].Text())) {
 			continue
 		}
 		if isRouter(call) {
 			continue
 		}
-		s, first := start(call.Words)
-		if s == nil && like.pasted { // a manifest's command must be one that can be edited
-			s, first = startTRTLLM(call.Words)
+		syntax, firstArg := findServerStart(call.Words)
+		if syntax == nil && template.isPasted { // a manifest's command must be one that can be edited
+			syntax, firstArg = findTRTLLMStart(call.Words)
 		}
-		if s == nil {
+		if syntax == nil {
 			continue
 		}
-		if s == trtllm && first < len(call.Words) && strings.HasPrefix(call.Words[first].Text(), "disaggregated") {
+		if syntax == trtllm && firstArg < len(call.Words) && strings.HasPrefix(call.Words[firstArg].Text(), "disaggregated") {
 			return nil, errDisaggregated
 		}
 		if len(commands) == maxCommands {
 			return nil, usererr.New("the script starts more than %s servers", human.Count(maxCommands)).
 				Remedy("Give the command of one server, and their number with --instances.")
 		}
-		c := like
-		c.server = s
-		c.start = call.Words[first-1]
-		image, mounts := containerOf(slices.Concat(call.Launcher, call.Words[:first]))
+		c := template
+		c.syntax = syntax
+		c.programWord = call.Words[firstArg-1]
+		image, mounts := containerOf(slices.Concat(call.Launcher, call.Words[:firstArg]))
 		c.Image = image
-		c.Version = ImageVersion(s.name, c.Image)
-		c.exported = call.Exported
-		c.variables = maps.Clone(call.Variables)
-		maps.Copy(c.variables, script.Assignments(call.Words[:first]))
-		if err := c.parse(call.Words[first:]); err != nil {
+		c.Version = ImageVersion(syntax.name, c.Image)
+		c.exportedVariables = call.Exported
+		c.env = maps.Clone(call.Variables)
+		maps.Copy(c.env, script.Assignments(call.Words[:firstArg]))
+		if err := c.parse(call.Words[firstArg:]); err != nil {
 			return nil, err
 		}
 		c.FollowMounts(mounts)
 		commands = append(commands, &c)
-		starting = append(starting, call)
+		serverCalls = append(serverCalls, call)
 	}
-	return poolsOf(commands, starting)
+	return poolsOf(commands, serverCalls)
 }
 
 // maxCommands is more than fit into a script without a loop.

@@ -13,37 +13,37 @@ import (
 const hiddenValue = "HIDDEN"
 
 var (
-	// comment matches the start of a comment, in which anything may stand.
-	comment = regexp.MustCompile(`(?m)(?:^|\s)#(?:[^!]|$)`)
+	// commentStart matches the start of a comment, in which anything may stand.
+	commentStart = regexp.MustCompile(`(?m)(?:^|\s)#(?:[^!]|$)`)
 	// valueName matches a flag or a variable and what separates it from its value.
 	valueName = regexp.MustCompile(`(?:--([A-Za-z][\w.-]*)(?:=|(?:\s|\\\n)+)|\b([A-Za-z_]\w*)=)["']?`)
 )
 
 // WithoutSecrets returns a pasted command line or script with a word in place of each secret, and
 // otherwise as it was written. ok is false if it cannot be sure of that.
-func WithoutSecrets(text string) (shown string, ok bool) {
+func WithoutSecrets(text string) (redacted string, ok bool) {
 	calls, err := script.Read(text)
-	if err != nil || comment.MatchString(text) {
+	if err != nil || commentStart.MatchString(text) {
 		return "", false
 	}
 	var v Variables
 	for _, call := range calls {
 		v.findSecrets(call)
 	}
-	longestFirst := slices.SortedFunc(slices.Values(v.known), func(a, b Variable) int { return cmp.Compare(len(b.value), len(a.value)) })
+	longestFirst := slices.SortedFunc(slices.Values(v.secrets), func(a, b Variable) int { return cmp.Compare(len(b.value), len(a.value)) })
 	var pairs []string
 	for _, secret := range longestFirst {
 		n := strings.Count(text, secret.value)
-		if n == 0 || n > 1 && len(secret.value) < shortestRepeated { // it is put together, or may be part of another word
+		if n == 0 || n > 1 && len(secret.value) < minRepeatedSecretLen { // it is put together, or may be part of another word
 			return "", false
 		}
 		pairs = append(pairs, secret.value, hiddenValue)
 	}
-	shown = strings.NewReplacer(pairs...).Replace(text)
-	if hasSecret(shown) {
+	redacted = strings.NewReplacer(pairs...).Replace(text)
+	if hasSecret(redacted) {
 		return "", false
 	}
-	return shown, true
+	return redacted, true
 }
 
 // findSecrets notes the secrets among the words and the variables of a call.
@@ -53,7 +53,7 @@ func (v *Variables) findSecrets(call script.Call) {
 			for _, word := range words {
 				value := word.Text()
 				if v.Hide(name, value) == value && serverVariable.MatchString(name) && !isHarmless(name, value) {
-					v.standIn(name, name, value)
+					v.placeholderFor(name, name, value)
 				}
 			}
 		}

@@ -25,7 +25,7 @@ type Stored struct {
 func (v *Variables) Store(c *Command) Stored {
 	s := Stored{
 		Program: "serve", Engine: c.Engine(), Version: c.Version, Environment: map[string]string{},
-		UnreadVariables: c.UnreadVariables, InContainer: !c.pasted,
+		UnreadVariables: c.UnreadVariables, InContainer: !c.isPasted,
 	}
 	s.ModelSource = c.modelSource
 	if c.IsDynamo() {
@@ -33,9 +33,9 @@ func (v *Variables) Store(c *Command) Stored {
 	}
 	l := Line{variables: v}
 	for _, a := range c.arguments {
-		s.Arguments = append(s.Arguments, l.argument(c, a).words...)
+		s.Arguments = append(s.Arguments, l.maskArgument(c, a).words...)
 	}
-	l.takeEnvironment(c)
+	l.copyEnvironment(c)
 	for i, word := range s.Arguments {
 		s.Arguments[i] = v.StoredWord(word)
 	}
@@ -62,14 +62,14 @@ func (v *Variables) StoredWord(text string) (word string) {
 
 // RestoredWords is the inverse of [Variables.StoredWord].
 func RestoredWords(stored ...string) (words []script.Word) {
-	mark := func(name string) string {
+	placeholder := func(name string) string {
 		if !shellName.MatchString(name) {
 			return name
 		}
 		return script.Unknown(name).Text()
 	}
 	for _, text := range stored {
-		words = append(words, script.Plain(os.Expand(text, mark)))
+		words = append(words, script.Plain(os.Expand(text, placeholder)))
 	}
 	return words
 }
@@ -77,14 +77,14 @@ func RestoredWords(stored ...string) (words []script.Word) {
 // Restore reads a stored command. It opens no file: the keys of a --config are stored beside it.
 func (s Stored) Restore() (*Command, error) {
 	c := &Command{
-		server: serverNamed(s.Engine), start: script.Plain(s.Program), Version: s.Version, UnreadVariables: s.UnreadVariables,
-		pasted: !s.InContainer, restored: true, read: noFile, variables: map[string][]script.Word{}, modelSource: s.ModelSource,
+		syntax: syntaxOf(s.Engine), programWord: script.Plain(s.Program), Version: s.Version, UnreadVariables: s.UnreadVariables,
+		isPasted: !s.InContainer, isRestored: true, readFile: noFile, env: map[string][]script.Word{}, modelSource: s.ModelSource,
 	}
-	if c.server == nil {
+	if c.syntax == nil {
 		return nil, usererr.Invalid("engine", s.Engine, "vllm, sglang or trtllm")
 	}
 	for name, value := range s.Environment {
-		c.variables[name] = RestoredWords(value)
+		c.env[name] = RestoredWords(value)
 	}
 	return c, c.parse(RestoredWords(s.Arguments...))
 }

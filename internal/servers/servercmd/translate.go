@@ -40,83 +40,83 @@ type Translation struct {
 	onlyHandOffsLeft bool // the KV connectors that are not translated only connect pools
 }
 
-// translation is a Translation in the making.
-type translation struct {
+// translator is a Translation in the making.
+type translator struct {
 	Translation
-	left  map[string]string // the values that have not been translated yet
-	model *arch.Model       // nil if unknown
+	remaining map[string]string // the values that have not been translated yet
+	model     *arch.Model       // nil if unknown
 
-	variables map[string][]script.Word
+	env map[string][]script.Word
 }
 
 // Translate returns the settings that a command stands for. m is the model that it will run, or nil
 // if that is unknown.
 func (c *Command) Translate(m *arch.Model) (*Translation, error) {
-	t := &translation{Translation: Translation{Replicas: 1, Unmodelled: slices.Clone(c.unknown)}, left: maps.Clone(c.values), model: m}
-	t.variables = c.variables
-	for _, f := range c.server.flags {
-		if f.harmless || slices.Contains(strings.Fields(f.neutral), t.left[f.name()]) {
-			delete(t.left, f.name())
+	t := &translator{Translation: Translation{Replicas: 1, Unmodelled: slices.Clone(c.unknownNames)}, remaining: maps.Clone(c.flagValues), model: m}
+	t.env = c.env
+	for _, f := range c.syntax.flags {
+		if f.harmless || slices.Contains(strings.Fields(f.neutralValues), t.remaining[f.name()]) {
+			delete(t.remaining, f.name())
 		}
 	}
-	for name, value := range c.values {
-		if _, open := c.gapKey(name, value); open {
-			delete(t.left, name)
+	for name, value := range c.flagValues {
+		if _, isGap := c.gapKey(name, value); isGap {
+			delete(t.remaining, name)
 		}
 	}
-	t.Settings = []Setting{{c.server.name, "engine.backend", c.server.name}}
-	if t.take(c.server.model) != "" && c.Model() != "" {
-		t.left[c.server.model] = c.Model()
+	t.Settings = []Setting{{c.syntax.name, "engine.backend", c.syntax.name}}
+	if t.take(c.syntax.modelFlag) != "" && c.Model() != "" {
+		t.remaining[c.syntax.modelFlag] = c.Model()
 	}
 	if c.revision() != "" && c.Model() == c.repository() {
 		t.Unmodelled = append(t.Unmodelled, "--revision")
 	}
-	if c.server == trtllm {
+	if c.syntax == trtllm {
 		defer t.spellAsTyped(c)
 	} else {
-		t.kernels(c)
+		t.translateKernels(c)
 	}
-	t.formats()
-	t.limits(c)
-	if err := c.server.combine(t); err != nil {
+	t.translateFormats()
+	t.translateLimits(c)
+	if err := c.syntax.combine(t); err != nil {
 		return nil, err
 	}
-	for _, f := range c.server.flags {
-		value, given := t.left[f.name()]
+	for _, f := range c.syntax.flags {
+		value, isSet := t.remaining[f.name()]
 		switch {
-		case !given, f.key == "", script.Variables(value) != nil, f.values != "" && !slices.Contains(strings.Fields(f.values), value):
+		case !isSet, f.configKey == "", script.Variables(value) != nil, f.choices != "" && !slices.Contains(strings.Fields(f.choices), value):
 			continue
 		case f.inverted:
 			value = strconv.FormatBool(value != "true")
-		case f.kind == word:
+		case f.kind == kindWord:
 			value = strconv.Quote(value)
 		}
-		t.set(f.name(), f.key, value)
+		t.setKey(f.name(), f.configKey, value)
 	}
-	for name := range t.left {
+	for name := range t.remaining {
 		t.Unmodelled = append(t.Unmodelled, "--"+name)
 	}
-	t.sortOut(c)
+	t.classifyUnmodelled(c)
 	return &t.Translation, nil
 }
 
-// set translates a flag to a key.
-func (t *translation) set(name, key string, value any) {
-	delete(t.left, name)
+// setKey translates a flag to a key.
+func (t *translator) setKey(name, key string, value any) {
+	delete(t.remaining, name)
 	t.Settings = append(t.Settings, Setting{"--" + name, key, fmt.Sprint(value)})
 }
 
 // take returns the value of a flag, "" if it is not given, and counts the flag as translated.
-func (t *translation) take(name string) string {
-	defer delete(t.left, name)
-	return t.left[name]
+func (t *translator) take(name string) string {
+	defer delete(t.remaining, name)
+	return t.remaining[name]
 }
 
-// peek returns the numeric value of a flag, or unset if it is not given or is no number.
-func (t *translation) peek(name string, unset float64) float64 {
-	v, err := strconv.ParseFloat(t.left[name], 64)
+// peekNumber returns the numeric value of a flag, or unset if it is not given or is no number.
+func (t *translator) peekNumber(name string, fallback float64) float64 {
+	v, err := strconv.ParseFloat(t.remaining[name], 64)
 	if err != nil || !(math.Abs(v) < 1<<53) {
-		return unset
+		return fallback
 	}
 	return v
 }
@@ -124,30 +124,30 @@ func (t *translation) peek(name string, unset float64) float64 {
 // maxCount is far above any real count of GPUs or tokens per page, and keeps products in range.
 const maxCount = 1 << 20
 
-// counts returns the values of flags that count GPUs, ranks or tokens, and default to 1.
-func (t *translation) counts(names ...string) (counts []int, err error) {
+// peekCounts returns the values of flags that count GPUs, ranks or tokens, and default to 1.
+func (t *translator) peekCounts(names ...string) (counts []int, err error) {
 	for _, name := range names {
-		n := t.peek(name, 1)
+		n := t.peekNumber(name, 1)
 		if n < 1 || n > maxCount {
-			return nil, invalidValue("--"+name, usererr.Words("%s", t.left[name]), "from 1 to "+human.Count(maxCount))
+			return nil, invalidValue("--"+name, usererr.Words("%s", t.remaining[name]), "from 1 to "+human.Count(maxCount))
 		}
 		counts = append(counts, int(n))
 	}
 	return counts, nil
 }
 
-// ownExchange keeps the server's default all-to-all, where Reprise alone would assume DeepEP.
-func (t *translation) ownExchange(name string, gpus, ranks int) {
+// keepDefaultAllToAll keeps the server's default all-to-all, where Reprise alone would assume DeepEP.
+func (t *translator) keepDefaultAllToAll(name string, gpus, ranks int) {
 	if ranks > 1 && gpus > 8 {
-		t.set(name, "latency.all2all_backend", "auto")
+		t.setKey(name, "latency.all2all_backend", "auto")
 	}
 }
 
-// formats translates the number formats, which both engines name alike.
-func (t *translation) formats() {
+// translateFormats translates the number formats, which both engines name alike.
+func (t *translator) translateFormats() {
 	if name := t.take("kv-cache-dtype"); name != "" {
 		if f, err := precision.Find(name); err == nil {
-			t.set("kv-cache-dtype", "latency.kv_cache_dtype", f.Name)
+			t.setKey("kv-cache-dtype", "latency.kv_cache_dtype", f.Name)
 		} else {
 			t.Unmodelled = append(t.Unmodelled, "--kv-cache-dtype")
 		}
@@ -157,17 +157,17 @@ func (t *translation) formats() {
 		stored = t.model.Weights[arch.Experts]
 	}
 	method := t.take("quantization")
-	switch f, known := quantizations[method]; {
+	switch f, known := formatByMethod[method]; {
 	case method == "":
 	case f == precision.W8A8 && stored == precision.INT8: // a name that ends in INT8 does not tell the activations
-		t.set("quantization", "latency.weights", f.Name)
+		t.setKey("quantization", "latency.weights", f.Name)
 	case int4Tool(method) != "" && stored == precision.INT8: // the method has no width of its own
 	case known && math.Abs(f.Bytes-stored.Bytes) < 0.25,
 		t.model != nil && hasFP4Experts(t.model, method),
-		slices.Contains(loaders, method) && stored.Bytes < 2:
+		slices.Contains(loaderMethods, method) && stored.Bytes < 2:
 		// The method is the checkpoint's own.
 	case known:
-		t.set("quantization", "latency.weights", f.Name)
+		t.setKey("quantization", "latency.weights", f.Name)
 	default:
 		t.Unmodelled = append(t.Unmodelled, "--quantization")
 	}

@@ -12,40 +12,40 @@ import (
 	"github.com/reprise-sim/reprise/latency/arch"
 )
 
-// trtllm follows the command serve in TensorRT-LLM's commands/serve.py. It is not among [servers], because
+// trtllm follows the command serve in TensorRT-LLM's commands/serve.py. It is not among [writableEngines], because
 // its commands are only read. The file of --config holds nested options instead of flags, and is unmodelled.
 var trtllm = &engineSyntax{
-	name:      "trtllm",
-	model:     "model",
-	variables: regexp.MustCompile(`^(TRTLLM|TLLM)_\w+$`),
-	combine:   combineTRTLLM,
-	flags: unabbreviated(slices.Concat([]flag{
-		{names: "model", key: "latency.model_name"},
-		{names: "tp-size tensor-parallel-size", kind: integer, key: "engine.tensor_parallel_size"},
-		{names: "pp-size pipeline-parallel-size", kind: integer, key: "latency.pipeline_parallel_size", neutral: "1"},
-		{names: "ep-size moe-expert-parallel-size", kind: integer, key: "latency.expert_parallel_size", neutral: "1"},
-		{names: "enable-attention-dp", kind: toggle, key: "engine.dp_size", neutral: "false"},
-		{names: "max-batch-size", kind: integer, key: "engine.max_num_seqs"},
-		{names: "max-num-tokens", kind: integer, key: "engine.max_num_batched_tokens"},
-		{names: "max-seq-len", kind: integer, key: "engine.max_model_len"},
-		{names: "free-gpu-memory-fraction kv-cache-free-gpu-memory-fraction", kind: number, key: "engine.gpu_memory_utilization"},
-		{names: "kv-cache-dtype", key: "latency.kv_cache_dtype", neutral: "auto"},
-		{names: "enable-chunked-prefill", kind: toggle, key: "engine.enable_chunked_prefill"},
+	name:            "trtllm",
+	modelFlag:       "model",
+	variablePattern: regexp.MustCompile(`^(TRTLLM|TLLM)_\w+$`),
+	combine:         combineTRTLLM,
+	flags: requireFullNames(slices.Concat([]flagSpec{
+		{names: "model", configKey: "latency.model_name"},
+		{names: "tp-size tensor-parallel-size", kind: kindInteger, configKey: "engine.tensor_parallel_size"},
+		{names: "pp-size pipeline-parallel-size", kind: kindInteger, configKey: "latency.pipeline_parallel_size", neutralValues: "1"},
+		{names: "ep-size moe-expert-parallel-size", kind: kindInteger, configKey: "latency.expert_parallel_size", neutralValues: "1"},
+		{names: "enable-attention-dp", kind: kindToggle, configKey: "engine.dp_size", neutralValues: "false"},
+		{names: "max-batch-size", kind: kindInteger, configKey: "engine.max_num_seqs"},
+		{names: "max-num-tokens", kind: kindInteger, configKey: "engine.max_num_batched_tokens"},
+		{names: "max-seq-len", kind: kindInteger, configKey: "engine.max_model_len"},
+		{names: "free-gpu-memory-fraction kv-cache-free-gpu-memory-fraction", kind: kindNumber, configKey: "engine.gpu_memory_utilization"},
+		{names: "kv-cache-dtype", configKey: "latency.kv_cache_dtype", neutralValues: "auto"},
+		{names: "enable-chunked-prefill", kind: kindToggle, configKey: "engine.enable_chunked_prefill"},
 
 		// These are unmodelled, unless they have a neutral value.
-		{names: "backend", neutral: "pytorch"},
-		{names: "max-beam-width", kind: integer, neutral: "1"},
-		{names: "cp-size context-parallel-size", kind: integer, neutral: "1"},
+		{names: "backend", neutralValues: "pytorch"},
+		{names: "max-beam-width", kind: kindInteger, neutralValues: "1"},
+		{names: "cp-size context-parallel-size", kind: kindInteger, neutralValues: "1"},
 	},
-		harmless(word, `host port log-level tokenizer custom-tokenizer served-model-name revision|hf-revision gpus-per-node
+		harmlessFlags(kindWord, `host port log-level tokenizer custom-tokenizer served-model-name revision|hf-revision gpus-per-node
 			reasoning-parser tool-parser chat-template generation-config middleware otlp-traces-endpoint media-io-kwargs
 			num-postprocess-workers num-serve-frontends`),
-		harmless(toggle, `trust-remote-code telemetry no-telemetry grpc allow-request-chat-template`),
+		harmlessFlags(kindToggle, `trust-remote-code telemetry no-telemetry grpc allow-request-chat-template`),
 	)),
 }
 
-// startTRTLLM is [start] for trtllm-serve, whose subcommand serve is optional.
-func startTRTLLM(words []script.Word) (*engineSyntax, int) {
+// findTRTLLMStart is [findServerStart] for trtllm-serve, whose subcommand serve is optional.
+func findTRTLLMStart(words []script.Word) (*engineSyntax, int) {
 	i := slices.IndexFunc(words, func(w script.Word) bool { return path.Base(w.Text()) == "trtllm-serve" })
 	switch {
 	case i < 0:
@@ -57,31 +57,31 @@ func startTRTLLM(words []script.Word) (*engineSyntax, int) {
 }
 
 // combineTRTLLM implements [engineSyntax.combine]. With attention data parallelism, each GPU of --tp_size is a rank.
-func combineTRTLLM(t *translation) error {
-	n, err := t.counts("tp-size")
+func combineTRTLLM(t *translator) error {
+	n, err := t.peekCounts("tp-size")
 	if err != nil {
 		return err
 	}
 	if t.take("enable-attention-dp") != "" {
-		t.set("tp-size", "engine.tensor_parallel_size", 1)
-		t.set("enable-attention-dp", "engine.dp_size", n[0])
+		t.setKey("tp-size", "engine.tensor_parallel_size", 1)
+		t.setKey("enable-attention-dp", "engine.dp_size", n[0])
 	}
 	if t.model != nil && !t.model.MoE() { // only expert layers read it
 		t.take("ep-size")
 	}
-	defaultsTRTLLM(t)
+	addDefaultsTRTLLM(t)
 	return nil
 }
 
-// defaultsTRTLLM follows BaseLlmArgs and CudaGraphConfig in llmapi/llm_args.py, and get_model_defaults of the
+// addDefaultsTRTLLM follows BaseLlmArgs and CudaGraphConfig in llmapi/llm_args.py, and get_model_defaults of the
 // models with Mamba states. The defaults of the token budget, the memory share, the block size, the capacity
 // scheduler and the experts' layout are Reprise's too.
-func defaultsTRTLLM(t *translation) {
+func addDefaultsTRTLLM(t *translator) {
 	assume := func(key, value string) { t.Defaults = append(t.Defaults, Setting{"trtllm-serve", key, value}) }
-	if t.left["enable-chunked-prefill"] == "" {
+	if t.remaining["enable-chunked-prefill"] == "" {
 		assume("engine.enable_chunked_prefill", "false")
 	}
-	if t.left["max-batch-size"] == "" {
+	if t.remaining["max-batch-size"] == "" {
 		assume("engine.max_num_seqs", "2048")
 	}
 	if !slices.ContainsFunc(t.Unmodelled, holdsOptions) { // the measured servers had larger graphs in their files
@@ -98,7 +98,7 @@ const TRTLLMLargestGraph = 128
 // UnreadOptions reports whether the command has options, in a file or by their paths, that may replace
 // [Translation.Defaults].
 func (c *Command) UnreadOptions() bool {
-	return c.server == trtllm && slices.ContainsFunc(c.unknown, holdsOptions)
+	return c.syntax == trtllm && slices.ContainsFunc(c.unknownNames, holdsOptions)
 }
 
 func holdsOptions(flag string) bool {
@@ -106,7 +106,7 @@ func holdsOptions(flag string) bool {
 }
 
 // spellAsTyped gives the flags of a translation the user's spelling. trtllm-serve does not take dashes for underscores.
-func (t *translation) spellAsTyped(c *Command) {
+func (t *translator) spellAsTyped(c *Command) {
 	typed := func(option string) string {
 		if a := c.Argument(strings.TrimPrefix(option, "--")); a.Name != "" && a.IsFlag() {
 			return FlagForm.FindStringSubmatch(a.Words[0].Text())[1]

@@ -12,8 +12,8 @@ import (
 // names in lower case with dashes, and the first list that matches decides. A name in no list may change
 // capacity or scheduling, and so is named.
 const (
-	// weightyNames look like those of the later lists, but change memory, scheduling or the work of a pass.
-	weightyNames = `*-cache-dtype *-ssm-dtype *indexer-dtype *fp4-indexer* *offload* *-cache-backend *-storage-backend *-linker-backend
+	// significantNames look like those of the later lists, but change memory, scheduling or the work of a pass.
+	significantNames = `*-cache-dtype *-ssm-dtype *indexer-dtype *fp4-indexer* *offload* *-cache-backend *-storage-backend *-linker-backend
 		moe-a2a-backend all2all-backend speculative-moe-a2a-backend elastic-ep-backend disaggregation-*-backup
 		*-memory-profiler-* *-simulat* *-online-compress *-swa-* *-radix-* *-unified-cache-*
 		*-req-waiting-timeout *-req-running-timeout *-dp-chunk-size *-max-dispatch-tokens-* *-max-tokens-per-rank`
@@ -45,34 +45,34 @@ func matchesAny(patterns, name string) bool {
 	})
 }
 
-// sortOut drops what is inert from Unmodelled, and moves what tunes kernels to Tuning. A field of an
+// classifyUnmodelled drops what is inert from Unmodelled, and moves what tunes kernels to Tuning. A field of an
 // object is judged by itself, and then stands for its flag.
-func (t *translation) sortOut(c *Command) {
-	var named []string
+func (t *translator) classifyUnmodelled(c *Command) {
+	var unmodelled []string
 	for _, name := range t.Unmodelled {
 		option, _, _ := strings.Cut(name, ".")
 		switch {
-		case matchesAny(weightyNames, name), c.hasWeightyValue(option):
-			named = append(named, option)
+		case matchesAny(significantNames, name), c.hasSignificantValue(option):
+			unmodelled = append(unmodelled, option)
 		case matchesAny(inertNames, name):
 		case matchesAny(kernelNames, name):
 			t.Tuning = append(t.Tuning, option)
 		default:
-			named = append(named, option)
+			unmodelled = append(unmodelled, option)
 		}
 	}
-	t.Unmodelled = sorted(named)
-	t.Tuning = sorted(t.Tuning)
+	t.Unmodelled = sortedUnique(unmodelled)
+	t.Tuning = sortedUnique(t.Tuning)
 }
 
-// hasWeightyValue reports whether a flag that mostly tunes kernels turns CUDA graphs off, or changes
+// hasSignificantValue reports whether a flag that mostly tunes kernels turns CUDA graphs off, or changes
 // the format of the indexer's cache.
-func (c *Command) hasWeightyValue(option string) bool {
+func (c *Command) hasSignificantValue(option string) bool {
 	name := strings.TrimPrefix(option, "--")
-	text := c.squeezed(name)
+	text := c.normalizedArgs(name)
 	switch name {
 	case "optimization-level":
-		return c.values[name] == "0"
+		return c.flagValues[name] == "0"
 	case "compilation-config":
 		return strings.Contains(text, "cudagraph_modenone") || strings.Contains(text, "cudagraph_mode0")
 	case "attention-config":
@@ -83,23 +83,23 @@ func (c *Command) hasWeightyValue(option string) bool {
 	return false
 }
 
-// squeezed returns all arguments of a flag in lower case and without punctuation, so that a field reads the
+// normalizedArgs returns all arguments of a flag in lower case and without punctuation, so that a field reads the
 // same in JSON and after a dot.
-func (c *Command) squeezed(name string) string {
+func (c *Command) normalizedArgs(name string) string {
 	var text string
 	for _, a := range c.arguments {
 		if flag, _, _ := strings.Cut(a.Name, "."); flag == name {
 			text += script.Join(a.Words...).Text()
 		}
 	}
-	return strings.NewReplacer(`"`, "", " ", "", ":", "", "=", "", "-", "_").Replace(strings.ToLower(text + c.values[name]))
+	return strings.NewReplacer(`"`, "", " ", "", ":", "", "=", "", "-", "_").Replace(strings.ToLower(text + c.flagValues[name]))
 }
 
 // LacksFullGraphs reports whether vLLM's cudagraph_mode is NONE or PIECEWISE, which are also the defaults of
 // -O0 and -O1.
 func (c *Command) LacksFullGraphs() bool {
-	if _, mode, stated := strings.Cut(c.squeezed("compilation-config"), "cudagraph_mode"); stated {
+	if _, mode, isSet := strings.Cut(c.normalizedArgs("compilation-config"), "cudagraph_mode"); isSet {
 		return slices.ContainsFunc([]string{"none", "piecewise", "0", "1"}, func(name string) bool { return strings.HasPrefix(mode, name) })
 	}
-	return slices.Contains([]string{"0", "1"}, c.values["optimization-level"])
+	return slices.Contains([]string{"0", "1"}, c.flagValues["optimization-level"])
 }

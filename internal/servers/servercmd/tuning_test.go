@@ -37,7 +37,7 @@ func TestOnlyFlagsOfCapacityOrSchedulingAreNamed(t *testing.T) {
 			t.Errorf("%s: names %q and counts %q, want %q and %q", c.command, named, tuning, c.named, c.tuning)
 		}
 	}
-	for pattern := range strings.FieldsSeq(weightyNames + " " + inertNames + " " + kernelNames) {
+	for pattern := range strings.FieldsSeq(significantNames + " " + inertNames + " " + kernelNames) {
 		if _, err := path.Match(pattern, ""); err != nil {
 			t.Errorf("%s: %v", pattern, err)
 		}
@@ -56,7 +56,7 @@ func TestBlockDraftersAndSyntheticAcceptanceAreRead(t *testing.T) {
 		made := translationOf(t, command)
 		var got []string
 		for _, s := range made.Settings {
-			if strings.HasPrefix(s.Key, speculation) {
+			if strings.HasPrefix(s.Key, speculationSection) {
 				got = append(got, s.Value)
 			}
 		}

@@ -38,67 +38,67 @@ type Rank struct {
 
 // ReadActivity parses the page /metrics.
 func ReadActivity(text []byte) Activity {
-	p := page(ParseMetrics(text))
-	a := Activity{Known: true, Started: p.sum("process_start_time_seconds")}
+	page := metricsPage(ParseMetrics(text))
+	activity := Activity{Known: true, Started: page.sum("process_start_time_seconds")}
 	for _, d := range dialect.All {
 		m := &d.Metrics
 		prefix, _, _ := strings.Cut(m.Running, ":")
-		hasNoLinesYet := m.Lazy && p.hasPrefix(prefix+":")
-		if p[m.Running] != nil && p[m.Outputs] != nil || hasNoLinesYet {
-			a.Busy = p.sum(m.Running)+p.sum(m.Waiting) > 0
-			a.Prompts = int64(p.sum(prefix + ":prompt_tokens_total"))
-			a.Outputs = int64(p.sum(m.Outputs))
-			a.Speculates = p["vllm:spec_decode_num_drafts_total"] != nil
-			a.ByStep = d == dialect.VLLM
-			a.Fullest = p.fullest(&dialect.VLLM.Metrics)
-			return a
+		hasNoLinesYet := m.Lazy && page.hasPrefix(prefix+":")
+		if page[m.Running] != nil && page[m.Outputs] != nil || hasNoLinesYet {
+			activity.Busy = page.sum(m.Running)+page.sum(m.Waiting) > 0
+			activity.Prompts = int64(page.sum(prefix + ":prompt_tokens_total"))
+			activity.Outputs = int64(page.sum(m.Outputs))
+			activity.Speculates = page["vllm:spec_decode_num_drafts_total"] != nil
+			activity.ByStep = d == dialect.VLLM
+			activity.Fullest = page.fullestRank(&dialect.VLLM.Metrics)
+			return activity
 		}
 	}
 	// These have no line before the first request (Dynamo, lib/llm/src/http/service/metrics.rs).
 	const dynamo = "dynamo_frontend_"
-	if !p.hasPrefix(dynamo) {
+	if !page.hasPrefix(dynamo) {
 		return Activity{}
 	}
-	a.Frontend = true
-	a.Busy = p.sum(dynamo+"inflight_requests") > 0
-	a.Prompts = int64(p.sum(dynamo + "input_sequence_tokens"))
-	a.Outputs = int64(p.sum(dynamo + "output_tokens_total"))
-	a.Workers = len(p.by("worker_id", dynamo+"worker_last_time_to_first_token_seconds", dynamo+"worker_last_inter_token_latency_seconds"))
-	return a
+	activity.Frontend = true
+	activity.Busy = page.sum(dynamo+"inflight_requests") > 0
+	activity.Prompts = int64(page.sum(dynamo + "input_sequence_tokens"))
+	activity.Outputs = int64(page.sum(dynamo + "output_tokens_total"))
+	activity.Workers = len(page.sumByLabel("worker_id", dynamo+"worker_last_time_to_first_token_seconds", dynamo+"worker_last_inter_token_latency_seconds"))
+	return activity
 }
 
-// page holds a server's metrics by their names.
-type page map[string]*dto.MetricFamily
+// metricsPage holds a server's metrics by their names.
+type metricsPage map[string]*dto.MetricFamily
 
-func (p page) hasPrefix(prefix string) bool {
+func (p metricsPage) hasPrefix(prefix string) bool {
 	return slices.ContainsFunc(slices.Collect(maps.Keys(p)), func(name string) bool { return strings.HasPrefix(name, prefix) })
 }
 
-func (p page) sum(name string) float64 { return p.by("", name)[""] }
+func (p metricsPage) sum(name string) float64 { return p.sumByLabel("", name)[""] }
 
-// by sums some metrics for each value of a label. Of a histogram it takes the sum of the samples.
-func (p page) by(label string, names ...string) map[string]float64 {
+// sumByLabel sums some metrics for each value of a label. Of a histogram it takes the sum of the samples.
+func (p metricsPage) sumByLabel(label string, names ...string) map[string]float64 {
 	sums := map[string]float64{}
 	for _, name := range names {
 		for _, m := range p[name].GetMetric() {
-			value := ""
+			labelValue := ""
 			for _, l := range m.GetLabel() {
 				if l.GetName() == label {
-					value = l.GetValue()
+					labelValue = l.GetValue()
 				}
 			}
-			sums[value] += m.GetCounter().GetValue() + m.GetGauge().GetValue() + m.GetUntyped().GetValue() + m.GetHistogram().GetSampleSum()
+			sums[labelValue] += m.GetCounter().GetValue() + m.GetGauge().GetValue() + m.GetUntyped().GetValue() + m.GetHistogram().GetSampleSum()
 		}
 	}
 	return sums
 }
 
-func (p page) fullest(m *dialect.Metrics) (r Rank) {
+func (p metricsPage) fullestRank(m *dialect.Metrics) (r Rank) {
 	const label = "engine"
-	running := p.by(label, m.Running)
+	running := p.sumByLabel(label, m.Running)
 	for _, rank := range slices.Sorted(maps.Keys(running)) {
 		if n := int(running[rank]); n > r.Running {
-			r = Rank{Running: n, Waiting: int(p.by(label, m.Waiting)[rank]), Usage: p.by(label, m.Usage)[rank]}
+			r = Rank{Running: n, Waiting: int(p.sumByLabel(label, m.Waiting)[rank]), Usage: p.sumByLabel(label, m.Usage)[rank]}
 		}
 	}
 	return r

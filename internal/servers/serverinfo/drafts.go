@@ -23,7 +23,7 @@ func ParseMetrics(text []byte) map[string]*dto.MetricFamily {
 
 // Drafts returns what a server has generated since it started, or nil if its metrics do not count drafts.
 func Drafts(families map[string]*dto.MetricFamily) *draftreuse.Count {
-	p := page(families)
+	p := metricsPage(families)
 	const accepted = "vllm:spec_decode_num_accepted_tokens_total" // v1/spec_decode/metrics.py
 	switch {
 	case p[accepted] != nil:
@@ -43,15 +43,15 @@ func Drafts(families map[string]*dto.MetricFamily) *draftreuse.Count {
 // Identity returns a digest that tells a server from others, and from itself after a restart, which may have changed
 // its drafts. A server whose pages do not allow that is known by its address. get returns a page, or nil.
 func Identity(address string, get func(page string) []byte) string {
-	return fmt.Sprintf("sha256:%.8x", sha256.Sum256([]byte(processMark(address, get))))
+	return fmt.Sprintf("sha256:%.8x", sha256.Sum256([]byte(processFingerprint(address, get))))
 }
 
-func processMark(address string, get func(page string) []byte) string {
+func processFingerprint(address string, get func(page string) []byte) string {
 	// llama.cpp draws this marker when it starts (get_media_marker), and older versions have a fixed one.
 	if marker := gjson.GetBytes(get("/props"), "media_marker").Str; marker != "" && marker != "<__media__>" {
 		return marker
 	}
-	if started := page(ParseMetrics(get("/metrics"))).sum("process_start_time_seconds"); started > 0 {
+	if started := metricsPage(ParseMetrics(get("/metrics"))).sum("process_start_time_seconds"); started > 0 {
 		return fmt.Sprint(started)
 	}
 	// SGLang draws its seed unless it is given one.

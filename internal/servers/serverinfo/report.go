@@ -26,7 +26,7 @@ func (r *Report) IsEmpty() bool { return r.Engine == "" && r.Args == nil }
 func ReadReport(page, model gjson.Result) Report {
 	read := func(page gjson.Result) *trace.Server {
 		var i Info
-		i.argument("model", model)
+		i.addArgument("model", model)
 		i.Read("/server_info", []byte(page.Raw))
 		return i.Server()
 	}

@@ -11,10 +11,10 @@ import (
 	"github.com/reprise-sim/reprise/internal/traces/frommetrics"
 )
 
-// queue is one queue of the flow control of llm-d's endpoint picker, which holds requests while all servers are full.
-type queue struct {
-	labels  model.Metric
-	lengths map[int64]int // by the time of their scrape
+// gatewayQueue is one queue of the flow control of llm-d's endpoint picker, which holds requests while all servers are full.
+type gatewayQueue struct {
+	labels         model.Metric
+	lengthByTimeMs map[int64]int // by the time of their scrape
 }
 
 var (
@@ -23,32 +23,32 @@ var (
 )
 
 // addQueue joins the samples that several scrapers have of a queue.
-func (f *fleet) addQueue(stream *model.SampleStream) {
+func (f *fleetCollector) addQueue(stream *model.SampleStream) {
 	key := addressOf(stream.Metric) + keyOf(stream.Metric, queueLabels)
-	if f.queues[key] == nil {
+	if f.gatewayQueues[key] == nil {
 		labels := stream.Metric.Clone()
 		labels["model_name"] = cmp.Or(labels["target_model_name"], labels["model_name"])
-		f.queues[key] = &queue{labels: labels, lengths: map[int64]int{}}
+		f.gatewayQueues[key] = &gatewayQueue{labels: labels, lengthByTimeMs: map[int64]int{}}
 	}
 	for _, v := range stream.Values {
-		f.queues[key].lengths[int64(v.Timestamp)] = count(float64(v.Value))
+		f.gatewayQueues[key].lengthByTimeMs[int64(v.Timestamp)] = requestCount(float64(v.Value))
 	}
 }
 
-// gateway returns the steps of the queues before the selected servers.
-func (f *fleet) gateway(stepMs int64) (steps []frommetrics.Step, err error) {
+// gatewaySteps returns the steps of the queues before the selected servers.
+func (f *fleetCollector) gatewaySteps(stepMs int64) (steps []frommetrics.Step, err error) {
 	pools := labelValues{}
-	for _, key := range slices.Sorted(maps.Keys(f.queues)) {
-		q := f.queues[key]
+	for _, key := range slices.Sorted(maps.Keys(f.gatewayQueues)) {
+		q := f.gatewayQueues[key]
 		isElsewhere := slices.ContainsFunc(placeLabels, func(name model.LabelName) bool {
-			return q.labels[name] != "" && f.places[name] != nil && !slices.Contains(f.places[name], string(q.labels[name]))
+			return q.labels[name] != "" && f.placeValues[name] != nil && !slices.Contains(f.placeValues[name], string(q.labels[name]))
 		})
 		if !isElsewhere {
 			pools.addValue("inference_pool", q.labels["inference_pool"])
 			steps = append(steps, q.steps(f.period, stepMs)...)
 		}
 	}
-	if several := pools.list(2); several != "" && steps != nil {
+	if several := pools.format(2); several != "" && steps != nil {
 		return nil, usererr.New("the gateway's queues cannot be assigned to servers, because they are of several pools (%s)", several).
 			Advise("trace.match", "Exclude the other pools with --match 'LABEL!=VALUE'.")
 	}
@@ -56,12 +56,12 @@ func (f *fleet) gateway(stepMs int64) (steps []frommetrics.Step, err error) {
 }
 
 // steps takes a queue that appears during the period to have been empty, since its first request creates the series.
-func (q *queue) steps(period frommetrics.Span, stepMs int64) (steps []frommetrics.Step) {
-	times := slices.Sorted(maps.Keys(q.lengths))
+func (q *gatewayQueue) steps(period frommetrics.Span, stepMs int64) (steps []frommetrics.Step) {
+	times := slices.Sorted(maps.Keys(q.lengthByTimeMs))
 	lastMs := times[0] - stepMs
 	for _, atMs := range times {
-		before := q.lengths[lastMs]
-		if now := q.lengths[atMs]; lastMs >= period.FromMs && before+now > 0 {
+		before := q.lengthByTimeMs[lastMs]
+		if now := q.lengthByTimeMs[atMs]; lastMs >= period.FromMs && before+now > 0 {
 			steps = append(steps, frommetrics.Step{Span: frommetrics.Span{FromMs: lastMs, ToMs: atMs}, Waiting: now, Growth: now - before})
 		}
 		lastMs = atMs

@@ -15,44 +15,44 @@ import (
 	"github.com/reprise-sim/reprise/internal/traces/frommetrics"
 )
 
-// refuseLog says why the traffic cannot be rebuilt from an engine's log.
-func refuseLog(reason string) error {
+// unusableLogError says why the traffic cannot be rebuilt from an engine's log.
+func unusableLogError(reason string) error {
 	return usererr.New("%s", reason).
 		Advise("trace.input", "In place of the log, give the address of a Prometheus, or describe the traffic: %s", example.TrafficFlags)
 }
 
-const wantNames = "start each line with its server's name"
+const addNamesRemedy = "start each line with its server's name"
 
-// logged holds the periodic lines of one start of a vLLM as steps. Until [logged.server], their tokens are those
+// serverLog holds the periodic lines of one start of a vLLM as steps. Until [serverLog.buildServer], their tokens are those
 // that were computed during the step, and not those of its finished requests.
-type logged struct {
-	start      *enginelog.Start
-	steps      []frommetrics.Step
-	latest     map[int]enginelog.Sample // of each engine
-	fromStart  bool                     // no request was open before the first line
-	byAccess   bool                     // access lines count the requests
-	handedOver bool                     // another server has computed its prompts
-	unserved   map[int]int              // by step, the requests that have left the queue without a token
+type serverLog struct {
+	start            *enginelog.Start
+	steps            []frommetrics.Step
+	lastSampleByRank map[int]enginelog.Sample // of each engine
+	fromStart        bool                     // no request was open before the first line
+	usesAccessLines  bool                     // access lines count the requests
+	handedOver       bool                     // another server has computed its prompts
+	unservedByStep   map[int]int              // by step, the requests that have left the queue without a token
 }
 
-// logs collects the samples of all starts.
-type logs struct {
-	all     []*logged
-	current map[*enginelog.Server]*logged
+// logCollector collects the samples of all starts.
+type logCollector struct {
+	serverLogs      []*serverLog
+	currentByServer map[*enginelog.Server]*serverLog
 }
 
-func (c *logs) add(s enginelog.Sample) error {
+func (c *logCollector) add(s enginelog.Sample) error {
 	if s.Server.Engine != enginelog.VLLM || s.At == 0 {
 		return nil
 	}
-	l := c.current[s.Server]
-	if l == nil || s.At < l.latest[s.Rank].At { // the log of another pod follows
-		l = &logged{
-			start: &s.Server.Start, latest: map[int]enginelog.Sample{}, unserved: map[int]int{},
-			fromStart: l == nil && s.Server.FromStart, byAccess: !s.Finished,
+	l := c.currentByServer[s.Server]
+	if l == nil || s.At < l.lastSampleByRank[s.Rank].At { // the log of another pod follows
+		l = &serverLog{
+			start: &s.Server.Start, lastSampleByRank: map[int]enginelog.Sample{}, unservedByStep: map[int]int{},
+			fromStart: l == nil && s.Server.FromStart, usesAccessLines: !s.Finished,
 		}
-		c.current[s.Server] = l
-		c.all = append(c.all, l)
+		c.currentByServer[s.Server] = l
+		c.serverLogs = append(c.serverLogs, l)
 	}
 	l.add(s)
 	return nil
@@ -60,57 +60,57 @@ func (c *logs) add(s enginelog.Sample) error {
 
 // readLog adds the servers of a log.
 func (o *observation) readLog(name string, r io.Reader) error {
-	c := logs{current: map[*enginelog.Server]*logged{}}
+	c := logCollector{currentByServer: map[*enginelog.Server]*serverLog{}}
 	log, err := enginelog.Read(name, r, c.add)
 	if err != nil {
 		return errors.Unwrap(err) // the caller names the file
 	}
-	return o.addLog(log, c.all)
+	return o.addLog(log, c.serverLogs)
 }
 
 // OfSamples rebuilds the traffic of some samples of a log. context is as for [frommetrics.From].
 func OfSamples(log *enginelog.Log, samples []enginelog.Sample, context int) (*frommetrics.Traffic, error) {
-	c := logs{current: map[*enginelog.Server]*logged{}}
+	c := logCollector{currentByServer: map[*enginelog.Server]*serverLog{}}
 	for _, s := range samples {
 		_ = c.add(s) // it refuses none
 	}
 	o := &observation{source: "log"}
-	if err := o.addLog(log, c.all); err != nil {
+	if err := o.addLog(log, c.serverLogs); err != nil {
 		return nil, err
 	}
 	return o.rebuild(context)
 }
 
-func (o *observation) addLog(log *enginelog.Log, all []*logged) error {
+func (o *observation) addLog(log *enginelog.Log, serverLogs []*serverLog) error {
 	switch {
 	case log.Refusal != nil:
 		return log.Refusal
 	case log.Engine == enginelog.SGLang:
-		return refuseLog("SGLang's log has no reliable counts of requests")
+		return unusableLogError("SGLang's log has no reliable counts of requests")
 	case log.Deduplicated:
-		return refuseLog("the log lacks the lines that Ray deduplicated")
-	case all == nil:
-		return refuseLog("the log has no throughput lines with timestamps")
-	case log.Posts > 0 && !slices.ContainsFunc(all, (*logged).hasCounts):
-		return refuseLog("the log is too short, because its logging intervals cover none of its requests")
+		return unusableLogError("the log lacks the lines that Ray deduplicated")
+	case serverLogs == nil:
+		return unusableLogError("the log has no throughput lines with timestamps")
+	case log.Posts > 0 && !slices.ContainsFunc(serverLogs, (*serverLog).hasCounts):
+		return unusableLogError("the log is too short, because its logging intervals cover none of its requests")
 	}
-	if !slices.ContainsFunc(all, (*logged).hasCounts) || slices.ContainsFunc(all, (*logged).lacksCounts) {
-		return refuseLog("the log counts no requests of a server, for which it needs access lines or the field Finished")
+	if !slices.ContainsFunc(serverLogs, (*serverLog).hasCounts) || slices.ContainsFunc(serverLogs, (*serverLog).lacksCounts) {
+		return unusableLogError("the log counts no requests of a server, for which it needs access lines or the field Finished")
 	}
-	for _, l := range all {
+	for _, l := range serverLogs {
 		if l.handedOver && l.total().Prompts.Sum == 0 {
-			return refuseLog("a decode server's prompts show only in its used KV cache, " +
+			return unusableLogError("a decode server's prompts show only in its used KV cache, " +
 				"for which the log needs its start-up lines and running requests")
 		}
-		server := l.server()
+		server := l.buildServer()
 		server.Context = contextOf(l.start)
 		o.servers = append(o.servers, server)
 	}
 	for _, engine := range log.Engines {
-		o.leastServers = max(o.leastServers, 1+engine.Server.Further)
+		o.minServers = max(o.minServers, 1+engine.Server.Further)
 	}
-	o.context = max(o.context, contextOf(&log.Start))
-	o.noteLog(log)
+	o.maxContext = max(o.maxContext, contextOf(&log.Start))
+	o.addLogNotes(log)
 	return nil
 }
 
@@ -120,26 +120,26 @@ func contextOf(s *enginelog.Start) int {
 	return int(max(0, gjson.Get(s.Arguments, name).Int(), gjson.Get(s.Stated, name).Int()))
 }
 
-func (l *logged) total() frommetrics.Step {
+func (l *serverLog) total() frommetrics.Step {
 	return frommetrics.Total([]frommetrics.Server{{Steps: l.steps}})
 }
 
-func (l *logged) hasCounts() bool { return l.total().Finished > 0 }
+func (l *serverLog) hasCounts() bool { return l.total().Finished > 0 }
 
 // lacksCounts reports whether requests have ended without being counted.
-func (l *logged) lacksCounts() bool {
+func (l *serverLog) lacksCounts() bool {
 	return !l.hasCounts() && slices.ContainsFunc(l.steps, func(s frommetrics.Step) bool { return s.Growth < -1 })
 }
 
-func (o *observation) noteLog(log *enginelog.Log) {
+func (o *observation) addLogNotes(log *enginelog.Log) {
 	if log.Others > 0 {
 		o.notes = append(o.notes, "the traffic includes that of "+human.Plural(log.Others, "server")+" with other settings; give the log of one service")
 	}
 	if log.Mixed {
-		o.notes = append(o.notes, "the throughput lines of several servers are mixed without their names, so each is taken to cover 10 s, and only their totals count; "+wantNames)
+		o.notes = append(o.notes, "the throughput lines of several servers are mixed without their names, so each is taken to cover 10 s, and only their totals count; "+addNamesRemedy)
 	}
 	if ms := frommetrics.UsualStepMs(o.servers); ms < 1000*(enginelog.UsualSeconds-1) {
-		o.notes = append(o.notes, "the throughput lines are only "+human.Bound(float64(ms))+" apart, and are taken for one server's; if they are of several, "+wantNames)
+		o.notes = append(o.notes, "the throughput lines are only "+human.Bound(float64(ms))+" apart, and are taken for one server's; if they are of several, "+addNamesRemedy)
 	}
 	if log.Version == "" && frommetrics.Total(o.servers).Hits > 0 {
 		o.notes = append(o.notes, "the log lacks vLLM's version, so cache hits are added to its prompt throughput, which is right from 0.16 on; give its start-up lines too")
@@ -147,36 +147,36 @@ func (o *observation) noteLog(log *enginelog.Log) {
 }
 
 // add puts the lines that a server's engines log together into one step.
-func (l *logged) add(s enginelog.Sample) {
+func (l *serverLog) add(s enginelog.Sample) {
 	atMs := int64(1000 * s.At)
 	span := frommetrics.Span{FromMs: atMs - int64(1000*s.Seconds), ToMs: atMs}
-	togetherMs := span.Ms() / 2
+	maxLagMs := span.Ms() / 2
 	if s.Server.Mixed { // they log in turns, up to the rounding of two times
-		togetherMs = span.Ms() - 2000
+		maxLagMs = span.Ms() - 2000
 	}
-	if n := len(l.steps); n == 0 || atMs-l.steps[n-1].ToMs > togetherMs {
+	if n := len(l.steps); n == 0 || atMs-l.steps[n-1].ToMs > maxLagMs {
 		l.steps = append(l.steps, frommetrics.Step{Span: span})
 	}
 	step := &l.steps[len(l.steps)-1]
 	l.handedOver = l.handedOver || s.HandedOver
-	if unserved := count(s.Unserved); unserved > 0 {
-		l.unserved[len(l.steps)-1] += unserved
+	if unserved := requestCount(s.Unserved); unserved > 0 {
+		l.unservedByStep[len(l.steps)-1] += unserved
 	}
-	step.Finished += count(s.Requests)
+	step.Finished += requestCount(s.Requests)
 	step.Prompts.Sum += float64(s.Prompt * s.Seconds)
 	step.Outputs.Sum += float64(s.Output * s.Seconds)
 	step.Hits += float64(s.Cached * s.Seconds)
 	step.Queried = step.Prompts.Sum
-	step.Running += count(s.Running)
-	step.Waiting += count(s.Waiting)
-	if before, known := l.latest[s.Rank]; known || l.fromStart {
-		step.Growth += count(s.Running+s.Waiting) - count(before.Running+before.Waiting)
+	step.Running += requestCount(s.Running)
+	step.Waiting += requestCount(s.Waiting)
+	if before, known := l.lastSampleByRank[s.Rank]; known || l.fromStart {
+		step.Growth += requestCount(s.Running+s.Waiting) - requestCount(before.Running+before.Waiting)
 	}
-	l.latest[s.Rank] = s
+	l.lastSampleByRank[s.Rank] = s
 }
 
-func (l *logged) server() frommetrics.Server {
-	if l.byAccess && l.countsArrivals() {
+func (l *serverLog) buildServer() frommetrics.Server {
+	if l.usesAccessLines && l.countsArrivals() {
 		balance := 0
 		for i := range l.steps {
 			s := &l.steps[i]
@@ -187,14 +187,14 @@ func (l *logged) server() frommetrics.Server {
 			balance -= s.Finished
 		}
 	}
-	l.poolTokens()
-	whole := frommetrics.Span{FromMs: l.steps[0].FromMs, ToMs: l.steps[len(l.steps)-1].ToMs}
-	return frommetrics.Server{Ranks: len(l.latest), Seen: []frommetrics.Span{whole}, Steps: l.steps}
+	l.averageLengths()
+	fullSpan := frommetrics.Span{FromMs: l.steps[0].FromMs, ToMs: l.steps[len(l.steps)-1].ToMs}
+	return frommetrics.Server{Ranks: len(l.lastSampleByRank), Seen: []frommetrics.Span{fullSpan}, Steps: l.steps}
 }
 
 // countsArrivals reports whether the access lines mark the starts of requests, as with streaming, and not their ends.
 // Open requests cannot grow by more than have started, nor shrink by more than have ended.
-func (l *logged) countsArrivals() bool {
+func (l *serverLog) countsArrivals() bool {
 	var againstStarts, againstEnds int
 	for _, s := range l.steps {
 		againstStarts += max(0, s.Growth-s.Finished)
@@ -203,52 +203,52 @@ func (l *logged) countsArrivals() bool {
 	return againstStarts <= againstEnds
 }
 
-// poolTokens gives the finished requests the mean lengths of a stretch of steps, in which far more requests have
+// averageLengths gives the finished requests the mean lengths of a stretch of steps, in which far more requests have
 // finished than run at its ends. A running request has had its prompt counted, and on average half of its output.
-func (l *logged) poolTokens() {
-	const farMore = 8
-	var pool frommetrics.Step // with those that ran at its start
+func (l *serverLog) averageLengths() {
+	const minRatio = 8
+	var group frommetrics.Step // with those that ran at its start
 	if !l.fromStart {
-		pool.Running = l.steps[0].Running
+		group.Running = l.steps[0].Running
 	}
-	left := l.total().Finished
+	requestsLeft := l.total().Finished
 	first := 0
 	for i, s := range l.steps {
-		pool.Finished += s.Finished
-		pool.Prompts.Sum += s.Prompts.Sum
-		pool.Outputs.Sum += s.Outputs.Sum
-		left -= s.Finished
-		isEnough := pool.Finished > farMore*max(pool.Running, s.Running) && left > farMore*s.Running
+		group.Finished += s.Finished
+		group.Prompts.Sum += s.Prompts.Sum
+		group.Outputs.Sum += s.Outputs.Sum
+		requestsLeft -= s.Finished
+		isEnough := group.Finished > minRatio*max(group.Running, s.Running) && requestsLeft > minRatio*s.Running
 		if !isEnough && i < len(l.steps)-1 {
 			continue
 		}
-		begun := float64(pool.Finished + s.Running - pool.Running)
-		prompt := pool.Prompts.Sum / max(1, begun)
-		output := 2 * pool.Outputs.Sum / max(1, begun+float64(pool.Finished))
+		begun := float64(group.Finished + s.Running - group.Running)
+		meanPrompt := group.Prompts.Sum / max(1, begun)
+		meanOutput := 2 * group.Outputs.Sum / max(1, begun+float64(group.Finished))
 		for ; first <= i; first++ {
-			own := &l.steps[first]
-			own.Finished += l.unserved[first] // they are taken to be like the others
-			own.Prompts.Sum = math.Round(prompt * float64(own.Finished))
-			own.Outputs.Sum = math.Round(output * float64(own.Finished))
+			step := &l.steps[first]
+			step.Finished += l.unservedByStep[first] // they are taken to be like the others
+			step.Prompts.Sum = math.Round(meanPrompt * float64(step.Finished))
+			step.Outputs.Sum = math.Round(meanOutput * float64(step.Finished))
 		}
-		pool = frommetrics.Step{Running: s.Running}
+		group = frommetrics.Step{Running: s.Running}
 	}
 }
 
-// selectOfLogs keeps the steps of the last period.
-func (o *observation) selectOfLogs(s Selection) error {
-	if s.matchers != nil {
+// selectLogPeriod keeps the steps of the last period.
+func (o *observation) selectLogPeriod(selection Selection) error {
+	if selection.matchers != nil {
 		return usererr.New("an engine's log has no labels to match").Advise("trace.match", "Remove --match.")
 	}
-	if !s.end.IsZero() {
+	if !selection.end.IsZero() {
 		return usererr.New("an engine's log cannot be cut by dates, because it has no year or time zone").
 			Advise("trace.match", "Give a duration, such as --period 2h for its last two hours.")
 	}
-	period := s.span(frommetrics.Total(o.servers).Span)
+	period := selection.span(frommetrics.Total(o.servers).Span)
 	for i := range o.servers {
-		own := &o.servers[i]
-		own.Steps = slices.DeleteFunc(own.Steps, func(step frommetrics.Step) bool { return step.ToMs <= period.FromMs })
+		server := &o.servers[i]
+		server.Steps = slices.DeleteFunc(server.Steps, func(step frommetrics.Step) bool { return step.ToMs <= period.FromMs })
 	}
-	o.servers = slices.DeleteFunc(o.servers, func(own frommetrics.Server) bool { return len(own.Steps) == 0 })
+	o.servers = slices.DeleteFunc(o.servers, func(server frommetrics.Server) bool { return len(server.Steps) == 0 })
 	return nil
 }

@@ -35,15 +35,15 @@ func (v labelValues) addValue(name model.LabelName, value model.LabelValue) {
 	}
 }
 
-// list names the labels that have had at least so many values, as matchers.
-func (v labelValues) list(least int) string {
-	const most = 8
+// format names the labels that have had at least so many values, as matchers.
+func (v labelValues) format(minValues int) string {
+	const maxListed = 8
 	var parts []string
 	for _, name := range slices.Sorted(maps.Keys(v)) {
 		for i, value := range v[name] {
-			if i == most {
-				parts = append(parts, fmt.Sprintf("%d more", len(v[name])-most))
-			} else if i < most && len(v[name]) >= least {
+			if i == maxListed {
+				parts = append(parts, fmt.Sprintf("%d more", len(v[name])-maxListed))
+			} else if i < maxListed && len(v[name]) >= minValues {
 				parts = append(parts, fmt.Sprintf("%s=%.100q", name, value))
 			}
 		}
@@ -51,121 +51,121 @@ func (v labelValues) list(least int) string {
 	return strings.Join(parts, ", ")
 }
 
-// fleet collects the raw samples of a service's servers.
-type fleet struct {
-	selection       Selection
-	period          frommetrics.Span
-	servers         map[string]*server
-	series          map[model.Fingerprint]*series
-	queues          map[string]*queue
-	matched, others labelValues
-	places          labelValues
-	onGauges        model.LabelSet // has each label that any gauge has
-	onCounters      model.LabelSet
-	nameStarts      map[string]bool // see [splitName]
+// fleetCollector collects the raw samples of a service's servers.
+type fleetCollector struct {
+	selection                      Selection
+	period                         frommetrics.Span
+	servers                        map[string]*scrapedServer
+	series                         map[model.Fingerprint]*timeSeries
+	gatewayQueues                  map[string]*gatewayQueue
+	matchedLabels, unmatchedLabels labelValues
+	placeValues                    labelValues
+	gaugeLabels                    model.LabelSet // has each label that any gauge has
+	counterLabels                  model.LabelSet
+	namePrefixes                   map[string]bool // see [splitName]
 }
 
-func newFleet(s Selection, period frommetrics.Span) *fleet {
-	return &fleet{
-		selection: s, period: period, servers: map[string]*server{}, series: map[model.Fingerprint]*series{}, queues: map[string]*queue{},
-		matched: labelValues{}, others: labelValues{}, places: labelValues{},
-		onGauges: model.LabelSet{}, onCounters: model.LabelSet{}, nameStarts: map[string]bool{},
+func newFleet(selection Selection, period frommetrics.Span) *fleetCollector {
+	return &fleetCollector{
+		selection: selection, period: period, servers: map[string]*scrapedServer{}, series: map[model.Fingerprint]*timeSeries{}, gatewayQueues: map[string]*gatewayQueue{},
+		matchedLabels: labelValues{}, unmatchedLabels: labelValues{}, placeValues: labelValues{},
+		gaugeLabels: model.LabelSet{}, counterLabels: model.LabelSet{}, namePrefixes: map[string]bool{},
 	}
 }
 
-// selects reports whether a series is read, and notes its labels.
-func (f *fleet) selects(labels model.Metric) bool {
-	key, start := splitName(string(labels[model.MetricNameLabel]))
-	switch roles[key] {
-	case unknown:
+// acceptSeries reports whether a series is read, and notes its labels.
+func (f *fleetCollector) acceptSeries(labels model.Metric) bool {
+	key, prefix := splitName(string(labels[model.MetricNameLabel]))
+	switch roleByName[key] {
+	case roleUnknown:
 		return false
-	case held:
+	case roleGatewayQueue:
 		return f.selection.exclusions().matches(labels)
 	}
 	if !f.selection.matches(labels) {
-		f.others.add(labels, serviceLabels)
+		f.unmatchedLabels.add(labels, serviceLabels)
 		return false
 	}
-	f.matched.add(labels, serviceLabels)
-	f.places.add(labels, placeLabels)
-	f.nameStarts[start] = true
-	if roles[key].isGauge() {
-		maps.Copy(f.onGauges, labels)
+	f.matchedLabels.add(labels, serviceLabels)
+	f.placeValues.add(labels, placeLabels)
+	f.namePrefixes[prefix] = true
+	if roleByName[key].isGauge() {
+		maps.Copy(f.gaugeLabels, labels)
 	} else {
-		maps.Copy(f.onCounters, labels)
+		maps.Copy(f.counterLabels, labels)
 	}
 	return true
 }
 
-// selected returns the samples that are read. VictoriaMetrics writes NaN where a series ends (its issue 5806).
-func (f *fleet) selected(matrix model.Matrix) (kept model.Matrix, err error) {
-	const largest = 1 << 53 // up to here a float counts exactly
+// filterSamples returns the samples that are read. VictoriaMetrics writes NaN where a series ends (its issue 5806).
+func (f *fleetCollector) filterSamples(matrix model.Matrix) (filtered model.Matrix, err error) {
+	const maxExact = 1 << 53 // up to here a float counts exactly
 	for _, stream := range matrix {
 		stream.Values = slices.DeleteFunc(stream.Values, func(v model.SamplePair) bool {
 			return math.IsNaN(float64(v.Value)) || int64(v.Timestamp) < f.period.FromMs || int64(v.Timestamp) > f.period.ToMs
 		})
-		if len(stream.Values) == 0 || !f.selects(stream.Metric) {
+		if len(stream.Values) == 0 || !f.acceptSeries(stream.Metric) {
 			continue
 		}
 		for _, v := range stream.Values {
-			if v.Value < 0 || v.Value >= largest {
+			if v.Value < 0 || v.Value >= maxExact {
 				return nil, usererr.New("%s must be a count, but is %.6g at %s",
-					stream.Metric[model.MetricNameLabel], float64(v.Value), moment(int64(v.Timestamp)))
+					stream.Metric[model.MetricNameLabel], float64(v.Value), formatTime(int64(v.Timestamp)))
 			}
 		}
-		kept = append(kept, stream)
+		filtered = append(filtered, stream)
 	}
-	return kept, f.checkOneService()
+	return filtered, f.checkOneService()
 }
 
 // add reads samples that are not earlier than those before.
-func (f *fleet) add(matrix model.Matrix) error {
-	matrix, err := f.selected(matrix)
+func (f *fleetCollector) add(matrix model.Matrix) error {
+	matrix, err := f.filterSamples(matrix)
 	if err != nil {
 		return err
 	}
 	for _, stream := range matrix {
-		if roleOf(stream.Metric) == held {
+		if roleOf(stream.Metric) == roleGatewayQueue {
 			f.addQueue(stream)
 			continue
 		}
 		s := f.seriesOf(stream.Metric)
 		for _, v := range stream.Values {
 			atMs := int64(v.Timestamp)
-			s.server.pending[atMs] = append(s.server.pending[atMs], sample{s, math.Round(float64(v.Value))})
+			s.server.pendingScrapes[atMs] = append(s.server.pendingScrapes[atMs], sample{s, math.Round(float64(v.Value))})
 		}
 	}
-	byAddress := map[string]int{} // several scrapers may have counted the same requests
-	for _, s := range f.sorted() {
+	requestsByAddress := map[string]int{} // several scrapers may have counted the same requests
+	for _, s := range f.sortedServers() {
 		if err := s.flush(); err != nil {
 			return err
 		}
-		if s.keepsFalling() && s.requests > frommetrics.MaxRequests {
-			return s.check() // which has the cause of so many
+		if s.keepsDecreasing() && s.numRequests > frommetrics.MaxRequests {
+			return s.validate() // which has the cause of so many
 		}
-		byAddress[s.address] = max(byAddress[s.address], s.requests)
+		requestsByAddress[s.address] = max(requestsByAddress[s.address], s.numRequests)
 	}
-	if lists.Sum(slices.Collect(maps.Values(byAddress))) > frommetrics.MaxRequests {
+	if lists.Sum(slices.Collect(maps.Values(requestsByAddress))) > frommetrics.MaxRequests {
 		return frommetrics.ErrTooMany
 	}
 	return nil
 }
 
-// sorted returns the servers in an order that the scrapers' labels do not change.
-func (f *fleet) sorted() (all []*server) {
+// sortedServers returns the servers in an order that the scrapers' labels do not change.
+func (f *fleetCollector) sortedServers() (servers []*scrapedServer) {
 	for _, key := range slices.Sorted(maps.Keys(f.servers)) {
-		all = append(all, f.servers[key])
+		servers = append(servers, f.servers[key])
 	}
-	return all
+	return servers
 }
 
 // askForOneMatch adds the remedy to an error that lists labels.
-func askForOneMatch(refusal *usererr.Error) error {
-	return refusal.Advise("trace.match", "Choose one of them with --match LABEL=VALUE.")
+func askForOneMatch(err *usererr.Error) error {
+	return err.Advise("trace.match", "Choose one of them with --match LABEL=VALUE.")
 }
 
-func (f *fleet) checkOneService() error {
-	if several := f.matched.list(2); several != "" {
+func (f *fleetCollector) checkOneService() error {
+	if several := f.matchedLabels.format(2); several != "" {
 		return askForOneMatch(usererr.New("the metrics are of several models or scrape jobs (%s)", several))
 	}
 	return nil
@@ -173,86 +173,86 @@ func (f *fleet) checkOneService() error {
 
 // serverOf names a server by all labels but the engine's own. Those include any that only gauges or only counters have,
 // such as the labels of SGLang's clients (--tokenizer-metrics-allowed-custom-labels).
-func (f *fleet) serverOf(labels model.Metric) *server {
-	naming := model.LabelSet(labels.Clone())
-	maps.DeleteFunc(naming, func(name model.LabelName, _ model.LabelValue) bool {
+func (f *fleetCollector) serverOf(labels model.Metric) *scrapedServer {
+	identity := model.LabelSet(labels.Clone())
+	maps.DeleteFunc(identity, func(name model.LabelName, _ model.LabelValue) bool {
 		lacks := func(seen model.LabelSet) bool { return len(seen) > 0 && seen[name] == "" }
-		return slices.Contains(engineLabels, name) || lacks(f.onGauges) || lacks(f.onCounters)
+		return slices.Contains(engineLabels, name) || lacks(f.gaugeLabels) || lacks(f.counterLabels)
 	})
 	address := addressOf(labels)
-	key := address + naming.String()
+	key := address + identity.String()
 	if f.servers[key] == nil {
-		f.servers[key] = &server{labels: naming, address: address, pending: map[int64][]sample{}, isSGLang: isSGLang(labels)}
+		f.servers[key] = &scrapedServer{labels: identity, address: address, pendingScrapes: map[int64][]sample{}, isSGLang: isSGLang(labels)}
 	}
 	return f.servers[key]
 }
 
 // seriesOf returns the same series for all spellings of a name.
-func (f *fleet) seriesOf(labels model.Metric) *series {
+func (f *fleetCollector) seriesOf(labels model.Metric) *timeSeries {
 	name := nameOf(labels)
 	labels = labels.Clone()
 	labels[model.MetricNameLabel] = model.LabelValue(name)
 	if s := f.series[labels.Fingerprint()]; s != nil {
 		return s
 	}
-	own := f.serverOf(labels)
+	server := f.serverOf(labels)
 	rank := keyOf(labels, rankLabels)
-	s := &series{server: own, role: roles[name], gauge: gaugeID{name: name, rank: rank}}
-	own.series = append(own.series, s)
-	own.has[s.role] = true
+	s := &timeSeries{server: server, role: roleByName[name], gauge: gaugeID{name: name, rank: rank}}
+	server.series = append(server.series, s)
+	server.hasRole[s.role] = true
 	if bound, _ := strconv.ParseFloat(string(labels[model.BucketLabel]), 64); bound > 0 {
-		s.bound = math.Floor(bound)
+		s.bucketBound = math.Floor(bound)
 	}
-	if s.role.isGauge() && !slices.Contains(own.ranks, rank) {
-		own.ranks = append(own.ranks, rank)
+	if s.role.isGauge() && !slices.Contains(server.ranks, rank) {
+		server.ranks = append(server.ranks, rank)
 	}
-	own.Ranks = max(1, len(own.ranks))
+	server.Ranks = max(1, len(server.ranks))
 	f.series[labels.Fingerprint()] = s
 	return s
 }
 
-// noSeries is the error for a selection without any server.
-func (f *fleet) noSeries() error {
-	if found := f.others.list(1); found != "" {
-		return askForOneMatch(usererr.New("no series matches, but there are %s", found))
+// noSeriesError is the error for a selection without any server.
+func (f *fleetCollector) noSeriesError() error {
+	if available := f.unmatchedLabels.format(1); available != "" {
+		return askForOneMatch(usererr.New("no series matches, but there are %s", available))
 	}
-	return usererr.New("no series of %s was found", usererr.Or(namesOf(finished))).
+	return usererr.New("no series of %s was found", usererr.Or(namesOf(roleFinished))).
 		Remedy("Query the raw samples of vLLM, or of SGLang started with --enable-metrics.").
 		Advise("", "Choose a --period and a --match that cover them.")
 }
 
-// observation returns what has been collected, unless that is too little to rebuild requests from.
-func (f *fleet) observation() (*observation, error) {
+// buildObservation returns what has been collected, unless that is too little to rebuild requests from.
+func (f *fleetCollector) buildObservation() (*observation, error) {
 	if len(f.servers) == 0 {
-		return nil, f.noSeries()
+		return nil, f.noSeriesError()
 	}
 	o := &observation{source: "metrics"}
-	servers := f.sorted()
+	servers := f.sortedServers()
 	lacksGauges := false
 	for _, s := range servers {
-		if err := s.check(); err != nil {
+		if err := s.validate(); err != nil {
 			return nil, err
 		}
-		lacksGauges = lacksGauges || len(s.Steps) > 0 && !s.has[running]
+		lacksGauges = lacksGauges || len(s.Steps) > 0 && !s.hasRole[roleRunning]
 		o.servers = append(o.servers, s.Server)
 	}
 	stepMs := frommetrics.UsualStepMs(o.servers)
 	countNewServers(servers, f.period, stepMs)
-	copies, err := dropCopies(servers)
+	copyLabels, err := dropCopies(servers)
 	if err != nil {
 		return nil, err
 	}
 	for i, s := range servers {
 		o.servers[i] = s.Server
 	}
-	o.gateway, err = f.gateway(stepMs)
+	o.gatewaySteps, err = f.gatewaySteps(stepMs)
 	if err != nil {
 		return nil, err
 	}
-	if copies != "" {
-		o.notes = append(o.notes, "series with the same counts are read as one server, such as those with "+copies)
+	if copyLabels != "" {
+		o.notes = append(o.notes, "series with the same counts are read as one server, such as those with "+copyLabels)
 	}
-	if o.gateway != nil {
+	if o.gatewaySteps != nil {
 		o.notes = append(o.notes, "requests arrive when they enter the gateway's queue, all of which is taken to wait for these servers")
 	}
 	if lacksGauges {
@@ -260,21 +260,21 @@ func (f *fleet) observation() (*observation, error) {
 	}
 	if seenMs := coveredMs(o.servers); f.period.Ms()-seenMs > 3*stepMs {
 		o.notes = append(o.notes, fmt.Sprintf("the samples cover only %s of the %s up to %s, so peaks in the rest are missing",
-			human.Duration(float64(seenMs)), human.Duration(float64(f.period.Ms())), moment(f.period.ToMs)))
-	} else if n := inGaps(o.servers); n > 0 {
+			human.Duration(float64(seenMs)), human.Duration(float64(f.period.Ms())), formatTime(f.period.ToMs)))
+	} else if n := requestsInGaps(o.servers); n > 0 {
 		o.notes = append(o.notes, "gaps between a server's samples hide the peaks of "+human.Plural(n, "request"))
 	}
 	return o, nil
 }
 
-// check refuses a server whose samples give no requests, or those of several servers.
-func (s *server) check() error {
-	if s.keepsFalling() {
-		return s.notOneServer(human.Plural(s.falls, "time"))
+// validate refuses a server whose samples give no requests, or those of several servers.
+func (s *scrapedServer) validate() error {
+	if s.keepsDecreasing() {
+		return s.mixedServersError(human.Plural(s.numDecreases, "time"))
 	}
-	hasServed := s.has[finished] || s.has[promptSum] || s.has[outputSum]
-	for _, r := range needed {
-		if hasServed && !s.has[r] {
+	hasServed := s.hasRole[roleFinished] || s.hasRole[rolePromptSum] || s.hasRole[roleOutputSum]
+	for _, r := range requiredRoles {
+		if hasServed && !s.hasRole[r] {
 			return usererr.New("a server lacks the metric %s", usererr.Or(namesOf(r))).
 				Remedy("Scrape and query all of the engine's metrics.").
 				Advise("", "In --match, use only labels that all of them have.")
@@ -285,23 +285,23 @@ func (s *server) check() error {
 
 // coveredMs returns the time during which any server was scraped.
 func coveredMs(servers []frommetrics.Server) (ms int64) {
-	var all []frommetrics.Span
+	var spans []frommetrics.Span
 	for _, s := range servers {
-		all = append(all, s.Seen...)
+		spans = append(spans, s.Seen...)
 	}
-	slices.SortFunc(all, func(a, b frommetrics.Span) int { return cmp.Compare(a.FromMs, b.FromMs) })
+	slices.SortFunc(spans, func(a, b frommetrics.Span) int { return cmp.Compare(a.FromMs, b.FromMs) })
 	endMs := int64(math.MinInt64)
-	for _, span := range all {
+	for _, span := range spans {
 		ms += max(0, span.ToMs-max(endMs, span.FromMs))
 		endMs = max(endMs, span.ToMs)
 	}
 	return ms
 }
 
-func inGaps(servers []frommetrics.Server) (requests int) {
+func requestsInGaps(servers []frommetrics.Server) (requests int) {
 	for _, server := range servers {
 		for _, s := range server.Steps {
-			if s.Ms() > longestStepMs {
+			if s.Ms() > maxStepMs {
 				requests += s.Finished
 			}
 		}
@@ -311,36 +311,36 @@ func inGaps(servers []frommetrics.Server) (requests int) {
 
 // peakRate returns the most requests per second that the servers have finished together.
 func peakRate(servers []frommetrics.Server) (peak float64) {
-	changes := map[int64]float64{}
+	rateChangeByTimeMs := map[int64]float64{}
 	for _, server := range servers {
 		for _, s := range server.Steps {
 			rate := 1000 * float64(s.Finished) / float64(s.Ms())
-			changes[s.FromMs] += rate
-			changes[s.ToMs] -= rate
+			rateChangeByTimeMs[s.FromMs] += rate
+			rateChangeByTimeMs[s.ToMs] -= rate
 		}
 	}
 	rate := 0.0
-	for _, atMs := range slices.Sorted(maps.Keys(changes)) {
-		rate += changes[atMs]
+	for _, atMs := range slices.Sorted(maps.Keys(rateChangeByTimeMs)) {
+		rate += rateChangeByTimeMs[atMs]
 		peak = max(peak, rate)
 	}
 	return peak
 }
 
 // meanFlags describes finished requests by the flags for traffic without a trace.
-func meanFlags(all frommetrics.Step) string {
-	n := float64(all.Finished)
-	flags := fmt.Sprintf("--input %.0f --output %.0f", all.Prompts.Sum/n, all.Outputs.Sum/n)
-	if all.Queried > 0 {
-		flags += fmt.Sprintf(" --cached %.1f%%", 100*all.Hits/all.Queried)
+func meanFlags(total frommetrics.Step) string {
+	n := float64(total.Finished)
+	flags := fmt.Sprintf("--input %.0f --output %.0f", total.Prompts.Sum/n, total.Outputs.Sum/n)
+	if total.Queried > 0 {
+		flags += fmt.Sprintf(" --cached %.1f%%", 100*total.Hits/total.Queried)
 	}
 	return flags
 }
 
-func moment(unixMs int64) string { return time.UnixMilli(unixMs).UTC().Format(time.RFC3339) }
+func formatTime(unixMs int64) string { return time.UnixMilli(unixMs).UTC().Format(time.RFC3339) }
 
-// refuseWarning refuses an answer with a warning, which is how Thanos and remote reads tell of a partial one.
-func refuseWarning(warning string) error {
+// partialAnswerError refuses an answer with a warning, which is how Thanos and remote reads tell of a partial one.
+func partialAnswerError(warning string) error {
 	return usererr.New("the answer may lack samples, because it has the warning %q", warning).
 		Remedy("Remove the cause of the warning, and repeat the query.")
 }

@@ -9,71 +9,71 @@ import (
 	"github.com/prometheus/common/model"
 )
 
-// role is what a metric says.
-type role int
+// metricRole is what a metric says.
+type metricRole int
 
 const (
-	unknown role = iota
-	finished
-	promptSum
-	outputSum
-	promptBucket
-	outputBucket
-	hits
-	external // hits among the tokens that the GPU's cache has missed
-	queried
-	begun      // requests that have had their first token
-	allPrompts // the tokens of those
-	allOutputs
-	preempted
-	running
-	waiting
-	held // requests in a gateway's queue
+	roleUnknown metricRole = iota
+	roleFinished
+	rolePromptSum
+	roleOutputSum
+	rolePromptBucket
+	roleOutputBucket
+	roleHits
+	roleExternalHits // hits among the tokens that the GPU's cache has missed
+	roleQueried
+	roleBegun      // requests that have had their first token
+	roleAllPrompts // the tokens of those
+	roleAllOutputs
+	rolePreempted
+	roleRunning
+	roleWaiting
+	roleGatewayQueue // requests in a gateway's queue
 	numRoles
 )
 
-func (r role) isGauge() bool { return r >= running }
+func (r metricRole) isGauge() bool { return r >= roleRunning }
 
-// needed lists the counters without which there are no requests.
-var needed = []role{finished, promptSum, outputSum}
+// requiredRoles lists the counters without which there are no requests.
+var requiredRoles = []metricRole{roleFinished, rolePromptSum, roleOutputSum}
 
-// counts has a number for each role.
-type counts [numRoles]float64
+// roleCounts has a number for each role.
+type roleCounts [numRoles]float64
 
-// roles has the metrics of vLLM's v1/metrics/loggers.py and of SGLang's metrics collectors. Both count lengths when
+// roleByName has the metrics of vLLM's v1/metrics/loggers.py and of SGLang's metrics collectors. Both count lengths when
 // a request ends, and prompts with their hits. SGLang also counts a request that is cancelled while it runs.
-var roles = map[string]role{
-	"vllm:request_prompt_tokens_count":       finished,
-	"vllm:request_prompt_tokens_sum":         promptSum,
-	"vllm:request_generation_tokens_sum":     outputSum,
-	"vllm:request_prompt_tokens_bucket":      promptBucket,
-	"vllm:request_generation_tokens_bucket":  outputBucket,
-	"vllm:prefix_cache_hits_total":           hits,
-	"vllm:prefix_cache_queries_total":        queried,
-	"vllm:external_prefix_cache_hits_total":  external,
-	"vllm:gpu_prefix_cache_hits_total":       hits, // the earlier names; a version with both keeps its ratio
-	"vllm:gpu_prefix_cache_queries_total":    queried,
-	"vllm:time_to_first_token_seconds_count": begun,
-	"vllm:prompt_tokens_total":               allPrompts,
-	"vllm:generation_tokens_total":           allOutputs,
-	"vllm:num_preemptions_total":             preempted,
-	"vllm:num_requests_running":              running,
-	"vllm:num_requests_waiting":              waiting,
+var roleByName = map[string]metricRole{
+	"vllm:request_prompt_tokens_count":       roleFinished,
+	"vllm:request_prompt_tokens_sum":         rolePromptSum,
+	"vllm:request_generation_tokens_sum":     roleOutputSum,
+	"vllm:request_prompt_tokens_bucket":      rolePromptBucket,
+	"vllm:request_generation_tokens_bucket":  roleOutputBucket,
+	"vllm:prefix_cache_hits_total":           roleHits,
+	"vllm:prefix_cache_queries_total":        roleQueried,
+	"vllm:external_prefix_cache_hits_total":  roleExternalHits,
+	"vllm:gpu_prefix_cache_hits_total":       roleHits, // the earlier names; a version with both keeps its ratio
+	"vllm:gpu_prefix_cache_queries_total":    roleQueried,
+	"vllm:time_to_first_token_seconds_count": roleBegun,
+	"vllm:prompt_tokens_total":               roleAllPrompts,
+	"vllm:generation_tokens_total":           roleAllOutputs,
+	"vllm:num_preemptions_total":             rolePreempted,
+	"vllm:num_requests_running":              roleRunning,
+	"vllm:num_requests_waiting":              roleWaiting,
 
-	"sglang:num_requests_total":                 finished,
-	"sglang:prompt_tokens_total":                promptSum,
-	"sglang:generation_tokens_total":            outputSum,
-	"sglang:prompt_tokens_histogram_bucket":     promptBucket,
-	"sglang:generation_tokens_histogram_bucket": outputBucket,
-	"sglang:cached_tokens_total":                hits,
-	"sglang:num_running_reqs":                   running,
-	"sglang:num_queue_reqs":                     waiting,
-	"sglang:num_grammar_queue_reqs":             waiting,
-	"sglang:num_prefill_bootstrap_queue_reqs":   waiting,
-	"sglang:num_decode_prealloc_queue_reqs":     waiting,
-	"sglang:num_decode_transfer_queue_reqs":     waiting,
+	"sglang:num_requests_total":                 roleFinished,
+	"sglang:prompt_tokens_total":                rolePromptSum,
+	"sglang:generation_tokens_total":            roleOutputSum,
+	"sglang:prompt_tokens_histogram_bucket":     rolePromptBucket,
+	"sglang:generation_tokens_histogram_bucket": roleOutputBucket,
+	"sglang:cached_tokens_total":                roleHits,
+	"sglang:num_running_reqs":                   roleRunning,
+	"sglang:num_queue_reqs":                     roleWaiting,
+	"sglang:num_grammar_queue_reqs":             roleWaiting,
+	"sglang:num_prefill_bootstrap_queue_reqs":   roleWaiting,
+	"sglang:num_decode_prealloc_queue_reqs":     roleWaiting,
+	"sglang:num_decode_transfer_queue_reqs":     roleWaiting,
 
-	pickerQueue: held,
+	pickerQueue: roleGatewayQueue,
 }
 
 const pickerQueue = "llm_d_epp_flow_control_queue_size"
@@ -81,8 +81,8 @@ const pickerQueue = "llm_d_epp_flow_control_queue_size"
 // nameParts splits a name after the engine's. KServe and Ray put their own before it, and collectors replace the colon.
 var nameParts = regexp.MustCompile(`^(.*(vllm|sglang)[:_])(\w+)$`)
 
-// splitName returns a metric's key in [roles] if it has one, and the start that all names of its server share.
-func splitName(name string) (key, start string) {
+// splitName returns a metric's key in [roleByName] if it has one, and the start that all names of its server share.
+func splitName(name string) (key, prefix string) {
 	if strings.HasSuffix(name, "_flow_control_queue_size") {
 		return pickerQueue, ""
 	}
@@ -91,7 +91,7 @@ func splitName(name string) (key, start string) {
 		return "", ""
 	}
 	key = parts[2] + ":" + parts[3]
-	if roles[key] == unknown {
+	if roleByName[key] == roleUnknown {
 		key += "_total" // which OpenTelemetry's collector may drop
 	}
 	return key, parts[1]
@@ -103,13 +103,13 @@ func nameOf(labels model.Metric) string {
 	return key
 }
 
-func roleOf(labels model.Metric) role { return roles[nameOf(labels)] }
+func roleOf(labels model.Metric) metricRole { return roleByName[nameOf(labels)] }
 
 func isSGLang(labels model.Metric) bool { return strings.HasPrefix(nameOf(labels), "sglang") }
 
 // namesOf returns the names of the metrics with some roles, or of all.
-func namesOf(wanted ...role) (names []string) {
-	for name, r := range roles {
+func namesOf(wanted ...metricRole) (names []string) {
+	for name, r := range roleByName {
 		if wanted == nil || slices.Contains(wanted, r) {
 			names = append(names, name)
 		}
@@ -122,7 +122,7 @@ func namesOf(wanted ...role) (names []string) {
 var (
 	serviceLabels = []model.LabelName{"model_name", "job"}
 	rankLabels    = []model.LabelName{"engine", "dp_rank"}
-	// engineLabels are those that the engines give to the metrics in [roles]. All others name a server.
+	// engineLabels are those that the engines give to the metrics in [roleByName]. All others name a server.
 	engineLabels = []model.LabelName{
 		model.MetricNameLabel, model.BucketLabel, "model_name", "engine",
 		"engine_type", "dp_rank", "tp_rank", "pp_rank", "moe_ep_rank", "priority", "is_streaming", "cache_source",

@@ -66,7 +66,7 @@ func parseURL(text string) (*url.URL, error) {
 }
 
 // RoundTrip sends the token, if there is one, and follows no redirect. It keeps the server's reason for a failure.
-func (p *prometheus) RoundTrip(r *http.Request) (*http.Response, error) {
+func (p *prometheusClient) RoundTrip(r *http.Request) (*http.Response, error) {
 	if strings.ContainsAny(p.token, "\r\n") {
 		return nil, usererr.New("%s has a line break", tokenVariable).Remedy("Set it to the token alone, on one line.")
 	}
@@ -92,46 +92,46 @@ func (p *prometheus) RoundTrip(r *http.Request) (*http.Response, error) {
 
 // statusError refuses a response, for which the server may have given a reason.
 func statusError(status int, reason string) error {
-	refusal := func(reason string) *usererr.Error {
+	newError := func(reason string) *usererr.Error {
 		return usererr.New("the server answered with status %d (%.250s)", status, cmp.Or(reason, http.StatusText(status)))
 	}
 
 	switch {
 	case strings.Contains(reason, "no org id"): // Mimir and Cortex
-		return refusal(reason).Remedy("Give the address of a proxy that names your tenant in the header X-Scope-OrgID.")
+		return newError(reason).Remedy("Give the address of a proxy that names your tenant in the header X-Scope-OrgID.")
 	case status == http.StatusUnauthorized, status == http.StatusForbidden:
-		return refusal(reason).Remedy("Put a valid bearer token into the environment variable %s.", tokenVariable)
+		return newError(reason).Remedy("Put a valid bearer token into the environment variable %s.", tokenVariable)
 	case status == http.StatusNotFound:
-		return refusal(reason).Remedy("Give the address of a Prometheus, without /api/v1/query.")
+		return newError(reason).Remedy("Give the address of a Prometheus, without /api/v1/query.")
 	case status/100 == 3: // The reason may repeat the URL.
-		return refusal("").Remedy("Give the final address, because redirects are not followed.")
+		return newError("").Remedy("Give the final address, because redirects are not followed.")
 	}
-	return refusal(reason)
+	return newError(reason)
 }
 
 // reasonOf returns the text of a failure without the request's credentials, or "" for a web page.
-func (p *prometheus) reasonOf(body io.Reader, r *http.Request) string {
+func (p *prometheusClient) reasonOf(body io.Reader, r *http.Request) string {
 	text, _ := io.ReadAll(io.LimitReader(body, 1<<16)) // a part is better than nothing
 	reason := strings.TrimSpace(cmp.Or(gjson.GetBytes(text, "error").Str, gjson.GetBytes(text, "error.message").Str, string(text)))
 	if strings.HasPrefix(reason, "<") {
 		return ""
 	}
 	_, credentials, _ := strings.Cut(r.Header.Get("Authorization"), " ")
-	reason = without(reason, slices.Concat([]string{credentials}, p.secrets, p.private))
+	reason = redact(reason, slices.Concat([]string{credentials}, p.secrets, p.privateValues))
 	return human.EscapeControls(strings.Join(strings.Fields(reason), " "))
 }
 
-// prometheus reads the raw samples of a period.
-type prometheus struct {
-	api     v1.API
-	period  frommetrics.Span
-	token   string
-	secrets []string
-	private []string // the URL's user and the values of its query, which may be too short to hide in every text
+// prometheusClient reads the raw samples of a period.
+type prometheusClient struct {
+	api           v1.API
+	period        frommetrics.Span
+	token         string
+	secrets       []string
+	privateValues []string // the URL's user and the values of its query, which may be too short to hide in every text
 }
 
 // fetch reads the counts of requests first. They are a small part of the samples, and decide most refusals.
-func fetch(address string, s Selection, timeout time.Duration) (*observation, error) {
+func fetch(address string, selection Selection, timeout time.Duration) (*observation, error) {
 	u, err := parseURL(address)
 	if err != nil {
 		return nil, err
@@ -139,54 +139,54 @@ func fetch(address string, s Selection, timeout time.Duration) (*observation, er
 	token := strings.TrimSpace(os.Getenv(tokenVariable))
 	nowMs := time.Now().UnixMilli()
 	password, _ := u.User.Password()
-	p := prometheus{
-		period: s.span(frommetrics.Span{FromMs: nowMs - 24*hourMs, ToMs: nowMs}),
+	p := prometheusClient{
+		period: selection.span(frommetrics.Span{FromMs: nowMs - 24*hourMs, ToMs: nowMs}),
 		token:  token, secrets: []string{token, password, u.RawQuery},
 	}
-	p.private = append(slices.Concat(slices.Collect(maps.Values(u.Query()))...), u.User.Username())
-	web := &http.Client{Transport: &p, Timeout: timeout}
+	p.privateValues = append(slices.Concat(slices.Collect(maps.Values(u.Query()))...), u.User.Username())
+	httpClient := &http.Client{Transport: &p, Timeout: timeout}
 	if strings.HasSuffix(u.Path, "/metrics") {
-		response, err := web.Get(address)
+		response, err := httpClient.Get(address)
 		if err != nil {
 			return nil, p.withoutSecrets(err)
 		}
 		defer response.Body.Close()
-		return nil, refusePage(response.Body, s)
+		return nil, singlePageError(response.Body, selection)
 	}
-	client, _ := api.NewClient(api.Config{Address: address, Client: web}) // the address is valid
+	client, _ := api.NewClient(api.Config{Address: address, Client: httpClient}) // the address is valid
 	p.api = v1.NewAPI(client)
 
-	names := p.names()
+	names := p.metricNames()
 	counters := lists.Filter(names, func(name string) bool {
 		key, _ := splitName(name)
-		return roles[key] == finished
+		return roleByName[key] == roleFinished
 	})
-	counted := newFleet(s, p.period)
-	if err := p.read(s, counters, counted, false); err != nil {
+	firstPass := newFleet(selection, p.period)
+	if err := p.read(selection, counters, firstPass, false); err != nil {
 		return nil, err
 	}
-	if len(counted.servers) == 0 {
-		_ = p.read(Selection{}, counters, counted, false) // only for the message
-		return nil, counted.noSeries()
+	if len(firstPass.servers) == 0 {
+		_ = p.read(Selection{}, counters, firstPass, false) // only for the message
+		return nil, firstPass.noSeriesError()
 	}
 	names = lists.Filter(names, func(name string) bool {
-		key, start := splitName(name)
-		return roles[key] == held || counted.nameStarts[start]
+		key, prefix := splitName(name)
+		return roleByName[key] == roleGatewayQueue || firstPass.namePrefixes[prefix]
 	})
-	all := newFleet(s, p.period)
-	if err := p.read(s, names, all, true); err != nil {
+	secondPass := newFleet(selection, p.period)
+	if err := p.read(selection, names, secondPass, true); err != nil {
 		return nil, err
 	}
-	return all.observation()
+	return secondPass.buildObservation()
 }
 
-// names returns the metrics that have a role, as this Prometheus spells them. If it lists none, as behind a proxy that
+// metricNames returns the metrics that have a role, as this Prometheus spells them. If it lists none, as behind a proxy that
 // allows only queries, it returns their usual spellings.
-func (p *prometheus) names() (names []string) {
+func (p *prometheusClient) metricNames() (names []string) {
 	listed, warnings, _, _ := p.api.LabelValues(context.Background(), model.MetricNameLabel, nil,
 		time.UnixMilli(p.period.FromMs), time.UnixMilli(p.period.ToMs))
 	for _, name := range listed {
-		if key, _ := splitName(string(name)); roles[key] != unknown {
+		if key, _ := splitName(string(name)); roleByName[key] != roleUnknown {
 			names = append(names, string(name))
 		}
 	}
@@ -202,37 +202,37 @@ func (p *prometheus) names() (names []string) {
 
 // read asks hour by hour, which stays below the limits on a query's samples. Unless it is the last reading, it
 // counts as no progress.
-func (p *prometheus) read(s Selection, names []string, into *fleet, isLast bool) error {
+func (p *prometheusClient) read(selection Selection, names []string, collector *fleetCollector, isLastPass bool) error {
 	hours := int((p.period.Ms() + hourMs - 1) / hourMs)
-	done := 0
-	for left := hours - 1; left >= 0; left-- {
-		endMs := p.period.ToMs - int64(left)*hourMs
-		matrix, err := p.queryEach(s, names, endMs)
+	hoursDone := 0
+	for hoursLeft := hours - 1; hoursLeft >= 0; hoursLeft-- {
+		endMs := p.period.ToMs - int64(hoursLeft)*hourMs
+		matrix, err := p.queryEach(selection, names, endMs)
 		if err != nil {
-			return usererr.New("the hour up to %s cannot be read: %w", moment(endMs), p.withoutSecrets(err))
+			return usererr.New("the hour up to %s cannot be read: %w", formatTime(endMs), p.withoutSecrets(err))
 		}
-		if err := into.add(matrix); err != nil {
+		if err := collector.add(matrix); err != nil {
 			return err
 		}
-		if isLast {
-			done++
+		if isLastPass {
+			hoursDone++
 		}
-		if tell := Progress.Load(); tell != nil {
-			(*tell)(done, hours)
+		if report := Progress.Load(); report != nil {
+			(*report)(hoursDone, hours)
 		}
 	}
 	return nil
 }
 
 // queryEach asks for a few metrics at a time.
-func (p *prometheus) queryEach(s Selection, names []string, endMs int64) (model.Matrix, error) {
-	const atOnce = 4
+func (p *prometheusClient) queryEach(selection Selection, names []string, endMs int64) (model.Matrix, error) {
+	const maxParallel = 4
 	parts := make([]model.Matrix, len(names))
 	group, ctx := errgroup.WithContext(context.Background())
-	group.SetLimit(atOnce)
+	group.SetLimit(maxParallel)
 	for i, name := range names {
 		group.Go(func() (err error) {
-			parts[i], err = p.query(ctx, s.selector(name), endMs)
+			parts[i], err = p.query(ctx, selection.selector(name), endMs)
 			return err
 		})
 	}
@@ -241,7 +241,7 @@ func (p *prometheus) queryEach(s Selection, names []string, endMs int64) (model.
 }
 
 // query returns the samples of an hour. A range selector gives them as they were scraped, which query_range does not.
-func (p *prometheus) query(ctx context.Context, selector string, endMs int64) (model.Matrix, error) {
+func (p *prometheusClient) query(ctx context.Context, selector string, endMs int64) (model.Matrix, error) {
 	value, warnings, _, err := p.api.Query(ctx, selector+"[1h]", time.UnixMilli(endMs))
 	matrix, isMatrix := value.(model.Matrix)
 	switch {
@@ -250,7 +250,7 @@ func (p *prometheus) query(ctx context.Context, selector string, endMs int64) (m
 	case err != nil:
 		return nil, err
 	case len(warnings) > 0:
-		return nil, refuseWarning(warnings[0])
+		return nil, partialAnswerError(warnings[0])
 	case !isMatrix || slices.Contains(matrix, nil):
 		return nil, errNoMatrix
 	}
@@ -258,7 +258,7 @@ func (p *prometheus) query(ctx context.Context, selector string, endMs int64) (m
 }
 
 // withoutSecrets also shortens an error, whose text the server may have chosen.
-func (p *prometheus) withoutSecrets(err error) error {
+func (p *prometheusClient) withoutSecrets(err error) error {
 	if withURL, ok := errors.AsType[*url.Error](err); ok {
 		err = withURL.Err
 	}
@@ -266,11 +266,11 @@ func (p *prometheus) withoutSecrets(err error) error {
 		err = usererr.New("the server cannot be reached (%v)", failed.Err).
 			Remedy("Check the host and the port, and that the server is running.")
 	}
-	return usererr.Of(err).Edited(func(text string) string { return fmt.Sprintf("%.400s", without(text, p.secrets)) })
+	return usererr.Of(err).Edited(func(text string) string { return fmt.Sprintf("%.400s", redact(text, p.secrets)) })
 }
 
-// without hides the longer secrets first, since they may contain the shorter.
-func without(text string, secrets []string) string {
+// redact hides the longer secrets first, since they may contain the shorter.
+func redact(text string, secrets []string) string {
 	for _, secret := range slices.SortedFunc(slices.Values(secrets), func(a, b string) int { return len(b) - len(a) }) {
 		if secret != "" {
 			text = strings.ReplaceAll(text, secret, "***")

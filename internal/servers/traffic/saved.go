@@ -34,68 +34,68 @@ var (
 // readSaved streams the answers in a file. Only one that is no strict JSON, such as an edited one with comments, is
 // held as a whole.
 func readSaved(in *trace.Input, text io.Reader) (model.Matrix, error) {
-	all, err := readAnswers(text)
+	matrix, err := readAnswers(text)
 	if err == nil {
-		return all, nil
+		return matrix, nil
 	}
-	again, failure := in.Text()
-	if failure != nil {
-		return nil, failure
+	reopened, readErr := in.Text()
+	if readErr != nil {
+		return nil, readErr
 	}
-	whole, failure := textfile.ReadAll(again)
-	if failure != nil {
+	content, readErr := textfile.ReadAll(reopened)
+	if readErr != nil {
 		return nil, err
 	}
-	return readAnswers(bytes.NewReader(textfile.JSON(whole)))
+	return readAnswers(bytes.NewReader(textfile.JSON(content)))
 }
 
 // readAnswers reads the saved answers of /api/v1/query in a text.
-func readAnswers(r io.Reader) (all model.Matrix, err error) {
+func readAnswers(r io.Reader) (matrix model.Matrix, err error) {
 	for d := json.NewDecoder(r); ; {
-		var a answer
+		var answer savedAnswer
 		start, err := d.Token()
 		if err == io.EOF {
-			return all, nil
+			return matrix, nil
 		}
 		if start == json.Delim('{') {
-			err = a.readMembers(d)
+			err = answer.readMembers(d)
 		}
 		switch {
 		case err != nil:
 			return nil, usererr.New("the file is not a whole answer of Prometheus, because %.200s", jsonfield.Explain(err)).
 				Remedy("Save the answer again, unchanged.")
-		case a.failure != "":
-			return nil, usererr.New("the file has no samples, because its query failed with %.200q", a.failure).
+		case answer.queryError != "":
+			return nil, usererr.New("the file has no samples, because its query failed with %.200q", answer.queryError).
 				Remedy("Correct the query, and save its answer again.")
-		case len(a.warnings) > 0:
-			return nil, refuseWarning(fmt.Sprintf("%.200s", a.warnings[0]))
-		case a.resultType == "streams":
+		case len(answer.warnings) > 0:
+			return nil, partialAnswerError(fmt.Sprintf("%.200s", answer.warnings[0]))
+		case answer.resultType == "streams":
 			return nil, usererr.New("this answer of Loki does not begin with the log of vLLM or SGLang").
 				Remedy("Query only the containers of the engines.")
-		case a.resultType != "matrix":
+		case answer.resultType != "matrix":
 			return nil, errNoMatrix
 		}
-		all = append(all, a.used...)
+		matrix = append(matrix, answer.series...)
 	}
 }
 
-// answer is one saved answer. Most of its series have no role, so they are decoded one at a time.
-type answer struct {
-	failure, resultType string
-	warnings            []string
-	used                model.Matrix
-	hasData             bool
+// savedAnswer is one saved answer. Most of its series have no role, so they are decoded one at a time.
+type savedAnswer struct {
+	queryError, resultType string
+	warnings               []string
+	series                 model.Matrix
+	hasData                bool
 }
 
 // readMembers reads the rest of the answer's object, or of its data.
-func (a *answer) readMembers(d *json.Decoder) error {
-	return untilEnd(d, func() error {
+func (a *savedAnswer) readMembers(d *json.Decoder) error {
+	return readUntilEnd(d, func() error {
 		key, err := d.Token()
 		switch key {
 		case nil:
 			return err
 		case "error":
-			return d.Decode(&a.failure)
+			return d.Decode(&a.queryError)
 		case "warnings":
 			return d.Decode(&a.warnings)
 		case "resultType":
@@ -107,7 +107,7 @@ func (a *answer) readMembers(d *json.Decoder) error {
 				a.hasData = true
 				return a.readMembers(d)
 			case start == json.Delim('['):
-				return untilEnd(d, func() error { return a.readSeries(d) })
+				return readUntilEnd(d, func() error { return a.readSeries(d) })
 			}
 			return err
 		}
@@ -115,19 +115,19 @@ func (a *answer) readMembers(d *json.Decoder) error {
 	})
 }
 
-func (a *answer) readSeries(d *json.Decoder) error {
+func (a *savedAnswer) readSeries(d *json.Decoder) error {
 	var text json.RawMessage
 	if err := d.Decode(&text); err != nil {
 		return err
 	}
-	if key, _ := splitName(gjson.GetBytes(text, "metric.__name__").Str); roles[key] == unknown {
+	if key, _ := splitName(gjson.GetBytes(text, "metric.__name__").Str); roleByName[key] == roleUnknown {
 		return nil
 	}
 	if !utf8.Valid(text) {
 		return errors.New("a series is not valid UTF-8")
 	}
 	stream := &model.SampleStream{}
-	a.used = append(a.used, stream)
+	a.series = append(a.series, stream)
 	err := json.Unmarshal(text, stream)
 	if number, ok := errors.AsType[*strconv.NumError](err); ok {
 		return usererr.New("a sample has %s in place of a number", human.Printable(number.Num))
@@ -135,8 +135,8 @@ func (a *answer) readSeries(d *json.Decoder) error {
 	return err
 }
 
-// untilEnd reads each element of an open array or object, and then its end.
-func untilEnd(d *json.Decoder, read func() error) error {
+// readUntilEnd reads each element of an open array or object, and then its end.
+func readUntilEnd(d *json.Decoder, read func() error) error {
 	for d.More() {
 		if err := read(); err != nil {
 			return err
@@ -146,26 +146,26 @@ func untilEnd(d *json.Decoder, read func() error) error {
 	return err
 }
 
-// ofAnswers reads samples in any order. A period without an end counts back from the last one.
-func ofAnswers(matrix model.Matrix, s Selection) (*observation, error) {
-	whole := frommetrics.Span{FromMs: math.MaxInt64, ToMs: math.MinInt64}
+// observationOfAnswers reads samples in any order. A period without an end counts back from the last one.
+func observationOfAnswers(matrix model.Matrix, selection Selection) (*observation, error) {
+	fullSpan := frommetrics.Span{FromMs: math.MaxInt64, ToMs: math.MinInt64}
 	for _, stream := range matrix {
 		for _, v := range stream.Values {
-			whole.FromMs = min(whole.FromMs, int64(v.Timestamp))
-			whole.ToMs = max(whole.ToMs, int64(v.Timestamp))
+			fullSpan.FromMs = min(fullSpan.FromMs, int64(v.Timestamp))
+			fullSpan.ToMs = max(fullSpan.ToMs, int64(v.Timestamp))
 		}
 	}
-	f := newFleet(s, s.span(whole))
+	f := newFleet(selection, selection.span(fullSpan))
 	if err := f.add(matrix); err != nil {
 		return nil, err
 	}
-	return f.observation()
+	return f.buildObservation()
 }
 
-// refusePage returns the error for one page of /metrics, with the means since its server started.
-func refusePage(r io.Reader, s Selection) error {
+// singlePageError returns the error for one page of /metrics, with the means since its server started.
+func singlePageError(r io.Reader, selection Selection) error {
 	const givePrometheus = "Give the address of a Prometheus that scrapes it"
-	refusal := usererr.New("one page of /metrics has no rate of requests, only totals")
+	pageErr := usererr.New("one page of /metrics has no rate of requests, only totals")
 
 	text, err := textfile.ReadAll(r)
 	if err != nil {
@@ -176,25 +176,25 @@ func refusePage(r io.Reader, s Selection) error {
 		lines = fmt.Appendf(lines, "%s\n", bytes.TrimSpace(line))
 	}
 	d := expfmt.SampleDecoder{Dec: expfmt.NewDecoder(bytes.NewReader(lines), expfmt.NewFormat(expfmt.TypeTextPlain)), Opts: &expfmt.DecodeOptions{}}
-	f := newFleet(s, frommetrics.Span{})
-	var sums counts
+	f := newFleet(selection, frommetrics.Span{})
+	var sums roleCounts
 	for samples := (model.Vector{}); d.Decode(&samples) == nil; {
-		for _, one := range samples {
-			r := roleOf(one.Metric)
-			if r.isGauge() || !f.selects(one.Metric) {
+		for _, sample := range samples {
+			r := roleOf(sample.Metric)
+			if r.isGauge() || !f.acceptSeries(sample.Metric) {
 				continue
 			}
-			sums[r] += float64(one.Value)
-			if r == promptSum && isSGLang(one.Metric) {
-				sums[queried] += float64(one.Value)
+			sums[r] += float64(sample.Value)
+			if r == rolePromptSum && isSGLang(sample.Metric) {
+				sums[roleQueried] += float64(sample.Value)
 			}
 		}
 	}
-	if err := f.checkOneService(); err != nil || min(sums[finished], sums[promptSum], sums[outputSum]) < 1 {
-		return errors.Join(refusal.Advise("trace.input", "%s.", givePrometheus), err)
+	if err := f.checkOneService(); err != nil || min(sums[roleFinished], sums[rolePromptSum], sums[roleOutputSum]) < 1 {
+		return errors.Join(pageErr.Advise("trace.input", "%s.", givePrometheus), err)
 	}
-	all := frommetrics.Step{Finished: int(sums[finished]), Hits: sums.reused(), Queried: sums[queried]}
-	all.Prompts.Sum = sums[promptSum]
-	all.Outputs.Sum = sums[outputSum]
-	return refusal.Advise("trace.input", "%s, or your peak --rate with the page's means: %s", givePrometheus, meanFlags(all))
+	total := frommetrics.Step{Finished: int(sums[roleFinished]), Hits: sums.reusedTokens(), Queried: sums[roleQueried]}
+	total.Prompts.Sum = sums[rolePromptSum]
+	total.Outputs.Sum = sums[roleOutputSum]
+	return pageErr.Advise("trace.input", "%s, or your peak --rate with the page's means: %s", givePrometheus, meanFlags(total))
 }

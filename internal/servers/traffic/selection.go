@@ -18,13 +18,13 @@ import (
 
 // Selection says which samples are read.
 type Selection struct {
-	matchers []matcher
+	matchers []labelMatcher
 	length   time.Duration // 0 without a period
 	end      time.Time     // zero unless the period names it
 }
 
-// matcher is a label matcher of PromQL.
-type matcher struct {
+// labelMatcher is a label matcher of PromQL.
+type labelMatcher struct {
 	label, operator, value string
 	pattern                *regexp.Regexp
 }
@@ -33,38 +33,38 @@ type matcher struct {
 var firstMatcher = regexp.MustCompile(`^\s*([a-zA-Z_]\w*)\s*(=~|!~|!=|=)\s*("(?:[^"\\]|\\.)*"|'[^']*'|[^\s,"'{}=~]+)\s*(?:,|$)`)
 
 // Select reads the values of --match and --period, which may be empty.
-func Select(match, period string) (s Selection, err error) {
+func Select(match, period string) (selection Selection, err error) {
 	var p setting.Problems
-	if !s.readMatch(match) {
+	if !selection.parseMatch(match) {
 		p.Add(invalid.Setting("match", match, usererr.Invalid(usererr.This, match, "label matchers of PromQL").
 			Remedy(`Write them like 'model_name="chat",pod=~"chat-.*"'.`)))
 	}
-	if period != "" && !s.readPeriod(period) {
+	if period != "" && !selection.parsePeriod(period) {
 		valid := usererr.Words("a duration or a range of times, from 1 s to %d days long", frommetrics.MaxDays)
 		p.Add(invalid.Setting("period", period, usererr.Invalid(usererr.This, period, valid).
 			Remedy("Write it like 7d, or like 2026-03-02T09:00:00Z..2026-03-02T17:00:00Z.")))
 	}
-	return s, p.Err()
+	return selection, p.Err()
 }
 
-func (s *Selection) readMatch(text string) bool {
+func (s *Selection) parseMatch(text string) bool {
 	for rest := strings.Trim(text, "{} "); rest != ""; {
 		parts := firstMatcher.FindStringSubmatch(rest)
 		if parts == nil {
 			return false
 		}
 		rest = rest[len(parts[0]):]
-		m := matcher{label: parts[1], operator: parts[2], value: strings.Trim(parts[3], "'")}
-		var badQuotes, badPattern error
+		m := labelMatcher{label: parts[1], operator: parts[2], value: strings.Trim(parts[3], "'")}
+		var quoteErr, patternErr error
 		if parts[3][0] == '"' {
-			m.value, badQuotes = strconv.Unquote(parts[3])
+			m.value, quoteErr = strconv.Unquote(parts[3])
 		}
 		pattern := m.value
 		if !strings.HasSuffix(m.operator, "~") {
 			pattern = regexp.QuoteMeta(pattern)
 		}
-		m.pattern, badPattern = regexp.Compile("^(?s:" + pattern + ")$")
-		if cmp.Or(badQuotes, badPattern) != nil {
+		m.pattern, patternErr = regexp.Compile("^(?s:" + pattern + ")$")
+		if cmp.Or(quoteErr, patternErr) != nil {
 			return false
 		}
 		s.matchers = append(s.matchers, m)
@@ -72,14 +72,14 @@ func (s *Selection) readMatch(text string) bool {
 	return true
 }
 
-func (s *Selection) readPeriod(text string) bool {
+func (s *Selection) parsePeriod(text string) bool {
 	length, err := model.ParseDuration(text)
 	s.length = time.Duration(length)
 	if first, last, isRange := strings.Cut(text, ".."); isRange {
-		from, badFrom := time.Parse(time.RFC3339, first)
+		from, fromErr := time.Parse(time.RFC3339, first)
 		s.end, err = time.Parse(time.RFC3339, last)
 		s.length = s.end.Sub(from)
-		err = cmp.Or(err, badFrom)
+		err = cmp.Or(err, fromErr)
 	}
 	return err == nil && s.length >= time.Second && s.length <= frommetrics.MaxDays*24*time.Hour
 }
@@ -96,13 +96,13 @@ func (s Selection) matches(labels model.Metric) bool {
 
 // exclusions keeps the negated matchers. The others describe servers, and a gateway has another job and other pods.
 func (s Selection) exclusions() Selection {
-	s.matchers = lists.Filter(s.matchers, func(m matcher) bool { return m.operator[0] == '!' && m.value != "" })
+	s.matchers = lists.Filter(s.matchers, func(m labelMatcher) bool { return m.operator[0] == '!' && m.value != "" })
 	return s
 }
 
 // selector returns the PromQL for the selected series of a metric. Google's managed Prometheus takes no pattern as a name.
 func (s Selection) selector(name string) string {
-	if key, _ := splitName(name); roles[key] == held {
+	if key, _ := splitName(name); roleByName[key] == roleGatewayQueue {
 		s = s.exclusions()
 	}
 	parts := []string{"__name__=" + strconv.Quote(name)}
@@ -121,8 +121,8 @@ func (s Selection) span(byDefault frommetrics.Span) frommetrics.Span {
 	return frommetrics.Span{FromMs: toMs - cmp.Or(s.length.Milliseconds(), byDefault.Ms()), ToMs: toMs}
 }
 
-// refuseForRebuilt is the error for a selection from the file in which a run has kept its traffic.
-func (s Selection) refuseForRebuilt() error {
+// alreadyRebuiltError is the error for a selection from the file in which a run has kept its traffic.
+func (s Selection) alreadyRebuiltError() error {
 	conflict := usererr.Conflict(usererr.This, "traffic that is already rebuilt from metrics").
 		Remedy("Remove %s. To take a part of the traffic, use reprise trace slice.", usererr.This)
 	if s.matchers != nil {

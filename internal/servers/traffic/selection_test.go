@@ -34,13 +34,13 @@ func TestAQueryNamesItsMetricsAndMatchers(t *testing.T) {
 	expect.Equal(t, "a gateway", selection.selector(pickerQueue),
 		`{__name__="llm_d_epp_flow_control_queue_size",pod!~"b.*"}`)
 
-	expect.Equal(t, "all names", len(namesOf()), len(roles))
+	expect.Equal(t, "all names", len(namesOf()), len(roleByName))
 }
 
 func TestAtMostEightValuesOfALabelAreListed(t *testing.T) {
 	const minValues = 2 // leaves out job
 	labels := labelValues{"job": {"a"}, "p": strings.Split("0123456789", "")}
-	expect.Equal(t, "list", labels.list(minValues), `p="0", p="1", p="2", p="3", p="4", p="5", p="6", p="7", 2 more`)
+	expect.Equal(t, "list", labels.format(minValues), `p="0", p="1", p="2", p="3", p="4", p="5", p="6", p="7", 2 more`)
 }
 
 func TestThePublicPartOfAnAddressHasNoSecret(t *testing.T) {

@@ -12,99 +12,99 @@ import (
 	"github.com/reprise-sim/reprise/internal/traces/frommetrics"
 )
 
-// longestStepMs is the longest time between two scrapes that shows more than means do. It allows for jitter.
-const longestStepMs = 121_000
+// maxStepMs is the longest time between two scrapes that shows more than means do. It allows for jitter.
+const maxStepMs = 121_000
 
-// server turns the scrapes of one server into steps.
-type server struct {
+// scrapedServer turns the scrapes of one server into steps.
+type scrapedServer struct {
 	frommetrics.Server
 	labels   model.LabelSet // that name it
 	address  string
-	series   []*series
-	has      [numRoles]bool
+	series   []*timeSeries
+	hasRole  [numRoles]bool
 	ranks    []string
 	isSGLang bool
 
-	pending   map[int64][]sample // by the time of their scrape
-	scrapedMs int64              // the time of the latest scrape
-	lastMs    int64              // and of the latest that was no dip
-	open      int                // running and waiting requests at that time
-	cancelled cancellations
+	pendingScrapes map[int64][]sample // by the time of their scrape
+	scrapedMs      int64              // the time of the latest scrape
+	lastMs         int64              // and of the latest that was no dip
+	numOpen        int                // running and waiting requests at that time
+	cancellations  cancelTracker
 
-	first    frommetrics.Step // from the server's start to its first scrape
-	totals   []total          // at each scrape
-	requests int              // of all steps
-	busiest  int              // the most requests that have finished in a step
-	falls    int              // of its counters
+	firstStep       frommetrics.Step // from the server's start to its first scrape
+	totals          []tokenTotals    // at each scrape
+	numRequests     int              // of all steps
+	maxStepRequests int              // the most requests that have finished in a step
+	numDecreases    int              // of its counters
 }
 
-// series is one time series of a server.
-type series struct {
-	server *server
-	role   role
-	gauge  gaugeID
-	bound  float64 // of a bucket
-	known  bool
-	last   float64 // for a counter, the highest since the server's start
-	lastMs int64
+// timeSeries is one time series of a server.
+type timeSeries struct {
+	server      *scrapedServer
+	role        metricRole
+	gauge       gaugeID
+	bucketBound float64 // of a bucket
+	hasValue    bool
+	lastValue   float64 // for a counter, the highest since the server's start
+	lastMs      int64
 }
 
 // gaugeID names the batch or a queue of a data-parallel rank.
 type gaugeID struct{ name, rank string }
 
 type sample struct {
-	*series
+	*timeSeries
 	value float64
 }
 
 // flush reads the pending scrapes. It drops those that it has seen, as at the edge between two queries.
-func (s *server) flush() error {
-	for _, atMs := range slices.Sorted(maps.Keys(s.pending)) {
+func (s *scrapedServer) flush() error {
+	for _, atMs := range slices.Sorted(maps.Keys(s.pendingScrapes)) {
 		isFirst := s.totals == nil
 		sinceMs := atMs - s.scrapedMs
 		if !isFirst && sinceMs <= 0 {
 			continue
 		}
-		fell := s.fallOf(s.pending[atMs], sinceMs)
+		cause := s.classifyDecrease(s.pendingScrapes[atMs], sinceMs)
 		s.scrapedMs = atMs
-		if fell != noFall && sinceMs >= sameMomentMs {
-			s.falls++
+		if cause != noDecrease && sinceMs >= sameMomentMs {
+			s.numDecreases++
 		}
-		switch fell {
-		case foreign:
-			return s.notOneServer("at " + moment(atMs) + " without a restart")
-		case dip:
+		switch cause {
+		case otherServer:
+			return s.mixedServersError("at " + formatTime(atMs) + " without a restart")
+		case staleSample:
 			continue
-		case restart:
-			s.cancelled = cancellations{hasBase: true}
-			for _, own := range s.series {
-				own.last = 0
+		case serverRestart:
+			s.cancellations = cancelTracker{hasBaseline: true}
+			for _, series := range s.series {
+				series.lastValue = 0
 			}
 		}
-		step := s.step(s.pending[atMs], atMs)
+		step := s.applyScrape(s.pendingScrapes[atMs], atMs)
 		if isFirst {
-			s.first = step
+			s.firstStep = step
 		} else {
-			s.add(step)
-			s.requests += step.Finished
+			s.addStep(step)
+			s.numRequests += step.Finished
 		}
 		s.lastMs = atMs
 	}
-	clear(s.pending)
+	clear(s.pendingScrapes)
 	return nil
 }
 
-func (s *server) add(step frommetrics.Step) {
+func (s *scrapedServer) addStep(step frommetrics.Step) {
 	last := len(s.Seen) - 1
 	switch {
-	case step.Ms() > longestStepMs:
+	case step.Ms() > maxStepMs:
 	case last >= 0 && s.Seen[last].ToMs == step.FromMs:
 		s.Seen[last].ToMs = step.ToMs
 	default:
 		s.Seen = append(s.Seen, step.Span)
 	}
-	if step.Ms() <= longestStepMs {
-		s.busiest = max(s.busiest, step.Finished)
+	if step.Ms() <= maxStepMs {
+		s.maxStepRequests = max(s.maxStepRequests, step.Finished)
 	}
 	if !isIdle(step) {
 		s.Steps = append(s.Steps, step)
@@ -115,80 +115,80 @@ func isIdle(s frommetrics.Step) bool {
 	return s.Finished+s.Running+s.Waiting == 0 && s.Growth == 0 && s.Prompts.Sum+s.Outputs.Sum+s.Queried == 0
 }
 
-// step returns what has changed up to a scrape.
-func (s *server) step(scrape []sample, atMs int64) frommetrics.Step {
+// applyScrape returns what has changed up to a scrape.
+func (s *scrapedServer) applyScrape(scrape []sample, atMs int64) frommetrics.Step {
 	// The first value of a late series is its base, but a running SGLang creates a counter when it first adds to it.
-	startsAtZero := s.totals == nil || s.isSGLang && slices.ContainsFunc(scrape, func(one sample) bool { return one.known })
-	var grown counts
+	startsAtZero := s.totals == nil || s.isSGLang && slices.ContainsFunc(scrape, func(point sample) bool { return point.hasValue })
+	var increases roleCounts
 	var histograms [numRoles]histogram
-	for _, one := range scrape {
-		isLate := !one.known && !startsAtZero
-		if isLate || one.role.isGauge() {
-			one.last = one.value
+	for _, point := range scrape {
+		isLate := !point.hasValue && !startsAtZero
+		if isLate || point.role.isGauge() {
+			point.lastValue = point.value
 		}
 		if isLate {
-			s.cancelled = cancellations{}
+			s.cancellations = cancelTracker{}
 		}
-		growth := max(0, one.value-one.last)
-		one.last += growth
-		one.lastMs = atMs
-		one.known = true
-		grown[one.role] += growth
-		if one.role == promptBucket || one.role == outputBucket {
-			histograms[one.role] = append(histograms[one.role], frommetrics.Bucket{UpTo: one.bound, Count: count(growth)})
+		growth := max(0, point.value-point.lastValue)
+		point.lastValue += growth
+		point.lastMs = atMs
+		point.hasValue = true
+		increases[point.role] += growth
+		if point.role == rolePromptBucket || point.role == roleOutputBucket {
+			histograms[point.role] = append(histograms[point.role], frommetrics.Bucket{UpTo: point.bucketBound, Count: requestCount(growth)})
 		}
 	}
-	now, isWhole := s.levels(atMs)
-	s.totals = append(s.totals, total{atMs: atMs, prompts: now[promptSum], outputs: now[outputSum]})
+	now, isComplete := s.currentCounts(atMs)
+	s.totals = append(s.totals, tokenTotals{atMs: atMs, prompts: now[rolePromptSum], outputs: now[roleOutputSum]})
 	step := frommetrics.Step{
 		Span:     frommetrics.Span{FromMs: s.lastMs, ToMs: atMs},
-		Finished: count(grown[finished]), Running: count(now[running]), Waiting: count(now[waiting]),
-		Prompts: frommetrics.Lengths{Sum: grown[promptSum], Buckets: histograms[promptBucket].buckets()},
-		Outputs: frommetrics.Lengths{Sum: grown[outputSum], Buckets: histograms[outputBucket].buckets()},
-		Hits:    grown.reused(), Queried: grown[queried],
+		Finished: requestCount(increases[roleFinished]), Running: requestCount(now[roleRunning]), Waiting: requestCount(now[roleWaiting]),
+		Prompts: frommetrics.Lengths{Sum: increases[rolePromptSum], Buckets: histograms[rolePromptBucket].buckets()},
+		Outputs: frommetrics.Lengths{Sum: increases[roleOutputSum], Buckets: histograms[roleOutputBucket].buckets()},
+		Hits:    increases.reusedTokens(), Queried: increases[roleQueried],
 	}
 	if s.isSGLang {
-		step.Queried = grown[promptSum]
+		step.Queried = increases[rolePromptSum]
 	}
-	step.Growth = step.Running + step.Waiting - s.open
-	s.open += step.Growth
-	if isWhole && s.has[begun] && s.has[running] {
-		s.cancelled.addTo(&step, now)
+	step.Growth = step.Running + step.Waiting - s.numOpen
+	s.numOpen += step.Growth
+	if isComplete && s.hasRole[roleBegun] && s.hasRole[roleRunning] {
+		s.cancellations.addTo(&step, now)
 	}
 	return step
 }
 
-// reused returns the tokens that were found in a cache. Some connectors leave a prompt's last token to compute.
-func (c counts) reused() float64 {
-	if enginelog.IsHandOver(c[queried]-max(c[begun], c[finished]), c[hits], c[external]) {
-		return c[hits]
+// reusedTokens returns the tokens that were found in a cache. Some connectors leave a prompt's last token to compute.
+func (c roleCounts) reusedTokens() float64 {
+	if enginelog.IsHandOver(c[roleQueried]-max(c[roleBegun], c[roleFinished]), c[roleHits], c[roleExternalHits]) {
+		return c[roleHits]
 	}
-	return c[hits] + c[external]
+	return c[roleHits] + c[roleExternalHits]
 }
 
-// levels adds up the latest values of the series, and reports whether the counts of requests are all of one scrape.
+// currentCounts adds up the latest values of the series, and reports whether the counts of requests are all of one scrape.
 // SGLang may repeat a gauge for each tensor-parallel rank, and list each priority beside the total.
-func (s *server) levels(atMs int64) (now counts, isWhole bool) {
-	isWhole = true
+func (s *scrapedServer) currentCounts(atMs int64) (now roleCounts, isComplete bool) {
+	isComplete = true
 	highest := map[gaugeID]float64{}
-	for _, own := range s.series {
-		isLive := own.known && atMs-own.lastMs <= longestStepMs
-		countsRequests := own.role == begun || own.role == finished || own.role == running
-		if isLive && countsRequests && own.lastMs != atMs {
-			isWhole = false
+	for _, series := range s.series {
+		isLive := series.hasValue && atMs-series.lastMs <= maxStepMs
+		countsRequests := series.role == roleBegun || series.role == roleFinished || series.role == roleRunning
+		if isLive && countsRequests && series.lastMs != atMs {
+			isComplete = false
 		}
-		if !own.role.isGauge() {
-			now[own.role] += own.last
-		} else if isLive && own.last > highest[own.gauge] {
-			now[own.role] += own.last - highest[own.gauge]
-			highest[own.gauge] = own.last
+		if !series.role.isGauge() {
+			now[series.role] += series.lastValue
+		} else if isLive && series.lastValue > highest[series.gauge] {
+			now[series.role] += series.lastValue - highest[series.gauge]
+			highest[series.gauge] = series.lastValue
 		}
 	}
-	return now, isWhole
+	return now, isComplete
 }
 
-// count returns a number of requests. Sums of such numbers cannot overflow.
-func count(value float64) int { return int(math.Round(min(value, 2*frommetrics.MaxRequests))) }
+// requestCount returns a number of requests. Sums of such numbers cannot overflow.
+func requestCount(value float64) int { return int(math.Round(min(value, 2*frommetrics.MaxRequests))) }
 
 // histogram counts the lengths up to each bound. Several series may have the same bound.
 type histogram []frommetrics.Bucket

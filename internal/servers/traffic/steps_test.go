@@ -18,7 +18,7 @@ func sum(tokens float64) frommetrics.Lengths { return frommetrics.Lengths{Sum: t
 
 func observed(t *testing.T, stepS int, text string) *observation {
 	t.Helper()
-	o, err := ofAnswers(matrixOf(stepS, text), Selection{})
+	o, err := observationOfAnswers(matrixOf(stepS, text), Selection{})
 	expect.NoError(t, err)
 	return o
 }
@@ -78,7 +78,7 @@ func TestMeansNameACacheOnlyIfItWasAsked(t *testing.T) {
 		vllm(`{a="b"}`, 1):                   "--input 100 --output 10 --cached 50.0%",
 		"vllm:request_prompt_tokens_count 1": "that scrapes it.",
 	} {
-		got := refusePage(strings.NewReader(strings.ReplaceAll(page, ",", "")), Selection{}).Error()
+		got := singlePageError(strings.NewReader(strings.ReplaceAll(page, ",", "")), Selection{}).Error()
 		expect.Equal(t, got, strings.HasSuffix(got, want), true)
 	}
 }
@@ -117,7 +117,7 @@ func TestTheLinesOfAServersEnginesFormOneStep(t *testing.T) {
 	expect.NoError(t, o.readLog("", strings.NewReader(text+text)))
 	expect.Equal(t, "time goes back for the next pod", o.servers, []frommetrics.Server{want, want})
 	expect.Says(t, "notes", o.notes, "lacks vLLM's version")
-	expect.NoError(t, o.selectOfLogs(Selection{length: 10 * time.Second}))
+	expect.NoError(t, o.selectLogPeriod(Selection{length: 10 * time.Second}))
 	expect.Equal(t, "the last 10 s", o.servers[0].Steps, want.Steps[1:])
 }
 
@@ -128,14 +128,14 @@ func TestALogNamesItsContextAndItsOtherServers(t *testing.T) {
 	for text, note := range map[string]string{server(900): "", server(800) + server(900): "1 server with other settings"} {
 		var o observation
 		expect.NoError(t, o.readLog("", strings.NewReader(text)))
-		expect.Equal(t, "context", o.context, 900)
+		expect.Equal(t, "context", o.maxContext, 900)
 		expect.Says(t, "notes", strings.Join(o.notes, ";"), note)
 	}
 }
 
 func TestAccessLinesAtTheStartBecomeEnds(t *testing.T) {
-	l := logged{byAccess: true, steps: []frommetrics.Step{{Finished: 5, Growth: 3}, {Finished: 1, Growth: 2}, {Finished: 1, Growth: -4}}}
-	expect.Equal(t, "steps", l.server().Steps, []frommetrics.Step{{Finished: 2, Growth: 3}, {Growth: 1}, {Finished: 4, Growth: -3}})
+	l := serverLog{usesAccessLines: true, steps: []frommetrics.Step{{Finished: 5, Growth: 3}, {Finished: 1, Growth: 2}, {Finished: 1, Growth: -4}}}
+	expect.Equal(t, "steps", l.buildServer().Steps, []frommetrics.Step{{Finished: 2, Growth: 3}, {Growth: 1}, {Finished: 4, Growth: -3}})
 	for growth, want := range map[[2]int]bool{{3, -3}: true, {4, -3}: false, {3, -4}: true} {
 		l.steps = []frommetrics.Step{{Finished: 2, Growth: growth[0]}, {Finished: 2, Growth: growth[1]}}
 		expect.Equal(t, growth, l.countsArrivals(), want)
@@ -144,7 +144,7 @@ func TestAccessLinesAtTheStartBecomeEnds(t *testing.T) {
 
 func TestOneUncountedRequestIsTolerated(t *testing.T) {
 	for growth, want := range map[int]bool{0: false, -1: false, -2: true} {
-		l := logged{steps: []frommetrics.Step{{Growth: growth}}}
+		l := serverLog{steps: []frommetrics.Step{{Growth: growth}}}
 		expect.Equal(t, growth, l.lacksCounts(), want)
 	}
 	idle := observation{servers: make([]frommetrics.Server, 2)}
@@ -152,7 +152,7 @@ func TestOneUncountedRequestIsTolerated(t *testing.T) {
 }
 
 func TestRequestsShareTheTokensOfAStretchOfSteps(t *testing.T) {
-	l := logged{steps: []frommetrics.Step{
+	l := serverLog{steps: []frommetrics.Step{
 		// 42 prompts of 100 tokens, and the equal of 41 outputs of 10
 		{Finished: 10, Running: 2, Prompts: sum(200), Outputs: sum(10)},
 		{Finished: 30, Running: 4, Prompts: sum(4000), Outputs: sum(400)},
@@ -161,7 +161,7 @@ func TestRequestsShareTheTokensOfAStretchOfSteps(t *testing.T) {
 		{Finished: 8, Running: 1},                             // too few would be left
 		{Finished: 8},
 	}}
-	l.poolTokens()
+	l.averageLengths()
 	for i, prompts := range []float64{1000, 3000, 6400, 1600, 1600} {
 		expect.Equal(t, i, l.steps[i].Prompts.Sum, prompts)
 		expect.Equal(t, i, l.steps[i].Outputs.Sum, prompts/10)

@@ -22,30 +22,30 @@ import (
 )
 
 // Fetch rebuilds the traffic that a Prometheus has seen. context is as for [frommetrics.From].
-func Fetch(address string, s Selection, context int) (*frommetrics.Traffic, error) {
+func Fetch(address string, selection Selection, context int) (*frommetrics.Traffic, error) {
 	if err := input.Check(Public(address)); err != nil {
 		return nil, err
 	}
-	o, err := fetch(address, s, queryTimeout)
+	o, err := fetch(address, selection, queryTimeout)
 	if err != nil {
-		return nil, named(Public(address), err)
+		return nil, withInputName(Public(address), err)
 	}
 	t, err := o.rebuild(context)
-	return t, named(Public(address), err)
+	return t, withInputName(Public(address), err)
 }
 
-// kind is what a file holds.
-type kind int
+// fileKind is what a file holds.
+type fileKind int
 
 const (
-	otherFile kind = iota
+	otherFile fileKind = iota
 	rebuiltFile
 	answerFile
 	pageFile
 	logFile
 )
 
-func kindOf(in *trace.Input) kind {
+func kindOf(in *trace.Input) fileKind {
 	head, _ := in.Head() // an unreadable file is of no kind
 	switch {
 	case frommetrics.IsFile(head):
@@ -64,10 +64,10 @@ func kindOf(in *trace.Input) kind {
 func Reads(in *trace.Input) bool { return kindOf(in) != otherFile }
 
 // Read is [Fetch] for saved answers, for logs, or for the file in which a run has kept its traffic.
-func Read(inputs []*trace.Input, s Selection, context int) (t *frommetrics.Traffic, err error) {
-	first := kindOf(inputs[0])
+func Read(inputs []*trace.Input, selection Selection, context int) (t *frommetrics.Traffic, err error) {
+	kind := kindOf(inputs[0])
 	for _, in := range inputs[1:] {
-		if kindOf(in) != first || first == rebuiltFile {
+		if kindOf(in) != kind || kind == rebuiltFile {
 			return nil, usererr.New("%s and %s cannot be read together", inputs[0].Name(), in.Name()).
 				Remedy("Give only engine logs, or only answers of Prometheus. To join other traffic, use reprise trace mix.")
 		}
@@ -80,7 +80,7 @@ func Read(inputs []*trace.Input, s Selection, context int) (t *frommetrics.Traff
 	o := &observation{source: "log"}
 	var samples model.Matrix
 	err = eachText(inputs, func(in *trace.Input, text io.Reader) (err error) {
-		switch first {
+		switch kind {
 		case rebuiltFile:
 			t, err = frommetrics.Read(text)
 			return err
@@ -91,22 +91,22 @@ func Read(inputs []*trace.Input, s Selection, context int) (t *frommetrics.Traff
 		case logFile:
 			return o.readLog(in.Name(), text)
 		}
-		return refusePage(text, s)
+		return singlePageError(text, selection)
 	})
 	switch {
 	case err != nil:
 		return nil, err
-	case first == answerFile:
-		o, err = ofAnswers(samples, s)
-	case first == logFile:
-		err = cmp.Or(o.selectOfLogs(s), o.checkDistinct())
-	case s.matchers != nil || s.length > 0:
-		err = s.refuseForRebuilt()
+	case kind == answerFile:
+		o, err = observationOfAnswers(samples, selection)
+	case kind == logFile:
+		err = cmp.Or(o.selectLogPeriod(selection), o.checkDistinct())
+	case selection.matchers != nil || selection.length > 0:
+		err = selection.alreadyRebuiltError()
 	}
 	if err == nil && t == nil {
 		t, err = o.rebuild(context)
 	}
-	return t, named(inputs[0].Name(), err)
+	return t, withInputName(inputs[0].Name(), err)
 }
 
 func eachText(inputs []*trace.Input, read func(*trace.Input, io.Reader) error) error {
@@ -119,13 +119,13 @@ func eachText(inputs []*trace.Input, read func(*trace.Input, io.Reader) error) e
 			err = read(in, text)
 		}
 		if err != nil {
-			return named(in.Name(), err)
+			return withInputName(in.Name(), err)
 		}
 	}
 	return nil
 }
 
-func named(name string, err error) error {
+func withInputName(name string, err error) error {
 	if err == nil {
 		return nil
 	}
@@ -134,13 +134,13 @@ func named(name string, err error) error {
 
 // observation is what a source says of its servers.
 type observation struct {
-	source  string
-	servers []frommetrics.Server
-	gateway []frommetrics.Step // of the queues before them
-	notes   []string
-	context int // the longest that a server has logged, or 0
+	source       string
+	servers      []frommetrics.Server
+	gatewaySteps []frommetrics.Step // of the queues before them
+	notes        []string
+	maxContext   int // the longest that a server has logged, or 0
 
-	leastServers int // that ran at once, if a log mixes their lines
+	minServers int // that ran at once, if a log mixes their lines
 }
 
 func (o *observation) checkDistinct() error {
@@ -154,30 +154,30 @@ func (o *observation) checkDistinct() error {
 }
 
 func (o *observation) rebuild(context int) (*frommetrics.Traffic, error) {
-	all := frommetrics.Total(o.servers)
-	if stepMs := frommetrics.UsualStepMs(o.servers); stepMs > longestStepMs && all.Finished > 0 {
+	total := frommetrics.Total(o.servers)
+	if stepMs := frommetrics.UsualStepMs(o.servers); stepMs > maxStepMs && total.Finished > 0 {
 		return nil, usererr.New("the samples must be at most 2 min apart, but are %s apart", human.Bound(float64(stepMs))).
-			Advise("trace.input", "Give their means instead, which are as good: %s --rate %.4g", meanFlags(all), peakRate(o.servers))
+			Advise("trace.input", "Give their means instead, which are as good: %s --rate %.4g", meanFlags(total), peakRate(o.servers))
 	}
-	if all.Outputs.Sum > 2*float64(all.Finished) && slices.ContainsFunc(o.servers, onlyPrefills) {
+	if total.Outputs.Sum > 2*float64(total.Finished) && slices.ContainsFunc(o.servers, onlyPrefills) {
 		return nil, usererr.New("some servers only prefill, so each request is counted twice").
 			Remedy("Give only the logs or the metrics of the decode pool.").
 			Advise("trace.match", "Select its metrics with --match LABEL=VALUE.")
 	}
-	t, err := frommetrics.From(o.servers, cmp.Or(min(context, o.context), context, o.context), o.gateway...)
+	t, err := frommetrics.From(o.servers, cmp.Or(min(context, o.maxContext), context, o.maxContext), o.gatewaySteps...)
 	if err != nil {
 		return nil, err
 	}
 	t.Source = o.source
-	t.Servers = max(t.Servers, o.leastServers)
+	t.Servers = max(t.Servers, o.minServers)
 	t.Notes = slices.Compact(o.notes)
 	return t, nil
 }
 
 // onlyPrefills reports whether a server ends real prompts with their first token. Health checks are shorter.
 func onlyPrefills(s frommetrics.Server) bool {
-	const leastRequests, leastPrompt = 20, 32
-	all := frommetrics.Total([]frommetrics.Server{s})
-	n := float64(all.Finished)
-	return n >= leastRequests && all.Prompts.Sum >= leastPrompt*n && all.Outputs.Sum < 1.5*n
+	const minRequests, minPromptTokens = 20, 32
+	total := frommetrics.Total([]frommetrics.Server{s})
+	n := float64(total.Finished)
+	return n >= minRequests && total.Prompts.Sum >= minPromptTokens*n && total.Outputs.Sum < 1.5*n
 }

@@ -40,7 +40,7 @@ func TestAComparisonSaysHowItAveragesRuns(t *testing.T) {
 	one := compare.Side{Runs: []string{"a"}, Measured: &metrics.Measurement{}}
 	two := compare.Side{Runs: []string{"b", "c"}, Measured: one.Measured}
 	for want, side := range map[bool]compare.Side{false: one, true: two} {
-		text := fmt.Sprint(heading(&compare.Result{Base: one, New: side}, false))
+		text := fmt.Sprint(headingTable(&compare.Result{Base: one, New: side}, false))
 		if strings.Contains(text, "geometric mean") != want {
 			t.Errorf("%d runs: %s", len(side.Runs), text)
 		}

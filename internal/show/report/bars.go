@@ -28,11 +28,11 @@ type barGroup struct {
 type bar struct {
 	Label, Total string
 	Run          int
-	Segments     []segment
+	Segments     []barSegment
 	means        compare.Means
 }
 
-type segment struct {
+type barSegment struct {
 	Key, Text string
 	Percent   string // width relative to the longest bar
 }
@@ -40,31 +40,31 @@ type segment struct {
 func (rep *Report) partBars() partBars {
 	detail := compare.DetailOf(plainRuns(rep.runs)...)
 	names := compare.PartNamesOf(plainRuns(rep.runs)...)
-	var slowest [][][]int32
+	var rowsByRunAndGroup [][][]int32
 	for _, r := range rep.runs {
-		slowest = append(slowest, compare.Slowest(r.Run, 1, 0.1, 0.01))
+		rowsByRunAndGroup = append(rowsByRunAndGroup, compare.Slowest(r.Run, 1, 0.1, 0.01))
 	}
-	b, used := partBars{Note: detail.Note(), Empty: rep.runs[0].whyEmpty()}, map[string]bool{}
+	bars, used := partBars{Note: detail.Note(), Empty: rep.runs[0].whyEmpty()}, map[string]bool{}
 	for i, title := range [...]string{"all requests", "slowest 10 %", "slowest 1 %"} {
 		g := barGroup{Title: title}
 		for k, r := range rep.runs {
-			if rows := slowest[k][i]; rows != nil {
+			if rows := rowsByRunAndGroup[k][i]; rows != nil {
 				g.Bars = append(g.Bars, bar{Label: r.Name, Run: r.number, means: compare.Split(r.Run, detail, rows)})
 			}
 		}
 		if g.Bars != nil {
-			b.Groups = append(b.Groups, g)
+			bars.Groups = append(bars.Groups, g)
 		}
 	}
-	for _, g := range b.Groups {
-		g.layOut(b.longest(), names[:], used)
+	for _, g := range bars.Groups {
+		g.layOut(bars.longestMs(), names[:], used)
 	}
-	b.Legend = slices.DeleteFunc(names[:], func(p compare.PartName) bool { return !used[p.Key] })
-	return b
+	bars.Legend = slices.DeleteFunc(names[:], func(p compare.PartName) bool { return !used[p.Key] })
+	return bars
 }
 
-// longest returns the time that fills the width. All groups share that scale.
-func (p *partBars) longest() (ms float64) {
+// longestMs returns the time that fills the width. All groups share that scale.
+func (p *partBars) longestMs() (ms float64) {
 	for _, g := range p.Groups {
 		for _, b := range g.Bars {
 			ms = max(ms, b.means.Total())
@@ -74,14 +74,14 @@ func (p *partBars) longest() (ms float64) {
 }
 
 // layOut builds the bar segments and records in used which parts occur.
-func (g *barGroup) layOut(longest float64, names []compare.PartName, used map[string]bool) {
+func (g *barGroup) layOut(longestMs float64, names []compare.PartName, used map[string]bool) {
 	for i := range g.Bars {
 		b := &g.Bars[i]
 		b.Total = human.Duration(b.means.Total())
 		for k, ms := range b.means {
 			if name := names[k]; ms >= 0.001 {
 				used[name.Key] = true
-				b.Segments = append(b.Segments, segment{name.Key, name.Label + ": " + human.Duration(ms), fmt.Sprintf("%.2f", 100*ms/longest)})
+				b.Segments = append(b.Segments, barSegment{name.Key, name.Label + ": " + human.Duration(ms), fmt.Sprintf("%.2f", 100*ms/longestMs)})
 			}
 		}
 	}
@@ -94,24 +94,24 @@ var taskParts = [...]compare.PartName{
 	{Key: "waiting", Label: "think time", Definition: "time with neither, such as a user who thinks"},
 }
 
-// taskTimes returns a bar for each run whose tasks have several calls.
-func (rep *Report) taskTimes() (bars []bar) {
-	longest := 0.0
+// taskTimeBars returns a bar for each run whose tasks have several calls.
+func (rep *Report) taskTimeBars() (bars []bar) {
+	longestMs := 0.0
 	for _, r := range rep.runs {
-		if ms := r.Figure(summarykey.TasksMeanMakespanMs); ms > longest {
-			longest = ms
+		if ms := r.Figure(summarykey.TasksMeanMakespanMs); ms > longestMs {
+			longestMs = ms
 		}
 	}
 	for _, r := range rep.runs {
-		total := r.Figure(summarykey.TasksMeanMakespanMs)
-		b := bar{Label: "all tasks", Run: r.number, Total: human.Duration(total)}
-		if rep.several() {
+		totalMs := r.Figure(summarykey.TasksMeanMakespanMs)
+		b := bar{Label: "all tasks", Run: r.number, Total: human.Duration(totalMs)}
+		if rep.hasSeveralRuns() {
 			b.Label = r.Name
 		}
 		for _, p := range taskParts {
 			if ms := r.Figure("tasks.mean_" + p.Key + "_ms"); ms > 0 {
-				title := fmt.Sprintf("%s: %s (%s)", p.Label, human.Duration(ms), human.Percent(ms/total))
-				b.Segments = append(b.Segments, segment{p.Key, title, fmt.Sprintf("%.2f", 100*ms/longest)})
+				title := fmt.Sprintf("%s: %s (%s)", p.Label, human.Duration(ms), human.Percent(ms/totalMs))
+				b.Segments = append(b.Segments, barSegment{p.Key, title, fmt.Sprintf("%.2f", 100*ms/longestMs)})
 			}
 		}
 		if b.Segments != nil && r.tasks != nil {

@@ -68,7 +68,7 @@ func TestToolChromiumDrawsEveryPanel(t *testing.T) {
 func checkPage(t *testing.T, seen gjson.Result, rep *Report, empty string) {
 	panels, cells := seen.Get("panels").Map(), seen.Get("cells").Array()
 	overTime, _ := rep.pagePlots()
-	if problems := seen.Get("problems").Array(); len(problems) > 0 || len(panels) != len(rep.distributions())+len(overTime)+len(rep.frontiers())+2 || len(cells) < 24 {
+	if problems := seen.Get("problems").Array(); len(problems) > 0 || len(panels) != len(rep.distributionPlots())+len(overTime)+len(rep.frontierPlots())+2 || len(cells) < 24 {
 		t.Fatalf("%d panels, %d cells, problems: %v", len(panels), len(cells), problems)
 	}
 	for id, state := range panels {
@@ -111,7 +111,7 @@ func checkControls(t *testing.T, seen gjson.Result, rep *Report) {
 			}
 		}
 	}
-	if !rep.several() {
+	if !rep.hasSeveralRuns() {
 		return
 	}
 	if first := rep.runs[0]; !strings.Contains(seen.Get("mark").Str, first.Name+": "+human.Number(rep.tokenPoint(first)[1])) {

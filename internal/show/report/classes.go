@@ -10,38 +10,38 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// classes returns a table for each run whose requests have classes.
-func (rep *Report) classes() (tables []page.Table) {
+// classTables returns a table for each run whose requests have classes.
+func (rep *Report) classTables() (tables []page.Table) {
 	for _, r := range rep.runs {
 		if r.Summary.Get(summarykey.PerClass).IsArray() {
-			tables = append(tables, r.classes())
+			tables = append(tables, r.classTable())
 		}
 	}
 	return tables
 }
 
-func (r *run) classes() page.Table {
-	figures := []figure{{summarykey.MeasuredCalls, "requests", "count", "measured requests, lost ones included"}, {summarykey.MeasuredLost, "lost", "count", "due but not served"}}
+func (r *run) classTable() page.Table {
+	columns := []summaryMetric{{summarykey.MeasuredCalls, "requests", "count", "measured requests, lost ones included"}, {summarykey.MeasuredLost, "lost", "count", "due but not served"}}
 	for _, l := range []struct {
 		name string
 		*compare.Latency
 	}{{"TTFT", compare.TTFT}, {"TPOT", compare.TPOT}, {"E2E", compare.E2E}} {
-		f := statistic(l.Latency, "p99")
-		f.label = "p99 " + l.name
-		figures = append(figures, f)
+		m := latencyMetric(l.Latency, "p99")
+		m.label = "p99 " + l.name
+		columns = append(columns, m)
 	}
 	t := page.Table{Title: "Classes of " + r.Name, Head: page.Cells("class"), Run: r.number}
 	if targets := r.Targets().String(); targets != "" {
-		figures = append(figures, figure{summarykey.Attainment, "attainment", "share", "requests that meet the SLO of their class ÷ its requests"})
+		columns = append(columns, summaryMetric{summarykey.Attainment, "attainment", "share", "requests that meet the SLO of their class ÷ its requests"})
 		t.Note = "SLOs: " + targets + "."
 	}
-	for _, f := range figures {
-		t.Head = append(t.Head, f.name())
+	for _, m := range columns {
+		t.Head = append(t.Head, m.labelCell())
 	}
 	for i, class := range r.Summary.Get(summarykey.PerClass).Array() {
 		row := page.Cells(metrics.ClassName(class.Get("name").Str))
-		for _, f := range figures {
-			row = append(row, f.cellOf(class, fmt.Sprintf("per_class.%d.", i), r))
+		for _, m := range columns {
+			row = append(row, m.cellOf(class, fmt.Sprintf("per_class.%d.", i), r))
 		}
 		t.Add(row...)
 	}

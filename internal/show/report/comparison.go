@@ -15,12 +15,12 @@ import (
 )
 
 // Comparison lays out a comparison. all adds the less common figures and the paired requests.
-func Comparison(r *compare.Result, all bool) []page.Table {
-	tables := []page.Table{heading(r, true)}
+func Comparison(r *compare.Result, inFull bool) []page.Table {
+	tables := []page.Table{headingTable(r, true)}
 	if findings := findingsOf(r); findings != nil {
 		tables = append(tables, page.Table{Findings: findings})
 	}
-	tables = slices.Concat(tables, []page.Table{figureTable(r, all)}, groupTables(r))
+	tables = slices.Concat(tables, []page.Table{figureTable(r, inFull)}, groupTables(r))
 	if r.Parts != nil {
 		parts := partsTable(r.Parts)
 		if hasRepetitions(r) {
@@ -28,7 +28,7 @@ func Comparison(r *compare.Result, all bool) []page.Table {
 		}
 		tables = append(tables, parts)
 	}
-	if r.Pairs != nil && all {
+	if r.Pairs != nil && inFull {
 		tables = append(tables, pairsTable(r.Pairs))
 	}
 	return tables
@@ -46,21 +46,21 @@ func groupTables(r *compare.Result) (tables []page.Table) {
 }
 
 // findingsOf lists the findings of both sides, and then those of the comparison.
-func findingsOf(r *compare.Result) (all metrics.Findings) {
+func findingsOf(r *compare.Result) (findings metrics.Findings) {
 	for _, f := range r.Base.Findings {
 		if slices.Contains(r.New.Findings, f) {
-			all.Join(f.Reworded("both: %s", f.Text))
+			findings.Join(f.Reworded("both: %s", f.Text))
 		} else {
-			all.Join(f.Reworded("base: %s", f.Text))
+			findings.Join(f.Reworded("base: %s", f.Text))
 		}
 	}
 	for _, f := range r.New.Findings {
 		if !slices.Contains(r.Base.Findings, f) {
-			all.Join(f.Reworded("new: %s", f.Text))
+			findings.Join(f.Reworded("new: %s", f.Text))
 		}
 	}
-	all.Join(r.Findings...)
-	return all
+	findings.Join(r.Findings...)
+	return findings
 }
 
 // Differences formats differences on one line.
@@ -72,41 +72,41 @@ func Differences(list ...compare.Difference) string {
 	return strings.Join(texts, "; ")
 }
 
-// heading says what was compared, and how. all adds the details for which a screen has no room.
-func heading(r *compare.Result, all bool) (t page.Table) {
-	most := 4
-	if all {
-		most = math.MaxInt
+// headingTable says what was compared, and how. all adds the details for which a screen has no room.
+func headingTable(r *compare.Result, inFull bool) (t page.Table) {
+	maxChanges := 4
+	if inFull {
+		maxChanges = math.MaxInt
 	}
-	name := "changed"
-	for _, d := range r.Changed[:min(len(r.Changed), most)] {
-		t.AddText(name, Differences(d))
-		name = ""
+	label := "changed"
+	for _, d := range r.Changed[:min(len(r.Changed), maxChanges)] {
+		t.AddText(label, Differences(d))
+		label = ""
 	}
-	if more := len(r.Changed) - most; more > 0 {
-		t.AddText(name, human.Plural(more, "more key"))
+	if more := len(r.Changed) - maxChanges; more > 0 {
+		t.AddText(label, human.Plural(more, "more key"))
 	}
 	switch hasLog := r.Base.Log || r.New.Log; {
 	case hasLog && len(r.Changed) == 0:
-		t.AddText(name, "not known: a log does not record its settings")
+		t.AddText(label, "not known: a log does not record its settings")
 	case hasLog:
 		t.AddText("settings", "not known: a log does not record them")
 	case r.Method == compare.Crossed:
-		t.AddText(name, "perhaps the fleet: a replay does not record its GPUs or their layout")
+		t.AddText(label, "perhaps the fleet: a replay does not record its GPUs or their layout")
 	case len(r.Changed) == 0:
-		t.AddText(name, "no setting")
+		t.AddText(label, "no setting")
 	}
-	t.AddText(workRow(r, all))
+	t.AddText(workRow(r, inFull))
 	assumption := cmp.Or(r.MainAssumption, r.Assumption)
-	if all {
-		t.AddText("measured", windowsOf(r))
+	if inFull {
+		t.AddText("measured", describeWindows(r))
 		assumption = r.Assumption
 	}
-	t.AddText("drafts", draftsOf(r))
+	t.AddText("drafts", describeDrafts(r))
 	if slices.ContainsFunc(r.Figures, func(f compare.Figure) bool { return f.Completed != nil }) {
 		t.AddText("lost requests", "count as infinitely slow in percentiles")
 	}
-	t.AddText("compared", methodOf(r))
+	t.AddText("compared", describeMethod(r))
 	if hasRepetitions(r) {
 		t.AddText("averaged", "each side's runs; times by their geometric mean")
 	}
@@ -118,22 +118,22 @@ func heading(r *compare.Result, all bool) (t page.Table) {
 		reason = "on other traffic: " + reason
 	}
 	t.AddText("no verdict", reason)
-	for _, broken := range r.Regressions {
-		t.AddText("regression", broken)
+	for _, regression := range r.Regressions {
+		t.AddText("regression", regression)
 	}
 	return t
 }
 
 // workRow says whether both sides did the same work. all lists every difference.
-func workRow(r *compare.Result, all bool) (label, text string) {
+func workRow(r *compare.Result, inFull bool) (label, text string) {
 	switch {
 	case r.SameWork && r.IsTimedLoop:
 		return "same work", "the same load for the same time; a faster side gets more requests"
 	case r.SameWork && r.Pairing != nil:
-		return "same work", "in each pair; together " + workOf(r.Base)
+		return "same work", "in each pair; together " + describeWork(r.Base)
 	case r.SameWork:
-		return "same work", workOf(r.Base)
-	case all:
+		return "same work", describeWork(r.Base)
+	case inFull:
 		return "work differs", Differences(r.Work...)
 	}
 	return "work differs", firstDifference(r.Work)
@@ -147,22 +147,22 @@ func firstDifference(list []compare.Difference) string {
 	return Differences(list[0]) + "; " + human.Plural(len(list)-1, "more difference")
 }
 
-// draftsOf gives the share of accepted draft tokens on each side, unless neither had any.
-func draftsOf(r *compare.Result) string {
+// describeDrafts gives the share of accepted draft tokens on each side, unless neither had any.
+func describeDrafts(r *compare.Result) string {
 	if optional.Or(r.Base.DraftShare, 0)+optional.Or(r.New.DraftShare, 0) == 0 {
 		return ""
 	}
-	share := func(s compare.Side) string {
+	percent := func(s compare.Side) string {
 		if s.DraftShare == nil {
 			return "none reported"
 		}
 		return human.Percent(*s.DraftShare)
 	}
-	return "accepted, as a share of the output tokens: " + share(r.Base) + " → " + share(r.New)
+	return "accepted, as a share of the output tokens: " + percent(r.Base) + " → " + percent(r.New)
 }
 
-// windowsOf names the measured times, unless both sides measure their whole runs.
-func windowsOf(r *compare.Result) string {
+// describeWindows names the measured times, unless both sides measure their whole runs.
+func describeWindows(r *compare.Result) string {
 	span := func(m *metrics.Measurement) string {
 		if !m.Windowed {
 			return "the whole run"
@@ -179,7 +179,7 @@ func windowsOf(r *compare.Result) string {
 	}
 }
 
-func workOf(s compare.Side) string {
+func describeWork(s compare.Side) string {
 	completed := "all"
 	if s.Completed != s.Offered {
 		completed = human.Count(float64(s.Completed))
@@ -188,16 +188,16 @@ func workOf(s compare.Side) string {
 		human.Large(float64(s.InputTokens)), human.Large(float64(s.OutputTokens)), completed)
 }
 
-func kindOf(live bool) string {
+func runKind(live bool) string {
 	if live {
 		return "live"
 	}
 	return "simulated"
 }
 
-func methodOf(r *compare.Result) string {
+func describeMethod(r *compare.Result) string {
 	side := func(s compare.Side) string {
-		kind := kindOf(s.Live) + " run"
+		kind := runKind(s.Live) + " run"
 		if s.Log {
 			kind = "log"
 		}
@@ -229,8 +229,8 @@ func hasIntervals(r *compare.Result) bool {
 	return slices.ContainsFunc(r.Figures, func(f compare.Figure) bool { return f.Low.Known() })
 }
 
-// quantity formats a value in one of the units of figures and plots.
-func quantity(v float64, unit string) string {
+// formatQuantity formats a value in one of the units of figures and plots.
+func formatQuantity(v float64, unit string) string {
 	switch unit {
 	case "ms":
 		return human.Duration(v)
@@ -258,14 +258,14 @@ func partsTable(b *compare.Breakdown) page.Table {
 		total := apportion(columns[k])
 		columns[k] = slices.Insert(columns[k], 0, total)
 	}
-	ms := func(v float64) string { return human.Fixed(v/scale, decimals) + " ms" }
+	formatMs := func(v float64) string { return human.Fixed(v/scale, decimals) + " ms" }
 	for i, p := range slices.Concat([]compare.Part{b.Total}, b.Parts) {
 		v := [...]float64{columns[0][i], columns[1][i], columns[2][i], columns[3][i]}
 		if i > 0 {
 			p.Label = "  " + p.Name
 		}
 		if i == 0 || v != [4]float64{} {
-			row := page.Cells(p.Label, ms(v[0]), ms(v[1]), human.Signed(ms(v[1]-v[0])), ms(v[2]), ms(v[3]), human.Signed(ms(v[3]-v[2])))
+			row := page.Cells(p.Label, formatMs(v[0]), formatMs(v[1]), human.Signed(formatMs(v[1]-v[0])), formatMs(v[2]), formatMs(v[3]), human.Signed(formatMs(v[3]-v[2])))
 			row[0].Help = p.Definition
 			t.Add(row...)
 		}
@@ -306,7 +306,7 @@ func pairsTable(p *compare.Pairs) page.Table {
 func Variation(v *compare.Variation) page.Table {
 	t := page.Table{Head: page.Cells("", "free-running", "CV", "replayed", "CV", "reduction"),
 		Note: fmt.Sprintf("Means of %d free-running and %d replayed repetitions. CV = standard deviation ÷ mean; cumulative time = model + tool time.", v.Free, v.Replayed)}
-	cv := func(n compare.Number) string {
+	formatCV := func(n compare.Number) string {
 		switch {
 		case !n.Known():
 			return string(compare.NotMeasured)
@@ -316,12 +316,12 @@ func Variation(v *compare.Variation) page.Table {
 		return human.Percent(float64(n))
 	}
 	for _, s := range v.Figures {
-		mean := human.Short
+		formatMean := human.Short
 		if strings.HasSuffix(s.Key, "_ms") {
-			mean = human.Duration
+			formatMean = human.Duration
 		}
-		t.Add(page.Cells(s.Label, mean(float64(s.FreeMean)), cv(s.Free),
-			mean(float64(s.ReplayedMean)), cv(s.Replayed), quantity(float64(s.Factor), "×"))...)
+		t.Add(page.Cells(s.Label, formatMean(float64(s.FreeMean)), formatCV(s.Free),
+			formatMean(float64(s.ReplayedMean)), formatCV(s.Replayed), formatQuantity(float64(s.Factor), "×"))...)
 	}
 	return t
 }

@@ -29,55 +29,55 @@ func Compare(base, changed []*runs.Run, o compare.Options) (_ Compared, err erro
 
 // Tables lays the comparisons out for a terminal or Markdown. Several get a column for each system, and many, or
 // several loads, a row. all gives every comparison in full, with definitions.
-func (c Compared) Tables(all bool) []page.Table {
-	const more = "compare --all shows every figure."
+func (c Compared) Tables(inFull bool) []page.Table {
+	const hint = "compare --all shows every figure."
 	results, first := c.Results, c.Results[0]
 	tables := []page.Table{c.report.comparisonAnswer()}
-	needsRows := len(results) > mostInFull || len(results) > 1 && first.Load != ""
+	needsRows := len(results) > maxShownInFull || len(results) > 1 && first.Load != ""
 	switch {
-	case all && len(results) == 1:
-		return slices.Concat(tables, Comparison(first, true), []page.Table{legend(first)})
-	case all:
+	case inFull && len(results) == 1:
+		return slices.Concat(tables, Comparison(first, true), []page.Table{legendTable(first)})
+	case inFull:
 		tables = append(tables, systemsTable(results))
 		for _, r := range results {
 			tables = slices.Concat(tables, []page.Table{{Title: pairTitle(r)}}, Comparison(r, true))
 		}
-		return append(tables, legend(first))
+		return append(tables, legendTable(first))
 	case needsRows && first.Groups == nil:
 		return append(tables, page.Table{Findings: findingsOfMany(results)}, changesTable(results))
 	case len(results) > 1:
 		for _, r := range results {
-			t := heading(r, false)
+			t := headingTable(r, false)
 			t.Title = pairTitle(r)
 			tables = slices.Concat(tables, []page.Table{t}, groupTables(r))
 		}
-		return append(tables, systemsTable(results), page.Table{Findings: findingsOfMany(results), Note: more})
+		return append(tables, systemsTable(results), page.Table{Findings: findingsOfMany(results), Note: hint})
 	}
 	tables[0].Findings = findingsOf(first)
 	tables[0].HoldsCautions = true
 	figures := figureTable(forScreen(first), false)
-	last := page.Table{Note: human.Join(" ", figures.Note, largestParts(first.Parts), more)}
+	last := page.Table{Note: human.Join(" ", figures.Note, largestParts(first.Parts), hint)}
 	figures.Note = ""
-	return slices.Concat(tables, []page.Table{heading(first, false), figures}, groupTables(first), []page.Table{last})
+	return slices.Concat(tables, []page.Table{headingTable(first, false), figures}, groupTables(first), []page.Table{last})
 }
 
 // forScreen keeps the advice on more runs for the largest change only. Tasks have more primary figures than
 // requests, and so lose the other percentiles of those.
 func forScreen(r *compare.Result) *compare.Result {
-	advised := ""
-	for _, f := range bySize(r) {
+	advisedKey := ""
+	for _, f := range sortedByChange(r) {
 		if f.RunsNeeded+f.LongerTrace > 0 {
-			advised = cmp.Or(advised, f.Key)
+			advisedKey = cmp.Or(advisedKey, f.Key)
 		}
 	}
 	brief := *r
 	brief.Figures = slices.Clone(r.Figures)
 	for i, f := range r.Figures {
-		if f.Key != advised {
+		if f.Key != advisedKey {
 			brief.Figures[i].RunsNeeded, brief.Figures[i].LongerTrace = 0, 0
 		}
-		judgesIt := func(other compare.Figure) bool { return other.Primary && other.Subject() == f.Subject() }
-		if r.Unit == compare.PerTask && slices.ContainsFunc(r.Figures, judgesIt) {
+		isPrimaryOfSubject := func(other compare.Figure) bool { return other.Primary && other.Subject() == f.Subject() }
+		if r.Unit == compare.PerTask && slices.ContainsFunc(r.Figures, isPrimaryOfSubject) {
 			brief.Figures[i].Common = false
 		}
 	}
@@ -89,11 +89,11 @@ func forScreen(r *compare.Result) *compare.Result {
 func (rep *Report) comparisonAnswer() page.Table {
 	switch {
 	case len(rep.comparisons) == 1 && isVoid(rep.comparisons[0]):
-		return page.Table{Title: titleOf(rep.comparisons[0])}
+		return page.Table{Title: comparisonTitle(rep.comparisons[0])}
 	case rep.comparisons == nil, slices.ContainsFunc(rep.comparisons, isVoid):
 		return page.Table{}
 	}
-	a := rep.answerOfSeveral(rep.fleets)
+	a := rep.answerOfSeveral(rep.systems)
 	return page.Table{Title: a.Headline + ".", Note: strings.Join(a.Reasons, " ")}
 }
 
@@ -102,7 +102,7 @@ func isVoid(r *compare.Result) bool { return findingsOf(r).Of(metrics.Void) != n
 // pairTitle sums up one of several comparisons. Where a result is void, it only names the sides.
 func pairTitle(r *compare.Result) string {
 	if isVoid(r) {
-		return titleOf(r)
+		return comparisonTitle(r)
 	}
 	headline, _ := comparisonHeadline(r)
 	return human.Join("; ", headline, costEffect(r)) + "."
@@ -115,20 +115,20 @@ func largestParts(b *compare.Breakdown) string {
 	}
 	size := func(p compare.Part) float64 { return math.Abs(p.New - p.Base) }
 	change := func(p compare.Part) string { return human.Signed(human.Duration(p.New - p.Base)) }
-	moved := lists.Filter(b.Parts, func(p compare.Part) bool { return size(p) > noticeable*b.Total.Base })
+	moved := lists.Filter(b.Parts, func(p compare.Part) bool { return size(p) > minNoticeableChange*b.Total.Base })
 	slices.SortStableFunc(moved, func(p, q compare.Part) int { return cmp.Compare(size(q), size(p)) })
-	var named []string
+	var names []string
 	for _, p := range moved[:min(3, len(moved))] {
-		named = append(named, p.Name+" ("+change(p)+")")
+		names = append(names, p.Name+" ("+change(p)+")")
 	}
-	if named == nil {
+	if names == nil {
 		return ""
 	}
-	return human.Join(" ", "The mean E2E changes by "+change(b.Total)+", mainly in "+page.ListOf(named)+".", b.Note)
+	return human.Join(" ", "The mean E2E changes by "+change(b.Total)+", mainly in "+page.ListOf(names)+".", b.Note)
 }
 
-// legend defines the figures of a comparison.
-func legend(r *compare.Result) (t page.Table) {
+// legendTable defines the figures of a comparison.
+func legendTable(r *compare.Result) (t page.Table) {
 	seen := map[string]bool{}
 	for _, f := range r.Figures {
 		if name := f.Subject(); !seen[name] {

@@ -62,7 +62,7 @@ func TestTwoRunsOfAgentsFitOneScreen(t *testing.T) {
 		t.Errorf("%d lines, want at most 30:\n%s", lines, screen)
 	}
 	wantAll(t, screen, "work differs", "p90 task makespan", "no verdict\n")
-	for _, detail := range []string{"tool calls: ", windowsOf(rep.comparisons[0]), "each tenth of the trace", "p99 "} {
+	for _, detail := range []string{"tool calls: ", describeWindows(rep.comparisons[0]), "each tenth of the trace", "p99 "} {
 		wantNone(t, screen, detail)
 		wantAll(t, fmt.Sprint(rep.comparisonTables()), detail)
 		wantAll(t, strings.Join(strings.Fields(screenOf(t, true, rep)), " "), detail)
@@ -74,7 +74,7 @@ func TestNoScreenOfAComparisonHasTheCodeOfAReason(t *testing.T) {
 	r := rep.comparisons[0]
 	wantAll(t, fmt.Sprint(r.Work), metrics.NeedsBlocks, metrics.TimeCap)
 	wantAll(t, fmt.Sprint(r.New.Findings), "(lack of KV cache)", "(the time limit)")
-	for range mostInFull + 1 {
+	for range maxShownInFull + 1 {
 		for _, all := range []bool{false, true} {
 			screen := strings.Join(strings.Fields(screenOf(t, all, rep)), " ")
 			wantNone(t, screen, metrics.NeedsBlocks, metrics.TimeCap)
@@ -124,7 +124,7 @@ func TestGroupsAreShownForAnyNumberOfSystems(t *testing.T) {
 	r := rep.comparisons[0]
 	rep.comparisons = nil
 	r.Groups = []compare.Group{{Name: "long prompts"}}
-	for range mostInFull + 1 {
+	for range maxShownInFull + 1 {
 		rep.comparisons = append(rep.comparisons, r)
 		expect.Same(t, "groups", strings.Count(screenOf(t, false, rep), "long prompts"), len(rep.comparisons))
 	}

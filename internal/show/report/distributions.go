@@ -12,13 +12,13 @@ import (
 
 // Plots lists all plots.
 func (rep *Report) Plots() []page.Plot {
-	return slices.Concat(rep.distributions(), rep.timePlots(), rep.frontiers())
+	return slices.Concat(rep.distributionPlots(), rep.timePlots(), rep.frontierPlots())
 }
 
-// overlay adds a series to p for each run that has data.
-func (rep *Report) overlay(p page.Plot, of func(*run) page.Series) page.Plot {
+// overlayRuns adds a series to p for each run that has data.
+func (rep *Report) overlayRuns(p page.Plot, seriesOf func(*run) page.Series) page.Plot {
 	for _, r := range rep.runs {
-		if s := of(r); len(s.Line) > 0 {
+		if s := seriesOf(r); len(s.Line) > 0 {
 			s.Name = r.Name
 			s.Colour = r.colour
 			s.Run = r.number
@@ -31,21 +31,21 @@ func (rep *Report) overlay(p page.Plot, of func(*run) page.Series) page.Plot {
 	return p
 }
 
-func (rep *Report) distributions() (plots []page.Plot) {
-	list := []*compare.Latency{compare.TTFT, compare.TPOT, compare.E2E}
+func (rep *Report) distributionPlots() (plots []page.Plot) {
+	latencies := []*compare.Latency{compare.TTFT, compare.TPOT, compare.E2E}
 	if rep.anyRun(func(r *run) bool { return r.tasks != nil }) {
-		list = append(list, compare.Makespan)
+		latencies = append(latencies, compare.Makespan)
 	}
-	for _, l := range list {
-		p := rep.overlay(page.Plot{Key: l.Key, Title: l.Label, Help: l.Definition, Empty: rep.runs[0].whyEmpty(),
+	for _, l := range latencies {
+		p := rep.overlayRuns(page.Plot{Key: l.Key, Title: l.Label, Help: l.Definition, Empty: rep.runs[0].whyEmpty(),
 			X: page.Axis{Label: "percentile", Unit: page.Tail}, Y: page.Axis{Unit: "ms"}}, func(r *run) page.Series {
 			if l == compare.Makespan {
 				return page.Series{Line: tailCurve(runs.Makespans(r.tasks, math.NaN()))}
 			}
 			return page.Series{Line: tailCurve(r.OfMeasured(l.Column))}
 		})
-		_, last := p.Extent(0)
-		p.X.To = max(1, last)
+		_, maxX := p.Extent(0)
+		p.X.To = max(1, maxX)
 		addTargets(&p, rep.targetLines(l, 0, p.X.To))
 		plots = append(plots, p)
 	}

@@ -14,13 +14,13 @@ import (
 func (rep *Report) findings() metrics.Findings {
 	var sources []findingSource
 	var pools []metrics.Deployment
-	for _, s := range rep.fleets {
+	for _, s := range rep.systems {
 		pools = append(pools, s.runs[0].Deployments()...)
 		sources = append(sources, findingSource{s.name, compare.FindingsOf(plainRuns(s.runs))})
 	}
-	all := attribute(sources)
-	all.Join(study.AcrossEngines(pools)...)
-	return all
+	findings := attributeFindings(sources)
+	findings.Join(study.AcrossEngines(pools)...)
+	return findings
 }
 
 // findingsOfMany lists the findings of the sides of many comparisons. Those of a comparison count as its new side's.
@@ -38,7 +38,7 @@ func findingsOfMany(results []*compare.Result) metrics.Findings {
 		add(r.Base.Name, r.Base.Findings...)
 		add(r.New.Name, slices.Concat(r.New.Findings, r.Findings)...)
 	}
-	return attribute(sources)
+	return attributeFindings(sources)
 }
 
 // findingSource is a system and its findings.
@@ -47,39 +47,39 @@ type findingSource struct {
 	findings metrics.Findings
 }
 
-// attribute lists each finding once, after the names of the sources that have it. Of many sources' findings
+// attributeFindings lists each finding once, after the names of the sources that have it. Of many sources' findings
 // with the same code, the first stands for the others.
-func attribute(sources []findingSource) (all metrics.Findings) {
-	var names, alike [][]string // by finding
+func attributeFindings(sources []findingSource) (findings metrics.Findings) {
+	var names, similarIn [][]string // by finding
 	for _, s := range sources {
 		for _, f := range s.findings {
-			if i := slices.Index(all, f); i >= 0 {
+			if i := slices.Index(findings, f); i >= 0 {
 				names[i] = page.AppendNew(names[i], s.name)
 				continue
 			}
-			i := slices.IndexFunc(all, func(other metrics.Finding) bool { return other.Code == f.Code && other.Weight == f.Weight })
-			if len(sources) > mostInFull && i >= 0 && !slices.Contains(names[i], s.name) {
-				alike[i] = page.AppendNew(alike[i], s.name)
+			i := slices.IndexFunc(findings, func(other metrics.Finding) bool { return other.Code == f.Code && other.Weight == f.Weight })
+			if len(sources) > maxShownInFull && i >= 0 && !slices.Contains(names[i], s.name) {
+				similarIn[i] = page.AppendNew(similarIn[i], s.name)
 				continue
 			}
-			all = append(all, f)
+			findings = append(findings, f)
 			names = append(names, []string{s.name})
-			alike = append(alike, nil)
+			similarIn = append(similarIn, nil)
 		}
 	}
-	for i, f := range all {
-		if ofFew := len(sources) > 2 && len(names[i])+len(alike[i]) < len(sources); ofFew {
-			all[i] = f.AtMost(metrics.Caution) // the other systems can still be compared
+	for i, f := range findings {
+		if onlyInSome := len(sources) > 2 && len(names[i])+len(similarIn[i]) < len(sources); onlyInSome {
+			findings[i] = f.AtMost(metrics.Caution) // the other systems can still be compared
 		}
 		switch {
 		case len(sources) == 1:
 		case len(names[i]) == len(sources):
-			all[i].Text = "all runs: " + f.Text
-		case alike[i] != nil:
-			all[i].Text = strings.Join(names[i], ", ") + ": " + f.Text + " It is similar in " + strings.Join(alike[i], ", ") + "."
+			findings[i].Text = "all runs: " + f.Text
+		case similarIn[i] != nil:
+			findings[i].Text = strings.Join(names[i], ", ") + ": " + f.Text + " It is similar in " + strings.Join(similarIn[i], ", ") + "."
 		default:
-			all[i].Text = strings.Join(names[i], ", ") + ": " + f.Text
+			findings[i].Text = strings.Join(names[i], ", ") + ": " + f.Text
 		}
 	}
-	return all
+	return findings
 }

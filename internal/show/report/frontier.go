@@ -9,14 +9,14 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/summarykey"
 )
 
-// systems labels each run with its settings other than the load. It reports whether the runs have
+// systemNames labels each run with its settings other than the load. It reports whether the runs have
 // several loads.
-func (rep *Report) systems() (names []string, severalLoads bool) {
-	if !rep.several() {
+func (rep *Report) systemNames() (names []string, severalLoads bool) {
+	if !rep.hasSeveralRuns() {
 		return nil, false
 	}
 	severalLoads = rep.anyRun(func(r *run) bool { return r.Digest() != rep.runs[0].Digest() })
-	labels := rep.labels(func(key string) bool {
+	labels := rep.settingLabels(func(key string) bool {
 		severalLoads = severalLoads || page.IsLoad(key)
 		return !page.IsLoad(key)
 	})
@@ -26,13 +26,13 @@ func (rep *Report) systems() (names []string, severalLoads bool) {
 	return names, severalLoads
 }
 
-// price returns the US$ of a GPU-hour, or NaN.
-func (rep *Report) price(r *run) float64 {
+// usdPerGPUHour returns the US$ of a GPU-hour, or NaN.
+func (rep *Report) usdPerGPUHour(r *run) float64 {
 	return cmp.Or(rep.options.USDPerGPUHour, r.Figure(summarykey.ScalingUSD)/r.Figure(summarykey.GPUHours))
 }
 
-// gpus returns the mean number of GPUs of a run.
-func (rep *Report) gpus(r *run) float64 {
+// meanGPUs returns the mean number of GPUs of a run.
+func (rep *Report) meanGPUs(r *run) float64 {
 	if n := r.Figure(summarykey.GPUHours) * 3.6e6 / r.Figure(summarykey.DurationMs); n > 0 {
 		return n
 	}
@@ -40,7 +40,7 @@ func (rep *Report) gpus(r *run) float64 {
 }
 
 func (rep *Report) tokenPoint(r *run) [2]float64 {
-	return [2]float64{1000 / r.Figure(summarykey.P90TPOTMs), r.Figure(summarykey.OutputThroughput) / rep.gpus(r)}
+	return [2]float64{1000 / r.Figure(summarykey.P90TPOTMs), r.Figure(summarykey.OutputThroughput) / rep.meanGPUs(r)}
 }
 
 func (rep *Report) taskPoint(r *run) [2]float64 {
@@ -48,17 +48,17 @@ func (rep *Report) taskPoint(r *run) [2]float64 {
 	if r.tasks == nil && math.IsNaN(meanMs) { // each request is a task
 		meanMs, perHour = r.Figure(summarykey.MeanE2EMs), 3600*r.Figure(summarykey.RequestThroughput)
 	}
-	return [2]float64{3.6e6 / meanMs, perHour / rep.gpus(r)}
+	return [2]float64{3.6e6 / meanMs, perHour / rep.meanGPUs(r)}
 }
 
 func (rep *Report) pricePoint(r *run) [2]float64 {
-	tokens, price := rep.tokenPoint(r), rep.price(r)
+	tokens, price := rep.tokenPoint(r), rep.usdPerGPUHour(r)
 	return [2]float64{tokens[0], price / (tokens[1] * 0.0036)}
 }
 
-// frontiers plots per-GPU throughput against per-user speed, if the runs have several loads.
-func (rep *Report) frontiers() []page.Plot {
-	systems, severalLoads := rep.systems()
+// frontierPlots plots per-GPU throughput against per-user speed, if the runs have several loads.
+func (rep *Report) frontierPlots() []page.Plot {
+	systems, severalLoads := rep.systemNames()
 	if !severalLoads {
 		return nil
 	}
@@ -66,16 +66,16 @@ func (rep *Report) frontiers() []page.Plot {
 	interactivity := page.Axis{Label: "interactivity: output tokens per second for one user (1000 ÷ p90 TPOT)"}
 	return []page.Plot{
 		{Key: "frontier", Title: "output tokens per second per GPU", X: interactivity, Empty: noGPUs,
-			Series: rep.frontier(systems, rep.tokenPoint, 1)},
+			Series: rep.frontierSeries(systems, rep.tokenPoint, 1)},
 		{Key: "frontier-tasks", Title: "tasks per hour per GPU", X: page.Axis{Label: "tasks per hour for one user (3600 ÷ mean task time in s)"}, Empty: noGPUs,
-			Series: rep.frontier(systems, rep.taskPoint, 1)},
+			Series: rep.frontierSeries(systems, rep.taskPoint, 1)},
 		{Key: "frontier-price", Title: "US$ per million output tokens", X: interactivity, Empty: "Not measured: give a price with --price.",
-			Series: rep.frontier(systems, rep.pricePoint, -1)},
+			Series: rep.frontierSeries(systems, rep.pricePoint, -1)},
 	}
 }
 
-// frontier returns one series per system. better is 1 if a larger y is better, else −1.
-func (rep *Report) frontier(systems []string, point func(*run) [2]float64, better float64) (series []page.Series) {
+// frontierSeries returns one series per system. better is 1 if a larger y is better, else −1.
+func (rep *Report) frontierSeries(systems []string, point func(*run) [2]float64, better float64) (series []page.Series) {
 	unnamed := "all runs"
 	if slices.Max(systems) != "" {
 		var names []string
@@ -87,25 +87,25 @@ func (rep *Report) frontier(systems []string, point func(*run) [2]float64, bette
 		unnamed = page.ListOf(names)
 	}
 	for i, r := range rep.runs {
-		at, name := point(r), cmp.Or(systems[i], unnamed)
-		if sum := at[0] + at[1]; math.IsNaN(sum) || math.IsInf(sum, 0) {
+		xy, name := point(r), cmp.Or(systems[i], unnamed)
+		if sum := xy[0] + xy[1]; math.IsNaN(sum) || math.IsInf(sum, 0) {
 			continue
 		}
 		k := slices.IndexFunc(series, func(s page.Series) bool { return s.Name == name })
 		if k < 0 {
 			k, series = len(series), append(series, page.Series{Name: name, Colour: r.colour})
 		}
-		series[k].Marks = append(series[k].Marks, page.Mark{Name: r.Name, Run: r.number, At: at})
+		series[k].Marks = append(series[k].Marks, page.Mark{Name: r.Name, Run: r.number, At: xy})
 	}
 	for k := range series {
-		series[k].Line = steps(series[k].Marks, better)
+		series[k].Line = paretoSteps(series[k].Marks, better)
 	}
 	return series
 }
 
-// steps returns the Pareto frontier as a step line. Between two points it keeps the worse y, because
+// paretoSteps returns the Pareto frontier as a step line. Between two points it keeps the worse y, because
 // nothing better was measured there.
-func steps(marks []page.Mark, better float64) (line [][2]float64) {
+func paretoSteps(marks []page.Mark, better float64) (line [][2]float64) {
 	for _, m := range slices.SortedFunc(slices.Values(marks), func(a, b page.Mark) int {
 		return cmp.Or(cmp.Compare(b.At[0], a.At[0]), cmp.Compare(better*b.At[1], better*a.At[1]))
 	}) {

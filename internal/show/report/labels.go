@@ -35,8 +35,8 @@ func topicOf(key string) string {
 	return cmp.Or(tunable.Of(rest).Topic, page.PlainSection.ReplaceAllString(rest, ""))
 }
 
-// phrase words a setting of the run. detail reports that another setting usually stands for it.
-func (r *run) phrase(key, value string) (text string, detail bool) {
+// describeSetting words a setting of the run. detail reports that another setting usually stands for it.
+func (r *run) describeSetting(key, value string) (text string, isDetail bool) {
 	bucket, pool, rest := tunable.Split(key)
 	if bucket != "" {
 		pool = strings.TrimSpace(r.Setting("cluster.buckets."+bucket+".name").Str + " " + pool)
@@ -54,18 +54,18 @@ func (r *run) phrase(key, value string) (text string, detail bool) {
 	case strings.HasPrefix(rest, "faults.") && strings.HasSuffix(key, ".kind"):
 		return "a " + faultName(value), false
 	case text == "":
-		text, detail = page.PlainSection.ReplaceAllString(rest, "")+" "+value, detailKey.MatchString(rest)
+		text, isDetail = page.PlainSection.ReplaceAllString(rest, "")+" "+value, detailKey.MatchString(rest)
 	}
 	if pool != "" {
 		text = pool + ": " + text
 	}
-	return text, detail
+	return text, isDetail
 }
 
-// label holds the settings that tell a run from the others.
-type label struct{ main, faults, details []string }
+// settingsLabel holds the settings that tell a run from the others.
+type settingsLabel struct{ main, faults, details []string }
 
-func (l label) String() string {
+func (l settingsLabel) String() string {
 	parts := l.main
 	if l.faults != nil {
 		parts = append(slices.Clone(parts), "with "+page.ListOf(l.faults))
@@ -74,14 +74,14 @@ func (l label) String() string {
 }
 
 // parts lists the settings as they stand after the word "with".
-func (l label) parts() []string {
+func (l settingsLabel) parts() []string {
 	return slices.Concat(l.main, page.AppendNew(nil, page.ListOf(l.faults)), l.details)
 }
 
-// labels words, for each run, the settings that its user chose and that vary between the runs. It
+// settingLabels words, for each run, the settings that its user chose and that vary between the runs. It
 // considers the keys that keep accepts. Details appear only where they alone tell two runs apart.
-func (rep *Report) labels(keep func(key string) bool) []label {
-	labels := make([]label, len(rep.runs))
+func (rep *Report) settingLabels(keep func(key string) bool) []settingsLabel {
+	labels := make([]settingsLabel, len(rep.runs))
 	details := make([][]string, len(rep.runs))
 	for i, choices := range compare.Choices(plainRuns(rep.runs)) {
 		r := rep.runs[i]
@@ -90,10 +90,10 @@ func (rep *Report) labels(keep func(key string) bool) []label {
 			l.main = []string{strings.ToLower(page.OriginOf(r.IsLive()))}
 		}
 		for _, key := range slices.Sorted(maps.Keys(choices)) {
-			text, detail := r.phrase(key, choices[key])
+			text, isDetail := r.describeSetting(key, choices[key])
 			switch {
 			case key == "seed" || !keep(key) || text == "":
-			case detail:
+			case isDetail:
 				details[i] = append(details[i], text)
 			case strings.Contains(key, ".faults."):
 				l.faults = append(l.faults, text)
@@ -114,8 +114,8 @@ func (rep *Report) labels(keep func(key string) bool) []label {
 	return labels
 }
 
-func plainRuns(of []*run) (list []*runs.Run) {
-	for _, r := range of {
+func plainRuns(group []*run) (list []*runs.Run) {
+	for _, r := range group {
 		list = append(list, r.Run)
 	}
 	return list

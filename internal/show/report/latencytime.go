@@ -17,13 +17,13 @@ import (
 
 // latencyPlots shows the judged latencies over an axis of time, with their targets.
 func (rep *Report) latencyPlots(x page.Axis) (plots []page.Plot) {
-	for _, l := range rep.judgedLatencies() {
+	for _, l := range rep.keyLatencies() {
 		p := page.Plot{Key: l.Key + "-time", Title: fmt.Sprintf("%.0fth percentile of the %s", 100*rep.tailQuantile(), l.Label),
 			X: x, Y: page.Axis{Unit: "ms"}, Empty: rep.runs[0].whyEmpty(),
 			Help: strings.ToUpper(l.Key) + " of the completed requests, by the time of their arrival"}
-		p = rep.overlay(p, func(r *run) page.Series {
-			line, band := tails(r.Requests.Numbers("arrival_ms"), r.OfCompleted(l.Column, math.NaN()), rep.tailQuantile(), x.From, x.To)
-			if rep.several() {
+		p = rep.overlayRuns(p, func(r *run) page.Series {
+			line, band := binnedQuantiles(r.Requests.Numbers("arrival_ms"), r.OfCompleted(l.Column, math.NaN()), rep.tailQuantile(), x.From, x.To)
+			if rep.hasSeveralRuns() {
 				band = nil
 			}
 			return page.Series{Line: line, Band: band}
@@ -45,11 +45,11 @@ func addTargets(p *page.Plot, lines []page.Series) {
 
 // targetLines returns a line for each bound that some run or class has on a latency.
 func (rep *Report) targetLines(l *compare.Latency, from, to float64) (lines []page.Series) {
-	add := func(sla metrics.SLA, whose string) {
+	add := func(sla metrics.SLA, suffix string) {
 		ms := boundOn(l, &sla)
 		if ms != nil && !slices.ContainsFunc(lines, func(s page.Series) bool { return s.Line[0][1] == *ms }) {
 			line := page.TargetLine(from, to, *ms)
-			line.Name += " " + human.Bound(*ms) + whose
+			line.Name += " " + human.Bound(*ms) + suffix
 			lines = append(lines, line)
 		}
 	}
@@ -76,23 +76,23 @@ func boundOn(l *compare.Latency, sla *metrics.SLA) *float64 {
 	return nil
 }
 
-// tails returns a quantile of the values in bins of equal length, and the outline from it down to the
+// binnedQuantiles returns a quantile of the values in bins of equal length, and the outline from it down to the
 // median. It rounds as the packed data does, so that assets/time.js finds the same.
-func tails(timesMs, values []float64, quantile, fromMs, toMs float64) (line, band [][2]float64) {
-	packed := func(ms float64) float64 { return math.Round(ms/timeUnit) / (1 / timeUnit) }
+func binnedQuantiles(timesMs, values []float64, quantile, fromMs, toMs float64) (line, band [][2]float64) {
+	roundAsPacked := func(ms float64) float64 { return math.Round(ms/timeUnitMs) / (1 / timeUnitMs) }
 	bins := make([][]float64, int(max(1, min(timePoints/3, (toMs-fromMs)/1000))))
-	width := (toMs - fromMs) / float64(len(bins))
+	binMs := (toMs - fromMs) / float64(len(bins))
 	for i, v := range values {
 		if !math.IsNaN(v + timesMs[i]) {
-			k := max(0, min(len(bins)-1, int((packed(timesMs[i])-fromMs)/width)))
-			bins[k] = append(bins[k], max(timeUnit, packed(v)))
+			k := max(0, min(len(bins)-1, int((roundAsPacked(timesMs[i])-fromMs)/binMs)))
+			bins[k] = append(bins[k], max(timeUnitMs, roundAsPacked(v)))
 		}
 	}
 	for k, bin := range bins {
 		if bin != nil {
 			slices.Sort(bin)
-			at := fromMs + float64((float64(k)+0.5)*width)
-			line, band = append(line, [2]float64{at, stats.Quantile(bin, quantile)}), append(band, [2]float64{at, stats.Quantile(bin, 0.5)})
+			centerMs := fromMs + float64((float64(k)+0.5)*binMs)
+			line, band = append(line, [2]float64{centerMs, stats.Quantile(bin, quantile)}), append(band, [2]float64{centerMs, stats.Quantile(bin, 0.5)})
 		}
 	}
 	slices.Reverse(band)
@@ -118,13 +118,13 @@ func faultName(kind string) string { return strings.Replace(kind, "slow", "slowd
 // apart, it keeps the first.
 func (rep *Report) faultMarks(x page.Axis) (marks []page.Event) {
 	for _, r := range rep.runs {
-		last := math.Inf(-1)
-		for _, f := range r.faulted {
-			if f.AtMs-last >= (x.To-x.From)/timePoints && f.AtMs >= x.From && f.AtMs <= x.To {
-				if rep.several() {
+		lastMarkMs := math.Inf(-1)
+		for _, f := range r.faultEvents {
+			if f.AtMs-lastMarkMs >= (x.To-x.From)/timePoints && f.AtMs >= x.From && f.AtMs <= x.To {
+				if rep.hasSeveralRuns() {
 					f.Name, f.Detail = f.Name+" in "+r.Name, r.Name+": "+f.Detail
 				}
-				marks, last = append(marks, f), f.AtMs
+				marks, lastMarkMs = append(marks, f), f.AtMs
 			}
 		}
 	}

@@ -12,8 +12,8 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
-// noticeable is the least relative change that an opening mentions without a statistical verdict.
-const noticeable = 0.01
+// minNoticeableChange is the least relative change that an opening mentions without a statistical verdict.
+const minNoticeableChange = 0.01
 
 // answerOfTwo gives the verdict on two sides, and the largest effect of the change between them with its interval.
 func (rep *Report) answerOfTwo(c *compare.Result) (a page.Answer) {
@@ -21,24 +21,24 @@ func (rep *Report) answerOfTwo(c *compare.Result) (a page.Answer) {
 	effect := ""
 	if f := largestEffect(c); f != nil {
 		name := page.Abbreviations.Replace(f.Label)
-		effect = name + " " + movement(float64(f.Ratio))
+		effect = name + " " + describeRatio(float64(f.Ratio))
 		if f.Low.Known() {
 			a.Range = "The 95 % interval of that change of " + name + " is " + human.Change(float64(f.Low)) + " to " + human.Change(float64(f.High)) + "."
 		}
 	}
 	if effects := human.Join(" and ", effect, rep.priceEffect(c)); effects != "" {
-		a.Reasons = []string{rep.changeOf(c) + ", " + effects + "."}
+		a.Reasons = []string{rep.describeChange(c) + ", " + effects + "."}
 	}
 	return a
 }
 
 // showsChanges reports whether there are comparisons, and few enough for a table of each on the first screen.
 func (rep *Report) showsChanges() bool {
-	return len(rep.comparisons) > 0 && len(rep.comparisons) < mostInFull
+	return len(rep.comparisons) > 0 && len(rep.comparisons) < maxShownInFull
 }
 
-// sizeOf measures a change alike in both directions. One from zero, or to or from infinity, is the largest.
-func sizeOf(f compare.Figure) float64 {
+// changeSize measures a change alike in both directions. One from zero, or to or from infinity, is the largest.
+func changeSize(f compare.Figure) float64 {
 	switch {
 	case f.Ratio.Known():
 		return math.Abs(math.Log(float64(f.Ratio)))
@@ -48,9 +48,9 @@ func sizeOf(f compare.Figure) float64 {
 	return 0
 }
 
-// bySize returns the figures of a comparison, the largest change first.
-func bySize(c *compare.Result) []compare.Figure {
-	return slices.SortedStableFunc(slices.Values(c.Figures), func(a, b compare.Figure) int { return cmp.Compare(sizeOf(b), sizeOf(a)) })
+// sortedByChange returns the figures of a comparison, the largest change first.
+func sortedByChange(c *compare.Result) []compare.Figure {
+	return slices.SortedStableFunc(slices.Values(c.Figures), func(a, b compare.Figure) int { return cmp.Compare(changeSize(b), changeSize(a)) })
 }
 
 // largestChanges lists the primary figures, the attainment, and the rates and costs that moved, the largest change first.
@@ -59,9 +59,9 @@ func largestChanges(c *compare.Result) page.Table {
 	brief := *c
 	brief.Figures = nil
 	priced := slices.ContainsFunc(c.Figures, func(f compare.Figure) bool { return f.Summary == summarykey.ScalingUSD })
-	for _, f := range bySize(c) {
+	for _, f := range sortedByChange(c) {
 		repeatsCost := priced && f.Summary == summarykey.GPUHours
-		moved := f.Common && f.Unit != "ms" && sizeOf(f) >= noticeable && !repeatsCost
+		moved := f.Common && f.Unit != "ms" && changeSize(f) >= minNoticeableChange && !repeatsCost
 		if f.Primary || moved || f.Summary == summarykey.Attainment {
 			f.Label = page.Abbreviations.Replace(f.Label)
 			if f.Summary == summarykey.ScalingUSD {
@@ -92,18 +92,18 @@ func largestChanges(c *compare.Result) page.Table {
 // withPeriod ends a clause or a sentence with one period.
 func withPeriod(text string) string { return strings.TrimSuffix(text, ".") + "." }
 
-// changeOf words what the new side has in place of the base side, or else names both.
-func (rep *Report) changeOf(c *compare.Result) string {
-	const longest = 90
-	if len(rep.fleets) == 2 {
-		base := rep.fleets[0].settings.String()
-		changed := rep.fleets[1].settings.String()
+// describeChange words what the new side has in place of the base side, or else names both.
+func (rep *Report) describeChange(c *compare.Result) string {
+	const maxLength = 90
+	if len(rep.systems) == 2 {
+		base := rep.systems[0].settings.String()
+		changed := rep.systems[1].settings.String()
 		switch {
-		case changed == "" || len(base+changed) > longest:
+		case changed == "" || len(base+changed) > maxLength:
 		case base == "":
-			return "With " + strings.Join(rep.fleets[1].settings.parts(), ", ")
+			return "With " + strings.Join(rep.systems[1].settings.parts(), ", ")
 		default:
-			return "With " + insteadOf(rep.fleets[1].settings.parts(), rep.fleets[0].settings.parts())
+			return "With " + insteadOf(rep.systems[1].settings.parts(), rep.systems[0].settings.parts())
 		}
 	}
 	return "From " + c.Base.Name + " to " + c.New.Name
@@ -137,14 +137,14 @@ func changesLoad(c *compare.Result) bool {
 // hasMoved reports whether a figure changed noticeably, and in the same direction in paired runs.
 func hasMoved(c *compare.Result, f *compare.Figure) bool {
 	mayBeChance := c.Pairing != nil && f.Low <= 1 && f.High >= 1
-	return math.Abs(float64(f.Ratio)-1) >= noticeable && !mayBeChance
+	return math.Abs(float64(f.Ratio)-1) >= minNoticeableChange && !mayBeChance
 }
 
 // largestEffect returns the primary figure with the largest change that is not noise, or nil.
 func largestEffect(c *compare.Result) *compare.Figure {
 	simulated := !c.Base.Live && !c.New.Live
 	happened := isExact(c) || simulated && changesLoad(c)
-	for _, f := range bySize(c) {
+	for _, f := range sortedByChange(c) {
 		shown := happened || f.Verdict.Better() || f.Verdict.Worse()
 		if f.Primary && shown && !c.WithinModelError(&f) && hasMoved(c, &f) {
 			return &f
@@ -156,18 +156,18 @@ func largestEffect(c *compare.Result) *compare.Figure {
 // priceEffect words the change of the price of an hour if both fleets have one and keep their size. The cost of
 // such a run also counts the time in which its queues drain. For other fleets, and for a batch job, it is [costEffect].
 func (rep *Report) priceEffect(c *compare.Result) string {
-	if len(rep.fleets) != 2 || rep.anyRun((*run).resized) || rep.anyRun((*run).IsBatchJob) {
+	if len(rep.systems) != 2 || rep.anyRun((*run).wasResized) || rep.anyRun((*run).IsBatchJob) {
 		return costEffect(c)
 	}
-	base, _ := rep.costs(rep.fleets[0].runs)
-	changed, _ := rep.costs(rep.fleets[1].runs)
+	base, _ := rep.meanCosts(rep.systems[0].runs)
+	changed, _ := rep.meanCosts(rep.systems[1].runs)
 	switch {
 	case !(base > 0 && changed > 0):
 		return costEffect(c)
-	case math.Abs(changed/base-1) < noticeable:
+	case math.Abs(changed/base-1) < minNoticeableChange:
 		return ""
 	}
-	return "the price of an hour " + movement(changed/base)
+	return "the price of an hour " + describeRatio(changed/base)
 }
 
 // costEffect words the change of the cost of the same work, or else of its GPU time. It is "" without one.
@@ -176,16 +176,16 @@ func costEffect(c *compare.Result) (text string) {
 		switch {
 		case !c.SameWork, !hasMoved(c, &f):
 		case f.Summary == summarykey.ScalingUSD:
-			return "the cost of the run " + movement(float64(f.Ratio))
+			return "the cost of the run " + describeRatio(float64(f.Ratio))
 		case f.Summary == summarykey.GPUHours:
-			text = "the GPU time " + movement(float64(f.Ratio))
+			text = "the GPU time " + describeRatio(float64(f.Ratio))
 		}
 	}
 	return text
 }
 
-// movement words a ratio of a new value to an old one.
-func movement(ratio float64) string {
+// describeRatio words a ratio of a new value to an old one.
+func describeRatio(ratio float64) string {
 	switch {
 	case ratio >= 2.5:
 		return "grows to " + human.Fixed(ratio, 1) + " times as much"
@@ -195,32 +195,32 @@ func movement(ratio float64) string {
 	return "falls by " + human.Percent(math.Min(99, math.Round(100*(1-ratio)))/100)
 }
 
-// ranges says how far the latencies of many systems lie apart.
-func (rep *Report) ranges() string {
+// describeLatencyRanges says how far the latencies of many systems lie apart.
+func (rep *Report) describeLatencyRanges() string {
 	var parts []string
 	for _, l := range []*compare.Latency{compare.TTFT, compare.TPOT} {
 		var values []float64
-		for _, s := range rep.fleets {
-			if ms := meanFigure(s.runs, statistic(l, rep.tail()).path); !math.IsNaN(ms) {
+		for _, s := range rep.systems {
+			if ms := meanMetric(s.runs, latencyMetric(l, rep.tailPercentile()).path); !math.IsNaN(ms) {
 				values = append(values, ms)
 			}
 		}
 		if values != nil {
-			span := between(human.Duration(slices.Min(values)), human.Duration(slices.Max(values)))
-			parts = append(parts, rep.tail()+" "+strings.ToUpper(l.Key)+" is "+span)
+			span := formatRange(human.Duration(slices.Min(values)), human.Duration(slices.Max(values)))
+			parts = append(parts, rep.tailPercentile()+" "+strings.ToUpper(l.Key)+" is "+span)
 		}
 	}
 	switch {
 	case parts != nil:
 	case rep.anyRun(func(r *run) bool { return r.Figure(summarykey.AccountingCompleted) > 0 }):
-		return "The runs state no " + rep.tail() + " latency"
+		return "The runs state no " + rep.tailPercentile() + " latency"
 	default:
 		return "No request completed"
 	}
-	return "Depending on " + cmp.Or(page.ListOf(rep.topics()), "the run") + ", " + page.ListOf(parts)
+	return "Depending on " + cmp.Or(page.ListOf(rep.differingTopics()), "the run") + ", " + page.ListOf(parts)
 }
 
-func between(low, high string) string {
+func formatRange(low, high string) string {
 	if low == high {
 		return low
 	}
@@ -230,8 +230,8 @@ func between(low, high string) string {
 // comparisonHeadline sums up the verdicts on the primary figures, and names those that are better or worse. A change
 // within the model's error decides nothing.
 func comparisonHeadline(c *compare.Result) (text, style string) {
-	var better, worse, tested bool
-	var deciding []string
+	var anyBetter, anyWorse, anyTested bool
+	var decidingLabels []string
 	exact := isExact(c)
 	for _, f := range c.Figures {
 		isMeasuredPrimary := f.Primary && f.Verdict != compare.NotMeasured
@@ -240,17 +240,17 @@ func comparisonHeadline(c *compare.Result) (text, style string) {
 		}
 		isBetter, isWorse := f.Verdict.Better(), f.Verdict.Worse()
 		if exact && f.Unit == "ms" {
-			isBetter = f.Ratio < 1-noticeable
-			isWorse = f.Ratio > 1+noticeable
+			isBetter = f.Ratio < 1-minNoticeableChange
+			isWorse = f.Ratio > 1+minNoticeableChange
 		}
 		if isBetter || isWorse {
-			deciding = append(deciding, page.Abbreviations.Replace(f.Label))
+			decidingLabels = append(decidingLabels, page.Abbreviations.Replace(f.Label))
 		}
-		better = better || isBetter
-		worse = worse || isWorse
-		tested = tested || f.Verdict == compare.NotShown || f.Verdict == compare.Same
+		anyBetter = anyBetter || isBetter
+		anyWorse = anyWorse || isWorse
+		anyTested = anyTested || f.Verdict == compare.NotShown || f.Verdict == compare.Same
 	}
-	base := human.Join(", judged by ", human.Join(" at ", c.Base.Name, c.Load), page.ListOf(deciding))
+	base := human.Join(", judged by ", human.Join(" at ", c.Base.Name, c.Load), page.ListOf(decidingLabels))
 	subject := c.New.Name
 	if exact {
 		subject = "On this trace, " + subject
@@ -262,13 +262,13 @@ func comparisonHeadline(c *compare.Result) (text, style string) {
 		return "The simulation against the measurement", ""
 	case changesLoad(c):
 		return c.New.Name + " has a different load from " + c.Base.Name, ""
-	case better && worse:
+	case anyBetter && anyWorse:
 		return subject + " does partly better and partly worse than " + base, ""
-	case better:
+	case anyBetter:
 		return subject + " does better than " + base, page.Good
-	case worse:
+	case anyWorse:
 		return subject + " does worse than " + base, page.Bad
-	case tested && c.NoVerdict == "":
+	case anyTested && c.NoVerdict == "":
 		return "No difference shown for " + c.New.Name + " against " + base, ""
 	}
 	return "No verdict on " + c.New.Name + " against " + base, ""

@@ -18,12 +18,12 @@ import (
 )
 
 func (rep *Report) opening() *page.Opening {
-	if rep.several() {
+	if rep.hasSeveralRuns() {
 		return rep.openingOfSeveral()
 	}
 	r := rep.runs[0]
 	o := &page.Opening{
-		Origin: r.origin(), Lead: r.lead(), Answer: r.answer(), Tiles: rep.tiles(rep.runs), Findings: rep.findings(),
+		Origin: r.origin(), Lead: r.leadText(), Answer: r.answer(), Tiles: rep.tiles(rep.runs), Findings: rep.findings(),
 	}
 	o.Title = r.hardware().Title(rep.namedGPUs(r))
 	switch {
@@ -32,15 +32,15 @@ func (rep *Report) opening() *page.Opening {
 	case o.Title == "" && r.IsLive():
 		o.Title = "A replay"
 	case o.Title == "":
-		o.Title, _ = r.sizes()
-	case r.resized():
+		o.Title, _ = r.describeInstances()
+	case r.wasResized():
 		o.Title += " on average,"
 	}
-	o.Title += " " + r.load()
-	perHour, _ := rep.costs(rep.runs)
+	o.Title += " " + r.describeLoad()
+	perHour, _ := rep.meanCosts(rep.runs)
 	o.Answer.Price = page.HourlyPrice(perHour)
 	o.Answer.Range = r.errorRange()
-	explain(o, rep.why)
+	addDiagnosis(o, rep.diagnosis)
 	o.Tiles = append(o.Tiles, page.Tile{Value: human.Count(r.Figure(summarykey.OutputThroughput)), Name: "output tokens/s"})
 	return o
 }
@@ -62,32 +62,32 @@ func (r *run) origin() string {
 }
 
 func (r *run) hardware() page.Hardware {
-	w := page.HardwareOf(r.Deployments())
+	hardware := page.HardwareOf(r.Deployments())
 	if live := r.Info.Live; live != nil {
 		for _, t := range live.Targets {
-			w.Add(t.Model, "")
+			hardware.Add(t.Model, "")
 		}
 	}
-	return w
+	return hardware
 }
 
-// namedGPUs is like [Report.gpus], but NaN for a simulation whose instances stand for no GPU.
+// namedGPUs is like [Report.meanGPUs], but NaN for a simulation whose instances stand for no GPU.
 func (rep *Report) namedGPUs(r *run) float64 {
 	if !r.IsLive() && r.hardware().GPUs == nil {
 		return math.NaN()
 	}
-	return rep.gpus(r)
+	return rep.meanGPUs(r)
 }
 
-// resized reports whether the number of paid instances changed.
-func (r *run) resized() bool {
+// wasResized reports whether the number of paid instances changed.
+func (r *run) wasResized() bool {
 	return r.Figure(summarykey.ScalingMinInstances) < r.Figure(summarykey.ScalingMaxInstances)
 }
 
-// load words the traffic that the run was offered.
-func (r *run) load() string {
-	if stated := r.Load().String(); r.IsLog() && stated != "" {
-		return "at " + stated
+// describeLoad words the traffic that the run was offered.
+func (r *run) describeLoad() string {
+	if loggedLoad := r.Load().String(); r.IsLog() && loggedLoad != "" {
+		return "at " + loggedLoad
 	}
 	if n := r.Users(); n > 0 {
 		return "with " + human.Plural(n, "active user")
@@ -105,8 +105,8 @@ func (r *run) load() string {
 	return "with " + page.Requests(offered)
 }
 
-// traffic says how many requests came from where.
-func (r *run) traffic() string {
+// describeTraffic says how many requests came from where.
+func (r *run) describeTraffic() string {
 	text := page.Requests(r.Figure(summarykey.AccountingOffered))
 	if n := r.Summary.Get(summarykey.TasksReleased).Int(); r.tasks != nil && n > 0 {
 		text += " in " + human.Plural(n, "task")
@@ -129,8 +129,8 @@ func (r *run) traffic() string {
 	return text
 }
 
-func (r *run) lead() string {
-	text := r.Name + ": " + r.traffic()
+func (r *run) leadText() string {
+	text := r.Name + ": " + r.describeTraffic()
 	if ms := r.Figure(summarykey.DurationMs); ms > 0 {
 		text += ", over " + human.Duration(ms)
 	}
@@ -145,11 +145,11 @@ func (r *run) lead() string {
 		return text + ". The times are those in the log."
 	}
 	fleet := r.Summary.Get(summarykey.System).Str
-	if fleet == "" || r.resized() {
-		fleet = strings.Join(append([]string{r.size()}, r.scaling()...), ", ")
+	if fleet == "" || r.wasResized() {
+		fleet = strings.Join(append([]string{r.describeSize()}, r.scalingPolicies()...), ", ")
 	}
 	text += ". Fleet: " + fleet + "."
-	if faults := r.faults(); faults != "" {
+	if faults := r.describeFaults(); faults != "" {
 		text += " Faults: " + faults + "."
 	}
 	return text
@@ -161,27 +161,27 @@ func (r *run) attainment() float64 {
 		return math.NaN()
 	}
 	m := r.Measured()
-	if share := r.Figure(summarykey.Attainment); !math.IsNaN(share) || m.Good < 0 {
-		return share
+	if stored := r.Figure(summarykey.Attainment); !math.IsNaN(stored) || m.Good < 0 {
+		return stored
 	}
 	return float64(m.Good) / float64(m.Calls) // older versions did not store it
 }
 
 // weakestClass returns the class that attained least, if it attained less than the whole run.
-func (r *run) weakestClass() (name string, share float64) {
-	share = r.attainment()
+func (r *run) weakestClass() (name string, lowest float64) {
+	lowest = r.attainment()
 	for _, class := range r.Summary.Get(summarykey.PerClass).Array() {
-		if own := runs.Number(class.Get("attainment")); own < share {
-			name, share = cmp.Or(class.Get("name").Str, "without a name"), own
+		if attainment := runs.Number(class.Get("attainment")); attainment < lowest {
+			name, lowest = cmp.Or(class.Get("name").Str, "without a name"), attainment
 		}
 	}
-	return name, share
+	return name, lowest
 }
 
-func (r *run) saturated() bool { return r.Summary.Get(summarykey.Saturated).Bool() }
+func (r *run) isSaturated() bool { return r.Summary.Get(summarykey.Saturated).Bool() }
 
-// required words the share of the requests that must meet the bounds.
-func (r *run) required() string { return fmt.Sprintf("%.6g %%", 100*r.target.Attain) }
+// requiredPercent words the share of the requests that must meet the bounds.
+func (r *run) requiredPercent() string { return fmt.Sprintf("%.6g %%", 100*r.target.Attain) }
 
 // verdict judges the stored summary. One that cannot be read has measured nothing.
 func (r *run) verdict() slo.Verdict {
@@ -192,10 +192,10 @@ func (r *run) verdict() slo.Verdict {
 	return slo.Of(s).Judge(r.target.Attain)
 }
 
-func (r *run) meets() bool { return r.verdict() == slo.Met }
+func (r *run) meetsSLO() bool { return r.verdict() == slo.Met }
 
-// missed reports whether the run has an attainment, and misses its SLO.
-func (r *run) missed() bool { return r.verdict().Misses() && !math.IsNaN(r.attainment()) }
+// missesSLO reports whether the run has an attainment, and misses its SLO.
+func (r *run) missesSLO() bool { return r.verdict().Misses() && !math.IsNaN(r.attainment()) }
 
 // headline returns the first line that the run would have printed, had it known the share that the report asks for.
 func (r *run) headline() string {
@@ -223,50 +223,50 @@ func (r *run) answer() page.Answer {
 	case verdict.Misses(), verdict == slo.Unreached, lost > 0 && !hasSLO:
 		a.Style = page.Bad
 	}
-	var text []string
+	var sentences []string
 	if verdict == slo.Unreached {
-		text = append(text, human.Sentence(verdict.Reason()))
+		sentences = append(sentences, human.Sentence(verdict.Reason()))
 	} else if hasSLO && math.IsNaN(r.attainment()) {
-		text = append(text, "No request was measured against the SLO.")
+		sentences = append(sentences, "No request was measured against the SLO.")
 	}
 	if class, lowest := r.weakestClass(); class != "" && r.Targets().OwnTargets() == nil {
-		text = append(text, fmt.Sprintf("The class %s reached %s.", class, page.Attained(&lowest)))
+		sentences = append(sentences, fmt.Sprintf("The class %s reached %s.", class, page.Attained(&lowest)))
 	}
 	if inHeadline := verdict == slo.Met && logMisses; !math.IsNaN(logged) && !inHeadline {
-		text = append(text, fmt.Sprintf("The times in your log give an SLO attainment of %s%s.", page.Attained(&logged), human.InClass(r.Summary.Get(summarykey.LoggedAttainmentClass).Str)))
+		sentences = append(sentences, fmt.Sprintf("The times in your log give an SLO attainment of %s%s.", page.Attained(&logged), human.InClass(r.Summary.Get(summarykey.LoggedAttainmentClass).Str)))
 	}
 	if !hasSLO {
-		text = append(text, "To judge the latencies, run it with an SLO such as --slo 'ttft<=1s,tpot<=50ms'.")
+		sentences = append(sentences, "To judge the latencies, run it with an SLO such as --slo 'ttft<=1s,tpot<=50ms'.")
 	} else if lost > 0 {
-		text = append(text, fmt.Sprintf("%s of %s could not be served.", human.Count(lost), page.Requests(float64(r.Measured().Calls))))
+		sentences = append(sentences, fmt.Sprintf("%s of %s could not be served.", human.Count(lost), page.Requests(float64(r.Measured().Calls))))
 	}
-	a.Reasons = []string{strings.Join(text, " ")}
+	a.Reasons = []string{strings.Join(sentences, " ")}
 	return a
 }
 
 // tiles shows the attainment, the cost, the tail latencies and the task time of a run, or their means over repetitions.
-func (rep *Report) tiles(of []*run) (tiles []page.Tile) {
-	stored := func(path string) float64 { return meanFigure(of, path) }
-	switch share := meanOf(of, (*run).attainment); {
-	case math.IsNaN(share):
-	case rep.judgesShares():
-		tiles = append(tiles, page.AttainmentTile(&share, page.All(of, (*run).meets)))
+func (rep *Report) tiles(group []*run) (tiles []page.Tile) {
+	stored := func(path string) float64 { return meanMetric(group, path) }
+	switch attainment := meanOf(group, (*run).attainment); {
+	case math.IsNaN(attainment):
+	case rep.judgesAttainment():
+		tiles = append(tiles, page.AttainmentTile(&attainment, page.All(group, (*run).meetsSLO)))
 	default:
-		tiles = append(tiles, page.Tile{Value: page.Attained(&share), Name: "within the SLO"})
+		tiles = append(tiles, page.Tile{Value: page.Attained(&attainment), Name: "within the SLO"})
 	}
-	perHour, perMillion := rep.costs(of)
-	tiles = append(tiles, page.CostTile(perHour, perMillion, meanOf(of, rep.namedGPUs)))
-	for _, l := range rep.judgedLatencies() {
-		bound := boundOn(l, of[0].Targets())
-		if of[0].Targets().OwnTargets() != nil { // the figure mixes requests with other bounds
+	perHour, perMillion := rep.meanCosts(group)
+	tiles = append(tiles, page.CostTile(perHour, perMillion, meanOf(group, rep.namedGPUs)))
+	for _, l := range rep.keyLatencies() {
+		bound := boundOn(l, group[0].Targets())
+		if group[0].Targets().OwnTargets() != nil { // the figure mixes requests with other bounds
 			bound = nil
 		}
-		tiles = append(tiles, page.LatencyTile(rep.tail()+" "+strings.ToUpper(l.Key), stored(statistic(l, rep.tail()).path), bound))
+		tiles = append(tiles, page.LatencyTile(rep.tailPercentile()+" "+strings.ToUpper(l.Key), stored(latencyMetric(l, rep.tailPercentile()).path), bound))
 	}
-	if ms := meanOf(of, (*run).taskMs); of[0].tasks != nil && ms > 0 {
+	if ms := meanOf(group, (*run).taskMs); group[0].tasks != nil && ms > 0 {
 		t := page.Tile{Value: human.Duration(ms), Name: "mean task time"}
-		if tools := stored(summarykey.TasksMeanInToolsMs); tools > 0 {
-			t.Remark = human.Percent(tools/stored(summarykey.TasksMeanMakespanMs)) + " in tools"
+		if toolsMs := stored(summarykey.TasksMeanInToolsMs); toolsMs > 0 {
+			t.Remark = human.Percent(toolsMs/stored(summarykey.TasksMeanMakespanMs)) + " in tools"
 		}
 		tiles = append(tiles, t)
 	}
@@ -282,58 +282,58 @@ func (r *run) taskMs() float64 {
 	return r.Figure(summarykey.TasksMeanMakespanMs)
 }
 
-// judgesShares reports whether attainments get a verdict. Those of compared systems get one only against
+// judgesAttainment reports whether attainments get a verdict. Those of compared systems get one only against
 // a share that the user chose.
-func (rep *Report) judgesShares() bool { return len(rep.fleets) == 1 || rep.shareWasChosen() }
+func (rep *Report) judgesAttainment() bool { return len(rep.systems) == 1 || rep.hasExplicitAttain() }
 
-// sloTail names the percentile that stands for the share of the requests which the SLO asks for. It is "" unless
+// sloPercentile names the percentile that stands for the share of the requests which the SLO asks for. It is "" unless
 // all runs are judged, and by the same one.
-func (rep *Report) sloTail() string {
-	of := func(r *run) string { return (&study.Target{SLA: r.Targets(), Attain: r.target.Attain}).Percentile() }
-	first := of(rep.runs[0])
-	if !rep.judgesShares() || rep.anyRun(func(r *run) bool { return r.Targets().String() == "" || of(r) != first }) {
+func (rep *Report) sloPercentile() string {
+	percentileOf := func(r *run) string { return (&study.Target{SLA: r.Targets(), Attain: r.target.Attain}).Percentile() }
+	first := percentileOf(rep.runs[0])
+	if !rep.judgesAttainment() || rep.anyRun(func(r *run) bool { return r.Targets().String() == "" || percentileOf(r) != first }) {
 		return ""
 	}
 	return first
 }
 
-// tail names the percentile that the page shows beside the bounds of the SLO. Beside the changes between
+// tailPercentile names the percentile that the page shows beside the bounds of the SLO. Beside the changes between
 // a few systems, it is the one that gets their verdicts.
-func (rep *Report) tail() string {
+func (rep *Report) tailPercentile() string {
 	if rep.showsChanges() {
-		return cmp.Or(rep.sloTail(), "p90")
+		return cmp.Or(rep.sloPercentile(), "p90")
 	}
-	return cmp.Or(rep.sloTail(), "p99")
+	return cmp.Or(rep.sloPercentile(), "p99")
 }
 
-// tailQuantile is [Report.tail] as a share.
+// tailQuantile is [Report.tailPercentile] as a share.
 func (rep *Report) tailQuantile() float64 {
-	return map[string]float64{"p75": 0.75, "p90": 0.9, "p95": 0.95, "p99": 0.99}[rep.tail()]
+	return map[string]float64{"p75": 0.75, "p90": 0.9, "p95": 0.95, "p99": 0.99}[rep.tailPercentile()]
 }
 
-// costs returns the mean US$ of an hour and of a million output tokens. Each may be NaN.
-func (rep *Report) costs(of []*run) (perHour, perMillion float64) {
-	perHour = meanOf(of, func(r *run) float64 { return rep.price(r) * rep.gpus(r) })
-	if stated := meanFigure(of, summarykey.USDPerMillionOutputTokens); rep.options.USDPerGPUHour == 0 && stated > 0 {
-		return perHour, stated
+// meanCosts returns the mean US$ of an hour and of a million output tokens. Each may be NaN.
+func (rep *Report) meanCosts(group []*run) (perHour, perMillion float64) {
+	perHour = meanOf(group, func(r *run) float64 { return rep.usdPerGPUHour(r) * rep.meanGPUs(r) })
+	if stored := meanMetric(group, summarykey.USDPerMillionOutputTokens); rep.options.USDPerGPUHour == 0 && stored > 0 {
+		return perHour, stored
 	}
-	return perHour, perHour * meanFigure(of, summarykey.DurationMs) / 3.6e6 / (meanFigure(of, summarykey.TotalOutputTokens) / 1e6)
+	return perHour, perHour * meanMetric(group, summarykey.DurationMs) / 3.6e6 / (meanMetric(group, summarykey.TotalOutputTokens) / 1e6)
 }
 
-func meanOf(of []*run, figure func(*run) float64) (sum float64) {
-	for _, r := range of {
-		sum += float64(figure(r))
+func meanOf(group []*run, metric func(*run) float64) (sum float64) {
+	for _, r := range group {
+		sum += float64(metric(r))
 	}
-	return sum / float64(len(of))
+	return sum / float64(len(group))
 }
 
-// meanFigure returns the mean of a number in the runs' summaries.
-func meanFigure(of []*run, path string) float64 {
-	return meanOf(of, func(r *run) float64 { return r.Figure(path) })
+// meanMetric returns the mean of a number in the runs' summaries.
+func meanMetric(group []*run, path string) float64 {
+	return meanOf(group, func(r *run) float64 { return r.Figure(path) })
 }
 
-// judgedLatencies lists TTFT, TPOT and, if some run has a bound on it, E2E.
-func (rep *Report) judgedLatencies() []*compare.Latency {
+// keyLatencies lists TTFT, TPOT and, if some run has a bound on it, E2E.
+func (rep *Report) keyLatencies() []*compare.Latency {
 	if rep.targetLines(compare.E2E, 0, 0) != nil {
 		return []*compare.Latency{compare.TTFT, compare.TPOT, compare.E2E}
 	}

@@ -19,7 +19,7 @@ import (
 // system is a run, or several that repeat it.
 type system struct {
 	name     string
-	settings label
+	settings settingsLabel
 	runs     []*run
 }
 
@@ -31,21 +31,21 @@ func (s *system) label() string {
 	return s.name
 }
 
-// mostCards is the number of systems up to which each gets a card. More get the rows of a table.
-const mostCards = 4
+// maxCards is the number of systems up to which each gets a card. More get the rows of a table.
+const maxCards = 4
 
-// bySystem joins the runs of a group that have the same settings.
-func (rep *Report) bySystem() (list []system) {
-	for i, settings := range rep.labels(func(string) bool { return true }) {
+// groupBySystem joins the runs of a group that have the same settings.
+func (rep *Report) groupBySystem() (systems []system) {
+	for i, settings := range rep.settingLabels(func(string) bool { return true }) {
 		r := rep.runs[i]
-		k := slices.IndexFunc(list, func(s system) bool {
+		k := slices.IndexFunc(systems, func(s system) bool {
 			isAlike := s.settings.String() == settings.String() && s.runs[0].group == r.group
 			return isAlike && (!r.IsLog() || runs.SameLoad(s.runs[0].Run, r.Run))
 		})
 		if k < 0 {
-			k, list = len(list), append(list, system{name: r.Name, settings: settings})
+			k, systems = len(systems), append(systems, system{name: r.Name, settings: settings})
 		}
-		s := &list[k]
+		s := &systems[k]
 		s.runs = append(s.runs, r)
 		if first := s.runs[0]; first != r {
 			s.name = first.Name
@@ -54,36 +54,36 @@ func (rep *Report) bySystem() (list []system) {
 			}
 		}
 	}
-	return list
+	return systems
 }
 
 func (rep *Report) openingOfSeveral() *page.Opening {
 	o := &page.Opening{Findings: rep.findings()}
 	first := rep.runs[0]
-	systems := rep.fleets
-	var w page.Hardware
+	systems := rep.systems
+	var hardware page.Hardware
 	var origins []string
 	for _, r := range rep.runs {
-		own := r.hardware()
-		w.Models = page.AppendNew(w.Models, own.Models...)
-		w.GPUs = page.AppendNew(w.GPUs, own.GPUs...)
+		runHardware := r.hardware()
+		hardware.Models = page.AppendNew(hardware.Models, runHardware.Models...)
+		hardware.GPUs = page.AppendNew(hardware.GPUs, runHardware.GPUs...)
 		origins = page.AppendNew(origins, r.origin())
 	}
 	o.Origin = strings.Join(origins, " · ")
-	o.Title = cmp.Or(w.Title(math.NaN()), "A fleet")
-	if page.All(rep.runs, func(r *run) bool { return r.traffic() == first.traffic() }) {
-		o.Lead = "Each run was offered " + first.traffic() + ". "
+	o.Title = cmp.Or(hardware.Title(math.NaN()), "A fleet")
+	if page.All(rep.runs, func(r *run) bool { return r.describeTraffic() == first.describeTraffic() }) {
+		o.Lead = "Each run was offered " + first.describeTraffic() + ". "
 	}
-	if page.All(rep.runs, func(r *run) bool { return r.load() == first.load() }) || o.Lead != "" && len(systems) == 1 {
-		o.Title += " " + first.load()
+	if page.All(rep.runs, func(r *run) bool { return r.describeLoad() == first.describeLoad() }) || o.Lead != "" && len(systems) == 1 {
+		o.Title += " " + first.describeLoad()
 	} else if o.Lead != "" {
 		o.Title += " with " + page.Requests(first.Figure(summarykey.AccountingOffered))
 	} else {
 		o.Title += " under several loads"
 	}
-	o.Lead += rep.changes()
-	if len(systems) > mostCards {
-		o.Table = new(rep.overview())
+	o.Lead += rep.describeDifferences()
+	if len(systems) > maxCards {
+		o.Table = new(rep.overviewTable())
 	} else {
 		for _, s := range systems {
 			card := page.Card{Name: s.label(), Colour: page.RunColour(s.runs[0].colour), Settings: s.settings.String(), Tiles: rep.tiles(s.runs)}
@@ -97,7 +97,7 @@ func (rep *Report) openingOfSeveral() *page.Opening {
 		o.Title += ": " + systems[1].name + " against " + systems[0].name
 	}
 	o.Answer = rep.answerOfSeveral(systems)
-	o.Answer.Price = rep.prices()
+	o.Answer.Price = rep.describePrices()
 	if rep.showsChanges() {
 		o.Changes = g.Map(rep.comparisons, func(c *compare.Result) g.Node { return page.HTMLTable(largestChanges(c)) })
 	}
@@ -107,11 +107,11 @@ func (rep *Report) openingOfSeveral() *page.Opening {
 	return o
 }
 
-// prices words the price of an hour: of two systems in their order, and of more as a range. It is "" unless all have one.
-func (rep *Report) prices() string {
+// describePrices words the price of an hour: of two systems in their order, and of more as a range. It is "" unless all have one.
+func (rep *Report) describePrices() string {
 	var usd []float64
-	for _, s := range rep.fleets {
-		perHour, _ := rep.costs(s.runs)
+	for _, s := range rep.systems {
+		perHour, _ := rep.meanCosts(s.runs)
 		usd = append(usd, perHour)
 	}
 	low, high := slices.Min(usd), slices.Max(usd)
@@ -121,19 +121,19 @@ func (rep *Report) prices() string {
 	case len(usd) == 2:
 		return page.PriceChange(usd[0], usd[1])
 	}
-	return between(page.Dollars(low), page.Dollars(high)) + " an hour"
+	return formatRange(page.Dollars(low), page.Dollars(high)) + " an hour"
 }
 
-// changes says in which settings the runs differ.
-func (rep *Report) changes() string {
-	if topics := rep.topics(); topics != nil {
+// describeDifferences says in which settings the runs differ.
+func (rep *Report) describeDifferences() string {
+	if topics := rep.differingTopics(); topics != nil {
 		return "They differ in " + page.ListOf(topics) + "."
 	}
 	return "The runs have the same configuration."
 }
 
-// topics names what the runs differ in.
-func (rep *Report) topics() (topics []string) {
+// differingTopics names what the runs differ in.
+func (rep *Report) differingTopics() (topics []string) {
 	for _, choices := range compare.Choices(plainRuns(rep.runs)) {
 		for _, key := range slices.Sorted(maps.Keys(choices)) {
 			topics = page.AppendNew(topics, topicOf(key))
@@ -155,21 +155,21 @@ func (rep *Report) answerOfSeveral(systems []system) page.Answer {
 	case len(rep.comparisons) == 1:
 		a = rep.answerOfTwo(rep.comparisons[0])
 	default:
-		a.Headline = rep.ranges()
+		a.Headline = rep.describeLatencyRanges()
 	}
 	switch {
 	case target.Headline == "":
-	case rep.shareWasChosen() && picksOne && sameTraffic(systems) && !slices.ContainsFunc(rep.comparisons, isUndecidedLive): // the faster system may not be the one to take
+	case rep.hasExplicitAttain() && picksOne && sameTraffic(systems) && !slices.ContainsFunc(rep.comparisons, isUndecidedLive): // the faster system may not be the one to take
 		if a.Reasons == nil {
 			a.Reasons = []string{a.Headline + "."}
 		}
 		target.Reasons = append(a.Reasons, target.Reasons...)
 		target.Range = a.Range
 		return target
-	case rep.shareWasChosen():
+	case rep.hasExplicitAttain():
 		a.Reasons = append(a.Reasons, target.Headline+". "+target.Reasons[0])
 	case len(rep.comparisons) != 1: // that has them in its table
-		a.Reasons = append(a.Reasons, rep.attainments(systems))
+		a.Reasons = append(a.Reasons, rep.describeAttainments(systems))
 	}
 	return a
 }
@@ -177,20 +177,20 @@ func (rep *Report) answerOfSeveral(systems []system) page.Answer {
 // isUndecidedLive reports whether live runs allow no verdict. Which of them meets an SLO then names no winner either.
 func isUndecidedLive(c *compare.Result) bool { return (c.Base.Live || c.New.Live) && c.NoVerdict != "" }
 
-// shareWasChosen reports whether the user said which share of the requests must meet the bounds.
-func (rep *Report) shareWasChosen() bool {
+// hasExplicitAttain reports whether the user said which share of the requests must meet the bounds.
+func (rep *Report) hasExplicitAttain() bool {
 	return rep.options.Attain > 0 || rep.anyRun(func(r *run) bool { return r.Targets().Attain != nil })
 }
 
-// attainments says which share of the requests kept the bounds, without judging it.
-func (rep *Report) attainments(systems []system) string {
-	var shares []float64
-	var bounds, each []string
+// describeAttainments says which share of the requests kept the bounds, without judging it.
+func (rep *Report) describeAttainments(systems []system) string {
+	var attainments []float64
+	var bounds, perSystem []string
 	for _, s := range systems {
-		if share := meanOf(s.runs, (*run).attainment); !math.IsNaN(share) {
-			shares = append(shares, share)
+		if attainment := meanOf(s.runs, (*run).attainment); !math.IsNaN(attainment) {
+			attainments = append(attainments, attainment)
 			bounds = page.AppendNew(bounds, s.runs[0].Targets().String())
-			each = append(each, page.Attained(&share)+" in "+s.name)
+			perSystem = append(perSystem, page.Attained(&attainment)+" in "+s.name)
 		}
 	}
 	text := "The share of the " + page.JudgedBy(systems[0].runs[0].Targets(), "requests") + " within "
@@ -199,70 +199,72 @@ func (rep *Report) attainments(systems []system) string {
 	} else {
 		text += bounds[0]
 	}
-	if len(each) > mostCards {
-		return text + " is " + between(page.Attained(new(slices.Min(shares))), page.Attained(new(slices.Max(shares)))) + "."
+	if len(perSystem) > maxCards {
+		return text + " is " + formatRange(page.Attained(new(slices.Min(attainments))), page.Attained(new(slices.Max(attainments)))) + "."
 	}
-	return text + " is " + page.ListOf(each) + "."
+	return text + " is " + page.ListOf(perSystem) + "."
 }
 
 // targetAnswer says which systems meet their targets. It has no headline if none has targets. picksOne reports that
 // all have the same targets, and that only one meets them or one does so at the least cost.
 func (rep *Report) targetAnswer(systems []system) (a page.Answer, picksOne bool) {
 	var targets, names []string
-	var judged, meeting []system
+	var withSLO, meetingSLO []system
 	for _, s := range systems {
 		if !math.IsNaN(s.runs[0].attainment()) {
-			judged = append(judged, s)
+			withSLO = append(withSLO, s)
 			first := s.runs[0]
-			target := first.required() + " of the " + page.JudgedBy(first.Targets(), "requests") + " within " + first.Targets().String()
+			target := first.requiredPercent() + " of the " + page.JudgedBy(first.Targets(), "requests") + " within " + first.Targets().String()
 			targets = page.AppendNew(targets, target)
 		}
-		if page.All(s.runs, (*run).meets) {
-			meeting, names = append(meeting, s), append(names, s.name)
+		if page.All(s.runs, (*run).meetsSLO) {
+			meetingSLO, names = append(meetingSLO, s), append(names, s.name)
 		}
 	}
 	switch {
-	case judged == nil:
+	case withSLO == nil:
 		return a, false
-	case len(systems) == 1 && meeting != nil:
+	case len(systems) == 1 && meetingSLO != nil:
 		a.Headline = "SLO met in every run"
 	case len(systems) == 1:
 		a.Headline = "SLO missed in at least one run"
-	case meeting == nil:
+	case meetingSLO == nil:
 		a.Headline = "None meets the SLO"
-	case len(meeting) == 1 && len(judged) == len(systems):
+	case len(meetingSLO) == 1 && len(withSLO) == len(systems):
 		a.Headline = "Only " + names[0] + " meets the SLO"
-	case len(meeting) == 1:
+	case len(meetingSLO) == 1:
 		a.Headline = names[0] + " meets the SLO"
 	default:
-		a.Headline = page.ListOf(names) + " meet the SLO" + rep.cheapest(meeting)
+		a.Headline = page.ListOf(names) + " meet the SLO" + rep.cheapestClause(meetingSLO)
 	}
 	a.Style = page.Good
-	if meeting == nil {
+	if meetingSLO == nil {
 		a.Style = page.Bad
 	}
 	a.Reasons = []string{"The SLO is " + targets[0] + ", without a growing queue."}
 	if len(targets) > 1 {
 		a.Reasons[0] = "The runs have different SLOs. Each must meet its own, without a growing queue."
 	}
-	judgedAlike := len(judged) == len(systems) && len(targets) == 1
-	return a, judgedAlike && meeting != nil && (len(meeting) == 1 || rep.cheapest(meeting) != "")
+	allSameSLO := len(withSLO) == len(systems) && len(targets) == 1
+	return a, allSameSLO && meetingSLO != nil && (len(meetingSLO) == 1 || rep.cheapestClause(meetingSLO) != "")
 }
 
 // sameTraffic reports whether all systems were offered one trace at one load.
 func sameTraffic(systems []system) bool {
 	first := systems[0].runs[0]
-	return page.All(systems, func(s system) bool { return s.runs[0].Digest() == first.Digest() && s.runs[0].load() == first.load() })
+	return page.All(systems, func(s system) bool {
+		return s.runs[0].Digest() == first.Digest() && s.runs[0].describeLoad() == first.describeLoad()
+	})
 }
 
-// cheapest names the system whose hour or batch job costs clearly least, if all have a price, the same traffic and the same targets.
-func (rep *Report) cheapest(systems []system) string {
+// cheapestClause names the system whose hour or batch job costs clearly least, if all have a price, the same traffic and the same targets.
+func (rep *Report) cheapestClause(systems []system) string {
 	cost := func(s system) float64 {
 		return meanOf(s.runs, func(r *run) float64 {
 			if r.IsBatchJob() {
-				return rep.price(r) * rep.gpus(r) * r.Figure(summarykey.DurationMs)
+				return rep.usdPerGPUHour(r) * rep.meanGPUs(r) * r.Figure(summarykey.DurationMs)
 			}
-			return rep.price(r) * rep.gpus(r)
+			return rep.usdPerGPUHour(r) * rep.meanGPUs(r)
 		})
 	}
 	first := systems[0].runs[0]

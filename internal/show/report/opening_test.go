@@ -106,7 +106,7 @@ func TestPlotsOverTimeMarkTargetsAndTheFaultsThatOccurred(t *testing.T) {
 }
 
 func TestTailsAreThoseOfTheRequestsThatArrivedTogether(t *testing.T) {
-	line, band := tails([]float64{0, 10, 20, 30, 3000}, []float64{9, 1, math.NaN(), 5, 2}, 0.99, 0, 3000)
+	line, band := binnedQuantiles([]float64{0, 10, 20, 30, 3000}, []float64{9, 1, math.NaN(), 5, 2}, 0.99, 0, 3000)
 	if got := fmt.Sprint(line, band); got != "[[500 9] [2500 2]] [[500 9] [2500 2] [2500 2] [500 5]]" {
 		t.Error(got)
 	}
@@ -119,7 +119,7 @@ func TestLabelsShowDetailsOnlyToTellRunsApart(t *testing.T) {
 	split := func(gbps string) string {
 		return simulate(t, gbps, "split.yaml", "limits.requests=5", "cluster.transfer.gbps="+gbps)
 	}
-	labels := reportOf(t, with("a", "cluster.num_instances=1"), split("10"), split("20")).labels(func(key string) bool { return strings.HasPrefix(key, "cluster.") })
+	labels := reportOf(t, with("a", "cluster.num_instances=1"), split("10"), split("20")).settingLabels(func(key string) bool { return strings.HasPrefix(key, "cluster.") })
 	got := []string{labels[0].String(), labels[1].String(), labels[2].String()}
 	if pools := "5 decode instances, 3 prefill instances"; !strings.HasPrefix(got[0], "1 instance") || !strings.HasPrefix(got[1], pools) ||
 		!strings.HasSuffix(got[2], "transfer.gbps 20") || strings.Contains(got[2], "latency_ms") {
@@ -144,8 +144,8 @@ func TestRepetitionsShareANameAndAColour(t *testing.T) {
 }
 
 func TestAnAttainmentHasOneValueOnAPage(t *testing.T) {
-	if share := 0.98996; page.Attained(&share) != "98.9 %" || quantity(share, "share") != "98.9 %" {
-		t.Errorf("%s and %s", page.Attained(&share), quantity(share, "share"))
+	if share := 0.98996; page.Attained(&share) != "98.9 %" || formatQuantity(share, "share") != "98.9 %" {
+		t.Errorf("%s and %s", page.Attained(&share), formatQuantity(share, "share"))
 	}
 }
 

@@ -14,19 +14,19 @@ type timeSeries struct {
 }
 
 var allTimeSeries = []timeSeries{
-	{"instances", "instances in the fleet", "count", "instances that serve requests", func(r *run) []float64 { return r.fleet.Instances }, nil},
+	{"instances", "instances in the fleet", "count", "instances that serve requests", func(r *run) []float64 { return r.fleetSamples.Instances }, nil},
 	{"offered", "requests offered per second", "", "arrivals", nil, func(r *run) []float64 { return r.Requests.Numbers("arrival_ms") }},
 	{"completed", "requests completed per second", "", "ends of completed requests", nil, func(r *run) []float64 { return r.OfCompleted("end_ms", math.NaN()) }},
-	{"waiting", "requests waiting", "", "sent to an instance and not running", func(r *run) []float64 { return r.fleet.Waiting }, nil},
-	{"running", "requests running", "", "admitted by a scheduler", func(r *run) []float64 { return r.fleet.Running }, nil},
-	{"kv", "KV cache in use", "share", "blocks that running requests hold ÷ all blocks", func(r *run) []float64 { return r.fleet.KVShare }, nil},
+	{"waiting", "requests waiting", "", "sent to an instance and not running", func(r *run) []float64 { return r.fleetSamples.Waiting }, nil},
+	{"running", "requests running", "", "admitted by a scheduler", func(r *run) []float64 { return r.fleetSamples.Running }, nil},
+	{"kv", "KV cache in use", "share", "blocks that running requests hold ÷ all blocks", func(r *run) []float64 { return r.fleetSamples.KVShare }, nil},
 }
 
-// span returns the interval from the first arrival of any run to the last end.
-func (rep *Report) span() (fromMs, toMs float64) {
+// timeSpan returns the interval from the first arrival of any run to the last end.
+func (rep *Report) timeSpan() (fromMs, toMs float64) {
 	fromMs = math.Inf(1)
 	for _, r := range rep.runs {
-		for _, times := range [][]float64{r.Requests.Numbers("arrival_ms"), r.Requests.Numbers("end_ms"), r.fleet.TimeMs} {
+		for _, times := range [][]float64{r.Requests.Numbers("arrival_ms"), r.Requests.Numbers("end_ms"), r.fleetSamples.TimeMs} {
 			for _, ms := range times {
 				if !math.IsNaN(ms) {
 					fromMs, toMs = min(fromMs, ms), max(toMs, ms)
@@ -39,27 +39,27 @@ func (rep *Report) span() (fromMs, toMs float64) {
 }
 
 func (rep *Report) timePlots() (plots []page.Plot) {
-	from, to := rep.span()
-	x := page.Axis{Label: "time since the start of the run (minutes:seconds)", Unit: page.ClockTime, From: from, To: to}
+	fromMs, toMs := rep.timeSpan()
+	x := page.Axis{Label: "time since the start of the run (minutes:seconds)", Unit: page.ClockTime, From: fromMs, To: toMs}
 	plots = rep.latencyPlots(x)
 	for _, s := range allTimeSeries {
 		p := page.Plot{Key: s.key, Title: s.title, Help: s.help, Y: page.Axis{Unit: s.unit}, Empty: rep.runs[0].whyEmpty(), X: x}
 		if s.samples != nil {
 			p.Empty = "Not measured: instances.csv has no such samples."
 		}
-		plots = append(plots, rep.overlay(p, func(r *run) page.Series {
+		plots = append(plots, rep.overlayRuns(p, func(r *run) page.Series {
 			if s.samples == nil {
-				return page.Series{Line: rate(s.events(r), from, to)}
+				return page.Series{Line: eventRate(s.events(r), fromMs, toMs)}
 			}
-			means, band := thin(r.fleet.TimeMs, s.samples(r), from, to)
-			if rep.several() {
+			means, band := downsample(r.fleetSamples.TimeMs, s.samples(r), fromMs, toMs)
+			if rep.hasSeveralRuns() {
 				band = nil
 			}
 			return page.Series{Line: means, Band: band}
 		}))
 	}
 	faults := rep.faultMarks(x)
-	phases := rep.phases(x)
+	phases := rep.warmUpPhases(x)
 	for i := range plots {
 		plots[i].Events = faults
 		plots[i].Phases = phases
@@ -70,29 +70,29 @@ func (rep *Report) timePlots() (plots []page.Plot) {
 // timePoints is the number of points of a line over time. assets/time.js thins a zoomed part alike.
 const timePoints = 300
 
-// rate returns the events per second as a step line, or nil without events. A step is at least a
+// eventRate returns the events per second as a step line, or nil without events. A step is at least a
 // second long, or the whole interval.
-func rate(timesMs []float64, fromMs, toMs float64) (line [][2]float64) {
+func eventRate(timesMs []float64, fromMs, toMs float64) (line [][2]float64) {
 	counts := make([]float64, int(max(1, min(timePoints/2, (toMs-fromMs)/1000))))
-	width := (toMs - fromMs) / float64(len(counts))
+	binMs := (toMs - fromMs) / float64(len(counts))
 	for _, ms := range timesMs {
 		if !math.IsNaN(ms) {
-			counts[min(len(counts)-1, int((ms-fromMs)/width))]++
+			counts[min(len(counts)-1, int((ms-fromMs)/binMs))]++
 		}
 	}
 	if slices.Max(counts) == 0 {
 		return nil
 	}
 	for k, n := range counts {
-		start := fromMs + float64(float64(k)*width)
-		line = append(line, [2]float64{start, 1000 * n / width}, [2]float64{start + width, 1000 * n / width})
+		start := fromMs + float64(float64(k)*binMs)
+		line = append(line, [2]float64{start, 1000 * n / binMs}, [2]float64{start + binMs, 1000 * n / binMs})
 	}
 	return line
 }
 
-// thin returns the means of samples in bins of equal length, and the outline of the bins' extremes:
+// downsample returns the means of samples in bins of equal length, and the outline of the bins' extremes:
 // along the highest values and back along the lowest. The samples are in order of time.
-func thin(timesMs, values []float64, fromMs, toMs float64) (means, band [][2]float64) {
+func downsample(timesMs, values []float64, fromMs, toMs float64) (means, band [][2]float64) {
 	type bin struct{ number, n, sumMs, sum, low, high float64 }
 	var bins []bin
 	for i, v := range values {

@@ -11,8 +11,8 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
-// mostInFull is the number of runs or comparisons up to which text gives all tables for each.
-const mostInFull = 3
+// maxShownInFull is the number of runs or comparisons up to which text gives all tables for each.
+const maxShownInFull = 3
 
 // overviewColumn is a figure of a system in the overview. value is NaN where the system lacks it.
 type overviewColumn struct {
@@ -23,22 +23,22 @@ type overviewColumn struct {
 
 func (rep *Report) overviewColumns() []overviewColumn {
 	stored := func(path string) func([]*run) float64 {
-		return func(of []*run) float64 { return meanFigure(of, path) }
+		return func(group []*run) float64 { return meanMetric(group, path) }
 	}
-	mean := func(figure func(*run) float64) func([]*run) float64 {
-		return func(of []*run) float64 { return meanOf(of, figure) }
+	mean := func(metric func(*run) float64) func([]*run) float64 {
+		return func(group []*run) float64 { return meanOf(group, metric) }
 	}
 	columns := []overviewColumn{
 		{"GPUs", mean(rep.namedGPUs), human.Short},
-		{"$/h", func(of []*run) float64 { usd, _ := rep.costs(of); return usd }, func(v float64) string { return human.Fixed(v, 2) }},
-		{"$/M output", func(of []*run) float64 { _, usd := rep.costs(of); return usd }, human.Number},
+		{"$/h", func(group []*run) float64 { usd, _ := rep.meanCosts(group); return usd }, func(v float64) string { return human.Fixed(v, 2) }},
+		{"$/M output", func(group []*run) float64 { _, usd := rep.meanCosts(group); return usd }, human.Number},
 		{"attainment", mean((*run).attainment), human.Attainment},
 	}
 	if rep.anyRun(func(r *run) bool { return r.Measured().Lost > 0 }) {
 		columns = append(columns, overviewColumn{"lost", mean(func(r *run) float64 { return float64(r.Measured().Lost) }), human.Count})
 	}
-	for _, l := range rep.judgedLatencies() {
-		columns = append(columns, overviewColumn{rep.tail() + " " + strings.ToUpper(l.Key), stored(statistic(l, rep.tail()).path), human.Duration})
+	for _, l := range rep.keyLatencies() {
+		columns = append(columns, overviewColumn{rep.tailPercentile() + " " + strings.ToUpper(l.Key), stored(latencyMetric(l, rep.tailPercentile()).path), human.Duration})
 	}
 	if rep.anyRun(func(r *run) bool { return r.tasks != nil }) {
 		columns = append(columns, overviewColumn{"task time", mean((*run).taskMs), human.Duration})
@@ -46,16 +46,16 @@ func (rep *Report) overviewColumns() []overviewColumn {
 	return append(columns, overviewColumn{"output tok/s", stored(summarykey.OutputThroughput), human.Count})
 }
 
-// overview has a row for each system. It leaves out the figures that none has.
-func (rep *Report) overview() page.Table {
+// overviewTable has a row for each system. It leaves out the figures that none has.
+func (rep *Report) overviewTable() page.Table {
 	t := page.Table{Head: []page.Cell{{Text: "run", Style: page.Words}}}
-	for _, s := range rep.fleets {
+	for _, s := range rep.systems {
 		t.Add(page.Cell{Text: s.label(), Style: page.Words})
 	}
-	add := func(head page.Cell, of func(*system) page.Cell) {
+	addColumn := func(head page.Cell, cellOf func(*system) page.Cell) {
 		var column []page.Cell
-		for i := range rep.fleets {
-			column = append(column, of(&rep.fleets[i]))
+		for i := range rep.systems {
+			column = append(column, cellOf(&rep.systems[i]))
 		}
 		if !slices.ContainsFunc(column, func(c page.Cell) bool { return c.Text != "" && c.Text != human.Missing }) {
 			return
@@ -65,22 +65,22 @@ func (rep *Report) overview() page.Table {
 			t.Rows[i] = append(t.Rows[i], c)
 		}
 	}
-	add(page.Cell{Text: "settings", Style: page.Words}, func(s *system) page.Cell {
+	addColumn(page.Cell{Text: "settings", Style: page.Words}, func(s *system) page.Cell {
 		return page.Cell{Text: s.settings.String(), Style: page.Words}
 	})
 	for _, c := range rep.overviewColumns() {
-		add(page.Cell{Text: c.name}, func(s *system) page.Cell {
+		addColumn(page.Cell{Text: c.name}, func(s *system) page.Cell {
 			if v := c.value(s.runs); !math.IsNaN(v) && !math.IsInf(v, 0) {
 				return page.Cell{Text: c.format(v)}
 			}
 			return page.Cell{Text: human.Missing}
 		})
 	}
-	add(page.Cell{Text: "meets", Style: page.Words}, func(s *system) page.Cell {
+	addColumn(page.Cell{Text: "meets", Style: page.Words}, func(s *system) page.Cell {
 		switch {
-		case !rep.shareWasChosen() || math.IsNaN(s.runs[0].attainment()):
+		case !rep.hasExplicitAttain() || math.IsNaN(s.runs[0].attainment()):
 			return page.Cell{}
-		case page.All(s.runs, (*run).meets):
+		case page.All(s.runs, (*run).meetsSLO):
 			return page.Cell{Text: "yes", Style: page.Good}
 		}
 		return page.Cell{Text: "no", Style: page.Bad}
@@ -91,7 +91,7 @@ func (rep *Report) overview() page.Table {
 // overviewTables describes many systems in one table.
 func (rep *Report) overviewTables() []page.Table {
 	o := rep.openingOfSeveral()
-	t := rep.overview()
+	t := rep.overviewTable()
 	t.Title = o.Lead
 	if rep.comparisons == nil { // else the answer has them
 		t.Note = strings.Join(o.Answer.Reasons, " ")
@@ -132,8 +132,8 @@ func changesTable(results []*compare.Result) page.Table {
 				continue
 			}
 			f := &r.Figures[k]
-			base = append(base, page.Cells(amount(f.Base, f.Unit), "")...)
-			changed = append(changed, page.Cells(amount(f.New, f.Unit), human.Change(float64(f.Ratio)))...)
+			base = append(base, page.Cells(formatNumber(f.Base, f.Unit), "")...)
+			changed = append(changed, page.Cells(formatNumber(f.New, f.Unit), human.Change(float64(f.Ratio)))...)
 		}
 		if r.Load != "" {
 			t.Add(append(page.Cells("at "+r.Load), make([]page.Cell, len(base))...)...)
@@ -150,11 +150,11 @@ func changesTable(results []*compare.Result) page.Table {
 
 // shortVerdict sums up a comparison in a cell.
 func shortVerdict(r *compare.Result) page.Cell {
-	has := func(holds func(compare.Verdict) bool) bool {
+	anyPrimary := func(holds func(compare.Verdict) bool) bool {
 		return slices.ContainsFunc(r.Figures, func(f compare.Figure) bool { return f.Primary && holds(f.Verdict) })
 	}
-	better := has(compare.Verdict.Better)
-	worse := has(compare.Verdict.Worse)
+	better := anyPrimary(compare.Verdict.Better)
+	worse := anyPrimary(compare.Verdict.Worse)
 	switch {
 	case len(r.Regressions) > 0:
 		return page.Cell{Text: "regression", Style: page.Bad}
@@ -166,7 +166,7 @@ func shortVerdict(r *compare.Result) page.Cell {
 		return page.Cell{Text: "better", Style: page.Good}
 	case worse:
 		return page.Cell{Text: "worse", Style: page.Bad}
-	case r.NoVerdict == "" && has(func(v compare.Verdict) bool { return v == compare.NotShown || v == compare.Same }):
+	case r.NoVerdict == "" && anyPrimary(func(v compare.Verdict) bool { return v == compare.NotShown || v == compare.Same }):
 		return page.Cell{Text: "none shown", Style: page.Words}
 	}
 	return page.Cell{Text: "no verdict", Style: page.Words}

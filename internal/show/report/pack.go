@@ -26,18 +26,18 @@ type packedColumn struct {
 	N      int     `json:"n"`
 }
 
-// timeUnit is the resolution of drawn times, in ms. Printed figures do not come from these columns.
-const timeUnit = 0.01
+// timeUnitMs is the resolution of drawn times, in ms. Printed figures do not come from these columns.
+const timeUnitMs = 0.01
 
-type packer struct {
+type columnPacker struct {
 	data    []byte
 	columns []packedColumn // columns of the current run
 }
 
-func (p *packer) numbers(c packedColumn, values []float64) {
+func (p *columnPacker) packNumbers(c packedColumn, values []float64) {
 	raw := make([]uint64, len(values))
 	var previous int64
-	var most uint64
+	var maxRaw uint64
 	for i, v := range values {
 		raw[i] = math.MaxUint64
 		if math.IsNaN(v) {
@@ -49,12 +49,12 @@ func (p *packer) numbers(c packedColumn, values []float64) {
 			d := n - previous
 			raw[i], previous = uint64(d<<1^d>>63), n
 		}
-		most = max(most, raw[i])
+		maxRaw = max(maxRaw, raw[i])
 	}
 	c.Width = 1
 	c.Offset = len(p.data)
 	c.N = len(values)
-	for c.Width < 8 && most >= 1<<(8*c.Width)-1 {
+	for c.Width < 8 && maxRaw >= 1<<(8*c.Width)-1 {
 		c.Width *= 2
 	}
 	for plane := range c.Width {
@@ -65,78 +65,78 @@ func (p *packer) numbers(c packedColumn, values []float64) {
 	p.columns = append(p.columns, c)
 }
 
-func (p *packer) texts(name string, n int, at func(int) string) {
+func (p *columnPacker) packTexts(name string, n int, textAt func(int) string) {
 	offset := len(p.data)
 	for i := range n {
-		p.data = append(append(p.data, strings.ReplaceAll(at(i), "\n", " ")...), '\n')
+		p.data = append(append(p.data, strings.ReplaceAll(textAt(i), "\n", " ")...), '\n')
 	}
 	p.columns = append(p.columns, packedColumn{Name: name, Offset: offset, N: len(p.data) - offset})
 }
 
-// coded stores a dictionary-encoded text column and returns each row's code.
-func (p *packer) coded(name string, n int, at func(int) string) []float64 {
+// packDictionary stores a dictionary-encoded text column and returns each row's code.
+func (p *columnPacker) packDictionary(name string, n int, textAt func(int) string) []float64 {
 	var distinct []string
-	codes, index := make([]float64, n), map[string]int{}
+	codes, codeByText := make([]float64, n), map[string]int{}
 	for i := range codes {
-		text := at(i)
-		k, ok := index[text]
+		text := textAt(i)
+		k, ok := codeByText[text]
 		if !ok {
 			k = len(distinct)
-			index[text], distinct = k, append(distinct, text)
+			codeByText[text], distinct = k, append(distinct, text)
 		}
 		codes[i] = float64(k)
 	}
-	p.texts(name, len(distinct), func(i int) string { return distinct[i] })
-	p.numbers(packedColumn{Name: name, Unit: 1, Delta: len(distinct) > 1000}, codes)
+	p.packTexts(name, len(distinct), func(i int) string { return distinct[i] })
+	p.packNumbers(packedColumn{Name: name, Unit: 1, Delta: len(distinct) > 1000}, codes)
 	return codes
 }
 
-// run packs every request and every sample of a run.
-func (p *packer) run(r *run, latencies []*compare.Latency, tailQuantile float64) []packedColumn {
+// packRun packs every request and every sample of a run.
+func (p *columnPacker) packRun(r *run, latencies []*compare.Latency, tailQuantile float64) []packedColumn {
 	p.columns = nil
-	p.numbers(packedColumn{Name: "tail", Unit: 0.01}, []float64{tailQuantile})
-	q := &r.Requests
-	arrival, end := q.Numbers("arrival_ms"), q.Numbers("end_ms")
-	admitted, life := slices.Clone(q.Numbers("queue_ms")), slices.Clone(end)
-	for i, submit := range q.Numbers("submit_ms") {
+	p.packNumbers(packedColumn{Name: "tail", Unit: 0.01}, []float64{tailQuantile})
+	requests := &r.Requests
+	arrival, end := requests.Numbers("arrival_ms"), requests.Numbers("end_ms")
+	admitted, life := slices.Clone(requests.Numbers("queue_ms")), slices.Clone(end)
+	for i, submit := range requests.Numbers("submit_ms") {
 		admitted[i] += submit - arrival[i]
 		life[i] -= arrival[i]
 	}
-	p.numbers(packedColumn{Name: "arrival", Unit: timeUnit, Delta: true}, arrival)
-	p.numbers(packedColumn{Name: "admitted", Unit: timeUnit}, admitted)
+	p.packNumbers(packedColumn{Name: "arrival", Unit: timeUnitMs, Delta: true}, arrival)
+	p.packNumbers(packedColumn{Name: "admitted", Unit: timeUnitMs}, admitted)
 	for _, l := range latencies {
-		p.numbers(packedColumn{Name: l.Key, Unit: timeUnit}, q.Numbers(l.Column))
+		p.packNumbers(packedColumn{Name: l.Key, Unit: timeUnitMs}, requests.Numbers(l.Column))
 	}
-	p.numbers(packedColumn{Name: "life", Unit: timeUnit}, life)
+	p.packNumbers(packedColumn{Name: "life", Unit: timeUnitMs}, life)
 	for _, name := range []string{"input", "cached", "output"} {
-		p.numbers(packedColumn{Name: name, Unit: 1}, q.Numbers(name+"_tokens"))
+		p.packNumbers(packedColumn{Name: name, Unit: 1}, requests.Numbers(name+"_tokens"))
 	}
-	p.texts("id", q.Len, q.Texts("request_id").At)
-	p.coded("failure", q.Len, func(i int) string {
+	p.packTexts("id", requests.Len, requests.Texts("request_id").At)
+	p.packDictionary("failure", requests.Len, func(i int) string {
 		if r.Completed[i] {
 			return ""
 		}
-		return "not completed: " + q.Texts("reason").At(i)
+		return "not completed: " + requests.Texts("reason").At(i)
 	})
-	names := instanceNames(q)
-	instances := p.coded("instance", q.Len, func(i int) string { return names[i] })
-	p.numbers(packedColumn{Name: "lane", Unit: 1}, lanesIn(instances, arrival, end))
+	names := instanceNames(requests)
+	instances := p.packDictionary("instance", requests.Len, func(i int) string { return names[i] })
+	p.packNumbers(packedColumn{Name: "lane", Unit: 1}, assignLanes(instances, arrival, end))
 	if r.tasks != nil {
-		p.tasks(p.coded("task", q.Len, q.Texts("task_id").At), arrival, end)
+		p.packTasks(p.packDictionary("task", requests.Len, requests.Texts("task_id").At), arrival, end)
 	}
-	p.numbers(packedColumn{Name: "time", Unit: timeUnit, Delta: true}, r.fleet.TimeMs)
+	p.packNumbers(packedColumn{Name: "time", Unit: timeUnitMs, Delta: true}, r.fleetSamples.TimeMs)
 	for _, s := range allTimeSeries {
 		if s.unit == "share" {
-			p.numbers(packedColumn{Name: s.key, Unit: 1e-6}, s.samples(r))
+			p.packNumbers(packedColumn{Name: s.key, Unit: 1e-6}, s.samples(r))
 		} else if s.samples != nil {
-			p.numbers(packedColumn{Name: s.key, Unit: 1}, s.samples(r))
+			p.packNumbers(packedColumn{Name: s.key, Unit: 1}, s.samples(r))
 		}
 	}
 	return p.columns
 }
 
-// tasks packs the span and the lane of each task. Tasks are numbered in order of their starts.
-func (p *packer) tasks(taskOf, arrival, end []float64) {
+// packTasks packs the span and the lane of each task. Tasks are numbered in order of their starts.
+func (p *columnPacker) packTasks(taskOf, arrival, end []float64) {
 	var starts, ends []float64
 	for i, task := range taskOf {
 		if int(task) == len(starts) {
@@ -144,25 +144,25 @@ func (p *packer) tasks(taskOf, arrival, end []float64) {
 		}
 		ends[int(task)] = max(ends[int(task)], end[i])
 	}
-	p.numbers(packedColumn{Name: "taskStart", Unit: timeUnit, Delta: true}, starts)
-	p.numbers(packedColumn{Name: "taskEnd", Unit: timeUnit, Delta: true}, ends)
-	p.numbers(packedColumn{Name: "taskLane", Unit: 1}, lanesIn(make([]float64, len(starts)), starts, ends))
+	p.packNumbers(packedColumn{Name: "taskStart", Unit: timeUnitMs, Delta: true}, starts)
+	p.packNumbers(packedColumn{Name: "taskEnd", Unit: timeUnitMs, Delta: true}, ends)
+	p.packNumbers(packedColumn{Name: "taskLane", Unit: 1}, assignLanes(make([]float64, len(starts)), starts, ends))
 }
 
-// lanesIn gives each interval the first free lane of its group.
-func lanesIn(groups, starts, ends []float64) []float64 {
-	lanes, of := make([]float64, len(groups)), map[float64]*timeline.Lanes{}
+// assignLanes gives each interval the first free lane of its group.
+func assignLanes(groups, starts, ends []float64) []float64 {
+	lanes, lanesByGroup := make([]float64, len(groups)), map[float64]*timeline.Lanes{}
 	for i, g := range groups {
-		if of[g] == nil {
-			of[g] = &timeline.Lanes{}
+		if lanesByGroup[g] == nil {
+			lanesByGroup[g] = &timeline.Lanes{}
 		}
-		lanes[i] = float64(of[g].Take(starts[i], ends[i]))
+		lanes[i] = float64(lanesByGroup[g].Take(starts[i], ends[i]))
 	}
 	return lanes
 }
 
 // encode returns all data as one gzip stream in base64.
-func (p *packer) encode() (string, error) {
+func (p *columnPacker) encode() (string, error) {
 	var packed bytes.Buffer
 	z := gzip.NewWriter(&packed)
 	_, err := z.Write(p.data)

@@ -17,13 +17,13 @@ var scripts embed.FS
 
 // pageScript joins the scripts into one, in which they share their names.
 func pageScript() string {
-	var all []byte
+	var script []byte
 	files, _ := scripts.ReadDir("assets") // embedded files cannot fail to read
 	for _, f := range files {
 		text, _ := scripts.ReadFile("assets/" + f.Name())
-		all = append(all, text...)
+		script = append(script, text...)
 	}
-	return string(all)
+	return string(script)
 }
 
 // pageData is the input of the page's script; web/types.d.ts describes it.
@@ -45,8 +45,8 @@ type pageRun struct {
 
 // WriteHTML writes one self-contained page.
 func (rep *Report) WriteHTML(w io.Writer) error {
-	distributions := rep.distributions()
-	overTime, flat := rep.pagePlots()
+	distributions := rep.distributionPlots()
+	overTime, flatNote := rep.pagePlots()
 	data, err := rep.pageData(slices.Concat(distributions, overTime))
 	if err != nil {
 		return err
@@ -56,7 +56,7 @@ func (rep *Report) WriteHTML(w io.Writer) error {
 		return err
 	}
 	opening := rep.opening()
-	body := h.Body(rep.header(opening), rep.sections(distributions, overTime, flat),
+	body := h.Body(rep.header(opening), rep.sections(distributions, overTime, flatNote),
 		h.Footer(g.Text("Made by Reprise. This file holds every request and loads nothing.")),
 		h.Script(h.Type("application/json"), h.ID("data"), g.Raw(string(encoded))),
 		h.Script(h.Type("module"), g.Raw(pageScript())))
@@ -69,16 +69,16 @@ func (rep *Report) header(o *page.Opening) g.Node {
 		return button(h.Class("key"), h.Aria("pressed", "true"), h.Disabled(), page.Swatch(page.RunColour(r.colour)), g.Text(r.Name))
 	}
 	return g.Group{
-		o.Render(button(h.ID("theme"), h.Class(scripted), h.Aria("label", "Switch between light and dark"), g.Text("◐"))),
-		g.If(rep.several(), h.Div(h.ID("legend"), page.Labelled("group", "Runs shown"), g.Map(rep.runs, toggle))),
+		o.Render(button(h.ID("theme"), h.Class(scriptedClass), h.Aria("label", "Switch between light and dark"), g.Text("◐"))),
+		g.If(rep.hasSeveralRuns(), h.Div(h.ID("legend"), page.Labelled("group", "Runs shown"), g.Map(rep.runs, toggle))),
 	}
 }
 
-func (rep *Report) several() bool { return len(rep.runs) > 1 }
+func (rep *Report) hasSeveralRuns() bool { return len(rep.runs) > 1 }
 
 func (rep *Report) pageData(plots []page.Plot) (d pageData, err error) {
 	d = pageData{TimeSteps: page.TimeSteps, TimePoints: timePoints, Plots: []page.Plot{}}
-	d.FromMs, d.ToMs = rep.span()
+	d.FromMs, d.ToMs = rep.timeSpan()
 	for _, plot := range plots {
 		if plot.X.Unit == page.ClockTime { // the script thins the packed data at each zoom level
 			plot.Series = slices.Clone(plot.Series)
@@ -92,15 +92,15 @@ func (rep *Report) pageData(plots []page.Plot) (d pageData, err error) {
 			d.Plots = append(d.Plots, plot)
 		}
 	}
-	var p packer
+	var p columnPacker
 	for _, r := range rep.runs {
-		d.Runs = append(d.Runs, pageRun{r.Name, r.number, p.run(r, rep.judgedLatencies(), rep.tailQuantile())})
+		d.Runs = append(d.Runs, pageRun{r.Name, r.number, p.packRun(r, rep.keyLatencies(), rep.tailQuantile())})
 	}
 	d.Packed, err = p.encode()
 	return d, err
 }
 
-// scripted is the class of elements that show only if the page's script runs.
-const scripted = "scripted"
+// scriptedClass is the class of elements that show only if the page's script runs.
+const scriptedClass = "scripted"
 
 func button(content ...g.Node) g.Node { return h.Button(h.Type("button"), g.Group(content)) }

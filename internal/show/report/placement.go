@@ -14,8 +14,8 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
-// groupFigures are shown for buckets, pools and instances, if the summary has them.
-var groupFigures = []figure{
+// groupMetrics are shown for buckets, pools and instances, if the summary has them.
+var groupMetrics = []summaryMetric{
 	{"instances", "instances", "count", ""},
 	{"requests", "requests", "count", "requests that were sent there"},
 	{"completed", "completed", "count", ""},
@@ -34,7 +34,7 @@ var groupFigures = []figure{
 // tierKeys are the keys under cluster.cache that turn a tier on.
 var tierKeys = []string{"l1_blocks", "l1_gib", "l1_ratio", "storage.gib", "storage.gib_per_gpu", "remote_gbps"}
 
-var tierFigures = []figure{
+var tierMetrics = []summaryMetric{
 	{"l0_blocks", "GPU", "count", "prompt blocks found in the instance's KV cache"},
 	{"l1_blocks", "CPU offload", "count", "prompt blocks loaded from the instance's CPU offload cache"},
 	{"storage_blocks", "shared store", "count", "prompt blocks read from a shared store"},
@@ -45,58 +45,58 @@ var tierFigures = []figure{
 	{"storage.used_gib", "used GiB", "", "what they held at the end"},
 }
 
-// placement shows routing decisions, buckets, pools, tiers and instances where a run has more than one.
-func (rep *Report) placement() (tables []page.Table) {
+// placementTables shows routing decisions, buckets, pools, tiers and instances where a run has more than one.
+func (rep *Report) placementTables() (tables []page.Table) {
 	for _, r := range rep.runs {
 		add := func(title string, t page.Table) {
 			t.Title, t.Run = title, r.number
-			if rep.several() {
+			if rep.hasSeveralRuns() {
 				t.Title += " of " + r.Name
 			}
 			tables = append(tables, t)
 		}
-		if r.decisions != nil {
-			add("Routing decisions", r.routing())
+		if r.routingDecisions != nil {
+			add("Routing decisions", r.routingTable())
 		}
 		for _, list := range [][2]string{{"Buckets", "per_bucket"}, {"Pools", "per_pool"}, {"Instances", "per_instance"}} {
-			if t := r.groups(list[1], groupFigures); len(t.Rows) > 1 {
+			if t := r.listTable(list[1], groupMetrics); len(t.Rows) > 1 {
 				add(list[0], t)
 			}
 		}
 		if slices.ContainsFunc(tierKeys, func(key string) bool { return r.Setting("cluster.cache."+key).Num > 0 }) {
-			add("Cache tiers", r.groups("per_bucket", tierFigures))
+			add("Cache tiers", r.listTable("per_bucket", tierMetrics))
 		}
 	}
 	return tables
 }
 
-// groups returns a table with one row per item of a list in summary.json.
-func (r *run) groups(list string, figures []figure) page.Table {
-	t, items := page.Table{Head: page.Cells("")}, r.Summary.Get(list).Array()
-	figures = slices.DeleteFunc(slices.Clone(figures), func(f figure) bool {
-		return !slices.ContainsFunc(items, func(item gjson.Result) bool { return item.Get(f.path).Type == gjson.Number })
+// listTable returns a table with one row per item of a list in summary.json.
+func (r *run) listTable(listPath string, columns []summaryMetric) page.Table {
+	t, items := page.Table{Head: page.Cells("")}, r.Summary.Get(listPath).Array()
+	columns = slices.DeleteFunc(slices.Clone(columns), func(m summaryMetric) bool {
+		return !slices.ContainsFunc(items, func(item gjson.Result) bool { return item.Get(m.path).Type == gjson.Number })
 	})
-	for _, f := range figures {
-		t.Head = append(t.Head, f.name())
+	for _, m := range columns {
+		t.Head = append(t.Head, m.labelCell())
 	}
 	for i, item := range items {
 		names := []string{item.Get("bucket").Str, item.Get("name").Str, item.Get("pool").Str, item.Get("instance").Raw}
 		names = slices.DeleteFunc(names, func(name string) bool { return name == "" || name == "default" })
 		row := page.Cells(cmp.Or(strings.Join(names, " "), "default"))
-		for _, f := range figures {
-			row = append(row, f.cellOf(item, fmt.Sprintf("%s.%d.", list, i), r))
+		for _, m := range columns {
+			row = append(row, m.cellOf(item, fmt.Sprintf("%s.%d.", listPath, i), r))
 		}
 		t.Add(row...)
 	}
 	return t
 }
 
-func (r *run) routing() page.Table {
+func (r *run) routingTable() page.Table {
 	t := page.Table{Head: page.Cells("why this bucket", "why this instance", "decisions", "mean regret"), Note: "reprise explain RUN REQUEST shows a single decision."}
 	t.Head[1].Style, t.Head[3].Help = page.Words, "cached prompt blocks on the best instance minus those on the chosen one"
-	for _, d := range r.decisions {
+	for _, d := range r.routingDecisions {
 		row := page.Cells(cmp.Or(d.GlobalReason, human.Missing), cmp.Or(d.LocalReason, human.Missing),
-			human.Count(float64(d.Count)), quantity(d.RegretBlocks/float64(d.Count), "blocks"))
+			human.Count(float64(d.Count)), formatQuantity(d.RegretBlocks/float64(d.Count), "blocks"))
 		row[1].Style = page.Words
 		t.Add(row...)
 	}

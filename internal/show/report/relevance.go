@@ -13,9 +13,9 @@ import (
 
 // pagePlots returns the plots over time that the page shows, those that bear on the verdict first, and
 // a sentence about the flat ones that it leaves out.
-func (rep *Report) pagePlots() (shown []page.Plot, flat string) {
+func (rep *Report) pagePlots() (shown []page.Plot, flatNote string) {
 	var constants []string
-	weights := rep.bearingOnVerdict()
+	weights := rep.plotWeights()
 	for _, p := range rep.timePlots() {
 		levels := p.Levels()
 		// A constant latency still shows on which side of its target it lies.
@@ -28,15 +28,15 @@ func (rep *Report) pagePlots() (shown []page.Plot, flat string) {
 	}
 	slices.SortStableFunc(shown, func(a, b page.Plot) int { return cmp.Compare(weights[b.Key], weights[a.Key]) })
 	if constants != nil {
-		flat = "These did not change over time, and are not drawn: " + strings.Join(constants, "; ") + "."
+		flatNote = "These did not change over time, and are not drawn: " + strings.Join(constants, "; ") + "."
 	}
-	return shown, flat
+	return shown, flatNote
 }
 
-// bearingOnVerdict weighs the plots over time by their keys. What failed comes first: a growing queue,
+// plotWeights weighs the plots over time by their keys. What failed comes first: a growing queue,
 // lost requests, and the latencies by the share that missed their bounds. Then follows what can explain
 // a failure. Plots without a weight keep their order.
-func (rep *Report) bearingOnVerdict() map[string]float64 {
+func (rep *Report) plotWeights() map[string]float64 {
 	const (
 		bounded  = 1 // a latency that has a target
 		explains = 2
@@ -45,18 +45,18 @@ func (rep *Report) bearingOnVerdict() map[string]float64 {
 	weights := map[string]float64{}
 	raise := func(key string, weight float64) { weights[key] = max(weights[key], weight) }
 	for _, r := range rep.runs {
-		missed := r.missed()
-		above := map[*compare.Latency]float64{}
-		for _, l := range rep.judgedLatencies() {
-			above[l] = r.shareAbove(l)
-			switch share := above[l]; {
-			case missed && share > 0:
-				raise(l.Key+"-time", failed+share)
-			case share >= 0:
-				raise(l.Key+"-time", bounded+share)
+		missed := r.missesSLO()
+		fractionAbove := map[*compare.Latency]float64{}
+		for _, l := range rep.keyLatencies() {
+			fractionAbove[l] = r.fractionAboveBound(l)
+			switch fraction := fractionAbove[l]; {
+			case missed && fraction > 0:
+				raise(l.Key+"-time", failed+fraction)
+			case fraction >= 0:
+				raise(l.Key+"-time", bounded+fraction)
 			}
 		}
-		if r.saturated() {
+		if r.isSaturated() {
 			raise("waiting", failed+1)
 			raise("offered", explains)
 			raise("completed", explains)
@@ -69,38 +69,38 @@ func (rep *Report) bearingOnVerdict() map[string]float64 {
 			continue
 		}
 		raise("offered", explains)
-		if above[compare.TTFT] > 0 {
+		if fractionAbove[compare.TTFT] > 0 {
 			raise("waiting", explains)
 		}
-		if above[compare.TPOT] > 0 {
+		if fractionAbove[compare.TPOT] > 0 {
 			raise("running", explains)
 		}
 		if r.Figure(summarykey.Preemptions) > 0 {
 			raise("kv", explains)
 		}
-		if r.resized() {
+		if r.wasResized() {
 			raise("instances", explains)
 		}
 	}
 	return weights
 }
 
-// shareAbove returns the share of the measured requests whose latency exceeds the bound of their class.
+// fractionAboveBound returns the share of the measured requests whose latency exceeds the bound of their class.
 // It is NaN if none has such a bound.
-func (r *run) shareAbove(l *compare.Latency) float64 {
-	var bound, above float64
+func (r *run) fractionAboveBound(l *compare.Latency) float64 {
+	var numBounded, numAbove float64
 	targets := r.Targets()
 	classes := r.Requests.Texts("class")
 	for i, ms := range r.OfMeasured(l.Column) {
-		own := targets.For(classes.At(i))
-		limit := boundOn(l, &own)
+		classSLO := targets.For(classes.At(i))
+		limit := boundOn(l, &classSLO)
 		if limit == nil || math.IsNaN(ms) {
 			continue
 		}
-		bound++
+		numBounded++
 		if ms > *limit {
-			above++
+			numAbove++
 		}
 	}
-	return above / bound
+	return numAbove / numBounded
 }

@@ -28,23 +28,23 @@ type Options struct {
 type Report struct {
 	options     Options
 	runs        []*run
-	fleets      []system
+	systems     []system
 	comparisons []*compare.Result // a comparison of each later group with the first
-	why         *Why
+	diagnosis   *Why
 }
 
 // run is a run with the other files that a report shows.
 type run struct {
 	*runs.Run
-	number    int // 1-based
-	colour    int // 1-based; repetitions share one if there are other systems
-	group     int // index of its argument or side
-	target    study.Target
-	fleet     runs.Fleet
-	decisions []runs.Decisions
-	faulted   []page.Event
-	primedMs  float64     // when the calls that prime the caches had ended
-	tasks     []runs.Task // nil unless tasks have several calls
+	number           int // 1-based
+	colour           int // 1-based; repetitions share one if there are other systems
+	group            int // index of its argument or side
+	target           study.Target
+	fleetSamples     runs.Fleet
+	routingDecisions []runs.Decisions
+	faultEvents      []page.Event
+	primingEndMs     float64     // when the calls that prime the caches had ended
+	tasks            []runs.Task // nil unless tasks have several calls
 }
 
 // New loads the data for a report and compares each later group of runs with the first. The runs must
@@ -58,7 +58,7 @@ func New(groups [][]*runs.Run, o Options) (*Report, error) {
 		}
 		rep.comparisons = append(rep.comparisons, results...)
 	}
-	return rep, runs.Parallel(len(rep.runs), func(i int) error { return rep.runs[i].read() })
+	return rep, runs.Parallel(len(rep.runs), func(i int) error { return rep.runs[i].readDetails() })
 }
 
 // newReport sorts runs into systems, and chooses the percentile by which those are compared.
@@ -73,32 +73,32 @@ func newReport(groups [][]*runs.Run, o Options) *Report {
 			rep.runs = append(rep.runs, &run{Run: r, number: len(rep.runs) + 1, group: i, target: target})
 		}
 	}
-	rep.fleets = rep.bySystem()
-	for i, s := range rep.fleets {
+	rep.systems = rep.groupBySystem()
+	for i, s := range rep.systems {
 		for _, r := range s.runs {
 			r.colour = i + 1
-			if len(rep.fleets) == 1 {
+			if len(rep.systems) == 1 {
 				r.colour = r.number
 			}
 		}
 	}
-	if rep.shareWasChosen() {
-		rep.options.Compare.Percentile = rep.sloTail()
+	if rep.hasExplicitAttain() {
+		rep.options.Compare.Percentile = rep.sloPercentile()
 	}
 	return rep
 }
 
-func (r *run) read() (err error) {
-	r.primedMs = r.lastPrimingMs()
-	r.fleet, err = r.Fleet()
+func (r *run) readDetails() (err error) {
+	r.primingEndMs = r.lastPrimingMs()
+	r.fleetSamples, err = r.Fleet()
 	if err != nil {
 		return err
 	}
-	r.faulted, err = r.readFaults()
+	r.faultEvents, err = r.readFaults()
 	if err != nil {
 		return err
 	}
-	r.decisions, err = r.Routing()
+	r.routingDecisions, err = r.Routing()
 	if err == nil && r.HasTasks() {
 		r.tasks, err = r.Tasks()
 	}
@@ -109,7 +109,7 @@ func (rep *Report) anyRun(has func(*run) bool) bool { return slices.ContainsFunc
 
 // Tables lists the main tables, for a terminal or Markdown. Many systems get a single one.
 func (rep *Report) Tables() []page.Table {
-	if len(rep.fleets) > mostInFull {
+	if len(rep.systems) > maxShownInFull {
 		return rep.overviewTables()
 	}
 	first := page.Table{Findings: rep.findings()}
@@ -118,7 +118,7 @@ func (rep *Report) Tables() []page.Table {
 		first.Title = a.Headline
 		first.Note = strings.Join(a.Reasons, " ")
 	}
-	return slices.Concat([]page.Table{rep.comparisonAnswer(), first, rep.setup()}, rep.keyFigures(), rep.outcomes(), slices.Concat(rep.comparisonTables()...), rep.placement())
+	return slices.Concat([]page.Table{rep.comparisonAnswer(), first, rep.setupTable()}, rep.keyMetricTables(), rep.outcomeTables(), slices.Concat(rep.comparisonTables()...), rep.placementTables())
 }
 
 func (rep *Report) comparisonTables() (tables [][]page.Table) {
@@ -128,7 +128,7 @@ func (rep *Report) comparisonTables() (tables [][]page.Table) {
 		brief.Base.Findings = nil
 		brief.New.Findings = nil
 		list := Comparison(&brief, false)
-		list[0].Title = titleOf(c)
+		list[0].Title = comparisonTitle(c)
 		if len(c.New.Runs) == 1 {
 			list[0].Run = 1 + slices.IndexFunc(rep.runs, func(r *run) bool { return r.Name == c.New.Name })
 		}

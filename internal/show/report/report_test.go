@@ -98,7 +98,7 @@ func TestAMissingColumnOrKeyIsNeverFatal(t *testing.T) {
 func TestTheFrontierStepsThroughUnbeatenPoints(t *testing.T) {
 	marks := []page.Mark{{At: [2]float64{1, 9}}, {At: [2]float64{2, 4}}, {At: [2]float64{3, 5}}, {At: [2]float64{6, 4.5}}}
 	for better, want := range map[float64]string{1: "[[6 4.5] [3 4.5] [3 5] [1 5] [1 9]]", -1: "[[6 4.5] [2 4.5] [2 4]]"} {
-		if got := fmt.Sprint(steps(marks, better)); got != want {
+		if got := fmt.Sprint(paretoSteps(marks, better)); got != want {
 			t.Errorf("%s, want %s", got, want)
 		}
 	}
@@ -124,9 +124,9 @@ func TestLegendsNameWhatTheUserChanged(t *testing.T) {
 		return simulate(t, name, "mooncake.yaml", append(set, "limits.requests=5", "latency={gpu: h100-sxm, model_name: llama-3.1-8b}")...)
 	}
 	rep := reportOf(t, with("tp1"), with("tp2", "engine.tensor_parallel_size=2"))
-	if names, _ := rep.systems(); !slices.Equal(names, []string{"TP1", "TP2"}) ||
-		rep.changes() != "They differ in tensor parallelism." {
-		t.Errorf("legends %q; %s", names, rep.changes())
+	if names, _ := rep.systemNames(); !slices.Equal(names, []string{"TP1", "TP2"}) ||
+		rep.describeDifferences() != "They differ in tensor parallelism." {
+		t.Errorf("legends %q; %s", names, rep.describeDifferences())
 	}
 }
 

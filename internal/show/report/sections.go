@@ -10,35 +10,35 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/page"
 )
 
-// wideArea is the width of a plot across the page, in pixels, less the margins of its axes.
-const wideArea = 1016
+// widePlotWidth is the width of a plot across the page, in pixels, less the margins of its axes.
+const widePlotWidth = 1016
 
 // sections renders the main part of the page. Only the lanes need the script.
-func (rep *Report) sections(distributions, overTime []page.Plot, flat string) g.Node {
-	outcomes := rep.outcomes()
-	frontierLeads := len(rep.fleets) > 2 // two points draw no curve
+func (rep *Report) sections(distributions, overTime []page.Plot, flatNote string) g.Node {
+	outcomes := rep.outcomeTables()
+	frontierLeads := len(rep.systems) > 2 // two points draw no curve
 	return h.Main(
-		g.If(frontierLeads, frontierSection(page.Section, rep.frontiers())),
+		g.If(frontierLeads, frontierSection(page.Section, rep.frontierPlots())),
 		rep.partsSection(),
 		rep.memorySection(),
 		rep.comparisonSection(),
-		rep.timeSection(overTime, flat),
-		g.If(!frontierLeads, frontierSection(rep.detail, rep.frontiers())),
-		rep.figuresSection(),
+		rep.timeSection(overTime, flatNote),
+		g.If(!frontierLeads, frontierSection(rep.detailSection, rep.frontierPlots())),
+		rep.metricsSection(),
 		g.If(len(outcomes) > 0, page.Section("ends", "How requests ended", g.Map(outcomes, page.HTMLTable))),
-		rep.detail("spread", "Latency of requests",
+		rep.detailSection("spread", "Latency of requests",
 			page.Paragraph("note", "Each curve gives the latency at every percentile. The axis is stretched to the right, so that the slowest requests stay visible."),
 			h.Div(h.Class("plots"), g.Map(distributions, func(p page.Plot) g.Node { return page.HTMLPlot(p, 280, 220) }))),
-		rep.detail("lanes", "Requests on their instances", rep.lanes()),
+		rep.detailSection("lanes", "Requests on their instances", rep.ganttView()),
 		rep.placementSection(),
 		rep.requestsSection(),
-		rep.detail("setup", "Setup", page.HTMLTable(rep.setup())),
-		page.Folded("definitions", "Definitions", page.HTMLTable(rep.definitions())),
+		rep.detailSection("setup", "Setup", page.HTMLTable(rep.setupTable())),
+		page.Folded("definitions", "Definitions", page.HTMLTable(rep.definitionsTable())),
 	)
 }
 
-// detail renders a section that the page of a comparison folds.
-func (rep *Report) detail(id, title string, content ...g.Node) g.Node {
+// detailSection renders a section that the page of a comparison folds.
+func (rep *Report) detailSection(id, title string, content ...g.Node) g.Node {
 	if rep.comparisons != nil {
 		return page.Folded(id, title, content...)
 	}
@@ -47,8 +47,8 @@ func (rep *Report) detail(id, title string, content ...g.Node) g.Node {
 
 func (rep *Report) memorySection() g.Node {
 	var bars []page.Memory
-	for _, s := range rep.fleets {
-		if len(rep.fleets) == 1 {
+	for _, s := range rep.systems {
+		if len(rep.systems) == 1 {
 			s.name = ""
 		}
 		bars = append(bars, page.MemoryBars(s.name, s.runs[0].colour, s.runs[0].Deployments())...)
@@ -56,24 +56,24 @@ func (rep *Report) memorySection() g.Node {
 	return page.MemorySection("", bars)
 }
 
-func (rep *Report) figuresSection() g.Node {
+func (rep *Report) metricsSection() g.Node {
 	var tiles g.Node
-	tables := rep.keyFigures()
-	if !rep.several() {
+	tables := rep.keyMetricTables()
+	if !rep.hasSeveralRuns() {
 		tiles, tables = h.Div(h.Class("tiles"), g.Map(tables[0].Rows, htmlTile)), tables[1:]
 	}
-	return rep.detail("figures", "Key figures", tiles, g.Map(tables, page.HTMLTable))
+	return rep.detailSection("figures", "Key figures", tiles, g.Map(tables, page.HTMLTable))
 }
 
 func frontierSection(section func(id, title string, content ...g.Node) g.Node, plots []page.Plot) g.Node {
 	option := func(p page.Plot) g.Node { return h.Option(h.Value(p.Key), g.Text(p.Title)) }
 	key := func(s page.Series) g.Node { return page.LegendKey(page.RunColour(s.Colour), g.Text(s.Name)) }
 	plot := func(p page.Plot) g.Node {
-		return page.HTMLPlot(p, wideArea, 320, page.Paragraph("axis", p.X.Label), g.If(len(p.Series) > 1, page.Toolbar(g.Map(p.Series, key))))
+		return page.HTMLPlot(p, widePlotWidth, 320, page.Paragraph("axis", p.X.Label), g.If(len(p.Series) > 1, page.Toolbar(g.Map(p.Series, key))))
 	}
 	return g.If(len(plots) > 0, section("frontier", "Frontier",
 		page.Paragraph("note", "A point is a run. The step line joins each system's Pareto-optimal runs; nothing is interpolated."),
-		h.Select(h.Class(scripted), h.Aria("label", "Frontier"), g.Map(plots, option)),
+		h.Select(h.Class(scriptedClass), h.Aria("label", "Frontier"), g.Map(plots, option)),
 		g.Map(plots, plot)))
 }
 
@@ -96,7 +96,7 @@ func partKey(p compare.PartName) g.Node {
 func (rep *Report) partsSection() g.Node {
 	parts := rep.partBars()
 	group := func(b barGroup) g.Node {
-		if rep.several() {
+		if rep.hasSeveralRuns() {
 			return g.Group{h.H3(g.Text(b.Title)), g.Map(b.Bars, htmlBar)}
 		}
 		only := b.Bars[0]
@@ -113,44 +113,44 @@ func (rep *Report) partsSection() g.Node {
 
 // taskBars renders the mean time of tasks, or nothing if no run has split it.
 func (rep *Report) taskBars() g.Node {
-	bars := rep.taskTimes()
+	bars := rep.taskTimeBars()
 	return g.If(bars != nil, g.Group{page.Paragraph("note", "Mean task time, over the tasks that began and ended in the run."), page.Toolbar(g.Map(taskParts[:], partKey)), g.Map(bars, htmlBar), h.Br()})
 }
 
-func (rep *Report) timeSection(plots []page.Plot, flat string) g.Node {
+func (rep *Report) timeSection(plots []page.Plot, flatNote string) g.Node {
 	note := "Latencies cover the completed requests, by the time of their arrival"
-	if !rep.several() {
+	if !rep.hasSeveralRuns() {
 		note += ". Their shading reaches down to the median; in the other plots it spans the lowest to the highest value"
 	}
 	if rep.anyRun(func(r *run) bool { return r.warmUpEndMs() > 0 }) {
 		note += ". The grey warm-up is not measured, and its lines may be cut off"
 	}
-	if rep.anyRun(func(r *run) bool { return r.primedMs > 0 }) {
+	if rep.anyRun(func(r *run) bool { return r.primingEndMs > 0 }) {
 		note += "; its darker part fills the caches"
 	}
 	plot := func(p page.Plot) g.Node {
 		if p.Y.Unit == "ms" {
-			return page.HTMLPlot(p, wideArea, 136)
+			return page.HTMLPlot(p, widePlotWidth, 136)
 		}
-		return page.HTMLPlot(p, wideArea, 82)
+		return page.HTMLPlot(p, widePlotWidth, 82)
 	}
-	return rep.detail("time", "Over time",
+	return rep.detailSection("time", "Over time",
 		h.P(h.Class("note"), g.Text(note+". "),
-			h.Span(h.Class(scripted+" wide"), g.Text("Zoom with Ctrl and the wheel, drag to move, or press + − ← → 0."))),
+			h.Span(h.Class(scriptedClass+" wide"), g.Text("Zoom with Ctrl and the wheel, drag to move, or press + − ← → 0."))),
 		zoomable(page.Labelled("group", "Time series"), g.Map(plots, plot)),
-		page.Paragraph("note", flat))
+		page.Paragraph("note", flatNote))
 }
 
-// lanes renders the container of the Gantt view.
-func (rep *Report) lanes() g.Node {
+// ganttView renders the container of the Gantt view.
+func (rep *Report) ganttView() g.Node {
 	if !rep.anyRun(func(r *run) bool { return r.Requests.Len > 0 }) {
 		return page.Paragraph("empty", rep.runs[0].whyEmpty())
 	}
 	option := func(r *run) g.Node { return h.Option(g.Text(r.Name)) }
-	return g.Group{page.Paragraph("empty unscripted", "This view needs JavaScript."), h.Div(h.Class(scripted),
+	return g.Group{page.Paragraph("empty unscripted", "This view needs JavaScript."), h.Div(h.Class(scriptedClass),
 		page.Paragraph("note", "Each bar is a request. Requests that overlap in time are drawn below each other."),
 		page.Toolbar(
-			h.Select(h.ID("lane-run"), h.Aria("label", "Run"), g.If(!rep.several(), g.Attr("hidden")), g.Map(rep.runs, option)),
+			h.Select(h.ID("lane-run"), h.Aria("label", "Run"), g.If(!rep.hasSeveralRuns(), g.Attr("hidden")), g.Map(rep.runs, option)),
 			h.Select(h.ID("lane-group"), h.Aria("label", "Lanes")),
 			button(g.Text("Whole run")),
 			page.LegendKey("queue", g.Text("queue")),
@@ -163,15 +163,15 @@ func (rep *Report) lanes() g.Node {
 }
 
 func (rep *Report) placementSection() g.Node {
-	tables := g.Map(rep.placement(), func(t page.Table) g.Node { return page.Collapsible(t.Run == 1 && len(t.Rows) <= 16, t) })
-	return g.If(len(tables) > 0, rep.detail("placement", "Routing, buckets, pools and tiers", tables))
+	tables := g.Map(rep.placementTables(), func(t page.Table) g.Node { return page.Collapsible(t.Run == 1 && len(t.Rows) <= 16, t) })
+	return g.If(len(tables) > 0, rep.detailSection("placement", "Routing, buckets, pools and tiers", tables))
 }
 
 func (rep *Report) requestsSection() g.Node {
-	if rep.several() {
-		return rep.detail("slowest", "Requests that differ most", page.HTMLTable(rep.differing()))
+	if rep.hasSeveralRuns() {
+		return rep.detailSection("slowest", "Requests that differ most", page.HTMLTable(rep.differingRequestsTable()))
 	}
-	return rep.detail("slowest", "Slowest requests", page.HTMLTable(rep.runs[0].slowest()))
+	return rep.detailSection("slowest", "Slowest requests", page.HTMLTable(rep.runs[0].slowestRequestsTable()))
 }
 
 // zoomable renders an area that follows the page's time axis.
@@ -181,6 +181,6 @@ func zoomable(content ...g.Node) g.Node {
 
 // htmlTile renders a name and a figure as a tile.
 func htmlTile(row []page.Cell) g.Node {
-	name, figure := row[0], row[1]
-	return h.Div(h.B(page.OfRun(figure.Run), h.Data("key", figure.Key), g.Text(figure.Text)), h.Span(page.WithTooltip(name.Text, name.Help)))
+	name, value := row[0], row[1]
+	return h.Div(h.B(page.OfRun(value.Run), h.Data("key", value.Key), g.Text(value.Text)), h.Span(page.WithTooltip(name.Text, name.Help)))
 }

@@ -12,23 +12,23 @@ import (
 
 // ServerTables lays out the comparison of two servers that replayed one workload in turn. It says first which is
 // faster, under the addresses that the user gave, and then whether both did the same work. all is as in [Compared.Tables].
-func (c Compared) ServerTables(baseAddress, newAddress string, all bool) []page.Table {
+func (c Compared) ServerTables(baseAddress, newAddress string, inFull bool) []page.Table {
 	if len(c.Results) > 1 { // a server changed between the repetitions
-		return c.Tables(all)
+		return c.Tables(inFull)
 	}
 
 	r := c.Results[0]
 	answer := page.Table{Title: serversHeadline(r, baseAddress, newAddress)}
-	if all {
-		return slices.Concat([]page.Table{answer}, Comparison(r, true), []page.Table{legend(r)})
+	if inFull {
+		return slices.Concat([]page.Table{answer}, Comparison(r, true), []page.Table{legendTable(r)})
 	}
 
 	answer.AddText(workRow(r, false))
-	answer.AddText("forced", c.report.fleets[0].runs[0].Live.Get("exact").Str)
+	answer.AddText("forced", c.report.systems[0].runs[0].Live.Get("exact").Str)
 	answer.AddText("sides", "base is "+baseAddress+", new is "+newAddress)
 	answer.AddText("changed", firstDifference(changesBesideAddresses(r)))
-	answer.AddText("drafts", draftsOf(r))
-	answer.AddText("compared", methodOf(r))
+	answer.AddText("drafts", describeDrafts(r))
+	answer.AddText("compared", describeMethod(r))
 	answer.AddText("no verdict", r.NoVerdict)
 	for _, regression := range r.Regressions {
 		answer.AddText("regression", regression)

@@ -15,35 +15,35 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// setup describes the configuration. Where the runs differ, each value gets a line that names its runs.
-func (rep *Report) setup() (t page.Table) {
-	var facts [][][2]string
+// setupTable describes the configuration. Where the runs differ, each value gets a line that names its runs.
+func (rep *Report) setupTable() (t page.Table) {
+	var factsByRun [][][2]string
 	for _, r := range rep.runs {
-		facts = append(facts, r.setup())
+		factsByRun = append(factsByRun, r.setupFacts())
 	}
-	for i, fact := range facts[0] {
+	for i, fact := range factsByRun[0] {
 		var values []string
-		names := map[string][]string{}
+		runsByValue := map[string][]string{}
 		for k, r := range rep.runs {
-			value := facts[k][i][1]
-			if names[value] == nil {
+			value := factsByRun[k][i][1]
+			if runsByValue[value] == nil {
 				values = append(values, value)
 			}
-			names[value] = append(names[value], r.Name)
+			runsByValue[value] = append(runsByValue[value], r.Name)
 		}
 		if len(values) == 1 {
 			t.AddText(fact[0], fact[1])
 			continue
 		}
 		for _, value := range values {
-			t.Add(page.Cell{Text: fact[0]}, page.Cell{Text: strings.Join(names[value], ", ") + ": " + cmp.Or(value, human.Missing), Style: page.Differs})
+			t.Add(page.Cell{Text: fact[0]}, page.Cell{Text: strings.Join(runsByValue[value], ", ") + ": " + cmp.Or(value, human.Missing), Style: page.Differs})
 			fact[0] = ""
 		}
 	}
 	return t
 }
 
-func (r *run) setup() [][2]string {
+func (r *run) setupFacts() [][2]string {
 	var traces, fleet []string
 	for _, t := range r.Info.Traces {
 		traces = append(traces, fmt.Sprintf("%s, %s of %s rows", t.Path, human.Count(float64(t.Used)), human.Count(float64(t.Rows))))
@@ -54,8 +54,8 @@ func (r *run) setup() [][2]string {
 	arrivals := fmt.Sprintf("as in the trace, speed-up %s", r.Setting("arrival.speedup"))
 	if rate := cmp.Or(r.Setting("arrival.rate").Num, r.Setting("process.rate").Num); rate > 0 {
 		arrivals = fmt.Sprintf("sampled, %s per second", human.Short(rate))
-		if most := r.Setting("arrival.concurrency"); most.Num > 0 {
-			arrivals += fmt.Sprintf(", at most %s at a time", most)
+		if maxConcurrency := r.Setting("arrival.concurrency"); maxConcurrency.Num > 0 {
+			arrivals += fmt.Sprintf(", at most %s at a time", maxConcurrency)
 		}
 	} else if r.Setting("arrival.mode").Str == "concurrency" {
 		arrivals = fmt.Sprintf("%s concurrent tasks", r.Setting("arrival.concurrency"))
@@ -77,14 +77,14 @@ func (r *run) setup() [][2]string {
 	} else if !r.IsLog() {
 		pools := r.Deployments()
 		routers := byPool(pools, func(d *metrics.Deployment) string { return d.Router })
-		fleet = slices.Concat([]string{r.size(), routers}, r.scaling())
+		fleet = slices.Concat([]string{r.describeSize(), routers}, r.scalingPolicies())
 		engine = byPool(pools, func(d *metrics.Deployment) string {
 			return fmt.Sprintf("%s, %s blocks of %s", d.Rules, human.Count(float64(d.Blocks)), human.Plural(d.BlockSize, "token"))
 		})
 		accuracy = cmp.Or(r.Info.LatencySource, "these times are not a prediction for a GPU")
 	}
 	return [][2]string{{"trace", strings.Join(traces, "; ")}, {"not read", human.Names(r.NotRead())},
-		{"arrivals", arrivals}, {"fleet", strings.Join(fleet, ", ")}, {"faults", r.faults()},
+		{"arrivals", arrivals}, {"fleet", strings.Join(fleet, ", ")}, {"faults", r.describeFaults()},
 		{"engine", engine}, {"latency model", r.Info.LatencyModel}, {"accuracy", accuracy}, {"expected", strings.Join(r.Info.Expected, "; ")},
 		{"program", fmt.Sprintf("reprise %s (%.7s), seed %d", r.Info.Tool.Version, r.Info.Tool.Commit, r.Info.Seed)}}
 }
@@ -102,41 +102,41 @@ func byPool(pools []metrics.Deployment, text func(*metrics.Deployment) string) s
 	return strings.Join(named, "; ")
 }
 
-// size says how many instances existed at a time, in all and in each pool.
-func (r *run) size() string {
-	instances, pools := r.sizes()
+// describeSize says how many instances existed at a time, in all and in each pool.
+func (r *run) describeSize() string {
+	instances, pools := r.describeInstances()
 	if len(pools) > 1 {
 		return instances + " (" + strings.Join(pools, ", ") + ")"
 	}
 	return instances
 }
 
-// sizes words the instances of the whole fleet, and those of each pool.
-func (r *run) sizes() (size string, pools []string) {
-	span := func(use gjson.Result) string {
-		low, high := use.Get("min_instances").Raw, use.Get("max_instances").Raw
+// describeInstances words the instances of the whole fleet, and those of each pool.
+func (r *run) describeInstances() (size string, pools []string) {
+	span := func(usage gjson.Result) string {
+		low, high := usage.Get("min_instances").Raw, usage.Get("max_instances").Raw
 		if low == high {
 			return high
 		}
 		return low + " to " + high
 	}
-	use := r.Summary.Get(summarykey.Scaling)
-	if !use.Get("max_instances").Exists() { // versions without this figure had no scaling and no faults
+	scaling := r.Summary.Get(summarykey.Scaling)
+	if !scaling.Get("max_instances").Exists() { // versions without this figure had no scaling and no faults
 		return human.Plural(r.Summary.Get(summarykey.NumInstances).Int(), "instance"), nil
 	}
-	size = human.Plural(use.Get("max_instances").Int(), "instance")
-	if use.Get("min_instances").Int() < use.Get("max_instances").Int() {
-		size = fmt.Sprintf("%s instances, %.1f on average", span(use), use.Get("mean_instances").Num)
+	size = human.Plural(scaling.Get("max_instances").Int(), "instance")
+	if scaling.Get("min_instances").Int() < scaling.Get("max_instances").Int() {
+		size = fmt.Sprintf("%s instances, %.1f on average", span(scaling), scaling.Get("mean_instances").Num)
 	}
-	for _, p := range use.Get("pools").Array() {
+	for _, p := range scaling.Get("pools").Array() {
 		names := slices.DeleteFunc([]string{p.Get("bucket").Str, p.Get("pool").Str}, func(s string) bool { return s == "default" || s == "aggregated" })
 		pools = append(pools, strings.Join(append(names, span(p)), " "))
 	}
 	return size, pools
 }
 
-// scaling names the scaling policies of the fleet and its pools.
-func (r *run) scaling() (policies []string) {
+// scalingPolicies names the scaling policies of the fleet and its pools.
+func (r *run) scalingPolicies() (policies []string) {
 	for key, policy := range compare.Settings(r.Run) {
 		if strings.HasSuffix(key, ".scaling.policy") && policy != "none" {
 			policies = append(policies, "scaled by the "+policy+" policy")
@@ -146,9 +146,9 @@ func (r *run) scaling() (policies []string) {
 	return slices.Compact(policies)
 }
 
-// faults lists the first scheduled faults, and how many of all did not occur.
-func (r *run) faults() string {
-	const most = 4
+// describeFaults lists the first scheduled faults, and how many of all did not occur.
+func (r *run) describeFaults() string {
+	const maxListed = 4
 	var list []string
 	for _, f := range r.Setting("cluster.faults").Array() {
 		if file := f.Get("path").Str; file != "" {
@@ -164,8 +164,8 @@ func (r *run) faults() string {
 		kind := faultName(f.Get("kind").Str)
 		list = append(list, fmt.Sprintf("%s of %s at %s", kind, target, human.Duration(f.Get("at_ms").Num)))
 	}
-	if len(list) > most {
-		list = append(list[:most], fmt.Sprintf("%d more", len(list)-most))
+	if len(list) > maxListed {
+		list = append(list[:maxListed], fmt.Sprintf("%d more", len(list)-maxListed))
 	}
 	if missed := r.Summary.Get(summarykey.FaultsMissed).Int(); missed > 0 {
 		list = append(list, fmt.Sprintf("%d missed, because the run had ended or the instance did not exist", missed))

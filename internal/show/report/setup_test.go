@@ -52,7 +52,7 @@ func TestTheReportNamesWhatEachPoolOfThePlanRan(t *testing.T) {
 
 		ran := reportOf(t, dir).runs[0]
 		rows := map[string]string{}
-		for _, row := range ran.setup() {
+		for _, row := range ran.setupFacts() {
 			rows[row[0]] = row[1]
 		}
 		for _, p := range c.Plan().Pools {
@@ -94,7 +94,7 @@ func TestTheSetupGivesTheSizeOfTheFleetAtATime(t *testing.T) {
 		{"{num_instances: 3, scaling: {policy: queue, interval_ms: 100, cooldown_ms: 0}}", "1 to 3 instances, %.1f on average, round_robin, scaled by the queue policy", ""},
 	} {
 		r := reportOf(t, simulate(t, "run", "mooncake.yaml", "trace.path="+manyRequests(t, 60), "engine.block_size=64", "cluster="+c.cluster, "cluster.router.mode=round_robin")).runs[0]
-		facts := r.setup()
+		facts := r.setupFacts()
 		fleet := strings.Replace(c.fleet, "%.1f", fmt.Sprintf("%.1f", r.Figure("scaling.mean_instances")), 1)
 		if fleet != "" && facts[3][1] != fleet || facts[4][1] != c.faults {
 			t.Errorf("%s: %q", c.cluster, facts[3:5])

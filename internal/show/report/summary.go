@@ -16,42 +16,42 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
-// figure identifies a number in summary.json.
-type figure struct{ path, label, unit, definition string }
+// summaryMetric identifies a number in summary.json.
+type summaryMetric struct{ path, label, unit, definition string }
 
 // cell formats the figure for a run.
-func (f figure) cell(r *run) page.Cell { return f.cellOf(r.Summary, "", r) }
+func (m summaryMetric) cell(r *run) page.Cell { return m.cellOf(r.Summary, "", r) }
 
 // cellOf formats the figure from object, whose path in the run's summary is prefix.
-func (f figure) cellOf(object gjson.Result, prefix string, r *run) page.Cell {
-	c := page.Cell{Text: string(compare.NotMeasured), Key: prefix + f.path, Run: r.number}
-	if v := runs.Number(object.Get(f.path)); !math.IsNaN(v) {
-		c.Text = quantity(v, f.unit)
-		if f.path == "attainment" {
+func (m summaryMetric) cellOf(object gjson.Result, prefix string, r *run) page.Cell {
+	c := page.Cell{Text: string(compare.NotMeasured), Key: prefix + m.path, Run: r.number}
+	if v := runs.Number(object.Get(m.path)); !math.IsNaN(v) {
+		c.Text = formatQuantity(v, m.unit)
+		if m.path == "attainment" {
 			c.Text = human.Attainment(v)
 		}
 	}
 	return c
 }
 
-func (f figure) name() page.Cell { return page.Cell{Text: f.label, Help: f.definition} }
+func (m summaryMetric) labelCell() page.Cell { return page.Cell{Text: m.label, Help: m.definition} }
 
-// totals lists the run-level figures that at least one run has.
-func (rep *Report) totals() (list []figure) {
+// runMetrics lists the run-level figures that at least one run has.
+func (rep *Report) runMetrics() (list []summaryMetric) {
 	for _, m := range compare.Rates {
-		list = append(list, figure{m.Summary, m.Label, m.Unit, m.Definition})
+		list = append(list, summaryMetric{m.Summary, m.Label, m.Unit, m.Definition})
 	}
 	list = append(list,
-		figure{summarykey.Attainment, "SLO attainment", "share", "requests that meet the SLO ÷ requests that were due, lost ones included"},
-		figure{summarykey.TasksPerHour, "tasks per hour", "", "tasks that completed in the measured window ÷ its hours; while the mix of the users' tasks changes, calls per hour ÷ the mean calls of a task"},
-		figure{summarykey.Preemptions, "preemptions", "count", "times that a request lost its KV blocks and was computed again"},
-		figure{summarykey.AcceptanceLength, "acceptance length", "", "mean output tokens of a verification step in speculative decoding"},
-		figure{summarykey.FaultsResumedRequests, "resumed after faults", "count", "requests that lost their instance and resumed elsewhere"},
-		figure{summarykey.FaultsFailedRequests, "failed by faults", "count", "requests that lost their instance and did not resume"},
-		figure{summarykey.GPUHours, "GPU-hours", "", "instances × GPUs of each × hours"},
-		figure{summarykey.ScalingUSD, "cost", "US$", "GPU-hours × the configured price"})
-	return slices.DeleteFunc(list, func(f figure) bool {
-		return f != list[0] && !rep.anyRun(func(r *run) bool { return !math.IsNaN(r.Figure(f.path)) })
+		summaryMetric{summarykey.Attainment, "SLO attainment", "share", "requests that meet the SLO ÷ requests that were due, lost ones included"},
+		summaryMetric{summarykey.TasksPerHour, "tasks per hour", "", "tasks that completed in the measured window ÷ its hours; while the mix of the users' tasks changes, calls per hour ÷ the mean calls of a task"},
+		summaryMetric{summarykey.Preemptions, "preemptions", "count", "times that a request lost its KV blocks and was computed again"},
+		summaryMetric{summarykey.AcceptanceLength, "acceptance length", "", "mean output tokens of a verification step in speculative decoding"},
+		summaryMetric{summarykey.FaultsResumedRequests, "resumed after faults", "count", "requests that lost their instance and resumed elsewhere"},
+		summaryMetric{summarykey.FaultsFailedRequests, "failed by faults", "count", "requests that lost their instance and did not resume"},
+		summaryMetric{summarykey.GPUHours, "GPU-hours", "", "instances × GPUs of each × hours"},
+		summaryMetric{summarykey.ScalingUSD, "cost", "US$", "GPU-hours × the configured price"})
+	return slices.DeleteFunc(list, func(m summaryMetric) bool {
+		return m != list[0] && !rep.anyRun(func(r *run) bool { return !math.IsNaN(r.Figure(m.path)) })
 	})
 }
 
@@ -63,52 +63,52 @@ func (rep *Report) latencies() []*compare.Latency {
 	return list
 }
 
-func statistic(l *compare.Latency, name string) figure {
-	return figure{fmt.Sprintf(l.Summary, name), name + " " + l.Label, "ms", l.Definition}
+func latencyMetric(l *compare.Latency, name string) summaryMetric {
+	return summaryMetric{fmt.Sprintf(l.Summary, name), name + " " + l.Label, "ms", l.Definition}
 }
 
-// across returns a row with a cell for each run.
-func (rep *Report) across(first page.Cell, of func(*run) page.Cell) []page.Cell {
+// rowAcrossRuns returns a row with a cell for each run.
+func (rep *Report) rowAcrossRuns(first page.Cell, cellOf func(*run) page.Cell) []page.Cell {
 	row := []page.Cell{first}
 	for _, r := range rep.runs {
-		c := of(r)
+		c := cellOf(r)
 		c.Run = r.number
 		row = append(row, c)
 	}
 	return row
 }
 
-// byRun returns a table of figures with a column for each run.
-func (rep *Report) byRun(figures ...figure) page.Table {
-	t := page.Table{Head: rep.across(page.Cell{}, func(r *run) page.Cell { return page.Cell{Text: r.Name} })}
-	for _, f := range figures {
-		t.Add(rep.across(f.name(), func(r *run) page.Cell { return f.cell(r) })...)
+// tableByRun returns a table of figures with a column for each run.
+func (rep *Report) tableByRun(rows ...summaryMetric) page.Table {
+	t := page.Table{Head: rep.rowAcrossRuns(page.Cell{}, func(r *run) page.Cell { return page.Cell{Text: r.Name} })}
+	for _, m := range rows {
+		t.Add(rep.rowAcrossRuns(m.labelCell(), func(r *run) page.Cell { return m.cell(r) })...)
 	}
 	return t
 }
 
-// keyFigures returns the headline tables. The first holds the totals.
-func (rep *Report) keyFigures() []page.Table {
-	figures := rep.totals()
-	if rep.several() {
+// keyMetricTables returns the headline tables. The first holds the totals.
+func (rep *Report) keyMetricTables() []page.Table {
+	rows := rep.runMetrics()
+	if rep.hasSeveralRuns() {
 		for _, l := range rep.latencies() {
-			figures = append(figures, statistic(l, "median"), statistic(l, "p90"), statistic(l, "p99"))
+			rows = append(rows, latencyMetric(l, "median"), latencyMetric(l, "p90"), latencyMetric(l, "p99"))
 		}
-		return append([]page.Table{rep.byRun(figures...)}, rep.classes()...)
+		return append([]page.Table{rep.tableByRun(rows...)}, rep.classTables()...)
 	}
 	t := page.Table{Head: page.Cells("", "mean", "median", "p90", "p95", "p99", "max")}
 	for _, l := range rep.latencies() {
 		row := []page.Cell{{Text: l.Label, Help: l.Definition}}
 		for _, name := range t.Head[1:] {
-			row = append(row, statistic(l, name.Text).cell(rep.runs[0]))
+			row = append(row, latencyMetric(l, name.Text).cell(rep.runs[0]))
 		}
 		t.Add(row...)
 	}
-	return append([]page.Table{rep.byRun(figures...), t}, rep.classes()...)
+	return append([]page.Table{rep.tableByRun(rows...), t}, rep.classTables()...)
 }
 
-// outcomes counts requests by outcome. It returns nil if all completed normally.
-func (rep *Report) outcomes() []page.Table {
+// outcomeTables counts requests by outcome. It returns nil if all completed normally.
+func (rep *Report) outcomeTables() []page.Table {
 	kinds := map[string]float64{}
 	for _, r := range rep.runs {
 		maps.Copy(kinds, r.Outcomes())
@@ -116,16 +116,16 @@ func (rep *Report) outcomes() []page.Table {
 	if len(kinds) == 0 {
 		return nil
 	}
-	t := rep.byRun(figure{summarykey.AccountingOffered, "offered", "count", "requests that were due to be sent"},
-		figure{summarykey.AccountingCompleted, "completed", "count", "latencies and rates describe only these requests"})
+	t := rep.tableByRun(summaryMetric{summarykey.AccountingOffered, "offered", "count", "requests that were due to be sent"},
+		summaryMetric{summarykey.AccountingCompleted, "completed", "count", "latencies and rates describe only these requests"})
 	for _, kind := range slices.Sorted(maps.Keys(kinds)) {
-		t.Add(rep.across(page.Cell{Text: outcomeInWords(kind), Help: kind}, func(r *run) page.Cell { return page.Cell{Text: human.Count(r.Outcomes()[kind])} })...)
+		t.Add(rep.rowAcrossRuns(page.Cell{Text: outcomeInWords(kind), Help: kind}, func(r *run) page.Cell { return page.Cell{Text: human.Count(r.Outcomes()[kind])} })...)
 	}
 	return []page.Table{t}
 }
 
-// worst lists the ten rows with the largest values, the largest first.
-func worst(values []float64) (rows []int) {
+// topTenRows lists the ten rows with the largest values, the largest first.
+func topTenRows(values []float64) (rows []int) {
 	const n = 10
 	for i, v := range values {
 		if math.IsNaN(v) || len(rows) == n && v <= values[rows[n-1]] {
@@ -138,20 +138,20 @@ func worst(values []float64) (rows []int) {
 	return rows
 }
 
-// slowest lists the slowest requests of a run.
-func (r *run) slowest() page.Table {
-	columns := []figure{{"arrival_ms", "arrived", "ms", "since the start of the run"}, {"input_tokens", "input tokens", "count", ""},
+// slowestRequestsTable lists the slowest requests of a run.
+func (r *run) slowestRequestsTable() page.Table {
+	columns := []summaryMetric{{"arrival_ms", "arrived", "ms", "since the start of the run"}, {"input_tokens", "input tokens", "count", ""},
 		{"cached_tokens", "from the cache", "count", "at the first admission"}, {"output_tokens", "output tokens", "count", ""},
 		{"queue_ms", "queue", "ms", "until the scheduler first admitted it"},
 		{"ttft_ms", "TTFT", "ms", compare.TTFT.Definition}, {"e2e_ms", "E2E", "ms", compare.E2E.Definition}}
 	t, instances := page.Table{Head: page.Cells("request", "served by")}, instanceNames(&r.Requests)
-	for _, f := range columns {
-		t.Head = append(t.Head, f.name())
+	for _, m := range columns {
+		t.Head = append(t.Head, m.labelCell())
 	}
-	for _, i := range worst(r.OfMeasured("e2e_ms")) {
+	for _, i := range topTenRows(r.OfMeasured("e2e_ms")) {
 		row := page.Cells(r.Requests.Texts("request_id").At(i), instances[i])
-		for _, f := range columns {
-			row = append(row, page.Cell{Text: quantity(r.Requests.Numbers(f.path)[i], f.unit)})
+		for _, m := range columns {
+			row = append(row, page.Cell{Text: formatQuantity(r.Requests.Numbers(m.path)[i], m.unit)})
 		}
 		t.Add(row...)
 	}
@@ -173,32 +173,32 @@ func (r *run) whyEmpty() string {
 	return "Not measured: no request has this value."
 }
 
-// differing lists the requests whose E2E differs most from the first run.
-func (rep *Report) differing() page.Table {
+// differingRequestsTable lists the requests whose E2E differs most from the first run.
+func (rep *Report) differingRequestsTable() page.Table {
 	first := rep.runs[0]
 	unknown := slices.Repeat([]float64{math.NaN()}, first.Requests.Len)
-	e2e, apart := map[*run][]float64{}, slices.Clone(unknown)
+	e2eByRun, maxDiffMs := map[*run][]float64{}, slices.Clone(unknown)
 	for _, r := range rep.runs {
-		e2e[r] = slices.Clone(unknown)
+		e2eByRun[r] = slices.Clone(unknown)
 		if r.Digest() != first.Digest() {
 			continue
 		}
-		mine := r.OfMeasured("e2e_ms")
+		e2eMs := r.OfMeasured("e2e_ms")
 		for i, row := range runs.Pair(first.Run, r.Run) {
 			if row < 0 {
 				continue
 			}
-			e2e[r][row] = mine[i]
-			if d := math.Abs(mine[i] - e2e[first][row]); d > 0 && !(d <= apart[row]) {
-				apart[row] = d
+			e2eByRun[r][row] = e2eMs[i]
+			if d := math.Abs(e2eMs[i] - e2eByRun[first][row]); d > 0 && !(d <= maxDiffMs[row]) {
+				maxDiffMs[row] = d
 			}
 		}
 	}
-	t := rep.byRun()
+	t := rep.tableByRun()
 	t.Note = "Time to the last token of the same request in each run."
-	for _, i := range worst(apart) {
-		e2eOf := func(r *run) page.Cell { return page.Cell{Text: human.Duration(e2e[r][i])} }
-		t.Add(rep.across(page.Cell{Text: first.Requests.Texts("request_id").At(i)}, e2eOf)...)
+	for _, i := range topTenRows(maxDiffMs) {
+		e2eOf := func(r *run) page.Cell { return page.Cell{Text: human.Duration(e2eByRun[r][i])} }
+		t.Add(rep.rowAcrossRuns(page.Cell{Text: first.Requests.Texts("request_id").At(i)}, e2eOf)...)
 	}
 	if t.Rows == nil {
 		return page.Table{Note: "No request completed in two runs with different times."}
@@ -206,13 +206,13 @@ func (rep *Report) differing() page.Table {
 	return t
 }
 
-func (rep *Report) definitions() page.Table {
+func (rep *Report) definitionsTable() page.Table {
 	t := page.Table{Note: "Latencies describe completed requests. A percentile is a sample, chosen by rounded rank and never interpolated."}
 	for _, l := range rep.latencies() {
 		t.AddText(l.Label, l.Definition)
 	}
-	for _, f := range rep.totals() {
-		t.AddText(f.label, f.definition)
+	for _, m := range rep.runMetrics() {
+		t.AddText(m.label, m.definition)
 	}
 	for _, p := range compare.PartNamesOf(plainRuns(rep.runs)...) {
 		t.AddText(p.Label, p.Definition)

@@ -11,7 +11,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
-func titleOf(r *compare.Result) string {
+func comparisonTitle(r *compare.Result) string {
 	if r.New.Name == "new" && r.Base.Name == "base" {
 		return "new against base"
 	}
@@ -21,8 +21,8 @@ func titleOf(r *compare.Result) string {
 // systemsTable shows the common figures of all systems, those of the base side first.
 func systemsTable(results []*compare.Result) page.Table {
 	type system struct {
-		in  *compare.Result
-		new bool
+		result *compare.Result
+		isNew  bool
 	}
 	var systems []system
 	t := page.Table{Head: page.Cells("")}
@@ -39,17 +39,17 @@ func systemsTable(results []*compare.Result) page.Table {
 		}
 		t.Head = append(t.Head, page.Cells(names...)...)
 	}
-	var shown []string
+	var shownKeys []string
 	for _, r := range results {
 		for _, f := range r.Figures {
-			if slices.Contains(shown, f.Key) || !f.Primary && !f.Common {
+			if slices.Contains(shownKeys, f.Key) || !f.Primary && !f.Common {
 				continue
 			}
 			row := []page.Cell{{Text: f.Label, Help: f.Definition}}
 			for _, s := range systems {
-				row = append(row, page.Cell{Text: cmp.Or(valueIn(s.in, f.Key, s.new), human.Missing)})
+				row = append(row, page.Cell{Text: cmp.Or(valueIn(s.result, f.Key, s.isNew), human.Missing)})
 			}
-			shown = append(shown, f.Key)
+			shownKeys = append(shownKeys, f.Key)
 			t.Add(row...)
 		}
 	}
@@ -57,16 +57,16 @@ func systemsTable(results []*compare.Result) page.Table {
 }
 
 // valueIn formats a figure of one side, or returns "" if the comparison lacks it.
-func valueIn(r *compare.Result, key string, new bool) string {
+func valueIn(r *compare.Result, key string, isNew bool) string {
 	i := slices.IndexFunc(r.Figures, func(f compare.Figure) bool { return f.Key == key })
 	if i < 0 {
 		return ""
 	}
 	f := &r.Figures[i]
-	if new {
-		return amount(f.New, f.Unit)
+	if isNew {
+		return formatNumber(f.New, f.Unit)
 	}
-	return amount(f.Base, f.Unit)
+	return formatNumber(f.Base, f.Unit)
 }
 
 // groupsTable shows the figures of each group of requests.
@@ -84,13 +84,13 @@ func groupsTable(groups []compare.Group) page.Table {
 }
 
 func valuesRow(label string, v compare.Values, unit string) []page.Cell {
-	return page.Cells(label, amount(v.Base, unit), amount(v.New, unit), human.Change(float64(v.Ratio)))
+	return page.Cells(label, formatNumber(v.Base, unit), formatNumber(v.New, unit), human.Change(float64(v.Ratio)))
 }
 
-// amount is [quantity] with another digit for shares that are close to all.
-func amount(v compare.Number, unit string) string {
+// formatNumber is [formatQuantity] with another digit for shares that are close to all.
+func formatNumber(v compare.Number, unit string) string {
 	if unit == "share" && v > 0.999 && v < 1 {
 		return human.Fixed(math.Floor(float64(v)*1e4)/100, 2) + " %"
 	}
-	return quantity(float64(v), unit)
+	return formatQuantity(float64(v), unit)
 }

@@ -42,22 +42,22 @@ func addRequests(w *timeline.Writer, r *runs.Run) error {
 		return err
 	}
 	defer rows.Close()
-	var order []string
-	steps := map[string][]timeline.Step{}
+	var taskIDs []string
+	stepsByTask := map[string][]timeline.Step{}
 	for range r.Requests.Len {
 		var row rundir.Record
 		if err := rows.Next(&row); err != nil {
 			return err
 		}
 		w.Request(row.BucketName, &row.Row)
-		if steps[row.Task] == nil {
-			order = append(order, row.Task)
+		if stepsByTask[row.Task] == nil {
+			taskIDs = append(taskIDs, row.Task)
 		}
-		steps[row.Task] = append(steps[row.Task], timeline.Step{ID: row.Request, Kind: trace.LLM, StartMs: row.ArrivalMs, EndMs: row.EndMs})
+		stepsByTask[row.Task] = append(stepsByTask[row.Task], timeline.Step{ID: row.Request, Kind: trace.LLM, StartMs: row.ArrivalMs, EndMs: row.EndMs})
 	}
-	if len(order) < r.Requests.Len {
-		for _, id := range order {
-			w.Task(timeline.Task{ID: id, Steps: steps[id]})
+	if len(taskIDs) < r.Requests.Len {
+		for _, id := range taskIDs {
+			w.Task(timeline.Task{ID: id, Steps: stepsByTask[id]})
 		}
 	}
 	return nil
@@ -73,7 +73,7 @@ func instanceNames(t *runs.Table) []string {
 		bucket, pool string
 		instance     int
 	}
-	known := map[place]string{}
+	nameCache := map[place]string{}
 	for i, n := range t.Numbers("instance") {
 		if math.IsNaN(n) {
 			n = -1
@@ -82,11 +82,11 @@ func instanceNames(t *runs.Table) []string {
 		if !math.IsNaN(prefill[i]) {
 			pool = metrics.DecodePool.String()
 		}
-		at := place{buckets.At(i), pool, int(n)}
-		names[i] = known[at]
+		key := place{buckets.At(i), pool, int(n)}
+		names[i] = nameCache[key]
 		if names[i] == "" {
-			names[i] = timeline.InstanceName(at.bucket, at.pool, at.instance)
-			known[at] = names[i]
+			names[i] = timeline.InstanceName(key.bucket, key.pool, key.instance)
+			nameCache[key] = names[i]
 		}
 	}
 	return names

@@ -11,28 +11,28 @@ import (
 // warmUpEndMs returns the time at which the run begins to measure, or 0 if it measures everything.
 func (r *run) warmUpEndMs() float64 {
 	if m := r.Measured(); m.Windowed && m.StartMs > 0 && !math.IsInf(m.StartMs, 0) {
-		return max(m.StartMs, r.primedMs)
+		return max(m.StartMs, r.primingEndMs)
 	}
-	return r.primedMs
+	return r.primingEndMs
 }
 
 // lastPrimingMs returns the end of the last call that primes the caches, or 0 without such calls.
-func (r *run) lastPrimingMs() (last float64) {
+func (r *run) lastPrimingMs() (lastMs float64) {
 	ids := r.Requests.Texts("request_id")
 	for i, ms := range r.Requests.Numbers("end_ms") {
-		if ms > last && strings.Contains(ids.At(i), tasks.PrimeMark) {
-			last = ms
+		if ms > lastMs && strings.Contains(ids.At(i), tasks.PrimeMark) {
+			lastMs = ms
 		}
 	}
-	return last
+	return lastMs
 }
 
-// phases returns the priming and the warm-up, as far as all runs are in them.
-func (rep *Report) phases(x page.Axis) (phases []page.Phase) {
+// warmUpPhases returns the priming and the warm-up, as far as all runs are in them.
+func (rep *Report) warmUpPhases(x page.Axis) (phases []page.Phase) {
 	primedMs := x.To
 	warmMs := x.To
 	for _, r := range rep.runs {
-		primedMs = min(primedMs, r.primedMs)
+		primedMs = min(primedMs, r.primingEndMs)
 		warmMs = min(warmMs, r.warmUpEndMs())
 	}
 	if primedMs > x.From {

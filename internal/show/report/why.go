@@ -30,17 +30,17 @@ type Change struct {
 
 // Missed returns the report's only run if that missed its target, or else nil.
 func (rep *Report) Missed() *runs.Run {
-	if r := rep.runs[0]; !rep.several() && r.missed() {
+	if r := rep.runs[0]; !rep.hasSeveralRuns() && r.missesSLO() {
 		return r.Run
 	}
 	return nil
 }
 
 // Explain puts a diagnosis of [Report.Missed] on the first screen.
-func (rep *Report) Explain(w *Why) { rep.why = w }
+func (rep *Report) Explain(w *Why) { rep.diagnosis = w }
 
-// explain adds a diagnosis, which may be nil, to the opening.
-func explain(o *page.Opening, w *Why) {
+// addDiagnosis adds a diagnosis, which may be nil, to the opening.
+func addDiagnosis(o *page.Opening, w *Why) {
 	if w == nil {
 		return
 	}

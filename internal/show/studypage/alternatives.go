@@ -14,32 +14,32 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-func valueOf(a *study.Alternative) string { return strings.Trim(string(a.Value), `"`) }
+func alternativeValue(a *study.Alternative) string { return strings.Trim(string(a.Value), `"`) }
 
 // priceOf returns what an hour of a fleet costs, or its GPUs if it has no price.
 func priceOf(f *study.Fleet) float64 {
 	return optional.Or(f.USDPerHour, f.GPUs)
 }
 
-// betterTwin returns the alternative of the best fleet's price that attains most, if it does clearly better: it misses
+// betterAtSamePrice returns the alternative of the best fleet's price that attains most, if it does clearly better: it misses
 // the SLO at most half as often, and gains half a percentage point. Otherwise it returns nil.
-func betterTwin(r *study.Recommendation) (twin *study.Fleet) {
+func betterAtSamePrice(r *study.Recommendation) (better *study.Fleet) {
 	if r.Best == nil {
 		return nil
 	}
-	own := attainmentOf(r.Best, &r.Target)
-	least := own + max((1-own)/2, noticeableGain)
+	bestAttainment := attainmentOf(r.Best, &r.Target)
+	toBeat := bestAttainment + max((1-bestAttainment)/2, noticeableGain)
 	for _, a := range r.Alternatives {
-		isTwin := a.Fleet != nil && !a.Advisory && !a.Fleet.Estimated && priceOf(a.Fleet) == priceOf(r.Best)
-		if isTwin && attainmentOf(a.Fleet, &r.Target) > least {
-			twin = a.Fleet
-			least = attainmentOf(twin, &r.Target)
+		isSamePrice := a.Fleet != nil && !a.Advisory && !a.Fleet.Estimated && priceOf(a.Fleet) == priceOf(r.Best)
+		if isSamePrice && attainmentOf(a.Fleet, &r.Target) > toBeat {
+			better = a.Fleet
+			toBeat = attainmentOf(better, &r.Target)
 		}
 	}
-	return twin
+	return better
 }
 
-// clearlyBetter continues the attainment of a [betterTwin].
+// clearlyBetter continues the attainment of a [betterAtSamePrice].
 const clearlyBetter = ", which is clearly better"
 
 // noticeableGain is the least difference between two attainments that an answer points out.
@@ -47,32 +47,32 @@ const noticeableGain = 0.005
 
 // attainmentOf returns the attainment that the target is held against, or NaN.
 func attainmentOf(f *study.Fleet, t *study.Target) float64 {
-	share, _ := f.Deciding(t)
-	return page.OrNaN(share)
+	attainment, _ := f.Deciding(t)
+	return page.OrNaN(attainment)
 }
 
-// worthShowing returns the alternatives of the routers, the borders and the user's axes, and the [betterTwin]. The
+// shownAlternatives returns the alternatives of the routers, the borders and the user's axes, and the [betterAtSamePrice]. The
 // comparisons stand for the rest, unless the answer is from a version without them.
-func worthShowing(r *study.Recommendation) []study.Alternative {
-	better := betterTwin(r)
+func shownAlternatives(r *study.Recommendation) []study.Alternative {
+	better := betterAtSamePrice(r)
 	return slices.DeleteFunc(slices.Clone(r.Alternatives), func(a study.Alternative) bool {
 		compared := a.Axis == tunable.GPU && len(r.Comparisons) > 1
 		shown := a.Asked && !compared || a.Axis == tunable.Router || a.Border != nil
 		isCovered := r.Comparisons != nil && !shown
 		isBetter := better != nil && a.Fleet == better
-		return !isBetter && (isCovered || isDearerRouter(&a, r.Best))
+		return !isBetter && (isCovered || isRouterWithoutSaving(&a, r.Best))
 	})
 }
 
-// isDearerRouter reports whether an alternative is a router that the user did not name, and that saves nothing.
-func isDearerRouter(a *study.Alternative, best *study.Fleet) bool {
+// isRouterWithoutSaving reports whether an alternative is a router that the user did not name, and that saves nothing.
+func isRouterWithoutSaving(a *study.Alternative, best *study.Fleet) bool {
 	saves := a.Fleet != nil && isCheaper(a.Fleet, best)
 	return a.Axis == tunable.Router && !a.Asked && !saves
 }
 
-// noCheaper lists what was tried in vain: the other kind of pools, unless a table compares GPU types, and
+// describeAlsoTried lists what was tried in vain: the other kind of pools, unless a table compares GPU types, and
 // the number of other routers. A single GPU has nothing to route.
-func noCheaper(r *study.Recommendation) string {
+func describeAlsoTried(r *study.Recommendation) string {
 	var parts []string
 	for _, c := range r.Comparisons {
 		saves := c.Fleet != nil && isCheaper(c.Fleet, r.Best)
@@ -85,18 +85,18 @@ func noCheaper(r *study.Recommendation) string {
 			name = "P/D disaggregation"
 		}
 		if c.Fleet != nil {
-			cost = amountOf(c.Fleet)
+			cost = formatCost(c.Fleet)
 		}
 		parts = append(parts, name+" ("+cost+")")
 	}
-	routers := 0
+	numRouters := 0
 	for _, a := range r.Alternatives {
-		if isDearerRouter(&a, r.Best) && !a.Excluded {
-			routers++
+		if isRouterWithoutSaving(&a, r.Best) && !a.Excluded {
+			numRouters++
 		}
 	}
-	if routers > 0 && r.Best.GPUs > 1 {
-		parts = append(parts, human.Plural(routers, "other router"))
+	if numRouters > 0 && r.Best.GPUs > 1 {
+		parts = append(parts, human.Plural(numRouters, "other router"))
 	}
 	return strings.Join(parts, "; ")
 }
@@ -105,19 +105,19 @@ func sameLayout(a, b metrics.Deployment) bool { return a.Layout == b.Layout }
 
 // addAlternatives adds a row for each other value of an axis. Values of the same cost share a row, with the range
 // of their attainments.
-func addAlternatives(t *page.Table, answer *study.Recommendation, m medium) {
-	all, partlyCorrected := worthShowing(answer), answer.Findings.Has("fit_not_applied")
+func addAlternatives(t *page.Table, answer *study.Recommendation, m outputMedium) {
+	alternatives, partlyCorrected := shownAlternatives(answer), answer.Findings.Has("fit_not_applied")
 	type row struct {
 		axis, cost, remark string
-		between            string // the values
+		separator          string // the values
 		values             []string
 		attainments        []float64
 	}
 	var rows []row
-	for _, a := range all {
-		r := row{axis: study.ShortAxis(a.Axis) + " ", between: ", ", cost: noneFound(answer.Search.MaxGPUs)}
+	for _, a := range alternatives {
+		r := row{axis: study.ShortAxis(a.Axis) + " ", separator: ", ", cost: noneFound(answer.Search.MaxGPUs)}
 		if a.Fleet != nil {
-			r.cost = amountOf(a.Fleet)
+			r.cost = formatCost(a.Fleet)
 			keepsLayout := slices.EqualFunc(a.Fleet.Deployments, answer.Best.Deployments, sameLayout)
 			if a.Axis == tunable.Router && !keepsLayout { // the layout may explain more than the router
 				r.cost += " as " + poolsOf(a.Fleet)
@@ -130,16 +130,16 @@ func addAlternatives(t *page.Table, answer *study.Recommendation, m medium) {
 			if partlyCorrected && !isCorrected(a.Fleet) {
 				r.cost += " (not corrected)"
 			}
-			if a.Fleet == betterTwin(answer) {
+			if a.Fleet == betterAtSamePrice(answer) {
 				r.remark = clearlyBetter
 			}
 		} else if a.Excluded {
 			r.cost = "cannot run"
 		}
-		value := valueOf(&a)
+		value := alternativeValue(&a)
 		if how, lever := leverChange(&a, answer.Best); how != "" {
 			r.axis = how + " "
-			r.between = " or "
+			r.separator = " or "
 			r.cost += otherLevers(a.Fleet, lever)
 			value = lever
 		} else if a.Axis == "pools" && value == study.OnePool {
@@ -162,7 +162,7 @@ func addAlternatives(t *page.Table, answer *study.Recommendation, m medium) {
 	}
 	label := "instead"
 	for _, r := range rows {
-		text := r.axis + strings.Join(r.values, r.between) + ": " + r.cost
+		text := r.axis + strings.Join(r.values, r.separator) + ": " + r.cost
 		if r.attainments != nil {
 			ends := []string{human.Attainment(slices.Min(r.attainments)), human.Attainment(slices.Max(r.attainments))}
 			text += "; " + strings.Join(slices.Compact(ends), " to ") + " meet the SLO"
@@ -172,34 +172,34 @@ func addAlternatives(t *page.Table, answer *study.Recommendation, m medium) {
 	}
 }
 
-// bucketsPay compares the cheapest fleet with buckets to that with one pool. It returns "" unless both
+// describeBucketPayoff compares the cheapest fleet with buckets to that with one pool. It returns "" unless both
 // were searched. Buckets make up for some faults of a router, and no search sizes one pool with every router.
-func bucketsPay(all []study.Alternative) string {
-	var one, divided []*study.Fleet
-	searched := false
-	for _, a := range all {
-		isDivided := a.Border != nil
-		searched = searched || isDivided
+func describeBucketPayoff(alternatives []study.Alternative) string {
+	var onePool, bucketed []*study.Fleet
+	searchedBuckets := false
+	for _, a := range alternatives {
+		hasBuckets := a.Border != nil
+		searchedBuckets = searchedBuckets || hasBuckets
 		switch {
 		case a.Fleet == nil, a.Advisory:
-		case isDivided:
-			divided = append(divided, a.Fleet)
-		case a.Axis == "pools" && valueOf(&a) == study.OnePool:
-			one = append(one, a.Fleet)
+		case hasBuckets:
+			bucketed = append(bucketed, a.Fleet)
+		case a.Axis == "pools" && alternativeValue(&a) == study.OnePool:
+			onePool = append(onePool, a.Fleet)
 		}
 	}
 	const untried = "; routers that were not tried for one pool may close the gap"
 	switch {
-	case !searched || one == nil && divided == nil:
+	case !searchedBuckets || onePool == nil && bucketed == nil:
 		return ""
-	case divided == nil:
+	case bucketed == nil:
 		return "do not pay: no fleet with buckets was found"
-	case one == nil:
+	case onePool == nil:
 		return "pay: no fleet with one pool was found" + untried
 	}
-	cheapest := slices.MinFunc(divided, func(a, b *study.Fleet) int { return cmp.Compare(priceOf(a), priceOf(b)) })
-	sizes := amountOf(cheapest) + " with buckets, " + amountOf(one[0]) + " with one pool"
-	if isCheaper(cheapest, one[0]) {
+	cheapest := slices.MinFunc(bucketed, func(a, b *study.Fleet) int { return cmp.Compare(priceOf(a), priceOf(b)) })
+	sizes := formatCost(cheapest) + " with buckets, " + formatCost(onePool[0]) + " with one pool"
+	if isCheaper(cheapest, onePool[0]) {
 		return "pay: " + sizes + untried
 	}
 	return "do not pay: " + sizes

@@ -82,21 +82,21 @@ func axisValues(axis string, records []study.Record) string {
 
 // sweepTitle names the hardware that all trials of a sweep share, and what it tried.
 func sweepTitle(s *study.Sweep, records []study.Record) string {
-	w := hardwareOfStudy(s.Deployments, s.System)
+	hardware := hardwareOfStudy(s.Deployments, s.System)
 	var tried []string
 	for _, axis := range s.Axes {
 		if values := axisValues(axis, records); values != "" {
 			tried = append(tried, axisPhrase(axis, values))
 		}
-		anything := namesVariants(axis) || strings.HasSuffix(axis, "latency") // variants and sections can set both
-		if anything || strings.HasSuffix(axis, ".gpu") {
-			w.GPUs = nil
+		maySetBoth := namesVariants(axis) || strings.HasSuffix(axis, "latency") // variants and sections can set both
+		if maySetBoth || strings.HasSuffix(axis, ".gpu") {
+			hardware.GPUs = nil
 		}
-		if anything || strings.HasSuffix(axis, ".model_name") {
-			w.Models = nil
+		if maySetBoth || strings.HasSuffix(axis, ".model_name") {
+			hardware.Models = nil
 		}
 	}
-	shared := w.Title(math.NaN())
+	shared := hardware.Title(math.NaN())
 	switch {
 	case tried == nil:
 		return cmp.Or(shared, "A sweep without trials")

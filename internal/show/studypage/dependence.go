@@ -11,18 +11,18 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
-// shift is a row that says how far an opposite moves an answer.
-type shift struct{ label, text string }
+// sensitivityRow is a row that says how far an opposite moves an answer.
+type sensitivityRow struct{ label, text string }
 
-func addShifts(t *page.Table, list []shift) {
-	for _, s := range list {
+func addSensitivityRows(t *page.Table, rows []sensitivityRow) {
+	for _, s := range rows {
 		t.AddText(s.label, s.text)
 	}
 }
 
-// sentences returns shifts for the opening of a page.
-func sentences(list []shift) (texts []string) {
-	for _, s := range list {
+// sensitivitySentences returns shifts for the opening of a page.
+func sensitivitySentences(rows []sensitivityRow) (texts []string) {
+	for _, s := range rows {
 		texts = append(texts, human.Sentence(s.label+": "+s.text))
 	}
 	return texts
@@ -37,11 +37,11 @@ func withChanges(changes map[string]string) string {
 	return " with " + pointLabel(axes, func(i int) string { return changes[axes[i]] })
 }
 
-// furthest returns the opposites that move an answer most in each direction; either may be nil. strain is greater
+// strongestCases returns the opposites that move an answer most in each direction; either may be nil. strain is greater
 // for more GPUs or less load.
-func furthest(all []study.Dependence, strain func(*study.Dependence) float64) (harder, easier *study.Dependence) {
-	for i := range all {
-		switch d := &all[i]; {
+func strongestCases(cases []study.Dependence, strain func(*study.Dependence) float64) (harder, easier *study.Dependence) {
+	for i := range cases {
+		switch d := &cases[i]; {
 		case !d.Moves:
 		case d.Harder && (harder == nil || strain(d) > strain(harder)):
 			harder = d
@@ -52,33 +52,33 @@ func furthest(all []study.Dependence, strain func(*study.Dependence) float64) (h
 	return harder, easier
 }
 
-// recommendationShifts returns at most two rows on the assumptions that decide a recommendation. That on a
+// fleetSensitivityRows returns at most two rows on the assumptions that decide a recommendation. That on a
 // smaller fleet is a detail.
-func recommendationShifts(r *study.Recommendation, inDetail bool) (list []shift) {
+func fleetSensitivityRows(r *study.Recommendation, inDetail bool) (rows []sensitivityRow) {
 	if r.MaxLoad != nil || r.Maximized != "" && r.Best == nil {
-		return loadShifts(r.DependsOn, []string{maximized(r)}, []study.Knee{{Meets: r.MaxLoad}})
+		return loadSensitivityRows(r.DependsOn, []string{maximizedAxis(r)}, []study.Knee{{Meets: r.MaxLoad}})
 	}
-	harder, easier := furthest(r.DependsOn, func(d *study.Dependence) float64 { return *cmp.Or(d.GPUs, new(math.Inf(1))) })
+	harder, easier := strongestCases(r.DependsOn, func(d *study.Dependence) float64 { return *cmp.Or(d.GPUs, new(math.Inf(1))) })
 	if harder != nil {
 		needs := "another SLO or GPU, since no fleet that was tried meets it"
 		if harder.GPUs != nil {
 			needs = human.Plural(int(*harder.GPUs), "GPU") + withChanges(harder.Changes)
 		}
-		list = append(list, shift{"may need", needs + " " + harder.Text})
+		rows = append(rows, sensitivityRow{"may need", needs + " " + harder.Text})
 	}
 	if inDetail && easier != nil && easier.GPUs != nil {
-		list = append(list, shift{"may save", human.Plural(int(*easier.GPUs), "GPU") + withChanges(easier.Changes) + " would be enough " + easier.Text})
+		rows = append(rows, sensitivityRow{"may save", human.Plural(int(*easier.GPUs), "GPU") + withChanges(easier.Changes) + " would be enough " + easier.Text})
 	}
-	return list
+	return rows
 }
 
-// loadShifts returns at most two rows on the assumptions that decide some highest loads. The last axis is the load.
-func loadShifts(all []study.Dependence, axes []string, knees []study.Knee) (list []shift) {
+// loadSensitivityRows returns at most two rows on the assumptions that decide some highest loads. The last axis is the load.
+func loadSensitivityRows(cases []study.Dependence, axes []string, knees []study.Knee) (rows []sensitivityRow) {
 	kneeOf := func(d study.Dependence) int {
 		return slices.IndexFunc(knees, func(k study.Knee) bool { return slices.Equal(k.Labels, d.Labels) })
 	}
-	all = slices.DeleteFunc(slices.Clone(all), func(d study.Dependence) bool { return kneeOf(d) < 0 || len(d.Labels) != len(axes)-1 })
-	harder, easier := furthest(all, func(d *study.Dependence) float64 {
+	cases = slices.DeleteFunc(slices.Clone(cases), func(d study.Dependence) bool { return kneeOf(d) < 0 || len(d.Labels) != len(axes)-1 })
+	harder, easier := strongestCases(cases, func(d *study.Dependence) float64 {
 		return *cmp.Or(knees[kneeOf(*d)].Meets, new(math.SmallestNonzeroFloat32)) / *cmp.Or(d.Load, new(0.0))
 	})
 	for i, d := range []*study.Dependence{harder, easier} {
@@ -93,7 +93,7 @@ func loadShifts(all []study.Dependence, axes []string, knees []study.Knee) (list
 		if len(knees) > 1 {
 			text += " with " + pointLabel(axes[:last], func(i int) string { return d.Labels[i] })
 		}
-		list = append(list, shift{[]string{"may fall", "may rise"}[i], text + " " + d.Text})
+		rows = append(rows, sensitivityRow{[]string{"may fall", "may rise"}[i], text + " " + d.Text})
 	}
-	return list
+	return rows
 }

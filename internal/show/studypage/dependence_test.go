@@ -16,12 +16,12 @@ func TestTheRowsOnAssumptionsGiveTheExtremes(t *testing.T) {
 		moved(false, 5, "if d"), moved(false, 2, "if e"), moved(false, 4, "if f"),
 	}}
 	r.DependsOn[5].Changes = map[string]string{"pools": "one"}
-	if got, want := recommendationShifts(r, true), []shift{{"may need", "50 GPUs if b"}, {"may save", "2 GPUs with one pool would be enough if e"}}; !slices.Equal(got, want) {
+	if got, want := fleetSensitivityRows(r, true), []sensitivityRow{{"may need", "50 GPUs if b"}, {"may save", "2 GPUs with one pool would be enough if e"}}; !slices.Equal(got, want) {
 		t.Error(got)
 	}
 	r.MaxLoad = new(10.0)
 	r.Maximized = "arrival.users"
-	if got, want := recommendationShifts(r, true), []shift{{"may fall", "to 2 users if b"}, {"may rise", "to 50 users with one pool if e"}}; !slices.Equal(got, want) {
+	if got, want := fleetSensitivityRows(r, true), []sensitivityRow{{"may fall", "to 2 users if b"}, {"may rise", "to 50 users with one pool if e"}}; !slices.Equal(got, want) {
 		t.Error(got)
 	}
 }
@@ -29,5 +29,5 @@ func TestTheRowsOnAssumptionsGiveTheExtremes(t *testing.T) {
 func TestASweepAndARecommendationPrintALoadAlike(t *testing.T) {
 	load := new(1.25)
 	wantAll(t, describeKnee(&study.Knee{Meets: load, Searched: true}, scaleAxis, true), "1.25 times")
-	wantAll(t, mostTraffic(&study.Recommendation{MaxLoad: load}), "1.25 times")
+	wantAll(t, describeMaxLoad(&study.Recommendation{MaxLoad: load}), "1.25 times")
 }

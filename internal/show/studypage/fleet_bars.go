@@ -27,7 +27,7 @@ const (
 	chosenColour      = "good"
 	failingColour     = "bad"
 	conditionalColour = "queue"
-	dearerColour      = "rest"
+	costlierColour    = "rest"
 	todayColour       = "run0"
 )
 
@@ -36,23 +36,23 @@ const (
 func fleetBars(r *study.Recommendation, failed []study.Record) []fleetBar {
 	var bars []fleetBar
 	if r.Best != nil {
-		remark := "SLO attainment " + verdict(r.Best, &r.Target)
+		remark := "SLO attainment " + describeVerdict(r.Best, &r.Target)
 		if c := r.Confirmation; c != nil {
-			remark += "; " + onRepetition(c)
+			remark += "; " + describeConfirmation(c)
 		}
 		bars = append(bars, fleetBar{"Recommended", remark, r.Best, chosenColour})
 	}
 	if f := r.Closest; f != nil {
 		why := whyItFails(f, &r.Target)
 		if r.Refuted() {
-			why = "SLO attainment " + onRepetition(r.Confirmation)
+			why = "SLO attainment " + describeConfirmation(r.Confirmation)
 		} else if isVoid(r) {
 			why = "did not run under the load that was asked for"
 		}
 		bars = append(bars, fleetBar{"Closest", why, f, failingColour})
 	}
 	if f := r.Baseline; f != nil {
-		bars = append(bars, fleetBar{"Today", "SLO attainment " + verdict(f, &r.Target), f, todayColour})
+		bars = append(bars, fleetBar{"Today", "SLO attainment " + describeVerdict(f, &r.Target), f, todayColour})
 	}
 	if c := r.Confirmation; c != nil && c.Replaced != nil {
 		bars = append(bars, fleetBar{"Not sustainable", "misses the SLO on the traffic repeated", c.Replaced, failingColour})
@@ -60,7 +60,7 @@ func fleetBars(r *study.Recommendation, failed []study.Record) []fleetBar {
 	if f := r.OneFewer; f != nil && !f.Meets {
 		bars = append(bars, fleetBar{"One instance fewer", whyItFails(f, &r.Target), f, failingColour})
 	} else if len(failed) > 0 {
-		bars = append(bars, dearestFailure(failed))
+		bars = append(bars, costliestFailure(failed))
 	}
 	for _, s := range UsefulSavings(r.CheaperIf) {
 		var titles []string
@@ -77,7 +77,7 @@ func fleetBars(r *study.Recommendation, failed []study.Record) []fleetBar {
 			bars = append(bars, b)
 		}
 	}
-	slices.SortStableFunc(bars, func(a, b fleetBar) int { return cmp.Compare(a.amount(), b.amount()) })
+	slices.SortStableFunc(bars, func(a, b fleetBar) int { return cmp.Compare(a.length(), b.length()) })
 	return bars
 }
 
@@ -85,26 +85,26 @@ func fleetBars(r *study.Recommendation, failed []study.Record) []fleetBar {
 // axes. An earlier version has only the alternatives.
 func rivalBars(r *study.Recommendation) (bars []fleetBar) {
 	for _, c := range r.Comparisons {
-		b := fleetBar{name: "Aggregated", fleet: c.Fleet, colour: dearerColour}
+		b := fleetBar{name: "Aggregated", fleet: c.Fleet, colour: costlierColour}
 		if c.Pools == study.SplitPools {
 			b.name = "Disaggregated"
 		}
 		b.name = human.Join(" on ", b.name, c.GPU)
 		b.remark = describeComparison(&c, false)
 		if c.Fleet != nil {
-			b.remark = besideBest(c.Fleet, r)
+			b.remark = compareWithBest(c.Fleet, r)
 		}
 		bars = append(bars, b)
 	}
 	for _, a := range r.Alternatives {
-		wanted := r.Comparisons == nil || a.Asked || a.Border != nil || a.Fleet == betterTwin(r)
+		wanted := r.Comparisons == nil || a.Asked || a.Border != nil || a.Fleet == betterAtSamePrice(r)
 		if a.Fleet == nil || r.Best == nil {
 			continue
 		}
 		if !wanted && !isCheaper(a.Fleet, r.Best) {
 			continue
 		}
-		b := fleetBar{"With " + axisPhrase(a.Axis, valueOf(&a)), besideBest(a.Fleet, r), a.Fleet, dearerColour}
+		b := fleetBar{"With " + axisPhrase(a.Axis, alternativeValue(&a)), compareWithBest(a.Fleet, r), a.Fleet, costlierColour}
 		if how, lever := leverChange(&a, r.Best); how != "" {
 			b.name = human.Capital(how) + " " + lever
 		}
@@ -121,44 +121,44 @@ func isCheaper(a, b *study.Fleet) bool {
 	return priceOf(a) < priceOf(b)
 }
 
-// besideBest says how a fleet that meets the target compares with the recommended one.
-func besideBest(f *study.Fleet, r *study.Recommendation) string {
+// compareWithBest says how a fleet that meets the target compares with the recommended one.
+func compareWithBest(f *study.Fleet, r *study.Recommendation) string {
 	if r.Best == nil {
-		return "SLO attainment " + verdict(f, &r.Target)
+		return "SLO attainment " + describeVerdict(f, &r.Target)
 	}
-	own := priceOf(f)
-	best := priceOf(r.Best)
-	twin := betterTwin(r)
-	sameCost := "the same cost, and an SLO attainment of " + deciding(f, &r.Target)
+	price := priceOf(f)
+	bestPrice := priceOf(r.Best)
+	better := betterAtSamePrice(r)
+	sameCost := "the same cost, and an SLO attainment of " + decidingAttainment(f, &r.Target)
 	switch {
-	case twin != nil && twin.Digest == f.Digest:
+	case better != nil && better.Digest == f.Digest:
 		return sameCost + clearlyBetter
 	case f.Job != nil:
 		return "meets the SLO, " + describeJob(f)
-	case own > best:
-		return "meets the SLO, but costs " + wholePercent(own/best-1) + " more"
-	case own == best && !f.Estimated:
+	case price > bestPrice:
+		return "meets the SLO, but costs " + roundedPercent(price/bestPrice-1) + " more"
+	case price == bestPrice && !f.Estimated:
 		return sameCost
-	case own == best:
+	case price == bestPrice:
 		return "meets the SLO at the same cost"
 	}
 	return "meets the SLO on the given traffic, but was not confirmed"
 }
 
-// wholePercent formats a share, with decimals only below 1 %.
-func wholePercent(share float64) string {
-	if share < 0.01 {
-		return human.Percent(share)
+// roundedPercent formats a share, with decimals only below 1 %.
+func roundedPercent(fraction float64) string {
+	if fraction < 0.01 {
+		return human.Percent(fraction)
 	}
-	return human.Unit(human.Count(100*share), "%")
+	return human.Unit(human.Count(100*fraction), "%")
 }
 
 func whyItFails(f *study.Fleet, t *study.Target) string {
-	return human.Join(": ", "SLO attainment only "+deciding(f, t), describeMisses(f))
+	return human.Join(": ", "SLO attainment only "+decidingAttainment(f, t), describeMisses(f))
 }
 
-// amount returns the length of a bar. One without a fleet is endless.
-func (b fleetBar) amount() float64 {
+// length returns the length of a bar. One without a fleet is endless.
+func (b fleetBar) length() float64 {
 	if b.fleet == nil {
 		return math.Inf(1)
 	}
@@ -169,9 +169,9 @@ func (b fleetBar) render(longest float64) g.Node {
 	if b.fleet == nil {
 		return h.Div(h.Class("fleet"), h.Div(h.B(g.Text(b.name))), h.Div(h.Small(g.Text(b.remark))))
 	}
-	length := h.Style(fmt.Sprintf("width:calc((100%% - 8em)*%.4f);%s", b.amount()/longest, page.Background(b.colour)))
-	return h.Div(h.Class("fleet"), h.Div(h.B(g.Text(b.name)), h.Small(g.Text(sketch(b.fleet)))),
-		h.Div(h.P(h.I(length), h.B(g.Text(amountOf(b.fleet)))), h.Small(g.Text(b.remark))))
+	length := h.Style(fmt.Sprintf("width:calc((100%% - 8em)*%.4f);%s", b.length()/longest, page.Background(b.colour)))
+	return h.Div(h.Class("fleet"), h.Div(h.B(g.Text(b.name)), h.Small(g.Text(summarizeFleet(b.fleet)))),
+		h.Div(h.P(h.I(length), h.B(g.Text(formatCost(b.fleet)))), h.Small(g.Text(b.remark))))
 }
 
 // cheaperFailures returns the trials that cost less than the best fleet and missed the target.
@@ -186,20 +186,20 @@ func cheaperFailures(best *study.Fleet, records []study.Record) []study.Record {
 func fleetOfRecord(t study.Record) *study.Fleet {
 	f := &study.Fleet{GPUs: t.Number("gpus"), USDPerHour: study.Known(t.Number("usd_per_hour")), Attainment: study.Known(t.Number("attainment"))}
 	f.Attainment = cmp.Or(study.Known(t.Number(study.LowestColumn)), f.Attainment)
-	f.System = gpusOf(f)
+	f.System = formatGPUs(f)
 	if gpu := t[tunable.GPU]; gpu != "" {
 		f.System = human.Short(f.GPUs) + " × " + gpu
 	}
 	return f
 }
 
-// dearestFailure returns the bar of the dearest of some trials that missed the target.
-func dearestFailure(failed []study.Record) fleetBar {
+// costliestFailure returns the bar of the dearest of some trials that missed the target.
+func costliestFailure(failed []study.Record) fleetBar {
 	bar := func(t study.Record) fleetBar {
 		return fleetBar{"Next cheaper", t["reason"], fleetOfRecord(t), failingColour}
 	}
 	b := bar(slices.MaxFunc(failed, func(a, b study.Record) int {
-		return cmp.Or(cmp.Compare(bar(a).amount(), bar(b).amount()), cmp.Compare(a.Number("attainment"), b.Number("attainment")))
+		return cmp.Or(cmp.Compare(bar(a).length(), bar(b).length()), cmp.Compare(a.Number("attainment"), b.Number("attainment")))
 	}))
 	if b.fleet.Attainment != nil {
 		b.remark = "SLO attainment " + page.Attained(b.fleet.Attainment) + ", but misses the SLO"
@@ -216,7 +216,7 @@ func fleetsSection(r *study.Recommendation, records []study.Record) g.Node {
 		if b.fleet == nil {
 			continue
 		}
-		longest = max(longest, b.amount())
+		longest = max(longest, b.length())
 		if b.fleet.USDPerHour != nil {
 			note = "A bar is the cost of a fleet for an hour."
 		}
@@ -235,7 +235,7 @@ func fleetsSection(r *study.Recommendation, records []study.Record) g.Node {
 	case r.Best == nil:
 	case r.Search.Proven:
 		title = "Why no cheaper fleet was chosen"
-		note += " The search covered " + human.Plural(r.Search.Shapes, "configuration") + ", and no cheaper fleet among them meets the SLO. Not searched: " + leftOut(r, onPage) + "."
+		note += " The search covered " + human.Plural(r.Search.Shapes, "configuration") + ", and no cheaper fleet among them meets the SLO. Not searched: " + describeUntried(r, onPage) + "."
 	default:
 		title = "Why no cheaper fleet was chosen"
 		note += " This is the cheapest fleet found, without a proof."
@@ -245,11 +245,11 @@ func fleetsSection(r *study.Recommendation, records []study.Record) g.Node {
 
 // savingAnswer compares the recommended fleet with today's, in a headline and, if it saves money, a sentence.
 func savingAnswer(best, today *study.Fleet) (headline, inAYear string) {
-	amount := func(v float64) string { return page.Dollars(v) + " an hour" }
+	format := func(v float64) string { return page.Dollars(v) + " an hour" }
 	before, after := page.OrNaN(today.USDPerHour), page.OrNaN(best.USDPerHour)
 	priced := before > 0 && after > 0
 	if !priced {
-		amount = func(v float64) string { return human.Short(v) + page.Plural(v, " GPU") }
+		format = func(v float64) string { return human.Short(v) + page.Plural(v, " GPU") }
 		before = today.GPUs
 		after = best.GPUs
 	}
@@ -259,7 +259,7 @@ func savingAnswer(best, today *study.Fleet) (headline, inAYear string) {
 	case today.Unscaled:
 		headline = "SLO met; today's fleet ran without its autoscaler, and is not judged"
 	case after < before:
-		headline = fmt.Sprintf("Saves %s (%s) against today's fleet", amount(before-after), wholePercent(1-after/before))
+		headline = fmt.Sprintf("Saves %s (%s) against today's fleet", format(before-after), roundedPercent(1-after/before))
 		if priced {
 			const hoursAYear = 365 * 24
 			inAYear = "That is $" + human.Count(hoursAYear*(before-after)) + " a year."
@@ -267,11 +267,11 @@ func savingAnswer(best, today *study.Fleet) (headline, inAYear string) {
 	case today.Meets && after == before:
 		headline = "No saving: the search found no cheaper fleet than today's"
 	case today.Meets:
-		headline = "Today's fleet meets the SLO on this traffic, but the recommended one takes " + amount(after-before) + " more"
+		headline = "Today's fleet meets the SLO on this traffic, but the recommended one takes " + format(after-before) + " more"
 	case after == before:
 		headline = "Today's fleet misses the SLO; this one meets it at the same cost"
 	default:
-		headline = "Today's fleet misses the SLO; meeting it takes " + amount(after-before) + " more"
+		headline = "Today's fleet misses the SLO; meeting it takes " + format(after-before) + " more"
 	}
 	return headline, inAYear
 }

@@ -17,33 +17,33 @@ import (
 // gpuTypes lists the GPUs of a fleet by type, such as "10 × h100-sxm". It is "" without a named GPU.
 func gpuTypes(f *study.Fleet) string {
 	var names, parts []string
-	gpus := map[string]int{}
+	countByType := map[string]int{}
 	for _, d := range f.Deployments {
 		if d.GPU == "" {
 			return ""
 		}
 		names = page.AppendNew(names, d.GPU)
-		gpus[d.GPU] += d.Instances * d.TensorParallel * d.DataParallel * d.PipelineParallel
+		countByType[d.GPU] += d.Instances * d.TensorParallel * d.DataParallel * d.PipelineParallel
 	}
 	for _, name := range names {
-		parts = append(parts, fmt.Sprintf("%d × %s", gpus[name], name))
+		parts = append(parts, fmt.Sprintf("%d × %s", countByType[name], name))
 	}
 	return strings.Join(parts, " and ")
 }
 
-// headline says in a sentence what serves which model, and for how much. A fleet of an earlier version
+// fleetHeadline says in a sentence what serves which model, and for how much. A fleet of an earlier version
 // does not list its pools, and gets its description.
-func headline(f *study.Fleet) string {
+func fleetHeadline(f *study.Fleet) string {
 	if f.Deployments == nil {
 		return f.System
 	}
-	subject, one := gpuTypes(f), f.GPUs == 1
+	subject, isSingular := gpuTypes(f), f.GPUs == 1
 	if subject == "" {
 		subject = human.Plural(f.Instances, "instance")
-		one = f.Instances == 1
+		isSingular = f.Instances == 1
 	}
 	verb := " serve "
-	if one {
+	if isSingular {
 		verb = " serves "
 	}
 	return subject + verb + cmp.Or(f.Deployments[0].Model, "the traffic") + forAnHour(f) + "."
@@ -76,8 +76,8 @@ func namedPools(f *study.Fleet) string {
 	return "buckets " + strings.Join(parts, ", ")
 }
 
-// sketch describes a fleet by its GPUs, its pools and its levers.
-func sketch(f *study.Fleet) string {
+// summarizeFleet describes a fleet by its GPUs, its pools and its levers.
+func summarizeFleet(f *study.Fleet) string {
 	if f.Deployments == nil {
 		return f.System
 	}
@@ -87,7 +87,7 @@ func sketch(f *study.Fleet) string {
 	} else if len(f.Deployments) == 1 { // the layout stands for no GPU
 		text = human.Plural(f.Instances, "instance")
 	}
-	return human.Join("; ", text, strings.Join(leversOf(f), ", "))
+	return human.Join("; ", text, strings.Join(leverNames(f), ", "))
 }
 
 // describePool describes a pool of a fleet, with what was lowered so that its servers start.
@@ -98,9 +98,9 @@ func describePool(f *study.Fleet, d *metrics.Deployment) string {
 	}
 	var lowered []string
 	for _, r := range f.Repairs {
-		isOwn := func(other study.Repair) bool { return other.Key == r.Key && other.Pool == d.Name }
+		isForThisPool := func(other study.Repair) bool { return other.Key == r.Key && other.Pool == d.Name }
 		switch value := human.Count(float64(r.Value)); {
-		case r.Pool != d.Name && (r.Pool != "" || slices.ContainsFunc(f.Repairs, isOwn)):
+		case r.Pool != d.Name && (r.Pool != "" || slices.ContainsFunc(f.Repairs, isForThisPool)):
 		case r.Key == tunable.Context:
 			lowered = append(lowered, "the context lowered to "+value+" tokens")
 		default:
@@ -123,7 +123,7 @@ func addSetup(t *page.Table, f *study.Fleet) {
 		}
 		t.AddText("settings", describeSettings(f))
 	}
-	t.AddText("needs", describeNeeds(f))
+	t.AddText("needs", describeLevers(f))
 }
 
 func addMemory(t *page.Table, f *study.Fleet) {
@@ -132,8 +132,8 @@ func addMemory(t *page.Table, f *study.Fleet) {
 	}
 }
 
-// inFull describes the pools and the settings of a fleet in one line.
-func inFull(f *study.Fleet) string {
+// describeFleet describes the pools and the settings of a fleet in one line.
+func describeFleet(f *study.Fleet) string {
 	if gpuTypes(f) == "" {
 		return f.System
 	}
@@ -163,7 +163,7 @@ func describeSettings(f *study.Fleet) string {
 		parts = append(parts, "router "+strings.Join(slices.Compact(routers), " + "))
 	}
 	parts = append(parts, f.Features...)
-	if text := plainSettings(f); text != "" {
+	if text := remainingSettings(f); text != "" {
 		parts = append(parts, text)
 	}
 	if slices.ContainsFunc(f.Deployments, func(d metrics.Deployment) bool { return d.CorrectionAssumed }) {
@@ -179,10 +179,10 @@ func describeSettings(f *study.Fleet) string {
 	return strings.Join(parts, ", ")
 }
 
-// amountOf returns the price of a fleet's hour, or its GPUs if it has none.
-func amountOf(f *study.Fleet) string {
+// formatCost returns the price of a fleet's hour, or its GPUs if it has none.
+func formatCost(f *study.Fleet) string {
 	if f.USDPerHour == nil {
-		return gpusOf(f)
+		return formatGPUs(f)
 	}
 	return page.Dollars(*f.USDPerHour) + "/h"
 }
@@ -198,19 +198,19 @@ func comparedGPUs(r *study.Recommendation) (gpus []string) {
 // comparisonTable has a row for each GPU type, and a column for each kind of pools. It is empty unless there
 // are several GPU types.
 func comparisonTable(r *study.Recommendation) (t page.Table) {
-	all := r.Comparisons
-	if len(comparedGPUs(r)) < 2 || !slices.ContainsFunc(all, func(c study.Comparison) bool { return c.Fleet != nil }) {
+	comparisons := r.Comparisons
+	if len(comparedGPUs(r)) < 2 || !slices.ContainsFunc(comparisons, func(c study.Comparison) bool { return c.Fleet != nil }) {
 		return t
 	}
 	kinds := slices.DeleteFunc([]string{study.OnePool, study.SplitPools}, func(kind string) bool {
-		return !slices.ContainsFunc(all, func(c study.Comparison) bool { return c.Pools == kind })
+		return !slices.ContainsFunc(comparisons, func(c study.Comparison) bool { return c.Pools == kind })
 	})
 	t.Head = page.Cells("")
 	for _, kind := range kinds {
 		t.Head = append(t.Head, page.Cell{Text: map[string]string{study.OnePool: "aggregated", study.SplitPools: "disaggregated (prefill + decode)"}[kind], Style: page.Words})
 	}
-	for i, c := range all {
-		if i == 0 || all[i-1].GPU != c.GPU {
+	for i, c := range comparisons {
+		if i == 0 || comparisons[i-1].GPU != c.GPU {
 			t.Add(append(page.Cells(cmp.Or(c.GPU, "cheapest")), slices.Repeat([]page.Cell{{Style: page.Words}}, len(kinds))...)...)
 		}
 		t.Rows[len(t.Rows)-1][1+slices.Index(kinds, c.Pools)].Text = describeComparison(&c, r.Findings.Has("fit_not_applied"))
@@ -221,11 +221,11 @@ func comparisonTable(r *study.Recommendation) (t page.Table) {
 func describeComparison(c *study.Comparison, partlyCorrected bool) string {
 	switch {
 	case c.Fleet != nil && partlyCorrected && !isCorrected(c.Fleet):
-		return amountOf(c.Fleet) + "  " + poolsOf(c.Fleet) + " (not corrected)"
+		return formatCost(c.Fleet) + "  " + poolsOf(c.Fleet) + " (not corrected)"
 	case c.Fleet != nil && c.Fleet.Job != nil && c.Fleet.Job.USD != nil:
-		return amountOf(c.Fleet) + "  " + poolsOf(c.Fleet) + " (" + page.Dollars(*c.Fleet.Job.USD) + " in all)"
+		return formatCost(c.Fleet) + "  " + poolsOf(c.Fleet) + " (" + page.Dollars(*c.Fleet.Job.USD) + " in all)"
 	case c.Fleet != nil:
-		return amountOf(c.Fleet) + "  " + poolsOf(c.Fleet)
+		return formatCost(c.Fleet) + "  " + poolsOf(c.Fleet)
 	case c.MaxGPUs == 0:
 		return "cannot run"
 	}
@@ -236,35 +236,35 @@ func describeComparison(c *study.Comparison, partlyCorrected bool) string {
 func noneFound(gpus int) string { return "none found up to " + human.Plural(gpus, "GPU") }
 
 // UsefulSavings returns the few savings that no other matches with some of its levers, fewest levers first.
-func UsefulSavings(all []study.Saving) []study.Saving {
-	const most = 3
-	useful := slices.DeleteFunc(slices.Clone(all), func(s study.Saving) bool {
-		return slices.ContainsFunc(all, func(other study.Saving) bool {
+func UsefulSavings(savings []study.Saving) []study.Saving {
+	const maxSavings = 3
+	useful := slices.DeleteFunc(slices.Clone(savings), func(s study.Saving) bool {
+		return slices.ContainsFunc(savings, func(other study.Saving) bool {
 			milder := slices.Equal(other.Levers, []string{tunable.FP8.Name}) && slices.Equal(s.Levers, []string{tunable.FP4.Name})
 			fewer := len(other.Levers) < len(s.Levers)
 			return priceOf(other.Fleet) <= priceOf(s.Fleet) && (fewer || milder)
 		})
 	})
-	useful = useful[:min(most, len(useful))]
+	useful = useful[:min(maxSavings, len(useful))]
 	slices.SortStableFunc(useful, func(a, b study.Saving) int { return cmp.Compare(len(a.Levers), len(b.Levers)) })
 	return useful
 }
 
 // addSavings adds a row for each of the most useful opt-in optimizations. Beside a table of GPU types, only
 // the first has room.
-func addSavings(t *page.Table, r *study.Recommendation, m medium) {
+func addSavings(t *page.Table, r *study.Recommendation, m outputMedium) {
 	savings := UsefulSavings(r.CheaperIf)
 	comparesGPUs := len(comparedGPUs(r)) > 1
 	if comparesGPUs && len(savings) > 1 {
 		savings = savings[:1]
 	}
 	for _, s := range savings {
-		text := gpusOf(s.Fleet)
+		text := formatGPUs(s.Fleet)
 		if comparesGPUs {
 			text = gpuTypes(s.Fleet)
 		}
 		if s.Fleet.USDPerHour != nil {
-			text += ", " + amountOf(s.Fleet)
+			text += ", " + formatCost(s.Fleet)
 		}
 		if r.Best == nil {
 			text = "the SLO is met on " + text
@@ -277,7 +277,7 @@ func addSavings(t *page.Table, r *study.Recommendation, m medium) {
 	}
 }
 
-func gpusOf(f *study.Fleet) string { return human.Short(f.GPUs) + page.Plural(f.GPUs, " GPU") }
+func formatGPUs(f *study.Fleet) string { return human.Short(f.GPUs) + page.Plural(f.GPUs, " GPU") }
 
 // Brief describes a fleet in one line.
 func Brief(f *study.Fleet) string {
@@ -290,35 +290,35 @@ func Brief(f *study.Fleet) string {
 // poolSection shortens the keys of a pool.
 var poolSection = strings.NewReplacer(".latency.", " ", ".engine.", " ", ".router.gateway", " gateway")
 
-// plainSettings lists the settings of a fleet that its description leaves out.
-func plainSettings(f *study.Fleet) string {
-	shown := []string{"gpu", "tensor_parallel_size", "dp_size", "expert_parallel_size", "num_instances", "mode", "name", "input_length_min", "backend",
+// remainingSettings lists the settings of a fleet that its description leaves out.
+func remainingSettings(f *study.Fleet) string {
+	shownElsewhere := []string{"gpu", "tensor_parallel_size", "dp_size", "expert_parallel_size", "num_instances", "mode", "name", "input_length_min", "backend",
 		"pipeline_parallel_size", "decode_context_parallel_size"}
-	var parts, ofLevers []string
-	for _, n := range needsOf(f) {
-		ofLevers = append(ofLevers, n.keys...)
+	var parts, leverKeys []string
+	for _, n := range usedLevers(f) {
+		leverKeys = append(leverKeys, n.keys...)
 	}
 	for _, m := range f.Settings {
 		name, value := m.Key[strings.LastIndexByte(m.Key, '.')+1:], strings.Trim(string(m.Value), `"`)
 		switch {
 		case slices.ContainsFunc(f.Repairs, func(r study.Repair) bool { return strings.HasSuffix(m.Key, r.Key) }):
-		case slices.Contains(ofLevers, m.Key):
+		case slices.Contains(leverKeys, m.Key):
 		case name == "input_length_max":
 			parts = append(parts, "border at "+value+" tokens")
-		case !slices.Contains(shown, name):
+		case !slices.Contains(shownElsewhere, name):
 			parts = append(parts, poolSection.Replace(page.PlainSection.ReplaceAllString(m.Key, ""))+" "+value)
 		}
 	}
 	return strings.Join(parts, ", ")
 }
 
-// deciding formats the attainment that the target is held against, and says so if that is not the mean.
-func deciding(f *study.Fleet, t *study.Target) string {
-	share, of := f.Deciding(t)
-	if of == "" {
-		return page.Attained(share)
+// decidingAttainment formats the attainment that the target is held against, and says so if that is not the mean.
+func decidingAttainment(f *study.Fleet, t *study.Target) string {
+	attainment, scope := f.Deciding(t)
+	if scope == "" {
+		return page.Attained(attainment)
 	}
-	return page.Attained(share) + " (" + of + ")"
+	return page.Attained(attainment) + " (" + scope + ")"
 }
 
 // missedPeak continues an attainment with the quarter of an hour that is far worse, or is "".
@@ -342,7 +342,7 @@ func describePrediction(f *study.Fleet, t *study.Target, remark string) string {
 	if t.SLA != nil && t.SLA.E2EMs != nil {
 		add("E2E", f.Latency.E2EMs)
 	}
-	text := human.Join(", ", deciding(f, t)+" meet the SLO", missedPeak(f)) + remark
+	text := human.Join(", ", decidingAttainment(f, t)+" meet the SLO", missedPeak(f)) + remark
 	return human.Join("; ", text, strings.Join(latencies, ", "))
 }
 
@@ -370,9 +370,9 @@ func describeMisses(f *study.Fleet) string {
 	return strings.Join(parts, ", ")
 }
 
-// verdict says how a fleet did beside the best one.
-func verdict(f *study.Fleet, t *study.Target) string {
-	text := human.Join(", ", deciding(f, t), missedPeak(f))
+// describeVerdict says how a fleet did beside the best one.
+func describeVerdict(f *study.Fleet, t *study.Target) string {
+	text := human.Join(", ", decidingAttainment(f, t), missedPeak(f))
 	switch {
 	case f.LogDiffers():
 		p := f.Logged.Attainment

@@ -15,27 +15,27 @@ import (
 
 // frontierTradeoff returns a curve for each GPU type and kind of pools.
 func frontierTradeoff(points []study.FrontierPoint) *tradeoff {
-	t := &tradeoff{priced: true}
+	t := &tradeoff{hasPrices: true}
 	var gpus []string
 	for _, p := range points {
 		gpus = page.AppendNew(gpus, p.GPU)
 		split := p.Pools == study.SplitPools
-		i := slices.IndexFunc(t.curves, func(c curve) bool { return c.name == p.GPU && c.split == split })
+		i := slices.IndexFunc(t.curves, func(c costCurve) bool { return c.name == p.GPU && c.disaggregated == split })
 		if i < 0 {
 			i = len(t.curves)
-			t.curves = append(t.curves, curve{name: p.GPU, colour: 1 + slices.Index(gpus, p.GPU), split: split})
+			t.curves = append(t.curves, costCurve{name: p.GPU, colour: 1 + slices.Index(gpus, p.GPU), disaggregated: split})
 		}
 		t.curves[i].points = append(t.curves[i].points, operatingPoint{p.Label, p.Layout, p.PerUser, p.PerGPU, page.OrNaN(p.USDPerMillion)})
-		t.priced = t.priced && p.USDPerMillion != nil
+		t.hasPrices = t.hasPrices && p.USDPerMillion != nil
 	}
 	return t
 }
 
 // byPools returns the curves that decide the answer, and the splits beside them. Splits decide only if
 // there is no single pool.
-func (t *tradeoff) byPools() (deciding, splits []curve) {
-	deciding = lists.Filter(t.curves, func(c curve) bool { return !c.split })
-	splits = lists.Filter(t.curves, func(c curve) bool { return c.split })
+func (t *tradeoff) byPools() (deciding, splits []costCurve) {
+	deciding = lists.Filter(t.curves, func(c costCurve) bool { return !c.disaggregated })
+	splits = lists.Filter(t.curves, func(c costCurve) bool { return c.disaggregated })
 	if deciding == nil {
 		return splits, nil
 	}
@@ -54,8 +54,8 @@ func frontierHeadline(r *study.Recommendation) string {
 	deciding, _ := t.byPools()
 	t.modelError = max(0, r.Sensitivity.Factor-1)
 	text := t.headline("Of the loads that ran, "+cmp.Or(points[0].Model, "the model"), deciding)
-	if slices.ContainsFunc(t.speeds(), func(speed float64) bool { return len(t.equalAt(deciding, speed)) > 1 }) {
-		text += ". Costs within the model's error of " + wholePercent(t.modelError) + " count as equal"
+	if slices.ContainsFunc(t.comparedSpeeds(), func(speed float64) bool { return len(t.equalAt(deciding, speed)) > 1 }) {
+		text += ". Costs within the model's error of " + roundedPercent(t.modelError) + " count as equal"
 	}
 	return text
 }
@@ -107,60 +107,60 @@ func frontierTables(r *study.Recommendation) []page.Table {
 // tables have a row for each speed and a column for each curve. They leave out the points that cost no less
 // than those of the rival with the same name. A column that would not fit a small screen begins a new table,
 // because a screen wraps the words of a last column.
-func (t *tradeoff) tables(title string, curves, rivals []curve) (list []page.Table) {
+func (t *tradeoff) tables(title string, curves, rivals []costCurve) (tables []page.Table) {
 	const head, gap, screenWidth = "tokens/s per user", 2, 80
-	used := 0
+	usedWidth := 0
 	for _, c := range curves {
 		column := t.column(&c, rivals)
-		if !slices.ContainsFunc(column, hasFigure) {
+		if !slices.ContainsFunc(column, hasValue) {
 			continue
 		}
 		width := screen.Columns(c.name)
 		for _, cell := range column {
 			width = max(width, screen.Columns(cell.Text))
 		}
-		if list == nil || used+gap+width > screenWidth {
-			list = append(list, page.Table{Title: title, Head: page.Cells(head)})
-			for _, speed := range t.speeds() {
-				list[len(list)-1].Add(page.Cells(human.Short(speed))...)
+		if tables == nil || usedWidth+gap+width > screenWidth {
+			tables = append(tables, page.Table{Title: title, Head: page.Cells(head)})
+			for _, speed := range t.comparedSpeeds() {
+				tables[len(tables)-1].Add(page.Cells(human.Short(speed))...)
 			}
 			title = ""
-			used = len(head)
+			usedWidth = len(head)
 		}
-		used += gap + width
-		table := &list[len(list)-1]
+		usedWidth += gap + width
+		table := &tables[len(tables)-1]
 		table.Head = append(table.Head, page.Cell{Text: c.name, Style: page.Words})
 		for i, cell := range column {
 			table.Rows[i] = append(table.Rows[i], cell)
 		}
 	}
-	for i := range list {
-		list[i].Rows = slices.DeleteFunc(list[i].Rows, func(row []page.Cell) bool { return !slices.ContainsFunc(row[1:], hasFigure) })
+	for i := range tables {
+		tables[i].Rows = slices.DeleteFunc(tables[i].Rows, func(row []page.Cell) bool { return !slices.ContainsFunc(row[1:], hasValue) })
 	}
-	return list
+	return tables
 }
 
-func hasFigure(c page.Cell) bool { return c.Text != human.Missing }
+func hasValue(c page.Cell) bool { return c.Text != human.Missing }
 
 // column returns a curve's cells in [tradeoff.tables], with their amounts aligned.
-func (t *tradeoff) column(c *curve, rivals []curve) (column []page.Cell) {
-	rivals = slices.DeleteFunc(slices.Clone(rivals), func(other curve) bool { return other.name != c.name })
+func (t *tradeoff) column(c *costCurve, rivals []costCurve) (column []page.Cell) {
+	rivals = slices.DeleteFunc(slices.Clone(rivals), func(other costCurve) bool { return other.name != c.name })
 	var points []*operatingPoint
 	width := 0
-	for _, speed := range t.speeds() {
+	for _, speed := range t.comparedSpeeds() {
 		p := t.cheapestAt(c, speed)
 		if _, rival := t.leaderAt(rivals, speed); p != nil && rival != nil && t.cost(*rival) <= t.cost(*p) {
 			p = nil
 		}
 		if p != nil {
-			width = max(width, len(t.amount(p)))
+			width = max(width, len(t.formatPoint(p)))
 		}
 		points = append(points, p)
 	}
 	for _, p := range points {
 		cell := page.Cell{Text: human.Missing, Style: page.Words}
 		if p != nil {
-			cell.Text = fmt.Sprintf("%-*s  %s", width, t.amount(p), p.label)
+			cell.Text = fmt.Sprintf("%-*s  %s", width, t.formatPoint(p), p.tableLabel)
 		}
 		column = append(column, cell)
 	}
@@ -170,7 +170,7 @@ func (t *tradeoff) column(c *curve, rivals []curve) (column []page.Cell) {
 // onlyFrontier reports whether a search was asked for its frontier, and for no fleet.
 func onlyFrontier(r *study.Recommendation) bool { return r.Frontier != nil && r.Target.SLA == nil }
 
-const idleRoom = "Real traffic needs spare capacity: size a fleet with --slo."
+const spareCapacityNote = "Real traffic needs spare capacity: size a fleet with --slo."
 
 // frontierAnswer is [RecommendationTables] for a search without a target.
 func frontierAnswer(r *study.Recommendation) []page.Table {
@@ -183,7 +183,7 @@ func frontierAnswer(r *study.Recommendation) []page.Table {
 	rest.AddText("not read", human.Names(r.NotRead))
 	tables = append(tables, rest, page.Table{Findings: r.Findings})
 	if len(r.Frontier) > 0 {
-		tables = append(tables, page.Table{Note: idleRoom})
+		tables = append(tables, page.Table{Note: spareCapacityNote})
 	}
 	return tables
 }
@@ -196,13 +196,13 @@ func frontierOpening(r *study.Recommendation) *page.Opening {
 	if len(r.Frontier) == 0 {
 		return o
 	}
-	var w page.Hardware
+	var hardware page.Hardware
 	for _, p := range r.Frontier {
-		w.Add(p.Model, p.GPU)
+		hardware.Add(p.Model, p.GPU)
 	}
-	o.Title = cmp.Or(w.Title(math.NaN()), o.Title)
+	o.Title = cmp.Or(hardware.Title(math.NaN()), o.Title)
 	o.Lead = frontierUnit(r.Frontier) + "."
 	o.Answer.Style = ""
-	o.Answer.Reasons = []string{idleRoom}
+	o.Answer.Reasons = []string{spareCapacityNote}
 	return o
 }

@@ -19,15 +19,15 @@ func isSearched(s *study.Sweep) bool {
 // hasOneFleet reports whether all trials of a sweep ran on the fleet of the first.
 func hasOneFleet(s *study.Sweep) bool {
 	return page.All(s.Rows.Rows, func(r study.Row) bool {
-		own := r.Deployments()
-		return own == nil || slices.EqualFunc(own, s.Deployments, isSamePool)
+		pools := r.Deployments()
+		return pools == nil || slices.EqualFunc(pools, s.Deployments, isSamePool)
 	})
 }
 
 // searchEffort stands for the trials of a search.
 func searchEffort(records []study.Record) string {
 	text := fmt.Sprint(len(records), ", listed by -v")
-	if slices.ContainsFunc(records, func(r study.Record) bool { return isLonger(r) && r["meets"] == "true" }) {
+	if slices.ContainsFunc(records, func(r study.Record) bool { return isLongerRun(r) && r["meets"] == "true" }) {
 		text += "; confirmed by a longer run"
 	}
 	return text
@@ -39,29 +39,29 @@ func isSamePool(a, b metrics.Deployment) bool {
 	return a == b
 }
 
-// searchedKnees has a row for each series of a search: the highest load that meets the target, the lowest
+// searchedKneeTable has a row for each series of a search: the highest load that meets the target, the lowest
 // that misses it, and the figures of the former.
-func searchedKnees(s *study.Sweep, records []study.Record) page.Table {
+func searchedKneeTable(s *study.Sweep, records []study.Record) page.Table {
 	last := len(s.Axes) - 1
 	axis := s.Axes[last]
-	passes := " that meets the SLO:"
+	titleEnd := " that meets the SLO:"
 	if !hasSLO(s) {
-		passes = " that is sustainable:"
+		titleEnd = " that is sustainable:"
 	}
 	t := page.Table{Title: "The most users that meet the SLO:"}
 	switch axis {
 	case "arrival.concurrency", "arrival.rate":
-		t.Title = "The highest " + study.ShortAxis(axis) + passes
+		t.Title = "The highest " + study.ShortAxis(axis) + titleEnd
 	case scaleAxis:
-		t.Title = "The highest multiple of the traffic" + passes
+		t.Title = "The highest multiple of the traffic" + titleEnd
 	}
-	var best []study.Record
+	var kneeRecords []study.Record
 	for _, k := range s.Knees {
-		best = append(best, recordAt(s.Axes, records, k.Labels, k.Meets))
+		kneeRecords = append(kneeRecords, recordAt(s.Axes, records, k.Labels, k.Meets))
 	}
-	columns := slices.DeleteFunc(trialColumns(s, best), func(c trialColumn) bool {
+	columns := slices.DeleteFunc(trialColumns(s, kneeRecords), func(c trialColumn) bool {
 		sameForAll := page.All(records, func(r study.Record) bool { return r[c.key] == records[0][c.key] })
-		return !c.knownIn(best) || c.key == "gpus" && sameForAll
+		return !c.knownIn(kneeRecords) || c.key == "gpus" && sameForAll
 	})
 	t.Head = append(axisHeads(s.Axes[:last]), page.Cell{Text: study.ShortAxis(axis)}, page.Cell{Text: "fails at"})
 	for _, c := range columns {
@@ -90,7 +90,7 @@ func searchedKnees(s *study.Sweep, records []study.Record) page.Table {
 		}
 		row = append(row, page.Cell{Text: meets}, page.Cell{Text: fails})
 		for _, c := range columns {
-			row = append(row, c.cell(best[i]))
+			row = append(row, c.cell(kneeRecords[i]))
 		}
 		t.Add(row...)
 	}
@@ -118,14 +118,14 @@ func withoutSuperseded(s *study.Sweep, records []study.Record) []study.Record {
 		return records
 	}
 	last := len(s.Axes) - 1
-	held := map[string]float64{}
+	kneeBySeries := map[string]float64{}
 	for _, k := range s.Knees {
 		if k.Meets != nil && len(k.Labels) == last {
-			held[pointLabel(s.Axes[:last], func(i int) string { return k.Labels[i] })] = *k.Meets
+			kneeBySeries[pointLabel(s.Axes[:last], func(i int) string { return k.Labels[i] })] = *k.Meets
 		}
 	}
 	return slices.DeleteFunc(slices.Clone(records), func(r study.Record) bool {
-		return r["meets"] == "true" && r.Number(s.Axes[last]) > held[trialLabel(s.Axes[:last], r)]
+		return r["meets"] == "true" && r.Number(s.Axes[last]) > kneeBySeries[trialLabel(s.Axes[:last], r)]
 	})
 }
 

@@ -18,46 +18,46 @@ func conditionsOf(names []string) string {
 	return page.ListOf(list)
 }
 
-// need is a lever as a fleet has it.
-type need struct {
+// usedLever is a lever as a fleet has it.
+type usedLever struct {
 	lever string
 	text  string
 	keys  []string // keys of the settings that the text stands for
 }
 
-// needsOf finds the levers among the settings that the search gave a fleet.
-func needsOf(f *study.Fleet) (needs []need) {
+// usedLevers finds the levers among the settings that the search gave a fleet.
+func usedLevers(f *study.Fleet) (levers []usedLever) {
 	const (
 		weights, cache = tunable.Weights, tunable.KVCache
 		method, drafts = tunable.Drafts + ".method", tunable.Drafts + ".num_speculative_tokens"
 		gib, ratio     = tunable.HostGiB, tunable.HostRatio
 		store          = tunable.Store + ".gib_per_gpu"
 	)
-	set := map[string]string{}
+	values := map[string]string{}
 	for _, m := range f.Settings {
 		if value := strings.Trim(string(m.Value), `"`); value != "0" && value != "null" {
-			set[m.Key] = value
+			values[m.Key] = value
 		}
 	}
 	add := func(has bool, lever tunable.Lever, text string, keys ...string) {
 		if has {
-			needs = append(needs, need{lever.Name, text, keys})
+			levers = append(levers, usedLever{lever.Name, text, keys})
 		}
 	}
-	add(set[weights] == "fp8", tunable.FP8, "FP8 weights", weights)
-	add(set[weights] == "nvfp4" || set[weights] == "mxfp4", tunable.FP4, strings.ToUpper(set[weights])+" weights", weights)
-	add(set[cache] == "fp8", tunable.FP8Cache, "an FP8 KV cache", cache)
-	add(set[method] == tunable.MTP.Name && set[drafts] == "2", tunable.MTP, "MTP with 2 draft tokens", method, drafts)
-	add(set[gib] != "" && set[ratio] == "", tunable.HostCache, "CPU offload of "+set[gib]+" GiB for each instance", gib, ratio)
-	add(set[ratio] != "" && set[gib] == "", tunable.HostCache, "CPU offload of "+set[ratio]+" times the KV cache", gib, ratio)
-	add(set[store] != "", tunable.SharedStore, "a shared KV store of "+set[store]+" GiB for each GPU", store)
-	return needs
+	add(values[weights] == "fp8", tunable.FP8, "FP8 weights", weights)
+	add(values[weights] == "nvfp4" || values[weights] == "mxfp4", tunable.FP4, strings.ToUpper(values[weights])+" weights", weights)
+	add(values[cache] == "fp8", tunable.FP8Cache, "an FP8 KV cache", cache)
+	add(values[method] == tunable.MTP.Name && values[drafts] == "2", tunable.MTP, "MTP with 2 draft tokens", method, drafts)
+	add(values[gib] != "" && values[ratio] == "", tunable.HostCache, "CPU offload of "+values[gib]+" GiB for each instance", gib, ratio)
+	add(values[ratio] != "" && values[gib] == "", tunable.HostCache, "CPU offload of "+values[ratio]+" times the KV cache", gib, ratio)
+	add(values[store] != "", tunable.SharedStore, "a shared KV store of "+values[store]+" GiB for each GPU", store)
+	return levers
 }
 
-// describeNeeds lists the levers of a fleet, or is "".
-func describeNeeds(f *study.Fleet) string {
+// describeLevers lists the levers of a fleet, or is "".
+func describeLevers(f *study.Fleet) string {
 	var texts []string
-	for _, n := range needsOf(f) {
+	for _, n := range usedLevers(f) {
 		texts = append(texts, n.text)
 	}
 	if last := len(texts) - 1; last > 0 {
@@ -66,9 +66,9 @@ func describeNeeds(f *study.Fleet) string {
 	return strings.Join(texts, "")
 }
 
-// leversOf names the levers of a fleet, which may be nil.
-func leversOf(f *study.Fleet) (names []string) {
-	for _, n := range needsOf(cmp.Or(f, &study.Fleet{})) {
+// leverNames names the levers of a fleet, which may be nil.
+func leverNames(f *study.Fleet) (names []string) {
+	for _, n := range usedLevers(cmp.Or(f, &study.Fleet{})) {
 		names = append(names, n.lever)
 	}
 	return names
@@ -76,7 +76,7 @@ func leversOf(f *study.Fleet) (names []string) {
 
 // otherLevers continues the price of a fleet, which may be nil, with its levers but one.
 func otherLevers(f *study.Fleet, except string) string {
-	names := slices.DeleteFunc(leversOf(f), func(name string) bool { return name == except })
+	names := slices.DeleteFunc(leverNames(f), func(name string) bool { return name == except })
 	if len(names) == 0 {
 		return ""
 	}
@@ -86,11 +86,11 @@ func otherLevers(f *study.Fleet, except string) string {
 // leverChange says whether an alternative is "with" a lever or "without" one of the best fleet's, and names
 // that. Both are "" for any other alternative.
 func leverChange(a *study.Alternative, best *study.Fleet) (how, name string) {
-	value := valueOf(a)
+	value := alternativeValue(a)
 	if tunable.LeverNamed(value).Key == a.Axis {
 		return "with", value
 	}
-	for _, n := range needsOf(best) {
+	for _, n := range usedLevers(best) {
 		if value == "default" && tunable.LeverNamed(n.lever).Key == a.Axis {
 			return "without", n.lever
 		}

@@ -31,7 +31,7 @@ func plotOf(s *Study, key string) page.Plot {
 
 func TestALoadHasOnePointAndTheAxisEndsAboveTheSLO(t *testing.T) {
 	w, records := searched()
-	s := ofSweep(w, records, nil)
+	s := newSweepStudy(w, records, nil)
 	p := plotOf(s, "load-tpot")
 	if got := fmt.Sprint(len(p.Series), p.Series[0].Line, p.Y.Max); got != "1 [[2 10] [4 40] [8 900]] 75" {
 		t.Error(got)
@@ -44,7 +44,7 @@ func TestALoadHasOnePointAndTheAxisEndsAboveTheSLO(t *testing.T) {
 	}
 
 	w.Target.SLA.ITLMs = new(5.0)
-	if p := plotOf(ofSweep(w, records, nil), "load-tpot"); p.Y.Max != 0 {
+	if p := plotOf(newSweepStudy(w, records, nil), "load-tpot"); p.Y.Max != 0 {
 		t.Errorf("an axis up to %v hides the whole line", p.Y.Max)
 	}
 }
@@ -53,7 +53,7 @@ func TestOnlyTheMeanHasTheRangeAndOnlyThePercentileTheSlowerBand(t *testing.T) {
 	w, records := searched()
 	expected := rangesOf([]byte(`[{"digest": "10", "expected": {"mean_tpot_ms": {"predicted": 8, "low": 6, "high": 12}}},
 		{"digest": "40", "expected": {"mean_tpot_ms": {"predicted": 20, "low": 15, "high": 30}}}, {"digest": "900"}]`))
-	s := ofSweep(w, records, expected)
+	s := newSweepStudy(w, records, expected)
 	if p := plotOf(s, "load-tpot"); len(p.Series) != 1 || p.Series[0].Band != nil {
 		t.Errorf("the range of the mean is drawn around a percentile: %v", p.Series)
 	}
@@ -67,14 +67,14 @@ func TestOnlyTheMeanHasTheRangeAndOnlyThePercentileTheSlowerBand(t *testing.T) {
 		return study.Point{Load: &load, Slower: slower, Status: study.OK, Latency: study.Latency{TPOTMs: &ms}}
 	}
 	w.Points = []study.Point{point(4, 40, false), point(2, 13, true), point(3, 45, true)}
-	s = ofSweep(w, records, nil)
+	s = newSweepStudy(w, records, nil)
 	if band := plotOf(s, "load-tpot").Series[1]; fmt.Sprint(band.Name, band.Band) != "up to 25 % slower[[2 10] [3 25] [3 45] [2 13]]" {
 		t.Error(band)
 	}
 	wantAll(t, s.opening.Answer.Range, "25 % slower, the SLO is met up to 3 arrivals/s")
 
 	w.Points = append(w.Points, point(4, 80, true))
-	if band := plotOf(ofSweep(w, records, nil), "load-tpot").Series[1].Band; !slices.Contains(band, [2]float64{8, 80}) {
+	if band := plotOf(newSweepStudy(w, records, nil), "load-tpot").Series[1].Band; !slices.Contains(band, [2]float64{8, 80}) {
 		t.Errorf("the band %v ends where the slower curve leaves the plot", band)
 	}
 }

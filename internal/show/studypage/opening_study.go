@@ -15,8 +15,8 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-func studyOrigin(live bool, system string, w page.Hardware) string {
-	if !live && system != "" && w.GPUs == nil {
+func studyOrigin(live bool, system string, hardware page.Hardware) string {
+	if !live && system != "" && hardware.GPUs == nil {
 		return "Simulated, without a named GPU"
 	}
 	return page.OriginOf(live)
@@ -25,46 +25,46 @@ func studyOrigin(live bool, system string, w page.Hardware) string {
 func recommendationOpening(r *study.Recommendation, records []study.Record) *page.Opening {
 	o := &page.Opening{Origin: page.OriginOf(false), Title: "A recommendation", Findings: r.Findings,
 		Answer: page.Answer{Headline: "No fleet meets the SLO", Style: page.Bad, Reasons: []string{"The SLO is " + describeTarget(&r.Target, shownLoad(r)) + "."}}}
-	f := cmp.Or(r.Best, r.Closest)
-	if f == nil {
+	fleet := cmp.Or(r.Best, r.Closest)
+	if fleet == nil {
 		return o
 	}
 	var trial study.Record
-	if i := slices.IndexFunc(records, func(r study.Record) bool { return r["digest"] == f.Digest }); i >= 0 {
+	if i := slices.IndexFunc(records, func(r study.Record) bool { return r["digest"] == fleet.Digest }); i >= 0 {
 		trial = records[i]
 	}
-	w := hardwareOfStudy(f.Deployments, f.System)
-	o.Origin = studyOrigin(false, f.System, w)
-	o.Title = cmp.Or(w.Title(f.GPUs), human.Plural(f.Instances, "instance"))
-	o.Lead = "The closest fleet: " + human.Join("; ", inFull(f), describeNeeds(f)) + "."
+	hardware := hardwareOfStudy(fleet.Deployments, fleet.System)
+	o.Origin = studyOrigin(false, fleet.System, hardware)
+	o.Title = cmp.Or(hardware.Title(fleet.GPUs), human.Plural(fleet.Instances, "instance"))
+	o.Lead = "The closest fleet: " + human.Join("; ", describeFleet(fleet), describeLevers(fleet)) + "."
 	if r.Best != nil {
-		o.Lead = "The recommended fleet: " + inFull(f) + "."
+		o.Lead = "The recommended fleet: " + describeFleet(fleet) + "."
 		o.Answer = recommendedAnswer(r)
 		rate := trial.Number(summarykey.RequestThroughput)
-		if l := f.Load; l != nil && l.Rate != nil && l.Reached && trial.Number(summarykey.NumRequests) == float64(l.Tasks) { // a short run completes fewer
+		if l := fleet.Load; l != nil && l.Rate != nil && l.Reached && trial.Number(summarykey.NumRequests) == float64(l.Tasks) { // a short run completes fewer
 			rate = *l.Rate
 		} else if l != nil && l.SingleCalls && l.Users == nil && l.Concurrency == nil && l.SpanS >= 1 { // the arrivals, as on the page of a run
 			rate = float64(l.Tasks) / l.SpanS
 		}
-		if rate > 0 && f.Job == nil {
+		if rate > 0 && fleet.Job == nil {
 			o.Title += " " + page.AtRate(rate)
 		}
 	} else if n := trial.Number(summarykey.NumRequests); n > 0 {
-		o.Title = cmp.Or(w.Title(math.NaN()), "A fleet") + " with " + page.Requests(n)
+		o.Title = cmp.Or(hardware.Title(math.NaN()), "A fleet") + " with " + page.Requests(n)
 	}
-	o.Answer.Range = human.Join(" ", o.Answer.Range, strings.Join(sentences(recommendationShifts(r, true)), " "))
-	cost := page.CostTile(page.OrNaN(f.USDPerHour), page.OrNaN(f.USDPerMillion), f.GPUs)
-	if o.Answer.Price != "" && f.USDPerMillion != nil { // the answer has the price of an hour
-		cost = page.Tile{Value: page.Dollars(*f.USDPerMillion), Name: "per million output tokens"}
+	o.Answer.Range = human.Join(" ", o.Answer.Range, strings.Join(sensitivitySentences(fleetSensitivityRows(r, true)), " "))
+	cost := page.CostTile(page.OrNaN(fleet.USDPerHour), page.OrNaN(fleet.USDPerMillion), fleet.GPUs)
+	if o.Answer.Price != "" && fleet.USDPerMillion != nil { // the answer has the price of an hour
+		cost = page.Tile{Value: page.Dollars(*fleet.USDPerMillion), Name: "per million output tokens"}
 	}
-	share, of := f.Deciding(&r.Target)
-	o.Tiles = append([]page.Tile{page.AttainmentTile(share, f.Meets), cost}, trialLatencies(trial, &r.Target)...)
-	o.Tiles[0].Remark = cmp.Or(of, missedPeak(f))
+	attainment, scope := fleet.Deciding(&r.Target)
+	o.Tiles = append([]page.Tile{page.AttainmentTile(attainment, fleet.Meets), cost}, trialLatencies(trial, &r.Target)...)
+	o.Tiles[0].Remark = cmp.Or(scope, missedPeak(fleet))
 	if c := r.Confirmation; r.Refuted() { // the figures of the given traffic would flatter the fleet
-		o.Tiles = []page.Tile{page.AttainmentTile(cmp.Or(c.Lowest, c.Attainment), false), page.CostTile(page.OrNaN(f.USDPerHour), math.NaN(), f.GPUs)}
-		o.Tiles[0].Remark = "on the traffic repeated for " + repeatedFor(c)
+		o.Tiles = []page.Tile{page.AttainmentTile(cmp.Or(c.Lowest, c.Attainment), false), page.CostTile(page.OrNaN(fleet.USDPerHour), math.NaN(), fleet.GPUs)}
+		o.Tiles[0].Remark = "on the traffic repeated for " + repetitionLength(c)
 	} else if r.Best != nil {
-		o.Tiles[0].Remark = strings.TrimSpace(o.Tiles[0].Remark + ifRepeated(r))
+		o.Tiles[0].Remark = strings.TrimSpace(o.Tiles[0].Remark + repeatedAttainmentNote(r))
 	}
 	if r.Baseline != nil {
 		o.Tiles = append(o.Tiles, todayTile(r))
@@ -75,14 +75,14 @@ func recommendationOpening(r *study.Recommendation, records []study.Record) *pag
 // todayTile shows the size of today's fleet, and how it did.
 func todayTile(r *study.Recommendation) page.Tile {
 	today := r.Baseline
-	return page.Tile{Value: gpusOf(today), Name: "today", Remark: human.Join(", ", atMostTraffic(r), "SLO attainment "+verdict(today, &r.Target))}
+	return page.Tile{Value: formatGPUs(today), Name: "today", Remark: human.Join(", ", atMaxLoad(r), "SLO attainment "+describeVerdict(today, &r.Target))}
 }
 
 // recommendedAnswer is the verdict on the best fleet, with a paragraph on what it meets and one on slower servers.
 func recommendedAnswer(r *study.Recommendation) page.Answer {
 	a, f := page.Answer{Headline: "SLO met by the cheapest fleet found", Style: page.Good, Range: onSlowerServers(r)}, r.Best
 	var paragraph string
-	say := func(begin, text string) {
+	addSentence := func(begin, text string) {
 		if text != "" {
 			paragraph = human.Join(" ", paragraph, begin+text+".")
 		}
@@ -95,17 +95,17 @@ func recommendedAnswer(r *study.Recommendation) page.Answer {
 		a.Headline, paragraph = savingAnswer(f, today)
 	}
 	if r.MaxLoad != nil {
-		a.Headline = "The most traffic: " + mostTraffic(r)
+		a.Headline = "The most traffic: " + describeMaxLoad(r)
 		paragraph = "" // it would continue the other headline
-		if *r.MaxLoad < 1 && maximized(r) == scaleAxis {
+		if *r.MaxLoad < 1 && maximizedAxis(r) == scaleAxis {
 			paragraph = "So these GPUs do not serve all of your traffic."
 			a.Style = page.Bad
 		}
 	}
-	say("The job ", describeJob(f))
-	say("The fleet needs ", describeNeeds(f))
-	say("The SLO is ", describeTarget(&r.Target, shownLoad(r)))
-	say("The headroom is ", onExcerpt(r, headroom(r)))
+	addSentence("The job ", describeJob(f))
+	addSentence("The fleet needs ", describeLevers(f))
+	addSentence("The SLO is ", describeTarget(&r.Target, shownLoad(r)))
+	addSentence("The headroom is ", withExcerptNote(r, describeHeadroom(r)))
 	a.Reasons = []string{paragraph}
 	return a
 }
@@ -126,7 +126,7 @@ func trialLatencies(trial study.Record, target *study.Target) []page.Tile {
 	return tiles
 }
 
-func sweepOpening(s *study.Sweep, records []study.Record, expected ranges) *page.Opening {
+func sweepOpening(s *study.Sweep, records []study.Record, expected rangesByDigest) *page.Opening {
 	origin := studyOrigin(s.Live, s.System, hardwareOfStudy(s.Deployments, s.System))
 	o := &page.Opening{Origin: origin, Title: sweepTitle(s, records), Findings: s.Findings}
 	meeting := slices.DeleteFunc(slices.Clone(records), func(r study.Record) bool { return r["meets"] != "true" })
@@ -136,42 +136,42 @@ func sweepOpening(s *study.Sweep, records []study.Record, expected ranges) *page
 	}) {
 		o.Lead = human.Plural(len(records), "trial") + " of " + page.Requests(records[0].Number(summarykey.NumRequests)) + " each."
 	}
-	if s.Target.SLA != nil && !variesBounds(s) {
+	if s.Target.SLA != nil && !variesSLO(s) {
 		o.Lead += " The SLO is " + describeTarget(&s.Target, s.Load) + "."
 	}
-	held := withoutSuperseded(s, meeting)
-	if len(held) == 0 {
+	passing := withoutSuperseded(s, meeting)
+	if len(passing) == 0 {
 		o.Answer = page.Answer{Headline: "No trial meets the SLO", Style: page.Bad}
 		return o
 	}
-	o.Answer = page.Answer{Headline: countMeeting(s, records)}
+	o.Answer = page.Answer{Headline: describeMetCount(s, records)}
 	if hasSLO(s) {
 		o.Answer.Style = page.Good
 	}
 	target := s.Target
-	if variesBounds(s) {
+	if variesSLO(s) {
 		target.SLA = nil
 	}
-	best, how := bestTrial(s.Axes, held)
+	best, how := bestTrial(s.Axes, passing)
 	o.Answer.Reasons = []string{fmt.Sprintf("The figures are of %s: %s.", how, cmp.Or(trialLabel(s.Axes, best), "the only trial"))}
-	deciding := attainmentColumn(&s.Target, []study.Record{best})
-	if share := best.Number(deciding.key); !math.IsNaN(share) {
-		o.Tiles = []page.Tile{page.AttainmentTile(&share, true)}
-		if deciding.key == study.LowestColumn {
-			o.Tiles[0].Remark = deciding.name
+	column := attainmentColumn(&s.Target, []study.Record{best})
+	if attainment := best.Number(column.key); !math.IsNaN(attainment) {
+		o.Tiles = []page.Tile{page.AttainmentTile(&attainment, true)}
+		if column.key == study.LowestColumn {
+			o.Tiles[0].Remark = column.name
 		}
 	}
 	perHour := best.Number("usd_per_hour")
 	o.Answer.Price = page.HourlyPrice(perHour)
-	o.Answer.Range = human.Join(" ", page.RangeOf(expected[best["digest"]]), slowerKnee(s, best))
+	o.Answer.Range = human.Join(" ", page.RangeOf(expected[best["digest"]]), slowerKneeNote(s, best))
 	o.Tiles = append(o.Tiles, page.CostTile(perHour, best.Number(study.PriceColumn), best.Number("gpus")))
 	o.Tiles = append(o.Tiles, trialLatencies(best, &target)...)
 	return o
 }
 
-// leadWith gives the opening of a sweep another headline. The figures of its best trial stay only if a
+// replaceHeadline gives the opening of a sweep another headline. The figures of its best trial stay only if a
 // target has chosen that.
-func leadWith(o *page.Opening, headline string, hasTarget bool) {
+func replaceHeadline(o *page.Opening, headline string, hasTarget bool) {
 	a := page.Answer{Headline: headline, Reasons: []string{o.Answer.Headline + "."}}
 	if hasTarget {
 		a.Reasons = append(a.Reasons, o.Answer.Reasons...)
@@ -182,11 +182,11 @@ func leadWith(o *page.Opening, headline string, hasTarget bool) {
 	o.Answer = a
 }
 
-// slowerKnee says how much load the fleet of a trial takes on slower servers, or how to find that out. It may be "".
-func slowerKnee(s *study.Sweep, trial study.Record) string {
+// slowerKneeNote says how much load the fleet of a trial takes on slower servers, or how to find that out. It may be "".
+func slowerKneeNote(s *study.Sweep, trial study.Record) string {
 	for _, k := range s.Knees {
 		if k.Slower != nil && len(k.Labels) == len(s.Axes)-1 && isOfSeries(trial, s.Axes, k.Labels) {
-			return "On servers that are " + wholePercent(s.SlowerFactor-1) + " slower, the SLO is met " + describeSlower(s, &k) + "."
+			return "On servers that are " + roundedPercent(s.SlowerFactor-1) + " slower, the SLO is met " + describeSlower(s, &k) + "."
 		}
 	}
 	if isSearched(s) && !s.Live {
@@ -197,25 +197,25 @@ func slowerKnee(s *study.Sweep, trial study.Record) string {
 
 // bestTrial picks the cheapest trial, at the highest load if the load varies, and says so.
 func bestTrial(axes []string, meeting []study.Record) (best study.Record, how string) {
-	load := ""
+	loadAxis := ""
 	if i := slices.IndexFunc(axes, func(axis string) bool { return loadAxes[axis] != "" }); i >= 0 {
-		load, how = axes[i], " at the highest sustainable load"
+		loadAxis, how = axes[i], " at the highest sustainable load"
 	}
-	cost := "usd_per_hour"
-	if !page.All(meeting, func(r study.Record) bool { return r.Number(cost) > 0 }) {
-		cost = "gpus"
+	costKey := "usd_per_hour"
+	if !page.All(meeting, func(r study.Record) bool { return r.Number(costKey) > 0 }) {
+		costKey = "gpus"
 	}
 	best = slices.MinFunc(meeting, func(a, b study.Record) int {
 		return cmp.Or(
-			cmp.Compare(b.Number(load), a.Number(load)),
-			cmp.Compare(a.Number(cost), b.Number(cost)),
+			cmp.Compare(b.Number(loadAxis), a.Number(loadAxis)),
+			cmp.Compare(a.Number(costKey), b.Number(costKey)),
 			cmp.Compare(b.Number("attainment"), a.Number("attainment")),
 		)
 	})
 	switch {
-	case math.IsNaN(best.Number(cost)):
+	case math.IsNaN(best.Number(costKey)):
 		return best, "the trial" + cmp.Or(how, " with the highest SLO attainment")
-	case cost == "gpus":
+	case costKey == "gpus":
 		return best, "the smallest fleet" + cmp.Or(how, " among them")
 	}
 	return best, "the cheapest fleet" + cmp.Or(how, " among them")
@@ -226,12 +226,12 @@ var instanceText = regexp.MustCompile(`× (.+?) on (.+?) (?:TP|DP|PP|EP)\d`)
 
 // hardwareOfStudy is [page.HardwareOf] for a study. The first format of studies has no pools, and names its
 // hardware only in system.
-func hardwareOfStudy(pools []metrics.Deployment, system string) (w page.Hardware) {
+func hardwareOfStudy(pools []metrics.Deployment, system string) (hardware page.Hardware) {
 	if pools != nil {
 		return page.HardwareOf(pools)
 	}
 	for _, m := range instanceText.FindAllStringSubmatch(system, -1) {
-		w.Add(m[1], m[2])
+		hardware.Add(m[1], m[2])
 	}
-	return w
+	return hardware
 }

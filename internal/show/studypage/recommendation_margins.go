@@ -11,27 +11,27 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// ifSlower says which fleet is needed if real servers are slower than predicted, or is "".
-func ifSlower(r *study.Recommendation) string {
+// describeIfSlower says which fleet is needed if real servers are slower than predicted, or is "".
+func describeIfSlower(r *study.Recommendation) string {
 	s := &r.Sensitivity
 	if s.Slower == nil && s.Faster == nil {
 		return ""
 	}
-	condition := fmt.Sprintf(" if servers are %s slower than predicted", wholePercent(s.Factor-1))
+	condition := fmt.Sprintf(" if servers are %s slower than predicted", roundedPercent(s.Factor-1))
 	switch {
 	case s.Slower == nil:
-		return "every fleet that was tried fails if servers are " + wholePercent(s.Factor-1) + " slower"
+		return "every fleet that was tried fails if servers are " + roundedPercent(s.Factor-1) + " slower"
 	case len(s.SlowerChanges) > 0:
 		return "use " + slowerSize(s) + condition
 	case s.Slower.GPUs == r.Best.GPUs:
-		return "still " + gpusOf(s.Slower) + condition
+		return "still " + formatGPUs(s.Slower) + condition
 	}
-	return gpusOf(s.Slower) + " in this layout" + condition
+	return formatGPUs(s.Slower) + " in this layout" + condition
 }
 
 // slowerSize describes the fleet of slower servers. On another GPU type, only its price compares it with the best one.
 func slowerSize(s *study.Sensitivity) string {
-	text := gpusOf(s.Slower)
+	text := formatGPUs(s.Slower)
 	changes := maps.Clone(s.SlowerChanges)
 	if usd := s.Slower.USDPerHour; usd != nil && changes[tunable.GPU] != "" {
 		text = fmt.Sprintf("%s × %s (%s/h)", human.Short(s.Slower.GPUs), changes[tunable.GPU], page.Dollars(*usd))
@@ -40,12 +40,12 @@ func slowerSize(s *study.Sensitivity) string {
 	return text + withChanges(changes)
 }
 
-// onSlowerServers is [ifSlower] as a sentence.
+// onSlowerServers is [describeIfSlower] as a sentence.
 func onSlowerServers(r *study.Recommendation) string {
 	s := &r.Sensitivity
-	condition := "If real servers are " + wholePercent(s.Factor-1) + " slower than predicted, "
+	condition := "If real servers are " + roundedPercent(s.Factor-1) + " slower than predicted, "
 	switch {
-	case ifSlower(r) == "":
+	case describeIfSlower(r) == "":
 		return ""
 	case s.Slower == nil:
 		return condition + "no fleet that was tried meets the SLO."
@@ -62,36 +62,36 @@ func onRealServers(r *study.Recommendation) string {
 	}
 	text := page.RangeOf(r.Best.Expected)
 	if s := &r.Sensitivity; s.Faster != nil && s.Faster.GPUs < r.Best.GPUs {
-		text = human.Join(" ", text, "On servers that are "+wholePercent(s.Factor-1)+" faster than predicted, "+gpusOf(s.Faster)+" would be enough.")
+		text = human.Join(" ", text, "On servers that are "+roundedPercent(s.Factor-1)+" faster than predicted, "+formatGPUs(s.Faster)+" would be enough.")
 	}
 	return text
 }
 
-// margin says how near the best fleet is to failing. It is "" for the most traffic, which has none.
-func margin(r *study.Recommendation) string {
+// describeMargin says how near the best fleet is to failing. It is "" for the most traffic, which has none.
+func describeMargin(r *study.Recommendation) string {
 	f := r.OneFewer
 	if f == nil || r.MaxLoad != nil {
-		return headroom(r)
+		return describeHeadroom(r)
 	}
-	text := "with one instance fewer, SLO attainment is " + deciding(f, &r.Target)
+	text := "with one instance fewer, SLO attainment is " + decidingAttainment(f, &r.Target)
 	if f.Saturated {
 		text += " and the queue grows"
 	}
-	return human.Join("; ", headroom(r), text)
+	return human.Join("; ", describeHeadroom(r), text)
 }
 
-// onExcerpt adds to a margin, which may be "", that it was not found on all of the traffic.
-func onExcerpt(r *study.Recommendation, margin string) string {
+// withExcerptNote adds to a margin, which may be "", that it was not found on all of the traffic.
+func withExcerptNote(r *study.Recommendation, margin string) string {
 	if margin == "" || !r.Search.Excerpt {
 		return margin
 	}
 	return margin + ", estimated from an excerpt"
 }
 
-// headroom says how much more traffic the best fleet takes, or is "".
-func headroom(r *study.Recommendation) string {
+// describeHeadroom says how much more traffic the best fleet takes, or is "".
+func describeHeadroom(r *study.Recommendation) string {
 	allMeet := len(r.Loads) > 0 && r.Loads[len(r.Loads)-1].Meets
-	what := growing(shownLoad(r))
+	quantity := scaledQuantity(shownLoad(r))
 	switch h := r.Headroom; {
 	case r.MaxLoad != nil:
 		return ""
@@ -100,13 +100,13 @@ func headroom(r *study.Recommendation) string {
 	case h == nil:
 		return ""
 	case *h == 1:
-		return "less than 5 % more " + what
+		return "less than 5 % more " + quantity
 	case *h < 2 && allMeet:
-		return fmt.Sprintf("at least %.0f %% more %s; a higher load could not be tried", 100*(*h-1), what)
+		return fmt.Sprintf("at least %.0f %% more %s; a higher load could not be tried", 100*(*h-1), quantity)
 	case allMeet:
-		return "at least 100 % more " + what
+		return "at least 100 % more " + quantity
 	default:
-		return fmt.Sprintf("%.0f %% more %s", 100*(*h-1), what)
+		return fmt.Sprintf("%.0f %% more %s", 100*(*h-1), quantity)
 	}
 }
 
@@ -123,8 +123,8 @@ func describeJob(f *study.Fleet) string {
 	return human.Join("; on real servers, expect ", text, study.EndRange(f.Job.EndMs, f.Expected))
 }
 
-// growing names what a margin multiplies. More slots in a closed loop need not be more throughput.
-func growing(l *metrics.Load) string {
+// scaledQuantity names what a margin multiplies. More slots in a closed loop need not be more throughput.
+func scaledQuantity(l *metrics.Load) string {
 	if l != nil && l.Concurrency != nil && l.Rate == nil {
 		return "concurrency"
 	}

@@ -11,7 +11,7 @@ import (
 )
 
 // describeSearch says how far the search reaches.
-func describeSearch(r *study.Recommendation, m medium) string {
+func describeSearch(r *study.Recommendation, m outputMedium) string {
 	s := &r.Search
 	combinations := human.Plural(s.Shapes, "configuration")
 	effort := human.Plural(s.Trials, "trial") + " of " + combinations
@@ -34,14 +34,14 @@ func describeSearch(r *study.Recommendation, m medium) string {
 	return "nothing cheaper in " + effort + m.hint("; a higher --max-trials tries every cheaper fleet")
 }
 
-// leftOut names what the search did not try, and what may therefore be cheaper.
-func leftOut(r *study.Recommendation, m medium) string {
+// describeUntried names what the search did not try, and what may therefore be cheaper.
+func describeUntried(r *study.Recommendation, m outputMedium) string {
 	var names []string
-	ofVLLM, _ := tunable.TokenBudget("vllm")
-	ofSGLang, _ := tunable.TokenBudget("sglang")
+	vllmBudgetKey, _ := tunable.TokenBudget("vllm")
+	sglangBudgetKey, _ := tunable.TokenBudget("sglang")
 	for _, axis := range r.Search.NotSearched {
 		switch axis {
-		case ofVLLM, ofSGLang:
+		case vllmBudgetKey, sglangBudgetKey:
 		case tunable.Router:
 			names = append(names, "routers")
 		case tunable.HostGiB, tunable.HostRatio, tunable.MemoryShare:
@@ -55,7 +55,7 @@ func leftOut(r *study.Recommendation, m medium) string {
 	}
 	text := page.ListOf(append(names, "other engine settings")) + m.hint(" (--also)")
 	if r.Search.Skipped != nil {
-		text += ", " + skipped(r.Search.Skipped) + m.hint(" (--thorough)")
+		text += ", " + describeSkipped(r.Search.Skipped) + m.hint(" (--thorough)")
 	}
 	if len(comparedGPUs(r)) > 1 {
 		text += ", mixed GPU types"
@@ -63,8 +63,8 @@ func leftOut(r *study.Recommendation, m medium) string {
 	return text
 }
 
-// skipped words the axes and the opt-in optimizations that a brief answer lacks.
-func skipped(names []string) string {
+// describeSkipped words the axes and the opt-in optimizations that a brief answer lacks.
+func describeSkipped(names []string) string {
 	var parts []string
 	for _, name := range names {
 		switch name {
@@ -86,7 +86,7 @@ func InterruptedTable(f *study.Fleet, target *study.Target, confirmed bool) page
 		t.Title = "Interrupted: this fleet is confirmed, but its comparisons, its headroom and its warnings are missing."
 	}
 	t.AddText("best so far", Brief(f))
-	t.AddText("settings", plainSettings(f))
+	t.AddText("settings", remainingSettings(f))
 	t.AddText("load", describeLoad(&study.Recommendation{Best: f}))
 	t.AddText("SLO", describeTarget(target, f.Load))
 	t.AddText("predicted", describePrediction(f, target, ""))
@@ -95,19 +95,19 @@ func InterruptedTable(f *study.Fleet, target *study.Target, confirmed bool) page
 
 // addSearch says what was searched, and why shapes were excluded if no fleet passes.
 // It adds nothing if a finding has made the whole answer void.
-func addSearch(t *page.Table, r *study.Recommendation, m medium) {
+func addSearch(t *page.Table, r *study.Recommendation, m outputMedium) {
 	if isVoid(r) {
 		return
 	}
 	s := &r.Search
 	label := "search"
 	text := describeSearch(r, m)
-	if r.Best != nil && noCheaper(r) != "" {
+	if r.Best != nil && describeAlsoTried(r) != "" {
 		label = "also tried"
-		text = noCheaper(r) + "; " + text
+		text = describeAlsoTried(r) + "; " + text
 	}
 	if s.Shapes > 0 {
-		text += "; untried: " + leftOut(r, m)
+		text += "; untried: " + describeUntried(r, m)
 	}
 	t.AddText(label, text)
 	if r.Best == nil {
@@ -117,13 +117,13 @@ func addSearch(t *page.Table, r *study.Recommendation, m medium) {
 
 // addExclusions says why shapes cannot run.
 func addExclusions(t *page.Table, s *study.Search) {
-	shown, label := 4, "excluded"
-	for _, e := range s.Excluded[:min(shown, len(s.Excluded))] {
+	maxShown, label := 4, "excluded"
+	for _, e := range s.Excluded[:min(maxShown, len(s.Excluded))] {
 		t.AddText(label, fmt.Sprintf("%s: %s", human.Plural(e.Shapes, "configuration"), e.Reason))
 		label = ""
 	}
 	rest := 0
-	for _, e := range s.Excluded[min(shown, len(s.Excluded)):] {
+	for _, e := range s.Excluded[min(maxShown, len(s.Excluded)):] {
 		rest += e.Shapes
 	}
 	if rest > 0 {

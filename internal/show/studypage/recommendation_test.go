@@ -52,7 +52,7 @@ func fleetOf(t *testing.T, settings string, pools ...string) *study.Fleet {
 func screenAndPage(t *testing.T, r *study.Recommendation) (string, string) {
 	var text, html strings.Builder
 	r.ApplyVerdict()
-	s := ofRecommendation(r, nil)
+	s := newRecommendationStudy(r, nil)
 	check(t, page.WriteText(&text, s.Tables(), false))
 	check(t, s.WriteHTML(&html))
 	return strings.Join(strings.Fields(strings.ReplaceAll(text.String(), "\u00a0", " ")), " "), html.String()
@@ -103,7 +103,7 @@ func TestABarTellsSplitsFromBuckets(t *testing.T) {
 		"8 × h100: prefill 2 × TP2, decode 2 × TP2":                fleetOf(t, `{}`, "prefill", "decode"),
 		"8 × h100: buckets short 2 × TP2, long 2 × TP2; fp8-cache": fleetOf(t, `{"latency.kv_cache_dtype": "fp8"}`, "short", "long"),
 	} {
-		if got := sketch(f); got != want {
+		if got := summarizeFleet(f); got != want {
 			t.Errorf("%q, want %q", got, want)
 		}
 	}
@@ -125,7 +125,7 @@ func TestBucketsPayOnlyIfTheyCostLess(t *testing.T) {
 		"do not pay: no fleet with buckets was found":              {of("one", 8), of("buckets at 1, strict", 0)},
 	} {
 		(&study.Recommendation{Alternatives: all}).RestoreBorders()
-		if got := bucketsPay(all); got != want {
+		if got := describeBucketPayoff(all); got != want {
 			t.Errorf("%q, want %q", got, want)
 		}
 	}
@@ -179,7 +179,7 @@ func TestTheHeadroomOfAPlotMeetsTheSLO(t *testing.T) {
 		r.Loads = append(r.Loads, study.Load{Factor: factor, Meets: factor < 1.1, Latency: study.Latency{TTFTMs: &factor}})
 	}
 	var knees []float64
-	for _, p := range ofRecommendation(r, nil).plots {
+	for _, p := range newRecommendationStudy(r, nil).plots {
 		for _, s := range p.Series {
 			for _, m := range s.Marks {
 				if m.Name == "headroom" {

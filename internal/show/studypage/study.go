@@ -23,13 +23,13 @@ import (
 
 // Study is the report of a sweep or a recommendation.
 type Study struct {
-	opening     *page.Opening
-	tables      []page.Table
-	plots       []page.Plot
-	frontier    []page.Plot // the first opens the page
-	exported    []page.Plot // only for files of their own
-	listsTrials bool        // its tables with a head hold trials
-	memory      g.Node      // nil without a memory plan
+	opening         *page.Opening
+	tables          []page.Table
+	plots           []page.Plot
+	frontierPlots   []page.Plot // the first opens the page
+	exportOnlyPlots []page.Plot // only for files of their own
+	listsTrials     bool        // its tables with a head hold trials
+	memory          g.Node      // nil without a memory plan
 }
 
 // OpenStudy reads the folder of a sweep or a recommendation, or its JSON file. It returns nil for any other path.
@@ -58,34 +58,34 @@ func OpenStudy(path string) (*Study, error) {
 		err = study.Read(filepath.Join(dir, study.RecommendationFile), study.RecommendationSchema, &r)
 		r.RestoreBorders()
 		r.ApplyVerdict()
-		return ofRecommendation(&r, slices.DeleteFunc(records, isLonger)), err
+		return newRecommendationStudy(&r, slices.DeleteFunc(records, isLongerRun)), err
 	}
 	var s struct {
 		study.Sweep
 		Rows json.RawMessage `json:"rows"`
 	}
 	err = study.Read(filepath.Join(dir, study.SweepFile), study.SweepSchema, &s)
-	return ofSweep(&s.Sweep, records, rangesOf(s.Rows)), err
+	return newSweepStudy(&s.Sweep, records, rangesOf(s.Rows)), err
 }
 
-// ranges holds what real servers would show in place of each trial's means, by its digest.
-type ranges map[string]*metrics.Expected
+// rangesByDigest holds what real servers would show in place of each trial's means, by its digest.
+type rangesByDigest map[string]*metrics.Expected
 
-func rangesOf(rows []byte) ranges {
-	all := ranges{}
+func rangesOf(rows []byte) rangesByDigest {
+	ranges := rangesByDigest{}
 	for _, row := range gjson.ParseBytes(rows).Array() {
 		var e *metrics.Expected
 		if json.Unmarshal([]byte(row.Get(summarykey.Expected).Raw), &e) == nil {
-			all[row.Get("digest").Str] = e
+			ranges[row.Get("digest").Str] = e
 		}
 	}
-	return all
+	return ranges
 }
 
-func ofRecommendation(r *study.Recommendation, records []study.Record) *Study {
+func newRecommendationStudy(r *study.Recommendation, records []study.Record) *Study {
 	s := &Study{tables: recommendationTables(r, onPage)}
 	if len(r.Frontier) > 0 {
-		s.frontier = frontierTradeoff(r.Frontier).plots()
+		s.frontierPlots = frontierTradeoff(r.Frontier).plots()
 	}
 	if onlyFrontier(r) {
 		s.opening = frontierOpening(r)
@@ -96,7 +96,7 @@ func ofRecommendation(r *study.Recommendation, records []study.Record) *Study {
 	s.opening.First = g.Group{page.Paragraph("note range", onRealServers(r)), launchSection(r), s.frontierSection(frontierHeadline(r) + "."), fleetsSection(r, records)}
 	s.memory = page.MemorySection("", page.MemoryBars("", 1, cmp.Or(r.Best, r.Closest, &study.Fleet{}).Deployments))
 	s.plots = headroomPlots(r)
-	s.exported = []page.Plot{costPlot(&study.Sweep{Target: r.Target}, records)} // on the page, the bars say more
+	s.exportOnlyPlots = []page.Plot{costPlot(&study.Sweep{Target: r.Target}, records)} // on the page, the bars say more
 	return s
 }
 
@@ -119,47 +119,47 @@ func launchSection(r *study.Recommendation) g.Node {
 var loadAxes = map[string]string{"arrival.rate": "arrivals per second", "arrival.speedup": "multiple of the trace's load", "arrival.concurrency": "concurrent tasks",
 	"arrival.scale": "multiple of the trace's users", "arrival.users": "users"}
 
-// mostNamed is the number of trials up to which a plot names each.
-const mostNamed = 12
+// maxNamedTrials is the number of trials up to which a plot names each.
+const maxNamedTrials = 12
 
-func ofSweep(w *study.Sweep, records []study.Record, expected ranges) *Study {
-	s := &Study{opening: sweepOpening(w, records, expected), tables: sweepTables(w, records, true), listsTrials: true}
-	s.memory = page.MemorySection("This is the first trial: "+w.System+".", page.MemoryBars("", 1, w.Deployments))
-	records = withoutSuperseded(w, records)
-	if t := sweepTradeoff(w.Axes, records); t != nil {
-		s.frontier = t.plots()
-		s.opening.First = s.frontierSection("Each point is labelled with its " + study.ShortAxis(sweepLoad(w.Axes, records)) + ".")
-		if headline := t.sweepHeadline(w, records); headline != "" {
-			leadWith(s.opening, headline, w.Target.SLA != nil)
+func newSweepStudy(sweep *study.Sweep, records []study.Record, expected rangesByDigest) *Study {
+	s := &Study{opening: sweepOpening(sweep, records, expected), tables: sweepTables(sweep, records, true), listsTrials: true}
+	s.memory = page.MemorySection("This is the first trial: "+sweep.System+".", page.MemoryBars("", 1, sweep.Deployments))
+	records = withoutSuperseded(sweep, records)
+	if t := sweepTradeoff(sweep.Axes, records); t != nil {
+		s.frontierPlots = t.plots()
+		s.opening.First = s.frontierSection("Each point is labelled with its " + study.ShortAxis(sweepLoad(sweep.Axes, records)) + ".")
+		if headline := t.sweepHeadline(sweep, records); headline != "" {
+			replaceHeadline(s.opening, headline, sweep.Target.SLA != nil)
 			s.opening.Answer.Price = "" // the headline is about no single fleet
 		}
 	}
-	if isSearched(w) && kneeHeadline(w) != "" {
-		leadWith(s.opening, kneeHeadline(w), true)
-		s.opening.Answer.Reasons = append(s.opening.Answer.Reasons, sentences(loadShifts(w.DependsOn, w.Axes, w.Knees))...)
+	if isSearched(sweep) && kneeHeadline(sweep) != "" {
+		replaceHeadline(s.opening, kneeHeadline(sweep), true)
+		s.opening.Answer.Reasons = append(s.opening.Answer.Reasons, sensitivitySentences(loadSensitivityRows(sweep.DependsOn, sweep.Axes, sweep.Knees))...)
 	}
-	if p := costPlot(w, records); p.Series != nil {
+	if p := costPlot(sweep, records); p.Series != nil {
 		s.plots = append(s.plots, p)
 	}
-	s.plots = append(sweepPlots(w, records, expected), s.plots...)
+	s.plots = append(sweepPlots(sweep, records, expected), s.plots...)
 	return s
 }
 
 // costPlot shows cost against attainment for the trials that ran whole.
-func costPlot(w *study.Sweep, records []study.Record) page.Plot {
-	target := &w.Target
+func costPlot(sweep *study.Sweep, records []study.Record) page.Plot {
+	target := &sweep.Target
 	p := page.Plot{Key: "cost", Title: "requests within the SLO, by cost", X: page.Axis{Label: "US$ an hour"}, Y: page.Axis{Unit: "share", From: target.Attain},
 		Help: "A point is a trial that ran to its end.", Empty: "No trial with an SLO ran to its end."}
-	cost := "usd_per_hour"
-	if slices.ContainsFunc(records, func(r study.Record) bool { return r["status"] == string(study.OK) && math.IsNaN(r.Number(cost)) }) {
-		cost, p.X = "gpus", page.Axis{Label: "GPUs", Unit: "count"}
+	costKey := "usd_per_hour"
+	if slices.ContainsFunc(records, func(r study.Record) bool { return r["status"] == string(study.OK) && math.IsNaN(r.Number(costKey)) }) {
+		costKey, p.X = "gpus", page.Axis{Label: "GPUs", Unit: "count"}
 	}
-	attainment := attainmentColumn(target, records).key
+	attainmentKey := attainmentColumn(target, records).key
 	meets, misses := page.Series{Name: "meets the SLO", Colour: 3}, page.Series{Name: "misses the SLO", Colour: 7}
 	for _, r := range records {
-		m := page.Mark{At: [2]float64{r.Number(cost), r.Number(attainment)}}
-		if len(records) <= mostNamed {
-			m.Name = trialLabel(w.Axes, r)
+		m := page.Mark{At: [2]float64{r.Number(costKey), r.Number(attainmentKey)}}
+		if len(records) <= maxNamedTrials {
+			m.Name = trialLabel(sweep.Axes, r)
 		}
 		switch {
 		case math.IsNaN(m.At[0] + m.At[1]):
@@ -175,8 +175,8 @@ func costPlot(w *study.Sweep, records []study.Record) page.Plot {
 	if p.Series == nil {
 		return p
 	}
-	_, dearest := p.Extent(0)
-	p.Series = append(p.Series, page.TargetLine(0, dearest, target.Attain))
+	_, maxCost := p.Extent(0)
+	p.Series = append(p.Series, page.TargetLine(0, maxCost, target.Attain))
 	return p
 }
 
@@ -184,7 +184,9 @@ func costPlot(w *study.Sweep, records []study.Record) page.Plot {
 func (s *Study) Tables() []page.Table { return s.tables }
 
 // Plots lists all plots.
-func (s *Study) Plots() []page.Plot { return slices.Concat(s.exported, s.plots, s.frontier) }
+func (s *Study) Plots() []page.Plot {
+	return slices.Concat(s.exportOnlyPlots, s.plots, s.frontierPlots)
+}
 
 // studyPlot renders a plot with its axis and its legend.
 func studyPlot(p page.Plot, width, height float64) g.Node {
@@ -199,10 +201,10 @@ func studyPlot(p page.Plot, width, height float64) g.Node {
 
 // frontierSection shows the first plot of the frontier at full width. It is nil without one.
 func (s *Study) frontierSection(note string) g.Node {
-	if s.frontier == nil {
+	if s.frontierPlots == nil {
 		return nil
 	}
-	return page.Section("frontier", "Cost against speed", page.Paragraph("note", note), studyPlot(s.frontier[0], 800, 340))
+	return page.Section("frontier", "Cost against speed", page.Paragraph("note", note), studyPlot(s.frontierPlots[0], 800, 340))
 }
 
 // furtherPlots returns the plots that follow the opening, with attainment against load first.
@@ -211,11 +213,11 @@ func (s *Study) furtherPlots() []page.Plot {
 	if len(plots) > 1 { // a plot over cost says nothing if all trials cost the same
 		plots = slices.DeleteFunc(plots, hasOneX)
 	}
-	if i := slices.IndexFunc(plots, func(p page.Plot) bool { return p.Key == attainmentPlot }); i > 0 {
+	if i := slices.IndexFunc(plots, func(p page.Plot) bool { return p.Key == attainmentPlotKey }); i > 0 {
 		plots = slices.Concat(plots[i:i+1], plots[:i], plots[i+1:])
 	}
-	if len(s.frontier) > 1 {
-		plots = append(plots, s.frontier[1:]...)
+	if len(s.frontierPlots) > 1 {
+		plots = append(plots, s.frontierPlots[1:]...)
 	}
 	return plots
 }
@@ -231,20 +233,20 @@ func (s *Study) WriteHTML(w io.Writer) error {
 	}
 	holdsTrials := func(t page.Table) bool { return s.listsTrials && t.Head != nil }
 	filled := lists.Filter(s.tables, func(t page.Table) bool { return t.Rows != nil })
-	rows := lists.Filter(filled, holdsTrials)
-	first := slices.DeleteFunc(filled, holdsTrials)
+	trialTables := lists.Filter(filled, holdsTrials)
+	detailTables := slices.DeleteFunc(filled, holdsTrials)
 	plots := s.furtherPlots()
 	body := h.Body(s.opening.Render(),
 		h.Main(g.If(len(plots) > 0, page.Section("plots", titleOfPlots(plots), h.Div(h.Class("plots two"), g.Map(plots, plot)))), s.memory,
-			g.If(len(first) > 0, page.Section("details", "In detail", g.Map(first, table))),
-			g.If(len(rows) > 0, page.Section("trials", "Trials", g.Map(rows, table)))),
+			g.If(len(detailTables) > 0, page.Section("details", "In detail", g.Map(detailTables, table))),
+			g.If(len(trialTables) > 0, page.Section("trials", "Trials", g.Map(trialTables, table)))),
 		h.Footer(g.Text("Made by Reprise. This file loads nothing.")))
 	return h.Doctype(h.HTML(h.Lang("en"), page.Head(s.opening.Title), body)).Render(w)
 }
 
 // titleOfPlots names what some plots have on their axes.
 func titleOfPlots(plots []page.Plot) string {
-	overLoad := func(p page.Plot) bool { return strings.HasPrefix(p.Key, loadPlot) }
+	overLoad := func(p page.Plot) bool { return strings.HasPrefix(p.Key, loadPlotPrefix) }
 	switch {
 	case page.All(plots, overLoad):
 		return "As the load grows"

@@ -16,45 +16,47 @@ import (
 )
 
 // SweepScreen returns what the command prints. all adds the trials of a search, and every column.
-func SweepScreen(s *study.Sweep, all bool) []page.Table { return sweepTables(s, SweepRecords(s), all) }
+func SweepScreen(s *study.Sweep, inFull bool) []page.Table {
+	return sweepTables(s, SweepRecords(s), inFull)
+}
 
 // sweepTables returns the answer of a sweep, its trials, what they assume, and its findings. A search of simulated
 // loads lists its trials only on demand, since it chose them to find the answer.
-func sweepTables(s *study.Sweep, records []study.Record, all bool) []page.Table {
+func sweepTables(s *study.Sweep, records []study.Record, inFull bool) []page.Table {
 	answer := kneeTable(s)
-	answer.Title = countMeeting(s, records) + "."
+	answer.Title = describeMetCount(s, records) + "."
 	columns := trialColumns(s, records)
 	if isSearched(s) {
-		answer = searchedKnees(s, records)
+		answer = searchedKneeTable(s, records)
 	} else if t := sweepTradeoff(s.Axes, records); t != nil {
-		answer.Title = human.Join(". ", countMeeting(s, records), t.sweepHeadline(s, records)) + "."
-		columns = slices.DeleteFunc(append(columns, tokenColumns()...), func(c trialColumn) bool { return !all && t.repeats(c.key) })
+		answer.Title = human.Join(". ", describeMetCount(s, records), t.sweepHeadline(s, records)) + "."
+		columns = slices.DeleteFunc(append(columns, tokenColumns()...), func(c trialColumn) bool { return !inFull && t.isRedundantColumn(c.key) })
 	} else if meeting := lists.Filter(records, meetsSLO); hasSLO(s) && len(s.Knees) == 0 && len(meeting) > 1 {
 		best, _ := bestTrial(nil, meeting)
 		answer.Title += " Ranked by cost and then by attainment, none of those beats " + recordName(s.Axes, best) + "."
 	}
 	var trials page.Table
-	onlyAnswer := isSearched(s) && !s.Live && !all
+	onlyAnswer := isSearched(s) && !s.Live && !inFull
 	if !onlyAnswer {
 		trials = trialTable(s, columns, records)
 	}
-	return []page.Table{answer, trials, notRun(s.Axes, records), sweepConditions(s, records, onlyAnswer), {Findings: s.Findings}}
+	return []page.Table{answer, trials, notRunTable(s.Axes, records), sweepConditions(s, records, onlyAnswer), {Findings: s.Findings}}
 }
 
-// repeats reports whether a column follows from the GPUs and the cost of a token, or gives that cost in another unit.
-func (t *tradeoff) repeats(key string) bool {
-	return key == summarykey.OutputThroughput || key == "usd_per_hour" || t.priced && key == study.PerGPUColumn
+// isRedundantColumn reports whether a column follows from the GPUs and the cost of a token, or gives that cost in another unit.
+func (t *tradeoff) isRedundantColumn(key string) bool {
+	return key == summarykey.OutputThroughput || key == "usd_per_hour" || t.hasPrices && key == study.PerGPUColumn
 }
 
-// countMeeting says how many trials meet the target, without a full stop.
-func countMeeting(s *study.Sweep, records []study.Record) string {
+// describeMetCount says how many trials meet the target, without a full stop.
+func describeMetCount(s *study.Sweep, records []study.Record) string {
 	count := fmt.Sprintf("%d of %s", len(lists.Filter(records, meetsSLO)), human.Plural(len(records), "trial"))
 	text := "SLO met in " + count
 	if !hasSLO(s) {
 		text = "No SLO was set; " + count + " served every request without overload"
 	}
-	if open := lists.Filter(records, func(r study.Record) bool { return r["meets"] == "" || r["status"] != string(study.OK) }); len(open) > 0 {
-		text += fmt.Sprintf("; no verdict for %d", len(open))
+	if undecided := lists.Filter(records, func(r study.Record) bool { return r["meets"] == "" || r["status"] != string(study.OK) }); len(undecided) > 0 {
+		text += fmt.Sprintf("; no verdict for %d", len(undecided))
 	}
 	return text
 }
@@ -65,14 +67,14 @@ func sweepConditions(s *study.Sweep, records []study.Record, onlyAnswer bool) (t
 		addGivenLoads(&t, s)
 	}
 	addSlowerKnees(&t, s)
-	addShifts(&t, loadShifts(s.DependsOn, s.Axes, s.Knees))
+	addSensitivityRows(&t, loadSensitivityRows(s.DependsOn, s.Axes, s.Knees))
 	addRange(&t, s)
-	fleet, load := "first trial", "its load"
+	fleetLabel, loadLabel := "first trial", "its load"
 	if onlyAnswer && hasOneFleet(s) {
-		fleet, load = "fleet", "load"
+		fleetLabel, loadLabel = "fleet", "load"
 	}
-	t.AddText(fleet, s.System)
-	t.AddText(load, loadOfSweep(s))
+	t.AddText(fleetLabel, s.System)
+	t.AddText(loadLabel, loadOfSweep(s))
 	t.AddText("SLO", targetOfSweep(s))
 	if onlyAnswer {
 		t.AddText("trials", searchEffort(records))
@@ -95,7 +97,7 @@ func loadOfSweep(s *study.Sweep) string {
 }
 
 func targetOfSweep(s *study.Sweep) string {
-	if variesBounds(s) {
+	if variesSLO(s) {
 		return fmt.Sprintf("%.6g %% of the requests within the SLO of their trial", 100*s.Target.Attain)
 	}
 	load := s.Load
@@ -108,19 +110,19 @@ func targetOfSweep(s *study.Sweep) string {
 // sweepHeadline says where a token costs least. It is "" unless every series ran the same listed loads,
 // because a series could otherwise lose by a load that it was never given.
 func (t *tradeoff) sweepHeadline(s *study.Sweep, records []study.Record) string {
-	load := sweepLoad(s.Axes, records)
-	others := slices.DeleteFunc(slices.Clone(s.Axes), func(axis string) bool { return axis == load })
-	loads := map[string]string{} // the load of each series that ran
+	loadAxis := sweepLoad(s.Axes, records)
+	otherAxes := slices.DeleteFunc(slices.Clone(s.Axes), func(axis string) bool { return axis == loadAxis })
+	loadsBySeries := map[string]string{} // the load of each series that ran
 	for _, r := range records {
 		if r["status"] == string(study.OK) {
-			loads[trialLabel(others, r)] += r[load] + " "
+			loadsBySeries[trialLabel(otherAxes, r)] += r[loadAxis] + " "
 		}
 	}
-	if isSearched(s) || len(slices.Compact(slices.Sorted(maps.Values(loads)))) > 1 {
+	if isSearched(s) || len(slices.Compact(slices.Sorted(maps.Values(loadsBySeries)))) > 1 {
 		return ""
 	}
 	if len(t.curves) == 1 {
-		return t.headline(t.curves[0].name, []curve{{points: t.curves[0].points}})
+		return t.headline(t.curves[0].name, []costCurve{{points: t.curves[0].points}})
 	}
 	return t.headline("Of these trials, a token", t.curves)
 }
@@ -184,13 +186,13 @@ func isCacheAxis(key string) bool {
 
 // differInReuse reports whether two trials are four points apart in their cache hits.
 func differInReuse(records []study.Record) bool {
-	var shares []float64
+	var hitRates []float64
 	for _, r := range records {
-		if share := r.Number(study.ReuseColumn); !math.IsNaN(share) {
-			shares = append(shares, share)
+		if hitRate := r.Number(study.ReuseColumn); !math.IsNaN(hitRate) {
+			hitRates = append(hitRates, hitRate)
 		}
 	}
-	return len(shares) > 1 && slices.Max(shares)-slices.Min(shares) >= 0.04
+	return len(hitRates) > 1 && slices.Max(hitRates)-slices.Min(hitRates) >= 0.04
 }
 
 // tokenColumns are the figures by which systems compare across loads.
@@ -240,7 +242,7 @@ func verdictCell(r study.Record) page.Cell {
 	case r["meets"] == "":
 		cell.Text = "load not reached"
 	}
-	if isLonger(r) {
+	if isLongerRun(r) {
 		cell.Text += ", in the longer run"
 	}
 	return cell
@@ -248,7 +250,7 @@ func verdictCell(r study.Record) page.Cell {
 
 func meetsSLO(r study.Record) bool { return r["meets"] == "true" }
 
-func isLonger(r study.Record) bool { return r[study.LongerColumn] == "true" }
+func isLongerRun(r study.Record) bool { return r[study.LongerColumn] == "true" }
 
 func axisHeads(axes []string) (heads []page.Cell) {
 	for _, axis := range axes {
@@ -261,21 +263,21 @@ func recordName(axes []string, r study.Record) string {
 	return study.PointName(axes, func(i int) string { return r[axes[i]] })
 }
 
-// notRun gives the reasons for which trials were refused or skipped, each with its first trial.
-func notRun(axes []string, records []study.Record) (t page.Table) {
-	var first []study.Record
-	count := map[string]int{}
+// notRunTable gives the reasons for which trials were refused or skipped, each with its first trial.
+func notRunTable(axes []string, records []study.Record) (t page.Table) {
+	var examples []study.Record
+	countByReason := map[string]int{}
 	for _, r := range records {
 		if r["status"] != string(study.OK) {
-			if count[r["reason"]] == 0 {
-				first = append(first, r)
+			if countByReason[r["reason"]] == 0 {
+				examples = append(examples, r)
 			}
-			count[r["reason"]]++
+			countByReason[r["reason"]]++
 		}
 	}
-	for _, r := range first {
+	for _, r := range examples {
 		name := recordName(axes, r)
-		if n := count[r["reason"]]; n > 1 {
+		if n := countByReason[r["reason"]]; n > 1 {
 			name += fmt.Sprintf(" and %d more", n-1)
 		}
 		t.AddText(r["status"], name+": "+r["reason"])
@@ -297,9 +299,9 @@ func kneeTable(s *study.Sweep) (t page.Table) {
 	return t
 }
 
-func hasSLO(s *study.Sweep) bool { return s.Target.SLA != nil || variesBounds(s) }
+func hasSLO(s *study.Sweep) bool { return s.Target.SLA != nil || variesSLO(s) }
 
-// variesBounds reports whether the trials have latency bounds of their own.
-func variesBounds(s *study.Sweep) bool {
+// variesSLO reports whether the trials have latency bounds of their own.
+func variesSLO(s *study.Sweep) bool {
 	return slices.ContainsFunc(s.Axes, func(axis string) bool { return strings.HasPrefix(axis, "sla") })
 }

@@ -14,36 +14,36 @@ import (
 
 // tradeoff compares what tokens cost on some systems with how fast a user gets them.
 type tradeoff struct {
-	curves []curve
-	missed []operatingPoint // runs that miss their target
-	priced bool             // every point has a price; else GPUs are counted
+	curves       []costCurve
+	missedPoints []operatingPoint // runs that miss their target
+	hasPrices    bool             // every point has a price; else GPUs are counted
 	// modelError is the share by which costs must differ for one curve to lead. It is 0 if none is known.
 	modelError float64
 }
 
-// curve is a system under several loads.
-type curve struct {
-	name   string
-	colour int
-	split  bool // it has prefill and decode pools, whose prediction is less certain
-	points []operatingPoint
+// costCurve is a system under several loads.
+type costCurve struct {
+	name          string
+	colour        int
+	disaggregated bool // it has prefill and decode pools, whose prediction is less certain
+	points        []operatingPoint
 }
 
 // operatingPoint is a system under one load.
 type operatingPoint struct {
-	label, mark            string  // in a table and in a plot
-	perUser, perGPU, price float64 // tokens per second, and US$ per million or NaN
+	tableLabel, plotLabel          string  // in a table and in a plot
+	perUser, perGPU, usdPerMillion float64 // tokens per second, and US$ per million or NaN
 }
 
 func (t *tradeoff) cost(p operatingPoint) float64 {
-	if t.priced {
-		return p.price
+	if t.hasPrices {
+		return p.usdPerMillion
 	}
 	return 1 / p.perGPU
 }
 
 // cheapestAt returns the cheapest point of a curve that is at least so fast, or nil.
-func (t *tradeoff) cheapestAt(c *curve, speed float64) (best *operatingPoint) {
+func (t *tradeoff) cheapestAt(c *costCurve, speed float64) (best *operatingPoint) {
 	for i, p := range c.points {
 		if p.perUser >= speed && (best == nil || t.cost(p) < t.cost(*best)) {
 			best = &c.points[i]
@@ -53,7 +53,7 @@ func (t *tradeoff) cheapestAt(c *curve, speed float64) (best *operatingPoint) {
 }
 
 // leaderAt returns the curve with the cheapest point that is at least so fast, and that point, or nil.
-func (t *tradeoff) leaderAt(curves []curve, speed float64) (leader *curve, best *operatingPoint) {
+func (t *tradeoff) leaderAt(curves []costCurve, speed float64) (leader *costCurve, best *operatingPoint) {
 	for i := range curves {
 		if p := t.cheapestAt(&curves[i], speed); p != nil && (best == nil || t.cost(*p) < t.cost(*best)) {
 			leader = &curves[i]
@@ -63,19 +63,19 @@ func (t *tradeoff) leaderAt(curves []curve, speed float64) (leader *curve, best 
 	return leader, best
 }
 
-// speeds returns round speeds at which the curves have different points, the slowest first.
-func (t *tradeoff) speeds() []float64 {
+// comparedSpeeds returns round speeds at which the curves have different points, the slowest first.
+func (t *tradeoff) comparedSpeeds() []float64 {
 	fastest := 0.0
 	for _, c := range t.curves {
 		for _, p := range c.points {
 			fastest = max(fastest, p.perUser)
 		}
 	}
-	list := study.RoundSpeeds(fastest)
+	candidates := study.RoundSpeeds(fastest)
 	var distinct []float64
-	for i, speed := range list {
-		changes := func(c curve) bool { return t.cheapestAt(&c, speed) != t.cheapestAt(&c, list[i+1]) }
-		if i == len(list)-1 || slices.ContainsFunc(t.curves, changes) {
+	for i, speed := range candidates {
+		changes := func(c costCurve) bool { return t.cheapestAt(&c, speed) != t.cheapestAt(&c, candidates[i+1]) }
+		if i == len(candidates)-1 || slices.ContainsFunc(t.curves, changes) {
 			distinct = append(distinct, speed)
 		}
 	}
@@ -89,7 +89,7 @@ func (t *tradeoff) isNear(p, best *operatingPoint) bool {
 }
 
 // equalAt names the curves whose cost at a speed is near the least, or within the model's error of it.
-func (t *tradeoff) equalAt(curves []curve, speed float64) (names []string) {
+func (t *tradeoff) equalAt(curves []costCurve, speed float64) (names []string) {
 	_, best := t.leaderAt(curves, speed)
 	for i := range curves {
 		p := t.cheapestAt(&curves[i], speed)
@@ -105,8 +105,8 @@ func withKeyOnce(names []string) []string {
 	key := names[0][:strings.LastIndexByte(names[0], ' ')+1]
 	short := []string{names[0]}
 	for _, name := range names[1:] {
-		value, shares := strings.CutPrefix(name, key)
-		if !shares || strings.Contains(value, " ") {
+		value, hasKey := strings.CutPrefix(name, key)
+		if !hasKey || strings.Contains(value, " ") {
 			return names
 		}
 		short = append(short, value)
@@ -114,15 +114,15 @@ func withKeyOnce(names []string) []string {
 	return short
 }
 
-// leaders says which of some curves is the cheapest at which speeds, in words that follow "costs least".
-func (t *tradeoff) leaders(curves []curve) string {
-	const mostStretches = 3
-	type stretch struct {
+// describeLeaders says which of some curves is the cheapest at which speeds, in words that follow "costs least".
+func (t *tradeoff) describeLeaders(curves []costCurve) string {
+	const maxRanges = 3
+	type speedRange struct {
 		name     string
 		from, to float64
 	}
-	var all []stretch
-	for _, speed := range t.speeds() {
+	var ranges []speedRange
+	for _, speed := range t.comparedSpeeds() {
 		leader, _ := t.leaderAt(curves, speed)
 		if leader == nil {
 			continue
@@ -131,23 +131,23 @@ func (t *tradeoff) leaders(curves []curve) string {
 		if equal := t.equalAt(curves, speed); len(equal) > 1 {
 			name = page.ListOf(withKeyOnce(equal)) + " equally"
 		}
-		if all == nil || all[len(all)-1].name != name {
-			all = append(all, stretch{name: name, from: speed})
+		if ranges == nil || ranges[len(ranges)-1].name != name {
+			ranges = append(ranges, speedRange{name: name, from: speed})
 		}
-		all[len(all)-1].to = speed
+		ranges[len(ranges)-1].to = speed
 	}
-	if last := len(all) - 1; last >= mostStretches {
-		return fmt.Sprintf("on %s from %s tokens/s per user; below that the lead changes %d times", all[last].name, human.Short(all[last].from), last-1)
+	if last := len(ranges) - 1; last >= maxRanges {
+		return fmt.Sprintf("on %s from %s tokens/s per user; below that the lead changes %d times", ranges[last].name, human.Short(ranges[last].from), last-1)
 	}
 	var parts []string
-	for i, s := range all {
+	for i, s := range ranges {
 		from, to := human.Short(s.from), human.Short(s.to)
 		switch {
-		case len(all) == 1:
+		case len(ranges) == 1:
 			parts = append(parts, fmt.Sprintf("on %s at every speed, up to %s tokens/s per user", s.name, to))
 		case i == 0:
 			parts = append(parts, fmt.Sprintf("on %s at %s tokens/s per user or less", s.name, to))
-		case i == len(all)-1:
+		case i == len(ranges)-1:
 			parts = append(parts, fmt.Sprintf("and on %s from %s", s.name, from))
 		case from == to:
 			parts = append(parts, fmt.Sprintf("on %s at %s", s.name, from))
@@ -159,21 +159,21 @@ func (t *tradeoff) leaders(curves []curve) string {
 }
 
 // headline says where a token costs least, without a full stop. It is "" if the curves have no point.
-func (t *tradeoff) headline(subject string, curves []curve) string {
-	where := t.leaders(curves)
+func (t *tradeoff) headline(subject string, curves []costCurve) string {
+	where := t.describeLeaders(curves)
 	switch {
 	case where == "":
 		return ""
-	case len(curves) > 1 && t.priced:
+	case len(curves) > 1 && t.hasPrices:
 		return subject + " costs least " + where
 	case len(curves) > 1:
 		return subject + " needs the least GPU time " + where
 	}
-	speeds := slices.DeleteFunc(t.speeds(), func(speed float64) bool { return t.cheapestAt(&curves[0], speed) == nil })
+	speeds := slices.DeleteFunc(t.comparedSpeeds(), func(speed float64) bool { return t.cheapestAt(&curves[0], speed) == nil })
 	slow, fast := speeds[0], speeds[len(speeds)-1]
-	amount := func(speed float64) string { return t.amount(t.cheapestAt(&curves[0], speed)) }
+	amount := func(speed float64) string { return t.formatPoint(t.cheapestAt(&curves[0], speed)) }
 	text := fmt.Sprintf("%s gives %s output tokens/s per GPU", subject, amount(slow))
-	if t.priced {
+	if t.hasPrices {
 		text = fmt.Sprintf("%s costs %s per million output tokens", subject, amount(slow))
 	}
 	text = human.Join(" on ", text, curves[0].name)
@@ -184,18 +184,18 @@ func (t *tradeoff) headline(subject string, curves []curve) string {
 	return text
 }
 
-// amount formats the price of a point, or else its tokens per GPU.
-func (t *tradeoff) amount(p *operatingPoint) string {
-	if t.priced {
-		return page.Dollars(p.price)
+// formatPoint formats the price of a point, or else its tokens per GPU.
+func (t *tradeoff) formatPoint(p *operatingPoint) string {
+	if t.hasPrices {
+		return page.Dollars(p.usdPerMillion)
 	}
 	return human.Short(p.perGPU)
 }
 
 // plots returns cost against speed: in dollars if there are prices, and in GPUs.
 func (t *tradeoff) plots() (plots []page.Plot) {
-	if t.priced {
-		plots = append(plots, t.plot("frontier-price", "US$ per million output tokens", func(p operatingPoint) float64 { return p.price }))
+	if t.hasPrices {
+		plots = append(plots, t.plot("frontier-price", "US$ per million output tokens", func(p operatingPoint) float64 { return p.usdPerMillion }))
 		p := &plots[0]
 		low, high := p.Extent(1)
 		p.Y = page.Axis{Unit: page.USD, Log: high > 10*low}
@@ -204,30 +204,30 @@ func (t *tradeoff) plots() (plots []page.Plot) {
 }
 
 // plot draws a figure against speed.
-func (t *tradeoff) plot(key, title string, figure func(operatingPoint) float64) page.Plot {
+func (t *tradeoff) plot(key, title string, metric func(operatingPoint) float64) page.Plot {
 	p := page.Plot{Key: key, Title: title, X: page.Axis{Label: "tokens per second for each user (1000 ÷ mean TPOT)"},
 		Help: "A point is a run. A line joins the runs that no other beats in both speed and cost."}
 	marks := func(points []operatingPoint) (list []page.Mark) {
 		for i, point := range points {
-			list = append(list, page.Mark{At: [2]float64{point.perUser, figure(point)}})
-			if i == 0 || points[i-1].mark != point.mark {
-				list[i].Name = point.mark
+			list = append(list, page.Mark{At: [2]float64{point.perUser, metric(point)}})
+			if i == 0 || points[i-1].plotLabel != point.plotLabel {
+				list[i].Name = point.plotLabel
 			}
 		}
 		return list
 	}
 	for _, c := range t.curves {
-		s := page.Series{Name: cmp.Or(c.name, "the fleet"), Colour: c.colour, Marks: marks(c.points), Uncertain: c.split}
+		s := page.Series{Name: cmp.Or(c.name, "the fleet"), Colour: c.colour, Marks: marks(c.points), Uncertain: c.disaggregated}
 		for _, m := range marks(study.Pareto(c.points, func(p operatingPoint) (speed, cost float64) { return p.perUser, t.cost(p) })) {
 			s.Line = append(s.Line, m.At)
 		}
-		if c.split {
+		if c.disaggregated {
 			s.Name = human.Join(", ", c.name, "P/D disaggregation (dashed)")
 		}
 		p.Series = append(p.Series, s)
 	}
-	if t.missed != nil {
-		p.Series = append(p.Series, page.Series{Name: "misses the SLO", Marks: marks(t.missed)})
+	if t.missedPoints != nil {
+		p.Series = append(p.Series, page.Series{Name: "misses the SLO", Marks: marks(t.missedPoints)})
 	}
 	return p
 }
@@ -251,35 +251,35 @@ func sweepLoad(axes []string, records []study.Record) string {
 // sweepTradeoff returns a curve for each system of a sweep over systems and loads. It returns nil for any
 // other sweep, and for one that names no GPUs.
 func sweepTradeoff(axes []string, records []study.Record) *tradeoff {
-	load := sweepLoad(axes, records)
-	if load == "" {
+	loadAxis := sweepLoad(axes, records)
+	if loadAxis == "" {
 		return nil
 	}
-	others := slices.DeleteFunc(slices.Clone(axes), func(axis string) bool { return axis == load })
-	t := &tradeoff{priced: true}
+	otherAxes := slices.DeleteFunc(slices.Clone(axes), func(axis string) bool { return axis == loadAxis })
+	t := &tradeoff{hasPrices: true}
 	for _, r := range records {
-		p := operatingPoint{perUser: r.Number(study.PerUserColumn), perGPU: r.Number(study.PerGPUColumn), price: r.Number(study.PriceColumn)}
+		p := operatingPoint{perUser: r.Number(study.PerUserColumn), perGPU: r.Number(study.PerGPUColumn), usdPerMillion: r.Number(study.PriceColumn)}
 		if !(p.perUser > 0 && p.perGPU > 0) {
 			continue
 		}
-		t.priced = t.priced && p.price > 0
+		t.hasPrices = t.hasPrices && p.usdPerMillion > 0
 		if r["meets"] != "true" {
-			t.missed = append(t.missed, p)
+			t.missedPoints = append(t.missedPoints, p)
 			continue
 		}
-		p.mark = r[load]
-		name := trialLabel(others, r)
-		if len(others) == 1 && (namesVariants(others[0]) || others[0] == tunable.GPU) {
-			name = r[others[0]]
+		p.plotLabel = r[loadAxis]
+		name := trialLabel(otherAxes, r)
+		if len(otherAxes) == 1 && (namesVariants(otherAxes[0]) || otherAxes[0] == tunable.GPU) {
+			name = r[otherAxes[0]]
 		}
-		i := slices.IndexFunc(t.curves, func(c curve) bool { return c.name == name })
+		i := slices.IndexFunc(t.curves, func(c costCurve) bool { return c.name == name })
 		if i < 0 {
 			i = len(t.curves)
-			t.curves = append(t.curves, curve{name: name, colour: i + 1})
+			t.curves = append(t.curves, costCurve{name: name, colour: i + 1})
 		}
 		t.curves[i].points = append(t.curves[i].points, p)
 	}
-	if t.curves == nil && t.missed == nil {
+	if t.curves == nil && t.missedPoints == nil {
 		return nil
 	}
 	return t

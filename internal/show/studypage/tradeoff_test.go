@@ -99,11 +99,11 @@ func TestGPUsWithinTheModelsErrorAreEqual(t *testing.T) {
 
 func TestATieIsNoLead(t *testing.T) {
 	fast := operatingPoint{perUser: 100, perGPU: 10}
-	both := tradeoff{curves: []curve{
+	both := tradeoff{curves: []costCurve{
 		{name: "a", points: []operatingPoint{fast}},
 		{name: "b", points: []operatingPoint{{perUser: 20, perGPU: 50}, fast}},
 	}}
-	if got, want := both.leaders(both.curves), "on b at 20 tokens/s per user or less, and on a and b equally from 100"; got != want {
+	if got, want := both.describeLeaders(both.curves), "on b at 20 tokens/s per user or less, and on a and b equally from 100"; got != want {
 		t.Errorf("%s, want %s", got, want)
 	}
 }

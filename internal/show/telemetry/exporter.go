@@ -27,12 +27,12 @@ import (
 const HeadersVariable = "OTEL_EXPORTER_OTLP_HEADERS"
 
 const (
-	queueTasks  = 1 << 16 // more are dropped
-	batchSpans  = 512
-	batchDelay  = time.Second
-	attempts    = 3
-	timeout     = 10 * time.Second // per request, and for Close
-	longestWait = time.Minute      // for Retry-After
+	maxQueuedTasks = 1 << 16 // more are dropped
+	batchSpans     = 512
+	batchDelay     = time.Second
+	maxAttempts    = 3
+	timeout        = 10 * time.Second // per request, and for Close
+	maxRetryWait   = time.Minute      // for Retry-After
 )
 
 // Exporter sends spans to a collector in the background, as OTLP/HTTP with protobuf.
@@ -44,11 +44,11 @@ type Exporter struct {
 	cancel func()
 	done   chan struct{}
 
-	tasks, sent int
-	err         error // first error
-	rejected    int64 // spans of delivered batches
-	reason      string
-	granted     atomic.Int64 // ns of Retry-After that Close has not yet allowed for
+	numTasks, numSentTasks int
+	firstErr               error // first error
+	rejectedSpans          int64 // spans of delivered batches
+	rejectReason           string
+	extraWaitNs            atomic.Int64 // ns of Retry-After that Close has not yet allowed for
 }
 
 // NewExporter starts an exporter. An endpoint without a path gets /v1/traces. headers is the
@@ -65,7 +65,7 @@ func NewExporter(endpoint, headers string) (*Exporter, error) {
 	}
 	u.Path = cmp.Or(strings.TrimSuffix(u.Path, "/"), "/v1/traces")
 	e := &Exporter{url: u.String(), header: http.Header{"Content-Type": {"application/x-protobuf"}},
-		queue: make(chan *openTask, queueTasks), done: make(chan struct{})}
+		queue: make(chan *openTask, maxQueuedTasks), done: make(chan struct{})}
 	for pair := range strings.FieldsFuncSeq(headers, func(r rune) bool { return r == ',' }) {
 		name, value, ok := strings.Cut(strings.TrimSpace(pair), "=")
 		value, err := url.PathUnescape(value)
@@ -84,7 +84,7 @@ func NewExporter(endpoint, headers string) (*Exporter, error) {
 }
 
 func (e *Exporter) enqueue(t *openTask) {
-	e.tasks++
+	e.numTasks++
 	select {
 	case e.queue <- t:
 	default:
@@ -95,25 +95,25 @@ func (e *Exporter) enqueue(t *openTask) {
 func (e *Exporter) Close() (err error) {
 	defer e.cancel()
 	close(e.queue)
-	e.await()
-	if e.sent < e.tasks {
-		err = fmt.Errorf("the spans of %s did not reach the collector: %w", human.Plural(e.tasks-e.sent, "task"), cmp.Or(e.err, errors.New("it is too slow")))
+	e.waitForQueue()
+	if e.numSentTasks < e.numTasks {
+		err = fmt.Errorf("the spans of %s did not reach the collector: %w", human.Plural(e.numTasks-e.numSentTasks, "task"), cmp.Or(e.firstErr, errors.New("it is too slow")))
 	}
-	if e.rejected > 0 {
-		err = errors.Join(err, fmt.Errorf("the collector rejected %s: %.200q", human.Plural(int(e.rejected), "span"), cmp.Or(e.reason, "no reason given")))
+	if e.rejectedSpans > 0 {
+		err = errors.Join(err, fmt.Errorf("the collector rejected %s: %.200q", human.Plural(int(e.rejectedSpans), "span"), cmp.Or(e.rejectReason, "no reason given")))
 	}
 	return err
 }
 
-// await gives the queue its timeout, and as much more as the collector has asked to wait, up to longestWait.
-func (e *Exporter) await() {
-	for left, more := timeout, longestWait; left > 0; more -= left {
+// waitForQueue gives the queue its timeout, and as much more as the collector has asked to wait, up to maxRetryWait.
+func (e *Exporter) waitForQueue() {
+	for wait, extraBudget := timeout, maxRetryWait; wait > 0; extraBudget -= wait {
 		select {
 		case <-e.done:
 			return
-		case <-time.After(left):
+		case <-time.After(wait):
 		}
-		left = min(more, time.Duration(e.granted.Swap(0)))
+		wait = min(extraBudget, time.Duration(e.extraWaitNs.Swap(0)))
 	}
 	e.cancel()
 	<-e.done
@@ -122,24 +122,24 @@ func (e *Exporter) await() {
 func (e *Exporter) run(ctx context.Context) {
 	defer close(e.done)
 	for first := range e.queue {
-		batch, tasks := e.gather(first)
+		batch, tasks := e.collectBatch(first)
 		if err := e.post(ctx, batch); err != nil {
-			e.err = cmp.Or(e.err, err)
+			e.firstErr = cmp.Or(e.firstErr, err)
 		} else {
-			e.sent += tasks
+			e.numSentTasks += tasks
 		}
 	}
 }
 
-// gather batches t with the tasks that arrive within batchDelay.
-func (e *Exporter) gather(t *openTask) (batch ptrace.Traces, tasks int) {
+// collectBatch batches t with the tasks that arrive within batchDelay.
+func (e *Exporter) collectBatch(t *openTask) (batch ptrace.Traces, numTasks int) {
 	batch = ptrace.NewTraces()
 	resource := batch.ResourceSpans().AppendEmpty()
 	resource.Resource().Attributes().PutStr("service.name", "reprise")
 	spans, due := resource.ScopeSpans().AppendEmpty().Spans(), time.After(batchDelay)
 	for t != nil {
 		t.appendTo(spans)
-		t, tasks = nil, tasks+1
+		t, numTasks = nil, numTasks+1
 		if spans.Len() < batchSpans {
 			select {
 			case t = <-e.queue:
@@ -147,7 +147,7 @@ func (e *Exporter) gather(t *openTask) (batch ptrace.Traces, tasks int) {
 			}
 		}
 	}
-	return batch, tasks
+	return batch, numTasks
 }
 
 // post sends a batch. After a transient failure it waits as long as the collector asks.
@@ -157,68 +157,68 @@ func (e *Exporter) post(ctx context.Context, batch ptrace.Traces) error {
 		return err
 	}
 	for attempt := 1; ; attempt++ {
-		again, asked, err := e.attempt(ctx, body)
-		if !again || attempt == attempts {
+		canRetry, retryAfter, err := e.postOnce(ctx, body)
+		if !canRetry || attempt == maxAttempts {
 			return err
 		}
-		if asked > longestWait {
-			return fmt.Errorf("%w and asked to wait %.0f s", err, asked.Seconds())
+		if retryAfter > maxRetryWait {
+			return fmt.Errorf("%w and asked to wait %.0f s", err, retryAfter.Seconds())
 		}
-		e.granted.Add(int64(asked))
+		e.extraWaitNs.Add(int64(retryAfter))
 		select {
-		case <-time.After(max(asked, time.Duration(attempt)*250*time.Millisecond)):
+		case <-time.After(max(retryAfter, time.Duration(attempt)*250*time.Millisecond)):
 		case <-ctx.Done():
 			return err
 		}
 	}
 }
 
-// attempt posts once. The OTLP specification allows a retry after 429, 502, 503 and 504, not before
+// postOnce posts once. The OTLP specification allows a retry after 429, 502, 503 and 504, not before
 // Retry-After, and none after a partial success.
-func (e *Exporter) attempt(ctx context.Context, body []byte) (again bool, wait time.Duration, err error) {
+func (e *Exporter) postOnce(ctx context.Context, body []byte) (canRetry bool, retryAfter time.Duration, err error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodPost, e.url, bytes.NewReader(body))
 	if err != nil {
 		return false, 0, err
 	}
 	request.Header = e.header
-	answer, err := e.client.Do(request)
+	response, err := e.client.Do(request)
 	if err != nil {
 		return true, 0, errors.Unwrap(err) // without the URL, which may hold a secret
 	}
-	defer answer.Body.Close()
-	text, _ := io.ReadAll(io.LimitReader(answer.Body, 1<<16))
-	if code := answer.StatusCode; code/100 != 2 {
-		return code == 429 || 502 <= code && code <= 504, keepalive.RetryAfter(answer.Header, time.Now()), fmt.Errorf("it answered with status %d", code)
+	defer response.Body.Close()
+	text, _ := io.ReadAll(io.LimitReader(response.Body, 1<<16))
+	if code := response.StatusCode; code/100 != 2 {
+		return code == 429 || 502 <= code && code <= 504, keepalive.RetryAfter(response.Header, time.Now()), fmt.Errorf("it answered with status %d", code)
 	}
-	if n, why := rejectedIn(text); n > 0 {
-		e.rejected, e.reason = e.rejected+n, cmp.Or(e.reason, why)
+	if n, reason := parsePartialSuccess(text); n > 0 {
+		e.rejectedSpans, e.rejectReason = e.rejectedSpans+n, cmp.Or(e.rejectReason, reason)
 	}
 	return false, 0, nil
 }
 
-// rejectedIn reads partial_success from an ExportTraceServiceResponse, in either encoding. The
+// parsePartialSuccess reads partial_success from an ExportTraceServiceResponse, in either encoding. The
 // package that has its type would add gRPC to the program.
-func rejectedIn(response []byte) (spans int64, why string) {
+func parsePartialSuccess(response []byte) (spans int64, reason string) {
 	if v := gjson.ParseBytes(response); v.IsObject() {
 		return v.Get("partialSuccess.rejectedSpans").Int() + v.Get("partial_success.rejected_spans").Int(),
 			v.Get("partialSuccess.errorMessage").Str + v.Get("partial_success.error_message").Str
 	}
-	partial, _ := protowire.ConsumeBytes(field(response, 1))
-	n, _ := protowire.ConsumeVarint(field(partial, 1))
-	why, _ = protowire.ConsumeString(field(partial, 2))
-	return int64(n), why
+	partial, _ := protowire.ConsumeBytes(protoField(response, 1))
+	n, _ := protowire.ConsumeVarint(protoField(partial, 1))
+	reason, _ = protowire.ConsumeString(protoField(partial, 2))
+	return int64(n), reason
 }
 
-// field returns a protobuf message from the value of a field on, or nil.
-func field(message []byte, number protowire.Number) []byte {
+// protoField returns a protobuf message from the value of a field on, or nil.
+func protoField(message []byte, number protowire.Number) []byte {
 	for {
-		found, _, size := protowire.ConsumeField(message)
+		fieldNumber, _, size := protowire.ConsumeField(message)
 		if size < 0 {
 			return nil
 		}
-		if found == number {
-			_, _, tag := protowire.ConsumeTag(message)
-			return message[tag:]
+		if fieldNumber == number {
+			_, _, tagSize := protowire.ConsumeTag(message)
+			return message[tagSize:]
 		}
 		message = message[size:]
 	}

@@ -20,36 +20,36 @@ import (
 // Metrics counts the calls of all repetitions and serves the counts.
 type Metrics struct {
 	http.Handler
-	repetition, open                 prometheus.Gauge
-	offered                          prometheus.Counter
-	ended, unfaithful, input, output *prometheus.CounterVec
-	ttft, tpot, e2e, lag             *prometheus.HistogramVec
+	repetition, openRequests                             prometheus.Gauge
+	offeredRequests                                      prometheus.Counter
+	endedRequests, unfaithful, inputTokens, outputTokens *prometheus.CounterVec
+	ttft, tpot, e2e, lag                                 *prometheus.HistogramVec
 }
 
 // NewMetrics returns metrics with their own registry.
 func NewMetrics() *Metrics {
 	registry := prometheus.NewRegistry()
-	add := promauto.With(prometheus.WrapRegistererWithPrefix("reprise_replay_", registry))
+	factory := promauto.With(prometheus.WrapRegistererWithPrefix("reprise_replay_", registry))
 	counter := func(name, help string, labels ...string) *prometheus.CounterVec {
-		return add.NewCounterVec(prometheus.CounterOpts{Name: name, Help: help}, append(labels, "target"))
+		return factory.NewCounterVec(prometheus.CounterOpts{Name: name, Help: help}, append(labels, "target"))
 	}
 	seconds := func(name, help string) *prometheus.HistogramVec {
 		buckets := prometheus.ExponentialBuckets(0.001, 2, 21)
-		return add.NewHistogramVec(prometheus.HistogramOpts{Name: name + "_seconds", Help: help, Buckets: buckets}, []string{"target"})
+		return factory.NewHistogramVec(prometheus.HistogramOpts{Name: name + "_seconds", Help: help, Buckets: buckets}, []string{"target"})
 	}
 	return &Metrics{
-		Handler:    promhttp.HandlerFor(registry, promhttp.HandlerOpts{}),
-		repetition: add.NewGauge(prometheus.GaugeOpts{Name: "repetition", Help: "Current repetition, from 1."}),
-		open:       add.NewGauge(prometheus.GaugeOpts{Name: "requests_open", Help: "Requests that are due and have not ended."}),
-		offered:    add.NewCounter(prometheus.CounterOpts{Name: "requests_offered_total", Help: "Requests that became due."}),
-		ended:      counter("requests_total", "Requests that have ended.", "status", "reason"),
-		unfaithful: counter("requests_unfaithful_total", "Completed requests that differ from the recording."),
-		input:      counter("input_tokens_total", "Input tokens of completed requests."),
-		output:     counter("output_tokens_total", "Output tokens of completed requests."),
-		ttft:       seconds("ttft", "From the time a request was due to its first token."),
-		tpot:       seconds("tpot", "(Last - first token) / (tokens - 1) of a request."),
-		e2e:        seconds("e2e", "From the time a request was due to its last token."),
-		lag:        seconds("lag", "From the time a request was due to its first attempt."),
+		Handler:         promhttp.HandlerFor(registry, promhttp.HandlerOpts{}),
+		repetition:      factory.NewGauge(prometheus.GaugeOpts{Name: "repetition", Help: "Current repetition, from 1."}),
+		openRequests:    factory.NewGauge(prometheus.GaugeOpts{Name: "requests_open", Help: "Requests that are due and have not ended."}),
+		offeredRequests: factory.NewCounter(prometheus.CounterOpts{Name: "requests_offered_total", Help: "Requests that became due."}),
+		endedRequests:   counter("requests_total", "Requests that have ended.", "status", "reason"),
+		unfaithful:      counter("requests_unfaithful_total", "Completed requests that differ from the recording."),
+		inputTokens:     counter("input_tokens_total", "Input tokens of completed requests."),
+		outputTokens:    counter("output_tokens_total", "Output tokens of completed requests."),
+		ttft:            seconds("ttft", "From the time a request was due to its first token."),
+		tpot:            seconds("tpot", "(Last - first token) / (tokens - 1) of a request."),
+		e2e:             seconds("e2e", "From the time a request was due to its last token."),
+		lag:             seconds("lag", "From the time a request was due to its first attempt."),
 	}
 }
 
@@ -58,8 +58,8 @@ func (m *Metrics) Begin(repetition int, _ string, _ time.Time) { m.repetition.Se
 
 // Offered implements live.Observer.
 func (m *Metrics) Offered() {
-	m.offered.Inc()
-	m.open.Inc()
+	m.offeredRequests.Inc()
+	m.openRequests.Inc()
 }
 
 // Call implements live.Observer.
@@ -70,8 +70,8 @@ func (m *Metrics) Call(_ *trace.Task, row *metrics.Row, call *rundir.LiveCall) {
 		}
 	}
 	reason, _ := metrics.Code(row.Reason)
-	m.open.Dec()
-	m.ended.WithLabelValues(row.Status.String(), reason, call.Target).Inc()
+	m.openRequests.Dec()
+	m.endedRequests.WithLabelValues(row.Status.String(), reason, call.Target).Inc()
 	observe(m.lag, call.LagMs)
 	if row.Status != metrics.Completed {
 		return
@@ -79,8 +79,8 @@ func (m *Metrics) Call(_ *trace.Task, row *metrics.Row, call *rundir.LiveCall) {
 	if unfaithful := m.unfaithful.WithLabelValues(call.Target); call.Faithful == rundir.Unfaithful {
 		unfaithful.Inc()
 	}
-	m.input.WithLabelValues(call.Target).Add(float64(row.InputTokens))
-	m.output.WithLabelValues(call.Target).Add(float64(max(0, row.OutputTokens)))
+	m.inputTokens.WithLabelValues(call.Target).Add(float64(row.InputTokens))
+	m.outputTokens.WithLabelValues(call.Target).Add(float64(max(0, row.OutputTokens)))
 	observe(m.ttft, row.TTFTMs())
 	observe(m.tpot, row.TPOTMs())
 	observe(m.e2e, row.E2EMs())

@@ -24,22 +24,22 @@ type Spans struct {
 	Executes bool    // tools are executed, so one may end after the last call
 
 	repetition
-	open      map[*trace.Task]*openTask
-	providers map[string]string // by target
+	openTasks        map[*trace.Task]*openTask
+	providerByTarget map[string]string // by target
 }
 
 type repetition struct {
-	number  int
-	model   string
-	started time.Time
+	number    int
+	model     string
+	startTime time.Time
 }
 
 type openTask struct {
 	repetition
-	left     int // calls and executed tools that have not ended
-	observed map[string]timeline.Observed
-	calls    map[string]endedCall
-	placed   timeline.Task
+	pendingSteps  int // calls and executed tools that have not ended
+	observedSteps map[string]timeline.Observed
+	calls         map[string]endedCall
+	timeline      timeline.Task
 }
 
 type endedCall struct {
@@ -49,15 +49,15 @@ type endedCall struct {
 
 // Begin implements live.Observer.
 func (s *Spans) Begin(number int, model string, started time.Time) {
-	s.repetition, s.open = repetition{number, model, started}, map[*trace.Task]*openTask{}
+	s.repetition, s.openTasks = repetition{number, model, started}, map[*trace.Task]*openTask{}
 }
 
 // Provider implements live.ProviderObserver.
 func (s *Spans) Provider(target, name string) {
-	if s.providers == nil {
-		s.providers = map[string]string{}
+	if s.providerByTarget == nil {
+		s.providerByTarget = map[string]string{}
 	}
-	s.providers[target] = name
+	s.providerByTarget[target] = name
 }
 
 // Offered implements live.Observer.
@@ -65,50 +65,50 @@ func (s *Spans) Offered() {}
 
 // Call implements live.Observer.
 func (s *Spans) Call(task *trace.Task, row *metrics.Row, call *rundir.LiveCall) {
-	s.task(task).calls[row.Request] = endedCall{*row, call.Target, cmp.Or(s.providers[call.Target], dialect.OpenAI.Provider)}
-	s.ended(task, row.Request, timeline.Observe(row))
+	s.openTaskFor(task).calls[row.Request] = endedCall{*row, call.Target, cmp.Or(s.providerByTarget[call.Target], dialect.OpenAI.Provider)}
+	s.endStep(task, row.Request, timeline.Observe(row))
 }
 
 // Tool implements live.Observer.
 func (s *Spans) Tool(task *trace.Task, id string, startMs, endMs float64) {
-	s.ended(task, id, timeline.Observed{StartMs: startMs, FirstMs: math.NaN(), EndMs: endMs, Completed: true})
+	s.endStep(task, id, timeline.Observed{StartMs: startMs, FirstMs: math.NaN(), EndMs: endMs, Completed: true})
 }
 
 // End implements live.Observer. It sends the unfinished tasks.
 func (s *Spans) End() {
-	for task := range s.open {
-		s.send(task)
+	for task := range s.openTasks {
+		s.sendTask(task)
 	}
 }
 
-func (s *Spans) task(task *trace.Task) *openTask {
-	t := s.open[task]
+func (s *Spans) openTaskFor(task *trace.Task) *openTask {
+	t := s.openTasks[task]
 	if t == nil {
-		t = &openTask{repetition: s.repetition, observed: map[string]timeline.Observed{}, calls: map[string]endedCall{}}
+		t = &openTask{repetition: s.repetition, observedSteps: map[string]timeline.Observed{}, calls: map[string]endedCall{}}
 		for i := range task.Nodes {
 			if kind := task.Nodes[i].Kind; kind == trace.LLM || kind == trace.Tool && s.Executes {
-				t.left++
+				t.pendingSteps++
 			}
 		}
-		s.open[task] = t
+		s.openTasks[task] = t
 	}
 	return t
 }
 
-func (s *Spans) ended(task *trace.Task, id string, o timeline.Observed) {
-	t := s.task(task)
-	t.observed[id] = o
-	t.left--
-	if t.left == 0 {
-		s.send(task)
+func (s *Spans) endStep(task *trace.Task, id string, o timeline.Observed) {
+	t := s.openTaskFor(task)
+	t.observedSteps[id] = o
+	t.pendingSteps--
+	if t.pendingSteps == 0 {
+		s.sendTask(task)
 	}
 }
 
-func (s *Spans) send(task *trace.Task) {
-	t := s.open[task]
-	delete(s.open, task)
-	t.placed = timeline.Place(task, s.Speedup, t.observed)
-	if len(t.placed.Steps) > 0 {
+func (s *Spans) sendTask(task *trace.Task) {
+	t := s.openTasks[task]
+	delete(s.openTasks, task)
+	t.timeline = timeline.Place(task, s.Speedup, t.observedSteps)
+	if len(t.timeline.Steps) > 0 {
 		s.Exporter.enqueue(t)
 	}
 }
@@ -118,7 +118,7 @@ func (t *openTask) appendTo(spans ptrace.SpanSlice) {
 	var traceID pcommon.TraceID
 	var root pcommon.SpanID
 	rand.Read(traceID[:])
-	add := func(operation, subject string, startMs, endMs float64) ptrace.Span {
+	addSpan := func(operation, subject string, startMs, endMs float64) ptrace.Span {
 		var id pcommon.SpanID
 		rand.Read(id[:])
 		span := spans.AppendEmpty()
@@ -127,45 +127,45 @@ func (t *openTask) appendTo(spans ptrace.SpanSlice) {
 		span.SetParentSpanID(root)
 		span.SetKind(ptrace.SpanKindInternal)
 		span.SetName(operation + " " + subject)
-		span.SetStartTimestamp(pcommon.Timestamp(t.started.UnixNano() + metrics.Nanoseconds(startMs)))
-		span.SetEndTimestamp(pcommon.Timestamp(t.started.UnixNano() + metrics.Nanoseconds(endMs)))
+		span.SetStartTimestamp(pcommon.Timestamp(t.startTime.UnixNano() + metrics.Nanoseconds(startMs)))
+		span.SetEndTimestamp(pcommon.Timestamp(t.startTime.UnixNano() + metrics.Nanoseconds(endMs)))
 		span.Attributes().PutStr("gen_ai.operation.name", operation)
 		return span
 	}
-	start, end := t.placed.Span()
-	task := add("invoke_agent", "replay", start, end)
-	task.Attributes().PutStr("reprise.task.id", t.placed.ID)
-	task.Attributes().PutInt("reprise.repetition", int64(t.number))
-	root = task.SpanID()
-	for _, step := range t.placed.Steps {
+	startMs, endMs := t.timeline.Span()
+	taskSpan := addSpan("invoke_agent", "replay", startMs, endMs)
+	taskSpan.Attributes().PutStr("reprise.task.id", t.timeline.ID)
+	taskSpan.Attributes().PutInt("reprise.repetition", int64(t.number))
+	root = taskSpan.SpanID()
+	for _, step := range t.timeline.Steps {
 		switch step.Kind {
 		case trace.Tool:
-			add("execute_tool", step.Name, step.StartMs, step.EndMs).Attributes().PutStr("gen_ai.tool.name", step.Name)
+			addSpan("execute_tool", step.Name, step.StartMs, step.EndMs).Attributes().PutStr("gen_ai.tool.name", step.Name)
 		case trace.LLM:
 			call := t.calls[step.ID]
-			call.describe(add("text_completion", t.model, step.StartMs, step.EndMs), t.model)
+			call.annotateSpan(addSpan("text_completion", t.model, step.StartMs, step.EndMs), t.model)
 		}
 	}
 }
 
-func (c *endedCall) describe(span ptrace.Span, model string) {
+func (c *endedCall) annotateSpan(span ptrace.Span, model string) {
 	span.SetKind(ptrace.SpanKindClient)
-	a := span.Attributes()
-	a.PutStr("reprise.request.id", c.Request)
-	a.PutStr("reprise.target", c.target)
-	a.PutStr("gen_ai.provider.name", c.provider)
-	a.PutStr("gen_ai.request.model", model)
-	a.PutInt("gen_ai.usage.input_tokens", int64(c.InputTokens))
-	a.PutInt("gen_ai.usage.output_tokens", int64(c.OutputTokens))
+	attrs := span.Attributes()
+	attrs.PutStr("reprise.request.id", c.Request)
+	attrs.PutStr("reprise.target", c.target)
+	attrs.PutStr("gen_ai.provider.name", c.provider)
+	attrs.PutStr("gen_ai.request.model", model)
+	attrs.PutInt("gen_ai.usage.input_tokens", int64(c.InputTokens))
+	attrs.PutInt("gen_ai.usage.output_tokens", int64(c.OutputTokens))
 	if c.Admissions > 0 {
-		a.PutInt("gen_ai.usage.cache_read.input_tokens", int64(c.CachedTokens))
+		attrs.PutInt("gen_ai.usage.cache_read.input_tokens", int64(c.CachedTokens))
 	}
 	if ms := c.TTFTMs(); !math.IsNaN(ms) {
-		a.PutDouble("gen_ai.response.time_to_first_chunk", ms/1000)
+		attrs.PutDouble("gen_ai.response.time_to_first_chunk", ms/1000)
 	}
 	if c.Status != metrics.Completed {
 		reason, _ := metrics.Code(c.Reason)
-		a.PutStr("error.type", reason)
+		attrs.PutStr("error.type", reason)
 		span.Status().SetCode(ptrace.StatusCodeError)
 	}
 }

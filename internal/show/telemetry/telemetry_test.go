@@ -131,7 +131,7 @@ func TestTheExporterWaitsAsLongAsItIsAsked(t *testing.T) {
 
 func FuzzCollectorResponse(f *testing.F) {
 	f.Add([]byte("\x0a\x0b\x08\x05\x12\x07too old"))
-	f.Fuzz(func(_ *testing.T, response []byte) { rejectedIn(response) })
+	f.Fuzz(func(_ *testing.T, response []byte) { parsePartialSuccess(response) })
 }
 
 func TestMetricsCountCalls(t *testing.T) {

@@ -25,8 +25,8 @@ func (v formValues) errorText(setupLetter string, cmdErr *commandError) string {
 		}
 	}
 
-	text := withCapital(v.namedFields(setupLetter).inOwnWords(cmdErr.Message, adviceToCut))
-	if inputField.sets(adviceToCut.Key) {
+	text := withCapital(v.namedFields(setupLetter).rewordForPage(cmdErr.Message, adviceToCut))
+	if inputField.setsKey(adviceToCut.Key) {
 		text += "\n  Enter your load and its mean lengths under “Traffic” instead."
 	}
 	return text
@@ -34,26 +34,26 @@ func (v formValues) errorText(setupLetter string, cmdErr *commandError) string {
 
 // renderRefusedTrial shows why a trial of a setup did not run.
 func (q *checkedForm) renderRefusedTrial(setupLetter string, trial *study.Point) g.Node {
-	reason := q.namedFields(setupLetter).inOwnWords(trial.Reason, trial.ReasonAdvice)
-	return problem(withCapital(reason))
+	reason := q.namedFields(setupLetter).rewordForPage(trial.Reason, trial.ReasonAdvice)
+	return errorParagraph(withCapital(reason))
 }
 
 // adviceButton returns the button that applies advice to a setup or leads to its field, or nil if there is no such field.
 func (q *checkedForm) adviceButton(setupLetter string, advised advice.Advice) g.Node {
 	field, hasField := q.fieldOf(setupLetter, advised.Key)
-	scaleIsHidden := advised.Key == scaleField.key && q.hasLog() && !hasField // the load is counted in another way
+	scaleIsHidden := advised.Key == scaleField.configKey && q.hasLog() && !hasField // the load is counted in another way
 
 	switch {
-	case advised.Key == "arrival."+byUsers && q.axis() != byUsers:
-		return setter("Count users or agents", url.Values{axisField.name: {byUsers}})
+	case advised.Key == "arrival."+byUsers && q.loadKind() != byUsers:
+		return setFieldsButton("Count users or agents", url.Values{loadKindField.name: {byUsers}})
 	case advised.Key == "arrival.mode", scaleIsHidden:
-		return goTo(axisField)
+		return goToButton(loadKindField)
 	case !hasField:
 		return nil
 	case field.name == modelField.name:
 		return q.modelButtons(setupLetter)
 	case advised.Value == "":
-		return goTo(field)
+		return goToButton(field)
 	}
 	return q.settingsButton(setupLetter, map[string]string{advised.Key: advised.Value})
 }
@@ -62,12 +62,12 @@ func (q *checkedForm) adviceButton(setupLetter string, advised advice.Advice) g.
 // button switches it to the form's model.
 func (q *checkedForm) modelButtons(setupLetter string) g.Node {
 	useFormModel := url.Values{
-		modelField.name:                        {q.model},
-		renameField.forSetup(setupLetter).name: {"on"},
+		modelField.name: {q.modelName},
+		useFormModelField.forSetup(setupLetter).name: {"on"},
 	}
 	return g.Group{
-		pickFile("Choose its config.json"),
-		g.If(!q.takesModel(setupLetter), setter("Enter the model’s name", useFormModel)),
+		pickFileButton("Choose its config.json"),
+		g.If(!q.usesFormModel(setupLetter), setFieldsButton("Enter the model’s name", useFormModel)),
 	}
 }
 
@@ -89,7 +89,7 @@ func (q *checkedForm) settingsButton(setupLetter string, valuesByKey map[string]
 	if fieldValues.Has(prefixField.name) {
 		fieldValues.Set(cachedField.name, "")
 	}
-	return g.If(phrases != nil, setter("Set "+strings.Join(phrases, " and "), fieldValues))
+	return g.If(phrases != nil, setFieldsButton("Set "+strings.Join(phrases, " and "), fieldValues))
 }
 
 // valueLabel returns a value as it is, or, if the field's menu shows another text for it, that text in quotes.
@@ -104,7 +104,7 @@ func (f formField) valueLabel(value string) string {
 
 // renderFinding shows a finding about a setup, with a button for its advice or else for the setting that it concerns.
 func (q *checkedForm) renderFinding(setupLetter, cssClass string, finding metrics.Finding) g.Node {
-	text := q.namedFields(setupLetter).inOwnWords(finding.Text, finding.Advice)
+	text := q.namedFields(setupLetter).rewordForPage(finding.Text, finding.Advice)
 	advised := cmp.Or(finding.Advice, advice.Advice{Key: finding.Setting})
 	return h.P(h.Class(cssClass), g.Text(text+" "), q.adviceButton(setupLetter, advised))
 }
@@ -126,13 +126,13 @@ func (q *checkedForm) renderCommandError(setupLetter string, cmdErr *commandErro
 	if cmdErr.Size != nil {
 		nodes = append(nodes, paragraph(cmdErr.Size.Text+"."))
 	}
-	return append(nodes, g.If(cmdErr.Problems == nil, problem(cmdErr.Message)))
+	return append(nodes, g.If(cmdErr.Problems == nil, errorParagraph(cmdErr.Message)))
 }
 
 // renderProblem shows one problem of a setup's command, with the button that follows its advice.
 func (q *checkedForm) renderProblem(setupLetter string, p study.Problem) g.Node {
 	field, hasField := q.fieldAtFault(setupLetter, p)
-	if p.Advice.Key == "" && p.Key == modelField.key && !q.takesModel(setupLetter) {
+	if p.Advice.Key == "" && p.Key == modelField.configKey && !q.usesFormModel(setupLetter) {
 		p.Text = "The model of this server is not in the catalogue, and its config.json cannot be read here."
 		p.Advice.Key = p.Key // so that the model's buttons appear
 	}
@@ -144,10 +144,10 @@ func (q *checkedForm) renderProblem(setupLetter string, p study.Problem) g.Node 
 		fields[p.Flag] = field
 	case p.Key != "" && !hasField:
 		// The user wrote this key in a file, so keys stay as they are. The flag is only how the page passed it on.
-		fields.forgetKeys()
+		fields.keepOnlyFlags()
 		p.Text = strings.TrimPrefix(p.Text, p.Flag+": ")
 	}
-	text := fields.inOwnWords(p.Text, p.Advice)
+	text := fields.rewordForPage(p.Text, p.Advice)
 
 	// Name the setting at fault, unless the text does so or there is advice. A leading key gets no capital.
 	subject := p.Key
@@ -163,15 +163,15 @@ func (q *checkedForm) renderProblem(setupLetter string, p study.Problem) g.Node 
 
 	return g.Group{
 		h.P(h.Class("problem"), g.Text(text+" "), q.adviceButton(setupLetter, p.Advice)),
-		g.If(hasField, faulty(field.name)),
+		g.If(hasField, invalidFieldMarker(field.name)),
 	}
 }
 
 // fieldAtFault returns the field that supplies the key or the flag of a problem, and whether there is one.
 func (q *checkedForm) fieldAtFault(setupLetter string, p study.Problem) (formField, bool) {
-	fields := slices.Concat([]formField{lineField.forSetup(setupLetter)}, q.fieldsOf(setupLetter))
+	fields := slices.Concat([]formField{launchLineField.forSetup(setupLetter)}, q.fieldsOf(setupLetter))
 	for _, field := range fields {
-		if field.sets(p.Key) || field.hasFlag(p.Flag) {
+		if field.setsKey(p.Key) || field.hasFlag(p.Flag) {
 			return field, true
 		}
 	}
@@ -185,6 +185,6 @@ func (q *checkedForm) lacksGPU(setupLetter string, cmdErr *commandError) bool {
 	}
 	return slices.ContainsFunc(cmdErr.Problems, func(p study.Problem) bool {
 		field, _ := q.fieldAtFault(setupLetter, p)
-		return field.key == gpuField.key
+		return field.configKey == gpuField.configKey
 	})
 }

@@ -23,20 +23,20 @@ const maxFormBytes = 256 << 10
 // domUpdates maps the ids of elements to their new content.
 type domUpdates map[string]g.Node
 
-// stream sends the parts that have changed, as a line of JSON.
-type stream struct {
-	w    http.ResponseWriter
-	sent map[string]string
+// updateStream sends the parts that have changed, as a line of JSON.
+type updateStream struct {
+	w            http.ResponseWriter
+	sentHTMLByID map[string]string
 }
 
-func (s *stream) send(p domUpdates) {
+func (s *updateStream) send(updates domUpdates) {
 	changed := map[string]string{}
-	for id, node := range p {
+	for id, node := range updates {
 		var html strings.Builder
 		_ = g.Group{node}.Render(&html) // a builder cannot fail
-		if old, ok := s.sent[id]; !ok || old != html.String() {
+		if old, ok := s.sentHTMLByID[id]; !ok || old != html.String() {
 			changed[id] = html.String()
-			s.sent[id] = html.String()
+			s.sentHTMLByID[id] = html.String()
 		}
 	}
 	if len(changed) > 0 { // if the browser has left, the request's context says so
@@ -54,44 +54,44 @@ func parseForm(w http.ResponseWriter, r *http.Request) (ok bool) {
 	return ok
 }
 
-// streamed returns the handler of a form. The browser drops the request when a field changes or the
+// streamingHandler returns the handler of a form. The browser drops the request when a field changes or the
 // tab closes, which ends the context and so kills the children.
-func (s *Server) streamed(answer func(context.Context, *checkedForm, func(domUpdates))) http.HandlerFunc {
+func (s *Server) streamingHandler(answer func(context.Context, *checkedForm, func(domUpdates))) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if !parseForm(w, r) {
 			return
 		}
 		w.Header().Set("Content-Type", "application/x-ndjson")
-		out := stream{w: w, sent: map[string]string{}}
-		out.send(s.inputs(formValues(r.PostForm)))
-		q, refused := s.read(r.Context(), formValues(r.PostForm))
-		if refused == nil && q.needsRebuilding() {
-			refused = s.rebuild(r.Context(), q)
+		out := updateStream{w: w, sentHTMLByID: map[string]string{}}
+		out.send(s.uploadUpdates(formValues(r.PostForm)))
+		form, formErr := s.validateForm(r.Context(), formValues(r.PostForm))
+		if formErr == nil && form.needsRebuilding() {
+			formErr = s.rebuildTraffic(r.Context(), form)
 		}
-		if refused != nil {
-			out.send(s.refused(formValues(r.PostForm), refused))
+		if formErr != nil {
+			out.send(s.formErrorUpdates(formValues(r.PostForm), formErr))
 			return
 		}
-		answer(r.Context(), q, out.send)
+		answer(r.Context(), form, out.send)
 	}
 }
 
-// setup is what is known of one setup so far.
-type setup struct {
-	letter      string
-	layout      *study.Instance // the smallest that holds the requests, if the form leaves it open and one GPU does not
-	repairs     []study.Repair  // the defaults that were lowered so that its servers start
-	points      []study.Point   // in the order of their trials
-	knee        *study.Knee
-	deployments []metrics.Deployment
-	findings    metrics.Findings
-	voids       metrics.Findings // those that void the trial at the user's load
-	sweep       *study.Sweep     // once the command has ended well
-	refusal     *commandError    // once it has not
+// setupResult is what is known of one setup so far.
+type setupResult struct {
+	letter       string
+	autoLayout   *study.Instance // the smallest that holds the requests, if the form leaves it open and one GPU does not
+	repairs      []study.Repair  // the defaults that were lowered so that its servers start
+	points       []study.Point   // in the order of their trials
+	knee         *study.Knee
+	deployments  []metrics.Deployment
+	findings     metrics.Findings
+	voidFindings metrics.Findings // those that void the trial at the user's load
+	sweep        *study.Sweep     // once the command has ended well
+	cmdErr       *commandError    // once it has not
 }
 
 // trialAtUserLoad returns the last trial at the user's load, which is the longest, or nil.
-func (u *setup) trialAtUserLoad() *study.Point {
+func (u *setupResult) trialAtUserLoad() *study.Point {
 	for _, p := range slices.Backward(u.points) {
 		if p.Purpose == study.Given && !p.Slower {
 			return &p
@@ -100,22 +100,22 @@ func (u *setup) trialAtUserLoad() *study.Point {
 	return nil
 }
 
-func (u *setup) ended() bool { return u.sweep != nil || u.refusal != nil }
+func (u *setupResult) hasEnded() bool { return u.sweep != nil || u.cmdErr != nil }
 
-// meets reports whether the setup meets the SLO at the user's load, and no finding voids that.
-func (u *setup) meets() bool {
+// meetsSLO reports whether the setup meets the SLO at the user's load, and no finding voids that.
+func (u *setupResult) meetsSLO() bool {
 	p := u.trialAtUserLoad()
-	return p != nil && p.Meets != nil && *p.Meets && u.voids == nil
+	return p != nil && p.Meets != nil && *p.Meets && u.voidFindings == nil
 }
 
 // gpu returns the GPU of the field, or else of the setup's files, or "".
-func (u *setup) gpu(q *checkedForm) string {
-	gpu := q.get(gpuField.forSetup(u.letter))
+func (u *setupResult) gpu(form *checkedForm) string {
+	gpu := form.get(gpuField.forSetup(u.letter))
 	for _, d := range u.deployments {
 		gpu = cmp.Or(gpu, d.GPU)
 	}
-	if u.refusal != nil && u.refusal.Shortage != nil {
-		gpu = cmp.Or(gpu, u.refusal.Shortage.GPU)
+	if u.cmdErr != nil && u.cmdErr.Shortage != nil {
+		gpu = cmp.Or(gpu, u.cmdErr.Shortage.GPU)
 	}
 	return gpu
 }
@@ -129,12 +129,12 @@ func costOf(gpus float64, usdPerHour *float64, job *study.Job) (usd, size float6
 }
 
 // cost is [costOf] for a setup that ran.
-func (u *setup) cost() (usd, size float64) {
+func (u *setupResult) cost() (usd, size float64) {
 	p := u.trialAtUserLoad()
 	return costOf(*p.GPUs, p.USDPerHour, p.Job)
 }
 
-func (u *setup) take(e study.Event) {
+func (u *setupResult) applyEvent(e study.Event) {
 	if e.Point != nil && e.Point.Load != nil {
 		u.points = append(u.points, *e.Point)
 	}
@@ -144,128 +144,130 @@ func (u *setup) take(e study.Event) {
 	if e.Deployments != nil {
 		u.deployments = e.Deployments
 		u.findings = e.Findings
-		u.voids = e.Findings.Of(metrics.Void)
+		u.voidFindings = e.Findings.Of(metrics.Void)
 	}
 }
 
-func (u *setup) end(q *checkedForm, s *study.Sweep, err error) {
+func (u *setupResult) finish(form *checkedForm, sweep *study.Sweep, err error) {
 	if err != nil {
-		u.refusal = asRefusal(err)
+		u.cmdErr = asCommandError(err)
 		return
 	}
-	*u = setup{letter: u.letter, layout: u.layout, repairs: u.repairs, points: s.Points, deployments: s.Deployments, sweep: s}
+	*u = setupResult{letter: u.letter, autoLayout: u.autoLayout, repairs: u.repairs, points: sweep.Points, deployments: sweep.Deployments, sweep: sweep}
 	if p := u.trialAtUserLoad(); p != nil {
 		u.findings = slices.Clone(p.Findings)
 		for i, f := range u.findings {
-			if u.cutsRequests(f.Advice.Key, f.Advice.Value) {
+			if u.contextTooShort(f.Advice.Key, f.Advice.Value) {
 				u.findings[i].Advice.Value = "" // its button then leads to the field
 			}
 		}
-		u.voids = u.findings.Of(metrics.Void)
+		u.voidFindings = u.findings.Of(metrics.Void)
 	}
-	if len(s.Knees) > 0 {
-		u.knee = &s.Knees[0]
+	if len(sweep.Knees) > 0 {
+		u.knee = &sweep.Knees[0]
 	}
-	u.findings.Join(u.otherFindings(q)...)
+	u.findings.Join(u.otherFindings(form)...)
 }
 
-// cutsRequests reports whether a setting is a context below the longest request.
-func (u *setup) cutsRequests(key, value string) bool {
-	return contextField.sets(key) && value != "" && u.sweep != nil && toNumber(value) < float64(u.sweep.LongestRequest)
+// contextTooShort reports whether a setting is a context below the longest request.
+func (u *setupResult) contextTooShort(key, value string) bool {
+	return contextField.setsKey(key) && value != "" && u.sweep != nil && toNumber(value) < float64(u.sweep.LongestRequest)
 }
 
-// simulate runs the command of a setup, and makes each change to the setup through update. If the servers hold the
+// runSetup runs the command of a setup, and makes each change to the setup through update. If the servers hold the
 // requests only with lower defaults, or on more GPUs where the form leaves that open, it runs the command again with those.
-func (s *Server) simulate(ctx context.Context, q *checkedForm, u *setup, update func(change func())) {
+func (s *Server) runSetup(ctx context.Context, form *checkedForm, setup *setupResult, update func(change func())) {
 	var result study.Sweep
-	err := s.program.ask(ctx, q.sweep(u), &result, func(e study.Event) {
+	err := s.executor.runJSON(ctx, form.sweepCommand(setup), &result, func(e study.Event) {
 		if e.Point == nil || e.Point.Reason != study.WouldNotStart { // a repair may follow
-			update(func() { u.take(e) })
+			update(func() { setup.applyEvent(e) })
 		}
 	})
-	larger := result.Layout
-	if r, ok := errors.AsType[*commandError](err); ok && r.Shortage != nil {
-		larger = r.Shortage.Layout
+	largerLayout := result.Layout
+	if cmdErr, ok := errors.AsType[*commandError](err); ok && cmdErr.Shortage != nil {
+		largerLayout = cmdErr.Shortage.Layout
 	}
 	switch {
-	case result.Repairs != nil && u.repairs == nil:
-		update(func() { *u = setup{letter: u.letter, layout: u.layout, repairs: result.Repairs} })
-	case larger != nil && u.layout == nil && q.leavesLayout(u.letter):
-		update(func() { *u = setup{letter: u.letter, layout: larger} })
+	case result.Repairs != nil && setup.repairs == nil:
+		update(func() {
+			*setup = setupResult{letter: setup.letter, autoLayout: setup.autoLayout, repairs: result.Repairs}
+		})
+	case largerLayout != nil && setup.autoLayout == nil && form.leavesLayoutOpen(setup.letter):
+		update(func() { *setup = setupResult{letter: setup.letter, autoLayout: largerLayout} })
 	default:
-		update(func() { u.end(q, &result, err) })
+		update(func() { setup.finish(form, &result, err) })
 		return
 	}
-	s.simulate(ctx, q, u, update)
+	s.runSetup(ctx, form, setup, update)
 }
 
-// answer runs the command of each setup, and redraws the page after every event.
-func (s *Server) answer(ctx context.Context, q *checkedForm, send func(domUpdates)) {
-	var setups []*setup
-	for _, setupLetter := range q.letters() {
-		setups = append(setups, &setup{letter: setupLetter})
+// streamResults runs the command of each setup, and redraws the page after every event.
+func (s *Server) streamResults(ctx context.Context, form *checkedForm, send func(domUpdates)) {
+	var setups []*setupResult
+	for _, setupLetter := range form.setupLetters() {
+		setups = append(setups, &setupResult{letter: setupLetter})
 	}
-	send(domUpdates{"about": s.aboutModel(q), "commands": commands(q, setups), "runs": s.runLinks()})
-	var drawing sync.Mutex
+	send(domUpdates{"about": s.renderModelInfo(form), "commands": renderCommands(form, setups), "runs": s.runLinks()})
+	var mu sync.Mutex
 	show := func(change func() domUpdates) {
-		drawing.Lock()
-		defer drawing.Unlock()
+		mu.Lock()
+		defer mu.Unlock()
 		if ctx.Err() == nil {
 			send(change())
 		}
 	}
-	var all sync.WaitGroup
-	for _, u := range setups {
-		all.Go(func() {
-			s.simulate(ctx, q, u, func(change func()) { show(func() domUpdates { change(); return results(q, setups) }) })
+	var simulations sync.WaitGroup
+	for _, setup := range setups {
+		simulations.Go(func() {
+			s.runSetup(ctx, form, setup, func(change func()) { show(func() domUpdates { change(); return resultUpdates(form, setups) }) })
 		})
 	}
 	var panel g.Group
-	judged := map[string]bool{} // a copy of a card has the same logs
-	for _, setupLetter := range q.letters() {
-		for _, log := range ofKind(q.files[serverSlot.forSetup(setupLetter).name], engineLog) {
-			if !judged[log.path] {
-				panel = append(panel, s.explained(ctx, q, setupLetter, log).panel)
+	explainedPaths := map[string]bool{} // a copy of a card has the same logs
+	for _, setupLetter := range form.setupLetters() {
+		for _, log := range filesOfKind(form.filesBySlot[serverSlot.forSetup(setupLetter).name], engineLog) {
+			if !explainedPaths[log.path] {
+				panel = append(panel, s.explainFile(ctx, form, setupLetter, log).panel)
 			}
-			judged[log.path] = true
+			explainedPaths[log.path] = true
 		}
 	}
 	var fittable []upload
 	var loads []measuredLoad
-	for _, result := range q.files[benchmarkFile] {
-		one := s.explained(ctx, q, letters[0], result)
-		panel = append(panel, one.panel)
-		if result.kind == benchmarkFile && !one.queued {
-			loads = append(loads, one.loads...)
+	for _, result := range form.filesBySlot[benchmarkFile] {
+		explained := s.explainFile(ctx, form, allSetupLetters[0], result)
+		panel = append(panel, explained.panel)
+		if result.kind == benchmarkFile && !explained.hasQueueing {
+			loads = append(loads, explained.loads...)
 			fittable = append(fittable, result)
 		}
-		if one.differs {
-			show(func() domUpdates { q.contradicted = true; return results(q, setups) })
+		if explained.speedDiffers {
+			show(func() domUpdates { form.benchmarkDiffers = true; return resultUpdates(form, setups) })
 		}
 	}
 	show(func() domUpdates { return domUpdates{"explained": panel} })
-	if fittable != nil && q.files[fittedFile] == nil {
-		panel = append(panel, s.offerFit(ctx, q, fittable, loads))
+	if fittable != nil && form.filesBySlot[fittedFile] == nil {
+		panel = append(panel, s.offerFit(ctx, form, fittable, loads))
 		show(func() domUpdates { return domUpdates{"explained": panel} })
 	}
-	all.Wait()
+	simulations.Wait()
 }
 
-// results leaves out what is not known yet, so that the old content stays there, dimmed.
-func results(q *checkedForm, setups []*setup) domUpdates {
-	p := domUpdates{}
-	for _, u := range setups {
-		if u.ended() || u.trialAtUserLoad() != nil {
-			p["result-"+u.letter] = u.result(q)
+// resultUpdates leaves out what is not known yet, so that the old content stays there, dimmed.
+func resultUpdates(form *checkedForm, setups []*setupResult) domUpdates {
+	updates := domUpdates{}
+	for _, setup := range setups {
+		if setup.hasEnded() || setup.trialAtUserLoad() != nil {
+			updates["result-"+setup.letter] = setup.render(form)
 		}
 	}
-	if len(p) < len(setups) {
-		return p
+	if len(updates) < len(setups) {
+		return updates
 	}
-	p["headline"] = headline(q, setups)
-	p["commands"] = commands(q, setups)
-	if slices.ContainsFunc(setups, func(u *setup) bool { return u.ended() || len(u.points) > 1 }) {
-		p["charts"] = charts(q, setups)
+	updates["headline"] = renderHeadline(form, setups)
+	updates["commands"] = renderCommands(form, setups)
+	if slices.ContainsFunc(setups, func(setup *setupResult) bool { return setup.hasEnded() || len(setup.points) > 1 }) {
+		updates["charts"] = renderCharts(form, setups)
 	}
-	return p
+	return updates
 }

@@ -74,7 +74,7 @@ func TestTheHeadlineNamesTheCheapestSetupThatMeetsTheSLO(t *testing.T) {
 	} {
 		var form []string
 		for i, tp := range c.tp {
-			form = append(form, letters[i]+".gpu", "h100-sxm", letters[i]+".tp", string(tp))
+			form = append(form, allSetupLetters[i]+".gpu", "h100-sxm", allSetupLetters[i]+".tp", string(tp))
 		}
 		wantIn(t, visible(s.post("/answer", form...)["headline"]), c.want)
 	}

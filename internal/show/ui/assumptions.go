@@ -27,63 +27,63 @@ func isAboutLoad(f metrics.Finding) bool {
 
 // otherFindings returns the findings of the whole sweep, and the cautions that only other loads than the user's have,
 // since those bear on the capacity.
-func (u *setup) otherFindings(q *checkedForm) (found metrics.Findings) {
+func (u *setupResult) otherFindings(form *checkedForm) (findings metrics.Findings) {
 	for _, f := range u.sweep.Findings {
-		own, p := u.trialWith(f)
-		isShown := u.voids.Has(f.Code) || u.findings.Of(metrics.Caution).Has(f.Code)
-		praises := f.Code == "long_prompts" && !u.meets() // it says that the fleet meets the SLO at a lower load
-		if p == nil {
-			found.Join(f)
-		} else if f.Weight != metrics.Note && !isShown && !praises && p.Load != nil {
-			found.Join(f.Reworded("At %s: %s", q.loadText(*p.Load), own.Text))
+		trialFinding, trial := u.nearestTrialWith(f)
+		isShown := u.voidFindings.Has(f.Code) || u.findings.Of(metrics.Caution).Has(f.Code)
+		contradictsVerdict := f.Code == "long_prompts" && !u.meetsSLO() // it says that the fleet meets the SLO at a lower load
+		if trial == nil {
+			findings.Join(f)
+		} else if f.Weight != metrics.Note && !isShown && !contradictsVerdict && trial.Load != nil {
+			findings.Join(f.Reworded("At %s: %s", form.loadText(*trial.Load), trialFinding.Text))
 		}
 	}
-	return found
+	return findings
 }
 
-// trialWith returns the trial nearest to the capacity that has a finding of the same kind, and its finding, or nil.
-func (u *setup) trialWith(f metrics.Finding) (own metrics.Finding, nearest *study.Point) {
+// nearestTrialWith returns the trial nearest to the capacity that has a finding of the same kind, and its finding, or nil.
+func (u *setupResult) nearestTrialWith(f metrics.Finding) (finding metrics.Finding, nearest *study.Point) {
 	capacity := optional.Or(cmp.Or(u.knee, &study.Knee{}).Meets, 0)
 	distance := func(p *study.Point) float64 { return math.Abs(optional.Or(p.Load, 0) - capacity) }
 	for _, p := range u.points {
 		i := slices.IndexFunc(p.Findings, func(other metrics.Finding) bool { return other.Code == f.Code && other.Setting == f.Setting })
 		if i >= 0 && (nearest == nil || distance(&p) < distance(nearest)) {
-			own = p.Findings[i]
+			finding = p.Findings[i]
 			nearest = &p
 		}
 	}
-	return own, nearest
+	return finding, nearest
 }
 
 // scenarios returns the other assumptions under which the capacity differs. Slower servers are one of them.
-func (u *setup) scenarios() []study.Dependence {
-	if u.sweep == nil || u.knee == nil || !u.ran() {
+func (u *setupResult) scenarios() []study.Dependence {
+	if u.sweep == nil || u.knee == nil || !u.wasSimulated() {
 		return nil
 	}
-	list := lists.Filter(u.sweep.DependsOn, func(d study.Dependence) bool { return d.Moves })
+	scenarios := lists.Filter(u.sweep.DependsOn, func(d study.Dependence) bool { return d.Moves })
 	if k := u.knee.Slower; k != nil && u.knee.Meets != nil && k.Fails != nil {
-		list = append(list, study.Dependence{Condition: "if the servers are " + slowerLabel, Harder: true, Load: k.Meets})
+		scenarios = append(scenarios, study.Dependence{Condition: "if the servers are " + slowerLabel, Harder: true, Load: k.Meets})
 	}
-	return list
+	return scenarios
 }
 
-// lowestCapacity names the scenario with the lowest capacity, or is "" if none differs from the setup's.
-func (u *setup) lowestCapacity() string {
+// lowestCapacityText names the scenario with the lowest capacity, or is "" if none differs from the setup's.
+func (u *setupResult) lowestCapacityText() string {
 	load := func(d study.Dependence) float64 { return optional.Or(d.Load, 0) }
 	others := lists.Filter(u.scenarios(), func(d study.Dependence) bool { return load(d) != optional.Or(u.knee.Meets, 0) })
 	if others == nil {
 		return ""
 	}
 	lowest := slices.MinFunc(others, func(a, b study.Dependence) int { return cmp.Compare(load(a), load(b)) })
-	return figure(load(lowest)) + " " + lowest.Condition
+	return formatExact(load(lowest)) + " " + lowest.Condition
 }
 
-// reversal names the scenarios that would change the verdict.
-func (u *setup) reversal(q *checkedForm) g.Node {
-	meets := u.meets()
+// renderVerdictCaveat names the scenarios that would change the verdict.
+func (u *setupResult) renderVerdictCaveat(form *checkedForm) g.Node {
+	meets := u.meetsSLO()
 	var conditions []string
 	for _, d := range u.scenarios() {
-		suffices := optional.Or(d.Load, 0) >= q.load()
+		suffices := optional.Or(d.Load, 0) >= form.userLoad()
 		wouldMiss := meets && d.Harder && !suffices
 		wouldMeet := !meets && !d.Harder && suffices
 		if wouldMiss || wouldMeet {
@@ -97,46 +97,46 @@ func (u *setup) reversal(q *checkedForm) g.Node {
 	return g.If(conditions != nil, h.P(h.Class("caution"), g.Textf("It may %s the SLO %s.", verb, strings.Join(conditions, ", or "))))
 }
 
-// cautions shows what may change the decision, and so stays in view.
-func (u *setup) cautions(q *checkedForm) g.Node {
-	list := g.Map(u.repairs, func(r study.Repair) g.Node {
+// renderCautions shows what may change the decision, and so stays in view.
+func (u *setupResult) renderCautions(form *checkedForm) g.Node {
+	nodes := g.Map(u.repairs, func(r study.Repair) g.Node {
 		f, _ := setupField(r.Key)
 		return h.P(h.Class("caution"), g.Textf("“%s” was lowered to %s, because the server would not start with its default. Set the same limit on your server.",
 			f.label, human.Count(float64(r.Value))))
 	})
 	if u.sweep != nil && u.sweep.NotRead != nil {
-		list = append(list, hint("These columns of the log were not read: "+strings.Join(u.sweep.NotRead, ", ")+"."))
+		nodes = append(nodes, hint("These columns of the log were not read: "+strings.Join(u.sweep.NotRead, ", ")+"."))
 	}
 	shown := u.findings
 	if u.failsToStart() { // its verdict has the voids
-		shown = lists.Filter(shown, func(f metrics.Finding) bool { return !isAboutLoad(f) && !slices.Contains(u.voids, f) })
+		shown = lists.Filter(shown, func(f metrics.Finding) bool { return !isAboutLoad(f) && !slices.Contains(u.voidFindings, f) })
 	}
-	return g.Group{list, q.renderCautions(u.letter, shown)}
+	return g.Group{nodes, form.renderCautions(u.letter, shown)}
 }
 
-// assumptions is the control behind which a card has its scenarios and its notes.
-func (u *setup) assumptions(q *checkedForm) g.Node {
-	if !u.ran() {
+// renderAssumptions is the control behind which a card has its scenarios and its notes.
+func (u *setupResult) renderAssumptions(form *checkedForm) g.Node {
+	if !u.wasSimulated() {
 		return nil
 	}
-	var list g.Group
+	var nodes g.Group
 	for _, d := range u.scenarios() {
-		list = append(list, h.P(g.Textf("The capacity is %s %s. ", q.loadText(optional.Or(d.Load, 0)), d.Condition), q.settingsButton(u.letter, d.Settings)))
+		nodes = append(nodes, h.P(g.Textf("The capacity is %s %s. ", form.loadText(optional.Or(d.Load, 0)), d.Condition), form.settingsButton(u.letter, d.Settings)))
 	}
 	p := u.trialAtUserLoad()
-	isOverloaded := !u.meets() && p.Expected != nil && p.Expected.NearCapacity // "near capacity" would contradict the verdict
-	list = append(list, g.If(!isOverloaded && !q.isBatch(), hint(page.RangeOf(p.Expected))))
+	isOverloaded := !u.meetsSLO() && p.Expected != nil && p.Expected.NearCapacity // "near capacity" would contradict the verdict
+	nodes = append(nodes, g.If(!isOverloaded && !form.isBatch(), hint(page.RangeOf(p.Expected))))
 	for _, f := range u.findings.Of(metrics.Note) {
-		list = append(list, q.renderFinding(u.letter, "hint", f))
-		if canFit := u.letter == letters[0] && q.files[fittedFile] == nil && q.files[benchmarkFile] == nil; canFit && f.Code == "unmeasured" {
-			list = append(list, h.P(pickFile("Add a benchmark of your server")))
+		nodes = append(nodes, form.renderFinding(u.letter, "hint", f))
+		if canFit := u.letter == allSetupLetters[0] && form.filesBySlot[fittedFile] == nil && form.filesBySlot[benchmarkFile] == nil; canFit && f.Code == "unmeasured" {
+			nodes = append(nodes, h.P(pickFileButton("Add a benchmark of your server")))
 		}
 	}
-	if q.rebuilt != nil && q.rebuilt.today != "" {
-		list = append(list, hint("The traffic is rebuilt from the server’s counters, assuming that setup "+strings.ToUpper(q.rebuilt.today)+" is that server."))
+	if form.rebuiltTraffic != nil && form.rebuiltTraffic.sourceSetup != "" {
+		nodes = append(nodes, hint("The traffic is rebuilt from the server’s counters, assuming that setup "+strings.ToUpper(form.rebuiltTraffic.sourceSetup)+" is that server."))
 	}
 	if u.sweep != nil && u.sweep.Trace != "" {
-		list = append(list, hint("The log: "+u.sweep.Trace+"."))
+		nodes = append(nodes, hint("The log: "+u.sweep.Trace+"."))
 	}
-	return h.Details(h.Class("assumed"), h.Summary(g.Text("Assumptions")), list)
+	return h.Details(h.Class("assumed"), h.Summary(g.Text("Assumptions")), nodes)
 }

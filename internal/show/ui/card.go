@@ -16,87 +16,87 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// ran reports whether the setup was simulated at the user's load, on servers that would start.
-func (u *setup) ran() bool {
+// wasSimulated reports whether the setup was simulated at the user's load, on servers that would start.
+func (u *setupResult) wasSimulated() bool {
 	p := u.trialAtUserLoad()
 	return p != nil && p.Status != study.Refused && p.Reason != study.WouldNotStart && p.GPUs != nil && u.deployments != nil
 }
 
-func (u *setup) failsToStart() bool {
+func (u *setupResult) failsToStart() bool {
 	p := u.trialAtUserLoad()
 	return p != nil && p.Reason == study.WouldNotStart
 }
 
-// undecided reports whether a setup that ran has no verdict.
-func (u *setup) undecided() bool {
+// lacksVerdict reports whether a setup that ran has no verdict.
+func (u *setupResult) lacksVerdict() bool {
 	meets := u.trialAtUserLoad().Meets
-	return meets == nil || *meets && u.voids != nil
+	return meets == nil || *meets && u.voidFindings != nil
 }
 
-// refusesLoad reports whether the user's load could not be simulated, although others could.
-func (u *setup) refusesLoad() bool {
+// cannotSimulateLoad reports whether the user's load could not be simulated, although others could.
+func (u *setupResult) cannotSimulateLoad() bool {
 	p := u.trialAtUserLoad()
 	return p != nil && p.Status == study.Refused && u.knee != nil && u.knee.Meets != nil
 }
 
-// result is the part of a card below its controls.
-func (u *setup) result(q *checkedForm) g.Node {
-	return g.Group{u.outcome(q), u.cautions(q), u.memory(q), u.assumptions(q)}
+// render is the part of a card below its controls.
+func (u *setupResult) render(form *checkedForm) g.Node {
+	return g.Group{u.renderOutcome(form), u.renderCautions(form), u.renderMemory(form), u.renderAssumptions(form)}
 }
 
-// outcome is the verdict with its figures, or the reason why there is none.
-func (u *setup) outcome(q *checkedForm) g.Node {
-	p := u.trialAtUserLoad()
+// renderOutcome is the verdict with its figures, or the reason why there is none.
+func (u *setupResult) renderOutcome(form *checkedForm) g.Node {
+	trial := u.trialAtUserLoad()
 	switch {
-	case u.refusal != nil && u.refusal.Shortage != nil:
-		return u.shortage(q, u.refusal.Shortage)
-	case q.lacksGPU(u.letter, u.refusal):
-		return g.Group{verdict(unknown, "No verdict"), q.renderCommandError(u.letter, u.refusal)}
-	case u.refusal != nil && !u.ran():
-		return g.Group{verdict(bad, "Cannot run"), q.renderCommandError(u.letter, u.refusal)}
-	case p == nil:
-		return verdict(unknown, "No verdict")
+	case u.cmdErr != nil && u.cmdErr.Shortage != nil:
+		return u.renderShortage(form, u.cmdErr.Shortage)
+	case form.lacksGPU(u.letter, u.cmdErr):
+		return g.Group{renderVerdict(styleUnknown, "No verdict"), form.renderCommandError(u.letter, u.cmdErr)}
+	case u.cmdErr != nil && !u.wasSimulated():
+		return g.Group{renderVerdict(styleBad, "Cannot run"), form.renderCommandError(u.letter, u.cmdErr)}
+	case trial == nil:
+		return renderVerdict(styleUnknown, "No verdict")
 	case u.failsToStart():
-		return u.wouldNotStart(q)
-	case u.refusesLoad():
-		return g.Group{verdict(unknown, "No verdict"), h.Div(h.Class("figures"), u.capacity(q)),
-			q.renderRefusedTrial(u.letter, p), faulty(q.loadField().name)}
-	case !u.ran():
-		return g.Group{verdict(bad, "Cannot run"), q.renderRefusedTrial(u.letter, p)}
-	case q.isBatch() && p.Job != nil:
-		return u.batch(q, p)
+		return u.renderStartFailure(form)
+	case u.cannotSimulateLoad():
+		return g.Group{renderVerdict(styleUnknown, "No verdict"), h.Div(h.Class("figures"), u.capacityTile(form)),
+			form.renderRefusedTrial(u.letter, trial), invalidFieldMarker(form.loadField().name)}
+	case !u.wasSimulated():
+		return g.Group{renderVerdict(styleBad, "Cannot run"), form.renderRefusedTrial(u.letter, trial)}
+	case form.isBatch() && trial.Job != nil:
+		return u.renderBatch(form, trial)
 	}
-	style, text := bad, "Misses the SLO"
-	if u.undecided() || q.isContradicted(u.letter) {
-		style, text = unknown, "No verdict"
-	} else if u.meets() {
-		style, text = good, "Meets the SLO"
+	style, text := styleBad, "Misses the SLO"
+	if u.lacksVerdict() || form.isContradicted(u.letter) {
+		style, text = styleUnknown, "No verdict"
+	} else if u.meetsSLO() {
+		style, text = styleGood, "Meets the SLO"
 	}
 	return g.Group{
-		verdict(style, text, h.Span(g.Text(p.Percentile+":")),
-			latencyAt(p, "TTFT", p.TTFTMs, q.get(ttftField)), latencyAt(p, "TPOT", p.TPOTMs, q.get(tpotField))),
-		h.Div(h.Class("figures"), u.capacity(q), cost(p)), u.tokens(*p, style == bad),
-		g.Iff(style == bad && p.Attainment != nil, func() g.Node {
-			if p.Overloaded {
+		renderVerdict(style, text, h.Span(g.Text(trial.Percentile+":")),
+			renderLatency(trial, "TTFT", trial.TTFTMs, form.get(ttftField)), renderLatency(trial, "TPOT", trial.TPOTMs, form.get(tpotField))),
+		h.Div(h.Class("figures"), u.capacityTile(form), costTile(trial)), u.renderThroughput(*trial, style == styleBad),
+		g.Iff(style == styleBad && trial.Attainment != nil, func() g.Node {
+			if trial.Overloaded {
 				return paragraph("Your load overloads this setup, so its queue keeps growing.")
 			}
-			return paragraph("At your load, " + human.Attainment(*p.Attainment) + " of the requests are fast enough.")
+			return paragraph("At your load, " + human.Attainment(*trial.Attainment) + " of the requests are fast enough.")
 		}),
-		g.Iff(u.refusal != nil, func() g.Node { return q.renderCommandError(u.letter, u.refusal) }),
-		g.If(style != unknown, u.reversal(q)), h.Div(h.Class("actions"), u.moreGPUs()),
+		g.Iff(u.cmdErr != nil, func() g.Node { return form.renderCommandError(u.letter, u.cmdErr) }),
+		g.If(style != styleUnknown, u.renderVerdictCaveat(form)), h.Div(h.Class("actions"), u.moreGPUsButton()),
 	}
 }
 
-// tokens gives the rate and the price of output tokens at the user's load, and at the capacity. A load that misses the
+// renderThroughput gives the rate and the price of output tokens at the user's load, and at the capacity. A load that misses the
 // SLO has no price.
-func (u *setup) tokens(given study.Point, misses bool) g.Node {
+func (u *setupResult) renderThroughput(atUserLoad study.Point, missesSLO bool) g.Node {
 	line := func(where string, p *study.Point) g.Node {
-		return h.P(h.Span(g.Text(where+": ")), g.Text(human.Join(" at ", tokensPerS(p), perMillion(p))))
+		return h.P(h.Span(g.Text(where+": ")), g.Text(human.Join(" at ", throughputText(p), tokenPriceText(p))))
 	}
-	if misses {
-		given.USDPerMillion = nil
+	if missesSLO {
+		atUserLoad.USDPerMillion = nil
 	}
-	lines := g.Group{line("At your load", &given)}
+	lines := g.Group{line("At your load", &atUserLoad)}
 	switch k := u.knee; {
 	case k == nil || k.At == nil:
 	case k.Fails == nil:
@@ -107,121 +107,121 @@ func (u *setup) tokens(given study.Point, misses bool) g.Node {
 	return h.Div(h.Class("tokens"), lines)
 }
 
-func tokensPerS(p *study.Point) string {
+func throughputText(p *study.Point) string {
 	if p.OutputPerS == nil {
 		return ""
 	}
 	return human.Number(*p.OutputPerS) + " output tokens/s"
 }
 
-func perMillion(p *study.Point) string {
+func tokenPriceText(p *study.Point) string {
 	if p.USDPerMillion == nil {
 		return ""
 	}
 	return page.Dollars(*p.USDPerMillion) + " per million"
 }
 
-// batch says when the setup ends the job, and what that costs.
-func (u *setup) batch(q *checkedForm, p *study.Point) g.Node {
-	mark := verdict(bad, "Does not "+q.goal())
-	if u.undecided() || q.isContradicted(u.letter) {
-		mark = verdict(unknown, "No verdict")
-	} else if u.meets() {
-		mark = verdict(good, "Can "+q.goal())
+// renderBatch says when the setup ends the job, and what that costs.
+func (u *setupResult) renderBatch(form *checkedForm, p *study.Point) g.Node {
+	mark := renderVerdict(styleBad, "Does not "+form.goalText())
+	if u.lacksVerdict() || form.isContradicted(u.letter) {
+		mark = renderVerdict(styleUnknown, "No verdict")
+	} else if u.meetsSLO() {
+		mark = renderVerdict(styleGood, "Can "+form.goalText())
 	}
 	end := study.EndRange(p.Job.EndMs, p.Expected)
 	hours := human.Short(p.Job.GPUHours)
 	price := tile("cost", "Cost", hours, "GPU-hours", "no price entered")
 	if p.Job.USD != nil {
-		price = tile("cost", "Cost", page.Dollars(*p.Job.USD), "in all", perMillion(p)+" output tokens")
+		price = tile("cost", "Cost", page.Dollars(*p.Job.USD), "in all", tokenPriceText(p)+" output tokens")
 	}
-	duration := tile("duration", "Duration", human.Duration(p.Job.EndMs), "on "+figure(*p.GPUs)+" "+page.Plural(*p.GPUs, "GPU"), tokensPerS(p))
-	return g.Group{mark, h.Div(h.Class("figures"), duration, price), h.Div(h.Class("actions"), u.moreGPUs()),
+	duration := tile("duration", "Duration", human.Duration(p.Job.EndMs), "on "+formatExact(*p.GPUs)+" "+page.Plural(*p.GPUs, "GPU"), throughputText(p))
+	return g.Group{mark, h.Div(h.Class("figures"), duration, price), h.Div(h.Class("actions"), u.moreGPUsButton()),
 		g.If(end != "", hint("On real servers, expect it to end after "+end+"."))}
 }
 
 // shorterContext returns the context with which the servers would start, if that holds the longest request, or else 0.
-func (u *setup) shorterContext() int {
-	if len(u.deployments) != 1 || u.cutsRequests(contextField.key, strconv.Itoa(u.deployments[0].ContextThatFits)) {
+func (u *setupResult) shorterContext() int {
+	if len(u.deployments) != 1 || u.contextTooShort(contextField.configKey, strconv.Itoa(u.deployments[0].ContextThatFits)) {
 		return 0
 	}
 	return u.deployments[0].ContextThatFits
 }
 
-// moreGPUs offers the smallest layout that holds the requests, if the setup's does not.
-func (u *setup) moreGPUs() g.Node {
-	return g.Iff(u.sweep != nil && u.sweep.Layout != nil, func() g.Node { return u.offerLayout(u.sweep.Layout) })
+// moreGPUsButton offers the smallest layout that holds the requests, if the setup's does not.
+func (u *setupResult) moreGPUsButton() g.Node {
+	return g.Iff(u.sweep != nil && u.sweep.Layout != nil, func() g.Node { return u.layoutButton(u.sweep.Layout) })
 }
 
-// wouldNotStart gives the engine's reasons, and offers the context or the layout with which it would start.
-func (u *setup) wouldNotStart(q *checkedForm) g.Node {
-	offer := u.moreGPUs()
+// renderStartFailure gives the engine's reasons, and offers the context or the layout with which it would start.
+func (u *setupResult) renderStartFailure(form *checkedForm) g.Node {
+	offer := u.moreGPUsButton()
 	if tokens := u.shorterContext(); tokens > 0 {
-		offer = g.Group{offer, setter("Limit the context to "+human.Counted(tokens, "token"), url.Values{contextField.forSetup(u.letter).name: {strconv.Itoa(tokens)}})}
+		offer = g.Group{offer, setFieldsButton("Limit the context to "+human.Counted(tokens, "token"), url.Values{contextField.forSetup(u.letter).name: {strconv.Itoa(tokens)}})}
 		if u.deployments[0].MemoryShare > 0 {
 			offer = g.Group{offer, hint("The size of the KV cache is an estimate, so this limit leaves 1 GB free. If you have the server’s log, enter its “" + cacheSizeField.label + "” under “More settings”.")}
 		}
 	} else if len(u.deployments) == 1 && u.deployments[0].ContextThatFits > 0 {
 		offer = g.Group{offer, hint("A context that fits would be shorter than your longest requests.")}
 	}
-	if context := q.get(contextField.forSetup(u.letter)); u.findings.Has("beyond_context") && context != "" {
-		offer = g.Group{offer, setter("The server scales RoPE to this context", url.Values{ropeField.forSetup(u.letter).name: {context}})}
+	if context := form.get(contextField.forSetup(u.letter)); u.findings.Has("beyond_context") && context != "" {
+		offer = g.Group{offer, setFieldsButton("The server scales RoPE to this context", url.Values{ropeField.forSetup(u.letter).name: {context}})}
 	}
-	reasons := g.Map(u.voids, func(f metrics.Finding) g.Node {
-		if offer != nil && contextField.sets(f.Advice.Key) && f.Advice.Value == "" {
+	reasons := g.Map(u.voidFindings, func(f metrics.Finding) g.Node {
+		if offer != nil && contextField.setsKey(f.Advice.Key) && f.Advice.Value == "" {
 			f.Advice.Key = "" // the offer has a value
 		}
-		return q.renderFinding(u.letter, "problem", f)
+		return form.renderFinding(u.letter, "problem", f)
 	})
-	return g.Group{verdict(bad, "Would not start"), reasons, h.Div(h.Class("actions"), offer)}
+	return g.Group{renderVerdict(styleBad, "Would not start"), reasons, h.Div(h.Class("actions"), offer)}
 }
 
-func verdict(style, text string, latencies ...g.Node) g.Node {
-	return h.Div(h.Class("verdict"), pill(style, text), h.Div(latencies...))
+func renderVerdict(style, text string, latencies ...g.Node) g.Node {
+	return h.Div(h.Class("verdict"), statusPill(style, text), h.Div(latencies...))
 }
 
-func latencyAt(p *study.Point, name string, ms *float64, bound string) g.Node {
+func renderLatency(p *study.Point, name string, ms *float64, limitMs string) g.Node {
 	if ms == nil {
 		return nil
 	}
 	return h.Span(h.Title(p.Percentile+" at your load"), g.Text(name+" "),
-		h.B(g.If(bound != "" && *ms > toNumber(bound), h.Class(bad)), g.Text(human.Duration(*ms))))
+		h.B(g.If(limitMs != "" && *ms > toNumber(limitMs), h.Class(styleBad)), g.Text(human.Duration(*ms))))
 }
 
 func tile(class, name, value, unit, remark string) g.Node {
 	return h.Div(h.Class(class), h.Span(g.Text(name)), h.B(g.Text(value), h.I(g.Text(" "+unit))), h.Small(g.Text(remark)))
 }
 
-func (u *setup) capacity(q *checkedForm) g.Node {
+func (u *setupResult) capacityTile(form *checkedForm) g.Node {
 	const name = "Capacity"
 	switch k := u.knee; {
-	case k == nil && !u.ended():
+	case k == nil && !u.hasEnded():
 		return tile("capacity pending", name, "…", "", "searching")
 	case k == nil || k.Meets == nil && k.Fails == nil:
 		return tile("capacity", name, human.Missing, "", "not found")
 	case k.Meets == nil:
-		return tile("capacity", name, "none", "", cmp.Or(u.lowestCapacity(), "no load that was tried meets the SLO"))
+		return tile("capacity", name, "none", "", cmp.Or(u.lowestCapacityText(), "no load that was tried meets the SLO"))
 	case k.Fails == nil:
-		return tile("capacity", name, "≥\u00a0"+figure(*k.Meets), q.unitOf(*k.Meets), u.lowestCapacity())
+		return tile("capacity", name, "≥\u00a0"+formatExact(*k.Meets), form.loadUnitFor(*k.Meets), u.lowestCapacityText())
 	default:
-		return tile("capacity", name, figure(*k.Meets), q.unitOf(*k.Meets), u.lowestCapacity())
+		return tile("capacity", name, formatExact(*k.Meets), form.loadUnitFor(*k.Meets), u.lowestCapacityText())
 	}
 }
 
-func cost(p *study.Point) g.Node {
+func costTile(p *study.Point) g.Node {
 	if p.USDPerHour == nil {
-		return tile("cost", "Cost", figure(*p.GPUs), page.Plural(*p.GPUs, "GPU"), "no price entered")
+		return tile("cost", "Cost", formatExact(*p.GPUs), page.Plural(*p.GPUs, "GPU"), "no price entered")
 	}
-	return tile("cost", "Cost", page.Dollars(*p.USDPerHour), "an hour", "for "+figure(*p.GPUs)+" "+page.Plural(*p.GPUs, "GPU"))
+	return tile("cost", "Cost", page.Dollars(*p.USDPerHour), "an hour", "for "+formatExact(*p.GPUs)+" "+page.Plural(*p.GPUs, "GPU"))
 }
 
-// memory draws the memory of each pool, and tells the script what the empty fields stand for.
-func (u *setup) memory(q *checkedForm) (nodes g.Group) {
-	if u.layout != nil {
-		nodes = append(nodes, hint(u.layout.Layout+" is the smallest layout that holds your requests."))
+// renderMemory draws the memory of each pool, and tells the script what the empty fields stand for.
+func (u *setupResult) renderMemory(form *checkedForm) (nodes g.Group) {
+	if u.autoLayout != nil {
+		nodes = append(nodes, hint(u.autoLayout.Layout+" is the smallest layout that holds your requests."))
 	}
 	for _, d := range u.deployments {
-		if q.described(u.letter) || q.isCorrected() || len(u.deployments) > 1 {
+		if form.describesServer(u.letter) || form.hasCorrection() || len(u.deployments) > 1 {
 			nodes = append(nodes, hint("Simulated as "+human.Join(" ", d.Name, fmt.Sprintf("%d × %s, %s, %s.", d.Instances, d.Model, d.Layout, d.Rules))))
 		}
 		if d.Memory != nil {
@@ -231,7 +231,7 @@ func (u *setup) memory(q *checkedForm) (nodes g.Group) {
 			} else if d.Holds != nil && d.Instances > 1 {
 				memory.Remark += fmt.Sprintf(" across %d replicas", d.Instances)
 			}
-			memory.Colour = u.colour()
+			memory.Colour = u.colourIndex()
 			nodes = append(nodes, memory.Bar())
 		}
 	}
@@ -241,15 +241,15 @@ func (u *setup) memory(q *checkedForm) (nodes g.Group) {
 	d := u.deployments[0]
 	used := url.Values{
 		gpuField.name: {d.GPU}, engineField.name: {d.Engine}, weightsField.name: {d.Weights},
-		routerField.name: {d.Router}, versionField.name: {d.Rules}, cacheField.name: {d.KVCacheDtype},
+		routerField.name: {d.Router}, versionField.name: {d.Rules}, cacheDtypeField.name: {d.KVCacheDtype},
 	}
 	if d.MemoryShare > 0 {
-		used.Set(memoryField.name, figure(d.MemoryShare))
+		used.Set(memoryField.name, formatExact(d.MemoryShare))
 	}
 	for name, n := range map[string]int{
 		tpField.name: d.TensorParallel, instancesField.name: d.Instances,
 		dpField.name: d.DataParallel, epField.name: d.ExpertParallel, ppField.name: d.PipelineParallel,
-		contextField.name: d.MaxModelLen, seqsField.name: d.MaxNumSeqs, budgetField.name: d.TokenBudget,
+		contextField.name: d.MaxModelLen, seqsField.name: d.MaxNumSeqs, tokenBudgetField.name: d.TokenBudget,
 	} {
 		if n > 0 {
 			used.Set(name, strconv.Itoa(n))
@@ -258,37 +258,37 @@ func (u *setup) memory(q *checkedForm) (nodes g.Group) {
 	return append(nodes, h.Span(h.Hidden(""), h.Data("used", used.Encode())))
 }
 
-// offerLayout returns the button that gives the setup a layout.
-func (u *setup) offerLayout(in *study.Instance) g.Node {
-	set := url.Values{}
-	for key, n := range in.Settings {
+// layoutButton returns the button that gives the setup a layout.
+func (u *setupResult) layoutButton(layout *study.Instance) g.Node {
+	changes := url.Values{}
+	for key, n := range layout.Settings {
 		if f, ok := setupField(key); ok {
-			set.Set(f.forSetup(u.letter).name, strconv.Itoa(n))
+			changes.Set(f.forSetup(u.letter).name, strconv.Itoa(n))
 		}
 	}
-	return setter(human.Join(" as ", "Use "+human.Plural(in.GPUs, "GPU"), in.Layout), set)
+	return setFieldsButton(human.Join(" as ", "Use "+human.Plural(layout.GPUs, "GPU"), layout.Layout), changes)
 }
 
-// shortage says by how much the model is too large, and offers each change with which the server starts.
-func (u *setup) shortage(q *checkedForm, s *study.Shortage) g.Node {
+// renderShortage says by how much the model is too large, and offers each change with which the server starts.
+func (u *setupResult) renderShortage(form *checkedForm, shortage *study.Shortage) g.Node {
 	var offers g.Group
-	if s.Layout != nil {
-		offers = append(offers, u.offerLayout(s.Layout))
+	if shortage.Layout != nil {
+		offers = append(offers, u.layoutButton(shortage.Layout))
 	}
-	for _, fit := range s.Starts {
-		f, ok := setupField(fit.Key)
-		if !ok || (f.name == tpField.name && s.Layout != nil) {
+	for _, change := range shortage.Starts {
+		f, ok := setupField(change.Key)
+		if !ok || (f.name == tpField.name && shortage.Layout != nil) {
 			continue
 		}
-		value := gjson.ParseBytes(fit.Value).String()
-		text := map[string]string{tpField.name: "Use " + human.Plural(fit.GPUs, "GPU"), weightsField.name: "Use " + value + " weights"}[f.name]
-		offers = append(offers, setter(cmp.Or(text, "Set “"+f.label+"” to "+value), url.Values{f.forSetup(u.letter).name: {value}}))
+		value := gjson.ParseBytes(change.Value).String()
+		text := map[string]string{tpField.name: "Use " + human.Plural(change.GPUs, "GPU"), weightsField.name: "Use " + value + " weights"}[f.name]
+		offers = append(offers, setFieldsButton(cmp.Or(text, "Set “"+f.label+"” to "+value), url.Values{f.forSetup(u.letter).name: {value}}))
 	}
-	memory := page.MemoryOf(&s.Memory)
-	memory.Excess = s.Excess
+	memory := page.MemoryOf(&shortage.Memory)
+	memory.Excess = shortage.Excess
 	return g.Group{
-		verdict(bad, "Does not fit"),
-		h.P(g.Textf("%s needs %s on each GPU, and may use %s.", q.modelOf(u.letter, s.Model), gigabytes(s.Needs), gigabytes(s.Memory.Usable))),
+		renderVerdict(styleBad, "Does not fit"),
+		h.P(g.Textf("%s needs %s on each GPU, and may use %s.", form.modelDisplayName(u.letter, shortage.Model), formatGB(shortage.Needs), formatGB(shortage.Memory.Usable))),
 		memory.Bar(),
 		h.Div(h.Class("actions"), offers),
 		g.If(offers == nil, hint("No single change was found with which it starts. Try a larger GPU, or more GPUs and smaller weights together.")),

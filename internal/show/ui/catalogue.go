@@ -16,16 +16,16 @@ import (
 
 // catalogue holds what "reprise catalog" lists.
 type catalogue struct {
-	models  []model
-	choices map[string][]option // by the keys of the fields whose options are listed there
+	models       []catalogueModel
+	optionsByKey map[string][]menuOption // by the keys of the fields whose options are listed there
 }
 
-type model struct {
+type catalogueModel struct {
 	Name string
 	study.ModelFacts
 }
 
-func (c *catalogue) read(ctx context.Context, p *program) error {
+func (c *catalogue) load(ctx context.Context, p *executor) error {
 	var gpus []struct {
 		Name string
 		study.GPUFacts
@@ -34,51 +34,55 @@ func (c *catalogue) read(ctx context.Context, p *program) error {
 		Name, Key string
 		Rules     []string
 	}
-	list := func(what string, v any) error { return p.ask(ctx, command{args: []string{"catalog", what}}, v, nil) }
+	list := func(what string, v any) error {
+		return p.runJSON(ctx, command{args: []string{"catalog", what}}, v, nil)
+	}
 	err := errors.Join(list("models", &c.models), list("gpus", &gpus), list("engines", &engines), list("routers", &routers))
-	c.choices = map[string][]option{}
+	c.optionsByKey = map[string][]menuOption{}
 	for _, gpu := range gpus {
-		o := option{value: gpu.Name, text: strings.ToUpper(gpu.Name), group: gpu.Generation}
-		c.choices[gpuField.key] = append(c.choices[gpuField.key], o)
+		o := menuOption{value: gpu.Name, text: strings.ToUpper(gpu.Name), group: gpu.Generation}
+		c.optionsByKey[gpuField.configKey] = append(c.optionsByKey[gpuField.configKey], o)
 	}
 	for _, engine := range engines {
-		c.choices[engineField.key] = append(c.choices[engineField.key], option{value: engine.Name, text: engine.Name})
+		c.optionsByKey[engineField.configKey] = append(c.optionsByKey[engineField.configKey], menuOption{value: engine.Name, text: engine.Name})
 		versions := slices.DeleteFunc(engine.Rules, func(rules string) bool { return !strings.HasPrefix(rules, engine.Name) })
-		c.choices[versionField.key] = append(c.choices[versionField.key], listed(versions...)...)
+		c.optionsByKey[versionField.configKey] = append(c.optionsByKey[versionField.configKey], plainOptions(versions...)...)
 	}
 	for _, router := range routers {
-		if router.Key == routerField.key {
-			c.choices[routerField.key] = append(c.choices[routerField.key], option{value: router.Name, text: router.Name})
+		if router.Key == routerField.configKey {
+			c.optionsByKey[routerField.configKey] = append(c.optionsByKey[routerField.configKey], menuOption{value: router.Name, text: router.Name})
 		}
 	}
 	return err
 }
 
-// options returns the choices of a field, or nil if its value is typed.
-func (c *catalogue) options(f formField) []option { return slices.Concat(f.options, c.choices[f.key]) }
+// optionsFor returns the choices of a field, or nil if its value is typed.
+func (c *catalogue) optionsFor(f formField) []menuOption {
+	return slices.Concat(f.options, c.optionsByKey[f.configKey])
+}
 
 // modelNamed returns the catalogue's name for a text such as Qwen/Qwen3-32B, or "". It is never a path.
 func (c *catalogue) modelNamed(text string) string {
-	if c.model(text) != nil {
+	if c.findModel(text) != nil {
 		return text
 	}
-	if name, whole := arch.Match(text); whole {
+	if name, isFullMatch := arch.Match(text); isFullMatch {
 		return name
 	}
-	if family := c.family(text); len(family) == 1 {
+	if family := c.modelFamily(text); len(family) == 1 {
 		return family[0]
 	}
 	return ""
 }
 
-// fromSize matches the end of a model's name, from its size on.
-var fromSize = regexp.MustCompile(`-[\d.x]+b\b.*`)
+// modelSizeSuffix matches the end of a model's name, from its size on.
+var modelSizeSuffix = regexp.MustCompile(`-[\d.x]+b\b.*`)
 
-// family returns the models whose names add a size to a text such as llama3.3.
-func (c *catalogue) family(text string) (names []string) {
+// modelFamily returns the models whose names add a size to a text such as llama3.3.
+func (c *catalogue) modelFamily(text string) (names []string) {
 	for _, m := range c.models {
-		name, whole := arch.Match(text + fromSize.FindString(m.Name))
-		if whole && !slices.ContainsFunc(names, func(other string) bool { return strings.HasPrefix(name, other) }) {
+		name, isFullMatch := arch.Match(text + modelSizeSuffix.FindString(m.Name))
+		if isFullMatch && !slices.ContainsFunc(names, func(other string) bool { return strings.HasPrefix(name, other) }) {
 			names = append(names, name)
 		}
 	}
@@ -98,8 +102,8 @@ func gpuNamed(text string) string {
 	return gpu.Name
 }
 
-func (c *catalogue) model(name string) *model {
-	if i := slices.IndexFunc(c.models, func(m model) bool { return m.Name == name }); i >= 0 {
+func (c *catalogue) findModel(name string) *catalogueModel {
+	if i := slices.IndexFunc(c.models, func(m catalogueModel) bool { return m.Name == name }); i >= 0 {
 		return &c.models[i]
 	}
 	return nil
@@ -114,12 +118,12 @@ func (c *catalogue) modelNames() (names []string) {
 
 // modelsLike returns the names that a text may mean.
 func (c *catalogue) modelsLike(text string) []string {
-	if family := c.family(text); family != nil {
+	if family := c.modelFamily(text); family != nil {
 		return family
 	}
 	near := modelname.NewIndex(c.modelNames(), regexp.MustCompile(`$`)).Nearest(text)
-	return lists.Filter(near, func(name string) bool { return strings.Contains(strings.ToLower(text), brand.FindString(name)) })
+	return lists.Filter(near, func(name string) bool { return strings.Contains(strings.ToLower(text), modelBrand.FindString(name)) })
 }
 
-// brand matches the first word of a model's name.
-var brand = regexp.MustCompile(`^[a-z]*`)
+// modelBrand matches the first word of a model's name.
+var modelBrand = regexp.MustCompile(`^[a-z]*`)

@@ -19,18 +19,18 @@ import (
 // curves would otherwise shrink to a line. If even the best run misses the SLO, that multiple is of its value.
 const (
 	beyondSLO, farthestLatency   = 1.5, 3
-	beyondMisses, mostMisses     = 4, 10
+	beyondMisses, farthestMisses = 4, 10
 	beyondCapacity, farthestLoad = 1.3, 8
 )
 
-// reach returns the end of the axis of the load.
-func reach(setups []*setup, load float64) (end float64) {
-	for _, u := range setups {
-		if u.knee != nil && u.knee.Meets != nil {
-			end = max(end, beyondCapacity**u.knee.Meets)
+// loadAxisMax returns the end of the axis of the load.
+func loadAxisMax(setups []*setupResult, load float64) (end float64) {
+	for _, setup := range setups {
+		if setup.knee != nil && setup.knee.Meets != nil {
+			end = max(end, beyondCapacity**setup.knee.Meets)
 			continue
 		}
-		for _, p := range u.points {
+		for _, p := range setup.points {
 			if p.Purpose != study.Given && p.Load != nil {
 				end = max(end, *p.Load)
 			}
@@ -45,118 +45,118 @@ func reach(setups []*setup, load float64) (end float64) {
 // loadCharts holds what the charts of some setups that ran have in common.
 type loadCharts struct {
 	*checkedForm
-	setups []*setup
-	x      page.Axis
+	setups   []*setupResult
+	loadAxis page.Axis
 }
 
-// charts shows where each capacity ends, what the loads below it cost, and which latency is the cause.
-func charts(q *checkedForm, setups []*setup) g.Node {
-	c := loadCharts{checkedForm: q, setups: ran(setups)}
-	if len(c.setups) == 0 || q.isBatch() {
+// renderCharts shows where each capacity ends, what the loads below it cost, and which latency is the cause.
+func renderCharts(form *checkedForm, setups []*setupResult) g.Node {
+	c := loadCharts{checkedForm: form, setups: simulatedSetups(setups)}
+	if len(c.setups) == 0 || form.isBatch() {
 		return nil
 	}
-	c.x = page.Axis{Label: q.unit(), Max: reach(c.setups, q.load())}
-	if q.axis() == byConcurrency || q.axis() == byUsers {
-		c.x.Unit = "count"
+	c.loadAxis = page.Axis{Label: form.loadUnit(), Max: loadAxisMax(c.setups, form.userLoad())}
+	if form.loadKind() == byConcurrency || form.loadKind() == byUsers {
+		c.loadAxis.Unit = "count"
 	}
-	if q.load() > c.x.Max {
-		c.x.Label += "; your load of " + figure(q.load()) + " lies far to the right"
+	if form.userLoad() > c.loadAxis.Max {
+		c.loadAxis.Label += "; your load of " + formatExact(form.userLoad()) + " lies far to the right"
 	}
 	note := "The curves even out the noise between runs."
-	if q.get(ttftField) != "" && q.get(tpotField) != "" {
+	if form.get(ttftField) != "" && form.get(tpotField) != "" {
 		note = "A request must meet both times, so the capacity can end while TTFT and TPOT are each below their line. " + note
 	}
-	key := func(sample g.Node, text string) g.Node { return h.Span(h.Class("key"), sample, g.Text(text)) }
+	legend := func(sample g.Node, text string) g.Node { return h.Span(h.Class("key"), sample, g.Text(text)) }
 	return h.Section(h.Class("panel"),
-		page.Toolbar(key(chip(c.setups[0].letter), "capacity: the highest load that meets the SLO"), key(h.I(h.Class("dot")), "at your load"),
-			key(h.I(h.Class("slower")), "servers "+slowerLabel+", and their capacity")),
-		h.Div(h.Class("plots"), c.attainment(), c.cost(), c.latency("Time to first token", ttft, ttftField), c.latency("Time per output token", tpot, tpotField)),
+		page.Toolbar(legend(setupChip(c.setups[0].letter), "capacity: the highest load that meets the SLO"), legend(h.I(h.Class("dot")), "at your load"),
+			legend(h.I(h.Class("slower")), "servers "+slowerLabel+", and their capacity")),
+		h.Div(h.Class("plots"), c.attainmentChart(), c.costChart(), c.latencyChart("Time to first token", ttftMetric, ttftField), c.latencyChart("Time per output token", tpotMetric, tpotField)),
 		hint(note))
 }
 
-// chart draws a plot. The name of its SLO's line stands beside the title, where no curve can cross it.
-func chart(p page.Plot, slo string, notes ...g.Node) g.Node {
+// renderChart draws a plot. The name of its SLO's line stands beside the title, where no curve can cross it.
+func renderChart(p page.Plot, slo string, notes ...g.Node) g.Node {
 	return page.HTMLPlot(p, 440, 190, page.Paragraph("axis", p.X.Label), page.Paragraph("target", slo), g.Group(notes))
 }
 
-// againstLoad returns the plot of a measure, without its y axis, and the values at the user's load.
-func (c loadCharts) againstLoad(key, title string, m measure) (p page.Plot, atLoad []float64) {
-	p = page.Plot{Key: key, Title: title, Empty: "No request has this figure.", X: c.x, Here: &page.Rule{Label: "your load", At: c.load()}}
+// plotAgainstLoad returns the plot of a measure, without its y axis, and the values at the user's load.
+func (c loadCharts) plotAgainstLoad(key, title string, metric trialMetric) (p page.Plot, atLoad []float64) {
+	p = page.Plot{Key: key, Title: title, Empty: "No request has this figure.", X: c.loadAxis, Here: &page.Rule{Label: "your load", At: c.userLoad()}}
 	for _, slower := range []bool{true, false} {
-		for _, u := range c.setups {
-			if s := u.curve(m, slower, c.load()); s.Line != nil {
+		for _, setup := range c.setups {
+			if s := setup.curve(metric, slower, c.userLoad()); s.Line != nil {
 				p.Series = append(p.Series, s)
 			}
 		}
 	}
-	for _, u := range c.setups {
-		if value := m.of(*u.trialAtUserLoad()); value != nil {
+	for _, setup := range c.setups {
+		if value := metric.valueAt(*setup.trialAtUserLoad()); value != nil {
 			atLoad = append(atLoad, *value)
 		}
 	}
 	return p, atLoad
 }
 
-func (c loadCharts) attainment() g.Node {
+func (c loadCharts) attainmentChart() g.Node {
 	const margin = 0.04 // of the axis, so that a line along 100 % stays whole
-	p, atLoad := c.againstLoad("attainment", "Requests within the SLO", attainment)
+	plot, atLoad := c.plotAgainstLoad("attainment", "Requests within the SLO", attainmentMetric)
 	target := toNumber(c.get(attainField)) / 100
 	var notes g.Group
-	for _, u := range c.setups {
-		if u.sweep != nil { // a configuration may set what the field cannot hold
-			target = cmp.Or(u.sweep.Target.Attain, target)
+	for _, setup := range c.setups {
+		if setup.sweep != nil { // a configuration may set what the field cannot hold
+			target = cmp.Or(setup.sweep.Target.Attain, target)
 		}
-		points, knee := u.trials(false)
+		points, knee := setup.trialsByLoad(false)
 		if slices.ContainsFunc(points, func(p study.Point) bool {
-			return isAt(p, knee.Fails) && p.Overloaded && optional.Or(p.Attainment, 0) >= target
+			return isAtLoad(p, knee.Fails) && p.Overloaded && optional.Or(p.Attainment, 0) >= target
 		}) {
-			notes = append(notes, hint("Beyond its capacity, setup "+strings.ToUpper(u.letter)+" is overloaded: its queue keeps growing, so it misses the SLO even above the line."))
+			notes = append(notes, hint("Beyond its capacity, setup "+strings.ToUpper(setup.letter)+" is overloaded: its queue keeps growing, so it misses the SLO even above the line."))
 		}
 	}
-	allowed := max(1-target, 0.001)
+	allowedMisses := max(1-target, 0.001)
 	misses := 1 - slices.Min(append(atLoad, 1))
-	_, best := p.Extent(1)
-	span := min(max(beyondMisses*allowed, 1.15*misses), mostMisses*max(allowed, 1-best), 1)
-	p.Y = page.Axis{Unit: "share", From: 1 - span, Max: 1 + float64(margin*span)}
-	p.Floor = &page.Rule{At: target}
-	return chart(p, "SLO "+human.Percent(target), notes)
+	_, best := plot.Extent(1)
+	span := min(max(beyondMisses*allowedMisses, 1.15*misses), farthestMisses*max(allowedMisses, 1-best), 1)
+	plot.Y = page.Axis{Unit: "share", From: 1 - span, Max: 1 + float64(margin*span)}
+	plot.Floor = &page.Rule{At: target}
+	return renderChart(plot, "SLO "+human.Percent(target), notes)
 }
 
-func (c loadCharts) latency(title string, m measure, bound formField) g.Node {
-	p, atLoad := c.againstLoad(bound.name, title+", "+c.setups[0].trialAtUserLoad().Percentile, m)
-	p.Y.Unit = "ms"
-	ms := toNumber(c.get(bound))
-	if ms == 0 { // far beyond the capacity, a latency would dwarf those that matter
-		for _, s := range p.Series {
+func (c loadCharts) latencyChart(title string, metric trialMetric, limitField formField) g.Node {
+	plot, atLoad := c.plotAgainstLoad(limitField.name, title+", "+c.setups[0].trialAtUserLoad().Percentile, metric)
+	plot.Y.Unit = "ms"
+	limitMs := toNumber(c.get(limitField))
+	if limitMs == 0 { // far beyond the capacity, a latency would dwarf those that matter
+		for _, s := range plot.Series {
 			for _, mark := range s.Marks {
-				p.Y.Max = max(p.Y.Max, beyondSLO*mark.At[1])
+				plot.Y.Max = max(plot.Y.Max, beyondSLO*mark.At[1])
 			}
 		}
-		return chart(p, "")
+		return renderChart(plot, "")
 	}
-	best, _ := p.Extent(1)
-	p.Y.Max = min(max(beyondSLO*ms, 1.1*slices.Max(append(atLoad, 0))), farthestLatency*max(ms, best))
-	p.Limit = &page.Rule{At: ms}
-	return chart(p, "SLO "+human.Bound(ms))
+	best, _ := plot.Extent(1)
+	plot.Y.Max = min(max(beyondSLO*limitMs, 1.1*slices.Max(append(atLoad, 0))), farthestLatency*max(limitMs, best))
+	plot.Limit = &page.Rule{At: limitMs}
+	return renderChart(plot, "SLO "+human.Bound(limitMs))
 }
 
-func (c loadCharts) cost() g.Node {
-	p := page.Plot{
+func (c loadCharts) costChart() g.Node {
+	plot := page.Plot{
 		Key: "cost", Title: "Cost of a million output tokens", Y: page.Axis{Unit: page.USD, Log: true},
 		X: page.Axis{Label: "tokens/s per user, at the loads that meet the SLO"},
 	}
 	var missing []string
-	for _, u := range c.setups {
-		name := "Setup " + strings.ToUpper(u.letter)
-		if s := u.tradeOff(c.load()); s.Line != nil {
-			p.Series = append(p.Series, s)
-		} else if optional.Or(u.trialAtUserLoad().USDPerHour, 0) == 0 {
+	for _, setup := range c.setups {
+		name := "Setup " + strings.ToUpper(setup.letter)
+		if s := setup.costCurve(c.userLoad()); s.Line != nil {
+			plot.Series = append(plot.Series, s)
+		} else if optional.Or(setup.trialAtUserLoad().USDPerHour, 0) == 0 {
 			missing = append(missing, name+" has no price: enter its “"+priceField.label+"”.")
-		} else if u.ended() {
+		} else if setup.hasEnded() {
 			missing = append(missing, name+" has no curve, because this chart shows only loads that meet the SLO.")
 		}
 	}
-	p.Empty = strings.Join(missing, " ")
-	p.X.From, _ = p.Extent(0)
-	return chart(p, "", hint(p.Empty))
+	plot.Empty = strings.Join(missing, " ")
+	plot.X.From, _ = plot.Extent(0)
+	return renderChart(plot, "", hint(plot.Empty))
 }

@@ -11,24 +11,24 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/study"
 )
 
-// measure is a figure of a trial that more load makes worse.
-type measure struct {
-	of    func(study.Point) *float64
-	worse float64 // 1 if it rises with the load, and −1 if it falls
+// trialMetric is a figure of a trial that more load makes worse.
+type trialMetric struct {
+	valueAt   func(study.Point) *float64
+	worseSign float64 // 1 if it rises with the load, and −1 if it falls
 }
 
 var (
-	attainment = measure{func(p study.Point) *float64 { return p.Attainment }, -1}
-	ttft       = measure{func(p study.Point) *float64 { return p.TTFTMs }, 1}
-	tpot       = measure{func(p study.Point) *float64 { return p.TPOTMs }, 1}
+	attainmentMetric = trialMetric{func(p study.Point) *float64 { return p.Attainment }, -1}
+	ttftMetric       = trialMetric{func(p study.Point) *float64 { return p.TTFTMs }, 1}
+	tpotMetric       = trialMetric{func(p study.Point) *float64 { return p.TPOTMs }, 1}
 )
 
-// colour returns the setup's place among the colours of runs.
-func (u *setup) colour() int { return slices.Index(letters, u.letter) + 1 }
+// colourIndex returns the setup's place among the colours of runs.
+func (u *setupResult) colourIndex() int { return slices.Index(allSetupLetters, u.letter) + 1 }
 
-// trials returns the trials by rising load, and their knee, which may be empty. Of two trials at one load it takes the
+// trialsByLoad returns the trials by rising load, and their knee, which may be empty. Of two trials at one load it takes the
 // later, which is the longer run.
-func (u *setup) trials(slower bool) ([]study.Point, *study.Knee) {
+func (u *setupResult) trialsByLoad(slower bool) ([]study.Point, *study.Knee) {
 	points := lists.Filter(u.points, func(p study.Point) bool { return p.Slower == slower && p.Load != nil })
 	slices.Reverse(points)
 	slices.SortStableFunc(points, func(a, b study.Point) int { return cmp.Compare(*a.Load, *b.Load) })
@@ -39,18 +39,18 @@ func (u *setup) trials(slower bool) ([]study.Point, *study.Knee) {
 	return slices.CompactFunc(points, func(a, b study.Point) bool { return *a.Load == *b.Load }), knee
 }
 
-func (m measure) isKnown(p study.Point) bool { return m.of(p) != nil }
+func (m trialMetric) isKnown(p study.Point) bool { return m.valueAt(p) != nil }
 
-func isAt(p study.Point, load *float64) bool { return *p.Load == optional.Or(load, 0) }
+func isAtLoad(p study.Point, load *float64) bool { return *p.Load == optional.Or(load, 0) }
 
 // marks returns the mark of a trial at the capacity or at the user's load, or none.
-func (u *setup) marks(p study.Point, at [2]float64, knee *study.Knee, load float64) []page.Mark {
-	mark := page.Mark{Run: u.colour(), At: at, Hollow: p.Slower}
+func (u *setupResult) marks(p study.Point, xy [2]float64, knee *study.Knee, load float64) []page.Mark {
+	mark := page.Mark{Run: u.colourIndex(), At: xy, Hollow: p.Slower}
 	switch {
-	case isAt(p, knee.Meets) && !p.Slower:
+	case isAtLoad(p, knee.Meets) && !p.Slower:
 		mark.Name = "capacity"
 		mark.Letter = strings.ToUpper(u.letter)
-	case isAt(p, knee.Meets), isAt(p, &load) && !p.Slower:
+	case isAtLoad(p, knee.Meets), isAtLoad(p, &load) && !p.Slower:
 	default:
 		return nil
 	}
@@ -58,29 +58,29 @@ func (u *setup) marks(p study.Point, at [2]float64, knee *study.Knee, load float
 }
 
 // curve returns a measure against the load. It passes through the trials that the setup's verdict and capacity rest on.
-func (u *setup) curve(m measure, slower bool, load float64) page.Series {
-	const decisive = 1e9
-	s := page.Series{Colour: u.colour(), Run: u.colour(), Uncertain: slower}
-	points, knee := u.trials(slower)
+func (u *setupResult) curve(metric trialMetric, slower bool, load float64) page.Series {
+	const pinnedWeight = 1e9
+	series := page.Series{Colour: u.colourIndex(), Run: u.colourIndex(), Uncertain: slower}
+	points, knee := u.trialsByLoad(slower)
 	var weights []float64
-	for _, p := range lists.Filter(points, m.isKnown) {
-		at := [2]float64{*p.Load, *m.of(p)}
-		s.Line = append(s.Line, at)
-		s.Marks = append(s.Marks, u.marks(p, at, knee, load)...)
+	for _, p := range lists.Filter(points, metric.isKnown) {
+		xy := [2]float64{*p.Load, *metric.valueAt(p)}
+		series.Line = append(series.Line, xy)
+		series.Marks = append(series.Marks, u.marks(p, xy, knee, load)...)
 		weight := 1.0
-		endsCapacity := m.worse == attainment.worse && isAt(p, knee.Fails)
-		if isAt(p, knee.Meets) || isAt(p, &load) || endsCapacity {
-			weight = decisive
+		endsCapacity := metric.worseSign == attainmentMetric.worseSign && isAtLoad(p, knee.Fails)
+		if isAtLoad(p, knee.Meets) || isAtLoad(p, &load) || endsCapacity {
+			weight = pinnedWeight
 		}
 		weights = append(weights, weight)
 	}
-	levelOut(s.Line, weights, m.worse)
-	return s
+	makeMonotonic(series.Line, weights, metric.worseSign)
+	return series
 }
 
-// levelOut makes a line monotonic in the direction of a sign. Trials at nearby loads have other requests, and so differ
+// makeMonotonic makes a line monotonic in the direction of a sign. Trials at nearby loads have other requests, and so differ
 // by chance: neighbours in the wrong order get their weighted mean (isotonic regression by pooling adjacent violators).
-func levelOut(line [][2]float64, weights []float64, sign float64) {
+func makeMonotonic(line [][2]float64, weights []float64, sign float64) {
 	for end := range line {
 		start := end
 		sum, weight := float64(weights[end]*line[end][1]), weights[end]
@@ -95,20 +95,20 @@ func levelOut(line [][2]float64, weights []float64, sign float64) {
 	}
 }
 
-// tradeOff returns the price of output tokens against a user's speed, at the loads that meet the SLO. Its line joins the
+// costCurve returns the price of output tokens against a user's speed, at the loads that meet the SLO. Its line joins the
 // trials than which no other is both faster and cheaper.
-func (u *setup) tradeOff(load float64) page.Series {
-	s := page.Series{Colour: u.colour(), Run: u.colour()}
-	points, knee := u.trials(false)
+func (u *setupResult) costCurve(load float64) page.Series {
+	s := page.Series{Colour: u.colourIndex(), Run: u.colourIndex()}
+	points, knee := u.trialsByLoad(false)
 	for _, p := range points {
-		isWithinCapacity := *p.Load <= optional.Or(knee.Meets, 0) || isAt(p, &load) && u.meets()
-		hasFigures := p.PerUser != nil && optional.Or(p.USDPerMillion, 0) > 0
-		if isWithinCapacity && optional.Or(p.Meets, false) && hasFigures {
-			at := [2]float64{*p.PerUser, *p.USDPerMillion}
-			s.Line = append(s.Line, at)
-			s.Marks = append(s.Marks, u.marks(p, at, knee, load)...)
+		isWithinCapacity := *p.Load <= optional.Or(knee.Meets, 0) || isAtLoad(p, &load) && u.meetsSLO()
+		hasMetrics := p.PerUser != nil && optional.Or(p.USDPerMillion, 0) > 0
+		if isWithinCapacity && optional.Or(p.Meets, false) && hasMetrics {
+			xy := [2]float64{*p.PerUser, *p.USDPerMillion}
+			s.Line = append(s.Line, xy)
+			s.Marks = append(s.Marks, u.marks(p, xy, knee, load)...)
 		}
 	}
-	s.Line = study.Pareto(s.Line, func(at [2]float64) (speed, cost float64) { return at[0], at[1] })
+	s.Line = study.Pareto(s.Line, func(xy [2]float64) (speed, cost float64) { return xy[0], xy[1] })
 	return s
 }

@@ -22,10 +22,10 @@ const noisy = `{"deployments":[{}],"knees":[{"meets":3,"fails":4,"slower":{"meet
 	{"load":8,"purpose":"given","status":"ok","gpus":1,"meets":false,"attainment":0.7,"ttft_ms":900,"tokens_per_s_per_user":9,"usd_per_million_output_tokens":1},
 	{"load":1,"slower":true,"meets":true,"attainment":0.97},{"load":2,"slower":true,"meets":false,"attainment":0.9}]}`
 
-func noisySetup(t *testing.T) *setup {
+func noisySetup(t *testing.T) *setupResult {
 	var s study.Sweep
 	check(t, json.Unmarshal([]byte(noisy), &s))
-	return &setup{letter: "a", points: s.Points, knee: &s.Knees[0]}
+	return &setupResult{letter: "a", points: s.Points, knee: &s.Knees[0]}
 }
 
 func rounded(line [][2]float64) [][2]float64 {
@@ -37,20 +37,20 @@ func rounded(line [][2]float64) [][2]float64 {
 
 func TestACurveGoesOnToTheUsersLoadWithoutAZigzag(t *testing.T) {
 	u := noisySetup(t)
-	expect.Equal(t, "TTFT", rounded(u.curve(ttft, false, 8).Line), [][2]float64{{1, 200}, {2, 200}, {3, 400}, {4, 500}, {5, 600}, {8, 900}})
-	s := u.curve(attainment, false, 8)
+	expect.Equal(t, "TTFT", rounded(u.curve(ttftMetric, false, 8).Line), [][2]float64{{1, 200}, {2, 200}, {3, 400}, {4, 500}, {5, 600}, {8, 900}})
+	s := u.curve(attainmentMetric, false, 8)
 	expect.Equal(t, "attainment", rounded(s.Line), [][2]float64{{1, 1}, {2, 0.99}, {3, 0.96}, {4, 0.94}, {5, 0.94}, {8, 0.7}})
 	expect.Equal(t, "marks", s.Marks, []page.Mark{{Run: 1, At: [2]float64{3, 0.96}, Name: "capacity", Letter: "A"}, {Run: 1, At: [2]float64{8, 0.7}}})
 }
 
 func TestSlowerServersAreDashedAndHaveTheirOwnCapacity(t *testing.T) {
-	s := noisySetup(t).curve(attainment, true, 2)
+	s := noisySetup(t).curve(attainmentMetric, true, 2)
 	expect.Same(t, "dashed", s.Uncertain, true)
 	expect.Equal(t, "marks", s.Marks, []page.Mark{{Run: 1, At: [2]float64{1, 0.97}, Hollow: true}})
 }
 
 func TestOnlyLoadsWithinTheCapacityHaveACost(t *testing.T) {
-	expect.Equal(t, "line", noisySetup(t).tradeOff(8).Line, [][2]float64{{40, 3}, {50, 5}, {60, 9}})
+	expect.Equal(t, "line", noisySetup(t).costCurve(8).Line, [][2]float64{{40, 3}, {50, 5}, {60, 9}})
 }
 
 func TestTheFirstChartSaysWhyACapacityEnds(t *testing.T) {

@@ -12,157 +12,157 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/study"
 )
 
-// drop puts the files of one drop into a form.
-type drop struct {
+// fileDrop puts the files of one drop into a form.
+type fileDrop struct {
 	formValues
-	server *Server
-	typed  []string // the fields that the user has filled, even if with the value of the example
-	letter string   // the setup that takes a server
-	filled []string // the slots that have got a file
-	said   []string
+	server      *Server
+	typedFields []string // the fields that the user has filled, even if with the value of the example
+	setupLetter string   // the setup that takes a server
+	filledSlots []string // the slots that have got a file
+	remarks     []string
 }
 
-// take answers with the values that a form has with some uploads, and with remarks on those.
-func (s *Server) take(w http.ResponseWriter, r *http.Request) {
+// handleTake answers with the values that a form has with some uploads, and with remarks on those.
+func (s *Server) handleTake(w http.ResponseWriter, r *http.Request) {
 	if !parseForm(w, r) {
 		return
 	}
 	query := r.URL.Query()
-	d := drop{formValues: maps.Clone(formValues(r.PostForm)), server: s, typed: query["typed"], letter: query.Get("card")}
-	if !slices.Contains(letters, d.letter) {
-		d.letter = d.freeSetup()
+	d := fileDrop{formValues: maps.Clone(formValues(r.PostForm)), server: s, typedFields: query["typed"], setupLetter: query.Get("card")}
+	if !slices.Contains(allSetupLetters, d.setupLetter) {
+		d.setupLetter = d.freeSetup()
 	}
 	// A later kind completes or overrides what an earlier one has put into the fields.
 	for _, kind := range []string{logFile, benchmarkFile, logExcerpt, deploymentFile, engineLog, scriptFile, settingsFile, modelFile, fittedFile} {
 		for _, id := range query["id"] {
 			if file, _ := s.uploads.get(id); file.kind == kind {
-				d.take(id, file)
+				d.applyUpload(id, file)
 			}
 		}
 	}
-	maps.DeleteFunc(d.formValues, func(name string, now []string) bool { return slices.Equal(now, r.PostForm[name]) })
+	maps.DeleteFunc(d.formValues, func(name string, values []string) bool { return slices.Equal(values, r.PostForm[name]) })
 	w.Header().Set("Content-Type", "application/json")
-	_ = json.NewEncoder(w).Encode(map[string]string{"set": url.Values(d.formValues).Encode(), "remark": strings.Join(d.said, "\n")}) // it fails only if the browser has left
+	_ = json.NewEncoder(w).Encode(map[string]string{"set": url.Values(d.formValues).Encode(), "remark": strings.Join(d.remarks, "\n")}) // it fails only if the browser has left
 }
 
-func (d *drop) isMissing(id string) bool {
+func (d *fileDrop) isMissing(id string) bool {
 	_, ok := d.server.uploads.get(id)
 	return !ok
 }
 
 // freeSetup returns the setup that waits for a file. Or else it is the first, unless that has a server already.
-func (d *drop) freeSetup() string {
+func (d *fileDrop) freeSetup() string {
 	inputs := func(setupLetter string) []string {
-		return slices.Concat(d.ids(serverSlot.forSetup(setupLetter)), d.ids(settingsSlot.forSetup(setupLetter)))
+		return slices.Concat(d.uploadIDs(serverSlot.forSetup(setupLetter)), d.uploadIDs(settingsSlot.forSetup(setupLetter)))
 	}
-	for _, setupLetter := range d.letters() {
+	for _, setupLetter := range d.setupLetters() {
 		if slices.ContainsFunc(inputs(setupLetter), d.isMissing) {
 			return setupLetter
 		}
 	}
-	if first := letters[0]; d.line(first) == "" && len(inputs(first)) == 0 {
+	if first := allSetupLetters[0]; d.launchLine(first) == "" && len(inputs(first)) == 0 {
 		return first
 	}
 	return d.nextLetter()
 }
 
-func (d *drop) isExample(f formField) bool {
-	return d.get(f) == f.example && !slices.Contains(d.typed, f.name)
+func (d *fileDrop) hasExampleValue(f formField) bool {
+	return d.get(f) == f.example && !slices.Contains(d.typedFields, f.name)
 }
 
 // clearExamples empties the fields whose values are not the user's.
-func (d *drop) clearExamples(fields ...formField) {
-	for _, f := range lists.Filter(fields, d.isExample) {
+func (d *fileDrop) clearExamples(fields ...formField) {
+	for _, f := range lists.Filter(fields, d.hasExampleValue) {
 		d.set(f, "")
 	}
 }
 
-// add puts an upload into a slot. It reports whether that is news, rather than the return of a missing file.
-func (d *drop) add(to slot, id string, file upload) (isNew bool) {
-	ids := d.ids(to)
+// addToSlot puts an upload into a slot. It reports whether that is news, rather than the return of a missing file.
+func (d *fileDrop) addToSlot(slot uploadSlot, id string, file upload) (isNew bool) {
+	ids := d.uploadIDs(slot)
 	for _, other := range ids {
-		if old, _ := d.server.uploads.get(other); old.name == file.name && old.sum == file.sum {
-			d.said = append(d.said, file.name+" is here already, and counts once.")
+		if old, _ := d.server.uploads.get(other); old.name == file.name && old.checksum == file.checksum {
+			d.remarks = append(d.remarks, file.name+" is here already, and counts once.")
 			return false
 		}
 	}
-	missing := slices.IndexFunc(ids, d.isMissing)
+	missingIndex := slices.IndexFunc(ids, d.isMissing)
 	switch {
-	case missing >= 0:
-		ids[missing] = id
-	case to.single && !slices.Contains(d.filled, to.name):
+	case missingIndex >= 0:
+		ids[missingIndex] = id
+	case slot.holdsOneFile && !slices.Contains(d.filledSlots, slot.name):
 		ids = []string{id}
 	default:
 		ids = append(ids, id)
 	}
-	d.filled = append(d.filled, to.name)
-	d.set(to.formField, strings.Join(ids, ","))
-	return missing < 0
+	d.filledSlots = append(d.filledSlots, slot.name)
+	d.set(slot.formField, strings.Join(ids, ","))
+	return missingIndex < 0
 }
 
-func (d *drop) take(id string, file upload) {
-	if file.hasRequests && slices.ContainsFunc(d.ids(logSlot), d.isMissing) {
-		d.add(logSlot, id, file)
+func (d *fileDrop) applyUpload(id string, file upload) {
+	if file.hasRequests && slices.ContainsFunc(d.uploadIDs(logSlot), d.isMissing) {
+		d.addToSlot(logSlot, id, file)
 	}
 	switch file.kind {
 	case logFile:
 		isFirst := !d.hasLog()
-		if d.add(logSlot, id, file) && isFirst && d.isExample(axisField) {
-			d.set(axisField, file.naturalAxis())
+		if d.addToSlot(logSlot, id, file) && isFirst && d.hasExampleValue(loadKindField) {
+			d.set(loadKindField, file.defaultLoadKind())
 		}
 	case benchmarkFile, logExcerpt:
-		d.add(benchmarkSlot, id, file)
+		d.addToSlot(benchmarkSlot, id, file)
 	case modelFile:
-		if d.isExample(modelField) && d.get(modelSlot.formField) == "" {
-			d.clearExamples(tpField.forSetup(letters[0]))
+		if d.hasExampleValue(modelField) && d.get(modelSlot.formField) == "" {
+			d.clearExamples(tpField.forSetup(allSetupLetters[0]))
 		}
-		if d.add(modelSlot, id, file) && !slices.ContainsFunc(d.letters(), d.takesModel) {
-			d.set(renameField.forSetup(letters[0]), "on")
+		if d.addToSlot(modelSlot, id, file) && !slices.ContainsFunc(d.setupLetters(), d.usesFormModel) {
+			d.set(useFormModelField.forSetup(allSetupLetters[0]), "on")
 		}
 	case fittedFile:
-		if d.add(fittedSlot, id, file) && file.model != "" {
-			d.yieldTo(file)
-			maps.Copy(d.formValues, d.scopeOf(file))
+		if d.addToSlot(fittedSlot, id, file) && file.fittedModel != "" {
+			d.clearExamplesFor(file)
+			maps.Copy(d.formValues, d.fitScope(file))
 		}
 	case settingsFile:
-		d.takeSettings(file)
+		d.applyConfig(file)
 	default:
-		d.clearSetup(serverSlot.forSetup(d.letter))
-		d.add(serverSlot.forSetup(d.letter), id, file)
+		d.clearSetup(serverSlot.forSetup(d.setupLetter))
+		d.addToSlot(serverSlot.forSetup(d.setupLetter), id, file)
 	}
 }
 
-// naturalAxis returns the kind of load that a log can answer.
-func (u upload) naturalAxis() string {
+// defaultLoadKind returns the kind of load that a log can answer.
+func (u upload) defaultLoadKind() string {
 	switch {
-	case u.calls > u.tasks && u.tasks < fewTasks:
+	case u.numCalls > u.numTasks && u.numTasks < fewTasks:
 		return byUsers
-	case u.untimed && u.unknown == nil:
+	case u.lacksTimes && u.missingRoles == nil:
 		return byRate
 	}
 	return byScale
 }
 
-// yieldTo empties the fields in which the example would override the server of a correction.
-func (d *drop) yieldTo(correction upload) {
-	isOwnModel := !d.isExample(modelField) && d.get(modelField) != ""
-	if isOwnModel && !d.server.catalogue.isSameModel(d.get(modelField), correction.model) {
+// clearExamplesFor empties the fields in which the example would override the server of a correction.
+func (d *fileDrop) clearExamplesFor(correction upload) {
+	userChoseModel := !d.hasExampleValue(modelField) && d.get(modelField) != ""
+	if userChoseModel && !d.server.catalogue.isSameModel(d.get(modelField), correction.fittedModel) {
 		return
 	}
 	d.clearExamples(modelField)
-	for _, setupLetter := range d.letters() {
+	for _, setupLetter := range d.setupLetters() {
 		d.clearExamples(tpField.forSetup(setupLetter), instancesField.forSetup(setupLetter))
-		if gpuNamed(correction.gpu) != gpuField.example {
+		if gpuNamed(correction.fittedGPU) != gpuField.example {
 			d.clearExamples(gpuField.forSetup(setupLetter), priceField.forSetup(setupLetter))
 		}
 	}
 }
 
 // clearSetup makes room for the first file of a server, unless the setup waits for it. The user's GPU and price stay.
-func (d *drop) clearSetup(to slot) {
-	setupLetter := d.letter
-	hasBegun := slices.Contains(d.filled, serverSlot.forSetup(setupLetter).name) || slices.Contains(d.filled, settingsSlot.forSetup(setupLetter).name)
-	if hasBegun || slices.ContainsFunc(d.ids(to), d.isMissing) {
+func (d *fileDrop) clearSetup(slot uploadSlot) {
+	setupLetter := d.setupLetter
+	hasBegun := slices.Contains(d.filledSlots, serverSlot.forSetup(setupLetter).name) || slices.Contains(d.filledSlots, settingsSlot.forSetup(setupLetter).name)
+	if hasBegun || slices.ContainsFunc(d.uploadIDs(slot), d.isMissing) {
 		return
 	}
 	for _, f := range slices.Concat(setupFields, sourceFields) {
@@ -174,23 +174,23 @@ func (d *drop) clearSetup(to slot) {
 	}
 }
 
-func (d *drop) takeSettings(file upload) {
-	if slices.Contains(d.filled, settingsSlot.forSetup(d.letter).name) {
-		d.letter = d.nextLetter()
+func (d *fileDrop) applyConfig(file upload) {
+	if slices.Contains(d.filledSlots, settingsSlot.forSetup(d.setupLetter).name) {
+		d.setupLetter = d.nextLetter()
 	}
-	to := settingsSlot.forSetup(d.letter)
-	if slices.Contains(d.filled, to.name) {
-		d.said = append(d.said, file.name+" is not used, because all setups are taken.")
+	slot := settingsSlot.forSetup(d.setupLetter)
+	if slices.Contains(d.filledSlots, slot.name) {
+		d.remarks = append(d.remarks, file.name+" is not used, because all setups are taken.")
 		return
 	}
-	d.clearSetup(to)
+	d.clearSetup(slot)
 	d.clearExamples(modelField)
-	d.filled = append(d.filled, to.name)
-	hasTrace := slices.ContainsFunc(file.settings, func(m study.Member) bool { return m.Key == "trace.path" })
+	d.filledSlots = append(d.filledSlots, slot.name)
+	hasTrace := slices.ContainsFunc(file.settings, func(setting study.Member) bool { return setting.Key == "trace.path" })
 	if hasTrace {
-		d.set(axisField, byScale)
+		d.set(loadKindField, byScale)
 	}
-	if unused := d.server.takeSettings(d.formValues, d.letter, file); unused != nil {
-		d.said = append(d.said, "The page writes no files, so it does not use "+strings.Join(unused, ", ")+" of "+file.name+".")
+	if unused := d.server.importConfig(d.formValues, d.setupLetter, file); unused != nil {
+		d.remarks = append(d.remarks, "The page writes no files, so it does not use "+strings.Join(unused, ", ")+" of "+file.name+".")
 	}
 }

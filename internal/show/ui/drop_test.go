@@ -130,7 +130,7 @@ func TestFilesOfTheCommandLineAreRefusedByName(t *testing.T) {
 
 func TestAdviceIsLeftOutOfAFinding(t *testing.T) {
 	remedy := advice.On("trace.column", "(use --column cached=a, or none in place of a name)")
-	got := formValues{}.namedFields("a").inOwnWords("unread: a "+remedy.Text+".", remedy)
+	got := formValues{}.namedFields("a").rewordForPage("unread: a "+remedy.Text+".", remedy)
 	if got != "unread: a." {
 		t.Error(got)
 	}

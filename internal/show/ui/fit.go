@@ -21,72 +21,72 @@ const fittedName = "fitted.json" // in the commands that are shown
 
 // usesFit reports whether there is a fitted model, and a setup takes it.
 func (q *checkedForm) usesFit(setupLetter string) bool {
-	return q.files[fittedFile] != nil && q.get(unfittedField.forSetup(setupLetter)) == ""
+	return q.filesBySlot[fittedFile] != nil && q.get(skipFitField.forSetup(setupLetter)) == ""
 }
 
 // withFit adds the fitted model. A setup that does without it still serves the model that it names.
 func (q *checkedForm) withFit(c command, setupLetter string) command {
-	lacksModel := q.takesModel(setupLetter) && q.model == "" && q.files[modelFile] == nil
+	lacksModel := q.usesFormModel(setupLetter) && q.modelName == "" && q.filesBySlot[modelFile] == nil
 	if q.usesFit(setupLetter) {
-		return c.withFiles("--fitted=", q.files[fittedFile]...)
-	} else if lacksModel && q.isCorrected() {
-		return c.with(modelField.argument(q.files[fittedFile][0].model))
+		return c.withFiles("--fitted=", q.filesBySlot[fittedFile]...)
+	} else if lacksModel && q.hasCorrection() {
+		return c.withArgs(modelField.formatArg(q.filesBySlot[fittedFile][0].fittedModel))
 	}
 	return c
 }
 
-// scopeOf returns the fields that say which setups take a new fit. One whose description is in doubt may reflect a
+// fitScope returns the fields that say which setups take a new fit. One whose description is in doubt may reflect a
 // fault of one machine, so it is not carried to other GPUs.
-func (v formValues) scopeOf(fitted upload) formValues {
+func (v formValues) fitScope(fitted upload) formValues {
 	scope := formValues{}
-	for _, setupLetter := range v.letters() {
-		scope.set(unfittedField.forSetup(setupLetter), "")
-		gpu, measured := gpuNamed(v.get(gpuField.forSetup(setupLetter))), gpuNamed(fitted.gpu)
-		isOther := gpu != "" && measured != "" && gpu != measured
-		if fitted.isDoubted && isOther {
-			scope.set(unfittedField.forSetup(setupLetter), "on")
+	for _, setupLetter := range v.setupLetters() {
+		scope.set(skipFitField.forSetup(setupLetter), "")
+		gpu, measuredGPU := gpuNamed(v.get(gpuField.forSetup(setupLetter))), gpuNamed(fitted.fittedGPU)
+		isOtherGPU := gpu != "" && measuredGPU != "" && gpu != measuredGPU
+		if fitted.hasConfigWarning && isOtherGPU {
+			scope.set(skipFitField.forSetup(setupLetter), "on")
 		}
 	}
 	return scope
 }
 
 // offerFit fits the first setup to benchmarks, and returns the panel that gives the cards that correction.
-func (s *Server) offerFit(ctx context.Context, q *checkedForm, benchmarks []upload, loads []measuredLoad) g.Node {
+func (s *Server) offerFit(ctx context.Context, form *checkedForm, benchmarks []upload, loads []measuredLoad) g.Node {
 	const title = "The predictions below do not use your measurement yet"
-	setupLetter := letters[0]
-	c := q.server("fit", setupLetter, except(setupFields, priceField)...).withFiles("", benchmarks...)
-	id := fmt.Sprintf("%.16x", sha256.Sum256([]byte(c.key())))
-	file, isKept := s.uploads.get(id)
-	if !isKept {
+	setupLetter := allSetupLetters[0]
+	c := form.serverCommand("fit", setupLetter, withoutFields(setupFields, priceField)...).withFiles("", benchmarks...)
+	id := fmt.Sprintf("%.16x", sha256.Sum256([]byte(c.cacheKey())))
+	file, isCached := s.uploads.get(id)
+	if !isCached {
 		var err error
-		file, err = s.fit(ctx, c)
+		file, err = s.runFit(ctx, c)
 		if err != nil {
-			return banner(title, q.renderCommandError(setupLetter, asRefusal(err)), nil, *file.origin)
+			return banner(title, form.renderCommandError(setupLetter, asCommandError(err)), nil, *file.fitCommand)
 		}
-		s.uploads.put(id, file, leastUploadBytes)
+		s.uploads.put(id, file, minUploadBytes)
 	}
-	set := q.scopeOf(file)
-	set.set(fittedSlot.formField, id)
+	changes := form.fitScope(file)
+	changes.set(fittedSlot.formField, id)
 	text := "If setup A is the server that you measured, Reprise can fit its speed to the benchmark."
-	if filled := q.completeTraffic(set, loads); filled != nil {
+	if filled := form.completeTraffic(changes, loads); filled != nil {
 		text += " Your traffic has the benchmark’s mean lengths, so this also takes " + page.ListOf(filled) + " from the benchmark."
 	}
-	return banner(title, paragraph(text), setter("Use the measured speed", url.Values(set), h.Class("primary")), *file.origin)
+	return banner(title, paragraph(text), setFieldsButton("Use the measured speed", url.Values(changes), h.Class("primary")), *file.fitCommand)
 }
 
 // completeTraffic adds to set what a benchmark knows of the fields that the user has left open, and returns their labels.
 // Only a benchmark with the user's mean lengths, within a tenth, says something of the user's traffic.
-func (q *checkedForm) completeTraffic(set formValues, loads []measuredLoad) (labels []string) {
+func (q *checkedForm) completeTraffic(changes formValues, loads []measuredLoad) (labels []string) {
 	for _, l := range loads {
-		measured := l.fields(q.axis())
+		measured := l.trafficValues(q.loadKind())
 		isNear := func(f formField) bool { return math.Abs(toNumber(measured.get(f))/toNumber(q.get(f))-1) <= 0.1 }
 		if !isNear(inputField) || !isNear(outputField) {
 			continue
 		}
 		for _, f := range []formField{spreadField, burstsField, prefixField, contentField} {
 			isOpen := q.get(f) == "" && (f.name != prefixField.name || q.get(cachedField) == "")
-			if isOpen && includes(q.trafficFields(), f) && measured.get(f) != "" {
-				set.set(f, measured.get(f))
+			if isOpen && containsField(q.trafficFields(), f) && measured.get(f) != "" {
+				changes.set(f, measured.get(f))
 				labels = append(labels, "“"+f.label+"”")
 			}
 		}
@@ -95,18 +95,18 @@ func (q *checkedForm) completeTraffic(set formValues, loads []measuredLoad) (lab
 	return labels
 }
 
-// fit runs that command, and returns its correction as if it had been uploaded.
-func (s *Server) fit(ctx context.Context, c command) (upload, error) {
-	file := upload{name: fittedName, path: filepath.Join(s.dir, rand.Text()), origin: new(c.with("--out=" + fittedName))}
-	c.out = file.path
-	if _, err := s.program.output(ctx, c.with("--out="+c.out, "--json"), nil); err != nil {
+// runFit runs that command, and returns its correction as if it had been uploaded.
+func (s *Server) runFit(ctx context.Context, c command) (upload, error) {
+	file := upload{name: fittedName, path: filepath.Join(s.tempDir, rand.Text()), fitCommand: new(c.withArgs("--out=" + fittedName))}
+	c.outPath = file.path
+	if _, err := s.executor.runCommand(ctx, c.withArgs("--out="+c.outPath, "--json"), nil); err != nil {
 		os.Remove(file.path)
 		return file, err
 	}
 	text, err := os.ReadFile(file.path)
 	if err == nil { // its findings name the benchmarks
-		text = command{files: ofKind(c.files, benchmarkFile)}.named(text)
-		err = cmp.Or(os.WriteFile(file.path, text, 0o600), s.identify(ctx, &file))
+		text = command{files: filesOfKind(c.files, benchmarkFile)}.restoreFileNames(text)
+		err = cmp.Or(os.WriteFile(file.path, text, 0o600), s.identifyUpload(ctx, &file))
 	}
 	return file, err
 }

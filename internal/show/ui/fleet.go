@@ -29,129 +29,129 @@ func banner(title string, content, actions g.Node, commands ...command) g.Node {
 
 func paragraph(text string) g.Node { return g.If(text != "", h.P(g.Text(text))) }
 
-// fleet searches for the cheapest fleet, and counts the trials as they end.
-func (s *Server) fleet(ctx context.Context, q *checkedForm, send func(domUpdates)) {
+// streamFleetSearch searches for the cheapest fleet, and counts the trials as they end.
+func (s *Server) streamFleetSearch(ctx context.Context, form *checkedForm, send func(domUpdates)) {
 	send(domUpdates{"fleet": banner("Searching for the cheapest fleet…", h.P(h.ID("trials"), g.Text("Waiting for the results of the setups")),
 		g.Group{h.Progress(h.Aria("label", "Searching")), button("Stop", h.ID("stop"))})})
-	var cards []*setup
-	for _, setupLetter := range q.letters() {
-		cards = append(cards, s.simulated(ctx, q, setupLetter))
+	var cards []*setupResult
+	for _, setupLetter := range form.setupLetters() {
+		cards = append(cards, s.simulateSetup(ctx, form, setupLetter))
 	}
 	if ctx.Err() != nil {
 		return
 	}
-	if f, why := q.neededToSearch(cards); why != "" {
-		send(domUpdates{"fleet": banner("The search needs one more value", paragraph(why), goTo(f))})
+	if f, why := form.missingSearchField(cards); why != "" {
+		send(domUpdates{"fleet": banner("The search needs one more value", paragraph(why), goToButton(f))})
 		return
 	}
-	o := outcome{checkedForm: q, cards: cards}
-	for _, one := range q.searches(cards) {
-		best, least := "", math.Inf(1)
-		if u := o.best(); u != nil {
-			best = u.size()
-			least = cmp.Or(u.cost())
+	outcome := searchOutcome{checkedForm: form, cards: cards}
+	for _, search := range form.planSearches(cards) {
+		bestSize, bestCost := "", math.Inf(1)
+		if setup := outcome.best(); setup != nil {
+			bestSize = setup.sizeText()
+			bestCost = cmp.Or(setup.cost())
 		}
-		if one.costsMoreThan(least) {
-			o.skipped = page.AppendNew(o.skipped, strings.ToUpper(one.letter))
+		if search.costsMoreThan(bestCost) {
+			outcome.skippedSetups = page.AppendNew(outcome.skippedSetups, strings.ToUpper(search.setupLetter))
 			continue
 		}
-		o.searches = append(o.searches, one)
-		so := soFar{letter: one.letter, known: best, least: least}
-		s.search(ctx, one, func(e study.Event) { send(domUpdates{"trials": so.after(e)}) })
-		if one.hasWinner() {
-			o.winners = append(o.winners, s.confirm(ctx, one))
+		outcome.searches = append(outcome.searches, search)
+		progress := searchProgress{setupLetter: search.setupLetter, priorBestSize: bestSize, priorBestCost: bestCost}
+		s.runSearch(ctx, search, func(e study.Event) { send(domUpdates{"trials": progress.applyEvent(e)}) })
+		if search.hasWinner() {
+			outcome.winners = append(outcome.winners, s.confirmWinner(ctx, search))
 		}
 	}
-	send(domUpdates{"fleet": s.cheapest(&o)})
+	send(domUpdates{"fleet": s.renderCheapest(&outcome)})
 }
 
-// neededToSearch returns an empty field without which no fleet is the cheapest, and the reason.
-func (q *checkedForm) neededToSearch(cards []*setup) (f formField, why string) {
-	hasSettings := func(setupLetter string) bool { return q.files[settingsSlot.forSetup(setupLetter).name] != nil } // which may bound the whole time
-	if !q.isBatch() && q.get(ttftField) == "" && !slices.ContainsFunc(q.letters(), hasSettings) {
+// missingSearchField returns an empty field without which no fleet is the cheapest, and the reason.
+func (q *checkedForm) missingSearchField(cards []*setupResult) (f formField, why string) {
+	hasSettings := func(setupLetter string) bool { return q.filesBySlot[settingsSlot.forSetup(setupLetter).name] != nil } // which may bound the whole time
+	if !q.isBatch() && q.get(ttftField) == "" && !slices.ContainsFunc(q.setupLetters(), hasSettings) {
 		return ttftField, "Without a time for the first token, a fleet meets the SLO while its requests wait for minutes."
 	}
 	if q.isBatch() && q.get(deadlineField) == "" {
 		return deadlineField, "Any fleet ends a batch at some time, so give a deadline."
 	}
-	for _, other := range q.others() {
+	for _, other := range q.filledOtherGPUs() {
 		if q.get(other.gpu) == "" {
 			return other.gpu, "A price has no GPU type."
 		} else if q.get(other.price) == "" {
 			return other.price, strings.ToUpper(q.get(other.gpu)) + " has no price to compare."
 		}
 	}
-	prices := q.prices(cards)
-	for _, u := range cards {
-		if u.gpu(q) == "" {
-			return gpuField.forSetup(u.letter), "Setup " + strings.ToUpper(u.letter) + " has no GPU."
+	prices := q.pricesByGPU(cards)
+	for _, setup := range cards {
+		if setup.gpu(q) == "" {
+			return gpuField.forSetup(setup.letter), "Setup " + strings.ToUpper(setup.letter) + " has no GPU."
 		}
-		isCompared := len(prices) > 1 || prices[u.gpu(q)] != ""
-		if isCompared && q.get(priceField.forSetup(u.letter)) == "" {
-			return priceField.forSetup(u.letter), "Setup " + strings.ToUpper(u.letter) + " has no price to compare."
+		isCompared := len(prices) > 1 || prices[setup.gpu(q)] != ""
+		if isCompared && q.get(priceField.forSetup(setup.letter)) == "" {
+			return priceField.forSetup(setup.letter), "Setup " + strings.ToUpper(setup.letter) + " has no price to compare."
 		}
 	}
 	return f, ""
 }
 
-// outcome holds all fleets from which the cheapest is chosen.
-type outcome struct {
+// searchOutcome holds all fleets from which the cheapest is chosen.
+type searchOutcome struct {
 	*checkedForm
-	cards    []*setup
-	searches []*search
-	winners  []*winner
-	skipped  []string // the setups of the searches that cannot win
+	cards         []*setupResult
+	searches      []*fleetSearch
+	winners       []*searchWinner
+	skippedSetups []string // the setups of the searches that cannot win
 }
 
 // best returns the cheapest winner or card that meets the SLO, or nil.
-func (o *outcome) best() *setup {
-	var all []*setup
+func (o *searchOutcome) best() *setupResult {
+	var winners []*setupResult
 	for _, w := range o.winners {
-		all = append(all, w.setup)
+		winners = append(winners, w.setupResult)
 	}
-	if u, _ := leader(append(all, o.cards...)); u != nil && u.meets() {
-		return u
+	if setup, _ := bestSetup(append(winners, o.cards...)); setup != nil && setup.meetsSLO() {
+		return setup
 	}
 	return nil
 }
 
-// scope says what the searches take from the form.
-func (o *outcome) scope() string {
+// scopeText says what the searches take from the form.
+func (o *searchOutcome) scopeText() string {
 	var offers []string
-	prices := o.prices(o.cards)
+	prices := o.pricesByGPU(o.cards)
 	for _, gpu := range slices.Sorted(maps.Keys(prices)) {
 		offers = append(offers, human.Join(" at $", strings.ToUpper(gpu), prices[gpu]))
 	}
 	text := "The search covers " + page.ListOf(offers) + ". It keeps each setup’s model, engine, version, number formats and limits, and chooses the layout, replicas, router and token budget."
-	for _, u := range o.cards {
-		if o.isDeployed(u.letter) {
-			text += " For " + strings.ToUpper(u.letter) + ", however, it " + o.routerScope(u) + "."
+	for _, setup := range o.cards {
+		if o.hasDeploymentFile(setup.letter) {
+			text += " For " + strings.ToUpper(setup.letter) + ", however, it " + o.routerScope(setup) + "."
 		}
 	}
-	for _, setupLetter := range o.skipped {
+	for _, setupLetter := range o.skippedSetups {
 		text += " Setup " + setupLetter + " needed no search, because one of its GPUs costs more than this fleet."
 	}
-	if slices.ContainsFunc(o.letters(), func(setupLetter string) bool { return o.get(cacheSizeField.forSetup(setupLetter)) != "" }) {
+	if slices.ContainsFunc(o.setupLetters(), func(setupLetter string) bool { return o.get(cacheSizeField.forSetup(setupLetter)) != "" }) {
 		text += " Your KV cache size applies only to its own layout; that of other layouts is estimated."
 	}
 	return text
 }
 
-func (q *checkedForm) routerScope(u *setup) string {
-	if router := q.get(routerField.forSetup(u.letter)); router != "" {
+func (q *checkedForm) routerScope(setup *setupResult) string {
+	if router := q.get(routerField.forSetup(setup.letter)); router != "" {
 		return "keeps the router " + router
 	}
 	return "keeps the router of the files, unless they hold a lone compose server; fill “" + routerField.label + "” to search with another"
 }
 
-func size(f *study.Fleet) string { return sizeOf(f.GPUs, f.USDPerHour, f.Job) }
+func fleetSizeText(f *study.Fleet) string { return sizeAndPriceText(f.GPUs, f.USDPerHour, f.Job) }
 
-func (u *setup) size() string {
+func (u *setupResult) sizeText() string {
 	p := u.trialAtUserLoad()
-	return sizeOf(*p.GPUs, p.USDPerHour, p.Job)
+	return sizeAndPriceText(*p.GPUs, p.USDPerHour, p.Job)
 }
 
-func sizeOf(gpus float64, usdPerHour *float64, job *study.Job) string {
+func sizeAndPriceText(gpus float64, usdPerHour *float64, job *study.Job) string {
 	text := human.Plural(int(gpus), "GPU")
 	if job != nil {
 		text += ", ending"
@@ -159,99 +159,99 @@ func sizeOf(gpus float64, usdPerHour *float64, job *study.Job) string {
 	return text + priceText(usdPerHour, job)
 }
 
-// slowerSetup says how the fleet of slower servers differs from the cheapest, apart from its number of replicas.
-func slowerSetup(r *study.Recommendation) string {
-	var list []string
+// slowerFleetChanges says how the fleet of slower servers differs from the cheapest, apart from its number of replicas.
+func slowerFleetChanges(r *study.Recommendation) string {
+	var changes []string
 	for _, axis := range slices.Sorted(maps.Keys(r.Sensitivity.SlowerChanges)) {
-		list = append(list, axis+" "+r.Sensitivity.SlowerChanges[axis])
+		changes = append(changes, axis+" "+r.Sensitivity.SlowerChanges[axis])
 	}
-	if list == nil {
+	if changes == nil {
 		return ""
 	}
-	return ", but with " + page.ListOf(list) + ": " + r.Sensitivity.Slower.System
+	return ", but with " + page.ListOf(changes) + ": " + r.Sensitivity.Slower.System
 }
 
-// cheapest shows the cheapest fleet that a card accepts, be it a search's winner or one of the user's setups.
-func (s *Server) cheapest(o *outcome) g.Node {
+// renderCheapest shows the cheapest fleet that a card accepts, be it a search's winner or one of the user's setups.
+func (s *Server) renderCheapest(outcome *searchOutcome) g.Node {
 	var commands []command
-	if o.rebuilt != nil {
-		commands = append(commands, o.rebuilt.command)
+	if outcome.rebuiltTraffic != nil {
+		commands = append(commands, outcome.rebuiltTraffic.command)
 	}
 	var reports g.Group
-	for _, one := range o.searches {
-		commands = append(commands, one.command())
-		text := "Search report for setup " + strings.ToUpper(one.letter)
-		if includes(one.kept, cacheSizeField) {
+	for _, search := range outcome.searches {
+		commands = append(commands, search.command())
+		text := "Search report for setup " + strings.ToUpper(search.setupLetter)
+		if containsField(search.fixedFields, cacheSizeField) {
 			text += ", with your KV cache size"
 		}
-		reports = append(reports, g.If(one.err == nil, reportLink(one.id, text)))
+		reports = append(reports, g.If(search.err == nil, reportLink(search.reportID, text)))
 	}
-	if o.others() == nil {
+	if outcome.filledOtherGPUs() == nil {
 		reports = append(reports, button("Add other GPU types", h.Data("lead", otherGPUs[0].gpu.name)))
 	}
-	best := o.best()
+	best := outcome.best()
 	if best == nil {
-		return banner("No fleet was found to "+o.goal(), g.Group{o.setbacks(), s.savings(o, math.Inf(1)), hint(o.scope())}, reports, commands...)
+		return banner("No fleet was found to "+outcome.goalText(), g.Group{outcome.renderFailures(), s.renderSavings(outcome, math.Inf(1)), hint(outcome.scopeText())}, reports, commands...)
 	}
 	var content, actions g.Group
-	same := slices.IndexFunc(o.cards, func(u *setup) bool { return u.meets() && isSameFleet(u, best) })
-	if same >= 0 {
-		content = g.Group{paragraph("That is setup " + strings.ToUpper(o.cards[same].letter) + ".")}
-	} else if own, _ := leader(o.cards); own != nil && own.meets() && cmp.Or(own.cost()) == cmp.Or(best.cost()) {
-		content = g.Group{paragraph("Setup " + strings.ToUpper(own.letter) + " costs the same, with other settings.")}
+	sameCardIndex := slices.IndexFunc(outcome.cards, func(setup *setupResult) bool { return setup.meetsSLO() && isSameFleet(setup, best) })
+	if sameCardIndex >= 0 {
+		content = g.Group{paragraph("That is setup " + strings.ToUpper(outcome.cards[sameCardIndex].letter) + ".")}
+	} else if bestCard, _ := bestSetup(outcome.cards); bestCard != nil && bestCard.meetsSLO() && cmp.Or(bestCard.cost()) == cmp.Or(best.cost()) {
+		content = g.Group{paragraph("Setup " + strings.ToUpper(bestCard.letter) + " costs the same, with other settings.")}
 	}
-	if i := slices.IndexFunc(o.winners, func(w *winner) bool { return w.setup == best }); i >= 0 {
-		w := o.winners[i]
-		content = append(content, paragraph(o.namedFields(w.search.letter).inOwnWords(w.detail(), advice.Advice{})),
-			o.renderCautions(w.search.letter, w.search.found.Findings))
-		if same < 0 {
-			actions = g.Group{o.use("Use this fleet", w.card, h.Class("primary"))}
-			commands = append(commands, w.asked.sweep(w.setup))
+	if i := slices.IndexFunc(outcome.winners, func(w *searchWinner) bool { return w.setupResult == best }); i >= 0 {
+		w := outcome.winners[i]
+		content = append(content, paragraph(outcome.namedFields(w.search.setupLetter).rewordForPage(w.description(), advice.Advice{})),
+			outcome.renderCautions(w.search.setupLetter, w.search.recommendation.Findings))
+		if sameCardIndex < 0 {
+			actions = g.Group{outcome.useFleetButton("Use this fleet", w.cardValues, h.Class("primary"))}
+			commands = append(commands, w.form.sweepCommand(w.setupResult))
 		}
 	}
-	content = append(content, s.savings(o, cmp.Or(best.cost())), o.setbacks(), hint(o.scope()))
-	return banner("The cheapest fleet found has "+best.size(), content, g.Group{actions, reports}, commands...)
+	content = append(content, s.renderSavings(outcome, cmp.Or(best.cost())), outcome.renderFailures(), hint(outcome.scopeText()))
+	return banner("The cheapest fleet found has "+best.sizeText(), content, g.Group{actions, reports}, commands...)
 }
 
-// setbacks says why searches gave no fleet.
-func (o *outcome) setbacks() (nodes g.Group) {
-	for _, one := range o.searches {
-		r := &one.found
-		subject := "A search for setup " + strings.ToUpper(one.letter)
-		if one.err != nil {
-			nodes = append(nodes, paragraph(subject+" gave no answer."), o.renderCommandError(one.letter, asRefusal(one.err)))
-		} else if !one.hasWinner() {
-			var why g.Node = g.Map(r.Search.Excluded, func(e study.Exclusion) g.Node {
-				return paragraph(o.namedFields(one.letter).inOwnWords(e.Reason, e.Advice))
+// renderFailures says why searches gave no fleet.
+func (o *searchOutcome) renderFailures() (nodes g.Group) {
+	for _, search := range o.searches {
+		rec := &search.recommendation
+		subject := "A search for setup " + strings.ToUpper(search.setupLetter)
+		if search.err != nil {
+			nodes = append(nodes, paragraph(subject+" gave no answer."), o.renderCommandError(search.setupLetter, asCommandError(search.err)))
+		} else if !search.hasWinner() {
+			var why g.Node = g.Map(rec.Search.Excluded, func(e study.Exclusion) g.Node {
+				return paragraph(o.namedFields(search.setupLetter).rewordForPage(e.Reason, e.Advice))
 			})
-			if closest := cmp.Or(r.Closest, r.Best); closest != nil {
+			if closest := cmp.Or(rec.Closest, rec.Best); closest != nil {
 				why = paragraph("The closest is " + closest.System + ".")
 			}
-			nodes = append(nodes, paragraph(fmt.Sprintf("%s found no fleet of up to %d GPUs.", subject, r.Search.MaxGPUs)), why, o.renderCautions(one.letter, r.Findings))
+			nodes = append(nodes, paragraph(fmt.Sprintf("%s found no fleet of up to %d GPUs.", subject, rec.Search.MaxGPUs)), why, o.renderCautions(search.setupLetter, rec.Findings))
 		}
 	}
 	for _, w := range o.winners {
-		if !w.meets() {
-			nodes = append(nodes, paragraph("A search found "+w.search.found.Best.System+", but a simulation of that setup does not confirm that it can "+o.goal()+"."), o.renderCautions(w.search.letter, w.voids))
+		if !w.meetsSLO() {
+			nodes = append(nodes, paragraph("A search found "+w.search.recommendation.Best.System+", but a simulation of that setup does not confirm that it can "+o.goalText()+"."), o.renderCautions(w.search.setupLetter, w.voidFindings))
 		}
-		if w.refusal != nil {
-			nodes = append(nodes, problem(o.errorText(w.search.letter, w.refusal)))
+		if w.cmdErr != nil {
+			nodes = append(nodes, errorParagraph(o.errorText(w.search.setupLetter, w.cmdErr)))
 		}
 	}
 	return nodes
 }
 
-// detail describes a winner. Its capacity is that of its card.
-func (w *winner) detail() string {
-	r := &w.search.found
-	detail := r.Best.System + "."
+// description describes a winner. Its capacity is that of its card.
+func (w *searchWinner) description() string {
+	rec := &w.search.recommendation
+	detail := rec.Best.System + "."
 	if w.knee != nil && w.knee.Meets != nil {
-		detail += " It can take " + w.asked.loadText(*w.knee.Meets) + "."
+		detail += " It can take " + w.form.loadText(*w.knee.Meets) + "."
 	}
-	if slower := r.Sensitivity.Slower; slower != nil {
-		detail += " Servers that are " + slowerLabel + " need " + size(slower) + slowerSetup(r) + "."
+	if slower := rec.Sensitivity.Slower; slower != nil {
+		detail += " Servers that are " + slowerLabel + " need " + fleetSizeText(slower) + slowerFleetChanges(rec) + "."
 	}
-	for _, d := range r.DependsOn {
+	for _, d := range rec.DependsOn {
 		if d.Moves && d.Harder && d.GPUs != nil {
 			detail += " It may take " + human.Plural(int(*d.GPUs), "GPU") + " " + d.Condition + "."
 		} else if d.Moves && d.Harder {
@@ -261,13 +261,13 @@ func (w *winner) detail() string {
 	return detail
 }
 
-// savings offers the fleets that cost less than the answer, on a condition.
-func (s *Server) savings(o *outcome, answer float64) (nodes g.Group) {
-	for _, one := range o.searches {
-		nodes = append(nodes, s.otherRouter(o, one, answer))
-		for _, saving := range studypage.UsefulSavings(one.found.CheaperIf) {
+// renderSavings offers the fleets that cost less than the answer, on a condition.
+func (s *Server) renderSavings(outcome *searchOutcome, answerCost float64) (nodes g.Group) {
+	for _, search := range outcome.searches {
+		nodes = append(nodes, s.renderOtherRouter(outcome, search, answerCost))
+		for _, saving := range studypage.UsefulSavings(search.recommendation.CheaperIf) {
 			f := saving.Fleet
-			if cmp.Or(costOf(f.GPUs, f.USDPerHour, f.Job)) >= answer {
+			if cmp.Or(costOf(f.GPUs, f.USDPerHour, f.Job)) >= answerCost {
 				continue
 			}
 			var titles, conditions []string
@@ -275,34 +275,34 @@ func (s *Server) savings(o *outcome, answer float64) (nodes g.Group) {
 				titles = append(titles, tunable.LeverNamed(name).Title)
 				conditions = page.AppendNew(conditions, tunable.LeverNamed(name).Condition)
 			}
-			text := "With " + page.ListOf(titles) + ": " + size(f) + ", if " + page.ListOf(conditions) + ". "
-			nodes = append(nodes, h.P(h.Class("saving"), g.Text(text), o.use("Try it", s.cardOf(one, f))))
+			text := "With " + page.ListOf(titles) + ": " + fleetSizeText(f) + ", if " + page.ListOf(conditions) + ". "
+			nodes = append(nodes, h.P(h.Class("saving"), g.Text(text), outcome.useFleetButton("Try it", s.cardValues(search, f))))
 		}
 	}
 	return nodes
 }
 
-// otherRouter offers the cheapest fleet that a search has passed over for its router, if that beats the answer.
-func (s *Server) otherRouter(o *outcome, one *search, answer float64) (offer g.Node) {
-	if !one.hasWinner() {
+// renderOtherRouter offers the cheapest fleet that a search has passed over for its router, if that beats the answer.
+func (s *Server) renderOtherRouter(outcome *searchOutcome, search *fleetSearch, answerCost float64) (offer g.Node) {
+	if !search.hasWinner() {
 		return nil
 	}
 	cost := func(f *study.Fleet) float64 { return cmp.Or(costOf(f.GPUs, f.USDPerHour, f.Job)) }
-	least := min(answer, cost(one.found.Best))
-	for _, other := range one.found.Alternatives {
-		if f := other.Fleet; other.Axis == routerField.key && f != nil && f.Meets && cost(f) < least {
-			least = cost(f)
-			offer = h.P(h.Class("saving"), g.Textf("With the router %s: %s. ", other.Value, size(f)), o.use("Try it", s.cardOf(one, f)))
+	minCost := min(answerCost, cost(search.recommendation.Best))
+	for _, other := range search.recommendation.Alternatives {
+		if f := other.Fleet; other.Axis == routerField.configKey && f != nil && f.Meets && cost(f) < minCost {
+			minCost = cost(f)
+			offer = h.P(h.Class("saving"), g.Textf("With the router %s: %s. ", other.Value, fleetSizeText(f)), outcome.useFleetButton("Try it", s.cardValues(search, f)))
 		}
 	}
 	return offer
 }
 
-// use returns the button that puts a fleet into a free card, or else into the last.
-func (q *checkedForm) use(text string, card formValues, attributes ...g.Node) g.Node {
+// useFleetButton returns the button that puts a fleet into a free card, or else into the last.
+func (q *checkedForm) useFleetButton(text string, card formValues, attributes ...g.Node) g.Node {
 	setupLetter := q.nextLetter()
-	if slices.Contains(q.letters(), setupLetter) {
+	if slices.Contains(q.setupLetters(), setupLetter) {
 		text += " in place of " + strings.ToUpper(setupLetter)
 	}
-	return setter(text, url.Values(card), h.Data("card", setupLetter), g.Group(attributes))
+	return setFieldsButton(text, url.Values(card), h.Data("card", setupLetter), g.Group(attributes))
 }

@@ -133,7 +133,7 @@ func (s *site) drop(name, content string) (kind, id string) {
 }
 
 func (s *site) files() int {
-	entries, err := os.ReadDir(s.dir)
+	entries, err := os.ReadDir(s.tempDir)
 	check(s.t, err)
 	return len(entries)
 }

@@ -49,10 +49,10 @@ var benchmarkFormats = []string{"vllm-bench", "guidellm", "aiperf-profile"}
 
 var (
 	deploymentKey = regexp.MustCompile(`(?m)^["']?(apiVersion|services)["']? *:`)
-	// looseModel matches a config.json that is no strict JSON, such as one with the Infinity of Mamba models.
-	looseModel = regexp.MustCompile(`^(\s|(//|#).*)*\{\s*\n(?s:.*)"num_hidden_layers"\s*:`)
-	gpuColumn  = regexp.MustCompile(`(?i)^(\s|"?#.*)*[\w",;\t ]*\bbf16_tflops\b`)
-	sectionKey = regexp.MustCompile(`(?m)^(trace|engine|latency|cluster|sla) *:\s*($|[{#])`)
+	// looseModelPattern matches a config.json that is no strict JSON, such as one with the Infinity of Mamba models.
+	looseModelPattern   = regexp.MustCompile(`^(\s|(//|#).*)*\{\s*\n(?s:.*)"num_hidden_layers"\s*:`)
+	gpuCataloguePattern = regexp.MustCompile(`(?i)^(\s|"?#.*)*[\w",;\t ]*\bbf16_tflops\b`)
+	sectionKey          = regexp.MustCompile(`(?m)^(trace|engine|latency|cluster|sla) *:\s*($|[{#])`)
 )
 
 // whyUnusable names a file that only the command line takes, or returns "".
@@ -61,21 +61,21 @@ func whyUnusable(text []byte) string {
 	case rundir.InfoSchema, metrics.SummarySchema, study.SweepSchema, study.RecommendationSchema:
 		return "it is the result of an earlier run. Drop that run’s configuration and log, or see its report with reprise ui FOLDER."
 	}
-	if gpuColumn.Match(text) {
+	if gpuCataloguePattern.Match(text) {
 		return "it is a catalogue of GPUs, and the page has only the GPUs of its list."
 	}
 	return ""
 }
 
-// describedKind returns the kind of a file that describes a model or a server, or "".
-func describedKind(text []byte) string {
+// detectConfigKind returns the kind of a file that describes a model or a server, or "".
+func detectConfigKind(text []byte) string {
 	hasKey := func(keys ...string) bool {
 		return json.Valid(text) && slices.ContainsFunc(gjson.GetManyBytes(text, keys...), gjson.Result.Exists)
 	}
 	switch {
 	case gjson.GetBytes(text, "schema").Str == fit.CardSchema:
 		return fittedFile
-	case hasKey("model_type", "architectures", "num_hidden_layers") || !json.Valid(text) && looseModel.Match(text):
+	case hasKey("model_type", "architectures", "num_hidden_layers") || !json.Valid(text) && looseModelPattern.Match(text):
 		return modelFile
 	case hasKey("apiVersion", "services") || deploymentKey.Match(text):
 		return deploymentFile
@@ -85,8 +85,8 @@ func describedKind(text []byte) string {
 	return ""
 }
 
-// beginning returns the first part of a file as UTF-8.
-func beginning(path string) ([]byte, error) {
+// readFileHead returns the first part of a file as UTF-8.
+func readFileHead(path string) ([]byte, error) {
 	file, err := os.Open(path)
 	if err != nil {
 		return nil, err
@@ -100,85 +100,85 @@ func beginning(path string) ([]byte, error) {
 	return textfile.Clean(text), err
 }
 
-// identify finds the kind of an upload. For a file that nothing reads, it returns what is wrong with it as a log.
-func (s *Server) identify(ctx context.Context, u *upload) (err error) {
-	text, _ := beginning(u.path) // the reader of logs says why a file has no text
+// identifyUpload finds the kind of an upload. For a file that nothing reads, it returns what is wrong with it as a log.
+func (s *Server) identifyUpload(ctx context.Context, file *upload) (err error) {
+	text, _ := readFileHead(file.path) // the reader of logs says why a file has no text
 	if why := whyUnusable(text); why != "" {
-		return fmt.Errorf("%s is not used, because %s", u.name, why)
+		return fmt.Errorf("%s is not used, because %s", file.name, why)
 	}
-	u.kind = describedKind(text)
-	switch u.kind {
+	file.kind = detectConfigKind(text)
+	switch file.kind {
 	case fittedFile:
-		u.model = gjson.GetBytes(text, "settings.model_name").Str
-		u.gpu = gjson.GetBytes(text, "settings.gpu").Str
-		u.missesTTFT = gjson.GetBytes(text, `findings.#(code=="ttft_unexplained")`).Exists()
-		u.isDoubted = gjson.GetBytes(text, `findings.#(code=="description_in_doubt")`).Exists()
-		_ = json.Unmarshal([]byte(gjson.GetBytes(text, "deployment").Raw), &u.server) // the program checks the file
+		file.fittedModel = gjson.GetBytes(text, "settings.model_name").Str
+		file.fittedGPU = gjson.GetBytes(text, "settings.gpu").Str
+		file.missesTTFT = gjson.GetBytes(text, `findings.#(code=="ttft_unexplained")`).Exists()
+		file.hasConfigWarning = gjson.GetBytes(text, `findings.#(code=="description_in_doubt")`).Exists()
+		_ = json.Unmarshal([]byte(gjson.GetBytes(text, "deployment").Raw), &file.fittedServer) // the program checks the file
 	case settingsFile:
-		u.settings, err = readSettings(u.name, text)
+		file.settings, err = readSettings(file.name, text)
 	case "":
-		err = s.identifyByProgram(ctx, u, text)
+		err = s.identifyByProgram(ctx, file, text)
 	}
 	return err
 }
 
-func (s *Server) identifyByProgram(ctx context.Context, u *upload, text []byte) error {
-	c := command{files: []upload{*u}}
+func (s *Server) identifyByProgram(ctx context.Context, file *upload, text []byte) error {
+	c := command{files: []upload{*file}}
 	var log struct {
 		Format       string
 		Tasks, Calls int
 		Untimed      int `json:"untimed_tasks"`
 	}
-	err := s.program.ask(ctx, c.with("trace", "validate", u.path), &log, nil)
-	isRebuilt := err != nil || log.Format == frommetrics.Format
-	switch kind := enginelog.KindOf(u.path); {
-	case isRebuilt && kind == enginelog.Alone:
-		u.kind = logExcerpt
-		if hasStartUp(u.path) {
-			u.kind = engineLog
+	err := s.executor.runJSON(ctx, c.withArgs("trace", "validate", file.path), &log, nil)
+	lacksRequestRows := err != nil || log.Format == frommetrics.Format
+	switch kind := enginelog.KindOf(file.path); {
+	case lacksRequestRows && kind == enginelog.Alone:
+		file.kind = logExcerpt
+		if hasStartupLines(file.path) {
+			file.kind = engineLog
 		}
-		u.hasRequests = err == nil
-	case isRebuilt && kind == enginelog.WithResult:
-		u.kind = benchmarkFile
+		file.hasRequests = err == nil
+	case lacksRequestRows && kind == enginelog.WithResult:
+		file.kind = benchmarkFile
 	case err == nil && !slices.Contains(benchmarkFormats, log.Format):
-		u.kind = logFile
-		u.hasLabels = isRebuilt && !frommetrics.IsFile(text)
-		u.tasks = log.Tasks
-		u.calls = log.Calls
-		u.untimed = log.Untimed > 0
-		if u.untimed && log.Calls == log.Tasks {
-			u.columns, _ = unknownColumns(u.path)
+		file.kind = logFile
+		file.hasLabels = lacksRequestRows && !frommetrics.IsFile(text)
+		file.numTasks = log.Tasks
+		file.numCalls = log.Calls
+		file.lacksTimes = log.Untimed > 0
+		if file.lacksTimes && log.Calls == log.Tasks {
+			file.columns, _ = unknownColumns(file.path)
 		}
-	case err != nil && asRefusal(err).needsMatch():
-		u.kind = logFile
-		u.hasLabels = true
-	case err == nil || s.program.ask(ctx, c.with("explain", u.path), &struct{}{}, nil) == nil:
-		u.kind = benchmarkFile
-	case startsServer(text):
-		u.kind = scriptFile
-		u.script = string(text)
+	case err != nil && asCommandError(err).needsMatch():
+		file.kind = logFile
+		file.hasLabels = true
+	case err == nil || s.executor.runJSON(ctx, c.withArgs("explain", file.path), &struct{}{}, nil) == nil:
+		file.kind = benchmarkFile
+	case isLaunchScript(text):
+		file.kind = scriptFile
+		file.script = string(text)
 	default:
-		u.kind = logFile
-		u.columns, u.unknown = unknownColumns(u.path)
-		u.untimed = slices.Contains(u.unknown, timeColumn)
-		if u.columns == nil {
-			return errors.New(formValues{}.errorText(letters[0], asRefusal(err)))
+		file.kind = logFile
+		file.columns, file.missingRoles = unknownColumns(file.path)
+		file.lacksTimes = slices.Contains(file.missingRoles, timeColumn)
+		if file.columns == nil {
+			return errors.New(formValues{}.errorText(allSetupLetters[0], asCommandError(err)))
 		}
 	}
 	return nil
 }
 
-func hasStartUp(path string) bool {
+func hasStartupLines(path string) bool {
 	log, err := enginelog.Open(path)
 	return err == nil && log.Arguments != ""
 }
 
-func startsServer(text []byte) bool {
+func isLaunchScript(text []byte) bool {
 	_, err := fleetcmd.ParseFleet(string(text), func(string) ([]byte, error) { return []byte("{}"), nil })
 	return err == nil
 }
 
-func unknownColumns(path string) (names, unknown []string) {
+func unknownColumns(path string) (names, missingRoles []string) {
 	in, err := trace.OpenInput(path)
 	if err != nil {
 		return nil, nil

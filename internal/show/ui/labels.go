@@ -28,24 +28,24 @@ var (
 
 // namedFields returns the fields of a setup. Where a launch line or a file describes it, --tp and --model may be the engine's.
 func (v formValues) namedFields(setupLetter string) fieldsByName {
-	fields := fieldsByName{"--" + v.axis(): v.loadField(), "--vary " + v.axis(): v.loadField()}
-	for _, f := range append(v.fieldsOf(setupLetter), lineField) {
-		fields[f.key] = f
-		fields[f.otherKey] = f
-		if !f.isEngineFlag() || !v.described(setupLetter) {
-			fields[human.Join(" ", "--"+f.flag, f.column)] = f
+	fields := fieldsByName{"--" + v.loadKind(): v.loadField(), "--vary " + v.loadKind(): v.loadField()}
+	for _, f := range append(v.fieldsOf(setupLetter), launchLineField) {
+		fields[f.configKey] = f
+		fields[f.altConfigKey] = f
+		if !f.isEngineFlag() || !v.describesServer(setupLetter) {
+			fields[human.Join(" ", "--"+f.flag, f.columnRole)] = f
 		}
 	}
 	return fields
 }
 
-// forgetKeys suits a message about a configuration file, in which the user writes keys.
-func (fields fieldsByName) forgetKeys() {
+// keepOnlyFlags suits a message about a configuration file, in which the user writes keys.
+func (fields fieldsByName) keepOnlyFlags() {
 	maps.DeleteFunc(fields, func(name string, _ formField) bool { return !strings.HasPrefix(name, "--") })
 }
 
-// inOwnWords returns a finding or an error without its advice for the command line, and with labels for its settings.
-func (fields fieldsByName) inOwnWords(message string, a advice.Advice) string {
+// rewordForPage returns a finding or an error without its advice for the command line, and with labels for its settings.
+func (fields fieldsByName) rewordForPage(message string, a advice.Advice) string {
 	return settingName.ReplaceAllStringFunc(a.RemoveFrom(message), fields.label)
 }
 

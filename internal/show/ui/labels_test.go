@@ -25,7 +25,7 @@ func TestAnErrorNamesFieldsAndLosesOnlyItsAdvice(t *testing.T) {
 		{study.Problem{Text: "No.\n  Wait, or add --rows plain."}, "No. Wait, or add --rows plain."},
 		{study.Problem{Text: "No.\n  Add --a.\n  Wait.\n  Add --b.", Advice: advice.On("", "Add --a.\nAdd --b.")}, "No. Wait."},
 		{study.Problem{Text: "two rows:\n  a.csv:2: \"--gpu\" needs --rows."}, `Two rows: a.csv:2: "--gpu" needs --rows.`},
-		{study.Problem{Text: "No.\n  Add --gpu l4.\n  Or wait.", Advice: advice.On(gpuField.key, "Add --gpu l4.")}, "No. Or wait. Go to “GPU”"},
+		{study.Problem{Text: "No.\n  Add --gpu l4.\n  Or wait.", Advice: advice.On(gpuField.configKey, "Add --gpu l4.")}, "No. Or wait. Go to “GPU”"},
 	} {
 		reply, err := json.Marshal(study.Failure{Schema: study.FailureSchema, Problems: []study.Problem{c.problem}})
 		check(t, err)
@@ -46,9 +46,9 @@ func TestARefusedTrialLosesItsAdvice(t *testing.T) {
 }
 
 func TestTheFlagsOfALaunchLineGetNoLabel(t *testing.T) {
-	form := formValues{lineField.forSetup("b").name: {"vllm serve M --tp 3"}}
+	form := formValues{launchLineField.forSetup("b").name: {"vllm serve M --tp 3"}}
 	for letter, want := range map[string]string{"a": "“Tensor parallel” is odd", "b": "--tp is odd"} {
-		if got := form.namedFields(letter).inOwnWords("--tp is odd", advice.Advice{}); got != want {
+		if got := form.namedFields(letter).rewordForPage("--tp is odd", advice.Advice{}); got != want {
 			t.Errorf("setup %s: got %q, want %q", letter, got, want)
 		}
 	}

@@ -17,29 +17,29 @@ var otherGPUs = []otherGPU{otherGPUAt(1), otherGPUAt(2), otherGPUAt(3), otherGPU
 func otherGPUAt(row int) otherGPU {
 	name := fmt.Sprint("other", row)
 	return otherGPU{
-		gpu:   formField{name: name, label: "Also try", key: gpuField.key, options: []option{{text: "choose…"}}},
-		price: formField{name: name + "-price", label: priceField.label, key: priceField.key},
+		gpu:   formField{name: name, label: "Also try", configKey: gpuField.configKey, options: []menuOption{{text: "choose…"}}},
+		price: formField{name: name + "-price", label: priceField.label, configKey: priceField.configKey},
 	}
 }
 
-// others returns the rows that the user has begun to fill.
-func (v formValues) others() []otherGPU {
+// filledOtherGPUs returns the rows that the user has begun to fill.
+func (v formValues) filledOtherGPUs() []otherGPU {
 	return lists.Filter(otherGPUs, func(other otherGPU) bool { return v.get(other.gpu) != "" || v.get(other.price) != "" })
 }
 
 // onGPU returns the form with a setup moved to another GPU type, to which a correction in doubt is not carried.
 func (q *checkedForm) onGPU(setupLetter, gpu string) *checkedForm {
-	moved := q.unsearched(setupLetter)
+	moved := q.withoutSearchPools(setupLetter)
 	moved.set(gpuField.forSetup(setupLetter), gpu)
 	if q.usesFit(setupLetter) {
-		moved.set(unfittedField.forSetup(setupLetter), moved.scopeOf(q.files[fittedFile][0]).get(unfittedField.forSetup(setupLetter)))
+		moved.set(skipFitField.forSetup(setupLetter), moved.fitScope(q.filesBySlot[fittedFile][0]).get(skipFitField.forSetup(setupLetter)))
 	}
 	return moved
 }
 
-// otherGPUs draws those fields. The style sheet shows the filled rows, and the one that follows.
-func (f form) otherGPUs() g.Node {
+// otherGPUsSection draws those fields. The style sheet shows the filled rows, and the one that follows.
+func (f formRenderer) otherGPUsSection() g.Node {
 	return section("Search for the cheapest fleet",
 		hint("It tries the GPU types of your setups. Add others with what you would pay for them."),
-		h.Div(h.ID("others"), g.Map(otherGPUs, func(other otherGPU) g.Node { return f.grid([]formField{other.gpu, other.price}, "") })))
+		h.Div(h.ID("others"), g.Map(otherGPUs, func(other otherGPU) g.Node { return f.fieldGrid([]formField{other.gpu, other.price}, "") })))
 }

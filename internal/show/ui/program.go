@@ -25,7 +25,7 @@ const (
 	maxChildren    = 5 // three setups, a benchmark and a search for a fleet
 	maxChildTime   = 5 * time.Minute
 	maxCacheBytes  = 32 << 20
-	maxRemarkBytes = 16 << 10
+	maxStderrBytes = 16 << 10
 )
 
 // noFleetCode is the exit code of a search whose answer is that no fleet meets the SLO.
@@ -34,12 +34,12 @@ const noFleetCode = 3
 // Runner runs the program with some arguments until it ends or ctx does.
 type Runner func(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) error
 
-// readableKey is the key of [command.readable] in the context of a Runner.
+// readableKey is the key of [command.readablePaths] in the context of a Runner.
 type readableKey struct{}
 
-// child returns the Runner that starts the program at a path, without a shell. A killed child cannot
+// childRunner returns the Runner that starts the program at a path, without a shell. A killed child cannot
 // delete its temporary files, so they go to a folder under dir that is deleted for it.
-func child(path, dir string) Runner {
+func childRunner(path, dir string) Runner {
 	return func(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) error {
 		temporary, err := os.MkdirTemp(dir, "child")
 		if err != nil {
@@ -60,22 +60,22 @@ func child(path, dir string) Runner {
 
 // command is a call of the program.
 type command struct {
-	args  []string // as the page shows them
-	line  string   // a launch line, which may hold secrets and so goes to standard input
-	files []upload // the uploads that it uses
-	out   string   // the folder that it writes, if any
+	args       []string // as the page shows them
+	launchLine string   // a launch line, which may hold secrets and so goes to standard input
+	files      []upload // the uploads that it uses
+	outPath    string   // the folder that it writes, if any
 }
 
-func (c command) key() string { return fmt.Sprintf("%q %q", c.args, c.line) }
+func (c command) cacheKey() string { return fmt.Sprintf("%q %q", c.args, c.launchLine) }
 
-// with returns the command with further arguments.
-func (c command) with(args ...string) command {
+// withArgs returns the command with further arguments.
+func (c command) withArgs(args ...string) command {
 	c.args = slices.Concat(c.args, args)
 	return c
 }
 
-// named replaces the paths of the command's files in JSON by the names that they were uploaded with.
-func (c command) named(text []byte) []byte {
+// restoreFileNames replaces the paths of the command's files in JSON by the names that they were uploaded with.
+func (c command) restoreFileNames(text []byte) []byte {
 	unquoted := func(s string) []byte {
 		quoted, _ := json.Marshal(s) // a string cannot fail
 		return quoted[1 : len(quoted)-1]
@@ -96,102 +96,102 @@ type commandError struct {
 	title string // of the headline, if the entry is not wrong
 }
 
-func (r *commandError) Error() string { return r.Message }
+func (e *commandError) Error() string { return e.Message }
 
-// refuse returns the refusal of a field.
-func refuse(field, format string, args ...any) *commandError {
+// fieldError returns the refusal of a field.
+func fieldError(field, format string, args ...any) *commandError {
 	return &commandError{Failure: study.Failure{Message: fmt.Sprintf(format, args...)}, field: field}
 }
 
-// asRefusal returns any error as a refusal.
-func asRefusal(err error) *commandError {
-	if r, ok := errors.AsType[*commandError](err); ok {
-		return r
+// asCommandError returns any error as a refusal.
+func asCommandError(err error) *commandError {
+	if cmdErr, ok := errors.AsType[*commandError](err); ok {
+		return cmdErr
 	}
-	return refuse("", "%v", err)
+	return fieldError("", "%v", err)
 }
 
-// program runs commands, a few at a time. The same command gives the same bytes, so it keeps answers.
-type program struct {
-	run     Runner
-	slots   chan struct{}
-	limit   time.Duration
-	answers *shelf[[]byte]
+// executor runs commands, a few at a time. The same command gives the same bytes, so it keeps answers.
+type executor struct {
+	run         Runner
+	childSlots  chan struct{}
+	timeout     time.Duration
+	outputCache *lruCache[[]byte]
 }
 
-func newProgram(run Runner) *program {
-	return &program{run: run, slots: make(chan struct{}, maxChildren), limit: maxChildTime, answers: newShelf[[]byte](maxCacheBytes, nil)}
+func newExecutor(run Runner) *executor {
+	return &executor{run: run, childSlots: make(chan struct{}, maxChildren), timeout: maxChildTime, outputCache: newLRUCache[[]byte](maxCacheBytes, nil)}
 }
 
-// ask decodes the JSON of a command into v. If the command runs, and each is not nil, each gets its events.
-func (p *program) ask(ctx context.Context, c command, v any, each func(study.Event)) error {
-	c = c.with("--json")
-	if each != nil {
-		c = c.with("--progress=json", "--quiet")
+// runJSON decodes the JSON of a command into v. If the command runs, and each is not nil, each gets its events.
+func (e *executor) runJSON(ctx context.Context, c command, v any, onEvent func(study.Event)) error {
+	c = c.withArgs("--json")
+	if onEvent != nil {
+		c = c.withArgs("--progress=json", "--quiet")
 	}
-	key := c.key()
-	text, known := p.answers.get(key)
-	if !known {
+	key := c.cacheKey()
+	text, isCached := e.outputCache.get(key)
+	if !isCached {
 		var err error
-		text, err = p.output(ctx, c, each)
+		text, err = e.runCommand(ctx, c, onEvent)
 		if err != nil {
 			return err
 		}
-		p.answers.put(key, text, len(key)+len(text))
+		e.outputCache.put(key, text, len(key)+len(text))
 	}
 	return json.Unmarshal(text, v)
 }
 
-// output runs a command and returns its standard output.
-func (p *program) output(ctx context.Context, c command, each func(study.Event)) ([]byte, error) {
+// runCommand runs a command and returns its standard output.
+func (e *executor) runCommand(ctx context.Context, cmd command, onEvent func(study.Event)) ([]byte, error) {
 	select {
-	case p.slots <- struct{}{}:
-		defer func() { <-p.slots }()
+	case e.childSlots <- struct{}{}:
+		defer func() { <-e.childSlots }()
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
-	tooLong := refuse("", "This was stopped after %g minutes. The command line has no such limit.", p.limit.Minutes())
-	ctx, cancel := context.WithTimeoutCause(ctx, p.limit, tooLong)
+	timeoutErr := fieldError("", "This was stopped after %g minutes. The command line has no such limit.", e.timeout.Minutes())
+	ctx, cancel := context.WithTimeoutCause(ctx, e.timeout, timeoutErr)
 	defer cancel()
 	var stdout bytes.Buffer
-	stderr := remarks{command: c, each: each}
-	err := p.run(context.WithValue(ctx, readableKey{}, c.readable()), c.args, strings.NewReader(c.line), &stdout, &stderr)
-	text := c.named(stdout.Bytes())
-	exit, _ := errors.AsType[*exec.ExitError](err)
-	answersNo := exit != nil && exit.ExitCode() == noFleetCode && json.Valid(text)
+	stderr := stderrSplitter{command: cmd, onEvent: onEvent}
+	err := e.run(context.WithValue(ctx, readableKey{}, cmd.readablePaths()), cmd.args, strings.NewReader(cmd.launchLine), &stdout, &stderr)
+	text := cmd.restoreFileNames(stdout.Bytes())
+	exitErr, _ := errors.AsType[*exec.ExitError](err)
+	foundNoFleet := exitErr != nil && exitErr.ExitCode() == noFleetCode && json.Valid(text)
 	switch {
 	case ctx.Err() != nil:
 		return nil, context.Cause(ctx)
 	case gjson.GetBytes(text, "schema").Str == study.FailureSchema:
-		var r commandError
-		return nil, cmp.Or(json.Unmarshal(text, &r.Failure), error(&r))
-	case err != nil && !answersNo:
+		var cmdErr commandError
+		return nil, cmp.Or(json.Unmarshal(text, &cmdErr.Failure), error(&cmdErr))
+	case err != nil && !foundNoFleet:
 		return nil, errors.New(cmp.Or(strings.TrimSpace(string(stderr.text)), err.Error()))
 	}
 	return text, nil
 }
 
-// remarks divides a command's standard error into events and text.
-type remarks struct {
-	command    command
-	each       func(study.Event)
-	rest, text []byte
+// stderrSplitter divides a command's standard error into events and text.
+type stderrSplitter struct {
+	command           command
+	onEvent           func(study.Event)
+	partialLine, text []byte
 }
 
-func (r *remarks) Write(p []byte) (int, error) {
-	r.rest = append(r.rest, p...)
+func (s *stderrSplitter) Write(p []byte) (int, error) {
+	s.partialLine = append(s.partialLine, p...)
 	for {
-		line, rest, whole := bytes.Cut(r.rest, []byte("\n"))
-		if !whole {
+		line, rest, hasLine := bytes.Cut(s.partialLine, []byte("\n"))
+		if !hasLine {
 			return len(p), nil
 		}
-		r.rest = rest
-		line = r.command.named(line)
+		s.partialLine = rest
+		line = s.command.restoreFileNames(line)
 		var event study.Event
-		if r.each != nil && json.Unmarshal(line, &event) == nil {
-			r.each(event)
-		} else if len(r.text) < maxRemarkBytes {
-			r.text = fmt.Appendln(r.text, strings.TrimPrefix(string(line), "reprise: "))
+		if s.onEvent != nil && json.Unmarshal(line, &event) == nil {
+			s.onEvent(event)
+		} else if len(s.text) < maxStderrBytes {
+			s.text = fmt.Appendln(s.text, strings.TrimPrefix(string(line), "reprise: "))
 		}
 	}
 }

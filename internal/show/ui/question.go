@@ -18,45 +18,47 @@ type formValues url.Values
 
 // get returns the value of a field, or that of the example if the field is missing.
 func (v formValues) get(f formField) string {
-	if given := v[f.name]; given != nil {
-		return strings.TrimSpace(given[0])
+	if values := v[f.name]; values != nil {
+		return strings.TrimSpace(values[0])
 	}
 	return f.example
 }
 
 func (v formValues) set(f formField, value string) { v[f.name] = []string{value} }
 
-// letters returns those of the setups. Without any, there is the first.
-func (v formValues) letters() []string {
-	return slices.DeleteFunc(slices.Clone(letters), func(setupLetter string) bool {
-		return setupLetter != letters[0] && v[gpuField.forSetup(setupLetter).name] == nil
+// setupLetters returns those of the setups. Without any, there is the first.
+func (v formValues) setupLetters() []string {
+	return slices.DeleteFunc(slices.Clone(allSetupLetters), func(setupLetter string) bool {
+		return setupLetter != allSetupLetters[0] && v[gpuField.forSetup(setupLetter).name] == nil
 	})
 }
 
 // nextLetter returns that of a free card, or else of the last.
 func (v formValues) nextLetter() string {
-	free := lists.Filter(letters, func(setupLetter string) bool { return !slices.Contains(v.letters(), setupLetter) })
-	return append(free, letters[len(letters)-1])[0]
+	free := lists.Filter(allSetupLetters, func(setupLetter string) bool { return !slices.Contains(v.setupLetters(), setupLetter) })
+	return append(free, allSetupLetters[len(allSetupLetters)-1])[0]
 }
 
-func (v formValues) line(setupLetter string) string { return v.get(lineField.forSetup(setupLetter)) }
-
-// takesModel reports whether a setup serves the model under "Model".
-func (v formValues) takesModel(setupLetter string) bool {
-	return !v.described(setupLetter) || v.get(renameField.forSetup(setupLetter)) != ""
+func (v formValues) launchLine(setupLetter string) string {
+	return v.get(launchLineField.forSetup(setupLetter))
 }
 
-func (v formValues) hasLog() bool { return len(v.ids(logSlot)) > 0 }
+// usesFormModel reports whether a setup serves the model under "Model".
+func (v formValues) usesFormModel(setupLetter string) bool {
+	return !v.describesServer(setupLetter) || v.get(useFormModelField.forSetup(setupLetter)) != ""
+}
 
-// axis returns the kind of load.
-func (v formValues) axis() string {
-	if v[axisField.name] == nil && v.hasLog() {
+func (v formValues) hasLog() bool { return len(v.uploadIDs(logSlot)) > 0 }
+
+// loadKind returns the kind of load.
+func (v formValues) loadKind() string {
+	if v[loadKindField.name] == nil && v.hasLog() {
 		return byScale
 	}
-	return v.get(axisField)
+	return v.get(loadKindField)
 }
 
-func (v formValues) isBatch() bool { return v.axis() == byBatch }
+func (v formValues) isBatch() bool { return v.loadKind() == byBatch }
 
 func (v formValues) loadField() formField {
 	switch {
@@ -64,26 +66,26 @@ func (v formValues) loadField() formField {
 		return copiesField
 	case v.isBatch():
 		return countField
-	case v.axis() == byScale:
+	case v.loadKind() == byScale:
 		return scaleField
 	}
 	f := loadField
-	f.key = "arrival." + v.axis()
+	f.configKey = "arrival." + v.loadKind()
 	return f
 }
 
-func (v formValues) load() float64 { return toNumber(v.get(v.loadField())) }
+func (v formValues) userLoad() float64 { return toNumber(v.get(v.loadField())) }
 
-// shapeFields returns the fields that describe the requests.
-func (v formValues) shapeFields() []formField {
-	if v.hasLog() || v.axis() == byScale {
+// requestFields returns the fields that describe the requests.
+func (v formValues) requestFields() []formField {
+	if v.hasLog() || v.loadKind() == byScale {
 		return logFields
 	}
 	fields := []formField{inputField, outputField, spreadField, prefixField, contentField}
 	if !v.isBatch() { // which has no conversations
 		fields = append(fields, cachedField)
 	}
-	if v.axis() == byUsers {
+	if v.loadKind() == byUsers {
 		fields = append(fields, pauseField)
 	}
 	return append(fields, imageFields...)
@@ -91,11 +93,11 @@ func (v formValues) shapeFields() []formField {
 
 // trafficFields returns the fields outside the setups that apply. The browser hides the others.
 func (v formValues) trafficFields() []formField {
-	fields := append([]formField{axisField, v.loadField()}, v.shapeFields()...)
+	fields := append([]formField{loadKindField, v.loadField()}, v.requestFields()...)
 	if v.isBatch() {
 		return append(fields, deadlineField)
 	}
-	if v.axis() == byRate {
+	if v.loadKind() == byRate {
 		fields = append(fields, burstsField)
 	}
 	return append(fields, ttftField, tpotField, attainField)
@@ -113,7 +115,7 @@ func (v formValues) fieldsOf(setupLetter string) []formField {
 // fieldOf returns the field that sets a key for a setup.
 func (v formValues) fieldOf(setupLetter, key string) (f formField, ok bool) {
 	for _, f := range v.fieldsOf(setupLetter) {
-		if f.sets(key) {
+		if f.setsKey(key) {
 			return f, true
 		}
 	}
@@ -123,124 +125,124 @@ func (v formValues) fieldOf(setupLetter, key string) (f formField, ok bool) {
 // checkedForm is a form whose values have the right shape. It spells command lines, and the program judges them.
 type checkedForm struct {
 	formValues
-	model   string              // as the catalogue names it; "" if other inputs name all models
-	files   map[string][]upload // by their slots
-	engines map[string]string   // by the letters of the setups that have a token budget
-	rebuilt *rebuiltTraffic     // nil unless the logs hold only what servers have counted
+	modelName      string              // as the catalogue names it; "" if other inputs name all models
+	filesBySlot    map[string][]upload // by their slots
+	engineBySetup  map[string]string   // by the letters of the setups that have a token budget
+	rebuiltTraffic *rebuiltTraffic     // nil unless the logs hold only what servers have counted
 
-	contradicted bool // a benchmark lies outside the range of the first setup
+	benchmarkDiffers bool // a benchmark lies outside the range of the first setup
 }
 
-// read checks a form. Models and GPUs must be names of the catalogue, because their flags also take paths.
-func (s *Server) read(ctx context.Context, v formValues) (*checkedForm, *commandError) {
-	q := &checkedForm{formValues: maps.Clone(v), files: map[string][]upload{}, engines: map[string]string{}}
-	q.set(axisField, v.axis())
-	for _, step := range []func(*checkedForm) *commandError{s.readFiles, s.readFields, (*checkedForm).checkTraffic, (*checkedForm).checkLoadAndSLO, s.readModel} {
-		if r := step(q); r != nil {
-			return nil, r
+// validateForm checks a form. Models and GPUs must be names of the catalogue, because their flags also take paths.
+func (s *Server) validateForm(ctx context.Context, v formValues) (*checkedForm, *commandError) {
+	form := &checkedForm{formValues: maps.Clone(v), filesBySlot: map[string][]upload{}, engineBySetup: map[string]string{}}
+	form.set(loadKindField, v.loadKind())
+	for _, step := range []func(*checkedForm) *commandError{s.resolveFiles, s.validateFields, (*checkedForm).checkTraffic, (*checkedForm).checkLoadAndSLO, s.resolveModel} {
+		if cmdErr := step(form); cmdErr != nil {
+			return nil, cmdErr
 		}
 	}
-	for _, setupLetter := range q.letters() {
-		mayNameGPU := q.isCorrected() && q.usesFit(setupLetter) || q.isDeployed(setupLetter)
-		if q.get(gpuField.forSetup(setupLetter)) == "" && !mayNameGPU {
-			return nil, ask(gpuField.forSetup(setupLetter).name, "Which GPU does setup %s have?", strings.ToUpper(setupLetter))
+	for _, setupLetter := range form.setupLetters() {
+		mayNameGPU := form.hasCorrection() && form.usesFit(setupLetter) || form.hasDeploymentFile(setupLetter)
+		if form.get(gpuField.forSetup(setupLetter)) == "" && !mayNameGPU {
+			return nil, missingInputError(gpuField.forSetup(setupLetter).name, "Which GPU does setup %s have?", strings.ToUpper(setupLetter))
 		}
-		s.readEngine(ctx, q, setupLetter)
+		s.resolveEngine(ctx, form, setupLetter)
 	}
-	return q, nil
+	return form, nil
 }
 
-// isCorrected reports whether a fitted model describes its server.
-func (q *checkedForm) isCorrected() bool {
-	return slices.ContainsFunc(q.files[fittedFile], func(u upload) bool { return u.model != "" })
+// hasCorrection reports whether a fitted model describes its server.
+func (q *checkedForm) hasCorrection() bool {
+	return slices.ContainsFunc(q.filesBySlot[fittedFile], func(file upload) bool { return file.fittedModel != "" })
 }
 
-// leavesLayout reports whether nothing says on how many GPUs a setup runs. A server that was measured, or whose KV cache
+// leavesLayoutOpen reports whether nothing says on how many GPUs a setup runs. A server that was measured, or whose KV cache
 // size is given, has a layout of its own.
-func (q *checkedForm) leavesLayout(setupLetter string) bool {
-	isStated := q.get(tpField.forSetup(setupLetter)) != "" || q.described(setupLetter) || q.files[settingsSlot.forSetup(setupLetter).name] != nil
-	isMeasured := setupLetter == letters[0] && (q.files[benchmarkFile] != nil || q.needsRebuilding())
-	hasOwnFigures := q.isCorrected() && q.usesFit(setupLetter) || q.get(cacheSizeField.forSetup(setupLetter)) != ""
-	return !isStated && !isMeasured && !hasOwnFigures
+func (q *checkedForm) leavesLayoutOpen(setupLetter string) bool {
+	isExplicit := q.get(tpField.forSetup(setupLetter)) != "" || q.describesServer(setupLetter) || q.filesBySlot[settingsSlot.forSetup(setupLetter).name] != nil
+	isMeasured := setupLetter == allSetupLetters[0] && (q.filesBySlot[benchmarkFile] != nil || q.needsRebuilding())
+	isTiedToLayout := q.hasCorrection() && q.usesFit(setupLetter) || q.get(cacheSizeField.forSetup(setupLetter)) != ""
+	return !isExplicit && !isMeasured && !isTiedToLayout
 }
 
-// readFields gives each field its plain value.
-func (s *Server) readFields(q *checkedForm) *commandError {
-	unread := maps.Clone(q.formValues)
-	for _, one := range q.slots() {
-		delete(unread, one.name)
+// validateFields gives each field its plain value.
+func (s *Server) validateFields(form *checkedForm) *commandError {
+	unknownFields := maps.Clone(form.formValues)
+	for _, slot := range form.uploadSlots() {
+		delete(unknownFields, slot.name)
 	}
-	for _, setupLetter := range q.letters() {
+	for _, setupLetter := range form.setupLetters() {
 		for _, f := range sourceFields {
-			delete(unread, f.forSetup(setupLetter).name)
+			delete(unknownFields, f.forSetup(setupLetter).name)
 		}
-		hasServer := q.isCorrected() || q.files[serverSlot.forSetup(setupLetter).name] != nil
-		for _, f := range q.fieldsOf(setupLetter) {
-			delete(unread, f.name)
+		hasServer := form.hasCorrection() || form.filesBySlot[serverSlot.forSetup(setupLetter).name] != nil
+		for _, f := range form.fieldsOf(setupLetter) {
+			delete(unknownFields, f.name)
 			// A field that is missing must not fall back on its example if a file describes the same thing.
-			_, isOfSetup := setupField(f.key)
-			isCorrectedModel := f.name == modelField.name && q.isCorrected()
-			if isOfSetup && hasServer || isCorrectedModel {
+			_, isSetupField := setupField(f.configKey)
+			isCorrectedModel := f.name == modelField.name && form.hasCorrection()
+			if isSetupField && hasServer || isCorrectedModel {
 				f.example = ""
 			}
-			if f.column != "" {
-				f.options = q.columns()
+			if f.columnRole != "" {
+				f.options = form.columnOptions()
 			}
-			value, r := s.validateField(f, q.get(f))
-			if r != nil {
-				return r
+			value, cmdErr := s.validateField(f, form.get(f))
+			if cmdErr != nil {
+				return cmdErr
 			}
-			q.set(f, value)
+			form.set(f, value)
 		}
 	}
 	for _, other := range otherGPUs {
 		for _, f := range []formField{other.gpu, other.price} {
-			delete(unread, f.name)
-			value, r := s.validateField(f, q.get(f))
-			if r != nil {
-				return r
+			delete(unknownFields, f.name)
+			value, cmdErr := s.validateField(f, form.get(f))
+			if cmdErr != nil {
+				return cmdErr
 			}
-			q.set(f, value)
+			form.set(f, value)
 		}
 	}
-	if len(unread) > 0 {
-		return refuse("", "This question has no field %q.", slices.Sorted(maps.Keys(unread))[0])
+	if len(unknownFields) > 0 {
+		return fieldError("", "This question has no field %q.", slices.Sorted(maps.Keys(unknownFields))[0])
 	}
 	return nil
 }
 
-func (q *checkedForm) columns() []option {
-	options := listed("")
-	for _, log := range q.files[logFile] {
-		options = append(options, listed(log.columns...)...)
+func (q *checkedForm) columnOptions() []menuOption {
+	options := plainOptions("")
+	for _, log := range q.filesBySlot[logFile] {
+		options = append(options, plainOptions(log.columns...)...)
 	}
 	return options
 }
 
 // validateField returns the plain form of a value, and refuses one that is not of the field's kind.
 func (s *Server) validateField(f formField, value string) (string, *commandError) {
-	options := s.catalogue.options(f)
+	options := s.catalogue.optionsFor(f)
 	switch {
 	case value == "" && f.required:
-		return "", refuse(f.name, "“%s” needs a value.", f.label)
-	case value == "", f.key == modelField.key: // a model that no setup serves may be unknown
-	case f.key == gpuField.key:
+		return "", fieldError(f.name, "“%s” needs a value.", f.label)
+	case value == "", f.configKey == modelField.configKey: // a model that no setup serves may be unknown
+	case f.configKey == gpuField.configKey:
 		if gpuNamed(value) == "" {
-			return "", refuse(f.name, "The catalogue has no GPU %q. Choose one from the list.", value)
+			return "", fieldError(f.name, "The catalogue has no GPU %q. Choose one from the list.", value)
 		}
 		return gpuNamed(value), nil
-	case options != nil && !f.takesOthers:
-		if !slices.ContainsFunc(options, func(o option) bool { return o.value == value }) {
-			return "", refuse(f.name, "“%s” has no choice %q.", f.label, value)
+	case options != nil && !f.allowsAnyNumber:
+		if !slices.ContainsFunc(options, func(o menuOption) bool { return o.value == value }) {
+			return "", fieldError(f.name, "“%s” has no choice %q.", f.label, value)
 		}
-	case f.form != nil:
-		if !f.form.MatchString(value) {
-			return "", refuse(f.name, "“%s” cannot be %q. %s.", f.label, value, f.help)
+	case f.pattern != nil:
+		if !f.pattern.MatchString(value) {
+			return "", fieldError(f.name, "“%s” cannot be %q. %s.", f.label, value, f.help)
 		}
 	default:
-		plain, ok := f.plainNumber(value)
+		plain, ok := f.normalizeNumber(value)
 		if !ok {
-			return "", refuse(f.name, "“%s” cannot be %q. Write a number, such as 2.5, 1,500 or 8k.", f.label, value)
+			return "", fieldError(f.name, "“%s” cannot be %q. Write a number, such as 2.5, 1,500 or 8k.", f.label, value)
 		}
 		return plain, nil
 	}
@@ -248,26 +250,26 @@ func (s *Server) validateField(f formField, value string) (string, *commandError
 }
 
 func (q *checkedForm) checkTraffic() *commandError {
-	for _, log := range q.files[logFile] {
+	for _, log := range q.filesBySlot[logFile] {
 		for _, f := range slices.Backward(columnFields) {
 			switch {
 			case q.get(f) != "":
-			case f.column != timeColumn && slices.Contains(log.unknown, f.column):
-				return ask(f.name, "Which column of %s is which? Choose them under “Traffic”.", log.name)
-			case f.column == timeColumn && log.untimed && q.axis() == byScale:
-				return ask(axisField.name, "%s has no known arrival times. Choose their column, or count the load in another way.", log.name)
+			case f.columnRole != timeColumn && slices.Contains(log.missingRoles, f.columnRole):
+				return missingInputError(f.name, "Which column of %s is which? Choose them under “Traffic”.", log.name)
+			case f.columnRole == timeColumn && log.lacksTimes && q.loadKind() == byScale:
+				return missingInputError(loadKindField.name, "%s has no known arrival times. Choose their column, or count the load in another way.", log.name)
 			}
 		}
 	}
 	switch {
-	case q.axis() == byScale && !q.hasLog():
-		return ask(axisField.name, "The load is counted in multiples of a log. Drop that log, or count the load in another way.")
+	case q.loadKind() == byScale && !q.hasLog():
+		return missingInputError(loadKindField.name, "The load is counted in multiples of a log. Drop that log, or count the load in another way.")
 	case !q.isBatch() && q.get(ttftField) == "" && q.get(tpotField) == "":
-		return refuse(ttftField.name, "Give a time for the first token, for each further token, or for both.")
+		return fieldError(ttftField.name, "Give a time for the first token, for each further token, or for both.")
 	case q.systemPromptPercent() > 0 && q.systemPromptPercent()+toNumber(q.get(cachedField)) >= 100:
-		return refuse(prefixField.name, "The system prompt and the earlier turns are parts of the prompt, so together they must be shorter.")
+		return fieldError(prefixField.name, "The system prompt and the earlier turns are parts of the prompt, so together they must be shorter.")
 	case toNumber(q.get(cachedField)) >= 100:
-		return refuse(cachedField.name, "%s must be below 100 %% of the prompt, but is %s %%.", cachedField.quotedLabel(), q.get(cachedField))
+		return fieldError(cachedField.name, "%s must be below 100 %% of the prompt, but is %s %%.", cachedField.quotedLabel(), q.get(cachedField))
 	}
 	return nil
 }
@@ -277,13 +279,13 @@ func (q *checkedForm) checkLoadAndSLO() *commandError {
 	load := q.loadField()
 	for _, f := range []formField{load, ttftField, tpotField, deadlineField} {
 		if q.get(f) != "" && toNumber(q.get(f)) == 0 {
-			return refuse(f.name, "%s must be above 0.", f.quotedLabel())
+			return fieldError(f.name, "%s must be above 0.", f.quotedLabel())
 		}
 	}
 
-	isCount := q.axis() == byUsers || q.axis() == byConcurrency
-	if isCount && q.load() != math.Trunc(q.load()) {
-		return refuse(load.name, "%s must be a whole number of %s, but is %s.", load.quotedLabel(), q.unit(), q.get(load))
+	isCount := q.loadKind() == byUsers || q.loadKind() == byConcurrency
+	if isCount && q.userLoad() != math.Trunc(q.userLoad()) {
+		return fieldError(load.name, "%s must be a whole number of %s, but is %s.", load.quotedLabel(), q.loadUnit(), q.get(load))
 	}
 	return nil
 }
@@ -293,38 +295,38 @@ func (v formValues) systemPromptPercent() float64 {
 	return 100 * toNumber(v.get(prefixField)) / max(1, toNumber(v.get(inputField)))
 }
 
-func (s *Server) readModel(q *checkedForm) *commandError {
-	text := q.get(modelField)
-	isGiven := q.files[modelFile] != nil || text == "" && q.isCorrected()
-	if isGiven || !slices.ContainsFunc(q.letters(), q.takesModel) {
+func (s *Server) resolveModel(form *checkedForm) *commandError {
+	text := form.get(modelField)
+	comesFromFile := form.filesBySlot[modelFile] != nil || text == "" && form.hasCorrection()
+	if comesFromFile || !slices.ContainsFunc(form.setupLetters(), form.usesFormModel) {
 		return nil
 	}
 	if text == "" {
-		return ask(modelField.name, "Which model do you serve?")
+		return missingInputError(modelField.name, "Which model do you serve?")
 	}
-	q.model = s.catalogue.modelNamed(text)
-	if q.model == "" {
-		return refuse(modelField.name, "The catalogue has no model %q.", text)
+	form.modelName = s.catalogue.modelNamed(text)
+	if form.modelName == "" {
+		return fieldError(modelField.name, "The catalogue has no model %q.", text)
 	}
 	return nil
 }
 
-// readEngine lets a version choose its engine. The key of a token budget depends on the engine, so if only another
+// resolveEngine lets a version choose its engine. The key of a token budget depends on the engine, so if only another
 // input names that, a run of one request tells it.
-func (s *Server) readEngine(ctx context.Context, q *checkedForm, setupLetter string) {
-	ofVersion, _, _ := strings.Cut(q.get(versionField.forSetup(setupLetter)), "-")
-	q.engines[setupLetter] = cmp.Or(q.get(engineField.forSetup(setupLetter)), ofVersion)
-	q.set(engineField.forSetup(setupLetter), q.engines[setupLetter])
-	if q.engines[setupLetter] != "" || q.get(budgetField.forSetup(setupLetter)) == "" {
+func (s *Server) resolveEngine(ctx context.Context, form *checkedForm, setupLetter string) {
+	versionEngine, _, _ := strings.Cut(form.get(versionField.forSetup(setupLetter)), "-")
+	form.engineBySetup[setupLetter] = cmp.Or(form.get(engineField.forSetup(setupLetter)), versionEngine)
+	form.set(engineField.forSetup(setupLetter), form.engineBySetup[setupLetter])
+	if form.engineBySetup[setupLetter] != "" || form.get(tokenBudgetField.forSetup(setupLetter)) == "" {
 		return
 	}
-	if mayNameEngine := q.described(setupLetter) || q.isCorrected(); !mayNameEngine {
+	if mayNameEngine := form.describesServer(setupLetter) || form.hasCorrection(); !mayNameEngine {
 		return
 	}
 	var run struct{ Deployments []metrics.Deployment }
-	c := q.withFit(q.server("simulate", setupLetter, except(setupFields, budgetField)...), setupLetter)
-	_ = s.program.ask(ctx, c.with("--input=16", "--output=1", "--limit=1", "--arrival=burst"), &run, nil) // the card will show the error
+	c := form.withFit(form.serverCommand("simulate", setupLetter, withoutFields(setupFields, tokenBudgetField)...), setupLetter)
+	_ = s.executor.runJSON(ctx, c.withArgs("--input=16", "--output=1", "--limit=1", "--arrival=burst"), &run, nil) // the card will show the error
 	for _, d := range run.Deployments {
-		q.engines[setupLetter] = d.Engine
+		form.engineBySetup[setupLetter] = d.Engine
 	}
 }

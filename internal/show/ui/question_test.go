@@ -15,7 +15,7 @@ func TestFieldsTakeNumbersAsPeopleWriteThem(t *testing.T) {
 		{ttftField, "2s", "2000"}, {deadlineField, "90 min", "1.5"}, {priceField, "$2.50", "2.50"}, {cachedField, "70 %", "70"},
 		{loadField, "1,5", ""}, {loadField, "0,500", ""}, {inputField, "2s", ""}, {inputField, "k", ""}, {inputField, "-1", ""},
 	} {
-		if got, ok := c.field.plainNumber(c.text); ok != (c.want != "") || ok && got != c.want {
+		if got, ok := c.field.normalizeNumber(c.text); ok != (c.want != "") || ok && got != c.want {
 			t.Errorf("%s %q: %q, %t", c.field.name, c.text, got, ok)
 		}
 	}

@@ -20,196 +20,196 @@ import (
 )
 
 var (
-	// keptFields are those of a setup that the search for a fleet keeps. It chooses the others.
-	keptFields = []formField{engineField, versionField, weightsField, cacheField, contextField, ropeField, seqsField, memoryField, workloadField}
-	// measuredFields are kept too if the size of the cache is given, because that holds for one layout on one GPU.
-	measuredFields = []formField{tpField, dpField, epField, ppField, cacheSizeField}
+	// fixedSearchFields are those of a setup that the search for a fleet keeps. It chooses the others.
+	fixedSearchFields = []formField{engineField, versionField, weightsField, cacheDtypeField, contextField, ropeField, seqsField, memoryField, workloadField}
+	// fixedCacheFields are kept too if the size of the cache is given, because that holds for one layout on one GPU.
+	fixedCacheFields = []formField{tpField, dpField, epField, ppField, cacheSizeField}
 )
 
-// search is a run of "recommend" with the settings of a setup, on the GPUs of all setups that have those.
-type search struct {
-	from   *checkedForm
-	letter string
-	kept   []formField
-	base   command
-	gpus   []string
-	prices map[string]string // the lowest that a setup gives each GPU, or ""
+// fleetSearch is a run of "recommend" with the settings of a setup, on the GPUs of all setups that have those.
+type fleetSearch struct {
+	form        *checkedForm
+	setupLetter string
+	fixedFields []formField
+	baseCommand command
+	gpus        []string
+	pricesByGPU map[string]string // the lowest that a setup gives each GPU, or ""
 
-	id    string // of its report
-	found study.Recommendation
-	err   error
+	reportID       string // of its report
+	recommendation study.Recommendation
+	err            error
 }
 
-func (one *search) command() command {
-	c := one.base.with(gpuField.argument(strings.Join(one.gpus, ",")))
-	var list []string
-	for _, gpu := range one.gpus {
-		if price := one.prices[gpu]; price != "" {
-			list = append(list, gpu+"="+price)
+func (s *fleetSearch) command() command {
+	c := s.baseCommand.withArgs(gpuField.formatArg(strings.Join(s.gpus, ",")))
+	var prices []string
+	for _, gpu := range s.gpus {
+		if price := s.pricesByGPU[gpu]; price != "" {
+			prices = append(prices, gpu+"="+price)
 		}
 	}
-	if list != nil {
-		c = c.with(priceField.argument(strings.Join(list, ",")))
+	if prices != nil {
+		c = c.withArgs(priceField.formatArg(strings.Join(prices, ",")))
 	}
 	return c
 }
 
 // costsMoreThan reports whether a single GPU of any of its types exceeds an hourly price. A dear GPU may still end
 // a batch for less.
-func (one *search) costsMoreThan(usd float64) bool {
-	return !one.from.isBatch() && !slices.ContainsFunc(one.gpus, func(gpu string) bool { return toNumber(one.prices[gpu]) <= usd })
+func (s *fleetSearch) costsMoreThan(usd float64) bool {
+	return !s.form.isBatch() && !slices.ContainsFunc(s.gpus, func(gpu string) bool { return toNumber(s.pricesByGPU[gpu]) <= usd })
 }
 
-// prices returns the GPUs of the setups and the other ones, each with the lowest price that the form gives it, or with "".
-func (q *checkedForm) prices(setups []*setup) map[string]string {
+// pricesByGPU returns the GPUs of the setups and the other ones, each with the lowest price that the form gives it, or with "".
+func (q *checkedForm) pricesByGPU(setups []*setupResult) map[string]string {
 	prices := map[string]string{}
 	offer := func(gpu, price string) {
 		if prices[gpu] == "" || price != "" && toNumber(price) < toNumber(prices[gpu]) {
 			prices[gpu] = price
 		}
 	}
-	for _, u := range setups {
-		offer(u.gpu(q), q.get(priceField.forSetup(u.letter)))
+	for _, setup := range setups {
+		offer(setup.gpu(q), q.get(priceField.forSetup(setup.letter)))
 	}
-	for _, other := range q.others() {
+	for _, other := range q.filledOtherGPUs() {
 		offer(q.get(other.gpu), q.get(other.price))
 	}
 	return prices
 }
 
-// unsearched returns the form without the pools that an earlier search has given a setup.
-func (q *checkedForm) unsearched(setupLetter string) *checkedForm {
-	plain := *q
-	plain.formValues = maps.Clone(q.formValues)
-	plain.files = maps.Clone(q.files)
+// withoutSearchPools returns the form without the pools that an earlier search has given a setup.
+func (q *checkedForm) withoutSearchPools(setupLetter string) *checkedForm {
+	clone := *q
+	clone.formValues = maps.Clone(q.formValues)
+	clone.filesBySlot = maps.Clone(q.filesBySlot)
 	name := settingsSlot.forSetup(setupLetter).name
-	for _, file := range ofKind(q.files[name], fleetSettings) {
-		file.settings = lists.Filter(file.settings, func(m study.Member) bool {
-			return !keys.Within(m.Key, "cluster.prefill") && !keys.Within(m.Key, "cluster.decode")
+	for _, file := range filesOfKind(q.filesBySlot[name], fleetSettings) {
+		file.settings = lists.Filter(file.settings, func(setting study.Member) bool {
+			return !keys.Within(setting.Key, "cluster.prefill") && !keys.Within(setting.Key, "cluster.decode")
 		})
-		plain.files[name] = []upload{file}
+		clone.filesBySlot[name] = []upload{file}
 	}
-	return &plain
+	return &clone
 }
 
-// isDeployed reports whether a setup has a compose file or a manifest.
-func (q *checkedForm) isDeployed(setupLetter string) bool {
-	return ofKind(q.files[serverSlot.forSetup(setupLetter).name], deploymentFile) != nil
+// hasDeploymentFile reports whether a setup has a compose file or a manifest.
+func (q *checkedForm) hasDeploymentFile(setupLetter string) bool {
+	return filesOfKind(q.filesBySlot[serverSlot.forSetup(setupLetter).name], deploymentFile) != nil
 }
 
-// searches returns one search for each setup's own settings, so that the order of the cards decides nothing. Each also
+// planSearches returns one search for each setup's own settings, so that the order of the cards decides nothing. Each also
 // has the other GPU types.
-func (q *checkedForm) searches(setups []*setup) (all []*search) {
-	for _, u := range setups {
-		setupLetter := u.letter
-		from := q.unsearched(setupLetter)
-		add := func(from *checkedForm, gpu string, kept []formField, args ...string) {
-			if q.isDeployed(setupLetter) { // or the router of the files would stay
-				kept = append(slices.Clip(kept), routerField)
+func (q *checkedForm) planSearches(setups []*setupResult) (searches []*fleetSearch) {
+	for _, setup := range setups {
+		setupLetter := setup.letter
+		baseForm := q.withoutSearchPools(setupLetter)
+		add := func(searchForm *checkedForm, gpu string, fixedFields []formField, args ...string) {
+			if q.hasDeploymentFile(setupLetter) { // or the router of the files would stay
+				fixedFields = append(slices.Clip(fixedFields), routerField)
 			}
-			base := from.recommend(setupLetter, kept).with(args...)
-			i := slices.IndexFunc(all, func(other *search) bool { return other.base.key() == base.key() })
+			base := searchForm.recommendCommand(setupLetter, fixedFields).withArgs(args...)
+			i := slices.IndexFunc(searches, func(other *fleetSearch) bool { return other.baseCommand.cacheKey() == base.cacheKey() })
 			if i < 0 {
-				all = append(all, &search{from: from, letter: setupLetter, kept: kept, base: base, gpus: []string{gpu}, prices: q.prices(setups)})
-			} else if !slices.Contains(all[i].gpus, gpu) {
-				all[i].gpus = append(all[i].gpus, gpu)
+				searches = append(searches, &fleetSearch{form: searchForm, setupLetter: setupLetter, fixedFields: fixedFields, baseCommand: base, gpus: []string{gpu}, pricesByGPU: q.pricesByGPU(setups)})
+			} else if !slices.Contains(searches[i].gpus, gpu) {
+				searches[i].gpus = append(searches[i].gpus, gpu)
 			}
 		}
-		if q.get(cacheSizeField.forSetup(setupLetter)) == "" || len(u.deployments) == 0 {
-			add(from, u.gpu(q), keptFields)
+		if q.get(cacheSizeField.forSetup(setupLetter)) == "" || len(setup.deployments) == 0 {
+			add(baseForm, setup.gpu(q), fixedSearchFields)
 		} else {
-			tp := strconv.Itoa(u.deployments[0].TensorParallel)
-			from.set(tpField.forSetup(setupLetter), tp)
-			add(from, u.gpu(q), slices.Concat(keptFields, measuredFields))
-			others := lists.Filter([]string{"1", "2", "4", "8"}, func(other string) bool { return other != tp })
-			add(from, u.gpu(q), keptFields, "--vary=tp="+strings.Join(others, ","))
+			tp := strconv.Itoa(setup.deployments[0].TensorParallel)
+			baseForm.set(tpField.forSetup(setupLetter), tp)
+			add(baseForm, setup.gpu(q), slices.Concat(fixedSearchFields, fixedCacheFields))
+			otherTPs := lists.Filter([]string{"1", "2", "4", "8"}, func(other string) bool { return other != tp })
+			add(baseForm, setup.gpu(q), fixedSearchFields, "--vary=tp="+strings.Join(otherTPs, ","))
 		}
-		for _, other := range q.others() {
-			add(q.onGPU(setupLetter, q.get(other.gpu)), q.get(other.gpu), keptFields)
+		for _, other := range q.filledOtherGPUs() {
+			add(q.onGPU(setupLetter, q.get(other.gpu)), q.get(other.gpu), fixedSearchFields)
 		}
 	}
-	return all
+	return searches
 }
 
-func (s *Server) search(ctx context.Context, one *search, each func(study.Event)) {
-	one.id = rand.Text()
-	dir := filepath.Join(s.dir, one.id)
-	c := one.command().with("--out=" + dir)
-	c.out = dir
-	one.err = s.program.ask(ctx, c, &one.found, each)
-	if one.err != nil {
+func (s *Server) runSearch(ctx context.Context, search *fleetSearch, onEvent func(study.Event)) {
+	search.reportID = rand.Text()
+	dir := filepath.Join(s.tempDir, search.reportID)
+	c := search.command().withArgs("--out=" + dir)
+	c.outPath = dir
+	search.err = s.executor.runJSON(ctx, c, &search.recommendation, onEvent)
+	if search.err != nil {
 		os.RemoveAll(dir)
 		return
 	}
-	s.searches.put(one.id, dir, 1)
+	s.searchDirs.put(search.reportID, dir, 1)
 }
 
-func (one *search) hasWinner() bool {
-	return one.err == nil && one.found.Best != nil && one.found.Findings.Of(metrics.Void) == nil
+func (s *fleetSearch) hasWinner() bool {
+	return s.err == nil && s.recommendation.Best != nil && s.recommendation.Findings.Of(metrics.Void) == nil
 }
 
-// cardOf returns the fields of the next card with a fleet of a search.
-func (s *Server) cardOf(one *search, fleet *study.Fleet) formValues {
-	q := one.from
-	setupLetter := q.nextLetter()
-	v := formValues{}
+// cardValues returns the fields of the next card with a fleet of a search.
+func (s *Server) cardValues(search *fleetSearch, fleet *study.Fleet) formValues {
+	form := search.form
+	setupLetter := form.nextLetter()
+	card := formValues{}
 	for _, f := range setupFields {
-		v.set(f.forSetup(setupLetter), "")
+		card.set(f.forSetup(setupLetter), "")
 	}
-	for _, f := range slices.Concat(one.kept, sourceFields) {
-		v.set(f.forSetup(setupLetter), q.get(f.forSetup(one.letter)))
+	for _, f := range slices.Concat(search.fixedFields, sourceFields) {
+		card.set(f.forSetup(setupLetter), form.get(f.forSetup(search.setupLetter)))
 	}
-	delete(v, lineField.forSetup(setupLetter).name) // the browser has it under its id
-	v.set(gpuField.forSetup(setupLetter), one.gpus[0])
+	delete(card, launchLineField.forSetup(setupLetter).name) // the browser has it under its id
+	card.set(gpuField.forSetup(setupLetter), search.gpus[0])
 	var settings study.Object
-	for _, file := range q.files[settingsSlot.forSetup(one.letter).name] {
+	for _, file := range form.filesBySlot[settingsSlot.forSetup(search.setupLetter).name] {
 		settings = append(settings, file.settings...)
 	}
 	settings = append(settings, fleet.Settings...)
 	for _, repair := range fleet.Repairs {
 		settings.Add(tunable.In(human.Join(".", "cluster", repair.Pool), repair.Key), repair.Value)
 	}
-	s.applySettings(v, setupLetter, upload{kind: fleetSettings, name: fleet.System, settings: settings})
-	v.set(priceField.forSetup(setupLetter), one.prices[v.get(gpuField.forSetup(setupLetter))])
-	return v
+	s.applySettings(card, setupLetter, upload{kind: fleetSettings, name: fleet.System, settings: settings})
+	card.set(priceField.forSetup(setupLetter), search.pricesByGPU[card.get(gpuField.forSetup(setupLetter))])
+	return card
 }
 
-// winner is the best fleet of a search, as a card shows it.
-type winner struct {
-	*setup
-	search *search
-	card   formValues
-	asked  *checkedForm // with that card
+// searchWinner is the best fleet of a search, as a card shows it.
+type searchWinner struct {
+	*setupResult
+	search     *fleetSearch
+	cardValues formValues
+	form       *checkedForm // with that card
 }
 
-// confirm runs the card of a search's best fleet.
-func (s *Server) confirm(ctx context.Context, one *search) *winner {
-	setupLetter := one.from.nextLetter()
-	w := &winner{search: one, card: s.cardOf(one, one.found.Best)}
-	v := maps.Clone(one.from.formValues)
-	maps.Copy(v, w.card)
-	v.set(lineField.forSetup(setupLetter), one.from.line(one.letter))
-	q, refused := s.read(ctx, v)
-	if refused != nil {
-		w.setup = &setup{letter: setupLetter, refusal: refused}
+// confirmWinner runs the card of a search's best fleet.
+func (s *Server) confirmWinner(ctx context.Context, search *fleetSearch) *searchWinner {
+	setupLetter := search.form.nextLetter()
+	w := &searchWinner{search: search, cardValues: s.cardValues(search, search.recommendation.Best)}
+	v := maps.Clone(search.form.formValues)
+	maps.Copy(v, w.cardValues)
+	v.set(launchLineField.forSetup(setupLetter), search.form.launchLine(search.setupLetter))
+	form, formErr := s.validateForm(ctx, v)
+	if formErr != nil {
+		w.setupResult = &setupResult{letter: setupLetter, cmdErr: formErr}
 		return w
 	}
-	q.rebuilt = one.from.rebuilt
-	w.asked = q
-	w.setup = s.simulated(ctx, q, setupLetter)
+	form.rebuiltTraffic = search.form.rebuiltTraffic
+	w.form = form
+	w.setupResult = s.simulateSetup(ctx, form, setupLetter)
 	return w
 }
 
-// simulated returns the result of a card. Its commands are those of [Server.answer], so they share the cache.
-func (s *Server) simulated(ctx context.Context, q *checkedForm, setupLetter string) *setup {
-	u := &setup{letter: setupLetter}
-	s.simulate(ctx, q, u, func(change func()) { change() })
-	return u
+// simulateSetup returns the result of a card. Its commands are those of [Server.streamResults], so they share the cache.
+func (s *Server) simulateSetup(ctx context.Context, form *checkedForm, setupLetter string) *setupResult {
+	setup := &setupResult{letter: setupLetter}
+	s.runSetup(ctx, form, setup, func(change func()) { change() })
+	return setup
 }
 
 // isSameFleet reports whether two setups that ran have the same servers at the same price.
-func isSameFleet(a, b *setup) bool {
-	essence := func(d metrics.Deployment) metrics.Deployment {
+func isSameFleet(a, b *setupResult) bool {
+	normalize := func(d metrics.Deployment) metrics.Deployment {
 		d.Memory = nil
 		d.Holds = nil
 		if d.Instances*d.DataParallel <= 1 {
@@ -217,6 +217,6 @@ func isSameFleet(a, b *setup) bool {
 		}
 		return d
 	}
-	isSamePool := func(x, y metrics.Deployment) bool { return essence(x) == essence(y) }
+	isSamePool := func(x, y metrics.Deployment) bool { return normalize(x) == normalize(y) }
 	return cmp.Or(a.cost()) == cmp.Or(b.cost()) && slices.EqualFunc(a.deployments, b.deployments, isSamePool)
 }

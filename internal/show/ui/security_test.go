@@ -69,7 +69,7 @@ func TestTheTokenIsOnlyInTheFragment(t *testing.T) {
 		t.Errorf("address %s", address)
 	}
 	response, page := s.do(s.request("GET", "/", nil))
-	if strings.Contains(page, s.token) || strings.Contains(page, s.runs[0].id) || len(response.Cookies()) > 0 {
+	if strings.Contains(page, s.token) || strings.Contains(page, s.linkedRuns[0].id) || len(response.Cookies()) > 0 {
 		t.Error("the page, which needs no token, gives away a token or an id")
 	}
 }
@@ -135,12 +135,12 @@ func TestAnUploadsNameIsNoPath(t *testing.T) {
 	_, id := s.drop("../../my run.yaml", "a,b")
 	s.taken()
 	got := s.post("/answer", "log", id)
-	path := filepath.Join(s.dir, id)
+	path := filepath.Join(s.tempDir, id)
 	if args := s.taken()[0].args; len(id) < 26 || !slices.Contains(args, "--trace="+path) {
 		t.Errorf("the id %s gives %q", id, args)
 	}
 	wantIn(t, visible(got["commands"]), "--trace 'my run.yaml'")
-	for path, want := range map[string]os.FileMode{s.dir: 0o700, path: 0o600} {
+	for path, want := range map[string]os.FileMode{s.tempDir: 0o700, path: 0o600} {
 		if info, err := os.Stat(path); err != nil || info.Mode().Perm() != want {
 			t.Errorf("%s: want the mode %o: %v", path, want, err)
 		}
@@ -149,7 +149,7 @@ func TestAnUploadsNameIsNoPath(t *testing.T) {
 		t.Error("a log has passed for a fitted model")
 	}
 	s.stop()
-	if _, err := os.Stat(s.dir); !os.IsNotExist(err) {
+	if _, err := os.Stat(s.tempDir); !os.IsNotExist(err) {
 		t.Errorf("the folder outlives the server: %v", err)
 	}
 }
@@ -192,16 +192,16 @@ func TestOldSearchesAreDeleted(t *testing.T) {
 func TestTheCacheKeepsTheLastAnswersWithinItsBound(t *testing.T) {
 	runs := 0
 	answer := replying(`"` + strings.Repeat("a", 100) + `"`)
-	p := newProgram(func(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) error {
+	p := newExecutor(func(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) error {
 		runs++
 		return answer(ctx, args, stdin, stdout, stderr)
 	})
-	p.answers.capacity = 300 // two answers with their keys
+	p.outputCache.capacity = 300 // two answers with their keys
 	for i, c := range []struct {
 		line string
 		runs int
 	}{{"a", 1}, {"b", 2}, {"a", 2}, {"c", 3}, {"a", 3}, {"b", 4}} {
-		check(t, p.ask(t.Context(), command{line: c.line}, new(string), nil))
+		check(t, p.runJSON(t.Context(), command{launchLine: c.line}, new(string), nil))
 		if runs != c.runs {
 			t.Fatalf("question %d: %d runs, want %d", i, runs, c.runs)
 		}
@@ -211,7 +211,7 @@ func TestTheCacheKeepsTheLastAnswersWithinItsBound(t *testing.T) {
 func TestChildrenAreBoundedInNumberAndTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		started := make(chan struct{}, 7)
-		p := newProgram(func(ctx context.Context, _ []string, _ io.Reader, _, _ io.Writer) error {
+		p := newExecutor(func(ctx context.Context, _ []string, _ io.Reader, _, _ io.Writer) error {
 			started <- struct{}{}
 			<-ctx.Done()
 			return ctx.Err()
@@ -219,7 +219,7 @@ func TestChildrenAreBoundedInNumberAndTime(t *testing.T) {
 		var all sync.WaitGroup
 		for range 7 {
 			all.Go(func() {
-				_, err := p.output(t.Context(), command{}, nil)
+				_, err := p.runCommand(t.Context(), command{}, nil)
 				wantIn(t, err.Error(), "stopped after 5 minutes")
 			})
 		}
@@ -267,7 +267,7 @@ func TestAChildHasNoShellAndLeavesNothingWhenKilled(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	printed, stdout := io.Pipe()
 	ended := make(chan error)
-	go func() { ended <- child(self, dir)(ctx, []string{"wait", "$HOME; *"}, nil, stdout, nil) }()
+	go func() { ended <- childRunner(self, dir)(ctx, []string{"wait", "$HOME; *"}, nil, stdout, nil) }()
 	line, err := bufio.NewReader(printed).ReadString('\n')
 	check(t, err)
 	wantIn(t, line, `["$HOME; *"]`)
@@ -291,7 +291,7 @@ func TestTextStaysText(t *testing.T) {
 		`{"best":{"system":` + quoted + `}}`,
 	} {
 		s := open(t, replying(answer))
-		s.runs = []run{{name: markup}}
+		s.linkedRuns = []linkedRun{{name: markup}}
 		_, id := s.drop(markup, `{"schema":"reprise.latency"}`)
 		form := []string{"a.line", markup, "fitted", id}
 		_, page := s.do(s.request("GET", "/?"+url.Values{"model": {markup}, "a.gpu": {markup}, "load": {markup}}.Encode(), nil))
@@ -320,7 +320,7 @@ func TestThePageLoadsNothingForeignAndReportsAreSandboxed(t *testing.T) {
 	response, report := s.do(s.request("GET", "/"+link, nil))
 	wantIn(t, report, "a report")
 	wantIn(t, response.Header.Get("Content-Security-Policy"), "sandbox allow-scripts;", "default-src 'none'", "frame-ancestors 'none'")
-	for _, id := range []string{"folder", "0", url.PathEscape(s.runs[0].path)} {
+	for _, id := range []string{"folder", "0", url.PathEscape(s.linkedRuns[0].path)} {
 		if response, _ := s.do(s.request("GET", "/report/"+id, nil)); response.StatusCode != 404 {
 			t.Errorf("the report %s: status %d", id, response.StatusCode)
 		}

@@ -42,16 +42,16 @@ type Options struct {
 type Server struct {
 	listener    net.Listener
 	host, token string
-	dir         string // private, and deleted at the end
-	program     *program
+	tempDir     string // private, and deleted at the end
+	executor    *executor
 	catalogue   catalogue
-	runs        []run
+	linkedRuns  []linkedRun
 
-	uploading sync.Mutex // held while a file arrives, so that only one is beyond the shelf
-	uploads   *shelf[upload]
-	lines     *shelf[[]byte]
-	rebuilds  *shelf[rebuiltTraffic]
-	searches  *shelf[string] // the folders of the last searches for a fleet
+	uploadMu    sync.Mutex // held while a file arrives, so that only one is beyond the shelf
+	uploads     *lruCache[upload]
+	launchLines *lruCache[[]byte]
+	rebuilds    *lruCache[rebuiltTraffic]
+	searchDirs  *lruCache[string] // the folders of the last searches for a fleet
 }
 
 // Listen opens the port and reads the catalogue. The caller must call [Server.Close].
@@ -65,13 +65,13 @@ func Listen(ctx context.Context, o Options) (*Server, error) {
 		return nil, usererr.Of(err).OfFlag("--port").Remedy("To take any free port, use --port 0.")
 	}
 	s := &Server{
-		listener: listener,
-		host:     strings.TrimSuffix(listener.Addr().String(), ":80"), // browsers leave that port out
-		token:    rand.Text(),
-		uploads:  newShelf(maxUploadsBytes, func(u upload) { os.Remove(u.path) }),
-		lines:    newShelf[[]byte](maxLinesBytes, nil),
-		rebuilds: newShelf(maxRebuilds, func(t rebuiltTraffic) { os.Remove(t.file.path) }),
-		searches: newShelf(maxSearches, func(dir string) { os.RemoveAll(dir) }),
+		listener:    listener,
+		host:        strings.TrimSuffix(listener.Addr().String(), ":80"), // browsers leave that port out
+		token:       rand.Text(),
+		uploads:     newLRUCache(maxTotalUploadBytes, func(file upload) { os.Remove(file.path) }),
+		launchLines: newLRUCache[[]byte](maxTotalLineBytes, nil),
+		rebuilds:    newLRUCache(maxRebuilds, func(t rebuiltTraffic) { os.Remove(t.file.path) }),
+		searchDirs:  newLRUCache(maxSearches, func(dir string) { os.RemoveAll(dir) }),
 	}
 	if err := s.prepare(ctx, o); err != nil {
 		return nil, errors.Join(err, s.Close())
@@ -80,20 +80,20 @@ func Listen(ctx context.Context, o Options) (*Server, error) {
 }
 
 func (s *Server) prepare(ctx context.Context, o Options) (err error) {
-	s.dir, err = os.MkdirTemp("", "reprise-ui-")
+	s.tempDir, err = os.MkdirTemp("", "reprise-ui-")
 	if err != nil {
 		return err
 	}
 	if o.Run == nil {
-		o.Run = child(o.Program, s.dir)
+		o.Run = childRunner(o.Program, s.tempDir)
 	}
-	s.program = newProgram(o.Run)
+	s.executor = newExecutor(o.Run)
 	for _, path := range o.Runs {
 		if err := s.addRun(ctx, path); err != nil {
 			return err
 		}
 	}
-	return s.catalogue.read(ctx, s.program)
+	return s.catalogue.load(ctx, s.executor)
 }
 
 // Address returns what the user opens. A browser sends the fragment to no server.
@@ -111,10 +111,10 @@ func (s *Server) Serve(ctx context.Context) error {
 	if ctx.Err() == nil {
 		return err
 	}
-	s.uploading.Lock() // nothing may be written after this
-	defer s.uploading.Unlock()
+	s.uploadMu.Lock() // nothing may be written after this
+	defer s.uploadMu.Unlock()
 	for range maxChildren {
-		s.program.slots <- struct{}{}
+		s.executor.childSlots <- struct{}{}
 	}
 	return nil
 }
@@ -122,7 +122,7 @@ func (s *Server) Serve(ctx context.Context) error {
 // Close closes the port, and deletes the uploads and all other temporary files.
 func (s *Server) Close() error {
 	s.listener.Close() // Serve may have closed it
-	return os.RemoveAll(s.dir)
+	return os.RemoveAll(s.tempDir)
 }
 
 func (s *Server) routes() http.Handler {
@@ -134,15 +134,15 @@ func (s *Server) routes() http.Handler {
 	})
 	mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "text/html; charset=utf-8")
-		_ = s.document(formValues(r.URL.Query())).Render(w) // it fails only if the browser has left
+		_ = s.renderPage(formValues(r.URL.Query())).Render(w) // it fails only if the browser has left
 	})
-	mux.HandleFunc("GET /report/{id}", s.report)
-	mux.HandleFunc("POST /answer", s.streamed(s.answer))
-	mux.HandleFunc("POST /fleet", s.streamed(s.fleet))
-	mux.HandleFunc("POST /upload", s.upload)
-	mux.HandleFunc("POST /take", s.take)
-	mux.HandleFunc("POST /keep/{id}", s.keepLine)
-	mux.HandleFunc("POST /kept/{id}", s.keptLine)
+	mux.HandleFunc("GET /report/{id}", s.handleReport)
+	mux.HandleFunc("POST /answer", s.streamingHandler(s.streamResults))
+	mux.HandleFunc("POST /fleet", s.streamingHandler(s.streamFleetSearch))
+	mux.HandleFunc("POST /upload", s.handleUpload)
+	mux.HandleFunc("POST /take", s.handleTake)
+	mux.HandleFunc("POST /keep/{id}", s.handleSaveLine)
+	mux.HandleFunc("POST /kept/{id}", s.handleLoadLine)
 	return mux
 }
 

@@ -66,7 +66,7 @@ func (s *Server) applySettings(form formValues, setupLetter string, source uploa
 		_, fieldErr := s.validateField(field, value)
 
 		// The name of a model or a GPU goes into its field even if it is invalid.
-		if hasField && (fieldErr == nil || field.isName()) {
+		if hasField && (fieldErr == nil || field.isCatalogueName()) {
 			form.set(field, value)
 			continue
 		}
@@ -88,8 +88,8 @@ func (s *Server) applySettings(form formValues, setupLetter string, source uploa
 	form.set(settingsSlot.forSetup(setupLetter).formField, uploadID)
 }
 
-// takeSettings fills the form from an uploaded configuration. It returns the keys that the page ignores.
-func (s *Server) takeSettings(form formValues, setupLetter string, file upload) (ignoredKeys []string) {
+// importConfig fills the form from an uploaded configuration. It returns the keys that the page ignores.
+func (s *Server) importConfig(form formValues, setupLetter string, file upload) (ignoredKeys []string) {
 	// First handle the keys that cannot simply be copied.
 	var remaining study.Object
 	for _, setting := range file.settings {
@@ -104,7 +104,7 @@ func (s *Server) takeSettings(form formValues, setupLetter string, file upload) 
 			traceID := cmp.Or(form.get(logSlot.formField), "missing")
 			form.set(logSlot.formField, traceID)
 		case slices.Contains([]string{byRate, byConcurrency, byUsers}, loadKind):
-			form.set(axisField, loadKind)
+			form.set(loadKindField, loadKind)
 			form.set(loadField, value)
 		case setting.Key == "arrival.mode" && value == byConcurrency:
 		// arrival.concurrency already implies this.
@@ -122,10 +122,10 @@ func (s *Server) takeSettings(form formValues, setupLetter string, file upload) 
 	s.applySettings(form, setupLetter, file)
 
 	// The key trace.cached includes the system prompt, but the form has a separate field for that.
-	setsCached := slices.ContainsFunc(remaining, func(m study.Member) bool { return m.Key == cachedField.key })
+	setsCached := slices.ContainsFunc(remaining, func(setting study.Member) bool { return setting.Key == cachedField.configKey })
 	if setsCached && form.systemPromptPercent() > 0 {
 		historyPercent := toNumber(form.get(cachedField)) - form.systemPromptPercent()
-		form.set(cachedField, decimal(max(0, historyPercent)))
+		form.set(cachedField, formatDecimal(max(0, historyPercent)))
 	}
 	return ignoredKeys
 }

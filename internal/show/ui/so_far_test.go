@@ -9,7 +9,7 @@ import (
 )
 
 func TestAConfirmedFleetStaysOnThePageUntilAnotherIsConfirmed(t *testing.T) {
-	so := soFar{letter: "a", known: "40 GPUs", least: 40}
+	so := searchProgress{setupLetter: "a", priorBestSize: "40 GPUs", priorBestCost: 40}
 	for _, c := range []struct {
 		event string
 		gpus  float64
@@ -22,7 +22,7 @@ func TestAConfirmedFleetStaysOnThePageUntilAnotherIsConfirmed(t *testing.T) {
 		{study.EventAnswer, 24, "The confirmed answer has 24 GPUs"},
 	} {
 		var text strings.Builder
-		expect.NoError(t, so.after(study.Event{Event: c.event, Fleet: &study.Fleet{GPUs: c.gpus}}).Render(&text))
+		expect.NoError(t, so.applyEvent(study.Event{Event: c.event, Fleet: &study.Fleet{GPUs: c.gpus}}).Render(&text))
 		wantIn(t, text.String(), c.want)
 	}
 }

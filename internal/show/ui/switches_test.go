@@ -11,10 +11,10 @@ func TestAgentsTasksAreOfferedAtTheirRecordedTimesFrom100(t *testing.T) {
 		file upload
 		want string
 	}{
-		{upload{tasks: 99, calls: 500}, byUsers},
-		{upload{tasks: 100, calls: 500}, byScale},
-		{upload{tasks: 99, calls: 99}, byScale}, // single requests
+		{upload{numTasks: 99, numCalls: 500}, byUsers},
+		{upload{numTasks: 100, numCalls: 500}, byScale},
+		{upload{numTasks: 99, numCalls: 99}, byScale}, // single requests
 	} {
-		expect.Equal(t, c.file.tasks, c.file.naturalAxis(), c.want)
+		expect.Equal(t, c.file.numTasks, c.file.defaultLoadKind(), c.want)
 	}
 }

@@ -18,7 +18,7 @@ import (
 )
 
 // slowerLabel names the second curve. It is a scenario, and no range of errors.
-const slowerLabel = slowerBy + "\u00a0% slower"
+const slowerLabel = slowdownPercent + "\u00a0% slower"
 
 // toNumber returns the value of a field that has been checked, or 0 if it is empty.
 func toNumber(text string) float64 {
@@ -26,18 +26,18 @@ func toNumber(text string) float64 {
 	return n
 }
 
-// unit returns that of the load.
-func (q *checkedForm) unit() string {
+// loadUnit returns that of the load.
+func (q *checkedForm) loadUnit() string {
 	things := "requests"
-	if slices.ContainsFunc(q.files[logFile], func(u upload) bool { return u.calls > u.tasks }) {
+	if slices.ContainsFunc(q.filesBySlot[logFile], func(file upload) bool { return file.numCalls > file.numTasks }) {
 		things = "tasks"
 	}
-	ofAxis := map[string]string{byRate: things + "/s", byConcurrency: "concurrent " + things, byUsers: "users", byBatch: things}
-	return cmp.Or(q.loadField().unit, ofAxis[q.axis()])
+	unitByKind := map[string]string{byRate: things + "/s", byConcurrency: "concurrent " + things, byUsers: "users", byBatch: things}
+	return cmp.Or(q.loadField().unit, unitByKind[q.loadKind()])
 }
 
-// goal says what a setup has to do.
-func (q *checkedForm) goal() string {
+// goalText says what a setup has to do.
+func (q *checkedForm) goalText() string {
 	switch {
 	case !q.isBatch():
 		return "meet the SLO"
@@ -47,31 +47,31 @@ func (q *checkedForm) goal() string {
 	return "meet the deadline"
 }
 
-// unitOf returns the unit that follows a load.
-func (q *checkedForm) unitOf(load float64) string {
+// loadUnitFor returns the unit that follows a load.
+func (q *checkedForm) loadUnitFor(load float64) string {
 	if load == 1 {
-		return strings.NewReplacer("requests", "request", "users", "user", "tasks", "task").Replace(q.unit())
+		return strings.NewReplacer("requests", "request", "users", "user", "tasks", "task").Replace(q.loadUnit())
 	}
-	return q.unit()
+	return q.loadUnit()
 }
 
 // loadText writes a load with its unit.
 func (q *checkedForm) loadText(load float64) string {
-	if load == 1 && q.loadField().key == scaleField.key {
-		return "the traffic of the " + page.Plural(float64(len(q.files[logFile])), "log")
+	if load == 1 && q.loadField().configKey == scaleField.configKey {
+		return "the traffic of the " + page.Plural(float64(len(q.filesBySlot[logFile])), "log")
 	}
-	return figure(load) + "\u00a0" + q.unitOf(load)
+	return formatExact(load) + "\u00a0" + q.loadUnitFor(load)
 }
 
-// figure writes a load or a count in full: rounding could lift a capacity above what was found.
-func figure(v float64) string {
+// formatExact writes a load or a count in full: rounding could lift a capacity above what was found.
+func formatExact(v float64) string {
 	_, decimals, _ := strings.Cut(strconv.FormatFloat(v, 'f', -1, 64), ".")
 	return human.Fixed(v, min(len(decimals), 6))
 }
 
-func gigabytes(bytes float64) string { return human.Fixed(bytes/1e9, 1) + "\u00a0GB" }
+func formatGB(bytes float64) string { return human.Fixed(bytes/1e9, 1) + "\u00a0GB" }
 
-func statement(title, detail string, more ...g.Node) g.Node {
+func headlineText(title, detail string, more ...g.Node) g.Node {
 	return g.Group{h.H1(g.Text(title)), h.P(g.Text(detail), g.Group(more))}
 }
 
@@ -81,41 +81,41 @@ func section(title string, content ...g.Node) g.Node {
 
 func hint(text string) g.Node { return g.If(text != "", h.P(h.Class("hint"), g.Text(text))) }
 
-func problem(text string) g.Node { return h.P(h.Class("problem"), g.Text(text)) }
+func errorParagraph(text string) g.Node { return h.P(h.Class("problem"), g.Text(text)) }
 
 func button(text string, attributes ...g.Node) g.Node {
 	return h.Button(h.Type("button"), g.Group(attributes), g.Text(text))
 }
 
-// setter is a button that gives fields new values.
-func setter(text string, v url.Values, attributes ...g.Node) g.Node {
+// setFieldsButton is a button that gives fields new values.
+func setFieldsButton(text string, v url.Values, attributes ...g.Node) g.Node {
 	return button(text, h.Data("set", v.Encode()), g.Group(attributes))
 }
 
-// goTo is a button that leads to a field.
-func goTo(f formField) g.Node { return button("Go to “"+f.label+"”", h.Data("lead", f.name)) }
+// goToButton is a button that leads to a field.
+func goToButton(f formField) g.Node { return button("Go to “"+f.label+"”", h.Data("lead", f.name)) }
 
-// pickFile is a button that asks for a file.
-func pickFile(text string) g.Node { return button(text, h.Data("lead", "pick")) }
+// pickFileButton is a button that asks for a file.
+func pickFileButton(text string) g.Node { return button(text, h.Data("lead", "pick")) }
 
-// faulty tells the script which fields to mark.
-func faulty(names ...string) g.Node {
+// invalidFieldMarker tells the script which fields to mark.
+func invalidFieldMarker(names ...string) g.Node {
 	return g.Map(names, func(name string) g.Node { return h.Span(h.Hidden(""), h.Data("faulty", name)) })
 }
 
-func chip(setupLetter string) g.Node {
+func setupChip(setupLetter string) g.Node {
 	return h.Span(h.Class("chip "+setupLetter), g.Text(strings.ToUpper(setupLetter)))
 }
 
 // The styles of a pill.
 const (
-	good    = "good"
-	bad     = "bad"
-	unknown = "unknown"
+	styleGood    = "good"
+	styleBad     = "bad"
+	styleUnknown = "unknown"
 )
 
-func pill(style, text string) g.Node {
-	sign := map[string]string{good: "✓", bad: "✕", unknown: "?"}[style]
+func statusPill(style, text string) g.Node {
+	sign := map[string]string{styleGood: "✓", styleBad: "✕", styleUnknown: "?"}[style]
 	return h.Span(h.Class("pill "+style), h.Span(h.Aria("hidden", "true"), g.Text(sign+" ")), g.Text(text))
 }
 
@@ -123,10 +123,10 @@ func reportLink(id, text string) g.Node {
 	return h.A(h.Href("report/"+id), h.Target("_blank"), g.Text(text))
 }
 
-// words returns a command as a person would type it, each flag with its value. Files have the names that
+// displayArgs returns a command as a person would type it, each flag with its value. Files have the names that
 // they were uploaded with, and a launch line has no secrets.
-func (c command) words() []string {
-	words := []string{"reprise"}
+func (c command) displayArgs() []string {
+	args := []string{"reprise"}
 	for _, arg := range c.args {
 		flag, value, isFlag := strings.Cut(arg, "=")
 		if !isFlag || !strings.HasPrefix(arg, "--") {
@@ -138,41 +138,43 @@ func (c command) words() []string {
 			}
 		}
 		value = shell.Quote(value)
-		if flag == "--"+lineField.flag {
+		if flag == "--"+launchLineField.flag {
 			value = "- < launch-line.txt"
-			if line, ok := servercmd.WithoutSecrets(c.line); ok {
+			if line, ok := servercmd.WithoutSecrets(c.launchLine); ok {
 				value = shell.Quote(line)
 			}
 		}
-		words = append(words, human.Join(" ", flag, value))
+		args = append(args, human.Join(" ", flag, value))
 	}
-	return words
+	return args
 }
 
 func (c command) render(mark g.Node) g.Node {
-	words := g.Map(c.words(), func(word string) g.Node {
-		if strings.Contains(word, "\n") {
-			return g.Text(word + " ")
+	args := g.Map(c.displayArgs(), func(arg string) g.Node {
+		if strings.Contains(arg, "\n") {
+			return g.Text(arg + " ")
 		}
-		return g.Group{h.Span(g.Text(word)), g.Text(" ")} // which keeps a flag and its value on one line
+		return g.Group{h.Span(g.Text(arg)), g.Text(" ")} // which keeps a flag and its value on one line
 	})
-	return h.Div(h.Class("command"), mark, h.Code(words), button("Copy", h.Class("copy")))
+	return h.Div(h.Class("command"), mark, h.Code(args), button("Copy", h.Class("copy")))
 }
 
-func commands(q *checkedForm, setups []*setup) g.Node {
+func renderCommands(form *checkedForm, setups []*setupResult) g.Node {
 	return h.Section(h.Class("panel"), h.H2(g.Text("The same on the command line")),
-		g.Map(q.files[fittedFile], func(u upload) g.Node { return g.Iff(u.origin != nil, func() g.Node { return u.origin.render(nil) }) }),
-		g.Iff(q.rebuilt != nil, func() g.Node { return q.rebuilt.command.render(nil) }),
-		g.Map(setups, func(u *setup) g.Node { return q.sweep(u).render(chip(u.letter)) }))
+		g.Map(form.filesBySlot[fittedFile], func(file upload) g.Node {
+			return g.Iff(file.fitCommand != nil, func() g.Node { return file.fitCommand.render(nil) })
+		}),
+		g.Iff(form.rebuiltTraffic != nil, func() g.Node { return form.rebuiltTraffic.command.render(nil) }),
+		g.Map(setups, func(setup *setupResult) g.Node { return form.sweepCommand(setup).render(setupChip(setup.letter)) }))
 }
 
-// aboutModel describes the model of the field, and names the setups that serve another.
-func (s *Server) aboutModel(q *checkedForm) g.Node {
+// renderModelInfo describes the model of the field, and names the setups that serve another.
+func (s *Server) renderModelInfo(form *checkedForm) g.Node {
 	var about string
-	if m := s.catalogue.model(q.model); m != nil {
-		about = billions(m.Parameters) + " parameters"
+	if m := s.catalogue.findModel(form.modelName); m != nil {
+		about = formatBillions(m.Parameters) + " parameters"
 		if m.MoE {
-			about += fmt.Sprintf(" (%s active)", billions(m.Active))
+			about += fmt.Sprintf(" (%s active)", formatBillions(m.Active))
 		}
 		about += " in " + m.Weights
 		if m.Context > 0 {
@@ -182,19 +184,19 @@ func (s *Server) aboutModel(q *checkedForm) g.Node {
 			about += ", takes images"
 		}
 	}
-	if q.model != "" && q.model != q.get(modelField) {
-		about = human.Join(": ", "Read as "+q.model, about)
+	if form.modelName != "" && form.modelName != form.get(modelField) {
+		about = human.Join(": ", "Read as "+form.modelName, about)
 	}
-	if q.isCorrected() && q.get(modelField) == "" && q.files[modelFile] == nil {
-		about = "The fit was measured with " + q.files[fittedFile][0].model + "."
+	if form.hasCorrection() && form.get(modelField) == "" && form.filesBySlot[modelFile] == nil {
+		about = "The fit was measured with " + form.filesBySlot[fittedFile][0].fittedModel + "."
 	}
 	nodes := g.Group{hint(about)}
-	for _, setupLetter := range q.letters() {
-		if !q.takesModel(setupLetter) {
+	for _, setupLetter := range form.setupLetters() {
+		if !form.usesFormModel(setupLetter) {
 			nodes = append(nodes, hint("Setup "+strings.ToUpper(setupLetter)+" serves the model of its launch line or files instead."))
 		}
 	}
 	return nodes
 }
 
-func billions(n int64) string { return human.Short(float64(n)/1e9) + "\u00a0B" }
+func formatBillions(n int64) string { return human.Short(float64(n)/1e9) + "\u00a0B" }

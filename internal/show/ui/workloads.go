@@ -11,8 +11,8 @@ import (
 // namedWorkload holds what "reprise trace info" says of a public trace, in the units of the fields: the mean lengths,
 // the prompts' coefficient of variation, the hit rate of an unlimited prefix cache, and the mean think time.
 type namedWorkload struct {
-	name, source                         string
-	input, output, spread, cached, pause string
+	name, source                                       string
+	input, output, spread, cachedPercent, pauseSeconds string
 
 	// load and ttftMs are examples that suit these requests: the setup with which the page opens meets them.
 	load, ttftMs string
@@ -25,37 +25,37 @@ var namedWorkloads = []namedWorkload{
 		source: "From 19,366 chat requests in Azure’s trace of 2023, which does not record shared prefixes."},
 	{name: "Code completion", input: "2048", output: "28", spread: "1", load: "1", ttftMs: "2000",
 		source: "From 8,819 code requests in Azure’s trace of 2023, which does not record shared prefixes."},
-	{name: "Long chat with history", input: "12035", output: "343", spread: "1.3", cached: "37", load: "0.3", ttftMs: "10000",
+	{name: "Long chat with history", input: "12035", output: "343", spread: "1.3", cachedPercent: "37", load: "0.3", ttftMs: "10000",
 		source: "From 12,031 requests in Mooncake’s conversation trace."},
-	{name: "Coding agent", input: "51407", output: "537", spread: "0.6", cached: "90", pause: "7", load: "4", ttftMs: "5000",
+	{name: "Coding agent", input: "51407", output: "537", spread: "0.6", cachedPercent: "90", pauseSeconds: "7", load: "4", ttftMs: "5000",
 		source: "From 13 sessions in Weka’s traces. It counts agents at work, without their long breaks."},
 }
 
-// fields returns the values that give the form this workload.
-func (w namedWorkload) fields() url.Values {
+// fieldValues returns the values that give the form this workload.
+func (w namedWorkload) fieldValues() url.Values {
 	return url.Values{
 		inputField.name: {w.input}, outputField.name: {w.output}, spreadField.name: {w.spread},
-		prefixField.name: {""}, cachedField.name: {w.cached}, pauseField.name: {cmp.Or(w.pause, pauseField.example)},
+		prefixField.name: {""}, cachedField.name: {w.cachedPercent}, pauseField.name: {cmp.Or(w.pauseSeconds, pauseField.example)},
 	}
 }
 
-// examples returns the load and the SLO, which the script sets unless the user has. Only users have a think time.
-func (w namedWorkload) examples() url.Values {
-	axis := byRate
-	if w.pause != "" {
-		axis = byUsers
+// exampleValues returns the load and the SLO, which the script sets unless the user has. Only users have a think time.
+func (w namedWorkload) exampleValues() url.Values {
+	loadKind := byRate
+	if w.pauseSeconds != "" {
+		loadKind = byUsers
 	}
-	return url.Values{axisField.name: {axis}, loadField.name: {w.load}, ttftField.name: {w.ttftMs}}
+	return url.Values{loadKindField.name: {loadKind}, loadField.name: {w.load}, ttftField.name: {w.ttftMs}}
 }
 
-// workloads draws their menu. It is no field: the script chooses the entry that the fields match, and shows its source.
-func (f form) workloads() g.Node {
+// workloadMenu draws their menu. It is no field: the script chooses the entry that the fields match, and shows its source.
+func (f formRenderer) workloadMenu() g.Node {
 	options := g.Map(namedWorkloads, func(w namedWorkload) g.Node {
-		return h.Option(h.Value(w.fields().Encode()), h.Data("examples", w.examples().Encode()),
+		return h.Option(h.Value(w.fieldValues().Encode()), h.Data("examples", w.exampleValues().Encode()),
 			h.Data("source", w.source), g.Text(w.name))
 	})
-	own := h.Option(h.Value(""), h.Data("source", "Choose a workload like yours, or enter your own lengths."), g.Text("Custom lengths"))
-	return h.Div(f.when(inputField),
-		h.Label(h.Span(g.Text("Workload")), h.Select(h.ID("workload"), h.Aria("describedby", "source"), own, options)),
+	custom := h.Option(h.Value(""), h.Data("source", "Choose a workload like yours, or enter your own lengths."), g.Text("Custom lengths"))
+	return h.Div(f.visibilityAttrs(inputField),
+		h.Label(h.Span(g.Text("Workload")), h.Select(h.ID("workload"), h.Aria("describedby", "source"), custom, options)),
 		h.P(h.ID("source"), h.Class("hint")))
 }

@@ -27,14 +27,14 @@ func TestANamedWorkloadHasTheFiguresOfItsTrace(t *testing.T) {
 		check(t, err)
 		s, err := stats.Of(tr, stats.Options{})
 		check(t, err)
-		whole := func(v float64) string { return decimal(math.Round(v)) }
+		whole := func(v float64) string { return formatDecimal(math.Round(v)) }
 		want := namedWorkload{name: w.name, source: w.source, input: whole(s.Input.Mean), output: whole(s.Output.Mean),
-			spread: decimal(math.Round(10*s.Input.Std/s.Input.Mean) / 10), load: w.load, ttftMs: w.ttftMs}
+			spread: formatDecimal(math.Round(10*s.Input.Std/s.Input.Mean) / 10), load: w.load, ttftMs: w.ttftMs}
 		if s.Sharing != nil {
-			want.cached = whole(100 * s.Sharing.HitRate)
+			want.cachedPercent = whole(100 * s.Sharing.HitRate)
 		}
 		if s.Pauses != nil {
-			want.pause = whole(s.Pauses.Mean / 1000)
+			want.pauseSeconds = whole(s.Pauses.Mean / 1000)
 		}
 		expect.Same(t, w.name, w, want)
 		wantIn(t, w.source, "From "+human.Count(float64(s.Tasks))+" ")
@@ -42,8 +42,8 @@ func TestANamedWorkloadHasTheFiguresOfItsTrace(t *testing.T) {
 }
 
 func TestANamedWorkloadReachesTheCommand(t *testing.T) {
-	agent := pairsOf(namedWorkloads[3].fields())
-	agent = append(agent, pairsOf(namedWorkloads[3].examples())...)
+	agent := pairsOf(namedWorkloads[3].fieldValues())
+	agent = append(agent, pairsOf(namedWorkloads[3].exampleValues())...)
 	wantIn(t, visible(open(t, replying("{}")).post("/answer", agent...)["commands"]),
 		"--input 51407 --output 537 --set trace.spread=0.6 --cached 90% --set trace.pause_s=7", "ttft<=5000ms", "users=4,max")
 }

@@ -19,8 +19,8 @@ func Virtualenv(t testing.TB, name string, packages ...string) string {
 		t.Skipf("set %s to a folder for %s, or run make clients", ClientsVariable, name)
 	}
 	venv := filepath.Join(clients, name)
-	installed := filepath.Join(venv, "installed")
-	if _, err := os.Stat(installed); err == nil {
+	markerPath := filepath.Join(venv, "installed")
+	if _, err := os.Stat(markerPath); err == nil {
 		return venv
 	}
 	if _, err := exec.LookPath("python3.11"); err != nil {
@@ -31,7 +31,7 @@ func Virtualenv(t testing.TB, name string, packages ...string) string {
 		os.RemoveAll(venv)
 		t.Skipf("%s cannot be installed: %v: %s", name, err, text)
 	}
-	if err := os.WriteFile(installed, nil, 0o666); err != nil {
+	if err := os.WriteFile(markerPath, nil, 0o666); err != nil {
 		t.Fatal(err)
 	}
 	return venv

@@ -38,7 +38,7 @@ type Request struct {
 }
 
 // All returns the recorded scenarios, or the new draws in the folder that REPRISE_LOGGERS names.
-func All(t testing.TB) (all []Scenario) {
+func All(t testing.TB) (scenarios []Scenario) {
 	t.Helper()
 	root := cmp.Or(externaldata.Folder("REPRISE_LOGGERS"), filepath.Join(externaldata.ModuleRoot(), "testdata", "loggers"))
 	for _, engine := range []string{"vllm", "sglang"} {
@@ -57,14 +57,14 @@ func All(t testing.TB) (all []Scenario) {
 			s.Metrics = stem + ".json.gz"
 			if _, err := os.Stat(s.Log); err == nil {
 				s.readRequests(t, stem+".csv.gz")
-				all = append(all, s)
+				scenarios = append(scenarios, s)
 			}
 		}
 	}
-	if all == nil {
+	if scenarios == nil {
 		t.Fatalf("%s has no scenarios", root)
 	}
-	return all
+	return scenarios
 }
 
 func (s *Scenario) readRequests(t testing.TB, path string) {

@@ -22,21 +22,21 @@ type Checked interface {
 
 // Play runs each file that matches pattern as a subtest, on a fresh state from begin. It fails if
 // no file matches. The flag -rewrite updates the expected outputs.
-func Play[S any](t *testing.T, pattern string, language Language[S], begin func() S) {
+func Play[S any](t *testing.T, pattern string, language Language[S], newState func() S) {
 	paths, err := filepath.Glob(pattern)
 	if err != nil || len(paths) == 0 {
 		t.Fatalf("no scenarios match %s: %v", pattern, err)
 	}
 	for _, path := range paths {
 		t.Run(filepath.Base(path), func(t *testing.T) {
-			s := begin()
+			state := newState()
 			datadriven.RunTest(t, path, func(t *testing.T, td *datadriven.TestData) string {
 				run, known := language[td.Cmd]
 				if !known {
 					td.Fatalf(t, "unknown command %q", td.Cmd)
 				}
-				output := run(s, t, td)
-				if c, ok := any(s).(Checked); ok {
+				output := run(state, t, td)
+				if c, ok := any(state).(Checked); ok {
 					if err := c.Check(); err != nil {
 						td.Fatalf(t, "%v", err)
 					}

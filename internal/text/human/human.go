@@ -21,8 +21,8 @@ func Fixed(v float64, decimals int) string {
 		return "∞"
 	}
 	text := strconv.FormatFloat(math.Abs(v), 'f', decimals, 64)
-	whole, _, _ := strings.Cut(text, ".")
-	for i := len(whole) - 3; i > 0; i -= 3 {
+	integer, _, _ := strings.Cut(text, ".")
+	for i := len(integer) - 3; i > 0; i -= 3 {
 		text = text[:i] + "," + text[i:]
 	}
 	if v < 0 && strings.Trim(text, "0.") != "" {
@@ -97,12 +97,12 @@ func Duration(ms float64) string {
 // Bound formats a limit in milliseconds without rounding it, in the unit that needs the fewest digits:
 // 800 ms, 1.5 s, 90 s, 1 h.
 func Bound(ms float64) string {
-	number, unit := decimal(ms), "ms"
+	number, unit := formatDecimal(ms), "ms"
 	for _, u := range []struct {
 		name string
 		ms   float64
 	}{{"s", 1000}, {"min", 60_000}, {"h", 3_600_000}} {
-		if text := decimal(ms / u.ms); ms >= u.ms && len(text) < len(number) {
+		if text := formatDecimal(ms / u.ms); ms >= u.ms && len(text) < len(number) {
 			number = text
 			unit = u.name
 		}
@@ -110,8 +110,8 @@ func Bound(ms float64) string {
 	return number + " " + unit
 }
 
-// decimal formats a number without the noise that a product of binary fractions leaves.
-func decimal(v float64) string {
+// formatDecimal formats a number without the noise that a product of binary fractions leaves.
+func formatDecimal(v float64) string {
 	rounded, _ := strconv.ParseFloat(strconv.FormatFloat(v, 'g', 12, 64), 64)
 	return strconv.FormatFloat(rounded, 'f', -1, 64)
 }
@@ -123,14 +123,14 @@ func Clock(ms float64) string {
 }
 
 // Percent formats a fraction: 0.03 is 3 %.
-func Percent(share float64) string { return Unit(Short(100*share), "%") }
+func Percent(fraction float64) string { return Unit(Short(100*fraction), "%") }
 
 // Attained returns the percentage of an attainment, rounded down to one decimal: it is 100 only if
 // no call misses, and never reaches a target that was missed.
-func Attained(share float64) float64 { return math.Floor(float64(1000*share)+1e-9) / 10 }
+func Attained(fraction float64) float64 { return math.Floor(float64(1000*fraction)+1e-9) / 10 }
 
 // Attainment formats an attainment: 2,999 of 3,000 is 99.9 %.
-func Attainment(share float64) string { return Unit(Fixed(Attained(share), 1), "%") }
+func Attainment(fraction float64) string { return Unit(Fixed(Attained(fraction), 1), "%") }
 
 // Change formats a ratio as a signed percentage: 0.892 is −10.8 %.
 func Change(ratio float64) string { return Unit(Points(ratio), "%") }
@@ -139,19 +139,19 @@ func Change(ratio float64) string { return Unit(Points(ratio), "%") }
 func Points(ratio float64) string { return Signed(Fixed(100*(ratio-1), 1)) }
 
 // Plural formats a number with its noun: "1 call", "2 calls".
-func Plural[N int | int32 | int64](n N, thing string) string {
+func Plural[N int | int32 | int64](n N, noun string) string {
 	if n == 1 {
-		return "1 " + thing
+		return "1 " + noun
 	}
-	return fmt.Sprintf("%d %ss", n, thing)
+	return fmt.Sprintf("%d %ss", n, noun)
 }
 
 // Counted is [Plural] with thousands separators: "2,223 requests".
-func Counted[N int | int32 | int64](n N, thing string) string {
+func Counted[N int | int32 | int64](n N, noun string) string {
 	if n != 1 {
-		thing += "s"
+		noun += "s"
 	}
-	return Count(float64(n)) + " " + thing
+	return Count(float64(n)) + " " + noun
 }
 
 // Task returns the noun for a task, which is "request" if each task is a single call.

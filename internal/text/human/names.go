@@ -9,8 +9,8 @@ import (
 func Names(names []string) string {
 	const width = 64
 	text := strings.Join(names, ", ")
-	for shown := min(len(names)-1, width); len(text) > width && shown > 0; shown-- {
-		text = fmt.Sprintf("%s and %d more", strings.Join(names[:shown], ", "), len(names)-shown)
+	for numShown := min(len(names)-1, width); len(text) > width && numShown > 0; numShown-- {
+		text = fmt.Sprintf("%s and %d more", strings.Join(names[:numShown], ", "), len(names)-numShown)
 	}
 	return text
 }

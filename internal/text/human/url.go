@@ -5,27 +5,27 @@ import (
 	"strings"
 )
 
-// hidden stands for a part of a URL that may be a key.
-const hidden = "***"
+// redactedText stands for a part of a URL that may be a key.
+const redactedText = "***"
 
-var scheme = regexp.MustCompile(`^[a-zA-Z][a-zA-Z0-9+.-]*://`)
+var leadingScheme = regexp.MustCompile(`^[a-zA-Z][a-zA-Z0-9+.-]*://`)
 
 // URL returns a URL for a message, with its user part and its query hidden. The text need not be a
 // valid URL: a mistyped one holds the same key.
 func URL(text string) string {
-	head := scheme.FindString(text)
-	rest := text[len(head):]
-	user, query := strings.LastIndexByte(rest, '@'), strings.IndexAny(rest, "?#")
-	if query >= 0 && query < user { // either may be part of the key
-		return head + hidden
+	scheme := leadingScheme.FindString(text)
+	rest := text[len(scheme):]
+	userEnd, queryStart := strings.LastIndexByte(rest, '@'), strings.IndexAny(rest, "?#")
+	if queryStart >= 0 && queryStart < userEnd { // either may be part of the key
+		return scheme + redactedText
 	}
-	if query >= 0 {
-		rest = rest[:query+1] + hidden
+	if queryStart >= 0 {
+		rest = rest[:queryStart+1] + redactedText
 	}
-	if user >= 0 {
-		rest = hidden + rest[user:]
+	if userEnd >= 0 {
+		rest = redactedText + rest[userEnd:]
 	}
-	return head + rest
+	return scheme + rest
 }
 
 // Header returns NAME: VALUE or NAME=VALUE for a message, with the value hidden.
@@ -34,7 +34,7 @@ func Header(text string) string {
 	if separator < 0 || separator == len(text)-1 {
 		return text
 	}
-	return text[:separator+1] + hidden
+	return text[:separator+1] + redactedText
 }
 
 // The parts of a URL in running text.

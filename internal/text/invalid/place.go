@@ -27,7 +27,7 @@ func OnLine(line int, err error) error { return &lineError{line, err} }
 
 // InFile puts a file before an error, or FILE:LINE if the error is from [OnLine]. The file may be "".
 func InFile(file string, err error) error {
-	if unreadable, ok := errors.AsType[*fs.PathError](err); ok && unreadable.Path == file {
+	if pathErr, ok := errors.AsType[*fs.PathError](err); ok && pathErr.Path == file {
 		return err
 	}
 	if onLine, ok := err.(*lineError); ok && file != "" {

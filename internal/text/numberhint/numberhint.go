@@ -24,35 +24,35 @@ var secondsByRateUnit = map[string]float64{"/s": 1, "/sec": 1, "req/s": 1, "rps"
 
 // Add gives a refusal the plain number that was probably meant. A unit is converted only if name, which is that of the key
 // or the flag, tells what to convert it to.
-func Add(refusal *usererr.Error, name, value string) *usererr.Error {
+func Add(message *usererr.Error, name, value string) *usererr.Error {
 	switch {
 	case groupedDigits.MatchString(value):
-		return refusal.Remedy("Write one number without commas: %s", strings.ReplaceAll(value, ",", ""))
+		return message.Remedy("Write one number without commas: %s", strings.ReplaceAll(value, ",", ""))
 	case decimalComma.MatchString(value):
-		return refusal.Remedy("Write a fraction with a point: %s", strings.Replace(value, ",", ".", 1))
+		return message.Remedy("Write a fraction with a point: %s", strings.Replace(value, ",", ".", 1))
 	}
 
 	parts := numberWithSuffix.FindStringSubmatch(value)
 	if parts == nil {
-		return refusal
+		return message
 	}
 	digits, suffix := parts[1], parts[2]
 	ending := name[strings.LastIndexAny(name, "._-")+1:]
-	duration, notDuration := time.ParseDuration(digits + strings.Replace(suffix, "min", "m", 1))
+	duration, durationErr := time.ParseDuration(digits + strings.Replace(suffix, "min", "m", 1))
 
 	switch {
 	case strings.EqualFold(suffix, "k") && !strings.Contains(digits, "."):
-		return refusal.Remedy("Write %s, or %s if %s stands for 1,024.", format(parse(digits+"e3")), format(parse(digits)*1024), suffix)
+		return message.Remedy("Write %s, or %s if %s stands for 1,024.", format(parse(digits+"e3")), format(parse(digits)*1024), suffix)
 	case strings.EqualFold(suffix, "k"):
-		return refusal.Remedy("Write %s.", format(parse(digits+"e3")))
+		return message.Remedy("Write %s.", format(parse(digits+"e3")))
 	case suffix == "M":
-		return refusal.Remedy("Write %s.", format(parse(digits+"e6")))
+		return message.Remedy("Write %s.", format(parse(digits+"e6")))
 	case ending == "rate" && secondsByRateUnit[suffix] > 0:
-		return refusal.Remedy("Write the number per second without a unit: %.6g", parse(digits)/secondsByRateUnit[suffix])
-	case timeUnitByEnding[ending] > 0 && notDuration == nil:
-		return refusal.Remedy("Write the time in %s without a unit: %s", ending, format(float64(duration)/float64(timeUnitByEnding[ending])))
+		return message.Remedy("Write the number per second without a unit: %.6g", parse(digits)/secondsByRateUnit[suffix])
+	case timeUnitByEnding[ending] > 0 && durationErr == nil:
+		return message.Remedy("Write the time in %s without a unit: %s", ending, format(float64(duration)/float64(timeUnitByEnding[ending])))
 	}
-	return refusal
+	return message
 }
 
 func parse(digits string) float64 {

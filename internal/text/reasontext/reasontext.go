@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// wordsByCode has the reasons whose codes are no plain words.
-var wordsByCode = map[string]string{
+// textByCode has the reasons whose codes are no plain words.
+var textByCode = map[string]string{
 	"no_bucket":          "a length that no bucket takes",
 	"needs_blocks":       "lack of KV cache",
 	"needs_budget":       "a prompt above the token budget",
@@ -38,5 +38,5 @@ var wordsByCode = map[string]string{
 
 // Of words the code of a reason.
 func Of(code string) string {
-	return cmp.Or(wordsByCode[code], strings.ReplaceAll(code, "_", " "))
+	return cmp.Or(textByCode[code], strings.ReplaceAll(code, "_", " "))
 }

@@ -9,7 +9,7 @@ var shellWord = regexp.MustCompile(`(?:'[^']*'|"(?:\\.|[^"\\])*"|\\.|[^ ])+`)
 
 // Command breaks a shell command before its flags, into lines that can be pasted together.
 func Command(command string, width int) (lines []string) {
-	const continued = ` \`
+	const continuation = ` \`
 	var pieces []string // a flag with its values
 	for i, word := range shellWord.FindAllString(command, -1) {
 		if i == 0 || strings.HasPrefix(word, "-") {
@@ -22,10 +22,10 @@ func Command(command string, width int) (lines []string) {
 		switch last := len(lines) - 1; {
 		case last < 0:
 			lines = append(lines, piece)
-		case len(lines[last]+" "+piece+continued) <= width:
+		case len(lines[last]+" "+piece+continuation) <= width:
 			lines[last] += " " + piece
 		default:
-			lines[last] += continued
+			lines[last] += continuation
 			lines = append(lines, "  "+piece)
 		}
 	}

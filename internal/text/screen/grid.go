@@ -14,28 +14,28 @@ import (
 // Columns returns the width of a text on a screen.
 func Columns(s string) int { return text.StringWidthWithoutEscSequences(s) }
 
-// grid lays out a table's cells on a screen. Cells are never broken, except for long names and a last
+// tableLayout lays out a table's cells on a screen. Cells are never broken, except for long names and a last
 // column of words.
-type grid struct {
-	heads, rows      [][]Cell // heads has a row for each line of the head
-	width, gap       int
-	colour, numbered bool
-	short            *strings.Replacer
+type tableLayout struct {
+	headerRows, rows   [][]Cell // heads has a row for each line of the head
+	width, gap         int
+	colour, isNumbered bool
+	abbreviations      *strings.Replacer
 }
 
-// leastGap is the space between columns, unless less of it saves dividing the table.
-const leastGap = 2
+// minGap is the space between columns, unless less of it saves dividing the table.
+const minGap = 2
 
-// leastProse is the narrowest column in which words are wrapped. With less room, they go below their row.
-const leastProse = 24
+// minProseWidth is the narrowest column in which words are wrapped. With less room, they go below their row.
+const minProseWidth = 24
 
-// leastRemark is the room for a last column without a head. It holds a verdict such as "slower".
-const leastRemark = 6
+// minRemarkWidth is the room for a last column without a head. It holds a verdict such as "slower".
+const minRemarkWidth = 6
 
-// longName is the width from which the names of rows may be broken.
-const longName = 30
+// longNameWidth is the width from which the names of rows may be broken.
+const longNameWidth = 30
 
-func newGrid(t *Table, width int) *grid {
+func newTableLayout(t *Table, width int) *tableLayout {
 	printable := func(row []Cell) []Cell {
 		row = slices.Clone(row)
 		for i := range row {
@@ -43,20 +43,20 @@ func newGrid(t *Table, width int) *grid {
 		}
 		return row
 	}
-	g := &grid{width: width, gap: max(t.Gap, leastGap), colour: t.Colour, numbered: t.Numbered, short: t.Short}
+	layout := &tableLayout{width: width, gap: max(t.Gap, minGap), colour: t.Colour, isNumbered: t.Numbered, abbreviations: t.Short}
 	if t.Head != nil {
-		g.heads = [][]Cell{printable(t.Head)}
+		layout.headerRows = [][]Cell{printable(t.Head)}
 	}
 	for _, row := range t.Rows {
-		g.rows = append(g.rows, printable(row))
+		layout.rows = append(layout.rows, printable(row))
 	}
-	return g
+	return layout
 }
 
-func (g *grid) all() [][]Cell { return slices.Concat(g.heads, g.rows) }
+func (l *tableLayout) allRows() [][]Cell { return slices.Concat(l.headerRows, l.rows) }
 
-func (g *grid) columns() (n int) {
-	for _, row := range g.all() {
+func (l *tableLayout) numColumns() (n int) {
+	for _, row := range l.allRows() {
 		n = max(n, len(row))
 	}
 	return n
@@ -73,74 +73,74 @@ func columnWidth(rows [][]Cell, column int) (width int) {
 
 // isProse reports whether a column is the last one and holds words. A short one with a head, such as
 // a yes or no, stays in its row like a figure.
-func (g *grid) isProse(column int) bool {
-	if column == 0 || column < g.columns()-1 {
+func (l *tableLayout) isProse(column int) bool {
+	if column == 0 || column < l.numColumns()-1 {
 		return false
 	}
-	isShort := columnWidth(g.heads, column) > 0 && columnWidth(g.all(), column) <= leastRemark
-	return !isShort && slices.ContainsFunc(g.all(), func(row []Cell) bool { return column < len(row) && row[column].Style != "" })
+	isShort := columnWidth(l.headerRows, column) > 0 && columnWidth(l.allRows(), column) <= minRemarkWidth
+	return !isShort && slices.ContainsFunc(l.allRows(), func(row []Cell) bool { return column < len(row) && row[column].Style != "" })
 }
 
-// need returns the width of the whole table, if a last column of words gets at most prose.
-func (g *grid) need(gap, prose int) int {
-	need := -gap
-	for i := range g.columns() {
-		width := columnWidth(g.all(), i)
-		if g.isProse(i) {
-			width = min(width, prose)
+// totalWidth returns the width of the whole table, if a last column of words gets at most prose.
+func (l *tableLayout) totalWidth(gap, maxProseWidth int) int {
+	total := -gap
+	for i := range l.numColumns() {
+		width := columnWidth(l.allRows(), i)
+		if l.isProse(i) {
+			width = min(width, maxProseWidth)
 		}
-		need += gap + width
+		total += gap + width
 	}
-	return need
+	return total
 }
 
-// narrow makes the table narrower step by step, until it fits.
-func (g *grid) narrow() {
-	prose := leastProse
+// shrinkToFit makes the table narrower step by step, until it fits.
+func (l *tableLayout) shrinkToFit() {
+	maxProseWidth := minProseWidth
 	shortenRemarks := func() {
-		if g.heads != nil && columnWidth(g.heads, g.columns()-1) == 0 {
-			prose = leastRemark
+		if l.headerRows != nil && columnWidth(l.headerRows, l.numColumns()-1) == 0 {
+			maxProseWidth = minRemarkWidth
 		}
 	}
-	breakNames := func() { g.breakNames(g.need(g.gap, prose) - g.width) }
-	for _, step := range []func(){func() { g.gap = leastGap }, g.wrapHead, g.abbreviate, shortenRemarks, g.squeeze, breakNames} {
-		if g.need(g.gap, prose) <= g.width {
+	breakNames := func() { l.breakNames(l.totalWidth(l.gap, maxProseWidth) - l.width) }
+	for _, step := range []func(){func() { l.gap = minGap }, l.wrapHeader, l.abbreviateNames, shortenRemarks, l.squeezeGap, breakNames} {
+		if l.totalWidth(l.gap, maxProseWidth) <= l.width {
 			return
 		}
 		step()
 	}
 }
 
-// squeeze leaves one space between the columns, if the table then fits.
-func (g *grid) squeeze() {
-	if g.heads != nil && g.need(1, math.MaxInt) <= g.width {
-		g.gap = 1
+// squeezeGap leaves one space between the columns, if the table then fits.
+func (l *tableLayout) squeezeGap() {
+	if l.headerRows != nil && l.totalWidth(1, math.MaxInt) <= l.width {
+		l.gap = 1
 	}
 }
 
 // breakNames saves up to excess columns by continuing long names on further lines.
-func (g *grid) breakNames(excess int) {
-	if g.heads == nil {
+func (l *tableLayout) breakNames(excess int) {
+	if l.headerRows == nil {
 		return
 	}
-	room := max(min(longName, g.width/2), columnWidth(g.rows, 0)-excess, 2)
+	room := max(min(longNameWidth, l.width/2), columnWidth(l.rows, 0)-excess, 2)
 	var rows [][]Cell
-	for _, row := range g.rows {
+	for _, row := range l.rows {
 		rows = append(rows, row)
 		if len(row) == 0 || Columns(strings.TrimSpace(row[0].Text)) <= room {
 			continue
 		}
-		lines := cut(row[0].Text, room)
+		lines := hardWrap(row[0].Text, room)
 		row[0].Text = lines[0]
 		for _, line := range lines[1:] {
 			rows = append(rows, []Cell{{Text: line}})
 		}
 	}
-	g.rows = rows
+	l.rows = rows
 }
 
-// cut breaks a text between words, and inside those that are wider than width.
-func cut(s string, width int) (lines []string) {
+// hardWrap breaks a text between words, and inside those that are wider than width.
+func hardWrap(s string, width int) (lines []string) {
 	for _, line := range human.Wrap(s, width) {
 		piece := ""
 		for _, r := range line {
@@ -155,100 +155,100 @@ func cut(s string, width int) (lines []string) {
 	return lines
 }
 
-// wrapHead breaks the heads that are wider than their figures, and aligns them at the bottom.
-func (g *grid) wrapHead() {
-	if g.heads == nil {
+// wrapHeader breaks the heads that are wider than their figures, and aligns them at the bottom.
+func (l *tableLayout) wrapHeader() {
+	if l.headerRows == nil {
 		return
 	}
-	head := g.heads[0]
-	g.heads = nil
-	for i, c := range head {
-		lines := human.Wrap(c.Text, max(columnWidth(g.rows, i), (Columns(c.Text)+1)/2))
-		for len(g.heads) < len(lines) {
-			g.heads = slices.Insert(g.heads, 0, make([]Cell, len(head)))
+	header := l.headerRows[0]
+	l.headerRows = nil
+	for i, c := range header {
+		lines := human.Wrap(c.Text, max(columnWidth(l.rows, i), (Columns(c.Text)+1)/2))
+		for len(l.headerRows) < len(lines) {
+			l.headerRows = slices.Insert(l.headerRows, 0, make([]Cell, len(header)))
 		}
 		for k, line := range lines {
-			g.heads[len(g.heads)-len(lines)+k][i] = Cell{Text: line, Style: c.Style}
+			l.headerRows[len(l.headerRows)-len(lines)+k][i] = Cell{Text: line, Style: c.Style}
 		}
 	}
 }
 
-func (g *grid) abbreviate() {
-	for _, row := range g.rows {
-		if len(row) > 0 && g.short != nil {
-			row[0].Text = g.short.Replace(row[0].Text)
+func (l *tableLayout) abbreviateNames() {
+	for _, row := range l.rows {
+		if len(row) > 0 && l.abbreviations != nil {
+			row[0].Text = l.abbreviations.Replace(row[0].Text)
 		}
 	}
 }
 
-// parts divides the columns into as few parts as fit the screen, of even widths.
-func (g *grid) parts() [][]int {
-	fewest := g.divide(g.width)
+// splitColumns divides the columns into as few parts as fit the screen, of even widths.
+func (l *tableLayout) splitColumns() [][]int {
+	fewest := l.packColumns(l.width)
 	if len(fewest) == 1 {
 		return fewest
 	}
-	return g.divide(sort.Search(g.width, func(width int) bool { return len(g.divide(width)) <= len(fewest) }))
+	return l.packColumns(sort.Search(l.width, func(width int) bool { return len(l.packColumns(width)) <= len(fewest) }))
 }
 
-// names returns the columns that name the rows, and their width: the first, and as many of the
+// nameColumns returns the columns that name the rows, and their width: the first, and as many of the
 // columns of words after it as leave room for any other column.
-func (g *grid) names() (columns []int, width int) {
-	columns, width = []int{0}, columnWidth(g.all(), 0)
-	var head []Cell
-	if g.heads != nil {
-		head = g.heads[len(g.heads)-1]
+func (l *tableLayout) nameColumns() (columns []int, width int) {
+	columns, width = []int{0}, columnWidth(l.allRows(), 0)
+	var header []Cell
+	if l.headerRows != nil {
+		header = l.headerRows[len(l.headerRows)-1]
 	}
-	for i := 1; i < len(head)-1 && head[i].Style != ""; i++ {
-		wider := width + g.gap + columnWidth(g.all(), i)
-		widest := 0
-		for k := i + 1; k < len(head); k++ {
-			if !g.isProse(k) {
-				widest = max(widest, columnWidth(g.all(), k))
+	for i := 1; i < len(header)-1 && header[i].Style != ""; i++ {
+		newWidth := width + l.gap + columnWidth(l.allRows(), i)
+		widestOther := 0
+		for k := i + 1; k < len(header); k++ {
+			if !l.isProse(k) {
+				widestOther = max(widestOther, columnWidth(l.allRows(), k))
 			}
 		}
-		if wider+g.gap+widest > g.width {
+		if newWidth+l.gap+widestOther > l.width {
 			break
 		}
-		columns, width = append(columns, i), wider
+		columns, width = append(columns, i), newWidth
 	}
 	return columns, width
 }
 
-// divide fills parts of a width with columns. Each part begins with the names of the rows.
-func (g *grid) divide(width int) [][]int {
-	names, first := g.names()
-	parts, used := [][]int{slices.Clone(names)}, first
-	for i := len(names); i < g.columns(); i++ {
-		need := g.gap + columnWidth(g.all(), i)
-		if i > len(names) && !g.isProse(i) && used+need > width {
-			parts, used = append(parts, slices.Clone(names)), first
+// packColumns fills parts of a width with columns. Each part begins with the names of the rows.
+func (l *tableLayout) packColumns(width int) [][]int {
+	names, namesWidth := l.nameColumns()
+	parts, used := [][]int{slices.Clone(names)}, namesWidth
+	for i := len(names); i < l.numColumns(); i++ {
+		neededWidth := l.gap + columnWidth(l.allRows(), i)
+		if i > len(names) && !l.isProse(i) && used+neededWidth > width {
+			parts, used = append(parts, slices.Clone(names)), namesWidth
 		}
 		parts[len(parts)-1] = append(parts[len(parts)-1], i)
-		used += need
+		used += neededWidth
 	}
 	return parts
 }
 
-// lines prints some of the columns.
-func (g *grid) lines(columns []int) (lines []string) {
-	widths, prose := make([]int, len(columns)), g.isProse(columns[len(columns)-1])
+// renderColumns prints some of the columns.
+func (l *tableLayout) renderColumns(columns []int) (lines []string) {
+	widths, endsInProse := make([]int, len(columns)), l.isProse(columns[len(columns)-1])
 	for k, i := range columns {
-		widths[k] = columnWidth(g.all(), i)
+		widths[k] = columnWidth(l.allRows(), i)
 	}
-	for n, row := range g.all() {
+	for rowIndex, row := range l.allRows() {
 		var line string
 		var below []string
 		for k, i := range columns {
 			switch {
 			case i >= len(row):
-			case prose && k == len(columns)-1:
-				line, below = g.addProse(line, row[i])
+			case endsInProse && k == len(columns)-1:
+				line, below = l.addProse(line, row[i])
 			default:
-				line += g.pad(row[i], widths[k], i == 0 && !g.numbered) + strings.Repeat(" ", g.gap)
+				line += l.pad(row[i], widths[k], i == 0 && !l.isNumbered) + strings.Repeat(" ", l.gap)
 			}
 		}
 		line = strings.TrimRight(line, " ")
-		if line != "" || n >= len(g.heads) {
+		if line != "" || rowIndex >= len(l.headerRows) {
 			lines = append(lines, line)
 		}
 		lines = append(lines, below...)
@@ -257,40 +257,40 @@ func (g *grid) lines(columns []int) (lines []string) {
 }
 
 // addProse ends a line with words, and returns the further lines that they need.
-func (g *grid) addProse(line string, c Cell) (string, []string) {
+func (l *tableLayout) addProse(line string, c Cell) (string, []string) {
 	indent := Columns(line)
-	if indent+Columns(c.Text) <= g.width {
-		return line + g.ink(c.Text, c.Style), nil
+	if indent+Columns(c.Text) <= l.width {
+		return line + l.applyColour(c.Text, c.Style), nil
 	}
-	room := g.width - indent
-	beside := room >= leastProse && !slices.ContainsFunc(human.Wrap(c.Text, room), func(part string) bool { return Columns(part) > room })
-	if !beside {
+	room := l.width - indent
+	fitsBeside := room >= minProseWidth && !slices.ContainsFunc(human.Wrap(c.Text, room), func(part string) bool { return Columns(part) > room })
+	if !fitsBeside {
 		indent = 2
 	}
 	var below []string
-	for i, part := range human.Wrap(c.Text, g.width-indent) {
-		if i == 0 && beside {
-			line += g.ink(part, c.Style)
+	for i, part := range human.Wrap(c.Text, l.width-indent) {
+		if i == 0 && fitsBeside {
+			line += l.applyColour(part, c.Style)
 		} else {
-			below = append(below, strings.Repeat(" ", indent)+g.ink(part, c.Style))
+			below = append(below, strings.Repeat(" ", indent)+l.applyColour(part, c.Style))
 		}
 	}
 	return line, below
 }
 
-func (g *grid) pad(c Cell, width int, left bool) string {
+func (l *tableLayout) pad(c Cell, width int, alignLeft bool) string {
 	space := strings.Repeat(" ", width-Columns(c.Text))
-	if left || c.Style != "" {
-		return g.ink(c.Text, c.Style) + space
+	if alignLeft || c.Style != "" {
+		return l.applyColour(c.Text, c.Style) + space
 	}
 	return space + c.Text
 }
 
 var colours = map[string]text.Color{Good: text.FgGreen, Bad: text.FgRed}
 
-func (g *grid) ink(s, style string) string {
-	if ink, ok := colours[style]; ok && g.colour {
-		return ink.Sprint(s)
+func (l *tableLayout) applyColour(s, style string) string {
+	if colour, ok := colours[style]; ok && l.colour {
+		return colour.Sprint(s)
 	}
 	return s
 }

@@ -34,11 +34,11 @@ const (
 )
 
 // NewTable returns a table with these heads. A head that begins with < is that of a column of words.
-func NewTable(heads ...string) *Table {
+func NewTable(headers ...string) *Table {
 	t := new(Table)
-	for _, head := range heads {
-		c := Cell{Text: head}
-		if text, left := strings.CutPrefix(head, "<"); left {
+	for _, header := range headers {
+		c := Cell{Text: header}
+		if text, left := strings.CutPrefix(header, "<"); left {
 			c = Cell{text, Words}
 		}
 		t.Head = append(t.Head, c)
@@ -59,9 +59,9 @@ func (t *Table) Add(values ...any) {
 func (t *Table) Addf(format string, args ...any) {
 	var values []any
 	for cell := range strings.SplitSeq(format, "\t") {
-		verbs := strings.Count(strings.ReplaceAll(cell, "%%", ""), "%")
-		values = append(values, fmt.Sprintf(cell, args[:verbs]...))
-		args = args[verbs:]
+		numVerbs := strings.Count(strings.ReplaceAll(cell, "%%", ""), "%")
+		values = append(values, fmt.Sprintf(cell, args[:numVerbs]...))
+		args = args[numVerbs:]
 	}
 	t.Add(values...)
 }
@@ -74,16 +74,16 @@ func (t *Table) Write(w io.Writer) error {
 
 // Lines lays the table out within a width, if that is not 0. A table that is too wide is divided between its columns.
 func (t *Table) Lines(width int) (lines []string) {
-	g := newGrid(t, cmp.Or(width, math.MaxInt32))
-	if g.columns() == 0 {
+	layout := newTableLayout(t, cmp.Or(width, math.MaxInt32))
+	if layout.numColumns() == 0 {
 		return nil
 	}
-	g.narrow()
-	for i, columns := range g.parts() {
+	layout.shrinkToFit()
+	for i, columns := range layout.splitColumns() {
 		if i > 0 {
 			lines = append(lines, "")
 		}
-		lines = append(lines, g.lines(columns)...)
+		lines = append(lines, layout.renderColumns(columns)...)
 	}
 	return lines
 }

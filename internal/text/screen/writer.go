@@ -19,11 +19,11 @@ func Fit(w io.Writer) Writer { return Writer{w, Width(w)} }
 
 // Within returns most, or the width of a narrower [Writer]. It reads no environment, so that the
 // library prints the same text everywhere.
-func Within(w io.Writer, most int) int {
+func Within(w io.Writer, maxWidth int) int {
 	if fitted, ok := w.(Writer); ok && fitted.Width > 0 {
-		return min(most, fitted.Width)
+		return min(maxWidth, fitted.Width)
 	}
-	return most
+	return maxWidth
 }
 
 // Write implements [io.Writer].

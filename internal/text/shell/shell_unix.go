@@ -40,20 +40,20 @@ func Start(cmd *exec.Cmd) (stop func(), err error) {
 // exitPipe is a pipe that is never written. Readers get EOF when this process exits or is killed.
 type exitPipe struct{ reader, writer *os.File }
 
-var ownExitPipe = sync.OnceValues(func() (l exitPipe, err error) {
-	l.reader, l.writer, err = os.Pipe()
-	return l, err
+var processExitPipe = sync.OnceValues(func() (pipe exitPipe, err error) {
+	pipe.reader, pipe.writer, err = os.Pipe()
+	return pipe, err
 })
 
 // startWatchdog adds a process to the group that kills the group when this process exits. If it
 // cannot be started, the group runs without it.
 func startWatchdog(group int) (stop func()) {
-	own, err := ownExitPipe()
+	pipe, err := processExitPipe()
 	if err != nil {
 		return func() {}
 	}
 	cmd := exec.Command("sh", "-c", "read -r _; kill -KILL 0")
-	cmd.Stdin = own.reader
+	cmd.Stdin = pipe.reader
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pgid: group}
 	if cmd.Start() != nil {
 		return func() {}

@@ -23,7 +23,7 @@ func Nearest(word string, names []string) []string {
 func Meant(misspelt string, names []string) string {
 	best, bestDistance := "", min(max(3, len(misspelt)/3+1), len(misspelt))
 	for _, name := range names {
-		d := distance(misspelt, name)
+		d := editDistance(misspelt, name)
 		if len(misspelt) > 2 { // a two-letter prefix matches too many names
 			d = prefixDistance(misspelt, name)
 		}
@@ -39,12 +39,12 @@ func prefixDistance(word, name string) int {
 	if word != "" && strings.HasPrefix(name, word) {
 		return 0
 	}
-	return distance(word, name)
+	return editDistance(word, name)
 }
 
-// distance returns how many letters have to be inserted, deleted, replaced or swapped
+// editDistance returns how many letters have to be inserted, deleted, replaced or swapped
 // with a neighbour to turn a into b (optimal string alignment).
-func distance(a, b string) int {
+func editDistance(a, b string) int {
 	rows := make([][]int, len(a)+1)
 	for i := range rows {
 		rows[i] = make([]int, len(b)+1)

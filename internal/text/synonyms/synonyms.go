@@ -123,8 +123,8 @@ var Keys = Table{
 
 // Of returns our names for a name, which may have dashes, underscores or camel case.
 func (t Table) Of(name string) (ourNames []string) {
-	name = separators.Replace(name)
-	isName := func(theirName string) bool { return strings.EqualFold(separators.Replace(theirName), name) }
+	name = separatorRemover.Replace(name)
+	isName := func(theirName string) bool { return strings.EqualFold(separatorRemover.Replace(theirName), name) }
 	for _, row := range t {
 		if slices.ContainsFunc(strings.Fields(row.Theirs), isName) {
 			ourNames = append(ourNames, row.Ours)
@@ -133,14 +133,14 @@ func (t Table) Of(name string) (ourNames []string) {
 	return ourNames
 }
 
-var separators = strings.NewReplacer("-", "", "_", "")
+var separatorRemover = strings.NewReplacer("-", "", "_", "")
 
 // Misspelt is [spelling.Meant] for slips of the hand. A name that lacks several of the typed letters is another word,
 // as block-size is beside batch-size.
 func Misspelt(typed string, names []string) string {
 	isOtherWord := func(name string) bool {
 		numMissing := 0
-		for _, letter := range separators.Replace(strings.ToLower(typed)) {
+		for _, letter := range separatorRemover.Replace(strings.ToLower(typed)) {
 			if !strings.ContainsRune(name, letter) {
 				numMissing++
 			}

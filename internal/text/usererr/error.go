@@ -23,19 +23,19 @@ const newIndentedLine = "\n  "
 
 // Error is a statement of what is wrong, with its remedies. Its methods return changed copies, so an Error may be shared.
 type Error struct {
-	statement phrase
-	remedies  []remedy
-	place     string // stands before the statement, such as FILE:LINE:COLUMN
-	flag      string // at fault
-	cause     error
+	statement   lazyPhrase
+	remedies    []remedy
+	place       string // stands before the statement, such as FILE:LINE:COLUMN
+	flagAtFault string // at fault
+	cause       error
 	// expectation describes what would have been right. A free sentence has none.
-	expectation phrase
-	scope       scope
+	expectation lazyPhrase
+	scope       nameScope
 }
 
 // remedy is a sentence that says what to do.
 type remedy struct {
-	phrase
+	lazyPhrase
 	// isAdvice marks a remedy that only a command line can follow, by changing adviceKey if that is not "".
 	isAdvice  bool
 	adviceKey string
@@ -57,7 +57,7 @@ func (e *Error) Remedy(format string, args ...any) *Error {
 	if false {
 		_ = fmt.Sprintf(format, args...) // lets go vet check the format
 	}
-	return e.withRemedy(remedy{phrase: newPhrase(format, args)})
+	return e.withRemedy(remedy{lazyPhrase: newPhrase(format, args)})
 }
 
 // Advise adds a remedy that only a command line can follow. A front end without flags offers its own control for
@@ -66,7 +66,7 @@ func (e *Error) Advise(key, format string, args ...any) *Error {
 	if false {
 		_ = fmt.Sprintf(format, args...) // lets go vet check the format
 	}
-	return e.withRemedy(remedy{phrase: newPhrase(format, args), isAdvice: true, adviceKey: key})
+	return e.withRemedy(remedy{lazyPhrase: newPhrase(format, args), isAdvice: true, adviceKey: key})
 }
 
 func (e *Error) withRemedy(added remedy) *Error {
@@ -85,7 +85,7 @@ func (e *Error) At(place string) *Error {
 // OfFlag tells programs which flag is at fault. The kinds do that themselves if their subject is a flag.
 func (e *Error) OfFlag(flag string) *Error {
 	changed := *e
-	changed.flag = flag
+	changed.flagAtFault = flag
 	return &changed
 }
 
@@ -100,7 +100,7 @@ func (e *Error) Wrap(cause error) *Error {
 func (e *Error) Unwrap() error { return e.cause }
 
 // Flag returns the flag at fault, or "".
-func (e *Error) Flag() string { return e.flag }
+func (e *Error) Flag() string { return e.flagAtFault }
 
 // Message returns e. Error types that are worded by an Error have a method of this name too, which [Of] uses.
 func (e *Error) Message() *Error { return e }
@@ -121,32 +121,32 @@ func (e *Error) Statement() string {
 
 // Remedies lists what to do, beginning with the remedies of the errors that the statement quotes.
 func (e *Error) Remedies() (lines []string) {
-	for _, r := range e.fixedRemedies() {
+	for _, r := range e.renderedRemedies() {
 		lines = append(lines, r.String())
 	}
 	return lines
 }
 
-// fixedRemedies returns all remedies, with the names that their settings have now.
-func (e *Error) fixedRemedies() (remedies []remedy) {
+// renderedRemedies returns all remedies, with the names that their settings have now.
+func (e *Error) renderedRemedies() (remedies []remedy) {
 	for _, quoted := range e.statement.quotedErrors(e.scope) {
-		remedies = append(remedies, quoted.fixedRemedies()...)
+		remedies = append(remedies, quoted.renderedRemedies()...)
 	}
 	for _, r := range e.remedies {
-		r.phrase = fixedPhrase(r.render(e.scope, withoutPlaces))
+		r.lazyPhrase = literalPhrase(r.render(e.scope, withoutPlaces))
 		remedies = append(remedies, r)
 	}
 	return remedies
 }
 
 // Advice covers all remedies that [Error.Advise] added, and has the first of their keys.
-func (e *Error) Advice() (all advice.Advice) {
-	for _, r := range e.fixedRemedies() {
+func (e *Error) Advice() (combined advice.Advice) {
+	for _, r := range e.renderedRemedies() {
 		if r.isAdvice {
-			all = all.And(advice.Advice{Key: r.adviceKey, Text: r.String()})
+			combined = combined.And(advice.Advice{Key: r.adviceKey, Text: r.String()})
 		}
 	}
-	return all
+	return combined
 }
 
 // Expectation describes what would have been right, for the field Want of the exported error types.

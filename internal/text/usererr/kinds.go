@@ -14,22 +14,22 @@ import (
 
 // Missing says "no SUBJECT was given".
 func Missing(subject any) *Error {
-	return New("no %v was given", subject).asKind(subject, "a value")
+	return New("no %v was given", subject).setExpectation(subject, "a value")
 }
 
 // Needs says "SUBJECT needs OTHER".
 func Needs(subject, other any) *Error {
-	return New("%v needs %v", subject, other).asKind(subject, "%v as well", other)
+	return New("%v needs %v", subject, other).setExpectation(subject, "%v as well", other)
 }
 
 // Conflict says "SUBJECT cannot be used with OTHER".
 func Conflict(subject, other any) *Error {
-	return New("%v cannot be used with %v", subject, other).asKind(subject, "no value together with %v", other)
+	return New("%v cannot be used with %v", subject, other).setExpectation(subject, "no value together with %v", other)
 }
 
 // Invalid says "SUBJECT must be VALID, but is VALUE". A value of text is quoted.
 func Invalid(subject, value, valid any) *Error {
-	return New("%v must be %v, but is %v", subject, valid, quotedValue(value)).asKind(subject, "%v", valid)
+	return New("%v must be %v, but is %v", subject, valid, quotedValue(value)).setExpectation(subject, "%v", valid)
 }
 
 // A remedy lists up to maxListedNames in full, and otherwise the numNearestNames nearest.
@@ -43,8 +43,8 @@ const (
 func Unknown(subject any, noun, name string, knownNames []string) *Error {
 	statement := fmt.Sprintf("unknown %s %q", noun, name)
 	lowerName := strings.ToLower(name)
-	if meant := meantName(lowerName, knownNames); meant != "" && meant != name {
-		statement += fmt.Sprintf(". Did you mean %s?", meant)
+	if suggestion := suggestName(lowerName, knownNames); suggestion != "" && suggestion != name {
+		statement += fmt.Sprintf(". Did you mean %s?", suggestion)
 	}
 
 	e := New("%s", statement)
@@ -54,18 +54,18 @@ func Unknown(subject any, noun, name string, knownNames []string) *Error {
 
 	switch {
 	case len(knownNames) == 0:
-		return e.asKind(subject, "a known %s", noun)
+		return e.setExpectation(subject, "a known %s", noun)
 	case len(knownNames) <= maxListedNames:
-		return e.asKind(subject, "%s", Or(knownNames)).Remedy("Use %s.", Or(knownNames))
+		return e.setExpectation(subject, "%s", Or(knownNames)).Remedy("Use %s.", Or(knownNames))
 	}
 
 	nearest := Or(spelling.NearestByBeginning(lowerName, knownNames)[:numNearestNames])
-	e = e.asKind(subject, "a known %s, such as %s", noun, nearest)
+	e = e.setExpectation(subject, "a known %s, such as %s", noun, nearest)
 	return e.Remedy("Use one of the %d known names, such as %s.", len(knownNames), nearest)
 }
 
-// meantName returns the only name whose first word was typed, however short that is, or else a name of similar spelling.
-func meantName(typed string, knownNames []string) string {
+// suggestName returns the only name whose first word was typed, however short that is, or else a name of similar spelling.
+func suggestName(typed string, knownNames []string) string {
 	var completions []string
 	for _, name := range knownNames {
 		if strings.HasPrefix(name, typed+"_") || strings.HasPrefix(name, typed+"-") {
@@ -73,18 +73,18 @@ func meantName(typed string, knownNames []string) string {
 		}
 	}
 
-	meant := spelling.Meant(typed, knownNames)
-	if len(completions) == 1 && meant != typed {
+	suggestion := spelling.Meant(typed, knownNames)
+	if len(completions) == 1 && suggestion != typed {
 		return completions[0]
 	}
-	return meant
+	return suggestion
 }
 
-// asKind records the flag at fault and what would have been right.
-func (e *Error) asKind(subject any, expectationFormat string, args ...any) *Error {
+// setExpectation records the flag at fault and what would have been right.
+func (e *Error) setExpectation(subject any, expectationFormat string, args ...any) *Error {
 	e.expectation = newPhrase(expectationFormat, args)
 	if text, _ := subject.(string); strings.HasPrefix(text, "--") {
-		e.flag = strings.TrimRight(strings.Fields(text)[0], ":,")
+		e.flagAtFault = strings.TrimRight(strings.Fields(text)[0], ":,")
 	}
 	return e
 }
@@ -92,7 +92,7 @@ func (e *Error) asKind(subject any, expectationFormat string, args ...any) *Erro
 // Because continues the statement with ", because REASON".
 func (e *Error) Because(format string, args ...any) *Error {
 	changed := *e
-	changed.statement = phrase{"%s, because %s", []any{e.statement, Words(format, args...)}}
+	changed.statement = lazyPhrase{"%s, because %s", []any{e.statement, Words(format, args...)}}
 	return &changed
 }
 

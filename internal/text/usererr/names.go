@@ -18,17 +18,17 @@ const This Key = ""
 // that validates itself without knowing its own path.
 type Sibling string
 
-// reference is a [Key] or a [Sibling].
-type reference interface{ path(scope) string }
+// settingRef is a [Key] or a [Sibling].
+type settingRef interface{ path(nameScope) string }
 
-func (k Key) path(s scope) string {
+func (k Key) path(s nameScope) string {
 	if k == This {
 		return cmp.Or(s.field, "the value")
 	}
 	return s.overridingKey(string(k))
 }
 
-func (k Sibling) path(s scope) string {
+func (k Sibling) path(s nameScope) string {
 	if section, ok := strings.CutSuffix(cmp.Or(s.commonField, s.field), s.fieldInSection); ok {
 		return s.overridingKey(section + string(k))
 	}
@@ -37,7 +37,7 @@ func (k Sibling) path(s scope) string {
 
 // Assignment stands for the words that give a setting a value, such as "--engine sglang" or "--set trace.spread=0".
 type Assignment struct {
-	setting reference
+	setting settingRef
 	value   any
 }
 
@@ -61,18 +61,18 @@ func (n Name) assignment(value string) string {
 		return n.Setter + value + n.Unit
 	}
 
-	flag, isOwnFlag := strings.CutSuffix(n.Setter, " ")
+	flag, hasDedicatedFlag := strings.CutSuffix(n.Setter, " ")
 	switch {
-	case isOwnFlag && value == "true":
+	case hasDedicatedFlag && value == "true":
 		return flag
-	case isOwnFlag && value == "false":
+	case hasDedicatedFlag && value == "false":
 		return flag + "=false"
 	}
 	return n.Setter + shell.Quote(value)
 }
 
-// scope resolves the settings that a message mentions.
-type scope struct {
+// nameScope resolves the settings that a message mentions.
+type nameScope struct {
 	field          string // the path of the setting at fault
 	fieldInSection string // that path when the error was made, before any section was put in front of it
 	nameOf         func(key string) Name
@@ -82,15 +82,15 @@ type scope struct {
 }
 
 // overridingKey returns the key from which the pool at fault, if there is one, takes the value of a common key.
-func (s scope) overridingKey(commonKey string) string {
+func (s nameScope) overridingKey(commonKey string) string {
 	if s.keyInPool == nil {
 		return commonKey
 	}
 	return s.keyInPool(commonKey)
 }
 
-// name returns what the front end calls a setting. Without a front end, that is its path.
-func (s scope) name(setting reference) Name {
+// settingName returns what the front end calls a setting. Without a front end, that is its path.
+func (s nameScope) settingName(setting settingRef) Name {
 	path := setting.path(s)
 	if s.nameOf == nil {
 		return Name{Text: path, Setter: path + "="}
@@ -124,8 +124,8 @@ func (e *Error) Named(nameOf func(key string) Name) *Error {
 // MentionedKeys lists the paths of the settings in the statement.
 func (e *Error) MentionedKeys() []string { return e.statement.mentionedKeys(e.scope) }
 
-// within gives a quoted error the parts of the outer scope that it lacks.
-func (e *Error) within(outer scope) *Error {
+// withOuterScope gives a quoted error the parts of the outer scope that it lacks.
+func (e *Error) withOuterScope(outer nameScope) *Error {
 	changed := *e
 	if e.scope.field == "" {
 		changed.scope.field = outer.field

@@ -19,10 +19,10 @@ func Of(err error) *Error {
 	if worded, ok := errors.AsType[wordedError](err); ok && worded.Message() != nil {
 		message := worded.Message()
 		if prefix, isLast := strings.CutSuffix(err.Error(), message.Error()); isLast {
-			return &Error{statement: phrase{"%s%s", []any{prefix, message}}, flag: message.flag, cause: err}
+			return &Error{statement: lazyPhrase{"%s%s", []any{prefix, message}}, flagAtFault: message.flagAtFault, cause: err}
 		}
 	}
-	return &Error{statement: fixedPhrase(err.Error()), cause: err}
+	return &Error{statement: literalPhrase(err.Error()), cause: err}
 }
 
 // List returns the text of several errors, indented below a heading, and counts those that are left out.
@@ -41,9 +41,9 @@ func List[E error](heading string, errs []E, numOmitted int) string {
 // Edited returns the error with its statement and each remedy changed by edit, which may hide a secret. The result has
 // no cause, because that would still hold the old text.
 func (e *Error) Edited(edit func(string) string) *Error {
-	edited := &Error{statement: fixedPhrase(edit(e.Statement())), flag: e.flag}
-	for _, r := range e.fixedRemedies() {
-		r.phrase = fixedPhrase(edit(r.String()))
+	edited := &Error{statement: literalPhrase(edit(e.Statement())), flagAtFault: e.flagAtFault}
+	for _, r := range e.renderedRemedies() {
+		r.lazyPhrase = literalPhrase(edit(r.String()))
 		edited = edited.withRemedy(r)
 	}
 	return edited
@@ -51,7 +51,7 @@ func (e *Error) Edited(edit func(string) string) *Error {
 
 // WithRemediesOf adds those remedies of another error that e lacks.
 func (e *Error) WithRemediesOf(other *Error) *Error {
-	for _, r := range other.fixedRemedies() {
+	for _, r := range other.renderedRemedies() {
 		if !slices.Contains(e.Remedies(), r.String()) {
 			e = e.withRemedy(r)
 		}

@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// phrase is a format with its arguments. It is printed late, when the names of its settings are known.
-type phrase struct {
+// lazyPhrase is a format with its arguments. It is printed late, when the names of its settings are known.
+type lazyPhrase struct {
 	format string
 	args   []any
 }
@@ -22,12 +22,12 @@ const (
 var wrapVerbs = strings.NewReplacer("%%", "%%", "%w", "%v")
 
 // newPhrase prints a format at once if it can, because a reader may reuse the buffers of the arguments.
-func newPhrase(format string, args []any) phrase {
-	p := phrase{wrapVerbs.Replace(format), slices.Clone(args)}
+func newPhrase(format string, args []any) lazyPhrase {
+	p := lazyPhrase{wrapVerbs.Replace(format), slices.Clone(args)}
 	awaitsNames := false
 	for i, arg := range args {
 		switch arg := arg.(type) {
-		case reference, Assignment, phrase:
+		case settingRef, Assignment, lazyPhrase:
 			awaitsNames = true
 		case error:
 			p.args[i] = Of(arg)
@@ -40,55 +40,55 @@ func newPhrase(format string, args []any) phrase {
 	if awaitsNames {
 		return p
 	}
-	return fixedPhrase(p.render(scope{}, withoutPlaces))
+	return literalPhrase(p.render(nameScope{}, withoutPlaces))
 }
 
-func fixedPhrase(text string) phrase { return phrase{"%s", []any{text}} }
+func literalPhrase(text string) lazyPhrase { return lazyPhrase{"%s", []any{text}} }
 
-func (p phrase) render(s scope, showsPlaces bool) string {
+func (p lazyPhrase) render(s nameScope, showsPlaces bool) string {
 	args := slices.Clone(p.args)
 	for i, arg := range args {
 		switch arg := arg.(type) {
-		case reference:
-			name := s.name(arg)
+		case settingRef:
+			name := s.settingName(arg)
 			args[i] = name.Text
 			if showsPlaces && name.Place != "" && arg.path(s) != s.field {
 				args[i] = fmt.Sprintf("%s (%s)", name.Text, name.Place)
 			}
 		case Assignment:
-			args[i] = s.name(arg.setting).assignment(plainValue(arg.value))
-		case phrase:
+			args[i] = s.settingName(arg.setting).assignment(plainValue(arg.value))
+		case lazyPhrase:
 			args[i] = arg.render(s, showsPlaces)
 		case *Error:
-			args[i] = arg.within(s).Statement()
+			args[i] = arg.withOuterScope(s).Statement()
 		}
 	}
 	return fmt.Sprintf(p.format, args...)
 }
 
-func (p phrase) mentionedKeys(s scope) (keys []string) {
+func (p lazyPhrase) mentionedKeys(s nameScope) (keys []string) {
 	for _, arg := range p.args {
 		switch arg := arg.(type) {
-		case reference:
+		case settingRef:
 			keys = append(keys, arg.path(s))
 		case Assignment:
 			keys = append(keys, arg.setting.path(s))
-		case phrase:
+		case lazyPhrase:
 			keys = append(keys, arg.mentionedKeys(s)...)
 		case *Error:
-			keys = append(keys, arg.within(s).MentionedKeys()...)
+			keys = append(keys, arg.withOuterScope(s).MentionedKeys()...)
 		}
 	}
 	return keys
 }
 
 // quotedErrors returns the errors among the arguments.
-func (p phrase) quotedErrors(s scope) (quoted []*Error) {
+func (p lazyPhrase) quotedErrors(s nameScope) (quoted []*Error) {
 	for _, arg := range p.args {
 		switch arg := arg.(type) {
 		case *Error:
-			quoted = append(quoted, arg.within(s))
-		case phrase:
+			quoted = append(quoted, arg.withOuterScope(s))
+		case lazyPhrase:
 			quoted = append(quoted, arg.quotedErrors(s)...)
 		}
 	}
@@ -96,10 +96,10 @@ func (p phrase) quotedErrors(s scope) (quoted []*Error) {
 }
 
 // String gives the settings their paths as names.
-func (p phrase) String() string { return p.render(scope{}, withoutPlaces) }
+func (p lazyPhrase) String() string { return p.render(nameScope{}, withoutPlaces) }
 
 // String gives the setting its path as its name.
-func (a Assignment) String() string { return phrase{"%s", []any{a}}.String() }
+func (a Assignment) String() string { return lazyPhrase{"%s", []any{a}}.String() }
 
 // Words returns a part of a message that may mention settings, such as the subject of a kind. As the value of
 // [Invalid], it is a description that gets no quotes: "a list", for example.

@@ -38,10 +38,10 @@ func Check(t *testing.T, original trace.Trace) (hitTokens int) {
 }
 
 // HitTokens returns the prompt tokens that an unlimited cache finds in earlier prompts and outputs.
-func HitTokens(all []*trace.Task) (hitTokens int) {
+func HitTokens(allTasks []*trace.Task) (hitTokens int) {
 	const blockSize = 4
 	isCached := map[token.Key]bool{}
-	for _, task := range all {
+	for _, task := range allTasks {
 		for _, n := range task.Nodes {
 			if n.Input == nil {
 				continue

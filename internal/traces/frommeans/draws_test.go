@@ -14,7 +14,7 @@ func loopOf(t *testing.T, d *Draws, seed uint64, hasUsers bool, change func(*Tra
 	if change != nil {
 		change(&traffic)
 	}
-	calls, err := traffic.loop(1000, seed, hasUsers)
+	calls, err := traffic.closedLoopTrace(1000, seed, hasUsers)
 	expect.NoError(t, err)
 	return calls
 }
@@ -51,5 +51,5 @@ func TestTheDrawsThatWereUnusedForLongestMakeRoom(t *testing.T) {
 	for seed := range uint64(10) {
 		loopOf(t, d, seed, false, nil)
 	}
-	expect.Same(t, "without a limit on memory", len(d.kept), mostKept)
+	expect.Same(t, "without a limit on memory", len(d.entries), maxCachedDraws)
 }

@@ -18,16 +18,16 @@ func IsJob(a *workload.Settings) bool { return a.Process == "burst" }
 // HasStatedLengths reports whether the lengths are equal unless the user gives a spread. That is so in a batch job and in
 // a closed loop that a number of requests ends, as vllm bench serve has it with --num-prompts and --max-concurrency.
 func HasStatedLengths(a *workload.Settings, w metrics.Window, limits workload.Limits) bool {
-	return IsJob(a) || isCounted(a, w, limits)
+	return IsJob(a) || isCountedLoop(a, w, limits)
 }
 
 // IsBenchmark reports whether all requests of such a closed loop are drawn and measured, because a warm-up could use
 // them up. More than a run can draw are measured as a steady load.
 func IsBenchmark(a *workload.Settings, w metrics.Window, limits workload.Limits) bool {
-	return isCounted(a, w, limits) && *limits.Requests <= mostCalls
+	return isCountedLoop(a, w, limits) && *limits.Requests <= maxCalls
 }
 
-func isCounted(a *workload.Settings, w metrics.Window, limits workload.Limits) bool {
+func isCountedLoop(a *workload.Settings, w metrics.Window, limits workload.Limits) bool {
 	isTimed := a.Profile != nil || w != metrics.Window{}
 	return HasClients(a) && !isTimed && *cmp.Or(limits.Requests, new(0)) >= 1
 }
@@ -37,23 +37,23 @@ func HasClients(a *workload.Settings) bool { return withoutPauses(a) && a.Rate =
 
 // checkJob refuses a batch job whose size is not given by the limit on requests alone.
 func checkJob(a *workload.Settings, limits workload.Limits) error {
-	var p setting.Problems
+	var problems setting.Problems
 	calls := *cmp.Or(limits.Requests, new(0))
 	limit := usererr.Key("limits.requests")
-	if calls < 1 || calls > mostCalls {
-		size := usererr.Words("its size as %s, from 1 to %s requests", limit, human.Count(mostCalls))
+	if calls < 1 || calls > maxCalls {
+		size := usererr.Words("its size as %s, from 1 to %s requests", limit, human.Count(maxCalls))
 		needsSize := usererr.Needs("a batch job (a burst of arrivals)", size).
 			Remedy("Add a size such as %s.", limit.To(1000)).
 			Advise("", "Or give a steady load instead, such as %s.", usererr.Key("arrival.rate").To(2))
-		p.Add(invalid.Setting("arrival.process", a.Process, needsSize))
+		problems.Add(invalid.Setting("arrival.process", a.Process, needsSize))
 	}
 
 	if a.Scale != nil {
 		conflict := usererr.Conflict(usererr.This, "a batch job without a trace").
 			Remedy("Remove it, and give the size of the job as %s.", limit)
-		p.Add(invalid.Setting("arrival.scale", *a.Scale, conflict))
+		problems.Add(invalid.Setting("arrival.scale", *a.Scale, conflict))
 	}
-	return p.Err()
+	return problems.Err()
 }
 
 // AsJob makes all cached tokens a system prompt, because no request of a batch job waits for another's answer.
@@ -62,17 +62,17 @@ func (t *Traffic) AsJob() {
 }
 
 // Job returns the calls of a batch job or a benchmark. An open spread of t may be lowered.
-func (t *Traffic) Job(calls int, seed uint64) (trace.Trace, error) {
-	t.jobCalls = calls
+func (t *Traffic) Job(numCalls int, seed uint64) (trace.Trace, error) {
+	t.jobCalls = numCalls
 	defer func() { t.jobCalls = 0 }()
 
-	s, err := t.sampleOf(calls, seed)
+	s, err := t.cachedSample(numCalls, seed)
 	if err != nil { // a few whole numbers cannot have every mean
-		s, err = t.draw(t.enough(float64(calls)), seed)
+		s, err = t.drawSample(t.sampleSize(float64(numCalls)), seed)
 	}
 	if err != nil {
 		return nil, invalid.In("trace", err)
 	}
-	s.cut(calls)
-	return s.trace(timing{}), nil
+	s.truncate(numCalls)
+	return s.toTrace(callTiming{}), nil
 }

@@ -20,11 +20,11 @@ import (
 const (
 	warmUpConversations = 3
 	usualWindowS        = 300
-	leastCalls          = 3000
+	minCalls            = 3000
 )
 
-// leastWindowS returns the shortest window for so many calls per second.
-func (t *Traffic) leastWindowS(a *workload.Settings, rate float64) float64 {
+// minWindowS returns the shortest window for so many calls per second.
+func (t *Traffic) minWindowS(a *workload.Settings, rate float64) float64 {
 	if !t.MayRunBriefly {
 		return usualWindowS
 	}
@@ -35,7 +35,7 @@ func (t *Traffic) leastWindowS(a *workload.Settings, rate float64) float64 {
 func (t *Traffic) ampleWindowS(a *workload.Settings, rate float64) float64 {
 	const (
 		manyConversations = 300
-		manyCalls         = 4 * leastCalls
+		manyCalls         = 4 * minCalls
 	)
 	return max(manyConversations*t.conversationS(a), manyCalls/rate)
 }
@@ -51,25 +51,25 @@ func (t *Traffic) SuitsBriefRun(a *workload.Settings) bool {
 
 // A closed loop is measured for at least so many simulated turns of each slot, and so many calls at that pace.
 const (
-	leastTurns     = 8
-	leastSlowCalls = leastCalls / 2
+	minTurns     = 8
+	minSlowCalls = minCalls / 2
 )
 
 // LeastClosedCalls returns the fewest calls for which a closed loop is measured.
-func LeastClosedCalls(slots float64) int { return int(max(leastTurns*slots, leastSlowCalls)) }
+func LeastClosedCalls(slots float64) int { return int(max(minTurns*slots, minSlowCalls)) }
 
 // usersWarmUpS is the warm-up that a population chooses for itself, which is one idle cap.
 const usersWarmUpS = 300
 
-// mostCalls limits a run, whose calls are all drawn before it starts.
-const mostCalls = 5_000_000
+// maxCalls limits a run, whose calls are all drawn before it starts.
+const maxCalls = 5_000_000
 
 // checkRunSize refuses a rate whose run has too many requests, or lasts too long.
 func checkRunSize(rate, endS float64) *usererr.Error {
 	switch calls := rate * endS; {
-	case calls > mostCalls:
+	case calls > maxCalls:
 		return usererr.New("%s gives %s requests (%.6g a second for %s), but at most %s can be generated",
-			usererr.This, human.Count(calls), rate, human.Duration(1000*endS), human.Count(mostCalls)).
+			usererr.This, human.Count(calls), rate, human.Duration(1000*endS), human.Count(maxCalls)).
 			Remedy("Shorten the run, or simulate a part of the traffic on the same part of the fleet, which gives the same answer.")
 	case endS*1000 > trace.MaxMs:
 		return usererr.New("with %s at %.6g a second, the run would last %s, but the limit is %s",
@@ -81,7 +81,7 @@ func checkRunSize(rate, endS float64) *usererr.Error {
 
 // CheckLoad refuses arrival settings that do not say how much of the traffic there is.
 func CheckLoad(a *workload.Settings, limits workload.Limits) error {
-	var p setting.Problems
+	var problems setting.Problems
 	process := a.DrawnArrivals()
 	switch {
 	case IsJob(a):
@@ -89,14 +89,14 @@ func CheckLoad(a *workload.Settings, limits workload.Limits) error {
 	case process != nil && a.Rate == nil:
 		needsRate := usererr.Needs("traffic with sampled arrivals", usererr.This).
 			Remedy("Add the requests per second, such as %s.", usererr.This.To(2))
-		p.Add(invalid.Setting("rate", "not set", needsRate))
+		problems.Add(invalid.Setting("rate", "not set", needsRate))
 	case process == nil && a.Mode != workload.ModeConcurrency:
 		noLoad := usererr.Missing("load").
 			Remedy("Add the requests per second, the users or the parallel requests: %s, %s or %s.",
 				usererr.This.To(2), usererr.Sibling("users").To(50), usererr.Sibling("concurrency").To(16))
-		p.Add(invalid.Setting("rate", "not set", noLoad))
+		problems.Add(invalid.Setting("rate", "not set", noLoad))
 	}
-	return invalid.In("arrival", p.Err())
+	return invalid.In("arrival", problems.Err())
 }
 
 // withoutPauses reports whether slots send their calls back to back, as a benchmark does.
@@ -106,55 +106,55 @@ func withoutPauses(a *workload.Settings) bool {
 
 // Sample returns calls without times. It stands for the traffic where the load is not known yet.
 func (t *Traffic) Sample(seed uint64) (trace.Trace, error) {
-	s, err := t.draw(t.enough(leastCalls), seed)
+	s, err := t.drawSample(t.sampleSize(minCalls), seed)
 	if err != nil {
 		return nil, err
 	}
-	return s.trace(timing{pauses: true}), nil
+	return s.toTrace(callTiming{hasPauses: true}), nil
 }
 
-// enough returns at least so many calls, and as many as a fit needs.
-func (t *Traffic) enough(calls float64) int {
-	const leastConversations = 300
-	return int(math.Ceil(max(calls, leastCalls, leastConversations*t.meanTurns())))
+// sampleSize returns at least so many calls, and as many as a fit needs.
+func (t *Traffic) sampleSize(calls float64) int {
+	const minConversations = 300
+	return int(math.Ceil(max(calls, minCalls, minConversations*t.meanTurns())))
 }
 
 // Load returns the trace of a run with the valid arrival settings a. It changes a and w into those that
 // play and measure this trace; what the user has set of the window stays. With whole, no conversation
 // is cut short at the end. An open spread of t may be lowered.
-func (t *Traffic) Load(a *workload.Settings, w *metrics.Window, seed uint64, whole bool) (trace.Trace, error) {
+func (t *Traffic) Load(a *workload.Settings, w *metrics.Window, seed uint64, keepAllTurns bool) (trace.Trace, error) {
 	scale := *cmp.Or(a.Scale, new(1.0))
 	if a.Rate != nil {
-		return t.atRate(*a.Rate*scale, a, w, seed, whole)
+		return t.loadAtRate(*a.Rate*scale, a, w, seed, keepAllTurns)
 	}
 	slots := float64(scale * float64(*cmp.Or(a.Users, a.Concurrency, a.MaxInFlight)))
 	turnS := t.callS()
 	if a.Users != nil {
 		turnS += t.PauseS
 	}
-	leastWindowS := t.leastWindowS(a, slots/cmp.Or(t.TurnS, turnS))
-	windowS := math.Ceil(max(leastWindowS, leastCalls*turnS/slots, t.TurnS*max(leastTurns, leastSlowCalls/slots)))
+	minWindowS := t.minWindowS(a, slots/cmp.Or(t.TurnS, turnS))
+	windowS := math.Ceil(max(minWindowS, minCalls*turnS/slots, t.TurnS*max(minTurns, minSlowCalls/slots)))
 	if slots == 1 && t.TurnS > 0 { // nothing queues, so more calls would only repeat the same times
-		windowS = math.Ceil(max(leastWindowS, t.TurnS*leastSlowCalls))
+		windowS = math.Ceil(max(minWindowS, t.TurnS*minSlowCalls))
 	}
 	profile := *cmp.Or(a.Profile, &workload.Profile{})
 	switch {
 	case profile.DurationS != nil:
 	case a.Users != nil && warmUpConversations*t.TurnS > usersWarmUpS: // users begin inside their conversations
-		fill(w, t.TurnS, windowS)
+		fillWindow(w, t.TurnS, windowS)
 	case a.Users != nil: // a population chooses its own warm-up
 		w.Seconds = cmp.Or(w.Seconds, &windowS)
 	default:
 		// Slots send more than their fleet can serve in a usual time, so their calls take longer.
-		const slower = 4
-		const withRamp = 2 // the slots open in the first half of the warm-up
-		profile.DurationS = new(fill(w, max(slower*t.meanTurns()*turnS, withRamp*t.meanTurns()*t.TurnS), windowS))
+		const slowdown = 4
+		const rampFactor = 2 // the slots open in the first half of the warm-up
+		profile.DurationS = new(fillWindow(w, max(slowdown*t.meanTurns()*turnS, rampFactor*t.meanTurns()*t.TurnS), windowS))
 	}
 	a.Profile = &profile
-	t.staggered = t.RampMs(a, w) > 0
-	const mostRepeated = 50_000 // they stay in memory
-	calls, err := t.loop(t.enough(min(2*slots*t.meanTurns(), mostRepeated)), seed, a.Users != nil)
-	return calls, invalid.In("trace", err)
+	t.isStaggered = t.RampMs(a, w) > 0
+	const maxLoopCalls = 50_000 // they stay in memory
+	loopTrace, err := t.closedLoopTrace(t.sampleSize(min(2*slots*t.meanTurns(), maxLoopCalls)), seed, a.Users != nil)
+	return loopTrace, invalid.In("trace", err)
 }
 
 // RampMs returns the time over which the slots of a timed closed loop open, or 0 for any other load. Slots that open
@@ -171,63 +171,63 @@ func (t *Traffic) RampMs(a *workload.Settings, w *metrics.Window) float64 {
 	return 1000 * min(t.callS(), *a.Profile.DurationS/10)
 }
 
-// fill gives a window what it lacks of a warm-up and a length, and returns when it ends.
-func fill(w *metrics.Window, conversationS, windowS float64) (endS float64) {
+// fillWindow gives a window what it lacks of a warm-up and a length, and returns when it ends.
+func fillWindow(w *metrics.Window, conversationS, windowS float64) (endS float64) {
 	warmUpS := math.Ceil(warmUpConversations * conversationS)
 	w.WarmUp = cmp.Or(w.WarmUp, &metrics.WarmUp{Seconds: &warmUpS})
 	w.Seconds = cmp.Or(w.Seconds, &windowS)
 	return *cmp.Or(w.WarmUp.Seconds, &warmUpS) + *w.Seconds
 }
 
-// atRate is [Traffic.Load] for so many calls per second.
-func (t *Traffic) atRate(rate float64, a *workload.Settings, w *metrics.Window, seed uint64, whole bool) (trace.Trace, error) {
-	when := timing{pauses: !withoutPauses(a), untilMs: math.Inf(1)}
-	endS := t.fillAtRate(w, a, rate)
+// loadAtRate is [Traffic.Load] for so many calls per second.
+func (t *Traffic) loadAtRate(rate float64, a *workload.Settings, w *metrics.Window, seed uint64, keepAllTurns bool) (trace.Trace, error) {
+	timing := callTiming{hasPauses: !withoutPauses(a), untilMs: math.Inf(1)}
+	endS := t.fillWindowAtRate(w, a, rate)
 	if message := checkRunSize(rate, endS); message != nil {
 		return nil, invalid.Setting("arrival.rate", *a.Rate, message)
 	}
-	s, err := t.draw(t.enough(rate*endS), seed)
+	s, err := t.drawSample(t.sampleSize(rate*endS), seed)
 	if err != nil {
 		return nil, invalid.In("trace", err)
 	}
-	s.cut(int(math.Ceil(rate * endS)))
+	s.truncate(int(math.Ceil(rate * endS)))
 	process := a.DrawnArrivals()
-	process.Rate = new(float64(s.tasks) / endS)
+	process.Rate = new(float64(s.numConversations) / endS)
 	a.Scale = new(1.0)
-	when.startsMs, err = s.starts(process, endS-*w.Seconds, endS, seed)
+	timing.startsMs, err = s.drawStartTimes(process, endS-*w.Seconds, endS, seed)
 	if err != nil {
 		return nil, invalid.In("arrival", err)
 	}
-	if !whole {
-		when.untilMs = 1000 * endS
+	if !keepAllTurns {
+		timing.untilMs = 1000 * endS
 	}
 	if a.Capped() { // the rate tells the driver that these arrivals wait for the slots
 		a.Rate = process.Rate
-		return s.trace(when), nil
+		return s.toTrace(timing), nil
 	}
 	a.Process = ""
 	a.Rate = nil
 	a.CV = nil
 	a.Smoothness = nil
-	return s.trace(when), nil
+	return s.toTrace(timing), nil
 }
 
-// fillAtRate is [fill] for so many calls per second.
-func (t *Traffic) fillAtRate(w *metrics.Window, a *workload.Settings, rate float64) (endS float64) {
-	return fill(w, t.warmUpConversationS(a, rate), math.Ceil(max(t.leastWindowS(a, rate), leastCalls/rate)))
+// fillWindowAtRate is [fillWindow] for so many calls per second.
+func (t *Traffic) fillWindowAtRate(w *metrics.Window, a *workload.Settings, rate float64) (endS float64) {
+	return fillWindow(w, t.warmUpConversationS(a, rate), math.Ceil(max(t.minWindowS(a, rate), minCalls/rate)))
 }
 
 // warmUpConversationS returns the time of a conversation from which the warm-up at a rate follows. That warm-up takes at
 // least a fifth of the least window, which lets the batches of short calls fill.
 func (t *Traffic) warmUpConversationS(a *workload.Settings, rate float64) float64 {
-	leastWarmUpS := t.leastWindowS(a, rate) / 5
-	return max(leastWarmUpS/warmUpConversations, t.conversationS(a))
+	minWarmUpS := t.minWindowS(a, rate) / 5
+	return max(minWarmUpS/warmUpConversations, t.conversationS(a))
 }
 
 // conversationS returns the usual time of a conversation, with its pauses. A user pauses even after a single call.
 func (t *Traffic) conversationS(a *workload.Settings) float64 {
 	turnS := t.callS()
-	if a.Users != nil || (!withoutPauses(a) && t.repeated() > 0) {
+	if a.Users != nil || (!withoutPauses(a) && t.repeatedFraction() > 0) {
 		turnS += t.PauseS
 	}
 	return t.meanTurns() * turnS
@@ -240,87 +240,87 @@ func (t *Traffic) WarmUpWithin(a *workload.Settings, w metrics.Window, limits wo
 		return nil
 	}
 	rate := *a.Rate * *cmp.Or(a.Scale, new(1.0))
-	isIdle := rate*t.fillAtRate(&w, a, rate) <= float64(*limits.Requests)
-	if isIdle || rate*warmUpConversations*t.warmUpConversationS(a, rate) <= float64(*limits.Requests)/4 {
+	endsWithinLimit := rate*t.fillWindowAtRate(&w, a, rate) <= float64(*limits.Requests)
+	if endsWithinLimit || rate*warmUpConversations*t.warmUpConversationS(a, rate) <= float64(*limits.Requests)/4 {
 		return nil
 	}
 	return &metrics.WarmUp{Seconds: new(0.0)}
 }
 
-// cut keeps the first calls of a sample.
-func (s *sample) cut(calls int) {
-	for _, c := range s.calls[calls:] {
+// truncate keeps the first calls of a sample.
+func (s *callSample) truncate(numCalls int) {
+	for _, c := range s.calls[numCalls:] {
 		if c.prevPromptTokens < 0 {
-			s.tasks--
+			s.numConversations--
 		}
 	}
-	s.calls = s.calls[:calls]
+	s.calls = s.calls[:numCalls]
 }
 
-// starts draws the arrivals of the conversations. It stretches those of the warm-up and those of the
+// drawStartTimes draws the arrivals of the conversations. It stretches those of the warm-up and those of the
 // window, so that each has the stated mean rate of calls even with bursts.
-func (s *sample) starts(settings *arrival.ProcessSettings, warmUpS, endS float64, seed uint64) ([]float64, error) {
+func (s *callSample) drawStartTimes(settings *arrival.ProcessSettings, warmUpS, endS float64, seed uint64) ([]float64, error) {
 	process, err := arrival.NewProcess(*settings)
 	if err != nil {
 		return nil, err
 	}
 	times := arrival.NewTimes(process, arrival.NewRand(seed, "assumed.arrival"))
-	ms := make([]float64, s.tasks+1) // the last one ends the window
-	for i := range ms {
-		ms[i] = times.Next()
+	startsMs := make([]float64, s.numConversations+1) // the last one ends the window
+	for i := range startsMs {
+		startsMs[i] = times.Next()
 	}
-	early := 0
+	numInWarmUp := 0
 	for _, c := range s.calls[:int(float64(len(s.calls))*warmUpS/endS)] {
 		if c.prevPromptTokens < 0 {
-			early++
+			numInWarmUp++
 		}
 	}
-	drawn := slices.Clone(ms)
+	drawnMs := slices.Clone(startsMs)
 	stretch := func(from, to int, fromS, toS float64) {
 		for i := from; i < to; i++ {
-			share := (drawn[i] - drawn[from]) / max(drawn[to]-drawn[from], 1e-3)
-			ms[i] = arrival.Micros(1000 * (fromS + float64(share*(toS-fromS))))
+			fraction := (drawnMs[i] - drawnMs[from]) / max(drawnMs[to]-drawnMs[from], 1e-3)
+			startsMs[i] = arrival.Micros(1000 * (fromS + float64(fraction*(toS-fromS))))
 		}
 	}
-	stretch(0, early, 0, warmUpS)
-	stretch(early, s.tasks, warmUpS, endS)
-	return ms[:s.tasks], nil
+	stretch(0, numInWarmUp, 0, warmUpS)
+	stretch(numInWarmUp, s.numConversations, warmUpS, endS)
+	return startsMs[:s.numConversations], nil
 }
 
 // Describe restates the load of a run in the terms of the arrival settings that were asked for, and
 // adds the finding that states the assumptions.
-func (t *Traffic) Describe(asked *workload.Settings, s *metrics.Summary) {
-	l := s.Load
-	l.Assumed = &metrics.Assumed{
+func (t *Traffic) Describe(requested *workload.Settings, summary *metrics.Summary) {
+	load := summary.Load
+	load.Assumed = &metrics.Assumed{
 		Input: t.Input, Output: t.Output, Cached: t.Cached, EqualLengths: t.Spread == 0,
 		Images: t.Images, ImageTokens: t.ImageTokens,
 	}
-	l.Assumed.FromTurns = t.SystemPrompt == 0 && t.repeated() > 0
+	load.Assumed.FromTurns = t.SystemPrompt == 0 && t.repeatedFraction() > 0
 	if t.Spread > 0 {
-		l.Assumed.InputRange = t.prompts
-		l.Assumed.OutputRange = t.answers
+		load.Assumed.InputRange = t.promptRange
+		load.Assumed.OutputRange = t.outputRange
 	}
-	if l.WindowS != nil { // else only the repeats tell a run of fixed duration from a job
-		l.Repeats = nil
+	if load.WindowS != nil { // else only the repeats tell a run of fixed duration from a job
+		load.Repeats = nil
 	}
-	if asked.Users != nil {
-		l.Assumed.PauseS = t.PauseS
+	if requested.Users != nil {
+		load.Assumed.PauseS = t.PauseS
 	}
-	if t.staggered {
-		l.Assumed.ClientsStart = "one after another"
-	} else if HasClients(asked) {
-		l.Assumed.ClientsStart = "together"
+	if t.isStaggered {
+		load.Assumed.ClientsStart = "one after another"
+	} else if HasClients(requested) {
+		load.Assumed.ClientsStart = "together"
 	}
-	if p := asked.DrawnArrivals(); p != nil {
-		l.Assumed.Bursts = hasBursts(p)
+	if p := requested.DrawnArrivals(); p != nil {
+		load.Assumed.Bursts = hasBursts(p)
 	}
-	if asked.Rate != nil {
-		l.Scale = *cmp.Or(asked.Scale, new(1.0))
-		l.Rate = new(*asked.Rate * l.Scale)
+	if requested.Rate != nil {
+		load.Scale = *cmp.Or(requested.Scale, new(1.0))
+		load.Rate = new(*requested.Rate * load.Scale)
 	}
-	s.Findings.Join(t.Finding(asked, s.FirstReuse))
-	if t.Spread == DefaultSpread && missesByItsTail(s) && !s.Findings.Of(metrics.Caution).Has("images") {
-		s.Findings.Add("long_prompts", "The assumed prompts have up to %s tokens, and the longest may cause these misses. %s", human.Count(float64(t.prompts[1])), SpreadAdvice)
+	summary.Findings.Join(t.Finding(requested, summary.FirstReuse))
+	if t.Spread == DefaultSpread && missesSLOInTail(summary) && !summary.Findings.Of(metrics.Caution).Has("images") {
+		summary.Findings.Add("long_prompts", "The assumed prompts have up to %s tokens, and the longest may cause these misses. %s", human.Count(float64(t.promptRange[1])), SpreadAdvice)
 	}
 }
 
@@ -328,30 +328,30 @@ func (t *Traffic) Describe(asked *workload.Settings, s *metrics.Summary) {
 // trace. A long queue holds the conversations up, so that they send fewer calls: that fleet is overloaded.
 // Otherwise its calls take far longer than the warm-up allows for.
 func ExplainShortfall(s *metrics.Summary) {
-	l := s.Load
-	if l.Reached || l.Level == 0 || l.Rate == nil {
+	load := s.Load
+	if load.Reached || load.Level == 0 || load.Rate == nil {
 		return
 	}
-	var slow metrics.Findings
-	slow.Add("load_not_reached", "Requests take longer than the warm-up on this fleet, so the load had built up to only %.0f %% when it was measured: %s.", 100*l.Level,
+	var slowFindings metrics.Findings
+	slowFindings.Add("load_not_reached", "Requests take longer than the warm-up on this fleet, so the load had built up to only %.0f %% when it was measured: %s.", 100*load.Level,
 		advice.On("metrics.warm_up.seconds", "raise metrics.warm_up.seconds"))
 	// Either cause replaces the driver's, which blames the trace.
-	s.Findings = slices.DeleteFunc(s.Findings, func(f metrics.Finding) bool { return f.Code == slow[0].Code })
+	s.Findings = slices.DeleteFunc(s.Findings, func(f metrics.Finding) bool { return f.Code == slowFindings[0].Code })
 	mostlyWaits := 2*s.Latencies.TTFT.Mean > s.Latencies.E2E.Mean
 	if mostlyWaits && s.Strain() != metrics.KeptUp {
-		l.Reached = true
+		load.Reached = true
 		s.SetSaturated("queueing delayed the later turns of the conversations, so requests arrived far below the requested rate", s.Saturation.Growth)
 		return
 	}
-	s.Findings.Join(slow...)
+	s.Findings.Join(slowFindings...)
 }
 
 // SpreadAdvice ends a finding about the longest prompts of assumed traffic.
 var SpreadAdvice = advice.On("trace.spread", "If your lengths vary less, say so, as with --set trace.spread=0.3.")
 
-// missesByItsTail reports whether a run that keeps up with its load misses its target, with a TTFT that is in time
+// missesSLOInTail reports whether a run that keeps up with its load misses its target, with a TTFT that is in time
 // for most requests and late for some.
-func missesByItsTail(s *metrics.Summary) bool {
+func missesSLOInTail(s *metrics.Summary) bool {
 	if s.Goodput == nil || s.Goodput.SLA.TTFTMs == nil || *cmp.Or(s.Saturation.State, new(false)) {
 		return false
 	}

@@ -16,7 +16,7 @@ import (
 
 func TestADrawHas3000CallsAnd300Conversations(t *testing.T) {
 	long := Traffic{Input: 1024, Cached: 15.0 / 16}
-	expect.Same(t, "calls", []int{chats().enough(1), chats().enough(3000.5), long.enough(1)}, []int{3000, 3001, 300 * 16})
+	expect.Same(t, "calls", []int{chats().sampleSize(1), chats().sampleSize(3000.5), long.sampleSize(1)}, []int{3000, 3001, 300 * 16})
 }
 
 func TestAClosedLoopDrawsTwoConversationsForEachSlot(t *testing.T) {
@@ -75,9 +75,9 @@ func TestARateBecomesTimesEvenIfSlotsCapIt(t *testing.T) {
 }
 
 func TestTheWarmUpAndTheWindowEachHaveTheirShareOfTheStarts(t *testing.T) {
-	s := &sample{calls: []call{{prevPromptTokens: -1}, {}, {prevPromptTokens: -1}, {}, {prevPromptTokens: -1}, {prevPromptTokens: -1}, {prevPromptTokens: -1}, {prevPromptTokens: -1}, {prevPromptTokens: -1}, {}}, tasks: 7}
-	s.cut(8)
-	ms, err := s.starts(&arrival.ProcessSettings{Process: "constant", Rate: new(1.0)}, 10, 20, 1)
+	s := &callSample{calls: []sampledCall{{prevPromptTokens: -1}, {}, {prevPromptTokens: -1}, {}, {prevPromptTokens: -1}, {prevPromptTokens: -1}, {prevPromptTokens: -1}, {prevPromptTokens: -1}, {prevPromptTokens: -1}, {}}, numConversations: 7}
+	s.truncate(8)
+	ms, err := s.drawStartTimes(&arrival.ProcessSettings{Process: "constant", Rate: new(1.0)}, 10, 20, 1)
 	expect.NoError(t, err)
 	expect.Same(t, "four calls in each", ms, []float64{0, 5000, 10_000, 12_500, 15_000, 17_500})
 }
@@ -113,10 +113,10 @@ func TestASummaryStatesTheAssumptionsThatApply(t *testing.T) {
 		{Traffic{Input: 100, PauseS: 9}, steady, metrics.Assumed{Input: 100, EqualLengths: true}},
 		{Traffic{Input: 100, PauseS: 9, Spread: 2}, users, metrics.Assumed{Input: 100, PauseS: 9, InputRange: [2]int{1, 2}}},
 		{Traffic{Input: 100, Cached: 0.5, SystemPrompt: 10}, slots, metrics.Assumed{Input: 100, Cached: 0.5, EqualLengths: true, ClientsStart: "together"}},
-		{Traffic{Input: 100, staggered: true}, slots, metrics.Assumed{Input: 100, EqualLengths: true, ClientsStart: "one after another"}},
+		{Traffic{Input: 100, isStaggered: true}, slots, metrics.Assumed{Input: 100, EqualLengths: true, ClientsStart: "one after another"}},
 	} {
 		s := &metrics.Summary{Load: &metrics.Load{}}
-		c.traffic.prompts = [2]int{1, 2}
+		c.traffic.promptRange = [2]int{1, 2}
 		c.traffic.Describe(loadOf(c.load), s)
 		expect.Same(t, c.traffic, *s.Load.Assumed, c.want)
 	}
@@ -134,7 +134,7 @@ func TestLongPromptsAreBlamedOnlyIfARunThatKeepsUpMissesItsTTFT(t *testing.T) {
 		s := &metrics.Summary{Goodput: &metrics.Goodput{SLA: metrics.SLA{TTFTMs: new(100.0)}}, Measured: metrics.Measurement{Calls: 10, Good: 9}}
 		s.Latencies.TTFT = metrics.Distribution{Median: 1, P99: 200}
 		change(s)
-		expect.Same(t, name, missesByItsTail(s), false)
+		expect.Same(t, name, missesSLOInTail(s), false)
 	}
 }
 
@@ -179,11 +179,11 @@ func TestOnlyManyShortRequestsGetABriefRun(t *testing.T) {
 		"a limit or a fault":    {Traffic{Input: 1000, Output: 1}, 1000, 60, 300},
 	} {
 		var w metrics.Window
-		c.traffic.fillAtRate(&w, loadOf(steady), c.rate)
+		c.traffic.fillWindowAtRate(&w, loadOf(steady), c.rate)
 		expect.Equal(t, name, []float64{*w.WarmUp.Seconds, *w.Seconds}, []float64{c.warmUpS, c.windowS})
 	}
 
-	expect.Equal(t, "users pause", classifier.leastWindowS(loadOf(users), 1000), 300)
+	expect.Equal(t, "users pause", classifier.minWindowS(loadOf(users), 1000), 300)
 
 	classifier.TurnS = 0.5
 	clients := loadOf(slots)

@@ -62,12 +62,12 @@ func TestAJobThatIsTooSmallForItsMeansHasATypicalTailToo(t *testing.T) {
 func TestASteadyLoadDoesNotGetTheLengthsOfAnEarlierJob(t *testing.T) {
 	traffic := chats()
 	traffic.Draws = &Draws{}
-	_, err := traffic.Job(leastCalls, 1)
+	_, err := traffic.Job(minCalls, 1)
 	expect.NoError(t, err)
 
-	afterJob, err := traffic.draw(leastCalls, 1)
+	afterJob, err := traffic.drawSample(minCalls, 1)
 	expect.NoError(t, err)
-	withoutJob, err := chats().draw(leastCalls, 1)
+	withoutJob, err := chats().drawSample(minCalls, 1)
 	expect.NoError(t, err)
 	expect.Equal(t, "the same calls", slices.Equal(afterJob.calls, withoutJob.calls), true)
 }

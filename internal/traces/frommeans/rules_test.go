@@ -31,10 +31,10 @@ func TestJobsAndBenchmarksHaveAFixedNumberOfRequests(t *testing.T) {
 		requests int
 		want     string // a benchmark, stated lengths, refused
 	}{
-		{slots, 1, "true true false"}, {slots, 1000, "true true false"}, {slots, 1001, "true true false"}, {slots, mostCalls, "true true false"},
-		{slots, mostCalls + 1, "false true false"},
+		{slots, 1, "true true false"}, {slots, 1000, "true true false"}, {slots, 1001, "true true false"}, {slots, maxCalls, "true true false"},
+		{slots, maxCalls + 1, "false true false"},
 		{slots, 0, "false false false"}, {users, 5, "false false false"}, {steady, 5, "false false false"}, {func(*workload.Settings) {}, 5, "false false true"},
-		{atOnce, 1, "false true false"}, {atOnce, mostCalls, "false true false"}, {atOnce, mostCalls + 1, "false true true"},
+		{atOnce, 1, "false true false"}, {atOnce, maxCalls, "false true false"}, {atOnce, maxCalls + 1, "false true true"},
 	} {
 		a, limits := loadOf(c.load), workload.Limits{Requests: &c.requests}
 		expect.Same(t, c.requests, fmt.Sprint(IsBenchmark(a, metrics.Window{}, limits), HasStatedLengths(a, metrics.Window{}, limits), CheckLoad(a, limits) != nil), c.want)
@@ -71,15 +71,15 @@ func TestARunWarmsUpForThreeConversations(t *testing.T) {
 	}
 	short := metrics.Window{Seconds: new(1.0)}
 	expect.Same(t, "a limit that is never reached", chats().WarmUpWithin(loadOf(steady), short, workload.Limits{Requests: new(1540)}) != nil, false)
-	when := timing{startsMs: []float64{10}, pauses: true, untilMs: 15}
-	expect.Same(t, "calls that can start in time", len(when.sent(0, []call{{pauseMs: 5}, {pauseMs: 1}, {}})), 2)
+	when := callTiming{startsMs: []float64{10}, hasPauses: true, untilMs: 15}
+	expect.Same(t, "calls that can start in time", len(when.sentCalls(0, []sampledCall{{pauseMs: 5}, {pauseMs: 1}, {}})), 2)
 }
 
 func TestLengthsAreCutAtEightMeansOrAtTheContext(t *testing.T) {
 	traffic := chats()
-	expect.Same(t, "without a context", fmt.Sprint(traffic.limits()), "8000 640")
+	expect.Same(t, "without a context", fmt.Sprint(traffic.maxLengths()), "8000 640")
 	traffic.Context, traffic.ImageTokens = 2200, 40
-	expect.Same(t, "with one", fmt.Sprint(traffic.limits()), "2000 160")
+	expect.Same(t, "with one", fmt.Sprint(traffic.maxLengths()), "2000 160")
 	for want, change := range map[string]func(*Traffic){
 		"":                            func(t *Traffic) { t.Context, t.SystemPrompt = 1080, 505 },
 		"the context length is 1,079": func(t *Traffic) { t.Context = 1079 },
@@ -99,7 +99,7 @@ func TestARunSaysWhatWasAssumedAndWhatThatMayHaveCaused(t *testing.T) {
 		"at once": slots, "think time of 30 s": users, "without bursts*30 to 7,000 tokens*50 % of the tokens repeat": steady, "from the start": atOnce,
 	} {
 		traffic := chats()
-		traffic.prompts = [2]int{30, 7000}
+		traffic.promptRange = [2]int{30, 7000}
 		expect.Says(t, want, traffic.Finding(loadOf(load), 0.5).Text, want)
 	}
 	for ttft, want := range map[metrics.Distribution]bool{{Median: 99, P99: 101}: true, {Median: 100, P99: 101}: false, {Median: 99, P99: 100}: false} {

@@ -34,7 +34,7 @@ func TestOneClientIsMeasuredOnlyFor1500OfItsOwnTurns(t *testing.T) {
 func TestAnOpenSpreadIsTheWidestThatFits(t *testing.T) {
 	drawn := func(input, spread float64, isOpen bool) (float64, error) {
 		traffic := Traffic{Input: input, Output: 20, Cached: 0.8, Context: 1024, Spread: spread, OpenSpread: isOpen}
-		_, err := traffic.draw(300, 1)
+		_, err := traffic.drawSample(300, 1)
 		return traffic.Spread, err
 	}
 	for input, want := range map[float64]float64{805: 1, 806: 0.5, 850: 1, 851: 0.25, 854: 1, 855: 0} {

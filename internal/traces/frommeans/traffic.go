@@ -36,12 +36,12 @@ const BurstCV = 2
 
 // Limits of the settings.
 const (
-	mostCached = 0.99
-	mostSpread = 10
-	mostTokens = 1 << 21
-	mostPauseS = 3600
-	// longest is the multiple of its mean at which a length is cut.
-	longest = 8
+	maxCached = 0.99
+	maxSpread = 10
+	maxTokens = 1 << 21
+	maxPauseS = 3600
+	// maxLengthFactor is the multiple of its mean at which a length is cut.
+	maxLengthFactor = 8
 )
 
 // Traffic describes calls by their means.
@@ -69,9 +69,9 @@ type Traffic struct {
 	// Draws, if set, has the calls that other runs of a study have drawn.
 	Draws *Draws
 
-	prompts, answers [2]int // the least and the most tokens of the last trace
-	staggered        bool   // the slots of the last load open one after another
-	jobCalls         int    // the size of the job that is being drawn, or 0
+	promptRange, outputRange [2]int // the least and the most tokens of the last trace
+	isStaggered              bool   // the slots of the last load open one after another
+	jobCalls                 int    // the size of the job that is being drawn, or 0
 }
 
 // Prompt returns the mean tokens of a prompt with its images.
@@ -79,35 +79,35 @@ func (t *Traffic) Prompt() float64 { return t.Input + float64(t.ImageTokens) }
 
 // Validate reports every invalid setting, by its key in the section trace.
 func (t *Traffic) Validate() error {
-	var p setting.Problems
-	tokens := fmt.Sprintf("from 1 to %s tokens", human.Count(mostTokens))
-	p.Check(t.Input >= 1 && t.Input <= mostTokens, "input", t.Input, tokens)
-	p.Check(t.Output >= 1 && t.Output <= mostTokens, "output", t.Output, tokens)
-	p.Add(t.checkCachedShare())
-	p.Check(t.Spread >= 0 && t.Spread <= mostSpread, "spread", t.Spread, fmt.Sprintf("a coefficient of variation from 0 to %d", mostSpread))
-	p.Check(t.PauseS >= 0 && t.PauseS <= mostPauseS, "pause_s", t.PauseS, fmt.Sprintf("from 0 to %d seconds", mostPauseS))
-	if p.Err() != nil {
-		return p.Err()
+	var problems setting.Problems
+	tokens := fmt.Sprintf("from 1 to %s tokens", human.Count(maxTokens))
+	problems.Check(t.Input >= 1 && t.Input <= maxTokens, "input", t.Input, tokens)
+	problems.Check(t.Output >= 1 && t.Output <= maxTokens, "output", t.Output, tokens)
+	problems.Add(t.checkCachedFraction())
+	problems.Check(t.Spread >= 0 && t.Spread <= maxSpread, "spread", t.Spread, fmt.Sprintf("a coefficient of variation from 0 to %d", maxSpread))
+	problems.Check(t.PauseS >= 0 && t.PauseS <= maxPauseS, "pause_s", t.PauseS, fmt.Sprintf("from 0 to %d seconds", maxPauseS))
+	if problems.Err() != nil {
+		return problems.Err()
 	}
 
 	return t.checkLengthsAgree()
 }
 
-// checkCachedShare refuses a share out of range, and recognizes a percentage without its sign.
-func (t *Traffic) checkCachedShare() error {
-	if t.Cached >= 0 && t.Cached <= mostCached {
+// checkCachedFraction refuses a share out of range, and recognizes a percentage without its sign.
+func (t *Traffic) checkCachedFraction() error {
+	if t.Cached >= 0 && t.Cached <= maxCached {
 		return nil
 	}
 
 	// A smaller number may have had its sign, as 120% has become 1.2 by now.
-	const leastBarePercentage = 10
-	var shownShare any = t.Cached
-	if t.Cached > 0 && t.Cached < leastBarePercentage {
-		shownShare = usererr.Words("%.10g (%.10g%%)", t.Cached, 100*t.Cached)
+	const minBarePercentage = 10
+	var displayValue any = t.Cached
+	if t.Cached > 0 && t.Cached < minBarePercentage {
+		displayValue = usererr.Words("%.10g (%.10g%%)", t.Cached, 100*t.Cached)
 	}
 
-	message := usererr.Invalid(usererr.This, shownShare, "a share from 0 to 0.99, or from 0% to 99%")
-	if t.Cached >= leastBarePercentage && t.Cached <= 100*mostCached {
+	message := usererr.Invalid(usererr.This, displayValue, "a share from 0 to 0.99, or from 0% to 99%")
+	if t.Cached >= minBarePercentage && t.Cached <= 100*maxCached {
 		message = message.Remedy("For a percentage, write %s.", usererr.This.To(fmt.Sprintf("%v%%", t.Cached)))
 	}
 	return invalid.Setting("cached", t.Cached, message)
@@ -116,7 +116,7 @@ func (t *Traffic) checkCachedShare() error {
 // checkLengthsAgree refuses lengths that contradict each other, the cached share or the context length.
 func (t *Traffic) checkLengthsAgree() error {
 	system := float64(t.SystemPrompt)
-	context := cmp.Or(t.Context, mostTokens)
+	context := cmp.Or(t.Context, maxTokens)
 	cachedPercent := usererr.Words("%.4g%%", 100*t.Cached)
 
 	switch {
@@ -136,7 +136,7 @@ func (t *Traffic) checkLengthsAgree() error {
 		valid := usererr.Words("less than the %.7g tokens of %s, which include it", t.Input, usererr.Sibling("input"))
 		return invalid.Setting("shared_prefix", t.SystemPrompt, usererr.Invalid(usererr.This, t.SystemPrompt, valid))
 
-	case system/t.Prompt() > t.Cached+shareTolerance:
+	case system/t.Prompt() > t.Cached+cachedTolerance:
 		valid := fmt.Sprintf("at least %.0f%%, the share of the shared prefix", math.Ceil(100*system/t.Prompt()))
 		return invalid.Setting("cached", t.Cached, usererr.Invalid(usererr.This, cachedPercent, valid))
 
@@ -159,28 +159,28 @@ func (t *Traffic) blockSize() int {
 	return 64
 }
 
-// limits returns the tokens of the longest prompt and the longest answer, which together fit the context.
-func (t *Traffic) limits() (prompt, answer int) {
+// maxLengths returns the tokens of the longest prompt and the longest answer, which together fit the context.
+func (t *Traffic) maxLengths() (prompt, answer int) {
 	if t.Spread == 0 {
 		return int(math.Round(t.Input)), int(math.Round(t.Output))
 	}
-	times := float64(longest)
+	factor := float64(maxLengthFactor)
 	if t.Context > 0 {
-		times = min(times, float64(t.Context-t.ImageTokens)/(t.Input+t.Output))
+		factor = min(factor, float64(t.Context-t.ImageTokens)/(t.Input+t.Output))
 	}
-	return longestLength(t.Input, times, t.SystemPrompt+1), longestLength(t.Output, times, 1)
+	return longestLength(t.Input, factor, t.SystemPrompt+1), longestLength(t.Output, factor, 1)
 }
 
 // longestLength returns a multiple of a mean length. If the mean is the shortest possible length, none can be longer.
-func longestLength(mean, times float64, shortest int) int {
+func longestLength(mean, factor float64, shortest int) int {
 	if mean == float64(shortest) {
 		return shortest
 	}
-	return int(times * mean)
+	return int(factor * mean)
 }
 
-// repeated returns the share of the tokens behind the system prompt that conversations repeat.
-func (t *Traffic) repeated() float64 {
+// repeatedFraction returns the share of the tokens behind the system prompt that conversations repeat.
+func (t *Traffic) repeatedFraction() float64 {
 	system := float64(t.SystemPrompt)
 	tokens := float64(t.Cached*t.Prompt()) - system
 	if tokens < 1 {
@@ -190,7 +190,7 @@ func (t *Traffic) repeated() float64 {
 }
 
 // meanTurns returns about how many calls a conversation has.
-func (t *Traffic) meanTurns() float64 { return 1 / (1 - t.repeated()) }
+func (t *Traffic) meanTurns() float64 { return 1 / (1 - t.repeatedFraction()) }
 
 // callS returns a usual time of a call, from which only the lengths of a run follow: 40 tokens of an
 // answer and 10,000 of a prompt in a second.
@@ -205,7 +205,7 @@ func (t *Traffic) Finding(a *workload.Settings, reused float64) metrics.Finding 
 		lengths = fmt.Sprintf("Lengths vary by %.6g times their mean", t.Spread)
 	}
 	if t.Spread > 0 {
-		lengths += fmt.Sprintf(", with prompts of %s to %s tokens", human.Count(float64(t.prompts[0])), human.Count(float64(t.prompts[1])))
+		lengths += fmt.Sprintf(", with prompts of %s to %s tokens", human.Count(float64(t.promptRange[0])), human.Count(float64(t.promptRange[1])))
 	}
 	pause := fmt.Sprintf(" of %s s before", human.Short(t.PauseS))
 	process := a.DrawnArrivals()
@@ -237,7 +237,7 @@ func (t *Traffic) Finding(a *workload.Settings, reused float64) metrics.Finding 
 	if system > 0 {
 		sources = append(sources, fmt.Sprintf("%.0f %% of the tokens are a system prompt", 100*system))
 	}
-	if t.repeated() > 0 {
+	if t.repeatedFraction() > 0 {
 		sources = append(sources, fmt.Sprintf("%.0f %% of the tokens repeat a conversation's turn%s", 100*(t.Cached-system), pause))
 	}
 	sharing := "No prompts share tokens."

@@ -39,25 +39,25 @@ func (t *Traffic) QuickWindowS(a *workload.Settings) float64 {
 
 // CheckWarmUp marks a run at a rate as not steady if it mostly measured conversations that were still building up.
 // Their later turns have the longest prompts, so the tokens fall further short of the load than the requests do.
-func (t *Traffic) CheckWarmUp(asked *workload.Settings, s *metrics.Summary) {
+func (t *Traffic) CheckWarmUp(requested *workload.Settings, summary *metrics.Summary) {
 	const minTokenFraction = 0.9
 
-	load := s.Load
-	if asked.Rate == nil || load.WindowS == nil || *load.WindowS == 0 || s.Overloaded() {
+	load := summary.Load
+	if requested.Rate == nil || load.WindowS == nil || *load.WindowS == 0 || summary.Overloaded() {
 		return
 	}
 
 	warmUpS := *load.WarmUpS
-	neededS := t.WarmUpS(asked)
+	neededS := t.WarmUpS(requested)
 	if middleS := warmUpS + float64(*load.WindowS/2); middleS >= neededS {
 		return
 	}
 
 	turnS := t.callS()
-	if measuredS := s.Latencies.E2E.Mean / 1000; measuredS < turnS {
+	if measuredS := summary.Latencies.E2E.Mean / 1000; measuredS < turnS {
 		turnS = measuredS
 	}
-	if !withoutPauses(asked) {
+	if !withoutPauses(requested) {
 		turnS += t.PauseS
 	}
 	if t.tokenFractionInWindow(warmUpS, *load.WindowS, turnS) >= minTokenFraction {
@@ -65,7 +65,7 @@ func (t *Traffic) CheckWarmUp(asked *workload.Settings, s *metrics.Summary) {
 	}
 
 	load.Reached = false
-	s.Findings.Add("not_steady", "The warm-up of %s is shorter than the %s that these conversations need to reach their length, so an overloaded fleet may seem to meet the SLO: %s.",
+	summary.Findings.Add("not_steady", "The warm-up of %s is shorter than the %s that these conversations need to reach their length, so an overloaded fleet may seem to meet the SLO: %s.",
 		human.Duration(1000*warmUpS), human.Duration(1000*neededS),
 		advice.On("metrics.warm_up.seconds", "allow that warm-up with --window-after %.0fs, in a run that lasts longer", neededS))
 }
@@ -75,7 +75,7 @@ func (t *Traffic) CheckWarmUp(asked *workload.Settings, s *metrics.Summary) {
 func (t *Traffic) tokenFractionInWindow(warmUpS, windowS, turnS float64) (fraction float64) {
 	const negligible = 1e-6
 
-	p := t.repeated()
+	p := t.repeatedFraction()
 	reaching := 1.0
 	for turn := 0.0; reaching > negligible; turn++ {
 		tokenFraction := (turn + 1) * reaching * (1 - p) * (1 - p)

@@ -12,46 +12,48 @@ import (
 // negative count is taken from the next steps.
 func arrivalCounts(servers []Server) (counts [][]int, total int) {
 	for _, server := range servers {
-		own := make([]int, len(server.Steps))
+		stepCounts := make([]int, len(server.Steps))
 		balance := 0
 		for i, s := range server.Steps {
 			balance += s.Finished + s.Growth
-			own[i] = max(0, balance)
-			balance -= own[i]
-			total += own[i]
+			stepCounts[i] = max(0, balance)
+			balance -= stepCounts[i]
+			total += stepCounts[i]
 		}
-		counts = append(counts, own)
+		counts = append(counts, stepCounts)
 	}
 	return counts, total
 }
 
-// rate is the relative rate of arrivals in each second.
-type rate struct {
+// rateCurve is the relative rate of arrivals in each second.
+type rateCurve struct {
 	originMs int64
-	seconds  []float64
+	weights  []float64
 }
 
-// during returns the seconds of a span, at least one.
-func (r rate) during(s Span) []float64 {
+// weightsDuring returns the seconds of a span, at least one.
+func (r rateCurve) weightsDuring(s Span) []float64 {
 	first := (s.FromMs - r.originMs) / 1000
-	return r.seconds[first:max(first+1, (s.ToMs-r.originMs)/1000)]
+	return r.weights[first:max(first+1, (s.ToMs-r.originMs)/1000)]
 }
 
 // rateBySecond estimates the rate that all servers share, by expectation-maximization. They are sampled at different
 // moments, so together they show shorter bursts than one step does.
-func rateBySecond(servers []Server, counts [][]int, whole Span) rate {
-	const rounds, least = 10, 1e-9
-	even := func() rate { return rate{whole.FromMs, slices.Repeat([]float64{least}, int(whole.Ms()/1000)+1)} }
-	current := even()
+func rateBySecond(servers []Server, counts [][]int, period Span) rateCurve {
+	const rounds, minWeight = 10, 1e-9
+	flatCurve := func() rateCurve {
+		return rateCurve{period.FromMs, slices.Repeat([]float64{minWeight}, int(period.Ms()/1000)+1)}
+	}
+	current := flatCurve()
 	for range rounds {
-		next := even()
+		next := flatCurve()
 		for i, server := range servers {
 			for j, s := range server.Steps {
-				weights := current.during(s.Span)
+				weights := current.weightsDuring(s.Span)
 				scale := float64(counts[i][j]) / lists.Sum(weights)
-				into := next.during(s.Span)
+				nextWeights := next.weightsDuring(s.Span)
 				for k, w := range weights {
-					into[k] += float64(scale * w)
+					nextWeights[k] += float64(scale * w)
 				}
 			}
 		}
@@ -60,35 +62,35 @@ func rateBySecond(servers []Server, counts [][]int, whole Span) rate {
 	return current
 }
 
-// arrivals draws the times of a server's arrivals, each within its step, and sorts them.
-func (r rate) arrivals(steps []Step, counts []int, random *arrival.Rand) (timesMs []int64) {
-	var upTo []float64
+// drawArrivals draws the times of a server's arrivals, each within its step, and sorts them.
+func (r rateCurve) drawArrivals(steps []Step, counts []int, random *arrival.Rand) (timesMs []int64) {
+	var cumulative []float64
 	for i, s := range steps {
-		upTo = upTo[:0]
+		cumulative = cumulative[:0]
 		total := 0.0
-		for _, w := range r.during(s.Span) {
+		for _, w := range r.weightsDuring(s.Span) {
 			total += w
-			upTo = append(upTo, total)
+			cumulative = append(cumulative, total)
 		}
 		for range counts[i] {
-			second, _ := slices.BinarySearch(upTo, total*random.Float64())
-			share := (float64(second) + random.Float64()) / float64(len(upTo))
-			timesMs = append(timesMs, s.FromMs+int64(share*float64(s.Ms())))
+			second, _ := slices.BinarySearch(cumulative, total*random.Float64())
+			fraction := (float64(second) + random.Float64()) / float64(len(cumulative))
+			timesMs = append(timesMs, s.FromMs+int64(fraction*float64(s.Ms())))
 		}
 	}
 	slices.Sort(timesMs)
 	return timesMs
 }
 
-// arriveAt turns the arrivals at the servers into those at their gateway. While its queue grows, that many more arrive.
+// moveArrivalsToGateway turns the arrivals at the servers into those at their gateway. While its queue grows, that many more arrive.
 // While it shrinks, that many of the servers' arrivals are not new. The requests keep their order.
-func (t *Traffic) arriveAt(gateway []Step, random *arrival.Rand) error {
+func (t *Traffic) moveArrivalsToGateway(gateway []Step, random *arrival.Rand) error {
 	if len(gateway) == 0 {
 		return nil
 	}
 	var timesMs []int64
 	for _, r := range t.requests {
-		timesMs = append(timesMs, r.atMs)
+		timesMs = append(timesMs, r.arrivalMs)
 	}
 	for _, s := range gateway {
 		if len(timesMs)+s.Growth > MaxRequests {
@@ -99,21 +101,21 @@ func (t *Traffic) arriveAt(gateway []Step, random *arrival.Rand) error {
 		}
 	}
 	slices.Sort(timesMs)
-	isOld := make([]bool, len(timesMs))
+	wasQueued := make([]bool, len(timesMs))
 	for _, s := range gateway {
 		first, _ := slices.BinarySearch(timesMs, s.FromMs)
 		end, _ := slices.BinarySearch(timesMs, s.ToMs)
 		released := -s.Growth
 		for i := first; released > 0 && i < len(timesMs); i++ { // what the step lacks is taken from the next arrivals
-			if !isOld[i] && int(random.Below(uint64(max(1, end-i)))) < released {
-				isOld[i] = true
+			if !wasQueued[i] && int(random.Below(uint64(max(1, end-i)))) < released {
+				wasQueued[i] = true
 				released--
 			}
 		}
 	}
 	newMs := timesMs[:0]
 	for i, atMs := range timesMs {
-		if !isOld[i] {
+		if !wasQueued[i] {
 			newMs = append(newMs, atMs)
 		}
 	}
@@ -122,6 +124,6 @@ func (t *Traffic) arriveAt(gateway []Step, random *arrival.Rand) error {
 	}
 	served := t.requests
 	t.requests = nil
-	t.deal(newMs, served, random)
+	t.addRequests(newMs, served, random)
 	return nil
 }

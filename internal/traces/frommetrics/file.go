@@ -18,8 +18,8 @@ const restoreFile = "Restore the file as it was written, or read the metrics or 
 
 const schema = "reprise.rebuilt"
 
-// header is the first line of a file. Each further one is [time in ms, prompt, output, hits].
-type header struct {
+// fileHeader is the first line of a file. Each further one is [time in ms, prompt, output, hits].
+type fileHeader struct {
 	Schema  string `json:"schema"`
 	Version int    `json:"version"`
 	Rows    int    `json:"rows"`
@@ -34,18 +34,18 @@ func IsFile(head []byte) bool { return fileStart.Match(head) }
 // Write stores the traffic with its verdict. It holds no label, address or line of its source.
 func (t *Traffic) Write(w io.Writer) error {
 	b := bufio.NewWriter(w)
-	if err := json.NewEncoder(b).Encode(header{schema, 1, len(t.requests), t}); err != nil {
+	if err := json.NewEncoder(b).Encode(fileHeader{schema, 1, len(t.requests), t}); err != nil {
 		return err
 	}
 	for _, r := range t.requests {
-		fmt.Fprintf(b, "[%d,%d,%d,%d]\n", r.atMs, r.input, r.output, r.hits)
+		fmt.Fprintf(b, "[%d,%d,%d,%d]\n", r.arrivalMs, r.inputTokens, r.outputTokens, r.hitTokens)
 	}
 	return b.Flush()
 }
 
 // Keep adds a trace to the folder of its run if it is rebuilt, because its source will change. draft may be nil.
 func Keep(t trace.Trace, draft *rundir.Draft) error {
-	own, ok := t.(*Trace)
+	rebuilt, ok := t.(*Trace)
 	if !ok || draft == nil {
 		return nil
 	}
@@ -53,43 +53,43 @@ func Keep(t trace.Trace, draft *rundir.Draft) error {
 	if err != nil {
 		return err
 	}
-	return own.Write(f)
+	return rebuilt.Write(f)
 }
 
 // Read is the reverse of [Traffic.Write].
 func Read(r io.Reader) (*Traffic, error) {
 	t := &Traffic{}
-	h := header{Traffic: t}
-	d := json.NewDecoder(r)
-	if err := d.Decode(&h); err != nil || !h.isValid() {
+	header := fileHeader{Traffic: t}
+	decoder := json.NewDecoder(r)
+	if err := decoder.Decode(&header); err != nil || !header.isValid() {
 		return nil, usererr.New("line 1 is not the header of %s, version 1", schema).Remedy(restoreFile)
 	}
 	var lastMs int64
-	for i := range h.Rows {
+	for i := range header.Rows {
 		var row []int64
-		if err := d.Decode(&row); err != nil || !isRequest(row, lastMs) || i == 0 && row[0] != 0 {
+		if err := decoder.Decode(&row); err != nil || !isValidRow(row, lastMs) || i == 0 && row[0] != 0 {
 			return nil, usererr.New("line %d must hold request %d of %d as [ms, prompt, output, hits], in order of time from 0",
-				i+2, i+1, h.Rows).
+				i+2, i+1, header.Rows).
 				Remedy(restoreFile)
 		}
 		lastMs = row[0]
 		t.requests = append(t.requests, request{row[0], int32(row[1]), int32(row[2]), int32(row[3])})
 	}
-	if _, err := d.Token(); err != io.EOF {
-		return nil, usererr.New("line %d follows the last of the file's %d requests", h.Rows+2, h.Rows).Remedy(restoreFile)
+	if _, err := decoder.Token(); err != io.EOF {
+		return nil, usererr.New("line %d follows the last of the file's %d requests", header.Rows+2, header.Rows).Remedy(restoreFile)
 	}
 	return t, nil
 }
 
-func within[N int | int64 | float64](n, least, most N) bool { return least <= n && n <= most }
+func inRange[N int | int64 | float64](n, low, high N) bool { return low <= n && n <= high }
 
-func (h *header) isValid() bool {
-	hasFleet := within(h.Servers, 1, MaxRequests) && within(h.Prefixes, 0, mostPrefixes*h.Servers)
-	hasTimes := h.StepMs > 0 && within(h.TokenMs, 0, minuteMs) && len(h.WaitsMs) > 0
-	return h.Version == 1 && within(h.Rows, 1, MaxRequests) && hasFleet && hasTimes
+func (h *fileHeader) isValid() bool {
+	hasFleet := inRange(h.Servers, 1, MaxRequests) && inRange(h.Prefixes, 0, maxPrefixesPerServer*h.Servers)
+	hasTimes := h.StepMs > 0 && inRange(h.TokenMs, 0, minuteMs) && len(h.WaitsMs) > 0
+	return h.Version == 1 && inRange(h.Rows, 1, MaxRequests) && hasFleet && hasTimes
 }
 
-func isRequest(row []int64, lastMs int64) bool {
-	return len(row) == 4 && within(row[0], lastMs, maxSpanMs) &&
-		within(row[1], 1, maxTokens) && within(row[2], 1, maxTokens) && within(row[3], 0, row[1])
+func isValidRow(row []int64, lastMs int64) bool {
+	return len(row) == 4 && inRange(row[0], lastMs, maxSpanMs) &&
+		inRange(row[1], 1, maxTokens) && inRange(row[2], 1, maxTokens) && inRange(row[3], 0, row[1])
 }

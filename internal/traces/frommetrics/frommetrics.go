@@ -79,109 +79,109 @@ type Traffic struct {
 }
 
 type request struct {
-	atMs                int64
-	input, output, hits int32
+	arrivalMs                            int64
+	inputTokens, outputTokens, hitTokens int32
 }
 
 // From rebuilds the requests of the servers. No drawn request exceeds a context above 0, unless the counts say so.
 // gateway has the steps of any queues before the servers, with only their waiting requests and their growth.
 func From(servers []Server, context int, gateway ...Step) (*Traffic, error) {
-	all := Total(servers)
+	totals := Total(servers)
 	withGateway := append(slices.Clip(servers), Server{Steps: gateway})
 	switch {
-	case all.Finished == 0:
+	case totals.Finished == 0:
 		return nil, usererr.New("no request has finished in this period").Remedy(chooseBusyPeriod)
-	case !within(Total(withGateway).Ms(), 0, maxSpanMs):
+	case !inRange(Total(withGateway).Ms(), 0, maxSpanMs):
 		return nil, usererr.New("the samples span over %d days, which is the limit", MaxDays).
 			Advise("trace.period", "Choose a shorter period, such as --period 7d.")
 	}
-	counts, total := arrivalCounts(servers)
-	if max(total, all.Finished) > MaxRequests {
+	counts, numArrivals := arrivalCounts(servers)
+	if max(numArrivals, totals.Finished) > MaxRequests {
 		return nil, ErrTooMany
 	}
-	if total == 0 {
+	if numArrivals == 0 {
 		return nil, errNoArrival
 	}
-	t := &Traffic{StepMs: UsualStepMs(servers), Queried: all.Queried > 0, requests: make([]request, 0, total)}
-	t.Servers, t.Ranks = mostAtOnce(servers)
-	rate := rateBySecond(servers, counts, all.Span)
+	t := &Traffic{StepMs: UsualStepMs(servers), Queried: totals.Queried > 0, requests: make([]request, 0, numArrivals)}
+	t.Servers, t.Ranks = peakFleetSize(servers)
+	rate := rateBySecond(servers, counts, totals.Span)
 	random := arrival.NewRand(0, "rebuilt")
 	for i := range servers {
-		longest := min(cmp.Or(context, maxTokens), cmp.Or(servers[i].Context, maxTokens))
-		finished := finishedRequests(servers[i].fittedSteps(), longest, random)
+		maxContext := min(cmp.Or(context, maxTokens), cmp.Or(servers[i].Context, maxTokens))
+		finished := finishedRequests(servers[i].fittedSteps(), maxContext, random)
 		if len(finished) == 0 {
-			finished = []request{{input: all.Prompts.mean(all.Finished), output: all.Outputs.mean(all.Finished)}}
+			finished = []request{{inputTokens: totals.Prompts.mean(totals.Finished), outputTokens: totals.Outputs.mean(totals.Finished)}}
 		}
-		t.deal(rate.arrivals(servers[i].Steps, counts[i], random), finished, random)
+		t.addRequests(rate.drawArrivals(servers[i].Steps, counts[i], random), finished, random)
 	}
-	slices.SortStableFunc(t.requests, func(a, b request) int { return cmp.Compare(a.atMs, b.atMs) })
-	if err := t.arriveAt(gateway, random); err != nil {
+	slices.SortStableFunc(t.requests, func(a, b request) int { return cmp.Compare(a.arrivalMs, b.arrivalMs) })
+	if err := t.moveArrivalsToGateway(gateway, random); err != nil {
 		return nil, err
 	}
-	originMs := t.requests[0].atMs
+	originMs := t.requests[0].arrivalMs
 	for i := range t.requests {
-		t.requests[i].atMs -= originMs
+		t.requests[i].arrivalMs -= originMs
 	}
-	t.measureTimes(withGateway, originMs, all.Outputs.Sum)
+	t.measureTimes(withGateway, originMs, totals.Outputs.Sum)
 	return t, nil
 }
 
-// deal gives the lengths of a server's finished requests to its arrivals, in order. A surplus of lengths belongs to
+// addRequests gives the lengths of a server's finished requests to its arrivals, in order. A surplus of lengths belongs to
 // requests from before the first sample. Requests that are open at the last one resemble the latest.
-func (t *Traffic) deal(timesMs []int64, finished []request, random *arrival.Rand) {
-	const latest = 1000
+func (t *Traffic) addRequests(timesMs []int64, finished []request, random *arrival.Rand) {
+	const numRecent = 1000
 	finished = finished[max(0, len(finished)-len(timesMs)):]
 	for i, atMs := range timesMs {
 		if i >= len(finished) {
-			i = len(finished) - 1 - int(random.Below(uint64(min(latest, len(finished)))))
+			i = len(finished) - 1 - int(random.Below(uint64(min(numRecent, len(finished)))))
 		}
 		r := finished[i]
-		r.atMs = atMs
+		r.arrivalMs = atMs
 		t.requests = append(t.requests, r)
 	}
 }
 
 // Total returns the span and the sums of all steps.
-func Total(servers []Server) (all Step) {
+func Total(servers []Server) (total Step) {
 	for _, server := range servers {
 		for _, s := range server.Steps {
-			if all.Ms() == 0 {
-				all.Span = s.Span
+			if total.Ms() == 0 {
+				total.Span = s.Span
 			}
-			all.Span = Span{min(all.FromMs, s.FromMs), max(all.ToMs, s.ToMs)}
-			all.Finished += s.Finished
-			all.Prompts.Sum += s.Prompts.Sum
-			all.Outputs.Sum += s.Outputs.Sum
-			all.Hits += s.Hits
-			all.Queried += s.Queried
+			total.Span = Span{min(total.FromMs, s.FromMs), max(total.ToMs, s.ToMs)}
+			total.Finished += s.Finished
+			total.Prompts.Sum += s.Prompts.Sum
+			total.Outputs.Sum += s.Outputs.Sum
+			total.Hits += s.Hits
+			total.Queried += s.Queried
 		}
 	}
-	return all
+	return total
 }
 
 // UsualStepMs returns the median length of a step, or 0 if there is none.
 func UsualStepMs(servers []Server) int64 {
-	var all []int64
+	var durationsMs []int64
 	for _, server := range servers {
 		for _, s := range server.Steps {
-			all = append(all, s.Ms())
+			durationsMs = append(durationsMs, s.Ms())
 		}
 	}
-	if all == nil {
+	if durationsMs == nil {
 		return 0
 	}
-	slices.Sort(all)
-	return all[(len(all)-1)/2]
+	slices.Sort(durationsMs)
+	return durationsMs[(len(durationsMs)-1)/2]
 }
 
-// mostAtOnce counts the servers and ranks that ran together, so that a replaced pod counts once.
-func mostAtOnce(all []Server) (mostServers, mostRanks int) {
+// peakFleetSize counts the servers and ranks that ran together, so that a replaced pod counts once.
+func peakFleetSize(fleet []Server) (maxServers, maxRanks int) {
 	type change struct {
 		atMs           int64
 		servers, ranks int
 	}
 	var changes []change
-	for _, s := range all {
+	for _, s := range fleet {
 		for _, span := range s.Seen {
 			changes = append(changes, change{span.FromMs, 1, s.Ranks}, change{span.ToMs, -1, -s.Ranks})
 		}
@@ -191,8 +191,8 @@ func mostAtOnce(all []Server) (mostServers, mostRanks int) {
 	for _, c := range changes {
 		servers += c.servers
 		ranks += c.ranks
-		mostServers = max(mostServers, servers)
-		mostRanks = max(mostRanks, ranks)
+		maxServers = max(maxServers, servers)
+		maxRanks = max(maxRanks, ranks)
 	}
-	return max(1, mostServers), max(1, mostRanks)
+	return max(1, maxServers), max(1, maxRanks)
 }

@@ -56,7 +56,7 @@ func TestArrivalsAreEndsPlusTheGrowthOfOpenRequests(t *testing.T) {
 func TestStaggeredSamplesLocateABurst(t *testing.T) {
 	traffic, err := From([]Server{serverOf(0, 0, 0, 500, 0), serverOf(8000, 0, 0, 500, 0)}, 0)
 	expect.NoError(t, err)
-	if ms := traffic.requests[980].atMs - traffic.requests[20].atMs; ms > 2000 {
+	if ms := traffic.requests[980].arrivalMs - traffic.requests[20].arrivalMs; ms > 2000 {
 		t.Errorf("the burst lasts %d ms: want the 2 s that both steps share", ms)
 	}
 }
@@ -81,7 +81,7 @@ func TestLengthsKeepTheirBucketsTheirSumAndTheContext(t *testing.T) {
 		if rapid.Bool().Draw(t, "without a histogram") {
 			want.Buckets = nil
 		}
-		drawn := want.draw(len(lengths), context+1, func(int) int { return context }, arrival.NewRand(1, ""))
+		drawn := want.sample(len(lengths), context+1, func(int) int { return context }, arrival.NewRand(1, ""))
 		got := describe(drawn)
 		if got.Sum != want.Sum || slices.Max(drawn) > context || want.Buckets != nil && !slices.Equal(got.Buckets, want.Buckets) {
 			t.Fatalf("%v: %v, want %v", drawn, got, want)
@@ -106,9 +106,9 @@ func TestRequestsFitTheContextInWhichTheyWereServed(t *testing.T) {
 		}
 		var prompts, outputs float64
 		for _, r := range finishedRequests([]Step{s}, context, arrival.NewRand(1, "")) {
-			prompts += float64(r.input)
-			outputs += float64(r.output)
-			if r.input+r.output > context {
+			prompts += float64(r.inputTokens)
+			outputs += float64(r.outputTokens)
+			if r.inputTokens+r.outputTokens > context {
 				t.Fatalf("%+v exceeds the context", r)
 			}
 		}
@@ -123,7 +123,7 @@ func TestAShortContextHidesNoCountedRequest(t *testing.T) {
 	short := Lengths{Sum: 100}
 	for _, s := range []Step{{Finished: 10, Prompts: long, Outputs: short}, {Finished: 10, Prompts: short, Outputs: long}} {
 		all := finishedRequests([]Step{s}, 500, arrival.NewRand(1, ""))
-		expect.Equal(t, s, slices.ContainsFunc(all, func(r request) bool { return max(r.input, r.output) > 900 }), true)
+		expect.Equal(t, s, slices.ContainsFunc(all, func(r request) bool { return max(r.inputTokens, r.outputTokens) > 900 }), true)
 	}
 }
 
@@ -134,9 +134,9 @@ func TestAShortContextHidesNoCountedTokens(t *testing.T) {
 }
 
 func TestAReplacedServerCountsOnce(t *testing.T) {
-	servers, _ := mostAtOnce([]Server{serverOf(0, 0, 1, 1), serverOf(0, 0, 1), serverOf(10_000, 0, 1)})
+	servers, _ := peakFleetSize([]Server{serverOf(0, 0, 1, 1), serverOf(0, 0, 1), serverOf(10_000, 0, 1)})
 	expect.Equal(t, "servers", servers, 2)
-	servers, _ = mostAtOnce([]Server{serverOf(10_000, 0, 1), serverOf(0, 0, 1)})
+	servers, _ = peakFleetSize([]Server{serverOf(10_000, 0, 1), serverOf(0, 0, 1)})
 	expect.Equal(t, "the successor is listed first", servers, 1)
 }
 
@@ -144,12 +144,12 @@ func TestAnEndlessCacheHasTheCountedHits(t *testing.T) {
 	for _, prefixes := range []int{0, 1, 2} {
 		traffic := steady(t, 0.6, 0)
 		traffic.Prefixes = prefixes
-		laid := traffic.laidOut()
-		blocks := blockIDs{Trace: laid, unused: 1 << 40, open: map[int32][]uint64{}}
+		laid := traffic.buildTrace()
+		blocks := blockIDAllocator{Trace: laid, nextID: 1 << 40, idsByRequest: map[int32][]uint64{}}
 		seen := map[uint64]bool{}
 		hits := 0
 		for i := range laid.requests {
-			for _, id := range blocks.of(i) {
+			for _, id := range blocks.assignIDs(i) {
 				if seen[id] {
 					hits += laid.Head.BlockSize
 				}
@@ -164,15 +164,15 @@ func TestAnEndlessCacheHasTheCountedHits(t *testing.T) {
 
 func TestAPromptContinuesTheNearestConversationThatHasPaused(t *testing.T) {
 	traffic := Traffic{TokenMs: 1000, requests: []request{
-		{atMs: 0, input: 1000, output: 1}, // too old
-		{atMs: 400_000, input: 320, output: 1},
-		{atMs: 400_000, input: 800, output: 1},
-		{atMs: 400_000, input: 1600, output: 1},
-		{atMs: 400_000, input: 1000, output: 100}, // still running
-		{atMs: 410_000, input: 1000, output: 1, hits: 700},
-		{atMs: 420_000, input: 1000, output: 1, hits: 100}, // no longer owed
+		{arrivalMs: 0, inputTokens: 1000, outputTokens: 1}, // too old
+		{arrivalMs: 400_000, inputTokens: 320, outputTokens: 1},
+		{arrivalMs: 400_000, inputTokens: 800, outputTokens: 1},
+		{arrivalMs: 400_000, inputTokens: 1600, outputTokens: 1},
+		{arrivalMs: 400_000, inputTokens: 1000, outputTokens: 100}, // still running
+		{arrivalMs: 410_000, inputTokens: 1000, outputTokens: 1, hitTokens: 700},
+		{arrivalMs: 420_000, inputTokens: 1000, outputTokens: 1, hitTokens: 100}, // no longer owed
 	}}
-	if got := traffic.conversations(16)[5:]; !slices.Equal(got, []link{{from: 2, blocks: 50}, {}}) {
+	if got := traffic.conversationLinks(16)[5:]; !slices.Equal(got, []prefixLink{{sourceIndex: 2, numBlocks: 50}, {}}) {
 		t.Error(got)
 	}
 }
@@ -205,7 +205,7 @@ func TestAGuessIsRefutedByAQueueThatTheServersDidNotHave(t *testing.T) {
 				waitMs = 20_000
 			}
 			for _, r := range traffic.requests {
-				row(&metrics.Row{ArrivalMs: float64(r.atMs), AdmitMs: float64(r.atMs + waitMs), InputTokens: 1000, CachedTokens: 600 - c.lost[traffic.Prefixes]})
+				row(&metrics.Row{ArrivalMs: float64(r.arrivalMs), AdmitMs: float64(r.arrivalMs + waitMs), InputTokens: 1000, CachedTokens: 600 - c.lost[traffic.Prefixes]})
 			}
 			return c.err
 		})
@@ -218,7 +218,7 @@ func TestAGuessIsRefutedByAQueueThatTheServersDidNotHave(t *testing.T) {
 func TestOppositesLeaveTheTraceAsItIs(t *testing.T) {
 	given := steady(t, 0.6, 0).Trace("")
 	crowded, _ := tasks.Opposite(given, tasks.WholeSteps)
-	isLate := func(r request) bool { return r.atMs%10_000 > 5000 }
+	isLate := func(r request) bool { return r.arrivalMs%10_000 > 5000 }
 	if slices.ContainsFunc(crowded.(*Trace).requests, isLate) || !slices.ContainsFunc(given.requests, isLate) {
 		t.Error("want only the opposite in the first half of each step")
 	}

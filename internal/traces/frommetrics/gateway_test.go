@@ -20,7 +20,7 @@ func TestADrainedBacklogIsNoPeak(t *testing.T) {
 	expect.NoError(t, err)
 	expect.Equal(t, "requests", len(got.requests), 1000)
 	for i, r := range got.requests {
-		if earlyMs := int64(i)*minuteMs/200 - r.atMs; max(earlyMs, -earlyMs) > 10_000 {
+		if earlyMs := int64(i)*minuteMs/200 - r.arrivalMs; max(earlyMs, -earlyMs) > 10_000 {
 			t.Fatalf("request %d is %d ms ahead of an even rate", i, earlyMs)
 		}
 	}

@@ -21,27 +21,27 @@ type Bucket struct {
 	Count       int
 }
 
-func (l Lengths) mean(requests int) int32 { return tokens(l.Sum / float64(requests)) }
+func (l Lengths) mean(requests int) int32 { return clampedLength(l.Sum / float64(requests)) }
 
 // Extend adds more lengths, of which only the sum is known, to those of some requests. They get the same histogram,
 // with bounds that are widened towards their own mean.
 func (l *Lengths) Extend(requests, more int, sum float64) {
 	ratio := sum * float64(requests) / max(1, l.Sum*float64(more))
 	l.Sum += sum
-	var seen, given int
+	var numSeen, numAdded int
 	for _, b := range l.Buckets {
-		seen += b.Count
-		if n := (seen*more+requests/2)/max(1, requests) - given; n > 0 {
+		numSeen += b.Count
+		if n := (numSeen*more+requests/2)/max(1, requests) - numAdded; n > 0 {
 			l.Buckets = append(l.Buckets, Bucket{Above: math.Floor(b.Above * min(1, ratio)), UpTo: math.Ceil(b.UpTo * max(1, ratio)), Count: n})
-			given += n
+			numAdded += n
 		}
 	}
 }
 
-func tokens(length float64) int32 { return int32(max(1, min(math.Round(length), maxTokens))) }
+func clampedLength(length float64) int32 { return int32(max(1, min(math.Round(length), maxTokens))) }
 
 // finishedRequests returns the requests that a server has finished, without their times.
-func finishedRequests(steps []Step, context int, random *arrival.Rand) (all []request) {
+func finishedRequests(steps []Step, context int, random *arrival.Rand) (requests []request) {
 	var promptsLeft, outputsLeft float64 // a sample can fall between the updates of a sum and of its count
 	for _, s := range steps {
 		promptsLeft += s.Prompts.Sum
@@ -51,46 +51,46 @@ func finishedRequests(steps []Step, context int, random *arrival.Rand) (all []re
 		}
 		s.Prompts.Sum = promptsLeft
 		s.Outputs.Sum = outputsLeft
-		outputs := s.Outputs.draw(s.Finished, context, func(int) int { return context - int(s.Prompts.mean(s.Finished)) }, random)
-		prompts := s.Prompts.draw(s.Finished, context, func(i int) int { return context - int(outputs[i]) }, random)
+		outputs := s.Outputs.sample(s.Finished, context, func(int) int { return context - int(s.Prompts.mean(s.Finished)) }, random)
+		prompts := s.Prompts.sample(s.Finished, context, func(i int) int { return context - int(outputs[i]) }, random)
 		outputs = fitOutputs(prompts, outputs, context)
 		for i := range prompts {
-			all = append(all, request{input: prompts[i], output: outputs[i]})
+			requests = append(requests, request{inputTokens: prompts[i], outputTokens: outputs[i]})
 			promptsLeft -= float64(prompts[i])
 			outputsLeft -= float64(outputs[i])
 		}
 	}
-	shareHits(steps, all)
-	return all
+	distributeHits(steps, requests)
+	return requests
 }
 
-// shuffled returns the bucket of each of n lengths, or nil if the histogram counts another number.
-func (l Lengths) shuffled(n int, random *arrival.Rand) (each []Bucket) {
+// shuffledBuckets returns the bucket of each of n lengths, or nil if the histogram counts another number.
+func (l Lengths) shuffledBuckets(n int, random *arrival.Rand) (buckets []Bucket) {
 	for _, b := range l.Buckets {
 		for range min(b.Count, n+1) {
-			each = append(each, b)
-			last := len(each) - 1
-			other := random.Below(uint64(len(each)))
-			each[last], each[other] = each[other], each[last]
+			buckets = append(buckets, b)
+			last := len(buckets) - 1
+			other := random.Below(uint64(len(buckets)))
+			buckets[last], buckets[other] = buckets[other], buckets[last]
 		}
 	}
-	if len(each) != n {
+	if len(buckets) != n {
 		return nil
 	}
-	return each
+	return buckets
 }
 
 // unitLength is the shape of lengths without a histogram, as for traffic that is given by its means.
 var unitLength = arrival.NewLogNormal(1, 1)
 
-// draw returns n lengths with the sum of l. Each lies in its bucket, and if the sum allows that, within its room
+// sample returns n lengths with the sum of l. Each lies in its bucket, and if the sum allows that, within its room
 // or at least below the context.
-func (l Lengths) draw(n, context int, room func(i int) int, random *arrival.Rand) []int32 {
-	buckets := l.shuffled(n, random)
+func (l Lengths) sample(n, context int, room func(i int) int, random *arrival.Rand) []int32 {
+	buckets := l.shuffledBuckets(n, random)
 	drawn := make([]float64, n)
 	lows := make([]float64, n)
-	fitting := make([]float64, n)
-	alone := make([]float64, n)
+	roomLimits := make([]float64, n)
+	contextLimits := make([]float64, n)
 	highs := make([]float64, n)
 	for i := range drawn {
 		b := Bucket{UpTo: l.Sum}
@@ -99,10 +99,10 @@ func (l Lengths) draw(n, context int, room func(i int) int, random *arrival.Rand
 		}
 		lows[i] = b.Above + 1
 		highs[i] = max(lows[i], min(b.UpTo, l.Sum))
-		alone[i] = max(lows[i], min(highs[i], float64(context-1)))
-		fitting[i] = max(lows[i], min(highs[i], float64(room(i))))
+		contextLimits[i] = max(lows[i], min(highs[i], float64(context-1)))
+		roomLimits[i] = max(lows[i], min(highs[i], float64(room(i))))
 		if buckets != nil {
-			drawn[i] = lows[i] * portablemath.Exp(float64(random.Float64()*portablemath.Ln(fitting[i]/lows[i])))
+			drawn[i] = lows[i] * portablemath.Exp(float64(random.Float64()*portablemath.Ln(roomLimits[i]/lows[i])))
 		} else {
 			drawn[i] = unitLength.Draw(random)
 		}
@@ -110,13 +110,13 @@ func (l Lengths) draw(n, context int, room func(i int) int, random *arrival.Rand
 	if buckets == nil {
 		scale := l.Sum / lists.Sum(drawn)
 		for i := range drawn {
-			drawn[i] = max(1, min(drawn[i]*scale, fitting[i]))
+			drawn[i] = max(1, min(drawn[i]*scale, roomLimits[i]))
 		}
 	}
-	for _, ends := range [][]float64{lows, fitting, alone, highs} {
+	for _, ends := range [][]float64{lows, roomLimits, contextLimits, highs} {
 		moveTowards(drawn, ends, l.Sum)
 	}
-	return rounded(drawn)
+	return roundKeepingSum(drawn)
 }
 
 // fitOutputs moves output tokens to the requests that have room for them, since histograms do not say which output
@@ -131,8 +131,8 @@ func fitOutputs(prompts, outputs []int32, context int) []int32 {
 		lengths[i] = float64(outputs[i])
 		rooms[i] = float64(context - int(prompts[i]))
 	}
-	spill(lengths, rooms)
-	return rounded(lengths)
+	spillExcess(lengths, rooms)
+	return roundKeepingSum(lengths)
 }
 
 // fittedSteps moves prompt tokens to the steps that have room for them in the server's own context. A log gives its
@@ -147,15 +147,15 @@ func (server Server) fittedSteps() []Step {
 		sums = append(sums, s.Prompts.Sum)
 		rooms = append(rooms, max(float64(s.Finished), float64(s.Finished*server.Context)-s.Outputs.Sum))
 	}
-	spill(sums, rooms)
+	spillExcess(sums, rooms)
 	for i := range steps {
 		steps[i].Prompts.Sum = sums[i]
 	}
 	return steps
 }
 
-// spill gives what exceeds its limit to the other values. It keeps the sum, so it does nothing if they lack the room.
-func spill(values, limits []float64) {
+// spillExcess gives what exceeds its limit to the other values. It keeps the sum, so it does nothing if they lack the room.
+func spillExcess(values, limits []float64) {
 	total := lists.Sum(values)
 	if total > lists.Sum(limits) {
 		return
@@ -168,31 +168,31 @@ func spill(values, limits []float64) {
 
 // moveTowards moves all values by one share of the way to their ends, as far as that brings their sum to the total.
 func moveTowards(values, ends []float64, total float64) {
-	way := lists.Sum(ends) - lists.Sum(values)
-	if way == 0 {
+	distance := lists.Sum(ends) - lists.Sum(values)
+	if distance == 0 {
 		return
 	}
-	share := max(0, min((total-lists.Sum(values))/way, 1))
+	fraction := max(0, min((total-lists.Sum(values))/distance, 1))
 	for i := range values {
-		values[i] += float64(share * (ends[i] - values[i]))
+		values[i] += float64(fraction * (ends[i] - values[i]))
 	}
 }
 
-// rounded keeps the sum.
-func rounded(lengths []float64) []int32 {
-	whole := make([]int32, len(lengths))
-	left := 0.0
+// roundKeepingSum keeps the sum.
+func roundKeepingSum(lengths []float64) []int32 {
+	rounded := make([]int32, len(lengths))
+	carry := 0.0
 	for i, length := range lengths {
-		left += length
-		whole[i] = tokens(left)
-		left -= float64(whole[i])
+		carry += length
+		rounded[i] = clampedLength(carry)
+		carry -= float64(rounded[i])
 	}
-	return whole
+	return rounded
 }
 
-// shareHits gives each request the hit rate of the step in which the cache was asked for its tokens. That is found by
+// distributeHits gives each request the hit rate of the step in which the cache was asked for its tokens. That is found by
 // the running totals, because vLLM counts hits when it admits a request, and lengths when it ends.
-func shareHits(steps []Step, requests []request) {
+func distributeHits(steps []Step, requests []request) {
 	queried := []float64{0}
 	hits := []float64{0}
 	for _, s := range steps {
@@ -205,19 +205,19 @@ func shareHits(steps []Step, requests []request) {
 	if hits[last] == 0 {
 		return
 	}
-	var prompts, done, given float64
+	var totalTokens, tokensSoFar, assignedHits float64
 	for _, r := range requests {
-		prompts += float64(r.input)
+		totalTokens += float64(r.inputTokens)
 	}
-	scale := queried[last] / prompts
+	scale := queried[last] / totalTokens
 	for i := range requests {
 		r := &requests[i]
-		done += float64(r.input)
-		at := min(done*scale, queried[last])
-		step, _ := slices.BinarySearch(queried[1:], at)
-		share := (at - queried[step]) / (queried[step+1] - queried[step])
-		due := (hits[step] + float64(share*(hits[step+1]-hits[step]))) / scale
-		r.hits = max(0, min(int32(math.Round(due-given)), r.input))
-		given += float64(r.hits)
+		tokensSoFar += float64(r.inputTokens)
+		position := min(tokensSoFar*scale, queried[last])
+		step, _ := slices.BinarySearch(queried[1:], position)
+		fraction := (position - queried[step]) / (queried[step+1] - queried[step])
+		dueHits := (hits[step] + float64(fraction*(hits[step+1]-hits[step]))) / scale
+		r.hitTokens = max(0, min(int32(math.Round(dueHits-assignedHits)), r.inputTokens))
+		assignedHits += float64(r.hitTokens)
 	}
 }

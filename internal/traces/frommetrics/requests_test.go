@@ -14,18 +14,18 @@ import (
 func TestTheRateOfOneServerIsEvenWithinEachStep(t *testing.T) {
 	s := Server{Steps: []Step{{Span: Span{5000, 7000}}, {Span: Span{7000, 9000}}}}
 	r := rateBySecond([]Server{s}, [][]int{{4, 10}}, Span{5000, 9000})
-	for i := range r.seconds {
-		r.seconds[i] = math.Round(r.seconds[i])
+	for i := range r.weights {
+		r.weights[i] = math.Round(r.weights[i])
 	}
-	expect.Equal(t, "all", r.seconds, []float64{2, 2, 5, 5, 0})
-	expect.Equal(t, "two seconds", r.during(Span{6000, 8000}), []float64{2, 5})
-	expect.Equal(t, "less than one", r.during(Span{7000, 7200}), []float64{5})
+	expect.Equal(t, "all", r.weights, []float64{2, 2, 5, 5, 0})
+	expect.Equal(t, "two seconds", r.weightsDuring(Span{6000, 8000}), []float64{2, 5})
+	expect.Equal(t, "less than one", r.weightsDuring(Span{7000, 7200}), []float64{5})
 }
 
 func TestArrivalsFollowTheRateWithinAStep(t *testing.T) {
-	r := rate{originMs: 5000, seconds: []float64{0, 1, 0, 3}}
+	r := rateCurve{originMs: 5000, weights: []float64{0, 1, 0, 3}}
 	var byHalfSecond [8]float64
-	for _, atMs := range r.arrivals([]Step{{Span: Span{5000, 9000}}}, []int{8000}, arrival.NewRand(1, "")) {
+	for _, atMs := range r.drawArrivals([]Step{{Span: Span{5000, 9000}}}, []int{8000}, arrival.NewRand(1, "")) {
 		byHalfSecond[(atMs-5000)/500]++
 	}
 	for i, want := range []float64{0, 0, 1000, 1000, 0, 0, 3000, 3000} {
@@ -42,14 +42,14 @@ func TestLengthsHaveTheAssumedShape(t *testing.T) {
 		"log-uniform in a bucket":   {lengths: Lengths{Sum: n * 9900 / math.Log(100), Buckets: []Bucket{{Above: 99, UpTo: 10_000, Count: n}}}, quartile: 316, median: 1000},
 		"log-normal with σ² = ln 2": {lengths: Lengths{Sum: n * 1000}, quartile: 403, median: 707},
 	} {
-		drawn := c.lengths.draw(n, maxTokens, func(int) int { return maxTokens }, arrival.NewRand(1, ""))
+		drawn := c.lengths.sample(n, maxTokens, func(int) int { return maxTokens }, arrival.NewRand(1, ""))
 		slices.Sort(drawn)
 		if math.Abs(float64(drawn[n/4])-c.quartile) > 100 || math.Abs(float64(drawn[n/2])-c.median) > 100 {
 			t.Errorf("%s: %d and %d, want about %v and %v", name, drawn[n/4], drawn[n/2], c.quartile, c.median)
 		}
 	}
 	tooMany := Lengths{Buckets: []Bucket{{UpTo: 10, Count: 3}}}
-	expect.Equal(t, "a histogram of another count", tooMany.shuffled(2, arrival.NewRand(1, "")), nil)
+	expect.Equal(t, "a histogram of another count", tooMany.shuffledBuckets(2, arrival.NewRand(1, "")), nil)
 }
 
 func stepOf(finished int, prompts, outputs float64) Step {
@@ -58,12 +58,12 @@ func stepOf(finished int, prompts, outputs float64) Step {
 
 func TestTokensWaitForTheCountOfTheirRequest(t *testing.T) {
 	got := finishedRequests([]Step{stepOf(0, 100, 10), stepOf(1, 200, 20), stepOf(1, 50, 5)}, 1000, arrival.NewRand(1, ""))
-	expect.Equal(t, "requests", got, []request{{input: 300, output: 30}, {input: 50, output: 5}})
+	expect.Equal(t, "requests", got, []request{{inputTokens: 300, outputTokens: 30}, {inputTokens: 50, outputTokens: 5}})
 }
 
 func TestPromptAndOutputShareTheContext(t *testing.T) {
 	for _, r := range finishedRequests([]Step{stepOf(200, 200*400, 200*100)}, 700, arrival.NewRand(1, "")) {
-		if r.input+r.output > 700 || r.output > 700-400 {
+		if r.inputTokens+r.outputTokens > 700 || r.outputTokens > 700-400 {
 			t.Fatalf("%+v: want 700 tokens at most, and room for the mean prompt", r)
 		}
 	}
@@ -71,21 +71,21 @@ func TestPromptAndOutputShareTheContext(t *testing.T) {
 
 func TestARequestHasTheHitRateOfItsTokens(t *testing.T) {
 	// The first quarter of the tokens hit always, and the others one time in five.
-	got := []request{{input: 50}, {input: 100}, {input: 250}}
-	shareHits([]Step{{Queried: 200, Hits: 300}, {}, {Queried: 600, Hits: 120}}, got)
-	expect.Equal(t, "hits", got, []request{{input: 50, hits: 50}, {input: 100, hits: 50 + 10}, {input: 250, hits: 50}})
+	got := []request{{inputTokens: 50}, {inputTokens: 100}, {inputTokens: 250}}
+	distributeHits([]Step{{Queried: 200, Hits: 300}, {}, {Queried: 600, Hits: 120}}, got)
+	expect.Equal(t, "hits", got, []request{{inputTokens: 50, hitTokens: 50}, {inputTokens: 100, hitTokens: 50 + 10}, {inputTokens: 250, hitTokens: 50}})
 }
 
 func TestArrivalsGetTheLatestLengths(t *testing.T) {
 	finished := make([]request, 3000)
 	for i := range finished {
-		finished[i].input = int32(i)
+		finished[i].inputTokens = int32(i)
 	}
 	var few, many Traffic
-	few.deal([]int64{7, 8}, finished, nil)
-	expect.Equal(t, "fewer arrivals", few.requests, []request{{atMs: 7, input: 2998}, {atMs: 8, input: 2999}})
-	many.deal(make([]int64, 3050), finished, arrival.NewRand(1, ""))
-	expect.Equal(t, "an open request is like an old one", slices.ContainsFunc(many.requests[3000:], func(r request) bool { return r.input < 2000 }), false)
+	few.addRequests([]int64{7, 8}, finished, nil)
+	expect.Equal(t, "fewer arrivals", few.requests, []request{{arrivalMs: 7, inputTokens: 2998}, {arrivalMs: 8, inputTokens: 2999}})
+	many.addRequests(make([]int64, 3050), finished, arrival.NewRand(1, ""))
+	expect.Equal(t, "an open request is like an old one", slices.ContainsFunc(many.requests[3000:], func(r request) bool { return r.inputTokens < 2000 }), false)
 }
 
 func TestAServerThatFinishedNothingGetsTheMeans(t *testing.T) {
@@ -93,7 +93,7 @@ func TestAServerThatFinishedNothingGetsTheMeans(t *testing.T) {
 	got, err := From([]Server{{Steps: []Step{stepOf(4, 400, 40)}}, {Steps: []Step{late}}}, 0)
 	expect.NoError(t, err)
 	last := got.requests[4]
-	expect.Equal(t, "the open request", last, request{atMs: last.atMs, input: 100, output: 10})
+	expect.Equal(t, "the open request", last, request{arrivalMs: last.arrivalMs, inputTokens: 100, outputTokens: 10})
 	expect.Equal(t, "a cache without queries", got.Queried, false)
 }
 
@@ -119,7 +119,7 @@ func TestServersAddUp(t *testing.T) {
 		Span: Span{10_000, 40_000}, Finished: 6, Prompts: Lengths{Sum: 6000}, Outputs: Lengths{Sum: 600}, Hits: 1500, Queried: 6000,
 	})
 	servers[0].Ranks = 4
-	_, ranks := mostAtOnce(servers)
+	_, ranks := peakFleetSize(servers)
 	expect.Equal(t, "ranks", ranks, 5)
 	expect.Equal(t, "the usual step", UsualStepMs([]Server{{Steps: []Step{{Span: Span{0, 9}}, {Span: Span{9, 10}}, {Span: Span{10, 15}}}}}), 5)
 }
@@ -127,7 +127,7 @@ func TestServersAddUp(t *testing.T) {
 func TestTimesFollowFromTheGaugesByLittlesLaw(t *testing.T) {
 	traffic := Traffic{StepMs: 10_000}
 	for _, minute := range []int64{0, 1, 1, 2, 3, 3} {
-		traffic.requests = append(traffic.requests, request{atMs: 60_000 * minute})
+		traffic.requests = append(traffic.requests, request{arrivalMs: 60_000 * minute})
 	}
 	traffic.measureTimes([]Server{{Steps: []Step{
 		{Span: Span{595_000, 605_000}, Running: 2, Waiting: 6}, // 60 s of waiting in minute 0
@@ -139,7 +139,7 @@ func TestTimesFollowFromTheGaugesByLittlesLaw(t *testing.T) {
 }
 
 func TestAGuessOverloadsIfOverOneRequestInTwentyWaitsLong(t *testing.T) {
-	traffic := Traffic{WaitsMs: []float64{1000, 999, 1000}, requests: slices.Repeat([]request{{input: 1}}, 40)}
+	traffic := Traffic{WaitsMs: []float64{1000, 999, 1000}, requests: slices.Repeat([]request{{inputTokens: 1}}, 40)}
 	for _, c := range []struct {
 		requests     int
 		atMs, waitMs float64
@@ -152,7 +152,7 @@ func TestAGuessOverloadsIfOverOneRequestInTwentyWaitsLong(t *testing.T) {
 		{requests: 3, atMs: 900_000, waitMs: 10_001},
 	} {
 		goesOn := true
-		overloaded, hitRate, _ := traffic.try(func(_ trace.Trace, row func(*metrics.Row) bool) error {
+		overloaded, hitRate, _ := traffic.simulateGuess(func(_ trace.Trace, row func(*metrics.Row) bool) error {
 			for range c.requests {
 				goesOn = row(&metrics.Row{ArrivalMs: c.atMs, AdmitMs: c.atMs + c.waitMs, InputTokens: 8, CachedTokens: 2})
 			}

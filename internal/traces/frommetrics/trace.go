@@ -22,12 +22,12 @@ const Format = "rebuilt"
 type Trace struct {
 	tasks.Derived
 	Traffic
-	links []link // nil without hits
+	links []prefixLink // nil without hits
 }
 
 // Trace returns the traffic as it is now. name stands for its file, whose digest is that of [Traffic.Write].
 func (t *Traffic) Trace(name string) *Trace {
-	result := t.laidOut()
+	result := t.buildTrace()
 	sum := sha256.New()
 	_ = t.Write(sum) // a hash takes all
 	result.Counts.Files = []trace.File{{Path: name, Digest: fmt.Sprintf("sha256:%x", sum.Sum(nil))}}
@@ -44,152 +44,152 @@ func InMemory(t trace.Trace) (trace.Trace, error) {
 	return trace.InMemory(t)
 }
 
-// laidOut returns the trace without a description.
-func (t *Traffic) laidOut() *Trace {
+// buildTrace returns the trace without a description.
+func (t *Traffic) buildTrace() *Trace {
 	n := len(t.requests)
 	result := &Trace{Traffic: *t}
-	result.Open = result.source
+	result.Open = result.openSource
 	result.Head = trace.Header{Format: Format}
-	result.Counts = trace.Report{Rows: n, Tasks: n, Calls: n, Independent: true, LastMs: float64(t.requests[n-1].atMs)}
+	result.Counts = trace.Report{Rows: n, Tasks: n, Calls: n, Independent: true, LastMs: float64(t.requests[n-1].arrivalMs)}
 	for _, r := range t.requests {
-		result.Counts.InputTokens += int64(r.input)
-		result.Counts.OutputTokens += int64(r.output)
+		result.Counts.InputTokens += int64(r.inputTokens)
+		result.Counts.OutputTokens += int64(r.outputTokens)
 	}
 	if t.HitRate() == 0 {
 		return result
 	}
-	size := int32(16)
-	for size < 512 && int64(size)*128 < result.Counts.InputTokens/int64(n) { // few ids, and under 2 % lost to rounding
-		size *= 2
+	blockSize := int32(16)
+	for blockSize < 512 && int64(blockSize)*128 < result.Counts.InputTokens/int64(n) { // few ids, and under 2 % lost to rounding
+		blockSize *= 2
 	}
-	result.Head = trace.Header{Format: Format, Depth: trace.Blocks, BlockSize: int(size), IDs: trace.IDsGlobal, IDsCover: trace.CoverStarted}
+	result.Head = trace.Header{Format: Format, Depth: trace.Blocks, BlockSize: int(blockSize), IDs: trace.IDsGlobal, IDsCover: trace.CoverStarted}
 	if t.Prefixes > 0 {
-		result.links = t.sharedPrefixes(size)
+		result.links = t.sharedPrefixLinks(blockSize)
 	} else {
-		result.links = t.conversations(size)
+		result.links = t.conversationLinks(blockSize)
 	}
 	return result
 }
 
-func (t *Trace) source() (trace.Source, error) {
-	blocks := blockIDs{Trace: t, unused: uint64(t.Prefixes * t.prefixBlocks()), open: map[int32][]uint64{}}
+func (t *Trace) openSource() (trace.Source, error) {
+	blocks := blockIDAllocator{Trace: t, nextID: uint64(t.Prefixes * t.prefixBlocks()), idsByRequest: map[int32][]uint64{}}
 	i := 0
 	return tasks.Func(func() (*trace.Task, error) {
 		if i == len(t.requests) {
 			return nil, io.EOF
 		}
 		r := t.requests[i]
-		call := trace.Node{ID: "r" + strconv.Itoa(i), Kind: trace.LLM, NoPriority: true, InputTokens: r.input, OutputTokens: r.output, Extends: -1}
+		call := trace.Node{ID: "r" + strconv.Itoa(i), Kind: trace.LLM, NoPriority: true, InputTokens: r.inputTokens, OutputTokens: r.outputTokens, Extends: -1}
 		if t.links != nil {
-			call.Input = token.Blocks(blocks.of(i), t.Head.BlockSize, int(r.input), 0)
+			call.Input = token.Blocks(blocks.assignIDs(i), t.Head.BlockSize, int(r.inputTokens), 0)
 		}
 		i++
-		return &trace.Task{ID: call.ID, ReleaseMs: float64(r.atMs), Nodes: []trace.Node{call}}, nil
+		return &trace.Task{ID: call.ID, ReleaseMs: float64(r.arrivalMs), Nodes: []trace.Node{call}}, nil
 	}), nil
 }
 
 // prefixBlocks is the number of ids that each shared prefix may use.
 func (t *Trace) prefixBlocks() int { return maxTokens / max(1, t.Head.BlockSize) }
 
-// blockIDs numbers the blocks of the prompts during one pass.
-type blockIDs struct {
+// blockIDAllocator numbers the blocks of the prompts during one pass.
+type blockIDAllocator struct {
 	*Trace
-	unused uint64
-	open   map[int32][]uint64 // of the prompts that are yet to be continued
+	nextID       uint64
+	idsByRequest map[int32][]uint64 // of the prompts that are yet to be continued
 }
 
-func (b *blockIDs) of(request int) []uint64 {
+func (b *blockIDAllocator) assignIDs(request int) []uint64 {
 	size := b.Head.BlockSize
-	ids := make([]uint64, (int(b.requests[request].input)+size-1)/size)
-	l := b.links[request]
+	ids := make([]uint64, (int(b.requests[request].inputTokens)+size-1)/size)
+	link := b.links[request]
 	if b.Prefixes > 0 {
-		for i := range ids[:l.blocks] {
-			ids[i] = uint64(int(l.from)*b.prefixBlocks() + i)
+		for i := range ids[:link.numBlocks] {
+			ids[i] = uint64(int(link.sourceIndex)*b.prefixBlocks() + i)
 		}
-	} else if l.blocks > 0 {
-		copy(ids, b.open[l.from][:l.blocks])
-		delete(b.open, l.from)
+	} else if link.numBlocks > 0 {
+		copy(ids, b.idsByRequest[link.sourceIndex][:link.numBlocks])
+		delete(b.idsByRequest, link.sourceIndex)
 	}
-	for i := int(l.blocks); i < len(ids); i++ {
-		ids[i] = b.unused
-		b.unused++
+	for i := int(link.numBlocks); i < len(ids); i++ {
+		ids[i] = b.nextID
+		b.nextID++
 	}
-	if l.continued {
-		b.open[int32(request)] = ids
+	if link.isContinued {
+		b.idsByRequest[int32(request)] = ids
 	}
 	return ids
 }
 
 // describe says what is known and what is assumed.
 func (t *Trace) describe() {
-	r := &t.Counts
-	r.Filled = true
-	r.Summary = fmt.Sprintf("rebuilt from the %s of %s, in steps of %s", t.Source, human.Plural(t.Servers, "server"), human.Bound(float64(t.StepMs)))
-	r.Assumptions = []trace.Assumption{{Name: tasks.WholeSteps, Opposite: t.opposite((*Traffic).crowd)}}
+	report := &t.Counts
+	report.Filled = true
+	report.Summary = fmt.Sprintf("rebuilt from the %s of %s, in steps of %s", t.Source, human.Plural(t.Servers, "server"), human.Bound(float64(t.StepMs)))
+	report.Assumptions = []trace.Assumption{{Name: tasks.WholeSteps, Opposite: t.sensitivityCase((*Traffic).compressArrivals)}}
 	switch {
 	case t.links == nil:
-		r.Summary += "; no prompts share a prefix"
+		report.Summary += "; no prompts share a prefix"
 		if !t.Queried && t.Verdict != Stated {
-			r.Assumptions = append(r.Assumptions, trace.Assumption{Name: tasks.LengthsOnly})
+			report.Assumptions = append(report.Assumptions, trace.Assumption{Name: tasks.LengthsOnly})
 		}
 	case t.Prefixes > 0:
-		r.Summary += "; shared prefixes are assumed"
+		report.Summary += "; shared prefixes are assumed"
 	default:
-		r.Summary += "; conversations are assumed"
+		report.Summary += "; conversations are assumed"
 	}
 	if t.links != nil && t.Router != "" {
-		r.Summary += "; today's router is taken to be " + t.Router
+		report.Summary += "; today's router is taken to be " + t.Router
 	}
 	if t.links != nil && t.IgnoresPrefixes {
-		r.Assumptions = append(r.Assumptions, trace.Assumption{Name: tasks.TodaysHits, Opposite: t.opposite((*Traffic).gatherHits)})
+		report.Assumptions = append(report.Assumptions, trace.Assumption{Name: tasks.TodaysHits, Opposite: t.sensitivityCase((*Traffic).maximizeHits)})
 	}
-	r.AddNote(trace.Note{Text: r.Summary, Minor: true})
-	r.Notes = append(r.Notes, t.Notes...)
-	if t.HitRate() >= fewHits && lists.Sum(t.WaitsMs) > longWaitMs*float64(len(t.WaitsMs)) {
-		r.AddNote(trace.Note{Text: "the servers were overloaded, which lowered their prefix cache hit rate, and the rebuilt traffic keeps that low rate, so a fleet may be far too large; reprise record shows which prefixes the prompts really share"})
+	report.AddNote(trace.Note{Text: report.Summary, Minor: true})
+	report.Notes = append(report.Notes, t.Notes...)
+	if t.HitRate() >= lowHitRate && lists.Sum(t.WaitsMs) > longWaitMs*float64(len(t.WaitsMs)) {
+		report.AddNote(trace.Note{Text: "the servers were overloaded, which lowered their prefix cache hit rate, and the rebuilt traffic keeps that low rate, so a fleet may be far too large; reprise record shows which prefixes the prompts really share"})
 	}
 	t.describeVerdict()
 }
 
 func (t *Trace) describeVerdict() {
 	const remedy = "reprise record shows which prefixes the prompts really share"
-	r := &t.Counts
+	report := &t.Counts
 	overload := t.Fleet + " where the real servers had no persistent queue"
 	hits := human.Percent(t.HitRate()) + " of cache hits"
 	switch {
 	case t.Verdict == Refuted:
-		r.AddNote(trace.Note{Code: tasks.Refuted, Text: fmt.Sprintf(
+		report.AddNote(trace.Note{Code: tasks.Refuted, Text: fmt.Sprintf(
 			"The rebuilt traffic overloads %s, whether its %s come from multi-turn chats or from shared prefixes, so it cannot size a fleet: take a trace with reprise record, or describe your current servers if they differ from these.", overload, hits)})
 	case t.Verdict == Slower:
-		r.AddNote(trace.Note{Text: "the rebuilt traffic overloads " + overload + "; if these are today's servers, reprise fit corrects their speed"})
-	case t.Verdict == Stated || t.HitRate() < fewHits:
+		report.AddNote(trace.Note{Text: "the rebuilt traffic overloads " + overload + "; if these are today's servers, reprise fit corrects their speed"})
+	case t.Verdict == Stated || t.HitRate() < lowHitRate:
 	case t.Prefixes > 0:
 		note := fmt.Sprintf("on %s, multi-turn chats would queue or miss the cache more than the real requests did, so the %s are assumed to come from shared prefixes, which need less cache and cannot show which router is better; %s, %s", t.Fleet, hits, remedy, keepConversations)
-		r.AddNote(trace.Note{Text: note, Advice: keepConversations})
+		report.AddNote(trace.Note{Text: note, Advice: keepConversations})
 	default:
-		note := fmt.Sprintf("the servers had %s, and the assumed conversations repeat %s of the prompt tokens; %s", hits, human.Percent(t.repeated()), remedy)
-		r.AddNote(trace.Note{Text: note})
-		r.Assumptions = append(r.Assumptions, trace.Assumption{
+		note := fmt.Sprintf("the servers had %s, and the assumed conversations repeat %s of the prompt tokens; %s", hits, human.Percent(t.repeatedFraction()), remedy)
+		report.AddNote(trace.Note{Text: note})
+		report.Assumptions = append(report.Assumptions, trace.Assumption{
 			Name: tasks.AssumedConversations, Note: note,
-			Opposite: t.opposite(func(other *Traffic) { other.Prefixes = 1 }),
+			Opposite: t.sensitivityCase(func(other *Traffic) { other.Prefixes = 1 }),
 		})
 		if t.Verdict == Unchecked {
 			const unchecked = "the assumed conversations were not checked against the real servers' queues, because that check needs one pool with your current GPU, model and layout, "
-			r.AddNote(trace.Note{Text: unchecked + withoutPolicy.Text, Advice: withoutPolicy})
+			report.AddNote(trace.Note{Text: unchecked + withoutPolicy.Text, Advice: withoutPolicy})
 		}
 	}
 }
 
-// repeated returns the share of the prompts' tokens that have a link.
-func (t *Trace) repeated() float64 {
+// repeatedFraction returns the share of the prompts' tokens that have a link.
+func (t *Trace) repeatedFraction() float64 {
 	blocks := 0
 	for _, l := range t.links {
-		blocks += int(l.blocks)
+		blocks += int(l.numBlocks)
 	}
 	return float64(blocks*t.Head.BlockSize) / float64(t.Counts.InputTokens)
 }
 
-func (t *Trace) opposite(change func(*Traffic)) func() (trace.Trace, error) {
+func (t *Trace) sensitivityCase(change func(*Traffic)) func() (trace.Trace, error) {
 	return func() (trace.Trace, error) {
 		other := t.Traffic
 		other.Verdict = Stated
@@ -198,11 +198,11 @@ func (t *Trace) opposite(change func(*Traffic)) func() (trace.Trace, error) {
 	}
 }
 
-// crowd moves the arrivals of each step into its first half.
-func (t *Traffic) crowd() {
+// compressArrivals moves the arrivals of each step into its first half.
+func (t *Traffic) compressArrivals() {
 	t.requests = slices.Clone(t.requests)
 	for i := range t.requests {
-		t.requests[i].atMs -= t.requests[i].atMs % t.StepMs / 2
+		t.requests[i].arrivalMs -= t.requests[i].arrivalMs % t.StepMs / 2
 	}
 }
 

@@ -18,22 +18,22 @@ import (
 
 func TestAPromptHasAtMost128BlocksOf16To512Tokens(t *testing.T) {
 	for input, want := range map[int32]int{100: 16, 2048: 16, 2049: 32, 10_000: 128, 1_000_000: 512} {
-		traffic := Traffic{requests: []request{{input: input, output: 3}, {atMs: 7, input: input, output: 4, hits: 1}}}
-		got := traffic.laidOut()
+		traffic := Traffic{requests: []request{{inputTokens: input, outputTokens: 3}, {arrivalMs: 7, inputTokens: input, outputTokens: 4, hitTokens: 1}}}
+		got := traffic.buildTrace()
 		expect.Equal(t, input, got.Head.BlockSize, want)
 		expect.Equal(t, input, got.Counts, trace.Report{Rows: 2, Tasks: 2, Calls: 2, Independent: true, LastMs: 7, InputTokens: 2 * int64(input), OutputTokens: 7})
 	}
 }
 
 func TestHitsThatFillNoBlockStayOwed(t *testing.T) {
-	traffic := Traffic{Prefixes: 1, requests: []request{{input: 32, hits: 32}, {input: 64, hits: 24}, {input: 64, hits: 7}, {input: 64, hits: 1}}}
-	expect.Equal(t, "links", traffic.sharedPrefixes(16), []link{{blocks: 1}, {blocks: 2}, {}, {blocks: 1}}) // a last token is no hit
+	traffic := Traffic{Prefixes: 1, requests: []request{{inputTokens: 32, hitTokens: 32}, {inputTokens: 64, hitTokens: 24}, {inputTokens: 64, hitTokens: 7}, {inputTokens: 64, hitTokens: 1}}}
+	expect.Equal(t, "links", traffic.sharedPrefixLinks(16), []prefixLink{{numBlocks: 1}, {numBlocks: 2}, {}, {numBlocks: 1}}) // a last token is no hit
 }
 
 func TestOnlyTheBlocksOfOnePrefixAreEqual(t *testing.T) {
-	traffic := Traffic{Prefixes: 2, requests: slices.Repeat([]request{{input: 48, hits: 32}}, 3)}
-	laid := traffic.laidOut()
-	laid.links = []link{{from: 0, blocks: 2}, {from: 1, blocks: 2}, {from: 1, blocks: 1}}
+	traffic := Traffic{Prefixes: 2, requests: slices.Repeat([]request{{inputTokens: 48, hitTokens: 32}}, 3)}
+	laid := traffic.buildTrace()
+	laid.links = []prefixLink{{sourceIndex: 0, numBlocks: 2}, {sourceIndex: 1, numBlocks: 2}, {sourceIndex: 1, numBlocks: 1}}
 	all, err := tasks.All(laid)
 	expect.NoError(t, err)
 	const second, own = 1 << 20, 2 << 20 // each prefix has ids for 2²⁴ tokens
@@ -44,21 +44,21 @@ func TestOnlyTheBlocksOfOnePrefixAreEqual(t *testing.T) {
 
 func TestTheNearestConversationIsFoundByRatio(t *testing.T) {
 	for input, want := range map[int32]int32{1: 100, 199: 100, 200: 400, 599: 400, 600: 900, 5000: 900} {
-		idle := paused{{input: 100}, {input: 400}, {input: 900}}
-		got, _ := idle.take(request{input: input})
-		expect.Equal(t, input, got.input, want)
+		idle := pausedConversations{{inputTokens: 100}, {inputTokens: 400}, {inputTokens: 900}}
+		got, _ := idle.takeNearest(request{inputTokens: input})
+		expect.Equal(t, input, got.inputTokens, want)
 		expect.Equal(t, input, len(idle), 2)
 	}
 }
 
 func TestAConversationGoesOnWithinFiveMinutesOfItsEnd(t *testing.T) {
 	for atMs, continues := range map[int64]bool{1500: false, 1501: true, 301_499: true, 301_500: false} {
-		traffic := Traffic{TokenMs: 50, requests: []request{{atMs: 1000, input: 64, output: 10}, {atMs: atMs, input: 64, hits: 1}}}
-		want := make([]link, 2)
+		traffic := Traffic{TokenMs: 50, requests: []request{{arrivalMs: 1000, inputTokens: 64, outputTokens: 10}, {arrivalMs: atMs, inputTokens: 64, hitTokens: 1}}}
+		want := make([]prefixLink, 2)
 		if continues {
-			want = []link{{continued: true}, {blocks: 3}}
+			want = []prefixLink{{isContinued: true}, {numBlocks: 3}}
 		}
-		expect.Equal(t, atMs, traffic.conversations(16), want)
+		expect.Equal(t, atMs, traffic.conversationLinks(16), want)
 	}
 }
 
@@ -82,7 +82,7 @@ func TestATraceSaysWhatItAssumes(t *testing.T) {
 		"short queues":  {traffic: Traffic{Verdict: Stated, WaitsMs: []float64{0, 20_000}}, hits: 10, notes: []string{conversations}},
 		"long queues":   {traffic: Traffic{Verdict: Stated, WaitsMs: []float64{1, 20_000}}, hits: 10, notes: []string{conversations, "were overloaded"}},
 	} {
-		c.traffic.requests = []request{{input: 100}, {atMs: 1, input: 100, hits: c.hits}}
+		c.traffic.requests = []request{{inputTokens: 100}, {arrivalMs: 1, inputTokens: 100, hitTokens: c.hits}}
 		got := c.traffic.Trace("").Report()
 		expect.Equal(t, name, len(got.Assumptions), 1+c.assumptions)
 		expect.Equal(t, name, len(got.Notes), len(c.notes))
@@ -91,9 +91,9 @@ func TestATraceSaysWhatItAssumes(t *testing.T) {
 }
 
 func TestCrowdingHalvesTheTimeSinceTheStepBegan(t *testing.T) {
-	traffic := Traffic{StepMs: 1000, requests: []request{{atMs: 800}, {atMs: 2200}}}
-	traffic.crowd()
-	expect.Equal(t, "requests", traffic.requests, []request{{atMs: 400}, {atMs: 2100}})
+	traffic := Traffic{StepMs: 1000, requests: []request{{arrivalMs: 800}, {arrivalMs: 2200}}}
+	traffic.compressArrivals()
+	expect.Equal(t, "requests", traffic.requests, []request{{arrivalMs: 400}, {arrivalMs: 2100}})
 }
 
 func TestARebuiltTraceInMemoryIsKeptWithItsRun(t *testing.T) {
@@ -136,7 +136,7 @@ func TestCopiesKeepTheHitsOfConversationsAndOfPrefixes(t *testing.T) {
 	for prefixes := range 3 {
 		traffic := Traffic{Prefixes: prefixes}
 		for i := range int64(30) {
-			traffic.requests = append(traffic.requests, request{atMs: 1000 * i, input: 200, output: 5, hits: 96})
+			traffic.requests = append(traffic.requests, request{arrivalMs: 1000 * i, inputTokens: 200, outputTokens: 5, hitTokens: 96})
 		}
 		expect.Equal(t, prefixes, copylaw.Check(t, traffic.Trace("")) > 0, true)
 	}

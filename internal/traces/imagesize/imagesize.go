@@ -16,9 +16,9 @@ const Want = "pixels such as 1280x720 (sides of 16 to 16,384, in a ratio of at m
 
 // Limits of a size. The processors of Qwen and GLM refuse longer shapes.
 const (
-	shortestSide = 16
-	LongestSide  = 16384
-	longestShape = 200
+	minSide        = 16
+	LongestSide    = 16384
+	maxAspectRatio = 200
 )
 
 // Limits of the images in a request, and of the tokens of one.
@@ -27,15 +27,15 @@ const (
 	MostTokens = 1 << 17
 )
 
-// named holds the sizes that SGLang's benchmark takes by name.
-var named = map[string]string{"360p": "640x360", "720p": "1280x720", "1080p": "1920x1080", "4k": "3840x2160"}
+// sizesByName holds the sizes that SGLang's benchmark takes by name.
+var sizesByName = map[string]string{"360p": "640x360", "720p": "1280x720", "1080p": "1920x1080", "4k": "3840x2160"}
 
-var pixels = regexp.MustCompile(`^(\d{1,9}) ?[x×*] ?(\d{1,9})$`)
+var pixelsPattern = regexp.MustCompile(`^(\d{1,9}) ?[x×*] ?(\d{1,9})$`)
 
 // Parse reads a size, and reports whether it is valid.
 func Parse(text string) (Size, bool) {
 	text = strings.ToLower(strings.TrimSpace(text))
-	sides := pixels.FindStringSubmatch(cmp.Or(named[text], text))
+	sides := pixelsPattern.FindStringSubmatch(cmp.Or(sizesByName[text], text))
 	if sides == nil {
 		tokens, err := strconv.Atoi(text)
 		return Size{Tokens: tokens}, err == nil && tokens >= 1 && tokens <= MostTokens
@@ -43,7 +43,7 @@ func Parse(text string) (Size, bool) {
 	width, _ := strconv.Atoi(sides[1])
 	height, _ := strconv.Atoi(sides[2])
 	short, long := min(width, height), max(width, height)
-	return Size{Width: width, Height: height}, short >= shortestSide && long <= min(LongestSide, longestShape*short)
+	return Size{Width: width, Height: height}, short >= minSide && long <= min(LongestSide, maxAspectRatio*short)
 }
 
 // In returns the tokens of the size under a model's rule for pixels.

@@ -24,17 +24,17 @@ type Touch struct {
 	Busiest  float64 `json:"busiest_rank"` // assignments, relative to the mean rank
 }
 
-// samplePasses limits the passes sampled for each batch size.
-const samplePasses = 256
+// maxSampledPasses limits the passes sampled for each batch size.
+const maxSampledPasses = 256
 
 // Batches groups consecutive calls into batches of 1, 2, 4, … calls. Each batch prefills its new
 // prompt tokens in one pass, then decodes until its first call ends. Experts use linear placement.
 func (r *Recording) Batches(ranks int) (batches []Batch, err error) {
-	s := survey{Counter: r.Counter()}
+	sampler := batchSampler{Counter: r.Counter()}
 	for i, shares := range []*latency.RoutingProfile{r.Shares(), r.Curve(work.Recorded), r.Curve(work.Uniform)} {
 		shares, err = r.Probabilities(shares)
 		if err == nil {
-			s.placements[i], err = r.Place(r.Arrange(&latency.Experts{}, ranks, shares), ranks, shares)
+			sampler.placements[i], err = r.Place(r.Arrange(&latency.Experts{}, ranks, shares), ranks, shares)
 		}
 		if err != nil {
 			return nil, err
@@ -43,8 +43,8 @@ func (r *Recording) Batches(ranks int) (batches []Batch, err error) {
 	for _, phase := range []string{"prefill", "decode"} {
 		for size := 1; size <= min(len(r.calls), 128); size *= 2 {
 			b := Batch{Phase: phase, Calls: size}
-			for group := range slices.Chunk(r.calls[:min(len(r.calls), samplePasses)/size*size], size) {
-				if err := s.addGroup(&b, group); err != nil {
+			for group := range slices.Chunk(r.calls[:min(len(r.calls), maxSampledPasses)/size*size], size) {
+				if err := sampler.addGroup(&b, group); err != nil {
 					return nil, err
 				}
 			}
@@ -56,16 +56,16 @@ func (r *Recording) Batches(ranks int) (batches []Batch, err error) {
 	return batches, nil
 }
 
-type survey struct {
+type batchSampler struct {
 	*Counter
 	placements [3]*work.Placement // by the profile, the default curve, uniform
 }
 
 // addGroup adds the passes of a group of calls to b.
-func (s *survey) addGroup(b *Batch, group []*call) error {
+func (s *batchSampler) addGroup(b *Batch, group []*recordedCall) error {
 	steps := int32(1)
 	if b.Phase == "decode" {
-		steps = int32(samplePasses - b.Passes)
+		steps = int32(maxSampledPasses - b.Passes)
 		for _, c := range group {
 			steps = min(steps, c.OutputTokens-1)
 		}
@@ -85,32 +85,32 @@ func (s *survey) addGroup(b *Batch, group []*call) error {
 			continue
 		}
 		b.Passes++
-		b.IDs.add(Touched(s.placements[0], 0, 0, s.Counts), b.Passes)
+		b.IDs.addToMean(Touched(s.placements[0], 0, 0, s.Counts), b.Passes)
 		for i, t := range []*Touch{&b.Profile, &b.Lengths, &b.Uniform} {
-			t.add(Touched(s.placements[i], s.Prefill, s.Decode, nil), b.Passes)
+			t.addToMean(Touched(s.placements[i], s.Prefill, s.Decode, nil), b.Passes)
 		}
 	}
 	return nil
 }
 
-// add updates the running mean t with the n-th value.
-func (t *Touch) add(last Touch, n int) {
-	t.Distinct += (last.Distinct - t.Distinct) / float64(n)
-	t.Busiest += (last.Busiest - t.Busiest) / float64(n)
+// addToMean updates the running mean t with the n-th value.
+func (t *Touch) addToMean(value Touch, n int) {
+	t.Distinct += (value.Distinct - t.Distinct) / float64(n)
+	t.Busiest += (value.Busiest - t.Busiest) / float64(n)
 }
 
 // Touched returns the load of one pass. See [work.Placement.Loads] for the arguments.
 func Touched(p *work.Placement, prefill, decode int64, counts []int32) (mean Touch) {
 	layers := 0
 	p.Loads(prefill, decode, counts, func(ranks []work.Load) {
-		var distinct, pairs, most float64
+		var distinct, pairs, maxPairs float64
 		for _, r := range ranks {
 			distinct = distinct + r.Distinct
 			pairs = pairs + r.Pairs
-			most = max(most, r.Pairs)
+			maxPairs = max(maxPairs, r.Pairs)
 		}
 		layers++
-		mean.add(Touch{distinct, most * float64(len(ranks)) / pairs}, layers)
+		mean.addToMean(Touch{distinct, maxPairs * float64(len(ranks)) / pairs}, layers)
 	})
 	return mean
 }

@@ -21,18 +21,18 @@ type Recording struct {
 	work.Mixture
 	Known, Holes int64 // new token positions with and without ids
 
-	file   *experts.File
-	calls  []*call // in trace order
-	byID   map[string]*call
-	stored int            // layers per table
-	routed []int          // indices of the MoE layers
-	counts [2][][]float64 // by phase, stored layer and expert
+	file            *experts.File
+	calls           []*recordedCall // in trace order
+	callsByID       map[string]*recordedCall
+	numStoredLayers int            // layers per table
+	moeLayers       []int          // indices of the MoE layers
+	counts          [2][][]float64 // by phase, stored layer and expert
 }
 
-// call holds the node fields needed for counting.
-type call struct {
+// recordedCall holds the node fields needed for counting.
+type recordedCall struct {
 	trace.Node
-	extends *call
+	extends *recordedCall
 }
 
 // Open reads and checks all ids beside a trace. It returns nil if there are none.
@@ -41,16 +41,16 @@ func Open(t trace.Trace) (*Recording, error) {
 	if file == nil {
 		return nil, err
 	}
-	r := &Recording{file: file, byID: map[string]*call{}}
+	r := &Recording{file: file, callsByID: map[string]*recordedCall{}}
 	if err := trace.Each(t, r.addTask); err != nil || r.Known == 0 {
 		return nil, errors.Join(err, r.Close())
 	}
-	for l := range r.stored {
+	for l := range r.numStoredLayers {
 		if n := max(len(r.counts[0][l]), len(r.counts[1][l])); n > 1 { // vLLM reports zeros for a dense layer
-			r.routed, r.Experts = append(r.routed, l), max(r.Experts, n)
+			r.moeLayers, r.Experts = append(r.moeLayers, l), max(r.Experts, n)
 		}
 	}
-	r.Layers = len(r.routed)
+	r.Layers = len(r.moeLayers)
 	return r, nil
 }
 
@@ -63,11 +63,11 @@ func (r *Recording) addTask(t *trace.Task) error {
 		if n.Kind != trace.LLM {
 			continue
 		}
-		c := &call{Node: trace.Node{ID: n.ID, InputTokens: n.InputTokens, OutputTokens: n.OutputTokens, Keep: n.Keep}}
+		c := &recordedCall{Node: trace.Node{ID: n.ID, InputTokens: n.InputTokens, OutputTokens: n.OutputTokens, Keep: n.Keep}}
 		if n.Extends >= 0 {
-			c.extends = r.byID[t.Nodes[n.Extends].ID]
+			c.extends = r.callsByID[t.Nodes[n.Extends].ID]
 		}
-		r.calls, r.byID[n.ID] = append(r.calls, c), c
+		r.calls, r.callsByID[n.ID] = append(r.calls, c), c
 		r.Holes += int64(max(0, experts.Positions(n)-int(n.Keep)))
 		if n.Details == nil || n.Details.Experts == nil {
 			continue
@@ -81,22 +81,22 @@ func (r *Recording) addTask(t *trace.Task) error {
 }
 
 // addCall adds a call's positions after its shared prefix to the profile.
-func (r *Recording) addCall(c *call) error {
+func (r *Recording) addCall(c *recordedCall) error {
 	table, err := r.file.Own(&c.Node)
 	if err != nil {
 		return err
 	}
-	if r.stored == 0 {
-		r.stored, r.TopK = table.Layers, table.TopK
-		r.counts = [2][][]float64{make([][]float64, r.stored), make([][]float64, r.stored)}
+	if r.numStoredLayers == 0 {
+		r.numStoredLayers, r.TopK = table.Layers, table.TopK
+		r.counts = [2][][]float64{make([][]float64, r.numStoredLayers), make([][]float64, r.numStoredLayers)}
 	}
-	if r.stored*r.TopK == 0 {
+	if r.numStoredLayers*r.TopK == 0 {
 		return usererr.New("the expert ids of call %s are empty: they have %d layers, top %d", c.ID, table.Layers, table.TopK).
 			Remedy("Record them again from a server with a mixture-of-experts model.")
 	}
-	if table.Layers != r.stored || table.TopK != r.TopK {
+	if table.Layers != r.numStoredLayers || table.TopK != r.TopK {
 		return usererr.New("the expert ids of call %s have %d layers, top %d, but earlier calls have %d layers, top %d",
-			c.ID, table.Layers, table.TopK, r.stored, r.TopK).
+			c.ID, table.Layers, table.TopK, r.numStoredLayers, r.TopK).
 			Remedy("Use a recording of a single model.")
 	}
 	for i := range table.Rows {
@@ -112,7 +112,7 @@ func (r *Recording) addCall(c *call) error {
 		}
 		for l := range layers {
 			for _, id := range row[l*r.TopK:][:r.TopK] {
-				layers[l] = padded(layers[l], int(id)+1)
+				layers[l] = padWithZeros(layers[l], int(id)+1)
 				layers[l][id]++
 			}
 		}
@@ -120,8 +120,8 @@ func (r *Recording) addCall(c *call) error {
 	return nil
 }
 
-// padded pads counts with zeros to at least n entries.
-func padded(counts []float64, n int) []float64 {
+// padWithZeros pads counts with zeros to at least n entries.
+func padWithZeros(counts []float64, n int) []float64 {
 	if len(counts) >= n {
 		return counts
 	}
@@ -142,9 +142,9 @@ func (r Recording) For(model work.Mixture) (*Recording, error) {
 func (r *Recording) Shares() *latency.RoutingProfile {
 	var phases [2][][]float64
 	for phase, layers := range r.counts {
-		for _, l := range r.routed {
+		for _, l := range r.moeLayers {
 			if layers[l] != nil {
-				phases[phase] = append(phases[phase], padded(slices.Clone(layers[l]), r.Experts))
+				phases[phase] = append(phases[phase], padWithZeros(slices.Clone(layers[l]), r.Experts))
 			}
 		}
 	}

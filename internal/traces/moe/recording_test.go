@@ -74,7 +74,7 @@ func TestATableStaysLoadedFor64PassesAfterItsUse(t *testing.T) {
 		}
 		c.Reset()
 	}
-	expect.Same(t, "tables", fmt.Sprint(len(c.tables), c.tables[r.byID["c1"]] != nil), "1 true")
+	expect.Same(t, "tables", fmt.Sprint(len(c.tables), c.tables[r.callsByID["c1"]] != nil), "1 true")
 }
 
 func TestBatchesAreWholeAndSampleAtMost256Passes(t *testing.T) {
@@ -96,6 +96,6 @@ func TestBatchesAreWholeAndSampleAtMost256Passes(t *testing.T) {
 	expect.Same(t, "nothing is decoded", fmt.Sprint(len(batches), err), "1 <nil>")
 
 	mean := Touch{2, 1}
-	mean.add(Touch{8, 4}, 3)
+	mean.addToMean(Touch{8, 4}, 3)
 	expect.Same(t, "the third value of a mean", mean, Touch{4, 2})
 }

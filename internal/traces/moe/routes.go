@@ -15,22 +15,22 @@ import (
 // Routes holds the experts that a model chose during a forced replay of a trace. The recording of that replay
 // lacks the tools and the dependencies of the trace, so its experts go to the calls with the same tokens.
 type Routes struct {
-	file  *experts.File
-	calls map[token.Key]routedCall
+	file          *experts.File
+	callsByTokens map[token.Key]routedCall
 }
 
 type routedCall struct {
-	task *trace.Task
-	node int
+	task      *trace.Task
+	nodeIndex int
 }
 
 // OpenRoutes indexes a recording. It fails unless that has experts for every call of t.
 func OpenRoutes(recording, t trace.Trace) (*Routes, error) {
-	r := &Routes{calls: map[token.Key]routedCall{}}
+	r := &Routes{callsByTokens: map[token.Key]routedCall{}}
 	err := trace.Each(recording, func(task *trace.Task) error {
 		for i := range task.Nodes {
 			if n := &task.Nodes[i]; n.Details != nil && n.Details.Experts != nil {
-				r.calls[tokensOf(n)] = routedCall{task, i}
+				r.callsByTokens[tokenKey(n)] = routedCall{task, i}
 			}
 		}
 		return nil
@@ -43,36 +43,36 @@ func OpenRoutes(recording, t trace.Trace) (*Routes, error) {
 		noIDs := usererr.New("the recording has no expert ids").Remedy("Use a recording of a server that reports them.")
 		return nil, cmp.Or[error](err, noIDs)
 	}
-	if err := r.check(t); err != nil {
+	if err := r.checkCoverage(t); err != nil {
 		return nil, errors.Join(err, r.file.Close())
 	}
 	return r, nil
 }
 
-// check returns an error if the recording lacks a call of t.
-func (r *Routes) check(t trace.Trace) error {
-	missing, first := 0, ""
+// checkCoverage returns an error if the recording lacks a call of t.
+func (r *Routes) checkCoverage(t trace.Trace) error {
+	numMissing, firstMissingID := 0, ""
 	err := trace.Each(t, func(task *trace.Task) error {
 		for i := range task.Nodes {
-			if n := &task.Nodes[i]; n.Kind == trace.LLM && r.calls[tokensOf(n)].task == nil {
-				missing++
-				first = cmp.Or(first, n.ID)
+			if n := &task.Nodes[i]; n.Kind == trace.LLM && r.callsByTokens[tokenKey(n)].task == nil {
+				numMissing++
+				firstMissingID = cmp.Or(firstMissingID, n.ID)
 			}
 		}
 		return nil
 	})
-	if err == nil && missing > 0 {
-		return usererr.New("the recording has no experts for the tokens of %s (first: %s)", human.Plural(missing, "call"), first).
+	if err == nil && numMissing > 0 {
+		return usererr.New("the recording has no experts for the tokens of %s (first: %s)", human.Plural(numMissing, "call"), firstMissingID).
 			Remedy("Record a whole replay of this trace with --tokens exact, and use that recording.")
 	}
 	return err
 }
 
-// tokensOf identifies the prompt and the output of a call.
-func tokensOf(n *trace.Node) token.Key {
+// tokenKey identifies the prompt and the output of a call.
+func tokenKey(n *trace.Node) token.Key {
 	key := token.Key(n.InputTokens)
-	for _, word := range tasks.Context(n, n.InputTokens+n.OutputTokens).Words(nil, 1) {
-		key = token.Chain(key, word)
+	for _, hash := range tasks.Context(n, n.InputTokens+n.OutputTokens).Words(nil, 1) {
+		key = token.Chain(key, hash)
 	}
 	return key
 }
@@ -80,17 +80,17 @@ func tokensOf(n *trace.Node) token.Key {
 // Along wraps dst so that writing a task also writes its experts to a new file at path. Closing the result
 // closes r. After an error, dst is aborted.
 func (r *Routes) Along(dst trace.Sink, path string) (trace.Sink, error) {
-	to, err := experts.Create(path)
+	writer, err := experts.Create(path)
 	if err != nil {
 		return nil, errors.Join(err, r.file.Close(), dst.Abort())
 	}
-	return &routedSink{dst, r, to}, nil
+	return &routedSink{dst, r, writer}, nil
 }
 
 type routedSink struct {
 	trace.Sink
-	from *Routes
-	to   *experts.Writer
+	routes *Routes
+	writer *experts.Writer
 }
 
 // Write stores the positions of each call that it does not inherit from the call that it extends.
@@ -101,33 +101,33 @@ func (s *routedSink) Write(t *trace.Task) error {
 		if n.Kind != trace.LLM {
 			continue
 		}
-		source := s.from.calls[tokensOf(n)]
-		whole, err := s.from.file.Whole(source.task, source.node)
+		source := s.routes.callsByTokens[tokenKey(n)]
+		fullTable, err := s.routes.file.Whole(source.task, source.nodeIndex)
 		if err != nil {
 			return err
 		}
 		from := 0
 		if n.Extends >= 0 {
-			from = min(int(n.Keep), experts.Positions(&t.Nodes[n.Extends]), whole.Rows)
+			from = min(int(n.Keep), experts.Positions(&t.Nodes[n.Extends]), fullTable.Rows)
 		}
-		own := whole.Slice(from, whole.Rows)
-		if err := s.to.Add(n.ID, own); err != nil {
+		newRows := fullTable.Slice(from, fullTable.Rows)
+		if err := s.writer.Add(n.ID, newRows); err != nil {
 			return err
 		}
 		n.Details = cmp.Or(n.Details, &trace.Details{})
-		n.Details.Experts = &trace.Experts{Key: n.ID, From: int32(from), Holes: own.Holes(int32(from))}
+		n.Details.Experts = &trace.Experts{Key: n.ID, From: int32(from), Holes: newRows.Holes(int32(from))}
 	}
 	return s.Sink.Write(t)
 }
 
 // Close completes the expert file, and then the trace.
 func (s *routedSink) Close() error {
-	if err := errors.Join(s.to.Close(), s.from.file.Close()); err != nil {
+	if err := errors.Join(s.writer.Close(), s.routes.file.Close()); err != nil {
 		return errors.Join(err, s.Sink.Abort())
 	}
 	return s.Sink.Close()
 }
 
 func (s *routedSink) Abort() error {
-	return errors.Join(s.to.Abort(), s.from.file.Close(), s.Sink.Abort())
+	return errors.Join(s.writer.Abort(), s.routes.file.Close(), s.Sink.Abort())
 }

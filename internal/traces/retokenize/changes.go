@@ -2,22 +2,22 @@ package retokenize
 
 import "fmt"
 
-// changes records how converted calls differ from the recorded ones.
-type changes struct {
+// changeSummary records how converted calls differ from the recorded ones.
+type changeSummary struct {
 	toolsAsText, reasoningAsText bool
-	moved, systemAsUser          bool  // what was done with later system messages
-	filled                       int64 // tokens of made-up reasoning
-	rewritten                    int64 // tokens of earlier contexts that later prompts do not keep
+	systemMoved, systemAsUser    bool  // what was done with later system messages
+	fillerTokens                 int64 // tokens of made-up reasoning
+	rewrittenTokens              int64 // tokens of earlier contexts that later prompts do not keep
 	lostInput, lostOutput        int64 // by how many tokens calls are shorter than recorded
 }
 
-func (c *changes) add(other changes) {
+func (c *changeSummary) add(other changeSummary) {
 	c.toolsAsText = c.toolsAsText || other.toolsAsText
 	c.reasoningAsText = c.reasoningAsText || other.reasoningAsText
-	c.moved = c.moved || other.moved
+	c.systemMoved = c.systemMoved || other.systemMoved
 	c.systemAsUser = c.systemAsUser || other.systemAsUser
-	c.filled += other.filled
-	c.rewritten += other.rewritten
+	c.fillerTokens += other.fillerTokens
+	c.rewrittenTokens += other.rewrittenTokens
 	c.lostInput += other.lostInput
 	c.lostOutput += other.lostOutput
 }
@@ -33,14 +33,14 @@ func (a *Account) notes() (notes []string) {
 			notes = append(notes, fmt.Sprintf(format, args...))
 		}
 	}
-	percent := func(part, all int64) float64 { return 100 * float64(part) / float64(max(1, all)) }
+	percent := func(part, total int64) float64 { return 100 * float64(part) / float64(max(1, total)) }
 	add(c.toolsAsText, "the chat template does not write tool definitions: they are written as <tools> text")
 	add(c.reasoningAsText, "the chat template does not write reasoning: it is written as <think> text")
 	add(c.systemAsUser, "the chat template does not write later system messages in their place: they are written as user messages")
-	add(c.moved, "the chat template refuses later system messages: they are moved to the front, as a server does")
-	add(c.filled > 0, "%.0f %% of the output tokens are made-up words, in place of reasoning that the server hid", percent(c.filled, a.TargetOutput))
+	add(c.systemMoved, "the chat template refuses later system messages: they are moved to the front, as a server does")
+	add(c.fillerTokens > 0, "%.0f %% of the output tokens are made-up words, in place of reasoning that the server hid", percent(c.fillerTokens, a.TargetOutput))
 	add(a.Rewritten > 0, "%d of %d later calls lose the end of their earlier context (%.1f %% of all prompt tokens): the template or the agent rewrites it",
-		a.Rewritten, a.Later, percent(c.rewritten, a.TargetInput))
+		a.Rewritten, a.Later, percent(c.rewrittenTokens, a.TargetInput))
 	lostInput, lostOutput := percent(c.lostInput, a.SourceInput), percent(c.lostOutput, a.SourceOutput)
 	add(lostInput >= 100*notableLoss, "prompts lose %.0f %% of their recorded tokens, not counting those that grow: this tokenizer needs fewer, or the server added text, as for its own tools", lostInput)
 	add(lostOutput >= 100*notableLoss, "outputs lose %.0f %% of their recorded tokens, not counting those that grow: this tokenizer needs fewer, or the trace lacks their text, as for hidden reasoning without a count", lostOutput)

@@ -27,9 +27,9 @@ type conversation struct {
 	Hidden   int32             `json:"hidden_reasoning"` // tokens of the reply's reasoning, which lacks their text
 
 	// chat and functions are the whole conversation and its tools in OpenAI's chat API.
-	chat      []json.RawMessage
-	functions json.RawMessage
-	fillings  *filling // the reasoning that was made up for its answers
+	chat            []json.RawMessage
+	chatTools       json.RawMessage
+	filledReasoning *filledReasoning // the reasoning that was made up for its answers
 }
 
 // readConversation reconstructs a call's whole conversation. earlier holds the previous calls'
@@ -37,11 +37,11 @@ type conversation struct {
 func readConversation(n *trace.Node, earlier map[string]*conversation, systemFirst bool) (*conversation, error) {
 	c := &conversation{}
 	if n.Details != nil && len(n.Details.Messages) > 0 {
-		var into any = c
+		var dst any = c
 		if gjson.ParseBytes(n.Details.Messages).IsArray() {
-			into = &c.Messages
+			dst = &c.Messages
 		}
-		if json.Unmarshal(n.Details.Messages, into) != nil {
+		if json.Unmarshal(n.Details.Messages, dst) != nil {
 			return nil, usererr.New("messages is neither a list nor an object as reprise record writes it")
 		}
 	}
@@ -55,26 +55,26 @@ func readConversation(n *trace.Node, earlier map[string]*conversation, systemFir
 	if err := c.translate(systemFirst); err != nil || c.Previous == "" {
 		return c, err
 	}
-	from := earlier[c.Previous]
-	if from == nil || from.Reply == nil {
+	previous := earlier[c.Previous]
+	if previous == nil || previous.Reply == nil {
 		return nil, usererr.Invalid("messages.previous", c.Previous, "an earlier call of the task with text")
 	}
-	own, held := instructions(c.chat), instructions(from.chat)
-	system := c.chat[:own]
+	numSystem, numPreviousSystem := numLeadingSystem(c.chat), numLeadingSystem(previous.chat)
+	system := c.chat[:numSystem]
 	if c.API == "messages" { // unlike a stored response, Anthropic's thread keeps its system prompt and tools
-		if own == 0 {
-			system = from.chat[:held]
+		if numSystem == 0 {
+			system = previous.chat[:numPreviousSystem]
 		}
-		if c.functions == nil {
-			c.functions = from.functions
+		if c.chatTools == nil {
+			c.chatTools = previous.chatTools
 		}
 	}
-	c.chat = slices.Concat(system, from.chat[held:], []json.RawMessage{from.Reply}, c.chat[own:])
+	c.chat = slices.Concat(system, previous.chat[numPreviousSystem:], []json.RawMessage{previous.Reply}, c.chat[numSystem:])
 	return c, nil
 }
 
-// instructions returns 1 if a chat starts with a system message, else 0.
-func instructions(chat []json.RawMessage) int {
+// numLeadingSystem returns 1 if a chat starts with a system message, else 0.
+func numLeadingSystem(chat []json.RawMessage) int {
 	if len(chat) > 0 && gjson.GetBytes(chat[0], "role").Str == "system" {
 		return 1
 	}
@@ -82,65 +82,65 @@ func instructions(chat []json.RawMessage) int {
 }
 
 // extend prepends the kept messages of from, and inherits its system prompt and tools.
-func (c *conversation) extend(from *conversation) error {
+func (c *conversation) extend(parent *conversation) error {
 	switch {
 	case c.Extends == "":
 		return nil
-	case from == nil:
+	case parent == nil:
 		return usererr.Invalid("messages.extends", c.Extends, "an earlier call of the task with text")
-	case c.Keep < 0 || c.Keep > len(from.Messages):
-		return usererr.Invalid("messages.keep", c.Keep, fmt.Sprintf("from 0 to %d, the number of messages in call %s", len(from.Messages), c.Extends))
+	case c.Keep < 0 || c.Keep > len(parent.Messages):
+		return usererr.Invalid("messages.keep", c.Keep, fmt.Sprintf("from 0 to %d, the number of messages in call %s", len(parent.Messages), c.Extends))
 	}
-	c.Messages = slices.Concat(from.Messages[:c.Keep], c.Messages)
-	c.fillings = from.fillings
+	c.Messages = slices.Concat(parent.Messages[:c.Keep], c.Messages)
+	c.filledReasoning = parent.filledReasoning
 	if c.System == nil {
-		c.System = from.System
+		c.System = parent.System
 	}
 	if c.Tools == nil {
-		c.Tools = from.Tools
+		c.Tools = parent.Tools
 	}
 	return nil
 }
 
 // translate fills in chat and functions.
 func (c *conversation) translate(systemFirst bool) (err error) {
-	all, lead := slices.Concat(c.System, c.Messages), json.RawMessage("null")
+	messages, systemField := slices.Concat(c.System, c.Messages), json.RawMessage("null")
 	if c.API != "messages" && c.API != "responses" {
-		c.chat = all
+		c.chat = messages
 		if len(c.Tools) > 0 {
-			c.functions = list(c.Tools)
+			c.chatTools = jsonArray(c.Tools)
 		}
 		return nil
 	}
-	if len(c.System) > 0 && !gjson.ParseBytes(all[0]).IsObject() { // a separate field in the request
-		lead, all = all[0], all[1:]
+	if len(c.System) > 0 && !gjson.ParseBytes(messages[0]).IsObject() { // a separate field in the request
+		systemField, messages = messages[0], messages[1:]
 	}
 	var chat *translate.Chat
 	if c.API == "messages" {
-		var q translate.Messages
-		err = json.Unmarshal(fmt.Appendf(nil, `{"system":%s,"messages":%s,"tools":%s}`, lead, unredacted(list(all)), list(declared(c.Tools, withSchema))), &q)
+		var request translate.Messages
+		err = json.Unmarshal(fmt.Appendf(nil, `{"system":%s,"messages":%s,"tools":%s}`, systemField, withoutRedactedThinking(jsonArray(messages)), jsonArray(convertTools(c.Tools, withSchema))), &request)
 		if err == nil {
-			chat, err = q.Chat(systemFirst)
+			chat, err = request.Chat(systemFirst)
 		}
 	} else {
-		var q translate.Responses
-		err = json.Unmarshal(fmt.Appendf(nil, `{"instructions":%s,"input":%s,"tools":%s}`, lead, list(items(all)), list(declared(c.Tools, withoutGrammar))), &q)
+		var request translate.Responses
+		err = json.Unmarshal(fmt.Appendf(nil, `{"instructions":%s,"input":%s,"tools":%s}`, systemField, jsonArray(inputItems(messages)), jsonArray(convertTools(c.Tools, withoutGrammar))), &request)
 		if err == nil {
-			chat, err = q.Chat()
+			chat, err = request.Chat()
 		}
 	}
 	if err != nil {
 		return err
 	}
 	if len(c.Tools) > 0 {
-		c.functions = chat.Tools
+		c.chatTools = chat.Tools
 	}
 	return json.Unmarshal(chat.Messages, &c.chat)
 }
 
-// items returns the input items of a Responses API request. It flattens the lists in which a recording
+// inputItems returns the input items of a Responses API request. It flattens the lists in which a recording
 // groups each response's items, and keeps only the place and the summary of encrypted reasoning.
-func items(messages []json.RawMessage) (input []json.RawMessage) {
+func inputItems(messages []json.RawMessage) (input []json.RawMessage) {
 	for _, m := range messages {
 		for _, item := range gjson.ParseBytes(m).Array() {
 			switch {
@@ -149,25 +149,25 @@ func items(messages []json.RawMessage) (input []json.RawMessage) {
 			case item.Get("encrypted_content").Str == "":
 				input = append(input, []byte(item.Raw))
 			case item.Get("type").Str == "reasoning":
-				input = append(input, with([]byte(item.Raw), "encrypted_content", ""))
+				input = append(input, withField([]byte(item.Raw), "encrypted_content", ""))
 			}
 		}
 	}
 	return input
 }
 
-// unredacted turns Anthropic's blocks of encrypted reasoning into empty ones, which keep their place.
-func unredacted(messages json.RawMessage) json.RawMessage {
+// withoutRedactedThinking turns Anthropic's blocks of encrypted reasoning into empty ones, which keep their place.
+func withoutRedactedThinking(messages json.RawMessage) json.RawMessage {
 	return bytes.ReplaceAll(messages, []byte(`"redacted_thinking"`), []byte(`"thinking"`))
 }
 
-// declared converts the definitions that a hosted API takes, but a local server would refuse.
-func declared(tools []json.RawMessage, convert func(json.RawMessage) json.RawMessage) []json.RawMessage {
-	all := make([]json.RawMessage, len(tools))
+// convertTools converts the definitions that a hosted API takes, but a local server would refuse.
+func convertTools(tools []json.RawMessage, convert func(json.RawMessage) json.RawMessage) []json.RawMessage {
+	converted := make([]json.RawMessage, len(tools))
 	for i, tool := range tools {
-		all[i] = convert(tool)
+		converted[i] = convert(tool)
 	}
-	return all
+	return converted
 }
 
 // withSchema gives an empty schema to a tool that Anthropic defines itself.
@@ -175,7 +175,7 @@ func withSchema(tool json.RawMessage) json.RawMessage {
 	if gjson.GetBytes(tool, "input_schema").Exists() {
 		return tool
 	}
-	return with(tool, "input_schema", struct{}{})
+	return withField(tool, "input_schema", struct{}{})
 }
 
 // withoutGrammar moves the grammar of a custom tool, such as Codex's apply_patch, into its description.
@@ -184,11 +184,11 @@ func withoutGrammar(tool json.RawMessage) json.RawMessage {
 	if grammar == "" {
 		return tool
 	}
-	return with(with(tool, "format", nil), "description", gjson.GetBytes(tool, "description").Str+"\n"+grammar)
+	return withField(withField(tool, "format", nil), "description", gjson.GetBytes(tool, "description").Str+"\n"+grammar)
 }
 
-// with returns an object with a member set. Anything but an object stays as it is.
-func with(object json.RawMessage, name string, v any) json.RawMessage {
+// withField returns an object with a member set. Anything but an object stays as it is.
+func withField(object json.RawMessage, name string, v any) json.RawMessage {
 	var members map[string]json.RawMessage
 	if json.Unmarshal(object, &members) != nil || members == nil {
 		return object
@@ -198,8 +198,8 @@ func with(object json.RawMessage, name string, v any) json.RawMessage {
 	return text
 }
 
-// list joins JSON values into a list.
-func list(values []json.RawMessage) json.RawMessage {
+// jsonArray joins JSON values into a list.
+func jsonArray(values []json.RawMessage) json.RawMessage {
 	text := []byte{'['}
 	for i, v := range values {
 		if i > 0 {

@@ -10,50 +10,50 @@ import (
 	"github.com/reprise-sim/reprise/tokenize"
 )
 
-// gaps says what a chat template would not write. A server leaves that out, but here it is written as
+// templateGaps says what a chat template would not write. A server leaves that out, but here it is written as
 // text, because it is part of the recorded work.
-type gaps struct {
-	tools, reasoning  bool
-	system, developer handling // treatment of such a message after the first user message
+type templateGaps struct {
+	dropsTools, dropsReasoning  bool
+	laterSystem, laterDeveloper messageHandling // treatment of such a message after the first user message
 }
 
-// handling is what a template does with a later message of instructions.
-type handling uint8
+// messageHandling is what a template does with a later message of instructions.
+type messageHandling uint8
 
 const (
-	inPlace handling = iota
-	moved            // to the front
-	dropped
-	refused
+	keptInPlace  messageHandling = iota
+	movedToFront                 // to the front
+	droppedByTemplate
+	rejectedByTemplate
 )
 
-// probe finds a template's gaps by trying it.
-func probe(t *tokenize.Transcript) (g gaps) {
+// probeTemplate finds a template's gaps by trying it.
+func probeTemplate(t *tokenize.Transcript) (g templateGaps) {
 	const user = `{"role":"user","content":"question"}`
 	text, err := t.Prompt([]byte("["+user+"]"), []byte(`[{"function":{"name":"probe","description":"","parameters":{"type":"object","properties":{}}}}]`))
-	g.tools = err != nil || !strings.Contains(text, "probe")
+	g.dropsTools = err != nil || !strings.Contains(text, "probe")
 	text, err = t.Output([]byte(`{"role":"assistant","reasoning":"probe","content":"answer"}`), nil)
-	g.reasoning = err != nil || !strings.Contains(text, "probe")
-	later := func(role string) handling {
+	g.dropsReasoning = err != nil || !strings.Contains(text, "probe")
+	handlingOf := func(role string) messageHandling {
 		text, err := t.Prompt([]byte(`[{"role":"system","content":"t"},`+user+`,{"role":"`+role+`","content":"probe"},`+user+"]"), nil)
-		switch at := strings.Index(text, "probe"); {
+		switch offset := strings.Index(text, "probe"); {
 		case err != nil:
-			return refused
-		case at < 0:
-			return dropped
-		case at < strings.Index(text, "question"):
-			return moved
+			return rejectedByTemplate
+		case offset < 0:
+			return droppedByTemplate
+		case offset < strings.Index(text, "question"):
+			return movedToFront
 		}
-		return inPlace
+		return keptInPlace
 	}
-	g.system = later("system")
-	g.developer = later("developer")
+	g.laterSystem = handlingOf("system")
+	g.laterDeveloper = handlingOf("developer")
 	return g
 }
 
 func roleOf(m json.RawMessage) string { return gjson.GetBytes(m, "role").Str }
 
-func instructs(m json.RawMessage) bool { return roleOf(m) == "system" || roleOf(m) == "developer" }
+func isInstruction(m json.RawMessage) bool { return roleOf(m) == "system" || roleOf(m) == "developer" }
 
 // textOf returns the text of a message, whose content is a string or a list of parts.
 func textOf(m json.RawMessage) string {
@@ -68,66 +68,66 @@ func textOf(m json.RawMessage) string {
 	return strings.Join(texts, "\n")
 }
 
-// arrange returns the messages and tools of a prompt in a form of which the template drops nothing.
-func (c *conversion) arrange(talk *conversation) (chat []json.RawMessage, functions json.RawMessage, err error) {
-	chat = slices.Clone(talk.chat)
-	talk.fillings.restore(chat)
-	if c.gaps.reasoning {
+// arrangePrompt returns the messages and tools of a prompt in a form of which the template drops nothing.
+func (c *taskConverter) arrangePrompt(conv *conversation) (chat []json.RawMessage, tools json.RawMessage, err error) {
+	chat = slices.Clone(conv.chat)
+	conv.filledReasoning.restore(chat)
+	if c.templateGaps.dropsReasoning {
 		// Templates that write reasoning keep it only until the next user message.
 		for i := len(chat) - 1; i >= 0 && roleOf(chat[i]) != "user"; i-- {
 			chat[i] = withThinkTags(chat[i])
 		}
 	}
 	chat = c.placeInstructions(chat)
-	if c.gaps.system == refused && talk.API == "messages" && slices.ContainsFunc(talk.Messages, instructs) {
-		c.account.changes.moved = true
+	if c.templateGaps.laterSystem == rejectedByTemplate && conv.API == "messages" && slices.ContainsFunc(conv.Messages, isInstruction) {
+		c.stats.changes.systemMoved = true
 	}
-	if !c.gaps.tools || talk.functions == nil {
-		return chat, talk.functions, nil
+	if !c.templateGaps.dropsTools || conv.chatTools == nil {
+		return chat, conv.chatTools, nil
 	}
-	text, err := tokenize.ToolsText(talk.functions)
+	text, err := tokenize.ToolsText(conv.chatTools)
 	if err != nil {
 		return nil, nil, err
 	}
-	c.account.changes.toolsAsText = true
-	if len(chat) > 0 && instructs(chat[0]) {
-		chat[0] = with(chat[0], "content", text+"\n\n"+textOf(chat[0]))
+	c.stats.changes.toolsAsText = true
+	if len(chat) > 0 && isInstruction(chat[0]) {
+		chat[0] = withField(chat[0], "content", text+"\n\n"+textOf(chat[0]))
 		return chat, nil, nil
 	}
 	return slices.Insert(chat, 0, systemMessage(text)), nil, nil
 }
 
 func systemMessage(text string) json.RawMessage {
-	return with([]byte(`{"role":"system"}`), "content", text)
+	return withField([]byte(`{"role":"system"}`), "content", text)
 }
 
 // placeInstructions keeps later system and developer messages in their place if the template allows that.
 // Otherwise each new one would change the start of the prompt, and the whole history would miss the cache.
-func (c *conversion) placeInstructions(chat []json.RawMessage) []json.RawMessage {
-	first := slices.IndexFunc(chat, func(m json.RawMessage) bool { return !instructs(m) })
-	if first < 0 || !slices.ContainsFunc(chat[first:], instructs) {
+func (c *taskConverter) placeInstructions(chat []json.RawMessage) []json.RawMessage {
+	numLeading := slices.IndexFunc(chat, func(m json.RawMessage) bool { return !isInstruction(m) })
+	if numLeading < 0 || !slices.ContainsFunc(chat[numLeading:], isInstruction) {
 		return chat
 	}
 	hasDeveloper := slices.ContainsFunc(chat, func(m json.RawMessage) bool { return roleOf(m) == "developer" })
-	if c.gaps.system == inPlace && (!hasDeveloper || c.gaps.developer == inPlace) {
+	if c.templateGaps.laterSystem == keptInPlace && (!hasDeveloper || c.templateGaps.laterDeveloper == keptInPlace) {
 		return chat
 	}
 	var front []string
 	var rest []json.RawMessage
 	for i, m := range chat {
 		switch {
-		case !instructs(m):
+		case !isInstruction(m):
 			rest = append(rest, m)
-		case i < first:
+		case i < numLeading:
 			front = append(front, textOf(m))
-		case c.gaps.system == refused:
+		case c.templateGaps.laterSystem == rejectedByTemplate:
 			front = append(front, textOf(m))
-			c.account.changes.moved = true
-		case c.gaps.system == inPlace:
+			c.stats.changes.systemMoved = true
+		case c.templateGaps.laterSystem == keptInPlace:
 			rest = append(rest, systemMessage(textOf(m)))
 		default:
-			rest = append(rest, with(m, "role", "user"))
-			c.account.changes.systemAsUser = true
+			rest = append(rest, withField(m, "role", "user"))
+			c.stats.changes.systemAsUser = true
 		}
 	}
 	if front == nil {

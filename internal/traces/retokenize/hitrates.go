@@ -35,17 +35,17 @@ func hitRateNote(source trace.Trace) string {
 
 	switch rates, err := hitRatesOf(source, maxTokens); {
 	case err != nil: // the run itself will meet the error
-	case isEstimated && isFarLower(*reportedRate, rates.ofPrefixes):
+	case isEstimated && isFarLower(*reportedRate, rates.fromPrefixes):
 		return fmt.Sprintf("the recording's estimated prefixes give a hit rate of %.1f %%, but its server reported only %.1f %%, "+
-			"so the load may be heavier than assumed; --tokenizer finds what the texts share", 100*rates.ofPrefixes, 100**reportedRate)
-	case isHashed && isFarLower(rates.ofPrefixes, rates.minReported):
+			"so the load may be heavier than assumed; --tokenizer finds what the texts share", 100*rates.fromPrefixes, 100**reportedRate)
+	case isHashed && isFarLower(rates.fromPrefixes, rates.minReported):
 		prefixes := "the trace's prefixes"
 		if rates.numTasks < source.Report().Tasks {
 			prefixes = "the prefixes of the first " + human.Plural(rates.numTasks, "task")
 		}
 		return fmt.Sprintf("%s give a hit rate of only %.1f %%, but the server reported %.1f %%, so the load may be lighter "+
 			"than assumed; the trace lacks generated tokens, and what was cached before it began",
-			prefixes, 100*rates.ofPrefixes, 100*rates.minReported)
+			prefixes, 100*rates.fromPrefixes, 100*rates.minReported)
 	}
 	return ""
 }
@@ -58,9 +58,9 @@ func isFarLower(hitRate, otherRate float64) bool {
 
 // hitRates describes the first tasks of a trace.
 type hitRates struct {
-	numTasks    int
-	ofPrefixes  float64 // in an unlimited cache
-	minReported float64 // as if a call without a count of cached tokens had none
+	numTasks     int
+	fromPrefixes float64 // in an unlimited cache
+	minReported  float64 // as if a call without a count of cached tokens had none
 }
 
 // hitRatesOf reads tasks until their prompts have maxTokens.
@@ -89,7 +89,7 @@ func hitRatesOf(source trace.Trace, maxTokens int64) (rates hitRates, err error)
 	}
 
 	if fraction, hasContent := reuse.Share(); hasContent {
-		rates.ofPrefixes = fraction
+		rates.fromPrefixes = fraction
 	}
 	rates.minReported = float64(cachedTokens) / float64(max(1, promptTokens))
 	return rates, nil

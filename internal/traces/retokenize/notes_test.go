@@ -14,22 +14,22 @@ import (
 )
 
 func TestLossesAreToldFromATenthOfTheRecordedTokens(t *testing.T) {
-	for want, added := range map[string]changes{
+	for want, added := range map[string]changeSummary{
 		"":                       {lostInput: 4, lostOutput: 9},
 		"prompts lose 10 %":      {lostInput: 5},
 		"outputs lose 10 %":      {lostOutput: 10},
-		"4 % of the output":      {filled: 1},
+		"4 % of the output":      {fillerTokens: 1},
 		"<tools>*<think>":        {toolsAsText: true, reasoningAsText: true},
-		"user messages*a server": {moved: true, systemAsUser: true},
+		"user messages*a server": {systemMoved: true, systemAsUser: true},
 	} {
 		a := &Account{SourceInput: 100, SourceOutput: 200, TargetOutput: 50}
-		for _, one := range []changes{added, added, {}} {
+		for _, one := range []changeSummary{added, added, {}} {
 			a.changes.add(one)
 		}
 		expect.Says(t, added, strings.Join(a.notes(), " "), want)
 	}
 	a := &Account{Rewritten: 1, Later: 3, TargetInput: 80}
-	a.changes.add(changes{rewritten: 2})
+	a.changes.add(changeSummary{rewrittenTokens: 2})
 	expect.Says(t, "rewritten", a.notes(), "1 of 3 later calls*2.5 %")
 }
 
@@ -45,15 +45,15 @@ func chatOf(text string) (chat []json.RawMessage) {
 func TestLaterInstructionsStayWhereTheTemplateAllows(t *testing.T) {
 	const later = "system:a user:b developer:c"
 	for _, c := range []struct {
-		gaps       gaps
+		gaps       templateGaps
 		chat, want string
 	}{
-		{gaps{}, later, later}, {gaps{developer: dropped}, later, "system:a user:b system:c"},
-		{gaps{system: moved}, later, "system:a user:b user:c"}, {gaps{system: refused}, later, "system:a\n\nc user:b"},
-		{gaps{system: dropped}, "user:b system:c", "user:b user:c"}, {gaps{system: refused}, "system:a developer:c user:b", "system:a developer:c user:b"},
+		{templateGaps{}, later, later}, {templateGaps{laterDeveloper: droppedByTemplate}, later, "system:a user:b system:c"},
+		{templateGaps{laterSystem: movedToFront}, later, "system:a user:b user:c"}, {templateGaps{laterSystem: rejectedByTemplate}, later, "system:a\n\nc user:b"},
+		{templateGaps{laterSystem: droppedByTemplate}, "user:b system:c", "user:b user:c"}, {templateGaps{laterSystem: rejectedByTemplate}, "system:a developer:c user:b", "system:a developer:c user:b"},
 	} {
 		var got []string
-		for _, m := range (&conversion{Target: &Target{gaps: c.gaps}, account: Account{}}).placeInstructions(chatOf(c.chat)) {
+		for _, m := range (&taskConverter{Target: &Target{templateGaps: c.gaps}, stats: Account{}}).placeInstructions(chatOf(c.chat)) {
 			got = append(got, roleOf(m)+":"+textOf(m))
 		}
 		expect.Same(t, c.gaps, strings.Join(got, " "), c.want)
@@ -63,11 +63,11 @@ func TestLaterInstructionsStayWhereTheTemplateAllows(t *testing.T) {
 func TestMadeUpReasoningReturnsOnlyToItsOwnAnswer(t *testing.T) {
 	chat := chatOf("user:a assistant:b assistant:c assistant:d")
 	for _, i := range []int{1, 2} {
-		chat[i] = with(chat[i], "reasoning", "")
+		chat[i] = withField(chat[i], "reasoning", "")
 	}
-	var all *filling
+	var all *filledReasoning
 	for answer, key := range []string{"b", "another", "d", "beyond"} {
-		all = &filling{all, answer, key, "words"}
+		all = &filledReasoning{all, answer, key, "words"}
 	}
 	all.restore(chat)
 	var got []string

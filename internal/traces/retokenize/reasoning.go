@@ -32,20 +32,20 @@ func withThinkTags(m json.RawMessage) json.RawMessage {
 	if reasoning == "" || roleOf(m) != "assistant" {
 		return m
 	}
-	return with(m, "content", thinkTags(reasoning)+textOf(m))
+	return withField(m, "content", thinkTags(reasoning)+textOf(m))
 }
 
-// answer returns the text that the model generates for a call's reply. Hidden reasoning is filled up to its
+// renderOutput returns the text that the model generates for a call's reply. Hidden reasoning is filled up to its
 // recorded number of tokens.
-func (c *conversion) answer(id string, talk *conversation) (string, error) {
-	if talk.Hidden <= 0 {
-		return c.written(talk.Reply, talk.functions)
+func (c *taskConverter) renderOutput(id string, conv *conversation) (string, error) {
+	if conv.Hidden <= 0 {
+		return c.renderReply(conv.Reply, conv.chatTools)
 	}
-	summary, _ := reasoningOf(talk.Reply)
+	summary, _ := reasoningOf(conv.Reply)
 	start := cmp.Or(summary, "So")
 	var sizes [2]int // without reasoning, and with its start
 	for i, reasoning := range []string{"", start} {
-		text, err := c.written(with(talk.Reply, "reasoning", reasoning), talk.functions)
+		text, err := c.renderReply(withField(conv.Reply, "reasoning", reasoning), conv.chatTools)
 		if err != nil {
 			return "", err
 		}
@@ -55,28 +55,28 @@ func (c *conversion) answer(id string, talk *conversation) (string, error) {
 		}
 		sizes[i] = len(ids)
 	}
-	missing := max(0, min(int(talk.Hidden), cmp.Or(c.Context, maxHidden), maxHidden)-(sizes[1]-sizes[0]))
-	filled := start + c.filler(token.Identity(c.task.ID+" "+id), missing)
-	c.account.changes.filled += int64(missing)
-	talk.Reply = with(talk.Reply, "reasoning", filled)
-	talk.fillings = &filling{talk.fillings, countAnswers(talk.chat), answerKey(talk.Reply), filled}
-	return c.written(talk.Reply, talk.functions)
+	missingTokens := max(0, min(int(conv.Hidden), cmp.Or(c.Context, maxHiddenTokens), maxHiddenTokens)-(sizes[1]-sizes[0]))
+	fullReasoning := start + c.fillerText(token.Identity(c.task.ID+" "+id), missingTokens)
+	c.stats.changes.fillerTokens += int64(missingTokens)
+	conv.Reply = withField(conv.Reply, "reasoning", fullReasoning)
+	conv.filledReasoning = &filledReasoning{conv.filledReasoning, countAnswers(conv.chat), answerKey(conv.Reply), fullReasoning}
+	return c.renderReply(conv.Reply, conv.chatTools)
 }
 
-// maxHidden is more reasoning than any model writes in one call, in tokens.
-const maxHidden = 1 << 21
+// maxHiddenTokens is more reasoning than any model writes in one call, in tokens.
+const maxHiddenTokens = 1 << 21
 
-// written returns the text of a reply with its reasoning, even if the template does not write that.
-func (c *conversion) written(reply, functions json.RawMessage) (string, error) {
-	if c.gaps.tools {
-		functions = nil
+// renderReply returns the text of a reply with its reasoning, even if the template does not write that.
+func (c *taskConverter) renderReply(reply, tools json.RawMessage) (string, error) {
+	if c.templateGaps.dropsTools {
+		tools = nil
 	}
 	reasoning, _ := reasoningOf(reply)
-	if !c.gaps.reasoning || reasoning == "" {
-		return c.transcript.Output(reply, functions)
+	if !c.templateGaps.dropsReasoning || reasoning == "" {
+		return c.transcript.Output(reply, tools)
 	}
-	c.account.changes.reasoningAsText = true
-	text, err := c.transcript.Output(withThinkTags(reply), functions)
+	c.stats.changes.reasoningAsText = true
+	text, err := c.transcript.Output(withThinkTags(reply), tools)
 	if !strings.Contains(text, reasoning) { // DeepSeek-R1's template cuts it out
 		text = thinkTags(reasoning) + text
 	}
@@ -86,16 +86,16 @@ func (c *conversion) written(reply, functions json.RawMessage) (string, error) {
 var fillerWords = strings.Fields(`a I the of to and in is it that for on with as this we then so if not but or be can will should need
 	first next now check look find read write call test case file line code value result step way part each all one two more other`)
 
-// filler returns words of so many tokens. Tokenizers split text at spaces, so the tokens of words add up.
-func (c *conversion) filler(seed uint64, tokens int) string {
+// fillerText returns words of so many tokens. Tokenizers split text at spaces, so the tokens of words add up.
+func (c *taskConverter) fillerText(seed uint64, tokens int) string {
 	sizes := make([]int, len(fillerWords))
 	for i, word := range fillerWords {
 		ids, _ := c.model.EncodeContinuation(" " + word) // a word that fails is taken as one token
 		sizes[i] = max(1, len(ids))
 	}
 	var text strings.Builder
-	for draws := rand.NewPCG(seed, 0); tokens >= sizes[0]; {
-		i := int(draws.Uint64() % uint64(len(fillerWords)))
+	for random := rand.NewPCG(seed, 0); tokens >= sizes[0]; {
+		i := int(random.Uint64() % uint64(len(fillerWords)))
 		if sizes[i] > tokens {
 			i = 0
 		}
@@ -108,12 +108,12 @@ func (c *conversion) filler(seed uint64, tokens int) string {
 	return text.String()
 }
 
-// filling is the reasoning that was made up for an answer. Those of a conversation form a list.
-type filling struct {
-	earlier   *filling
-	answer    int    // the number of assistant messages before it
-	key       string // see answerKey
-	reasoning string
+// filledReasoning is the reasoning that was made up for an answer. Those of a conversation form a list.
+type filledReasoning struct {
+	earlier     *filledReasoning
+	answerIndex int    // the number of assistant messages before it
+	key         string // see answerKey
+	reasoning   string
 }
 
 // answerKey tells an answer from another one that a client has put in its place.
@@ -131,7 +131,7 @@ func countAnswers(chat []json.RawMessage) (n int) {
 }
 
 // restore gives the answers in a later prompt their reasoning, if the client sent that back.
-func (f *filling) restore(chat []json.RawMessage) {
+func (f *filledReasoning) restore(chat []json.RawMessage) {
 	if f == nil {
 		return
 	}
@@ -142,12 +142,12 @@ func (f *filling) restore(chat []json.RawMessage) {
 		}
 	}
 	for ; f != nil; f = f.earlier {
-		if f.answer >= len(answers) {
+		if f.answerIndex >= len(answers) {
 			continue
 		}
-		m := &chat[answers[f.answer]]
+		m := &chat[answers[f.answerIndex]]
 		if _, sentBack := reasoningOf(*m); sentBack && answerKey(*m) == f.key {
-			*m = with(*m, "reasoning", f.reasoning)
+			*m = withField(*m, "reasoning", f.reasoning)
 		}
 	}
 }

@@ -81,7 +81,7 @@ func digest(v any) string {
 
 func compareWithTransformers(t *testing.T, model string, target *Target) {
 	want := cases(model)
-	target.gaps = gaps{} // transformers writes only what the template does
+	target.templateGaps = templateGaps{} // transformers writes only what the template does
 	for i, talk := range cases("conversations") {
 		task, account := target.Task(recorded(talk))
 		if why := want[i].Get("calls.refused").Str; why != "" || task == nil {

@@ -27,10 +27,10 @@ type Target struct {
 	Context int    // maximum tokens of prompt plus output; 0: no limit
 	Reject  bool   // skip tasks with a refused call instead of failing
 
-	model      *tokenize.Model
-	transcript *tokenize.Transcript
-	gaps       gaps
-	endOfTurn  string // what the template writes after a reply
+	model        *tokenize.Model
+	transcript   *tokenize.Transcript
+	templateGaps templateGaps
+	endOfTurn    string // what the template writes after a reply
 }
 
 // Open reads a model's folder. template is a Jinja file that replaces the model's chat
@@ -58,10 +58,10 @@ func Open(dir, template string, day time.Time) (*Target, error) {
 	if err != nil {
 		return nil, err
 	}
-	context := cmp.Or(limit(dir, "config.json", "max_position_embeddings", "text_config.max_position_embeddings", "n_positions"),
-		limit(dir, "tokenizer_config.json", "model_max_length"))
+	context := cmp.Or(readContextLength(dir, "config.json", "max_position_embeddings", "text_config.max_position_embeddings", "n_positions"),
+		readContextLength(dir, "tokenizer_config.json", "model_max_length"))
 	transcript := model.Transcript(day)
-	return &Target{Context: context, model: model, transcript: transcript, gaps: probe(transcript), endOfTurn: endOfTurn(transcript)}, nil
+	return &Target{Context: context, model: model, transcript: transcript, templateGaps: probeTemplate(transcript), endOfTurn: endOfTurn(transcript)}, nil
 }
 
 func endOfTurn(t *tokenize.Transcript) string {
@@ -70,9 +70,9 @@ func endOfTurn(t *tokenize.Transcript) string {
 	return end
 }
 
-// limit returns the first context length that a file defines, or 0. transformers writes 1e30 for an
+// readContextLength returns the first context length that a file defines, or 0. transformers writes 1e30 for an
 // unknown length.
-func limit(dir, file string, keys ...string) int {
+func readContextLength(dir, file string, keys ...string) int {
 	text, err := textfile.ReadFile(filepath.Join(dir, file))
 	if err != nil {
 		return 0

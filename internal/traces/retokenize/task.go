@@ -50,115 +50,115 @@ type Account struct {
 	Rewritten int       `json:"rewritten_calls"`
 	Refused   []Refusal `json:"refused,omitempty"`
 
-	toolCalls bool // some response calls a tool
-	changes   changes
+	hasToolCalls bool // some response calls a tool
+	changes      changeSummary
 }
 
-// conversion is the state of converting one task.
-type conversion struct {
+// taskConverter is the state of converting one task.
+type taskConverter struct {
 	*Target
-	task          *trace.Task
-	account       Account
-	conversations map[string]*conversation
-	converted     map[string]int32 // node index of each converted call
-	memo          tokenize.Memo
+	task              *trace.Task
+	stats             Account
+	conversationsByID map[string]*conversation
+	nodeIndexByID     map[string]int32 // node index of each converted call
+	memo              tokenize.Memo
 }
 
 // Task returns a retokenized copy of source, or nil if the account has refusals.
 func (t *Target) Task(source *trace.Task) (*trace.Task, Account) {
-	c := &conversion{
-		Target: t, task: source.Clone(), account: Account{Task: source.ID},
-		conversations: map[string]*conversation{}, converted: map[string]int32{}, memo: tokenize.Memo{},
+	c := &taskConverter{
+		Target: t, task: source.Clone(), stats: Account{Task: source.ID},
+		conversationsByID: map[string]*conversation{}, nodeIndexByID: map[string]int32{}, memo: tokenize.Memo{},
 	}
-	a := &c.account
+	stats := &c.stats
 	for i := range c.task.Nodes {
 		n := &c.task.Nodes[i]
-		c.moveEdges(n, source)
+		c.rescaleEdges(n, source)
 		if n.Kind != trace.LLM {
 			continue
 		}
-		a.Calls++
-		a.SourceInput += int64(n.InputTokens)
-		a.SourceOutput += int64(n.OutputTokens)
-		if reason, err := c.call(int32(i)); err != nil {
+		stats.Calls++
+		stats.SourceInput += int64(n.InputTokens)
+		stats.SourceOutput += int64(n.OutputTokens)
+		if reason, err := c.convertCall(int32(i)); err != nil {
 			message := usererr.Of(err)
-			a.Refused = append(a.Refused, Refusal{Call: n.ID, Line: n.Line, Reason: reason, Detail: message.OneLine(), message: message})
+			stats.Refused = append(stats.Refused, Refusal{Call: n.ID, Line: n.Line, Reason: reason, Detail: message.OneLine(), message: message})
 		}
 	}
-	if a.Refused != nil {
-		return nil, *a
+	if stats.Refused != nil {
+		return nil, *stats
 	}
-	return c.task, *a
+	return c.task, *stats
 }
 
-// moveEdges rescales output triggers to the same fraction of the new output length.
-func (c *conversion) moveEdges(n *trace.Node, source *trace.Task) {
+// rescaleEdges rescales output triggers to the same fraction of the new output length.
+func (c *taskConverter) rescaleEdges(n *trace.Node, source *trace.Task) {
 	for k, e := range n.After {
 		if e.Trigger == trace.Output {
-			before, now := int64(max(e.AtOutput, source.Nodes[e.From].OutputTokens, 1)), int64(c.task.Nodes[e.From].OutputTokens)
-			n.After[k].AtOutput = int32(max(1, (int64(e.AtOutput)*now+before-1)/before))
+			oldTokens, newTokens := int64(max(e.AtOutput, source.Nodes[e.From].OutputTokens, 1)), int64(c.task.Nodes[e.From].OutputTokens)
+			n.After[k].AtOutput = int32(max(1, (int64(e.AtOutput)*newTokens+oldTokens-1)/oldTokens))
 		}
 	}
 }
 
-// call tokenizes node i. Prompt and output are tokenized separately, as on a server.
-func (c *conversion) call(i int32) (reason string, err error) {
+// convertCall tokenizes node i. Prompt and output are tokenized separately, as on a server.
+func (c *taskConverter) convertCall(i int32) (reason string, err error) {
 	n := &c.task.Nodes[i]
-	talk, err := readConversation(n, c.conversations, c.gaps.system == refused)
+	conv, err := readConversation(n, c.conversationsByID, c.templateGaps.laterSystem == rejectedByTemplate)
 	if err != nil {
 		return NoText, err
 	}
-	c.conversations[n.ID] = talk
+	c.conversationsByID[n.ID] = conv
 	recordedInput, recordedOutput := n.InputTokens, n.OutputTokens
-	if err := cmp.Or(c.input(n, talk), c.output(n, talk)); errors.Is(err, tokenize.ErrNoTemplate) {
+	if err := cmp.Or(c.setInput(n, conv), c.setOutput(n, conv)); errors.Is(err, tokenize.ErrNoTemplate) {
 		return Template, usererr.New("the model has no chat template").
 			Advise("", "Put its chat_template.jinja into its folder, or run reprise trace retokenize with --template FILE.")
 	} else if err != nil {
 		return Template, usererr.New("the chat template cannot render the call (%w)", err)
 	}
-	c.converted[n.ID] = i
-	dropSource(n.Details, n.OutputTokens)
-	c.account.TargetInput += int64(n.InputTokens)
-	c.account.TargetOutput += int64(n.OutputTokens)
-	c.account.changes.lostInput += int64(max(0, recordedInput-n.InputTokens))
-	c.account.changes.lostOutput += int64(max(0, recordedOutput-n.OutputTokens))
+	c.nodeIndexByID[n.ID] = i
+	dropSourceDetails(n.Details, n.OutputTokens)
+	c.stats.TargetInput += int64(n.InputTokens)
+	c.stats.TargetOutput += int64(n.OutputTokens)
+	c.stats.changes.lostInput += int64(max(0, recordedInput-n.InputTokens))
+	c.stats.changes.lostOutput += int64(max(0, recordedOutput-n.OutputTokens))
 	if n.OutputTokens == 0 {
 		return EmptyOutput, usererr.New("the call has neither an output nor its length")
 	}
-	if all := int(n.InputTokens) + int(n.OutputTokens); c.Context > 0 && all > c.Context {
+	if totalTokens := int(n.InputTokens) + int(n.OutputTokens); c.Context > 0 && totalTokens > c.Context {
 		return Context, usererr.New("its %d tokens (prompt %d, output %d) exceed the context length of %d",
-			all, n.InputTokens, n.OutputTokens, c.Context)
+			totalTokens, n.InputTokens, n.OutputTokens, c.Context)
 	}
 	return "", nil
 }
 
-// input sets the prompt of a call.
-func (c *conversion) input(n *trace.Node, talk *conversation) error {
-	ids, outputOf, err := c.prompt(talk)
+// setInput sets the prompt of a call.
+func (c *taskConverter) setInput(n *trace.Node, conv *conversation) error {
+	ids, outputOf, err := c.tokenizePrompt(conv)
 	if err != nil {
 		return err
 	}
-	name := cmp.Or(outputOf, talk.Previous, talk.Extends)
-	if name == "" && n.Extends >= 0 {
-		name = c.task.Nodes[n.Extends].ID
+	parentID := cmp.Or(outputOf, conv.Previous, conv.Extends)
+	if parentID == "" && n.Extends >= 0 {
+		parentID = c.task.Nodes[n.Extends].ID
 	}
 	n.Extends = -1
 	n.Keep = 0
 	n.Input = token.IDs(ids)
-	if at, ok := c.converted[name]; ok {
-		from := &c.task.Nodes[at]
-		context := tasks.Context(from, from.InputTokens+from.OutputTokens)
+	if parentIndex, ok := c.nodeIndexByID[parentID]; ok {
+		parent := &c.task.Nodes[parentIndex]
+		context := tasks.Context(parent, parent.InputTokens+parent.OutputTokens)
 		keep := context.Len()
 		if outputOf == "" {
-			keep = commonPrefix(context, ids)
+			keep = commonPrefixLen(context, ids)
 			ids = ids[keep:]
 		}
-		c.account.Later++
+		c.stats.Later++
 		if keep < context.Len() {
-			c.account.Rewritten++
-			c.account.changes.rewritten += int64(context.Len() - keep)
+			c.stats.Rewritten++
+			c.stats.changes.rewrittenTokens += int64(context.Len() - keep)
 		}
-		n.Extends = at
+		n.Extends = parentIndex
 		n.Keep = int32(keep)
 		n.Input = context.Extend(keep, token.IDs(slices.Clone(ids)))
 	} else if outputOf != "" {
@@ -168,31 +168,31 @@ func (c *conversion) input(n *trace.Node, talk *conversation) error {
 	return nil
 }
 
-// placeholder replaces a response whose text is unknown. It uses private-use characters.
-const placeholder = "\ue000output\ue001"
+// outputPlaceholder replaces a response whose text is unknown. It uses private-use characters.
+const outputPlaceholder = "\ue000output\ue001"
 
-// prompt tokenizes a prompt. If the prompt contains responses known only by length, it returns the ids
+// tokenizePrompt tokenizes a prompt. If the prompt contains responses known only by length, it returns the ids
 // after the last one, and outputOf names the call that produced that response.
-func (c *conversion) prompt(talk *conversation) (ids []uint32, outputOf string, err error) {
-	if talk.Prompt != "" {
-		ids, err = c.model.Encode(talk.Prompt, true)
+func (c *taskConverter) tokenizePrompt(conv *conversation) (ids []uint32, outputOf string, err error) {
+	if conv.Prompt != "" {
+		ids, err = c.model.Encode(conv.Prompt, true)
 		return ids, "", err
 	}
-	chat, functions, err := c.arrange(talk)
+	chat, functions, err := c.arrangePrompt(conv)
 	if err != nil {
 		return nil, "", err
 	}
 	for i, m := range chat {
-		if of := gjson.GetBytes(m, "output_of").Str; of != "" {
-			chat[i], outputOf = []byte(`{"role":"assistant","content":"`+placeholder+`"}`), of
+		if callID := gjson.GetBytes(m, "output_of").Str; callID != "" {
+			chat[i], outputOf = []byte(`{"role":"assistant","content":"`+outputPlaceholder+`"}`), callID
 		}
 	}
-	text, err := c.transcript.Prompt(list(chat), functions)
+	text, err := c.transcript.Prompt(jsonArray(chat), functions)
 	if err != nil {
 		return nil, "", err
 	}
-	if at := strings.LastIndex(text, placeholder); outputOf != "" && at >= 0 {
-		text = text[at+len(placeholder):]
+	if offset := strings.LastIndex(text, outputPlaceholder); outputOf != "" && offset >= 0 {
+		text = text[offset+len(outputPlaceholder):]
 	} else {
 		outputOf = ""
 	}
@@ -200,17 +200,17 @@ func (c *conversion) prompt(talk *conversation) (ids []uint32, outputOf string, 
 	return ids, outputOf, err
 }
 
-// output sets the output of a call. Without a response the call keeps its length.
-func (c *conversion) output(n *trace.Node, talk *conversation) (err error) {
-	reply := gjson.ParseBytes(talk.Reply)
+// setOutput sets the output of a call. Without a response the call keeps its length.
+func (c *taskConverter) setOutput(n *trace.Node, conv *conversation) (err error) {
+	reply := gjson.ParseBytes(conv.Reply)
 	n.Output = nil
 	if reply.Type == gjson.Null {
 		return nil
 	}
-	c.account.toolCalls = c.account.toolCalls || reply.Get("tool_calls.0").Exists()
+	c.stats.hasToolCalls = c.stats.hasToolCalls || reply.Get("tool_calls.0").Exists()
 	text := reply.Get("content").Str
-	if talk.Prompt == "" {
-		text, err = c.answer(n.ID, talk)
+	if conv.Prompt == "" {
+		text, err = c.renderOutput(n.ID, conv)
 		if err != nil {
 			return err
 		}
@@ -228,20 +228,20 @@ func endsAtLimit(d *trace.Details) bool {
 	return slices.Contains([]string{"length", "max_tokens", "max_output_tokens"}, d.Finish)
 }
 
-// commonPrefix returns the length of the common prefix of s and ids.
-func commonPrefix(s *token.Seq, ids []uint32) int {
+// commonPrefixLen returns the length of the common prefix of s and ids.
+func commonPrefixLen(s *token.Seq, ids []uint32) int {
 	if s == nil {
 		return 0
 	}
 	parent, n := s.Parent()
-	if same := commonPrefix(parent, ids); same < n {
+	if same := commonPrefixLen(parent, ids); same < n {
 		return same
 	}
 	return n + lists.CommonPrefixLen(s.Leaf().Tokens, ids[n:])
 }
 
-// dropSource removes the details that hold for the source model only.
-func dropSource(d *trace.Details, outputTokens int32) {
+// dropSourceDetails removes the details that hold for the source model only.
+func dropSourceDetails(d *trace.Details, outputTokens int32) {
 	d.Model = ""
 	if !endsAtLimit(d) {
 		d.Finish = ""
@@ -254,18 +254,18 @@ func dropSource(d *trace.Details, outputTokens int32) {
 		d.Recorded.CacheMiss = false
 		d.Recorded.AllOutputTokens = 0
 	}
-	var kept []string
+	var fields []string
 	for key, v := range gjson.ParseBytes(d.Sampling).ForEach {
 		switch key.Str {
 		case "", "logit_bias", "stop_token_ids", "allowed_token_ids":
 		case "max_tokens", "max_completion_tokens", "max_output_tokens":
-			kept = append(kept, fmt.Sprintf("%s:%d", key.Raw, max(v.Int(), int64(outputTokens))))
+			fields = append(fields, fmt.Sprintf("%s:%d", key.Raw, max(v.Int(), int64(outputTokens))))
 		default:
-			kept = append(kept, key.Raw+":"+v.Raw)
+			fields = append(fields, key.Raw+":"+v.Raw)
 		}
 	}
 	d.Sampling = nil
-	if kept != nil {
-		d.Sampling = json.RawMessage("{" + strings.Join(kept, ",") + "}")
+	if fields != nil {
+		d.Sampling = json.RawMessage("{" + strings.Join(fields, ",") + "}")
 	}
 }

@@ -90,14 +90,14 @@ func TestStreamedConversionEqualsInMemoryConversion(t *testing.T) {
 {"id":"0",`+call+`,"messages":`+dialects["chat"][0]+"}\n"), 0o666))
 	target := must(Open(smallModel, "", referenceDay))
 	target.Reject = true
-	defer func(n int) { heldBytes = n }(heldBytes)
+	defer func(n int) { maxCachedBytes = n }(maxCachedBytes)
 	var written [2]bytes.Buffer
 	for i := range written {
 		result := must(Trace(must(formats.Open([]string{path}, formats.Options{})), target))
 		if n := must(trace.Save(must(trace.NewWriter(&written[i], result.Header())), must(result.Tasks()))); n != 1 || result.LeftOut != 1 {
 			t.Errorf("%d tasks written, %d left out", n, result.LeftOut)
 		}
-		heldBytes = 0
+		maxCachedBytes = 0
 	}
 	if written[0].String() != written[1].String() {
 		t.Errorf("held:\n%s\nconverted again:\n%s", &written[0], &written[1])

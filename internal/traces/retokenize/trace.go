@@ -13,9 +13,9 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// heldBytes is how much message text a [Result] keeps converted in memory. A larger trace
+// maxCachedBytes is how much message text a [Result] keeps converted in memory. A larger trace
 // is converted again on each pass.
-var heldBytes = 128 << 20
+var maxCachedBytes = 128 << 20
 
 // Result is a trace in the target's tokens, with its accounts.
 type Result struct {
@@ -23,11 +23,11 @@ type Result struct {
 	Total    Account   `json:"total"` // over the kept tasks
 	LeftOut  int       `json:"tasks_left_out"`
 
-	source trace.Trace
-	target *Target
-	report trace.Report
-	held   []*trace.Task
-	bytes  int
+	source       trace.Trace
+	target       *Target
+	report       trace.Report
+	cachedTasks  []*trace.Task
+	messageBytes int
 }
 
 // Trace converts a trace. It returns an error that lists the refused calls, unless target.Reject is
@@ -39,14 +39,14 @@ func Trace(source trace.Trace, target *Target) (*Result, error) {
 	r.report.FirstMs = 0
 	r.report.LastMs = 0
 	err := trace.Each(source, func(t *trace.Task) error {
-		r.add(target.Task(t))
+		r.addTask(target.Task(t))
 		return nil
 	})
 	if err != nil {
 		return nil, err
 	}
 	if r.LeftOut > 0 && (!target.Reject || r.report.Tasks == 0) {
-		return nil, r.refusal()
+		return nil, r.rejectedCallsError()
 	}
 	r.report.Calls = r.Total.Calls
 	r.report.InputTokens = r.Total.TargetInput
@@ -76,21 +76,21 @@ func SharingNote(source trace.Trace) string {
 	return "the recording has no token ids, so " + sharing + "; --tokenizer finds what their texts share"
 }
 
-// add counts a converted task, which is nil if it was refused.
-func (r *Result) add(t *trace.Task, a Account) {
-	r.Accounts = append(r.Accounts, a)
+// addTask counts a converted task, which is nil if it was refused.
+func (r *Result) addTask(t *trace.Task, stats Account) {
+	r.Accounts = append(r.Accounts, stats)
 	if t == nil {
 		r.LeftOut++
 		return
 	}
 	sum := &r.Total
-	sum.Calls = sum.Calls + a.Calls
-	sum.Later = sum.Later + a.Later
-	sum.Rewritten = sum.Rewritten + a.Rewritten
-	sum.SourceInput, sum.SourceOutput = sum.SourceInput+a.SourceInput, sum.SourceOutput+a.SourceOutput
-	sum.TargetInput, sum.TargetOutput = sum.TargetInput+a.TargetInput, sum.TargetOutput+a.TargetOutput
-	sum.toolCalls = sum.toolCalls || a.toolCalls
-	sum.changes.add(a.changes)
+	sum.Calls = sum.Calls + stats.Calls
+	sum.Later = sum.Later + stats.Later
+	sum.Rewritten = sum.Rewritten + stats.Rewritten
+	sum.SourceInput, sum.SourceOutput = sum.SourceInput+stats.SourceInput, sum.SourceOutput+stats.SourceOutput
+	sum.TargetInput, sum.TargetOutput = sum.TargetInput+stats.TargetInput, sum.TargetOutput+stats.TargetOutput
+	sum.hasToolCalls = sum.hasToolCalls || stats.hasToolCalls
+	sum.changes.add(stats.changes)
 	if math.IsNaN(t.ReleaseMs) {
 		r.report.Untimed++
 	} else {
@@ -102,36 +102,36 @@ func (r *Result) add(t *trace.Task, a Account) {
 	r.report.Tasks++
 	for i := range t.Nodes {
 		if d := t.Nodes[i].Details; d != nil {
-			r.bytes += len(d.Messages)
+			r.messageBytes += len(d.Messages)
 		}
 	}
-	r.held = append(r.held, t)
-	if r.bytes > heldBytes {
-		r.held = nil
+	r.cachedTasks = append(r.cachedTasks, t)
+	if r.messageBytes > maxCachedBytes {
+		r.cachedTasks = nil
 	}
 }
 
-// refusal names every call that exceeds the context, and the first 20 other refused ones.
-func (r *Result) refusal() error {
-	const shown = 20
-	place := "line "
+// rejectedCallsError names every call that exceeds the context, and the first 20 other refused ones.
+func (r *Result) rejectedCallsError() error {
+	const maxShown = 20
+	locationPrefix := "line "
 	if files := r.report.Files; len(files) == 1 {
-		place = files[0].Path + ":"
+		locationPrefix = files[0].Path + ":"
 	}
 
 	var statements []error
 	var remedies []string
-	all, others := 0, 0
-	for _, a := range r.Accounts {
-		for _, f := range a.Refused {
-			all++
-			if f.Reason != Context {
-				others++
+	numRejected, numOthers := 0, 0
+	for _, stats := range r.Accounts {
+		for _, rejected := range stats.Refused {
+			numRejected++
+			if rejected.Reason != Context {
+				numOthers++
 			}
-			if f.Reason == Context || others <= shown {
-				statement := usererr.New("call %s: %s", human.Printable(f.Call), human.Printable(f.message.Statement()))
-				statements = append(statements, statement.At(fmt.Sprint(place, f.Line)))
-				remedies = lists.AppendMissing(remedies, f.message.Remedies()...)
+			if rejected.Reason == Context || numOthers <= maxShown {
+				statement := usererr.New("call %s: %s", human.Printable(rejected.Call), human.Printable(rejected.message.Statement()))
+				statements = append(statements, statement.At(fmt.Sprint(locationPrefix, rejected.Line)))
+				remedies = lists.AppendMissing(remedies, rejected.message.Remedies()...)
 			}
 		}
 	}
@@ -141,12 +141,12 @@ func (r *Result) refusal() error {
 	}
 
 	heading := fmt.Sprintf("%s in %d of %s cannot be tokenized",
-		human.Plural(all, "call"), r.LeftOut, human.Plural(len(r.Accounts), "task"))
+		human.Plural(numRejected, "call"), r.LeftOut, human.Plural(len(r.Accounts), "task"))
 	if r.report.Tasks == 0 {
 		heading += ", so no task is left"
 	}
 
-	message := usererr.New("%s", usererr.List(heading, statements, all-len(statements)))
+	message := usererr.New("%s", usererr.List(heading, statements, numRejected-len(statements)))
 	for _, remedy := range remedies {
 		message = message.Remedy("%s", remedy)
 	}
@@ -157,7 +157,7 @@ func (r *Result) notes() (notes []string) {
 	if r.LeftOut > 0 {
 		notes = append(notes, fmt.Sprintf("%d of %d tasks left out: they have refused calls", r.LeftOut, len(r.Accounts)))
 	}
-	if r.Total.toolCalls && r.target.transcript.CallsAsText() {
+	if r.Total.hasToolCalls && r.target.transcript.CallsAsText() {
 		notes = append(notes, "the chat template does not write tool calls: they are written as <tool_call> text")
 	}
 	return append(notes, r.Total.notes()...)
@@ -184,12 +184,12 @@ func (r *Result) Report() *trace.Report { return &r.report }
 
 // Tasks implements [trace.Trace].
 func (r *Result) Tasks() (trace.Source, error) {
-	if left := r.held; left != nil {
+	if remaining := r.cachedTasks; remaining != nil {
 		return tasks.Func(func() (t *trace.Task, err error) {
-			if len(left) == 0 {
+			if len(remaining) == 0 {
 				return nil, io.EOF
 			}
-			t, left = left[0], left[1:]
+			t, remaining = remaining[0], remaining[1:]
 			return t.Clone(), nil
 		}), nil
 	}

@@ -21,17 +21,17 @@ import (
 func TestTotalsCoverTheTasksThatAreKept(t *testing.T) {
 	r := &Result{}
 	for _, ms := range []float64{math.NaN(), 5, 9} {
-		r.add(&trace.Task{ReleaseMs: ms}, Account{Calls: 1, SourceInput: 2, SourceOutput: 3, TargetInput: 4, TargetOutput: 5, Later: 6, Rewritten: 7, toolCalls: ms == 5})
+		r.addTask(&trace.Task{ReleaseMs: ms}, Account{Calls: 1, SourceInput: 2, SourceOutput: 3, TargetInput: 4, TargetOutput: 5, Later: 6, Rewritten: 7, hasToolCalls: ms == 5})
 	}
-	r.add(nil, Account{Calls: 99})
-	expect.Same(t, "total", r.Total, Account{Calls: 3, SourceInput: 6, SourceOutput: 9, TargetInput: 12, TargetOutput: 15, Later: 18, Rewritten: 21, toolCalls: true})
+	r.addTask(nil, Account{Calls: 99})
+	expect.Same(t, "total", r.Total, Account{Calls: 3, SourceInput: 6, SourceOutput: 9, TargetInput: 12, TargetOutput: 15, Later: 18, Rewritten: 21, hasToolCalls: true})
 	expect.Same(t, "report", fmt.Sprint(r.report.Tasks, r.report.Untimed, r.report.FirstMs, r.report.LastMs, r.LeftOut), "3 1 5 9 1")
 
-	defer func(n int) { heldBytes = n }(heldBytes)
-	heldBytes = 4
+	defer func(n int) { maxCachedBytes = n }(maxCachedBytes)
+	maxCachedBytes = 4
 	for _, want := range []int{4, 5, 0} {
-		r.add(taskOf("[]"), Account{})
-		expect.Same(t, "tasks in memory", len(r.held), want)
+		r.addTask(taskOf("[]"), Account{})
+		expect.Same(t, "tasks in memory", len(r.cachedTasks), want)
 	}
 }
 
@@ -64,7 +64,7 @@ func TestARefusalListsEveryCallBeyondTheContextAnd20Others(t *testing.T) {
 	other := []Refusal{{Reason: Template, message: usererr.New("template")}}
 	r := &Result{Accounts: []Account{{Refused: slices.Concat(long, slices.Repeat(other, 21), long)}}}
 	r.report.Files = []trace.File{{Path: "log"}}
-	text := r.refusal().Error()
+	text := r.rejectedCallsError().Error()
 	expect.Same(t, "lines", fmt.Sprint(strings.Count(text, "log:0: call : context"), strings.Count(text, ": template")), "2 20")
 	expect.Says(t, "all", text, "23 calls in*and 1 more")
 }
@@ -93,7 +93,7 @@ func TestACallMayFillTheContextAndIsAccountedForOnBothSides(t *testing.T) {
 	n := task.Nodes[0]
 	input, output := int64(n.InputTokens), int64(n.OutputTokens)
 	expect.Same(t, "account", a, Account{Task: "task", Calls: 1, SourceInput: 1000, SourceOutput: 100, TargetInput: input, TargetOutput: output,
-		changes: changes{lostInput: 1000 - input, lostOutput: 100 - output}})
+		changes: changeSummary{lostInput: 1000 - input, lostOutput: 100 - output}})
 	expect.Same(t, "no call is extended", n.Extends, -1)
 	expect.Same(t, "limits leave room for the answer", string(n.Details.Sampling), fmt.Sprintf(`{"max_tokens":%d,"max_output_tokens":999}`, output))
 	for spare, fits := range map[int]bool{0: true, -1: false} {
@@ -108,17 +108,17 @@ func TestALaterCallThatDropsTheAnswerRewritesItsTokens(t *testing.T) {
 	source.Nodes[1].Extends = 0
 	task, a := must(Open(smallModel, "", referenceDay)).Task(source)
 	first := task.Nodes[0]
-	expect.Same(t, "kept, and rewritten", fmt.Sprint(task.Nodes[1].Keep, a.Rewritten, a.changes.rewritten), fmt.Sprint(first.InputTokens, 1, first.OutputTokens))
+	expect.Same(t, "kept, and rewritten", fmt.Sprint(task.Nodes[1].Keep, a.Rewritten, a.changes.rewrittenTokens), fmt.Sprint(first.InputTokens, 1, first.OutputTokens))
 
 	context := token.IDs([]uint32{1, 2}).Extend(2, token.IDs([]uint32{3, 4}))
-	expect.Same(t, "common prefixes", []int{commonPrefix(context, []uint32{1, 9, 3}), commonPrefix(context, []uint32{1, 2, 3, 9})}, []int{1, 3})
+	expect.Same(t, "common prefixes", []int{commonPrefixLen(context, []uint32{1, 9, 3}), commonPrefixLen(context, []uint32{1, 2, 3, 9})}, []int{1, 3})
 }
 
 func TestAnOutputTriggerKeepsItsShareRoundedUp(t *testing.T) {
 	for at, want := range map[int32]int32{0: 1, 10: 1, 11: 2, 100: 10, 200: 10} { // from 100 tokens to 10
-		c := &conversion{task: &trace.Task{Nodes: []trace.Node{{OutputTokens: 10}}}}
+		c := &taskConverter{task: &trace.Task{Nodes: []trace.Node{{OutputTokens: 10}}}}
 		n := &trace.Node{After: []trace.Edge{{Trigger: trace.Output, AtOutput: at}, {}}}
-		c.moveEdges(n, &trace.Task{Nodes: []trace.Node{{OutputTokens: 100}}})
+		c.rescaleEdges(n, &trace.Task{Nodes: []trace.Node{{OutputTokens: 100}}})
 		expect.Same(t, at, fmt.Sprint(n.After[0].AtOutput, n.After[1].AtOutput), fmt.Sprint(want, 0))
 	}
 }
@@ -139,7 +139,7 @@ func talkOf(calls ...string) (string, error) {
 	for _, m := range last.chat {
 		words = append(words, roleOf(m)+":"+textOf(m))
 	}
-	return fmt.Sprint(words, last.functions != nil), nil
+	return fmt.Sprint(words, last.chatTools != nil), nil
 }
 
 func TestAConversationInheritsWhatItsAPIKeeps(t *testing.T) {
@@ -159,29 +159,29 @@ func TestAConversationInheritsWhatItsAPIKeeps(t *testing.T) {
 	}
 	_, err := talkOf("["+ask+"]", `{"previous":"0","messages":[`+ask+`]}`)
 	expect.Says(t, "a previous call without an answer", err, "messages.previous")
-	expect.Same(t, "null has no members to set", string(with([]byte("null"), "a", 1)), "null")
+	expect.Same(t, "null has no members to set", string(withField([]byte("null"), "a", 1)), "null")
 }
 
 func TestToolsAsTextGoBeforeTheFirstInstructions(t *testing.T) {
 	tools := json.RawMessage(`[{"function":{"name":"f"}}]`)
 	for chat, want := range map[string]int{"system:a user:b": 2, "user:b": 2, "": 1} {
-		c := &conversion{Target: &Target{gaps: gaps{tools: true}}}
-		got, functions, err := c.arrange(&conversation{chat: chatOf(chat), functions: tools})
+		c := &taskConverter{Target: &Target{templateGaps: templateGaps{dropsTools: true}}}
+		got, functions, err := c.arrangePrompt(&conversation{chat: chatOf(chat), chatTools: tools})
 		expect.NoError(t, err)
 		expect.Same(t, chat, fmt.Sprint(len(got), functions == nil, roleOf(got[0]), strings.Contains(textOf(got[0]), "<tools>")), fmt.Sprint(want, true, "system", true))
 	}
-	c := &conversion{Target: &Target{gaps: gaps{system: refused}}}
-	_, _, err := c.arrange(&conversation{API: "messages", chat: chatOf("user:a"), Messages: chatOf("user:a")})
-	expect.Same(t, "no later instructions, so none moved", fmt.Sprint(c.account.changes.moved, err), "false <nil>")
+	c := &taskConverter{Target: &Target{templateGaps: templateGaps{laterSystem: rejectedByTemplate}}}
+	_, _, err := c.arrangePrompt(&conversation{API: "messages", chat: chatOf("user:a"), Messages: chatOf("user:a")})
+	expect.Same(t, "no later instructions, so none moved", fmt.Sprint(c.stats.changes.systemMoved, err), "false <nil>")
 }
 
 func TestReasoningAsTextIsKeptOnlySinceTheLastUserMessage(t *testing.T) {
 	for text, want := range map[string]string{"assistant:a user:b assistant:c tool:d": "[false false true false]", "assistant:a": "[true]"} {
 		chat := chatOf(text)
 		for i := range chat {
-			chat[i] = with(chat[i], "reasoning", "why")
+			chat[i] = withField(chat[i], "reasoning", "why")
 		}
-		arranged, _, err := (&conversion{Target: &Target{gaps: gaps{reasoning: true}}}).arrange(&conversation{chat: chat})
+		arranged, _, err := (&taskConverter{Target: &Target{templateGaps: templateGaps{dropsReasoning: true}}}).arrangePrompt(&conversation{chat: chat})
 		expect.NoError(t, err)
 		var tagged []bool
 		for _, m := range arranged {
@@ -192,31 +192,31 @@ func TestReasoningAsTextIsKeptOnlySinceTheLastUserMessage(t *testing.T) {
 }
 
 func TestFillerHasExactlyItsTokensAndFitsTheContext(t *testing.T) {
-	c := &conversion{Target: withTemplate(t, "false", "false"), task: &trace.Task{}}
+	c := &taskConverter{Target: withTemplate(t, "false", "false"), task: &trace.Task{}}
 	for tokens := range 12 {
-		expect.Same(t, "tokens", len(must(c.model.EncodeContinuation(c.filler(1, tokens)))), tokens)
+		expect.Same(t, "tokens", len(must(c.model.EncodeContinuation(c.fillerText(1, tokens)))), tokens)
 	}
 	filled := func(hidden int32, context int) int64 {
-		c.account, c.Context = Account{}, context
-		must(c.answer("a", &conversation{Reply: []byte(answer), Hidden: hidden}))
-		return c.account.changes.filled
+		c.stats, c.Context = Account{}, context
+		must(c.renderOutput("a", &conversation{Reply: []byte(answer), Hidden: hidden}))
+		return c.stats.changes.fillerTokens
 	}
 	expect.Same(t, "a context of 100", filled(500, 100), filled(100, 0))
 	expect.Same(t, "less than its tags", filled(1, 0), 0)
-	expect.Same(t, "a template without gaps writes no tags", must((&conversion{Target: &Target{transcript: c.transcript}}).written(with([]byte(answer), "reasoning", "why"), nil)),
-		must(c.written([]byte(answer), nil)))
+	expect.Same(t, "a template without gaps writes no tags", must((&taskConverter{Target: &Target{transcript: c.transcript}}).renderReply(withField([]byte(answer), "reasoning", "why"), nil)),
+		must(c.renderReply([]byte(answer), nil)))
 }
 
 func TestATemplateIsProbedForWhatItDoesWithLaterInstructions(t *testing.T) {
-	expect.Same(t, "dropped", withTemplate(t, "m.role == 'developer'", "false").gaps, gaps{tools: true, reasoning: true, developer: dropped})
-	expect.Same(t, "refused", withTemplate(t, "false", "m.role == 'system' and not loop.first").gaps.system, refused)
+	expect.Same(t, "dropped", withTemplate(t, "m.role == 'developer'", "false").templateGaps, templateGaps{dropsTools: true, dropsReasoning: true, laterDeveloper: droppedByTemplate})
+	expect.Same(t, "refused", withTemplate(t, "false", "m.role == 'system' and not loop.first").templateGaps.laterSystem, rejectedByTemplate)
 }
 
 func TestAModelsContextAndDayAreTheFirstValidOnes(t *testing.T) {
 	dir := t.TempDir()
 	for text, want := range map[string]int{`{"a":1e30,"b":1}`: 1, `{"a":0,"b":2147483647}`: math.MaxInt32, `{}`: 0} {
 		must(0, os.WriteFile(filepath.Join(dir, "config.json"), []byte(text), 0o666))
-		expect.Same(t, text, limit(dir, "config.json", "a", "b"), want)
+		expect.Same(t, text, readContextLength(dir, "config.json", "a", "b"), want)
 	}
 	expect.Same(t, "the first date", Day("soon", "2025-03-04").Day(), 4)
 }

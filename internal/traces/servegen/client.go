@@ -25,23 +25,23 @@ import (
 
 const (
 	windowSeconds = 600
-	largestRate   = 10_000 // per second: the gaps of a window are held in memory
+	maxRate       = 10_000 // per second: the gaps of a window are held in memory
 )
 
 type client struct {
-	windows []window
-	lengths []lengths // windows with data, sorted by time
-	media   bool      // some requests have audio or video
+	windows         []rateWindow
+	lengths         []lengthDistributions // windows with data, sorted by time
+	hasAudioOrVideo bool                  // some requests have audio or video
 }
 
-type window struct {
+type rateWindow struct {
 	startS, rate, shape float64
-	weibull             bool
+	isWeibull           bool
 }
 
-func (w window) requests() int { return int(math.Round(w.rate * windowSeconds)) }
+func (w rateWindow) numRequests() int { return int(math.Round(w.rate * windowSeconds)) }
 
-type lengths struct {
+type lengthDistributions struct {
 	startS        float64
 	input, output *arrival.Empirical
 	// The images of a request, and the tokens of each; nil if it has none.
@@ -49,7 +49,7 @@ type lengths struct {
 }
 
 // readClient reads both files of a client and writes their text to sum.
-func readClient(path string, sum io.Writer) (*client, error) {
+func readClient(path string, hash io.Writer) (*client, error) {
 	name, ok := strings.CutSuffix(path, "trace.csv")
 	if !ok {
 		return nil, usererr.New("%s is not named like a file of ServeGen", path).
@@ -60,7 +60,7 @@ func readClient(path string, sum io.Writer) (*client, error) {
 	if err := cmp.Or(errRates, errDataset); err != nil {
 		return nil, err
 	}
-	fmt.Fprintf(sum, "%s%s", rates, dataset)
+	fmt.Fprintf(hash, "%s%s", rates, dataset)
 	c := &client{}
 	return c, errors.Join(c.readWindows(path, rates), c.readLengths(name+"dataset.json", dataset))
 }
@@ -90,28 +90,28 @@ func (c *client) readWindows(path string, text []byte) error {
 }
 
 func (c *client) addWindow(h *table.Header, record []byte) (fault *trace.Fault) {
-	cells, bad := h.Cells(record, nil)
-	if bad == nil && len(cells) == 0 {
+	cells, cellsErr := h.Cells(record, nil)
+	if cellsErr == nil && len(cells) == 0 {
 		return nil
-	} else if bad != nil {
+	} else if cellsErr != nil {
 		return &trace.Fault{Value: string(record), Want: "start, rate, CV, distribution, shape and scale, with commas between them"}
 	}
-	number := func(i int, field string, low, high float64) float64 {
+	parseNumber := func(i int, field string, low, high float64) float64 {
 		v, err := strconv.ParseFloat(h.Plain(cells[i]), 64)
 		if fault == nil && (err != nil || !(v >= low && v <= high)) {
 			fault = &trace.Fault{Field: field, Value: cells[i], Want: fmt.Sprintf("a number from %g to %g", low, high)}
 		}
 		return v
 	}
-	earliest := 0.0
+	earliestS := 0.0
 	if n := len(c.windows); n > 0 {
-		earliest = c.windows[n-1].startS + windowSeconds
+		earliestS = c.windows[n-1].startS + windowSeconds
 	}
-	w := window{startS: number(0, "start", earliest, 1e11), rate: number(1, "rate", 0, largestRate), shape: 1}
+	w := rateWindow{startS: parseNumber(0, "start", earliestS, 1e11), rate: parseNumber(1, "rate", 0, maxRate), shape: 1}
 	switch kind := strings.ToLower(cells[3]); {
 	case kind == "" || w.rate == 0: // too few requests for a fit: Poisson
 	case kind == "gamma" || kind == "weibull":
-		w.shape, w.weibull = number(4, "shape", 1e-6, 1e100), kind == "weibull"
+		w.shape, w.isWeibull = parseNumber(4, "shape", 1e-6, 1e100), kind == "weibull"
 	default:
 		return &trace.Fault{Field: "distribution", Value: cells[3], Want: "Gamma, Weibull or empty"}
 	}
@@ -128,29 +128,29 @@ func (c *client) readLengths(path string, text []byte) error {
 	}
 	for _, start := range slices.Sorted(maps.Keys(windows)) {
 		w := windows[start]
-		input, errInput := distribution(cmp.Or(w["input_tokens"], w["text_tokens"]))
-		output, errOutput := distribution(w["output_tokens"])
-		images, errImages := distribution(w["image_count"])
-		imageTokens, errImageTokens := distribution(w["image_tokens"])
+		input, errInput := parseDistribution(cmp.Or(w["input_tokens"], w["text_tokens"]))
+		output, errOutput := parseDistribution(w["output_tokens"])
+		images, errImages := parseDistribution(w["image_count"])
+		imageTokens, errImageTokens := parseDistribution(w["image_tokens"])
 		if err := cmp.Or(errInput, errOutput, errImages, errImageTokens); err != nil {
 			if problems := setting.All(err); len(problems) > 1 { // a wrong weight also makes the sum wrong
 				err = problems[0]
 			}
 			return fmt.Errorf("%s: window %d: %w", path, start, err)
 		}
-		c.media = c.media || hasAny.MatchString(w["audio_count"]+w["video_count"])
+		c.hasAudioOrVideo = c.hasAudioOrVideo || positiveValuePattern.MatchString(w["audio_count"]+w["video_count"])
 		if input != nil && output != nil {
-			c.lengths = append(c.lengths, lengths{float64(start), input, output, images, imageTokens})
+			c.lengths = append(c.lengths, lengthDistributions{float64(start), input, output, images, imageTokens})
 		}
 	}
 	return nil
 }
 
-// hasAny matches a distribution with a value above 0.
-var hasAny = regexp.MustCompile(`[{,] *[1-9]`)
+// positiveValuePattern matches a distribution with a value above 0.
+var positiveValuePattern = regexp.MustCompile(`[{,] *[1-9]`)
 
-// distribution reads a Python dictionary of lengths and probabilities; {} gives nil.
-func distribution(literal string) (*arrival.Empirical, error) {
+// parseDistribution reads a Python dictionary of lengths and probabilities; {} gives nil.
+func parseDistribution(literal string) (*arrival.Empirical, error) {
 	var values, weights []float64
 	for entry := range strings.FieldsFuncSeq(strings.Trim(literal, "{} "), func(r rune) bool { return r == ',' }) {
 		var value, weight float64

@@ -17,35 +17,35 @@ import (
 // New returns the requests of some clients, merged by time. Its report has notes only.
 func New(paths []string, seed uint64) (trace.Trace, error) {
 	var clients []*client
-	t := &tasks.Derived{}
-	sum := sha256.New()
-	total := 0
+	derived := &tasks.Derived{}
+	hash := sha256.New()
+	totalRequests := 0
 	for _, path := range paths {
-		c, err := readClient(path, sum)
+		c, err := readClient(path, hash)
 		if err != nil {
 			return nil, err
 		}
-		all, requests := len(c.windows), 0
-		c.windows = slices.DeleteFunc(c.windows, func(w window) bool { return w.requests() == 0 || c.lengths == nil })
+		numWindows, numRequests := len(c.windows), 0
+		c.windows = slices.DeleteFunc(c.windows, func(w rateWindow) bool { return w.numRequests() == 0 || c.lengths == nil })
 		for _, w := range c.windows {
-			requests += w.requests()
+			numRequests += w.numRequests()
 		}
-		note := fmt.Sprintf("%s: %d requests in %d windows of %d s, %d of them quiet", path, requests, all, windowSeconds, all-len(c.windows))
-		if c.media {
+		note := fmt.Sprintf("%s: %d requests in %d windows of %d s, %d of them quiet", path, numRequests, numWindows, windowSeconds, numWindows-len(c.windows))
+		if c.hasAudioOrVideo {
 			note += "; prompts have their text and images only, no audio or video"
 		}
 		clients = append(clients, c)
-		total = total + requests
-		t.Counts.Notes = append(t.Counts.Notes, note)
+		totalRequests = totalRequests + numRequests
+		derived.Counts.Notes = append(derived.Counts.Notes, note)
 	}
-	if total == 0 {
+	if totalRequests == 0 {
 		return nil, usererr.New("there are %w", trace.ErrNoRequests).
 			Because("no window has both a rate and lengths").
 			At(strings.Join(paths, ", "))
 	}
-	fmt.Fprint(sum, seed)
-	t.Head = trace.Header{Format: "servegen", Source: trace.Origin{Format: "servegen", Digest: fmt.Sprintf("sha256:%x", sum.Sum(nil))}}
-	t.Open = func() (trace.Source, error) {
+	fmt.Fprint(hash, seed)
+	derived.Head = trace.Header{Format: "servegen", Source: trace.Origin{Format: "servegen", Digest: fmt.Sprintf("sha256:%x", hash.Sum(nil))}}
+	derived.Open = func() (trace.Source, error) {
 		var sources []trace.Source
 		for i, c := range clients {
 			name := fmt.Sprintf("client%d", i+1)
@@ -53,37 +53,37 @@ func New(paths []string, seed uint64) (trace.Trace, error) {
 		}
 		return tasks.Merge(sources), nil
 	}
-	return t, nil
+	return derived, nil
 }
 
 // source draws each request's lengths from the latest window that has some, or the first.
-func (c *client) source(name string, r *arrival.Rand) trace.Source {
+func (c *client) source(name string, random *arrival.Rand) trace.Source {
 	windows := c.windows
 	lengths := c.lengths
 	count := 0
-	var times []float64
+	var arrivalsMs []float64
 	return tasks.Func(func() (*trace.Task, error) {
-		if len(times) == 0 {
+		if len(arrivalsMs) == 0 {
 			if len(windows) == 0 {
 				return nil, io.EOF
 			}
 			for len(lengths) > 1 && lengths[1].startS <= windows[0].startS {
 				lengths = lengths[1:]
 			}
-			times, windows = windows[0].arrivals(r), windows[1:]
+			arrivalsMs, windows = windows[0].drawArrivals(random), windows[1:]
 		}
 		count++
 		n := trace.Node{ID: fmt.Sprintf("%s:%d", name, count), Extends: -1,
-			InputTokens: arrival.Tokens(lengths[0].input.Draw(r)), OutputTokens: arrival.Tokens(lengths[0].output.Draw(r))}
-		lengths[0].addImages(&n, r)
-		t := &trace.Task{ID: n.ID, ReleaseMs: times[0], Nodes: []trace.Node{n}}
-		times = times[1:]
+			InputTokens: arrival.Tokens(lengths[0].input.Draw(random)), OutputTokens: arrival.Tokens(lengths[0].output.Draw(random))}
+		lengths[0].addImages(&n, random)
+		t := &trace.Task{ID: n.ID, ReleaseMs: arrivalsMs[0], Nodes: []trace.Node{n}}
+		arrivalsMs = arrivalsMs[1:]
 		return t, nil
 	})
 }
 
 // addImages draws the images of a call, whose tokens add to those of its text.
-func (l *lengths) addImages(n *trace.Node, r *arrival.Rand) {
+func (l *lengthDistributions) addImages(n *trace.Node, r *arrival.Rand) {
 	if l.images == nil || l.imageTokens == nil {
 		return
 	}
@@ -98,14 +98,14 @@ func (l *lengths) addImages(n *trace.Node, r *arrival.Rand) {
 	}
 }
 
-// arrivals draws gaps of the window's shape and stretches them to fill it, so that the
+// drawArrivals draws gaps of the window's shape and stretches them to fill it, so that the
 // window has exactly its recorded rate.
-func (w window) arrivals(r *arrival.Rand) []float64 {
+func (w rateWindow) drawArrivals(r *arrival.Rand) []float64 {
 	gap := r.Gamma
-	if w.weibull {
+	if w.isWeibull {
 		gap = r.Weibull
 	}
-	times, total := make([]float64, w.requests()+1), 0.0
+	times, total := make([]float64, w.numRequests()+1), 0.0
 	for i := range times {
 		total += min(max(gap(w.shape), 1e-200), 1e200)
 		times[i] = total
@@ -113,5 +113,5 @@ func (w window) arrivals(r *arrival.Rand) []float64 {
 	for i, t := range times {
 		times[i] = arrival.Micros(1000 * (w.startS + float64(t/total*windowSeconds)))
 	}
-	return times[:w.requests()]
+	return times[:w.numRequests()]
 }

@@ -86,11 +86,11 @@ func checkFigures(t *testing.T, dir, figures string) {
 func (c *client) figures() map[string]float64 {
 	f := map[string]float64{"windows": float64(len(c.windows)), "window_s": windowSeconds}
 	for _, w := range c.windows {
-		switch f["expected_requests"] += float64(w.requests()); {
+		switch f["expected_requests"] += float64(w.numRequests()); {
 		case w.rate == 0:
 			f["quiet_windows"]++
 			f["arrivals.none"]++
-		case w.weibull:
+		case w.isWeibull:
 			f["arrivals.Weibull"]++
 		default:
 			f["arrivals.Gamma"]++
@@ -111,7 +111,7 @@ func FuzzClient(f *testing.F) {
 		}
 		for _, w := range c.windows {
 			w.rate = min(w.rate, 0.1)
-			if times := w.arrivals(arrival.NewRand(1, "")); !slices.IsSorted(times) || slices.ContainsFunc(times, math.IsNaN) {
+			if times := w.drawArrivals(arrival.NewRand(1, "")); !slices.IsSorted(times) || slices.ContainsFunc(times, math.IsNaN) {
 				t.Errorf("%+v: arrivals %v", w, times)
 			}
 		}

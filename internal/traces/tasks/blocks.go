@@ -14,20 +14,20 @@ type Blocks struct {
 	// WithOutput appends the output of a call to its prompt, if its token ids are known.
 	WithOutput bool
 
-	words   [][]uint64 // by node, while a later node extends it
-	lastUse []int
-	spare   []uint64
+	hashesByNode [][]uint64 // by node, while a later node extends it
+	lastChild    []int
+	scratch      []uint64
 }
 
 // Of yields the index and the blocks of each call; they are valid until the next call. A
 // last, partial block counts only if the trace has an id for it.
 func (b *Blocks) Of(t *trace.Task) iter.Seq2[int, []uint64] {
 	return func(yield func(int, []uint64) bool) {
-		b.words = append(b.words[:0], make([][]uint64, len(t.Nodes))...)
-		b.lastUse = append(b.lastUse[:0], make([]int, len(t.Nodes))...)
+		b.hashesByNode = append(b.hashesByNode[:0], make([][]uint64, len(t.Nodes))...)
+		b.lastChild = append(b.lastChild[:0], make([]int, len(t.Nodes))...)
 		for i := range t.Nodes {
 			if n := &t.Nodes[i]; n.Keep > 0 {
-				b.lastUse[n.Extends] = i
+				b.lastChild[n.Extends] = i
 			}
 		}
 		for i := range t.Nodes {
@@ -39,12 +39,12 @@ func (b *Blocks) Of(t *trace.Task) iter.Seq2[int, []uint64] {
 			if b.WithOutput && s != nil && n.Output != nil && n.Output.Leaf().Tokens != nil {
 				s = s.Extend(s.Len(), n.Output)
 			}
-			words := b.complete(b.kept(t, i), s)
-			b.spare = words
-			if b.lastUse[i] > 0 {
-				b.words[i], b.spare = words, nil
+			hashes := b.appendMissing(b.inheritedBlocks(t, i), s)
+			b.scratch = hashes
+			if b.lastChild[i] > 0 {
+				b.hashesByNode[i], b.scratch = hashes, nil
 			}
-			if !yield(i, words) {
+			if !yield(i, hashes) {
 				return
 			}
 		}
@@ -53,51 +53,51 @@ func (b *Blocks) Of(t *trace.Task) iter.Seq2[int, []uint64] {
 
 // OfPrompt returns the blocks of a single prompt, valid until the next call.
 func (b *Blocks) OfPrompt(s *token.Seq) []uint64 {
-	b.spare = b.complete(b.spare[:0], s)
-	return b.spare
+	b.scratch = b.appendMissing(b.scratch[:0], s)
+	return b.scratch
 }
 
-// kept returns the blocks that node i keeps of the prompt that it extends.
-func (b *Blocks) kept(t *trace.Task, i int) []uint64 {
+// inheritedBlocks returns the blocks that node i keeps of the prompt that it extends.
+func (b *Blocks) inheritedBlocks(t *trace.Task, i int) []uint64 {
 	n := &t.Nodes[i]
 	if n.Keep == 0 || n.Input == nil {
-		return b.spare[:0]
+		return b.scratch[:0]
 	}
-	words := b.words[n.Extends]
-	words = words[:min(len(words), int(min(n.Keep, t.Nodes[n.Extends].InputTokens))/b.Size)]
-	if b.lastUse[n.Extends] > i {
-		return append(b.spare[:0], words...)
+	hashes := b.hashesByNode[n.Extends]
+	hashes = hashes[:min(len(hashes), int(min(n.Keep, t.Nodes[n.Extends].InputTokens))/b.Size)]
+	if b.lastChild[n.Extends] > i {
+		return append(b.scratch[:0], hashes...)
 	}
-	b.words[n.Extends] = nil
-	return words
+	b.hashesByNode[n.Extends] = nil
+	return hashes
 }
 
-// complete appends the blocks of s that words does not have yet.
-func (b *Blocks) complete(words []uint64, s *token.Seq) []uint64 {
+// appendMissing appends the blocks of s that words does not have yet.
+func (b *Blocks) appendMissing(hashes []uint64, s *token.Seq) []uint64 {
 	if s == nil {
-		return words
+		return hashes
 	}
 	start := 0 // first position of the leaf that the known blocks end in
 	for p := s; p != nil; {
 		p, start = p.Parent()
-		if start <= len(words)*b.Size {
+		if start <= len(hashes)*b.Size {
 			break
 		}
 	}
 	first := start / b.Size
 	if start == 0 {
-		words = s.Words(words[:0], b.Size)
+		hashes = s.Words(hashes[:0], b.Size)
 	} else {
 		rest := token.Stream(1, start%b.Size) // stands in for the beginning of a known block
 		for _, l := range Pieces(nil, s, start) {
 			rest = rest.Extend(rest.Len(), Seq(l))
 		}
-		words = append(words, rest.Words(nil, b.Size)[len(words)-first:]...)
+		hashes = append(hashes, rest.Words(nil, b.Size)[len(hashes)-first:]...)
 	}
 	if l := s.Leaf(); l.BlockSize == b.Size && l.Length%b.Size > 0 && (s.Len()-l.Length)%b.Size == 0 {
-		words = token.Blocks(l.BlockIDs[len(l.BlockIDs)-1:], b.Size, b.Size, l.Scope).Words(words, b.Size)
+		hashes = token.Blocks(l.BlockIDs[len(l.BlockIDs)-1:], b.Size, b.Size, l.Scope).Words(hashes, b.Size)
 	}
-	return words
+	return hashes
 }
 
 // Seq returns the sequence that consists of one leaf.

@@ -22,14 +22,14 @@ func Schedule(t *trace.Task, delays bool) []Interval { return ScheduleAt(t, dela
 
 // ScheduleAt is [Schedule] in which a call without a recorded duration takes tpotMs per output token.
 func ScheduleAt(t *trace.Task, delays bool, tpotMs float64) []Interval {
-	all := make([]Interval, len(t.Nodes))
+	intervals := make([]Interval, len(t.Nodes))
 	for i := range t.Nodes {
 		n, startMs := &t.Nodes[i], 0.0
 		if delays {
 			startMs = n.NotBeforeMs
 		}
 		for _, e := range n.After {
-			from := all[e.From]
+			from := intervals[e.From]
 			ms := from.EndMs
 			if e.Trigger != trace.Completion { // a dispatch is output position 0
 				ms = from.StartMs + (from.EndMs-from.StartMs)*float64(e.AtOutput)/float64(max(1, t.Nodes[e.From].OutputTokens))
@@ -43,7 +43,7 @@ func ScheduleAt(t *trace.Task, delays bool, tpotMs float64) []Interval {
 		if !known {
 			ms = float64(tpotMs * float64(n.OutputTokens))
 		}
-		all[i] = Interval{startMs, startMs + ms}
+		intervals[i] = Interval{startMs, startMs + ms}
 	}
-	return all
+	return intervals
 }

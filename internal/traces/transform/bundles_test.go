@@ -19,22 +19,22 @@ func cycleOf(t *testing.T, log trace.Trace) *Cycle {
 func TestACacheIsWarmWhenItIsFullOrNearlyAllReuseIsInReach(t *testing.T) {
 	// The last prompt repeats the first, three calls earlier. So 4 × 6 of the tokens of four calls are new.
 	c := cycleOf(t, blockTrace(4, []uint64{1, 2}, []uint64{3, 4}, []uint64{5, 6}, []uint64{1, 2}))
-	expect.Same(t, "new tokens of a call, and the reach", fmt.Sprint(c.unseen, c.reach), "6 3")
+	expect.Same(t, "new tokens of a call, and the reach", fmt.Sprint(c.meanNewTokens, c.reuseDistance), "6 3")
 	expect.Same(t, "calls", []int{c.Warming(6), c.Warming(7), c.Warming(999)}, []int{1, 2, 3})
 	expect.Same(t, "content stays", c.pool.tasks[0].Nodes[0].Input != nil, true)
 
 	c = cycleOf(t, blockTrace(4, []uint64{1}, []uint64{2}))
-	expect.Same(t, "without reuse it is dropped", fmt.Sprint(c.reach, c.pool.tasks[0].Nodes[0].Input == nil), "0 true")
+	expect.Same(t, "without reuse it is dropped", fmt.Sprint(c.reuseDistance, c.pool.tasks[0].Nodes[0].Input == nil), "0 true")
 }
 
 func TestAConversationJoinsTheOneFromWhichItHasOverHalfOfItsPrompt(t *testing.T) {
 	for _, c := range []struct{ calls, reused, bundles int }{{2, 5, 2}, {2, 6, 1}, {32, 6, 1}, {33, 6, 2}} { // of 10 tokens
-		cycle := &Cycle{pool: poolOf(t, traceOf(evenly(c.calls)...)), reach: 1}
-		reuses := make([]reuse, c.calls)
+		cycle := &Cycle{pool: poolOf(t, traceOf(evenly(c.calls)...)), reuseDistance: 1}
+		reuses := make([]promptReuse, c.calls)
 		for i := range reuses[1:] {
-			reuses[i+1] = reuse{c.reused, i}
+			reuses[i+1] = promptReuse{c.reused, i}
 		}
-		expect.Same(t, c, len(cycle.bundles(reuses, make([]demand, c.calls))), c.bundles)
+		expect.Same(t, c, len(cycle.bundleCalls(reuses, make([]demandVector, c.calls))), c.bundles)
 	}
 }
 
@@ -79,12 +79,12 @@ func TestTheWarmUpPrecedesTheSameMeasuredCalls(t *testing.T) {
 func TestSlotsHaveWrittenSharesThatFollowTheRootOfTwo(t *testing.T) {
 	all := evenly(1)
 	all[0].Nodes[0].OutputTokens = 100
-	expect.Same(t, "of 1.41, 2.82 and 4.24", cycleOf(t, traceOf(all...)).underWay(3, 0, 1), []begunCall{{0, 41}, {0, 82}, {0, 24}})
+	expect.Same(t, "of 1.41, 2.82 and 4.24", cycleOf(t, traceOf(all...)).inFlightCalls(3, 0, 1), []inFlightCall{{0, 41}, {0, 82}, {0, 24}})
 }
 
-func bundlesOf(deviations ...float64) (all []*bundle) {
+func bundlesOf(deviations ...float64) (all []*taskBundle) {
 	for _, d := range deviations {
-		all = append(all, &bundle{deviation: demand{d}})
+		all = append(all, &taskBundle{deviation: demandVector{d}})
 	}
 	return all
 }
@@ -92,18 +92,18 @@ func bundlesOf(deviations ...float64) (all []*bundle) {
 func TestASampleExchangesMembersUntilItsDeviationsCancel(t *testing.T) {
 	for size, deviations := range map[int][]float64{1: {5, -9, 0, 4}, 2: {11, -7, 3, -3, -9, 5}} {
 		sum := 0.0
-		kept := likestBundles(bundlesOf(deviations...), size)
+		kept := mostTypicalBundles(bundlesOf(deviations...), size)
 		for _, b := range kept {
 			sum += b.deviation[0]
 		}
 		expect.Same(t, "members and their sum", fmt.Sprint(len(kept), sum), fmt.Sprint(size, 0))
 	}
-	expect.Same(t, "of equal stretches the first", likest([]demand{{0}, {1}, {0}, {1}}, 2), 0)
-	expect.Same(t, "attention grows with products", demandOf(3, 2, 5), demand{3, 2, 5, 9, 15})
+	expect.Same(t, "of equal stretches the first", mostTypicalRange([]demandVector{{0}, {1}, {0}, {1}}, 2), 0)
+	expect.Same(t, "attention grows with products", demandOf(3, 2, 5), demandVector{3, 2, 5, 9, 15})
 
-	calls := []demand{{1}, {3}}
-	deviations(calls)
-	expect.Same(t, "what no call has does not deviate", calls, []demand{{-0.5}, {0.5}})
+	calls := []demandVector{{1}, {3}}
+	convertToDeviations(calls)
+	expect.Same(t, "what no call has does not deviate", calls, []demandVector{{-0.5}, {0.5}})
 }
 
 func TestATraceOfTwiceTheSampleStaysWhole(t *testing.T) {

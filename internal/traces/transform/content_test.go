@@ -17,9 +17,9 @@ import (
 )
 
 func TestACallOpensWithItsOwnOrAnEarlierCallsPreamble(t *testing.T) {
-	earlier := map[string]opening{"a": {system: `["old"]`, tools: "[7]", bytes: 99}}
+	earlier := map[string]callOpening{"a": {system: `["old"]`, tools: "[7]", totalBytes: 99}}
 	const developer = `{"role":"developer"}`
-	for messages, want := range map[string]opening{
+	for messages, want := range map[string]callOpening{
 		`{"system":["s"],"tools":[1],"messages":[22]}`:              {`["s"]`, "[1]", 5 + 3 + 4},
 		`{"extends":"a","keep":1,"messages":[22]}`:                  {`["old"]`, "[7]", 0},
 		`{"extends":"a","previous":"a","messages":[22]}`:            {`["old"]`, "[7]", 0},
@@ -33,16 +33,16 @@ func TestACallOpensWithItsOwnOrAnEarlierCallsPreamble(t *testing.T) {
 }
 
 func TestAPreambleIsSizedByTheCallInWhichItWeighsMost(t *testing.T) {
-	p := &preamble{system: "ssssss", tools: "tt", most: math.MaxInt}
+	p := &preamble{system: "ssssss", tools: "tt", maxTokens: math.MaxInt}
 	for _, c := range []struct {
 		input       int32
 		bytes, want int
 	}{{1000, 80, 100}, {400, 16, 200}, {900, 16, 200}, {158, 0, 158 - 8}, {5, 0, 0}} {
-		p.see(&trace.Node{InputTokens: c.input}, opening{p.system, p.tools, c.bytes})
-		expect.Same(t, c, p.whole(), c.want)
+		p.refineEstimate(&trace.Node{InputTokens: c.input}, callOpening{p.system, p.tools, c.bytes})
+		expect.Same(t, c, p.totalTokens(), c.want)
 	}
-	p.most, p.common = 999, 2
-	expect.Same(t, "a quarter of its bytes is common", p.length(), 50)
+	p.maxTokens, p.commonBytes = 999, 2
+	expect.Same(t, "a quarter of its bytes is common", p.commonTokens(), 50)
 	expect.Same(t, "its content", p.content().Len(), 200)
 
 	for want, other := range map[int]*preamble{7: {system: "ssssss", tools: "tx"}, 8: {system: "ssssss", tools: "ttt"}, 5: {system: "sssss", tools: "tt"}} {
@@ -66,7 +66,7 @@ func TestCopiesKeepWhatAPreambleHasInCommonWithItsNearestNeighbours(t *testing.T
 	p := poolOf(t, traceOf(all...))
 	var kept []int
 	for _, task := range p.tasks {
-		kept = append(kept, p.shared[task][0])
+		kept = append(kept, p.sharedLengths[task][0])
 	}
 	expect.Same(t, "tokens", kept, []int{500, 700, 700, 1000, 1000})
 
@@ -87,7 +87,7 @@ func TestSharedBlocksStandIfTheyAreNineTenthsOfTheEstimate(t *testing.T) {
 			all = append(all, briefed(fmt.Sprint(user), "same", token.Blocks(ids, 100, 1008, 0)))
 		}
 		p := poolOf(t, trace.Of(trace.Header{Depth: trace.Blocks, BlockSize: 100}, all...))
-		expect.Same(t, blocks, p.shared[p.tasks[0]][0], want)
+		expect.Same(t, blocks, p.sharedLengths[p.tasks[0]][0], want)
 	}
 }
 
@@ -148,7 +148,7 @@ func TestAMixRenamesWhatLooksRenamedAndTheKeysOfExperts(t *testing.T) {
 }
 
 func TestSmallerBlocksShareWhatTheLargerOnesDid(t *testing.T) {
-	m := &mixture{}
+	m := &mixedTrace{}
 	m.Head.BlockSize = 2
 	idsOf := func(name string, file int, ids ...uint64) []uint64 {
 		n := &trace.Node{ID: name, InputTokens: 11, Input: token.Blocks(ids, 4, 8, 0).Extend(8, trace.PrivatePrompt(name, 3))}
@@ -177,22 +177,22 @@ func TestLengthsMoveByTheirStandardErrorAndFitTheContext(t *testing.T) {
 
 func TestAPromptIsContinuedBetweenTenSecondsAndAMinuteLater(t *testing.T) {
 	for atMs, want := range map[float64]int{10_000: 0, 10_001: 64, 59_999: 64, 60_000: 0} {
-		c := &continuer{young: []sentPrompt{{token.Stream(1, 64), 0}}}
-		expect.Same(t, atMs, c.take(65, atMs).Len(), want)
+		c := &promptLinker{tooRecent: []sentPrompt{{token.Stream(1, 64), 0}}}
+		expect.Same(t, atMs, c.takePredecessor(65, atMs).Len(), want)
 	}
-	c := &continuer{young: []sentPrompt{{token.Stream(1, 64), 0}, {token.Stream(2, 64), 1}}}
-	expect.Same(t, "as long is not shorter", c.take(64, 20_000).Len(), 0)
-	expect.Same(t, "of two alike, the later", c.take(65, 20_000).Leaf().Stream, 2)
+	c := &promptLinker{tooRecent: []sentPrompt{{token.Stream(1, 64), 0}, {token.Stream(2, 64), 1}}}
+	expect.Same(t, "as long is not shorter", c.takePredecessor(64, 20_000).Len(), 0)
+	expect.Same(t, "of two alike, the later", c.takePredecessor(65, 20_000).Leaf().Stream, 2)
 
 	task := logOf(20_000)[0]
 	task.Nodes[0].InputTokens = 64 + 128
-	c.fill(task)
+	c.fillPrompt(task)
 	expect.Same(t, "new ids", task.Nodes[0].Input.Leaf().BlockIDs, []uint64{1, 2})
 }
 
 func TestAPromptAddsToTheLongestContextThatFitsIntoIt(t *testing.T) {
 	calls := []timedCall{{0, 5, 10}, {1, 9, 30}, {10, 10, 50}, {11, 35, 99}, {12, 29, 99}}
-	expect.Same(t, "within 10 ms", leastAdded(calls, 10), []int{math.MaxInt, math.MaxInt, 0, 5, math.MaxInt})
+	expect.Same(t, "within 10 ms", minAddedTokens(calls, 10), []int{math.MaxInt, math.MaxInt, 0, 5, math.MaxInt})
 
 	// Each of n equal second turns votes for conversations, so the lead is √n standard errors.
 	for n, want := range map[int]bool{9: false, 10: true} {
@@ -231,7 +231,7 @@ func TestADeeperPromptKeepsOnlyTheIDsThatItsTokensNeed(t *testing.T) {
 func TestADifferenceShowsAValueOfAnotherKindWholeAndCutsALongOne(t *testing.T) {
 	long := `"` + strings.Repeat("x", 46) + `"`
 	for _, c := range [][3]string{{`{"a":1}`, "[1]", `[{   {"a":1} [1]}]`}, {"[1]", "1", "[{   [1] 1}]"}, {long, "1", "[{   " + long + " 1}]"}} {
-		expect.Same(t, c[0], changes("", gjson.Parse(c[0]), gjson.Parse(c[1])), c[2])
+		expect.Same(t, c[0], diffJSON("", gjson.Parse(c[0]), gjson.Parse(c[1])), c[2])
 	}
 }
 

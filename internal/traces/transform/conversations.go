@@ -8,94 +8,94 @@ import (
 // Limits of the inference of conversations from prompts.
 const (
 	// A prefix after which this many prompts go their own way is common, like a system prompt.
-	commonForks = 4
+	minCommonForks = 4
 	// A block that at most this many prompts have used is private to one conversation.
-	privateUses = 8
+	maxPrivateUses = 8
 )
 
 // conversation holds the indices of tasks that are copied or dropped together, in order of release.
 type conversation []int
 
-// conversations groups the tasks, in order of their first release. From then on a copy keeps only the
+// groupConversations groups the tasks, in order of their first release. From then on a copy keeps only the
 // content that its conversation shares with others.
 //
 // Single calls belong together if they name one session, or else if their prompts continue each
 // other. Any other task is a conversation by itself.
-func (p *Pool) conversations() (all []conversation) {
-	if p.grouped != nil {
-		return p.grouped
+func (p *Pool) groupConversations() (conversations []conversation) {
+	if p.cachedConversations != nil {
+		return p.cachedConversations
 	}
-	previous := p.continued()
-	latest := map[string]int{} // task by session
+	previous := p.findPredecessors()
+	lastTaskBySession := map[string]int{} // task by session
 	for i, t := range p.tasks {
 		if session := t.Nodes[0].Session; len(t.Nodes) == 1 && session != "" {
-			before, ok := latest[session]
+			lastTask, ok := lastTaskBySession[session]
 			if ok {
-				previous[i] = before
+				previous[i] = lastTask
 			}
-			latest[session] = i
+			lastTaskBySession[session] = i
 		}
 		if previous[i] == i {
-			p.group[i], all = len(all), append(all, nil)
+			p.conversationByTask[i], conversations = len(conversations), append(conversations, nil)
 		} else {
-			p.group[i] = p.group[previous[i]]
+			p.conversationByTask[i] = p.conversationByTask[previous[i]]
 		}
-		all[p.group[i]] = append(all[p.group[i]], i)
+		conversations[p.conversationByTask[i]] = append(conversations[p.conversationByTask[i]], i)
 	}
-	if len(all) < len(p.tasks) {
-		p.findShared()
-		p.vocabularies = map[int][]uint32{}
-		for g, c := range all {
+	if len(conversations) < len(p.tasks) {
+		p.findSharedPrefixes()
+		p.vocabularyByConversation = map[int][]uint32{}
+		for g, c := range conversations {
 			if len(c) > 1 {
-				p.vocabularies[g] = p.vocabularyOf(c)
+				p.vocabularyByConversation[g] = p.conversationVocabulary(c)
 			}
 		}
 	}
-	return all
+	return conversations
 }
 
-// fork is the place where a prompt leaves the earlier ones: a depth in blocks, on the path of the
+// forkPoint is the place where a prompt leaves the earlier ones: a depth in blocks, on the path of the
 // task that got there first.
-type fork struct{ first, depth int }
+type forkPoint struct{ firstTask, depth int }
 
-// continued returns for each task the earlier one that it continues, or its own index. The candidate
+// findPredecessors returns for each task the earlier one that it continues, or its own index. The candidate
 // is the last to have used the deepest known block of its prompt. It counts unless the prompts part
 // after a common prefix, or merely share a much used one.
-func (p *Pool) continued() []int {
+func (p *Pool) findPredecessors() []int {
 	type users struct{ first, last, count int }
 	var trie tasks.Trie[users]
 	previous := make([]int, len(p.tasks))
-	lengths := make([]int, len(p.tasks))
-	forks := make([]fork, len(p.tasks))
-	strangers := map[fork]int{} // prompts that leave there and are no longer than the one before
+	numBlocks := make([]int, len(p.tasks))
+	forks := make([]forkPoint, len(p.tasks))
+	numUnrelated := map[forkPoint]int{} // prompts that leave there and are no longer than the one before
 	for i, t := range p.tasks {
 		previous[i] = i
 		n := &t.Nodes[0]
-		if p.blocks == nil || len(t.Nodes) > 1 || n.Kind != trace.LLM {
+		if p.blockHasher == nil || len(t.Nodes) > 1 || n.Kind != trace.LLM {
 			continue
 		}
-		words := p.blocks.OfPrompt(n.Input)
+		hashes := p.blockHasher.OfPrompt(n.Input)
 		var deepest users
-		known := trie.Add(words, users{i, i, 1}, func(_ int, u *users) {
+		numMatched := trie.Add(hashes, users{i, i, 1}, func(_ int, u *users) {
 			deepest = *u
 			u.last, u.count = i, u.count+1
 		})
-		lengths[i] = len(words)
-		if known == 0 {
+		numBlocks[i] = len(hashes)
+		if numMatched == 0 {
 			continue
 		}
-		before := &p.tasks[deepest.last].Nodes[0]
-		grows := n.InputTokens > before.InputTokens && 2*known >= lengths[deepest.last]
-		forks[i] = fork{deepest.first, known}
+		candidate := &p.tasks[deepest.last].Nodes[0]
+		grows := n.InputTokens > candidate.InputTokens && 2*numMatched >= numBlocks[deepest.last]
+		forks[i] = forkPoint{deepest.first, numMatched}
 		if !grows {
-			strangers[forks[i]]++
+			numUnrelated[forks[i]]++
 		}
-		if n.Session == "" && (grows || deepest.count <= privateUses) {
+		if n.Session == "" && (grows || deepest.count <= maxPrivateUses) {
 			previous[i] = deepest.last
 		}
 	}
 	for i, f := range forks {
-		if strangers[f] >= commonForks {
+		if numUnrelated[f] >= minCommonForks {
 			previous[i] = i
 		}
 	}

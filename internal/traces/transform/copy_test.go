@@ -42,7 +42,7 @@ func TestCallsFormAConversationIfTheyContinueWhatFewHaveUsed(t *testing.T) {
 		"a longer one with little of the last":  {append(growing(9), []uint64{1, 91, 92, 93, 94, 95, 96, 97, 98, 99, 100}), 2},
 		"exactly half of a much used prompt":    {append(append(growing(10), growing(20)[10:]...), append(growing(10)[9], slices.Repeat([]uint64{99}, 11)...)), 1},
 	} {
-		expect.Same(t, name, len(poolOf(t, blockTrace(4, c.prompts...)).conversations()), c.want)
+		expect.Same(t, name, len(poolOf(t, blockTrace(4, c.prompts...)).groupConversations()), c.want)
 	}
 }
 
@@ -63,7 +63,7 @@ func TestSessionsJoinOnlySingleCallsAndOverruleTheirPrompts(t *testing.T) {
 		all[i].Nodes[0].Session = session
 	}
 	all[3].Nodes = append(all[3].Nodes, trace.Node{ID: "tool", Kind: trace.Tool, Extends: -1})
-	expect.Same(t, "conversations", poolOf(t, trace.Of(log.Header(), all...)).conversations(), "[[0 2 4] [1] [3]]")
+	expect.Same(t, "conversations", poolOf(t, trace.Of(log.Header(), all...)).groupConversations(), "[[0 2 4] [1] [3]]")
 }
 
 func TestACopyChangesTheFirstTokenThatItsConversationOwns(t *testing.T) {
@@ -73,22 +73,24 @@ func TestACopyChangesTheFirstTokenThatItsConversationOwns(t *testing.T) {
 	}
 	p, err := LoadForCopies(trace.Of(trace.Header{Depth: trace.Tokens}, all...))
 	expect.NoError(t, err)
-	tokens := func(task, number int) []uint32 { return p.fresh(task, p.mark, number).Nodes[0].Input.Leaf().Tokens }
+	tokens := func(task, number int) []uint32 {
+		return p.copyTask(task, p.copyMark, number).Nodes[0].Input.Leaf().Tokens
+	}
 	// The first conversation has the ids 1, 2, 7 and 9, so its fourth copy moves on by three of them.
 	expect.Same(t, "both turns alike", fmt.Sprint(tokens(0, 4), tokens(1, 4), tokens(2, 2)), "[7 9 2] [7 9 2 9] [7 7]")
 
 	ids := []uint32{0, 1, 2}
-	expect.Same(t, "5 is 2 and a carry", stamp([]uint32{0, 0, 0}, 1, 5, ids), []uint32{0, 2, 1})
-	expect.Same(t, "a carry from the piece before", stamp([]uint32{0, 0}, -1, 5, ids), []uint32{1, 0})
-	expect.Same(t, "beyond the piece", stamp([]uint32{0}, 1, 5, ids), []uint32{0})
+	expect.Same(t, "5 is 2 and a carry", stampCopyNumber([]uint32{0, 0, 0}, 1, 5, ids), []uint32{0, 2, 1})
+	expect.Same(t, "a carry from the piece before", stampCopyNumber([]uint32{0, 0}, -1, 5, ids), []uint32{1, 0})
+	expect.Same(t, "beyond the piece", stampCopyNumber([]uint32{0}, 1, 5, ids), []uint32{0})
 	expect.Same(t, "one id gets a partner", vocabulary(&trace.Task{Nodes: []trace.Node{{Input: token.IDs([]uint32{5, 5})}}}), []uint32{4, 5})
 }
 
 func TestRoundsAreNumberedAndDrawsKeepTheirOrder(t *testing.T) {
 	p := poolOf(t, traceOf(logOf(10, 10)...))
 	expect.Same(t, "names", []string{p.Repeated(1).ID, p.Repeated(2).ID, p.Repeated(5).ID}, []string{"r1", "r0" + tasks.RoundMark + "2", "r1" + tasks.RoundMark + "3"})
-	draws := p.draw(p.draw(p.draw(nil, conversation{1}, 1, 0), conversation{0}, 1, 0), conversation{0}, 2, -5)
-	expect.Same(t, "by release, then as drawn", releases(drained(p.source(draws), nil)), "[r0~2@5 r1@10 r0@10]")
+	draws := p.appendCopies(p.appendCopies(p.appendCopies(nil, conversation{1}, 1, 0), conversation{0}, 1, 0), conversation{0}, 2, -5)
+	expect.Same(t, "by release, then as drawn", releases(drained(p.sourceOf(draws), nil)), "[r0~2@5 r1@10 r0@10]")
 }
 
 func TestACopyCostsItsNodesAndItsIDs(t *testing.T) {
@@ -99,19 +101,19 @@ func TestACopyCostsItsNodesAndItsIDs(t *testing.T) {
 
 	shared, err := LoadForRounds(Pooled(traceOf(logOf(0, 1)...)), nil)
 	expect.NoError(t, err)
-	expect.Same(t, "whole rounds within 128 MiB", len(shared.repeated), 2*((128<<20)/1200))
+	expect.Same(t, "whole rounds within 128 MiB", len(shared.cachedRounds), 2*((128<<20)/1200))
 	own, err := LoadForRounds(traceOf(logOf(0, 1)...), nil)
 	expect.NoError(t, err)
-	expect.Same(t, "a single run keeps none", len(own.repeated), 0)
+	expect.Same(t, "a single run keeps none", len(own.cachedRounds), 0)
 }
 
 func TestAReportCountsTheCallsOfEveryCopy(t *testing.T) {
 	task := &trace.Task{Nodes: []trace.Node{
 		{InputTokens: 10, OutputTokens: 4, Details: &trace.Details{Class: "a", Images: 1}}, {InputTokens: 1, Details: &trace.Details{}}, {Kind: trace.Tool}}}
 	var r trace.Report
-	count(&r, task, 0)
+	addToReport(&r, task, 0)
 	expect.Same(t, "no copy, no class", r.Classes == nil, true)
-	count(&r, task, 3)
+	addToReport(&r, task, 3)
 	expect.Same(t, "three", fmt.Sprint(r.Tasks, r.Calls, r.InputTokens, r.OutputTokens, r.ImageCalls, r.Classes), "3 6 33 12 3 map[a:3]")
 
 	for want, log := range map[string]trace.Trace{"4 4 0": traceOf(logOf(math.NaN(), math.NaN())...), "4 2 7": traceOf(logOf(math.NaN(), 7)...)} {
@@ -148,7 +150,7 @@ func TestAFactorIsAboveZeroAndKeepsSomeTasksButNotTooMany(t *testing.T) {
 	all := evenly(3)
 	all[1].Nodes[0].OutputTokens = 9
 	all[2].Nodes[0].InputTokens = 15
-	expect.Same(t, "ranks of 12, 19 and 17 tokens", (&Pool{tasks: all}).ranks([]conversation{{0}, {1}, {2}}), []int{2, 0, 1})
+	expect.Same(t, "ranks of 12, 19 and 17 tokens", (&Pool{tasks: all}).ranksByTokens([]conversation{{0}, {1}, {2}}), []int{2, 0, 1})
 }
 
 func TestInterleavedCopiesAreRotatedByTheGoldenRatio(t *testing.T) {
@@ -170,7 +172,7 @@ func TestInterleavedCopiesAreRotatedByTheGoldenRatio(t *testing.T) {
 		all := evenly(c.tasks + 500)[500:]
 		s, err := poolOf(t, traceOf(all...)).Interleave(2, 1, c.keepsDrift)
 		expect.NoError(t, err)
-		expect.Same(t, c, len(s.stretches), c.stretches)
+		expect.Same(t, c, len(s.periods), c.stretches)
 	}
 }
 
@@ -178,10 +180,10 @@ func TestARotatedConversationStillEndsWithinTheSpan(t *testing.T) {
 	s := &Scaled{pool: &Pool{tasks: logOf(110, 160)}, endMs: 200}
 	both, in := conversation{0, 1}, &steadyPeriod{fromMs: 100, toMs: 200}
 	// It lasts 50 ms, so it may start from 100 to 150.
-	expect.Same(t, "turns of 0.5 and 0.9", []float64{s.shift(in, both, 0.5), s.shift(in, both, 0.9)}, []float64{25, -5})
-	expect.Same(t, "a single call in a shorter stretch", s.shift(&steadyPeriod{fromMs: 100, toMs: 140}, both[:1], 0.5), 20)
+	expect.Same(t, "turns of 0.5 and 0.9", []float64{s.shiftMs(in, both, 0.5), s.shiftMs(in, both, 0.9)}, []float64{25, -5})
+	expect.Same(t, "a single call in a shorter stretch", s.shiftMs(&steadyPeriod{fromMs: 100, toMs: 140}, both[:1], 0.5), 20)
 	s.endMs = 150
-	expect.Same(t, "no room", s.shift(in, both, 0.5), 0)
+	expect.Same(t, "no room", s.shiftMs(in, both, 0.5), 0)
 }
 
 func TestCopiesOfATaskWithinAStretchComeInOrder(t *testing.T) {
@@ -189,12 +191,12 @@ func TestCopiesOfATaskWithinAStretchComeInOrder(t *testing.T) {
 	s, err := p.Scale(1, 1, 0)
 	expect.NoError(t, err)
 	expect.Same(t, "originals stay", releases(drained(s.Source(), nil)), "[r0@0 r1@0 r2@5000 r3@5000]")
-	l := p.timeline(p.conversations(), 2000)
-	expect.Same(t, "a block without starts has no stretch", len(l.stretches(p, p.conversations())), 2)
+	l := p.newTimeline(p.groupConversations(), 2000)
+	expect.Same(t, "a block without starts has no stretch", len(l.steadyPeriods(p, p.groupConversations())), 2)
 
-	atMs, _ := steadyPeriod{toMs: 4000}.cut([]float64{0, 100, 3000, 3900})
+	atMs, _ := steadyPeriod{toMs: 4000}.findCut([]float64{0, 100, 3000, 3900})
 	expect.Same(t, "the largest gap, 2/4 − 1/40", atMs, 100.001)
-	_, uneven := steadyPeriod{toMs: 4000}.cut([]float64{4000, 4000, 4000, 4000})
+	_, uneven := steadyPeriod{toMs: 4000}.findCut([]float64{4000, 4000, 4000, 4000})
 	expect.Same(t, "no cut on its end", uneven, false)
 	expect.Same(t, "both halves", steadyPeriod{0, 10_000, 0, 9}.divide([]float64{0, 1, 2, 3, 4, 5, 6, 7, 9000}, nil), "[{0 7.001 0 8} {7.001 10000 8 9}]")
 }
@@ -202,10 +204,10 @@ func TestCopiesOfATaskWithinAStretchComeInOrder(t *testing.T) {
 func TestATimelineHasABlockForTenTasksUpToTwenty(t *testing.T) {
 	for n, want := range map[int]int{29: 2, 30: 3, 300: 20} {
 		p := poolOf(t, traceOf(evenly(n)...))
-		expect.Same(t, n, len(p.timeline(p.conversations(), 0).blocks), want)
+		expect.Same(t, n, len(p.newTimeline(p.groupConversations(), 0).blocks), want)
 	}
 	p := poolOf(t, traceOf(logOf(5, 5)...))
-	expect.Same(t, "no span", p.timeline(p.conversations(), 0).loose, 2)
+	expect.Same(t, "no span", p.newTimeline(p.groupConversations(), 0).numUnplaced, 2)
 	src, how := p.Resample(1, 0)
 	expect.Same(t, "single draws", fmt.Sprint(len(drained(src, nil)), how), "2 {0 false}")
 	_, how = poolOf(t, traceOf(evenly(30)...)).Resample(1, 5)

@@ -10,8 +10,8 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// longestPrompt bounds a prompt that [Deepen] makes, in tokens.
-const longestPrompt = 100_000_000
+// maxPromptTokens bounds a prompt that [Deepen] makes, in tokens.
+const maxPromptTokens = 100_000_000
 
 // Deepen makes prompts and their shared prefixes factor times as long. As in AISimulate 0.13,
 // block id h becomes the ids h·factor to h·factor + factor − 1. Outputs keep their lengths,
@@ -33,9 +33,9 @@ func Deepen(t trace.Trace, factor float64) (trace.Source, error) {
 		return nil, err
 	}
 	return tasks.Map(src, func(task *trace.Task) bool {
-		d := deepening{task.Clone(), task, int32(factor)}
+		d := deepener{task.Clone(), task, int32(factor)}
 		for i := range task.Nodes {
-			d.node(&task.Nodes[i])
+			d.deepenNode(&task.Nodes[i])
 		}
 		return true
 	}), nil
@@ -43,33 +43,33 @@ func Deepen(t trace.Trace, factor float64) (trace.Source, error) {
 
 // checkDepth refuses a factor that makes a prompt too long, or a task too large for memory.
 func checkDepth(t *trace.Task, factor float64) error {
-	ids := 0
+	numIDs := 0
 	for i := range t.Nodes {
 		n := &t.Nodes[i]
-		if float64(n.InputTokens)*factor > longestPrompt {
+		if float64(n.InputTokens)*factor > maxPromptTokens {
 			return usererr.New("%.15g times the %d tokens of %q exceed the limit of %s tokens in a prompt",
-				factor, n.InputTokens, n.ID, human.Count(longestPrompt)).
+				factor, n.InputTokens, n.ID, human.Count(maxPromptTokens)).
 				Remedy("Use a smaller factor.")
 		}
 		for _, l := range tasks.Pieces(nil, n.Input, int(n.Keep)) {
-			ids += len(l.BlockIDs)
+			numIDs += len(l.BlockIDs)
 		}
 	}
-	if float64(ids)*factor > tasks.MaxBlockIDs {
+	if float64(numIDs)*factor > tasks.MaxBlockIDs {
 		return usererr.New("%.15g times the %d block ids of task %q exceed the limit of %s in a task",
-			factor, ids, t.ID, human.Count(tasks.MaxBlockIDs)).
+			factor, numIDs, t.ID, human.Count(tasks.MaxBlockIDs)).
 			Remedy("Use a smaller factor.")
 	}
 	return nil
 }
 
-// deepening is a task before and after [Deepen].
-type deepening struct {
+// deepener is a task before and after [Deepen].
+type deepener struct {
 	before, after *trace.Task
 	factor        int32
 }
 
-func (d deepening) node(n *trace.Node) {
+func (d deepener) deepenNode(n *trace.Node) {
 	if n.Input == nil {
 		n.InputTokens *= d.factor
 		return
@@ -85,18 +85,18 @@ func (d deepening) node(n *trace.Node) {
 		}
 	}
 	if n.Keep > 0 {
-		n.Keep = d.position(n.Extends, n.Keep)
+		n.Keep = d.mapPosition(n.Extends, n.Keep)
 	}
 	tasks.SetPrompt(d.after, n, added)
 }
 
-// position maps a position in the old context of a node to the new one.
-func (d deepening) position(node, at int32) int32 {
-	for at < d.before.Nodes[node].Keep {
+// mapPosition maps a position in the old context of a node to the new one.
+func (d deepener) mapPosition(node, position int32) int32 {
+	for position < d.before.Nodes[node].Keep {
 		node = d.before.Nodes[node].Extends
 	}
 	old := &d.before.Nodes[node]
-	return d.after.Nodes[node].Keep + (min(at, old.InputTokens)-old.Keep)*d.factor + max(0, at-old.InputTokens)
+	return d.after.Nodes[node].Keep + (min(position, old.InputTokens)-old.Keep)*d.factor + max(0, position-old.InputTokens)
 }
 
 // splitIDs replaces each id by factor ids. Where the product would overflow, they are hashes.

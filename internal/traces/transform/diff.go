@@ -36,17 +36,17 @@ type Change struct {
 // Diff compares tasks with equal ids by their native encoding, so the traces may be in different
 // formats. It holds a in memory.
 func Diff(a, b trace.Trace) (*Difference, error) {
-	all, err := tasks.All(a)
+	tasksOfA, err := tasks.All(a)
 	if err != nil {
 		return nil, err
 	}
 	d := &Difference{Header: headerChanges(a.Header(), b.Header()), OnlyA: []string{}, OnlyB: []string{}, Changed: []Change{}}
-	unmatched := make(map[string]*trace.Task, len(all))
-	for _, t := range all {
+	unmatched := make(map[string]*trace.Task, len(tasksOfA))
+	for _, t := range tasksOfA {
 		unmatched[t.ID] = t
 	}
-	local := func(t trace.Trace) bool { return cmp.Or(t.Header().IDs, trace.IDsGlobal) != trace.IDsGlobal }
-	textA, textB := newPrinter(a.Header(), local(a) || local(b)), newPrinter(b.Header(), local(a) || local(b))
+	hasLocalIDs := func(t trace.Trace) bool { return cmp.Or(t.Header().IDs, trace.IDsGlobal) != trace.IDsGlobal }
+	printerA, printerB := newPrinter(a.Header(), hasLocalIDs(a) || hasLocalIDs(b)), newPrinter(b.Header(), hasLocalIDs(a) || hasLocalIDs(b))
 	err = trace.Each(b, func(t *trace.Task) error {
 		other := unmatched[t.ID]
 		if other == nil {
@@ -54,10 +54,10 @@ func Diff(a, b trace.Trace) (*Difference, error) {
 			return nil
 		}
 		delete(unmatched, t.ID)
-		d.compare(t.ID, textA.lines(other), textB.lines(t))
-		return errors.Join(textA.err, textB.err)
+		d.compareTask(t.ID, printerA.lines(other), printerB.lines(t))
+		return errors.Join(printerA.err, printerB.err)
 	})
-	for _, t := range all {
+	for _, t := range tasksOfA {
 		if unmatched[t.ID] != nil {
 			d.OnlyA = append(d.OnlyA, t.ID)
 		}
@@ -70,46 +70,46 @@ func headerChanges(a, b trace.Header) []Change {
 	a.Source, b.Source = trace.Origin{}, trace.Origin{}
 	before := gjson.Parse(newPrinter(a, false).text.String())
 	after := gjson.Parse(newPrinter(b, false).text.String())
-	return append([]Change{}, changes("", before, after)...)
+	return append([]Change{}, diffJSON("", before, after)...)
 }
 
-func (d *Difference) compare(task string, a, b []string) {
+func (d *Difference) compareTask(task string, a, b []string) {
 	for i := range min(len(a), len(b)) { // the last line of each is empty
 		x, y := gjson.Parse(a[i]), gjson.Parse(b[i])
 		node := cmp.Or(x.Get("id").Str, y.Get("id").Str)
-		found := changes("", x, y)
+		changes := diffJSON("", x, y)
 		if x.Exists() != y.Exists() {
-			found = []Change{{Field: "nodes", A: strconv.Itoa(len(a) - 1), B: strconv.Itoa(len(b) - 1)}}
+			changes = []Change{{Field: "nodes", A: strconv.Itoa(len(a) - 1), B: strconv.Itoa(len(b) - 1)}}
 		}
-		if len(found) > 0 {
-			found[0].Task, found[0].Node = task, node
-			d.Changed = append(d.Changed, found[0])
+		if len(changes) > 0 {
+			changes[0].Task, changes[0].Node = task, node
+			d.Changed = append(d.Changed, changes[0])
 			return
 		}
 	}
 	d.Same++
 }
 
-// changes lists the fields in which two JSON values differ. In a list it stops at the first differing
+// diffJSON lists the fields in which two JSON values differ. In a list it stops at the first differing
 // element.
-func changes(path string, a, b gjson.Result) (all []Change) {
+func diffJSON(path string, a, b gjson.Result) (changes []Change) {
 	switch {
 	case a.Raw == b.Raw:
 		return nil
 	case a.IsObject() && b.IsObject():
 		x, y := a.Map(), b.Map()
 		for _, key := range append(a.Get("@keys").Array(), b.Get("@keys").Array()...) {
-			all = append(all, changes(strings.TrimPrefix(path+"."+key.Str, "."), x[key.Str], y[key.Str])...)
+			changes = append(changes, diffJSON(strings.TrimPrefix(path+"."+key.Str, "."), x[key.Str], y[key.Str])...)
 			delete(x, key.Str)
 			delete(y, key.Str)
 		}
-		return all
+		return changes
 	case a.IsArray() && b.IsArray():
 		x, y := append(a.Array(), gjson.Result{}), append(b.Array(), gjson.Result{})
-		for i := 0; i < min(len(x), len(y)) && all == nil; i++ {
-			all = changes(fmt.Sprintf("%s[%d]", path, i), x[i], y[i])
+		for i := 0; i < min(len(x), len(y)) && changes == nil; i++ {
+			changes = diffJSON(fmt.Sprintf("%s[%d]", path, i), x[i], y[i])
 		}
-		return all
+		return changes
 	}
 	x, y := []rune(a.Raw), []rune(b.Raw)
 	from := max(0, lists.CommonPrefixLen(x, y)-excerptLength/2)
@@ -129,17 +129,17 @@ func excerpt(text []rune, from int) string {
 	return shown
 }
 
-// printer writes tasks in the native format. Local block ids mean nothing outside their
+// taskPrinter writes tasks in the native format. Local block ids mean nothing outside their
 // file, so with renumber they count from 0 in each task.
-type printer struct {
+type taskPrinter struct {
 	text     strings.Builder
 	writer   *trace.Writer
 	renumber bool
 	err      error
 }
 
-func newPrinter(h trace.Header, renumber bool) *printer {
-	p := &printer{renumber: renumber}
+func newPrinter(h trace.Header, renumber bool) *taskPrinter {
+	p := &taskPrinter{renumber: renumber}
 	if renumber {
 		h.IDs = trace.IDsGlobal
 	}
@@ -150,12 +150,12 @@ func newPrinter(h trace.Header, renumber bool) *printer {
 	return p
 }
 
-func (p *printer) lines(t *trace.Task) []string {
+func (p *taskPrinter) lines(t *trace.Task) []string {
 	if p.err != nil {
 		return nil
 	}
 	if numbers := map[uint64]uint64{}; p.renumber {
-		rewrite(t, sameName, nil, func(_, _ int, l token.Leaf) token.Leaf {
+		rewriteTask(t, sameName, nil, func(_, _ int, l token.Leaf) token.Leaf {
 			l.Scope, l.BlockIDs = 0, mapIDs(l.BlockIDs, func(_ int, id uint64) uint64 {
 				if _, ok := numbers[id]; !ok {
 					numbers[id] = uint64(len(numbers))

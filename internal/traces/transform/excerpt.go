@@ -28,41 +28,41 @@ type Part struct {
 	Share float64
 }
 
-const minutesOfAnHour = 60
+const minutesPerHour = 60
 
 // NewExcerpt reads a log twice. minuteMs is the time of the log that a run plays in a minute.
 func NewExcerpt(t trace.Trace, every int, minuteMs float64) (*Excerpt, error) {
-	r := t.Report()
-	minuteOf := func(task *trace.Task) int { return int((task.ReleaseMs - r.FirstMs) / minuteMs) }
-	tokens := make([]float64, int((r.LastMs-r.FirstMs)/minuteMs)+1)
+	report := t.Report()
+	minuteOf := func(task *trace.Task) int { return int((task.ReleaseMs - report.FirstMs) / minuteMs) }
+	tokensByMinute := make([]float64, int((report.LastMs-report.FirstMs)/minuteMs)+1)
 	err := trace.Each(t, func(task *trace.Task) error {
 		for i := range task.Nodes {
-			tokens[minuteOf(task)] += float64(task.Nodes[i].InputTokens) + float64(task.Nodes[i].OutputTokens)
+			tokensByMinute[minuteOf(task)] += float64(task.Nodes[i].InputTokens) + float64(task.Nodes[i].OutputTokens)
 		}
 		return nil
 	})
 	if err != nil {
 		return nil, err
 	}
-	inBurst := cutBursts(tokens)
-	peakStart, peakShare := busiestHour(tokens)
-	var sample, peak, bursts []*trace.Task // clones, because a reader's task keeps its whole batch in memory
-	began := map[uint64]int{}              // the first minute of each session
+	inBurst := cutBursts(tokensByMinute)
+	peakStart, peakFraction := busiestHour(tokensByMinute)
+	var sample, peak, bursts []*trace.Task   // clones, because a reader's task keeps its whole batch in memory
+	firstMinuteBySession := map[uint64]int{} // the first minute of each session
 	err = trace.Each(t, func(task *trace.Task) error {
 		minute := minuteOf(task)
 		if inBurst[minute] {
 			bursts = append(bursts, task.Clone())
 			return nil
 		}
-		if peakStart <= minute && minute < peakStart+minutesOfAnHour {
+		if peakStart <= minute && minute < peakStart+minutesPerHour {
 			peak = append(peak, task.Clone())
 		}
 		if session := task.Nodes[0].Session; session != "" && len(task.Nodes) == 1 {
 			key := token.Identity(session)
-			if first, known := began[key]; known {
+			if first, known := firstMinuteBySession[key]; known {
 				minute = first
 			}
-			began[key] = minute
+			firstMinuteBySession[key] = minute
 		}
 		if isSampled(minute, every) {
 			tasks.Move(task, float64(float64(minute/every-minute)*minuteMs))
@@ -71,8 +71,8 @@ func NewExcerpt(t trace.Trace, every int, minuteMs float64) (*Excerpt, error) {
 		return nil
 	})
 	slices.SortStableFunc(sample, tasks.ByRelease)
-	calm := 1 - float64(len(bursts))/float64(r.Tasks)
-	return &Excerpt{Sample: partOf(t, sample, calm), Peak: partOf(t, peak, calm*peakShare), Bursts: partOf(t, bursts, 1-calm)}, err
+	calmFraction := 1 - float64(len(bursts))/float64(report.Tasks)
+	return &Excerpt{Sample: partOf(t, sample, calmFraction), Peak: partOf(t, peak, calmFraction*peakFraction), Bursts: partOf(t, bursts, 1-calmFraction)}, err
 }
 
 // JobExcerpt returns the excerpt of a batch job, which is a sample of one task of every so many.
@@ -89,35 +89,35 @@ func JobExcerpt(t trace.Trace, every int) (*Excerpt, error) {
 	return &Excerpt{Sample: partOf(t, sample, 1)}, err
 }
 
-func partOf(t trace.Trace, kept []*trace.Task, share float64) Part {
-	return Part{Pooled(trace.Of(t.Header(), kept...)), share}
+func partOf(t trace.Trace, selected []*trace.Task, fraction float64) Part {
+	return Part{Pooled(trace.Of(t.Header(), selected...)), fraction}
 }
 
 // isSampled picks one number of every so many. Its place changes, so that it keeps in step with no periodic job.
 func isSampled(number, every int) bool {
-	_, place := math.Modf(float64(golden * float64(number/every)))
+	_, place := math.Modf(float64(goldenFraction * float64(number/every)))
 	return number%every == int(place*float64(every))
 }
 
-// sumOf adds up the tokens of at most so many minutes.
-func sumOf(tokens []float64, minutes int) float64 {
+// sumOfFirst adds up the tokens of at most so many minutes.
+func sumOfFirst(tokens []float64, minutes int) float64 {
 	return lists.Sum(tokens[:min(minutes, len(tokens))])
 }
 
 // busiestHour returns its first minute, and the share of the tokens in hours that are nearly as busy.
-func busiestHour(tokens []float64) (start int, share float64) {
-	const nearly = 0.9
-	hours := make([]float64, len(tokens))
+func busiestHour(tokens []float64) (start int, fraction float64) {
+	const nearlyAsBusy = 0.9
+	hourlyTokens := make([]float64, len(tokens))
 	for i := range tokens {
-		hours[i] = sumOf(tokens[i:], minutesOfAnHour)
+		hourlyTokens[i] = sumOfFirst(tokens[i:], minutesPerHour)
 	}
-	most := slices.Max(hours)
-	for _, n := range hours {
-		if n >= nearly*most {
-			share += n / minutesOfAnHour // so many hours contain each minute
+	maxTokens := slices.Max(hourlyTokens)
+	for _, n := range hourlyTokens {
+		if n >= nearlyAsBusy*maxTokens {
+			fraction += n / minutesPerHour // so many hours contain each minute
 		}
 	}
-	return slices.Index(hours, most), max(share, most) / sumOf(tokens, len(tokens))
+	return slices.Index(hourlyTokens, maxTokens), max(fraction, maxTokens) / sumOfFirst(tokens, len(tokens))
 }
 
 // cutBursts marks the minutes of each burst, with one before it and two in which its queue drains, and clears
@@ -125,7 +125,7 @@ func busiestHour(tokens []float64) (start int, share float64) {
 func cutBursts(tokens []float64) []bool {
 	const farAbove = 1.5
 	start, _ := busiestHour(tokens)
-	mean := sumOf(tokens[start:], minutesOfAnHour) / minutesOfAnHour
+	mean := sumOfFirst(tokens[start:], minutesPerHour) / minutesPerHour
 	inBurst := make([]bool, len(tokens))
 	calm := slices.Clone(tokens)
 	for i := range tokens {
@@ -134,7 +134,7 @@ func cutBursts(tokens []float64) []bool {
 			calm[i] = 0
 		}
 	}
-	if 2*sumOf(calm, len(calm)) < sumOf(tokens, len(tokens)) {
+	if 2*sumOfFirst(calm, len(calm)) < sumOfFirst(tokens, len(tokens)) {
 		return make([]bool, len(tokens))
 	}
 	copy(tokens, calm)

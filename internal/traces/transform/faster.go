@@ -18,8 +18,8 @@ func Faster(t trace.Trace, factor float64) (trace.Source, error) {
 		return nil, err
 	}
 	return tasks.Map(src, func(task *trace.Task) bool {
-		since := task.ReleaseMs - r.FirstMs
-		tasks.Move(task, since/factor-since)
+		elapsedMs := task.ReleaseMs - r.FirstMs
+		tasks.Move(task, elapsedMs/factor-elapsedMs)
 		tasks.Unmeasure(task)
 		return true
 	}), nil

@@ -8,18 +8,18 @@ import "math"
 // That would blur a change of the traffic over time, such as longer prompts at night. If keepsDrift is set, the
 // trace is therefore cut into blocks of some hundred conversations, and each copy stays in its original's block.
 func (p *Pool) Interleave(factor float64, seed uint64, keepsDrift bool) (*Scaled, error) {
-	const leastConversations, mostBlocks = 200, 20
+	const minConversations, maxDriftBlocks = 200, 20
 	if err := p.checkFactor(factor); err != nil {
 		return nil, err
 	}
-	all := p.conversations()
+	conversations := p.groupConversations()
 	blockMs := math.Inf(1)
-	if blocks := min(mostBlocks, len(all)/leastConversations); keepsDrift && blocks > 1 {
+	if blocks := min(maxDriftBlocks, len(conversations)/minConversations); keepsDrift && blocks > 1 {
 		blockMs = (p.tasks[len(p.tasks)-1].ReleaseMs - p.tasks[0].ReleaseMs) / float64(blocks)
 	}
-	s, err := p.scale(all, factor, seed, blockMs)
+	s, err := p.scale(conversations, factor, seed, blockMs)
 	if err == nil {
-		s.even = true
+		s.hasEvenOffsets = true
 	}
 	return s, err
 }
@@ -27,9 +27,9 @@ func (p *Pool) Interleave(factor float64, seed uint64, keepsDrift bool) (*Scaled
 // Origins starts a pass like that of [Scaled.Source]. Each call returns the index of the next task's
 // original, and the number of the copy; the original is 0. It must not be called after the last task.
 func (s *Scaled) Origins() func() (task, number int) {
-	next := s.order()
+	next := s.inReleaseOrder()
 	return func() (int, int) {
-		one, _ := next()
-		return int(one.task), int(one.copy)
+		cursor, _ := next()
+		return int(cursor.task), int(cursor.copyIndex)
 	}
 }

@@ -8,24 +8,24 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// pooled is a trace that keeps what runs derive from it.
-type pooled struct {
+// pooledTrace is a trace that keeps what runs derive from it.
+type pooledTrace struct {
 	trace.Trace
-	derived sync.Map // a function that returns each, by name
+	resultsByName sync.Map // a function that returns each, by name
 }
 
 // Pooled returns a trace whose conversations are found only once, however often it is scaled or repeated.
 // Finding them often takes longer than a run.
-func Pooled(t trace.Trace) trace.Trace { return &pooled{Trace: t} }
+func Pooled(t trace.Trace) trace.Trace { return &pooledTrace{Trace: t} }
 
 // Once returns the result of derive, which a [Pooled] trace keeps under a name. Nobody may change that result.
 func Once[T any](t trace.Trace, name string, derive func() (T, error)) (T, error) {
-	own, ok := t.(*pooled)
+	pooled, ok := t.(*pooledTrace)
 	if !ok {
 		return derive()
 	}
-	first, _ := own.derived.LoadOrStore(name, sync.OnceValues(derive))
-	return first.(func() (T, error))()
+	getResult, _ := pooled.resultsByName.LoadOrStore(name, sync.OnceValues(derive))
+	return getResult.(func() (T, error))()
 }
 
 // Variant returns the result of derive, which must depend on t and the name alone. If t is [Pooled], so is the
@@ -33,7 +33,7 @@ func Once[T any](t trace.Trace, name string, derive func() (T, error)) (T, error
 func Variant(t trace.Trace, name string, derive func(trace.Trace) (trace.Trace, error)) (trace.Trace, error) {
 	return Once(t, name, func() (trace.Trace, error) {
 		other, err := derive(t)
-		if _, ok := t.(*pooled); ok && err == nil {
+		if _, ok := t.(*pooledTrace); ok && err == nil {
 			other = Pooled(other)
 		}
 		return other, err
@@ -48,7 +48,7 @@ func LoadForCopies(t trace.Trace) (*Pool, error) {
 			return nil, err
 		}
 		p.GivePreamblesContent()
-		p.grouped = p.conversations()
+		p.cachedConversations = p.groupConversations()
 		return p, nil
 	})
 }
@@ -59,8 +59,8 @@ const KeptRoundsBytes = 128 << 20
 // LoadForRounds returns the pool for [Pool.Repeated], sorted by compare unless that is nil. The runs of a [Pooled]
 // trace share the unsorted one, with the copies of its first rounds.
 func LoadForRounds(t trace.Trace, compare func(a, b *trace.Task) int) (*Pool, error) {
-	if own, ok := t.(*pooled); ok && compare != nil {
-		t = own.Trace
+	if pooled, ok := t.(*pooledTrace); ok && compare != nil {
+		t = pooled.Trace
 	}
 	return Once(t, "rounds", func() (*Pool, error) {
 		p, err := Load(t)
@@ -71,8 +71,8 @@ func LoadForRounds(t trace.Trace, compare func(a, b *trace.Task) int) (*Pool, er
 		if compare != nil {
 			slices.SortStableFunc(p.tasks, compare)
 		}
-		if _, ok := t.(*pooled); ok {
-			p.repeated = make([]atomic.Pointer[trace.Task], p.Len()*int(KeptRoundsBytes/max(1, p.CopyBytes())))
+		if _, ok := t.(*pooledTrace); ok {
+			p.cachedRounds = make([]atomic.Pointer[trace.Task], p.Len()*int(KeptRoundsBytes/max(1, p.CopyBytes())))
 		}
 		return p, nil
 	})

@@ -35,7 +35,7 @@ func TestRunsShareWhatTheyDeriveButOwnTheirTasks(t *testing.T) {
 		t.Errorf("the sorted pool begins with %s", id)
 	}
 	own := load(plain, "one", nil)
-	for _, position := range []int{0, 4, 4, len(shared.repeated)} {
+	for _, position := range []int{0, 4, 4, len(shared.cachedRounds)} {
 		got := shared.Repeated(position)
 		if want := own.Repeated(position); !reflect.DeepEqual(got, want) {
 			t.Errorf("position %d: got %+v, want %+v", position, got, want)

@@ -17,31 +17,31 @@ import (
 // of it that the users of a trace have in common, and all of it if there is only one. A trace has its text, but
 // not its tokens: their number is estimated from the preamble's share of the call's bytes.
 type preamble struct {
-	system, tools string
-	share         float64 // the largest that it has of a call's bytes; that call gives the best estimate
-	tokens        int
-	most          int // what its shortest prompt leaves for it
+	system, tools   string
+	maxByteFraction float64 // the largest that it has of a call's bytes; that call gives the best estimate
+	estimatedTokens int
+	maxTokens       int // what its shortest prompt leaves for it
 
-	user   int    // the conversation that has it, or several
-	common int    // its leading bytes that copies keep
-	id     uint64 // identifies those common bytes
+	owner       int    // the conversation that has it, or several
+	commonBytes int    // its leading bytes that copies keep
+	commonID    uint64 // identifies those common bytes
 }
 
-// several stands for more than one conversation.
-const several = -1
+// severalOwners stands for more than one conversation.
+const severalOwners = -1
 
-// ownTokens is the least that a prompt has after its preamble: a message, and the template around it.
-const ownTokens = 8
+// minTokensAfterPreamble is the least that a prompt has after its preamble: a message, and the template around it.
+const minTokensAfterPreamble = 8
 
-// whole returns its tokens.
-func (p *preamble) whole() int { return max(0, min(p.tokens, p.most)) }
+// totalTokens returns its tokens.
+func (p *preamble) totalTokens() int { return max(0, min(p.estimatedTokens, p.maxTokens)) }
 
-// length returns the tokens that copies keep.
-func (p *preamble) length() int {
+// commonTokens returns the tokens that copies keep.
+func (p *preamble) commonTokens() int {
 	if p == nil {
 		return 0
 	}
-	return p.whole() * p.common / (len(p.system) + len(p.tools))
+	return p.totalTokens() * p.commonBytes / (len(p.system) + len(p.tools))
 }
 
 // commonBytes returns the length of the text with which two preambles begin. Chat templates differ in
@@ -61,14 +61,14 @@ func commonBytes(a, b *preamble) int {
 	return n
 }
 
-// opening is the text with which a call begins.
-type opening struct {
+// callOpening is the text with which a call begins.
+type callOpening struct {
 	system, tools string
-	bytes         int // size of the call's whole text; 0 if that continues another call's
+	totalBytes    int // size of the call's whole text; 0 if that continues another call's
 }
 
 // readOpening reads the field `messages` of a call. earlier holds the task's previous calls by id.
-func readOpening(n *trace.Node, earlier map[string]opening) (o opening) {
+func readOpening(n *trace.Node, earlier map[string]callOpening) (o callOpening) {
 	if n.Kind != trace.LLM || n.Details == nil || n.Details.Messages == nil {
 		return o
 	}
@@ -79,27 +79,27 @@ func readOpening(n *trace.Node, earlier map[string]opening) (o opening) {
 	}
 	o = earlier[text.Get("extends").Str]
 	if system := text.Get("system"); system.Exists() {
-		o.system = listed(system)
+		o.system = listText(system)
 	}
 	if tools := text.Get("tools"); tools.Exists() {
-		o.tools = listed(tools)
+		o.tools = listText(tools)
 	}
-	o.bytes = 0
+	o.totalBytes = 0
 	if text.Get("keep").Int() > 0 || text.Get("previous").Str != "" {
 		return o
 	}
-	o.bytes = len(o.system) + len(o.tools) + len(messages.Raw)
+	o.totalBytes = len(o.system) + len(o.tools) + len(messages.Raw)
 	if !text.Get("system").Exists() {
 		if first := leadingSystem(messages); first != "" {
-			o.bytes -= len(o.system)
+			o.totalBytes -= len(o.system)
 			o.system = first
 		}
 	}
 	return o
 }
 
-// listed returns the text of a list, or "" if it is empty.
-func listed(list gjson.Result) string {
+// listText returns the text of a list, or "" if it is empty.
+func listText(list gjson.Result) string {
 	if !list.Get("0").Exists() {
 		return ""
 	}
@@ -119,61 +119,61 @@ func leadingSystem(messages gjson.Result) (text string) {
 	return text
 }
 
-// preambles holds those of a trace by their text.
-type preambles map[[2]string]*preamble
+// preambleSet holds those of a trace by their text.
+type preambleSet map[[2]string]*preamble
 
-// of returns the preamble of each node of a task; nil for one that has none. Their lengths are final when
+// addTask returns the preamble of each node of a task; nil for one that has none. Their lengths are final when
 // all tasks have been seen.
-func (all preambles) of(t *trace.Task) []*preamble {
-	var found []*preamble
-	var earlier map[string]opening
+func (s preambleSet) addTask(t *trace.Task) []*preamble {
+	var byNode []*preamble
+	var earlier map[string]callOpening
 	for i := range t.Nodes {
 		n := &t.Nodes[i]
 		o := readOpening(n, earlier)
 		if o.system == "" && o.tools == "" {
 			continue
 		}
-		if found == nil {
-			found = make([]*preamble, len(t.Nodes))
-			earlier = map[string]opening{}
+		if byNode == nil {
+			byNode = make([]*preamble, len(t.Nodes))
+			earlier = map[string]callOpening{}
 		}
 		earlier[n.ID] = o
 		key := [2]string{o.system, o.tools}
-		if all[key] == nil {
-			all[key] = &preamble{system: o.system, tools: o.tools, most: int(n.InputTokens)}
+		if s[key] == nil {
+			s[key] = &preamble{system: o.system, tools: o.tools, maxTokens: int(n.InputTokens)}
 		}
-		found[i] = all[key]
-		found[i].see(n, o)
+		byNode[i] = s[key]
+		byNode[i].refineEstimate(n, o)
 	}
-	return found
+	return byNode
 }
 
-// see improves the estimate with a call that has the preamble.
-func (p *preamble) see(n *trace.Node, o opening) {
-	p.most = min(p.most, int(n.InputTokens)-ownTokens)
-	if o.bytes == 0 {
+// refineEstimate improves the estimate with a call that has the preamble.
+func (p *preamble) refineEstimate(n *trace.Node, o callOpening) {
+	p.maxTokens = min(p.maxTokens, int(n.InputTokens)-minTokensAfterPreamble)
+	if o.totalBytes == 0 {
 		return
 	}
-	if share := float64(len(o.system)+len(o.tools)) / float64(o.bytes); share > p.share {
-		p.share = share
-		p.tokens = int(share * float64(n.InputTokens))
+	if fraction := float64(len(o.system)+len(o.tools)) / float64(o.totalBytes); fraction > p.maxByteFraction {
+		p.maxByteFraction = fraction
+		p.estimatedTokens = int(fraction * float64(n.InputTokens))
 	}
 }
 
 // findPreambles finds the preamble of every call that has one.
 func (p *Pool) findPreambles() {
-	all := preambles{}
+	set := preambleSet{}
 	p.preambles = map[*trace.Task][]*preamble{}
 	for _, t := range p.tasks {
-		if found := all.of(t); found != nil {
-			p.preambles[t] = found
+		if byNode := set.addTask(t); byNode != nil {
+			p.preambles[t] = byNode
 		}
 	}
 }
 
 // comparePreambles finds the part of each preamble that copies keep.
 func (p *Pool) comparePreambles() {
-	var all []*preamble
+	var distinct []*preamble
 	seen := map[*preamble]bool{}
 	for i, t := range p.tasks {
 		for _, pre := range p.preambles[t] {
@@ -181,32 +181,32 @@ func (p *Pool) comparePreambles() {
 			case pre == nil:
 			case !seen[pre]:
 				seen[pre] = true
-				all = append(all, pre)
-				pre.user = p.group[i]
-			case pre.user != p.group[i]:
-				pre.user = several
+				distinct = append(distinct, pre)
+				pre.owner = p.conversationByTask[i]
+			case pre.owner != p.conversationByTask[i]:
+				pre.owner = severalOwners
 			}
 		}
 	}
-	slices.SortFunc(all, func(a, b *preamble) int {
+	slices.SortFunc(distinct, func(a, b *preamble) int {
 		return cmp.Or(strings.Compare(a.system, b.system), strings.Compare(a.tools, b.tools))
 	})
 	hasOneUser := p.hasOneUser()
-	for i, pre := range all {
-		pre.common = len(pre.system) + len(pre.tools)
-		if pre.user != several && !hasOneUser {
-			pre.common = max(commonWithOthers(all, i, -1), commonWithOthers(all, i, +1))
+	for i, pre := range distinct {
+		pre.commonBytes = len(pre.system) + len(pre.tools)
+		if pre.owner != severalOwners && !hasOneUser {
+			pre.commonBytes = max(commonWithOthers(distinct, i, -1), commonWithOthers(distinct, i, +1))
 		}
-		system := pre.system[:min(pre.common, len(pre.system))]
-		pre.id = tasks.BlockID(token.Identity(system), token.Identity(pre.tools[:pre.common-len(system)]))
+		system := pre.system[:min(pre.commonBytes, len(pre.system))]
+		pre.commonID = tasks.BlockID(token.Identity(system), token.Identity(pre.tools[:pre.commonBytes-len(system)]))
 	}
 }
 
 // commonWithOthers compares one of the sorted preambles with the nearest in a direction that another user has.
-func commonWithOthers(all []*preamble, i, step int) int {
-	for k := i + step; k >= 0 && k < len(all); k += step {
-		if all[k].user != all[i].user {
-			return commonBytes(all[i], all[k])
+func commonWithOthers(sorted []*preamble, i, step int) int {
+	for k := i + step; k >= 0 && k < len(sorted); k += step {
+		if sorted[k].owner != sorted[i].owner {
+			return commonBytes(sorted[i], sorted[k])
 		}
 	}
 	return 0
@@ -214,26 +214,26 @@ func commonWithOthers(all []*preamble, i, step int) int {
 
 // hasOneUser reports whether all tasks are one conversation, so that nothing shows what users share.
 func (p *Pool) hasOneUser() bool {
-	return !slices.ContainsFunc(p.group, func(g int) bool { return g != p.group[0] })
+	return !slices.ContainsFunc(p.conversationByTask, func(g int) bool { return g != p.conversationByTask[0] })
 }
 
-// keepPreambles counts the common part of each preamble as shared. The token ids of several users need no such
+// markPreamblesShared counts the common part of each preamble as shared. The token ids of several users need no such
 // estimate. Where another conversation shares about as many blocks, that length is exact and stands.
-func (p *Pool) keepPreambles() {
+func (p *Pool) markPreamblesShared() {
 	const closeEnough = 0.9
 	p.comparePreambles()
-	isExact := p.blocks != nil && p.blocks.WithOutput && !p.hasOneUser()
-	for t, found := range p.preambles {
-		for node, pre := range found {
-			if isExact && !madeUp(t.Nodes[node].Input) {
+	isExact := p.blockHasher != nil && p.blockHasher.WithOutput && !p.hasOneUser()
+	for t, byNode := range p.preambles {
+		for node, pre := range byNode {
+			if isExact && !isSynthetic(t.Nodes[node].Input) {
 				continue
 			}
-			length := pre.length()
-			if p.blocks != nil {
-				length -= length % p.blocks.Size
+			length := pre.commonTokens()
+			if p.blockHasher != nil {
+				length -= length % p.blockHasher.Size
 			}
-			if p.blocks == nil || float64(p.shared[t][node]) < closeEnough*float64(length) {
-				p.shared[t][node] = length
+			if p.blockHasher == nil || float64(p.sharedLengths[t][node]) < closeEnough*float64(length) {
+				p.sharedLengths[t][node] = length
 			}
 		}
 	}
@@ -242,18 +242,18 @@ func (p *Pool) keepPreambles() {
 // GivePreamblesContent lets prompts that are known only by their length share their preamble too. A run
 // can play the result, but no format can hold it.
 func (p *Pool) GivePreamblesContent() {
-	for t, found := range p.preambles {
+	for t, byNode := range p.preambles {
 		changed := false
-		for node, pre := range found {
+		for node, pre := range byNode {
 			n := &t.Nodes[node]
-			if pre == nil || pre.whole() == 0 || n.Keep > 0 || !madeUp(n.Input) {
+			if pre == nil || pre.totalTokens() == 0 || n.Keep > 0 || !isSynthetic(n.Input) {
 				continue
 			}
-			n.Input = pre.content().Extend(pre.whole(), trace.PrivatePrompt(n.ID, int(n.InputTokens)-pre.whole()))
+			n.Input = pre.content().Extend(pre.totalTokens(), trace.PrivatePrompt(n.ID, int(n.InputTokens)-pre.totalTokens()))
 			changed = true
 		}
 		if changed { // later prompts must begin with the new ones
-			rewrite(t, sameName, p.sharedStreams, func(_, _ int, l token.Leaf) token.Leaf { return l })
+			rewriteTask(t, sameName, p.sharedStreams, func(_, _ int, l token.Leaf) token.Leaf { return l })
 		}
 	}
 }
@@ -261,16 +261,16 @@ func (p *Pool) GivePreamblesContent() {
 // content returns a block for the part that copies keep, and one for the rest.
 func (p *preamble) content() *token.Seq {
 	block := func(id uint64, tokens int) *token.Seq { return token.Blocks([]uint64{id}, tokens, tokens, 0) }
-	kept, rest := p.length(), p.whole()-p.length()
-	own := tasks.BlockID(token.Identity(p.system), token.Identity(p.tools))
-	if kept == 0 || rest == 0 {
-		return block(own, p.whole())
+	common, rest := p.commonTokens(), p.totalTokens()-p.commonTokens()
+	fullID := tasks.BlockID(token.Identity(p.system), token.Identity(p.tools))
+	if common == 0 || rest == 0 {
+		return block(fullID, p.totalTokens())
 	}
-	return block(p.id, kept).Extend(kept, block(own, rest))
+	return block(p.commonID, common).Extend(common, block(fullID, rest))
 }
 
-// madeUp reports whether a prompt that extends none is known only by its length.
-func madeUp(prompt *token.Seq) bool {
+// isSynthetic reports whether a prompt that extends none is known only by its length.
+func isSynthetic(prompt *token.Seq) bool {
 	if prompt == nil {
 		return true
 	}
@@ -290,7 +290,7 @@ func HidesPreambles(t trace.Trace) (bool, error) {
 		return false, nil
 	}
 	err := trace.Each(t, func(task *trace.Task) error {
-		if (preambles{}).of(task) != nil {
+		if (preambleSet{}).addTask(task) != nil {
 			return errHasPreamble
 		}
 		return nil

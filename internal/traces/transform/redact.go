@@ -19,12 +19,12 @@ import (
 // ids too, since they depend on the tokens.
 func Redact(t trace.Trace, salt string) (trace.Source, error) {
 	if t.Header().TextOnly {
-		return nil, usererr.New("the trace has text but no tokens, so nothing would be left to replay").Remedy(addTokenizer)
+		return nil, usererr.New("the trace has text but no tokens, so nothing would be left to replay").Remedy(tokenizerRemedy)
 	}
-	c := cipher{key: token.Identity(salt), to: map[uint32]uint32{}, taken: map[uint32]bool{}}
+	c := idCipher{key: token.Identity(salt), mapping: map[uint32]uint32{}, isTaken: map[uint32]bool{}}
 	if salt != "" {
 		err := trace.Each(t, func(task *trace.Task) error {
-			c.largest = slices.Max(append(vocabulary(task), c.largest))
+			c.maxID = slices.Max(append(vocabulary(task), c.maxID))
 			return nil
 		})
 		if err != nil {
@@ -46,7 +46,7 @@ func Redact(t trace.Trace, salt string) (trace.Source, error) {
 			}
 		}
 		if salt != "" {
-			rewrite(task, sameName, nil, c.leaf)
+			rewriteTask(task, sameName, nil, c.mapLeaf)
 		}
 		return true
 	}), nil
@@ -56,43 +56,43 @@ var onlyIDs = regexp.MustCompile(`^(\[[\d\s,]*\]|\{(\s*"\d+"\s*:[-\d.\s]+,?)*\})
 
 // numericSettings keeps the numbers and booleans of a sampling object, and with ids also its lists and
 // maps of token ids. A cache salt is replaced by its alias.
-func numericSettings(sampling json.RawMessage, ids bool, cacheSalts *tasks.SaltAliases) json.RawMessage {
-	var kept []string
+func numericSettings(sampling json.RawMessage, keepIDs bool, cacheSalts *tasks.SaltAliases) json.RawMessage {
+	var fields []string
 	for key, v := range gjson.ParseBytes(sampling).ForEach {
 		if key.Str == tasks.SaltField && v.Str != "" {
-			kept = append(kept, key.Raw+":"+cacheSalts.JSON(v.Str))
-		} else if key.Type == gjson.String && (v.Type == gjson.Number || v.IsBool() || ids && onlyIDs.MatchString(v.Raw)) {
-			kept = append(kept, key.Raw+":"+v.Raw)
+			fields = append(fields, key.Raw+":"+cacheSalts.JSON(v.Str))
+		} else if key.Type == gjson.String && (v.Type == gjson.Number || v.IsBool() || keepIDs && onlyIDs.MatchString(v.Raw)) {
+			fields = append(fields, key.Raw+":"+v.Raw)
 		}
 	}
-	if kept == nil {
+	if fields == nil {
 		return nil
 	}
-	return json.RawMessage("{" + strings.Join(kept, ",") + "}")
+	return json.RawMessage("{" + strings.Join(fields, ",") + "}")
 }
 
-// cipher is a permutation of the token ids up to largest, drawn as ids appear.
-type cipher struct {
+// idCipher is a permutation of the token ids up to largest, drawn as ids appear.
+type idCipher struct {
 	key     uint64
-	largest uint32
-	to      map[uint32]uint32
-	taken   map[uint32]bool
+	maxID   uint32
+	mapping map[uint32]uint32
+	isTaken map[uint32]bool
 }
 
-func (c *cipher) leaf(_, _ int, l token.Leaf) token.Leaf {
+func (c *idCipher) mapLeaf(_, _ int, l token.Leaf) token.Leaf {
 	l.BlockIDs = mapIDs(l.BlockIDs, func(_ int, id uint64) uint64 { return tasks.BlockID(c.key, id) })
 	l.Tokens = mapIDs(l.Tokens, func(_ int, id uint32) uint32 {
-		to, ok := c.to[id]
+		newID, ok := c.mapping[id]
 		for h := uint64(id); !ok; {
 			h = tasks.BlockID(c.key, h)
-			to = uint32(h % (uint64(c.largest) + 1))
-			if !c.taken[to] {
-				c.to[id] = to
-				c.taken[to] = true
+			newID = uint32(h % (uint64(c.maxID) + 1))
+			if !c.isTaken[newID] {
+				c.mapping[id] = newID
+				c.isTaken[newID] = true
 				ok = true
 			}
 		}
-		return to
+		return newID
 	})
 	return l
 }

@@ -14,46 +14,46 @@ func EndToEnd(t trace.Trace, copies int) (trace.Trace, error) {
 	if err != nil {
 		return nil, err
 	}
-	r := *t.Report()
-	untimed, periodMs := r.Untimed, 0.0
+	report := *t.Report()
+	untimed, periodMs := report.Untimed, 0.0
 	if timed := len(p.tasks) - untimed; timed > 1 {
-		periodMs = (r.LastMs - r.FirstMs) * float64(timed) / float64(timed-1)
+		periodMs = (report.LastMs - report.FirstMs) * float64(timed) / float64(timed-1)
 	}
 	total := trace.Report{}
 	for _, task := range p.tasks {
-		count(&total, task, copies)
+		addToReport(&total, task, copies)
 	}
-	r.Tasks = total.Tasks
-	r.Calls = total.Calls
-	r.InputTokens = total.InputTokens
-	r.OutputTokens = total.OutputTokens
-	r.Classes = total.Classes
-	r.ImageCalls = total.ImageCalls
-	r.Untimed *= copies
-	r.LastMs = tasks.Moved(r.LastMs, float64(float64(copies-1)*periodMs))
+	report.Tasks = total.Tasks
+	report.Calls = total.Calls
+	report.InputTokens = total.InputTokens
+	report.OutputTokens = total.OutputTokens
+	report.Classes = total.Classes
+	report.ImageCalls = total.ImageCalls
+	report.Untimed *= copies
+	report.LastMs = tasks.Moved(report.LastMs, float64(float64(copies-1)*periodMs))
 	open := func() (trace.Source, error) {
 		next := 0
 		return tasks.Func(func() (*trace.Task, error) {
-			if next == r.Tasks {
+			if next == report.Tasks {
 				return nil, io.EOF
 			}
 			// The tasks without a time come first, in all copies.
 			first := 0
-			n := untimed
-			at := next
-			if next >= r.Untimed {
+			numPerCopy := untimed
+			offset := next
+			if next >= report.Untimed {
 				first = untimed
-				n = len(p.tasks) - untimed
-				at = next - r.Untimed
+				numPerCopy = len(p.tasks) - untimed
+				offset = next - report.Untimed
 			}
 			next++
-			task := p.fresh(first+at%n, p.mark, at/n+1)
-			tasks.Move(task, float64(float64(at/n)*periodMs))
+			task := p.copyTask(first+offset%numPerCopy, p.copyMark, offset/numPerCopy+1)
+			tasks.Move(task, float64(float64(offset/numPerCopy)*periodMs))
 			tasks.Unmeasure(task)
 			return task, nil
 		}), nil
 	}
-	return repeatedTrace{&tasks.Derived{Head: t.Header(), Counts: r, Open: open}, copies}, nil
+	return repeatedTrace{&tasks.Derived{Head: t.Header(), Counts: report, Open: open}, copies}, nil
 }
 
 // repeatedTrace is the result of [EndToEnd]. [Pool.Scale] treats each of its repetitions as it does the trace itself.
@@ -65,7 +65,7 @@ type repeatedTrace struct {
 // repetitionsIn returns how often [EndToEnd] has repeated a trace, or 1.
 func repetitionsIn(t trace.Trace) int {
 	switch t := t.(type) {
-	case *pooled:
+	case *pooledTrace:
 		return repetitionsIn(t.Trace)
 	case repeatedTrace:
 		return t.repetitions

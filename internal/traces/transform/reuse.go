@@ -11,28 +11,30 @@ import (
 // Reuse measures the reusable share of a workload: the blocks of its prompts that an earlier prompt
 // had, which is the hit rate of a cache without a limit.
 type Reuse struct {
-	cut          tasks.Blocks
-	trie         tasks.Trie[struct{}]
-	blocks, hits int
+	blockHasher        tasks.Blocks
+	trie               tasks.Trie[struct{}]
+	numBlocks, numHits int
 }
 
 // NewReuse starts a measurement of the tasks of a trace with this header.
 func NewReuse(h trace.Header) *Reuse {
 	const tokenBlock = 16 // for a trace without blocks of its own
-	return &Reuse{cut: tasks.Blocks{Size: cmp.Or(h.BlockSize, tokenBlock)}}
+	return &Reuse{blockHasher: tasks.Blocks{Size: cmp.Or(h.BlockSize, tokenBlock)}}
 }
 
 // Add counts the prompts of a task.
 func (r *Reuse) Add(t *trace.Task) {
-	for i, words := range r.cut.Of(t) {
-		words = tasks.SaltedBlocks(&t.Nodes[i], words)
-		r.blocks += len(words)
-		r.hits += r.trie.Add(words, struct{}{}, func(int, *struct{}) {})
+	for i, hashes := range r.blockHasher.Of(t) {
+		hashes = tasks.SaltedBlocks(&t.Nodes[i], hashes)
+		r.numBlocks += len(hashes)
+		r.numHits += r.trie.Add(hashes, struct{}{}, func(int, *struct{}) {})
 	}
 }
 
 // Share returns the share so far, and false if no prompt had content.
-func (r *Reuse) Share() (float64, bool) { return float64(r.hits) / float64(r.blocks), r.blocks > 0 }
+func (r *Reuse) Share() (float64, bool) {
+	return float64(r.numHits) / float64(r.numBlocks), r.numBlocks > 0
+}
 
 // ReuseOf returns the reusable share of a trace, which is 0 if no prompt has content.
 func ReuseOf(t trace.Trace) (float64, error) {
@@ -41,7 +43,7 @@ func ReuseOf(t trace.Trace) (float64, error) {
 		r.Add(task)
 		return nil
 	})
-	return float64(r.hits) / float64(max(1, r.blocks)), err
+	return float64(r.numHits) / float64(max(1, r.numBlocks)), err
 }
 
 // CopiedReuse compares the prompt tokens that a cache without a limit would hold for a trace and for its copies.
@@ -65,26 +67,26 @@ func compareCopies(t trace.Trace, byConversation bool) (c CopiedReuse, err error
 	}
 	p.GivePreamblesContent()
 	if byConversation {
-		p.conversations()
+		p.groupConversations()
 	}
-	r, all := NewReuse(t.Header()), float64(max(1, t.Report().InputTokens))
-	for round, share := range []*float64{&c.Recorded, &c.Copied} {
-		r.hits = 0
+	r, promptTokens := NewReuse(t.Header()), float64(max(1, t.Report().InputTokens))
+	for round, hitRate := range []*float64{&c.Recorded, &c.Copied} {
+		r.numHits = 0
 		for i := range p.tasks {
-			r.Add(p.fresh(i, p.mark, round+1))
+			r.Add(p.copyTask(i, p.copyMark, round+1))
 		}
-		*share = min(1, float64(r.hits*r.cut.Size)/all)
+		*hitRate = min(1, float64(r.numHits*r.blockHasher.Size)/promptTokens)
 	}
 	c.HasOneUser = p.hasOneUser()
-	lengths, explained := map[uint64]int{}, 0
-	for _, found := range p.preambles {
-		for _, pre := range found {
-			if pre != nil && !c.HasOneUser && pre.length() > lengths[pre.id] {
-				explained += pre.length() - lengths[pre.id]
-				lengths[pre.id] = pre.length()
+	longestByID, explained := map[uint64]int{}, 0
+	for _, byNode := range p.preambles {
+		for _, pre := range byNode {
+			if pre != nil && !c.HasOneUser && pre.commonTokens() > longestByID[pre.commonID] {
+				explained += pre.commonTokens() - longestByID[pre.commonID]
+				longestByID[pre.commonID] = pre.commonTokens()
 			}
 		}
 	}
-	c.Explained = float64(explained) / all
+	c.Explained = float64(explained) / promptTokens
 	return c, nil
 }

@@ -14,17 +14,17 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// rewrite gives the nodes of t new names and content, and keeps them consistent: a prompt still starts
+// rewriteTask gives the nodes of t new names and content, and keeps them consistent: a prompt still starts
 // with the context that it extends. content receives the pieces that a call adds, prompt first and
 // then output, with their position in the call's context. Synthetic tokens are derived again from the
 // call's new name, except for sharedStreams, which reach content as they are.
-func rewrite(t *trace.Task, name func(string) string, sharedStreams map[uint64]bool, content func(node, position int, l token.Leaf) token.Leaf) {
+func rewriteTask(t *trace.Task, name func(string) string, sharedStreams map[uint64]bool, content func(node, position int, l token.Leaf) token.Leaf) {
 	hasContent := func(l token.Leaf) bool { return l.Tokens != nil || l.BlockIDs != nil || sharedStreams[l.Stream] }
 
 	t.ID = name(t.ID)
 	for i := range t.Nodes {
 		n := &t.Nodes[i]
-		rename(n, name)
+		renameNode(n, name)
 		if n.Input != nil {
 			pieces, position := tasks.Pieces(nil, n.Input, int(n.Keep)), int(n.Keep)
 			for k, l := range pieces {
@@ -45,8 +45,8 @@ func rewrite(t *trace.Task, name func(string) string, sharedStreams map[uint64]b
 
 func sameName(name string) string { return name }
 
-// rename renames a node, its session, and the references to other calls in its messages.
-func rename(n *trace.Node, name func(string) string) {
+// renameNode renames a node, its session, and the references to other calls in its messages.
+func renameNode(n *trace.Node, name func(string) string) {
 	n.ID = name(n.ID)
 	if n.Session != "" {
 		n.Session = name(n.Session)
@@ -65,8 +65,8 @@ func rename(n *trace.Node, name func(string) string) {
 	}
 }
 
-// names yields the names of a task, its nodes and its sessions.
-func names(t *trace.Task) iter.Seq[string] {
+// namesIn yields the names of a task, its nodes and its sessions.
+func namesIn(t *trace.Task) iter.Seq[string] {
 	return func(yield func(string) bool) {
 		for i := range t.Nodes {
 			if n := &t.Nodes[i]; !yield(n.ID) || n.Session != "" && !yield(n.Session) {

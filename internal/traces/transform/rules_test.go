@@ -185,7 +185,7 @@ func TestADiffNamesTheFirstChangeOfEachTask(t *testing.T) {
 		{`[1]`, `[1,2]`, "[{  [1] nothing 2}]"},
 		{`"` + long + "a" + long + `"`, `"` + long + "b" + long[:22] + `"`, "[{   …" + long[:24] + "a" + long[:23] + "… …" + long[:24] + "b" + long[:22] + `"}]`},
 	} {
-		expect.Same(t, c[0], changes("", gjson.Parse(c[0]), gjson.Parse(c[1])), c[2])
+		expect.Same(t, c[0], diffJSON("", gjson.Parse(c[0]), gjson.Parse(c[1])), c[2])
 	}
 	for ids, same := range map[string]int{trace.IDsGlobal: 0, trace.IDsFile: 1} {
 		other := blockTrace(4, []uint64{7, 8})
@@ -239,18 +239,18 @@ func TestRedactedSettingsKeepOnlyNumbers(t *testing.T) {
 	expect.Same(t, "without", string(numericSettings([]byte(sampling), false, nil)), `{"a":1,"b":true}`)
 	expect.Same(t, "only text", numericSettings([]byte(`{"user":"me"}`), true, nil) == nil, true)
 	n := &trace.Node{ID: "b", Session: "s", Details: &trace.Details{Messages: []byte(`{"extends":"a","messages":[{"output_of":"a"},{"content":"a"}]}`)}}
-	rename(n, func(name string) string { return "x:" + name })
+	renameNode(n, func(name string) string { return "x:" + name })
 	expect.Same(t, "renamed", n.ID+n.Session+string(n.Details.Messages), `x:bx:s{"extends":"x:a","messages":[{"output_of":"x:a"},{"content":"a"}]}`)
 }
 
 func TestATimelineEndsOneMeanGapAfterItsLastTask(t *testing.T) {
 	p, err := Load(traceOf(logOf(math.NaN(), 100, 110, 150, 160)...))
 	expect.NoError(t, err)
-	expect.Same(t, "four blocks", p.timeline(p.conversations(), 21), "{1 100 20 [[1 2] [] [3] [4]]}")
-	l := p.timeline(p.conversations(), 0)
+	expect.Same(t, "four blocks", p.newTimeline(p.groupConversations(), 21), "{1 100 20 [[1 2] [] [3] [4]]}")
+	l := p.newTimeline(p.groupConversations(), 0)
 	expect.Same(t, "one block", l, "{1 100 80 [[1 2 3 4]]}")
 	// A conversation from 110 to 160 may start in the first 30 ms.
-	expect.Same(t, "shifts", []float64{l.inside(p, conversation{2, 4}, 20), l.inside(p, conversation{2, 4}, 25), l.inside(p, conversation{2}, 99)}, []float64{20, -5, 99})
+	expect.Same(t, "shifts", []float64{l.shiftWithinSpan(p, conversation{2, 4}, 20), l.shiftWithinSpan(p, conversation{2, 4}, 25), l.shiftWithinSpan(p, conversation{2}, 99)}, []float64{20, -5, 99})
 	for _, c := range []struct {
 		counts []int
 		want   bool
@@ -269,10 +269,10 @@ func TestATimelineEndsOneMeanGapAfterItsLastTask(t *testing.T) {
 func TestAStretchIsCutWhereChanceCannotExplainItsStarts(t *testing.T) {
 	// With four starts, the gap must exceed 1.63 / 2.
 	for ms, want := range map[float64]string{11_800: "11800.001 true", 11_900: "11900.001 false", 18_200: "18200 true", 18_100: "18100 false"} {
-		expect.Same(t, ms, fmt.Sprint(steadyPeriod{fromMs: 10_000, toMs: 20_000}.cut([]float64{ms, ms, ms, ms})), want)
+		expect.Same(t, ms, fmt.Sprint(steadyPeriod{fromMs: 10_000, toMs: 20_000}.findCut([]float64{ms, ms, ms, ms})), want)
 	}
-	expect.Same(t, "three starts", fmt.Sprint(steadyPeriod{toMs: 9999}.cut([]float64{1, 1, 1})), "0 false")
-	expect.Same(t, "one second", fmt.Sprint(steadyPeriod{toMs: 1000}.cut([]float64{1, 1, 1, 1})), "0 false")
+	expect.Same(t, "three starts", fmt.Sprint(steadyPeriod{toMs: 9999}.findCut([]float64{1, 1, 1})), "0 false")
+	expect.Same(t, "one second", fmt.Sprint(steadyPeriod{toMs: 1000}.findCut([]float64{1, 1, 1, 1})), "0 false")
 	expect.Same(t, "parts", steadyPeriod{0, 10_000, 1, 5}.divide([]float64{0, 9000, 9001, 9002, 9003}, nil), "[{9000 10000 1 5}]")
 }
 
@@ -283,15 +283,15 @@ func TestDemandsDeviateByTheirShareOfTheMean(t *testing.T) {
 	expect.Same(t, "pauses", pausesMs(all[1]), 300_012)
 	expect.Same(t, "deviation", fmt.Sprintf("%.2f", taskBundles(all)[1].deviation), "[0.50 0.00 0.50 0.20 0.20 0.00 1.00]")
 
-	var bundles []*bundle
+	var bundles []*taskBundle
 	for _, d := range []float64{1, -4, 3, -2, 4, -1, 2, -3} {
-		bundles = append(bundles, &bundle{deviation: demand{d}})
+		bundles = append(bundles, &taskBundle{deviation: demandVector{d}})
 	}
-	balance(bundles)
+	balanceBundles(bundles)
 	sum := 0.0
 	for _, b := range bundles[:4] {
 		sum += b.deviation[0]
 	}
 	expect.Same(t, "half of them cancel", sum, 0)
-	expect.Same(t, "the likest stretch", likest([]demand{{0}, {5}, {9}, {4}}, 2), 1)
+	expect.Same(t, "the likest stretch", mostTypicalRange([]demandVector{{0}, {5}, {9}, {4}}, 2), 1)
 }

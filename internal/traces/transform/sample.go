@@ -23,18 +23,18 @@ func Sample(t trace.Trace, size int) (trace.Trace, error) {
 		return nil, err
 	}
 	p.GivePreamblesContent()
-	var kept []*trace.Task
-	for _, b := range likestBundles(taskBundles(p.tasks), size) {
-		kept = append(kept, p.fresh(b.tasks[0], p.mark, 1), p.fresh(b.tasks[0], p.mark, 2))
+	var sampled []*trace.Task
+	for _, b := range mostTypicalBundles(taskBundles(p.tasks), size) {
+		sampled = append(sampled, p.copyTask(b.taskIndexes[0], p.copyMark, 1), p.copyTask(b.taskIndexes[0], p.copyMark, 2))
 	}
-	slices.SortStableFunc(kept, tasks.ByRelease)
-	return trace.Of(t.Header(), kept...), nil
+	slices.SortStableFunc(sampled, tasks.ByRelease)
+	return trace.Of(t.Header(), sampled...), nil
 }
 
 // taskBundles returns a bundle for each task that has calls.
-func taskBundles(all []*trace.Task) (bundles []*bundle) {
-	var calls []demand
-	for _, task := range all {
+func taskBundles(allTasks []*trace.Task) (bundles []*taskBundle) {
+	var calls []demandVector
+	for _, task := range allTasks {
 		first := len(calls)
 		for i := range task.Nodes {
 			if n := &task.Nodes[i]; n.Kind == trace.LLM {
@@ -42,18 +42,18 @@ func taskBundles(all []*trace.Task) (bundles []*bundle) {
 			}
 		}
 		if first < len(calls) {
-			calls[first][taskCount] = 1
-			calls[first][taskPause] = pausesMs(task)
+			calls[first][taskCountIndex] = 1
+			calls[first][taskPauseIndex] = pausesMs(task)
 		}
 	}
-	deviations(calls)
-	for i, task := range all {
-		b, own := &bundle{tasks: []int{i}}, task.Calls()
-		for _, d := range calls[:own] {
-			b.deviation = b.deviation.plus(1, d)
+	convertToDeviations(calls)
+	for i, task := range allTasks {
+		b, numCalls := &taskBundle{taskIndexes: []int{i}}, task.Calls()
+		for _, d := range calls[:numCalls] {
+			b.deviation = b.deviation.plusScaled(1, d)
 		}
-		calls = calls[own:]
-		if own > 0 {
+		calls = calls[numCalls:]
+		if numCalls > 0 {
 			bundles = append(bundles, b)
 		}
 	}
@@ -76,31 +76,31 @@ func pausesMs(task *trace.Task) (sum float64) {
 	return sum
 }
 
-// likestBundles returns at most so many bundles whose deviations nearly cancel. It takes the best stretch of
+// mostTypicalBundles returns at most so many bundles whose deviations nearly cancel. It takes the best stretch of
 // their balanced order, and exchanges a few of its members where that brings the sum nearer to 0.
-func likestBundles(all []*bundle, size int) []*bundle {
-	const exchanged = 16
-	if len(all) <= size {
-		return all
+func mostTypicalBundles(bundles []*taskBundle, size int) []*taskBundle {
+	const maxExchanged = 16
+	if len(bundles) <= size {
+		return bundles
 	}
-	balance(all)
-	before := make([]demand, len(all))
-	for i, b := range all[:len(all)-1] {
-		before[i+1] = before[i].plus(1, b.deviation)
+	balanceBundles(bundles)
+	prefixSums := make([]demandVector, len(bundles))
+	for i, b := range bundles[:len(bundles)-1] {
+		prefixSums[i+1] = prefixSums[i].plusScaled(1, b.deviation)
 	}
-	first := likest(before, size)
-	all = slices.Concat(all[first:], all[:first])
-	var sum demand
-	for _, b := range all[:size] {
-		sum = sum.plus(1, b.deviation)
+	first := mostTypicalRange(prefixSums, size)
+	bundles = slices.Concat(bundles[first:], bundles[:first])
+	var sum demandVector
+	for _, b := range bundles[:size] {
+		sum = sum.plusScaled(1, b.deviation)
 	}
-	for i := range min(size, exchanged) {
-		for k := size; k < len(all); k++ {
-			if other := sum.plus(-1, all[i].deviation).plus(1, all[k].deviation); other.dot(other) < sum.dot(sum) {
-				sum = other
-				all[i], all[k] = all[k], all[i]
+	for i := range min(size, maxExchanged) {
+		for k := size; k < len(bundles); k++ {
+			if newSum := sum.plusScaled(-1, bundles[i].deviation).plusScaled(1, bundles[k].deviation); newSum.dot(newSum) < sum.dot(sum) {
+				sum = newSum
+				bundles[i], bundles[k] = bundles[k], bundles[i]
 			}
 		}
 	}
-	return all[:size]
+	return bundles[:size]
 }

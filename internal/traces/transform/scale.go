@@ -23,15 +23,15 @@ import (
 // span and the peaks of the load. Offsets depend only on the seed and k, and so does the order in
 // which a fraction takes the conversations. A larger factor therefore holds every smaller one.
 type Scaled struct {
-	pool      *Pool
-	factor    float64
-	seed      uint64
-	all       []conversation
-	rank      []int // by conversation; see [Pool.ranksByRepetition]
-	loose     int   // see [timeline]
-	stretches []steadyPeriod
-	endMs     float64 // end of the span
-	even      bool    // the offsets are spread evenly, and not at random
+	pool           *Pool
+	factor         float64
+	seed           uint64
+	conversations  []conversation
+	sizeRanks      []int // by conversation; see [Pool.ranksByRepetition]
+	numUnplaced    int   // see [timeline]
+	periods        []steadyPeriod
+	endMs          float64 // end of the span
+	hasEvenOffsets bool    // the offsets are spread evenly, and not at random
 }
 
 // FactorError says that a factor gives too few or too many tasks.
@@ -48,35 +48,35 @@ func (p *Pool) Scale(factor float64, seed uint64, blockMs float64) (*Scaled, err
 	if err := p.checkFactor(factor); err != nil {
 		return nil, err
 	}
-	return p.scale(p.conversations(), factor, seed, blockMs)
+	return p.scale(p.groupConversations(), factor, seed, blockMs)
 }
 
 func (p *Pool) checkFactor(factor float64) error {
-	if most := maxTasks / float64(max(1, len(p.tasks))); !(factor > 0 && factor <= most) {
-		return &FactorError{factor, fmt.Sprintf("above 0 and at most %.6g, which gives the limit of %s tasks", most, human.Count(maxTasks))}
+	if maxFactor := maxTasks / float64(max(1, len(p.tasks))); !(factor > 0 && factor <= maxFactor) {
+		return &FactorError{factor, fmt.Sprintf("above 0 and at most %.6g, which gives the limit of %s tasks", maxFactor, human.Count(maxTasks))}
 	}
 	return nil
 }
 
-func (p *Pool) scale(all []conversation, factor float64, seed uint64, blockMs float64) (*Scaled, error) {
-	l := p.timeline(all, blockMs)
+func (p *Pool) scale(conversations []conversation, factor float64, seed uint64, blockMs float64) (*Scaled, error) {
+	l := p.newTimeline(conversations, blockMs)
 	s := &Scaled{
-		pool: p, factor: factor, seed: seed, all: all, rank: p.ranksByRepetition(all, seed), loose: l.loose,
-		stretches: l.stretches(p, all), endMs: l.edgeMs(len(l.blocks)),
+		pool: p, factor: factor, seed: seed, conversations: conversations, sizeRanks: p.ranksByRepetition(conversations, seed), numUnplaced: l.numUnplaced,
+		periods: l.steadyPeriods(p, conversations), endMs: l.edgeMs(len(l.blocks)),
 	}
 	phase := s.phase(0)
-	for c := range all {
-		if s.has(c, 0, phase) {
+	for c := range conversations {
+		if s.hasCopy(c, 0, phase) {
 			return s, nil
 		}
 	}
-	return nil, &FactorError{factor, fmt.Sprintf("large enough to keep one of the %d conversations with this seed", len(all))}
+	return nil, &FactorError{factor, fmt.Sprintf("large enough to keep one of the %d conversations with this seed", len(conversations))}
 }
 
-// ranks numbers the conversations by their tokens, from the most.
-func (p *Pool) ranks(all []conversation) []int {
-	tokens, order := make([]int64, len(all)), make([]int, len(all))
-	for i, c := range all {
+// ranksByTokens numbers the conversations by their tokens, from the most.
+func (p *Pool) ranksByTokens(conversations []conversation) []int {
+	tokens, order := make([]int64, len(conversations)), make([]int, len(conversations))
+	for i, c := range conversations {
 		order[i] = i
 		for _, task := range c {
 			for _, n := range p.tasks[task].Nodes {
@@ -85,30 +85,30 @@ func (p *Pool) ranks(all []conversation) []int {
 		}
 	}
 	slices.SortStableFunc(order, func(a, b int) int { return cmp.Compare(tokens[b], tokens[a]) })
-	rank := make([]int, len(all))
+	rank := make([]int, len(conversations))
 	for r, i := range order {
 		rank[i] = r
 	}
 	return rank
 }
 
-// ranksByRepetition is [Pool.ranks] within each repetition of the trace. The ranks of the later repetitions begin at
+// ranksByRepetition is [Pool.ranksByTokens] within each repetition of the trace. The ranks of the later repetitions begin at
 // random numbers, so a fraction takes its own sample from each, and the same share of each.
-func (p *Pool) ranksByRepetition(all []conversation, seed uint64) []int {
+func (p *Pool) ranksByRepetition(conversations []conversation, seed uint64) []int {
 	const maxFirstRank = 1 << 20
 	byRepetition := make([][]conversation, p.repetitions)
 	indexes := make([][]int, p.repetitions)
-	for i, c := range all {
+	for i, c := range conversations {
 		repetition := p.repetitionOf(c[0])
 		byRepetition[repetition] = append(byRepetition[repetition], c)
 		indexes[repetition] = append(indexes[repetition], i)
 	}
 
-	ranks := make([]int, len(all))
+	ranks := make([]int, len(conversations))
 	random := arrival.NewRand(seed, "scale.rank")
 	firstRank := 0
-	for repetition, conversations := range byRepetition {
-		for i, rank := range p.ranks(conversations) {
+	for repetition, group := range byRepetition {
+		for i, rank := range p.ranksByTokens(group) {
 			ranks[indexes[repetition][i]] = firstRank + rank
 		}
 		firstRank = int(random.Below(maxFirstRank))
@@ -121,154 +121,154 @@ func (s *Scaled) phase(k int) float64 {
 	return arrival.NewRand(s.seed, "scale.phase\x00"+strconv.Itoa(k)).Float64()
 }
 
-// golden is the golden ratio less 1. The fractions of any run of its multiples are spread evenly.
-const golden = 0.6180339887498949
+// goldenFraction is the golden ratio less 1. The fractions of any run of its multiples are spread evenly.
+const goldenFraction = 0.6180339887498949
 
-// turn returns the share of a stretch by which copy k is rotated in it.
-func (s *Scaled) turn(k, stretch int) float64 {
-	if s.even {
-		_, share := math.Modf(float64(golden * float64(k)))
-		return share
+// rotation returns the share of a stretch by which copy k is rotated in it.
+func (s *Scaled) rotation(k, period int) float64 {
+	if s.hasEvenOffsets {
+		_, fraction := math.Modf(float64(goldenFraction * float64(k)))
+		return fraction
 	}
-	return arrival.NewRand(uint64(token.Chain(token.Key(s.seed), uint64(k)))+uint64(stretch), "scale.turn").Float64()
+	return arrival.NewRand(uint64(token.Chain(token.Key(s.seed), uint64(k)))+uint64(period), "scale.turn").Float64()
 }
 
-// has reports whether copy k of a conversation exists; the original is 0. The multiples of the golden
+// hasCopy reports whether copy k of a conversation exists; the original is 0. The multiples of the golden
 // ratio are spread evenly over any run of ranks, so a fraction takes long and short ones alike.
-func (s *Scaled) has(c, k int, phase float64) bool {
-	_, place := math.Modf(phase + float64(golden*float64(s.rank[c])))
+func (s *Scaled) hasCopy(c, k int, phase float64) bool {
+	_, place := math.Modf(phase + float64(goldenFraction*float64(s.sizeRanks[c])))
 	return place < s.factor-float64(k)
 }
 
-// placed is the next task of a copy of a conversation.
-type placed struct {
-	releaseMs, byMs float64
-	copy            int32
-	task            int32
-	conversation    int32
-	turn            int32 // the index of task in its conversation
+// copyCursor is the next task of a copy of a conversation.
+type copyCursor struct {
+	releaseMs, shiftMs float64
+	copyIndex          int32
+	task               int32
+	conversation       int32
+	turn               int32 // the index of task in its conversation
 }
 
-// place visits the first task of each copy that starts in a stretch. Stretch −1 stands for the
+// visitCopies visits the first task of each copy that starts in a stretch. Stretch −1 stands for the
 // conversations that no rotation moves.
-func (s *Scaled) place(stretch int, visit func(placed)) {
-	first, end := 0, s.loose
-	if stretch >= 0 {
-		first, end = s.stretches[stretch].first, s.stretches[stretch].end
+func (s *Scaled) visitCopies(period int, visit func(copyCursor)) {
+	first, end := 0, s.numUnplaced
+	if period >= 0 {
+		first, end = s.periods[period].first, s.periods[period].end
 	}
 	for k := 0; float64(k) < s.factor && first < end; k++ {
-		phase, turn := s.phase(k), s.turn(k, stretch)
+		phase, rotation := s.phase(k), s.rotation(k, period)
 		for c := first; c < end; c++ {
-			if !s.has(c, k, phase) {
+			if !s.hasCopy(c, k, phase) {
 				continue
 			}
-			one := placed{copy: int32(k), conversation: int32(c)}
-			if k > 0 && stretch >= 0 {
-				one.byMs = s.shift(&s.stretches[stretch], s.all[c], turn)
+			cursor := copyCursor{copyIndex: int32(k), conversation: int32(c)}
+			if k > 0 && period >= 0 {
+				cursor.shiftMs = s.shiftMs(&s.periods[period], s.conversations[c], rotation)
 			}
-			visit(s.at(one, 0))
+			visit(s.atTurn(cursor, 0))
 		}
 	}
 }
 
-// shift returns how far a rotation moves a conversation. It stays within the part of its stretch from
+// shiftMs returns how far a rotation moves a conversation. It stays within the part of its stretch from
 // which its later tasks fit the span, or else they would thin out the load.
-func (s *Scaled) shift(in *steadyPeriod, c conversation, turn float64) float64 {
+func (s *Scaled) shiftMs(period *steadyPeriod, c conversation, rotation float64) float64 {
 	startMs, lastMs := s.pool.spanOf(c)
-	lengthMs := min(in.toMs, s.endMs-(lastMs-startMs)) - in.fromMs
+	lengthMs := min(period.toMs, s.endMs-(lastMs-startMs)) - period.fromMs
 	if !(lengthMs > 0) {
 		return 0
 	}
-	return arrival.Micros(in.fromMs + math.Mod(startMs-in.fromMs+float64(turn*lengthMs), lengthMs) - startMs)
+	return arrival.Micros(period.fromMs + math.Mod(startMs-period.fromMs+float64(rotation*lengthMs), lengthMs) - startMs)
 }
 
-// at returns a copy of a conversation at one of its tasks.
-func (s *Scaled) at(one placed, turn int) placed {
-	task := s.all[one.conversation][turn]
-	one.turn, one.task = int32(turn), int32(task)
-	one.releaseMs = tasks.Moved(s.pool.tasks[task].ReleaseMs, one.byMs)
-	return one
+// atTurn returns a copy of a conversation at one of its tasks.
+func (s *Scaled) atTurn(cursor copyCursor, turn int) copyCursor {
+	task := s.conversations[cursor.conversation][turn]
+	cursor.turn, cursor.task = int32(turn), int32(task)
+	cursor.releaseMs = tasks.Moved(s.pool.tasks[task].ReleaseMs, cursor.shiftMs)
+	return cursor
 }
 
 // Source starts a pass over the tasks, in order of their release.
 func (s *Scaled) Source() trace.Source {
-	next := s.order()
+	next := s.inReleaseOrder()
 	return tasks.Func(func() (*trace.Task, error) {
-		one, ok := next()
+		cursor, ok := next()
 		if !ok {
 			return nil, io.EOF
 		}
-		t := s.pool.fresh(int(one.task), s.pool.mark, int(one.copy)+1)
-		tasks.Move(t, one.byMs)
+		t := s.pool.copyTask(int(cursor.task), s.pool.copyMark, int(cursor.copyIndex)+1)
+		tasks.Move(t, cursor.shiftMs)
 		tasks.Unmeasure(t)
 		return t, nil
 	})
 }
 
-// order starts a pass over the places of the tasks. It reports false after the last.
-func (s *Scaled) order() func() (placed, bool) {
-	var queue minheap.Of[placed]
-	s.place(-1, queue.Push)
-	next := 0 // stretch
-	return func() (placed, bool) {
+// inReleaseOrder starts a pass over the places of the tasks. It reports false after the last.
+func (s *Scaled) inReleaseOrder() func() (copyCursor, bool) {
+	var queue minheap.Of[copyCursor]
+	s.visitCopies(-1, queue.Push)
+	nextPeriod := 0 // stretch
+	return func() (copyCursor, bool) {
 		const roundingMs = 0.01
-		for next < len(s.stretches) && (len(queue) == 0 || queue[0].releaseMs >= s.stretches[next].fromMs-roundingMs) {
-			s.place(next, queue.Push)
-			next++
+		for nextPeriod < len(s.periods) && (len(queue) == 0 || queue[0].releaseMs >= s.periods[nextPeriod].fromMs-roundingMs) {
+			s.visitCopies(nextPeriod, queue.Push)
+			nextPeriod++
 		}
 		if len(queue) == 0 {
-			return placed{}, false
+			return copyCursor{}, false
 		}
-		one := queue[0]
-		if turn := int(one.turn) + 1; turn < len(s.all[one.conversation]) {
-			queue[0] = s.at(one, turn)
+		cursor := queue[0]
+		if turn := int(cursor.turn) + 1; turn < len(s.conversations[cursor.conversation]) {
+			queue[0] = s.atTurn(cursor, turn)
 			queue.Fix(0)
 		} else {
 			queue.Pop()
 		}
-		return one, true
+		return cursor, true
 	}
 }
 
 // Before orders by release. Untimed tasks come first.
-func (a placed) Before(b placed) bool {
-	return cmp.Or(cmp.Compare(a.releaseMs, b.releaseMs), cmp.Compare(a.copy, b.copy), cmp.Compare(a.task, b.task)) < 0
+func (c copyCursor) Before(b copyCursor) bool {
+	return cmp.Or(cmp.Compare(c.releaseMs, b.releaseMs), cmp.Compare(c.copyIndex, b.copyIndex), cmp.Compare(c.task, b.task)) < 0
 }
 
 // Report returns the report of the original trace with the totals of this one. It makes no copy.
 func (s *Scaled) Report(original *trace.Report) trace.Report {
-	r := *original
-	r.Tasks = 0
-	r.Calls = 0
-	r.InputTokens = 0
-	r.OutputTokens = 0
-	r.Untimed = 0
-	r.FirstMs = math.Inf(1)
-	r.LastMs = 0
-	r.Classes = nil
-	r.ImageCalls = 0
+	report := *original
+	report.Tasks = 0
+	report.Calls = 0
+	report.InputTokens = 0
+	report.OutputTokens = 0
+	report.Untimed = 0
+	report.FirstMs = math.Inf(1)
+	report.LastMs = 0
+	report.Classes = nil
+	report.ImageCalls = 0
 	copies := make([]int, len(s.pool.tasks))
-	for stretch := -1; stretch < len(s.stretches); stretch++ {
-		s.place(stretch, func(one placed) {
-			for turn, task := range s.all[one.conversation] {
+	for period := -1; period < len(s.periods); period++ {
+		s.visitCopies(period, func(cursor copyCursor) {
+			for turn, task := range s.conversations[cursor.conversation] {
 				copies[task]++
-				if ms := s.at(one, turn).releaseMs; math.IsNaN(ms) {
-					r.Untimed++
+				if ms := s.atTurn(cursor, turn).releaseMs; math.IsNaN(ms) {
+					report.Untimed++
 				} else {
-					r.FirstMs, r.LastMs = min(r.FirstMs, ms), max(r.LastMs, ms)
+					report.FirstMs, report.LastMs = min(report.FirstMs, ms), max(report.LastMs, ms)
 				}
 			}
 		})
 	}
-	r.FirstMs = min(r.FirstMs, r.LastMs)
+	report.FirstMs = min(report.FirstMs, report.LastMs)
 	for i, t := range s.pool.tasks {
-		count(&r, t, copies[i])
+		addToReport(&report, t, copies[i])
 	}
-	return r
+	return report
 }
 
-// count adds copies of a task to the totals of a report.
-func count(r *trace.Report, t *trace.Task, copies int) {
+// addToReport adds copies of a task to the totals of a report.
+func addToReport(r *trace.Report, t *trace.Task, copies int) {
 	r.Tasks += copies
 	for i := range t.Nodes {
 		n := &t.Nodes[i]

@@ -12,11 +12,11 @@ func JoinSessions(t trace.Trace) (trace.Trace, error) {
 		task   *trace.Task
 		lastMs float64 // release of its latest call
 	}
-	var all []*trace.Task
-	open := map[string]*session{}
+	var joinedTasks []*trace.Task
+	sessionsByName := map[string]*session{}
 	err := trace.Each(t, func(task *trace.Task) error {
 		name := sessionOf(task)
-		s := open[name]
+		s := sessionsByName[name]
 		if s != nil {
 			appendTurn(s.task, task.Nodes[0], task.ReleaseMs-s.lastMs)
 			s.lastMs = task.ReleaseMs
@@ -24,15 +24,15 @@ func JoinSessions(t trace.Trace) (trace.Trace, error) {
 		}
 		if name != "" {
 			task = task.Clone()
-			open[name] = &session{task, task.ReleaseMs}
+			sessionsByName[name] = &session{task, task.ReleaseMs}
 		}
-		all = append(all, task)
+		joinedTasks = append(joinedTasks, task)
 		return nil
 	})
 	if err != nil {
 		return nil, err
 	}
-	joined := trace.Of(t.Header(), all...)
+	joined := trace.Of(t.Header(), joinedTasks...)
 	report, counted := *t.Report(), joined.Report()
 	report.Tasks = counted.Tasks
 	report.Untimed = counted.Untimed

@@ -24,7 +24,7 @@ type timedCall struct {
 // of people. Conversations can escape it if very many run at once.
 func ShowsConversations(t trace.Trace) (bool, error) {
 	const (
-		mostCalls      = 20_000
+		maxCalls       = 20_000
 		standardErrors = 3
 	)
 	source, err := t.Tasks()
@@ -33,7 +33,7 @@ func ShowsConversations(t trace.Trace) (bool, error) {
 	}
 	defer source.Close()
 	var calls []timedCall
-	for len(calls) < mostCalls {
+	for len(calls) < maxCalls {
 		task, err := source.Next()
 		if err == io.EOF {
 			break
@@ -47,8 +47,8 @@ func ShowsConversations(t trace.Trace) (bool, error) {
 	reversed := slices.Clone(calls)
 	slices.Reverse(reversed)
 	for _, withinMs := range []float64{60e3, 600e3} {
-		before := leastAdded(calls, withinMs)
-		after := leastAdded(reversed, withinMs)
+		before := minAddedTokens(calls, withinMs)
+		after := minAddedTokens(reversed, withinMs)
 		slices.Reverse(after)
 		var lead, variance float64
 		for i, c := range calls {
@@ -63,16 +63,16 @@ func ShowsConversations(t trace.Trace) (bool, error) {
 	return false, nil
 }
 
-// leastAdded returns for each call the fewest tokens that its prompt adds to the context of a call that precedes it
+// minAddedTokens returns for each call the fewest tokens that its prompt adds to the context of a call that precedes it
 // in the list, within some time.
-func leastAdded(calls []timedCall, withinMs float64) []int {
+func minAddedTokens(calls []timedCall, withinMs float64) []int {
 	added := make([]int, len(calls))
 	var contexts []int // sorted
 	oldest := 0
 	for i, c := range calls {
 		for ; math.Abs(c.atMs-calls[oldest].atMs) > withinMs; oldest++ {
-			at := sort.SearchInts(contexts, calls[oldest].context)
-			contexts = slices.Delete(contexts, at, at+1)
+			index := sort.SearchInts(contexts, calls[oldest].context)
+			contexts = slices.Delete(contexts, index, index+1)
 		}
 		added[i] = math.MaxInt
 		if fitting := sort.SearchInts(contexts, c.prompt+1); fitting > 0 {

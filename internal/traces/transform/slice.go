@@ -29,7 +29,7 @@ func Named(t trace.Trace, ids, sessions []string) (trace.Source, error) {
 		return ok
 	}
 	err := trace.Each(t, func(task *trace.Task) error { wanted(task); return nil })
-	err = cmp.Or(err, missing("task", ids, foundID), missing("session", sessions, foundSession))
+	err = cmp.Or(err, checkAllFound("task", ids, foundID), checkAllFound("session", sessions, foundSession))
 	if err != nil {
 		return nil, err
 	}
@@ -40,7 +40,7 @@ func Named(t trace.Trace, ids, sessions []string) (trace.Source, error) {
 	return tasks.Map(src, wanted), nil
 }
 
-func missing(kind string, names []string, found map[string]bool) error {
+func checkAllFound(kind string, names []string, found map[string]bool) error {
 	if i := slices.IndexFunc(names, func(name string) bool { return !found[name] }); i >= 0 {
 		return usererr.Unknown("--"+kind, kind, names[i], nil).Remedy("Use the name of a %s in the trace.", kind)
 	}
@@ -48,29 +48,29 @@ func missing(kind string, names []string, found map[string]bool) error {
 }
 
 // FirstCalls keeps the first n calls of src, truncating the last task if necessary.
-func FirstCalls(src trace.Source, n int) trace.Source { return &firstCalls{src, n} }
+func FirstCalls(src trace.Source, n int) trace.Source { return &firstCallsSource{src, n} }
 
-type firstCalls struct {
+type firstCallsSource struct {
 	trace.Source
-	left int
+	callsLeft int
 }
 
-func (s *firstCalls) Next() (*trace.Task, error) {
-	if s.left <= 0 {
+func (s *firstCallsSource) Next() (*trace.Task, error) {
+	if s.callsLeft <= 0 {
 		return nil, io.EOF
 	}
 	t, err := s.Source.Next()
 	if err != nil {
 		return nil, err
 	}
-	if calls := t.Calls(); calls <= s.left {
-		s.left -= calls
+	if calls := t.Calls(); calls <= s.callsLeft {
+		s.callsLeft -= calls
 		return t, nil
 	}
 	end := 0
-	for ; s.left > 0; end++ {
+	for ; s.callsLeft > 0; end++ {
 		if t.Nodes[end].Kind == trace.LLM {
-			s.left--
+			s.callsLeft--
 		}
 	}
 	t.Nodes = t.Nodes[:end]

@@ -8,12 +8,12 @@ import (
 
 // findSharedStreams returns the streams of synthetic tokens that several tasks have. No file holds such tasks. They
 // come from the prefixes of a benchmark, or from a session whose calls were made tasks of their own.
-func findSharedStreams(all []*trace.Task) map[uint64]bool {
+func findSharedStreams(allTasks []*trace.Task) map[uint64]bool {
 	firstTaskByStream := map[uint64]*trace.Task{}
 	sharedStreams := map[uint64]bool{}
 
 	var pieces []token.Leaf
-	for _, task := range all {
+	for _, task := range allTasks {
 		pieces = pieces[:0]
 		for i := range task.Nodes {
 			n := &task.Nodes[i]

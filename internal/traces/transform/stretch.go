@@ -13,50 +13,50 @@ type steadyPeriod struct {
 
 // Limits of the division of a block.
 const (
-	// unevenGap is the critical value of the Kolmogorov–Smirnov test at the level of 1 %, times √n.
-	unevenGap      = 1.63
-	leastStarts    = 4
-	leastStretchMs = 1000
+	// criticalGap is the critical value of the Kolmogorov–Smirnov test at the level of 1 %, times √n.
+	criticalGap = 1.63
+	minStarts   = 4
+	minPeriodMs = 1000
 )
 
 // edgeMs returns the start of a block.
 func (l *timeline) edgeMs(block int) float64 { return l.firstMs + float64(float64(block)*l.blockMs) }
 
-// stretches divides the blocks in which conversations start, so that a peak gets a stretch of its own.
-func (l *timeline) stretches(p *Pool, all []conversation) (even []steadyPeriod) {
-	startsMs := make([]float64, len(all))
-	for i, c := range all {
+// steadyPeriods divides the blocks in which conversations start, so that a peak gets a stretch of its own.
+func (l *timeline) steadyPeriods(p *Pool, conversations []conversation) (periods []steadyPeriod) {
+	startsMs := make([]float64, len(conversations))
+	for i, c := range conversations {
 		startsMs[i], _ = p.spanOf(c)
 	}
 	for b, block := range l.blocks {
 		if len(block) > 0 {
-			even = steadyPeriod{l.edgeMs(b), l.edgeMs(b + 1), block[0], block[0] + len(block)}.divide(startsMs, even)
+			periods = steadyPeriod{l.edgeMs(b), l.edgeMs(b + 1), block[0], block[0] + len(block)}.divide(startsMs, periods)
 		}
 	}
-	return even
+	return periods
 }
 
 // divide cuts a stretch until its parts are even, and appends those that have a start.
-func (s steadyPeriod) divide(startsMs []float64, even []steadyPeriod) []steadyPeriod {
+func (s steadyPeriod) divide(startsMs []float64, periods []steadyPeriod) []steadyPeriod {
 	if s.first == s.end {
-		return even
+		return periods
 	}
-	own := startsMs[s.first:s.end]
-	cutMs, uneven := s.cut(own)
+	periodStartsMs := startsMs[s.first:s.end]
+	cutMs, uneven := s.findCut(periodStartsMs)
 	if !uneven {
-		return append(even, s)
+		return append(periods, s)
 	}
-	middle := s.first + sort.SearchFloat64s(own, cutMs)
-	even = steadyPeriod{s.fromMs, cutMs, s.first, middle}.divide(startsMs, even)
-	return steadyPeriod{cutMs, s.toMs, middle, s.end}.divide(startsMs, even)
+	middle := s.first + sort.SearchFloat64s(periodStartsMs, cutMs)
+	periods = steadyPeriod{s.fromMs, cutMs, s.first, middle}.divide(startsMs, periods)
+	return steadyPeriod{cutMs, s.toMs, middle, s.end}.divide(startsMs, periods)
 }
 
-// cut returns the time at which the share of the starts so far differs most from the share of the
+// findCut returns the time at which the share of the starts so far differs most from the share of the
 // time, and whether chance cannot explain that gap.
-func (s steadyPeriod) cut(startsMs []float64) (atMs float64, uneven bool) {
+func (s steadyPeriod) findCut(startsMs []float64) (atMs float64, uneven bool) {
 	const microsecond = 1e-3
 	n, lengthMs := float64(len(startsMs)), s.toMs-s.fromMs
-	if n < leastStarts || lengthMs <= leastStretchMs {
+	if n < minStarts || lengthMs <= minPeriodMs {
 		return 0, false
 	}
 	gap := 0.0
@@ -69,5 +69,5 @@ func (s steadyPeriod) cut(startsMs []float64) (atMs float64, uneven bool) {
 			gap, atMs = ahead, ms+microsecond
 		}
 	}
-	return atMs, gap*math.Sqrt(n) > unevenGap && s.fromMs < atMs && atMs < s.toMs
+	return atMs, gap*math.Sqrt(n) > criticalGap && s.fromMs < atMs && atMs < s.toMs
 }

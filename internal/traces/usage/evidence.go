@@ -8,7 +8,7 @@ type Evidence struct {
 	Proofs    int32 // those of them that rounding does not explain
 
 	// Calls whose total has the cached tokens beside the input, and calls whose total does not.
-	totalApart, totalWhole int32
+	numCacheApart, numCacheIncluded int32
 }
 
 // cacheStep is the coarsest step in which caches commonly report hits: OpenAI's 128 tokens.
@@ -16,25 +16,25 @@ const cacheStep = 128
 
 // Evidence returns what the counts of this call show.
 func (r *Report) Evidence() (e Evidence) {
-	cache := r.n[cacheRead] + r.n[cacheWrite]
-	if cache == 0 || r.excluded(cacheRead) || r.excluded(cacheWrite) {
+	cachedTokens := r.counts[cacheReadCount] + r.counts[cacheWriteCount]
+	if cachedTokens == 0 || r.excludedFromInput(cacheReadCount) || r.excludedFromInput(cacheWriteCount) {
 		return e
 	}
 	e.Cached = 1
-	rest := r.n[total] - r.n[input] - r.n[output]
-	excess := cache - r.n[input]
+	restOfTotal := r.counts[totalCount] - r.counts[inputCount] - r.counts[outputCount]
+	excess := cachedTokens - r.counts[inputCount]
 	switch {
-	case rest == cache && rest != r.n[reasoning]:
+	case restOfTotal == cachedTokens && restOfTotal != r.counts[reasoningCount]:
 		e.Corrected = 1
 		e.Proofs = 1
-		e.totalApart = 1
-	case excess > min(cacheStep, r.n[input]):
+		e.numCacheApart = 1
+	case excess > min(cacheStep, r.counts[inputCount]):
 		e.Corrected = 1
 		e.Proofs = 1
 	case excess > 0:
 		e.Corrected = 1
-	case rest == 0:
-		e.totalWhole = 1
+	case restOfTotal == 0:
+		e.numCacheIncluded = 1
 	}
 	return e
 }
@@ -44,14 +44,14 @@ func (e *Evidence) Add(other Evidence) {
 	e.Cached += other.Cached
 	e.Corrected += other.Corrected
 	e.Proofs += other.Proofs
-	e.totalApart += other.totalApart
-	e.totalWhole += other.totalWhole
+	e.numCacheApart += other.numCacheApart
+	e.numCacheIncluded += other.numCacheIncluded
 }
 
 // CacheApart reports whether the input counts of all calls lack the cached tokens. That takes proof
 // from one call in a hundred, so that a damaged row does not decide, and totals that agree.
 func (e *Evidence) CacheApart() bool {
-	mixed := e.totalApart > 0 && e.totalWhole > 0
+	mixed := e.numCacheApart > 0 && e.numCacheIncluded > 0
 	return e.Proofs > 0 && 100*int64(e.Proofs) >= int64(e.Cached) && !mixed
 }
 

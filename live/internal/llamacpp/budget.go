@@ -15,18 +15,18 @@ import (
 // maxStartTag limits the search for a start tag, in tokens.
 const maxStartTag = 8
 
-// budgetOf returns the undocumented members that make the server dictate the tokens of endTag once it
+// budgetMembers returns the undocumented members that make the server dictate the tokens of endTag once it
 // has generated those of startTag (common/reasoning-budget.cpp).
-func budgetOf(startTag, endTag string) map[string]any {
+func budgetMembers(startTag, endTag string) map[string]any {
 	return map[string]any{"reasoning_budget_tokens": 0, "reasoning_budget_message": "",
 		"reasoning_budget_start_tag": startTag, "reasoning_budget_end_tag": endTag}
 }
 
-// budget returns the request members that make the server dictate most of an output, or nil. sampled is the number of
+// findBudget returns the request members that make the server dictate most of an output, or nil. sampled is the number of
 // first tokens that are still sampled under the grammar, and that form the start tag. For each later token, the grammar
 // checks only the dictated one. Tags are text, so budget looks for the shortest start tag at which the server tokenizes
 // both parts into the recorded tokens.
-func (f *Forcer) budget(ctx context.Context, tokens []token) (members map[string]any, sampled int, err error) {
+func (f *Forcer) findBudget(ctx context.Context, tokens []token) (members map[string]any, numSampled int, err error) {
 	text := textOf(tokens)
 	for n := 1; f.hasBudget && n < len(tokens) && n <= maxStartTag; n++ {
 		head := tokens[:n]
@@ -36,25 +36,25 @@ func (f *Forcer) budget(ctx context.Context, tokens []token) (members map[string
 		if mayStartLate {
 			continue
 		}
-		startTag, err := f.vocabulary.spell(ctx, head)
+		startTag, err := f.vocabulary.roundTripText(ctx, head)
 		if err != nil {
 			return nil, 0, err
 		}
 		if startTag == "" {
 			continue
 		}
-		if endTag, err := f.vocabulary.spell(ctx, tokens[n:]); endTag != "" || err != nil {
-			return budgetOf(startTag, endTag), n, err
+		if endTag, err := f.vocabulary.roundTripText(ctx, tokens[n:]); endTag != "" || err != nil {
+			return budgetMembers(startTag, endTag), n, err
 		}
 	}
 	return nil, len(tokens), nil
 }
 
-// tryBudget learns two things from one request: whether a reasoning budget dictates tokens, and which tokens end a
+// probeBudget learns two things from one request: whether a reasoning budget dictates tokens, and which tokens end a
 // generation, because with ignore_eos the server lists those among its logit biases. The prompt ends with the start
 // tag, to test that the server disregards it there. A server that did not would dictate tokens where the grammar
 // forbids them.
-func (f *Forcer) tryBudget(ctx context.Context) error {
+func (f *Forcer) probeBudget(ctx context.Context) error {
 	const startTag, endTag = "a", "b c"
 	start, err := f.vocabulary.tokenize(ctx, startTag)
 	if err != nil {
@@ -70,7 +70,7 @@ func (f *Forcer) tryBudget(ctx context.Context) error {
 	f.Trial = slices.Concat(start, rest)
 	request := map[string]any{"prompt": slices.Concat(rest, start), "n_predict": len(f.Trial), "return_tokens": true,
 		"ignore_eos": true, "logit_bias": map[uint32]int{start[0]: baseBias}}
-	maps.Copy(request, budgetOf(startTag, endTag))
+	maps.Copy(request, budgetMembers(startTag, endTag))
 	var answer struct {
 		Tokens   []uint32
 		Settings struct {
@@ -83,10 +83,10 @@ func (f *Forcer) tryBudget(ctx context.Context) error {
 	f.hasBudget = slices.Equal(answer.Tokens, f.Trial)
 	for _, b := range answer.Settings.Biases {
 		if b.Token != start[0] {
-			f.vocabulary.ends = append(f.vocabulary.ends, b.Token)
+			f.vocabulary.endTokenIDs = append(f.vocabulary.endTokenIDs, b.Token)
 		}
 	}
-	if f.vocabulary.ends == nil {
+	if f.vocabulary.endTokenIDs == nil {
 		return errors.New("it does not list its end tokens, as llama.cpp b9222 does")
 	}
 	return nil

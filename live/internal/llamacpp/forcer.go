@@ -24,22 +24,22 @@ type Forcer struct {
 	// Trial is a short output that can be forced.
 	Trial []uint32
 
-	mu         sync.Mutex
-	vocabulary *vocabulary
-	hasBudget  bool                // the server dictates tokens under a reasoning budget, see [Forcer.budget]
-	prepared   map[string]prepared // by the printed ids
+	mu            sync.Mutex
+	vocabulary    *vocabulary
+	hasBudget     bool                      // the server dictates tokens under a reasoning budget, see [Forcer.findBudget]
+	preparedByIDs map[string]preparedOutput // by the printed ids
 }
 
-// prepared holds the members of one output, without braces, or why it has none.
-type prepared struct {
+// preparedOutput holds the members of one output, without braces, or why it has none.
+type preparedOutput struct {
 	members []byte
 	err     error
 }
 
 // New examines a server whose vocabulary has size ids. It sends no grammar.
 func New(ctx context.Context, post Post, size int) (*Forcer, error) {
-	f := &Forcer{vocabulary: &vocabulary{post: post, size: size, pieces: map[uint32]string{}}, prepared: map[string]prepared{}}
-	return f, f.tryBudget(ctx)
+	f := &Forcer{vocabulary: &vocabulary{post: post, size: size, pieceByID: map[uint32]string{}}, preparedByIDs: map[string]preparedOutput{}}
+	return f, f.probeBudget(ctx)
 }
 
 // Prepare makes all lookups for an output. Its error is a [Refusal], unless a lookup failed.
@@ -47,10 +47,10 @@ func (f *Forcer) Prepare(ctx context.Context, output []uint32) error {
 	key := fmt.Sprint(output)
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	p, known := f.prepared[key]
+	p, known := f.preparedByIDs[key]
 	if !known {
-		p.members, p.err = f.members(ctx, output)
-		f.prepared[key] = p
+		p.members, p.err = f.buildMembers(ctx, output)
+		f.preparedByIDs[key] = p
 	}
 	return p.err
 }
@@ -60,30 +60,30 @@ func (f *Forcer) Members(output []uint32) []byte {
 	key := fmt.Sprint(output)
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.prepared[key].members
+	return f.preparedByIDs[key].members
 }
 
-func (f *Forcer) members(ctx context.Context, output []uint32) ([]byte, error) {
-	tokens, err := f.vocabulary.tokens(ctx, output)
+func (f *Forcer) buildMembers(ctx context.Context, output []uint32) ([]byte, error) {
+	tokens, err := f.vocabulary.lookUpTokens(ctx, output)
 	if err != nil {
 		return nil, err
 	}
-	named, err := nameable(tokens)
+	listed, err := grammarTokens(tokens)
 	if err != nil {
 		return nil, err
 	}
-	budget, sampled, err := f.budget(ctx, tokens)
+	budget, numSampled, err := f.findBudget(ctx, tokens)
 	if err != nil {
 		return nil, err
 	}
-	runs := splitRuns(named)
-	bias, err := biases(tokens, runs, sampled)
+	runs := splitRuns(listed)
+	bias, err := logitBiases(tokens, runs, numSampled)
 	if err != nil {
 		return nil, err
 	}
 	// A finished grammar allows only end tokens. A server that was started with --ignore-eos would forbid those, so the
 	// request turns that off.
-	request := map[string]any{"grammar": grammar(named, runs), "logit_bias": bias, "ignore_eos": false}
+	request := map[string]any{"grammar": buildGrammar(listed, runs), "logit_bias": bias, "ignore_eos": false}
 	maps.Copy(request, budget)
 	object, _ := json.Marshal(request) // strings and numbers cannot fail
 	return object[1 : len(object)-1], nil

@@ -55,7 +55,7 @@ func newForcer(t testing.TB, trial ...int) *Forcer {
 		return json.Unmarshal(text, answer)
 	}, len(pieces))
 	expect.NoError(t, err)
-	f.vocabulary.pieces[4], f.vocabulary.pieces[5] = pieces[4], pieces[5] // as if from earlier outputs
+	f.vocabulary.pieceByID[4], f.vocabulary.pieceByID[5] = pieces[4], pieces[5] // as if from earlier outputs
 	return f
 }
 

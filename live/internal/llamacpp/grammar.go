@@ -10,9 +10,9 @@ import (
 // is a character whose bytes are spread over several tokens, because llama.cpp's grammar works on whole characters.
 // Such tokens form a run. There the grammar allows any tokens with the right bytes, and logit biases choose among them.
 
-// nameable returns the tokens that the grammar lists by id. A final end token is left out, because a finished grammar
+// grammarTokens returns the tokens that the grammar lists by id. A final end token is left out, because a finished grammar
 // allows only end tokens anyway. Outputs that llama_grammar_apply_impl would never allow are refused.
-func nameable(tokens []token) ([]token, error) {
+func grammarTokens(tokens []token) ([]token, error) {
 	if n := len(tokens); n > 0 && tokens[n-1].isEnd {
 		tokens = tokens[:n-1]
 	}
@@ -30,16 +30,16 @@ func nameable(tokens []token) ([]token, error) {
 	return tokens, nil
 }
 
-// run is the tokens [from, to), of which the first completes no character. llama.cpp rejects such a token even if the
+// tokenRun is the tokens [from, to), of which the first completes no character. llama.cpp rejects such a token even if the
 // grammar lists its id. So the grammar also offers text, the characters of the run, as an alternative.
-type run struct {
+type tokenRun struct {
 	from, to int
 	text     string
 }
 
 // splitRuns finds the runs of an output. A run ends at a character boundary, and only before a token that is safe to
 // list by id: one that completes a character and does not overlap the run's text.
-func splitRuns(tokens []token) (runs []run) {
+func splitRuns(tokens []token) (runs []tokenRun) {
 	pending := ""   // the first bytes of a character
 	isOpen := false // the last run may take more tokens
 	for i, t := range tokens {
@@ -48,7 +48,7 @@ func splitRuns(tokens []token) (runs []run) {
 			isOpen = pending != "" || completed == "" || overlaps(runs[len(runs)-1].text, t.piece)
 		} else if completed == "" {
 			isOpen = true
-			runs = append(runs, run{from: i})
+			runs = append(runs, tokenRun{from: i})
 		}
 		if isOpen {
 			runs[len(runs)-1].to = i + 1
@@ -60,7 +60,7 @@ func splitRuns(tokens []token) (runs []run) {
 }
 
 // cutCharacters cuts bytes after their last whole character.
-func cutCharacters(bytes string) (whole, rest string) {
+func cutCharacters(bytes string) (complete, rest string) {
 	n := 0
 	for utf8.FullRuneInString(bytes[n:]) {
 		_, size := utf8.DecodeRuneInString(bytes[n:])
@@ -80,8 +80,8 @@ func overlaps(text, piece string) bool {
 	return false
 }
 
-// grammar returns the GBNF that allows the tokens, and in a run any others with the same bytes.
-func grammar(tokens []token, runs []run) string {
+// buildGrammar returns the GBNF that allows the tokens, and in a run any others with the same bytes.
+func buildGrammar(tokens []token, runs []tokenRun) string {
 	var b strings.Builder
 	b.WriteString(`root ::= ""`)
 	for i, t := range tokens {
@@ -104,11 +104,11 @@ func grammar(tokens []token, runs []run) string {
 // baseBias is larger than any difference between a model's logits, so a token with this bias beats all without it.
 const baseBias = 100
 
-// biases returns the logit biases that decide where the grammar allows several tokens: among the end tokens, and in
+// logitBiases returns the logit biases that decide where the grammar allows several tokens: among the end tokens, and in
 // runs. Every token of the output gets a bias. If several of them fit one place in a run, the longest wins, because its
 // bias grows with its length. An output is refused if the recorded token would not win. Only the tokens before the
 // index sampled matter, since the server dictates the others.
-func biases(tokens []token, runs []run, sampled int) (map[uint32]int, error) {
+func logitBiases(tokens []token, runs []tokenRun, numSampled int) (map[uint32]int, error) {
 	bias := map[uint32]int{}
 	var distinct []token
 	for _, t := range tokens {
@@ -118,11 +118,11 @@ func biases(tokens []token, runs []run, sampled int) (map[uint32]int, error) {
 		bias[t.id] = baseBias
 	}
 	for _, r := range runs {
-		ahead := textOf(tokens[r.from:r.to])
-		for i := r.from; i < min(r.to, sampled); i++ {
+		remainingText := textOf(tokens[r.from:r.to])
+		for i := r.from; i < min(r.to, numSampled); i++ {
 			t := tokens[i]
 			for _, rival := range distinct {
-				if rival.id == t.id || !strings.HasPrefix(ahead, rival.piece) {
+				if rival.id == t.id || !strings.HasPrefix(remainingText, rival.piece) {
 					continue
 				}
 				if len(rival.piece) >= len(t.piece) {
@@ -130,7 +130,7 @@ func biases(tokens []token, runs []run, sampled int) (map[uint32]int, error) {
 				}
 				bias[t.id] = baseBias * len(t.piece)
 			}
-			ahead = ahead[len(t.piece):]
+			remainingText = remainingText[len(t.piece):]
 		}
 	}
 	return bias, nil

@@ -25,7 +25,7 @@ func TestEveryFailedLookupIsReported(t *testing.T) {
 			return server(ctx, path, request, answer)
 		}, len(pieces))
 		if err == nil {
-			delete(f.vocabulary.pieces, 1)
+			delete(f.vocabulary.pieceByID, 1)
 			err = f.Prepare(t.Context(), []uint32{1, 2, 0})
 		}
 		expect.Equal(t, failing, errors.Is(err, io.ErrClosedPipe), failing < lookups)
@@ -36,16 +36,16 @@ func TestAStartTagHasAtMostEightTokens(t *testing.T) {
 	// The server makes one token of "ab", so the tags must part between a and b.
 	for length, want := range map[int]int{2: 2, 8: 8, 9: 10} {
 		f := newForcer(t, 1, 2, 3)
-		tokens, err := f.vocabulary.tokens(t.Context(), append(slices.Repeat([]uint32{1}, length), 2))
+		tokens, err := f.vocabulary.lookUpTokens(t.Context(), append(slices.Repeat([]uint32{1}, length), 2))
 		expect.NoError(t, err)
-		_, sampled, err := f.budget(t.Context(), tokens)
+		_, sampled, err := f.findBudget(t.Context(), tokens)
 		expect.NoError(t, err)
 		expect.Equal(t, length, sampled, want)
 	}
 }
 
 func TestARunEndsBeforeATokenThatIsSafeToName(t *testing.T) {
-	for text, want := range map[string][]run{
+	for text, want := range map[string][]tokenRun{
 		"a b":                            nil,
 		"\xe2 \x94 \x80 a \xe2\x94 \x82": {{from: 0, to: 3, text: "─"}, {from: 4, to: 6, text: "│"}},
 		"a\xe2 \x94\x80":                 nil,
@@ -62,11 +62,11 @@ func TestARunEndsBeforeATokenThatIsSafeToName(t *testing.T) {
 func TestARivalMattersOnlyWhereTokensAreSampled(t *testing.T) {
 	tokens := []token{{id: 1, piece: "\xe2\x94"}, {id: 2, piece: "\x80"}, {id: 1, piece: "\xe2\x94"}, {id: 3, piece: "\x80"}}
 	for sampled, want := range map[int]string{1: "", 2: "3 could take the place of 2"} {
-		_, err := biases(tokens, splitRuns(tokens), sampled)
+		_, err := logitBiases(tokens, splitRuns(tokens), sampled)
 		expect.Says(t, sampled, err, want)
 	}
 	tokens = []token{{id: 1, piece: "\xe2\x94"}, {id: 2, piece: "\x80"}, {id: 3, piece: "\x80", isEnd: true}}
-	_, err := biases(tokens, splitRuns(tokens[:2]), 3)
+	_, err := logitBiases(tokens, splitRuns(tokens[:2]), 3)
 	expect.Says(t, "an end token is no rival", err, "")
 }
 

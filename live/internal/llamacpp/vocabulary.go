@@ -29,14 +29,14 @@ func textOf(tokens []token) string {
 
 // vocabulary is what the server has shown of its tokens.
 type vocabulary struct {
-	post   Post
-	size   int
-	ends   []uint32
-	pieces map[uint32]string
+	post        Post
+	size        int
+	endTokenIDs []uint32
+	pieceByID   map[uint32]string
 }
 
-// tokens looks up the bytes of ids. Only /tokenize shows bytes that are part of a character.
-func (v *vocabulary) tokens(ctx context.Context, ids []uint32) (tokens []token, err error) {
+// lookUpTokens looks up the bytes of ids. Only /tokenize shows bytes that are part of a character.
+func (v *vocabulary) lookUpTokens(ctx context.Context, ids []uint32) (tokens []token, err error) {
 	for _, id := range ids {
 		if int64(id) >= int64(v.size) {
 			return nil, Refusal(fmt.Sprintf("with the id %d, which is outside the vocabulary", id))
@@ -44,7 +44,7 @@ func (v *vocabulary) tokens(ctx context.Context, ids []uint32) (tokens []token, 
 	}
 	// Detokenizing all ids and tokenizing that text reveals most pieces in two requests. The loop below asks for each
 	// remaining piece on its own.
-	if slices.ContainsFunc(ids, v.lacks) {
+	if slices.ContainsFunc(ids, v.lacksPiece) {
 		text, err := v.detokenize(ctx, ids...)
 		if err != nil {
 			return nil, err
@@ -54,7 +54,7 @@ func (v *vocabulary) tokens(ctx context.Context, ids []uint32) (tokens []token, 
 		}
 	}
 	for _, id := range ids {
-		if v.lacks(id) {
+		if v.lacksPiece(id) {
 			piece, err := v.detokenize(ctx, id)
 			if err != nil {
 				return nil, err
@@ -62,15 +62,15 @@ func (v *vocabulary) tokens(ctx context.Context, ids []uint32) (tokens []token, 
 			if strings.ContainsRune(piece, utf8.RuneError) {
 				return nil, Refusal(fmt.Sprintf("with the id %d, which is an unknown part of a character", id))
 			}
-			v.pieces[id] = piece
+			v.pieceByID[id] = piece
 		}
-		tokens = append(tokens, token{id, v.pieces[id], slices.Contains(v.ends, id)})
+		tokens = append(tokens, token{id, v.pieceByID[id], slices.Contains(v.endTokenIDs, id)})
 	}
 	return tokens, nil
 }
 
-func (v *vocabulary) lacks(id uint32) bool {
-	_, known := v.pieces[id]
+func (v *vocabulary) lacksPiece(id uint32) bool {
+	_, known := v.pieceByID[id]
 	return !known
 }
 
@@ -95,17 +95,17 @@ func (v *vocabulary) tokenize(ctx context.Context, text string) (ids []uint32, e
 		if json.Unmarshal(t.Piece, &piece) != nil && json.Unmarshal(t.Piece, &bytes) == nil {
 			piece = string(bytes)
 		}
-		v.pieces[t.ID] = piece
+		v.pieceByID[t.ID] = piece
 		ids = append(ids, t.ID)
 	}
 	return ids, err
 }
 
-// spell returns a text that the server tokenizes into exactly these tokens, or "". It also tries the text without its
+// roundTripText returns a text that the server tokenizes into exactly these tokens, or "". It also tries the text without its
 // leading space, because a SentencePiece vocabulary adds that space itself.
-func (v *vocabulary) spell(ctx context.Context, tokens []token) (string, error) {
-	whole := textOf(tokens)
-	for _, text := range slices.Compact([]string{whole, strings.TrimPrefix(whole, " ")}) {
+func (v *vocabulary) roundTripText(ctx context.Context, tokens []token) (string, error) {
+	fullText := textOf(tokens)
+	for _, text := range slices.Compact([]string{fullText, strings.TrimPrefix(fullText, " ")}) {
 		ids, err := v.tokenize(ctx, text)
 		if err != nil || slices.EqualFunc(ids, tokens, func(id uint32, t token) bool { return id == t.id }) {
 			return text, err

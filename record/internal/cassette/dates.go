@@ -12,7 +12,7 @@ import (
 )
 
 // dateLayouts are the spellings of a date, in the notation of package time. # stands for an ordinal's suffix.
-var dateLayouts = func() (all []string) {
+var dateLayouts = func() (layouts []string) {
 	dates := []string{"2006-01-02", "2006/01/02", "01/02/2006", "1/2/2006", "02/01/2006", "2/1/2006"}
 	for _, month := range []string{"January", "Jan", "Jan."} {
 		for _, day := range []string{"2", "02", "2#"} {
@@ -22,24 +22,24 @@ var dateLayouts = func() (all []string) {
 		}
 	}
 	for _, date := range dates {
-		all = append(all, date)
+		layouts = append(layouts, date)
 		for _, weekday := range []string{"Monday", "Mon"} {
 			for _, gap := range []string{" ", ", ", " (", " the ", ", the "} {
-				all = append(all, weekday+gap+date, date+gap+weekday)
+				layouts = append(layouts, weekday+gap+date, date+gap+weekday)
 			}
 		}
 	}
-	return all
+	return layouts
 }()
 
 var (
 	ordinalSuffixes = map[int]string{1: "st", 2: "nd", 3: "rd", 21: "st", 22: "nd", 23: "rd", 31: "st"}
-	// goesOn matches the rest of a number or a word, or a year. A date that such text follows is only part of a date.
-	goesOn = regexp.MustCompile(`^([\da-z]|\.?,? \d{4})`)
+	// dateContinuation matches the rest of a number or a word, or a year. A date that such text follows is only part of a date.
+	dateContinuation = regexp.MustCompile(`^([\da-z]|\.?,? \d{4})`)
 )
 
-// spell formats a day in one of the dateLayouts.
-func spell(day time.Time, layout string) string {
+// formatDate formats a day in one of the dateLayouts.
+func formatDate(day time.Time, layout string) string {
 	return strings.Replace(day.Format(layout), "#", cmp.Or(ordinalSuffixes[day.Day()], "th"), 1)
 }
 
@@ -53,33 +53,33 @@ func daysAround(t time.Time) []time.Time {
 type recordedDates map[string][]string
 
 // datesOf returns the dates of the calls of a recording. There are none if its start is unknown.
-func datesOf(started time.Time, calls []*call) recordedDates {
+func datesOf(started time.Time, calls []*recordedCall) recordedDates {
 	if started.IsZero() {
 		return nil
 	}
 	days := daysAround(started)
-	for _, one := range calls {
-		days = append(days, daysAround(started.Add(time.Duration(one.answer.StartMs*1e6)))...)
+	for _, call := range calls {
+		days = append(days, daysAround(started.Add(time.Duration(call.response.StartMs*1e6)))...)
 	}
 	slices.SortFunc(days, time.Time.Compare)
 	dates := recordedDates{}
 	for _, day := range slices.Compact(days) {
 		for _, layout := range dateLayouts {
-			text := spell(day, layout)
+			text := formatDate(day, layout)
 			dates[text] = append(dates[text], layout)
 		}
 	}
 	return dates
 }
 
-// around returns the longest recorded date in a text that covers position at or ends there, and the date's start. It
+// dateAt returns the longest recorded date in a text that covers position at or ends there, and the date's start. It
 // returns "" if there is none.
-func (dates recordedDates) around(text string, at int) (date string, start int) {
-	const longest = len("Wednesday, the 22nd of September, 2027")
-	for from := max(0, at-longest); from <= at; from++ {
+func (dates recordedDates) dateAt(text string, offset int) (date string, start int) {
+	const maxDateLen = len("Wednesday, the 22nd of September, 2027")
+	for from := max(0, offset-maxDateLen); from <= offset; from++ {
 		inNumber := from > 0 && '0' <= text[from-1] && text[from-1] <= '9'
-		for to := max(at, from+len(date)+1); !inNumber && to <= min(len(text), from+longest); to++ {
-			if dates[text[from:to]] != nil && !goesOn.MatchString(text[to:]) {
+		for to := max(offset, from+len(date)+1); !inNumber && to <= min(len(text), from+maxDateLen); to++ {
+			if dates[text[from:to]] != nil && !dateContinuation.MatchString(text[to:]) {
 				date, start = text[from:to], from
 			}
 		}
@@ -87,19 +87,19 @@ func (dates recordedDates) around(text string, at int) (date string, start int) 
 	return date, start
 }
 
-// calendar lets a request match a recording of another day, although agents put today's date into their prompts. It
+// dateMatcher lets a request match a recording of another day, although agents put today's date into their prompts. It
 // replaces the request's current dates by the recorded ones before the texts are compared.
-type calendar struct {
-	recorded recordedDates
-	now      time.Time
-	api      wire.API
+type dateMatcher struct {
+	recordedDates recordedDates
+	now           time.Time
+	api           wire.API
 }
 
 // afterCurrentDate returns what follows the current date at the start of a text, if it has one of the layouts.
-func (c calendar) afterCurrentDate(text string, layouts []string) (rest string, found bool) {
+func (m dateMatcher) afterCurrentDate(text string, layouts []string) (rest string, found bool) {
 	for _, layout := range layouts {
-		for _, day := range daysAround(c.now) {
-			if rest, found := strings.CutPrefix(text, spell(day, layout)); found && !goesOn.MatchString(rest) {
+		for _, day := range daysAround(m.now) {
+			if rest, found := strings.CutPrefix(text, formatDate(day, layout)); found && !dateContinuation.MatchString(rest) {
 				return rest, true
 			}
 		}
@@ -110,70 +110,70 @@ func (c calendar) afterCurrentDate(text string, layouts []string) (rest string, 
 // backdate replaces the current dates in got by the dates at the same places in recorded, until the texts differ in
 // something else. It looks only where the texts differ, so a fixed date that happens to be near either day stays as it
 // is.
-func (c calendar) backdate(got, recorded string) string {
-	at := difference{got: got, recorded: recorded}.common()
-	date, start := c.recorded.around(recorded, at)
-	rest, found := c.afterCurrentDate(got[start:], c.recorded[date])
+func (m dateMatcher) backdate(got, recorded string) string {
+	diffOffset := requestDiff{gotText: got, recordedText: recorded}.commonPrefixLen()
+	date, start := m.recordedDates.dateAt(recorded, diffOffset)
+	rest, found := m.afterCurrentDate(got[start:], m.recordedDates[date])
 	if !found {
 		return got
 	}
 	end := start + len(date)
-	return recorded[:end] + c.backdate(rest, recorded[end:])
+	return recorded[:end] + m.backdate(rest, recorded[end:])
 }
 
-// remainder removes the changes of date from a difference, and reports whether the two sides still differ. Tool results
+// withoutDateChanges removes the changes of date from a difference, and reports whether the two sides still differ. Tool results
 // must be equal, so their dates are not replaced.
-func (c calendar) remainder(d difference) (_ difference, differs bool) {
+func (m dateMatcher) withoutDateChanges(d requestDiff) (_ requestDiff, differs bool) {
 	got, recorded := d.parts[0], d.parts[1]
 	switch {
-	case d.what == "prompt" || d.what == "tools":
-		d.got = c.backdate(d.got, d.recorded)
-		return d, d.got != d.recorded
+	case d.label == "prompt" || d.label == "tools":
+		d.gotText = m.backdate(d.gotText, d.recordedText)
+		return d, d.gotText != d.recordedText
 	case got == nil || recorded == nil || got.Role != recorded.Role || got.Role == wire.Tool:
 		return d, true
 	case got.Role == wire.Assistant:
-		return d, got.Rest != recorded.Rest || c.backdate(got.Said(), recorded.Said()) != recorded.Said()
+		return d, got.Rest != recorded.Rest || m.backdate(got.Said(), recorded.Said()) != recorded.Said()
 	}
 	texts, recordedTexts := got.texts(), recorded.texts()
 	for i := range min(len(texts), len(recordedTexts)) {
-		if earlier := c.backdate(texts[i], recordedTexts[i]); earlier != texts[i] {
-			d.got = strings.Replace(d.got, quoted(texts[i]), quoted(earlier), 1)
+		if backdated := m.backdate(texts[i], recordedTexts[i]); backdated != texts[i] {
+			d.gotText = strings.Replace(d.gotText, jsonString(texts[i]), jsonString(backdated), 1)
 		}
 	}
-	if d.got == got.Raw || d.got == d.recorded { // no need to parse it again
-		return d, d.got != d.recorded
+	if d.gotText == got.Raw || d.gotText == d.recordedText { // no need to parse it again
+		return d, d.gotText != d.recordedText
 	}
-	if parts := wire.Parts(c.api, d.got); len(parts) == 1 {
-		d.parts[0] = &part{Part: parts[0]}
+	if parts := wire.Parts(m.api, d.gotText); len(parts) == 1 {
+		d.parts[0] = &messagePart{Part: parts[0]}
 	}
 	return d, d.parts[0].Digest != recorded.Digest
 }
 
-// quoted returns a text as the JSON of a part has it.
-func quoted(text string) string {
+// jsonString returns a text as the JSON of a part has it.
+func jsonString(text string) string {
 	raw, _ := json.Marshal(text) // a string always encodes
 	return wire.Canonical(string(raw))
 }
 
-// remainders returns what is left of differences without their changes of date.
-func (c calendar) remainders(all []difference) (left []difference) {
-	for _, d := range all {
-		if rest, differs := c.remainder(d); differs {
-			left = append(left, rest)
+// remainingDifferences returns what is left of differences without their changes of date.
+func (m dateMatcher) remainingDifferences(diffs []requestDiff) (remaining []requestDiff) {
+	for _, d := range diffs {
+		if rest, differs := m.withoutDateChanges(d); differs {
+			remaining = append(remaining, rest)
 		}
 	}
-	return left
+	return remaining
 }
 
 // firstMatch returns the first of the calls that differs from a request only by the change of date, or nil.
-func (c calendar) firstMatch(calls []*call, asked *request) *call {
-	remains := func(d difference) bool {
-		_, differs := c.remainder(d)
+func (m dateMatcher) firstMatch(calls []*recordedCall, incoming *request) *recordedCall {
+	remains := func(d requestDiff) bool {
+		_, differs := m.withoutDateChanges(d)
 		return differs
 	}
-	for _, one := range calls {
-		if !slices.ContainsFunc(asked.differences(&one.request), remains) {
-			return one
+	for _, call := range calls {
+		if !slices.ContainsFunc(incoming.differences(&call.request), remains) {
+			return call
 		}
 	}
 	return nil

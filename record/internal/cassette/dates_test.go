@@ -29,7 +29,7 @@ func take(c *Cassette, api wire.API, members string, tolerant bool) (*Match, err
 }
 
 func userSays(text string) string {
-	return `"messages":[{"role":"user","content":` + quoted(text) + `}]`
+	return `"messages":[{"role":"user","content":` + jsonString(text) + `}]`
 }
 
 func TestOnlyTheCurrentDateMayChange(t *testing.T) {
@@ -94,7 +94,7 @@ func TestARefusalNamesWhatDiffersBesideTheDate(t *testing.T) {
 
 func FuzzBackdate(f *testing.F) {
 	f.Add("Tue Mar 2 2027, 2027-03-02", "Thu Dec 31 2026, 2026-12-31")
-	days := calendar{recorded: datesOf(time.Date(2026, time.December, 31, 0, 0, 0, 0, time.UTC), nil), now: playedAt}
+	days := dateMatcher{recordedDates: datesOf(time.Date(2026, time.December, 31, 0, 0, 0, 0, time.UTC), nil), now: playedAt}
 	f.Fuzz(func(t *testing.T, got, recorded string) {
 		if days.backdate(got+"a", recorded+"b") == recorded+"b" || days.backdate(got, got) != got {
 			t.Error("more than a date has changed")

@@ -39,29 +39,29 @@ type exchange struct {
 // Append appends the "exchange" field of a call's line in the call log. tape is the call's response as JSON, or nil.
 // The tape and the messages are copied without encoding them again, because they are most of the log.
 func Append(dst []byte, c *journal.Call, tape json.RawMessage) []byte {
-	x := exchange{Session: c.Who.Session, Sampling: c.Sampling, SamplingVersion: c.SamplingVersion, Other: c.Other}
+	exch := exchange{Session: c.Who.Session, Sampling: c.Sampling, SamplingVersion: c.SamplingVersion, Other: c.Other}
 	var messages []json.RawMessage
-	if t := c.Talk; t != nil {
-		x.System = t.System
-		x.Tools = t.Offered
-		x.Base = t.Base
-		x.Keep = t.Keep
-		x.Prompt = t.Prompt
-		messages = t.Messages
+	if history := c.Talk; history != nil {
+		exch.System = history.System
+		exch.Tools = history.Offered
+		exch.Base = history.Base
+		exch.Keep = history.Keep
+		exch.Prompt = history.Prompt
+		messages = history.Messages
 		if tape == nil && c.Outcome == journal.Done {
-			x.Answer = rebuild(c)
+			exch.Answer = rebuildTape(c)
 		}
 	}
-	text, _ := json.Marshal(x) // all of it was read from JSON
+	text, _ := json.Marshal(exch) // all of it was read from JSON
 	dst = append(dst, text[:len(text)-1]...)
-	member := func(name string) {
+	startMember := func(name string) {
 		if dst[len(dst)-1] != '{' {
 			dst = append(dst, ',')
 		}
 		dst = append(dst, name...)
 	}
 	if len(messages) > 0 {
-		member(`"messages":[`)
+		startMember(`"messages":[`)
 		for _, m := range messages {
 			if bytes.IndexByte(m, '\n') >= 0 { // a message of a span may be indented
 				m, _ = json.Marshal(m)
@@ -71,14 +71,14 @@ func Append(dst []byte, c *journal.Call, tape json.RawMessage) []byte {
 		dst[len(dst)-1] = ']'
 	}
 	if tape != nil {
-		member(`"answer":`)
+		startMember(`"answer":`)
 		dst = append(dst, tape...)
 	}
 	return append(dst, '}')
 }
 
-// row is a line of the call log.
-type row struct {
+// callLogRow is a line of the call log.
+type callLogRow struct {
 	Seq                       int64
 	Node, API, Model, Outcome string
 	LeftOut                   any     `json:"left_out"` // a reason; in the first line, counts by reason
@@ -91,63 +91,63 @@ type row struct {
 	messages                  []message
 }
 
-// playable reports whether the client received the taped response and acted on it. Error responses
+// isPlayable reports whether the client received the taped response and acted on it. Error responses
 // are played; broken connections are not.
-func (r *row) playable() bool {
+func (r *callLogRow) isPlayable() bool {
 	reachedClient := r.Outcome == journal.Done || r.Status >= 400 || r.LeftOut != "retried"
 	return r.Exchange.Answer != nil && reachedClient
 }
 
 // FromCalls loads a call log. Redacted and older logs have no responses.
 func FromCalls(in io.Reader) (*Cassette, error) {
-	var rows []*row
-	bySeq := map[int64]*row{}
-	system := map[uint64][]message{}
-	offered := map[uint64]value{}
+	var rows []*callLogRow
+	bySeq := map[int64]*callLogRow{}
+	systemByDigest := map[uint64][]message{}
+	toolsByDigest := map[uint64]fieldValue{}
 	var check checksum.Check
 	var started time.Time
-	for d, line := json.NewDecoder(in), 1; ; line++ {
+	for decoder, line := json.NewDecoder(in), 1; ; line++ {
 		var text json.RawMessage
-		r, err := new(row), d.Decode(&text)
+		row, err := new(callLogRow), decoder.Decode(&text)
 		if err == io.EOF {
 			break
 		}
-		err = cmp.Or(jsonfield.Explain(err), jsonfield.UnmarshalText(text, r))
+		err = cmp.Or(jsonfield.Explain(err), jsonfield.UnmarshalText(text, row))
 		if err != nil {
 			return nil, invalid.OnLine(line, err)
 		}
 		check.Add(text)
-		check.Rows = cmp.Or(check.Rows, r.Rows)
+		check.Rows = cmp.Or(check.Rows, row.Rows)
 		if line == 1 {
-			started, _ = time.Parse(time.RFC3339, r.Started) // zero if unknown
+			started, _ = time.Parse(time.RFC3339, row.Started) // zero if unknown
 		}
-		x := r.Exchange
-		if x == nil {
+		exch := row.Exchange
+		if exch == nil {
 			continue
 		}
-		r.Status = cmp.Or(r.Status, 200)
-		if r.Status < 200 || r.Status > 999 {
-			return nil, invalid.OnLine(line, usererr.Invalid("status", r.Status, "an HTTP status from 200 to 999"))
+		row.Status = cmp.Or(row.Status, 200)
+		if row.Status < 200 || row.Status > 999 {
+			return nil, invalid.OnLine(line, usererr.Invalid("status", row.Status, "an HTTP status from 200 to 999"))
 		}
-		rows, bySeq[r.Seq] = append(rows, r), r
-		if x.System.Text != nil {
-			system[x.System.Digest] = messages(r.API, gjson.ParseBytes(x.System.Text))
+		rows, bySeq[row.Seq] = append(rows, row), row
+		if exch.System.Text != nil {
+			systemByDigest[exch.System.Digest] = parseMessages(row.API, gjson.ParseBytes(exch.System.Text))
 		}
-		if x.Tools.Text != nil {
-			offered[x.Tools.Digest] = tools(string(x.Tools.Text))
+		if exch.Tools.Text != nil {
+			toolsByDigest[exch.Tools.Digest] = toolsValue(string(exch.Tools.Text))
 		}
 	}
 	c := &Cassette{Altered: check.Problem()}
-	for _, r := range rows {
-		if x := r.Exchange; r.playable() {
-			q := newRequest(r.API, r.Model, x.Prompt, x.Sampling, x.Other)
-			q.samplingVersion = x.SamplingVersion
-			q.system = system[x.System.Digest]
-			q.fields["tools"] = offered[x.Tools.Digest]
-			q.messages = r.conversation(bySeq)
-			c.add(&call{
-				name: cmp.Or(r.Node, fmt.Sprint(r.Seq)), session: x.Session, request: q,
-				answer: Answer{r.Status, r.StartMs, r.EndMs, x.Answer},
+	for _, row := range rows {
+		if exch := row.Exchange; row.isPlayable() {
+			req := newRequest(row.API, row.Model, exch.Prompt, exch.Sampling, exch.Other)
+			req.samplingVersion = exch.SamplingVersion
+			req.system = systemByDigest[exch.System.Digest]
+			req.fields["tools"] = toolsByDigest[exch.Tools.Digest]
+			req.messages = row.conversation(bySeq)
+			c.add(&recordedCall{
+				name: cmp.Or(row.Node, fmt.Sprint(row.Seq)), session: exch.Session, request: req,
+				response: Answer{row.Status, row.StartMs, row.EndMs, exch.Answer},
 			})
 		}
 	}
@@ -156,13 +156,13 @@ func FromCalls(in io.Reader) (*Cassette, error) {
 }
 
 // conversation returns all messages of a row, including inherited ones.
-func (r *row) conversation(bySeq map[int64]*row) []message {
+func (r *callLogRow) conversation(bySeq map[int64]*callLogRow) []message {
 	if r == nil {
 		return nil
 	}
 	if x := r.Exchange; r.messages == nil {
 		r.messages = []message{} // set first, to break cycles
-		r.messages = append(r.messages, head(bySeq[x.Base].conversation(bySeq), x.Keep)...)
+		r.messages = append(r.messages, firstMessages(bySeq[x.Base].conversation(bySeq), x.Keep)...)
 		for _, m := range x.Messages {
 			r.messages = append(r.messages, newMessage(r.API, string(m)))
 		}
@@ -170,49 +170,49 @@ func (r *row) conversation(bySeq map[int64]*row) []message {
 	return r.messages
 }
 
-func head(list []message, n int) []message { return list[:min(max(n, 0), len(list))] }
+func firstMessages(list []message, n int) []message { return list[:min(max(n, 0), len(list))] }
 
 // FromTrace loads the calls of a trace that have their text.
 func FromTrace(t trace.Trace) (*Cassette, error) {
-	var calls []*call
+	var calls []*recordedCall
 	err := trace.Each(t, func(task *trace.Task) error {
-		earlier := map[string]request{}
+		requestsByNode := map[string]request{}
 		for i := range task.Nodes {
 			if n := &task.Nodes[i]; n.Details != nil && gjson.GetBytes(n.Details.Messages, "reply").Exists() {
-				one := callOf(n, cmp.Or(n.Details.Model, t.Header().Model), earlier)
-				calls, earlier[n.ID] = append(calls, one), one.request
+				call := callFromNode(n, cmp.Or(n.Details.Model, t.Header().Model), requestsByNode)
+				calls, requestsByNode[n.ID] = append(calls, call), call.request
 			}
 		}
 		return nil
 	})
-	slices.SortStableFunc(calls, func(a, b *call) int { return cmp.Compare(a.answer.StartMs, b.answer.StartMs) })
+	slices.SortStableFunc(calls, func(a, b *recordedCall) int { return cmp.Compare(a.response.StartMs, b.response.StartMs) })
 	started, _ := time.Parse(time.DateOnly, t.Header().Date) // zero if unknown
 	c := &Cassette{FromTrace: true, dates: datesOf(started, calls)}
-	for _, one := range calls {
-		c.add(one)
+	for _, call := range calls {
+		c.add(call)
 	}
 	return c, err
 }
 
-// callOf converts a node to a call. earlier holds the requests that it may extend.
-func callOf(n *trace.Node, model string, earlier map[string]request) *call {
-	d, text := n.Details, gjson.ParseBytes(n.Details.Messages)
-	api, base := cmp.Or(text.Get("api").Str, string(wire.Chat)), earlier[text.Get("extends").Str]
-	q := newRequest(api, model, text.Get("prompt").Str, d.Sampling, nil)
-	q.samplingVersion = int(text.Get("sampling_version").Int())
-	q.continueFrom(cmp.Or(text.Get("conversation").Str, text.Get("previous").Str))
-	q.system, q.fields["tools"] = base.system, base.fields["tools"]
+// callFromNode converts a node to a call. earlier holds the requests that it may extend.
+func callFromNode(node *trace.Node, model string, requestsByNode map[string]request) *recordedCall {
+	details, text := node.Details, gjson.ParseBytes(node.Details.Messages)
+	api, base := cmp.Or(text.Get("api").Str, string(wire.Chat)), requestsByNode[text.Get("extends").Str]
+	req := newRequest(api, model, text.Get("prompt").Str, details.Sampling, nil)
+	req.samplingVersion = int(text.Get("sampling_version").Int())
+	req.continueFrom(cmp.Or(text.Get("conversation").Str, text.Get("previous").Str))
+	req.system, req.fields["tools"] = base.system, base.fields["tools"]
 	if list := text.Get("system"); list.Exists() {
-		q.system = messages(api, list)
+		req.system = parseMessages(api, list)
 	}
 	if list := text.Get("tools"); list.Exists() {
-		q.fields["tools"] = tools(list.Raw)
+		req.fields["tools"] = toolsValue(list.Raw)
 	}
-	q.messages = slices.Concat(head(base.messages, int(text.Get("keep").Int())), messages(api, text.Get("messages")))
-	seen := &journal.Call{API: api, Model: model, Response: n.ID, Stream: q.fields["stream"].text == "true", Finish: d.Finish,
-		Input: n.InputTokens, Output: n.OutputTokens, Talk: &journal.Talk{Reply: json.RawMessage(text.Get("reply").Raw)}}
-	if r := d.Recorded; r != nil && r.EndMs >= r.StartMs {
-		seen.StartMs, seen.EndMs = r.StartMs, r.EndMs
+	req.messages = slices.Concat(firstMessages(base.messages, int(text.Get("keep").Int())), parseMessages(api, text.Get("messages")))
+	entry := &journal.Call{API: api, Model: model, Response: node.ID, Stream: req.fields["stream"].text == "true", Finish: details.Finish,
+		Input: node.InputTokens, Output: node.OutputTokens, Talk: &journal.Talk{Reply: json.RawMessage(text.Get("reply").Raw)}}
+	if r := details.Recorded; r != nil && r.EndMs >= r.StartMs {
+		entry.StartMs, entry.EndMs = r.StartMs, r.EndMs
 	}
-	return &call{name: n.ID, session: n.Session, request: q, answer: Answer{200, seen.StartMs, seen.EndMs, rebuild(seen)}}
+	return &recordedCall{name: node.ID, session: node.Session, request: req, response: Answer{200, entry.StartMs, entry.EndMs, rebuildTape(entry)}}
 }

@@ -132,7 +132,7 @@ func TestATolerantMatchWaitsOnlyForCallsThatRanBesideIt(t *testing.T) {
 	match, err := take(recording, wire.Chat, userSays("this"), true)
 
 	expect.NoError(t, err)
-	if len(match.Beside) != 1 || match.Beside[0] != recording.calls[2].asked {
+	if len(match.Beside) != 1 || match.Beside[0] != recording.calls[2].playedCh {
 		t.Errorf("it waits for %d calls, want only the third", len(match.Beside))
 	}
 }

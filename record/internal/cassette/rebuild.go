@@ -13,7 +13,7 @@ import (
 	"github.com/reprise-sim/reprise/record/internal/wire"
 )
 
-type object = map[string]any
+type jsonObject = map[string]any
 
 // Event encodes a server-sent event.
 func Event(name, data []byte) []byte {
@@ -27,23 +27,23 @@ func Event(name, data []byte) []byte {
 	return append(text, '\n')
 }
 
-// rebuild synthesizes a response from a call's text and tool calls, for a call without a tape: a copy of the response
+// rebuildTape synthesizes a response from a call's text and tool calls, for a call without a tape: a copy of the response
 // as it was sent. A rebuilt stream does not send its text token by token.
-func rebuild(c *journal.Call) *journal.Tape {
-	reply, build := gjson.ParseBytes(c.Talk.Reply), completion
+func rebuildTape(c *journal.Call) *journal.Tape {
+	reply, build := gjson.ParseBytes(c.Talk.Reply), buildCompletion
 	switch wire.API(c.API) {
 	case wire.Messages:
-		build = anthropicMessage
+		build = buildAnthropicMessage
 	case wire.Responses:
-		build = response
+		build = buildResponsesReply
 	}
-	whole, events := build(c, reply)
-	encode := func(v object) []byte {
+	body, events := build(c, reply)
+	encode := func(v jsonObject) []byte {
 		text, _ := json.Marshal(v) // all of it was read from JSON
 		return text
 	}
 	if !c.Stream {
-		return &journal.Tape{Type: "application/json", Pieces: []journal.Piece{{Ms: c.EndMs, Text: string(encode(whole))}}}
+		return &journal.Tape{Type: "application/json", Pieces: []journal.Piece{{Ms: c.EndMs, Text: string(encode(body))}}}
 	}
 	tape, name := &journal.Tape{Type: "text/event-stream"}, ""
 	for _, e := range events {
@@ -56,90 +56,90 @@ func rebuild(c *journal.Call) *journal.Tape {
 	return tape
 }
 
-// with returns a copy of o with changes applied.
-func with(o, changes object) object {
+// withMembers returns a copy of o with changes applied.
+func withMembers(o, changes jsonObject) jsonObject {
 	o = maps.Clone(o)
 	maps.Copy(o, changes)
 	return o
 }
 
-// completion builds a response of OpenAI's completions or chat API, both whole and as the events of a stream.
-func completion(c *journal.Call, reply gjson.Result) (whole object, events []object) {
-	choice := object{"index": 0, "finish_reason": cmp.Or(c.Finish, "stop")}
-	whole = object{"id": c.Response, "object": "text_completion", "created": 0, "model": c.Model, "choices": []object{choice}}
+// buildCompletion builds a response of OpenAI's completions or chat API, both whole and as the events of a stream.
+func buildCompletion(c *journal.Call, reply gjson.Result) (body jsonObject, events []jsonObject) {
+	choice := jsonObject{"index": 0, "finish_reason": cmp.Or(c.Finish, "stop")}
+	body = jsonObject{"id": c.Response, "object": "text_completion", "created": 0, "model": c.Model, "choices": []jsonObject{choice}}
 	if c.Input >= 0 {
-		whole["usage"] = object{"prompt_tokens": c.Input, "completion_tokens": c.Output, "total_tokens": c.Input + c.Output}
+		body["usage"] = jsonObject{"prompt_tokens": c.Input, "completion_tokens": c.Output, "total_tokens": c.Input + c.Output}
 	}
-	message, _ := reply.Value().(object)
+	message, _ := reply.Value().(jsonObject)
 	switch {
 	case wire.API(c.API) != wire.Chat:
 		choice["text"] = reply.Get("content").Str
 	case c.Stream:
 		calls, _ := message["tool_calls"].([]any)
-		for i, one := range calls {
-			if one, ok := one.(object); ok {
-				one["index"] = i
+		for i, toolCall := range calls {
+			if toolCall, ok := toolCall.(jsonObject); ok {
+				toolCall["index"] = i
 			}
 		}
-		whole["object"], choice["delta"] = "chat.completion.chunk", message
+		body["object"], choice["delta"] = "chat.completion.chunk", message
 	default:
-		whole["object"], choice["message"] = "chat.completion", message
+		body["object"], choice["message"] = "chat.completion", message
 	}
-	return whole, []object{whole}
+	return body, []jsonObject{body}
 }
 
-// anthropicMessage is like completion for Anthropic's messages API.
-func anthropicMessage(c *journal.Call, reply gjson.Result) (whole object, events []object) {
-	counts, blocks := object{"input_tokens": c.Input, "output_tokens": c.Output}, []object{}
-	empty := object{"id": c.Response, "type": "message", "role": "assistant", "model": c.Model, "content": blocks, "usage": counts}
-	events = []object{{"type": "message_start", "message": empty}}
-	add := func(start, content, delta object) {
+// buildAnthropicMessage is like completion for Anthropic's messages API.
+func buildAnthropicMessage(c *journal.Call, reply gjson.Result) (body jsonObject, events []jsonObject) {
+	usage, blocks := jsonObject{"input_tokens": c.Input, "output_tokens": c.Output}, []jsonObject{}
+	empty := jsonObject{"id": c.Response, "type": "message", "role": "assistant", "model": c.Model, "content": blocks, "usage": usage}
+	events = []jsonObject{{"type": "message_start", "message": empty}}
+	addBlock := func(start, content, delta jsonObject) {
 		i := len(blocks)
-		blocks = append(blocks, with(start, content))
-		events = append(events, object{"type": "content_block_start", "index": i, "content_block": start},
-			object{"type": "content_block_delta", "index": i, "delta": delta}, object{"type": "content_block_stop", "index": i})
+		blocks = append(blocks, withMembers(start, content))
+		events = append(events, jsonObject{"type": "content_block_start", "index": i, "content_block": start},
+			jsonObject{"type": "content_block_delta", "index": i, "delta": delta}, jsonObject{"type": "content_block_stop", "index": i})
 	}
 	if text := reply.Get("content").Str; text != "" {
-		add(object{"type": "text", "text": ""}, object{"text": text}, object{"type": "text_delta", "text": text})
+		addBlock(jsonObject{"type": "text", "text": ""}, jsonObject{"text": text}, jsonObject{"type": "text_delta", "text": text})
 	}
 	for _, t := range reply.Get("tool_calls").Array() {
 		args := cmp.Or(t.Get("function.arguments").Str, "{}")
-		add(object{"type": "tool_use", "id": t.Get("id").Str, "name": t.Get("function.name").Str, "input": object{}},
-			object{"input": chathistory.JSON(args)}, object{"type": "input_json_delta", "partial_json": args})
+		addBlock(jsonObject{"type": "tool_use", "id": t.Get("id").Str, "name": t.Get("function.name").Str, "input": jsonObject{}},
+			jsonObject{"input": chathistory.JSON(args)}, jsonObject{"type": "input_json_delta", "partial_json": args})
 	}
-	events = append(events, object{"type": "message_delta", "delta": object{"stop_reason": c.Finish}, "usage": counts}, object{"type": "message_stop"})
-	return with(empty, object{"content": blocks, "stop_reason": c.Finish}), events
+	events = append(events, jsonObject{"type": "message_delta", "delta": jsonObject{"stop_reason": c.Finish}, "usage": usage}, jsonObject{"type": "message_stop"})
+	return withMembers(empty, jsonObject{"content": blocks, "stop_reason": c.Finish}), events
 }
 
-// response is like completion for OpenAI's Responses API.
-func response(c *journal.Call, reply gjson.Result) (whole object, events []object) {
-	items := []object{}
-	empty := object{"id": c.Response, "object": "response", "created_at": 0, "model": c.Model, "status": "in_progress", "output": items}
-	send := func(kind string, e object) {
-		events = append(events, with(e, object{"type": "response." + kind, "sequence_number": len(events)}))
+// buildResponsesReply is like completion for OpenAI's Responses API.
+func buildResponsesReply(c *journal.Call, reply gjson.Result) (body jsonObject, events []jsonObject) {
+	items := []jsonObject{}
+	empty := jsonObject{"id": c.Response, "object": "response", "created_at": 0, "model": c.Model, "status": "in_progress", "output": items}
+	send := func(kind string, e jsonObject) {
+		events = append(events, withMembers(e, jsonObject{"type": "response." + kind, "sequence_number": len(events)}))
 	}
-	send("created", object{"response": empty})
+	send("created", jsonObject{"response": empty})
 	if text := reply.Get("content").Str; text != "" {
-		item := object{"type": "message", "id": "msg_0", "role": "assistant", "status": "completed", "content": []object{}}
-		part := object{"type": "output_text", "text": "", "annotations": []object{}}
-		at := object{"item_id": "msg_0", "output_index": 0, "content_index": 0}
-		items = append(items, with(item, object{"content": []object{with(part, object{"text": text})}}))
-		send("output_item.added", object{"output_index": 0, "item": item})
-		send("content_part.added", with(at, object{"part": part}))
-		send("output_text.delta", with(at, object{"delta": text, "logprobs": []object{}}))
-		send("output_item.done", object{"output_index": 0, "item": items[0]})
+		item := jsonObject{"type": "message", "id": "msg_0", "role": "assistant", "status": "completed", "content": []jsonObject{}}
+		part := jsonObject{"type": "output_text", "text": "", "annotations": []jsonObject{}}
+		location := jsonObject{"item_id": "msg_0", "output_index": 0, "content_index": 0}
+		items = append(items, withMembers(item, jsonObject{"content": []jsonObject{withMembers(part, jsonObject{"text": text})}}))
+		send("output_item.added", jsonObject{"output_index": 0, "item": item})
+		send("content_part.added", withMembers(location, jsonObject{"part": part}))
+		send("output_text.delta", withMembers(location, jsonObject{"delta": text, "logprobs": []jsonObject{}}))
+		send("output_item.done", jsonObject{"output_index": 0, "item": items[0]})
 	}
 	for _, t := range reply.Get("tool_calls").Array() {
-		item := object{
+		item := jsonObject{
 			"type": "function_call", "call_id": t.Get("id").Str,
 			"name": t.Get("function.name").Str, "arguments": t.Get("function.arguments").Str,
 		}
-		send("output_item.added", object{"output_index": len(items), "item": item})
-		send("output_item.done", object{"output_index": len(items), "item": item})
+		send("output_item.added", jsonObject{"output_index": len(items), "item": item})
+		send("output_item.done", jsonObject{"output_index": len(items), "item": item})
 		items = append(items, item)
 	}
-	usage := object{"input_tokens": c.Input, "output_tokens": c.Output, "total_tokens": c.Input + c.Output}
-	whole = with(empty, object{"status": "completed", "output": items, "usage": usage})
-	send("completed", object{"response": whole})
-	return whole, events
+	usage := jsonObject{"input_tokens": c.Input, "output_tokens": c.Output, "total_tokens": c.Input + c.Output}
+	body = withMembers(empty, jsonObject{"status": "completed", "output": items, "usage": usage})
+	send("completed", jsonObject{"response": body})
+	return body, events
 }

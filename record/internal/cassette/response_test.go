@@ -31,7 +31,7 @@ func TestARebuiltResponseIsRecordedAsTheOriginalWas(t *testing.T) {
 	for _, api := range []wire.API{wire.Chat, wire.Responses, wire.Messages} {
 		for _, stream := range []bool{false, true} {
 			call := &journal.Call{API: string(api), Stream: stream, Input: 30, Output: 5, Talk: &journal.Talk{Reply: []byte(message)}}
-			tape := rebuild(call)
+			tape := rebuildTape(call)
 			reply := readTape(api, tape)
 
 			name := fmt.Sprint(api, ", streamed: ", stream)
@@ -53,8 +53,8 @@ func TestAResponseGetsTheNewIDsAndPathsHoweverItIsChunked(t *testing.T) {
 		for split := range len(c.response) {
 			recording := recordingOf(t, wire.Chat, userSays(c.recorded))
 			for _, chunk := range []string{c.response[:split], c.response[split:]} {
-				event := Event(nil, []byte(`{"choices":[{"delta":{"content":`+quoted(chunk)+`}}]}`))
-				recording.calls[0].answer.Tape.Add(0, event)
+				event := Event(nil, []byte(`{"choices":[{"delta":{"content":`+jsonString(chunk)+`}}]}`))
+				recording.calls[0].response.Tape.Add(0, event)
 			}
 
 			match, err := take(recording, wire.Chat, userSays(c.asked), true)

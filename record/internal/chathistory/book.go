@@ -13,156 +13,156 @@ import (
 // responses. [HistoryIndex.Entry] adds no call to it. The caller passes an entry to [HistoryIndex.Learn] only once it is written, so no
 // entry refers to a call that the journal lacks. It is not safe for concurrent use.
 type HistoryIndex struct {
-	redacted bool
-	talks    map[uint64]prefix // by prefix digest
-	forms    wire.Forms
-	items    wire.StoredItems
-	shared   map[uint64]bool // digests of texts that the journal has
-	outputs  outputIndex
-	results  outputIndex // the results within responses, which a framework may pass on alone
+	redacted       bool
+	prefixByDigest map[uint64]messagePrefix // by prefix digest
+	forms          wire.Forms
+	storedItems    wire.StoredItems
+	storedTexts    map[uint64]bool // digests of texts that the journal has
+	outputs        outputIndex
+	results        outputIndex // the results within responses, which a framework may pass on alone
 }
 
-// comparedAnswers is how many of a request's assistant messages are matched to earlier responses.
-const comparedAnswers = 8
+// maxComparedAnswers is how many of a request's assistant messages are matched to earlier responses.
+const maxComparedAnswers = 8
 
-// maxWords limits the digests of a request's prompts, and of a tool call's arguments.
-const maxWords = 256
+// maxTextDigests limits the digests of a request's prompts, and of a tool call's arguments.
+const maxTextDigests = 256
 
-// prefix stands for the first messages of the call seq.
-type prefix struct {
-	seq      int64
-	messages int
+// messagePrefix stands for the first messages of the call seq.
+type messagePrefix struct {
+	seq         int64
+	numMessages int
 }
 
 // New returns an empty Book. If redacted is set, its entries contain no text.
 func New(redacted bool) *HistoryIndex {
 	return &HistoryIndex{
-		redacted: redacted, talks: map[uint64]prefix{}, forms: wire.Forms{}, shared: map[uint64]bool{},
+		redacted: redacted, prefixByDigest: map[uint64]messagePrefix{}, forms: wire.Forms{}, storedTexts: map[uint64]bool{},
 		outputs: newOutputIndex(), results: newOutputIndex(),
 	}
 }
 
 // Entry encodes a request and its response. It returns nil without messages or a text prompt.
-func (b *HistoryIndex) Entry(q *wire.Request, a *wire.Reply) *journal.Talk {
-	if len(q.Messages) == 0 && q.Prompt == "" {
+func (h *HistoryIndex) Entry(request *wire.Request, reply *wire.Reply) *journal.Talk {
+	if len(request.Messages) == 0 && request.Prompt == "" {
 		return nil
 	}
-	q.Link(b.forms, &b.items)
-	b.items.Add(q, a)
-	known := b.known(q.Chain)
-	t := &journal.Talk{
-		System: journal.Shared{Digest: q.SystemDigest()}, Offered: journal.Shared{Digest: q.ToolsDigest()},
-		Chain: q.Chain, Roles: q.Roles(), Next: q.After(a), Answers: q.Answers(),
-		Base: known.seq, Keep: known.messages, Said: q.Said(comparedAnswers), Answer: q.Answer(a), Copied: copied(q, a),
+	request.Link(h.forms, &h.storedItems)
+	h.storedItems.Add(request, reply)
+	prefix := h.longestKnownPrefix(request.Chain)
+	history := &journal.Talk{
+		System: journal.Shared{Digest: request.SystemDigest()}, Offered: journal.Shared{Digest: request.ToolsDigest()},
+		Chain: request.Chain, Roles: request.Roles(), Next: request.After(reply), Answers: request.Answers(),
+		Base: prefix.seq, Keep: prefix.numMessages, Said: request.Said(maxComparedAnswers), Answer: request.Answer(reply), Copied: isCopiedFromPrompt(request, reply),
 	}
-	t.Asked = q.PromptDigest()
-	t.Result = resultOf(q, a)
-	t.ImageBytes = q.ImageBytes(a)
-	t.Preamble, t.Bytes, t.Ends = q.Sizes(t.ImageBytes)
-	t.Ends = t.Ends[known.messages:]
-	t.Reasoned = a.Reasoned()
-	t.Stripped = q.Stripped()
-	b.listen(q, t)
+	history.Asked = request.PromptDigest()
+	history.Result = extractResult(request, reply)
+	history.ImageBytes = request.ImageBytes(reply)
+	history.Preamble, history.Bytes, history.Ends = request.Sizes(history.ImageBytes)
+	history.Ends = history.Ends[prefix.numMessages:]
+	history.Reasoned = reply.Reasoned()
+	history.Stripped = request.Stripped()
+	h.addQuotesAndPrompts(request, history)
 	// A request that repeats no known answer may follow a compaction, so look for a summary that a model wrote.
-	if !strings.ContainsRune(t.Roles[:known.messages], wire.Assistant) {
-		t.Quotes = append(t.Quotes, b.outputs.summaries(q, !b.shared[t.System.Digest])...)
+	if !strings.ContainsRune(history.Roles[:prefix.numMessages], wire.Assistant) {
+		history.Quotes = append(history.Quotes, h.outputs.findSummaries(request, !h.storedTexts[history.System.Digest])...)
 	}
-	for i := range known.messages {
-		t.Answered += len(q.Messages[i].Answers)
+	for i := range prefix.numMessages {
+		history.Answered += len(request.Messages[i].Answers)
 	}
-	for i := range a.Tools {
-		tool := &a.Tools[i]
+	for i := range reply.Tools {
+		tool := &reply.Tools[i]
 		if tool.Server { // the server runs this tool, so its time is part of the call
 			continue
 		}
 		call := journal.ToolCall{ID: tool.ID, Name: tool.Name, Ms: tool.Ms, Output: tool.Output}
-		for _, word := range tool.Words() {
-			call.Words = appendDigest(call.Words, q, word)
+		for _, arg := range tool.Words() {
+			call.Words = appendDigest(call.Words, request, arg)
 		}
-		if !b.redacted {
+		if !h.redacted {
 			call.Args = JSON(tool.Args)
 		}
-		t.Tools = append(t.Tools, call)
+		history.Tools = append(history.Tools, call)
 	}
-	if b.redacted {
-		return t
+	if h.redacted {
+		return history
 	}
-	if !b.shared[t.System.Digest] {
-		t.System.Text = list(texts(q.System))
+	if !h.storedTexts[history.System.Digest] {
+		history.System.Text = jsonArray(rawMessages(request.System))
 	}
-	if !b.shared[t.Offered.Digest] {
-		t.Offered.Text = q.Offered()
+	if !h.storedTexts[history.Offered.Digest] {
+		history.Offered.Text = request.Offered()
 	}
-	t.Messages = texts(q.Messages[known.messages:])
-	t.Prompt, t.Reply = q.Prompt, a.ChatMessage()
-	return t
+	history.Messages = rawMessages(request.Messages[prefix.numMessages:])
+	history.Prompt, history.Reply = request.Prompt, reply.ChatMessage()
+	return history
 }
 
-// listen notes which earlier responses a request quotes, in its new messages and in all after its last assistant
+// addQuotesAndPrompts notes which earlier responses a request quotes, in its new messages and in all after its last assistant
 // message. It also notes the user texts after that message as Prompts, one of which may be a parent's tool argument.
-func (b *HistoryIndex) listen(q *wire.Request, t *journal.Talk) {
-	unanswered := strings.LastIndexByte(t.Roles, wire.Assistant) + 1
-	for i := min(t.Keep, unanswered); i < len(q.Messages); i++ {
-		for _, heard := range q.Messages[i].Heard() {
-			whole := b.outputs.quoted(heard)
-			for _, of := range whole {
-				t.Quotes = append(t.Quotes, journal.Quote{Of: of, Result: heard.Result, Again: i < t.Keep})
+func (h *HistoryIndex) addQuotesAndPrompts(request *wire.Request, history *journal.Talk) {
+	firstUnanswered := strings.LastIndexByte(history.Roles, wire.Assistant) + 1
+	for i := min(history.Keep, firstUnanswered); i < len(request.Messages); i++ {
+		for _, input := range request.Messages[i].Heard() {
+			fullyQuoted := h.outputs.quotedCalls(input)
+			for _, seq := range fullyQuoted {
+				history.Quotes = append(history.Quotes, journal.Quote{Of: seq, Result: input.Result, Again: i < history.Keep})
 			}
-			for _, of := range b.results.quoted(heard) {
-				if !slices.Contains(whole, of) {
-					t.Parts = append(t.Parts, journal.Quote{Of: of, Result: heard.Result, Again: i < t.Keep})
+			for _, seq := range h.results.quotedCalls(input) {
+				if !slices.Contains(fullyQuoted, seq) {
+					history.Parts = append(history.Parts, journal.Quote{Of: seq, Result: input.Result, Again: i < history.Keep})
 				}
 			}
-			if i >= unanswered && q.Messages[i].Role != wire.System && heard.Result == "" {
-				t.Prompts = appendDigest(t.Prompts, q, heard.Text)
+			if i >= firstUnanswered && request.Messages[i].Role != wire.System && input.Result == "" {
+				history.Prompts = appendDigest(history.Prompts, request, input.Text)
 			}
 		}
 	}
 }
 
 // appendDigest appends the digest of a text, unless the text is short enough to recur by chance or the list is full.
-func appendDigest(digests []uint64, q *wire.Request, text string) []uint64 {
+func appendDigest(digests []uint64, request *wire.Request, text string) []uint64 {
 	text = strings.TrimSpace(text)
-	if len(text) < minExactLen || len(digests) == maxWords {
+	if len(text) < minExactLen || len(digests) == maxTextDigests {
 		return digests
 	}
-	return append(digests, q.TextDigest(text))
+	return append(digests, request.TextDigest(text))
 }
 
 // Learn adds the conversation of a call whose entry has been written.
-func (b *HistoryIndex) Learn(seq int64, t *journal.Talk, a *wire.Reply) {
-	b.shared[t.System.Digest], b.shared[t.Offered.Digest] = true, true
-	for i := len(t.Chain) - 1; i >= 0; i-- {
-		if _, ok := b.talks[t.Chain[i]]; ok {
+func (h *HistoryIndex) Learn(seq int64, history *journal.Talk, reply *wire.Reply) {
+	h.storedTexts[history.System.Digest], h.storedTexts[history.Offered.Digest] = true, true
+	for i := len(history.Chain) - 1; i >= 0; i-- {
+		if _, ok := h.prefixByDigest[history.Chain[i]]; ok {
 			break
 		}
-		b.talks[t.Chain[i]] = prefix{seq, i + 1}
+		h.prefixByDigest[history.Chain[i]] = messagePrefix{seq, i + 1}
 	}
-	b.outputs.add(answer{seq, wire.Visible(a.Text()), len(a.Tools) == 0}, t.Copied)
-	b.results.add(answer{seq, t.Result, true}, false)
+	h.outputs.add(outputText{seq, wire.Visible(reply.Text()), len(reply.Tools) == 0}, history.Copied)
+	h.results.add(outputText{seq, history.Result, true}, false)
 }
 
-// known returns the longest prefix of a conversation that is already in the journal.
-func (b *HistoryIndex) known(chain []uint64) prefix {
+// longestKnownPrefix returns the longest prefix of a conversation that is already in the journal.
+func (h *HistoryIndex) longestKnownPrefix(chain []uint64) messagePrefix {
 	for i := len(chain) - 1; i >= 0; i-- {
-		if p, ok := b.talks[chain[i]]; ok {
+		if p, ok := h.prefixByDigest[chain[i]]; ok {
 			return p
 		}
 	}
-	return prefix{}
+	return messagePrefix{}
 }
 
-// texts returns the JSON of each message.
-func texts(messages []wire.Message) []json.RawMessage {
-	all := make([]json.RawMessage, len(messages))
+// rawMessages returns the JSON of each message.
+func rawMessages(messages []wire.Message) []json.RawMessage {
+	raw := make([]json.RawMessage, len(messages))
 	for i := range messages {
-		all[i] = JSON(messages[i].Raw)
+		raw[i] = JSON(messages[i].Raw)
 	}
-	return all
+	return raw
 }
 
-// list joins values into a JSON array. It returns nil if there are none.
-func list(values []json.RawMessage) json.RawMessage {
+// jsonArray joins values into a JSON array. It returns nil if there are none.
+func jsonArray(values []json.RawMessage) json.RawMessage {
 	if len(values) == 0 {
 		return nil
 	}

@@ -7,15 +7,15 @@ import (
 	"unicode/utf16"
 )
 
-// plain undoes what agents do to a response that they pass on: Claude Code indents its lines, Codex
+// normalizeText undoes what agents do to a response that they pass on: Claude Code indents its lines, Codex
 // puts it into JSON, and others into XML. Runs of white space become one space, and escapes are resolved
 // however often they were applied.
-func plain(text string) string {
+func normalizeText(text string) string {
 	var out strings.Builder
 	out.Grow(len(text))
-	spaced := false
+	afterSpace := false
 	for text = html.UnescapeString(text); text != ""; {
-		n := unchanged(text)
+		n := normalizedPrefixLen(text)
 		piece := text[:n]
 		switch {
 		case n > 0:
@@ -26,17 +26,17 @@ func plain(text string) string {
 			piece = " "
 			text = text[1:]
 		}
-		if piece != "" && !(spaced && piece == " ") {
+		if piece != "" && !(afterSpace && piece == " ") {
 			out.WriteString(piece)
-			spaced = piece == " "
+			afterSpace = piece == " "
 		}
 	}
 	return out.String()
 }
 
-// unchanged returns the length of the prefix that plain can copy as it is: words without escapes, separated by single
+// normalizedPrefixLen returns the length of the prefix that plain can copy as it is: words without escapes, separated by single
 // spaces.
-func unchanged(text string) (n int) {
+func normalizedPrefixLen(text string) (n int) {
 	for i := 0; i < len(text) && text[i] >= ' ' && text[i] != '\\'; i++ {
 		if text[i] != ' ' {
 			n = i + 1
@@ -52,19 +52,19 @@ func unescape(text string) (resolved, rest string) {
 	if text != "" && strings.IndexByte("nrt", text[0]) >= 0 {
 		return " ", text[1:]
 	}
-	r, rest := codeUnit(text)
+	r, rest := parseCodeUnit(text)
 	if r < 0 {
 		return "", text
 	}
 	if utf16.IsSurrogate(r) {
-		low, after := codeUnit(strings.TrimLeft(rest, `\`))
+		low, after := parseCodeUnit(strings.TrimLeft(rest, `\`))
 		return string(utf16.DecodeRune(r, low)), after
 	}
 	return string(max(r, ' ')), rest
 }
 
-// codeUnit reads uXXXX. It returns -1 if text does not start with that.
-func codeUnit(text string) (unit rune, rest string) {
+// parseCodeUnit reads uXXXX. It returns -1 if text does not start with that.
+func parseCodeUnit(text string) (unit rune, rest string) {
 	const size = len("uXXXX")
 	if len(text) < size || text[0] != 'u' {
 		return -1, text

@@ -10,7 +10,7 @@ func TestPlainUndoesWhatAgentsDoToAnAnswer(t *testing.T) {
 		`a \\\"b\\\"\\n<c> d \\u00e9 \\ud83d\\ude00`,
 		"a &quot;b&quot; &lt;c&gt; d é 😀",
 	} {
-		if got := plain(text); got != want {
+		if got := normalizeText(text); got != want {
 			t.Errorf("%q: %q", text, got)
 		}
 	}

@@ -25,121 +25,121 @@ const (
 // outputIndex holds recent responses, to find those that a later request quotes. It keeps many as digests, for a
 // message that equals a response, and a few as text, for a message that contains one.
 type outputIndex struct {
-	exact   map[uint64]int64 // the latest call with a response, by text digest
-	order   []uint64         // keys of exact, oldest first
-	answers []answer         // oldest first; no two have the same text
+	seqByDigest   map[uint64]int64 // the latest call with a response, by text digest
+	digestOrder   []uint64         // keys of exact, oldest first
+	recentOutputs []outputText     // oldest first; no two have the same text
 }
 
-// answer is a response in its [plain] form.
-type answer struct {
-	seq   int64
-	text  string
-	final bool // it calls no tool, so it may be a sub-agent's report
+// outputText is a response in its [normalizeText] form.
+type outputText struct {
+	seq     int64
+	text    string
+	isFinal bool // it calls no tool, so it may be a sub-agent's report
 }
 
-func newOutputIndex() outputIndex { return outputIndex{exact: map[uint64]int64{}} }
+func newOutputIndex() outputIndex { return outputIndex{seqByDigest: map[uint64]int64{}} }
 
 // add indexes a response. If the model copied it from its own prompt, it is excluded from substring matching, because
 // every later request with those instructions would seem to quote it.
-func (s *outputIndex) add(a answer, copied bool) {
-	text := a.text
+func (s *outputIndex) add(output outputText, isCopied bool) {
+	text := output.text
 	if len(text) < minExactLen {
 		return
 	}
 	digest := xxh3.HashString(text)
-	if _, known := s.exact[digest]; !known {
-		s.order = append(s.order, digest)
+	if _, known := s.seqByDigest[digest]; !known {
+		s.digestOrder = append(s.digestOrder, digest)
 	}
-	s.exact[digest] = a.seq
-	if len(s.order) > maxExact {
-		delete(s.exact, s.order[0])
-		s.order = s.order[1:]
+	s.seqByDigest[digest] = output.seq
+	if len(s.digestOrder) > maxExact {
+		delete(s.seqByDigest, s.digestOrder[0])
+		s.digestOrder = s.digestOrder[1:]
 	}
-	if copied || len(text) > maxSubstringLen {
+	if isCopied || len(text) > maxSubstringLen {
 		return
 	}
-	text = strings.TrimSpace(plain(text))
+	text = strings.TrimSpace(normalizeText(text))
 	if len(text) >= minPhraseLen {
-		s.answers = slices.DeleteFunc(s.answers, func(old answer) bool { return old.text == text })
-		s.answers = append(s.answers[max(0, len(s.answers)+1-maxSubstrings):], answer{a.seq, text, a.final})
+		s.recentOutputs = slices.DeleteFunc(s.recentOutputs, func(old outputText) bool { return old.text == text })
+		s.recentOutputs = append(s.recentOutputs[max(0, len(s.recentOutputs)+1-maxSubstrings):], outputText{output.seq, text, output.isFinal})
 	}
 }
 
-// quoted returns the call whose response equals a text, or else the calls whose responses the text contains. A tool
+// quotedCalls returns the call whose response equals a text, or else the calls whose responses the text contains. A tool
 // result is searched for substrings only if some recent response could be a sub-agent's report.
-func (s *outputIndex) quoted(heard wire.Heard) []int64 {
-	if seq, known := s.exact[xxh3.HashString(wire.Visible(heard.Text))]; known {
+func (s *outputIndex) quotedCalls(input wire.Heard) []int64 {
+	if seq, known := s.seqByDigest[xxh3.HashString(wire.Visible(input.Text))]; known {
 		return []int64{seq}
 	}
-	if heard.Result != "" && !slices.ContainsFunc(s.answers, func(a answer) bool { return a.final }) {
+	if input.Result != "" && !slices.ContainsFunc(s.recentOutputs, func(output outputText) bool { return output.isFinal }) {
 		return nil
 	}
-	return s.inside(heard.Text)
+	return s.findSubstrings(input.Text)
 }
 
-// summaries finds earlier responses in a new system prompt, or in the first assistant message if no
+// findSummaries finds earlier responses in a new system prompt, or in the first assistant message if no
 // model wrote it. Agents put their summary there after a compaction.
-func (s *outputIndex) summaries(q *wire.Request, newSystem bool) (all []journal.Quote) {
+func (s *outputIndex) findSummaries(request *wire.Request, newSystem bool) (quotes []journal.Quote) {
 	var calls []int64
-	for i := 0; newSystem && i < len(q.System); i++ {
-		for _, heard := range q.System[i].Heard() {
-			calls = append(calls, s.quoted(heard)...)
+	for i := 0; newSystem && i < len(request.System); i++ {
+		for _, input := range request.System[i].Heard() {
+			calls = append(calls, s.quotedCalls(input)...)
 		}
 	}
-	if i := strings.IndexByte(q.Roles(), wire.Assistant); i >= 0 {
-		text := wire.Visible(q.Messages[i].Text())
-		if _, known := s.exact[xxh3.HashString(text)]; !known {
-			calls = append(calls, s.inside(text)...)
+	if i := strings.IndexByte(request.Roles(), wire.Assistant); i >= 0 {
+		text := wire.Visible(request.Messages[i].Text())
+		if _, known := s.seqByDigest[xxh3.HashString(text)]; !known {
+			calls = append(calls, s.findSubstrings(text)...)
 		}
 	}
 	for _, seq := range calls {
-		all = append(all, journal.Quote{Of: seq})
+		quotes = append(quotes, journal.Quote{Of: seq})
 	}
-	return all
+	return quotes
 }
 
-// copied reports whether a response appears in its own instructions, as a classifier's labels do.
-func copied(q *wire.Request, a *wire.Reply) bool {
-	text := wire.Visible(a.Text())
-	if len(text) < minPhraseLen || len(q.Messages) == 0 {
+// isCopiedFromPrompt reports whether a response appears in its own instructions, as a classifier's labels do.
+func isCopiedFromPrompt(request *wire.Request, reply *wire.Reply) bool {
+	text := wire.Visible(reply.Text())
+	if len(text) < minPhraseLen || len(request.Messages) == 0 {
 		return false
 	}
-	return mention(slices.Concat(q.System, q.Messages[:1], q.Messages[max(1, len(q.Messages)-1):]), text)
+	return containsText(slices.Concat(request.System, request.Messages[:1], request.Messages[max(1, len(request.Messages)-1):]), text)
 }
 
-// mention reports whether a text stands in one of the messages, other than in a tool's result.
-func mention(messages []wire.Message, text string) bool {
+// containsText reports whether a text stands in one of the messages, other than in a tool's result.
+func containsText(messages []wire.Message, text string) bool {
 	return slices.ContainsFunc(messages, func(m wire.Message) bool {
 		return m.Role != wire.Tool && slices.ContainsFunc(m.Heard(), func(h wire.Heard) bool { return strings.Contains(h.Text, text) })
 	})
 }
 
-// inside returns one call for each occurrence of a recent response in text. It scans text once: a bitmap of hashes of
+// findSubstrings returns one call for each occurrence of a recent response in text. It scans text once: a bitmap of hashes of
 // the responses' first 16 bytes rules out nearly every position.
-func (s *outputIndex) inside(text string) (calls []int64) {
-	if len(s.answers) == 0 || len(text) < minPhraseLen {
+func (s *outputIndex) findSubstrings(text string) (calls []int64) {
+	if len(s.recentOutputs) == 0 || len(text) < minPhraseLen {
 		return nil
 	}
-	var starts [1 << 10]uint64
-	for _, a := range s.answers {
-		h := headHash(a.text)
-		starts[h/64] |= 1 << (h % 64)
+	var headBitmap [1 << 10]uint64
+	for _, output := range s.recentOutputs {
+		h := headHash(output.text)
+		headBitmap[h/64] |= 1 << (h % 64)
 	}
-	text = plain(text)
-	for at := 0; at+minPhraseLen <= len(text) && len(calls) < maxSubstrings; at++ {
-		h := headHash(text[at:])
-		if starts[h/64]&(1<<(h%64)) == 0 {
+	text = normalizeText(text)
+	for offset := 0; offset+minPhraseLen <= len(text) && len(calls) < maxSubstrings; offset++ {
+		h := headHash(text[offset:])
+		if headBitmap[h/64]&(1<<(h%64)) == 0 {
 			continue
 		}
-		longest := answer{}
-		for _, a := range s.answers {
-			if len(a.text) > len(longest.text) && standsAt(text, at, a.text) {
-				longest = a
+		longest := outputText{}
+		for _, output := range s.recentOutputs {
+			if len(output.text) > len(longest.text) && hasOutputAt(text, offset, output.text) {
+				longest = output
 			}
 		}
 		if longest.text != "" {
 			calls = append(calls, longest.seq)
-			at += len(longest.text) - 1
+			offset += len(longest.text) - 1
 		}
 	}
 	return calls
@@ -152,14 +152,14 @@ func headHash(text string) uint16 {
 	return uint16((binary.LittleEndian.Uint64(head)*golden + binary.LittleEndian.Uint64(head[8:])) * golden >> 48)
 }
 
-// standsAt reports whether text has answer at a position. A short answer must match at word boundaries.
-func standsAt(text string, at int, answer string) bool {
+// hasOutputAt reports whether text has answer at a position. A short answer must match at word boundaries.
+func hasOutputAt(text string, offset int, output string) bool {
 	inWord := func(r rune, _ int) bool { // some scripts have no spaces between words
 		return unicode.In(r, unicode.Letter, unicode.Digit) && !unicode.In(r, unicode.Han, unicode.Hiragana, unicode.Katakana, unicode.Thai)
 	}
-	rest, found := strings.CutPrefix(text[at:], answer)
-	if !found || len(answer) >= minSubstringLen {
+	rest, found := strings.CutPrefix(text[offset:], output)
+	if !found || len(output) >= minSubstringLen {
 		return found
 	}
-	return !inWord(utf8.DecodeLastRuneInString(text[:at])) && !inWord(utf8.DecodeRuneInString(rest))
+	return !inWord(utf8.DecodeLastRuneInString(text[:offset])) && !inWord(utf8.DecodeRuneInString(rest))
 }

@@ -84,8 +84,8 @@ func TestASubAgentEndsWithTheLastCallOfItsToolLoop(t *testing.T) {
 		itemAt(30, 40, `"talk":{"answers":["b"],"tools":[{"id":"c"}]}`),
 	}
 	for i, it := range calls {
-		it.order = i
+		it.ordinal = i
 	}
-	f := newFuture(calls, nil)
-	expect.Same(t, "the last", f.final(calls[0]).order, 3)
+	f := newLookaheadIndex(calls, nil)
+	expect.Same(t, "the last", f.lastCallOfToolLoop(calls[0]).ordinal, 3)
 }

@@ -19,7 +19,7 @@ func callAt(startMs, endMs float64, fields string) *journal.Call {
 // itemAt returns such a call as a placed item.
 func itemAt(startMs, endMs float64, fields string) *pendingNode {
 	c := callAt(startMs, endMs, fields)
-	return &pendingNode{call: c, start: startMs, end: endMs, inputTokens: c.Input, outputTokens: c.Output, placed: 1, open: true, loader: &journal.Loader{}}
+	return &pendingNode{call: c, startMs: startMs, endMs: endMs, inputTokens: c.Input, outputTokens: c.Output, placementOrder: 1, isUnawaited: true, loader: &journal.Loader{}}
 }
 
 // journalOfCalls numbers calls from 1.
@@ -55,17 +55,17 @@ func TestACallIsLeftOutForItsFirstReason(t *testing.T) {
 		missing     int
 	}{
 		{`"input":0,"output":0`, "", 0},
-		{`"input":-1`, outLengths, 1},
-		{`"output":-1`, outLengths, 1},
-		{`"batched":true`, outBatched, 1},
-		{`"outcome":"cancelled","output":0,"status":200`, outNothing, 0},
+		{`"input":-1`, leftOutNoLengths, 1},
+		{`"output":-1`, leftOutNoLengths, 1},
+		{`"batched":true`, leftOutBatched, 1},
+		{`"outcome":"cancelled","output":0,"status":200`, leftOutCancelled, 0},
 		{`"outcome":"cancelled","output":1`, "", 0},
 		{`"outcome":"failed","reason":"damaged"`, journal.Damaged, 1},
 		{`"outcome":"failed","reason":"too_large","status":200`, journal.TooLarge, 1},
 		{`"outcome":"failed","reason":"too_large"`, journal.TooLarge, 0},
-		{`"outcome":"failed","reason":"unreadable","status":399`, outFailed, 1},
-		{`"outcome":"failed","reason":"unreadable","status":400`, outFailed, 0},
-		{`"outcome":"failed","reason":"recorder_fault","status":200`, outFailed, 1},
+		{`"outcome":"failed","reason":"unreadable","status":399`, leftOutFailed, 1},
+		{`"outcome":"failed","reason":"unreadable","status":400`, leftOutFailed, 0},
+		{`"outcome":"failed","reason":"recorder_fault","status":200`, leftOutFailed, 1},
 	} {
 		r := built(callAt(0, 10, c.fields))
 		expect.Same(t, c, []any{r.Calls[0].LeftOut, r.Missing()}, []any{c.why, c.missing})
@@ -77,7 +77,7 @@ func TestARetryRepeatsAFailedRequestOfItsSessionAfterItsEnd(t *testing.T) {
 	for _, c := range []struct {
 		startMs      float64
 		fields, want string
-	}{{10, `"body":7`, outRetried}, {9, `"body":7`, outFailed}, {10, `"body":8`, outFailed}, {10, `"body":7,"who":{"session":"b"}`, outFailed}} {
+	}{{10, `"body":7`, leftOutRetried}, {9, `"body":7`, leftOutFailed}, {10, `"body":8`, leftOutFailed}, {10, `"body":7,"who":{"session":"b"}`, leftOutFailed}} {
 		expect.Same(t, c, built(callAt(0, 10, failed), callAt(c.startMs, 20, c.fields)).Calls[0].LeftOut, c.want)
 	}
 	r := built(callAt(0, 10, failed), callAt(10, 20, failed), callAt(20, 30, `"body":7`), callAt(30, 40, `"body":7`))
@@ -146,7 +146,7 @@ func TestAPromptIsReadThroughItsBases(t *testing.T) {
 	all := ids{1, 2, 3, 4, 5, 6, 7, 9, 10, 11}
 	for from := range int32(10) {
 		for to := from; to <= 10; to++ {
-			expect.Same(t, []int32{from, to}, r.content.bySeq[4].context(nil, from, to), all[from:to])
+			expect.Same(t, []int32{from, to}, r.reader.callsBySeq[4].readContext(nil, from, to), all[from:to])
 		}
 	}
 	type tokens struct {
@@ -166,7 +166,7 @@ func TestAPromptIsReadThroughItsBases(t *testing.T) {
 	expect.Equal(t, "the tokens of b/0", nodeOf(t, r, "b/0").Input.Keys(nil, 1), token.IDs(all[:8]).Keys(nil, 1))
 	expect.Equal(t, "the output of a/1", nodeOf(t, r, "a/1").Output.Keys(nil, 1), token.IDs(ids{7, 8}).Keys(nil, 1))
 	expect.Equal(t, "size", r.Size, Size{Tasks: 3, Nodes: 5, Calls: 5, WithIDs: 3})
-	expect.Equal(t, "sources", []string{sources("", "server"), sources("server", "server")}, []string{"server", "server"})
+	expect.Equal(t, "sources", []string{idSourceLabel("", "server"), idSourceLabel("server", "server")}, []string{"server", "server"})
 }
 
 func TestOnlyALongerPromptWithAllOfAnotherContinuesIt(t *testing.T) {
@@ -205,7 +205,7 @@ func TestAPromptWithoutIDsKeepsWhatItRepeats(t *testing.T) {
 		with(c.before, o.call)
 		it.inputTokens = with(c.now, it.call).Input
 		it.matchedBy = c.evidence
-		expect.Same(t, c, kept(it, o), c.want)
+		expect.Same(t, c, estimateKeepTokens(it, o), c.want)
 	}
 }
 
@@ -225,7 +225,7 @@ func TestANodeHasItsCallsFiguresFromTheStartOfTheRecording(t *testing.T) {
 		expect.Same(t, id, fmt.Sprintf("%s %v %v %v, cached %d %t, images %d %d, output %d %d %s, %v %d", d.Model, at.StartMs, at.FirstTokenMs, at.EndMs,
 			at.CachedTokens, at.CacheMiss, d.Images, d.ImageTokens, n.OutputTokens, at.AllOutputTokens, d.Finish, n.NotBeforeMs, n.Priority), want)
 	}
-	expect.Same(t, "the second release", r.task(r.tasks[1]).ReleaseMs, 50)
+	expect.Same(t, "the second release", r.newTask(r.taskNodes[1]).ReleaseMs, 50)
 	expect.Same(t, "models", []string{r.Model, built(callAt(0, 1, `"model":"m"`), callAt(2, 3, `"model":"m"`)).Model}, "[ m]")
 }
 
@@ -260,7 +260,7 @@ func TestAToolsResultIsFoundInEachAPI(t *testing.T) {
 		`{"call_id":"u","output":"a"}`:                                                        ``,
 		`{"content":[{"tool_use_id":"u","content":"b"},{"tool_use_id":"t","content":["a"]}]}`: `["a"]`,
 	} {
-		expect.Same(t, message, string(resultOf([]json.RawMessage{json.RawMessage(message), json.RawMessage(`{}`)}, "t")), want)
+		expect.Same(t, message, string(findToolResult([]json.RawMessage{json.RawMessage(message), json.RawMessage(`{}`)}, "t")), want)
 	}
 }
 

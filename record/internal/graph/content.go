@@ -14,109 +14,109 @@ import (
 // journalReader reads the tokens and the text of items from the journal. They are not kept in memory while the graph is
 // built.
 type journalReader struct {
-	loader        *journal.Loader
-	bySeq         map[int64]*pendingNode
-	holders       map[uint64]*journal.Call   // the call that stores a system prompt or tool list, by digest
-	recent        map[uint64]json.RawMessage // a small cache of those texts
-	input, output []uint32                   // buffers
+	loader              *journal.Loader
+	callsBySeq          map[int64]*pendingNode
+	holderByDigest      map[uint64]*journal.Call   // the call that stores a system prompt or tool list, by digest
+	textCache           map[uint64]json.RawMessage // a small cache of those texts
+	inputBuf, outputBuf []uint32                   // buffers
 }
 
-func newContent(j *journal.Journal) *journalReader {
+func newJournalReader(j *journal.Journal) *journalReader {
 	return &journalReader{
-		loader: j.NewLoader(), bySeq: map[int64]*pendingNode{},
-		holders: map[uint64]*journal.Call{}, recent: map[uint64]json.RawMessage{},
+		loader: j.NewLoader(), callsBySeq: map[int64]*pendingNode{},
+		holderByDigest: map[uint64]*journal.Call{}, textCache: map[uint64]json.RawMessage{},
 	}
 }
 
 // Fill adds the tokens and the text to n, a copy of node i. The tokens are valid until Fill is called again. The first
 // n.Keep tokens of a prompt are placeholders, because the trace takes them from the earlier call that the node extends.
 func (t *Task) Fill(i int, n *trace.Node) (err error) {
-	c := t.content
-	it := t.items[i]
-	d := *n.Details
-	n.Details = &d
+	reader := t.reader
+	pending := t.pendingNodes[i]
+	details := *n.Details
+	n.Details = &details
 	switch {
-	case it.call != nil:
-		err = c.fillCall(n, it)
-	case it.inferred != nil:
-		d.Args, d.Result = c.toolUse(it.inferred)
-	case it.mark != nil:
-		d.Args = c.loader.Mark(it.mark).Args
-		if it.endMark != nil {
-			d.Result = c.loader.Mark(it.endMark).Result
+	case pending.call != nil:
+		err = reader.fillCall(n, pending)
+	case pending.inferredTool != nil:
+		details.Args, details.Result = reader.toolArgsAndResult(pending.inferredTool)
+	case pending.mark != nil:
+		details.Args = reader.loader.Mark(pending.mark).Args
+		if pending.endMark != nil {
+			details.Result = reader.loader.Mark(pending.endMark).Result
 		}
 	}
 	if err != nil {
 		return err
 	}
-	return c.loader.Err()
+	return reader.loader.Err()
 }
 
 // fillCall adds the prompt, the output, the sampling parameters and the messages of a model call to its node.
-func (c *journalReader) fillCall(n *trace.Node, it *pendingNode) (err error) {
-	if it.prompt == hasIDs {
-		c.input = it.context(c.input, n.Keep, n.InputTokens)
-		n.Input = token.Stream(1, int(n.Keep)).Extend(int(n.Keep), token.IDs(c.input))
+func (r *journalReader) fillCall(n *trace.Node, pending *pendingNode) (err error) {
+	if pending.promptState == hasIDs {
+		r.inputBuf = pending.readContext(r.inputBuf, n.Keep, n.InputTokens)
+		n.Input = token.Stream(1, int(n.Keep)).Extend(int(n.Keep), token.IDs(r.inputBuf))
 	}
-	if it.opening != nil { // the prompt has block ids in place of token ids
-		n.Input = it.opening.blocks(n.ID)
+	if pending.blockPrompt != nil { // the prompt has block ids in place of token ids
+		n.Input = pending.blockPrompt.tokenSeq(n.ID)
 	}
-	if it.hasOutput() {
-		c.output = append(c.output[:0], make([]uint32, n.OutputTokens+1)...)[:n.OutputTokens] // never nil
-		c.loader.Output(c.output, it.ids, 0)
-		n.Output = token.IDs(c.output)
+	if pending.hasOutputIDs() {
+		r.outputBuf = append(r.outputBuf[:0], make([]uint32, n.OutputTokens+1)...)[:n.OutputTokens] // never nil
+		r.loader.Output(r.outputBuf, pending.tokenIDs, 0)
+		n.Output = token.IDs(r.outputBuf)
 	}
-	call := c.loader.Text(it.call)
+	call := r.loader.Text(pending.call)
 	n.Details.Sampling = call.Sampling
 	priority := gjson.GetBytes(call.Sampling, "priority")
 	n.NoPriority = priority.Type == gjson.Null
 	n.Priority = int32(min(max(priority.Int(), math.MinInt32), math.MaxInt32))
-	n.Details.Messages, err = c.text(it, call)
+	n.Details.Messages, err = r.marshalConversation(pending, call)
 	return err
 }
 
-// toolUse returns the arguments and the result of a tool call. The journal stores each message only once, so a result
+// toolArgsAndResult returns the arguments and the result of a tool call. The journal stores each message only once, so a result
 // that is not among the request's new messages is sought in earlier ones: first in those after the asker's request.
-func (c *journalReader) toolUse(u *toolUse) (args, result json.RawMessage) {
-	tools := c.loader.Text(u.asker.call).Talk.Tools
+func (r *journalReader) toolArgsAndResult(u *toolUse) (args, result json.RawMessage) {
+	tools := r.loader.Text(u.asker.call).Talk.Tools
 	if u.index >= len(tools) { // the loader has failed
 		return nil, nil
 	}
-	tool, user := tools[u.index], c.loader.Text(u.user.call)
-	result = resultOf(user.Talk.Messages, tool.ID)
+	tool, resultCall := tools[u.index], r.loader.Text(u.resultCall.call)
+	result = findToolResult(resultCall.Talk.Messages, tool.ID)
 	for _, from := range []int{u.asker.call.Talk.Len(), 0} {
-		if result == nil && from < user.Talk.Keep { // the first Keep messages are stored with earlier calls
-			result = resultOf(c.messages(u.user, user, from), tool.ID)
+		if result == nil && from < resultCall.Talk.Keep { // the first Keep messages are stored with earlier calls
+			result = findToolResult(r.loadMessages(u.resultCall, resultCall, from), tool.ID)
 		}
 	}
 	return tool.Args, result
 }
 
-// share notes that a call's line in the journal has the text of its system prompt or tool list. Later calls with the
+// indexSharedTexts notes that a call's line in the journal has the text of its system prompt or tool list. Later calls with the
 // same text store only its digest.
-func (c *journalReader) share(call *journal.Call) {
+func (r *journalReader) indexSharedTexts(call *journal.Call) {
 	for _, s := range []journal.Shared{call.Talk.System, call.Talk.Offered} {
 		if s.Text != nil {
-			c.holders[s.Digest] = call
+			r.holderByDigest[s.Digest] = call
 		}
 	}
 }
 
-// shared returns the text with a digest, or nil.
-func (c *journalReader) shared(digest uint64) json.RawMessage {
-	const remembered = 16
-	text, holder := c.recent[digest], c.holders[digest]
+// sharedText returns the text with a digest, or nil.
+func (r *journalReader) sharedText(digest uint64) json.RawMessage {
+	const maxCachedTexts = 16
+	text, holder := r.textCache[digest], r.holderByDigest[digest]
 	if text != nil || holder == nil {
 		return text
 	}
-	t := c.loader.Text(holder).Talk
+	t := r.loader.Text(holder).Talk
 	text = t.Offered.Text
 	if t.System.Digest == digest && t.System.Text != nil {
 		text = t.System.Text
 	}
-	if len(c.recent) == remembered {
-		clear(c.recent)
+	if len(r.textCache) == maxCachedTexts {
+		clear(r.textCache)
 	}
-	c.recent[digest] = text
+	r.textCache[digest] = text
 	return text
 }

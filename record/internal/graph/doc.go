@@ -57,7 +57,7 @@
 //
 // # Where a rule goes
 //
-// New evidence that one call continues another goes into index.predecessor, which tries the strongest first. Other
+// New evidence that one call continues another goes into callIndex.findPredecessor, which tries the strongest first. Other
 // evidence in a request goes into inputs.go, and evidence in the timing into order.go. Only fill.go makes edges of
 // them. Add a journal to testdata for the rule, and one in which two unrelated users must stay apart.
 package graph

@@ -11,66 +11,66 @@ import (
 
 // fillWait makes a call wait for its causes. Only the time that they leave over becomes tool runs or think time,
 // because no server can change those. before is the agent's previous call or nil, and runs are the marked tool runs.
-func (t *taskOrder) fillWait(it, before *pendingNode, causes, runs []*pendingNode) {
-	others := lists.Filter(causes, func(o *pendingNode) bool { return o != before })
-	readyMs := lastToEnd(slices.Concat(causes, runs)).end
-	startsInTool := it.runsInToolOf(it.asker) && (it.opensConversation() || slices.Contains(causes, it.asker))
+func (t *taskOrder) fillWait(node, prev *pendingNode, causes, runs []*pendingNode) {
+	others := lists.Filter(causes, func(o *pendingNode) bool { return o != prev })
+	readyMs := lastToEnd(slices.Concat(causes, runs)).endMs
+	startsInTool := node.runsInToolOf(node.asker) && (node.opensConversation() || slices.Contains(causes, node.asker))
 
 	switch {
-	case len(runs) > 0, len(it.newResults) > 0 && before.hasMarkedRuns:
+	case len(runs) > 0, len(node.newResults) > 0 && prev.hasMarkedRuns:
 		for _, run := range runs {
 			trimMarkedRun(run, others)
 			isInsideRun := func(o *pendingNode) bool { return o.parentSession == "" && run.mayHaveMade(o) }
-			it.mayHideCall = it.mayHideCall || slices.ContainsFunc(others, isInsideRun)
+			node.mayHideCall = node.mayHideCall || slices.ContainsFunc(others, isInsideRun)
 		}
-	case len(it.newResults) > 0:
-		runs = t.runsForResults(it, before, others)
+	case len(node.newResults) > 0:
+		runs = t.runsForResults(node, prev, others)
 	case startsInTool:
-		runs = t.runsBeforeNestedCall(it, causes)
-	case it.isUserTurn:
-		runs = t.pauseBefore(it, before, causes)
+		runs = t.runsBeforeNestedCall(node, causes)
+	case node.isUserTurn:
+		runs = t.pauseBefore(node, prev, causes)
 	}
 
 	// A cause needs no edge if a run waits for it, and the previous call needs none if anything else leads to it.
 	awaited := slices.DeleteFunc(slices.Concat(others, runs), func(o *pendingNode) bool {
-		return slices.ContainsFunc(runs, func(run *pendingNode) bool { return run.start >= o.end && run.waitsFor(o) })
+		return slices.ContainsFunc(runs, func(run *pendingNode) bool { return run.startMs >= o.endMs && run.waitsFor(o) })
 	})
 	visited := map[*pendingNode]bool{}
-	if before != nil && !slices.ContainsFunc(awaited, func(o *pendingNode) bool { return o.dependsOn(before, visited) }) {
-		awaited = append(awaited, before)
+	if prev != nil && !slices.ContainsFunc(awaited, func(o *pendingNode) bool { return o.dependsOn(prev, visited) }) {
+		awaited = append(awaited, prev)
 	}
-	it.wait(true, awaited...)
+	node.addEdges(true, awaited...)
 
-	if slices.ContainsFunc(t.looseEnds, func(o *pendingNode) bool { return o.open && o.end > readyMs && !o.returnsToAsker() }) {
-		it.mayHideCall = true
+	if slices.ContainsFunc(t.looseEnds, func(o *pendingNode) bool { return o.isUnawaited && o.endMs > readyMs && !o.returnsToAsker() }) {
+		node.mayHideCall = true
 	}
 }
 
 // runsForResults infers the runs of the tools whose results a call brings. A proxy sees only when all results were
 // ready, so each duration is an upper bound. A tool that ran a sub-agent gets no run for that time.
-func (b *builder) runsForResults(it, before *pendingNode, others []*pendingNode) (runs []*pendingNode) {
-	last := lastToEnd(append([]*pendingNode{before}, others...))
-	isHidden := last.endsWait(before.end, it.start)
+func (b *builder) runsForResults(node, prev *pendingNode, others []*pendingNode) (runs []*pendingNode) {
+	last := lastToEnd(append([]*pendingNode{prev}, others...))
+	isHidden := last.endsWait(prev.endMs, node.startMs)
 
-	plainTools := b.toolsWithoutSubAgent(it, before, others, isHidden)
+	plainTools := b.toolsWithoutSubAgent(node, prev, others, isHidden)
 	for _, i := range plainTools {
-		run := b.toolRun(before, i, it, []*pendingNode{before})
+		run := b.inferToolRun(prev, i, node, []*pendingNode{prev})
 		if isHidden {
-			run.end = run.start // until estimateHiddenRuns
-			run.inferred.hiddenUntilMs = last.end
-		} else if last != before {
-			it.mayHideCall = true
+			run.endMs = run.startMs // until estimateHiddenRuns
+			run.inferredTool.hiddenUntilMs = last.endMs
+		} else if last != prev {
+			node.mayHideCall = true
 		}
 	}
 
 	// If every tool made calls of its own, one of them went on after the last of those. A summary follows the tools.
-	wentOn := last.asker == before && !last.isDelegated && !last.isSummary && it.start-last.end >= overheadMs
+	wentOn := last.asker == prev && !last.isDelegated && !last.isSummary && node.startMs-last.endMs >= overheadMs
 	if len(plainTools) == 0 && wentOn {
-		return []*pendingNode{b.toolRun(before, b.likeliestTool(last, it), it, others)}
+		return []*pendingNode{b.inferToolRun(prev, b.likeliestTool(last, node), node, others)}
 	}
 
-	for _, i := range it.newResults {
-		if run := b.runs[toolCall{before, i}]; run != nil {
+	for _, i := range node.newResults {
+		if run := b.runByToolCall[toolCallKey{prev, i}]; run != nil {
 			runs = append(runs, run)
 		}
 	}
@@ -79,40 +79,40 @@ func (b *builder) runsForResults(it, before *pendingNode, others []*pendingNode)
 
 // toolsWithoutSubAgent returns those of a call's new results that neither a run nor another call explains. Sub-agents
 // of unknown tool calls explain the rest only if there are enough of them, since any tool may be the one without.
-func (b *builder) toolsWithoutSubAgent(it, before *pendingNode, others []*pendingNode, isHidden bool) []int {
-	explainedIDs := slices.Clone(it.quotedResults)
-	subAgents := 0
+func (b *builder) toolsWithoutSubAgent(node, prev *pendingNode, others []*pendingNode, isHidden bool) []int {
+	explainedIDs := slices.Clone(node.quotedResults)
+	numSubAgents := 0
 	for _, o := range others {
-		if o.asker == before {
+		if o.asker == prev {
 			explainedIDs = append(explainedIDs, o.toolID)
 		}
-		if o.asker == before || (isHidden && (o.asker != nil || o.start >= before.end)) {
-			subAgents++
+		if o.asker == prev || (isHidden && (o.asker != nil || o.startMs >= prev.endMs)) {
+			numSubAgents++
 		}
 	}
-	if subAgents >= len(it.newResults) {
+	if numSubAgents >= len(node.newResults) {
 		return nil
 	}
 
-	return lists.Filter(it.newResults, func(i int) bool {
-		return b.runs[toolCall{before, i}] == nil && !slices.Contains(explainedIDs, before.call.Talk.Tools[i].ID)
+	return lists.Filter(node.newResults, func(i int) bool {
+		return b.runByToolCall[toolCallKey{prev, i}] == nil && !slices.Contains(explainedIDs, prev.call.Talk.Tools[i].ID)
 	})
 }
 
 // runsBeforeNestedCall infers what ran before a call in its asker's wait for tools: all of them before a summary, or
 // else the tool that made the call. A tool that only passes its argument on to a sub-agent does no work of its own.
-func (b *builder) runsBeforeNestedCall(it *pendingNode, causes []*pendingNode) (runs []*pendingNode) {
-	asker := it.asker
+func (b *builder) runsBeforeNestedCall(node *pendingNode, causes []*pendingNode) (runs []*pendingNode) {
+	asker := node.asker
 	last := lastToEnd(causes)
 
 	switch {
-	case it.isDelegated || asker.hasMarkedRuns:
-	case it.isSummary && last == asker:
+	case node.isDelegated || asker.hasMarkedRuns:
+	case node.isSummary && last == asker:
 		for _, i := range asker.resultCall.newResults {
-			runs = append(runs, b.toolRun(asker, i, it, causes))
+			runs = append(runs, b.inferToolRun(asker, i, node, causes))
 		}
-	case it.start-last.end >= overheadMs:
-		runs = append(runs, b.toolRun(asker, b.likeliestTool(it, asker.resultCall), it, causes))
+	case node.startMs-last.endMs >= overheadMs:
+		runs = append(runs, b.inferToolRun(asker, b.likeliestTool(node, asker.resultCall), node, causes))
 	}
 	return runs
 }
@@ -123,89 +123,89 @@ func (b *builder) likeliestTool(nested, resultCall *pendingNode) int {
 	if i := toolIndex(nested.asker, nested.toolID); i >= 0 {
 		return i
 	}
-	hasNoRun := func(i int) bool { return b.runs[toolCall{nested.asker, i}] == nil }
+	hasNoRun := func(i int) bool { return b.runByToolCall[toolCallKey{nested.asker, i}] == nil }
 	return resultCall.newResults[max(0, slices.IndexFunc(resultCall.newResults, hasNoRun))]
 }
 
-// toolRun returns a run of asker's tool call i that lasts from the end of causes to the start of next. Calls that
+// inferToolRun returns a run of asker's tool call i that lasts from the end of causes to the start of next. Calls that
 // follow the same causes share the run.
-func (b *builder) toolRun(asker *pendingNode, i int, next *pendingNode, causes []*pendingNode) *pendingNode {
-	key := toolCall{asker, i}
-	if run := b.runs[key]; run != nil && !slices.ContainsFunc(causes, func(o *pendingNode) bool { return !run.waitsFor(o) }) {
+func (b *builder) inferToolRun(asker *pendingNode, i int, next *pendingNode, causes []*pendingNode) *pendingNode {
+	key := toolCallKey{asker, i}
+	if run := b.runByToolCall[key]; run != nil && !slices.ContainsFunc(causes, func(o *pendingNode) bool { return !run.waitsFor(o) }) {
 		return run
 	}
 
 	resultCall := cmp.Or(asker.resultCall, next)
-	b.runs[key] = &pendingNode{
+	b.runByToolCall[key] = &pendingNode{
 		kind: trace.Tool, id: fmt.Sprintf("%s/t%d", asker.id, i), name: asker.call.Talk.Tools[i].Name,
-		session: resultCall.session, inferred: &toolUse{asker: asker, user: resultCall, index: i},
+		session: resultCall.session, inferredTool: &toolUse{asker: asker, resultCall: resultCall, index: i},
 	}
-	b.addBetween(causes, b.runs[key], next)
-	return b.runs[key]
+	b.addBetween(causes, b.runByToolCall[key], next)
+	return b.runByToolCall[key]
 }
 
 // pauseBefore infers the think time before a user message. There is none if the message comes from another agent.
-func (b *builder) pauseBefore(it, before *pendingNode, causes []*pendingNode) []*pendingNode {
-	isNotice := slices.ContainsFunc(causes, func(o *pendingNode) bool { return o != before && o.isDelegated })
+func (b *builder) pauseBefore(node, prev *pendingNode, causes []*pendingNode) []*pendingNode {
+	isNotice := slices.ContainsFunc(causes, func(o *pendingNode) bool { return o != prev && o.isDelegated })
 	last := lastToEnd(causes)
-	isReaction := len(causes) > 1 && (it.start-last.end < quickReactionMs || last.endsWait(before.end, it.start))
-	if isNotice || isReaction || it.hasNewPrompt {
+	isReaction := len(causes) > 1 && (node.startMs-last.endMs < quickReactionMs || last.endsWait(prev.endMs, node.startMs))
+	if isNotice || isReaction || node.hasNewPrompt {
 		return nil
 	}
 
-	pause := &pendingNode{kind: trace.Think, id: before.id + "/w", session: it.session}
+	pause := &pendingNode{kind: trace.Think, id: prev.id + "/w", session: node.session}
 	if name := b.journal.Start.PauseTool; name != "" { // the agent sends this tool's results as user messages
-		if it.matchedBy == Dropped { // the agent rejected the response, so it ran no tool
+		if node.matchedBy == Dropped { // the agent rejected the response, so it ran no tool
 			return nil
 		}
 		pause.kind = trace.Tool
-		pause.id = before.id + "/t"
+		pause.id = prev.id + "/t"
 		pause.name = name
 	}
-	b.addBetween(causes, pause, it)
+	b.addBetween(causes, pause, node)
 	return []*pendingNode{pause}
 }
 
 // addBetween adds an inferred item that fills the time from the end of causes to the start of next.
-func (b *builder) addBetween(causes []*pendingNode, it, next *pendingNode) {
-	it.family = next.family
-	it.start = min(lastToEnd(causes).end, next.start)
-	it.end = next.start
-	b.addInferred(it, causes...)
-	it.placed = next.placed - 1 // the stable sort in group then puts it directly before next
+func (b *builder) addBetween(causes []*pendingNode, node, next *pendingNode) {
+	node.tree = next.tree
+	node.startMs = min(lastToEnd(causes).endMs, next.startMs)
+	node.endMs = next.startMs
+	b.addInferred(node, causes...)
+	node.placementOrder = next.placementOrder - 1 // the stable sort in group then puts it directly before next
 }
 
 // addInferred adds an inferred item as a node that waits for causes.
-func (b *builder) addInferred(it *pendingNode, causes ...*pendingNode) {
-	it.wait(true, causes...)
-	b.claim(it)
-	b.put(it)
+func (b *builder) addInferred(node *pendingNode, causes ...*pendingNode) {
+	node.addEdges(true, causes...)
+	b.registerNames(node)
+	b.addNode(node)
 }
 
-// mayHaveMade reports whether the call o lies inside a marked tool run, and is not known to belong to another tool.
-func (it *pendingNode) mayHaveMade(o *pendingNode) bool {
-	isOfOtherTool := o.toolID != "" && o.toolID != it.mark.Tool && toolIndex(o.asker, it.mark.Tool) >= 0
-	return o.start >= it.start && o.end <= it.end && o.placed > it.placed && !isOfOtherTool
+// mayHaveMade reports whether the call other lies inside a marked tool run, and is not known to belong to another tool.
+func (n *pendingNode) mayHaveMade(other *pendingNode) bool {
+	isOfOtherTool := other.toolID != "" && other.toolID != n.mark.Tool && toolIndex(other.asker, n.mark.Tool) >= 0
+	return other.startMs >= n.startMs && other.endMs <= n.endMs && other.placementOrder > n.placementOrder && !isOfOtherTool
 }
 
 // trimMarkedRun ends a marked tool run where its sub-agent begins, if the run ended just after that sub-agent.
 func trimMarkedRun(run *pendingNode, causes []*pendingNode) {
-	nestedCalls := lists.Filter(causes, func(o *pendingNode) bool { return run.mayHaveMade(o) && o.endsWait(run.start, run.end) })
+	nestedCalls := lists.Filter(causes, func(o *pendingNode) bool { return run.mayHaveMade(o) && o.endsWait(run.startMs, run.endMs) })
 	if len(nestedCalls) == 0 {
 		return
 	}
 
 	first := lastToEnd(nestedCalls)
-	for o := first; o != nil && o.placed > run.placed; o = o.lastAwaited().source() {
+	for o := first; o != nil && o.placementOrder > run.placementOrder; o = o.lastAwaited().sourceCall() {
 		first = o
 	}
 	if len(first.newResults) > 0 { // that agent was at work before the run began
 		return
 	}
 
-	run.end = first.start
+	run.endMs = first.startMs
 	if first.evidence != Stated || first.isSpawned {
-		first.wait(true, run)
+		first.addEdges(true, run)
 	}
 }
 
@@ -214,12 +214,12 @@ func trimMarkedRun(run *pendingNode, causes []*pendingNode) {
 func (b *builder) estimateHiddenRuns() {
 	var hiddenRuns []*pendingNode
 	durationsByTool := map[string][]float64{}
-	for _, it := range b.items {
+	for _, node := range b.nodes {
 		switch {
-		case it.inferred != nil && it.inferred.hiddenUntilMs > 0:
-			hiddenRuns = append(hiddenRuns, it)
-		case it.kind == trace.Tool:
-			durationsByTool[it.name] = append(durationsByTool[it.name], it.end-it.start)
+		case node.inferredTool != nil && node.inferredTool.hiddenUntilMs > 0:
+			hiddenRuns = append(hiddenRuns, node)
+		case node.kind == trace.Tool:
+			durationsByTool[node.name] = append(durationsByTool[node.name], node.endMs-node.startMs)
 		}
 	}
 	for _, durations := range durationsByTool {
@@ -228,9 +228,9 @@ func (b *builder) estimateHiddenRuns() {
 
 	for _, run := range hiddenRuns {
 		if durations := durationsByTool[run.name]; len(durations) > 0 {
-			run.end = min(run.start+durations[(len(durations)-1)/2], run.inferred.hiddenUntilMs)
+			run.endMs = min(run.startMs+durations[(len(durations)-1)/2], run.inferredTool.hiddenUntilMs)
 		}
 	}
-	b.noteItems(hiddenRuns, "tool run",
+	b.addNoteOnNodes(hiddenRuns, "tool run",
 		"the end of %s is unknown, because the agent also waited for a sub-agent (first: %s): each takes the median time of that tool's other runs, or none")
 }

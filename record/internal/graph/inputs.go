@@ -16,8 +16,8 @@ type conversation struct {
 	looseEnds []*pendingNode
 }
 
-// launch says on whose behalf a call runs. It is zero for a main agent.
-type launch struct {
+// subAgentLaunch says on whose behalf a call runs. It is zero for a main agent.
+type subAgentLaunch struct {
 	asker       *pendingNode // the call that started the sub-agent
 	toolID      string       // the asker's tool call that did so; "" if unknown
 	isDelegated bool         // the sub-agent's prompt is an argument of that tool call
@@ -26,7 +26,7 @@ type launch struct {
 
 // callInputs is what a request shows about the calls before it.
 type callInputs struct {
-	launch
+	subAgentLaunch
 	conversation  *conversation
 	inputs        []*pendingNode // the calls whose output the request holds; the one that it continues comes first
 	isSpawned     bool           // a spawn mark has given it one of its inputs
@@ -37,124 +37,130 @@ type callInputs struct {
 	hasNewPrompt  bool           // it is the first call for the prompt that a tool call delegated
 }
 
-func (it *pendingNode) opensConversation() bool { return it.conversation.firstCall == it }
+func (n *pendingNode) opensConversation() bool { return n.conversation.firstCall == n }
 
 // readInputs finds a call's conversation and its inputs. It makes no edges.
-func (b *builder) readInputs(it *pendingNode) {
-	before := it.continues
+func (b *builder) readInputs(node *pendingNode) {
+	prev := node.continuedCall
 	// A sub-agent may begin with a copy of its parent's messages.
-	isFork := before != nil && b.counts[it.session] == 1 && it.parentSession == before.session
-	if before == nil || isFork {
-		b.readFirstCall(it)
+	isFork := prev != nil && b.numCallsBySession[node.session] == 1 && node.parentSession == prev.session
+	if prev == nil || isFork {
+		b.readFirstCall(node)
 	} else {
-		b.readNextCall(it, before)
+		b.readNextCall(node, prev)
 	}
-	it.conversation.latestCall = it
+	node.conversation.latestCall = node
 
-	for _, input := range it.inputs {
+	for _, input := range node.inputs {
 		// A sub-agent's answer is for its asker, even if the sub-agent gets another prompt later.
-		if input != before || !it.hasNewPrompt {
-			input.open = false
+		if input != prev || !node.hasNewPrompt {
+			input.isUnawaited = false
 		}
-		input.isQuoted = input.isQuoted || input != before
+		input.isQuoted = input.isQuoted || input != prev
 	}
 }
 
 // readFirstCall reads the call that opens a conversation.
-func (b *builder) readFirstCall(it *pendingNode) {
-	it.conversation = &conversation{firstCall: it}
-	from := b.origin(it)
-	it.inputs = lists.Filter(from.calls, func(o *pendingNode) bool { return o.family == it.family })
-	if from.asked != nil && from.asked.by.family == it.family {
-		it.takePrompt(from.asked)
+func (b *builder) readFirstCall(node *pendingNode) {
+	node.conversation = &conversation{firstCall: node}
+	origin := b.findOrigin(node)
+	node.inputs = lists.Filter(origin.calls, func(o *pendingNode) bool { return o.tree == node.tree })
+	if origin.delegation != nil && origin.delegation.asker.tree == node.tree {
+		node.setDelegation(origin.delegation)
 	}
 }
 
-func (it *pendingNode) takePrompt(d *delegation) {
-	it.launch = launch{asker: d.by, toolID: d.tool, isDelegated: true}
-	it.hasNewPrompt = true
+func (n *pendingNode) setDelegation(d *delegation) {
+	n.subAgentLaunch = subAgentLaunch{asker: d.asker, toolID: d.toolID, isDelegated: true}
+	n.hasNewPrompt = true
 }
 
 // readNextCall reads a call that continues the conversation of before.
-func (b *builder) readNextCall(it, before *pendingNode) {
-	it.conversation = before.conversation
-	it.inputs = []*pendingNode{before}
-	if before.isDelegated {
-		it.launch = before.launch
+func (b *builder) readNextCall(node, prev *pendingNode) {
+	node.conversation = prev.conversation
+	node.inputs = []*pendingNode{prev}
+	if prev.isDelegated {
+		node.subAgentLaunch = prev.subAgentLaunch
 	}
 
-	it.readNewMessages(before)
-	if len(it.newResults) > 0 && before.resultCall == nil {
-		before.resultCall = it
+	node.readNewMessages(prev)
+	if len(node.newResults) > 0 && prev.resultCall == nil {
+		prev.resultCall = node
 	}
 
 	// The first call with a tool's result has waited for that tool, whatever other branches did meanwhile.
-	latest := it.conversation.latestCall
-	it.goesBack = latest != before && before.resultCall != it && latest.start >= before.end && latest.end <= it.start
-	if it.goesBack {
-		it.inputs = append(it.inputs, latest)
+	latest := node.conversation.latestCall
+	node.goesBack = latest != prev && prev.resultCall != node && latest.startMs >= prev.endMs && latest.endMs <= node.startMs
+	if node.goesBack {
+		node.inputs = append(node.inputs, latest)
 	}
-	if it.call.Talk == nil {
+	if node.call.Talk == nil {
 		return
 	}
 
-	if it.isUserTurn && it.origin == nil && it.matchedBy != Dropped { // origin: the prompt was looked up before
-		isOtherAgent := func(by *pendingNode) bool { return by.family == it.family && by.conversation != it.conversation }
-		if d := b.delegation(it, isOtherAgent); d != nil {
-			it.inputs = append(it.inputs, d.by)
-			it.takePrompt(d)
+	if node.isUserTurn && node.origin == nil && node.matchedBy != Dropped { // origin: the prompt was looked up before
+		isOtherAgent := func(asker *pendingNode) bool {
+			return asker.tree == node.tree && asker.conversation != node.conversation
+		}
+		if d := b.claimDelegation(node, isOtherAgent); d != nil {
+			node.inputs = append(node.inputs, d.asker)
+			node.setDelegation(d)
 		}
 	}
 
-	for _, quote := range slices.Concat(it.call.Talk.Quotes, it.call.Talk.Parts) {
-		if author := b.quoteAuthor(it, quote); author != nil {
-			b.families.merge(it.family, author.family)
-			it.addQuotedInput(author, quote.Result)
+	for _, quote := range slices.Concat(node.call.Talk.Quotes, node.call.Talk.Parts) {
+		if author := b.quoteAuthor(node, quote); author != nil {
+			b.forest.merge(node.tree, author.tree)
+			node.addQuotedInput(author, quote.Result)
 		}
 	}
 }
 
 // readNewMessages notes what a request brings after the response of before: a user message, or results of its tools.
-func (it *pendingNode) readNewMessages(before *pendingNode) {
-	talk := it.call.Talk.Joined()
+func (n *pendingNode) readNewMessages(prev *pendingNode) {
+	talk := n.call.Talk.Joined()
 	if talk == nil {
 		return
 	}
 
-	it.isUserTurn = newUser(before.call.Talk, talk, it.matchedBy)
+	n.isUserTurn = hasNewUserMessage(prev.call.Talk, talk, n.matchedBy)
 	for _, id := range talk.Answers {
-		if i := toolIndex(before, id); i >= 0 && it.matchedBy != Dropped && !slices.Contains(it.newResults, i) {
-			it.newResults = append(it.newResults, i)
+		if i := toolIndex(prev, id); i >= 0 && n.matchedBy != Dropped && !slices.Contains(n.newResults, i) {
+			n.newResults = append(n.newResults, i)
 		}
 	}
 }
 
 // quoteAuthor returns the call whose answer an ongoing conversation quotes, or nil. Several calls may have said the
 // same, so it tries the likeliest first.
-func (b *builder) quoteAuthor(it *pendingNode, quote journal.Quote) *pendingNode {
+func (b *builder) quoteAuthor(node *pendingNode, quote journal.Quote) *pendingNode {
 	if quote.Arg != "" { // it repeats a tool argument, not the answer
 		return nil
 	}
 
-	before := it.continues
-	answer := b.bySeq[quote.Of].said()
-	isOwnAnswer := b.quoted(quote, func(o *pendingNode) bool { return o.conversation == it.conversation }) != nil
-	isExplained := isOwnAnswer || slices.ContainsFunc(it.inputs, func(o *pendingNode) bool { return o.said() == answer })
+	prev := node.continuedCall
+	answer := b.callsBySeq[quote.Of].responseKey()
+	quotesItself := b.findQuotedCall(quote, func(o *pendingNode) bool { return o.conversation == node.conversation }) != nil
+	isExplained := quotesItself || slices.ContainsFunc(node.inputs, func(o *pendingNode) bool { return o.responseKey() == answer })
 	// Another task needs more evidence than equal text, which unrelated users get too. Either it began while the
 	// conversation waited, or a message passes on all of a recent answer that nobody else gave.
-	isPassedOn := quote.Result == "" && !quote.Again && len(b.index.byAnswer[answer.digest]) == 1 &&
-		slices.Contains(it.call.Talk.Quotes, quote)
-	mayJoin := func(o *pendingNode) bool { return o.family.unnamed && !isOwnAnswer && it.evidence != Stated }
+	isPassedOn := quote.Result == "" && !quote.Again && len(b.placedCalls.byAnswer[answer.digest]) == 1 &&
+		slices.Contains(node.call.Talk.Quotes, quote)
+	mayJoin := func(o *pendingNode) bool { return o.tree.isUnnamed && !quotesItself && node.evidence != Stated }
 
 	for _, isLikely := range []func(o *pendingNode) bool{
-		func(o *pendingNode) bool { return o.open && o.asker != nil && o.asker.conversation == it.conversation },
-		func(o *pendingNode) bool { return o.open && o.family == it.family },
-		func(o *pendingNode) bool { return o.open && mayJoin(o) && o.family.calls[0].start >= before.end },
-		func(o *pendingNode) bool { return o.family == it.family && !isExplained },
-		func(o *pendingNode) bool { return isPassedOn && mayJoin(o) && o.end > before.start },
+		func(o *pendingNode) bool {
+			return o.isUnawaited && o.asker != nil && o.asker.conversation == node.conversation
+		},
+		func(o *pendingNode) bool { return o.isUnawaited && o.tree == node.tree },
+		func(o *pendingNode) bool { return o.isUnawaited && mayJoin(o) && o.tree.calls[0].startMs >= prev.endMs },
+		func(o *pendingNode) bool { return o.tree == node.tree && !isExplained },
+		func(o *pendingNode) bool { return isPassedOn && mayJoin(o) && o.endMs > prev.startMs },
 	} {
-		fits := func(o *pendingNode) bool { return o.end <= it.start && isLikely(o) && !slices.Contains(it.inputs, o) }
-		if author := b.quoted(quote, fits); author != nil {
+		accept := func(o *pendingNode) bool {
+			return o.endMs <= node.startMs && isLikely(o) && !slices.Contains(node.inputs, o)
+		}
+		if author := b.findQuotedCall(quote, accept); author != nil {
 			return author
 		}
 	}
@@ -163,46 +169,46 @@ func (b *builder) quoteAuthor(it *pendingNode, quote journal.Quote) *pendingNode
 
 // addQuotedInput adds a call whose answer the request quotes: in the result of the tool call toolID, or in another
 // message if that is empty.
-func (it *pendingNode) addQuotedInput(author *pendingNode, toolID string) {
-	before := it.continues
-	it.inputs = append(it.inputs, author)
-	if author.end > before.end || (author.open && author.isDelegated) { // otherwise a tool has only looked it up
-		it.quotedResults = append(it.quotedResults, toolID)
+func (n *pendingNode) addQuotedInput(author *pendingNode, toolID string) {
+	prev := n.continuedCall
+	n.inputs = append(n.inputs, author)
+	if author.endMs > prev.endMs || (author.isUnawaited && author.isDelegated) { // otherwise a tool has only looked it up
+		n.quotedResults = append(n.quotedResults, toolID)
 	}
 
 	// A framework may wrap a sub-agent's prompt, so that only the way of its answer shows who asked. The sub-agent's
 	// first call then lies in the wait, and nothing else in the wait explains that call.
 	first := author
-	for !first.opensConversation() && first.continues.start >= before.end {
-		first = first.continues
+	for !first.opensConversation() && first.continuedCall.startMs >= prev.endMs {
+		first = first.continuedCall
 	}
-	beganInWait := first.start >= before.end && first.placed > before.placed && len(first.newResults) == 0
-	isUnexplained := len(first.inputs) == 0 || (len(it.newResults) > 0 && lastToEnd(first.inputs).end <= before.end)
+	beganInWait := first.startMs >= prev.endMs && first.placementOrder > prev.placementOrder && len(first.newResults) == 0
+	isUnexplained := len(first.inputs) == 0 || (len(n.newResults) > 0 && lastToEnd(first.inputs).endMs <= prev.endMs)
 	if beganInWait && isUnexplained && first.asker == nil {
-		first.launch = launch{asker: before, toolID: toolID, isSummary: toolID == ""}
+		first.subAgentLaunch = subAgentLaunch{asker: prev, toolID: toolID, isSummary: toolID == ""}
 	}
 }
 
-// toolIndex returns the index of a tool call id in o's response, or -1.
-func toolIndex(o *pendingNode, id string) int {
-	if o.call.Talk == nil || id == "" {
+// toolIndex returns the index of a tool call id in asker's response, or -1.
+func toolIndex(asker *pendingNode, id string) int {
+	if asker.call.Talk == nil || id == "" {
 		return -1
 	}
-	return slices.IndexFunc(o.call.Talk.Tools, func(tool journal.ToolCall) bool { return tool.ID == id })
+	return slices.IndexFunc(asker.call.Talk.Tools, func(tool journal.ToolCall) bool { return tool.ID == id })
 }
 
-// newUser reports whether the second conversation has a user message after the response to the first. The evidence that
+// hasNewUserMessage reports whether the second conversation has a user message after the response to the first. The evidence that
 // links the two says where the new messages begin: after the last assistant message if the history was edited
 // (Repeated), at the start if the server holds the history (Response), and otherwise after the first one's messages.
-func newUser(before, now *journal.Talk, evidence string) bool {
-	known := 0
+func hasNewUserMessage(prev, current *journal.Talk, evidence string) bool {
+	firstNew := 0
 	if evidence == Repeated {
-		known = strings.LastIndexByte(now.Roles, 'a') + 1
+		firstNew = strings.LastIndexByte(current.Roles, 'a') + 1
 	} else if evidence != Response {
-		if before == nil {
+		if prev == nil {
 			return false
 		}
-		known = min(before.Len(), len(now.Roles))
+		firstNew = min(prev.Len(), len(current.Roles))
 	}
-	return strings.ContainsRune(now.Roles[known:], 'u')
+	return strings.ContainsRune(current.Roles[firstNew:], 'u')
 }

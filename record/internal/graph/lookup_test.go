@@ -14,7 +14,7 @@ import (
 func member(f *sessionTree, session string, startMs, endMs float64) *pendingNode {
 	it := itemAt(startMs, endMs, ``)
 	it.session = session
-	it.family = f
+	it.tree = f
 	return it
 }
 
@@ -31,8 +31,8 @@ func TestANameMeansItsLatestItemThatHasStartedAndPreferablyOneOfTheTask(t *testi
 		"an unplaced one":  {[]*pendingNode{member(nil, "a", 0, 1)}, -1},
 	} {
 		b := newBuilder(&journal.Journal{})
-		b.names["x"] = c.named
-		expect.Same(t, name, slices.Index(c.named, b.named(it, "x")), c.want)
+		b.nodesByName["x"] = c.named
+		expect.Same(t, name, slices.Index(c.named, b.findByName(it, "x")), c.want)
 	}
 }
 
@@ -41,17 +41,17 @@ func TestASessionsLastItemIsTheLatestToHaveEndedOrStarted(t *testing.T) {
 	f.calls = []*pendingNode{member(f, "a", 0, 50), member(f, "a", 10, 20), member(f, "a", 30, 51), member(f, "b", 40, 50)}
 	f.nodes = append(slices.Clone(f.calls), member(f, "a", 45, 50))
 	b := newBuilder(&journal.Journal{})
-	b.families.bySession["a"] = f
+	b.forest.bySession["a"] = f
 	for atMs, want := range map[float64]float64{49: 10, 50: 45, 51: 30} {
-		expect.Near(t, atMs, b.lastOf(member(f, "b", atMs, 99), "a").start, want)
+		expect.Near(t, atMs, b.lastEndedInSession(member(f, "b", atMs, 99), "a").startMs, want)
 	}
 	for atMs, want := range map[float64]float64{29: 10, 30: 30, 45: 30} {
-		expect.Near(t, atMs, f.lastStarted("a", atMs).start, want)
-		b.spawns["c"] = &journal.Mark{Parent: "a", Ms: atMs}
+		expect.Near(t, atMs, f.lastStarted("a", atMs).startMs, want)
+		b.spawnMarks["c"] = &journal.Mark{Parent: "a", Ms: atMs}
 		child := member(f, "c", 90, 99)
 		b.readInputs(child)
 		b.linkSpawn(child)
-		expect.Near(t, atMs, child.lastAwaited().start, want)
+		expect.Near(t, atMs, child.lastAwaited().startMs, want)
 	}
 }
 
@@ -63,17 +63,17 @@ func TestOfCallsThatEndTogetherTheLaterOneIsFollowed(t *testing.T) {
 	r := built(callAt(0, 50, inSession), callAt(10, 50, inSession), callAt(60, 70, inSession))
 	expect.Same(t, "by order", waitsOf(r, "a/2"), "a/0+10 a/1+0")
 
-	tool := &pendingNode{after: []link{{from: f.calls[1]}}}
-	it.after = []link{{from: f.calls[2]}, {from: member(f, "a", 1, 49)}, {from: tool}, {from: f.calls[0]}, {from: &pendingNode{}}}
-	expect.Near(t, "through a tool, the first of its session's last", it.followed().start, 10)
-	it.after = it.after[:1]
-	expect.Same(t, "none of another session", it.followed() == nil, true)
+	tool := &pendingNode{edges: []pendingEdge{{from: f.calls[1]}}}
+	it.edges = []pendingEdge{{from: f.calls[2]}, {from: member(f, "a", 1, 49)}, {from: tool}, {from: f.calls[0]}, {from: &pendingNode{}}}
+	expect.Near(t, "through a tool, the first of its session's last", it.precedingCall().startMs, 10)
+	it.edges = it.edges[:1]
+	expect.Same(t, "none of another session", it.precedingCall() == nil, true)
 }
 
 func TestADependencyIsFoundThroughItemsThatStartNoEarlier(t *testing.T) {
 	first, together, last := itemAt(10, 10, ``), itemAt(10, 20, ``), itemAt(30, 40, ``)
-	together.wait(false, first)
-	last.wait(false, together)
+	together.addEdges(false, first)
+	last.addEdges(false, together)
 	expect.Same(t, "depends", []bool{last.dependsOn(first, map[*pendingNode]bool{}), first.dependsOn(last, map[*pendingNode]bool{})}, "[true false]")
 }
 
@@ -85,9 +85,9 @@ func TestAMarkedToolBetweenTwoCallsStartsNoEarlierThanTheFirst(t *testing.T) {
 		return it
 	}
 	order := taskOrder{markedRuns: []*pendingNode{run("a", 9, 30), run("a", 10, 50), run("b", 11, 30), run("a", 12, 51), run("a", 14, 30)}}
-	order.markedRuns[4].open = false
+	order.markedRuns[4].isUnawaited = false
 	runs := order.markedRunsBefore(member(f, "a", 50, 60), member(f, "a", 10, 20))
-	expect.Same(t, "runs", fmt.Sprint(len(runs), runs[0].start), "1 10")
+	expect.Same(t, "runs", fmt.Sprint(len(runs), runs[0].startMs), "1 10")
 }
 
 func TestAToolCallOffersItsPromptUntilItIsTakenAndOver(t *testing.T) {
@@ -96,24 +96,24 @@ func TestAToolCallOffersItsPromptUntilItIsTakenAndOver(t *testing.T) {
 		parent string // that the call's header names
 		want   bool
 	}{
-		"free":                       {delegation{dueMs: 50}, "", true},
-		"taken":                      {delegation{dueMs: 101, taken: true}, "", false},
-		"taken, by the named parent": {delegation{dueMs: 101, taken: true}, "a", true},
-		"and over":                   {delegation{dueMs: 100, taken: true}, "a", false},
+		"free":                       {delegation{resultSentMs: 50}, "", true},
+		"taken":                      {delegation{resultSentMs: 101, isClaimed: true}, "", false},
+		"taken, by the named parent": {delegation{resultSentMs: 101, isClaimed: true}, "a", true},
+		"and over":                   {delegation{resultSentMs: 100, isClaimed: true}, "a", false},
 	} {
 		b := newBuilder(&journal.Journal{})
-		c.offer.by = member(nil, "a", 0, 10)
-		b.offers[77] = []*delegation{&c.offer}
+		c.offer.asker = member(nil, "a", 0, 10)
+		b.delegationsByPrompt[77] = []*delegation{&c.offer}
 		it := itemAt(100, 200, fmt.Sprintf(`"who":{"parent":%q},"talk":{"prompts":[77]}`, c.parent))
-		expect.Same(t, name, b.delegation(it, func(*pendingNode) bool { return true }) != nil, c.want)
+		expect.Same(t, name, b.claimDelegation(it, func(*pendingNode) bool { return true }) != nil, c.want)
 	}
 
 	b := newBuilder(&journal.Journal{})
 	for _, session := range []string{"stranger", "a"} {
-		b.offers[77] = append(b.offers[77], &delegation{by: member(nil, session, 0, 10), dueMs: math.Inf(1)})
+		b.delegationsByPrompt[77] = append(b.delegationsByPrompt[77], &delegation{asker: member(nil, session, 0, 10), resultSentMs: math.Inf(1)})
 	}
 	it := itemAt(100, 200, `"who":{"parent":"a"},"talk":{"prompts":[77]}`)
-	expect.Same(t, "the named parent's comes first", b.delegation(it, func(*pendingNode) bool { return true }).by.session, "a")
+	expect.Same(t, "the named parent's comes first", b.claimDelegation(it, func(*pendingNode) bool { return true }).asker.session, "a")
 }
 
 func TestAnOlderJournalsArgumentComesFromACallThatStartedBefore(t *testing.T) {
@@ -123,7 +123,7 @@ func TestAnOlderJournalsArgumentComesFromACallThatStartedBefore(t *testing.T) {
 		fits, want bool
 	}{{99, 1, true, true}, {100, 1, true, false}, {99, 0, true, false}, {99, 1, false, false}} {
 		b := newBuilder(&journal.Journal{})
-		b.bySeq[1] = &pendingNode{start: c.startMs, placed: c.placed}
+		b.callsBySeq[1] = &pendingNode{startMs: c.startMs, placementOrder: c.placed}
 		it := itemAt(100, 200, `"talk":{"quotes":[{"of":1},{"of":9,"arg":"t"},{"of":1,"arg":"t"}]}`)
 		expect.Same(t, c, b.quotedArgument(it, func(*pendingNode) bool { return c.fits }) != nil, c.want)
 	}
@@ -171,30 +171,30 @@ func TestTheAuthorOfTheLastAnswerWinsOverTheLongestKnownPrefix(t *testing.T) {
 }
 
 func TestARejectedResponseIsFollowedByUserMessagesOnly(t *testing.T) {
-	x := newIndex()
+	x := newCallIndex()
 	x.add(itemAt(0, 10, `"talk":{"chain":[1,2]}`))
 	for roles, want := range map[string]bool{"uuu": true, "utuu": true, "uau": false, "uut": false, "uuau": false, "uu": false} {
 		talk := &journal.Talk{Chain: []uint64{1, 2, 3, 4}, Roles: roles}
-		expect.Same(t, roles, x.dropped(talk, func(*pendingNode) bool { return true }) != nil, want)
+		expect.Same(t, roles, x.matchDroppedResponse(talk, func(*pendingNode) bool { return true }) != nil, want)
 	}
 }
 
 func TestAPrefixCountsOnlyAsFarAsEachBaseKeepsIt(t *testing.T) {
 	for kept, want := range map[int32]bool{3: true, 2: false} {
-		first := &pendingNode{family: &sessionTree{}, inputTokens: 3}
-		second := &pendingNode{family: &sessionTree{}, inputTokens: 9, extends: first, keep: kept}
-		found, _ := (&index{}).prefix(&pendingNode{inputTokens: 8, extends: second, keep: 5}, func(*pendingNode) bool { return true })
+		first := &pendingNode{tree: &sessionTree{}, inputTokens: 3}
+		second := &pendingNode{tree: &sessionTree{}, inputTokens: 9, extendedCall: first, keepTokens: kept}
+		found, _ := (&callIndex{}).matchTokenPrefix(&pendingNode{inputTokens: 8, extendedCall: second, keepTokens: 5}, func(*pendingNode) bool { return true })
 		expect.Same(t, kept, found == first, want)
 	}
-	empty := &pendingNode{family: &sessionTree{}}
-	found, _ := (&index{}).prefix(&pendingNode{inputTokens: 8, extends: empty}, func(*pendingNode) bool { return true })
+	empty := &pendingNode{tree: &sessionTree{}}
+	found, _ := (&callIndex{}).matchTokenPrefix(&pendingNode{inputTokens: 8, extendedCall: empty}, func(*pendingNode) bool { return true })
 	expect.Same(t, "an empty prompt", found == nil, true)
 }
 
 func TestAnInvocationFillsInWhatNoHeaderSays(t *testing.T) {
 	b := newBuilder(&journal.Journal{})
-	b.invoked["x"] = &journal.Mark{Session: "marked", Task: "job"}
-	b.invoked[""] = b.invoked["x"]
+	b.invocationMarks["x"] = &journal.Mark{Session: "marked", Task: "job"}
+	b.invocationMarks[""] = b.invocationMarks["x"]
 	for who, want := range map[*journal.Who]string{
 		{Call: "x"}:                 "marked job",
 		{Call: "x", Session: "own"}: "marked job",
@@ -202,22 +202,22 @@ func TestAnInvocationFillsInWhatNoHeaderSays(t *testing.T) {
 		{Call: "x", From: "header"}:                            "marked job",
 		{Session: "own"}:                                       "own ",
 	} {
-		got := b.who(&pendingNode{call: &journal.Call{Who: *who}})
+		got := b.callIdentity(&pendingNode{call: &journal.Call{Who: *who}})
 		expect.Same(t, *who, got.Session+" "+got.Task, want)
 	}
 }
 
 func TestOnlyUnnamedTasksAreUnited(t *testing.T) {
 	for unnamed, want := range map[[2]bool]bool{{true, true}: true, {true, false}: false, {false, true}: false} {
-		a, b := member(&sessionTree{unnamed: unnamed[0]}, "a", 0, 1), member(&sessionTree{unnamed: unnamed[1]}, "b", 0, 1)
-		b.family.nodes = []*pendingNode{b}
-		newBuilder(&journal.Journal{}).unite([]*pendingNode{a, b})
-		expect.Same(t, unnamed, a.family == b.family, want)
+		a, b := member(&sessionTree{isUnnamed: unnamed[0]}, "a", 0, 1), member(&sessionTree{isUnnamed: unnamed[1]}, "b", 0, 1)
+		b.tree.nodes = []*pendingNode{b}
+		newBuilder(&journal.Journal{}).mergeUnnamedTrees([]*pendingNode{a, b})
+		expect.Same(t, unnamed, a.tree == b.tree, want)
 	}
-	f := newFamilies()
-	f.of("s1", "s2", "").nodes = []*pendingNode{{}}
-	name, of := f.anonymous("", "s1")
-	expect.Same(t, "a child of a named session", fmt.Sprint(name, " ", of.task, " ", of.unnamed), "s3 s2 false")
+	f := newSessionForest()
+	f.treeForSession("s1", "s2", "").nodes = []*pendingNode{{}}
+	name, of := f.addUnnamedSession("", "s1")
+	expect.Same(t, "a child of a named session", fmt.Sprint(name, " ", of.taskID, " ", of.isUnnamed), "s3 s2 false")
 }
 
 func TestAConversationsKindIsAdoptedOnlyIfMostOfItFitsAWait(t *testing.T) {

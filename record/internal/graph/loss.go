@@ -10,19 +10,19 @@ import (
 	"github.com/reprise-sim/reprise/record/internal/journal"
 )
 
-// account counts a call that the server answered, but that is not in the trace or lacks its token ids. If the journal
+// countLoss counts a call that the server answered, but that is not in the trace or lacks its token ids. If the journal
 // still holds a readable lookup for those ids, account also lists the lookup in Waiting.
-func (b *builder) account(it *pendingNode) {
+func (b *builder) countLoss(node *pendingNode) {
 	r := b.recording
-	c := it.call
-	why := b.out[it]
+	c := node.call
+	reason := b.leftOutReasons[node]
 	switch {
-	case why == "" && b.unsettled[c.Seq]: // in the trace, but its lookup was put off and never made
+	case reason == "" && b.unsettledLookups[c.Seq]: // in the trace, but its lookup was put off and never made
 		r.Unsettled++
-	case why == outLengths && b.lookedUp && b.hasResponse(c): // no lookup gave its lengths, but a player can serve it
+	case reason == leftOutNoLengths && b.finishedLookups && b.hasResponse(c): // no lookup gave its lengths, but a player can serve it
 		r.PlayOnly++
-	case why == journal.Damaged, why == outBatched, why == outLengths, why == outNothing && b.unsettled[c.Seq]:
-		r.Dropped[why]++
+	case reason == journal.Damaged, reason == leftOutBatched, reason == leftOutNoLengths, reason == leftOutCancelled && b.unsettledLookups[c.Seq]:
+		r.Dropped[reason]++
 	case c.Status == 0 || c.Status >= http.StatusBadRequest: // there was no answer
 		return
 	case c.Reason == journal.TooLarge, c.Reason == journal.Unreadable, c.Reason == journal.Fault, c.Reason == journal.Unsupported:
@@ -31,8 +31,8 @@ func (b *builder) account(it *pendingNode) {
 		return
 	}
 	// An encrypted lookup cannot be read any more, because only the running recorder had its key.
-	if w := b.parked[c.Seq]; w != nil && !w.Encrypted && why != journal.Damaged {
-		r.Waiting = append(r.Waiting, w)
+	if lookup := b.deferredLookups[c.Seq]; lookup != nil && !lookup.Encrypted && reason != journal.Damaged {
+		r.Waiting = append(r.Waiting, lookup)
 	}
 }
 
@@ -55,7 +55,7 @@ func (r *Recording) Missing() int {
 	return n
 }
 
-func inFlight(calls int) string {
+func inFlightMessage(calls int) string {
 	if calls == 1 {
 		return "1 call was in flight at its end"
 	}
@@ -63,31 +63,31 @@ func inFlight(calls int) string {
 }
 
 // Incomplete returns one line for each way in which the recording is incomplete.
-func (r *Recording) Incomplete() (why []string) {
+func (r *Recording) Incomplete() (reasons []string) {
 	if r.LostCalls > 0 {
-		why = append(why, fmt.Sprintf("%s could not be written: %s", human.Plural(r.LostCalls, "call"), r.Why))
+		reasons = append(reasons, fmt.Sprintf("%s could not be written: %s", human.Plural(r.LostCalls, "call"), r.Why))
 	} else if r.Lost > 0 {
-		why = append(why, fmt.Sprintf("%d entries could not be written: %s", r.Lost, r.Why))
+		reasons = append(reasons, fmt.Sprintf("%d entries could not be written: %s", r.Lost, r.Why))
 	}
 	for _, reason := range slices.Sorted(maps.Keys(r.Dropped)) {
-		why = append(why, fmt.Sprintf("%s lost: %s", human.Plural(r.Dropped[reason], "answered call"), reason))
+		reasons = append(reasons, fmt.Sprintf("%s lost: %s", human.Plural(r.Dropped[reason], "answered call"), reason))
 	}
 	if r.PlayOnly > 0 {
-		why = append(why, human.Plural(r.PlayOnly, "call")+" without token counts can be played (reprise record play), but not simulated or replayed")
+		reasons = append(reasons, human.Plural(r.PlayOnly, "call")+" without token counts can be played (reprise record play), but not simulated or replayed")
 	}
 	if r.Unsettled > 0 {
-		why = append(why, fmt.Sprintf("the token ids of %s were not looked up", human.Plural(r.Unsettled, "call")))
+		reasons = append(reasons, fmt.Sprintf("the token ids of %s were not looked up", human.Plural(r.Unsettled, "call")))
 	}
 	if r.Running {
-		why = append(why, "the journal is still being written")
+		reasons = append(reasons, "the journal is still being written")
 	} else if !r.Ended {
-		why = append(why, "the recorder was stopped before it could end")
+		reasons = append(reasons, "the recorder was stopped before it could end")
 	}
 	if r.InFlight > 0 {
-		why = append(why, inFlight(r.InFlight))
+		reasons = append(reasons, inFlightMessage(r.InFlight))
 	}
 	if len(r.Damage.Lines) > 0 {
-		why = append(why, r.Damage.String())
+		reasons = append(reasons, r.Damage.String())
 	}
-	return why
+	return reasons
 }

@@ -17,8 +17,8 @@ import (
 // items by name, and what they state wins over all inference. To place an item is to fix its family and its
 // stated dependencies.
 
-// marks turns the agent's tool marks into items and indexes the other marks for their calls.
-func (b *builder) marks() {
+// readMarks turns the agent's tool marks into items and indexes the other marks for their calls.
+func (b *builder) readMarks() {
 	for i := range b.journal.Entries {
 		m := b.journal.Entries[i].Mark
 		if m == nil {
@@ -26,89 +26,89 @@ func (b *builder) marks() {
 		}
 		switch m.Kind {
 		case journal.Invocation:
-			b.invoked[m.Call] = m
+			b.invocationMarks[m.Call] = m
 		case journal.Spawn:
-			b.spawns[m.Session] = m
+			b.spawnMarks[m.Session] = m
 		case journal.Join:
-			b.joins[m.Session] = append(b.joins[m.Session], m)
+			b.joinMarks[m.Session] = append(b.joinMarks[m.Session], m)
 		case journal.ToolStart:
-			b.toolStart(m)
+			b.startToolRun(m)
 		case journal.ToolEnd:
-			b.toolEnd(m)
+			b.endToolRun(m)
 		}
 	}
 
-	for _, it := range slices.Backward(b.calls) {
-		for _, name := range it.ownNames() {
-			b.firstCalls[name] = it
+	for _, node := range slices.Backward(b.traceCalls) {
+		for _, name := range node.externalNames() {
+			b.firstCallByName[name] = node
 		}
 	}
-	b.waiting = slices.SortedFunc(slices.Values(b.tools), byStart)
+	b.unplacedRuns = slices.SortedFunc(slices.Values(b.markedToolRuns), byStart)
 }
 
-// toolStart begins a tool run.
-func (b *builder) toolStart(m *journal.Mark) {
+// startToolRun begins a tool run.
+func (b *builder) startToolRun(m *journal.Mark) {
 	session := cmp.Or(m.Session, m.Task)
-	it := &pendingNode{kind: trace.Tool, id: m.Tool, name: m.Name, session: session, start: m.Ms, end: m.Ms, mark: m, open: true}
-	b.claim(it, m.Tool)
-	it.order, b.tools = len(b.tools), append(b.tools, it)
+	node := &pendingNode{kind: trace.Tool, id: m.Tool, name: m.Name, session: session, startMs: m.Ms, endMs: m.Ms, mark: m, isUnawaited: true}
+	b.registerNames(node, m.Tool)
+	node.ordinal, b.markedToolRuns = len(b.markedToolRuns), append(b.markedToolRuns, node)
 }
 
-// toolEnd ends the latest unfinished run with the mark's name. An end before the start counts as no time.
-func (b *builder) toolEnd(m *journal.Mark) {
-	for _, it := range slices.Backward(b.names[m.Tool]) {
-		if it.endMark == nil {
-			it.end, it.endMark = max(it.start, m.Ms), m
+// endToolRun ends the latest unfinished run with the mark's name. An end before the start counts as no time.
+func (b *builder) endToolRun(m *journal.Mark) {
+	for _, node := range slices.Backward(b.nodesByName[m.Tool]) {
+		if node.endMark == nil {
+			node.endMs, node.endMark = max(node.startMs, m.Ms), m
 			return
 		}
 	}
-	b.note("the mark tool_end of %q: no run of that name has begun", m.Tool)
+	b.addNote("the mark tool_end of %q: no run of that name has begun", m.Tool)
 }
 
-// note adds a warning, unless it is a duplicate.
-func (b *builder) note(format string, args ...any) {
-	if s := fmt.Sprintf(format, args...); !b.noted[s] {
-		b.noted[s] = true
+// addNote adds a warning, unless it is a duplicate.
+func (b *builder) addNote(format string, args ...any) {
+	if s := fmt.Sprintf(format, args...); !b.seenNotes[s] {
+		b.seenNotes[s] = true
 		b.recording.Notes = append(b.recording.Notes, s)
 	}
 }
 
-// noteItems adds a warning about items, if there are any. The format takes their count with the noun, and the first id.
-func (b *builder) noteItems(items []*pendingNode, noun, format string) {
-	if len(items) > 0 {
-		b.note(format, human.Plural(len(items), noun), items[0].id)
+// addNoteOnNodes adds a warning about items, if there are any. The format takes their count with the noun, and the first id.
+func (b *builder) addNoteOnNodes(nodes []*pendingNode, noun, format string) {
+	if len(nodes) > 0 {
+		b.addNote(format, human.Plural(len(nodes), noun), nodes[0].id)
 	}
 }
 
 // linkStated adds the dependencies that a call's header, its invocation mark or its session's earlier join marks name.
-func (b *builder) linkStated(it *pendingNode) {
-	b.placeTools(it.start)
-	names := b.who(it).After
-	joins := b.joins[it.session]
-	for len(joins) > 0 && joins[0].Ms <= it.start {
+func (b *builder) linkStated(node *pendingNode) {
+	b.placeTools(node.startMs)
+	names := b.callIdentity(node).After
+	joins := b.joinMarks[node.session]
+	for len(joins) > 0 && joins[0].Ms <= node.startMs {
 		names = append(names[:len(names):len(names)], joins[0].Of...)
 		joins = joins[1:]
 	}
-	b.joins[it.session] = joins
+	b.joinMarks[node.session] = joins
 
-	if others := b.resolve(it, names); len(others) > 0 {
-		it.evidence = Stated
-		it.wait(false, others...)
+	if others := b.resolveNames(node, names); len(others) > 0 {
+		node.evidence = Stated
+		node.addEdges(false, others...)
 	}
 }
 
-// resolve looks up items by name. The name of a session means its last item.
-func (b *builder) resolve(it *pendingNode, names []string) (others []*pendingNode) {
+// resolveNames looks up items by name. The name of a session means its last item.
+func (b *builder) resolveNames(node *pendingNode, names []string) (others []*pendingNode) {
 	for _, name := range names {
-		o := b.named(it, name)
+		o := b.findByName(node, name)
 		if o == nil {
-			o = b.lastOf(it, name)
+			o = b.lastEndedInSession(node, name)
 		}
 		switch {
 		case o == nil:
-			b.note("%s waits for %q, which is not in the recording", it.id, name)
-		case o.family != it.family:
-			b.note("%s waits for %q, which is in another task", it.id, name)
+			b.addNote("%s waits for %q, which is not in the recording", node.id, name)
+		case o.tree != node.tree:
+			b.addNote("%s waits for %q, which is in another task", node.id, name)
 		case !slices.Contains(others, o):
 			others = append(others, o)
 		}
@@ -116,94 +116,94 @@ func (b *builder) resolve(it *pendingNode, names []string) (others []*pendingNod
 	return others
 }
 
-// named returns the latest placed item with a name that started no later than the item being placed. An item of the
+// findByName returns the latest placed item with a name that started no later than the item being placed. An item of the
 // same family is preferred.
-func (b *builder) named(it *pendingNode, name string) (found *pendingNode) {
-	for _, o := range b.names[name] {
-		if o == it || o.start > it.start || o.family == nil {
+func (b *builder) findByName(node *pendingNode, name string) (match *pendingNode) {
+	for _, o := range b.nodesByName[name] {
+		if o == node || o.startMs > node.startMs || o.tree == nil {
 			continue
 		}
-		if found == nil || o.family == it.family || found.family != it.family {
-			found = o
+		if match == nil || o.tree == node.tree || match.tree != node.tree {
+			match = o
 		}
 	}
-	return found
+	return match
 }
 
-// lastOf returns a session's last item that had ended when the item being placed started.
-func (b *builder) lastOf(it *pendingNode, session string) (found *pendingNode) {
-	fam := b.families.bySession[session]
-	if fam == nil {
+// lastEndedInSession returns a session's last item that had ended when the item being placed started.
+func (b *builder) lastEndedInSession(node *pendingNode, session string) (last *pendingNode) {
+	tree := b.forest.bySession[session]
+	if tree == nil {
 		return nil
 	}
-	for _, o := range fam.nodes {
-		hadEnded := o.session == session && o.end <= it.start
-		if hadEnded && (found == nil || o.end >= found.end) {
-			found = o
+	for _, o := range tree.nodes {
+		hadEnded := o.session == session && o.endMs <= node.startMs
+		if hadEnded && (last == nil || o.endMs >= last.endMs) {
+			last = o
 		}
 	}
-	return found
+	return last
 }
 
 // placeTools places the remaining tool runs that had started by a time. A run that depends on a
 // call starting at the same time is placed after that call.
-func (b *builder) placeTools(at float64) {
-	n := sort.Search(len(b.waiting), func(i int) bool { return b.waiting[i].start > at })
-	due := slices.SortedFunc(slices.Values(b.waiting[:n]), func(a, b *pendingNode) int { return a.order - b.order })
-	for _, it := range due {
-		if !b.blocked(it) {
-			b.placeTool(it)
+func (b *builder) placeTools(timeMs float64) {
+	numDue := sort.Search(len(b.unplacedRuns), func(i int) bool { return b.unplacedRuns[i].startMs > timeMs })
+	due := slices.SortedFunc(slices.Values(b.unplacedRuns[:numDue]), func(a, b *pendingNode) int { return a.ordinal - b.ordinal })
+	for _, node := range due {
+		if !b.awaitsUnplacedCall(node) {
+			b.placeTool(node)
 		}
 	}
 	// A placed run has a family. The blocked ones stay at the front of the queue.
-	left := slices.DeleteFunc(b.waiting[:n], func(it *pendingNode) bool { return it.family != nil })
-	b.waiting = b.waiting[n-len(left):]
-	copy(b.waiting, left)
+	blocked := slices.DeleteFunc(b.unplacedRuns[:numDue], func(node *pendingNode) bool { return node.tree != nil })
+	b.unplacedRuns = b.unplacedRuns[numDue-len(blocked):]
+	copy(b.unplacedRuns, blocked)
 }
 
-// blocked reports whether a tool run depends on a call that has started but is not yet placed.
-func (b *builder) blocked(it *pendingNode) bool {
-	for _, name := range it.mark.After {
-		if o := b.firstCalls[name]; o != nil && o.placed == 0 && o.start <= it.start {
+// awaitsUnplacedCall reports whether a tool run depends on a call that has started but is not yet placed.
+func (b *builder) awaitsUnplacedCall(node *pendingNode) bool {
+	for _, name := range node.mark.After {
+		if o := b.firstCallByName[name]; o != nil && o.placementOrder == 0 && o.startMs <= node.startMs {
 			return true
 		}
 	}
 	return false
 }
 
-// ownNames returns the client's name for a call and the server's response id.
-func (it *pendingNode) ownNames() []string { return []string{it.call.Who.Call, it.call.Response} }
+// externalNames returns the client's name for a call and the server's response id.
+func (n *pendingNode) externalNames() []string { return []string{n.call.Who.Call, n.call.Response} }
 
 // placeTool finds a tool run's family and dependencies.
-func (b *builder) placeTool(it *pendingNode) {
-	m := it.mark
-	if o := b.first(m.After); o != nil {
-		it.session = cmp.Or(it.session, o.session)
+func (b *builder) placeTool(node *pendingNode) {
+	mark := node.mark
+	if o := b.firstPlacedByName(mark.After); o != nil {
+		node.session = cmp.Or(node.session, o.session)
 	}
-	if it.session == "" {
-		it.session, it.family = b.families.anonymous("", "")
+	if node.session == "" {
+		node.session, node.tree = b.forest.addUnnamedSession("", "")
 	} else {
-		it.family = b.families.of(it.session, m.Task, b.statedParent(it.session, ""))
+		node.tree = b.forest.treeForSession(node.session, mark.Task, b.statedParent(node.session, ""))
 	}
-	it.parentSession = b.families.parents[it.session]
+	node.parentSession = b.forest.parentBySession[node.session]
 
-	if others := b.resolve(it, m.After); len(others) > 0 {
-		it.wait(false, others...)
-	} else if o := it.family.lastStarted(it.session, it.start); o != nil {
-		it.wait(true, o)
+	if others := b.resolveNames(node, mark.After); len(others) > 0 {
+		node.addEdges(false, others...)
+	} else if o := node.tree.lastStarted(node.session, node.startMs); o != nil {
+		node.addEdges(true, o)
 	}
-	it.asker = it.source()
-	if it.asker != nil {
-		it.asker.hasMarkedRuns = true
+	node.asker = node.sourceCall()
+	if node.asker != nil {
+		node.asker.hasMarkedRuns = true
 	}
-	b.put(it)
+	b.addNode(node)
 }
 
-// first returns the first placed item with one of the names.
-func (b *builder) first(names []string) *pendingNode {
+// firstPlacedByName returns the first placed item with one of the names.
+func (b *builder) firstPlacedByName(names []string) *pendingNode {
 	for _, name := range names {
-		for _, o := range b.names[name] {
-			if o.family != nil {
+		for _, o := range b.nodesByName[name] {
+			if o.tree != nil {
 				return o
 			}
 		}
@@ -213,25 +213,25 @@ func (b *builder) first(names []string) *pendingNode {
 
 // linkSpawn applies a spawn mark to the first call of its session. A mark that names a dependency settles the call's
 // edges. Any other says only that the parent's latest call is among its causes.
-func (b *builder) linkSpawn(it *pendingNode) {
-	s := b.spawns[it.session]
-	if s == nil || b.counts[it.session] > 1 || it.evidence == Stated || !it.opensConversation() {
+func (b *builder) linkSpawn(node *pendingNode) {
+	spawn := b.spawnMarks[node.session]
+	if spawn == nil || b.numCallsBySession[node.session] > 1 || node.evidence == Stated || !node.opensConversation() {
 		return
 	}
-	if others := b.resolve(it, s.After); len(others) > 0 {
-		it.evidence = Stated
-		it.wait(false, others[0])
-	} else if o := it.family.lastStarted(s.Parent, s.Ms); o != nil {
-		it.isSpawned = true
-		it.inputs = append(it.inputs, o)
-		it.wait(false, o)
+	if others := b.resolveNames(node, spawn.After); len(others) > 0 {
+		node.evidence = Stated
+		node.addEdges(false, others[0])
+	} else if o := node.tree.lastStarted(spawn.Parent, spawn.Ms); o != nil {
+		node.isSpawned = true
+		node.inputs = append(node.inputs, o)
+		node.addEdges(false, o)
 	}
 }
 
 // lastStarted returns the last call of a session that had started by a time, or nil.
-func (f *sessionTree) lastStarted(session string, ms float64) *pendingNode {
-	for _, o := range slices.Backward(f.calls) {
-		if o.session == session && o.start <= ms {
+func (t *sessionTree) lastStarted(session string, ms float64) *pendingNode {
+	for _, o := range slices.Backward(t.calls) {
+		if o.session == session && o.startMs <= ms {
 			return o
 		}
 	}
@@ -241,9 +241,9 @@ func (f *sessionTree) lastStarted(session string, ms float64) *pendingNode {
 // finishTools places the tool runs after the last call. A run without an end mark takes no time.
 func (b *builder) finishTools() {
 	b.placeTools(math.Inf(1))
-	for _, it := range b.tools {
-		if it.endMark == nil {
-			b.note("the tool run %q has no end: its duration is set to 0", it.id)
+	for _, node := range b.markedToolRuns {
+		if node.endMark == nil {
+			b.addNote("the tool run %q has no end: its duration is set to 0", node.id)
 		}
 	}
 }

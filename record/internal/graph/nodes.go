@@ -12,47 +12,47 @@ import (
 // Task is a task whose nodes lack their tokens and text. [Task.Fill] adds them.
 type Task struct {
 	trace.Task
-	items   []*pendingNode
-	content *journalReader
+	pendingNodes []*pendingNode
+	reader       *journalReader
 }
 
-// group sorts all items into tasks, in release order, and counts them.
-func (b *builder) group() {
-	r, byFamily := b.recording, map[*sessionTree][]*pendingNode{}
-	var families []*sessionTree
-	slices.SortStableFunc(b.items, func(a, b *pendingNode) int { return cmp.Or(cmp.Compare(a.start, b.start), byPlacement(a, b)) })
-	for _, it := range b.items {
-		if byFamily[it.family] == nil {
-			families = append(families, it.family)
+// groupIntoTasks sorts all items into tasks, in release order, and counts them.
+func (b *builder) groupIntoTasks() {
+	r, nodesByTree := b.recording, map[*sessionTree][]*pendingNode{}
+	var trees []*sessionTree
+	slices.SortStableFunc(b.nodes, func(a, b *pendingNode) int { return cmp.Or(cmp.Compare(a.startMs, b.startMs), byPlacement(a, b)) })
+	for _, node := range b.nodes {
+		if nodesByTree[node.tree] == nil {
+			trees = append(trees, node.tree)
 		}
-		it.index = int32(len(byFamily[it.family]))
-		byFamily[it.family] = append(byFamily[it.family], it)
+		node.indexInTask = int32(len(nodesByTree[node.tree]))
+		nodesByTree[node.tree] = append(nodesByTree[node.tree], node)
 	}
-	if len(b.items) > 0 {
-		r.origin = b.items[0].start
+	if len(b.nodes) > 0 {
+		r.originMs = b.nodes[0].startMs
 	}
-	for _, f := range families {
-		if len(f.calls) == 0 {
-			b.note("task %s has marks and no calls: it is left out", f.task)
+	for _, tree := range trees {
+		if len(tree.calls) == 0 {
+			b.addNote("task %s has marks and no calls: it is left out", tree.taskID)
 			continue
 		}
-		r.tasks = append(r.tasks, byFamily[f])
-		r.Size.add(byFamily[f])
+		r.taskNodes = append(r.taskNodes, nodesByTree[tree])
+		r.Size.add(nodesByTree[tree])
 	}
 }
 
 // add counts a task.
-func (s *Size) add(items []*pendingNode) {
+func (s *Size) add(nodes []*pendingNode) {
 	s.Tasks++
-	s.Nodes += len(items)
-	for _, it := range items {
-		switch it.kind {
+	s.Nodes += len(nodes)
+	for _, node := range nodes {
+		switch node.kind {
 		case trace.LLM:
 			s.Calls++
 		case trace.Tool:
 			s.Tools++
 		}
-		if it.prompt == hasIDs && it.hasOutput() {
+		if node.promptState == hasIDs && node.hasOutputIDs() {
 			s.WithIDs++
 		}
 	}
@@ -60,86 +60,86 @@ func (s *Size) add(items []*pendingNode) {
 
 // Tasks yields the tasks in order of release.
 func (r *Recording) Tasks(yield func(*Task) bool) {
-	for _, items := range r.tasks {
-		if !yield(r.task(items)) {
+	for _, nodes := range r.taskNodes {
+		if !yield(r.newTask(nodes)) {
 			return
 		}
 	}
 }
 
-// task converts a family's items to a task.
-func (r *Recording) task(items []*pendingNode) *Task {
-	release := items[0].start
-	t := &Task{
-		Task:    trace.Task{ID: items[0].family.task, ReleaseMs: round(release - r.origin), Nodes: make([]trace.Node, len(items))},
-		items:   items,
-		content: r.content,
+// newTask converts a family's items to a task.
+func (r *Recording) newTask(nodes []*pendingNode) *Task {
+	releaseMs := nodes[0].startMs
+	task := &Task{
+		Task:         trace.Task{ID: nodes[0].tree.taskID, ReleaseMs: roundToMicros(releaseMs - r.originMs), Nodes: make([]trace.Node, len(nodes))},
+		pendingNodes: nodes,
+		reader:       r.reader,
 	}
-	turns := map[string]int32{}
-	for i, it := range items {
-		n := &t.Nodes[i]
-		*n = trace.Node{ID: it.id, Session: it.session, Name: it.name, Kind: it.kind, Extends: -1}
-		for _, l := range it.after {
-			n.After = append(n.After, trace.Edge{
-				From: l.from.index, Trigger: l.trigger, AtOutput: l.atOutput, DelayMs: l.delayMs, Inferred: l.inferred,
+	turnsBySession := map[string]int32{}
+	for i, pending := range nodes {
+		node := &task.Nodes[i]
+		*node = trace.Node{ID: pending.id, Session: pending.session, Name: pending.name, Kind: pending.kind, Extends: -1}
+		for _, edge := range pending.edges {
+			node.After = append(node.After, trace.Edge{
+				From: edge.from.indexInTask, Trigger: edge.trigger, AtOutput: edge.atOutput, DelayMs: edge.delayMs, Inferred: edge.isInferred,
 			})
 		}
-		if len(it.after) == 0 {
-			n.NotBeforeMs = round(it.start - release)
+		if len(pending.edges) == 0 {
+			node.NotBeforeMs = roundToMicros(pending.startMs - releaseMs)
 		}
-		n.Details = &trace.Details{
-			Attempt:  it.attempt,
-			Recorded: &trace.Recorded{StartMs: round(it.start - r.origin), FirstTokenMs: math.NaN(), EndMs: round(it.end - r.origin)},
+		node.Details = &trace.Details{
+			Attempt:  pending.attempt,
+			Recorded: &trace.Recorded{StartMs: roundToMicros(pending.startMs - r.originMs), FirstTokenMs: math.NaN(), EndMs: roundToMicros(pending.endMs - r.originMs)},
 		}
-		if it.kind != trace.LLM {
-			n.DurationMs = round(it.end - it.start)
+		if pending.kind != trace.LLM {
+			node.DurationMs = roundToMicros(pending.endMs - pending.startMs)
 			continue
 		}
-		n.Turn = turns[it.session]
-		turns[it.session]++
-		r.describeCall(n, it)
+		node.Turn = turnsBySession[pending.session]
+		turnsBySession[pending.session]++
+		r.setCallFields(node, pending)
 	}
-	return t
+	return task
 }
 
-// describeCall sets the node fields that only calls have.
-func (r *Recording) describeCall(n *trace.Node, it *pendingNode) {
-	c, d := it.call, n.Details
-	n.InputTokens, n.OutputTokens = it.inputTokens, it.outputTokens
-	if it.extends != nil {
-		n.Extends, n.Keep = it.extends.index, min(it.keep, n.InputTokens)
+// setCallFields sets the node fields that only calls have.
+func (r *Recording) setCallFields(node *trace.Node, pending *pendingNode) {
+	call, details := pending.call, node.Details
+	node.InputTokens, node.OutputTokens = pending.inputTokens, pending.outputTokens
+	if pending.extendedCall != nil {
+		node.Extends, node.Keep = pending.extendedCall.indexInTask, min(pending.keepTokens, node.InputTokens)
 	}
 	if r.Model == "" {
-		d.Model = c.Model
+		details.Model = call.Model
 	}
-	if c.Images > 0 || c.ImageTokens > 0 {
-		d.Images = max(0, c.Images)
-		d.ImageTokens = c.ImageTokens
-		if it.ids != nil {
-			d.ImageTokens = cmp.Or(c.ImageTokens, it.ids.Placeholders) // without a reported count, use the placeholder ids
+	if call.Images > 0 || call.ImageTokens > 0 {
+		details.Images = max(0, call.Images)
+		details.ImageTokens = call.ImageTokens
+		if pending.tokenIDs != nil {
+			details.ImageTokens = cmp.Or(call.ImageTokens, pending.tokenIDs.Placeholders) // without a reported count, use the placeholder ids
 		}
-		d.ImageTokens = min(max(0, d.ImageTokens), n.InputTokens)
+		details.ImageTokens = min(max(0, details.ImageTokens), node.InputTokens)
 	}
-	d.Finish = c.Finish
-	if c.Outcome == journal.Cancelled {
-		d.Finish = journal.Cancelled
+	details.Finish = call.Finish
+	if call.Outcome == journal.Cancelled {
+		details.Finish = journal.Cancelled
 	}
-	if c.FirstMs != nil {
-		d.Recorded.FirstTokenMs = round(*c.FirstMs - r.origin)
+	if call.FirstMs != nil {
+		details.Recorded.FirstTokenMs = roundToMicros(*call.FirstMs - r.originMs)
 	}
-	if c.EndUnknown {
-		d.Recorded.EndMs = math.NaN()
+	if call.EndUnknown {
+		details.Recorded.EndMs = math.NaN()
 	}
-	d.Recorded.CachedTokens = min(max(c.Cached, 0), n.InputTokens)
-	d.Recorded.CacheMiss = c.Cached == 0 // Cached is -1 if the server reported nothing
-	if c.Choices > 1 {
-		d.Recorded.AllOutputTokens = max(c.Output, 0)
+	details.Recorded.CachedTokens = min(max(call.Cached, 0), node.InputTokens)
+	details.Recorded.CacheMiss = call.Cached == 0 // Cached is -1 if the server reported nothing
+	if call.Choices > 1 {
+		details.Recorded.AllOutputTokens = max(call.Output, 0)
 	}
-	d.Recorded.IDs = sources(it.sources())
+	details.Recorded.IDs = idSourceLabel(pending.idSources())
 }
 
-// sources combines the sources of input and output ids into one label.
-func sources(input, output string) string {
+// idSourceLabel combines the sources of input and output ids into one label.
+func idSourceLabel(input, output string) string {
 	switch {
 	case input == output || output == "":
 		return input

@@ -10,7 +10,7 @@ import (
 
 // turn returns a prompt that keeps some tokens of an earlier call, which may be nil.
 func turn(tokens int32, extends *pendingNode, keep int32) *pendingNode {
-	return &pendingNode{call: &journal.Call{Seq: int64(tokens)}, family: &sessionTree{}, inputTokens: tokens, extends: extends, keep: keep}
+	return &pendingNode{call: &journal.Call{Seq: int64(tokens)}, tree: &sessionTree{}, inputTokens: tokens, extendedCall: extends, keepTokens: keep}
 }
 
 // threeTurns have 64, 128 and 256 tokens, and reuse 16 and 32 tokens of output.
@@ -23,7 +23,7 @@ func threeTurns() []*pendingNode {
 func TestSharingALaterTurnCostsTheOutputsThatItReuses(t *testing.T) {
 	last := threeTurns()[2]
 	for tokens, want := range map[int32]string{40: "40 0", 64: "64 0", 65: "64 16", 128: "64 16", 129: "64 48"} {
-		expect.Same(t, tokens, fmt.Sprint(last.blocksReach(tokens)), want)
+		expect.Same(t, tokens, fmt.Sprint(last.blockIDCost(tokens)), want)
 	}
 }
 
@@ -31,16 +31,16 @@ func TestOnlyTheTurnsThatHoldSharedTokensGetBlockIDs(t *testing.T) {
 	for tokens, want := range map[int32]string{15: "0 ---", 16: "1 b--", 64: "4 b--", 80: "5 bb-", 128: "8 bb-", 200: "12 bbb"} {
 		turns := threeTurns()
 		blocks, opened := int32(0), ""
-		for _, run := range new(openings).blocksOf(turns[2], tokens) {
-			blocks = run.end
+		for _, run := range new(prefixMatcher).ensurePrefixBlocks(turns[2], tokens) {
+			blocks = run.endBlock
 		}
 		for _, it := range turns {
-			opened += map[bool]string{true: "b", false: "-"}[it.opening != nil]
+			opened += map[bool]string{true: "b", false: "-"}[it.blockPrompt != nil]
 		}
 		expect.Same(t, tokens, fmt.Sprint(blocks, " ", opened), want)
 	}
-	for tokens, want := range map[int32]int{maxOpening: 1, maxOpening + 1: 0} {
-		expect.Same(t, tokens, len(new(openings).blocksOf(turn(tokens, nil, 0), 16)), want)
+	for tokens, want := range map[int32]int{maxBlockPromptTokens: 1, maxBlockPromptTokens + 1: 0} {
+		expect.Same(t, tokens, len(new(prefixMatcher).ensurePrefixBlocks(turn(tokens, nil, 0), 16)), want)
 	}
 }
 
@@ -62,14 +62,14 @@ func TestAPromptTakesAMatchThatGivesItMoreThanItKeeps(t *testing.T) {
 		other := threeTurns()[1]
 		it := turn(300, nil, c.keep)
 		if c.sameTask {
-			it.family = other.family
+			it.tree = other.tree
 		}
-		(&openings{blocks: c.blocks}).share(it, match{other, c.messages, c.tokens})
+		(&prefixMatcher{usesBlockIDs: c.blocks}).applyMatch(it, prefixMatch{other, c.messages, c.tokens})
 		got := "as it was"
-		if it.extends != nil {
-			got = fmt.Sprint("extends ", it.keep)
-		} else if p := it.opening; p != nil {
-			got = fmt.Sprint("blocks ", blockSize*p.runs[len(p.runs)-2].end) // the last run is its own
+		if it.extendedCall != nil {
+			got = fmt.Sprint("extends ", it.keepTokens)
+		} else if p := it.blockPrompt; p != nil {
+			got = fmt.Sprint("blocks ", blockSize*p.runs[len(p.runs)-2].endBlock) // the last run is its own
 		}
 		expect.Same(t, c, got, c.want)
 	}
@@ -80,18 +80,18 @@ func TestANewPreambleGetsBlockIDsUnlessItsPromptKeepsABlockOfAnother(t *testing.
 		keep         int32
 		system, want string
 	}{{0, "S", "true"}, {15, "T", "true"}, {16, "T", "false"}, {15, "S", "false"}} {
-		it := &pendingNode{call: chat("1", "S", "a"), family: &sessionTree{}, inputTokens: 32, keep: c.keep, extends: &pendingNode{call: chat("1", c.system, "a")}}
-		all := openings{earlier: map[*sessionTree]prefixIndex{}, preambleTokens: map[preamble]int32{}, blocks: true}
-		all.add(it, newContent(&journal.Journal{}))
-		expect.Same(t, c, it.opening != nil, c.want)
+		it := &pendingNode{call: chat("1", "S", "a"), tree: &sessionTree{}, inputTokens: 32, keepTokens: c.keep, extendedCall: &pendingNode{call: chat("1", c.system, "a")}}
+		all := prefixMatcher{indexByTree: map[*sessionTree]prefixIndex{}, preambleTokens: map[preamble]int32{}, usesBlockIDs: true}
+		all.add(it, newJournalReader(&journal.Journal{}))
+		expect.Same(t, c, it.blockPrompt != nil, c.want)
 	}
 }
 
 func TestBlockIDsAreForPromptsFromOneBlockToTheLongestContext(t *testing.T) {
-	for tokens, want := range map[int32]bool{15: false, 16: true, maxOpening: true, maxOpening + 1: false} {
+	for tokens, want := range map[int32]bool{15: false, 16: true, maxBlockPromptTokens: true, maxBlockPromptTokens + 1: false} {
 		call := chat("2", "SS", "a")
 		call.Input = tokens
-		expect.Same(t, tokens, oneByOne(chat("1", "SS", "b"), call).content.bySeq[2].opening != nil, want)
+		expect.Same(t, tokens, oneByOne(chat("1", "SS", "b"), call).reader.callsBySeq[2].blockPrompt != nil, want)
 	}
 }
 
@@ -118,5 +118,5 @@ func TestAnEmptyOutputStaysEmptyWithSeveralChoices(t *testing.T) {
 
 func TestATurnIsSharedThoughItsConversationBeganOnTheServer(t *testing.T) {
 	r := oneByOne(with(`"who":{"previous":"unrecorded"}`, chat("1", "SS", "a")), chat("1", "SS", "a", "R", "bb"), chat("2", "SS", "a", "R", "bb"))
-	expect.Same(t, "equal prompts", promptOf(r.content.bySeq[3]), promptOf(r.content.bySeq[2]))
+	expect.Same(t, "equal prompts", promptOf(r.reader.callsBySeq[3]), promptOf(r.reader.callsBySeq[2]))
 }

@@ -26,62 +26,62 @@ const pieceBytes = 64
 // are never written to a file.
 type prefixIndex map[uint64]*pendingNode
 
-// enter adds a prompt, whose keys keysOf gives. It returns the earlier prompt that shares most leading keys, or nil,
+// insert adds a prompt, whose keys keysOf gives. It returns the earlier prompt that shares most leading keys, or nil,
 // the number of those keys, and whether the earlier prompt has further keys after them.
-func (x prefixIndex) enter(it *pendingNode, keysOf func(*pendingNode) []uint64) (with *pendingNode, common int, goesOn bool) {
-	own := keysOf(it)
-	known := len(own)
-	for known > 0 && x[own[known-1]] == nil {
-		known--
+func (x prefixIndex) insert(node *pendingNode, keysOf func(*pendingNode) []uint64) (earlier *pendingNode, numCommon int, earlierHasMore bool) {
+	keys := keysOf(node)
+	numIndexed := len(keys)
+	for numIndexed > 0 && x[keys[numIndexed-1]] == nil {
+		numIndexed--
 	}
-	if known > 0 {
-		with = x[own[known-1]]
-		theirs := keysOf(with)
-		common = max(known, lists.CommonPrefixLen(own, theirs)) // the two may agree beyond the keys that were entered
-		goesOn = common < len(theirs)
-		if goesOn {
+	if numIndexed > 0 {
+		earlier = x[keys[numIndexed-1]]
+		earlierKeys := keysOf(earlier)
+		numCommon = max(numIndexed, lists.CommonPrefixLen(keys, earlierKeys)) // the two may agree beyond the keys that were entered
+		earlierHasMore = numCommon < len(earlierKeys)
+		if earlierHasMore {
 			// Index the earlier prompt one key past the fork, so that a third prompt can tell the two apart.
-			x[theirs[common]] = cmp.Or(x[theirs[common]], with)
+			x[earlierKeys[numCommon]] = cmp.Or(x[earlierKeys[numCommon]], earlier)
 		}
 	}
-	for _, key := range own[max(0, known-1):min(common+1, len(own))] {
-		x[key] = it
+	for _, key := range keys[max(0, numIndexed-1):min(numCommon+1, len(keys))] {
+		x[key] = node
 	}
-	return with, common, goesOn
+	return earlier, numCommon, earlierHasMore
 }
 
-// longest adds a prompt, and returns the earlier prompt with the longest common prefix and the number of their equal
+// addAndMatch adds a prompt, and returns the earlier prompt with the longest common prefix and the number of their equal
 // parts. It compares the digests of whole parts first, and then the text of the first part that no earlier prompt has.
-func (x prefixIndex) longest(it *pendingNode, texts *journalReader) (with *pendingNode, parts int) {
-	with, parts, goesOn := x.enter(it, partKeys)
-	if parts < systemPart { // the model or the tools differ, so no text is compared
-		return with, parts
+func (x prefixIndex) addAndMatch(node *pendingNode, reader *journalReader) (earlier *pendingNode, numEqualParts int) {
+	earlier, numEqualParts, earlierHasMore := x.insert(node, partKeys)
+	if numEqualParts < systemPart { // the model or the tools differ, so no text is compared
+		return earlier, numEqualParts
 	}
-	own := partKeys(it)
-	fork := tasks.BlockID(own[parts-1], pieceBytes) // this key means that some prompt goes on after the equal parts
-	if goesOn {
-		x[fork] = cmp.Or(x[fork], with)
+	keys := partKeys(node)
+	forkKey := tasks.BlockID(keys[numEqualParts-1], pieceBytes) // this key means that some prompt goes on after the equal parts
+	if earlierHasMore {
+		x[forkKey] = cmp.Or(x[forkKey], earlier)
 	}
 	switch {
-	case parts == len(own):
-	case x[fork] == nil: // no other prompt goes on from here, as with a conversation's next turn, so no text is read
-		x[fork] = it
+	case numEqualParts == len(keys):
+	case x[forkKey] == nil: // no other prompt goes on from here, as with a conversation's next turn, so no text is read
+		x[forkKey] = node
 	default:
-		with, _, _ = x.enter(it, func(o *pendingNode) []uint64 {
-			return pieceKeys(fork, wire.Weighed(texts.part(o, parts), 2*pieceBytes)) // an image fills a piece
+		earlier, _, _ = x.insert(node, func(o *pendingNode) []uint64 {
+			return pieceKeys(forkKey, wire.Weighed(reader.partText(o, numEqualParts), 2*pieceBytes)) // an image fills a piece
 		})
 	}
-	return with, parts
+	return earlier, numEqualParts
 }
 
 // partKeys returns a prompt's keys by parts: key i is a hash of parts 0 to i.
-func partKeys(it *pendingNode) []uint64 {
-	p := preambleOf(it)
+func partKeys(node *pendingNode) []uint64 {
+	p := preambleOf(node)
 	model := token.Identity(p.model)
 	tools := tasks.BlockID(model, p.tools)
 	keys := []uint64{model, tools, tasks.BlockID(tools, p.system)}
-	for _, run := range runsOf(it) {
-		keys = append(keys, tasks.BlockID(keys[systemPart], run))
+	for _, digest := range prefixDigests(node) {
+		keys = append(keys, tasks.BlockID(keys[systemPart], digest))
 	}
 	return keys
 }
@@ -95,13 +95,13 @@ func pieceKeys(first uint64, text []byte) []uint64 {
 	return keys
 }
 
-// part returns the text of a prompt's system prompt or of a later part. It is "" in a redacted recording.
-func (c *journalReader) part(it *pendingNode, i int) string {
+// partText returns the text of a prompt's system prompt or of a later part. It is "" in a redacted recording.
+func (r *journalReader) partText(node *pendingNode, i int) string {
 	switch {
 	case i == systemPart:
-		return string(c.shared(preambleOf(it).system))
-	case it.call.Talk.Len() == 0:
-		return c.loader.Text(it.call).Talk.Prompt
+		return string(r.sharedText(preambleOf(node).system))
+	case node.call.Talk.Len() == 0:
+		return r.loader.Text(node.call).Talk.Prompt
 	}
-	return c.message(it, i-preambleParts)
+	return r.messageJSON(node, i-preambleParts)
 }

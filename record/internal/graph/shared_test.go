@@ -81,14 +81,14 @@ func promptOf(it *pendingNode) (tokens []uint64) {
 			tokens = append(tokens, id)
 		}
 	}
-	if it.opening != nil {
-		for _, r := range it.opening.runs {
-			fill(16*r.end, r.scope)
+	if it.blockPrompt != nil {
+		for _, r := range it.blockPrompt.runs {
+			fill(16*r.endBlock, r.scope)
 		}
-	} else if o := it.extends; o != nil {
+	} else if o := it.extendedCall; o != nil {
 		tokens = promptOf(o)
 		fill(o.inputTokens+o.outputTokens, uint64(100+o.call.Seq))
-		tokens = tokens[:it.keep]
+		tokens = tokens[:it.keepTokens]
 	}
 	fill(it.inputTokens, uint64(it.call.Seq))
 	return tokens
@@ -148,10 +148,10 @@ func TestPromptsWithoutIDsShareWhatTheirTextsShare(t *testing.T) {
 		"an edited turn":     {calls{chat("1", "SS", "a"), chat("1", "SS", "a", "R", "b", "c", "d"), chat("1", "SS", "a", "R", "b", "c", "e")}, "[48 96]"},
 	} {
 		r := oneByOne(c.calls...)
-		last := promptOf(r.content.bySeq[int64(len(c.calls))])
+		last := promptOf(r.reader.callsBySeq[int64(len(c.calls))])
 		var got []int
 		for _, call := range c.calls[:len(c.calls)-1] {
-			other, n := promptOf(r.content.bySeq[call.Seq]), 0
+			other, n := promptOf(r.reader.callsBySeq[call.Seq]), 0
 			for n < min(len(last), len(other)) && last[n] == other[n] {
 				n++
 			}
@@ -173,17 +173,17 @@ func TestBlockIDsAreGivenOnlyWhereTheyCanShare(t *testing.T) {
 }
 
 func TestAnOpeningHasWholeBlocksAndAPrivateRest(t *testing.T) {
-	p := &opening{tokens: 70, runs: []blockRun{{2, 7}, {4, 8}}}
+	p := &blockPrompt{numTokens: 70, runs: []blockRun{{2, 7}, {4, 8}}}
 	for tokens, want := range map[int32]string{15: "[]", 16: "[{1 7}]", 47: "[{2 7}]", 48: "[{2 7} {3 8}]", 200: "[{2 7} {4 8}]"} {
-		expect.Same(t, tokens, p.head(tokens), want)
+		expect.Same(t, tokens, p.prefixRuns(tokens), want)
 	}
-	own, other := p.blocks("a"), (&opening{tokens: 64, runs: []blockRun{{3, 7}, {4, 8}}}).blocks("b")
+	own, other := p.tokenSeq("a"), (&blockPrompt{numTokens: 64, runs: []blockRun{{3, 7}, {4, 8}}}).tokenSeq("b")
 	a, b := own.Keys(nil, 16), other.Keys(nil, 16)
 	expect.Same(t, "lengths and equal blocks", []any{own.Len(), other.Len(), a[1] == b[1], a[2] == b[2]}, "[70 64 true false]")
 }
 
 func TestAPreambleIsKnownByItsTextOrElseByItsDigest(t *testing.T) {
-	scope := func(c *journal.Call) uint64 { return promptOf(oneByOne(c).content.bySeq[1])[0] }
+	scope := func(c *journal.Call) uint64 { return promptOf(oneByOne(c).reader.callsBySeq[1])[0] }
 	const salted = `"talk":{"system":{"digest":5}}`
 	plain, hidden := scope(chat("1", "S", "a")), scope(redacted(chat("1", "S", "a")))
 	expect.Same(t, "another salt", scope(with(salted, chat("1", "S", "b"))) == plain, true)
@@ -197,8 +197,8 @@ func TestOnlyAThreadKeepsItsPreambleOnTheServer(t *testing.T) {
 		api            wire.API
 		evidence, want string
 	}{{wire.Messages, Response, "{m 1 3}"}, {wire.Messages, Said, "{m 0 3}"}, {"chat", Response, "{m 0 3}"}} {
-		it := &pendingNode{continues: before, matchedBy: c.evidence, call: with(`"model":"m","talk":{"offered":{"digest":3}}`, &journal.Call{API: string(c.api)})}
-		it.inherit()
+		it := &pendingNode{continuedCall: before, matchedBy: c.evidence, call: with(`"model":"m","talk":{"offered":{"digest":3}}`, &journal.Call{API: string(c.api)})}
+		it.inheritPreamble()
 		expect.Same(t, c, preambleOf(it), c.want)
 	}
 }
@@ -214,35 +214,35 @@ func TestKeptMessagesAreReadFromTheCallThatHoldsThem(t *testing.T) {
 	second := chat("1", "", "a", "R", "bc")
 	second.Talk.Ends = second.Talk.Ends[1:]
 	second.Talk.Messages = second.Talk.Messages[1:]
-	texts := oneByOne(chat("1", "", "a"), with(`"talk":{"base":1,"keep":1}`, second)).content
-	it := texts.bySeq[2]
+	texts := oneByOne(chat("1", "", "a"), with(`"talk":{"base":1,"keep":1}`, second)).reader
+	it := texts.callsBySeq[2]
 	for i, want := range []struct {
 		end  int
 		text string
 	}{{64, "a"}, {128, "R"}, {256, "bc"}, {0, ""}} {
-		expect.Same(t, i, []any{texts.endOf(it, i), texts.message(it, i)}, []any{want.end, inBlocks(want.text)})
+		expect.Same(t, i, []any{texts.messageEndOffset(it, i), texts.messageJSON(it, i)}, []any{want.end, inBlocks(want.text)})
 	}
 	all := chat("1", "", "a", "R", "bc").Talk.Messages
 	for first := range 4 {
-		got := texts.messages(it, second, first)
+		got := texts.loadMessages(it, second, first)
 		expect.Same(t, first, slices.Concat(got...), slices.Concat(all[first:]...))
 	}
 }
 
 func TestAPromptWithoutMessagesIsOneRun(t *testing.T) {
 	for fields, want := range map[string]string{`"body":7,"talk":{"chain":[1,2]}`: "[1 2]", `"body":7,"talk":{}`: "[7]", `"talk":{}`: "[]"} {
-		expect.Same(t, fields, runsOf(&pendingNode{call: with(fields, &journal.Call{})}), want)
+		expect.Same(t, fields, prefixDigests(&pendingNode{call: with(fields, &journal.Call{})}), want)
 	}
 }
 
 func TestTextThatIsNotSharedTakesNoRoomInTheIndex(t *testing.T) {
 	const turns = 50
 	index := prefixIndex{}
-	texts := newContent(&journal.Journal{})
+	texts := newJournalReader(&journal.Journal{})
 	for i := range turns { // the system prompt changes in each turn of a growing conversation
 		call := chat("1", string(rune('A'+i))+"SSSSSSSS", slices.Repeat([]string{"aaaa"}, 1+2*i)...)
-		texts.share(call)
-		index.longest(&pendingNode{call: call}, texts)
+		texts.indexSharedTexts(call)
+		index.addAndMatch(&pendingNode{call: call}, texts)
 	}
 	if len(index) > 3*turns {
 		t.Errorf("%d keys for %d prompts", len(index), turns)

@@ -12,9 +12,9 @@ import (
 	"github.com/reprise-sim/reprise/record/internal/wire"
 )
 
-// text is a call's conversation as a trace stores it: the messages that are new relative to another
+// conversationJSON is a call's conversation as a trace stores it: the messages that are new relative to another
 // call, and the reply.
-type text struct {
+type conversationJSON struct {
 	API     string `json:"api"`
 	Extends string `json:"extends,omitempty"` // the call whose first Keep messages it begins with
 	Keep    int    `json:"keep,omitempty"`
@@ -35,68 +35,68 @@ type text struct {
 	SamplingVersion int `json:"sampling_version,omitempty"`
 }
 
-// text returns a call's conversation for the trace, or nil. The journal stores messages relative to any earlier call,
+// marshalConversation returns a call's conversation for the trace, or nil. The journal stores messages relative to any earlier call,
 // but the trace stores them relative to the call's predecessor in its task. call is it.call with its text loaded.
-func (c *journalReader) text(it *pendingNode, call *journal.Call) (json.RawMessage, error) {
-	t := call.Talk
-	hasText := t != nil && (len(t.Messages) > 0 || t.Prompt != "" || t.Reply != nil)
+func (r *journalReader) marshalConversation(node *pendingNode, call *journal.Call) (json.RawMessage, error) {
+	talk := call.Talk
+	hasText := talk != nil && (len(talk.Messages) > 0 || talk.Prompt != "" || talk.Reply != nil)
 	if !hasText {
 		return nil, nil
 	}
-	kept := text{API: call.API, Prompt: t.Prompt, Reply: t.Reply, Hidden: call.Hidden, Conversation: call.Who.Conversation}
-	kept.SamplingVersion = call.SamplingVersion
-	o := it.followed()
-	if o != nil && o.call.Talk != nil {
-		kept.Keep = lists.CommonPrefixLen(it.call.Talk.Joined().Chain, o.call.Talk.Joined().Chain)
+	conv := conversationJSON{API: call.API, Prompt: talk.Prompt, Reply: talk.Reply, Hidden: call.Hidden, Conversation: call.Who.Conversation}
+	conv.SamplingVersion = call.SamplingVersion
+	prev := node.precedingCall()
+	if prev != nil && prev.call.Talk != nil {
+		conv.Keep = lists.CommonPrefixLen(node.call.Talk.Joined().Chain, prev.call.Talk.Joined().Chain)
 	}
-	if kept.Keep > 0 {
-		kept.Extends = o.id
-		kept.System, kept.Tools = c.changed(t.System, o.call.Talk.System), c.changed(t.Offered, o.call.Talk.Offered)
+	if conv.Keep > 0 {
+		conv.Extends = prev.id
+		conv.System, conv.Tools = r.sharedTextIfChanged(talk.System, prev.call.Talk.System), r.sharedTextIfChanged(talk.Offered, prev.call.Talk.Offered)
 	} else {
-		kept.System, kept.Tools = c.shared(t.System.Digest), c.shared(t.Offered.Digest)
+		conv.System, conv.Tools = r.sharedText(talk.System.Digest), r.sharedText(talk.Offered.Digest)
 	}
-	kept.Previous, kept.Messages = call.Who.Previous, t.Messages
-	if it.matchedBy == Response {
-		kept.Previous = it.continues.id
+	conv.Previous, conv.Messages = call.Who.Previous, talk.Messages
+	if node.matchedBy == Response {
+		conv.Previous = node.continuedCall.id
 	}
-	if kept.Keep != t.Keep {
-		kept.Messages = c.messages(it, call, kept.Keep)
+	if conv.Keep != talk.Keep {
+		conv.Messages = r.loadMessages(node, call, conv.Keep)
 	}
-	return json.Marshal(kept)
+	return json.Marshal(conv)
 }
 
-// changed returns a shared text if it differs from before, or an empty list if it was removed.
-func (c *journalReader) changed(now, before journal.Shared) json.RawMessage {
+// sharedTextIfChanged returns a shared text if it differs from before, or an empty list if it was removed.
+func (r *journalReader) sharedTextIfChanged(current, prev journal.Shared) json.RawMessage {
 	switch {
-	case now.Digest == before.Digest:
+	case current.Digest == prev.Digest:
 		return nil
-	case now.Digest == 0:
+	case current.Digest == 0:
 		return json.RawMessage("[]")
 	}
-	return c.shared(now.Digest)
+	return r.sharedText(current.Digest)
 }
 
-// messages returns the messages of a call from index first on. The journal omits a call's first Keep messages, so they
+// loadMessages returns the messages of a call from index first on. The journal omits a call's first Keep messages, so they
 // are fetched from the call Base, and so on. Missing messages are null. call is it.call with its text loaded.
-func (c *journalReader) messages(it *pendingNode, call *journal.Call, first int) []json.RawMessage {
-	all := slices.Repeat([]json.RawMessage{json.RawMessage("null")}, max(first, len(it.call.Talk.Joined().Chain)))
-	end := len(all)
-	for range len(c.bySeq) { // bounded, in case a damaged journal has a cycle
+func (r *journalReader) loadMessages(node *pendingNode, call *journal.Call, first int) []json.RawMessage {
+	messages := slices.Repeat([]json.RawMessage{json.RawMessage("null")}, max(first, len(node.call.Talk.Joined().Chain)))
+	end := len(messages)
+	for range len(r.callsBySeq) { // bounded, in case a damaged journal has a cycle
 		from := min(max(0, call.Talk.Keep), end)
-		copy(all[from:end], call.Talk.Messages)
+		copy(messages[from:end], call.Talk.Messages)
 		end = from
-		base := c.bySeq[call.Talk.Base]
+		base := r.callsBySeq[call.Talk.Base]
 		if end <= first || base == nil || base.call.Talk == nil {
 			break
 		}
-		call = c.loader.Text(base.call)
+		call = r.loader.Text(base.call)
 	}
-	return all[first:]
+	return messages[first:]
 }
 
-// resultOf returns the result of a tool call in messages, or nil. It knows the forms of the chat, Responses and
+// findToolResult returns the result of a tool call in messages, or nil. It knows the forms of the chat, Responses and
 // Anthropic APIs.
-func resultOf(messages []json.RawMessage, id string) json.RawMessage {
+func findToolResult(messages []json.RawMessage, id string) json.RawMessage {
 	for _, m := range slices.Backward(messages) {
 		v := gjson.ParseBytes(m)
 		switch {
@@ -105,15 +105,15 @@ func resultOf(messages []json.RawMessage, id string) json.RawMessage {
 		case wire.CallID(v).Str == id && v.Get("output").Exists():
 			return chathistory.JSON(v.Get("output").Raw)
 		}
-		var found json.RawMessage
+		var result json.RawMessage
 		v.Get("content").ForEach(func(_, block gjson.Result) bool {
 			if block.Get("tool_use_id").Str == id {
-				found = chathistory.JSON(block.Get("content").Raw)
+				result = chathistory.JSON(block.Get("content").Raw)
 			}
-			return found == nil
+			return result == nil
 		})
-		if found != nil {
-			return found
+		if result != nil {
+			return result
 		}
 	}
 	return nil

@@ -21,20 +21,20 @@ func reactionMs(waitMs float64) float64 {
 }
 
 // endsWait reports whether a wait from startMs to endMs was over just after the item had ended.
-func (it *pendingNode) endsWait(startMs, endMs float64) bool {
-	return it.end <= endMs && endMs-it.end < reactionMs(endMs-startMs)
+func (n *pendingNode) endsWait(startMs, endMs float64) bool {
+	return n.endMs <= endMs && endMs-n.endMs < reactionMs(endMs-startMs)
 }
 
-func lastToEnd(items []*pendingNode) *pendingNode { return slices.MaxFunc(items, byEnd) }
+func lastToEnd(nodes []*pendingNode) *pendingNode { return slices.MaxFunc(nodes, byEnd) }
 
 // startingFrom returns the calls that started at or after a time. The calls must be sorted by their starts.
 func startingFrom(calls []*pendingNode, ms float64) []*pendingNode {
-	return calls[sort.Search(len(calls), func(i int) bool { return calls[i].start >= ms }):]
+	return calls[sort.Search(len(calls), func(i int) bool { return calls[i].startMs >= ms }):]
 }
 
-// startingNear returns up to maxAlike of such calls that started within distanceMs of a time.
+// startingNear returns up to maxCandidates of such calls that started within distanceMs of a time.
 func startingNear(calls []*pendingNode, ms, distanceMs float64) []*pendingNode {
 	calls = startingFrom(calls, ms-distanceMs)
 	count := len(calls) - len(startingFrom(calls, ms+distanceMs))
-	return calls[:min(count, maxAlike)]
+	return calls[:min(count, maxCandidates)]
 }

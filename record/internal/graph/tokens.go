@@ -15,91 +15,91 @@ import (
 type promptState uint8
 
 const (
-	unchecked promptState = iota
-	noIDs                 // the prompt has none, or its base is missing
+	idsUnchecked promptState = iota
+	noIDs                    // the prompt has none, or its base is missing
 	hasIDs
 )
 
-// measure sets a call's lengths and finds out whether its prompt has ids.
-func (b *builder) measure(it *pendingNode) {
-	if it.prompt != unchecked {
+// setTokenCounts sets a call's lengths and finds out whether its prompt has ids.
+func (b *builder) setTokenCounts(node *pendingNode) {
+	if node.promptState != idsUnchecked {
 		return
 	}
-	c, ids := it.call, it.ids
+	c, ids := node.call, node.tokenIDs
 	// These are set first, to break cycles in a damaged journal.
-	it.prompt = noIDs
-	it.inputTokens = c.Input
-	it.outputTokens = c.Output
+	node.promptState = noIDs
+	node.inputTokens = c.Input
+	node.outputTokens = c.Output
 	if c.Choices > 1 && c.Output > 0 { // usage is the sum over all choices
-		it.outputTokens = max(1, c.Output/int32(c.Choices))
+		node.outputTokens = max(1, c.Output/int32(c.Choices))
 	}
 	if ids == nil {
 		return
 	}
-	own, output := ids.Lengths()
-	if it.hasOutput() {
-		it.outputTokens = output
+	newPromptTokens, outputTokens := ids.Lengths()
+	if node.hasOutputIDs() {
+		node.outputTokens = outputTokens
 	}
 	if ids.InputFrom == "" {
 		return
 	}
 	if ids.Base != 0 && ids.Keep > 0 {
-		base := b.bySeq[ids.Base]
+		base := b.callsBySeq[ids.Base]
 		if base == nil {
 			return
 		}
-		b.measure(base)
+		b.setTokenCounts(base)
 		if base.contextTokens() < ids.Keep {
 			return
 		}
-		it.base = base
-		it.extends = base
-		it.keep = ids.Keep
+		node.journalBase = base
+		node.extendedCall = base
+		node.keepTokens = ids.Keep
 	}
-	it.prompt, it.inputTokens = hasIDs, it.keep+own
+	node.promptState, node.inputTokens = hasIDs, node.keepTokens+newPromptTokens
 }
 
-// hasOutput reports whether the ids of a call's output are known.
-func (it *pendingNode) hasOutput() bool { return it.ids != nil && it.ids.OutputFrom != "" }
+// hasOutputIDs reports whether the ids of a call's output are known.
+func (n *pendingNode) hasOutputIDs() bool { return n.tokenIDs != nil && n.tokenIDs.OutputFrom != "" }
 
 // contextTokens returns the length of a call's context: its prompt ids, followed by its output ids
 // if they are known.
-func (it *pendingNode) contextTokens() int32 {
+func (n *pendingNode) contextTokens() int32 {
 	switch {
-	case it.prompt != hasIDs:
+	case n.promptState != hasIDs:
 		return 0
-	case it.hasOutput():
-		return it.inputTokens + it.outputTokens
+	case n.hasOutputIDs():
+		return n.inputTokens + n.outputTokens
 	}
-	return it.inputTokens
+	return n.inputTokens
 }
 
-// sources returns the sources of a call's prompt and output ids; "" if they are missing.
-func (it *pendingNode) sources() (input, output string) {
-	if it.prompt == hasIDs {
-		input = it.ids.InputFrom
+// idSources returns the sources of a call's prompt and output ids; "" if they are missing.
+func (n *pendingNode) idSources() (input, output string) {
+	if n.promptState == hasIDs {
+		input = n.tokenIDs.InputFrom
 	}
-	if it.hasOutput() {
-		output = it.ids.OutputFrom
+	if n.hasOutputIDs() {
+		output = n.tokenIDs.OutputFrom
 	}
 	return input, output
 }
 
-// context reads the positions [from, to) of a call's context into buffer. It fills the buffer from its end: with the
+// readContext reads the positions [from, to) of a call's context into buffer. It fills the buffer from its end: with the
 // call's output, then with the prompt's own ids, and then in the same way from the call's base.
-func (it *pendingNode) context(buffer []uint32, from, to int32) []uint32 {
+func (n *pendingNode) readContext(buffer []uint32, from, to int32) []uint32 {
 	ids := slices.Grow(buffer[:0], int(to-from)+1)[:to-from] // never nil
-	for o := it; to > from; o = o.base {
+	for o := n; to > from; o = o.journalBase {
 		if first := max(from, o.inputTokens); to > first {
-			o.loader.Output(ids[first-from:to-from], o.ids, int(first-o.inputTokens))
+			o.loader.Output(ids[first-from:to-from], o.tokenIDs, int(first-o.inputTokens))
 			to = first
 		}
 		inherited := int32(0)
-		if o.base != nil {
-			inherited = o.ids.Keep
+		if o.journalBase != nil {
+			inherited = o.tokenIDs.Keep
 		}
 		if first := max(from, inherited); to > first {
-			o.loader.Own(ids[first-from:to-from], o.ids, int(first-inherited))
+			o.loader.Own(ids[first-from:to-from], o.tokenIDs, int(first-inherited))
 			to = first
 		}
 	}
@@ -108,89 +108,89 @@ func (it *pendingNode) context(buffer []uint32, from, to int32) []uint32 {
 
 // linkPrefix finds the call in the same task whose tokens a prompt extends. That is the journal's base, unless the base
 // is in another task or not in the trace. Otherwise the prompt keeps what it shares with the call that it follows.
-func (b *builder) linkPrefix(it *pendingNode) {
-	if o := it.extends; o != nil && o.family == it.family && o.start < it.start {
+func (b *builder) linkPrefix(node *pendingNode) {
+	if o := node.extendedCall; o != nil && o.tree == node.tree && o.startMs < node.startMs {
 		return
 	}
-	it.extends, it.keep = nil, 0
-	o := it.followed()
-	if o == nil {
+	node.extendedCall, node.keepTokens = nil, 0
+	prev := node.precedingCall()
+	if prev == nil {
 		return
 	}
-	if it.prompt != hasIDs {
-		it.extends, it.keep = o, kept(it, o)
+	if node.promptState != hasIDs {
+		node.extendedCall, node.keepTokens = prev, estimateKeepTokens(node, prev)
 		return
 	}
-	if n := b.common(it, o); n > 0 {
-		it.extends, it.keep = o, n
+	if n := b.commonPrefixTokens(node, prev); n > 0 {
+		node.extendedCall, node.keepTokens = prev, n
 	}
 }
 
-// followed returns the call whose conversation a call continues, or else the latest call of the same session among its
+// precedingCall returns the call whose conversation a call continues, or else the latest call of the same session among its
 // dependencies, looking through tool runs and waits.
-func (it *pendingNode) followed() (found *pendingNode) {
-	if it.continues != nil {
-		return it.continues
+func (n *pendingNode) precedingCall() (latest *pendingNode) {
+	if n.continuedCall != nil {
+		return n.continuedCall
 	}
-	for _, l := range it.after {
-		o := l.from.source()
-		inSession := o != nil && o.session == it.session
-		if inSession && (found == nil || o.end > found.end) {
-			found = o
+	for _, edge := range n.edges {
+		o := edge.from.sourceCall()
+		inSession := o != nil && o.session == n.session
+		if inSession && (latest == nil || o.endMs > latest.endMs) {
+			latest = o
 		}
 	}
-	return found
+	return latest
 }
 
-// kept estimates how many of o's tokens a prompt without ids starts with. A request that repeats o's conversation keeps
-// o's prompt, and also o's output if it repeats that verbatim. If the system prompt, the tools or earlier messages have
+// estimateKeepTokens estimates how many of prev's tokens a prompt without ids starts with. A request that repeats prev's conversation keeps
+// prev's prompt, and also prev's output if it repeats that verbatim. If the system prompt, the tools or earlier messages have
 // changed, the request keeps what the server reports as cached, unless [builder.sharePrefixes] finds more.
-func kept(it, o *pendingNode) int32 {
-	if !slices.Contains([]string{Said, ToolIDs, Response, Talked, Dropped}, it.matchedBy) {
+func estimateKeepTokens(node, prev *pendingNode) int32 {
+	if !slices.Contains([]string{Said, ToolIDs, Response, Talked, Dropped}, node.matchedBy) {
 		return 0
 	}
-	tokens := o.inputTokens + o.outputTokens
-	it.repeated = repeats(it, o)
+	tokens := prev.inputTokens + prev.outputTokens
+	node.repeatsExtended = repeatsRequest(node, prev)
 	switch {
-	case !it.repeated:
-		tokens = min(tokens, max(it.call.Cached, 0))
-	case it.matchedBy == Talked || it.matchedBy == Dropped || lacksReasoning(it, o): // o's output is not repeated
-		tokens = o.inputTokens
+	case !node.repeatsExtended:
+		tokens = min(tokens, max(node.call.Cached, 0))
+	case node.matchedBy == Talked || node.matchedBy == Dropped || lacksReasoning(node, prev): // prev's output is not repeated
+		tokens = prev.inputTokens
 	}
-	return min(tokens, it.inputTokens)
+	return min(tokens, node.inputTokens)
 }
 
-// lacksReasoning reports whether a prompt repeats o's answer without the reasoning that came first in o's output, and
+// lacksReasoning reports whether a prompt repeats prev's answer without the reasoning that came first in prev's output, and
 // so shares none of that output. Either the prompt is too short to hold the whole output, or the client sent the answer
-// back without reasoning (Stripped) and the server's cached tokens end within o's prompt.
-func lacksReasoning(it, o *pendingNode) bool {
-	now, then := it.call.Talk, o.call.Talk
-	known := now != nil && then != nil
-	reasoned := o.call.Hidden > 0 || known && then.Reasoned
-	isTooShort := it.inputTokens < o.inputTokens+o.outputTokens
-	isStripped := known && now.Stripped && it.matchedBy != Response && it.call.Cached <= o.inputTokens
+// back without reasoning (Stripped) and the server's cached tokens end within prev's prompt.
+func lacksReasoning(node, prev *pendingNode) bool {
+	talk, prevTalk := node.call.Talk, prev.call.Talk
+	hasTalks := talk != nil && prevTalk != nil
+	reasoned := prev.call.Hidden > 0 || hasTalks && prevTalk.Reasoned
+	isTooShort := node.inputTokens < prev.inputTokens+prev.outputTokens
+	isStripped := hasTalks && talk.Stripped && node.matchedBy != Response && node.call.Cached <= prev.inputTokens
 	return reasoned && (isTooShort || isStripped)
 }
 
-// repeats reports whether a request starts with all of o's request. The first request's Talk must be whole (Joined).
-func repeats(it, o *pendingNode) bool {
-	now, then := it.call.Talk, o.call.Talk
-	if it.matchedBy == ToolIDs && strings.HasPrefix(now.Roles, "t") { // OpenTelemetry may give only the new messages
+// repeatsRequest reports whether a request starts with all of prev's request. The first request's Talk must be whole (Joined).
+func repeatsRequest(node, prev *pendingNode) bool {
+	talk, prevTalk := node.call.Talk, prev.call.Talk
+	if node.matchedBy == ToolIDs && strings.HasPrefix(talk.Roles, "t") { // OpenTelemetry may give only the new messages
 		return true
 	}
-	if preambleOf(it) != preambleOf(o) {
+	if preambleOf(node) != preambleOf(prev) {
 		return false
 	}
-	if it.matchedBy == Response || now == nil || then == nil {
+	if node.matchedBy == Response || talk == nil || prevTalk == nil {
 		return true
 	}
-	chain := then.Joined().Chain
-	return lists.CommonPrefixLen(now.Chain, chain) == len(chain)
+	chain := prevTalk.Joined().Chain
+	return lists.CommonPrefixLen(talk.Chain, chain) == len(chain)
 }
 
-// common returns the length of the common prefix of a call's prompt and o's context.
-func (b *builder) common(it, o *pendingNode) int32 {
-	end := min(it.inputTokens, o.contextTokens())
-	b.input, b.output = it.context(b.input, 0, end), o.context(b.output, 0, end)
-	return int32(lists.CommonPrefixLen(b.input, b.output))
+// commonPrefixTokens returns the length of the common prefix of a call's prompt and prev's context.
+func (b *builder) commonPrefixTokens(node, prev *pendingNode) int32 {
+	end := min(node.inputTokens, prev.contextTokens())
+	b.inputBuf, b.outputBuf = node.readContext(b.inputBuf, 0, end), prev.readContext(b.outputBuf, 0, end)
+	return int32(lists.CommonPrefixLen(b.inputBuf, b.outputBuf))
 }

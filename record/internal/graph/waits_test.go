@@ -14,7 +14,7 @@ import (
 
 // waitsOf lists what a node waits for, by id, each with its delay.
 func waitsOf(r *Recording, id string) string {
-	for _, it := range slices.Concat(r.tasks...) {
+	for _, it := range slices.Concat(r.taskNodes...) {
 		if it.id == id {
 			return edgesOf(it)
 		}
@@ -25,10 +25,10 @@ func waitsOf(r *Recording, id string) string {
 // edgesOf lists an item's edges. An inferred item that follows another agent's call has its own edges in brackets.
 func edgesOf(it *pendingNode) string {
 	var edges []string
-	for _, l := range it.after {
+	for _, l := range it.edges {
 		edge := fmt.Sprint(l.from.id, "+", l.delayMs)
 		isInferred := l.from.call == nil && l.from.mark == nil
-		if isInferred && slices.ContainsFunc(l.from.after, func(l link) bool { return l.from != it.continues }) {
+		if isInferred && slices.ContainsFunc(l.from.edges, func(l pendingEdge) bool { return l.from != it.continuedCall }) {
 			edge += "[" + edgesOf(l.from) + "]"
 		}
 		edges = append(edges, edge)
@@ -47,7 +47,7 @@ func TestOutputIsCountedByTheChunksThatHaveArrived(t *testing.T) {
 		{`"output":9`, 19, "0 10 false"}, {`"output":9`, 20, "3 20 false"}, {`"output":9`, 89, "6 50 false"}, {`"output":9`, 90, "9 90 true"},
 		{`"output":3`, 50, "2 50 true"}, {`"output":9,"chunk_ids":[1,4,4]`, 50, "5 50 true"}, {`"output":4,"chunk_ids":[1,4,4]`, 50, "4 50 true"},
 	} {
-		expect.Same(t, c, fmt.Sprint(itemAt(10, 100, chunks+c.fields).written(c.atMs)), c.want)
+		expect.Same(t, c, fmt.Sprint(itemAt(10, 100, chunks+c.fields).outputTokensBy(c.atMs)), c.want)
 	}
 	done, cut := itemAt(10, 100, chunks+`"output":9`), itemAt(10, 100, chunks+`"outcome":"cancelled"`)
 	expect.Same(t, "answered", []bool{done.answeredBy(89), done.answeredBy(90), cut.answeredBy(99), cut.answeredBy(100)}, "[false true false true]")
@@ -55,14 +55,14 @@ func TestOutputIsCountedByTheChunksThatHaveArrived(t *testing.T) {
 
 func TestTheLastEdgeToFireCarriesTheDelay(t *testing.T) {
 	early, late, unplaced, it := itemAt(0, 30, ``), itemAt(0, 40, ``), itemAt(0, 45, ``), itemAt(50, 60, ``)
-	unplaced.placed = 0
-	it.wait(false, early, late, late, unplaced, itemAt(51, 52, ``), itemAt(0, 40, ``), itemAt(0, 99, `"chunk_ms":[35,99]`))
+	unplaced.placementOrder = 0
+	it.addEdges(false, early, late, late, unplaced, itemAt(51, 52, ``), itemAt(0, 40, ``), itemAt(0, 99, `"chunk_ms":[35,99]`))
 	var got []string
-	for _, l := range it.after {
-		got = append(got, fmt.Sprint(l.atOutput, l.delayMs, l.inferred))
+	for _, l := range it.edges {
+		got = append(got, fmt.Sprint(l.atOutput, l.delayMs, l.isInferred))
 	}
 	expect.Same(t, "edges", got, "[0 0 false 0 10 false 0 0 false 2 0 true]")
-	expect.Same(t, "open", []bool{late.open, unplaced.open}, "[false true]")
+	expect.Same(t, "open", []bool{late.isUnawaited, unplaced.isUnawaited}, "[false true]")
 }
 
 // An agent asks for a tool whose argument is the prompt of a sub-agent, gets its result, and then two messages.
@@ -127,15 +127,15 @@ func TestAnAgentWaitsForASideCallThatOutlastsItsOwn(t *testing.T) {
 func TestAHiddenToolRunTakesTheMedianOfItsOtherRuns(t *testing.T) {
 	b := newBuilder(&journal.Journal{})
 	for _, ms := range []float64{40, 10, 30, 20} {
-		b.items = append(b.items, &pendingNode{kind: trace.Tool, name: "ls", start: 5, end: 5 + ms})
+		b.nodes = append(b.nodes, &pendingNode{kind: trace.Tool, name: "ls", startMs: 5, endMs: 5 + ms})
 	}
 	hidden := func(name string, untilMs float64) *pendingNode {
-		b.items = append(b.items, &pendingNode{kind: trace.Tool, name: name, start: 100, end: 100, inferred: &toolUse{hiddenUntilMs: untilMs}})
-		return b.items[len(b.items)-1]
+		b.nodes = append(b.nodes, &pendingNode{kind: trace.Tool, name: name, startMs: 100, endMs: 100, inferredTool: &toolUse{hiddenUntilMs: untilMs}})
+		return b.nodes[len(b.nodes)-1]
 	}
 	long, short, unknown := hidden("ls", 500), hidden("ls", 115), hidden("cat", 500)
 	b.estimateHiddenRuns()
-	expect.Same(t, "ends", []float64{long.end, short.end, unknown.end}, "[120 115 100]")
+	expect.Same(t, "ends", []float64{long.endMs, short.endMs, unknown.endMs}, "[120 115 100]")
 	expect.Says(t, "notes", b.recording.Notes, "the end of 3 tool runs is unknown")
 }
 
@@ -146,15 +146,15 @@ func TestOfEqualToolCallsASubAgentRunsThatWhichGoesOnFirstAfterIt(t *testing.T) 
 	}{{[]float64{300, 200, 200}, 1}, {[]float64{99, math.Inf(1), 100, 101}, 2}, {[]float64{100, 300}, 0}, {[]float64{50, 60}, 0}} {
 		var all []*delegation
 		for i, ms := range c.dueMs {
-			all = append(all, &delegation{tool: fmt.Sprint(i), dueMs: ms})
+			all = append(all, &delegation{toolID: fmt.Sprint(i), resultSentMs: ms})
 		}
-		expect.Same(t, c.dueMs, slices.Index(all, (&future{}).likeliest(itemAt(0, 100, ``), all)), c.want)
+		expect.Same(t, c.dueMs, slices.Index(all, (&lookaheadIndex{}).likeliestDelegation(itemAt(0, 100, ``), all)), c.want)
 	}
 	for heardMs, want := range map[float64]string{100: "b", 99: "a"} {
 		first, hearer := itemAt(0, 100, alone), itemAt(heardMs, 200, `"talk":{"roles":"uat","answers":["b"],"quotes":[{"of":1,"result":"b"}]}`)
-		hearer.order = 1
-		f := newFuture([]*pendingNode{first, hearer}, map[int64]*pendingNode{1: first})
-		expect.Same(t, heardMs, f.likeliest(first, []*delegation{{tool: "a", dueMs: 150}, {tool: "b", dueMs: 160}}).tool, want)
+		hearer.ordinal = 1
+		f := newLookaheadIndex([]*pendingNode{first, hearer}, map[int64]*pendingNode{1: first})
+		expect.Same(t, heardMs, f.likeliestDelegation(first, []*delegation{{toolID: "a", resultSentMs: 150}, {toolID: "b", resultSentMs: 160}}).toolID, want)
 	}
 }
 
@@ -165,7 +165,7 @@ func TestTheAuthorOfARepeatedAnswerSharesTheMostHistory(t *testing.T) {
 		a, b ids
 		want int
 	}{{nil, nil, 1}, {ids{1, 2}, ids{1, 2}, 3}, {ids{1, 2}, ids{2}, 1}, {ids{2}, ids{1, 2}, 1}, {ids{1, 2, 3}, ids{9, 2, 3}, 2}, {ids{1, 2}, ids{1, 3}, 0}} {
-		expect.Same(t, c, sharedHistory(c.a, c.b), c.want)
+		expect.Same(t, c, historyMatchScore(c.a, c.b), c.want)
 	}
 	const window = `"talk":{"chain":[20,21],"roles":"au","said":[8,9]}`
 	for other, want := range map[string]string{"7": "s2/1 []", "8": "s3/0 [1 call with assistant messages but no known predecessor"} {
@@ -201,7 +201,7 @@ func TestAMessageIsNewIfItFollowsTheResponse(t *testing.T) {
 	for c, want := range map[[2]string]bool{
 		{Said, "uat"}: false, {Said, "uatu"}: true, {Response, "u"}: true, {Response, "t"}: false, {Repeated, "uuat"}: false, {Repeated, "au"}: true, {Order, ""}: false,
 	} {
-		expect.Same(t, c, newUser(&journal.Talk{Roles: "u"}, &journal.Talk{Roles: c[1]}, c[0]), want)
+		expect.Same(t, c, hasNewUserMessage(&journal.Talk{Roles: "u"}, &journal.Talk{Roles: c[1]}, c[0]), want)
 	}
 }
 

@@ -1,8 +1,8 @@
 package journal
 
-// cut returns the entry to write, without the digests, roles and tool result ids (Answers) of the first Keep messages,
+// withoutBaseMessages returns the entry to write, without the digests, roles and tool result ids (Answers) of the first Keep messages,
 // which the earlier call Base has. Every turn repeats the history, so a session's size would otherwise be quadratic.
-func (e *Entry) cut() *Entry {
+func (e *Entry) withoutBaseMessages() *Entry {
 	if e.Call == nil || e.Call.Talk == nil || e.Call.Talk.Keep == 0 {
 		return e
 	}
@@ -15,10 +15,10 @@ func (e *Entry) cut() *Entry {
 	return &Entry{Call: &c}
 }
 
-// link connects a conversation that was cut to its base. If the base is missing or too short, as after damage to the
+// linkToBase connects a conversation that was cut to its base. If the base is missing or too short, as after damage to the
 // journal, only the new messages remain.
-func (t *Talk) link(base *Talk) {
-	if base == nil || t.Keep < 0 || t.Keep > base.Len() || t.Answered < 0 || t.Answered > base.answers() {
+func (t *Talk) linkToBase(base *Talk) {
+	if base == nil || t.Keep < 0 || t.Keep > base.Len() || t.Answered < 0 || t.Answered > base.numToolResults() {
 		t.Base = 0
 		t.Keep = 0
 		t.Answered = 0
@@ -35,8 +35,8 @@ func (t *Talk) Len() int {
 	return t.Keep + len(t.Roles)
 }
 
-// answers returns the number of tool results, including those that were cut.
-func (t *Talk) answers() int {
+// numToolResults returns the number of tool results, including those that were cut.
+func (t *Talk) numToolResults() int {
 	if t.base == nil {
 		return len(t.Answers)
 	}
@@ -57,25 +57,25 @@ func (t *Talk) Joined() *Talk {
 	if t == nil || t.base == nil {
 		return t
 	}
-	whole, roles := *t, make([]byte, t.Len())
-	whole.base = nil
-	whole.Chain = make([]uint64, t.Len())
-	whole.Answers = make([]string, t.answers())
-	messages, answers := len(roles), len(whole.Answers)
+	joined, roles := *t, make([]byte, t.Len())
+	joined.base = nil
+	joined.Chain = make([]uint64, t.Len())
+	joined.Answers = make([]string, t.numToolResults())
+	messagesEnd, answersEnd := len(roles), len(joined.Answers)
 	// Fill the lists from their ends: each conversation has its own last part, and its base has what comes before.
-	for part := t; part != nil && messages+answers > 0; part = part.base {
-		from, answered := min(part.Len()-len(part.Roles), messages), min(part.answers()-len(part.Answers), answers)
-		copy(whole.Chain[from:messages], part.Chain)
-		copy(roles[from:messages], part.Roles)
-		copy(whole.Answers[answered:answers], part.Answers)
-		messages, answers = from, answered
+	for part := t; part != nil && messagesEnd+answersEnd > 0; part = part.base {
+		messagesStart, answersStart := min(part.Len()-len(part.Roles), messagesEnd), min(part.numToolResults()-len(part.Answers), answersEnd)
+		copy(joined.Chain[messagesStart:messagesEnd], part.Chain)
+		copy(roles[messagesStart:messagesEnd], part.Roles)
+		copy(joined.Answers[answersStart:answersEnd], part.Answers)
+		messagesEnd, answersEnd = messagesStart, answersStart
 	}
-	whole.Roles = string(roles)
-	return &whole
+	joined.Roles = string(roles)
+	return &joined
 }
 
-// request returns the part of a conversation that later calls build on, for the call's spare copy.
-func (t *Talk) request() *Talk {
+// requestOnly returns the part of a conversation that later calls build on, for the call's spare copy.
+func (t *Talk) requestOnly() *Talk {
 	if t == nil {
 		return nil
 	}

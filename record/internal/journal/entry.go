@@ -67,18 +67,18 @@ const (
 
 // Spare is the part of a call that other calls build on.
 type Spare struct {
-	Of      int64    `json:"of"`
-	IDs     *IDs     `json:"tokens,omitempty"`
-	Talk    *Talk    `json:"talk,omitempty"`
-	Experts *Experts `json:"experts,omitempty"`
-	line    span
+	Of        int64    `json:"of"`
+	IDs       *IDs     `json:"tokens,omitempty"`
+	Talk      *Talk    `json:"talk,omitempty"`
+	Experts   *Experts `json:"experts,omitempty"`
+	lineRange byteRange
 }
 
-// call returns what remains of a call whose own line is damaged.
-func (s *Spare) call() *Call {
+// damagedCall returns what remains of a call whose own line is damaged.
+func (s *Spare) damagedCall() *Call {
 	return &Call{
 		Seq: s.Of, Outcome: Failed, Reason: Damaged, Input: -1, Output: -1, Cached: -1,
-		Talk: s.Talk, Experts: s.Experts, line: s.line,
+		Talk: s.Talk, Experts: s.Experts, lineRange: s.lineRange,
 	}
 }
 
@@ -137,9 +137,9 @@ type Call struct {
 	EndUnknown bool `json:"end_unknown,omitempty"`
 	// Other holds digests of other request fields that affect the response, and Tape the response
 	// as it was sent. Both are omitted if redacted.
-	Other map[string]string `json:"other,omitempty"`
-	Tape  *Tape             `json:"tape,omitempty"`
-	line  span
+	Other     map[string]string `json:"other,omitempty"`
+	Tape      *Tape             `json:"tape,omitempty"`
+	lineRange byteRange
 
 	hasPriority bool // Sampling has a priority; the index keeps this and drops Sampling
 }
@@ -179,7 +179,7 @@ type IDs struct {
 	// Placeholders counts the tokens of the prompt that stand for images.
 	Placeholders int32 `json:"placeholders,omitempty"`
 
-	own, output packed // their places in the file, which the index keeps instead of Own and Output
+	ownRange, outputRange idRange // their places in the file, which the index keeps instead of Own and Output
 }
 
 // Talk is a request's conversation. Digests use a salt that is never stored, so they reveal only whether messages are
@@ -288,19 +288,19 @@ const (
 
 // Mark is an event that an agent reports.
 type Mark struct {
-	Kind    string          `json:"mark"`
-	Ms      float64         `json:"ms"`
-	Task    string          `json:"task,omitempty"`
-	Session string          `json:"session,omitempty"`
-	Parent  string          `json:"parent,omitempty"` // spawn: session that starts this one
-	Call    string          `json:"call,omitempty"`   // invocation: name of the upcoming call
-	Tool    string          `json:"tool,omitempty"`   // tool_start, tool_end: name of this tool call
-	Name    string          `json:"name,omitempty"`   // tool name
-	After   []string        `json:"after,omitempty"`
-	Of      []string        `json:"of,omitempty"` // join: sessions, tools or calls
-	Args    json.RawMessage `json:"args,omitempty"`
-	Result  json.RawMessage `json:"result,omitempty"`
-	line    span
+	Kind      string          `json:"mark"`
+	Ms        float64         `json:"ms"`
+	Task      string          `json:"task,omitempty"`
+	Session   string          `json:"session,omitempty"`
+	Parent    string          `json:"parent,omitempty"` // spawn: session that starts this one
+	Call      string          `json:"call,omitempty"`   // invocation: name of the upcoming call
+	Tool      string          `json:"tool,omitempty"`   // tool_start, tool_end: name of this tool call
+	Name      string          `json:"name,omitempty"`   // tool name
+	After     []string        `json:"after,omitempty"`
+	Of        []string        `json:"of,omitempty"` // join: sessions, tools or calls
+	Args      json.RawMessage `json:"args,omitempty"`
+	Result    json.RawMessage `json:"result,omitempty"`
+	lineRange byteRange
 }
 
 // Lost counts the entries that could not be written.

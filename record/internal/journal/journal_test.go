@@ -41,7 +41,7 @@ func call(seq int64) *Entry { return &Entry{Call: &Call{Seq: seq, Outcome: Done}
 func TestAFullDiskIsSurvivedAndReported(t *testing.T) {
 	d := &disk{room: 1 << 20}
 	w := newWriter(d, &disk{})
-	w.begin(&Start{})
+	w.writeHeader(&Start{})
 	w.Append(call(1))
 	d.room = len(d.bytes) + 10
 	if w.Append(call(2)) || w.Append(call(3)) {
@@ -60,7 +60,7 @@ func TestAFullDiskIsSurvivedAndReported(t *testing.T) {
 	}
 	want := []Entry{{Lost: &Lost{Entries: 3, Calls: 2, Why: errFull.Error()}}, *call(1), *call(4)}
 	for _, e := range j.Entries[1:] {
-		e.Call.line = span{}
+		e.Call.lineRange = byteRange{}
 	}
 	if !reflect.DeepEqual(j.Entries, want) || j.Damage.Lines != nil {
 		t.Errorf("%+v", j)
@@ -167,19 +167,19 @@ func TestSecretsAreMaskedEverywhere(t *testing.T) {
 	if got := string(d.bytes); strings.Contains(got, "secret") || strings.Contains(got, "4567890123") || !strings.Contains(got, "EMPTY") {
 		t.Error(got)
 	}
-	if line, _, _ := strings.Cut(string(d.bytes), "\n"); !wellFormed([]byte(line), true) {
+	if line, _, _ := strings.Cut(string(d.bytes), "\n"); !isWellFormed([]byte(line), true) {
 		t.Errorf("masking broke the entry: %s", d.bytes)
 	}
 }
 
 func TestTheLatestSecretsAreRemembered(t *testing.T) {
-	var s secrets
+	var s secretList
 	for i := range 2 * maxSecrets {
 		s.add(fmt.Sprintf("secret %03d", i))
 		s.add("secret in use")
 	}
 	line := []byte("secret in use, secret 511, secret 000")
-	s.hide(line)
+	s.mask(line)
 	if got := string(line); got != "*************, **********, secret 000" || len(s) != maxSecrets {
 		t.Errorf("%s, %d are remembered", got, len(s))
 	}
@@ -198,7 +198,7 @@ func TestALoaderCompletesOutlines(t *testing.T) {
 		}
 		d := &disk{room: 1 << 20}
 		w := newWriter(d, &disk{})
-		w.begin(&Start{})
+		w.writeHeader(&Start{})
 		w.Append(&Entry{Call: c})
 		j, err := Read(strings.NewReader(string(d.bytes)), func(int64) {})
 		if err != nil {

@@ -17,10 +17,10 @@ import (
 // except for entries that exist only in memory. After an error a Loader returns outlines and zeros, and Err reports the
 // first error. Each goroutine needs its own Loader.
 type Loader struct {
-	file      io.ReaderAt
-	decoder   decoder
-	text, ids []byte
-	err       error
+	file           io.ReaderAt
+	decoder        lineDecoder
+	readBuf, idBuf []byte
+	err            error
 }
 
 // NewLoader returns a loader for the journal's entries.
@@ -40,103 +40,103 @@ func (l *Loader) check(err error) bool {
 }
 
 // read returns bytes of the journal, valid until the next read.
-func (l *Loader) read(at int64, size int32) ([]byte, bool) {
-	l.text = slices.Grow(l.text[:0], int(size))[:size]
-	_, err := l.file.ReadAt(l.text, at)
-	return l.text, l.check(err)
+func (l *Loader) read(offset int64, size int32) ([]byte, bool) {
+	l.readBuf = slices.Grow(l.readBuf[:0], int(size))[:size]
+	_, err := l.file.ReadAt(l.readBuf, offset)
+	return l.readBuf, l.check(err)
 }
 
-func (l *Loader) entry(s span) (e Entry, b bulk, ok bool) {
-	line, ok := l.read(s.at, s.size)
+func (l *Loader) readEntry(lineRange byteRange) (e Entry, bulk bulkMembers, ok bool) {
+	line, ok := l.read(lineRange.offset, lineRange.size)
 	if ok {
-		e, b, ok = l.decoder.decode(line)
+		e, bulk, ok = l.decoder.decode(line)
 	}
 	if !ok {
 		l.check(errChanged)
 	}
-	return e, b, ok
+	return e, bulk, ok
 }
 
 // Text returns a call with its text and sampling, but without ids, chunk times and tape.
 func (l *Loader) Text(c *Call) *Call {
-	whole, b := l.call(c)
-	b.addMessages(whole, bytes.Clone)
-	return whole
+	loaded, bulk := l.readCall(c)
+	bulk.addMessages(loaded, bytes.Clone)
+	return loaded
 }
 
 // Whole returns a call with everything but its ids, and its tape as JSON, or nil. The messages and
 // the tape are valid until the loader is used again.
-func (l *Loader) Whole(c *Call) (whole *Call, tape json.RawMessage) {
-	whole, b := l.call(c)
-	b.addMessages(whole, slices.Clip)
-	if b.chunkMs.text != nil {
-		l.check(json.Unmarshal(b.chunkMs.text, &whole.ChunkMs))
+func (l *Loader) Whole(c *Call) (loaded *Call, tape json.RawMessage) {
+	loaded, bulk := l.readCall(c)
+	bulk.addMessages(loaded, slices.Clip)
+	if bulk.chunkMs.text != nil {
+		l.check(json.Unmarshal(bulk.chunkMs.text, &loaded.ChunkMs))
 	}
-	return whole, validUTF8(b.tape.text)
+	return loaded, toValidUTF8(bulk.tape.text)
 }
 
-// call reads the line of an outline again. It returns the decoded call and, still undecoded, the line's large members.
+// readCall reads the line of an outline again. It returns the decoded call and, still undecoded, the line's large members.
 // It returns c itself if c was never in a file, or if the line has changed.
-func (l *Loader) call(c *Call) (*Call, bulk) {
-	if c.line.size == 0 {
-		return c, bulk{}
+func (l *Loader) readCall(c *Call) (*Call, bulkMembers) {
+	if c.lineRange.size == 0 {
+		return c, bulkMembers{}
 	}
-	e, b, _ := l.entry(c.line)
-	whole := e.Call
+	e, bulk, _ := l.readEntry(c.lineRange)
+	loaded := e.Call
 	if e.Spare != nil {
-		whole = e.Spare.call()
+		loaded = e.Spare.damagedCall()
 	}
-	if whole == nil || whole.Seq != c.Seq || (whole.Talk == nil) != (c.Talk == nil) {
+	if loaded == nil || loaded.Seq != c.Seq || (loaded.Talk == nil) != (c.Talk == nil) {
 		l.check(errChanged)
-		return c, bulk{}
+		return c, bulkMembers{}
 	}
-	if t := whole.Talk; t != nil {
+	if t := loaded.Talk; t != nil {
 		t.Base, t.Keep = c.Talk.Base, c.Talk.Keep // 0 if the base is missing
 	}
-	return whole, b
+	return loaded, bulk
 }
 
 // addMessages gives a call its messages. keep decides whether they are a copy or refer to the loader's buffer.
-func (b *bulk) addMessages(c *Call, keep func([]byte) []byte) {
-	for _, m := range elements(located{text: keep(validUTF8(b.messages.text))}) {
+func (b *bulkMembers) addMessages(c *Call, keep func([]byte) []byte) {
+	for _, m := range jsonElements(jsonSlice{text: keep(toValidUTF8(b.messages.text))}) {
 		c.Talk.Messages = append(c.Talk.Messages, m.text)
 	}
 }
 
 // Mark returns a mark with its arguments and result.
 func (l *Loader) Mark(m *Mark) *Mark {
-	if m.line.size == 0 {
+	if m.lineRange.size == 0 {
 		return m
 	}
-	e, _, _ := l.entry(m.line)
+	e, _, _ := l.readEntry(m.lineRange)
 	return cmp.Or(e.Mark, m)
 }
 
 // Lengths returns the numbers of ids in Own and in Output.
 func (i *IDs) Lengths() (own, output int32) {
-	return i.own.tokens + int32(len(i.Own)/4), i.output.tokens + int32(len(i.Output)/4)
+	return i.ownRange.numTokens + int32(len(i.Own)/4), i.outputRange.numTokens + int32(len(i.Output)/4)
 }
 
 // Own fills dst with a prompt's own ids, those after the Keep tokens of its base, from a position on. They must exist.
-func (l *Loader) Own(dst []uint32, i *IDs, from int) { l.unpack(dst, i.Own, i.own, from) }
+func (l *Loader) Own(dst []uint32, i *IDs, from int) { l.unpack(dst, i.Own, i.ownRange, from) }
 
 // Output is like [Loader.Own] for the output.
-func (l *Loader) Output(dst []uint32, i *IDs, from int) { l.unpack(dst, i.Output, i.output, from) }
+func (l *Loader) Output(dst []uint32, i *IDs, from int) { l.unpack(dst, i.Output, i.outputRange, from) }
 
-// unpack fills dst with token ids from position from on. The ids are in the file at p, or, if p is empty, in the slice
+// unpack fills dst with token ids from position from on. The ids are in the file at inFile, or, if inFile is empty, in the slice
 // ids. Only the part of the base64 text that covers the wanted ids is read.
-func (l *Loader) unpack(dst []uint32, ids []byte, p packed, from int) {
+func (l *Loader) unpack(dst []uint32, ids []byte, inFile idRange, from int) {
 	if len(dst) == 0 {
 		return
 	}
-	if p.size > 0 {
-		const ids3, letters = 3, 16 // three ids take 16 letters of base64
-		first, end := from/ids3*letters, min((from+len(dst)+ids3-1)/ids3*letters, int(p.size))
-		text, _ := l.read(p.at+int64(first), int32(end-first))
+	if inFile.size > 0 {
+		const groupIDs, groupChars = 3, 16 // three ids take 16 letters of base64
+		start, end := from/groupIDs*groupChars, min((from+len(dst)+groupIDs-1)/groupIDs*groupChars, int(inFile.size))
+		text, _ := l.read(inFile.offset+int64(start), int32(end-start))
 		var err error
-		l.ids, err = base64.StdEncoding.AppendDecode(l.ids[:0], text)
+		l.idBuf, err = base64.StdEncoding.AppendDecode(l.idBuf[:0], text)
 		l.check(err)
-		ids, from = l.ids, from%ids3
+		ids, from = l.idBuf, from%groupIDs
 	}
 	if len(ids) < 4*(from+len(dst)) {
 		l.check(errChanged)

@@ -14,111 +14,111 @@ import (
 // their places in the file, so the memory of a journal's index grows only with the number of calls. A [Loader] reads
 // the rest.
 
-// span is a range of the journal's bytes. It is zero for an entry that exists only in memory.
-type span struct {
-	at   int64
-	size int32
+// byteRange is a range of the journal's bytes. It is zero for an entry that exists only in memory.
+type byteRange struct {
+	offset int64
+	size   int32
 }
 
-// packed locates token ids in the journal, in base64.
-type packed struct {
-	at           int64
-	size, tokens int32
+// idRange locates token ids in the journal, in base64.
+type idRange struct {
+	offset          int64
+	size, numTokens int32
 }
 
-// decoder parses lines. Its results may refer to the line, but not to its own buffer.
-type decoder struct{ rest []byte }
+// lineDecoder parses lines. Its results may refer to the line, but not to its own buffer.
+type lineDecoder struct{ strippedLine []byte }
 
-// masked is the shortest text that hides a secret.
-var masked = bytes.Repeat([]byte("*"), minSecretLen)
+// shortestMask is the shortest text that hides a secret.
+var shortestMask = bytes.Repeat([]byte("*"), minSecretLen)
 
-// wellFormed reports whether a line is valid JSON. A matching checksum (verified) normally vouches for that, unless a
+// isWellFormed reports whether a line is valid JSON. A matching checksum (verified) normally vouches for that, unless a
 // secret was masked, which may have broken the syntax. A line of an older journal has no checksum and one member. An
 // unverified line with two members has a checksum that does not match.
-func wellFormed(line []byte, verified bool) bool {
-	if verified && !bytes.Contains(line, masked) {
+func isWellFormed(line []byte, verified bool) bool {
+	if verified && !bytes.Contains(line, shortestMask) {
 		return bytes.HasSuffix(line, []byte(`"}`)) // the checksum does not cover its own end
 	}
 	return json.Unmarshal(line, new(Entry)) == nil && (verified || len(gjson.ParseBytes(line).Map()) == 1)
 }
 
 // decode parses a line, except for its bulk. ok is false unless the entry has exactly one member.
-func (d *decoder) decode(line []byte) (e Entry, b bulk, ok bool) {
-	d.rest = b.strip(d.rest[:0], located{text: line}, "")
-	if json.Unmarshal(validUTF8(d.rest), &e) != nil {
-		return e, b, false
+func (d *lineDecoder) decode(line []byte) (e Entry, bulk bulkMembers, ok bool) {
+	d.strippedLine = bulk.strip(d.strippedLine[:0], jsonSlice{text: line}, "")
+	if json.Unmarshal(toValidUTF8(d.strippedLine), &e) != nil {
+		return e, bulk, false
 	}
 	members := []bool{
 		e.Start != nil, e.Begin != nil, e.Call != nil, e.IDs != nil, e.Mark != nil,
 		e.Lost != nil, e.End != nil, e.Server != nil, e.Spare != nil, e.Waiting != nil,
 	}
-	n := 0
+	numSet := 0
 	for _, set := range members {
 		if set {
-			n++
+			numSet++
 		}
 	}
-	return e, b, n == 1
+	return e, bulk, numSet == 1
 }
 
-// validUTF8 replaces invalid UTF-8, which agents send and servers accept but traces forbid.
-func validUTF8(text []byte) []byte {
+// toValidUTF8 replaces invalid UTF-8, which agents send and servers accept but traces forbid.
+func toValidUTF8(text []byte) []byte {
 	if utf8.Valid(text) {
 		return text
 	}
 	return bytes.ToValidUTF8(text, []byte("\ufffd"))
 }
 
-// outline parses the line at an offset, and replaces what grows with a call's size by its place.
-func (d *decoder) outline(line []byte, at int64) (e Entry, ok bool) {
-	e, b, ok := d.decode(line)
+// decodeOutline parses the line at an offset, and replaces what grows with a call's size by its place.
+func (d *lineDecoder) decodeOutline(line []byte, offset int64) (e Entry, ok bool) {
+	e, bulk, ok := d.decode(line)
 	if !ok {
 		return e, false
 	}
-	here, ids := span{at, int32(len(line))}, e.IDs
+	lineRange, ids := byteRange{offset, int32(len(line))}, e.IDs
 	switch {
 	case e.Call != nil:
 		c := e.Call
-		ids, c.line = c.IDs, here
-		c.Talk.outline()
+		ids, c.lineRange = c.IDs, lineRange
+		c.Talk.dropText()
 		c.ChunkIDs = nil
 		c.hasPriority = gjson.GetBytes(c.Sampling, "priority").Type != gjson.Null
 		c.Sampling = nil
 		c.Metrics = nil
 		c.Other = nil
 		c.Error = ""
-		times := b.chunkMs.text // only the last is kept, which tells when all content had arrived
+		times := bulk.chunkMs.text // only the last is kept, which tells when all content had arrived
 		if last := bytes.Trim(times[bytes.LastIndexByte(times, ',')+1:], "[] "); len(last) > 0 {
 			c.ChunkMs = []float64{gjson.ParseBytes(last).Num}
 		}
 	case e.Spare != nil:
-		ids, e.Spare.line = e.Spare.IDs, here
-		e.Spare.Talk.outline()
+		ids, e.Spare.lineRange = e.Spare.IDs, lineRange
+		e.Spare.Talk.dropText()
 	case e.Mark != nil:
 		e.Mark.Args = nil
 		e.Mark.Result = nil
-		e.Mark.line = here
+		e.Mark.lineRange = lineRange
 	}
 	if ids != nil {
-		ids.own, ids.output = locate(b.own, at), locate(b.output, at)
+		ids.ownRange, ids.outputRange = locateIDs(bulk.promptIDs, offset), locateIDs(bulk.outputIDs, offset)
 	}
 	return e, true
 }
 
-// locate returns the place in the journal of a string of ids, whose line starts at lineAt.
-func locate(ids located, lineAt int64) packed {
+// locateIDs returns the place in the journal of a string of ids, whose line starts at lineOffset.
+func locateIDs(ids jsonSlice, lineOffset int64) idRange {
 	quoted := ids.text
 	if len(quoted) < 2 || quoted[0] != '"' {
-		return packed{}
+		return idRange{}
 	}
 	text := quoted[1 : len(quoted)-1]
 	size := base64.RawStdEncoding.DecodedLen(len(bytes.TrimRight(text, "=")))
-	return packed{at: lineAt + int64(ids.at+len(`"`)), size: int32(len(text)), tokens: int32(size / 4)}
+	return idRange{offset: lineOffset + int64(ids.offset+len(`"`)), size: int32(len(text)), numTokens: int32(size / 4)}
 }
 
-// outline drops a conversation's text. A system prompt or tool list becomes empty but not nil, which still shows that
+// dropText drops a conversation's text. A system prompt or tool list becomes empty but not nil, which still shows that
 // this line is the one that stores the text.
-func (t *Talk) outline() {
+func (t *Talk) dropText() {
 	if t == nil {
 		return
 	}

@@ -34,7 +34,7 @@ type Journal struct {
 
 // Open indexes the journal at path. progress, if set, receives the share that has been read. The
 // journal must be closed.
-func Open(path string, progress func(share float64)) (*Journal, error) {
+func Open(path string, progress func(fraction float64)) (*Journal, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, err
@@ -43,9 +43,9 @@ func Open(path string, progress func(share float64)) (*Journal, error) {
 	if err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
-	j, err := Read(f, func(at int64) {
+	j, err := Read(f, func(offset int64) {
 		if progress != nil {
-			progress(min(1, float64(at)/float64(info.Size())))
+			progress(min(1, float64(offset)/float64(info.Size())))
 		}
 	})
 	if err != nil {
@@ -65,101 +65,101 @@ func (j *Journal) Close() error {
 
 // Read indexes a journal. It skips and lists damaged lines, and rejects input that is not a journal.
 // reached receives the offset of each line.
-func Read(r io.ReaderAt, reached func(at int64)) (*Journal, error) {
+func Read(r io.ReaderAt, onLine func(offset int64)) (*Journal, error) {
 	sum := xxh3.New() // SHA-256 would take longer than all the rest
-	j := reader{Journal: &Journal{file: r}, calls: map[int64]*Call{}, ids: map[int64]bool{}}
+	builder := indexBuilder{Journal: &Journal{file: r}, callsBySeq: map[int64]*Call{}, hasIDsLine: map[int64]bool{}}
 	var err error
-	all := io.TeeReader(io.NewSectionReader(r, 0, math.MaxInt64), sum)
-	j.Damage, err = linelog.Scan(all, func(line []byte, at int64, verified bool) bool {
-		reached(at)
-		return j.take(line, at, verified)
+	input := io.TeeReader(io.NewSectionReader(r, 0, math.MaxInt64), sum)
+	builder.Damage, err = linelog.Scan(input, func(line []byte, offset int64, verified bool) bool {
+		onLine(offset)
+		return builder.indexLine(line, offset, verified)
 	})
 	switch {
 	case err != nil:
 		return nil, err
-	case j.Start.Schema == Schema && j.Start.Version != Version:
-		return nil, usererr.New("line 1: the journal has version %d, but this release reads version %d", j.Start.Version, Version).
+	case builder.Start.Schema == Schema && builder.Start.Version != Version:
+		return nil, usererr.New("line 1: the journal has version %d, but this release reads version %d", builder.Start.Version, Version).
 			Remedy("Finish it with the release of Reprise that recorded it.")
-	case j.Start.Schema != Schema && !j.verified:
+	case builder.Start.Schema != Schema && !builder.sawChecksum:
 		return nil, usererr.New("the file is not a recorder's journal, whose line 1 begins with {\"start\":{\"schema\":%q", Schema).
 			Remedy("Name the FILE.journal that reprise record left beside its --out FILE.")
 	}
-	j.link()
-	j.Digest = fmt.Sprintf("xxh128:%x", sum.Sum128().Bytes())
-	return j.Journal, nil
+	builder.linkHistories()
+	builder.Digest = fmt.Sprintf("xxh128:%x", sum.Sum128().Bytes())
+	return builder.Journal, nil
 }
 
-// reader holds the state of Read.
-type reader struct {
+// indexBuilder holds the state of Read.
+type indexBuilder struct {
 	*Journal
-	decoder
-	verified bool // some entry had a checksum
-	calls    map[int64]*Call
-	ids      map[int64]bool // calls that have a line of ids
+	lineDecoder
+	sawChecksum bool // some entry had a checksum
+	callsBySeq  map[int64]*Call
+	hasIDsLine  map[int64]bool // calls that have a line of ids
 }
 
-// take indexes the line at an offset, and reports whether it is intact. verified is set if its checksum matches.
-func (j *reader) take(line []byte, at int64, verified bool) bool {
-	if !wellFormed(line, verified) {
+// indexLine indexes the line at an offset, and reports whether it is intact. verified is set if its checksum matches.
+func (b *indexBuilder) indexLine(line []byte, offset int64, verified bool) bool {
+	if !isWellFormed(line, verified) {
 		return false
 	}
-	e, ok := j.outline(line, at)
+	e, ok := b.decodeOutline(line, offset)
 	if !ok {
 		return false
 	}
-	j.verified = j.verified || verified
+	b.sawChecksum = b.sawChecksum || verified
 	switch {
 	case e.Start != nil:
-		j.Start = *e.Start
+		b.Start = *e.Start
 	case e.Server != nil:
-		j.Server = e.Server
+		b.Server = e.Server
 	case e.Spare != nil:
-		j.restore(e.Spare)
+		b.restoreFromSpare(e.Spare)
 	case e.Lost == nil || e.Lost.Entries > 0: // every journal has a line for losses, even without any
-		j.add(e)
+		b.add(e)
 	}
 	return true
 }
 
-func (j *reader) add(e Entry) {
+func (b *indexBuilder) add(e Entry) {
 	if e.Call != nil {
-		j.calls[e.Call.Seq] = e.Call
+		b.callsBySeq[e.Call.Seq] = e.Call
 	} else if e.IDs != nil {
-		j.ids[e.IDs.Seq] = true
+		b.hasIDsLine[e.IDs.Seq] = true
 	}
-	j.Entries = append(j.Entries, e)
+	b.Entries = append(b.Entries, e)
 }
 
-// restore puts a spare, the backup of a call's ids and messages, in the place of the original line if that is missing.
-func (j *reader) restore(s *Spare) {
-	if j.calls[s.Of] == nil {
-		c := s.call()
-		if !j.ids[s.Of] {
+// restoreFromSpare puts a spare, the backup of a call's ids and messages, in the place of the original line if that is missing.
+func (b *indexBuilder) restoreFromSpare(s *Spare) {
+	if b.callsBySeq[s.Of] == nil {
+		c := s.damagedCall()
+		if !b.hasIDsLine[s.Of] {
 			c.IDs = s.IDs
 		}
-		j.add(Entry{Call: c})
+		b.add(Entry{Call: c})
 	}
-	if s.IDs != nil && s.IDs.Seq != 0 && !j.ids[s.Of] {
-		j.add(Entry{IDs: s.IDs})
+	if s.IDs != nil && s.IDs.Seq != 0 && !b.hasIDsLine[s.Of] {
+		b.add(Entry{IDs: s.IDs})
 	}
 }
 
-// link connects each conversation that was stored without its first messages (Cut) to the call that has them.
-func (j *reader) link() {
-	open := map[*Talk]bool{} // those being linked, to break cycles in a damaged journal
+// linkHistories connects each conversation that was stored without its first messages (Cut) to the call that has them.
+func (b *indexBuilder) linkHistories() {
+	inProgress := map[*Talk]bool{} // those being linked, to break cycles in a damaged journal
 	var link func(c *Call) *Talk
 	link = func(c *Call) *Talk {
-		if c == nil || c.Talk == nil || open[c.Talk] {
+		if c == nil || c.Talk == nil || inProgress[c.Talk] {
 			return nil
 		}
 		if t := c.Talk; t.Cut {
-			t.Cut, open[t] = false, true
-			t.link(link(j.calls[t.Base]))
-			delete(open, t)
+			t.Cut, inProgress[t] = false, true
+			t.linkToBase(link(b.callsBySeq[t.Base]))
+			delete(inProgress, t)
 		}
 		return c.Talk
 	}
-	for _, e := range j.Entries {
+	for _, e := range b.Entries {
 		link(e.Call)
 	}
 }

@@ -15,8 +15,8 @@ const (
 	maxSecrets = 256
 )
 
-// secrets are the texts to mask, the newest last.
-type secrets []secret
+// secretList are the texts to mask, the newest last.
+type secretList []secret
 
 // secret is a text and its JSON spellings. JSON can escape some characters in several ways, and
 // messages are stored as agents wrote them.
@@ -26,45 +26,45 @@ type secret struct {
 }
 
 // add remembers a secret. The oldest is forgotten if there are too many.
-func (s *secrets) add(text string) {
+func (s *secretList) add(text string) {
 	if len(text) < minSecretLen {
 		return
 	}
-	known := func(one secret) bool { return one.text == text }
-	if i := slices.IndexFunc(*s, known); i >= 0 {
-		one := (*s)[i]
-		*s = append(slices.Delete(*s, i, i+1), one)
+	hasText := func(sec secret) bool { return sec.text == text }
+	if i := slices.IndexFunc(*s, hasText); i >= 0 {
+		sec := (*s)[i]
+		*s = append(slices.Delete(*s, i, i+1), sec)
 		return
 	}
-	*s = append((*s)[max(0, len(*s)+1-maxSecrets):], secret{text, spellings(text)})
+	*s = append((*s)[max(0, len(*s)+1-maxSecrets):], secret{text, jsonSpellings(text)})
 }
 
-// spellings returns the common JSON encodings of text, without quotes.
-func spellings(text string) (all [][]byte) {
+// jsonSpellings returns the common JSON encodings of text, without quotes.
+func jsonSpellings(text string) (spellings [][]byte) {
 	var plain bytes.Buffer
 	e := json.NewEncoder(&plain)
 	e.SetEscapeHTML(false)
 	_ = e.Encode(text) // encoding a string cannot fail
-	as := strings.Trim(strings.TrimSpace(plain.String()), `"`)
+	encoded := strings.Trim(strings.TrimSpace(plain.String()), `"`)
 	for _, spelling := range []string{
-		as, strings.ReplaceAll(as, "/", `\/`), strings.NewReplacer("<", `\u003c`, ">", `\u003e`, "&", `\u0026`).Replace(as),
+		encoded, strings.ReplaceAll(encoded, "/", `\/`), strings.NewReplacer("<", `\u003c`, ">", `\u003e`, "&", `\u0026`).Replace(encoded),
 	} {
-		if b := []byte(spelling); !slices.ContainsFunc(all, func(one []byte) bool { return bytes.Equal(one, b) }) {
-			all = append(all, b)
+		if b := []byte(spelling); !slices.ContainsFunc(spellings, func(other []byte) bool { return bytes.Equal(other, b) }) {
+			spellings = append(spellings, b)
 		}
 	}
-	return all
+	return spellings
 }
 
-// hide overwrites secrets with asterisks. A numeric secret becomes ones instead, so that the line
+// mask overwrites secrets with asterisks. A numeric secret becomes ones instead, so that the line
 // stays valid JSON wherever it occurs.
-func (s secrets) hide(line []byte) {
-	for _, one := range s {
+func (s secretList) mask(line []byte) {
+	for _, sec := range s {
 		mask := byte('*')
-		if strings.Trim(one.text, "0123456789") == "" {
+		if strings.Trim(sec.text, "0123456789") == "" {
 			mask = '1'
 		}
-		for _, spelling := range one.spellings {
+		for _, spelling := range sec.spellings {
 			for rest := line; ; {
 				i := bytes.Index(rest, spelling)
 				if i < 0 {
@@ -79,33 +79,33 @@ func (s secrets) hide(line []byte) {
 	}
 }
 
-// in reports whether a secret occurs in JSON text.
-func (s secrets) in(text []byte) bool {
-	return slices.ContainsFunc(s, func(one secret) bool {
-		return slices.ContainsFunc(one.spellings, func(spelling []byte) bool { return bytes.Contains(text, spelling) })
+// occursIn reports whether a secret occurs in JSON text.
+func (s secretList) occursIn(text []byte) bool {
+	return slices.ContainsFunc(s, func(sec secret) bool {
+		return slices.ContainsFunc(sec.spellings, func(spelling []byte) bool { return bytes.Contains(text, spelling) })
 	})
 }
 
-// onTape reports whether a call's response contains a secret. A secret cannot be masked on the tape, the response's
+// occursOnTape reports whether a call's response contains a secret. A secret cannot be masked on the tape, the response's
 // copy in chunks, since it may span several chunks. The caller drops the tape instead.
-func (s secrets) onTape(c *Call) bool {
+func (s secretList) occursOnTape(c *Call) bool {
 	if len(s) == 0 || c == nil || c.Tape == nil {
 		return false
 	}
 	for _, piece := range c.Tape.All {
-		if s.in(piece) {
+		if s.occursIn(piece) {
 			return true
 		}
 	}
-	return c.Talk != nil && s.in(c.Talk.Reply)
+	return c.Talk != nil && s.occursIn(c.Talk.Reply)
 }
 
 // Mask hides texts in JSON, in place, as a journal does.
 func Mask(line []byte, texts []string) []byte {
-	var s secrets
+	var s secretList
 	for _, text := range texts {
 		s.add(text)
 	}
-	s.hide(line)
+	s.mask(line)
 	return line
 }

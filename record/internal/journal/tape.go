@@ -8,11 +8,11 @@ import (
 // Tape is a response as the server sent it: its body, or its stream events. Consecutive events are
 // similar, so each is stored as an edit of the previous one.
 type Tape struct {
-	Type   string  `json:"type"` // Content-Type
-	Pieces []Piece `json:"pieces"`
-	Retry  Retry   `json:"retry,omitzero"`
-	last   []byte
-	size   int
+	Type      string  `json:"type"` // Content-Type
+	Pieces    []Piece `json:"pieces"`
+	Retry     Retry   `json:"retry,omitzero"`
+	lastPiece []byte
+	sizeBytes int
 }
 
 // Retry is what the headers of an error told the client about another attempt.
@@ -37,34 +37,34 @@ func (t *Tape) Add(ms float64, piece []byte) {
 	// Find the prefix and the suffix that this piece shares with the last one, and cut both at whole characters.
 	head := 0
 	tail := 0
-	both := min(len(piece), len(t.last))
-	for head < both && piece[head] == t.last[head] {
+	maxShared := min(len(piece), len(t.lastPiece))
+	for head < maxShared && piece[head] == t.lastPiece[head] {
 		head++
 	}
 	for head < len(piece) && !utf8.RuneStart(piece[head]) {
 		head--
 	}
-	for head+tail < both && piece[len(piece)-1-tail] == t.last[len(t.last)-1-tail] {
+	for head+tail < maxShared && piece[len(piece)-1-tail] == t.lastPiece[len(t.lastPiece)-1-tail] {
 		tail++
 	}
 	for tail > 0 && !utf8.RuneStart(piece[len(piece)-tail]) {
 		tail--
 	}
-	const perPiece = 40 // bytes of a Piece
+	const pieceBytes = 40 // bytes of a Piece
 	t.Pieces = append(t.Pieces, Piece{ms, head, string(piece[head : len(piece)-tail]), tail})
-	t.last, t.size = append(t.last[:0], piece...), t.size+perPiece+len(piece)-head-tail
+	t.lastPiece, t.sizeBytes = append(t.lastPiece[:0], piece...), t.sizeBytes+pieceBytes+len(piece)-head-tail
 }
 
 // Size returns the memory that Add has used, in bytes.
-func (t *Tape) Size() int { return t.size }
+func (t *Tape) Size() int { return t.sizeBytes }
 
 // All yields the pieces with their times. A piece is valid until the next one.
 func (t *Tape) All(yield func(ms float64, piece []byte) bool) {
 	var last, next []byte
-	within := func(n int) int { return min(max(n, 0), len(last)) }
+	clamp := func(n int) int { return min(max(n, 0), len(last)) }
 	for _, p := range t.Pieces {
-		head := within(p.Head)
-		tailFrom := max(head, len(last)-within(p.Tail))
+		head := clamp(p.Head)
+		tailFrom := max(head, len(last)-clamp(p.Tail))
 		next = append(next[:0], last[:head]...)
 		next = append(next, p.Text...)
 		next = append(next, last[tailFrom:]...)

@@ -17,13 +17,13 @@ import (
 // Writer appends entries to a journal and keeps blobs in a second file. When the disk is full, it drops what does not
 // fit, and counts the losses in the journal's second line, whose space is reserved. It is safe for concurrent use.
 type Writer struct {
-	mu           sync.Mutex
-	lines, blobs *linelog.File
-	spare        []byte // last call's backup; written after the next call, away from the original
-	lost         Lost
-	lostAt       int64 // offset of the line that counts losses; -1 in a reopened journal
-	secrets      secrets
-	closed       bool
+	mu             sync.Mutex
+	lines, blobs   *linelog.File
+	pendingSpare   []byte // last call's backup; written after the next call, away from the original
+	lost           Lost
+	lostLineOffset int64 // offset of the line that counts losses; -1 in a reopened journal
+	secrets        secretList
+	closed         bool
 }
 
 // BlobPath returns the path of a journal's file for binary data.
@@ -40,7 +40,7 @@ func Create(path string, start *Start) (*Writer, error) {
 		return nil, errors.Join(err, lines.Close(), os.Remove(path))
 	}
 	w := newWriter(lines.Disk, blobs)
-	if err := w.begin(start); err != nil {
+	if err := w.writeHeader(start); err != nil {
 		return nil, errors.Join(err, w.Close(), os.Remove(path), os.Remove(BlobPath(path)))
 	}
 	return w, nil
@@ -59,26 +59,26 @@ func Reopen(path string, j *Journal) (*Writer, error) {
 	if err != nil {
 		return nil, errors.Join(err, blobs.Close())
 	}
-	return &Writer{lines: lines, blobs: &linelog.File{Disk: blobs}, lostAt: -1}, nil
+	return &Writer{lines: lines, blobs: &linelog.File{Disk: blobs}, lostLineOffset: -1}, nil
 }
 
 func newWriter(lines, blobs linelog.Disk) *Writer {
 	return &Writer{lines: &linelog.File{Disk: lines}, blobs: &linelog.File{Disk: blobs}}
 }
 
-// begin writes the first two lines.
-func (w *Writer) begin(start *Start) error {
+// writeHeader writes the first two lines.
+func (w *Writer) writeHeader(start *Start) error {
 	start.Schema, start.Version = Schema, Version
-	line, err := w.secrets.line(&Entry{Start: start})
+	line, err := w.secrets.encodeLine(&Entry{Start: start})
 	if err != nil {
 		return err
 	}
-	w.lostAt = int64(len(line))
-	return w.lines.Append(append(line, w.lost.line()...))
+	w.lostLineOffset = int64(len(line))
+	return w.lines.Append(append(line, w.lost.encodeLine()...))
 }
 
-// line encodes the loss counts as a fixed-length line.
-func (l Lost) line() []byte {
+// encodeLine encodes the loss counts as a fixed-length line.
+func (l Lost) encodeLine() []byte {
 	const width = 160
 	for {
 		if text, _ := json.Marshal(l); len(text) <= width { // numbers and a string cannot fail
@@ -101,29 +101,29 @@ func (w *Writer) Hide(texts ...string) {
 // Reveals reports whether JSON text holds one of the texts to hide.
 func (w *Writer) Reveals(text []byte) bool {
 	w.mu.Lock()
-	hidden := slices.Clone(w.secrets)
+	secrets := slices.Clone(w.secrets)
 	w.mu.Unlock()
-	return hidden.in(text)
+	return secrets.occursIn(text)
 }
 
 // Append writes an entry, as a whole or not at all, and reports whether it did.
 func (w *Writer) Append(e *Entry) bool {
-	line, spare, err := w.encode(e.cut())
+	line, spare, err := w.encode(e.withoutBaseMessages())
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.closed {
 		return false
 	}
 	if spare != nil {
-		line = append(line, w.spare...)
+		line = append(line, w.pendingSpare...)
 	}
 	if err == nil {
 		err = w.lines.Append(line)
 	}
 	if err != nil {
-		w.lose(e, err)
+		w.countLoss(e, err)
 	} else if spare != nil {
-		w.spare = spare
+		w.pendingSpare = spare
 	}
 	return err == nil
 }
@@ -132,42 +132,42 @@ func (w *Writer) Append(e *Entry) bool {
 // It encodes without the lock, so that a large entry does not block other calls.
 func (w *Writer) encode(e *Entry) (line, spare []byte, err error) {
 	w.mu.Lock()
-	hidden := slices.Clone(w.secrets)
+	secrets := slices.Clone(w.secrets)
 	w.mu.Unlock()
-	if hidden.onTape(e.Call) {
+	if secrets.occursOnTape(e.Call) {
 		e.Call.Tape = nil
 	}
-	line, err = hidden.line(e)
+	line, err = secrets.encodeLine(e)
 	if err != nil {
 		return nil, nil, err
 	}
 	if c := e.Call; c != nil && (c.IDs != nil || c.Talk != nil) {
-		spare, err = hidden.line(&Entry{Spare: &Spare{Of: c.Seq, IDs: c.IDs, Talk: c.Talk.request(), Experts: c.Experts}})
+		spare, err = secrets.encodeLine(&Entry{Spare: &Spare{Of: c.Seq, IDs: c.IDs, Talk: c.Talk.requestOnly(), Experts: c.Experts}})
 	} else if e.IDs != nil {
-		spare, err = hidden.line(&Entry{Spare: &Spare{Of: e.IDs.Seq, IDs: e.IDs}})
+		spare, err = secrets.encodeLine(&Entry{Spare: &Spare{Of: e.IDs.Seq, IDs: e.IDs}})
 	}
 	return line, spare, err
 }
 
-// line encodes an entry, masks its secrets and adds the checksum.
-func (s secrets) line(e *Entry) ([]byte, error) {
+// encodeLine encodes an entry, masks its secrets and adds the checksum.
+func (s secretList) encodeLine(e *Entry) ([]byte, error) {
 	var b bytes.Buffer
 	enc := json.NewEncoder(&b)
 	enc.SetEscapeHTML(false)
 	if err := enc.Encode(e); err != nil {
 		return nil, err
 	}
-	s.hide(b.Bytes())
+	s.mask(b.Bytes())
 	return linelog.Seal(b.Bytes()), nil
 }
 
-// lose counts an entry that could not be written.
-func (w *Writer) lose(e *Entry, why error) {
-	if inner, ok := errors.AsType[*fs.PathError](why); ok {
-		why = inner.Err
+// countLoss counts an entry that could not be written.
+func (w *Writer) countLoss(e *Entry, cause error) {
+	if inner, ok := errors.AsType[*fs.PathError](cause); ok {
+		cause = inner.Err
 	}
 	w.lost.Entries++
-	w.lost.Why, w.lost.Ended = why.Error(), w.lost.Ended || e.End != nil
+	w.lost.Why, w.lost.Ended = cause.Error(), w.lost.Ended || e.End != nil
 	if e.Call != nil {
 		w.lost.Calls++
 	}
@@ -176,10 +176,10 @@ func (w *Writer) lose(e *Entry, why error) {
 
 // writeLost updates the line that counts losses. A reopened journal keeps its recorder's counts.
 func (w *Writer) writeLost() error {
-	if w.lostAt < 0 {
+	if w.lostLineOffset < 0 {
 		return errors.New(w.lost.Why)
 	}
-	_, err := w.lines.WriteAt(w.lost.line(), w.lostAt)
+	_, err := w.lines.WriteAt(w.lost.encodeLine(), w.lostLineOffset)
 	return err
 }
 
@@ -193,7 +193,7 @@ func (w *Writer) Blob(b []byte) (offset int64, ok bool) {
 	offset = w.blobs.Size
 	err := w.blobs.Append(b)
 	if err != nil {
-		w.lose(&Entry{}, err)
+		w.countLoss(&Entry{}, err)
 	}
 	return offset, err == nil
 }

@@ -6,9 +6,9 @@ import (
 	"strings"
 )
 
-// aliases are other names for attributes of the GenAI conventions: those of older versions,
+// attributeAliases are other names for attributes of the GenAI conventions: those of older versions,
 // OpenLLMetry, Sentry, OpenInference (llm.*, tool.*), vLLM (gen_ai.latency.*, in seconds) and the Vercel AI SDK (ai.*).
-var aliases = map[string][]string{
+var attributeAliases = map[string][]string{
 	"gen_ai.usage.input_tokens":  {"gen_ai.usage.prompt_tokens", "llm.usage.prompt_tokens", "llm.token_count.prompt", "ai.usage.inputTokens", "ai.usage.promptTokens"},
 	"gen_ai.usage.output_tokens": {"gen_ai.usage.completion_tokens", "llm.usage.completion_tokens", "llm.token_count.completion", "ai.usage.outputTokens", "ai.usage.completionTokens"},
 	"gen_ai.usage.total_tokens":  {"llm.usage.total_tokens", "llm.token_count.total", "ai.usage.totalTokens"},
@@ -27,35 +27,35 @@ var aliases = map[string][]string{
 	"gen_ai.tool.call.result":             {"ai.toolCall.result"},
 }
 
-// operations maps the span kinds of other exporters, in lower case, to operation names.
-var operations = map[string]string{
+// operationByKind maps the span kinds of other exporters, in lower case, to operation names.
+var operationByKind = map[string]string{
 	"llm": "chat", "chat": "chat", "completion": "text_completion", "dogenerate": "chat", "dostream": "chat",
 	"tool": "execute_tool", "toolcall": "execute_tool", "agent": "invoke_agent",
 }
 
 // normalize copies aliased attributes to their GenAI convention names.
 func (s *Span) normalize() {
-	for name, others := range aliases {
-		s.setDefault(name, s.text(others...))
+	for name, aliases := range attributeAliases {
+		s.setDefault(name, s.stringAttr(aliases...))
 	}
-	kind := strings.ToLower(s.text("openinference.span.kind", "llm.request.type", "ai.operationId", "traceloop.span.kind"))
-	describesRequest := s.text("gen_ai.request.model", "gen_ai.latency.time_to_first_token", "gen_ai.latency.e2e") != ""
-	if kind == "" && describesRequest && s.text("gen_ai.usage.output_tokens") != "" {
+	kind := strings.ToLower(s.stringAttr("openinference.span.kind", "llm.request.type", "ai.operationId", "traceloop.span.kind"))
+	describesRequest := s.stringAttr("gen_ai.request.model", "gen_ai.latency.time_to_first_token", "gen_ai.latency.e2e") != ""
+	if kind == "" && describesRequest && s.stringAttr("gen_ai.usage.output_tokens") != "" {
 		kind = "llm" // conventions before 1.27 have no operation name, and vLLM's llm_request spans no model either
 	}
 	if kind == "llm" && s.onlyFillsTemplate() {
 		kind = ""
 	}
-	s.setDefault("gen_ai.operation.name", operations[kind[strings.LastIndexByte(kind, '.')+1:]])
-	if s.text("openinference.span.kind") != "" {
-		s.setDefault("gen_ai.conversation.id", s.text("session.id"))
+	s.setDefault("gen_ai.operation.name", operationByKind[kind[strings.LastIndexByte(kind, '.')+1:]])
+	if s.stringAttr("openinference.span.kind") != "" {
+		s.setDefault("gen_ai.conversation.id", s.stringAttr("session.id"))
 	}
 	if s.isTool() {
-		s.setDefault("gen_ai.tool.call.arguments", s.text("input.value", "traceloop.entity.input"))
-		s.setDefault("gen_ai.tool.call.result", s.text("output.value", "traceloop.entity.output"))
+		s.setDefault("gen_ai.tool.call.arguments", s.stringAttr("input.value", "traceloop.entity.input"))
+		s.setDefault("gen_ai.tool.call.result", s.stringAttr("output.value", "traceloop.entity.output"))
 	}
-	s.setDefault("gen_ai.input.messages", cmp.Or(s.flattened("llm.input_messages.%d.message."), s.flattened("gen_ai.prompt.%d.")))
-	s.setDefault("gen_ai.output.messages", cmp.Or(s.flattened("llm.output_messages.%d.message."), s.flattened("gen_ai.completion.%d.")))
+	s.setDefault("gen_ai.input.messages", cmp.Or(s.flattenedMessages("llm.input_messages.%d.message."), s.flattenedMessages("gen_ai.prompt.%d.")))
+	s.setDefault("gen_ai.output.messages", cmp.Or(s.flattenedMessages("llm.output_messages.%d.message."), s.flattenedMessages("gen_ai.completion.%d.")))
 }
 
 // onlyFillsTemplate reports whether a span has a prompt template, and says nothing else about a model's call.
@@ -75,35 +75,35 @@ func (s *Span) onlyFillsTemplate() bool {
 
 // setDefault sets an attribute that the span lacks.
 func (s *Span) setDefault(name, value string) {
-	if _, there := s.attributes.Get(name); !there && value != "" {
+	if _, exists := s.attributes.Get(name); !exists && value != "" {
 		s.attributes.PutStr(name, value)
 	}
 }
 
-// flattened reads messages that have one attribute per field, as OpenInference and OpenLLMetry
+// flattenedMessages reads messages that have one attribute per field, as OpenInference and OpenLLMetry
 // write them. It returns chat messages as JSON, or "".
-func (s *Span) flattened(pattern string) string {
-	var messages []object
+func (s *Span) flattenedMessages(pattern string) string {
+	var messages []jsonObject
 	for {
-		at := fmt.Sprintf(pattern, len(messages))
-		if s.text(at+"role", at+"content") == "" {
+		prefix := fmt.Sprintf(pattern, len(messages))
+		if s.stringAttr(prefix+"role", prefix+"content") == "" {
 			break
 		}
-		var calls []object
+		var calls []jsonObject
 		for {
-			call := fmt.Sprintf("%stool_calls.%d.", at, len(calls))
-			name := s.text(call+"tool_call.function.name", call+"name")
+			callPrefix := fmt.Sprintf("%stool_calls.%d.", prefix, len(calls))
+			name := s.stringAttr(callPrefix+"tool_call.function.name", callPrefix+"name")
 			if name == "" {
 				break
 			}
-			calls = append(calls, object{"id": s.text(call+"tool_call.id", call+"id"), "type": "function",
-				"function": object{"name": name, "arguments": s.text(call+"tool_call.function.arguments", call+"arguments")}})
+			calls = append(calls, jsonObject{"id": s.stringAttr(callPrefix+"tool_call.id", callPrefix+"id"), "type": "function",
+				"function": jsonObject{"name": name, "arguments": s.stringAttr(callPrefix+"tool_call.function.arguments", callPrefix+"arguments")}})
 		}
-		messages = append(messages, object{"role": s.text(at + "role"), "content": s.text(at+"content", at+"contents.0.message_content.text"),
-			"tool_call_id": s.text(at + "tool_call_id"), "tool_calls": calls})
+		messages = append(messages, jsonObject{"role": s.stringAttr(prefix + "role"), "content": s.stringAttr(prefix+"content", prefix+"contents.0.message_content.text"),
+			"tool_call_id": s.stringAttr(prefix + "tool_call_id"), "tool_calls": calls})
 	}
 	if messages == nil {
 		return ""
 	}
-	return text(messages)
+	return stringify(messages)
 }

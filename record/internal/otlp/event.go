@@ -11,18 +11,18 @@ import (
 	"go.opentelemetry.io/collector/pdata/plog"
 )
 
-// event is a span event, or a log record attached to a span.
-type event struct {
-	name   string
-	atNs   uint64
-	fields pcommon.Map
-	body   object // nil if there are only fields
+// spanEvent is a span event, or a log record attached to a span.
+type spanEvent struct {
+	name       string
+	timeNs     uint64
+	attributes pcommon.Map
+	body       jsonObject // nil if there are only fields
 }
 
-// eventOf converts a log record. Older records have their name in the event.name attribute.
-func eventOf(r plog.LogRecord) event {
-	e := event{name: r.EventName(), atNs: uint64(cmp.Or(r.Timestamp(), r.ObservedTimestamp())), fields: r.Attributes()}
-	if name, ok := e.fields.Get("event.name"); ok && e.name == "" {
+// eventFromLog converts a log record. Older records have their name in the spanEvent.name attribute.
+func eventFromLog(r plog.LogRecord) spanEvent {
+	e := spanEvent{name: r.EventName(), timeNs: uint64(cmp.Or(r.Timestamp(), r.ObservedTimestamp())), attributes: r.Attributes()}
+	if name, ok := e.attributes.Get("event.name"); ok && e.name == "" {
 		e.name = name.AsString()
 	}
 	switch r.Body().Type() {
@@ -37,96 +37,96 @@ func eventOf(r plog.LogRecord) event {
 // messages returns an event's chat messages and whether they are the response. Up to version 1.36
 // of the conventions, each message was a separate event. Still earlier versions had one event for
 // the prompt and one for the response.
-func (e *event) messages() (messages []object, answer bool) {
-	body := e.merged()
+func (e *spanEvent) messages() (messages []jsonObject, isResponse bool) {
+	body := e.mergedFields()
 	switch e.name {
 	case "gen_ai.content.prompt":
-		return chat(text(body["gen_ai.prompt"])), false
+		return parseMessageList(stringify(body["gen_ai.prompt"])), false
 	case "gen_ai.content.completion":
-		return first(chat(text(body["gen_ai.completion"]))), true
+		return firstOnly(parseMessageList(stringify(body["gen_ai.completion"]))), true
 	case "gen_ai.choice":
-		if index := gjson.Get(string(encode(body)), "index"); index.Int() != 0 {
+		if index := gjson.Get(string(encodeJSON(body)), "index"); index.Int() != 0 {
 			return nil, true // a trace keeps only the first choice
 		}
-		message := object{}
+		message := jsonObject{}
 		switch m := body["message"].(type) {
 		case map[string]any:
 			message = m
 		case string:
 			if json.Unmarshal([]byte(m), &message) != nil {
-				message = object{"content": m}
+				message = jsonObject{"content": m}
 			}
 		}
 		for _, field := range []string{"content", "tool_calls"} {
-			if _, there := message[field]; !there && body[field] != nil {
+			if _, exists := message[field]; !exists && body[field] != nil {
 				message[field] = body[field]
 			}
 		}
-		return []object{plainMessage(message, "assistant")}, true
+		return []jsonObject{normalizeMessage(message, "assistant")}, true
 	}
 	role, ok := strings.CutSuffix(strings.TrimPrefix(e.name, "gen_ai."), ".message")
 	switch {
 	case !ok:
 		return nil, false
 	case role == "system", role == "user", role == "assistant", role == "tool":
-		return []object{plainMessage(body, role)}, false
+		return []jsonObject{normalizeMessage(body, role)}, false
 	}
 	return nil, false
 }
 
-// finish returns an event's finish reason, or "".
-func (e *event) finish() string {
+// finishReason returns an event's finish reason, or "".
+func (e *spanEvent) finishReason() string {
 	if e.name != "gen_ai.choice" {
 		return ""
 	}
-	return text(e.merged()["finish_reason"])
+	return stringify(e.mergedFields()["finish_reason"])
 }
 
-// merged combines an event's attributes and body. Some instrumentations put everything into one
+// mergedFields combines an event's attributes and body. Some instrumentations put everything into one
 // attribute as JSON.
-func (e *event) merged() object {
-	all := object{}
-	for name, v := range e.fields.All() {
-		all[name] = v.AsRaw()
+func (e *spanEvent) mergedFields() jsonObject {
+	fields := jsonObject{}
+	for name, v := range e.attributes.All() {
+		fields[name] = v.AsRaw()
 	}
-	if inside := text(all["gen_ai.event.content"]); inside != "" {
-		_ = json.Unmarshal([]byte(inside), &all) // other text is not a message
+	if embedded := stringify(fields["gen_ai.event.content"]); embedded != "" {
+		_ = json.Unmarshal([]byte(embedded), &fields) // other text is not a message
 	}
-	maps.Copy(all, e.body)
-	return all
+	maps.Copy(fields, e.body)
+	return fields
 }
 
-// chat parses a JSON list of messages.
-func chat(list string) (messages []object) {
+// parseMessageList parses a JSON list of messages.
+func parseMessageList(list string) (messages []jsonObject) {
 	if json.Unmarshal([]byte(list), &messages) != nil {
 		return nil
 	}
 	for i, m := range messages {
-		messages[i] = plainMessage(m, "user")
+		messages[i] = normalizeMessage(m, "user")
 	}
 	return messages
 }
 
-func first(list []object) []object { return list[:min(1, len(list))] }
+func firstOnly(list []jsonObject) []jsonObject { return list[:min(1, len(list))] }
 
-// plainMessage reduces m to the fields of a chat message. It accepts tool calls encoded as a JSON
+// normalizeMessage reduces m to the fields of a chat message. It accepts tool calls encoded as a JSON
 // string and arguments given as objects.
-func plainMessage(m object, role string) object {
-	out := object{"role": cmp.Or(text(m["role"]), role)}
+func normalizeMessage(m jsonObject, role string) jsonObject {
+	out := jsonObject{"role": cmp.Or(stringify(m["role"]), role)}
 	if content, ok := m["content"]; ok {
 		out["content"] = content
 	}
-	if id := cmp.Or(text(m["tool_call_id"]), text(m["id"])); id != "" && out["role"] == "tool" {
+	if id := cmp.Or(stringify(m["tool_call_id"]), stringify(m["id"])); id != "" && out["role"] == "tool" {
 		out["tool_call_id"] = id
 	}
 	calls, ok := m["tool_calls"].([]any)
 	if !ok {
-		_ = json.Unmarshal([]byte(text(m["tool_calls"])), &calls) // else there are none
+		_ = json.Unmarshal([]byte(stringify(m["tool_calls"])), &calls) // else there are none
 	}
 	for _, call := range calls {
 		if c, ok := call.(map[string]any); ok {
 			if f, ok := c["function"].(map[string]any); ok && f["arguments"] != nil {
-				f["arguments"] = text(f["arguments"])
+				f["arguments"] = stringify(f["arguments"])
 			}
 		}
 	}
@@ -136,8 +136,8 @@ func plainMessage(m object, role string) object {
 	return out
 }
 
-// text returns a string unchanged, "" for nil, and any other value as JSON.
-func text(v any) string {
+// stringify returns a string unchanged, "" for nil, and any other value as JSON.
+func stringify(v any) string {
 	switch v := v.(type) {
 	case nil:
 		return ""

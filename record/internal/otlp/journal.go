@@ -12,164 +12,164 @@ import (
 	"github.com/reprise-sim/reprise/record/internal/wire"
 )
 
-// salt can be constant: digests are only compared within one journal, which is never saved.
-const salt = 0
+// digestSalt can be constant: digests are only compared within one journal, which is never saved.
+const digestSalt = 0
 
 // Journal converts spans to a recorder's journal, without text if redacted. Times count from the
 // first inference, tool run or agent. The last entry counts unrelated spans.
 func Journal(t *Telemetry, redacted bool) *journal.Journal {
 	t.attachLogs()
-	all := t.Spans
-	mine, others := sorted(all)
+	allSpans := t.Spans
+	spans, numUnrelated := sortedGenAISpans(allSpans)
 	j := &journal.Journal{Start: journal.Start{Schema: journal.Schema, Version: journal.Version, Redacted: redacted}}
-	if len(mine) == 0 {
-		j.Entries = []journal.Entry{{End: &journal.End{Unrecorded: others}}}
+	if len(spans) == 0 {
+		j.Entries = []journal.Entry{{End: &journal.End{Unrecorded: numUnrelated}}}
 		return j
 	}
-	w := writer{forest: newForest(all), originNs: mine[0].StartNs, redacted: redacted, journal: j,
-		askedBy: map[string]string{}, talks: chathistory.New(redacted), begun: map[string]bool{}, inside: map[*Span]bool{}}
+	builder := journalBuilder{spanForest: newSpanForest(allSpans), originNs: spans[0].StartNs, redacted: redacted, journal: j,
+		responseByToolCall: map[string]string{}, histories: chathistory.New(redacted), spawnedSessions: map[string]bool{}, subagentTools: map[*Span]bool{}}
 	j.FromSpans = true
-	j.Start.Started = time.Unix(0, int64(min(w.originNs, math.MaxInt64))).UTC().Format(time.RFC3339Nano)
-	endMs := w.ms(mine[len(mine)-1].EndNs)
-	mine, j.Notes = w.repair(mine)
-	j.BareTraces = w.bareTraces(mine)
-	for _, s := range mine {
+	j.Start.Started = time.Unix(0, int64(min(builder.originNs, math.MaxInt64))).UTC().Format(time.RFC3339Nano)
+	endMs := builder.relativeMs(spans[len(spans)-1].EndNs)
+	spans, j.Notes = builder.repair(spans)
+	j.BareTraces = builder.bareTraces(spans)
+	for _, s := range spans {
 		if s.isCall() {
-			if agent := w.agentAbove(s, true); agent != nil {
-				w.markSubagents(agent)
+			if agent := builder.enclosingAgent(s, true); agent != nil {
+				builder.markSubagents(agent)
 			}
 		}
 	}
-	for _, s := range mine {
+	for _, s := range spans {
 		switch {
 		case s.isCall():
-			w.call(s)
-		case s.isTool() && !w.inside[s]:
-			w.tool(s)
+			builder.addCall(s)
+		case s.isTool() && !builder.subagentTools[s]:
+			builder.addToolRun(s)
 		}
 	}
-	j.Entries = append(j.Entries, journal.Entry{End: &journal.End{Ms: endMs, Unrecorded: others}})
+	j.Entries = append(j.Entries, journal.Entry{End: &journal.End{Ms: endMs, Unrecorded: numUnrelated}})
 	return j
 }
 
-// sorted returns the inference, tool and agent spans by start time, and the number of other spans.
-func sorted(all []Span) (mine []*Span, others int) {
+// sortedGenAISpans returns the inference, tool and agent spans by start time, and the number of other spans.
+func sortedGenAISpans(allSpans []Span) (spans []*Span, numUnrelated int) {
 	seen := map[string]*Span{}
-	for i := range all {
-		s := &all[i]
+	for i := range allSpans {
+		s := &allSpans[i]
 		switch key := s.Trace + s.ID; {
 		case !s.isCall() && !s.isTool() && !s.isAgent():
-			others++
+			numUnrelated++
 		case seen[key] != nil: // exporters write a span twice on a retry, or at its start and its end
-			seen[key].adopt(s)
+			seen[key].fillFrom(s)
 		default:
 			seen[key] = s
-			mine = append(mine, s)
+			spans = append(spans, s)
 		}
 	}
-	slices.SortStableFunc(mine, func(a, b *Span) int {
+	slices.SortStableFunc(spans, func(a, b *Span) int {
 		return cmp.Or(cmp.Compare(a.StartNs, b.StartNs), cmp.Compare(b.EndNs, a.EndNs))
 	})
-	return mine, others
+	return spans, numUnrelated
 }
 
-// writer holds the state of Journal.
-type writer struct {
-	forest
-	journal  *journal.Journal
-	originNs uint64
-	redacted bool
-	seq      int64
-	askedBy  map[string]string // tool call id → the call that requested it
-	talks    *chathistory.HistoryIndex
-	begun    map[string]bool // sessions of sub-agents
-	inside   map[*Span]bool  // tool runs in which models are called
+// journalBuilder holds the state of Journal.
+type journalBuilder struct {
+	spanForest
+	journal            *journal.Journal
+	originNs           uint64
+	redacted           bool
+	seq                int64
+	responseByToolCall map[string]string // tool call id → the call that requested it
+	histories          *chathistory.HistoryIndex
+	spawnedSessions    map[string]bool // sessions of sub-agents
+	subagentTools      map[*Span]bool  // tool runs in which models are called
 
 	cacheSalts tasks.SaltAliases
 }
 
-// ms converts a Unix time in ns to ms since the start.
-func (w *writer) ms(ns uint64) float64 {
-	return float64(ns-min(ns, w.originNs)) / 1e6
+// relativeMs converts a Unix time in ns to ms since the start.
+func (b *journalBuilder) relativeMs(ns uint64) float64 {
+	return float64(ns-min(ns, b.originNs)) / 1e6
 }
 
 // markSubagents notes the tool runs among a span and its ancestors. A model is called inside them, so they are
 // sub-agents and are not written as tool runs.
-func (w *writer) markSubagents(s *Span) {
-	for depth := len(w.forest); s != nil && depth > 0; depth-- {
+func (b *journalBuilder) markSubagents(s *Span) {
+	for stepsLeft := len(b.spanForest); s != nil && stepsLeft > 0; stepsLeft-- {
 		if s.isTool() {
-			w.inside[s] = true
+			b.subagentTools[s] = true
 		}
-		s = w.agentAbove(s, true)
+		s = b.enclosingAgent(s, true)
 	}
 }
 
-// spawn writes the mark that begins a sub-agent's session, once for each session.
-func (w *writer) spawn(p place) {
-	if p.sub == nil || w.begun[p.session] {
+// addSpawn writes the mark that begins a sub-agent's session, once for each session.
+func (b *journalBuilder) addSpawn(identity spanIdentity) {
+	if identity.subagent == nil || b.spawnedSessions[identity.session] {
 		return
 	}
-	w.begun[p.session] = true
-	w.add(journal.Entry{Mark: &journal.Mark{Kind: journal.Spawn, Ms: w.ms(p.sub.StartNs), Session: p.session, Parent: p.parent}})
+	b.spawnedSessions[identity.session] = true
+	b.add(journal.Entry{Mark: &journal.Mark{Kind: journal.Spawn, Ms: b.relativeMs(identity.subagent.StartNs), Session: identity.session, Parent: identity.parentSession}})
 }
 
-func (w *writer) add(e journal.Entry) { w.journal.Entries = append(w.journal.Entries, e) }
+func (b *journalBuilder) add(e journal.Entry) { b.journal.Entries = append(b.journal.Entries, e) }
 
-// call writes an inference.
-func (w *writer) call(s *Span) {
-	p := w.place(s)
-	w.spawn(p)
-	w.seq++
-	q, a := s.request(salt), s.reply(w.ms(s.EndNs))
-	c := &journal.Call{
-		Seq: w.seq, API: string(wire.Chat), Model: cmp.Or(q.Model, a.Model), Stream: q.Stream,
-		Who:     journal.Who{Task: p.task, Session: p.session, Parent: p.parent, From: p.from},
-		StartMs: w.ms(s.StartNs), EndMs: w.ms(s.EndNs), Outcome: journal.Done, Response: cmp.Or(a.ID, s.ID), Finish: a.Finish,
-		Input: a.PromptTokens, Output: a.OutputTokens, Cached: a.Cached,
-		Sampling: q.Sampling, Corrected: a.Corrected, EndUnknown: s.endless,
+// addCall writes an inference.
+func (b *journalBuilder) addCall(s *Span) {
+	identity := b.identify(s)
+	b.addSpawn(identity)
+	b.seq++
+	request, reply := s.request(digestSalt), s.reply(b.relativeMs(s.EndNs))
+	call := &journal.Call{
+		Seq: b.seq, API: string(wire.Chat), Model: cmp.Or(request.Model, reply.Model), Stream: request.Stream,
+		Who:     journal.Who{Task: identity.task, Session: identity.session, Parent: identity.parentSession, From: identity.sourceAttribute},
+		StartMs: b.relativeMs(s.StartNs), EndMs: b.relativeMs(s.EndNs), Outcome: journal.Done, Response: cmp.Or(reply.ID, s.ID), Finish: reply.Finish,
+		Input: reply.PromptTokens, Output: reply.OutputTokens, Cached: reply.Cached,
+		Sampling: request.Sampling, Corrected: reply.Corrected, EndUnknown: s.endUnknown,
 	}
-	c.Images = int32(len(q.Images))
-	if q.Choices != 1 {
-		c.Choices = q.Choices
+	call.Images = int32(len(request.Images))
+	if request.Choices != 1 {
+		call.Choices = request.Choices
 	}
-	if first := s.number("gen_ai.response.time_to_first_chunk"); first >= 0 {
-		ms := min(c.StartMs+float64(first*1000), c.EndMs)
-		c.FirstMs = &ms
+	if ttftSeconds := s.numberAttr("gen_ai.response.time_to_first_chunk"); ttftSeconds >= 0 {
+		ms := min(call.StartMs+float64(ttftSeconds*1000), call.EndMs)
+		call.FirstMs = &ms
 	}
-	if a.Failure != "" && a.Finish != journal.Cancelled { // in a span, it is the client that cancels
-		c.Outcome = journal.Failed
-		c.Reason = a.Failure
+	if reply.Failure != "" && reply.Finish != journal.Cancelled { // in a span, it is the client that cancels
+		call.Outcome = journal.Failed
+		call.Reason = reply.Failure
 	}
-	if why := s.text("error.type"); s.Failed || why != "" {
-		c.Outcome, c.Reason = journal.Failed, cmp.Or(why, "status")
+	if errorType := s.stringAttr("error.type"); s.Failed || errorType != "" {
+		call.Outcome, call.Reason = journal.Failed, cmp.Or(errorType, "status")
 	}
-	if w.redacted {
-		c.Sampling = wire.RedactSampling(q.Sampling, &w.cacheSalts)
+	if b.redacted {
+		call.Sampling = wire.RedactSampling(request.Sampling, &b.cacheSalts)
 	}
-	c.Talk = w.talks.Entry(q, a)
-	if c.Talk != nil {
-		c.Body = q.Digest
-		w.talks.Learn(w.seq, c.Talk, a)
+	call.Talk = b.histories.Entry(request, reply)
+	if call.Talk != nil {
+		call.Body = request.Digest
+		b.histories.Learn(b.seq, call.Talk, reply)
 	}
-	for _, tool := range a.Tools {
-		w.askedBy[p.task+"\n"+tool.ID] = c.Response
+	for _, tool := range reply.Tools {
+		b.responseByToolCall[identity.task+"\n"+tool.ID] = call.Response
 	}
-	w.add(journal.Entry{Call: c})
+	b.add(journal.Entry{Call: call})
 }
 
-// tool writes a tool run as the marks of its start and its end.
-func (w *writer) tool(s *Span) {
-	p := w.place(s)
-	w.spawn(p)
-	id := cmp.Or(s.text("gen_ai.tool.call.id"), s.ID)
-	start := &journal.Mark{Kind: journal.ToolStart, Ms: w.ms(s.StartNs), Tool: id, Name: s.text("gen_ai.tool.name"), Task: p.task, Session: p.session}
-	if call := w.askedBy[p.task+"\n"+id]; call != "" {
-		start.After = []string{call}
+// addToolRun writes a tool run as the marks of its start and its end.
+func (b *journalBuilder) addToolRun(s *Span) {
+	identity := b.identify(s)
+	b.addSpawn(identity)
+	id := cmp.Or(s.stringAttr("gen_ai.tool.call.id"), s.ID)
+	start := &journal.Mark{Kind: journal.ToolStart, Ms: b.relativeMs(s.StartNs), Tool: id, Name: s.stringAttr("gen_ai.tool.name"), Task: identity.task, Session: identity.session}
+	if responseID := b.responseByToolCall[identity.task+"\n"+id]; responseID != "" {
+		start.After = []string{responseID}
 	}
-	end := &journal.Mark{Kind: journal.ToolEnd, Ms: w.ms(s.EndNs), Tool: id}
-	if !w.redacted {
-		start.Args, end.Result = chathistory.JSON(s.text("gen_ai.tool.call.arguments")), chathistory.JSON(s.text("gen_ai.tool.call.result"))
+	end := &journal.Mark{Kind: journal.ToolEnd, Ms: b.relativeMs(s.EndNs), Tool: id}
+	if !b.redacted {
+		start.Args, end.Result = chathistory.JSON(s.stringAttr("gen_ai.tool.call.arguments")), chathistory.JSON(s.stringAttr("gen_ai.tool.call.result"))
 	}
-	w.add(journal.Entry{Mark: start})
-	w.add(journal.Entry{Mark: end})
+	b.add(journal.Entry{Mark: start})
+	b.add(journal.Entry{Mark: end})
 }

@@ -13,9 +13,9 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
-// looseSpan is a span in inference-perf's format: ids are arbitrary strings, times are dates, and
+// inferencePerfSpan is a span in inference-perf's format: ids are arbitrary strings, times are dates, and
 // attributes are a plain object.
-type looseSpan struct {
+type inferencePerfSpan struct {
 	Trace      string         `json:"trace_id"`
 	ID         string         `json:"span_id"`
 	Parent     string         `json:"parent_span_id"`
@@ -27,20 +27,20 @@ type looseSpan struct {
 	} `json:"status"`
 }
 
-// readLoose parses a JSON list of looseSpans.
-func (t *Telemetry) readLoose(list []byte) error {
+// readInferencePerf parses a JSON list of looseSpans.
+func (t *Telemetry) readInferencePerf(list []byte) error {
 	decoder := json.NewDecoder(bytes.NewReader(list))
 	decoder.UseNumber()
-	var all []looseSpan
-	if err := decoder.Decode(&all); err != nil {
+	var spans []inferencePerfSpan
+	if err := decoder.Decode(&spans); err != nil {
 		if typeErr, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
 			err = usererr.New("%s is a JSON %s", cmp.Or(typeErr.Field, "a value"), typeErr.Value).Wrap(err)
 		}
 		return usererr.New("spans cannot be read: %w", err).
 			Remedy("Write a list of objects with trace_id, span_id, start_time, end_time and attributes.")
 	}
-	for i := range all {
-		span, err := all[i].span()
+	for i := range spans {
+		span, err := spans[i].toSpan()
 		if err != nil {
 			return fmt.Errorf("spans[%d]: %w", i, err)
 		}
@@ -49,21 +49,21 @@ func (t *Telemetry) readLoose(list []byte) error {
 	return nil
 }
 
-func (l *looseSpan) span() (Span, error) {
-	s := Span{Trace: l.Trace, ID: l.ID, Parent: l.Parent, attributes: pcommon.NewMap()}
-	s.Failed = string(l.Status.Code) == "2" || string(l.Status.Code) == `"ERROR"` || string(l.Status.Code) == `"STATUS_CODE_ERROR"`
+func (p *inferencePerfSpan) toSpan() (Span, error) {
+	s := Span{Trace: p.Trace, ID: p.ID, Parent: p.Parent, attributes: pcommon.NewMap()}
+	s.Failed = string(p.Status.Code) == "2" || string(p.Status.Code) == `"ERROR"` || string(p.Status.Code) == `"STATUS_CODE_ERROR"`
 	var err error
-	s.StartNs, err = dateNs("start_time", l.Start)
+	s.StartNs, err = parseDateNs("start_time", p.Start)
 	if err != nil {
 		return s, err
 	}
-	s.EndNs, err = dateNs("end_time", l.End)
-	if err != nil && l.End != "" {
+	s.EndNs, err = parseDateNs("end_time", p.End)
+	if err != nil && p.End != "" {
 		return s, err
 	}
-	s.endless = s.EndNs < s.StartNs // the end is missing or invalid
+	s.endUnknown = s.EndNs < s.StartNs // the end is missing or invalid
 	s.EndNs = max(s.EndNs, s.StartNs)
-	for name, v := range l.Attributes {
+	for name, v := range p.Attributes {
 		if err := s.attributes.PutEmpty(name).FromRaw(convertNumbers(v)); err != nil {
 			return s, fmt.Errorf("attributes.%s: %w", name, err)
 		}
@@ -71,11 +71,11 @@ func (l *looseSpan) span() (Span, error) {
 	return s, nil
 }
 
-// dateNs converts an ISO 8601 date to Unix ns. The default time zone is UTC.
-func dateNs(field, date string) (uint64, error) {
+// parseDateNs converts an ISO 8601 date to Unix ns. The default time zone is UTC.
+func parseDateNs(field, date string) (uint64, error) {
 	for _, layout := range []string{time.RFC3339Nano, "2006-01-02T15:04:05.999999999", "2006-01-02 15:04:05.999999999", "2006-01-02 15:04:05.999999999Z07:00"} {
-		if at, err := time.Parse(layout, date); err == nil && at.Year() >= 1970 && at.Year() < 2262 {
-			return uint64(at.UnixNano()), nil
+		if parsed, err := time.Parse(layout, date); err == nil && parsed.Year() >= 1970 && parsed.Year() < 2262 {
+			return uint64(parsed.UnixNano()), nil
 		}
 	}
 	return 0, usererr.Invalid(field, date, "a date such as 2026-02-25T10:00:00.5Z")

@@ -236,8 +236,8 @@ func TestLogRecordsAreRecognised(t *testing.T) {
 	}
 	for _, text := range [][]byte{inProto, framed(zstandard(inProto))} {
 		var all Telemetry
-		if err := all.Read(bytes.NewReader(text)); err != nil || len(all.logs) != 1 || len(all.Spans) != 0 {
-			t.Errorf("%d spans and records of %d, %v, want records of 1", len(all.Spans), len(all.logs), err)
+		if err := all.Read(bytes.NewReader(text)); err != nil || len(all.logsBySpan) != 1 || len(all.Spans) != 0 {
+			t.Errorf("%d spans and records of %d, %v, want records of 1", len(all.Spans), len(all.logsBySpan), err)
 		}
 	}
 }

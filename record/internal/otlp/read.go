@@ -21,8 +21,8 @@ import (
 
 // Telemetry holds spans and their log records.
 type Telemetry struct {
-	Spans []Span
-	logs  map[string][]event
+	Spans      []Span
+	logsBySpan map[string][]spanEvent
 }
 
 // Read adds an OTLP file, detecting its encoding: one or more JSON values (such as JSON Lines), one
@@ -72,13 +72,13 @@ func looksLikeJSON(text []byte) bool {
 func (t *Telemetry) readJSON(text []byte) error {
 	decoder := json.NewDecoder(bytes.NewReader(bytes.TrimPrefix(text, []byte("\xef\xbb\xbf"))))
 	for n := 1; ; n++ {
-		var one json.RawMessage
-		if err := decoder.Decode(&one); err == io.EOF {
+		var value json.RawMessage
+		if err := decoder.Decode(&value); err == io.EOF {
 			return nil
 		} else if err != nil {
 			return usererr.New("JSON value %d, after byte %d, cannot be read, because %w", n, decoder.InputOffset(), jsonfield.Explain(err))
 		}
-		if err := t.readValue(one); err != nil {
+		if err := t.readValue(value); err != nil {
 			return fmt.Errorf("JSON value %d: %w", n, err)
 		}
 	}
@@ -86,30 +86,30 @@ func (t *Telemetry) readJSON(text []byte) error {
 
 // readValue reads one JSON value.
 func (t *Telemetry) readValue(text []byte) error {
-	var is struct {
+	var members struct {
 		Logs  json.RawMessage `json:"resourceLogs"`
 		Spans json.RawMessage `json:"spans"`
 	}
-	_ = json.Unmarshal(text, &is) // the default case rejects non-objects
+	_ = json.Unmarshal(text, &members) // the default case rejects non-objects
 	switch {
-	case is.Logs != nil:
+	case members.Logs != nil:
 		logs, err := (&plog.JSONUnmarshaler{}).UnmarshalLogs(text)
 		if err != nil {
-			return malformedValue("resourceLogs", err)
+			return malformedValueError("resourceLogs", err)
 		}
 		t.addLogs(logs)
 	case gjson.GetBytes(text, "data.0.spans").Exists(), gjson.GetBytes(text, "spans.0.operationName").Exists():
-		return notOTLP("the spans are Jaeger JSON, not OTLP")
+		return notOTLPError("the spans are Jaeger JSON, not OTLP")
 	case gjson.GetBytes(text, "context.span_id").Exists(), gjson.GetBytes(text, "SpanContext").Exists():
-		return notOTLP("the spans are console JSON, not OTLP")
-	case is.Spans != nil:
-		return t.readLoose(is.Spans)
+		return notOTLPError("the spans are console JSON, not OTLP")
+	case members.Spans != nil:
+		return t.readInferencePerf(members.Spans)
 	default:
 		spans, err := (&ptrace.JSONUnmarshaler{}).UnmarshalTraces(text)
 		if err != nil {
-			return malformedValue("resourceSpans", err)
+			return malformedValueError("resourceSpans", err)
 		}
-		t.add(spans)
+		t.addSpans(spans)
 	}
 	return nil
 }
@@ -118,17 +118,17 @@ func (t *Telemetry) readValue(text []byte) error {
 // context" may hold a prompt.
 var excerptInError = regexp.MustCompile(`(?s)byte of \.\.\.\|(.*?)\|\.\.\., bigger context`)
 
-// malformedValue words the error of the OTLP decoder for a JSON value with the given key.
-func malformedValue(key string, err error) error {
+// malformedValueError words the error of the OTLP decoder for a JSON value with the given key.
+func malformedValueError(key string, err error) error {
 	detail := err.Error()
 	if match := excerptInError.FindStringSubmatch(detail); match != nil {
 		detail = "the fault is near " + strings.Join(strings.Fields(match[1]), " ")
 	}
-	return notOTLP("the value is not OTLP of the form {%q:[…]} (%s)", key, detail).Wrap(err)
+	return notOTLPError("the value is not OTLP of the form {%q:[…]} (%s)", key, detail).Wrap(err)
 }
 
-// notOTLP is the error for telemetry in another format.
-func notOTLP(format string, args ...any) *usererr.Error {
+// notOTLPError is the error for telemetry in another format.
+func notOTLPError(format string, args ...any) *usererr.Error {
 	return usererr.New(format, args...).Remedy("Use the output of an OTLP file exporter, such as the OpenTelemetry Collector's.")
 }
 
@@ -156,18 +156,18 @@ func (t *Telemetry) readFramed(text []byte) error {
 func (t *Telemetry) readProto(text []byte) error {
 	spans, err := (&ptrace.ProtoUnmarshaler{}).UnmarshalTraces(text)
 	if err == nil {
-		t.add(spans)
+		t.addSpans(spans)
 		return nil
 	}
-	logs, noLogs := (&plog.ProtoUnmarshaler{}).UnmarshalLogs(text)
-	if noLogs != nil {
-		return notOTLP("the content is neither OTLP/JSON nor protobuf").Wrap(err)
+	logs, logsErr := (&plog.ProtoUnmarshaler{}).UnmarshalLogs(text)
+	if logsErr != nil {
+		return notOTLPError("the content is neither OTLP/JSON nor protobuf").Wrap(err)
 	}
 	t.addLogs(logs)
 	return nil
 }
 
-func (t *Telemetry) add(traces ptrace.Traces) {
+func (t *Telemetry) addSpans(traces ptrace.Traces) {
 	for _, resource := range traces.ResourceSpans().All() {
 		for _, scope := range resource.ScopeSpans().All() {
 			for _, span := range scope.Spans().All() {
@@ -190,11 +190,11 @@ func (t *Telemetry) addLogs(logs plog.Logs) {
 				if record.SpanID().IsEmpty() {
 					continue
 				}
-				if t.logs == nil {
-					t.logs = map[string][]event{}
+				if t.logsBySpan == nil {
+					t.logsBySpan = map[string][]spanEvent{}
 				}
-				about := record.TraceID().String() + record.SpanID().String()
-				t.logs[about] = append(t.logs[about], eventOf(record))
+				spanKey := record.TraceID().String() + record.SpanID().String()
+				t.logsBySpan[spanKey] = append(t.logsBySpan[spanKey], eventFromLog(record))
 			}
 		}
 	}

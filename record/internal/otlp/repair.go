@@ -9,129 +9,129 @@ import (
 
 // repair leaves one span per call or tool run and gives each an end. spans must be sorted by start
 // time. The notes describe the changes.
-func (f forest) repair(spans []*Span) (kept []*Span, notes []string) {
-	extra := f.nested(spans)
-	kept = slices.DeleteFunc(slices.Clone(spans), func(s *Span) bool { return extra[s] })
-	extra = doubled(kept)
-	kept = slices.DeleteFunc(kept, func(s *Span) bool { return extra[s] })
+func (f spanForest) repair(spans []*Span) (kept []*Span, notes []string) {
+	duplicates := f.nestedDuplicates(spans)
+	kept = slices.DeleteFunc(slices.Clone(spans), func(s *Span) bool { return duplicates[s] })
+	duplicates = overlappingDuplicates(kept)
+	kept = slices.DeleteFunc(kept, func(s *Span) bool { return duplicates[s] })
 	if n := len(spans) - len(kept); n > 0 {
 		notes = append(notes, human.Plural(n, "nested or doubled span")+" left out: each call and tool run counts once")
 	}
-	if n := f.bound(kept); n > 0 {
+	if n := f.fillMissingEnds(kept); n > 0 {
 		notes = append(notes, human.Plural(n, "span")+" without an end: taken to last until the next span of the session starts")
 	}
 	return kept, notes
 }
 
-// nested finds inference spans that duplicate an enclosing or enclosed span. If a gateway, a server
+// nestedDuplicates finds inference spans that duplicate an enclosing or enclosed span. If a gateway, a server
 // or a second instrumentation reports the same request, the outer span is kept. A span around
 // several successful calls of its own service is their total, so the inner spans are kept.
-func (f forest) nested(spans []*Span) map[*Span]bool {
-	inner, extra := map[*Span][]*Span{}, map[*Span]bool{}
+func (f spanForest) nestedDuplicates(spans []*Span) map[*Span]bool {
+	innerCalls, duplicates := map[*Span][]*Span{}, map[*Span]bool{}
 	for _, s := range spans {
-		if outer := f.callAbove(s); outer != nil && outer != s && s.isCall() && s.overlaps(outer) {
-			inner[outer] = append(inner[outer], s)
+		if outer := f.enclosingCall(s); outer != nil && outer != s && s.isCall() && s.overlaps(outer) {
+			innerCalls[outer] = append(innerCalls[outer], s)
 		}
 	}
 	succeeded := func(outer *Span) []*Span {
-		return slices.DeleteFunc(slices.Clone(inner[outer]), func(s *Span) bool { return s.Failed })
+		return slices.DeleteFunc(slices.Clone(innerCalls[outer]), func(s *Span) bool { return s.Failed })
 	}
-	var drop func(outer *Span)
-	drop = func(outer *Span) {
-		for _, s := range inner[outer] {
-			if !extra[s] {
-				extra[s] = true
-				drop(s)
+	var dropInner func(outer *Span)
+	dropInner = func(outer *Span) {
+		for _, s := range innerCalls[outer] {
+			if !duplicates[s] {
+				duplicates[s] = true
+				dropInner(s)
 			}
 		}
-		if good := succeeded(outer); len(good) > 0 {
-			outer.adopt(good[len(good)-1])
+		if successes := succeeded(outer); len(successes) > 0 {
+			outer.fillFrom(successes[len(successes)-1])
 		}
 	}
 	for _, s := range spans {
-		if good := succeeded(s); len(good) > 1 && good[0].service == s.service {
-			extra[s] = true
+		if successes := succeeded(s); len(successes) > 1 && successes[0].service == s.service {
+			duplicates[s] = true
 		} else {
-			drop(s)
+			dropInner(s)
 		}
 	}
-	return extra
+	return duplicates
 }
 
 // overlaps reports whether two spans could describe the same call. The times of different services are not compared,
 // because their clocks may disagree. A span without an end (endless) may last for any time.
 func (s *Span) overlaps(other *Span) bool {
-	startsInTime := other.endless || s.StartNs < other.EndNs
-	endsInTime := s.endless || other.StartNs < s.EndNs
+	startsInTime := other.endUnknown || s.StartNs < other.EndNs
+	endsInTime := s.endUnknown || other.StartNs < s.EndNs
 	return s.service != other.service || startsInTime && endsInTime
 }
 
-// callAbove returns the enclosing inference span, unless a tool run or agent lies between.
-func (f forest) callAbove(s *Span) *Span {
-	for depth, up := len(f), f.parent(s); up != nil && depth > 0 && !up.isTool() && !up.isAgent(); depth, up = depth-1, f.parent(up) {
-		if up.isCall() {
-			return up
+// enclosingCall returns the enclosing inference span, unless a tool run or agent lies between.
+func (f spanForest) enclosingCall(s *Span) *Span {
+	for stepsLeft, ancestor := len(f), f.parent(s); ancestor != nil && stepsLeft > 0 && !ancestor.isTool() && !ancestor.isAgent(); stepsLeft, ancestor = stepsLeft-1, f.parent(ancestor) {
+		if ancestor.isCall() {
+			return ancestor
 		}
 	}
 	return nil
 }
 
-// doubled finds spans that overlap an earlier one with the same response id or tool call id.
+// overlappingDuplicates finds spans that overlap an earlier one with the same response id or tool call id.
 // Without ids, the same counts under the same parent from another instrumentation suffice.
-func doubled(spans []*Span) map[*Span]bool {
-	seen, extra := map[[4]string]*Span{}, map[*Span]bool{}
+func overlappingDuplicates(spans []*Span) map[*Span]bool {
+	seen, duplicates := map[[4]string]*Span{}, map[*Span]bool{}
 	for _, s := range spans {
-		id := s.text("gen_ai.response.id", "gen_ai.tool.call.id")
-		byID := [4]string{s.Trace, s.operation(), id}
-		byCounts := [4]string{s.Trace, s.Parent, s.text("gen_ai.usage.input_tokens"), s.text("gen_ai.usage.output_tokens")}
-		first := seen[byID]
-		if other := seen[byCounts]; first == nil && other != nil && other.scope != s.scope && s.isCall() {
-			first = other
+		id := s.stringAttr("gen_ai.response.id", "gen_ai.tool.call.id")
+		idKey := [4]string{s.Trace, s.operation(), id}
+		countsKey := [4]string{s.Trace, s.Parent, s.stringAttr("gen_ai.usage.input_tokens"), s.stringAttr("gen_ai.usage.output_tokens")}
+		original := seen[idKey]
+		if other := seen[countsKey]; original == nil && other != nil && other.scope != s.scope && s.isCall() {
+			original = other
 		}
-		if first != nil && s.StartNs < first.EndNs {
-			first.adopt(s)
-			extra[s] = true
+		if original != nil && s.StartNs < original.EndNs {
+			original.fillFrom(s)
+			duplicates[s] = true
 			continue
 		}
 		if id != "" {
-			seen[byID] = s
+			seen[idKey] = s
 		}
-		if s.isCall() && byCounts[3] != "" {
-			seen[byCounts] = s
+		if s.isCall() && countsKey[3] != "" {
+			seen[countsKey] = s
 		}
 	}
-	return extra
+	return duplicates
 }
 
-// adopt fills in missing data from another span of the same call.
-func (s *Span) adopt(other *Span) {
+// fillFrom fills in missing data from another span of the same call.
+func (s *Span) fillFrom(other *Span) {
 	for name, v := range other.attributes.All() {
-		if _, there := s.attributes.Get(name); !there && strings.HasPrefix(name, "gen_ai.") {
+		if _, exists := s.attributes.Get(name); !exists && strings.HasPrefix(name, "gen_ai.") {
 			v.CopyTo(s.attributes.PutEmpty(name))
 		}
 	}
 	if len(s.events) == 0 {
 		s.events = other.events
 	}
-	if s.endless && !other.endless {
-		s.EndNs, s.endless = max(s.StartNs, other.EndNs), false
+	if s.endUnknown && !other.endUnknown {
+		s.EndNs, s.endUnknown = max(s.StartNs, other.EndNs), false
 	}
 }
 
-// bound ends each span that has no end at the start of the session's next span, so that its time is not taken for a
+// fillMissingEnds ends each span that has no end at the start of the session's next span, so that its time is not taken for a
 // pause. It returns the number of such spans.
-func (f forest) bound(spans []*Span) (n int) {
-	next := map[string]uint64{}
+func (f spanForest) fillMissingEnds(spans []*Span) (n int) {
+	nextStartNs := map[string]uint64{}
 	for _, s := range slices.Backward(spans) {
 		if s.isAgent() {
 			continue
 		}
-		session := f.place(s).session
-		if s.endless {
-			s.EndNs = max(s.StartNs, next[session])
+		session := f.identify(s).session
+		if s.endUnknown {
+			s.EndNs = max(s.StartNs, nextStartNs[session])
 			n++
 		}
-		next[session] = s.StartNs
+		nextStartNs[session] = s.StartNs
 	}
 	return n
 }

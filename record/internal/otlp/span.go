@@ -16,33 +16,33 @@ type Span struct {
 	Trace, ID, Parent string
 	StartNs, EndNs    uint64 // Unix time
 	Failed            bool
-	endless           bool   // it has no valid end
+	endUnknown        bool   // it has no valid end
 	service, scope    string // the process and the instrumentation that wrote it
 	attributes        pcommon.Map
-	events            []event
+	events            []spanEvent
 }
 
 // spanOf converts a span. Its content may also be in an event
 // (gen_ai.client.inference.operation.details).
 func spanOf(s ptrace.Span) Span {
-	all := s.Attributes()
-	var events []event
+	attributes := s.Attributes()
+	var events []spanEvent
 	for _, e := range s.Events().All() {
-		events = append(events, event{name: e.Name(), atNs: uint64(e.Timestamp()), fields: e.Attributes()})
+		events = append(events, spanEvent{name: e.Name(), timeNs: uint64(e.Timestamp()), attributes: e.Attributes()})
 		if strings.HasSuffix(e.Name(), ".message") {
 			continue // its attributes describe the message, not the span
 		}
 		for name, v := range e.Attributes().All() {
-			if _, there := all.Get(name); !there {
-				v.CopyTo(all.PutEmpty(name))
+			if _, exists := attributes.Get(name); !exists {
+				v.CopyTo(attributes.PutEmpty(name))
 			}
 		}
 	}
 	return Span{
 		Trace: s.TraceID().String(), ID: s.SpanID().String(), Parent: s.ParentSpanID().String(),
 		StartNs: uint64(s.StartTimestamp()), EndNs: max(uint64(s.EndTimestamp()), uint64(s.StartTimestamp())),
-		Failed: s.Status().Code() == ptrace.StatusCodeError, attributes: all, events: events,
-		endless: s.EndTimestamp() < s.StartTimestamp(),
+		Failed: s.Status().Code() == ptrace.StatusCodeError, attributes: attributes, events: events,
+		endUnknown: s.EndTimestamp() < s.StartTimestamp(),
 	}
 }
 
@@ -50,12 +50,12 @@ func spanOf(s ptrace.Span) Span {
 func (t *Telemetry) attachLogs() {
 	for i := range t.Spans {
 		s := &t.Spans[i]
-		s.events = append(s.events, t.logs[s.Trace+s.ID]...)
-		slices.SortStableFunc(s.events, func(a, b event) int { return cmp.Compare(a.atNs, b.atNs) })
+		s.events = append(s.events, t.logsBySpan[s.Trace+s.ID]...)
+		slices.SortStableFunc(s.events, func(a, b spanEvent) int { return cmp.Compare(a.timeNs, b.timeNs) })
 		for _, e := range s.events {
 			if e.name == "gen_ai.client.inference.operation.details" {
-				for name, v := range e.merged() {
-					if _, there := s.attributes.Get(name); !there {
+				for name, v := range e.mergedFields() {
+					if _, exists := s.attributes.Get(name); !exists {
 						_ = s.attributes.PutEmpty(name).FromRaw(v) // unsupported types stay empty
 					}
 				}
@@ -63,11 +63,11 @@ func (t *Telemetry) attachLogs() {
 		}
 		s.normalize()
 	}
-	t.logs = nil
+	t.logsBySpan = nil
 }
 
-// text returns the first of the named attributes that exists, or "". Non-strings become JSON.
-func (s *Span) text(names ...string) string {
+// stringAttr returns the first of the named attributes that exists, or "". Non-strings become JSON.
+func (s *Span) stringAttr(names ...string) string {
 	for _, name := range names {
 		if v, ok := s.attributes.Get(name); ok {
 			return v.AsString()
@@ -76,8 +76,8 @@ func (s *Span) text(names ...string) string {
 	return ""
 }
 
-// number returns the first of the named attributes that is numeric, or NaN.
-func (s *Span) number(names ...string) float64 {
+// numberAttr returns the first of the named attributes that is numeric, or NaN.
+func (s *Span) numberAttr(names ...string) float64 {
 	for _, name := range names {
 		v, ok := s.attributes.Get(name)
 		switch {
@@ -96,7 +96,7 @@ func (s *Span) number(names ...string) float64 {
 
 // operation returns the GenAI operation name, or "".
 func (s *Span) operation() string {
-	return strings.ToLower(strings.TrimSpace(s.text("gen_ai.operation.name")))
+	return strings.ToLower(strings.TrimSpace(s.stringAttr("gen_ai.operation.name")))
 }
 
 // isCall reports whether the span is an inference that has generated text.

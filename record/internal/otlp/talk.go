@@ -10,13 +10,13 @@ import (
 	"github.com/reprise-sim/reprise/record/internal/wire"
 )
 
-// object is a JSON object to be written.
-type object = map[string]any
+// jsonObject is a JSON object to be written.
+type jsonObject = map[string]any
 
 // request rebuilds a span's chat request. Instrumentations may omit the messages.
 func (s *Span) request(salt uint64) *wire.Request {
-	body := object{"model": s.text("gen_ai.request.model", "gen_ai.response.model")}
-	if messages := s.messages(); len(messages) > 0 {
+	body := jsonObject{"model": s.stringAttr("gen_ai.request.model", "gen_ai.response.model")}
+	if messages := s.inputMessages(); len(messages) > 0 {
 		body["messages"] = messages
 	}
 	for field, name := range map[string]string{
@@ -29,93 +29,93 @@ func (s *Span) request(salt uint64) *wire.Request {
 			body[field] = v.AsRaw()
 		}
 	}
-	if tools := s.text("gen_ai.tool.definitions"); wire.Valid(tools) {
+	if tools := s.stringAttr("gen_ai.tool.definitions"); wire.Valid(tools) {
 		body["tools"] = json.RawMessage(tools)
 	}
-	return wire.ParseRequest(wire.Chat, encode(body), salt)
+	return wire.ParseRequest(wire.Chat, encodeJSON(body), salt)
 }
 
 // reply rebuilds a span's response, which arrived at ms.
 func (s *Span) reply(ms float64) *wire.Reply {
-	message, finish := s.answer()
+	message, finish := s.outputMessage()
 	count := func(name string) any {
-		if n := s.number("gen_ai.usage." + name); !math.IsNaN(n) && !math.IsInf(n, 0) {
+		if n := s.numberAttr("gen_ai.usage." + name); !math.IsNaN(n) && !math.IsInf(n, 0) {
 			return n
 		}
 		return nil
 	}
-	usage := object{ // the conventions count as OpenAI's Responses API does
+	usage := jsonObject{ // the conventions count as OpenAI's Responses API does
 		"input_tokens": count("input_tokens"), "output_tokens": count("output_tokens"), "total_tokens": count("total_tokens"),
-		"input_tokens_details":  object{"cached_tokens": count("cache_read.input_tokens"), "cache_write_tokens": count("cache_write.input_tokens")},
-		"output_tokens_details": object{"reasoning_tokens": count("reasoning.output_tokens")},
+		"input_tokens_details":  jsonObject{"cached_tokens": count("cache_read.input_tokens"), "cache_write_tokens": count("cache_write.input_tokens")},
+		"output_tokens_details": jsonObject{"reasoning_tokens": count("reasoning.output_tokens")},
 	}
-	a := wire.NewReply(wire.Chat)
-	a.Whole(encode(object{
-		"id": s.text("gen_ai.response.id"), "model": s.text("gen_ai.response.model"), "usage": usage,
-		"choices": []object{{"message": message, "finish_reason": finish}},
+	reply := wire.NewReply(wire.Chat)
+	reply.Whole(encodeJSON(jsonObject{
+		"id": s.stringAttr("gen_ai.response.id"), "model": s.stringAttr("gen_ai.response.model"), "usage": usage,
+		"choices": []jsonObject{{"message": message, "finish_reason": finish}},
 	}), ms)
-	return a
+	return reply
 }
 
-// answer returns a span's first choice as a chat message, and its finish reason.
-func (s *Span) answer() (message object, finish string) {
-	message = object{"role": "assistant"}
-	list := chatMessages(s.text("gen_ai.output.messages"))
-	if text := s.text("gen_ai.output.text"); len(list) == 0 && text != "" { // inference-perf's
-		list = []object{{"role": "assistant", "content": text}}
+// outputMessage returns a span's first choice as a chat message, and its finish reason.
+func (s *Span) outputMessage() (message jsonObject, finish string) {
+	message = jsonObject{"role": "assistant"}
+	list := toChatMessages(s.stringAttr("gen_ai.output.messages"))
+	if text := s.stringAttr("gen_ai.output.text"); len(list) == 0 && text != "" { // inference-perf's
+		list = []jsonObject{{"role": "assistant", "content": text}}
 	}
 	for i := range s.events {
-		messages, is := s.events[i].messages()
-		if is && len(list) == 0 {
+		messages, isResponse := s.events[i].messages()
+		if isResponse && len(list) == 0 {
 			list = messages
 		}
-		finish = cmp.Or(finish, s.events[i].finish())
+		finish = cmp.Or(finish, s.events[i].finishReason())
 	}
 	if len(list) > 0 {
 		message = list[0]
 	}
-	return message, cmp.Or(gjson.Get(s.text("gen_ai.response.finish_reasons"), "0").Str, finish)
+	return message, cmp.Or(gjson.Get(s.stringAttr("gen_ai.response.finish_reasons"), "0").Str, finish)
 }
 
-// messages returns the conversation as chat messages, with the system prompt first.
-func (s *Span) messages() []object {
-	list := chatMessages(s.text("gen_ai.input.messages"))
+// inputMessages returns the conversation as chat messages, with the system prompt first.
+func (s *Span) inputMessages() []jsonObject {
+	list := toChatMessages(s.stringAttr("gen_ai.input.messages"))
 	if len(list) == 0 {
 		for i := range s.events {
-			if messages, answer := s.events[i].messages(); !answer {
+			if messages, isResponse := s.events[i].messages(); !isResponse {
 				list = append(list, messages...)
 			}
 		}
 	}
-	if system := gjson.Parse(s.text("gen_ai.system_instructions")); system.IsArray() {
-		list = append([]object{{"role": "system", "content": content(system)}}, list...)
+	if system := gjson.Parse(s.stringAttr("gen_ai.system_instructions")); system.IsArray() {
+		list = append([]jsonObject{{"role": "system", "content": chatContent(system)}}, list...)
 	}
 	return list
 }
 
-// chatMessages converts the conventions' messages (a role and parts) to chat messages. Each tool
+// toChatMessages converts the conventions' messages (a role and parts) to chat messages. Each tool
 // result becomes a separate message.
-func chatMessages(text string) (list []object) {
+func toChatMessages(text string) (list []jsonObject) {
 	if !wire.Valid(text) {
 		return nil
 	}
 	for _, m := range gjson.Parse(text).Array() {
 		parts, role := m.Get("parts"), m.Get("role").Str
 		if plain, ok := m.Value().(map[string]any); ok && !parts.Exists() && m.Get("content").Exists() { // already in chat format
-			list = append(list, plainMessage(plain, "user"))
+			list = append(list, normalizeMessage(plain, "user"))
 			continue
 		}
-		message := object{"role": role}
-		results := parts.Get(`#(type=="tool_call_response")`).Exists()
-		if text := content(parts); text != "" || !results {
+		message := jsonObject{"role": role}
+		hasToolResults := parts.Get(`#(type=="tool_call_response")`).Exists()
+		if text := chatContent(parts); text != "" || !hasToolResults {
 			message["content"] = text
 			list = append(list, message)
 		}
-		var calls []object
+		var calls []jsonObject
 		for _, p := range parts.Array() {
 			switch p.Get("type").Str {
 			case "tool_call":
-				calls = append(calls, object{"id": p.Get("id").String(), "type": "function", "function": object{
+				calls = append(calls, jsonObject{"id": p.Get("id").String(), "type": "function", "function": jsonObject{
 					"name": p.Get("name").Str, "arguments": p.Get("arguments").String(),
 				}})
 			case "tool_call_response":
@@ -123,7 +123,7 @@ func chatMessages(text string) (list []object) {
 				if !result.Exists() {
 					result = p.Get("response")
 				}
-				list = append(list, object{"role": "tool", "tool_call_id": p.Get("id").String(), "content": result.String()})
+				list = append(list, jsonObject{"role": "tool", "tool_call_id": p.Get("id").String(), "content": result.String()})
 			case "reasoning":
 				message["reasoning"] = p.Get("content").String()
 			}
@@ -135,9 +135,9 @@ func chatMessages(text string) (list []object) {
 	return list
 }
 
-// content converts parts to chat content: a string, or a list if there are images or other non-text
+// chatContent converts parts to chat content: a string, or a list if there are images or other non-text
 // parts.
-func content(parts gjson.Result) any {
+func chatContent(parts gjson.Result) any {
 	text, others := "", []any{}
 	for _, p := range parts.Array() {
 		switch p.Get("type").Str {
@@ -149,13 +149,13 @@ func content(parts gjson.Result) any {
 		}
 	}
 	if len(others) > 0 {
-		return append([]any{object{"type": "text", "text": text}}, others...)
+		return append([]any{jsonObject{"type": "text", "text": text}}, others...)
 	}
 	return text
 }
 
-// encode returns v as JSON with sorted keys.
-func encode(v object) []byte {
+// encodeJSON returns v as JSON with sorted keys.
+func encodeJSON(v jsonObject) []byte {
 	text, _ := json.Marshal(v) // nil for NaN or infinity; the empty body parses to nothing
 	return text
 }

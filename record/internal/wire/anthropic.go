@@ -8,55 +8,57 @@ import (
 	"github.com/reprise-sim/reprise/tokenize/translate"
 )
 
-// anthropic is Anthropic's messages API, also as vLLM serves it.
-var anthropic = dialect{
-	path: "/v1/messages",
-	request: func(body object, r *Request) {
+// anthropicParser is Anthropic's messages API, also as vLLM serves it.
+var anthropicParser = apiParser{
+	pathSuffix: "/v1/messages",
+	parseRequest: func(body jsonObject, r *Request) {
 		if system := body.get("system"); system.Exists() && system.Type != gjson.Null {
-			r.add(Message{Role: System, Raw: system.Raw, digest: inputDigest(System, withoutBilling(system), r.salt)})
+			r.addMessage(Message{Role: System, Raw: system.Raw, digest: inputDigest(System, withoutBilling(system), r.salt)})
 		}
 		body.get("messages").ForEach(func(_, m gjson.Result) bool {
-			r.add(anthropicMessage(m, r.salt))
+			r.addMessage(parseAnthropicMessage(m, r.salt))
 			return true
 		})
-		r.Previous = previousMessage(body)
-		if id, ok := sessionOf(body.get("metadata").Get("user_id").Str); ok && r.Session == "" {
+		r.Previous = previousMessageID(body)
+		if id, ok := sessionFromUserID(body.get("metadata").Get("user_id").Str); ok && r.Session == "" {
 			r.Session, r.Field = id, "metadata.user_id"
 		}
 	},
-	parseResponse: func(body object, a *Reply) {
-		a.head(body)
-		a.addUsage(body.get("usage"))
+	parseResponse: func(body jsonObject, reply *Reply) {
+		reply.parseCommonFields(body)
+		reply.addUsage(body.get("usage"))
 		index := int64(0)
 		body.get("content").ForEach(func(_, block gjson.Result) bool {
-			a.block(index, block)
+			reply.parseBlock(index, block)
 			index++
 			return true
 		})
-		setString(&a.Finish, body.get("stop_reason"))
-		a.restoreAbortReason()
+		setString(&reply.Finish, body.get("stop_reason"))
+		reply.restoreAbortReason()
 	},
-	event: anthropicEvent,
+	parseEvent: parseAnthropicEvent,
 }
 
-// previousMessage returns the id of the response whose thread on the server a request continues, or ""
+// previousMessageID returns the id of the response whose thread on the server a request continues, or ""
 // (BetaThreadContinueParams in Anthropic's SDK 2.25). The field of the same name under "diagnostics" holds no state.
-func previousMessage(body object) string { return body.get("thread").Get("previous_message_id").Str }
+func previousMessageID(body jsonObject) string {
+	return body.get("thread").Get("previous_message_id").Str
+}
 
-// anthropicMessage reads a message of a conversation.
-func anthropicMessage(v gjson.Result, salt uint64) Message {
+// parseAnthropicMessage reads a message of a conversation.
+func parseAnthropicMessage(v gjson.Result, salt uint64) Message {
 	m := Message{Role: User, Raw: v.Raw}
 	content := v.Get("content")
 	if v.Get("role").Str == "assistant" {
-		s := assistantTurn{text: textOf(content)}
+		turn := assistantTurn{text: textOf(content)}
 		for _, b := range content.Array() {
 			if b.Get("type").Str == "tool_use" {
-				s.call(b.Get("id"), b.Get("input"))
-				s.note(b.Get("name"))
+				turn.addToolCall(b.Get("id"), b.Get("input"))
+				turn.addToRest(b.Get("name"))
 			}
 		}
-		s.noteParts(content)
-		return s.message(v.Raw, salt)
+		turn.addPartsToRest(content)
+		return turn.toMessage(v.Raw, salt)
 	}
 	if v.Get("role").Str == "system" {
 		m.Role = System
@@ -89,9 +91,9 @@ func withoutBilling(system gjson.Result) gjson.Result {
 	return gjson.Parse("[" + strings.Join(parts, ",") + "]")
 }
 
-// sessionOf extracts the session from Claude Code's user id, which is either "user_…_session_<id>"
+// sessionFromUserID extracts the session from Claude Code's user id, which is either "user_…_session_<id>"
 // or a JSON object with session_id.
-func sessionOf(user string) (string, bool) {
+func sessionFromUserID(user string) (string, bool) {
 	if v := gjson.Get(user, "session_id"); strings.HasPrefix(user, "{") && v.Str != "" {
 		return v.Str, true
 	}
@@ -99,21 +101,21 @@ func sessionOf(user string) (string, bool) {
 	return id, ok && id != ""
 }
 
-// block parses a content block, or the start of one.
-func (a *Reply) block(index int64, b gjson.Result) {
-	switch kind := b.Get("type").Str; kind {
+// parseBlock parses a content block, or the start of one.
+func (a *Reply) parseBlock(index int64, block gjson.Result) {
+	switch kind := block.Get("type").Str; kind {
 	case "text":
-		a.addText(b.Get("text"))
+		a.addText(block.Get("text"))
 	case "thinking":
-		a.addReasoning(b.Get("thinking"))
-		a.thought = true
+		a.addReasoning(block.Get("thinking"))
+		a.hasReasoningBlock = true
 	case "tool_use", "server_tool_use", "mcp_tool_use":
-		a.tool(index, b.Get("id"), b.Get("name"), b.Get("input")).Server = kind != "tool_use"
+		a.addToolFragment(index, block.Get("id"), block.Get("name"), block.Get("input")).Server = kind != "tool_use"
 	case "compaction":
-		a.addReasoning(b.Get("content"))
+		a.addReasoning(block.Get("content"))
 	case "redacted_thinking":
-		a.content = true
-		a.thought = true
+		a.chunkHasContent = true
+		a.hasReasoningBlock = true
 	}
 }
 
@@ -125,27 +127,27 @@ func (a *Reply) restoreAbortReason() {
 	}
 }
 
-// anthropicEvent parses a stream event.
-func anthropicEvent(data object, a *Reply) {
+// parseAnthropicEvent parses a stream event.
+func parseAnthropicEvent(data jsonObject, reply *Reply) {
 	switch data.get("type").Str {
 	case "message_start":
-		m := object(nil).read(data.get("message"))
-		a.head(m)
-		a.addUsage(m.get("usage"))
+		m := jsonObject(nil).read(data.get("message"))
+		reply.parseCommonFields(m)
+		reply.addUsage(m.get("usage"))
 	case "content_block_start":
-		a.block(data.get("index").Int(), data.get("content_block"))
+		reply.parseBlock(data.get("index").Int(), data.get("content_block"))
 	case "content_block_delta":
 		d := data.get("delta")
-		a.addText(d.Get("text"))
-		a.addReasoning(firstOf(d, "thinking", "content"))
+		reply.addText(d.Get("text"))
+		reply.addReasoning(firstPresent(d, "thinking", "content"))
 		if args := d.Get("partial_json"); args.Exists() {
-			a.tool(data.get("index").Int(), gjson.Result{}, gjson.Result{}, args)
+			reply.addToolFragment(data.get("index").Int(), gjson.Result{}, gjson.Result{}, args)
 		}
 	case "message_delta":
-		setString(&a.Finish, data.get("delta").Get("stop_reason"))
-		a.addUsage(data.get("usage"))
+		setString(&reply.Finish, data.get("delta").Get("stop_reason"))
+		reply.addUsage(data.get("usage"))
 	case "message_stop":
-		a.restoreAbortReason()
-		a.Ended = true
+		reply.restoreAbortReason()
+		reply.Ended = true
 	}
 }

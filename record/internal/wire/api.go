@@ -16,24 +16,24 @@ const (
 	Generate    API = "generate"    // vLLM /inference/v1/generate
 )
 
-// dialect holds the parsers for one API.
-type dialect struct {
-	// path is the endpoint's suffix. Prefixes vary between servers, but /messages needs its /v1,
+// apiParser holds the parsers for one API.
+type apiParser struct {
+	// pathSuffix is the endpoint's suffix. Prefixes vary between servers, but /messages needs its /v1,
 	// because OpenAI's thread endpoints also end in /messages.
-	path string
-	// request parses the API-specific request fields.
-	request func(body object, r *Request)
+	pathSuffix string
+	// parseRequest parses the API-specific request fields.
+	parseRequest func(body jsonObject, r *Request)
 	// parseResponse parses a non-streaming response, and event one stream event.
-	parseResponse func(body object, a *Reply)
-	event         func(data object, a *Reply)
+	parseResponse func(body jsonObject, reply *Reply)
+	parseEvent    func(data jsonObject, reply *Reply)
 }
 
-var dialects = map[API]*dialect{
-	Completions: &completions,
-	Chat:        &chat,
-	Responses:   &responses,
-	Messages:    &anthropic,
-	Generate:    &generate,
+var parsersByAPI = map[API]*apiParser{
+	Completions: &completionsParser,
+	Chat:        &chatParser,
+	Responses:   &responsesParser,
+	Messages:    &anthropicParser,
+	Generate:    &generateParser,
 }
 
 // Of returns the API that a request calls, or "" if it is not recorded.
@@ -42,17 +42,17 @@ func Of(method, path string) API {
 		return ""
 	}
 	for _, api := range []API{Chat, Completions, Responses, Messages, Generate} {
-		if strings.HasSuffix(path, dialects[api].path) {
+		if strings.HasSuffix(path, parsersByAPI[api].pathSuffix) {
 			return api
 		}
 	}
 	return ""
 }
 
-// ownPaths are the endpoints that generate text in the native APIs of llama.cpp, SGLang, TGI and Ollama.
-var ownPaths = setOf("/completion", "/infill", "/generate", "/generate_stream", "/api/chat", "/api/generate")
+// nativeAPIPaths are the endpoints that generate text in the native APIs of llama.cpp, SGLang, TGI and Ollama.
+var nativeAPIPaths = setOf("/completion", "/infill", "/generate", "/generate_stream", "/api/chat", "/api/generate")
 
 // Unsupported reports whether a request generates text in an API that is not recorded.
 func Unsupported(method, path string) bool {
-	return method == http.MethodPost && ownPaths[path]
+	return method == http.MethodPost && nativeAPIPaths[path]
 }

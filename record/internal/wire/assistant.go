@@ -12,55 +12,55 @@ import (
 // assistantTurn is the part of a response that clients send back: its text and the tool calls that
 // they run. They may drop reasoning and server-side tools.
 type assistantTurn struct {
-	text      string
-	ids, args []string // ids and arguments of the tool calls
-	// rest is the digest of what else a request has of the response, except reasoning: the names of tools,
+	text              string
+	callIDs, callArgs []string // ids and arguments of the tool calls
+	// restDigest is the digest of what else a request has of the response, except reasoning: the names of tools,
 	// references to stored items, server-side tools, compactions and media. It is the same in every process.
-	rest uint64
+	restDigest uint64
 
 	// references has the digests of the ids of the stored items that the request refers to. [StoredItems] counts those
 	// that are texts or tool calls, and supplies the signature of the response that they repeat.
-	references      []uint64
-	knownReferences int
-	storedSignature uint64
+	references         []uint64
+	numKnownReferences int
+	storedSignature    uint64
 }
 
-// note adds a value to the rest, if it is present.
-func (s *assistantTurn) note(v gjson.Result) {
-	if present(v) {
-		s.rest = link(s.rest, inputDigest(Assistant, v, 0), 0)
+// addToRest adds a value to the rest, if it is present.
+func (s *assistantTurn) addToRest(v gjson.Result) {
+	if isPresent(v) {
+		s.restDigest = chainDigest(s.restDigest, inputDigest(Assistant, v, 0), 0)
 	}
 }
 
-// noteParts adds the parts of a content that are neither text, reasoning nor a tool call of the client.
-func (s *assistantTurn) noteParts(content gjson.Result) {
+// addPartsToRest adds the parts of a content that are neither text, reasoning nor a tool call of the client.
+func (s *assistantTurn) addPartsToRest(content gjson.Result) {
 	for _, p := range content.Array() {
 		isKnown := slices.Contains([]string{"thinking", "redacted_thinking", "reasoning", "tool_use"}, p.Get("type").Str)
-		if p.IsObject() && !isKnown && !present(firstOf(p, "text", "refusal")) {
-			s.note(p)
+		if p.IsObject() && !isKnown && !isPresent(firstPresent(p, "text", "refusal")) {
+			s.addToRest(p)
 		}
 	}
 }
 
-func (s *assistantTurn) call(id, args gjson.Result) {
-	s.ids, s.args = append(s.ids, id.Str), append(s.args, args.String())
+func (s *assistantTurn) addToolCall(id, args gjson.Result) {
+	s.callIDs, s.callArgs = append(s.callIDs, id.Str), append(s.callArgs, args.String())
 }
 
-func (a *Reply) assistant() assistantTurn {
-	s := assistantTurn{text: a.Text()}
+func (a *Reply) assistantTurn() assistantTurn {
+	turn := assistantTurn{text: a.Text()}
 	for _, t := range a.Tools {
 		if !t.Server {
-			s.call(asText(t.ID), asText(t.Args))
+			turn.addToolCall(asText(t.ID), asText(t.Args))
 		}
 	}
-	return s
+	return turn
 }
 
-// message returns s as a Message whose JSON is raw.
-func (s assistantTurn) message(raw string, salt uint64) Message {
-	m := Message{Role: Assistant, Raw: raw, assistant: s, digest: s.digest(salt), form: s.rest}
-	for _, args := range s.args {
-		m.form = xxh3.HashStringSeed(args, m.form)
+// toMessage returns s as a Message whose JSON is raw.
+func (s assistantTurn) toMessage(raw string, salt uint64) Message {
+	m := Message{Role: Assistant, Raw: raw, assistant: s, digest: s.digest(salt), formDigest: s.restDigest}
+	for _, args := range s.callArgs {
+		m.formDigest = xxh3.HashStringSeed(args, m.formDigest)
 	}
 	return m
 }
@@ -68,13 +68,13 @@ func (s assistantTurn) message(raw string, salt uint64) Message {
 // digest identifies a response within its conversation. It is 0 for an empty response.
 func (s assistantTurn) digest(salt uint64) uint64 {
 	text := strings.TrimSpace(s.text)
-	if text == "" && len(s.ids) == 0 {
+	if text == "" && len(s.callIDs) == 0 {
 		return 0
 	}
 	h := xxh3.NewSeed(salt)
-	put(h, Assistant, text)
-	for _, id := range s.ids {
-		put(h, 'c', id)
+	hashText(h, Assistant, text)
+	for _, id := range s.callIDs {
+		hashText(h, 'c', id)
 	}
 	return h.Sum64()
 }
@@ -87,7 +87,7 @@ func (s assistantTurn) signature(salt uint64) uint64 {
 	}
 
 	s.text = Visible(s.text)
-	for _, args := range s.args {
+	for _, args := range s.callArgs {
 		s.text += Canonical(cmp.Or(args, "{}"))
 	}
 	return s.digest(salt)
@@ -120,7 +120,7 @@ var (
 func (r *Request) Stripped() bool {
 	for _, m := range slices.Backward(r.Messages) {
 		if m.Role == Assistant {
-			mayReferToReasoning := len(m.assistant.references) > m.assistant.knownReferences
+			mayReferToReasoning := len(m.assistant.references) > m.assistant.numKnownReferences
 			return !mayReferToReasoning && !hasReasoning(gjson.Parse(m.Raw))
 		}
 	}

@@ -7,44 +7,44 @@ import (
 	"github.com/tidwall/gjson"
 )
 
-// chat is OpenAI's chat completions API with vLLM's fields.
-var chat = dialect{
-	path: "/chat/completions",
-	request: func(body object, r *Request) {
+// chatParser is OpenAI's chat completions API with vLLM's fields.
+var chatParser = apiParser{
+	pathSuffix: "/chat/completions",
+	parseRequest: func(body jsonObject, r *Request) {
 		body.get("messages").ForEach(func(_, m gjson.Result) bool {
-			r.add(chatMessage(m, r.salt))
+			r.addMessage(parseChatMessage(m, r.salt))
 			return true
 		})
 	},
-	parseResponse: func(body object, a *Reply) { chatChunk(body, "message", a) },
-	event:         func(data object, a *Reply) { chatChunk(data, "delta", a) },
+	parseResponse: func(body jsonObject, reply *Reply) { parseChatChunk(body, "message", reply) },
+	parseEvent:    func(data jsonObject, reply *Reply) { parseChatChunk(data, "delta", reply) },
 }
 
 var chatRoles = map[string]byte{"system": System, "developer": System, "assistant": Assistant, "tool": Tool, "function": Tool}
 
-// chatMessage reads a message of a conversation.
-func chatMessage(v gjson.Result, salt uint64) Message {
+// parseChatMessage reads a message of a conversation.
+func parseChatMessage(v gjson.Result, salt uint64) Message {
 	m := Message{Role: User, Raw: v.Raw}
 	if role, ok := chatRoles[v.Get("role").Str]; ok {
 		m.Role = role
 	}
 	switch m.Role {
 	case Assistant:
-		s := assistantTurn{text: cmp.Or(textOf(v.Get("content")), v.Get("refusal").Str)}
+		turn := assistantTurn{text: cmp.Or(textOf(v.Get("content")), v.Get("refusal").Str)}
 		for _, c := range v.Get("tool_calls").Array() {
-			s.call(c.Get("id"), firstOf(c, "function.arguments", "custom.input"))
-			s.note(firstOf(c, "function.name", "custom.name"))
+			turn.addToolCall(c.Get("id"), firstPresent(c, "function.arguments", "custom.input"))
+			turn.addToRest(firstPresent(c, "function.name", "custom.name"))
 		}
 		if f := v.Get("function_call"); f.IsObject() {
-			s.call(f.Get("name"), f.Get("arguments"))
-			s.note(f.Get("name"))
+			turn.addToolCall(f.Get("name"), f.Get("arguments"))
+			turn.addToRest(f.Get("name"))
 		}
-		s.note(v.Get("name"))
-		s.note(v.Get("audio.id"))
-		s.noteParts(v.Get("content"))
-		return s.message(v.Raw, salt)
+		turn.addToRest(v.Get("name"))
+		turn.addToRest(v.Get("audio.id"))
+		turn.addPartsToRest(v.Get("content"))
+		return turn.toMessage(v.Raw, salt)
 	case Tool:
-		m.addResult(firstOf(v, "tool_call_id", "name"))
+		m.addResult(firstPresent(v, "tool_call_id", "name"))
 	}
 	m.digest = inputDigest(m.Role, v, salt)
 	return m
@@ -64,7 +64,7 @@ func textOf(content gjson.Result) string {
 	}
 	var text strings.Builder
 	content.ForEach(func(_, p gjson.Result) bool {
-		if t := firstOf(p, "text", "refusal"); t.Type == gjson.String && p.Get("type").Str != "thinking" {
+		if t := firstPresent(p, "text", "refusal"); t.Type == gjson.String && p.Get("type").Str != "thinking" {
 			text.WriteString(t.Str)
 		}
 		return true
@@ -72,33 +72,33 @@ func textOf(content gjson.Result) string {
 	return text.String()
 }
 
-// chatChunk parses a response or a stream event. member names the field with the content.
-func chatChunk(body object, member string, a *Reply) {
-	a.head(body)
-	a.promptIDs(body.get("prompt_token_ids"))
-	choice := a.firstChoice(body)
-	a.choiceIDs(choice)
+// parseChatChunk parses a response or a stream event. member names the field with the content.
+func parseChatChunk(body jsonObject, member string, reply *Reply) {
+	reply.parseCommonFields(body)
+	reply.setPromptIDs(body.get("prompt_token_ids"))
+	choice := reply.parseFirstChoice(body)
+	reply.parseChoiceIDs(choice)
 	content := choice.get(member)
-	a.addText(asText(textOf(content.Get("content"))))
-	a.addText(firstOf(content, "refusal", "audio.transcript"))
+	reply.addText(asText(textOf(content.Get("content"))))
+	reply.addText(firstPresent(content, "refusal", "audio.transcript"))
 	if f := content.Get("function_call"); f.IsObject() { // the deprecated form: the name serves as the id
-		a.tool(0, f.Get("name"), f.Get("name"), f.Get("arguments"))
+		reply.addToolFragment(0, f.Get("name"), f.Get("name"), f.Get("arguments"))
 	}
-	a.addReasoning(reasoning(content))
-	next := int64(0)
+	reply.addReasoning(reasoningOf(content))
+	toolIndex := int64(0)
 	for _, c := range content.Get("tool_calls").Array() { // SGLang sends null
 		if i := c.Get("index"); i.Exists() {
-			next = i.Int()
+			toolIndex = i.Int()
 		}
-		a.tool(next, c.Get("id"), firstOf(c, "function.name", "custom.name"), firstOf(c, "function.arguments", "custom.input"))
-		next++
+		reply.addToolFragment(toolIndex, c.Get("id"), firstPresent(c, "function.name", "custom.name"), firstPresent(c, "function.arguments", "custom.input"))
+		toolIndex++
 	}
-	setString(&a.Finish, choice.get("finish_reason"))
-	a.ownMembers(body, choice)
+	setString(&reply.Finish, choice.get("finish_reason"))
+	reply.parseExtensions(body, choice)
 }
 
-// reasoning returns a message's reasoning. Servers use two field names, and some send both.
-func reasoning(message gjson.Result) gjson.Result {
+// reasoningOf returns a message's reasoning. Servers use two field names, and some send both.
+func reasoningOf(message gjson.Result) gjson.Result {
 	if v := message.Get("reasoning"); v.Type == gjson.String {
 		return v
 	}

@@ -7,8 +7,8 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// link extends a conversation's digest by one message.
-func link(chain, message, salt uint64) uint64 {
+// chainDigest extends a conversation's digest by one message.
+func chainDigest(chain, message, salt uint64) uint64 {
 	var b [16]byte
 	binary.LittleEndian.PutUint64(b[:8], chain)
 	binary.LittleEndian.PutUint64(b[8:], message)
@@ -30,7 +30,7 @@ func inputDigest(role byte, v gjson.Result, salt uint64) uint64 {
 				content = value
 			case "role", "type", "id":
 			default:
-				member(h, key, value)
+				hashMember(h, key, value)
 			}
 			return true
 		})
@@ -39,60 +39,60 @@ func inputDigest(role byte, v gjson.Result, salt uint64) uint64 {
 		}
 	}
 	if !content.IsArray() {
-		part(h, content)
+		hashPart(h, content)
 		return h.Sum64()
 	}
 	content.ForEach(func(_, p gjson.Result) bool {
-		part(h, p)
+		hashPart(h, p)
 		return true
 	})
 	return h.Sum64()
 }
 
-// part hashes a content part.
-func part(h *xxh3.Hasher, p gjson.Result) {
+// hashPart hashes a content part.
+func hashPart(h *xxh3.Hasher, p gjson.Result) {
 	if p.IsObject() {
 		if kind := p.Get("type").Str; kind == "text" || kind == "input_text" {
 			p = p.Get("text")
 		}
 	}
-	value(h, p)
+	hashValue(h, p)
 }
 
-// value hashes a JSON value, ignoring whitespace.
-func value(h *xxh3.Hasher, v gjson.Result) {
+// hashValue hashes a JSON value, ignoring whitespace.
+func hashValue(h *xxh3.Hasher, v gjson.Result) {
 	switch {
 	case v.Type == gjson.String:
-		put(h, '"', v.Str)
+		hashText(h, '"', v.Str)
 	case v.IsArray():
-		put(h, '[', "")
+		hashText(h, '[', "")
 		v.ForEach(func(_, e gjson.Result) bool {
-			value(h, e)
+			hashValue(h, e)
 			return true
 		})
-		put(h, ']', "")
+		hashText(h, ']', "")
 	case v.IsObject():
-		put(h, '{', "")
+		hashText(h, '{', "")
 		v.ForEach(func(key, e gjson.Result) bool {
-			member(h, key, e)
+			hashMember(h, key, e)
 			return true
 		})
-		put(h, '}', "")
+		hashText(h, '}', "")
 	default:
-		put(h, '.', v.Raw)
+		hashText(h, '.', v.Raw)
 	}
 }
 
-// member hashes an object member.
-func member(h *xxh3.Hasher, key, v gjson.Result) {
+// hashMember hashes an object member.
+func hashMember(h *xxh3.Hasher, key, v gjson.Result) {
 	if key.Str != "cache_control" && v.Type != gjson.Null {
-		put(h, ':', key.Str)
-		value(h, v)
+		hashText(h, ':', key.Str)
+		hashValue(h, v)
 	}
 }
 
-// put hashes a text, prefixed with its kind and length.
-func put(h *xxh3.Hasher, kind byte, text string) {
+// hashText hashes a text, prefixed with its kind and length.
+func hashText(h *xxh3.Hasher, kind byte, text string) {
 	var b [9]byte
 	b[0] = kind
 	binary.LittleEndian.PutUint64(b[1:], uint64(len(text)))

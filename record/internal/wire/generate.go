@@ -1,9 +1,9 @@
 package wire
 
-// generate is vLLM's tokens-in, tokens-out API.
-var generate = dialect{
-	path: "/inference/v1/generate",
-	request: func(body object, r *Request) {
+// generateParser is vLLM's tokens-in, tokens-out API.
+var generateParser = apiParser{
+	pathSuffix: "/inference/v1/generate",
+	parseRequest: func(body jsonObject, r *Request) {
 		r.IDs, _ = appendIDs(nil, body.get("token_ids").Raw)
 		for _, hash := range body.get("features").Get("mm_hashes.image").Array() {
 			r.Images = append(r.Images, imageDigest(hash, r.salt))
@@ -12,13 +12,13 @@ var generate = dialect{
 			r.Choices = int(n.Int())
 		}
 	},
-	parseResponse: generateChunk,
-	event:         generateChunk,
+	parseResponse: parseGenerateChunk,
+	parseEvent:    parseGenerateChunk,
 }
 
-// generateChunk parses a response or a stream event.
-func generateChunk(body object, a *Reply) {
-	a.promptIDs(body.get("prompt_token_ids"))
-	setString(&a.ID, body.get("request_id"))
-	completionChunk(body, a)
+// parseGenerateChunk parses a response or a stream event.
+func parseGenerateChunk(body jsonObject, reply *Reply) {
+	reply.setPromptIDs(body.get("prompt_token_ids"))
+	setString(&reply.ID, body.get("request_id"))
+	parseCompletionChunk(body, reply)
 }

@@ -30,63 +30,65 @@ func imagesIn(message string) []gjson.Result {
 	return appendImages(nil, gjson.Parse(message))
 }
 
-func appendImages(all []gjson.Result, v gjson.Result) []gjson.Result {
+func appendImages(images []gjson.Result, v gjson.Result) []gjson.Result {
 	if v.Type != gjson.JSON {
-		return all
+		return images
 	}
 	if v.IsObject() && isImage(v) {
-		return append(all, v)
+		return append(images, v)
 	}
 	for key, inner := range v.ForEach {
 		if v.IsArray() || key.Str == "content" || key.Str == "output" {
-			all = appendImages(all, inner)
+			images = appendImages(images, inner)
 		}
 	}
-	return all
+	return images
 }
 
 func imageDigest(image gjson.Result, salt uint64) uint64 {
 	h := xxh3.NewSeed(salt)
-	value(h, image)
+	hashValue(h, image)
 	return h.Sum64()
 }
 
-// findImages notes the images of a message that is added to the request.
-func (r *Request) findImages(m *Message) {
+// addImages notes the images of a message that is added to the request.
+func (r *Request) addImages(m *Message) {
 	for _, image := range imagesIn(m.Raw) {
 		r.Images = append(r.Images, imageDigest(image, r.salt))
-		m.images++
-		m.imageData += len(image.Raw)
+		m.numImages++
+		m.imageDataBytes += len(image.Raw)
 	}
 }
 
-// size returns the bytes of a message, counting each image as imageBytes rather than as the size of its data.
-func (m *Message) size(imageBytes int) int { return len(m.Raw) - m.imageData + m.images*imageBytes }
+// sizeBytes returns the bytes of a message, counting each image as imageBytes rather than as the size of its data.
+func (m *Message) sizeBytes(imageBytes int) int {
+	return len(m.Raw) - m.imageDataBytes + m.numImages*imageBytes
+}
 
 // ImageBytes returns how many bytes of text take as many tokens as one image of the request. The size of an image's
 // data says nothing about its tokens. If the server reports image tokens, they are converted at the text's bytes per
 // token. Otherwise the images get the prompt tokens that the text, at 4 bytes a token, does not explain.
-func (r *Request) ImageBytes(a *Reply) int {
-	const bytesPerToken, longest = 4, 1 << 20
+func (r *Request) ImageBytes(reply *Reply) int {
+	const bytesPerToken, maxImageBytes = 4, 1 << 20
 	if len(r.Images) == 0 {
 		return 0
 	}
-	_, text, _ := r.Sizes(0)
-	all := bytesPerToken*float64(a.PromptTokens) - float64(text)
-	if a.ImageTokens > 0 && a.ImageTokens < a.PromptTokens {
-		all = float64(text) * float64(a.ImageTokens) / float64(a.PromptTokens-a.ImageTokens)
+	_, textBytes, _ := r.Sizes(0)
+	totalImageBytes := bytesPerToken*float64(reply.PromptTokens) - float64(textBytes)
+	if reply.ImageTokens > 0 && reply.ImageTokens < reply.PromptTokens {
+		totalImageBytes = float64(textBytes) * float64(reply.ImageTokens) / float64(reply.PromptTokens-reply.ImageTokens)
 	}
-	return int(min(max(0, all/float64(len(r.Images))), longest))
+	return int(min(max(0, totalImageBytes/float64(len(r.Images))), maxImageBytes))
 }
 
 // Weighed returns a message in which each image is replaced by about imageBytes bytes that identify it. The lengths of
 // such texts are then roughly in proportion to their tokens.
 func Weighed(message string, imageBytes int) (text []byte) {
-	const longest = 1 << 20
+	const maxImageBytes = 1 << 20
 	for _, image := range imagesIn(message) {
 		before, after, _ := strings.Cut(message, image.Raw)
 		name := fmt.Appendf(nil, "%016x", imageDigest(image, 0))
-		text = append(append(text, before...), bytes.Repeat(name, 1+min(max(0, imageBytes), longest)/len(name))...)
+		text = append(append(text, before...), bytes.Repeat(name, 1+min(max(0, imageBytes), maxImageBytes)/len(name))...)
 		message = after
 	}
 	return append(text, message...)

@@ -8,21 +8,21 @@ import (
 	"github.com/tidwall/gjson"
 )
 
-// author says who made an item of the Responses API.
-type author uint8
+// itemAuthor says who made an item of the Responses API.
+type itemAuthor uint8
 
 const (
-	byClient     author = iota // a message of the user or the system
-	byModel                    // text, reasoning, or a reference to either
-	clientCall                 // a tool call that the client runs
-	serverCall                 // a tool call that the server runs inside the response
-	toolResult                 // the result of either kind of call
-	housekeeping               // a setting or reminder from either side
+	byClient     itemAuthor = iota // a message of the user or the system
+	byModel                        // text, reasoning, or a reference to either
+	clientCall                     // a tool call that the client runs
+	serverCall                     // a tool call that the server runs inside the response
+	toolResult                     // the result of either kind of call
+	housekeeping                   // a setting or reminder from either side
 )
 
-// authors has the item types of openai-python 3.75 (ResponseOutputItem and
+// authorByType has the item types of openai-python 3.75 (ResponseOutputItem and
 // ResponseInputItemParam) that do not follow the naming rules of authorOf.
-var authors = map[string]author{
+var authorByType = map[string]itemAuthor{
 	"reasoning": byModel, "compaction": byModel, "item_reference": byModel, "mcp_list_tools": byModel,
 	"program": serverCall, "clock_call": serverCall,
 	"mcp_approval_request": clientCall, "mcp_approval_response": toolResult,
@@ -32,10 +32,10 @@ var authors = map[string]author{
 
 // authorOf classifies an item. Naming rules cover future tools too: a client can answer a
 // call only if it has a call_id.
-func authorOf(item gjson.Result) author {
+func authorOf(item gjson.Result) itemAuthor {
 	kind := item.Get("type").Str
-	if a, listed := authors[kind]; listed {
-		return a
+	if author, listed := authorByType[kind]; listed {
+		return author
 	}
 	switch {
 	case strings.HasSuffix(kind, "_output"):
@@ -59,102 +59,102 @@ func isReference(item gjson.Result) bool {
 
 // CallID returns the id that links a Responses API tool call to its result.
 func CallID(item gjson.Result) gjson.Result {
-	return firstOf(item, "call_id", "approval_request_id", "id")
+	return firstPresent(item, "call_id", "approval_request_id", "id")
 }
 
 func argumentsOf(item gjson.Result) gjson.Result {
-	return firstOf(item, "arguments", "input", "action", "actions", "operation", "code", "queries")
+	return firstPresent(item, "arguments", "input", "action", "actions", "operation", "code", "queries")
 }
 
-// turn collects the consecutive items of one response, which count as one message.
-type turn struct {
-	raw       []string
-	text      strings.Builder
-	assistant assistantTurn
-	server    []string // ids of the tool calls that the server ran
-	model     bool     // it has more than housekeeping
+// turnBuilder collects the consecutive items of one response, which count as one message.
+type turnBuilder struct {
+	rawItems       []string
+	text           strings.Builder
+	assistant      assistantTurn
+	serverCallIDs  []string // ids of the tool calls that the server ran
+	hasModelOutput bool     // it has more than housekeeping
 }
 
-// items reads the items of an input.
-func (r *Request) items(input gjson.Result) {
-	var t turn
+// parseInputItems reads the items of an input.
+func (r *Request) parseInputItems(input gjson.Result) {
+	var turn turnBuilder
 	input.ForEach(func(_, item gjson.Result) bool {
-		by, id := authorOf(item), CallID(item).Str
+		author, id := authorOf(item), CallID(item).Str
 		switch {
-		case by == clientCall:
-			t.assistant.call(CallID(item), argumentsOf(item))
-			t.assistant.note(firstOf(item, "name", "type"))
-		case by == serverCall:
-			t.server = append(t.server, id)
-			t.assistant.note(item)
-		case by == byModel && item.Get("role").Exists():
-			t.text.WriteString(textOf(item.Get("content")))
-			t.assistant.noteParts(item.Get("content"))
-		case by == byClient, by == toolResult && !t.ranOnServer(item, id):
-			r.flush(&t)
-			r.add(clientItem(item, by, r.salt))
+		case author == clientCall:
+			turn.assistant.addToolCall(CallID(item), argumentsOf(item))
+			turn.assistant.addToRest(firstPresent(item, "name", "type"))
+		case author == serverCall:
+			turn.serverCallIDs = append(turn.serverCallIDs, id)
+			turn.assistant.addToRest(item)
+		case author == byModel && item.Get("role").Exists():
+			turn.text.WriteString(textOf(item.Get("content")))
+			turn.assistant.addPartsToRest(item.Get("content"))
+		case author == byClient, author == toolResult && !turn.ranOnServer(item, id):
+			r.flushTurn(&turn)
+			r.addMessage(parseClientItem(item, author, r.salt))
 			return true
 		case isReference(item):
-			t.assistant.note(item.Get("id"))
-			t.assistant.references = append(t.assistant.references, itemID(item))
+			turn.assistant.addToRest(item.Get("id"))
+			turn.assistant.references = append(turn.assistant.references, itemIDDigest(item))
 		case item.Get("type").Str != "reasoning":
-			t.assistant.note(item)
+			turn.assistant.addToRest(item)
 		}
-		t.raw, t.model = append(t.raw, item.Raw), t.model || by != housekeeping
+		turn.rawItems, turn.hasModelOutput = append(turn.rawItems, item.Raw), turn.hasModelOutput || author != housekeeping
 		return true
 	})
-	r.flush(&t)
+	r.flushTurn(&turn)
 }
 
 // ranOnServer reports whether a tool result is part of the server's response.
-func (t *turn) ranOnServer(result gjson.Result, id string) bool {
-	return slices.Contains(t.server, id) || result.Get("execution").Str == "server" || result.Get("type").Str == "program_output"
+func (t *turnBuilder) ranOnServer(result gjson.Result, id string) bool {
+	return slices.Contains(t.serverCallIDs, id) || result.Get("execution").Str == "server" || result.Get("type").Str == "program_output"
 }
 
-// flush adds a turn to the conversation and empties it.
-func (r *Request) flush(t *turn) {
-	if t.model {
+// flushTurn adds a turn to the conversation and empties it.
+func (r *Request) flushTurn(t *turnBuilder) {
+	if t.hasModelOutput {
 		t.assistant.text = t.text.String()
-		r.add(t.assistant.message("["+strings.Join(t.raw, ",")+"]", r.salt))
+		r.addMessage(t.assistant.toMessage("["+strings.Join(t.rawItems, ",")+"]", r.salt))
 	} else {
-		for _, raw := range t.raw {
-			r.add(clientItem(gjson.Parse(raw), housekeeping, r.salt))
+		for _, raw := range t.rawItems {
+			r.addMessage(parseClientItem(gjson.Parse(raw), housekeeping, r.salt))
 		}
 	}
-	*t = turn{}
+	*t = turnBuilder{}
 }
 
-// clientItem parses an item that is not part of a response.
-func clientItem(item gjson.Result, by author, salt uint64) Message {
+// parseClientItem parses an item that is not part of a response.
+func parseClientItem(item gjson.Result, author itemAuthor, salt uint64) Message {
 	m := Message{Role: User, Raw: item.Raw}
 	switch {
-	case by == toolResult:
+	case author == toolResult:
 		m.Role = Tool
 		m.addResult(CallID(item))
-	case by == housekeeping || chatRoles[item.Get("role").Str] == System:
+	case author == housekeeping || chatRoles[item.Get("role").Str] == System:
 		m.Role = System
 	}
 	m.digest = inputDigest(m.Role, item, salt)
 	return m
 }
 
-// item parses a complete output item.
-func (a *Reply) item(index int64, item gjson.Result) {
-	switch kind, by := item.Get("type").Str, authorOf(item); {
+// parseOutputItem parses a complete output item.
+func (a *Reply) parseOutputItem(index int64, item gjson.Result) {
+	switch kind, author := item.Get("type").Str, authorOf(item); {
 	case kind == "message":
 		text := textOf(item.Get("content"))
 		a.addText(asText(text))
-		a.outputItems = append(a.outputItems, outputItem{itemID(item), itemContent(text)})
+		a.outputItems = append(a.outputItems, outputItem{itemIDDigest(item), itemContentDigest(text)})
 	case kind == "reasoning":
 		a.addReasoning(asText(textOf(reasoningParts(item))))
-		a.thought = true
-	case by == clientCall || by == serverCall:
+		a.hasReasoningBlock = true
+	case author == clientCall || author == serverCall:
 		name := asText(cmp.Or(item.Get("name").Str, strings.TrimSuffix(kind, "_call")))
-		a.tool(index, CallID(item), name, argumentsOf(item)).Server = by == serverCall
-		if by == clientCall {
-			a.outputItems = append(a.outputItems, outputItem{itemID(item), itemContent(CallID(item).Str)})
+		a.addToolFragment(index, CallID(item), name, argumentsOf(item)).Server = author == serverCall
+		if author == clientCall {
+			a.outputItems = append(a.outputItems, outputItem{itemIDDigest(item), itemContentDigest(CallID(item).Str)})
 		}
-	case by == toolResult: // the server has run that call
+	case author == toolResult: // the server has run that call
 		id := CallID(item).Str
 		for i := range a.Tools {
 			a.Tools[i].Server = a.Tools[i].Server || a.Tools[i].ID == id

@@ -14,11 +14,11 @@ import (
 var otherFields = []string{"prompt", "token_ids", "previous_response_id", "conversation", "thread", "chat_template", "chat_template_kwargs",
 	"documents", "functions", "function_call", "output_config", "verbosity", "stream_options", "return_token_ids"}
 
-// others returns the digests of a request's otherFields, or nil.
-func others(root object, r *Request) (digests map[string]string) {
+// otherFieldDigests returns the digests of a request's otherFields, or nil.
+func otherFieldDigests(root jsonObject, r *Request) (digests map[string]string) {
 	for _, name := range otherFields {
 		v := root.get(name)
-		if !present(v) || name == "prompt" && r.Prompt != "" {
+		if !isPresent(v) || name == "prompt" && r.Prompt != "" {
 			continue
 		}
 		if digests == nil {
@@ -57,18 +57,18 @@ func Parts(api API, raw string) (parts []Part) {
 	var r Request
 	switch {
 	case api == Responses && v.IsObject():
-		r.items(gjson.Parse("[" + v.Raw + "]"))
+		r.parseInputItems(gjson.Parse("[" + v.Raw + "]"))
 	case api == Responses && v.IsArray():
-		r.items(v)
+		r.parseInputItems(v)
 	case !v.IsObject():
-		r.add(Message{Role: System, Raw: withoutBilling(v).Raw, digest: inputDigest(System, withoutBilling(v), 0)})
+		r.addMessage(Message{Role: System, Raw: withoutBilling(v).Raw, digest: inputDigest(System, withoutBilling(v), 0)})
 	case api == Messages:
 		r.Messages = splitResults(v)
 	default:
-		r.add(chatMessage(v, 0))
+		r.addMessage(parseChatMessage(v, 0))
 	}
 	for _, m := range r.Messages {
-		part := Part{m, m.digest, m.assistant.rest}
+		part := Part{m, m.digest, m.assistant.restDigest}
 		switch {
 		case m.Role == Assistant:
 			part.Digest = xxh3.HashString(m.Said())
@@ -81,46 +81,46 @@ func Parts(api API, raw string) (parts []Part) {
 }
 
 // splitResults returns an Anthropic message as one message for each tool result, and one for the rest.
-func splitResults(v gjson.Result) (all []Message) {
-	whole := anthropicMessage(v, 0)
-	if whole.Role != Tool {
-		return []Message{whole}
+func splitResults(v gjson.Result) (messages []Message) {
+	message := parseAnthropicMessage(v, 0)
+	if message.Role != Tool {
+		return []Message{message}
 	}
-	var rest []string
+	var otherBlocks []string
 	for _, block := range v.Get("content").Array() {
 		if block.Get("type").Str != "tool_result" {
-			rest = append(rest, block.Raw)
+			otherBlocks = append(otherBlocks, block.Raw)
 			continue
 		}
 		m := Message{Role: Tool, Raw: block.Raw, digest: resultDigest(block)}
 		m.addResult(block.Get("tool_use_id"))
-		all = append(all, m)
+		messages = append(messages, m)
 	}
-	if rest != nil {
-		all = append(all, anthropicMessage(gjson.Parse(`{"content":[`+strings.Join(rest, ",")+`],"role":"user"}`), 0))
+	if otherBlocks != nil {
+		messages = append(messages, parseAnthropicMessage(gjson.Parse(`{"content":[`+strings.Join(otherBlocks, ",")+`],"role":"user"}`), 0))
 	}
-	return all
+	return messages
 }
 
 // resultDigest hashes a tool result without the id of its call.
 func resultDigest(v gjson.Result) uint64 {
-	var kept []string
+	var members []string
 	for key, member := range v.ForEach {
 		if !strings.HasSuffix(key.Str, "_id") {
-			kept = append(kept, key.Raw+":"+member.Raw)
+			members = append(members, key.Raw+":"+member.Raw)
 		}
 	}
-	return inputDigest(Tool, gjson.Parse("{"+strings.Join(kept, ",")+"}"), 0)
+	return inputDigest(Tool, gjson.Parse("{"+strings.Join(members, ",")+"}"), 0)
 }
 
 // Said returns the text of an assistant message, followed by the arguments of its tool calls.
 func (m *Message) Said() string {
-	said := strings.TrimSpace(m.assistant.text)
-	for _, args := range m.assistant.args {
-		said += "\n" + Canonical(cmp.Or(args, "{}"))
+	text := strings.TrimSpace(m.assistant.text)
+	for _, args := range m.assistant.callArgs {
+		text += "\n" + Canonical(cmp.Or(args, "{}"))
 	}
-	return said
+	return text
 }
 
 // Calls returns the ids of the tool calls in an assistant message.
-func (m *Message) Calls() []string { return m.assistant.ids }
+func (m *Message) Calls() []string { return m.assistant.callIDs }

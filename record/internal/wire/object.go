@@ -8,21 +8,21 @@ import (
 	"github.com/reprise-sim/reprise/internal/files/jsondepth"
 )
 
-// object holds the members of a JSON object, found in one pass. gjson would rescan the text for
+// jsonObject holds the members of a JSON object, found in one pass. gjson would rescan the text for
 // every lookup, and prompts are long.
-type object []field
+type jsonObject []jsonMember
 
-type field struct {
+type jsonMember struct {
 	name  string
 	value gjson.Result
 }
 
 // read returns the members of v, reusing o's memory. The result is empty if v is not an object.
-func (o object) read(v gjson.Result) object {
+func (o jsonObject) read(v gjson.Result) jsonObject {
 	o = o[:0]
 	if v.IsObject() {
 		v.ForEach(func(name, value gjson.Result) bool {
-			o = append(o, field{name.Str, value})
+			o = append(o, jsonMember{name.Str, value})
 			return true
 		})
 	}
@@ -31,7 +31,7 @@ func (o object) read(v gjson.Result) object {
 
 // parse returns the members of text; ok is false unless it looks like a complete object. Full
 // validation would cost more than the parsing.
-func (o object) parse(text []byte) (members object, ok bool) {
+func (o jsonObject) parse(text []byte) (members jsonObject, ok bool) {
 	text = bytes.TrimSpace(text)
 	if len(text) < 2 || text[0] != '{' || text[len(text)-1] != '}' || !jsondepth.OK(text) {
 		return nil, false
@@ -40,7 +40,7 @@ func (o object) parse(text []byte) (members object, ok bool) {
 }
 
 // get returns the named member, or an empty result.
-func (o object) get(name string) gjson.Result {
+func (o jsonObject) get(name string) gjson.Result {
 	for i := range o {
 		if o[i].name == name {
 			return o[i].value
@@ -52,10 +52,10 @@ func (o object) get(name string) gjson.Result {
 // Valid reports whether a text is JSON that can be read safely.
 func Valid(text string) bool { return jsondepth.OK([]byte(text)) && gjson.Valid(text) }
 
-// firstOf returns the first of the paths that is present.
-func firstOf(v gjson.Result, paths ...string) gjson.Result {
+// firstPresent returns the first of the paths that is present.
+func firstPresent(v gjson.Result, paths ...string) gjson.Result {
 	for _, path := range paths {
-		if member := v.Get(path); present(member) {
+		if member := v.Get(path); isPresent(member) {
 			return member
 		}
 	}

@@ -22,8 +22,8 @@ type storedResponse struct{ digest, signature uint64 }
 // outputItem has the digests of a text or a client's tool call in a response.
 type outputItem struct{ id, content uint64 }
 
-// itemContent returns the digest of a text, or of the id of a tool call. It is 0 for a blank one.
-func itemContent(text string) uint64 {
+// itemContentDigest returns the digest of a text, or of the id of a tool call. It is 0 for a blank one.
+func itemContentDigest(text string) uint64 {
 	text = strings.TrimSpace(text)
 	if text == "" {
 		return 0
@@ -31,11 +31,11 @@ func itemContent(text string) uint64 {
 	return xxh3.HashString(text)
 }
 
-func itemID(item gjson.Result) uint64 { return xxh3.HashString(item.Get("id").Str) }
+func itemIDDigest(item gjson.Result) uint64 { return xxh3.HashString(item.Get("id").Str) }
 
 // Add stores the items of the response to a request, which must have been linked.
-func (s *StoredItems) Add(r *Request, a *Reply) {
-	if len(a.outputItems) == 0 || len(r.Chain) == 0 {
+func (s *StoredItems) Add(r *Request, reply *Reply) {
+	if len(reply.outputItems) == 0 || len(r.Chain) == 0 {
 		return
 	}
 	if s.contentByID == nil {
@@ -45,11 +45,11 @@ func (s *StoredItems) Add(r *Request, a *Reply) {
 
 	conversation := r.Chain[len(r.Chain)-1]
 	var content uint64
-	for _, item := range a.outputItems {
-		s.contentByID[link(conversation, item.id, 0)] = item.content
+	for _, item := range reply.outputItems {
+		s.contentByID[chainDigest(conversation, item.id, 0)] = item.content
 		content += item.content
 	}
-	s.responseByContent[link(conversation, content, 0)] = storedResponse{a.assistant().digest(r.salt), r.Answer(a)}
+	s.responseByContent[chainDigest(conversation, content, 0)] = storedResponse{reply.assistantTurn().digest(r.salt), r.Answer(reply)}
 }
 
 // resolve gives a message the digests of the response to a conversation, if its references complete that response.
@@ -59,19 +59,19 @@ func (s *StoredItems) resolve(conversation uint64, m *Message) {
 		return
 	}
 
-	content := itemContent(turn.text)
-	for _, callID := range turn.ids {
-		content += itemContent(callID)
+	content := itemContentDigest(turn.text)
+	for _, callID := range turn.callIDs {
+		content += itemContentDigest(callID)
 	}
-	turn.knownReferences = 0
+	turn.numKnownReferences = 0
 	for _, id := range turn.references {
-		if referenced, ok := s.contentByID[link(conversation, id, 0)]; ok {
+		if referenced, ok := s.contentByID[chainDigest(conversation, id, 0)]; ok {
 			content += referenced
-			turn.knownReferences++
+			turn.numKnownReferences++
 		}
 	}
 
-	if response, ok := s.responseByContent[link(conversation, content, 0)]; ok {
+	if response, ok := s.responseByContent[chainDigest(conversation, content, 0)]; ok {
 		m.digest = response.digest
 		turn.storedSignature = response.signature
 	}

@@ -38,21 +38,21 @@ type Reply struct {
 	Ended            bool
 	Failure, Message string
 	// ChunkMs holds the arrival time of each chunk with content, and ChunkIDs the number of token ids in each.
-	ChunkMs   []float64
-	ChunkIDs  []int32
-	text      strings.Builder
-	reasoning strings.Builder
-	thought   bool          // the response has a block of reasoning, perhaps without text
-	open      map[int64]int // stream index → position in Tools
-	nowMs     float64
-	content   bool   // the current chunk has content
-	untimed   bool   // the current chunk's ids are those of the whole response
-	root      object // the current chunk
-	own       servers.Reply
-	choice    object
-	dialect   *dialect
-	report    usage.Report
-	size      int // bytes of tool calls and expert ids
+	ChunkMs           []float64
+	ChunkIDs          []int32
+	text              strings.Builder
+	reasoning         strings.Builder
+	hasReasoningBlock bool          // the response has a block of reasoning, perhaps without text
+	toolByStreamIndex map[int64]int // stream index → position in Tools
+	nowMs             float64
+	chunkHasContent   bool       // the current chunk has content
+	chunkHasAllIDs    bool       // the current chunk's ids are those of the whole response
+	chunkMembers      jsonObject // the current chunk
+	extensions        servers.Reply
+	choiceMembers     jsonObject
+	parser            *apiParser
+	usageReport       usage.Report
+	extraBytes        int // bytes of tool calls and expert ids
 
 	outputItems []outputItem // those that a later request may refer to
 }
@@ -63,12 +63,12 @@ type ToolCall struct {
 	Ms             float64
 	Output         int32
 	Server         bool             // the server runs it inside the call
-	written        *strings.Builder // accumulates Args
+	argsBuilder    *strings.Builder // accumulates Args
 }
 
 // NewReply returns an empty Reply.
 func NewReply(api API) *Reply {
-	return &Reply{PromptTokens: -1, OutputTokens: -1, Cached: -1, dialect: dialects[api], open: map[int64]int{}}
+	return &Reply{PromptTokens: -1, OutputTokens: -1, Cached: -1, parser: parsersByAPI[api], toolByStreamIndex: map[int64]int{}}
 }
 
 // Text returns the generated text.
@@ -99,14 +99,14 @@ func (a *Reply) FirstMs() float64 {
 
 // Whole parses a non-streaming response that was complete at ms.
 func (a *Reply) Whole(body []byte, ms float64) {
-	root, ok := object(nil).parse(body)
+	root, ok := jsonObject(nil).parse(body)
 	if !ok {
 		a.Fail("unreadable", "the response is not JSON")
 		return
 	}
-	a.take(ms, func() {
-		if !a.refused(root) {
-			a.dialect.parseResponse(root, a)
+	a.parseChunk(ms, func() {
+		if !a.parseError(root) {
+			a.parser.parseResponse(root, a)
 		}
 	})
 	a.Ended = a.Failure == ""
@@ -119,42 +119,42 @@ func (a *Reply) Event(data []byte, ms float64) {
 		a.Ended = a.Ended || len(data) > 0
 		return
 	}
-	root, ok := a.root.parse(data)
+	root, ok := a.chunkMembers.parse(data)
 	if !ok {
 		a.Fail("unreadable", "an event is not JSON")
 		return
 	}
-	a.root = root
-	a.take(ms, func() {
-		if !a.refused(root) {
-			a.dialect.event(root, a)
+	a.chunkMembers = root
+	a.parseChunk(ms, func() {
+		if !a.parseError(root) {
+			a.parser.parseEvent(root, a)
 		}
 	})
 }
 
-// take calls read to parse a chunk, and records the chunk's time if it has content or token ids. Ids that arrive all at
+// parseChunk calls read to parse a chunk, and records the chunk's time if it has content or token ids. Ids that arrive all at
 // once in a final event say nothing about when they were generated, so they alone do not count as a chunk.
-func (a *Reply) take(ms float64, read func()) {
-	before := len(a.OutputIDs)
+func (a *Reply) parseChunk(ms float64, read func()) {
+	numIDsBefore := len(a.OutputIDs)
 	a.nowMs = ms
-	a.content = false
-	a.untimed = false
+	a.chunkHasContent = false
+	a.chunkHasAllIDs = false
 	read()
 	if abort := servers.AbortMessage(a.Finish); abort != "" {
 		a.Fail("error_in_answer", abort)
 	}
 
-	n := len(a.OutputIDs) - before
-	idsTellTime := !a.Ended && (!a.untimed || a.ChunkMs == nil)
-	if a.content || n > 0 && idsTellTime {
+	numNewIDs := len(a.OutputIDs) - numIDsBefore
+	idsTellTime := !a.Ended && (!a.chunkHasAllIDs || a.ChunkMs == nil)
+	if a.chunkHasContent || numNewIDs > 0 && idsTellTime {
 		a.ChunkMs = append(a.ChunkMs, ms)
-		a.ChunkIDs = append(a.ChunkIDs, int32(n))
+		a.ChunkIDs = append(a.ChunkIDs, int32(numNewIDs))
 	}
 }
 
-// refused records an error object and reports whether there was one. Servers such as vLLM also send
+// parseError records an error object and reports whether there was one. Servers such as vLLM also send
 // errors inside streams with status 200.
-func (a *Reply) refused(root object) bool {
+func (a *Reply) parseError(root jsonObject) bool {
 	e := root.get("error")
 	if root.get("object").Str == "error" { // the error is the object itself
 		e = asText(root.get("message").Str)
@@ -171,28 +171,28 @@ func (a *Reply) refused(root object) bool {
 }
 
 // Fail marks the response as failed. The first error wins.
-func (a *Reply) Fail(why, message string) {
+func (a *Reply) Fail(reason, message string) {
 	if a.Failure == "" {
-		a.Failure, a.Message = why, strings.Clone(message)
+		a.Failure, a.Message = reason, strings.Clone(message)
 	}
 }
 
 func (a *Reply) addText(v gjson.Result) {
 	if v.Type == gjson.String && v.Str != "" {
 		a.text.WriteString(v.Str)
-		a.content = true
+		a.chunkHasContent = true
 	}
 }
 
 func (a *Reply) addReasoning(v gjson.Result) {
 	if v.Type == gjson.String && v.Str != "" {
 		a.reasoning.WriteString(v.Str)
-		a.content = true
+		a.chunkHasContent = true
 	}
 }
 
-// head parses the top-level fields that all APIs share.
-func (a *Reply) head(root object) {
+// parseCommonFields parses the top-level fields that all APIs share.
+func (a *Reply) parseCommonFields(root jsonObject) {
 	setString(&a.ID, root.get("id"))
 	setString(&a.Model, root.get("model"))
 	if m := root.get("metrics"); m.IsObject() && gjson.Valid(m.Raw) {
@@ -209,51 +209,51 @@ func setString(dst *string, v gjson.Result) {
 
 // Size estimates the Reply's memory in bytes.
 func (a *Reply) Size() int {
-	return a.size + a.text.Len() + a.reasoning.Len() + 4*(len(a.PromptIDs)+len(a.OutputIDs)) + 12*len(a.ChunkMs) + 128*len(a.Tools)
+	return a.extraBytes + a.text.Len() + a.reasoning.Len() + 4*(len(a.PromptIDs)+len(a.OutputIDs)) + 12*len(a.ChunkMs) + 128*len(a.Tools)
 }
 
 // addUsage parses usage objects.
 func (a *Reply) addUsage(objects ...gjson.Result) {
 	for _, u := range objects {
 		if u.IsObject() {
-			a.report.Add(u)
-			t := a.report.Tokens()
+			a.usageReport.Add(u)
+			t := a.usageReport.Tokens()
 			a.PromptTokens = t.Prompt
 			a.OutputTokens = t.Output
 			a.Cached = t.Cached
 			a.Corrected = t.Corrected
-			details := firstOf(u, "prompt_tokens_details", "input_tokens_details")
-			if n := firstOf(details, "image_tokens", "multimodal_tokens.image").Int(); n > 0 { // SGLang's name, and vLLM's
+			details := firstPresent(u, "prompt_tokens_details", "input_tokens_details")
+			if n := firstPresent(details, "image_tokens", "multimodal_tokens.image").Int(); n > 0 { // SGLang's name, and vLLM's
 				a.ImageTokens = int32(min(n, math.MaxInt32))
 			}
 		}
 	}
 }
 
-// tool adds a fragment to the tool call with an index in the stream. Some servers give all tool calls the same index,
+// addToolFragment adds a fragment to the tool call with an index in the stream. Some servers give all tool calls the same index,
 // so a new id with a name starts a new tool call.
-func (a *Reply) tool(index int64, id, name, args gjson.Result) *ToolCall {
-	i, ok := a.open[index]
+func (a *Reply) addToolFragment(index int64, id, name, args gjson.Result) *ToolCall {
+	i, ok := a.toolByStreamIndex[index]
 	namesCall := name.Str != "" && id.Str != ""
 	isOtherCall := ok && namesCall && a.Tools[i].ID != "" && id.Str != a.Tools[i].ID
 	if !ok || isOtherCall {
 		i = len(a.Tools)
-		a.open[index] = i
-		a.Tools = append(a.Tools, ToolCall{written: new(strings.Builder)})
+		a.toolByStreamIndex[index] = i
+		a.Tools = append(a.Tools, ToolCall{argsBuilder: new(strings.Builder)})
 	}
 	t := &a.Tools[i]
 	setString(&t.ID, id)
 	setString(&t.Name, name)
 	switch {
 	case args.Str != "": // replaces the empty object with which Anthropic starts a block
-		t.written.WriteString(args.Str)
-		t.Args = t.written.String()
+		t.argsBuilder.WriteString(args.Str)
+		t.Args = t.argsBuilder.String()
 	case args.Type == gjson.JSON:
 		t.Args = strings.Clone(args.Raw)
 	}
 	t.Ms, t.Output = a.nowMs, int32(len(a.OutputIDs))
-	a.content = true
-	a.size += len(id.Raw) + len(name.Raw) + len(args.Raw)
+	a.chunkHasContent = true
+	a.extraBytes += len(id.Raw) + len(name.Raw) + len(args.Raw)
 	return t
 }
 
@@ -261,16 +261,16 @@ func (a *Reply) tool(index int64, id, name, args gjson.Result) *ToolCall {
 // does not count reasoning tokens, as Anthropic's does not, they are the output tokens that the visible text does not
 // explain.
 func (a *Reply) Hidden() int32 {
-	const usualBytes, fewestBytes = 4, 2 // per token
-	tokens := int(a.report.Reasoning())
-	if tokens < 0 && a.thought {
-		visible := a.text.Len()
+	const usualBytesPerToken, minBytesPerToken = 4, 2 // per token
+	tokens := int(a.usageReport.Reasoning())
+	if tokens < 0 && a.hasReasoningBlock {
+		visibleBytes := a.text.Len()
 		for i := range a.Tools {
-			visible += len(a.Tools[i].Name) + len(a.Tools[i].Args)
+			visibleBytes += len(a.Tools[i].Name) + len(a.Tools[i].Args)
 		}
-		tokens = int(a.OutputTokens) - (visible+usualBytes-1)/usualBytes
+		tokens = int(a.OutputTokens) - (visibleBytes+usualBytesPerToken-1)/usualBytesPerToken
 	}
-	if a.reasoning.Len() >= fewestBytes*tokens { // the reasoning that is shown is long enough to be all of it
+	if a.reasoning.Len() >= minBytesPerToken*tokens { // the reasoning that is shown is long enough to be all of it
 		return 0
 	}
 	return int32(tokens)
@@ -286,12 +286,14 @@ func (a *Reply) AtLimit() bool {
 }
 
 // ChatMessage returns the response as a chat message.
-func (a *Reply) ChatMessage() json.RawMessage { return a.message(a.Text()) }
+func (a *Reply) ChatMessage() json.RawMessage { return a.chatMessageWith(a.Text()) }
 
 // TrimmedMessage is like ChatMessage, but trims whitespace around the text.
-func (a *Reply) TrimmedMessage() json.RawMessage { return a.message(strings.TrimSpace(a.Text())) }
+func (a *Reply) TrimmedMessage() json.RawMessage {
+	return a.chatMessageWith(strings.TrimSpace(a.Text()))
+}
 
-func (a *Reply) message(text string) json.RawMessage {
+func (a *Reply) chatMessageWith(text string) json.RawMessage {
 	m := chatTurn{Role: "assistant", Thoughts: a.reasoning.String(), Content: text}
 	for _, t := range a.Tools {
 		m.Calls = append(m.Calls, functionCall(t.ID, t.Name, t.Args))
@@ -299,33 +301,33 @@ func (a *Reply) message(text string) json.RawMessage {
 	return marshal(m)
 }
 
-// outputIDs appends output ids.
-func (a *Reply) outputIDs(v gjson.Result) {
+// addOutputIDs appends output ids.
+func (a *Reply) addOutputIDs(v gjson.Result) {
 	if v.IsArray() {
-		a.OutputIDs = a.ids(a.OutputIDs, v)
+		a.OutputIDs = a.appendIDsOrFail(a.OutputIDs, v)
 		a.hasOutputIDs = true
 	}
 }
 
-// promptIDs sets the prompt ids, once.
-func (a *Reply) promptIDs(v gjson.Result) {
+// setPromptIDs sets the prompt ids, once.
+func (a *Reply) setPromptIDs(v gjson.Result) {
 	if v.IsArray() && a.PromptIDs == nil {
-		a.PromptIDs = a.ids([]uint32{}, v)
+		a.PromptIDs = a.appendIDsOrFail([]uint32{}, v)
 	}
 }
 
-// ids appends the ids in an array. Any other element makes the response unreadable.
-func (a *Reply) ids(to []uint32, v gjson.Result) []uint32 {
-	to, ok := appendIDs(to, v.Raw)
+// appendIDsOrFail appends the ids in an array. Any other element makes the response unreadable.
+func (a *Reply) appendIDsOrFail(dst []uint32, v gjson.Result) []uint32 {
+	dst, ok := appendIDs(dst, v.Raw)
 	if !ok {
 		a.Fail("unreadable", "token ids are not integers")
 	}
-	return to
+	return dst
 }
 
 // appendIDs appends the numbers in a JSON array. If one is not a valid id, it returns to and false.
-func appendIDs(to []uint32, text string) (ids []uint32, ok bool) {
-	ids = slices.Grow(to, strings.Count(text, ",")+1)
+func appendIDs(dst []uint32, text string) (ids []uint32, ok bool) {
+	ids = slices.Grow(dst, strings.Count(text, ",")+1)
 	id, digits := uint64(0), 0
 	for i := range len(text) {
 		c := text[i]
@@ -335,7 +337,7 @@ func appendIDs(to []uint32, text string) (ids []uint32, ok bool) {
 		}
 		switch {
 		case c > ' ' && c != ',' && c != '[' && c != ']', id > math.MaxUint32, digits > 10:
-			return to, false
+			return dst, false
 		case digits > 0:
 			ids = append(ids, uint32(id))
 			id, digits = 0, 0

@@ -56,11 +56,11 @@ func setOf(names ...string) map[string]bool {
 	return set
 }
 
-// sampling returns a request's sampling parameters as a JSON object.
-func sampling(body object) json.RawMessage {
+// samplingParams returns a request's sampling parameters as a JSON object.
+func samplingParams(body jsonObject) json.RawMessage {
 	var b bytes.Buffer
 	if inner := body.get("sampling_params"); inner.IsObject() { // vLLM's generate API
-		body = object(nil).read(inner)
+		body = jsonObject(nil).read(inner)
 	}
 	for _, m := range body {
 		isKept := samplingFields[m.name] || engineFields[m.name]
@@ -69,7 +69,7 @@ func sampling(body object) json.RawMessage {
 			b.WriteString(`"` + m.name + `":` + m.value.Raw)
 		}
 	}
-	return closed(&b)
+	return closeObject(&b)
 }
 
 // separator returns the byte that precedes the next member.
@@ -80,8 +80,8 @@ func separator(b *bytes.Buffer) byte {
 	return ','
 }
 
-// closed ends the object in b and returns it, or nil if it is empty.
-func closed(b *bytes.Buffer) json.RawMessage {
+// closeObject ends the object in b and returns it, or nil if it is empty.
+func closeObject(b *bytes.Buffer) json.RawMessage {
 	if b.Len() == 0 {
 		return nil
 	}
@@ -106,7 +106,7 @@ func RedactSampling(s json.RawMessage, cacheSalts *tasks.SaltAliases) json.RawMe
 		}
 		return true
 	})
-	return closed(&b)
+	return closeObject(&b)
 }
 
 // secretFields hold credentials in tool definitions (OpenAI's and Anthropic's MCP tools).
@@ -122,7 +122,7 @@ func (r *Request) Offered() json.RawMessage {
 		return nil
 	}
 	var b bytes.Buffer
-	copyPublic(&b, gjson.Parse(r.Tools))
+	copyWithoutSecrets(&b, gjson.Parse(r.Tools))
 	return b.Bytes()
 }
 
@@ -146,10 +146,10 @@ func SchemaOrder(tools []byte) string {
 	return keys.String()
 }
 
-// copyPublic writes v to b without its secretFields.
-func copyPublic(b *bytes.Buffer, v gjson.Result) {
+// copyWithoutSecrets writes v to b without its secretFields.
+func copyWithoutSecrets(b *bytes.Buffer, v gjson.Result) {
 	first := true
-	comma := func() {
+	writeComma := func() {
 		if !first {
 			b.WriteByte(',')
 		}
@@ -161,12 +161,12 @@ func copyPublic(b *bytes.Buffer, v gjson.Result) {
 		v.ForEach(func(key, e gjson.Result) bool {
 			switch {
 			case schemaFields[key.Str]:
-				comma()
+				writeComma()
 				b.WriteString(key.Raw + ":" + e.Raw)
 			case !secretFields[strings.ToLower(key.Str)]:
-				comma()
+				writeComma()
 				b.WriteString(key.Raw + ":")
-				copyPublic(b, e)
+				copyWithoutSecrets(b, e)
 			}
 			return true
 		})
@@ -174,8 +174,8 @@ func copyPublic(b *bytes.Buffer, v gjson.Result) {
 	case v.IsArray():
 		b.WriteByte('[')
 		v.ForEach(func(_, e gjson.Result) bool {
-			comma()
-			copyPublic(b, e)
+			writeComma()
+			copyWithoutSecrets(b, e)
 			return true
 		})
 		b.WriteByte(']')
@@ -185,15 +185,15 @@ func copyPublic(b *bytes.Buffer, v gjson.Result) {
 }
 
 // Secrets returns the credentials in the tool definitions, which a response may echo.
-func (r *Request) Secrets() (all []string) {
+func (r *Request) Secrets() (secrets []string) {
 	for _, tool := range gjson.Parse(r.Tools).Array() {
 		for name, v := range tool.ForEach {
 			if secretFields[strings.ToLower(name.Str)] {
 				for _, text := range v.ForEach { // a string, or an object of headers
-					all = append(all, strings.Clone(text.Str))
+					secrets = append(secrets, strings.Clone(text.Str))
 				}
 			}
 		}
 	}
-	return all
+	return secrets
 }

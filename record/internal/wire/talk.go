@@ -35,24 +35,24 @@ func functionCall(id, name, args string) chatCall {
 // asChat converts a request to chat messages, tools and template arguments. ok is false if part
 // of it has no such form, such as a stored response. systemFirst moves system messages to the
 // front.
-func asChat(api API, root object, body []byte, systemFirst bool) (messages []json.RawMessage, converted *translate.Chat, ok bool) {
+func asChat(api API, root jsonObject, body []byte, systemFirst bool) (messages []json.RawMessage, converted *translate.Chat, ok bool) {
 	var err error
 	switch api {
 	case Chat:
 		for _, m := range root.get("messages").Array() {
-			messages = append(messages, raw(m))
+			messages = append(messages, rawJSON(m))
 		}
-		arguments := translate.Arguments(raw(root.get("chat_template_kwargs")), root.get("reasoning_effort").Str, raw(root.get("documents")))
+		arguments := translate.Arguments(rawJSON(root.get("chat_template_kwargs")), root.get("reasoning_effort").Str, rawJSON(root.get("documents")))
 		return messages, &translate.Chat{Arguments: arguments}, true
 	case Messages:
 		var q translate.Messages
-		if json.Unmarshal(body, &q) != nil || previousMessage(root) != "" {
+		if json.Unmarshal(body, &q) != nil || previousMessageID(root) != "" {
 			return nil, nil, false
 		}
 		converted, err = q.Chat(systemFirst)
 	case Responses:
 		var q translate.Responses
-		if json.Unmarshal(body, &q) != nil || root.get("previous_response_id").Str != "" || present(root.get("conversation")) {
+		if json.Unmarshal(body, &q) != nil || root.get("previous_response_id").Str != "" || isPresent(root.get("conversation")) {
 			return nil, nil, false
 		}
 		converted, err = q.Chat()
@@ -65,5 +65,5 @@ func asChat(api API, root object, body []byte, systemFirst bool) (messages []jso
 	return messages, converted, true
 }
 
-// present reports whether a field exists and is not null.
-func present(v gjson.Result) bool { return v.Exists() && v.Type != gjson.Null }
+// isPresent reports whether a field exists and is not null.
+func isPresent(v gjson.Result) bool { return v.Exists() && v.Type != gjson.Null }

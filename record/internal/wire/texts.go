@@ -12,51 +12,51 @@ type Heard struct {
 }
 
 // Heard returns the texts of a message, or nil for an assistant message.
-func (m *Message) Heard() (all []Heard) {
+func (m *Message) Heard() (texts []Heard) {
 	if m.Role == Assistant {
 		return nil
 	}
 	v := gjson.Parse(m.Raw)
-	result := v.Get("tool_call_id").Str + v.Get("call_id").Str // each API sets only one
+	callID := v.Get("tool_call_id").Str + v.Get("call_id").Str // each API sets only one
 	for _, name := range []string{"content", "output"} {
 		if content := v.Get(name); content.Exists() {
-			return appendTexts(nil, content, result)
+			return appendTexts(nil, content, callID)
 		}
 	}
-	return appendTexts(nil, v, result)
+	return appendTexts(nil, v, callID)
 }
 
-func appendTexts(all []Heard, content gjson.Result, result string) []Heard {
+func appendTexts(texts []Heard, content gjson.Result, callID string) []Heard {
 	if content.Type == gjson.String {
-		return append(all, Heard{content.Str, result})
+		return append(texts, Heard{content.Str, callID})
 	}
 	content.ForEach(func(_, part gjson.Result) bool {
 		if part.Get("type").Str == "tool_result" {
-			all = appendTexts(all, part.Get("content"), part.Get("tool_use_id").Str)
+			texts = appendTexts(texts, part.Get("content"), part.Get("tool_use_id").Str)
 		} else if text := part.Get("text"); text.Type == gjson.String {
-			all = append(all, Heard{text.Str, result})
+			texts = append(texts, Heard{text.Str, callID})
 		}
 		return true
 	})
-	return all
+	return texts
 }
 
 // Words returns the strings in the arguments of a tool call, also in lists and objects.
 func (t *ToolCall) Words() []string {
-	const depth = 4
-	return appendStrings(nil, gjson.Parse(t.Args), depth)
+	const maxDepth = 4
+	return appendStrings(nil, gjson.Parse(t.Args), maxDepth)
 }
 
-func appendStrings(all []string, v gjson.Result, depth int) []string {
+func appendStrings(texts []string, v gjson.Result, depth int) []string {
 	if v.Type == gjson.String {
-		return append(all, v.Str)
+		return append(texts, v.Str)
 	}
 	if v.Type == gjson.JSON && depth > 0 {
 		for _, inner := range v.ForEach {
-			all = appendStrings(all, inner, depth-1)
+			texts = appendStrings(texts, inner, depth-1)
 		}
 	}
-	return all
+	return texts
 }
 
 // TextDigest hashes a text with the request's salt.
@@ -64,14 +64,14 @@ func (r *Request) TextDigest(text string) uint64 { return xxh3.HashStringSeed(te
 
 // Sizes returns the bytes of the preamble (tool definitions and leading system messages), the bytes of the whole
 // conversation, and the running total of the other messages' bytes. An image counts as imageBytes.
-func (r *Request) Sizes(imageBytes int) (preamble, all int, ends []int) {
+func (r *Request) Sizes(imageBytes int) (preamble, total int, ends []int) {
 	preamble = len(r.Tools)
 	for i := range r.System {
-		preamble += r.System[i].size(imageBytes)
+		preamble += r.System[i].sizeBytes(imageBytes)
 	}
 	for i := range r.Messages {
-		all += r.Messages[i].size(imageBytes)
-		ends = append(ends, all)
+		total += r.Messages[i].sizeBytes(imageBytes)
+		ends = append(ends, total)
 	}
-	return preamble, preamble + all, ends
+	return preamble, preamble + total, ends
 }

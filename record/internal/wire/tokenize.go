@@ -15,7 +15,7 @@ var tokenizeFields = []string{"model", "tools", "chat_template", "chat_template_
 // TokenizePrompt returns the /tokenize request for a call's prompt, or nil if it has images, files
 // or unknown items. systemFirst moves later system messages of Anthropic's API to the front.
 func TokenizePrompt(api API, body []byte, systemFirst bool) []byte {
-	return tokenize(api, body, nil, systemFirst)
+	return tokenizeRequest(api, body, nil, systemFirst)
 }
 
 // TokenizeWhole is like TokenizePrompt, but appends reply. It returns nil for APIs without messages.
@@ -23,19 +23,19 @@ func TokenizeWhole(api API, body []byte, reply json.RawMessage, systemFirst bool
 	if api == Completions || api == Generate {
 		return nil
 	}
-	return tokenize(api, body, reply, systemFirst)
+	return tokenizeRequest(api, body, reply, systemFirst)
 }
 
 // WithToolResult adds a made-up result to a request of [TokenizeWhole], since llama.cpp leaves out the tool
 // calls of a final message. It returns nil for nil.
-func WithToolResult(whole []byte) []byte {
-	messages := gjson.GetBytes(whole, "messages")
+func WithToolResult(request []byte) []byte {
+	messages := gjson.GetBytes(request, "messages")
 	if !messages.IsArray() {
 		return nil
 	}
 	result := marshal(map[string]string{"role": "tool", "content": "a", "tool_call_id": messages.Get("@reverse.0.tool_calls.0.id").Str})
 	end := messages.Index + len(messages.Raw) - len("]")
-	return slices.Concat(whole[:end], []byte(","), result, whole[end:])
+	return slices.Concat(request[:end], []byte(","), result, request[end:])
 }
 
 // TokenizeText returns the /tokenize request for generated text.
@@ -50,17 +50,17 @@ func TokenizeAnswer(model, text string) []byte {
 	})
 }
 
-// tokenize builds the /tokenize request for a call, with reply as a last message unless that is nil. It returns nil if
+// tokenizeRequest builds the /tokenize request for a call, with reply as a last message unless that is nil. It returns nil if
 // the call cannot be expressed so.
-func tokenize(api API, body []byte, reply json.RawMessage, systemFirst bool) []byte {
-	root, ok := object(nil).parse(body)
+func tokenizeRequest(api API, body []byte, reply json.RawMessage, systemFirst bool) []byte {
+	root, ok := jsonObject(nil).parse(body)
 	if !ok {
 		return nil
 	}
 	fields := map[string]any{}
 	for _, name := range tokenizeFields {
-		if v := root.get(name); present(v) {
-			fields[name] = raw(v)
+		if v := root.get(name); isPresent(v) {
+			fields[name] = rawJSON(v)
 		}
 	}
 	if api == Completions {
@@ -86,7 +86,7 @@ func tokenize(api API, body []byte, reply json.RawMessage, systemFirst bool) []b
 	}
 	for _, name := range []string{"add_generation_prompt", "continue_final_message"} {
 		if v := root.get(name); v.Exists() && reply == nil {
-			fields[name] = raw(v)
+			fields[name] = rawJSON(v)
 		}
 	}
 	if reply != nil {
@@ -94,22 +94,22 @@ func tokenize(api API, body []byte, reply json.RawMessage, systemFirst bool) []b
 		fields["add_generation_prompt"] = false
 	}
 	for i, m := range messages {
-		messages[i] = withBothNames(m)
+		messages[i] = withBothReasoningFields(m)
 	}
 	fields["messages"] = messages
 	return marshal(fields)
 }
 
-// withBothNames sets both reasoning and reasoning_content in a message. vLLM's /tokenize reads one,
+// withBothReasoningFields sets both reasoning and reasoning_content in a message. vLLM's /tokenize reads one,
 // and templates read the other.
-func withBothNames(m json.RawMessage) json.RawMessage {
+func withBothReasoningFields(m json.RawMessage) json.RawMessage {
 	v := gjson.ParseBytes(m)
-	one, other := v.Get("reasoning"), v.Get("reasoning_content")
+	reasoning, reasoningContent := v.Get("reasoning"), v.Get("reasoning_content")
 	switch {
-	case one.Type == gjson.String && !other.Exists():
-		return withMember(m, "reasoning_content", one)
-	case other.Type == gjson.String && !one.Exists():
-		return withMember(m, "reasoning", other)
+	case reasoning.Type == gjson.String && !reasoningContent.Exists():
+		return withMember(m, "reasoning_content", reasoning)
+	case reasoningContent.Type == gjson.String && !reasoning.Exists():
+		return withMember(m, "reasoning", reasoningContent)
 	}
 	return m
 }
@@ -119,8 +119,8 @@ func withMember(m json.RawMessage, name string, v gjson.Result) json.RawMessage 
 	return slices.Concat([]byte(`{"`+name+`":`+v.Raw+","), bytes.TrimLeft(m, " \t\r\n{"))
 }
 
-// raw returns a copy of v's JSON.
-func raw(v gjson.Result) json.RawMessage { return json.RawMessage(v.Raw) }
+// rawJSON returns a copy of v's JSON.
+func rawJSON(v gjson.Result) json.RawMessage { return json.RawMessage(v.Raw) }
 
 // marshal returns v as JSON, or nil.
 func marshal(v any) []byte {
@@ -129,8 +129,8 @@ func marshal(v any) []byte {
 }
 
 // Tokens returns the ids in a /tokenize or /render response, or nil. The list may be empty.
-func Tokens(answer []byte) []uint32 {
-	body, _ := object(nil).parse(answer)
+func Tokens(response []byte) []uint32 {
+	body, _ := jsonObject(nil).parse(response)
 	for _, name := range []string{"tokens", "token_ids"} {
 		if v := body.get(name); v.IsArray() {
 			if ids, ok := appendIDs([]uint32{}, v.Raw); ok {

@@ -135,7 +135,7 @@ func FuzzRequestAndAnswer(f *testing.F) {
 	f.Add(`{"input":[{"type":"function_call","call_id":"c"}],"sampling_params":{"n":1e9}}`, `{"type":"response.completed","response":{"output":[1,{}]}}`)
 	f.Add(`{"prompt":[[1,2],[3]],"system":[]}`, `{"type":"content_block_delta","index":-1,"delta":{"partial_json":"{"}}`)
 	f.Fuzz(func(t *testing.T, request, answer string) {
-		for api := range dialects {
+		for api := range parsersByAPI {
 			r := ParseRequest(api, []byte(request), 7)
 			whole, event := NewReply(api), NewReply(api)
 			whole.Whole([]byte(answer), 1)

@@ -13,11 +13,11 @@ import (
 // Template is a compiled chat template. It is safe for concurrent use.
 type Template struct{ engine *jinja.Template }
 
-const quoted = `'(?:\\.|[^'\\])*'|"(?:\\.|[^"\\])*"`
+const stringPattern = `'(?:\\.|[^'\\])*'|"(?:\\.|[^"\\])*"`
 
-// tags matches raw blocks, comments, expressions and statements. A string may contain "}}".
-var tags = sync.OnceValue(func() *regexp.Regexp {
-	return regexp.MustCompile(`(?s)\{%[-+]?\s*raw\s*-?%\}.*?endraw\s*-?%\}|\{#.*?#\}|\{\{(?:` + quoted + `|[^'"])*?\}\}|\{%(?:` + quoted + `|[^'"])*?%\}`)
+// tagPattern matches raw blocks, comments, expressions and statements. A string may contain "}}".
+var tagPattern = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`(?s)\{%[-+]?\s*raw\s*-?%\}.*?endraw\s*-?%\}|\{#.*?#\}|\{\{(?:` + stringPattern + `|[^'"])*?\}\}|\{%(?:` + stringPattern + `|[^'"])*?%\}`)
 })
 
 // tag is a tag of the source and the text that follows it.
@@ -32,22 +32,22 @@ func (t *tag) isStatement() bool {
 
 // Compile parses a template.
 func Compile(source string) (t *Template, err error) {
-	head, list := scan(source)
+	head, tags := scanTags(source)
 	line := 1 + strings.Count(head, "\n")
 	defer func() {
-		if fault := recover(); fault != nil {
-			err = fmt.Errorf("line %d: %v", line, fault)
+		if cause := recover(); cause != nil {
+			err = fmt.Errorf("line %d: %v", line, cause)
 		}
 	}()
 	var b strings.Builder
 	var r rewriter
 	b.WriteString(head)
-	for i, t := range list {
+	for i, t := range tags {
 		body, lines := t.body, strings.Count(t.body, "\n")
 		if t.isStatement() {
-			body = fmt.Sprintf(" %s%sif reprise_step(%d)%[2]sendif ", r.statement(body), nextStatement, textAfter(list[i:]))
+			body = fmt.Sprintf(" %s%sif reprise_step(%d)%[2]sendif ", r.statement(body), nextStatement, textBytesAfter(tags[i:]))
 		} else if t.open[1] == '{' {
-			body = " " + r.printed(body) + " "
+			body = " " + r.outputTag(body) + " "
 		}
 		// Preserve line numbers for the engine's errors.
 		b.WriteString(t.open + body + strings.Repeat("\n", max(0, lines-strings.Count(body, "\n"))) + t.end + t.text)
@@ -57,34 +57,34 @@ func Compile(source string) (t *Template, err error) {
 	return &Template{engine}, err
 }
 
-// scan splits source into leading text and tags. The engine would strip white space across adjacent
+// scanTags splits source into leading text and tags. The engine would strip white space across adjacent
 // tags, so scan separates them with a space that is then stripped.
-func scan(source string) (head string, list []*tag) {
-	text, at := &head, 0
-	for _, m := range tags().FindAllStringIndex(source, -1) {
-		from, to := m[0]+2, m[1]-2
-		if source[from] == '-' {
-			from++
+func scanTags(source string) (head string, tags []*tag) {
+	text, prevEnd := &head, 0
+	for _, m := range tagPattern().FindAllStringIndex(source, -1) {
+		bodyStart, bodyEnd := m[0]+2, m[1]-2
+		if source[bodyStart] == '-' {
+			bodyStart++
 		}
-		if from < to && source[to-1] == '-' {
-			to--
+		if bodyStart < bodyEnd && source[bodyEnd-1] == '-' {
+			bodyEnd--
 		}
-		t := &tag{open: source[m[0]:from], body: strings.Trim(source[from:to], "+"), end: source[to:m[1]]}
-		*text = source[at:m[0]]
-		if *text == "" && at > 0 {
+		t := &tag{open: source[m[0]:bodyStart], body: strings.Trim(source[bodyStart:bodyEnd], "+"), end: source[bodyEnd:m[1]]}
+		*text = source[prevEnd:m[0]]
+		if *text == "" && prevEnd > 0 {
 			*text, t.open = " ", t.open[:2]+"-"
 		}
-		list = append(list, t)
+		tags = append(tags, t)
 		text = &t.text
-		at = m[1]
+		prevEnd = m[1]
 	}
-	*text = source[at:]
-	return head, list
+	*text = source[prevEnd:]
+	return head, tags
 }
 
-// textAfter counts the bytes of literal text between the first tag and the next statement.
-func textAfter(list []*tag) (n int) {
-	for i, t := range list {
+// textBytesAfter counts the bytes of literal text between the first tag and the next statement.
+func textBytesAfter(tags []*tag) (n int) {
+	for i, t := range tags {
 		if i > 0 && t.isStatement() {
 			break
 		} else if i > 0 && t.open[1] == '%' {
@@ -94,7 +94,7 @@ func textAfter(list []*tag) (n int) {
 		if t.end[0] == '-' {
 			text = strings.TrimLeft(text, " \t\r\n")
 		}
-		if i+1 < len(list) && strings.HasSuffix(list[i+1].open, "-") {
+		if i+1 < len(tags) && strings.HasSuffix(tags[i+1].open, "-") {
 			text = strings.TrimRight(text, " \t\r\n")
 		}
 		n += len(text)
@@ -105,12 +105,12 @@ func textAfter(list []*tag) (n int) {
 // Render runs the template. It adds its own functions to values.
 func (t *Template) Render(values map[string]jinja.Value) (text string, err error) {
 	defer func() { // a limit was exceeded, or the engine panicked on an operand's type
-		if fault := recover(); fault != nil {
-			text, err = "", fmt.Errorf("chat template: %v", fault)
+		if cause := recover(); cause != nil {
+			text, err = "", fmt.Errorf("chat template: %v", cause)
 		}
 	}()
-	maps.DeleteFunc(values, func(name string, _ jinja.Value) bool { return reserved(name) })
-	newBudget().define(values)
+	maps.DeleteFunc(values, func(name string, _ jinja.Value) bool { return isReserved(name) })
+	newRenderBudget().defineFunctions(values)
 	text, err = t.engine.RenderValues(values)
 	checkSize(len(text))
 	return text, err
@@ -119,7 +119,7 @@ func (t *Template) Render(values map[string]jinja.Value) (text string, err error
 // filterPrefix starts the names under which the engine keeps its filters.
 const filterPrefix = "__filter_"
 
-// reserved reports whether a name belongs to the rewritten code.
-func reserved(name string) bool {
+// isReserved reports whether a name belongs to the rewritten code.
+func isReserved(name string) bool {
 	return strings.HasPrefix(name, "reprise_") || strings.HasPrefix(name, filterPrefix)
 }

@@ -10,25 +10,25 @@ import (
 	"unicode"
 )
 
-// rewriter parses a tag with the engine's grammar and inserts the checks of [budget.define]. It
+// rewriter parses a tag with the engine's grammar and inserts the checks of [renderBudget.defineFunctions]. It
 // panics on a syntax error; [Compile] recovers.
 type rewriter struct {
-	tokens []string
-	depth  int
-	blocks []string // the filters of open filter blocks
+	tokens      []string
+	depth       int
+	openFilters []string // the filters of open filter blocks
 }
 
 var lexer = sync.OnceValue(func() *regexp.Regexp {
-	return regexp.MustCompile(`(?s)` + quoted + `|\d+(?:\.\d+(?:[eE][-+]?\d+)?)?|\w+|\*\*|//|[=!<>]=|\S`)
+	return regexp.MustCompile(`(?s)` + stringPattern + `|\d+(?:\.\d+(?:[eE][-+]?\d+)?)?|\w+|\*\*|//|[=!<>]=|\S`)
 })
 
-func (r *rewriter) start(body string) {
-	const most = 10_000 // each chained operator becomes a nested call
-	r.tokens = lexer().FindAllString(body, most+1)
-	if len(r.tokens) > most {
-		panic(fmt.Sprintf("a tag has more than %d tokens", most))
+func (r *rewriter) startTag(body string) {
+	const maxTokens = 10_000 // each chained operator becomes a nested call
+	r.tokens = lexer().FindAllString(body, maxTokens+1)
+	if len(r.tokens) > maxTokens {
+		panic(fmt.Sprintf("a tag has more than %d tokens", maxTokens))
 	}
-	if i := slices.IndexFunc(r.tokens, reserved); i >= 0 {
+	if i := slices.IndexFunc(r.tokens, isReserved); i >= 0 {
 		panic(r.tokens[i] + " is a reserved name")
 	}
 }
@@ -51,20 +51,20 @@ func (r *rewriter) accept(token string) bool { return r.peek(0) == token && r.ne
 
 func (r *rewriter) expect(token string) string {
 	if !r.accept(token) {
-		r.unexpected()
+		r.panicUnexpected()
 	}
 	return token
 }
 
-func (r *rewriter) unexpected() {
+func (r *rewriter) panicUnexpected() {
 	if len(r.tokens) == 0 {
 		panic("unexpected end of the tag")
 	}
 	panic(fmt.Sprintf("unexpected %q", r.peek(0)))
 }
 
-// until copies the tokens before end.
-func (r *rewriter) until(end string) (code string) {
+// copyUntil copies the tokens before end.
+func (r *rewriter) copyUntil(end string) (code string) {
 	for len(r.tokens) > 0 && r.peek(0) != end {
 		code += r.next() + " "
 	}
@@ -83,22 +83,22 @@ func (r *rewriter) list(end string, item func() string) string {
 	return strings.Join(items, ",")
 }
 
-// apply returns code that calls a budget function.
-func apply(function string, arguments ...string) string {
+// budgetCall returns code that calls a budget function.
+func budgetCall(function string, arguments ...string) string {
 	return "reprise_" + function + "(" + strings.Join(arguments, ",") + ")"
 }
 
-// constant reports whether code is a single string or number.
-func constant(code string) bool {
+// isConstant reports whether code is a single string or number.
+func isConstant(code string) bool {
 	return strings.ContainsAny(code[:1], `'"0123456789`) && lexer().FindString(code) == code
 }
 
-// inspected wraps an operand that the engine may compare or print recursively.
-func inspected(code string) string {
-	if constant(code) {
+// inspectCode wraps an operand that the engine may compare or print recursively.
+func inspectCode(code string) string {
+	if isConstant(code) {
 		return code
 	}
-	return apply("inspect", code)
+	return budgetCall("inspect", code)
 }
 
 func (r *rewriter) expression() string {
@@ -117,66 +117,66 @@ func (r *rewriter) expression() string {
 	return code
 }
 
-// levels lists the binary operators by increasing precedence. "not" starts "not in".
-var levels = [][]string{{"or", "and"}, {"==", "!=", "<", ">", "<=", ">=", "in", "not", "is"}, {"~"}, {"+", "-"}, {"*", "/", "//", "%"}, {"**"}}
+// precedenceLevels lists the binary operators by increasing precedence. "not" starts "not in".
+var precedenceLevels = [][]string{{"or", "and"}, {"==", "!=", "<", ">", "<=", ">=", "in", "not", "is"}, {"~"}, {"+", "-"}, {"*", "/", "//", "%"}, {"**"}}
 
 func (r *rewriter) binary(level int) string {
 	switch {
-	case level == len(levels):
+	case level == len(precedenceLevels):
 		return r.postfix()
 	case level == 1 && r.accept("not"):
 		return "not " + r.binary(level)
 	}
 	code := r.binary(level + 1)
-	for slices.Contains(levels[level], r.peek(0)) {
+	for slices.Contains(precedenceLevels[level], r.peek(0)) {
 		switch operator := r.next(); operator {
 		case "is":
 			code = r.test(code)
 		case "not":
 			r.expect("in")
-			code = operation(code, "not in", r.binary(level+1))
+			code = operatorCode(code, "not in", r.binary(level+1))
 		default:
-			code = operation(code, operator, r.binary(level+1))
+			code = operatorCode(code, operator, r.binary(level+1))
 		}
 	}
 	return code
 }
 
-func operation(left, operator, right string) string {
+func operatorCode(left, operator, right string) string {
 	switch operator {
 	case "+":
-		return sum(left, right)
+		return additionCode(left, right)
 	case "~":
-		return apply("concat", left, right)
+		return budgetCall("concat", left, right)
 	case "*":
-		return apply("multiply", left, right)
+		return budgetCall("multiply", left, right)
 	case "in", "not in":
-		return apply("contains", left, right) + " == " + strconv.FormatBool(operator == "in")
+		return budgetCall("contains", left, right) + " == " + strconv.FormatBool(operator == "in")
 	case "or", "and":
 	case "==", "!=": // either operand bounds the work
-		if !constant(left) {
-			right = inspected(right)
+		if !isConstant(left) {
+			right = inspectCode(right)
 		}
 	default:
-		left, right = inspected(left), inspected(right)
+		left, right = inspectCode(left), inspectCode(right)
 	}
 	return left + " " + operator + " " + right
 }
 
-// markup ends the code of a string that is marked safe.
-const markup = "|safe"
+// safeSuffix ends the code of a string that is marked safe.
+const safeSuffix = "|safe"
 
-// sum escapes a string that is added to a safe one, as Jinja2's Markup does.
-func sum(left, right string) string {
-	switch l, r := strings.HasSuffix(left, markup), strings.HasSuffix(right, markup); {
-	case !l && !r:
-		return apply("add", left, right)
-	case !l:
-		left = filtered(left, "escape", "")
-	case !r:
-		right = filtered(right, "escape", "")
+// additionCode escapes a string that is added to a safe one, as Jinja2's Markup does.
+func additionCode(left, right string) string {
+	switch leftSafe, rightSafe := strings.HasSuffix(left, safeSuffix), strings.HasSuffix(right, safeSuffix); {
+	case !leftSafe && !rightSafe:
+		return budgetCall("add", left, right)
+	case !leftSafe:
+		left = filterCode(left, "escape", "")
+	case !rightSafe:
+		right = filterCode(right, "escape", "")
 	}
-	return apply("add", left, right) + markup
+	return budgetCall("add", left, right) + safeSuffix
 }
 
 // test reads what follows "is".
@@ -187,10 +187,10 @@ func (r *rewriter) test(operand string) string {
 	}
 	name := r.next()
 	if r.accept("(") {
-		return inspected(operand) + is + name + "(" + r.list(")", func() string { return inspected(r.expression()) }) + ")"
+		return inspectCode(operand) + is + name + "(" + r.list(")", func() string { return inspectCode(r.expression()) }) + ")"
 	}
 	if name == "upper" || name == "lower" {
-		operand = inspected(operand)
+		operand = inspectCode(operand)
 	}
 	return operand + is + name
 }
@@ -206,7 +206,7 @@ func (r *rewriter) postfix() string {
 		case r.accept("["):
 			code = r.subscript(code)
 		case r.accept("("):
-			code = apply("call", code, r.arguments())
+			code = budgetCall("call", code, r.arguments())
 		case r.accept("|"):
 			code = r.filter(code)
 		default:
@@ -221,9 +221,9 @@ func (r *rewriter) member(object string) string {
 	case !r.accept("("):
 		return object + "." + name
 	case name == "items": // the engine would prefer a member "items", which JSON schemas have
-		return filtered(object, name, r.arguments())
+		return filterCode(object, name, r.arguments())
 	}
-	return apply("method", apply("keep", object)+"."+name, apply("kept"), r.arguments())
+	return budgetCall("method", budgetCall("keep", object)+"."+name, budgetCall("kept"), r.arguments())
 }
 
 func (r *rewriter) subscript(object string) string {
@@ -233,12 +233,12 @@ func (r *rewriter) subscript(object string) string {
 			bounds[i] = r.expression()
 		}
 		if i == 0 && r.accept("]") {
-			return apply("indexed", object) + "[" + inspected(bounds[0]) + "]"
+			return budgetCall("indexed", object) + "[" + inspectCode(bounds[0]) + "]"
 		}
 		r.accept(":")
 	}
 	r.expect("]")
-	return apply("slice", object, strings.Join(bounds, ","))
+	return budgetCall("slice", object, strings.Join(bounds, ","))
 }
 
 func (r *rewriter) filter(operand string) string {
@@ -246,14 +246,14 @@ func (r *rewriter) filter(operand string) string {
 	if r.accept("(") {
 		arguments = r.arguments()
 	}
-	return filtered(operand, name, arguments)
+	return filterCode(operand, name, arguments)
 }
 
-func filtered(operand, name, arguments string) string {
+func filterCode(operand, name, arguments string) string {
 	if name == "safe" {
-		return operand + markup
+		return operand + safeSuffix
 	}
-	return apply("filter", strconv.Quote(name), filterPrefix+name, operand, arguments)
+	return budgetCall("filter", strconv.Quote(name), filterPrefix+name, operand, arguments)
 }
 
 func (r *rewriter) arguments() string {
@@ -268,31 +268,31 @@ func (r *rewriter) arguments() string {
 func (r *rewriter) atom() string {
 	switch {
 	case r.accept("["):
-		return apply("made", "["+r.list("]", r.expression)+"]")
+		return budgetCall("made", "["+r.list("]", r.expression)+"]")
 	case r.accept("{"):
-		return apply("made", "{"+r.list("}", func() string { return inspected(r.expression()) + r.expect(":") + r.expression() })+"}")
+		return budgetCall("made", "{"+r.list("}", func() string { return inspectCode(r.expression()) + r.expect(":") + r.expression() })+"}")
 	case r.accept("("):
 		if r.accept(")") {
-			return apply("made", "[]")
+			return budgetCall("made", "[]")
 		}
 		first := r.expression()
 		if r.accept(")") {
 			return "(" + first + ")"
 		}
-		return apply("made", "["+first+r.expect(",")+r.list(")", r.expression)+"]")
+		return budgetCall("made", "["+first+r.expect(",")+r.list(")", r.expression)+"]")
 	case isString(r.peek(0)):
 		text := ""
 		for isString(r.peek(0)) { // adjacent literals are concatenated, as in Python
 			text += unquote(r.next())
 		}
 		return `"` + strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`).Replace(text) + `"`
-	case !strings.ContainsFunc(r.peek(0), isWord):
-		r.unexpected()
+	case !strings.ContainsFunc(r.peek(0), isWordRune):
+		r.panicUnexpected()
 	}
 	return r.next()
 }
 
-func isWord(c rune) bool {
+func isWordRune(c rune) bool {
 	return c == '_' || c <= unicode.MaxASCII && unicode.In(c, unicode.Letter, unicode.Digit)
 }
 

@@ -27,9 +27,9 @@ func renderSmall(source string) (fault any) {
 		return err
 	}
 	defer func() { fault = recover() }()
-	b, values := newBudget(), map[string]jinja.Value{}
-	b.steps, b.memory = maxSteps/1000, maxMemory/100
-	b.define(values)
+	b, values := newRenderBudget(), map[string]jinja.Value{}
+	b.stepsLeft, b.bytesLeft = maxSteps/1000, maxMemory/100
+	b.defineFunctions(values)
 	_, _ = t.engine.RenderValues(values) // limits panic
 	return nil
 }

@@ -8,120 +8,120 @@ import (
 	"github.com/ardanlabs/jinja"
 )
 
-// define adds the functions that rewritten code calls.
-func (b *budget) define(values map[string]jinja.Value) {
+// defineFunctions adds the functions that rewritten code calls.
+func (b *renderBudget) defineFunctions(values map[string]jinja.Value) {
 	type args = []jinja.Value
 	for name, f := range map[string]func(a args) jinja.Value{
-		"step":     func(a args) jinja.Value { b.allocate(outputShare * int(a[0].AsInt())); return jinja.None() },
-		"inspect":  func(a args) jinja.Value { b.inspect(a[0]); return a[0] },
-		"indexed":  func(a args) jinja.Value { b.step(len(stringOf(a[0])) / stepBytes); return a[0] },
-		"made":     func(a args) jinja.Value { b.allocate(sizeOf(a[0])); return a[0] },
-		"keep":     func(a args) jinja.Value { b.kept = a[0]; return a[0] },
-		"kept":     func(args) jinja.Value { return b.kept },
+		"step":     func(a args) jinja.Value { b.chargeBytes(outputCopies * int(a[0].AsInt())); return jinja.None() },
+		"inspect":  func(a args) jinja.Value { b.chargeRead(a[0]); return a[0] },
+		"indexed":  func(a args) jinja.Value { b.chargeSteps(len(stringOf(a[0])) / stepBytes); return a[0] },
+		"made":     func(a args) jinja.Value { b.chargeBytes(shallowSize(a[0])); return a[0] },
+		"keep":     func(a args) jinja.Value { b.pendingReceiver = a[0]; return a[0] },
+		"kept":     func(args) jinja.Value { return b.pendingReceiver },
 		"print":    func(a args) jinja.Value { return b.print(a[0]) },
-		"loop":     func(a args) jinja.Value { return b.loop(a[0]) },
+		"loop":     func(a args) jinja.Value { return b.chargeLoop(a[0]) },
 		"add":      func(a args) jinja.Value { return b.add(a[0], a[1]) },
-		"concat":   func(a args) jinja.Value { return b.join(b.text(a[0]), b.text(a[1])) },
+		"concat":   func(a args) jinja.Value { return b.concat(b.toText(a[0]), b.toText(a[1])) },
 		"multiply": func(a args) jinja.Value { return b.multiply(a[0], a[1]) },
 		"contains": func(a args) jinja.Value { return jinja.NewBool(b.contains(a[1], a[0])) },
 		"slice":    func(a args) jinja.Value { return b.slice(a[0], a[1:]) },
 	} {
-		values["reprise_"+name] = jinja.NewCallable(name, func(a args, _ options) (jinja.Value, error) {
-			b.step(1)
+		values["reprise_"+name] = jinja.NewCallable(name, func(a args, _ kwargs) (jinja.Value, error) {
+			b.chargeSteps(1)
 			return f(a), nil
 		})
 	}
 	values["reprise_call"] = jinja.NewCallable("call", b.call)
-	values["reprise_method"] = jinja.NewCallable("method", b.method)
-	values["reprise_filter"] = jinja.NewCallable("filter", b.filter)
+	values["reprise_method"] = jinja.NewCallable("method", b.callMethod)
+	values["reprise_filter"] = jinja.NewCallable("filter", b.applyFilter)
 	values["range"] = jinja.NewCallable("range", pythonRange)
 }
 
-// text is [Text] within the limits.
-func (b *budget) text(v jinja.Value) string {
+// toText is [Text] within the limits.
+func (b *renderBudget) toText(v jinja.Value) string {
 	if !v.IsString() {
-		b.inspectQuoted(v)
+		b.chargeQuotedRead(v)
 	}
 	return Text(v)
 }
 
-func (b *budget) print(v jinja.Value) jinja.Value {
-	text := b.text(v)
-	b.allocate(outputShare * len(text))
+func (b *renderBudget) print(v jinja.Value) jinja.Value {
+	text := b.toText(v)
+	b.chargeBytes(outputCopies * len(text))
 	return jinja.NewString(text)
 }
 
-// loop charges for the list that the engine makes of a string or a dict.
-func (b *budget) loop(v jinja.Value) jinja.Value {
+// chargeLoop charges for the list that the engine makes of a string or a dict.
+func (b *renderBudget) chargeLoop(v jinja.Value) jinja.Value {
 	if v.IsDict() {
-		b.allocate(sizeOf(v))
+		b.chargeBytes(shallowSize(v))
 	}
-	b.allocate(times(len(stringOf(v)), objectBytes))
+	b.chargeBytes(checkedProduct(len(stringOf(v)), objectBytes))
 	return v
 }
 
-func (b *budget) add(x, y jinja.Value) jinja.Value {
+func (b *renderBudget) add(x, y jinja.Value) jinja.Value {
 	switch {
 	case x.IsNone() && y.IsString(): // a message without content
 		return y
 	case x.IsString() && y.IsNone():
 		return x
 	case x.IsString() || y.IsString():
-		return b.join(b.text(x), b.text(y))
+		return b.concat(b.toText(x), b.toText(y))
 	case x.IsList() && y.IsList():
-		b.allocate(checkSize(sizeOf(x) + sizeOf(y)))
+		b.chargeBytes(checkSize(shallowSize(x) + shallowSize(y)))
 		return jinja.NewList(slices.Concat(x.AsList().Items, y.AsList().Items))
 	case x.IsFloat() || y.IsFloat():
-		return jinja.NewFloat(float(x) + float(y))
+		return jinja.NewFloat(toFloat(x) + toFloat(y))
 	}
-	return jinja.NewInt(int64(integer(x) + integer(y)))
+	return jinja.NewInt(int64(toInt(x) + toInt(y)))
 }
 
-// join appends in place if x is an earlier result. Otherwise templates that build the prompt with
+// concat appends in place if x is an earlier result. Otherwise templates that build the prompt with
 // "set ns.out = ns.out + …" would need quadratic memory.
-func (b *budget) join(x, y string) jinja.Value {
-	const short = 4 << 10
+func (b *renderBudget) concat(x, y string) jinja.Value {
+	const minBuilderBytes = 4 << 10
 	size := checkSize(len(x) + len(y))
-	if size < short {
-		b.allocate(size)
+	if size < minBuilderBytes {
+		b.chargeBytes(size)
 		return jinja.NewString(x + y)
 	}
-	sum := b.sums[len(x)]
-	if sum == nil || sum.String() != x || sum.Cap() < size {
-		b.allocate(size + size/4)
-		sum = new(strings.Builder)
-		sum.Grow(size + size/4)
-		sum.WriteString(x)
+	builder := b.buildersByLen[len(x)]
+	if builder == nil || builder.String() != x || builder.Cap() < size {
+		b.chargeBytes(size + size/4)
+		builder = new(strings.Builder)
+		builder.Grow(size + size/4)
+		builder.WriteString(x)
 	}
-	sum.WriteString(y)
-	delete(b.sums, len(x))
-	b.sums[size] = sum
-	return jinja.NewString(sum.String())
+	builder.WriteString(y)
+	delete(b.buildersByLen, len(x))
+	b.buildersByLen[size] = builder
+	return jinja.NewString(builder.String())
 }
 
-func (b *budget) multiply(x, y jinja.Value) jinja.Value {
+func (b *renderBudget) multiply(x, y jinja.Value) jinja.Value {
 	if y.IsString() || y.IsList() {
 		x, y = y, x
 	}
-	n := max(0, integer(y))
-	b.allocate(times(n, sizeOf(x)))
+	n := max(0, toInt(y))
+	b.chargeBytes(checkedProduct(n, shallowSize(x)))
 	switch {
 	case x.IsString():
 		return jinja.NewString(strings.Repeat(x.AsString(), n))
 	case x.IsList():
 		return jinja.NewList(slices.Repeat(x.AsList().Items, n))
 	case x.IsFloat() || y.IsFloat():
-		return jinja.NewFloat(float(x) * float(y))
+		return jinja.NewFloat(toFloat(x) * toFloat(y))
 	}
-	return jinja.NewInt(int64(integer(x) * integer(y)))
+	return jinja.NewInt(int64(toInt(x) * toInt(y)))
 }
 
-func (b *budget) contains(container, item jinja.Value) bool {
-	b.inspect(item)
+func (b *renderBudget) contains(container, item jinja.Value) bool {
+	b.chargeRead(item)
 	if container.IsDict() {
 		return item.IsString() && container.AsDict().Has(item.AsString())
 	}
-	b.inspect(container)
+	b.chargeRead(container)
 	if container.IsList() {
 		return slices.ContainsFunc(container.AsList().Items, item.Equals)
 	}
@@ -130,22 +130,22 @@ func (b *budget) contains(container, item jinja.Value) bool {
 
 // slice implements v[start:stop:step]. The engine's version allocates according to the bounds,
 // however short v is.
-func (b *budget) slice(v jinja.Value, bounds []jinja.Value) (part jinja.Value) {
+func (b *renderBudget) slice(v jinja.Value, bounds []jinja.Value) (part jinja.Value) {
 	switch {
 	case v.IsList():
 		part = jinja.NewList(sliceOf(v.AsList().Items, bounds))
 	case v.IsString():
-		b.inspect(v)
+		b.chargeRead(v)
 		part = jinja.NewString(string(sliceOf([]rune(v.AsString()), bounds)))
 	}
-	b.allocate(sizeOf(part))
+	b.chargeBytes(shallowSize(part))
 	return part
 }
 
 func sliceOf[T any](items []T, bounds []jinja.Value) (part []T) {
 	n, step := len(items), 1
-	if by := integer(bounds[2]); by != 0 {
-		step = min(max(by, -n-1), n+1)
+	if requestedStep := toInt(bounds[2]); requestedStep != 0 {
+		step = min(max(requestedStep, -n-1), n+1)
 	}
 	ends := [2]int{0, n}
 	if step < 0 {
@@ -153,10 +153,10 @@ func sliceOf[T any](items []T, bounds []jinja.Value) (part []T) {
 	}
 	low, high := min(ends[0], ends[1]), max(ends[0], ends[1])
 	for i, bound := range bounds[:2] {
-		if at := integer(bound); at < 0 {
-			ends[i] = max(low, at+n)
+		if index := toInt(bound); index < 0 {
+			ends[i] = max(low, index+n)
 		} else if !bound.IsNone() {
-			ends[i] = min(high, at)
+			ends[i] = min(high, index)
 		}
 	}
 	for i := ends[0]; step > 0 && i < ends[1] || step < 0 && i > ends[1]; i += step {
@@ -166,7 +166,7 @@ func sliceOf[T any](items []T, bounds []jinja.Value) (part []T) {
 }
 
 // pythonRange implements Python's range.
-func pythonRange(args []jinja.Value, _ options) (jinja.Value, error) {
+func pythonRange(args []jinja.Value, _ kwargs) (jinja.Value, error) {
 	if len(args) == 1 {
 		args = []jinja.Value{jinja.NewInt(0), args[0]}
 	}
@@ -179,8 +179,8 @@ func pythonRange(args []jinja.Value, _ options) (jinja.Value, error) {
 	var items []jinja.Value
 	start := args[0].AsInt()
 	stop := args[1].AsInt()
-	by := args[2].AsInt()
-	for i := start; by > 0 && i < stop || by < 0 && i > stop; i += by {
+	step := args[2].AsInt()
+	for i := start; step > 0 && i < stop || step < 0 && i > stop; i += step {
 		items = append(items, jinja.NewInt(i))
 		if len(items) > maxRange {
 			panic(fmt.Sprintf("a range has more than %d items", maxRange))
@@ -189,8 +189,8 @@ func pythonRange(args []jinja.Value, _ options) (jinja.Value, error) {
 	return jinja.NewList(items), nil
 }
 
-// integer converts a number or boolean to int. Other values give 0.
-func integer(v jinja.Value) int {
+// toInt converts a number or boolean to int. Other values give 0.
+func toInt(v jinja.Value) int {
 	switch {
 	case v.IsInt():
 		return int(v.AsInt())
@@ -202,9 +202,9 @@ func integer(v jinja.Value) int {
 	return 0
 }
 
-func float(v jinja.Value) float64 {
+func toFloat(v jinja.Value) float64 {
 	if v.IsFloat() {
 		return v.AsFloat()
 	}
-	return float64(integer(v))
+	return float64(toInt(v))
 }

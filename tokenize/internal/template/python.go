@@ -14,15 +14,15 @@ import (
 
 // notation configures how values are formatted.
 type notation struct {
-	none, yes, no string
-	quote         func(text string) string
-	comma, colon  string
-	indent        string // per level; "" writes one line
-	sorted        bool   // sort keys
+	noneText, trueText, falseText string
+	quote                         func(text string) string
+	comma, colon                  string
+	indent                        string // per level; "" writes one line
+	sortKeys                      bool   // sort keys
 }
 
-// python is the notation of Python's repr.
-var python = notation{none: "None", yes: "True", no: "False", quote: pythonQuote, comma: ", ", colon: ": "}
+// pythonRepr is the notation of Python's repr.
+var pythonRepr = notation{noneText: "None", trueText: "True", falseText: "False", quote: pythonQuote, comma: ", ", colon: ": "}
 
 // Text formats a value like Python's str.
 func Text(v jinja.Value) string {
@@ -32,35 +32,35 @@ func Text(v jinja.Value) string {
 	case v.IsUndefined() || v.IsCallable():
 		return ""
 	}
-	return python.write(v, "\n")
+	return pythonRepr.format(v, "\n")
 }
 
 // JSON formats a value like the tojson filter of Hugging Face's transformers: Python's json.dumps
 // with ensure_ascii off by default.
 func JSON(v jinja.Value, options map[string]jinja.Value) string {
-	n := notation{none: "null", yes: "true", no: "false", quote: jsonQuote, comma: ", ", colon: ": "}
+	n := notation{noneText: "null", trueText: "true", falseText: "false", quote: jsonQuote, comma: ", ", colon: ": "}
 	if i := options["indent"]; i.IsInt() {
 		n.indent, n.comma = strings.Repeat(" ", int(i.AsInt())), ","
 	}
 	if options["ensure_ascii"].IsTruthy() {
 		n.quote = asciiQuote
 	}
-	n.sorted = options["sort_keys"].IsTruthy()
+	n.sortKeys = options["sort_keys"].IsTruthy()
 	if s := options["separators"]; s.IsList() && s.AsList().Len() == 2 {
 		n.comma, n.colon = s.AsList().Items[0].AsString(), s.AsList().Items[1].AsString()
 	}
-	return n.write(v, "\n")
+	return n.format(v, "\n")
 }
 
-// write formats v. line is the newline and indentation of the current level.
-func (n notation) write(v jinja.Value, line string) string {
+// format formats v. line is the newline and indentation of the current level.
+func (n notation) format(v jinja.Value, line string) string {
 	switch {
 	case v.IsString():
 		return n.quote(v.AsString())
 	case v.IsBool() && v.AsBool():
-		return n.yes
+		return n.trueText
 	case v.IsBool():
-		return n.no
+		return n.falseText
 	case v.IsInt():
 		return strconv.FormatInt(v.AsInt(), 10)
 	case v.IsFloat():
@@ -68,22 +68,22 @@ func (n notation) write(v jinja.Value, line string) string {
 	case v.IsList():
 		var items []string
 		for _, item := range v.AsList().Items {
-			items = append(items, n.write(item, line+n.indent))
+			items = append(items, n.format(item, line+n.indent))
 		}
 		return n.enclose("[", items, "]", line)
 	case v.IsDict():
 		var items []string
 		keys := v.AsDict().OrderedKeys()
-		if n.sorted {
+		if n.sortKeys {
 			keys = slices.Sorted(slices.Values(keys))
 		}
 		for _, key := range keys {
 			value, _ := v.AsDict().Get(key)
-			items = append(items, n.quote(key)+n.colon+n.write(value, line+n.indent))
+			items = append(items, n.quote(key)+n.colon+n.format(value, line+n.indent))
 		}
 		return n.enclose("{", items, "}", line)
 	}
-	return n.none
+	return n.noneText
 }
 
 func (n notation) enclose(begin string, items []string, end, line string) string {
@@ -106,16 +106,16 @@ func pythonFloat(f float64) string {
 	return text
 }
 
-// escaped backslash-escapes the characters in special and the common control characters. other
+// escapeString backslash-escapes the characters in special and the common control characters. other
 // formats the rest.
-func escaped(text string, special string, other func(r rune) string) string {
+func escapeString(text string, special string, other func(r rune) string) string {
 	var b strings.Builder
 	for _, r := range text {
-		switch at := strings.IndexRune("\n\r\t\b\f", r); {
+		switch i := strings.IndexRune("\n\r\t\b\f", r); {
 		case strings.ContainsRune(special, r):
 			b.WriteString(`\` + string(r))
-		case at >= 0:
-			b.WriteString(`\` + "nrtbf"[at:at+1])
+		case i >= 0:
+			b.WriteString(`\` + "nrtbf"[i:i+1])
 		default:
 			b.WriteString(other(r))
 		}
@@ -124,7 +124,7 @@ func escaped(text string, special string, other func(r rune) string) string {
 }
 
 func jsonQuote(text string) string {
-	return `"` + escaped(text, `"\`, func(r rune) string {
+	return `"` + escapeString(text, `"\`, func(r rune) string {
 		if r < ' ' {
 			return fmt.Sprintf(`\u%04x`, r)
 		}
@@ -151,7 +151,7 @@ func pythonQuote(text string) string {
 	if strings.Contains(text, "'") && !strings.Contains(text, `"`) {
 		quote = `"`
 	}
-	return quote + escaped(text, quote+`\`, func(r rune) string {
+	return quote + escapeString(text, quote+`\`, func(r rune) string {
 		switch {
 		case r == ' ' || unicode.IsPrint(r):
 			return string(r)

@@ -5,28 +5,28 @@ import "strings"
 // nextStatement ends a statement and starts another without output.
 const nextStatement = " %} {%- "
 
-// printed rewrites the body of a {{ }} tag.
-func (r *rewriter) printed(body string) string {
-	r.start(body)
-	code := apply("print", r.expression())
+// outputTag rewrites the body of a {{ }} tag.
+func (r *rewriter) outputTag(body string) string {
+	r.startTag(body)
+	code := budgetCall("print", r.expression())
 	r.expect("")
 	return code
 }
 
 // statement rewrites the body of a {% %} tag.
 func (r *rewriter) statement(body string) (code string) {
-	r.start(body)
+	r.startTag(body)
 	switch keyword := r.next(); keyword {
 	case "if", "elif":
 		code = keyword + " " + r.expression()
 	case "for":
-		code = "for " + r.until("in") + r.expect("in") + " " + apply("loop", r.binary(0))
+		code = "for " + r.copyUntil("in") + r.expect("in") + " " + budgetCall("loop", r.binary(0))
 		if r.accept("if") {
 			code += " if reprise_step(0) or (" + r.expression() + ")"
 		}
 		r.accept("recursive")
 	case "set":
-		code = "set " + strings.ReplaceAll(r.until("="), " ", "")
+		code = "set " + strings.ReplaceAll(r.copyUntil("="), " ", "")
 		if r.accept("=") {
 			code += " = " + r.expression()
 		}
@@ -35,18 +35,18 @@ func (r *rewriter) statement(body string) (code string) {
 	case "call":
 		code = "call "
 		if r.peek(0) == "(" {
-			code += r.until(")") + r.expect(")")
+			code += r.copyUntil(")") + r.expect(")")
 		}
 		code += r.expression()
 	case "filter":
-		r.blocks, code = append(r.blocks, r.filter("reprise_block")), "set reprise_block"
+		r.openFilters, code = append(r.openFilters, r.filter("reprise_block")), "set reprise_block"
 	case "endfilter":
-		last := len(r.blocks) - 1
+		last := len(r.openFilters) - 1
 		if last < 0 {
 			panic("endfilter without filter")
 		}
-		code = "endset %} {{- " + apply("print", r.blocks[last]) + " }} {%- set reprise_block = none"
-		r.blocks = r.blocks[:last]
+		code = "endset %} {{- " + budgetCall("print", r.openFilters[last]) + " }} {%- set reprise_block = none"
+		r.openFilters = r.openFilters[:last]
 	default:
 		return body
 	}

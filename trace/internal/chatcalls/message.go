@@ -32,8 +32,8 @@ type Message struct {
 	OutputOf string `json:"output_of,omitempty"`
 }
 
-// roles maps the speakers of the chat API and of ShareGPT to roles.
-var roles = map[string]string{
+// roleBySpeaker maps the speakers of the chat API and of ShareGPT to roles.
+var roleBySpeaker = map[string]string{
 	"system": "system", "developer": "developer", User: User, "human": User,
 	Assistant: Assistant, "gpt": Assistant, "chatgpt": Assistant, "bing": Assistant, "bard": Assistant, "model": Assistant, "function_call": Assistant,
 	Tool: Tool, "function": Tool, "observation": Tool, "ipython": Tool,
@@ -43,7 +43,7 @@ var roles = map[string]string{
 func Read(v jsonrow.Value) *Message {
 	role, content := v.Get("role", "from"), v.Opt("content", "value")
 	m := &Message{
-		Role: roles[strings.ToLower(strings.TrimSpace(role.Text()))], Content: bytes.Clone(content.Raw()), Name: v.Opt("name").Text(),
+		Role: roleBySpeaker[strings.ToLower(strings.TrimSpace(role.Text()))], Content: bytes.Clone(content.Raw()), Name: v.Opt("name").Text(),
 		Reasoning: cmp.Or(v.Opt("reasoning_content").Text(), v.Opt("reasoning").Text()), ToolCallID: v.Opt("tool_call_id").Text(),
 	}
 	if m.Role == "" {
@@ -64,11 +64,11 @@ func Read(v jsonrow.Value) *Message {
 }
 
 // ReadAll reads a list of messages.
-func ReadAll(list jsonrow.Value) (all []*Message) {
+func ReadAll(list jsonrow.Value) (messages []*Message) {
 	for _, v := range list.List() {
-		all = append(all, Read(v))
+		messages = append(messages, Read(v))
 	}
-	return all
+	return messages
 }
 
 // Text returns a message with plain text.
@@ -99,12 +99,12 @@ func (m *Message) ToolCall(id string) (name string, args json.RawMessage) {
 	if len(calls) == 0 {
 		return "", nil
 	}
-	f := calls[max(0, slices.IndexFunc(calls, func(c gjson.Result) bool { return c.Get("id").Str == id }))].Get("function")
-	switch a := f.Get("arguments"); {
+	function := calls[max(0, slices.IndexFunc(calls, func(c gjson.Result) bool { return c.Get("id").Str == id }))].Get("function")
+	switch a := function.Get("arguments"); {
 	case json.Valid([]byte(a.Str)):
 		args = json.RawMessage(a.Str)
 	case a.Exists():
 		args = json.RawMessage(a.Raw)
 	}
-	return f.Get("name").Str, args
+	return function.Get("name").Str, args
 }

@@ -30,22 +30,22 @@ func (c Call) Set(p *readerkit.Pass, n *trace.Node) {
 
 // Thread stores each prompt of a conversation as a delta from the previous one.
 type Thread struct {
-	call   string
-	prompt []*Message
-	tools  json.RawMessage
+	prevCallID string
+	prevPrompt []*Message
+	prevTools  json.RawMessage
 }
 
 // Add sets the text of n. reply is nil if the format has no responses.
 func (t *Thread) Add(p *readerkit.Pass, n *trace.Node, prompt []*Message, tools json.RawMessage, reply *Message) {
 	c := Call{API: "chat", Tools: tools, Reply: reply}
-	for c.Keep < min(len(prompt), len(t.prompt)) &&
-		(prompt[c.Keep] == t.prompt[c.Keep] || reflect.DeepEqual(prompt[c.Keep], t.prompt[c.Keep])) {
+	for c.Keep < min(len(prompt), len(t.prevPrompt)) &&
+		(prompt[c.Keep] == t.prevPrompt[c.Keep] || reflect.DeepEqual(prompt[c.Keep], t.prevPrompt[c.Keep])) {
 		c.Keep++
 	}
 	c.Messages = prompt[c.Keep:]
 	if c.Keep > 0 {
-		c.Extends = t.call
-		if bytes.Equal(tools, t.tools) {
+		c.Extends = t.prevCallID
+		if bytes.Equal(tools, t.prevTools) {
 			c.Tools = nil
 		} else if tools == nil {
 			c.Tools = json.RawMessage("[]")
@@ -62,11 +62,11 @@ func Header(format, unit, prompts string) trace.Header {
 
 // OutputLength returns the output length of a request without a response: its token limit, or else the
 // user's setting.
-func OutputLength(p *readerkit.Pass, stated int32, o readerkit.Options) int32 {
-	if stated == 0 && o.OutputTokens == 0 {
-		p.NoteWithAdvice("calls without an output or a token limit, "+giveOutput.Text, giveOutput)
+func OutputLength(p *readerkit.Pass, limit int32, o readerkit.Options) int32 {
+	if limit == 0 && o.OutputTokens == 0 {
+		p.NoteWithAdvice("calls without an output or a token limit, "+outputTokensAdvice.Text, outputTokensAdvice)
 	}
-	return cmp.Or(stated, int32(o.OutputTokens))
+	return cmp.Or(limit, int32(o.OutputTokens))
 }
 
 // Limit reads the token limit of a request, 0 if it has none.
@@ -77,4 +77,4 @@ func Limit(v jsonrow.Value) (tokens int32) {
 	return tokens
 }
 
-var giveOutput = advice.On("trace.output_tokens", "which need --output-tokens to run")
+var outputTokensAdvice = advice.On("trace.output_tokens", "which need --output-tokens to run")

@@ -32,66 +32,66 @@ func (u *Turn) Context() int {
 	return int(u.Previous.InputTokens) + int(u.Previous.OutputTokens)
 }
 
-// chain tracks the latest turn of a session during flattening.
-type chain struct {
-	name   string
-	turns  int
-	last   int32   // node index
-	lastMs float64 // the latest known start
+// sessionChain tracks the latest turn of a session during flattening.
+type sessionChain struct {
+	name        string
+	numTurns    int
+	lastNode    int32   // node index
+	lastStartMs float64 // the latest known start
 }
 
 // Flatten yields a task as chains of calls, one for each session. Tools, waits and
 // sub-agents between two calls become the later call's pause.
 func (w *Writer) Flatten(t *trace.Task) iter.Seq[*Turn] {
-	if w.chains == nil {
-		w.chains, w.sessions = map[string]chain{}, map[uint64]bool{}
+	if w.chainBySession == nil {
+		w.chainBySession, w.usedSessionNames = map[string]sessionChain{}, map[uint64]bool{}
 	}
 	return func(yield func(*Turn) bool) {
-		clear(w.chains)
+		clear(w.chainBySession)
 		times := tasks.Schedule(t, true)
 		for i := range t.Nodes {
 			n := &t.Nodes[i]
-			w.node = n.ID
+			w.nodeID = n.ID
 			if n.Kind != trace.LLM {
 				w.Lose(true, n.Kind.String()+" nodes")
 				continue
 			}
-			c, known := w.chains[n.Session]
-			u := Turn{Node: n, DueMs: t.ReleaseMs + times[i].StartMs}
+			chain, known := w.chainBySession[n.Session]
+			turn := Turn{Node: n, DueMs: t.ReleaseMs + times[i].StartMs}
 			if known {
-				u.Previous = &t.Nodes[c.last]
-				w.follow(&u, &c, times[i].StartMs-times[c.last].EndMs)
+				turn.Previous = &t.Nodes[chain.lastNode]
+				w.setTimeAndPause(&turn, &chain, times[i].StartMs-times[chain.lastNode].EndMs)
 			} else {
-				c.name = w.sessionName(t, n)
-				c.lastMs = u.DueMs
-				u.TimeMs = u.DueMs
+				chain.name = w.sessionName(t, n)
+				chain.lastStartMs = turn.DueMs
+				turn.TimeMs = turn.DueMs
 				w.Lose(len(n.After) > 0, "after")
 			}
-			u.Session, u.Number = c.name, c.turns
-			c.turns, c.last = c.turns+1, int32(i)
-			w.chains[n.Session] = c
-			w.loseDetails(&u)
-			if !yield(&u) {
+			turn.Session, turn.Number = chain.name, chain.numTurns
+			chain.numTurns, chain.lastNode = chain.numTurns+1, int32(i)
+			w.chainBySession[n.Session] = chain
+			w.countLostDetails(&turn)
+			if !yield(&turn) {
 				return
 			}
 		}
 	}
 }
 
-// follow sets the time and the pause of a turn that continues a chain after a gap.
-func (w *Writer) follow(u *Turn, c *chain, gapMs float64) {
-	n, before := u.Node, c.lastMs
-	u.TimeMs = math.NaN()
-	if r := tasks.Recorded(n); r != nil && r.StartMs >= 0 && !(r.StartMs < before) { // readers sort turns by time
-		u.TimeMs, c.lastMs = r.StartMs, r.StartMs
+// setTimeAndPause sets the time and the pause of a turn that continues a chain after a gap.
+func (w *Writer) setTimeAndPause(turn *Turn, c *sessionChain, gapMs float64) {
+	n, prevStartMs := turn.Node, c.lastStartMs
+	turn.TimeMs = math.NaN()
+	if r := tasks.Recorded(n); r != nil && r.StartMs >= 0 && !(r.StartMs < prevStartMs) { // readers sort turns by time
+		turn.TimeMs, c.lastStartMs = r.StartMs, r.StartMs
 	}
-	if len(n.After) != 1 || n.After[0].From != c.last || n.After[0].Trigger != trace.Completion {
+	if len(n.After) != 1 || n.After[0].From != c.lastNode || n.After[0].Trigger != trace.Completion {
 		w.Lose(true, "after")
-		u.PauseMs = max(0, jsonrow.Micros(gapMs))
+		turn.PauseMs = max(0, jsonrow.Micros(gapMs))
 		return
 	}
 	e := n.After[0]
-	u.PauseMs, u.Implied = e.DelayMs, e.Inferred && u.TimeMs-before == e.DelayMs
+	turn.PauseMs, turn.Implied = e.DelayMs, e.Inferred && turn.TimeMs-prevStartMs == e.DelayMs
 }
 
 // rowName matches the names that readers reserve for rows without a session.
@@ -103,20 +103,20 @@ func (w *Writer) sessionName(t *trace.Task, n *trace.Node) string {
 		return ""
 	}
 	name := rowName.ReplaceAllString(cmp.Or(n.Session, t.ID), "${1}session_$2")
-	for w.sessions[token.Identity(name)] {
+	for w.usedSessionNames[token.Identity(name)] {
 		name = t.ID + "/" + name
 	}
-	w.sessions[token.Identity(name)] = true
+	w.usedSessionNames[token.Identity(name)] = true
 	w.Lose(name != t.ID, "task")
 	w.Lose(name != n.Session, "session")
 	return name
 }
 
-// loseDetails counts the fields of a call that the format lacks.
-func (w *Writer) loseDetails(u *Turn) {
-	w.Lose(u.Node.NotBeforeMs > 0, "not_before_ms")
-	w.Lose(int(u.Node.Turn) != u.Number, "turn")
-	d := u.Node.Details
+// countLostDetails counts the fields of a call that the format lacks.
+func (w *Writer) countLostDetails(turn *Turn) {
+	w.Lose(turn.Node.NotBeforeMs > 0, "not_before_ms")
+	w.Lose(int(turn.Node.Turn) != turn.Number, "turn")
+	d := turn.Node.Details
 	if d == nil {
 		return
 	}
@@ -124,14 +124,14 @@ func (w *Writer) loseDetails(u *Turn) {
 	w.Lose(d.Attempt != 0, "attempt")
 	w.Lose(d.Finish != "", "finish")
 	w.Lose(d.Accepted != nil, "accepted")
-	w.Lose(u.Node.HasImages(), "images")
+	w.Lose(turn.Node.HasImages(), "images")
 	w.Lose(d.Experts != nil, "experts")
 	w.Lose(d.Sampling != nil, "sampling")
 	w.Lose(d.Messages != nil, "messages")
 	w.Lose(d.Args != nil, "args")
 	w.Lose(d.Result != nil, "result")
 	r := d.Recorded
-	w.Lose(r != nil && (r.StartMs != u.TimeMs || !math.IsNaN(r.FirstTokenMs) || !math.IsNaN(r.EndMs)), "recorded")
+	w.Lose(r != nil && (r.StartMs != turn.TimeMs || !math.IsNaN(r.FirstTokenMs) || !math.IsNaN(r.EndMs)), "recorded")
 }
 
 // Lose counts a field as left out, if lost is true.
@@ -139,7 +139,7 @@ func (w *Writer) Lose(lost bool, field string) {
 	if !lost || slices.Contains(w.Holds, field) {
 		return
 	}
-	w.firstLoss = cmp.Or(w.firstLoss, w.node)
+	w.firstLoss = cmp.Or(w.firstLoss, w.nodeID)
 	i := slices.IndexFunc(w.leftOut, func(l trace.LeftOut) bool { return l.Reason == field })
 	if i < 0 {
 		i, w.leftOut = len(w.leftOut), append(w.leftOut, trace.LeftOut{Reason: field})

@@ -22,24 +22,24 @@ type Output interface {
 }
 
 // Stream adapts w to an Output. Close flushes it.
-func Stream(w io.Writer) Output { return stream{bufio.NewWriterSize(w, 1<<16)} }
+func Stream(w io.Writer) Output { return streamOutput{bufio.NewWriterSize(w, 1<<16)} }
 
-type stream struct{ *bufio.Writer }
+type streamOutput struct{ *bufio.Writer }
 
-func (s stream) Close() error { return s.Flush() }
-func (stream) Abort() error   { return nil }
+func (s streamOutput) Close() error { return s.Flush() }
+func (streamOutput) Abort() error   { return nil }
 
 // Writer is embedded in a format's writer. By default it assumes the fields of the Mooncake format.
 type Writer struct {
 	Output
 	Holds []string // additional fields that the format supports
 
-	sessions  map[uint64]bool // hashes of the session names written
-	leftOut   []trace.LeftOut
-	firstLoss string
+	usedSessionNames map[uint64]bool // hashes of the session names written
+	leftOut          []trace.LeftOut
+	firstLoss        string
 
-	node   string           // id of the current node
-	chains map[string]chain // chains of the current task
+	nodeID         string                  // id of the current node
+	chainBySession map[string]sessionChain // chains of the current task
 }
 
 // Put writes the line of a node.

@@ -11,8 +11,8 @@ type Fault struct {
 	Value string // the value found, truncated if long
 	Want  string // the expected value
 
-	kind    faultKind
-	wording *usererr.Error // of a fault that a reader has worded
+	kind          faultKind
+	customMessage *usererr.Error // of a fault that a reader has worded
 }
 
 // faultKind selects the sentence of a fault. That is made only on demand, because readers also scan text that
@@ -25,8 +25,8 @@ const (
 	missingField
 	repeatedField
 	badSyntax
-	noValue
-	cutOff
+	missingValue
+	unexpectedEnd
 	trailingComma
 	trailingText
 	tooDeep
@@ -57,9 +57,9 @@ func (f *Fault) Wording() *usererr.Error {
 			Remedy("Give each field once, under one of its names.")
 	case badSyntax:
 		return usererr.New("the JSON is broken%s, where it has %s in place of %s", position, f.Value, f.Want)
-	case noValue:
+	case missingValue:
 		return usererr.New("the JSON is broken%s, where a value is missing", position)
-	case cutOff:
+	case unexpectedEnd:
 		return usererr.New("the JSON ends too early%s, where %s must follow", position, f.Want)
 	case trailingComma:
 		return usererr.New("the JSON is broken%s, where it has %s", position, f.Value).
@@ -70,7 +70,7 @@ func (f *Fault) Wording() *usererr.Error {
 	case tooDeep:
 		return usererr.New("the JSON is nested too deeply%s", position)
 	default:
-		return f.wording
+		return f.customMessage
 	}
 }
 

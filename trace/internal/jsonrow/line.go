@@ -33,13 +33,13 @@ func (l *Line) Refuse(format string, args ...any) {
 
 // Open starts an object or array field. Shut ends it.
 func (l *Line) Open(name string, bracket byte) {
-	l.key(name)
+	l.writeKey(name)
 	l.text = append(l.text, bracket)
 }
 
 // Element starts an object inside an array.
 func (l *Line) Element() {
-	l.comma()
+	l.writeComma()
 	l.text = append(l.text, '{')
 }
 
@@ -48,7 +48,7 @@ func (l *Line) Shut(bracket byte) { l.text = append(l.text, bracket) }
 
 // Text adds a string.
 func (l *Line) Text(name, text string) {
-	l.key(name)
+	l.writeKey(name)
 	l.text = AppendText(l.text, text)
 }
 
@@ -61,7 +61,7 @@ func (l *Line) Optional(name, text string) {
 
 // Int adds an integer.
 func (l *Line) Int(name string, n int64) {
-	l.key(name)
+	l.writeKey(name)
 	l.text = strconv.AppendInt(l.text, n, 10)
 }
 
@@ -77,13 +77,13 @@ func (l *Line) Time(name string, ms float64) {
 	if !(ms >= 0 && ms <= MaxMs) {
 		l.Refuse("%w", usererr.Invalid(name, ms, "from 0 to 1e15 milliseconds"))
 	}
-	l.key(name)
+	l.writeKey(name)
 	l.text = AppendFloat(l.text, ms)
 }
 
 // True adds a field with the value true.
 func (l *Line) True(name string) {
-	l.key(name)
+	l.writeKey(name)
 	l.text = append(l.text, "true"...)
 }
 
@@ -92,7 +92,7 @@ func (l *Line) Raw(name string, raw json.RawMessage) {
 	if raw == nil {
 		return
 	}
-	l.key(name)
+	l.writeKey(name)
 	text, err := appendRaw(l.text, raw)
 	if err != nil {
 		l.Refuse("%s cannot be written as JSON: %w", name, err)
@@ -105,25 +105,25 @@ type Number interface{ ~int32 | ~uint32 | ~uint64 }
 
 // List adds an array of numbers to a line.
 func List[T Number](l *Line, name string, ns []T) {
-	l.key(name)
+	l.writeKey(name)
 	l.text = appendList(l.text, ns)
 }
 
 // ListElement adds a nested array of numbers.
 func ListElement[T Number](l *Line, ns []T) {
-	l.comma()
+	l.writeComma()
 	l.text = appendList(l.text, ns)
 }
 
-func (l *Line) key(name string) {
-	l.comma()
+func (l *Line) writeKey(name string) {
+	l.writeComma()
 	l.text = append(l.text, '"')
 	l.text = append(l.text, name...)
 	l.text = append(l.text, '"', ':')
 }
 
-// comma adds a separator if one is needed.
-func (l *Line) comma() {
+// writeComma adds a separator if one is needed.
+func (l *Line) writeComma() {
 	if last := l.text[len(l.text)-1]; last != '{' && last != '[' {
 		l.text = append(l.text, ',')
 	}

@@ -2,9 +2,9 @@ package jsonrow
 
 // Members lists the known fields of an object, at most 64.
 type Members struct {
-	Names []string
-	Name  string // the current field
-	seen  uint64
+	Names    []string
+	Name     string // the current field
+	seenMask uint64
 }
 
 // Member advances to the next field listed in m, and returns false at the end of the object. It skips
@@ -15,7 +15,7 @@ func (s *Scanner) Member(m *Members) bool {
 		if !ok {
 			return false
 		}
-		i := index(m.Names, key)
+		i := indexOfName(m.Names, key)
 		if i < 0 {
 			s.Skip()
 			continue
@@ -23,20 +23,20 @@ func (s *Scanner) Member(m *Members) bool {
 		if s.Null() {
 			continue
 		}
-		if m.seen>>i&1 != 0 {
+		if m.seenMask>>i&1 != 0 {
 			s.Duplicate()
 			return false
 		}
-		m.seen |= 1 << i
+		m.seenMask |= 1 << i
 		m.Name = m.Names[i]
 		return true
 	}
 }
 
 // Has reports whether the field has been seen.
-func (m *Members) Has(name string) bool { return m.seen>>index(m.Names, name)&1 != 0 }
+func (m *Members) Has(name string) bool { return m.seenMask>>indexOfName(m.Names, name)&1 != 0 }
 
-func index[T []byte | string](names []string, name T) int {
+func indexOfName[T []byte | string](names []string, name T) int {
 	for i, n := range names {
 		if n == string(name) {
 			return i

@@ -17,21 +17,21 @@ const maxDepth = 256
 // per key, then [Scanner.Close]. For arrays, use [Scanner.OpenArray] and [Scanner.More]. After the
 // first fault, value methods return zero, and Key and More return false.
 type Scanner struct {
-	line  []byte
-	at    int
-	fresh bool // nothing has been read inside the innermost object or array
-	fault *Fault
-	keys  [8]span // current key of each open object, outermost first
-	depth int     // open objects
-	text  []byte  // scratch for strings with escapes
+	line        []byte
+	pos         int
+	atFirstItem bool // nothing has been read inside the innermost object or array
+	fault       *Fault
+	keyStack    [8]span // current key of each open object, outermost first
+	depth       int     // open objects
+	unescapeBuf []byte  // scratch for strings with escapes
 }
 
-type span struct{ from, to int }
+type span struct{ start, end int }
 
 // Reset starts a new line. The caller must not modify it during the scan.
 func (s *Scanner) Reset(line []byte) {
 	s.line = line
-	s.at = 0
+	s.pos = 0
 	s.depth = 0
 	s.fault = nil
 }
@@ -41,35 +41,35 @@ func (s *Scanner) Fault() *Fault { return s.fault }
 
 // Open consumes the start of an object.
 func (s *Scanner) Open() {
-	if s.depth == len(s.keys) {
+	if s.depth == len(s.keyStack) {
 		s.failAs(tooDeep, "fewer nested objects")
 	}
-	if !s.take('{') {
-		s.want("a JSON object in {}")
+	if !s.consumeByte('{') {
+		s.failValue("a JSON object in {}")
 		return
 	}
-	s.keys[s.depth] = span{}
+	s.keyStack[s.depth] = span{}
 	s.depth++
-	s.fresh = true
+	s.atFirstItem = true
 }
 
 // Key returns the next key, or false at the end of the object. The key is valid until the next call.
 func (s *Scanner) Key() ([]byte, bool) {
-	if !s.step('}', "a comma or }") {
+	if !s.nextItem('}', "a comma or }") {
 		if s.fault == nil {
 			s.depth--
 		}
 		return nil, false
 	}
-	from := s.at
-	key, ok := s.quoted()
+	start := s.pos
+	key, ok := s.readString()
 	if !ok {
-		s.keys[s.depth-1] = span{}
-		s.failAs(badSyntax, s.encoding("a key in quotes"))
+		s.keyStack[s.depth-1] = span{}
+		s.failAs(badSyntax, s.wantForString("a key in quotes"))
 		return nil, false
 	}
-	s.keys[s.depth-1] = span{from + 1, s.at - 1}
-	if !s.take(':') {
+	s.keyStack[s.depth-1] = span{start + 1, s.pos - 1}
+	if !s.consumeByte(':') {
 		s.failAs(badSyntax, "a colon")
 		return nil, false
 	}
@@ -79,124 +79,126 @@ func (s *Scanner) Key() ([]byte, bool) {
 // AtObject reports whether the next value is an object.
 func (s *Scanner) AtObject() bool {
 	s.skipSpace()
-	return s.at < len(s.line) && s.line[s.at] == '{'
+	return s.pos < len(s.line) && s.line[s.pos] == '{'
 }
 
 // Close checks that nothing follows the object.
 func (s *Scanner) Close() {
 	s.skipSpace()
-	if s.fault == nil && s.at < len(s.line) {
+	if s.fault == nil && s.pos < len(s.line) {
 		s.failAs(trailingText, "one object on the line")
 	}
 }
 
 // OpenArray consumes the start of an array.
 func (s *Scanner) OpenArray(want string) {
-	if !s.take('[') {
-		s.want(want)
+	if !s.consumeByte('[') {
+		s.failValue(want)
 		return
 	}
-	s.fresh = true
+	s.atFirstItem = true
 }
 
 // More advances to the next array element, and returns false at the end.
-func (s *Scanner) More() bool { return s.step(']', "a comma or ]") }
+func (s *Scanner) More() bool { return s.nextItem(']', "a comma or ]") }
 
-// step consumes the comma before the next item, or the closing bracket. It reports whether an item follows.
-func (s *Scanner) step(end byte, want string) bool {
+// nextItem consumes the comma before the next item, or the closing bracket. It reports whether an item follows.
+func (s *Scanner) nextItem(closer byte, want string) bool {
 	if s.fault != nil {
 		return false
 	}
-	fresh := s.fresh
-	s.fresh = false
-	if s.take(end) {
+	isFirst := s.atFirstItem
+	s.atFirstItem = false
+	if s.consumeByte(closer) {
 		return false
 	}
-	if !fresh {
-		if !s.take(',') {
+	if !isFirst {
+		if !s.consumeByte(',') {
 			s.failAs(badSyntax, want)
 			return false
 		}
 		s.skipSpace()
-		if s.at < len(s.line) && s.line[s.at] == end {
-			s.record("", Fault{Value: "a comma before " + string(end), Want: "none after the last item", kind: trailingComma})
+		if s.pos < len(s.line) && s.line[s.pos] == closer {
+			s.recordFault("", Fault{Value: "a comma before " + string(closer), Want: "none after the last item", kind: trailingComma})
 			return false
 		}
 	}
 	return true
 }
 
-// take skips whitespace and consumes c if it is next.
-func (s *Scanner) take(c byte) bool {
+// consumeByte skips whitespace and consumes c if it is next.
+func (s *Scanner) consumeByte(c byte) bool {
 	s.skipSpace()
-	if s.fault == nil && s.at < len(s.line) && s.line[s.at] == c {
-		s.at++
+	if s.fault == nil && s.pos < len(s.line) && s.line[s.pos] == c {
+		s.pos++
 		return true
 	}
 	return false
 }
 
 func (s *Scanner) skipSpace() {
-	for s.at < len(s.line) {
-		switch s.line[s.at] {
+	for s.pos < len(s.line) {
+		switch s.line[s.pos] {
 		case ' ', '\t', '\r', '\n':
-			s.at++
+			s.pos++
 		default:
 			return
 		}
 	}
 }
 
-// record keeps the first fault and stops the scan. name is a field of the innermost open object, or "" for the
+// recordFault keeps the first fault and stops the scan. name is a field of the innermost open object, or "" for the
 // current field.
-func (s *Scanner) record(name string, f Fault) {
+func (s *Scanner) recordFault(name string, f Fault) {
 	if s.fault == nil {
-		f.Field = s.path(name)
+		f.Field = s.fieldPath(name)
 		s.fault = new(f)
 	}
 }
 
 // Fail records an invalid value. name is a field of the innermost open object, or "" for the current field.
-func (s *Scanner) Fail(name, value, want string) { s.record(name, Fault{Value: value, Want: want}) }
+func (s *Scanner) Fail(name, value, want string) {
+	s.recordFault(name, Fault{Value: value, Want: want})
+}
 
 // Refuse is [Scanner.Fail] for a fault of any kind. [usererr.This] stands for the field.
 func (s *Scanner) Refuse(name, value, want string, message *usererr.Error) {
-	s.record(name, Fault{Value: value, Want: want, wording: message})
+	s.recordFault(name, Fault{Value: value, Want: want, customMessage: message})
 }
 
 // Missing records that the object just read lacks a field.
 func (s *Scanner) Missing(name, want string) {
-	s.record(name, Fault{Value: "nothing", Want: want, kind: missingField})
+	s.recordFault(name, Fault{Value: "nothing", Want: want, kind: missingField})
 }
 
 // Duplicate records that the current key is repeated.
 func (s *Scanner) Duplicate() { s.failAs(repeatedField, "the field once") }
 
-// want records that the next value is invalid.
-func (s *Scanner) want(want string) { s.failAs(badValue, want) }
+// failValue records that the next value is invalid.
+func (s *Scanner) failValue(want string) { s.failAs(badValue, want) }
 
 // failAs records a fault at the next value. If there is none, the JSON itself is at fault.
 func (s *Scanner) failAs(kind faultKind, want string) {
 	s.skipSpace()
 	switch {
-	case s.at == len(s.line):
-		kind = cutOff
+	case s.pos == len(s.line):
+		kind = unexpectedEnd
 	case kind == badValue && s.atDelimiter():
-		kind = noValue
+		kind = missingValue
 	}
 
-	found := s.found()
+	value := s.describeNextValue()
 	if kind == trailingText && s.atDelimiter() {
-		found = strconv.Quote(string(s.line[s.at]))
+		value = strconv.Quote(string(s.line[s.pos]))
 	}
-	s.record("", Fault{Value: found, Want: want, kind: kind})
+	s.recordFault("", Fault{Value: value, Want: want, kind: kind})
 }
 
 // atDelimiter reports whether the next byte ends a value.
-func (s *Scanner) atDelimiter() bool { return strings.IndexByte(",}]", s.line[s.at]) >= 0 }
+func (s *Scanner) atDelimiter() bool { return strings.IndexByte(",}]", s.line[s.pos]) >= 0 }
 
-// path returns the dotted path of a field.
-func (s *Scanner) path(name string) string {
+// fieldPath returns the dotted path of a field.
+func (s *Scanner) fieldPath(name string) string {
 	var path []byte
 	join := func(part []byte) {
 		if len(path) > 0 && len(part) > 0 {
@@ -204,17 +206,17 @@ func (s *Scanner) path(name string) string {
 		}
 		path = append(path, part...)
 	}
-	for _, k := range s.keys[:s.depth] {
-		join(s.line[k.from:k.to])
+	for _, k := range s.keyStack[:s.depth] {
+		join(s.line[k.start:k.end])
 	}
 	join([]byte(name))
 	return string(path)
 }
 
-// found returns the next value, formatted for an error message.
-func (s *Scanner) found() string {
+// describeNextValue returns the next value, formatted for an error message.
+func (s *Scanner) describeNextValue() string {
 	s.skipSpace()
-	rest := s.line[s.at:]
+	rest := s.line[s.pos:]
 	if len(rest) == 0 {
 		return "the end of the line"
 	}
@@ -233,12 +235,12 @@ func (s *Scanner) found() string {
 	if end <= 0 || end > len(rest) {
 		end = len(rest)
 	}
-	return s.excerpt(rest[:end])
+	return s.safeExcerpt(rest[:end])
 }
 
-// excerpt is [Excerpt] for a part of the row. A row of words that is no object is not quoted, since it may be a line
+// safeExcerpt is [Excerpt] for a part of the row. A row of words that is no object is not quoted, since it may be a line
 // of a script with a secret.
-func (s *Scanner) excerpt(part []byte) string {
+func (s *Scanner) safeExcerpt(part []byte) string {
 	isObject := bytes.HasPrefix(bytes.TrimLeft(s.line, "[ \t\r\n"), []byte("{"))
 	if !isObject && bytes.ContainsFunc(part, unicode.IsLetter) {
 		return "plain text"
@@ -248,12 +250,12 @@ func (s *Scanner) excerpt(part []byte) string {
 
 // Excerpt formats text for an error message. It truncates long text and replaces control characters.
 func Excerpt(text []byte) string {
-	const most = 40
-	cut := text
-	if len(text) > most {
-		cut = text[:most]
-		for len(cut) > 0 && !utf8.RuneStart(text[len(cut)]) {
-			cut = cut[:len(cut)-1]
+	const maxBytes = 40
+	prefix := text
+	if len(text) > maxBytes {
+		prefix = text[:maxBytes]
+		for len(prefix) > 0 && !utf8.RuneStart(text[len(prefix)]) {
+			prefix = prefix[:len(prefix)-1]
 		}
 	}
 	shown := string(bytes.Map(func(r rune) rune {
@@ -261,8 +263,8 @@ func Excerpt(text []byte) string {
 			return '?'
 		}
 		return r
-	}, cut))
-	if len(cut) < len(text) {
+	}, prefix))
+	if len(prefix) < len(text) {
 		shown += "…"
 	}
 	return shown

@@ -12,9 +12,9 @@ import (
 // Text reads a string. It is valid until the next string is read.
 func (s *Scanner) Text(want string) []byte {
 	s.skipSpace()
-	text, ok := s.quoted()
+	text, ok := s.readString()
 	if !ok {
-		s.want(s.encoding(want))
+		s.failValue(s.wantForString(want))
 		return nil
 	}
 	return text
@@ -22,18 +22,18 @@ func (s *Scanner) Text(want string) []byte {
 
 // Name reads a string, or a number as its text. 17.0, as pandas writes it, is "17".
 func (s *Scanner) Name(want string) []byte {
-	if n := s.number(); s.fault == nil && n.to > n.from {
-		return bytes.TrimSuffix(s.line[n.from:n.to], []byte(".0"))
+	if n := s.scanNumber(); s.fault == nil && n.end > n.start {
+		return bytes.TrimSuffix(s.line[n.start:n.end], []byte(".0"))
 	}
 	return s.Text(want)
 }
 
 // Null consumes a null and reports whether there was one.
-func (s *Scanner) Null() bool { return s.word("null") }
+func (s *Scanner) Null() bool { return s.consumeLiteral("null") }
 
-// encoding returns "valid UTF-8" if the next string has invalid UTF-8, and otherwise want.
-func (s *Scanner) encoding(want string) string {
-	if rest := s.line[s.at:]; len(rest) > 0 && rest[0] == '"' {
+// wantForString returns "valid UTF-8" if the next string has invalid UTF-8, and otherwise want.
+func (s *Scanner) wantForString(want string) string {
+	if rest := s.line[s.pos:]; len(rest) > 0 && rest[0] == '"' {
 		if inside, _, closed := bytes.Cut(rest[1:], []byte{'"'}); closed && !utf8.Valid(inside) {
 			return "valid UTF-8"
 		}
@@ -44,31 +44,31 @@ func (s *Scanner) encoding(want string) string {
 // Bool reads true or false.
 func (s *Scanner) Bool(want string) bool {
 	switch {
-	case s.word("true"):
+	case s.consumeLiteral("true"):
 		return true
-	case s.word("false"):
+	case s.consumeLiteral("false"):
 		return false
 	}
-	s.want(want)
+	s.failValue(want)
 	return false
 }
 
 // Raw reads any value and returns its text as a slice of the line.
 func (s *Scanner) Raw() []byte {
 	s.skipSpace()
-	from := s.at
-	s.value(0)
+	start := s.pos
+	s.skipValue(0)
 	if s.fault != nil {
 		return nil
 	}
-	return s.line[from:s.at]
+	return s.line[start:s.pos]
 }
 
 // Skip validates and discards any value.
 func (s *Scanner) Skip() { s.Raw() }
 
-// value consumes any value.
-func (s *Scanner) value(depth int) {
+// skipValue consumes any value.
+func (s *Scanner) skipValue(depth int) {
 	s.skipSpace()
 	if s.fault != nil {
 		return
@@ -77,113 +77,113 @@ func (s *Scanner) value(depth int) {
 		s.failAs(tooDeep, "less deeply nested values")
 		return
 	}
-	if s.at == len(s.line) {
-		s.want("a value")
+	if s.pos == len(s.line) {
+		s.failValue("a value")
 		return
 	}
-	switch c := s.line[s.at]; {
+	switch c := s.line[s.pos]; {
 	case c == '"':
-		if !s.skipText() {
-			s.failAs(badSyntax, s.encoding("a string of valid text"))
+		if !s.skipString() {
+			s.failAs(badSyntax, s.wantForString("a string of valid text"))
 		}
 	case c == '{':
-		s.object(depth)
+		s.skipObject(depth)
 	case c == '[':
-		s.at++
-		for s.fresh = true; s.step(']', "a comma or ]"); {
-			s.value(depth + 1)
+		s.pos++
+		for s.atFirstItem = true; s.nextItem(']', "a comma or ]"); {
+			s.skipValue(depth + 1)
 		}
-	case s.word("true") || s.word("false") || s.word("null"):
+	case s.consumeLiteral("true") || s.consumeLiteral("false") || s.consumeLiteral("null"):
 	default:
-		if n := s.number(); n.to == n.from {
+		if n := s.scanNumber(); n.end == n.start {
 			s.failAs(badSyntax, "a value")
 		}
 	}
 }
 
-// object consumes an object without recording its keys.
-func (s *Scanner) object(depth int) {
-	s.at++
-	for s.fresh = true; s.step('}', "a comma or }"); {
-		if !s.skipText() {
+// skipObject consumes an object without recording its keys.
+func (s *Scanner) skipObject(depth int) {
+	s.pos++
+	for s.atFirstItem = true; s.nextItem('}', "a comma or }"); {
+		if !s.skipString() {
 			s.failAs(badSyntax, "a key in quotes")
 		}
-		if !s.take(':') {
+		if !s.consumeByte(':') {
 			s.failAs(badSyntax, "a colon")
 		}
-		s.value(depth + 1)
+		s.skipValue(depth + 1)
 	}
 }
 
-// quoted consumes a string and returns it unescaped. If there is no valid string, it does not advance.
-func (s *Scanner) quoted() (text []byte, ok bool) {
-	from := s.at
-	escaped, ok := s.quotes()
+// readString consumes a string and returns it unescaped. If there is no valid string, it does not advance.
+func (s *Scanner) readString() (text []byte, ok bool) {
+	start := s.pos
+	escaped, ok := s.scanString()
 	if !ok {
 		return nil, false
 	}
-	text = s.line[from+1 : s.at-1]
+	text = s.line[start+1 : s.pos-1]
 	if !escaped {
 		return text, true
 	}
-	s.text, ok = unescape(s.text[:0], text)
+	s.unescapeBuf, ok = unescape(s.unescapeBuf[:0], text)
 	if !ok {
-		s.at = from
+		s.pos = start
 	}
-	return s.text, ok
+	return s.unescapeBuf, ok
 }
 
-func (s *Scanner) skipText() bool {
-	_, ok := s.quotes()
+func (s *Scanner) skipString() bool {
+	_, ok := s.scanString()
 	return ok
 }
 
-// quotes consumes a string and reports whether it contains escapes.
-func (s *Scanner) quotes() (escaped, ok bool) {
-	b, at := s.line, s.at
-	if s.fault != nil || at == len(b) || b[at] != '"' {
+// scanString consumes a string and reports whether it contains escapes.
+func (s *Scanner) scanString() (escaped, ok bool) {
+	line, pos := s.line, s.pos
+	if s.fault != nil || pos == len(line) || line[pos] != '"' {
 		return false, false
 	}
-	wide := false
-	for at++; ; at++ {
-		at += plainText(b[at:])
-		if at == len(b) {
+	hasNonASCII := false
+	for pos++; ; pos++ {
+		pos += plainPrefixLen(line[pos:])
+		if pos == len(line) {
 			return false, false
 		}
-		switch c := b[at]; {
+		switch c := line[pos]; {
 		case c == '"':
-			if wide && !utf8.Valid(b[s.at:at]) {
+			if hasNonASCII && !utf8.Valid(line[s.pos:pos]) {
 				return false, false
 			}
-			s.at = at + 1
+			s.pos = pos + 1
 			return escaped, true
 		case c == '\\':
-			n := escape(b[at+1:])
+			n := escapeLen(line[pos+1:])
 			if n == 0 {
 				return false, false
 			}
 			escaped = true
-			at += n
+			pos += n
 		case c < ' ':
 			return false, false
 		default:
-			wide = true
+			hasNonASCII = true
 		}
 	}
 }
 
-// plainText returns the length of b's prefix of printable ASCII without quotes or backslashes. It
+// plainPrefixLen returns the length of b's prefix of printable ASCII without quotes or backslashes. It
 // tests eight bytes at once: odd has the high bit set for every other kind of byte. Borrows cause
 // false positives only after the first such byte.
-func plainText(b []byte) int {
+func plainPrefixLen(b []byte) int {
 	const ones, highs = 0x0101010101010101, 0x8080808080808080
 	n := 0
 	for ; len(b)-n >= 8; n += 8 {
 		w := binary.LittleEndian.Uint64(b[n:])
 		quote, slash := w^'"'*ones, w^'\\'*ones
-		odd := (w | (w - ' '*ones) | (quote - ones) | (slash - ones)) & highs
-		if odd != 0 {
-			return n + bits.TrailingZeros64(odd)/8
+		special := (w | (w - ' '*ones) | (quote - ones) | (slash - ones)) & highs
+		if special != 0 {
+			return n + bits.TrailingZeros64(special)/8
 		}
 	}
 	for n < len(b) && b[n] >= ' ' && b[n] < utf8.RuneSelf && b[n] != '"' && b[n] != '\\' {
@@ -192,8 +192,8 @@ func plainText(b []byte) int {
 	return n
 }
 
-// escape returns the length of the escape sequence after a backslash, or 0 if it is invalid.
-func escape(b []byte) int {
+// escapeLen returns the length of the escape sequence after a backslash, or 0 if it is invalid.
+func escapeLen(b []byte) int {
 	switch {
 	case len(b) == 0:
 		return 0
@@ -260,12 +260,12 @@ func unescape(dst, text []byte) ([]byte, bool) {
 	return dst, true
 }
 
-// word consumes the literal w if it is next.
-func (s *Scanner) word(w string) bool {
+// consumeLiteral consumes the literal w if it is next.
+func (s *Scanner) consumeLiteral(w string) bool {
 	s.skipSpace()
-	if s.fault != nil || !bytes.HasPrefix(s.line[s.at:], []byte(w)) {
+	if s.fault != nil || !bytes.HasPrefix(s.line[s.pos:], []byte(w)) {
 		return false
 	}
-	s.at += len(w)
+	s.pos += len(w)
 	return true
 }

@@ -8,31 +8,31 @@ import (
 // Tree is a parsed row whose fields can be read in any order. Parsing is one pass that reuses its
 // memory and decodes id lists eagerly, since they make up most of a trace.
 type Tree struct {
-	scan   Scanner
-	nodes  []node
-	ids    []uint64
-	faults []Fault
+	scanner Scanner
+	nodes   []treeNode
+	ids     []uint64
+	faults  []Fault
 }
 
-// node is one JSON value. Links are indices in Tree.nodes; 0, the root, means none.
-type node struct {
-	key, text           span
-	ids                 span // range in Tree.ids for a list of plain integers, whose children are built lazily
-	parent, child, next int32
-	failed              bool
-	asked               bool // a reader has looked the field up
+// treeNode is one JSON value. Links are indices in Tree.nodes; 0, the root, means none.
+type treeNode struct {
+	key, text                       span
+	ids                             span // range in Tree.ids for a list of plain integers, whose children are built lazily
+	parent, firstChild, nextSibling int32
+	hasFault                        bool
+	wasLookedUp                     bool // a reader has looked the field up
 }
 
 // Parse reads a row. Its values are valid until the next call.
 func (t *Tree) Parse(row []byte) Value {
-	t.scan.Reset(row)
+	t.scanner.Reset(row)
 	t.nodes = t.nodes[:0]
 	t.ids = t.ids[:0]
 	t.faults = t.faults[:0]
-	t.value(0, span{}, 0)
-	t.scan.Close()
-	if f := t.scan.Fault(); f != nil {
-		Value{tree: t, node: int32(len(t.nodes) - 1)}.record(*f)
+	t.parseValue(0, span{}, 0)
+	t.scanner.Close()
+	if f := t.scanner.Fault(); f != nil {
+		Value{tree: t, node: int32(len(t.nodes) - 1)}.recordFault(*f)
 	}
 	return Value{tree: t}
 }
@@ -40,91 +40,91 @@ func (t *Tree) Parse(row []byte) Value {
 // Faults returns the first fault of each entry in the row.
 func (t *Tree) Faults() []Fault { return t.faults }
 
-func (t *Tree) value(parent int32, key span, depth int) int32 {
-	s, me := &t.scan, int32(len(t.nodes))
+func (t *Tree) parseValue(parent int32, key span, depth int) int32 {
+	s, index := &t.scanner, int32(len(t.nodes))
 	s.skipSpace()
-	from := s.at
-	t.nodes = append(t.nodes, node{key: key, parent: parent})
+	start := s.pos
+	t.nodes = append(t.nodes, treeNode{key: key, parent: parent})
 	switch {
 	case depth == maxDepth:
 		s.failAs(tooDeep, "less deeply nested values")
-	case s.take('{'):
-		t.children(me, '}', "a comma or }", depth)
-	case s.take('['):
-		if !t.integers(me) {
-			t.children(me, ']', "a comma or ]", depth)
+	case s.consumeByte('{'):
+		t.parseChildren(index, '}', "a comma or }", depth)
+	case s.consumeByte('['):
+		if !t.parseIntegerList(index) {
+			t.parseChildren(index, ']', "a comma or ]", depth)
 		}
-	case s.word("NaN") || s.word("Infinity") || s.word("-Infinity"): // Python's json module writes these
+	case s.consumeLiteral("NaN") || s.consumeLiteral("Infinity") || s.consumeLiteral("-Infinity"): // Python's json module writes these
 	default:
-		s.value(depth)
+		s.skipValue(depth)
 	}
-	t.nodes[me].text = span{from, s.at}
-	return me
+	t.nodes[index].text = span{start, s.pos}
+	return index
 }
 
-func (t *Tree) children(parent int32, end byte, want string, depth int) {
-	s, last := &t.scan, int32(0)
-	for s.fresh = true; s.step(end, want); {
+func (t *Tree) parseChildren(parent int32, closer byte, want string, depth int) {
+	s, prevChild := &t.scanner, int32(0)
+	for s.atFirstItem = true; s.nextItem(closer, want); {
 		var key span
-		if from := s.at; end == '}' {
-			if !s.skipText() {
+		if keyStart := s.pos; closer == '}' {
+			if !s.skipString() {
 				s.failAs(badSyntax, "a key in quotes")
 				return
 			}
-			key = (span{from + 1, s.at - 1})
-			if !s.take(':') {
+			key = (span{keyStart + 1, s.pos - 1})
+			if !s.consumeByte(':') {
 				s.failAs(badSyntax, "a colon")
 			}
 		}
-		child := t.value(parent, key, depth+1)
-		if last == 0 {
-			t.nodes[parent].child = child
+		child := t.parseValue(parent, key, depth+1)
+		if prevChild == 0 {
+			t.nodes[parent].firstChild = child
 		} else {
-			t.nodes[last].next = child
+			t.nodes[prevChild].nextSibling = child
 		}
-		last = child
+		prevChild = child
 	}
 }
 
-// integers decodes the rest of a list if it holds only unsigned 64-bit integers.
-func (t *Tree) integers(list int32) bool {
-	b := t.scan.line
-	at := t.scan.at
+// parseIntegerList decodes the rest of a list if it holds only unsigned 64-bit integers.
+func (t *Tree) parseIntegerList(list int32) bool {
+	line := t.scanner.line
+	pos := t.scanner.pos
 	ids := t.ids
 	for {
-		for at < len(b) && b[at] <= ' ' {
-			at++
+		for pos < len(line) && line[pos] <= ' ' {
+			pos++
 		}
-		n, from := uint64(0), at
-		for ; at < len(b) && b[at]-'0' <= 9; at++ {
-			n = n*10 + uint64(b[at]-'0')
+		n, start := uint64(0), pos
+		for ; pos < len(line) && line[pos]-'0' <= 9; pos++ {
+			n = n*10 + uint64(line[pos]-'0')
 		}
-		digits := at - from
-		if digits > 0 && digits < 20 && at < len(b) && b[at] == ',' { // the usual case
-			ids, at = append(ids, n), at+1
+		digits := pos - start
+		if digits > 0 && digits < 20 && pos < len(line) && line[pos] == ',' { // the usual case
+			ids, pos = append(ids, n), pos+1
 			continue
 		}
 		// The largest uint64 has 20 digits, and numbers of one length compare like their texts.
-		if digits == 0 || digits > 20 || digits == 20 && string(b[from:at]) > "18446744073709551615" {
+		if digits == 0 || digits > 20 || digits == 20 && string(line[start:pos]) > "18446744073709551615" {
 			return false
 		}
-		for at < len(b) && b[at] <= ' ' {
-			at++
+		for pos < len(line) && line[pos] <= ' ' {
+			pos++
 		}
-		if at == len(b) || b[at] != ',' && b[at] != ']' {
+		if pos == len(line) || line[pos] != ',' && line[pos] != ']' {
 			return false
 		}
 		ids = append(ids, n)
-		at++
-		if b[at-1] == ']' {
+		pos++
+		if line[pos-1] == ']' {
 			t.nodes[list].ids = span{len(t.ids), len(ids)}
-			t.ids, t.scan.at = ids, at
+			t.ids, t.scanner.pos = ids, pos
 			return true
 		}
 	}
 }
 
-func (t *Tree) bytes(s span) []byte { return t.scan.line[s.from:s.to] }
+func (t *Tree) textOf(s span) []byte { return t.scanner.line[s.start:s.end] }
 
 // path names a node, as in requests[16].hash_ids.
 func (t *Tree) path(i int32) string {
@@ -133,10 +133,10 @@ func (t *Tree) path(i int32) string {
 	}
 	n := &t.nodes[i]
 	if n.key != (span{}) {
-		return strings.TrimPrefix(t.path(n.parent)+"."+Excerpt(t.bytes(n.key)), ".")
+		return strings.TrimPrefix(t.path(n.parent)+"."+Excerpt(t.textOf(n.key)), ".")
 	}
 	index := 0
-	for c := t.nodes[n.parent].child; c != i && c != 0; c = t.nodes[c].next {
+	for c := t.nodes[n.parent].firstChild; c != i && c != 0; c = t.nodes[c].nextSibling {
 		index++
 	}
 	return fmt.Sprintf("%s[%d]", t.path(n.parent), index)
@@ -144,26 +144,26 @@ func (t *Tree) path(i int32) string {
 
 // Unasked yields the name and value of each field that no reader has looked up, in the row and in the
 // objects below it that a reader has entered. Of a list it visits the first element.
-func (t *Tree) Unasked(yield func(name string, raw []byte) bool) { t.unasked(0, "", yield) }
+func (t *Tree) Unasked(yield func(name string, raw []byte) bool) { t.walkUnasked(0, "", yield) }
 
-func (t *Tree) unasked(parent int32, prefix string, yield func(string, []byte) bool) bool {
-	first := t.nodes[parent].child
+func (t *Tree) walkUnasked(parent int32, prefix string, yield func(string, []byte) bool) bool {
+	first := t.nodes[parent].firstChild
 	if first == 0 {
 		return true
 	}
 	if t.nodes[first].key == (span{}) {
-		return t.unasked(first, prefix, yield)
+		return t.walkUnasked(first, prefix, yield)
 	}
 	entered := parent == 0
-	for c := first; c != 0; c = t.nodes[c].next {
-		entered = entered || t.nodes[c].asked
+	for c := first; c != 0; c = t.nodes[c].nextSibling {
+		entered = entered || t.nodes[c].wasLookedUp
 	}
-	for c := first; c != 0 && entered; c = t.nodes[c].next {
+	for c := first; c != 0 && entered; c = t.nodes[c].nextSibling {
 		n := &t.nodes[c]
 		switch {
-		case !n.asked && !yield(prefix+string(t.bytes(n.key)), t.bytes(n.text)):
+		case !n.wasLookedUp && !yield(prefix+string(t.textOf(n.key)), t.textOf(n.text)):
 			return false
-		case n.asked && n.child != 0 && !t.unasked(c, prefix+string(t.bytes(n.key))+".", yield):
+		case n.wasLookedUp && n.firstChild != 0 && !t.walkUnasked(c, prefix+string(t.textOf(n.key))+".", yield):
 			return false
 		}
 	}

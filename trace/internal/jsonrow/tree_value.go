@@ -18,10 +18,10 @@ import (
 // Value is a value of a [Tree] or an absent field; null and NaN count as absent. Reading
 // it as the wrong type records a fault in the tree and returns zero.
 type Value struct {
-	tree     *Tree
-	node     int32  // for an absent field, the enclosing object
-	absent   string // path of an absent field below node
-	optional bool
+	tree       *Tree
+	node       int32  // for an absent field, the enclosing object
+	absentPath string // path of an absent field below node
+	optional   bool
 }
 
 // maxFaults bounds the work spent on a large document with many errors.
@@ -30,43 +30,43 @@ const maxFaults = 1000
 // Get returns a required field by its name or an alias.
 func (v Value) Get(names ...string) Value {
 	t := v.tree
-	got := Value{tree: t, node: v.node, absent: names[0]}
-	if v.absent != "" {
-		got.absent = v.absent + "." + names[0]
-		return got
+	result := Value{tree: t, node: v.node, absentPath: names[0]}
+	if v.absentPath != "" {
+		result.absentPath = v.absentPath + "." + names[0]
+		return result
 	}
 	if !v.IsObject() {
 		v.Fail("a JSON object in {}")
-		return got
+		return result
 	}
-	for c := t.nodes[v.node].child; c != 0; c = t.nodes[c].next {
-		if field := (Value{tree: t, node: c}); index(names, t.bytes(t.nodes[c].key)) >= 0 && field.Exists() {
-			if got.absent == "" {
-				field.record(Fault{Value: field.Excerpt(), Want: "the field once", kind: repeatedField})
+	for c := t.nodes[v.node].firstChild; c != 0; c = t.nodes[c].nextSibling {
+		if field := (Value{tree: t, node: c}); indexOfName(names, t.textOf(t.nodes[c].key)) >= 0 && field.Exists() {
+			if result.absentPath == "" {
+				field.recordFault(Fault{Value: field.Excerpt(), Want: "the field once", kind: repeatedField})
 			}
-			got = field
-			t.nodes[c].asked = true
+			result = field
+			t.nodes[c].wasLookedUp = true
 		}
 	}
-	return got
+	return result
 }
 
 // Opt returns an optional field. If it is absent it reads as zero, or as NaN for a time.
 func (v Value) Opt(names ...string) Value {
-	got := v.Get(names...)
-	got.optional = true
-	return got
+	field := v.Get(names...)
+	field.optional = true
+	return field
 }
 
 // Raw returns the JSON text of the value, nil for an absent field.
 func (v Value) Raw() []byte {
-	if v.absent != "" {
+	if v.absentPath != "" {
 		return nil
 	}
-	return v.tree.bytes(v.tree.nodes[v.node].text)
+	return v.tree.textOf(v.tree.nodes[v.node].text)
 }
 
-func (v Value) first() byte {
+func (v Value) firstByte() byte {
 	if raw := v.Raw(); len(raw) > 0 {
 		return raw[0]
 	}
@@ -74,15 +74,15 @@ func (v Value) first() byte {
 }
 
 // Exists reports whether the value is present.
-func (v Value) Exists() bool { return v.first()|0x20 != 'n' }
+func (v Value) Exists() bool { return v.firstByte()|0x20 != 'n' }
 
 // IsObject, IsList and IsText report the JSON type.
-func (v Value) IsObject() bool { return v.first() == '{' }
-func (v Value) IsList() bool   { return v.first() == '[' }
-func (v Value) IsText() bool   { return v.first() == '"' }
+func (v Value) IsObject() bool { return v.firstByte() == '{' }
+func (v Value) IsList() bool   { return v.firstByte() == '[' }
+func (v Value) IsText() bool   { return v.firstByte() == '"' }
 
 // Excerpt returns the value's text for a message.
-func (v Value) Excerpt() string { return cmp.Or(v.tree.scan.excerpt(v.Raw()), "nothing") }
+func (v Value) Excerpt() string { return cmp.Or(v.tree.scanner.safeExcerpt(v.Raw()), "nothing") }
 
 // Fail records that the value is invalid or missing.
 func (v Value) Fail(want string) {
@@ -90,26 +90,26 @@ func (v Value) Fail(want string) {
 	if len(v.Raw()) == 0 {
 		f.kind = missingField
 	}
-	v.record(f)
+	v.recordFault(f)
 }
 
 // Found is [Value.Fail] with a description in place of the value's text.
-func (v Value) Found(found, want string) { v.record(Fault{Value: found, Want: want}) }
+func (v Value) Found(found, want string) { v.recordFault(Fault{Value: found, Want: want}) }
 
 // Refuse is [Value.Found] for a fault of any kind. [usererr.This] stands for the field.
 func (v Value) Refuse(found, want string, message *usererr.Error) {
-	v.record(Fault{Value: found, Want: want, wording: message})
+	v.recordFault(Fault{Value: found, Want: want, customMessage: message})
 }
 
-// record keeps the first fault of the value's entry.
-func (v Value) record(f Fault) {
+// recordFault keeps the first fault of the value's entry.
+func (v Value) recordFault(f Fault) {
 	t, entry := v.tree, v.node
 	for entry != 0 && (t.nodes[entry].key != span{} || !(Value{tree: t, node: entry}).IsObject()) {
 		entry = t.nodes[entry].parent
 	}
-	if !t.nodes[entry].failed && len(t.faults) < maxFaults {
-		t.nodes[entry].failed = true
-		f.Field = strings.Trim(t.path(v.node)+"."+v.absent, ".")
+	if !t.nodes[entry].hasFault && len(t.faults) < maxFaults {
+		t.nodes[entry].hasFault = true
+		f.Field = strings.Trim(t.path(v.node)+"."+v.absentPath, ".")
 		t.faults = append(t.faults, f)
 	}
 }
@@ -123,41 +123,41 @@ func (v Value) check(ok bool, want string) bool {
 }
 
 // List returns the elements of a list.
-func (v Value) List() (all []Value) {
+func (v Value) List() (elements []Value) {
 	if !v.check(v.IsList(), "a list in []") {
 		return nil
 	}
 	t := v.tree
-	if n := t.nodes[v.node]; n.child == 0 {
-		t.scan.at = n.text.from + 1
-		t.children(v.node, ']', "a comma or ]", 0)
+	if n := t.nodes[v.node]; n.firstChild == 0 {
+		t.scanner.pos = n.text.start + 1
+		t.parseChildren(v.node, ']', "a comma or ]", 0)
 	}
-	for c := t.nodes[v.node].child; c != 0; c = t.nodes[c].next {
-		all = append(all, Value{tree: t, node: c})
+	for c := t.nodes[v.node].firstChild; c != 0; c = t.nodes[c].nextSibling {
+		elements = append(elements, Value{tree: t, node: c})
 	}
-	return all
+	return elements
 }
 
 // ListOf returns the elements of a list that must have n of them, else nil.
-func (v Value) ListOf(n int, why string) []Value {
-	all := v.List()
-	if v.Exists() && len(all) != n {
-		v.Refuse(human.Plural(len(all), "value"), human.Plural(n, "value"), WrongLength(len(all), "value", n, why))
+func (v Value) ListOf(n int, reason string) []Value {
+	elements := v.List()
+	if v.Exists() && len(elements) != n {
+		v.Refuse(human.Plural(len(elements), "value"), human.Plural(n, "value"), WrongLength(len(elements), "value", n, reason))
 		return nil
 	}
-	return all
+	return elements
 }
 
 // IDs returns a list of 64-bit ids, valid until the next row. Negative ids, such as Python hashes,
 // wrap around.
 func (v Value) IDs() []uint64 {
-	if s := v.tree.nodes[v.node].ids; v.IsList() && s.to > s.from {
-		return v.tree.ids[s.from:s.to]
+	if s := v.tree.nodes[v.node].ids; v.IsList() && s.end > s.start {
+		return v.tree.ids[s.start:s.end]
 	}
 	var ids []uint64
 	for _, e := range v.List() {
-		id, err := strconv.ParseUint(e.numeral(), 10, 64)
-		if signed, errSigned := strconv.ParseInt(strings.TrimSuffix(e.numeral(), ".0"), 10, 64); errSigned == nil {
+		id, err := strconv.ParseUint(e.unquotedText(), 10, 64)
+		if signed, errSigned := strconv.ParseInt(strings.TrimSuffix(e.unquotedText(), ".0"), 10, 64); errSigned == nil {
 			id, err = uint64(signed), nil
 		}
 		e.check(err == nil, "a whole number of 64 bits")
@@ -169,7 +169,7 @@ func (v Value) IDs() []uint64 {
 // Text returns a string, or a number as it is written: ids are often numbers.
 func (v Value) Text() (text string) {
 	raw := v.Raw()
-	switch c := v.first(); {
+	switch c := v.firstByte(); {
 	case !v.check(c == '"' || c == '-' || c-'0' <= 9, "text in quotes"):
 	case c != '"':
 		text = strings.TrimSuffix(string(raw), ".0") // pandas turns integers next to nulls into floats
@@ -199,16 +199,16 @@ func (v Value) Word(known ...string) string {
 
 // Bool returns true or false.
 func (v Value) Bool() bool {
-	b, err := strconv.ParseBool(v.numeral())
+	b, err := strconv.ParseBool(v.unquotedText())
 	return v.check(err == nil, "true or false") && b
 }
 
-func (v Value) numeral() string { return string(bytes.Trim(v.Raw(), `" `)) }
+func (v Value) unquotedText() string { return string(bytes.Trim(v.Raw(), `" `)) }
 
 // number returns the value, which may be in quotes, or NaN if it is not a number.
 func (v Value) number() float64 {
 	if v.Exists() {
-		if f, err := strconv.ParseFloat(v.numeral(), 64); err == nil {
+		if f, err := strconv.ParseFloat(v.unquotedText(), 64); err == nil {
 			return f + 0 // no negative zero
 		}
 	}
@@ -254,11 +254,15 @@ func (v Value) Tokens() int32 {
 }
 
 // Seconds, Millis and Nanos read a time in that unit and return it in ms.
-func (v Value) Seconds() float64 { return v.time(Micros(v.number()*1e3), "from 0 to 1e12 seconds") }
-func (v Value) Millis() float64  { return v.time(v.number(), "from 0 to 1e15 milliseconds") }
-func (v Value) Nanos() float64   { return v.time(Micros(v.number()/1e6), "from 0 to 1e21 nanoseconds") }
+func (v Value) Seconds() float64 {
+	return v.checkTime(Micros(v.number()*1e3), "from 0 to 1e12 seconds")
+}
+func (v Value) Millis() float64 { return v.checkTime(v.number(), "from 0 to 1e15 milliseconds") }
+func (v Value) Nanos() float64 {
+	return v.checkTime(Micros(v.number()/1e6), "from 0 to 1e21 nanoseconds")
+}
 
-func (v Value) time(ms float64, want string) float64 {
+func (v Value) checkTime(ms float64, want string) float64 {
 	if !v.check(ms >= 0 && ms <= MaxMs, want) {
 		return math.NaN()
 	}
@@ -274,7 +278,7 @@ func (v Value) Date() float64 {
 			break
 		}
 	}
-	return v.time(ms, "an ISO 8601 time such as 2026-06-01T05:40:20.151Z")
+	return v.checkTime(ms, "an ISO 8601 time such as 2026-06-01T05:40:20.151Z")
 }
 
 // Micros rounds a time in ms to whole microseconds.

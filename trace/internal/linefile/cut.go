@@ -21,7 +21,7 @@ const (
 
 const spaces = " \t\r\n"
 
-var errOpenList error = usererr.New("the file ends without the ] that closes its list").
+var errUnclosedList error = usererr.New("the file ends without the ] that closes its list").
 	Remedy("Check that the file is complete, or add the ].")
 
 // CutOf detects the layout of a file from its beginning. JSON Lines with a malformed first row are
@@ -33,53 +33,53 @@ func CutOf(head []byte) Cut {
 			return ByItems
 		}
 	}
-	first, rest, _ := bytes.Cut(head, []byte("\n"))
+	firstLine, rest, _ := bytes.Cut(head, []byte("\n"))
 	rest = bytes.TrimLeft(rest, spaces)
-	if len(rest) == 0 || head[0] != '{' || new(nesting).end(first) >= 0 {
+	if len(rest) == 0 || head[0] != '{' || new(valueSplitter).valueEnd(firstLine) >= 0 {
 		return ByLines
 	}
-	if end := new(nesting).end(head); rest[0] == '"' || end >= 0 && json.Valid(head[:end]) {
+	if end := new(valueSplitter).valueEnd(head); rest[0] == '"' || end >= 0 && json.Valid(head[:end]) {
 		return ByValues
 	}
 	return ByLines
 }
 
-// nesting finds the end of a JSON value without checking the value.
-type nesting struct {
-	at, depth int
-	quoted    bool
+// valueSplitter finds the end of a JSON value without checking the value.
+type valueSplitter struct {
+	pos, depth int
+	inString   bool
 }
 
-var structural = [256]bool{'"': true, '\\': true, '{': true, '}': true, '[': true, ']': true}
+var isStructural = [256]bool{'"': true, '\\': true, '{': true, '}': true, '[': true, ']': true}
 
-// end returns the length of the value that text starts with, or -1 if it needs more
+// valueEnd returns the length of the value that text starts with, or -1 if it needs more
 // text. Called again with a longer text, it resumes where it stopped.
-func (n *nesting) end(text []byte) int {
+func (s *valueSplitter) valueEnd(text []byte) int {
 	if text[0] != '{' && text[0] != '[' { // not a row: pass it on for the reader to reject
 		if end := bytes.IndexAny(text[1:], ",]\n"); end >= 0 {
 			return end + 1
 		}
 		return -1
 	}
-	at := n.at
-	for ; at < len(text); at++ {
-		switch c := text[at]; {
-		case !structural[c]:
+	pos := s.pos
+	for ; pos < len(text); pos++ {
+		switch c := text[pos]; {
+		case !isStructural[c]:
 		case c == '\\':
-			at++
+			pos++
 		case c == '"':
-			n.quoted = !n.quoted
-		case n.quoted:
+			s.inString = !s.inString
+		case s.inString:
 		case c == '{' || c == '[':
-			n.depth++
+			s.depth++
 		default:
-			n.depth--
-			if n.depth == 0 {
-				return at + 1
+			s.depth--
+			if s.depth == 0 {
+				return pos + 1
 			}
 		}
 	}
-	n.at = at
+	s.pos = pos
 	return -1
 }
 
@@ -94,81 +94,81 @@ type Rows interface {
 func NewRows(r io.Reader, cut Cut) Rows {
 	if cut == ByLines || cut == ByRecords {
 		l := NewLines(r)
-		l.records = cut == ByRecords
+		l.splitsRecords = cut == ByRecords
 		return l
 	}
-	return &values{Lines: NewLines(r), items: cut == ByItems, line: 1}
+	return &valueRows{Lines: NewLines(r), splitsList: cut == ByItems, currentLine: 1}
 }
 
-// values reads JSON values. A value has the number of the line on which it starts.
+// valueRows reads JSON values. A value has the number of the line on which it starts.
 // Values that share a line are numbered consecutively, since rows are named by number.
-type values struct {
+type valueRows struct {
 	*Lines
-	items, inList bool
-	line          int32 // line number of buf[from]
+	splitsList, inList bool
+	currentLine        int32 // line number of buf[from]
 }
 
-func (v *values) Next() (Line, error) {
+func (v *valueRows) Next() (Line, error) {
 	err := v.skipSeparators()
-	v.number = max(v.line, v.number+1)
+	v.lineNumber = max(v.currentLine, v.lineNumber+1)
 	if err == io.EOF && v.inList {
-		err = errOpenList
+		err = errUnclosedList
 	}
-	var n nesting
+	var splitter valueSplitter
 	for err == nil {
-		text := v.buf[v.from:v.to]
-		end := n.end(text)
+		text := v.buf[v.readPos:v.writePos]
+		end := splitter.valueEnd(text)
 		if end < 0 && v.err == io.EOF {
 			end, v.inList = len(text), false
 		}
 		if end >= 0 {
-			row := Line{text[:end], v.number, v.offset + int64(v.from)}
-			v.line += int32(bytes.Count(row.Text, []byte("\n")))
-			v.from += end
+			row := Line{text[:end], v.lineNumber, v.offset + int64(v.readPos)}
+			v.currentLine += int32(bytes.Count(row.Text, []byte("\n")))
+			v.readPos += end
 			return row, nil
 		}
-		err = v.more()
+		err = v.readMore()
 	}
 	return Line{}, err
 }
 
 // skipSeparators moves to the start of the next value.
-func (v *values) skipSeparators() error {
-	for comment := false; ; {
-		for ; v.from < v.to; v.from++ {
-			switch c, at := v.buf[v.from], v.offset+int64(v.from); {
+func (v *valueRows) skipSeparators() error {
+	for inComment := false; ; {
+		for ; v.readPos < v.writePos; v.readPos++ {
+			switch c, offset := v.buf[v.readPos], v.offset+int64(v.readPos); {
 			case c == '\n':
-				v.line, comment = v.line+1, false
-			case comment, c == '/', c == '`': // a // comment or a code fence
-				comment = true
-			case c <= ' ', c == ',', at < int64(len(bom)) && c == bom[at]:
-			case v.items && c == '[' && !v.inList, c == ']' && v.inList:
+				v.currentLine, inComment = v.currentLine+1, false
+			case inComment, c == '/', c == '`': // a // comment or a code fence
+				inComment = true
+			case c <= ' ', c == ',', offset < int64(len(bom)) && c == bom[offset]:
+			case v.splitsList && c == '[' && !v.inList, c == ']' && v.inList:
 				v.inList = !v.inList
 			default:
 				return nil
 			}
 		}
-		if err := v.more(); err != nil {
+		if err := v.readMore(); err != nil {
 			return err
 		}
 	}
 }
 
-func (v *values) more() error {
+func (v *valueRows) readMore() error {
 	if v.err != nil {
 		return v.err
 	}
-	v.seen = v.from
+	v.searchPos = v.readPos
 	return v.fill()
 }
 
-// end returns the length of the row that text starts with, or -1 if text is too short.
-func (c Cut) end(text []byte) int {
+// rowEnd returns the length of the row that text starts with, or -1 if text is too short.
+func (c Cut) rowEnd(text []byte) int {
 	switch c {
 	case ByLines:
 		return bytes.IndexByte(text, '\n')
 	case ByRecords:
 		return table.RecordEnd(text)
 	}
-	return new(nesting).end(text)
+	return new(valueSplitter).valueEnd(text)
 }

@@ -13,7 +13,7 @@ func TestRowsFollowTheLayoutOfTheFile(t *testing.T) {
 		"{\n\"a\":1}\n\n{\"b\":\"}\\\"{\"}": "1 {\n\"a\":1}|4 {\"b\":\"}\\\"{\"}|EOF",
 		"[\n{\"a\":[{}]},\n{}\n]\n":         "2 {\"a\":[{}]}|3 {}|EOF",
 		"[{},7,[]]":                         "1 {}|2 7|3 []|EOF",
-		"[{},":                              "1 {}|" + errOpenList.Error(),
+		"[{},":                              "1 {}|" + errUnclosedList.Error(),
 		"{\"a\":\n{\"a\":1}\n":              "1 {\"a\":|2 {\"a\":1}|EOF",
 		"[time],in\n1,2":                    "1 [time],in|2 1,2|EOF",
 	} {

@@ -18,22 +18,22 @@ import (
 
 // File is open for reading until it is garbage collected.
 type File struct {
-	path        string
-	stored      *os.File // the bytes as stored
-	size        int64
-	modified    time.Time
-	compression textfile.Compression
-	encoding    textfile.Encoding
-	parquet     bool     // the text is the table as CSV
-	unpacked    *os.File // the text of a file that is not stored as plain UTF-8, nil before Unpack
-	length      int64    // length of unpacked
+	path         string
+	rawFile      *os.File // the bytes as stored
+	size         int64
+	modTime      time.Time
+	compression  textfile.Compression
+	encoding     textfile.Encoding
+	isParquet    bool     // the text is the table as CSV
+	unpackedFile *os.File // the text of a file that is not stored as plain UTF-8, nil before Unpack
+	unpackedSize int64    // length of unpacked
 }
 
 // Open opens a file; "-" is standard input. Input that cannot be reread, such as a pipe, is copied to
 // an unlinked temporary file.
 func Open(path string) (*File, error) {
 	if path == "-" {
-		return spooled(path, os.Stdin)
+		return spoolToTemp(path, os.Stdin)
 	}
 	if err := input.Check(path); err != nil {
 		return nil, err
@@ -52,14 +52,14 @@ func Open(path string) (*File, error) {
 	}
 	if !info.Mode().IsRegular() {
 		defer f.Close()
-		return spooled(path, f)
+		return spoolToTemp(path, f)
 	}
-	return opened(path, f)
+	return newFile(path, f)
 }
 
-// spooled copies the rest of r to a temporary file and opens that.
-func spooled(path string, r io.Reader) (*File, error) {
-	f, err := temporary()
+// spoolToTemp copies the rest of r to a temporary file and opens that.
+func spoolToTemp(path string, r io.Reader) (*File, error) {
+	f, err := createUnlinkedTemp()
 	if err != nil {
 		return nil, err
 	}
@@ -67,27 +67,27 @@ func spooled(path string, r io.Reader) (*File, error) {
 		f.Close()
 		return nil, fmt.Errorf("%s: %w", Name(path), err)
 	}
-	return opened(path, f)
+	return newFile(path, f)
 }
 
-func opened(path string, f *os.File) (*File, error) {
+func newFile(path string, f *os.File) (*File, error) {
 	info, err := f.Stat()
 	if err != nil {
 		f.Close()
 		return nil, err
 	}
-	file := &File{path: path, stored: f, size: info.Size(), modified: info.ModTime()}
+	file := &File{path: path, rawFile: f, size: info.Size(), modTime: info.ModTime()}
 	var magic [4]byte
 	n, err := f.ReadAt(magic[:], 0)
 	if err != nil && err != io.EOF {
 		f.Close()
 		return nil, err
 	}
-	file.compression, file.parquet = textfile.CompressionOf(magic[:n]), parquetcsv.Is(magic[:n])
-	if file.parquet {
+	file.compression, file.isParquet = textfile.CompressionOf(magic[:n]), parquetcsv.Is(magic[:n])
+	if file.isParquet {
 		return file, nil
 	}
-	head := file.head()
+	head := file.readHead()
 	if err := textfile.Binary(head); err != nil {
 		f.Close()
 		return nil, fmt.Errorf("%s: %w", Name(path), err)
@@ -96,9 +96,9 @@ func opened(path string, f *os.File) (*File, error) {
 	return file, nil
 }
 
-// head returns the decompressed start of the file. It ignores corrupt data, which Lines reports later
+// readHead returns the decompressed start of the file. It ignores corrupt data, which Lines reports later
 // with a line number.
-func (f *File) head() []byte {
+func (f *File) readHead() []byte {
 	r, err := f.Read(nil)
 	if err != nil {
 		return nil
@@ -107,9 +107,9 @@ func (f *File) head() []byte {
 	return head
 }
 
-// plain reports whether offsets in the text are offsets in the stored file.
-func (f *File) plain() bool {
-	return f.compression == textfile.Uncompressed && f.encoding == textfile.Encoding{} && !f.parquet
+// isPlain reports whether offsets in the text are offsets in the stored file.
+func (f *File) isPlain() bool {
+	return f.compression == textfile.Uncompressed && f.encoding == textfile.Encoding{} && !f.isParquet
 }
 
 // Plain decompresses stored if it is compressed.
@@ -125,8 +125,8 @@ func Plain(stored []byte) ([]byte, error) {
 	return io.ReadAll(r)
 }
 
-// temporary creates a temporary file and unlinks it.
-func temporary() (*os.File, error) {
+// createUnlinkedTemp creates a temporary file and unlinks it.
+func createUnlinkedTemp() (*os.File, error) {
 	f, err := os.CreateTemp("", "reprise-*")
 	if err != nil {
 		return nil, err
@@ -151,7 +151,7 @@ func (f *File) Size() int64 { return f.size }
 
 // TextSize estimates the decompressed size.
 func (f *File) TextSize() int64 {
-	if f.compression == textfile.Uncompressed && !f.parquet {
+	if f.compression == textfile.Uncompressed && !f.isParquet {
 		return f.size
 	}
 	return 8 * f.size
@@ -159,11 +159,11 @@ func (f *File) TextSize() int64 {
 
 // Unchanged checks that the size and modification time have not changed since Open.
 func (f *File) Unchanged() error {
-	info, err := f.stored.Stat()
+	info, err := f.rawFile.Stat()
 	if err != nil {
 		return err
 	}
-	if info.Size() != f.size || !info.ModTime().Equal(f.modified) {
+	if info.Size() != f.size || !info.ModTime().Equal(f.modTime) {
 		return &input.ChangedError{Path: Name(f.path)}
 	}
 	return nil
@@ -172,42 +172,42 @@ func (f *File) Unchanged() error {
 // Read returns a new reader of the decoded text. If sum is not nil, it has received all stored bytes
 // by the time the reader reaches EOF. Readers may be used concurrently.
 func (f *File) Read(sum hash.Hash) (io.ReadCloser, error) {
-	if f.unpacked != nil && sum == nil {
-		return io.NopCloser(io.NewSectionReader(f.unpacked, 0, f.length)), nil
+	if f.unpackedFile != nil && sum == nil {
+		return io.NopCloser(io.NewSectionReader(f.unpackedFile, 0, f.unpackedSize)), nil
 	}
-	var stored io.Reader = io.NewSectionReader(f.stored, 0, f.size)
+	var stored io.Reader = io.NewSectionReader(f.rawFile, 0, f.size)
 	if sum != nil {
 		stored = io.TeeReader(stored, sum)
 	}
-	if f.plain() {
+	if f.isPlain() {
 		return io.NopCloser(stored), nil
 	}
-	r, err := f.unpack(stored)
+	r, err := f.decompress(stored)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", Name(f.path), err)
 	}
-	return io.NopCloser(io.MultiReader(f.encoding.Reader(r), drain{stored})), nil
+	return io.NopCloser(io.MultiReader(f.encoding.Reader(r), drainReader{stored})), nil
 }
 
-// unpack undoes the compression of the stored bytes. Parquet is read at offsets instead.
-func (f *File) unpack(stored io.Reader) (io.Reader, error) {
-	if f.parquet {
-		return parquetcsv.NewReader(f.stored, f.size)
+// decompress undoes the compression of the stored bytes. Parquet is read at offsets instead.
+func (f *File) decompress(stored io.Reader) (io.Reader, error) {
+	if f.isParquet {
+		return parquetcsv.NewReader(f.rawFile, f.size)
 	}
 	return f.compression.Reader(bufio.NewReaderSize(stored, 1<<16))
 }
 
-// drain consumes what the decompressor left, so that the digest covers the whole file.
-type drain struct{ rest io.Reader }
+// drainReader consumes what the decompressor left, so that the digest covers the whole file.
+type drainReader struct{ src io.Reader }
 
-func (d drain) Read([]byte) (int, error) {
-	_, err := io.Copy(io.Discard, d.rest)
+func (d drainReader) Read([]byte) (int, error) {
+	_, err := io.Copy(io.Discard, d.src)
 	return 0, cmp.Or(err, io.EOF)
 }
 
 // Unpack makes lines readable at offsets, by decoding into a temporary file if needed.
 func (f *File) Unpack() error {
-	if f.plain() || f.unpacked != nil {
+	if f.isPlain() || f.unpackedFile != nil {
 		return nil
 	}
 	r, err := f.Read(nil)
@@ -215,15 +215,15 @@ func (f *File) Unpack() error {
 		return err
 	}
 	defer r.Close()
-	t, err := temporary()
+	temp, err := createUnlinkedTemp()
 	if err != nil {
 		return err
 	}
-	n, err := io.Copy(t, r)
+	n, err := io.Copy(temp, r)
 	if err != nil {
-		t.Close()
+		temp.Close()
 		return fmt.Errorf("%s: %w", Name(f.path), err)
 	}
-	f.unpacked, f.length = t, n
+	f.unpackedFile, f.unpackedSize = temp, n
 	return nil
 }

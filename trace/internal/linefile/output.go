@@ -17,11 +17,11 @@ import (
 // Output writes a file atomically: the file gets its name on Close. A name ending in .gz or .zst
 // selects compression.
 type Output struct {
-	path   string
-	f      *os.File
-	packed io.WriteCloser // nil if plain
-	w      *bufio.Writer
-	done   bool
+	path       string
+	f          *os.File
+	compressor io.WriteCloser // nil if plain
+	w          *bufio.Writer
+	done       bool
 }
 
 // Create starts a file. Close replaces any existing file of that name.
@@ -36,25 +36,25 @@ func CreateFast(path string) (*Output, error) {
 }
 
 func create(path string, gzipLevel int, zstdOptions ...zstd.EOption) (*Output, error) {
-	hidden := filepath.Join(filepath.Dir(path), "."+filepath.Base(path)+"."+strconv.Itoa(os.Getpid()))
+	tempPath := filepath.Join(filepath.Dir(path), "."+filepath.Base(path)+"."+strconv.Itoa(os.Getpid()))
 	o := &Output{path: path}
-	f, err := os.OpenFile(hidden, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o666)
+	f, err := os.OpenFile(tempPath, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o666)
 	if err != nil {
-		return nil, o.named(err)
+		return nil, o.withFinalPath(err)
 	}
 	o.f = f
 	switch {
 	case strings.HasSuffix(path, ".gz"):
-		o.packed, err = gzip.NewWriterLevel(f, gzipLevel)
+		o.compressor, err = gzip.NewWriterLevel(f, gzipLevel)
 	case strings.HasSuffix(path, ".zst"):
-		o.packed, err = zstd.NewWriter(f, zstdOptions...)
+		o.compressor, err = zstd.NewWriter(f, zstdOptions...)
 	}
 	if err != nil {
 		f.Close()
-		return nil, errors.Join(err, os.Remove(hidden))
+		return nil, errors.Join(err, os.Remove(tempPath))
 	}
-	if o.packed != nil {
-		o.w = bufio.NewWriterSize(o.packed, 1<<16)
+	if o.compressor != nil {
+		o.w = bufio.NewWriterSize(o.compressor, 1<<16)
 	} else {
 		o.w = bufio.NewWriterSize(f, 1<<16)
 	}
@@ -64,13 +64,13 @@ func create(path string, gzipLevel int, zstdOptions ...zstd.EOption) (*Output, e
 // Write appends to the file.
 func (o *Output) Write(p []byte) (int, error) {
 	n, err := o.w.Write(p)
-	return n, o.named(err)
+	return n, o.withFinalPath(err)
 }
 
-// named replaces the temporary path in a file system error with the final path.
-func (o *Output) named(err error) error {
-	if in, ok := errors.AsType[*fs.PathError](err); ok {
-		return &fs.PathError{Op: in.Op, Path: o.path, Err: in.Err}
+// withFinalPath replaces the temporary path in a file system error with the final path.
+func (o *Output) withFinalPath(err error) error {
+	if pathErr, ok := errors.AsType[*fs.PathError](err); ok {
+		return &fs.PathError{Op: pathErr.Op, Path: o.path, Err: pathErr.Err}
 	}
 	return err
 }
@@ -81,11 +81,11 @@ func (o *Output) Close() error {
 		return nil
 	}
 	err := o.w.Flush()
-	if err == nil && o.packed != nil {
-		err = o.packed.Close()
+	if err == nil && o.compressor != nil {
+		err = o.compressor.Close()
 	}
 	if err != nil {
-		return errors.Join(o.named(err), o.Abort())
+		return errors.Join(o.withFinalPath(err), o.Abort())
 	}
 	o.done = true
 	err = o.f.Close()
@@ -93,7 +93,7 @@ func (o *Output) Close() error {
 		err = os.Rename(o.f.Name(), o.path)
 	}
 	if err != nil {
-		return errors.Join(o.named(err), os.Remove(o.f.Name()))
+		return errors.Join(o.withFinalPath(err), os.Remove(o.f.Name()))
 	}
 	return nil
 }

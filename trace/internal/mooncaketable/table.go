@@ -28,15 +28,15 @@ const columnFields = `timestamp created_time input_length input_tokens output_le
 	num_images image_tokens`
 
 // Files holds the layout of each input that is a table.
-type Files map[*trace.Input]*sheet
+type Files map[*trace.Input]*tableLayout
 
 // Add inspects an input, table or not, and returns its first row as JSON.
 func (f Files) Add(in *trace.Input) (first []byte, err error) {
 	head, skipped, err := in.HeadAt()
-	if s := findSheet(head, skipped); s != nil {
-		f[in] = s
-		for _, cells := range s.Rows(head) {
-			return s.object(cells), nil
+	if layout := findLayout(head, skipped); layout != nil {
+		f[in] = layout
+		for _, cells := range layout.Rows(head) {
+			return layout.cellsToJSON(cells), nil
 		}
 	}
 	for row := range trace.HeadRows(head) {
@@ -47,27 +47,27 @@ func (f Files) Add(in *trace.Input) (first []byte, err error) {
 
 // Declared is the block size that the files of a trace declare in their first rows.
 type Declared struct {
-	BlockSize int // 0 if none does
-	in        *trace.Input
+	BlockSize  int // 0 if none does
+	declaredBy *trace.Input
 }
 
 // Add reads a row from [Files.Add]. It refuses a size that differs from that of an earlier file.
 func (d *Declared) Add(in *trace.Input, row []byte) error {
 	switch size := gjson.GetBytes(row, "block_size").Int(); {
 	case size <= 0 || size > math.MaxInt32:
-	case d.in == nil:
-		d.BlockSize, d.in = int(size), in
+	case d.declaredBy == nil:
+		d.BlockSize, d.declaredBy = int(size), in
 	case int(size) != d.BlockSize:
-		return usererr.Invalid("block_size", size, fmt.Sprintf("%d as in %s", d.BlockSize, d.in.Name())).At(in.Name()).
+		return usererr.Invalid("block_size", size, fmt.Sprintf("%d as in %s", d.BlockSize, d.declaredBy.Name())).At(in.Name()).
 			Remedy("Merge files of different block sizes with reprise trace mix, because a trace has only one.")
 	}
 	return nil
 }
 
 // JSON converts a table record to JSON. It returns the rows of other inputs unchanged.
-func (f Files) JSON(row []byte, at trace.Place) ([]byte, error) {
-	if s := f[at.File]; s != nil {
-		return s.row(row, at)
+func (f Files) JSON(row []byte, place trace.Place) ([]byte, error) {
+	if layout := f[place.File]; layout != nil {
+		return layout.recordToJSON(row, place)
 	}
 	return row, nil
 }
@@ -79,7 +79,7 @@ func Matches(h *table.Header) bool {
 }
 
 // Sniff reports whether head starts a Mooncake table.
-func Sniff(head []byte) bool { return findSheet(head, 0) != nil }
+func Sniff(head []byte) bool { return findLayout(head, 0) != nil }
 
 // Cut returns how to split a file into rows. In a table, a quoted cell may span lines.
 func Cut(head []byte) trace.Cut {
@@ -89,92 +89,92 @@ func Cut(head []byte) trace.Cut {
 	return trace.CutOf(head)
 }
 
-// sheet is the layout of one table.
-type sheet struct {
+// tableLayout is the layout of one table.
+type tableLayout struct {
 	*table.Header
-	fields []string // by column; "" for a column that is not read
-	others []string // by column: its name in JSON, if it is not read and its name deserves a doubt
-	above  int32    // the last line that is not data
+	fieldByColumn  []string // by column; "" for a column that is not read
+	unreadNames    []string // by column: its name in JSON, if it is not read and its name deserves a doubt
+	lastHeaderLine int32    // the last line that is not data
 }
 
-// findSheet returns nil unless head starts a Mooncake table.
-func findSheet(head []byte, skipped int32) *sheet {
+// findLayout returns nil unless head starts a Mooncake table.
+func findLayout(head []byte, skippedLines int32) *tableLayout {
 	if len(head) == 0 || head[0] == '{' || head[0] == '[' {
 		return nil
 	}
-	fieldOf := map[string]string{"timestampms": "timestamp"}
+	fieldByKey := map[string]string{"timestampms": "timestamp"}
 	for _, name := range append(strings.Fields(columnFields), Foreign...) {
-		fieldOf[table.Key(name)] = name
+		fieldByKey[table.Key(name)] = name
 	}
-	h := table.FindHeader(head, func(key string) bool { return fieldOf[key] != "" })
+	h := table.FindHeader(head, func(key string) bool { return fieldByKey[key] != "" })
 	if h == nil || !Matches(h) {
 		return nil
 	}
-	s := &sheet{Header: h, above: skipped + int32(h.LastLine)}
-	s.others = make([]string, len(h.Keys))
+	layout := &tableLayout{Header: h, lastHeaderLine: skippedLines + int32(h.LastLine)}
+	layout.unreadNames = make([]string, len(h.Keys))
 	for i, key := range h.Keys {
-		s.fields = append(s.fields, fieldOf[key])
-		if fieldOf[key] == "" && readerkit.LookOf(h.Names[i]) != readerkit.LikeNothing {
-			s.others[i] = s.value(h.Names[i], i)
+		layout.fieldByColumn = append(layout.fieldByColumn, fieldByKey[key])
+		if fieldByKey[key] == "" && readerkit.LookOf(h.Names[i]) != readerkit.LikeNothing {
+			layout.unreadNames[i] = layout.cellToJSON(h.Names[i], i)
 		}
 	}
-	return s
+	return layout
 }
 
-// row turns a record into the JSON row that it was saved from.
-func (s *sheet) row(record []byte, at trace.Place) ([]byte, error) {
-	cells, bad := s.Cells(record, nil)
+// recordToJSON turns a record into the JSON row that it was saved from.
+func (l *tableLayout) recordToJSON(record []byte, place trace.Place) ([]byte, error) {
+	cells, mismatch := l.Cells(record, nil)
 	switch {
-	case at.Line <= s.above || bad == nil && len(cells) == 0:
+	case place.Line <= l.lastHeaderLine || mismatch == nil && len(cells) == 0:
 		return nil, trace.ErrNoRow
-	case bad != nil:
-		return nil, at.Fault("", bad.Found, bad.Want).Worded(bad.Message)
-	case table.IsTotal(cells) && !s.hasIDs(cells):
+	case mismatch != nil:
+		return nil, place.Fault("", mismatch.Found, mismatch.Want).Worded(mismatch.Message)
+	case table.IsTotal(cells) && !l.hasIDs(cells):
 		return nil, trace.LeaveOut("a row of totals")
 	}
 	for i, cell := range cells {
-		switch name := s.fields[i]; {
+		switch name := l.fieldByColumn[i]; {
 		case name == "":
 		case table.Shortened(cell):
-			return nil, at.Fault(name, strconv.Quote(cell), table.WantDigits).Worded(table.RoundedNumber(cell))
-		case (name == "timestamp" || name == "created_time") && s.Ambiguous(cell, i):
-			return nil, at.Fault(name, cell, table.WantUnambiguous).Worded(table.AmbiguousNumber(cell))
+			return nil, place.Fault(name, strconv.Quote(cell), table.WantDigits).Worded(table.RoundedNumber(cell))
+		case (name == "timestamp" || name == "created_time") && l.Ambiguous(cell, i):
+			return nil, place.Fault(name, cell, table.WantUnambiguous).Worded(table.AmbiguousNumber(cell))
 		}
 	}
-	return s.object(cells), nil
+	return l.cellsToJSON(cells), nil
 }
 
 // hasIDs reports whether a row lists block ids. A table of sessions may lack that column.
-func (s *sheet) hasIDs(cells []string) bool {
-	i := s.Column("hash_ids")
+func (l *tableLayout) hasIDs(cells []string) bool {
+	i := l.Column("hash_ids")
 	return i >= 0 && strings.HasPrefix(cells[i], "[")
 }
 
-func (s *sheet) object(cells []string) []byte {
+func (l *tableLayout) cellsToJSON(cells []string) []byte {
 	var members []string
 	for i, cell := range cells {
-		if name := s.fields[i]; name != "" && cell != "" {
-			members = append(members, `"`+name+`":`+s.value(cell, i))
-		} else if s.others[i] != "" && cell != "" {
-			members = append(members, s.others[i]+":"+s.value(cell, i))
+		if name := l.fieldByColumn[i]; name != "" && cell != "" {
+			members = append(members, `"`+name+`":`+l.cellToJSON(cell, i))
+		} else if l.unreadNames[i] != "" && cell != "" {
+			members = append(members, l.unreadNames[i]+":"+l.cellToJSON(cell, i))
 		}
 	}
 	return []byte("{" + strings.Join(members, ",") + "}")
 }
 
-// value writes a cell as JSON. A cell that does not fit its field becomes a string,
+// cellToJSON writes a cell as JSON. A cell that does not fit its field becomes a string,
 // which the row parser then reports.
-func (s *sheet) value(cell string, column int) string {
-	switch s.fields[column] {
+func (l *tableLayout) cellToJSON(cell string, column int) string {
+	switch l.fieldByColumn[column] {
 	case "hash_ids", "output_token_ids": // Python writes [1, 2], NumPy [1 2], PostgreSQL {1,2}
 		ids := strings.FieldsFunc(cell, func(r rune) bool { return strings.ContainsRune("[]{},; \r\n", r) })
 		return "[" + strings.Join(ids, ",") + "]"
 	case "timestamp", "created_time", "delay", "delay_ms":
-		if v, ok := s.Number(cell); ok && !s.Ambiguous(cell, column) {
+		if v, ok := l.Number(cell); ok && !l.Ambiguous(cell, column) {
 			return strconv.FormatFloat(v, 'f', -1, 64)
 		}
 	case "input_length", "input_tokens", "output_length", "output_tokens", "priority", "strict_priority", "block_size", "dp_rank", "num_images", "image_tokens":
-		if n, ok := s.Whole(cell, column); ok {
+		if n, ok := l.Whole(cell, column); ok {
 			return strconv.FormatInt(n, 10)
 		}
 	}

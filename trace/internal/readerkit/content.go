@@ -18,11 +18,11 @@ func (p *Pass) BlockSize(v jsonrow.Value) {
 	case size == 0 || size == p.Header.BlockSize:
 	case p.Header.BlockSize == 0:
 		p.Header.BlockSize = size
-		p.sizeFrom = p.At.File
-	case p.sizeFrom == nil || p.sizeFrom == p.At.File:
+		p.blockSizeFile = p.At.File
+	case p.blockSizeFile == nil || p.blockSizeFile == p.At.File:
 		v.Fail(fmt.Sprintf("%d, the block size of the trace", p.Header.BlockSize))
 	default:
-		v.Fail(fmt.Sprintf("%d, the block size of the trace as in %s", p.Header.BlockSize, p.sizeFrom.Name()))
+		v.Fail(fmt.Sprintf("%d, the block size of the trace as in %s", p.Header.BlockSize, p.blockSizeFile.Name()))
 	}
 }
 
@@ -39,16 +39,16 @@ func (p *Pass) BlockIDs(v jsonrow.Value, tokens int32) []uint64 {
 		v.Refuse(human.Plural(len(ids), "id"), "none without a block size", message)
 		return nil
 	}
-	want := (int(tokens) + size - 1) / size
+	numBlocks := (int(tokens) + size - 1) / size
 	if p.Header.IDsCover == trace.CoverFull {
-		want = int(tokens) / size
+		numBlocks = int(tokens) / size
 	}
-	if len(ids) != want && tokens > 0 {
-		message := jsonrow.WrongBlockCount(len(ids), tokens, want, p.Header.IDsCover, size)
-		v.Refuse(human.Plural(len(ids), "id"), human.Plural(want, "id"), message)
+	if len(ids) != numBlocks && tokens > 0 {
+		message := jsonrow.WrongBlockCount(len(ids), tokens, numBlocks, p.Header.IDsCover, size)
+		v.Refuse(human.Plural(len(ids), "id"), human.Plural(numBlocks, "id"), message)
 		return nil
 	}
-	return ids[:want]
+	return ids[:numBlocks]
 }
 
 // Scope returns the scope of the block ids in a session of the current file.
@@ -99,15 +99,15 @@ func (p *Pass) Tokens(v jsonrow.Value, n int32) *token.Seq {
 		v.Refuse(human.Plural(len(ids), "id"), human.Plural(n, "id"), message)
 		return nil
 	}
-	p.tokens = p.tokens[:0]
+	p.tokenBuf = p.tokenBuf[:0]
 	for _, id := range ids {
 		if id > math.MaxUint32 {
 			const valid = "a token id from 0 to 4,294,967,295"
 			v.Refuse(fmt.Sprint(int64(id)), valid, usererr.Invalid(usererr.Words("an item of %s", usererr.This), int64(id), valid))
 		}
-		p.tokens = append(p.tokens, uint32(id))
+		p.tokenBuf = append(p.tokenBuf, uint32(id))
 	}
-	return p.Slab.Seq(token.IDs(p.Slab.Tokens(p.tokens)))
+	return p.Slab.Seq(token.IDs(p.Slab.Tokens(p.tokenBuf)))
 }
 
 // MooncakeCall reads the fields that the formats derived from Mooncake's have in common.

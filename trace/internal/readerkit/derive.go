@@ -11,8 +11,8 @@ import (
 	"github.com/reprise-sim/reprise/trace/internal/jsonrow"
 )
 
-// shift returns t with its times relative to originMs.
-func shift(t trace.Trace, originMs float64) trace.Trace {
+// shiftToOrigin returns t with its times relative to originMs.
+func shiftToOrigin(t trace.Trace, originMs float64) trace.Trace {
 	if originMs == 0 {
 		return t
 	}
@@ -33,29 +33,29 @@ func shift(t trace.Trace, originMs float64) trace.Trace {
 
 // Regroup reads t into memory and regroups its tasks with group.
 func Regroup(t trace.Trace, group func([]*trace.Task) []*trace.Task) (trace.Trace, error) {
-	all, err := tasks.All(t)
+	taskList, err := tasks.All(t)
 	if err != nil {
 		return nil, err
 	}
-	all = group(all)
-	slices.SortStableFunc(all, tasks.ByRelease)
-	r := *t.Report()
-	r.Tasks = len(all)
-	r.Untimed = len(all)
-	r.Independent = len(all) == r.Calls
-	if i := slices.IndexFunc(all, func(t *trace.Task) bool { return !math.IsNaN(t.ReleaseMs) }); i >= 0 {
-		r.Untimed = i
-		r.FirstMs = all[i].ReleaseMs
-		r.LastMs = all[len(all)-1].ReleaseMs
+	taskList = group(taskList)
+	slices.SortStableFunc(taskList, tasks.ByRelease)
+	report := *t.Report()
+	report.Tasks = len(taskList)
+	report.Untimed = len(taskList)
+	report.Independent = len(taskList) == report.Calls
+	if i := slices.IndexFunc(taskList, func(t *trace.Task) bool { return !math.IsNaN(t.ReleaseMs) }); i >= 0 {
+		report.Untimed = i
+		report.FirstMs = taskList[i].ReleaseMs
+		report.LastMs = taskList[len(taskList)-1].ReleaseMs
 	}
-	return &tasks.Derived{Head: t.Header(), Counts: r, Open: func() (trace.Source, error) {
+	return &tasks.Derived{Head: t.Header(), Counts: report, Open: func() (trace.Source, error) {
 		next := 0
 		return tasks.Func(func() (*trace.Task, error) {
 			next++
-			if next > len(all) {
+			if next > len(taskList) {
 				return nil, io.EOF
 			}
-			return all[next-1].Clone(), nil
+			return taskList[next-1].Clone(), nil
 		}), nil
 	}}, nil
 }
@@ -73,17 +73,17 @@ func Requests(inputs []*trace.Input, h trace.Header, parse func(p *Pass, v jsonr
 	if err != nil {
 		return nil, err
 	}
-	return Regroup(t, func(documents []*trace.Task) (all []*trace.Task) {
-		for _, d := range documents {
-			for i := range d.Nodes {
-				n := &d.Nodes[i]
-				task := &trace.Task{ID: n.ID, ReleaseMs: trace.Untimed(), Nodes: d.Nodes[i : i+1]}
+	return Regroup(t, func(documents []*trace.Task) (requests []*trace.Task) {
+		for _, document := range documents {
+			for i := range document.Nodes {
+				n := &document.Nodes[i]
+				task := &trace.Task{ID: n.ID, ReleaseMs: trace.Untimed(), Nodes: document.Nodes[i : i+1]}
 				if r := tasks.Recorded(n); r != nil {
 					task.ReleaseMs = r.StartMs
 				}
-				all = append(all, task)
+				requests = append(requests, task)
 			}
 		}
-		return all
+		return requests
 	})
 }

@@ -27,7 +27,7 @@ type Format[R any] struct {
 	// Cut overrides [trace.CutOf]. Optional.
 	Cut func(head []byte) trace.Cut
 	// JSON converts a row to JSON before Parse. Optional.
-	JSON func(row []byte, at trace.Place) ([]byte, error)
+	JSON func(row []byte, place trace.Place) ([]byte, error)
 	// Begin sees the first row of each file and reports whether it is a header. Optional.
 	Begin func(p *Pass, v jsonrow.Value) bool
 	// Parse reads a row. Faults of v need not be returned.
@@ -35,9 +35,9 @@ type Format[R any] struct {
 	Label func(row *R) trace.Label
 	Build func(p *Pass, rows []R, t *trace.Task) error
 
-	first    *Pass        // the validation pass, which alone sees the rows that are left out
-	originMs float64      // set by the validation pass
-	sizeFrom *trace.Input // the file whose header stated the block size, or nil
+	validationPass *Pass        // the validation pass, which alone sees the rows that are left out
+	originMs       float64      // set by the validation pass
+	blockSizeFile  *trace.Input // the file whose header stated the block size, or nil
 }
 
 // Tasks returns a format with one task per row.
@@ -56,86 +56,86 @@ func (f *Format[R]) Open(inputs []*trace.Input, o Options) (trace.Trace, error) 
 	h.BlockSize = cmp.Or(o.BlockSize, h.BlockSize)
 	h.IDs = cmp.Or(o.IDs, h.IDs)
 	h.IDsCover = cmp.Or(o.IDsCover, h.IDsCover)
-	t, err := trace.OpenRows(inputs, &jsonRows[R]{f})
+	t, err := trace.OpenRows(inputs, &jsonRowFormat[R]{f})
 	if err != nil {
 		return nil, err
 	}
-	return shift(t, f.originMs), nil
+	return shiftToOrigin(t, f.originMs), nil
 }
 
-// jsonRows implements [trace.RowFormat].
-type jsonRows[R any] struct {
+// jsonRowFormat implements [trace.RowFormat].
+type jsonRowFormat[R any] struct {
 	*Format[R]
 }
 
-func (f *jsonRows[R]) Name() string { return f.Header.Format }
+func (f *jsonRowFormat[R]) Name() string { return f.Header.Format }
 
-func (f *jsonRows[R]) Cut(head []byte) trace.Cut {
+func (f *jsonRowFormat[R]) Cut(head []byte) trace.Cut {
 	if f.Format.Cut == nil {
 		return trace.CutOf(head)
 	}
 	return f.Format.Cut(head)
 }
 
-func (f *jsonRows[R]) Begin(first []byte, at trace.Place) (bool, error) {
+func (f *jsonRowFormat[R]) Begin(first []byte, place trace.Place) (bool, error) {
 	if f.Format.Begin == nil {
 		return false, nil
 	}
-	p := Pass{At: at, Header: f.Header, sizeFrom: f.sizeFrom}
+	p := Pass{At: place, Header: f.Header, blockSizeFile: f.blockSizeFile}
 	v := p.tree.Parse(first)
-	header := !p.Failed() && f.Format.Begin(&p, v)
+	isHeader := !p.Failed() && f.Format.Begin(&p, v)
 	f.Header = p.Header
-	f.sizeFrom = p.sizeFrom
-	return header, p.refusal()
+	f.blockSizeFile = p.blockSizeFile
+	return isHeader, p.rowError()
 }
 
-func (f *jsonRows[R]) NewReader() trace.RowReader[R] { return f.newReader() }
+func (f *jsonRowFormat[R]) NewReader() trace.RowReader[R] { return f.newReader() }
 
-func (f *Format[R]) newReader() *reader[R] {
+func (f *Format[R]) newReader() *rowReader[R] {
 	p := newPass(f.Header)
-	p.sizeFrom = f.sizeFrom
-	if f.first == nil {
-		f.first = p
+	p.blockSizeFile = f.blockSizeFile
+	if f.validationPass == nil {
+		f.validationPass = p
 	}
-	return &reader[R]{f, p}
+	return &rowReader[R]{f, p}
 }
 
-// reader implements [trace.RowReader].
-type reader[R any] struct {
+// rowReader implements [trace.RowReader].
+type rowReader[R any] struct {
 	format *Format[R]
 	*Pass
 }
 
-func (r *reader[R]) Parse(line []byte, at trace.Place, row *R, slab *trace.Slab) (err error) {
-	r.At, r.Slab = at, slab
+func (r *rowReader[R]) Parse(line []byte, place trace.Place, row *R, slab *trace.Slab) (err error) {
+	r.At, r.Slab = place, slab
 	if r.format.JSON != nil {
-		line, err = r.format.JSON(line, at)
+		line, err = r.format.JSON(line, place)
 		if err != nil {
 			return err
 		}
 	}
 	if v := r.tree.Parse(line); !r.Failed() {
 		err = r.format.Parse(r.Pass, v, row)
-		if err == nil && r.samplesRow() {
+		if err == nil && r.countAndSampleRow() {
 			for name, value := range r.tree.Unasked {
 				r.unread.See(name, value)
 			}
 		}
 	}
-	return cmp.Or(r.refusal(), err)
+	return cmp.Or(r.rowError(), err)
 }
 
-func (r *reader[R]) Label(row *R) trace.Label { return r.format.Label(row) }
+func (r *rowReader[R]) Label(row *R) trace.Label { return r.format.Label(row) }
 
-func (r *reader[R]) Build(rows []R, t *trace.Task, slab *trace.Slab) error {
+func (r *rowReader[R]) Build(rows []R, t *trace.Task, slab *trace.Slab) error {
 	r.Slab = slab
-	return r.built(t, r.format.Build(r.Pass, rows, t))
+	return r.finishTask(t, r.format.Build(r.Pass, rows, t))
 }
 
-func (r *reader[R]) Describe(h *trace.Header, report *trace.Report) error {
+func (r *rowReader[R]) Describe(h *trace.Header, report *trace.Report) error {
 	if !math.IsInf(r.originMs, 1) {
 		r.format.originMs = r.originMs
 	}
-	report.Failed = r.format.first.failed
+	report.Failed = r.format.validationPass.failedCalls
 	return r.describe(h, report)
 }

@@ -40,34 +40,34 @@ func (l Links) Settle() {
 // Scan calls visit for every row, before validation. It skips malformed rows, which validation reports
 // later.
 func Scan(inputs []*trace.Input, visit func(v jsonrow.Value)) error {
-	_, err := trace.OpenRows(inputs, &linker{visit: visit})
+	_, err := trace.OpenRows(inputs, &scanFormat{visit: visit})
 	return err
 }
 
-// linker is a row format that builds empty tasks.
-type linker struct {
+// scanFormat is a row format that builds empty tasks.
+type scanFormat struct {
 	visit func(v jsonrow.Value)
 	tree  jsonrow.Tree
 }
 
-func (l *linker) Parse(line []byte, _ trace.Place, _ *struct{}, _ *trace.Slab) error {
-	if v := l.tree.Parse(line); len(l.tree.Faults()) == 0 {
-		l.visit(v)
+func (f *scanFormat) Parse(line []byte, _ trace.Place, _ *struct{}, _ *trace.Slab) error {
+	if v := f.tree.Parse(line); len(f.tree.Faults()) == 0 {
+		f.visit(v)
 	}
 	return nil
 }
 
-func (l *linker) Name() string                                     { return "" }
-func (l *linker) Begin([]byte, trace.Place) (bool, error)          { return false, nil }
-func (l *linker) NewReader() trace.RowReader[struct{}]             { return l }
-func (l *linker) Label(*struct{}) trace.Label                      { return trace.Label{} }
-func (l *linker) Build([]struct{}, *trace.Task, *trace.Slab) error { return nil }
-func (l *linker) Describe(*trace.Header, *trace.Report) error      { return nil }
+func (f *scanFormat) Name() string                                     { return "" }
+func (f *scanFormat) Begin([]byte, trace.Place) (bool, error)          { return false, nil }
+func (f *scanFormat) NewReader() trace.RowReader[struct{}]             { return f }
+func (f *scanFormat) Label(*struct{}) trace.Label                      { return trace.Label{} }
+func (f *scanFormat) Build([]struct{}, *trace.Task, *trace.Slab) error { return nil }
+func (f *scanFormat) Describe(*trace.Header, *trace.Report) error      { return nil }
 
 // Texts returns the elements of a list as text.
-func Texts(list jsonrow.Value) (all []string) {
+func Texts(list jsonrow.Value) (texts []string) {
 	for _, v := range list.List() {
-		all = append(all, v.Text())
+		texts = append(texts, v.Text())
 	}
-	return all
+	return texts
 }

@@ -16,27 +16,27 @@ const hiveNull = "__HIVE_DEFAULT_PARTITION__"
 
 // PartitionsOf returns the columns in the path of a file. They do not depend on the working directory.
 // Of two folders with one name, the inner counts.
-func PartitionsOf(path string) (all []Partition) {
-	whole, err := filepath.Abs(path)
+func PartitionsOf(path string) (partitions []Partition) {
+	absPath, err := filepath.Abs(path)
 	if path == "-" || err != nil {
 		return nil
 	}
-	for folder := range strings.SplitSeq(filepath.Dir(whole), string(filepath.Separator)) {
+	for folder := range strings.SplitSeq(filepath.Dir(absPath), string(filepath.Separator)) {
 		name, value, found := strings.Cut(folder, "=")
 		if !found || name == "" {
 			continue
 		}
-		p := Partition{unescaped(name), unescaped(value)}
+		p := Partition{unescapeFolder(name), unescapeFolder(value)}
 		if p.Value == hiveNull {
 			p.Value = ""
 		}
-		all = append(slices.DeleteFunc(all, func(outer Partition) bool { return outer.Name == p.Name }), p)
+		partitions = append(slices.DeleteFunc(partitions, func(outer Partition) bool { return outer.Name == p.Name }), p)
 	}
-	return all
+	return partitions
 }
 
-// unescaped undoes the %2F that stands for a slash, and the like.
-func unescaped(text string) string {
+// unescapeFolder undoes the %2F that stands for a slash, and the like.
+func unescapeFolder(text string) string {
 	if plain, err := url.PathUnescape(text); err == nil {
 		return plain
 	}

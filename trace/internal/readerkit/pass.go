@@ -18,29 +18,29 @@ type Pass struct {
 	Slab   *trace.Slab
 	Header trace.Header
 
-	tree           jsonrow.Tree
-	notes, leftOut map[string]int
-	unread         Unread
-	rows           int // rows that were used
-	extraRows      int
-	failed         []trace.Node
-	// alsoConcerned counts the calls that each note is about, beyond one for each occurrence.
-	alsoConcerned map[string]int
-	adviceByNote  map[string]advice.Advice
-	originMs      float64
-	tokens        []uint32
-	sizeFrom      *trace.Input // the file that stated the block size, or nil
+	tree                        jsonrow.Tree
+	noteCounts, leftOutByReason map[string]int
+	unread                      Unread
+	usedRows                    int // rows that were used
+	extraRows                   int
+	failedCalls                 []trace.Node
+	// extraCallsByNote counts the calls that each note is about, beyond one for each occurrence.
+	extraCallsByNote map[string]int
+	adviceByNote     map[string]advice.Advice
+	originMs         float64
+	tokenBuf         []uint32
+	blockSizeFile    *trace.Input // the file that stated the block size, or nil
 }
 
 func newPass(h trace.Header) *Pass {
-	return &Pass{Header: h, notes: map[string]int{}, leftOut: map[string]int{}, originMs: math.Inf(1),
+	return &Pass{Header: h, noteCounts: map[string]int{}, leftOutByReason: map[string]int{}, originMs: math.Inf(1),
 		unread: Unread{Known: knownFields[h.Format]}}
 }
 
 // Failed reports whether the current row has a fault.
 func (p *Pass) Failed() bool { return len(p.tree.Faults()) > 0 }
 
-func (p *Pass) refusal() error {
+func (p *Pass) rowError() error {
 	if !p.Failed() {
 		return nil
 	}
@@ -51,16 +51,16 @@ func (p *Pass) refusal() error {
 	return r
 }
 
-// samplesRow counts a row that was used, and reports whether to search it for unread fields.
-func (p *Pass) samplesRow() bool {
-	sampled := InSample(p.rows)
+// countAndSampleRow counts a row that was used, and reports whether to search it for unread fields.
+func (p *Pass) countAndSampleRow() bool {
+	sampled := InSample(p.usedRows)
 	p.unread.Sampled = p.unread.Sampled || !sampled
-	p.rows++
+	p.usedRows++
 	return sampled
 }
 
 // Note counts one occurrence of a condition to report to the user.
-func (p *Pass) Note(what string) { p.notes[what]++ }
+func (p *Pass) Note(what string) { p.noteCounts[what]++ }
 
 // NoteWithAdvice is [Pass.Note] for a condition whose text includes advice.
 func (p *Pass) NoteWithAdvice(what string, remedy advice.Advice) {
@@ -73,18 +73,18 @@ func (p *Pass) NoteWithAdvice(what string, remedy advice.Advice) {
 
 // NoteOnCalls is [Pass.Note] for a condition that concerns n calls at once.
 func (p *Pass) NoteOnCalls(n int, what string) {
-	if p.alsoConcerned == nil {
-		p.alsoConcerned = map[string]int{}
+	if p.extraCallsByNote == nil {
+		p.extraCallsByNote = map[string]int{}
 	}
 	p.Note(what)
-	p.alsoConcerned[what] += n - 1
+	p.extraCallsByNote[what] += n - 1
 }
 
 // Entries makes the report count the current row as its n calls or messages.
 func (p *Pass) Entries(n int) { p.extraRows += n - 1 }
 
 // LeaveOut counts an entry of the current row that is not used.
-func (p *Pass) LeaveOut(reason string) { p.leftOut[reason]++ }
+func (p *Pass) LeaveOut(reason string) { p.leftOutByReason[reason]++ }
 
 // KeepFailed lists a request that failed without any output in the report, if its start is known. The caller
 // leaves it out of the tasks.
@@ -94,7 +94,7 @@ func (p *Pass) KeepFailed(n trace.Node, startMs, endMs float64) {
 	}
 	n.ID = strings.Clone(n.ID)
 	n.Details = &trace.Details{Finish: trace.FinishFailed, Recorded: &trace.Recorded{StartMs: startMs, FirstTokenMs: math.NaN(), EndMs: endMs}}
-	p.failed = append(p.failed, n)
+	p.failedCalls = append(p.failedCalls, n)
 }
 
 // Origin returns ms. The earliest time given to Origin becomes time 0 of the trace.
@@ -105,8 +105,8 @@ func (p *Pass) Origin(ms float64) float64 {
 	return ms
 }
 
-// built updates the header from a finished task, and returns err.
-func (p *Pass) built(t *trace.Task, err error) error {
+// finishTask updates the header from a finished task, and returns err.
+func (p *Pass) finishTask(t *trace.Task, err error) error {
 	for i := range t.Nodes {
 		p.Header.Extended = p.Header.Extended || t.Nodes[i].Keep > 0
 	}
@@ -123,12 +123,12 @@ func (p *Pass) describe(h *trace.Header, r *trace.Report) error {
 		h.IDsCover = ""
 	}
 	r.Rows += p.extraRows
-	for _, reason := range slices.Sorted(maps.Keys(p.leftOut)) {
-		r.LeftOut = append(r.LeftOut, trace.LeftOut{Reason: reason, Rows: p.leftOut[reason]})
+	for _, reason := range slices.Sorted(maps.Keys(p.leftOutByReason)) {
+		r.LeftOut = append(r.LeftOut, trace.LeftOut{Reason: reason, Rows: p.leftOutByReason[reason]})
 	}
-	for _, what := range slices.Sorted(maps.Keys(p.notes)) {
-		numCalls := p.notes[what] + p.alsoConcerned[what]
-		r.AddNote(trace.Note{Text: fmt.Sprintf("%s: %d", what, p.notes[what]), Rows: &numCalls, Advice: p.adviceByNote[what]})
+	for _, note := range slices.Sorted(maps.Keys(p.noteCounts)) {
+		numCalls := p.noteCounts[note] + p.extraCallsByNote[note]
+		r.AddNote(trace.Note{Text: fmt.Sprintf("%s: %d", note, p.noteCounts[note]), Rows: &numCalls, Advice: p.adviceByNote[note]})
 	}
 	for _, note := range p.unread.Notes(h.Format, SplitByModel) {
 		r.AddNote(note)

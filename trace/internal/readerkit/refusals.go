@@ -12,18 +12,18 @@ import (
 // RefuseBlockOptions returns a setting error for each option of block ids that is set. The reason says why they do
 // not apply.
 func RefuseBlockOptions(blockSize int, ids, cover, reason string) error {
-	var p setting.Problems
-	refuseIf := func(isSet bool, field string, value any) {
+	var problems setting.Problems
+	rejectIf := func(isSet bool, field string, value any) {
 		if isSet {
 			message := usererr.New("%s does not apply", usererr.This).Because("%s", reason).Remedy("Remove it.")
-			p.Add(invalid.Setting(field, value, message))
+			problems.Add(invalid.Setting(field, value, message))
 		}
 	}
 
-	refuseIf(blockSize != 0, "block_size", blockSize)
-	refuseIf(ids != "" && ids != "auto", "ids", ids)
-	refuseIf(cover != "" && cover != "auto", "ids_cover", cover)
-	return p.Err()
+	rejectIf(blockSize != 0, "block_size", blockSize)
+	rejectIf(ids != "" && ids != "auto", "ids", ids)
+	rejectIf(cover != "" && cover != "auto", "ids_cover", cover)
+	return problems.Err()
 }
 
 // OfOtherFormat words a field that only another format has.
@@ -33,16 +33,16 @@ func OfOtherFormat(format string) *usererr.Error {
 }
 
 // DelayOnFirstTurn refuses a pause that no turn precedes.
-func DelayOnFirstTurn(at trace.Place, delayMs float64) *trace.Fault {
+func DelayOnFirstTurn(place trace.Place, delayMs float64) *trace.Fault {
 	delay := strconv.FormatFloat(delayMs, 'f', -1, 64)
 	message := usererr.New("delay is %s, but the first turn of a session has no earlier turn to wait for", delay).
 		Remedy("Remove the delay from the first turn, and give its start as a timestamp.")
-	return at.Fault("delay", delay, "none on the first turn of a session").Worded(message)
+	return place.Fault("delay", delay, "none on the first turn of a session").Worded(message)
 }
 
 // MixedClocks refuses a time of another kind than the others, which otherTimes describes.
-func MixedClocks(at trace.Place, field, value, otherTimes string) *trace.Fault {
-	fault := at.Fault(field, value, otherTimes)
+func MixedClocks(place trace.Place, field, value, otherTimes string) *trace.Fault {
+	fault := place.Fault(field, value, otherTimes)
 	return fault.Worded(usererr.Invalid(usererr.This, usererr.Words("%s", value), otherTimes).
 		Remedy("Write all times in the same way, because a trace cannot mix two clocks."))
 }

@@ -29,88 +29,88 @@ func HasColumns(head []byte, columns ...string) bool {
 }
 
 // OpenTable is [Format.Open] for CSV files. Every row must fill the needed columns.
-func (f *Format[R]) OpenTable(inputs []*trace.Input, needed []string, parse func(*Pass, *Cells, *R) error) (trace.Trace, error) {
-	t := &tableRows[R]{f, parse, map[*trace.Input]layout{}}
+func (f *Format[R]) OpenTable(inputs []*trace.Input, required []string, parse func(*Pass, *Cells, *R) error) (trace.Trace, error) {
+	format := &tableRowFormat[R]{f, parse, map[*trace.Input]tableLayout{}}
 	for _, in := range inputs {
-		head, skipped, err := in.HeadAt()
+		head, skippedLines, err := in.HeadAt()
 		if err != nil {
 			return nil, err
 		}
-		h := cmp.Or(findHeader(head, needed), &table.Header{Line: 1})
-		for _, name := range needed {
+		h := cmp.Or(findHeader(head, required), &table.Header{Line: 1})
+		for _, name := range required {
 			if len(head) > 0 && h.Column(name) < 0 {
-				at := trace.Place{File: in, Line: skipped + int32(h.Line)}
+				place := trace.Place{File: in, Line: skippedLines + int32(h.Line)}
 				columns := fmt.Sprintf("%q", table.Shown(h.Names))
 				message := table.MissingColumn(name).Remedy("Add it to the header, which has %s.", columns)
-				return nil, at.Fault("header", columns, "a column "+name).Worded(message)
+				return nil, place.Fault("header", columns, "a column "+name).Worded(message)
 			}
 		}
-		t.files[in] = layout{h, skipped + int32(h.LastLine), needed}
+		format.layoutByFile[in] = tableLayout{h, skippedLines + int32(h.LastLine), required}
 	}
-	return trace.OpenRows(inputs, t)
+	return trace.OpenRows(inputs, format)
 }
 
-type layout struct {
-	header   *table.Header
-	lastLine int32 // last line of the header
-	needed   []string
+type tableLayout struct {
+	header          *table.Header
+	lastHeaderLine  int32 // last line of the header
+	requiredColumns []string
 }
 
-// tableRows implements [trace.RowFormat].
-type tableRows[R any] struct {
+// tableRowFormat implements [trace.RowFormat].
+type tableRowFormat[R any] struct {
 	*Format[R]
-	parse func(*Pass, *Cells, *R) error
-	files map[*trace.Input]layout
+	parse        func(*Pass, *Cells, *R) error
+	layoutByFile map[*trace.Input]tableLayout
 }
 
-func (t *tableRows[R]) Name() string                            { return t.Header.Format }
-func (t *tableRows[R]) Cut([]byte) trace.Cut                    { return trace.Records }
-func (t *tableRows[R]) Begin([]byte, trace.Place) (bool, error) { return false, nil }
+func (t *tableRowFormat[R]) Name() string                            { return t.Header.Format }
+func (t *tableRowFormat[R]) Cut([]byte) trace.Cut                    { return trace.Records }
+func (t *tableRowFormat[R]) Begin([]byte, trace.Place) (bool, error) { return false, nil }
 
-func (t *tableRows[R]) NewReader() trace.RowReader[R] {
-	return &tableReader[R]{reader: t.newReader(), rows: t}
+func (t *tableRowFormat[R]) NewReader() trace.RowReader[R] {
+	return &tableReader[R]{rowReader: t.newReader(), tableFormat: t}
 }
 
 type tableReader[R any] struct {
-	*reader[R]
-	rows  *tableRows[R]
-	cells Cells
+	*rowReader[R]
+	tableFormat *tableRowFormat[R]
+	cells       Cells
 }
 
-func (r *tableReader[R]) Parse(line []byte, at trace.Place, row *R, slab *trace.Slab) error {
+func (r *tableReader[R]) Parse(line []byte, place trace.Place, row *R, slab *trace.Slab) error {
 	c := &r.cells
-	if at.File != c.at.File {
-		c.layout, c.index = r.rows.files[at.File], map[string]int{}
+	if place.File != c.place.File {
+		c.tableLayout, c.indexByColumn = r.tableFormat.layoutByFile[place.File], map[string]int{}
 	}
-	r.At = at
+	r.At = place
 	r.Slab = slab
-	c.at = at
+	c.place = place
 	c.fault = nil
-	if at.Line <= c.lastLine {
+	if place.Line <= c.lastHeaderLine {
 		return trace.ErrNoRow
 	}
-	var bad *table.Mismatch
-	c.cells, bad = c.header.Cells(line, c.cells)
+	var mismatch *table.Mismatch
+	c.cells, mismatch = c.header.Cells(line, c.cells)
 	switch {
-	case bad != nil:
-		return at.Fault("", bad.Found, bad.Want).Worded(bad.Message)
+	case mismatch != nil:
+		return place.Fault("", mismatch.Found, mismatch.Want).Worded(mismatch.Message)
 	case len(c.cells) == 0:
 		return trace.ErrNoRow
 	case table.IsTotal(c.cells):
 		return trace.LeaveOut("a row of totals")
 	}
-	err := r.rows.parse(r.Pass, c, row)
-	if err == nil && r.samplesRow() {
-		c.see(&r.unread)
+	err := r.tableFormat.parse(r.Pass, c, row)
+	if err == nil && r.countAndSampleRow() {
+		c.reportUnread(&r.unread)
 	}
 	return cmp.Or(c.fault, err)
 }
 
-// see shows the cells of the columns that the reader has not asked for.
-func (c *Cells) see(u *Unread) {
-	asked := slices.Collect(maps.Values(c.index))
+// reportUnread shows the cells of the columns that the reader has not asked for.
+func (c *Cells) reportUnread(u *Unread) {
+	readColumns := slices.Collect(maps.Values(c.indexByColumn))
 	for i, name := range c.header.Names {
-		if !slices.Contains(asked, i) {
+		if !slices.Contains(readColumns, i) {
 			u.See(name, []byte(c.cells[i]))
 		}
 	}
@@ -118,19 +118,19 @@ func (c *Cells) see(u *Unread) {
 
 // Cells is a row of a table. Reading a bad cell records the row's fault.
 type Cells struct {
-	layout
-	at    trace.Place
-	index map[string]int
-	cells []string
-	fault error
+	tableLayout
+	place         trace.Place
+	indexByColumn map[string]int
+	cells         []string
+	fault         error
 }
 
 // Text returns a cell, "" if the table lacks the column.
 func (c *Cells) Text(column string) string {
-	i, ok := c.index[column]
+	i, ok := c.indexByColumn[column]
 	if !ok {
 		i = c.header.Column(column)
-		c.index[column] = i
+		c.indexByColumn[column] = i
 	}
 	if i < 0 {
 		return ""
@@ -143,25 +143,25 @@ func (c *Cells) Text(column string) string {
 }
 
 // Fail records an invalid value in a column.
-func (c *Cells) Fail(column, want string) { c.refuse(column, want, nil) }
+func (c *Cells) Fail(column, want string) { c.failWith(column, want, nil) }
 
-// refuse is [Cells.Fail] with a message, which may be nil.
-func (c *Cells) refuse(column, want string, message *usererr.Error) {
+// failWith is [Cells.Fail] with a message, which may be nil.
+func (c *Cells) failWith(column, want string, message *usererr.Error) {
 	if c.fault == nil {
-		c.fault = c.at.Fault(column, strconv.Quote(c.Text(column)), want).Worded(message)
+		c.fault = c.place.Fault(column, strconv.Quote(c.Text(column)), want).Worded(message)
 	}
 }
 
-func (c *Cells) absent(column string) bool {
-	return c.Text(column) == "" && !slices.Contains(c.needed, column)
+func (c *Cells) isEmptyOptional(column string) bool {
+	return c.Text(column) == "" && !slices.Contains(c.requiredColumns, column)
 }
 
 // Count returns a whole number, 0 for an empty optional cell.
 func (c *Cells) Count(column string) int32 {
-	if c.absent(column) {
+	if c.isEmptyOptional(column) {
 		return 0
 	}
-	n, ok := c.header.Whole(c.Text(column), c.index[column])
+	n, ok := c.header.Whole(c.Text(column), c.indexByColumn[column])
 	if !ok || n < 0 || n > math.MaxInt32 {
 		c.Fail(column, "a whole number from 0 to 2,147,483,647")
 		return 0
@@ -171,12 +171,12 @@ func (c *Cells) Count(column string) int32 {
 
 // Time returns a time in ms, NaN for an empty optional cell.
 func (c *Cells) Time(column string, unitMs float64) float64 {
-	if c.absent(column) {
+	if c.isEmptyOptional(column) {
 		return math.NaN()
 	}
 	v, ok := c.header.Number(c.Text(column))
-	if c.header.Ambiguous(c.Text(column), c.index[column]) {
-		c.refuse(column, table.WantUnambiguous, table.AmbiguousNumber(c.Text(column)))
+	if c.header.Ambiguous(c.Text(column), c.indexByColumn[column]) {
+		c.failWith(column, table.WantUnambiguous, table.AmbiguousNumber(c.Text(column)))
 	}
 	if !ok || v < 0 || v*unitMs > trace.MaxMs {
 		c.Fail(column, "a time of 0 or more")

@@ -45,13 +45,13 @@ func (l Look) String() string {
 // Words splits a name such as usage.cachedTokens into its words, in lower case.
 func Words(name string) []string {
 	var spaced strings.Builder
-	var before rune
+	var prev rune
 	for _, r := range name {
-		if unicode.IsUpper(r) && unicode.IsLower(before) {
+		if unicode.IsUpper(r) && unicode.IsLower(prev) {
 			spaced.WriteByte(' ')
 		}
 		spaced.WriteRune(unicode.ToLower(r))
-		before = r
+		prev = r
 	}
 	return strings.FieldsFunc(spaced.String(), func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) })
 }
@@ -64,16 +64,16 @@ var (
 	likeModel     = regexp.MustCompile(`(model|\bllm|\bdeployment) ?(name|id|slug|permaslug|alias|version|used|key)?$`)
 	likeSession   = regexp.MustCompile(`(session|conversation|\bconv|dialog|dialogue|thread|\bchat) ?(id|key|uuid|hash)$|(session|conversation)( ?name)?$|^(thread|dialog|dialogue)$`)
 	// A number of tokens that is a limit, a rate, a price, a time or an id is no count of a call's.
-	noCount = regexp.MustCompile(`\b(max|maximum|min|limit|budget|remaining|quota|requested|per|rate|ratio|avg|mean|median|throughput|` +
+	notTokenCount = regexp.MustCompile(`\b(max|maximum|min|limit|budget|remaining|quota|requested|per|rate|ratio|avg|mean|median|throughput|` +
 		`cost|costs|price|usd|ms|us|ns|s|sec|secs|seconds|time|timestamp|at|latency|duration|first|inter|id|ids|type|index|requests|percent)\b|^max`)
 	// Some counts break down another, which includes them.
-	breakdown = regexp.MustCompile(`(tokens? details?|cache creation) .*\b(text|audio|image|video|prediction|ephemeral)\b`)
+	countBreakdown = regexp.MustCompile(`(tokens? details?|cache creation) .*\b(text|audio|image|video|prediction|ephemeral)\b`)
 )
 
 // LookOf returns what a field seems to hold. A nested field has its whole path as its name.
 func LookOf(name string) Look {
 	words := strings.Join(Words(name), " ")
-	switch work := workLookOf(name); {
+	switch work := guessWorkKind(name); {
 	case work != LikeNothing:
 		return work
 	case strings.HasPrefix(words, "hash ids "): // as in RAGPulse
@@ -84,7 +84,7 @@ func LookOf(name string) Look {
 		return LikeModel
 	case likeCached.MatchString(words):
 		return LikeCached
-	case !likeTokens.MatchString(words) || noCount.MatchString(words) || breakdown.MatchString(words):
+	case !likeTokens.MatchString(words) || notTokenCount.MatchString(words) || countBreakdown.MatchString(words):
 		return LikeNothing
 	case strings.Contains(words, "cache"):
 		return LikeCached
@@ -96,15 +96,15 @@ func LookOf(name string) Look {
 
 // Fits reports whether a value, without JSON's quotes, bears out the look of its field's name.
 func (l Look) Fits(value string) bool {
-	const longestName = 200
+	const maxNameLen = 200
 	if l.ChangesWork() {
-		return l.changesWork(value)
+		return l.valueChangesWork(value)
 	}
 	switch l {
 	case LikeNothing:
 		return false
 	case LikeModel, LikeSession:
-		return value != "" && len(value) <= longestName && value[0] != '{' && value[0] != '[' && !slices.Contains(noNames, value)
+		return value != "" && len(value) <= maxNameLen && value[0] != '{' && value[0] != '[' && !slices.Contains(nonNameValues, value)
 	case LikeParts:
 		return value != "" && value != "[]"
 	}
@@ -112,7 +112,7 @@ func (l Look) Fits(value string) bool {
 	return err == nil && (n > 0 || l == LikeCached)
 }
 
-var noNames = strings.Fields(`null NULL None NaN nan NA N/A n/a \N - true false True False`)
+var nonNameValues = strings.Fields(`null NULL None NaN nan NA N/A n/a \N - true false True False`)
 
 // maxModels limits the distinct names of models that are counted.
 const maxModels = 100
@@ -141,10 +141,10 @@ const SeveralModels = "the rows of several models are taken as one workload: "
 
 // Brief joins names for a message, and cuts the result if it is long.
 func Brief(names []string, separator string) string {
-	const most = 300
+	const maxRunes = 300
 	text := []rune(strings.Join(names, separator))
-	if len(text) > most {
-		text = append(text[:most], '…')
+	if len(text) > maxRunes {
+		text = append(text[:maxRunes], '…')
 	}
 	return human.Printable(string(text))
 }
@@ -161,10 +161,10 @@ type Unread struct {
 }
 
 type unreadField struct {
-	look    Look
-	fits    bool            // some value did
-	rows    map[string]*int // by each value as it is written, if it looks like a model
-	objects int             // values that were objects
+	kind            Look
+	hasFittingValue bool            // some value did
+	rowsByModel     map[string]*int // by each value as it is written, if it looks like a model
+	numObjects      int             // values that were objects
 }
 
 // Limits of the search for unread fields.
@@ -186,35 +186,35 @@ func (u *Unread) See(name string, value []byte) {
 		f = u.add(strings.Clone(name)) // so that the caller's name need not be on the heap
 	}
 	switch {
-	case f.objects < 0 || len(value) == 0:
+	case f.numObjects < 0 || len(value) == 0:
 	case value[0] == '{':
-		f.objects++
-		if InSample(f.objects-1) && strings.Count(name, ".") < maxUnreadDepth {
-			u.Sampled = u.Sampled || f.objects > 256
+		f.numObjects++
+		if InSample(f.numObjects-1) && strings.Count(name, ".") < maxUnreadDepth {
+			u.Sampled = u.Sampled || f.numObjects > 256
 			for key, inner := range gjson.ParseBytes(value).ForEach {
 				u.See(name+"."+key.Str, []byte(inner.Raw))
 			}
 		}
-	case f.look == LikeNothing || f.fits:
-	case f.look == LikeModel:
+	case f.kind == LikeNothing || f.hasFittingValue:
+	case f.kind == LikeModel:
 		f.countModel(value)
 	default:
-		f.fits = f.look.Fits(strings.Trim(string(value), `"`))
+		f.hasFittingValue = f.kind.Fits(strings.Trim(string(value), `"`))
 	}
 }
 
 // countModel counts a row. A value that was seen before costs one lookup and no memory.
 func (f *unreadField) countModel(value []byte) {
-	if n := f.rows[string(value)]; n != nil {
+	if n := f.rowsByModel[string(value)]; n != nil {
 		*n++
-	} else if len(f.rows) < maxModels && f.look.Fits(strings.Trim(string(value), `"`)) {
-		f.rows[string(value)] = new(1)
+	} else if len(f.rowsByModel) < maxModels && f.kind.Fits(strings.Trim(string(value), `"`)) {
+		f.rowsByModel[string(value)] = new(1)
 	}
 }
 
 func (f *unreadField) models() Models {
 	m := Models{}
-	for value, n := range f.rows {
+	for value, n := range f.rowsByModel {
 		m[strings.Trim(value, `"`)] += *n
 	}
 	return m
@@ -224,9 +224,9 @@ func (f *unreadField) models() Models {
 var plainTotal = regexp.MustCompile(`(?i)total[_ ]?tok(s|ens)$`)
 
 func (u *Unread) add(name string) *unreadField {
-	f := &unreadField{look: LookOf(name), rows: map[string]*int{}}
+	f := &unreadField{kind: LookOf(name), rowsByModel: map[string]*int{}}
 	if u.Known != nil && u.Known.MatchString(strings.ToLower(name)) || plainTotal.MatchString(name) {
-		f = &unreadField{objects: -1}
+		f = &unreadField{numObjects: -1}
 	}
 	if u.fields == nil {
 		u.fields = map[string]*unreadField{}
@@ -237,29 +237,29 @@ func (u *Unread) add(name string) *unreadField {
 
 // Notes returns the doubts about a trace of a format. A field with one model throughout raises none.
 // pick says how to read the rows of one model.
-func (u *Unread) Notes(format, pick string) (notes []trace.Note) {
-	var fields, work []string
-	sampled := false
+func (u *Unread) Notes(format, pickModel string) (notes []trace.Note) {
+	var unreadWarnings, workWarnings []string
+	hasSamplingRate := false
 	for _, name := range slices.Sorted(maps.Keys(u.fields)) {
 		f := u.fields[name]
 		switch models := f.models(); {
-		case f.fits && f.look.ChangesWork():
-			work = append(work, fmt.Sprintf("%s looks like %v", name, f.look))
-			sampled = sampled || f.look == LikeSampling
-		case f.fits:
-			fields = append(fields, fmt.Sprintf("%s looks like %v", name, f.look))
+		case f.hasFittingValue && f.kind.ChangesWork():
+			workWarnings = append(workWarnings, fmt.Sprintf("%s looks like %v", name, f.kind))
+			hasSamplingRate = hasSamplingRate || f.kind == LikeSampling
+		case f.hasFittingValue:
+			unreadWarnings = append(unreadWarnings, fmt.Sprintf("%s looks like %v", name, f.kind))
 		case len(models) > 1 && notes == nil && u.Sampled:
-			notes = []trace.Note{{Text: SeveralModels + Brief(slices.Sorted(maps.Keys(models)), ", ") + "; " + pick}}
+			notes = []trace.Note{{Text: SeveralModels + Brief(slices.Sorted(maps.Keys(models)), ", ") + "; " + pickModel}}
 		case len(models) > 1 && notes == nil:
-			notes = []trace.Note{{Text: SeveralModels + models.String() + "; " + pick}}
+			notes = []trace.Note{{Text: SeveralModels + models.String() + "; " + pickModel}}
 		}
 	}
-	if fields != nil {
-		text := fmt.Sprintf("the format %s does not read some fields: %s", format, Brief(fields, ", "))
+	if unreadWarnings != nil {
+		text := fmt.Sprintf("the format %s does not read some fields: %s", format, Brief(unreadWarnings, ", "))
 		notes = append(notes, trace.Note{Text: text})
 	}
-	if work != nil {
-		notes = append(notes, WorkNote(work, sampled))
+	if workWarnings != nil {
+		notes = append(notes, WorkNote(workWarnings, hasSamplingRate))
 	}
 	return notes
 }

@@ -10,9 +10,9 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// workLooks match the words of the names of fields that change the work of a row, and that no reader models.
+// workFieldPatterns match the words of the names of fields that change the work of a row, and that no reader models.
 // The first matches a whole path, and the others its last name.
-var workLooks = []struct {
+var workFieldPatterns = []struct {
 	look Look
 	name *regexp.Regexp
 }{
@@ -24,19 +24,19 @@ var workLooks = []struct {
 	{LikeSalt, regexp.MustCompile(`^cache ?salt$`)},
 }
 
-// workLookOf returns how a field seems to change the work of its row, or [LikeNothing].
-func workLookOf(name string) Look {
+// guessWorkKind returns how a field seems to change the work of its row, or [LikeNothing].
+func guessWorkKind(name string) Look {
 	words := func(name string) string { return strings.Join(Words(name), " ") }
 	if strings.HasSuffix(words(name), "request choice count") { // OpenTelemetry's gen_ai.request.choice.count
 		return LikeChoices
 	}
-	last := words(name[strings.LastIndexByte(name, '.')+1:])
-	for _, w := range workLooks {
-		isTopLevel := last == words(name)
+	lastName := words(name[strings.LastIndexByte(name, '.')+1:])
+	for _, pattern := range workFieldPatterns {
+		isTopLevel := lastName == words(name)
 		// A nested count counts something else, a nested rate may be that of audio, and "image" may be a container's.
-		needsTopLevel := w.look == LikeRepeats || w.look == LikeSampling || last == "image" || last == "audio"
-		if w.name.MatchString(last) && (isTopLevel || !needsTopLevel) {
-			return w.look
+		needsTopLevel := pattern.look == LikeRepeats || pattern.look == LikeSampling || lastName == "image" || lastName == "audio"
+		if pattern.name.MatchString(lastName) && (isTopLevel || !needsTopLevel) {
+			return pattern.look
 		}
 	}
 	return LikeNothing
@@ -45,8 +45,8 @@ func workLookOf(name string) Look {
 // ChangesWork reports whether a field of this look makes a row other work than one text request with its counts.
 func (l Look) ChangesWork() bool { return l >= LikeRepeats }
 
-// changesWork reports whether a value of such a field does so.
-func (l Look) changesWork(value string) bool {
+// valueChangesWork reports whether a value of such a field does so.
+func (l Look) valueChangesWork(value string) bool {
 	n, err := strconv.ParseFloat(strings.TrimSuffix(value, "%"), 64)
 	switch l {
 	case LikeRepeats, LikeChoices:
@@ -59,12 +59,12 @@ func (l Look) changesWork(value string) bool {
 }
 
 // WorkNote words the doubt about fields that change the work. Each of doubts says what one looks like.
-func WorkNote(doubts []string, sampled bool) trace.Note {
-	text := Brief(doubts, ", ") + ", which is not modelled: "
-	if sampled {
-		return trace.Note{Text: text + "each row runs once, " + multiplyLoad.Text, Advice: multiplyLoad}
+func WorkNote(warnings []string, hasSamplingRate bool) trace.Note {
+	text := Brief(warnings, ", ") + ", which is not modelled: "
+	if hasSamplingRate {
+		return trace.Note{Text: text + "each row runs once, " + multiplyLoadAdvice.Text, Advice: multiplyLoadAdvice}
 	}
 	return trace.Note{Text: text + "each row runs as one text request with its counts, so the real load may differ"}
 }
 
-var multiplyLoad = advice.On("arrival.scale", "so multiply the load with --scale")
+var multiplyLoadAdvice = advice.On("arrival.scale", "so multiply the load with --scale")

@@ -70,35 +70,35 @@ func Graph(t *trace.Task, rows []Row, index map[string]int32, field string) erro
 
 // Sort orders nodes topologically and numbers the turns of each session. It returns a fault for a
 // cycle. The nodes must not extend each other.
-func Sort(t *trace.Task, field string, at func(node int32) trace.Place) error {
+func Sort(t *trace.Task, field string, placeOf func(node int32) trace.Place) error {
 	const unseen, onPath = 0, -1
-	rank := make([]int32, len(t.Nodes)) // new index + 1
+	position := make([]int32, len(t.Nodes)) // new index + 1
 	sorted := make([]trace.Node, 0, len(t.Nodes))
-	turns := map[string]int32{}
+	turnsBySession := map[string]int32{}
 	var path []int32
 	var visit func(i int32) error
 	visit = func(i int32) error {
-		if rank[i] == onPath {
-			chain := cycle(t, path[slices.Index(path, i):])
-			return at(i).Fault(field, chain, "no cycle").Worded(jsonrow.Cycle(chain))
+		if position[i] == onPath {
+			chain := describeCycle(t, path[slices.Index(path, i):])
+			return placeOf(i).Fault(field, chain, "no cycle").Worded(jsonrow.Cycle(chain))
 		}
-		if rank[i] != unseen {
+		if position[i] != unseen {
 			return nil
 		}
 		n := t.Nodes[i]
-		rank[i], path = onPath, append(path, i)
+		position[i], path = onPath, append(path, i)
 		for k, e := range n.After {
 			if err := visit(e.From); err != nil {
 				return err
 			}
-			n.After[k].From = rank[e.From] - 1
+			n.After[k].From = position[e.From] - 1
 		}
 		if n.Kind == trace.LLM && n.Session != "" {
-			n.Turn = turns[n.Session]
-			turns[n.Session]++
+			n.Turn = turnsBySession[n.Session]
+			turnsBySession[n.Session]++
 		}
 		sorted, path = append(sorted, n), path[:len(path)-1]
-		rank[i] = int32(len(sorted))
+		position[i] = int32(len(sorted))
 		return nil
 	}
 	for i := range t.Nodes {
@@ -110,13 +110,13 @@ func Sort(t *trace.Task, field string, at func(node int32) trace.Place) error {
 	return nil
 }
 
-func cycle(t *trace.Task, members []int32) string {
-	const most = 8
+func describeCycle(t *trace.Task, members []int32) string {
+	const maxNames = 8
 	var names []string
-	for _, i := range members[:min(most, len(members))] {
+	for _, i := range members[:min(maxNames, len(members))] {
 		names = append(names, strconv.Quote(t.Nodes[i].ID))
 	}
-	if len(members) > most {
+	if len(members) > maxNames {
 		names = append(names, "…")
 	}
 	return strings.Join(append(names, names[0]), " waits for ")

@@ -12,30 +12,30 @@ import (
 func Check(t testing.TB, tr trace.Trace) {
 	t.Helper()
 	got := trace.Report{Independent: true}
-	seen := map[string]bool{}
-	last := math.Inf(-1)
+	seenIDs := map[string]bool{}
+	lastReleaseMs := math.Inf(-1)
 	for _, task := range Tasks(t, tr) {
 		got.Tasks++
 		if math.IsNaN(task.ReleaseMs) {
 			got.Untimed++
-			if last > math.Inf(-1) {
-				t.Errorf("task %s without a time comes after one at %v", task.ID, last)
+			if lastReleaseMs > math.Inf(-1) {
+				t.Errorf("task %s without a time comes after one at %v", task.ID, lastReleaseMs)
 			}
 		} else {
-			if task.ReleaseMs < last {
-				t.Errorf("task %s at %v comes after one at %v", task.ID, task.ReleaseMs, last)
+			if task.ReleaseMs < lastReleaseMs {
+				t.Errorf("task %s at %v comes after one at %v", task.ID, task.ReleaseMs, lastReleaseMs)
 			}
-			last = task.ReleaseMs
+			lastReleaseMs = task.ReleaseMs
 		}
-		if err := wellFormed(task); err != nil {
+		if err := checkTask(task); err != nil {
 			t.Errorf("task %s: %v", task.ID, err)
 		}
 		for i := range task.Nodes {
 			n := &task.Nodes[i]
-			if seen[n.ID] {
+			if seenIDs[n.ID] {
 				t.Errorf("id %s comes twice", n.ID)
 			}
-			seen[n.ID] = true
+			seenIDs[n.ID] = true
 			if n.Kind == trace.LLM {
 				got.Calls++
 				got.InputTokens += int64(n.InputTokens)
@@ -49,13 +49,13 @@ func Check(t testing.TB, tr trace.Trace) {
 		got.Untimed != r.Untimed || got.Independent != r.Independent {
 		t.Errorf("streamed %s report  %s", Report(&got), Report(r))
 	}
-	if got.Tasks > got.Untimed && last != r.LastMs {
-		t.Errorf("the last task is released at %v, the report says %v", last, r.LastMs)
+	if got.Tasks > got.Untimed && lastReleaseMs != r.LastMs {
+		t.Errorf("the last task is released at %v, the report says %v", lastReleaseMs, r.LastMs)
 	}
 }
 
-// wellFormed checks a task's node order, edges and lengths.
-func wellFormed(t *trace.Task) error {
+// checkTask checks a task's node order, edges and lengths.
+func checkTask(t *trace.Task) error {
 	if len(t.Nodes) == 0 {
 		return fmt.Errorf("no nodes")
 	}

@@ -75,14 +75,14 @@ func Story(tasks []*trace.Task) string {
 		fmt.Fprintf(&b, "%s at %v\n", t.ID, t.ReleaseMs)
 		for i := range t.Nodes {
 			b.WriteString("  ")
-			node(&b, t, &t.Nodes[i])
+			writeNode(&b, t, &t.Nodes[i])
 			b.WriteByte('\n')
 		}
 	}
 	return b.String()
 }
 
-func node(b *strings.Builder, t *trace.Task, n *trace.Node) {
+func writeNode(b *strings.Builder, t *trace.Task, n *trace.Node) {
 	fmt.Fprintf(b, "%s", n.ID)
 	if n.Kind == trace.LLM {
 		fmt.Fprintf(b, ": %d/%d", n.InputTokens, n.OutputTokens)
@@ -112,55 +112,55 @@ func node(b *strings.Builder, t *trace.Task, n *trace.Node) {
 		fmt.Fprintf(b, ", priority %d", n.Priority)
 	}
 	if n.Input.Len() > 0 {
-		fmt.Fprintf(b, ", in %s", content(n.Input))
+		fmt.Fprintf(b, ", in %s", formatSeq(n.Input))
 	}
 	if n.Output.Len() > 0 {
-		fmt.Fprintf(b, ", out %s", content(n.Output))
+		fmt.Fprintf(b, ", out %s", formatSeq(n.Output))
 	}
-	details(b, n.Details)
+	writeDetails(b, n.Details)
 }
 
-func details(b *strings.Builder, d *trace.Details) {
+func writeDetails(b *strings.Builder, d *trace.Details) {
 	if d == nil {
 		return
 	}
-	say := func(name string, value any, set bool) {
-		if set {
+	writeIf := func(name string, value any, isSet bool) {
+		if isSet {
 			fmt.Fprintf(b, ", %s %v", name, value)
 		}
 	}
-	say("model", d.Model, d.Model != "")
-	say("attempt", d.Attempt, d.Attempt != 0)
-	say("class", d.Class, d.Class != "")
-	say("strict priority", d.StrictPriority, d.StrictPriority != 0)
-	say("images", d.Images, d.Images != 0)
-	say("image tokens", d.ImageTokens, d.ImageTokens != 0)
-	say("finish", d.Finish, d.Finish != "")
-	say("accepted", d.Accepted, d.Accepted != nil)
-	say("sampling", string(d.Sampling), d.Sampling != nil)
-	say("messages", string(d.Messages), d.Messages != nil)
-	say("args", string(d.Args), d.Args != nil)
-	say("result", string(d.Result), d.Result != nil)
+	writeIf("model", d.Model, d.Model != "")
+	writeIf("attempt", d.Attempt, d.Attempt != 0)
+	writeIf("class", d.Class, d.Class != "")
+	writeIf("strict priority", d.StrictPriority, d.StrictPriority != 0)
+	writeIf("images", d.Images, d.Images != 0)
+	writeIf("image tokens", d.ImageTokens, d.ImageTokens != 0)
+	writeIf("finish", d.Finish, d.Finish != "")
+	writeIf("accepted", d.Accepted, d.Accepted != nil)
+	writeIf("sampling", string(d.Sampling), d.Sampling != nil)
+	writeIf("messages", string(d.Messages), d.Messages != nil)
+	writeIf("args", string(d.Args), d.Args != nil)
+	writeIf("result", string(d.Result), d.Result != nil)
 	if e := d.Experts; e != nil {
-		say("experts", fmt.Sprintf("%s from %d holes %v", e.Key, e.From, e.Holes), true)
+		writeIf("experts", fmt.Sprintf("%s from %d holes %v", e.Key, e.From, e.Holes), true)
 	}
 	if r := d.Recorded; r != nil {
-		say("recorded from", r.StartMs, !math.IsNaN(r.StartMs))
-		say("first token", r.FirstTokenMs, !math.IsNaN(r.FirstTokenMs))
-		say("to", r.EndMs, !math.IsNaN(r.EndMs))
-		say("ids from", r.IDs, r.IDs != "")
-		say("on", r.Instance, r.Instance != "")
-		say("cached", r.CachedTokens, r.CachedTokens != 0)
+		writeIf("recorded from", r.StartMs, !math.IsNaN(r.StartMs))
+		writeIf("first token", r.FirstTokenMs, !math.IsNaN(r.FirstTokenMs))
+		writeIf("to", r.EndMs, !math.IsNaN(r.EndMs))
+		writeIf("ids from", r.IDs, r.IDs != "")
+		writeIf("on", r.Instance, r.Instance != "")
+		writeIf("cached", r.CachedTokens, r.CachedTokens != 0)
 	}
 }
 
-// content formats the pieces of a sequence in order.
-func content(s *token.Seq) string {
+// formatSeq formats the pieces of a sequence in order.
+func formatSeq(s *token.Seq) string {
 	var pieces []string
 	for end := s.Len(); s != nil && end > 0; {
 		parent, from := s.Parent()
 		if end > from {
-			pieces = append([]string{piece(s.Leaf(), end-from)}, pieces...)
+			pieces = append([]string{formatPiece(s.Leaf(), end-from)}, pieces...)
 			end = from
 		}
 		s = parent
@@ -168,7 +168,7 @@ func content(s *token.Seq) string {
 	return strings.Join(pieces, "+")
 }
 
-func piece(l token.Leaf, n int) string {
+func formatPiece(l token.Leaf, n int) string {
 	switch {
 	case l.BlockIDs != nil:
 		ids := l.BlockIDs[:min(len(l.BlockIDs), (n+l.BlockSize-1)/l.BlockSize)]

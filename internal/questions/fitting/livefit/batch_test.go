@@ -96,7 +96,7 @@ func TestALevelIsTheLimitOnlyIfOthersWaitForNothingElse(t *testing.T) {
 			c.rank.Running += c.growth
 			seen = append(seen, serverinfo.Activity{Fullest: c.rank, Outputs: i * c.tokens})
 		}
-		if running, isLimit := levelOf(seen); running != c.rank.Running || isLimit != c.isLimit {
+		if running, isLimit := peakRunning(seen); running != c.rank.Running || isLimit != c.isLimit {
 			t.Errorf("%s: %d, %t", name, running, isLimit)
 		}
 	}

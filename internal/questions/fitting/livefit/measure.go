@@ -29,11 +29,11 @@ type Probe struct {
 	Server *Server // with what was measured of its settings
 	Loads  []Load  // the last one is not fitted
 
-	dir        string  // holds the runs
-	index      index   // of dir
-	reported   *Server // only what the server says of itself
-	userConfig *config.Base
-	peak       int // the clients of the heavy load: see [New]
+	dir            string   // holds the runs
+	index          runIndex // of dir
+	reportedServer *Server  // only what the server says of itself
+	userConfig     *config.Base
+	peakClients    int // the clients of the heavy load: see [New]
 
 	// [Probe.resetFor] derives these anew.
 	mergedConfig          *config.Base // userConfig, completed with the settings of Server
@@ -48,21 +48,21 @@ type Probe struct {
 // New plans the measurement of a server that base describes. dir keeps the runs. peak is the number of clients of the
 // heavy load, which no other load exceeds, or 0 for the usual ones.
 func New(base *config.Base, s *Server, dir string, peak int) (p *Probe, err error) {
-	p = &Probe{reported: s, userConfig: base, dir: dir, peak: peak}
+	p = &Probe{reportedServer: s, userConfig: base, dir: dir, peakClients: peak}
 	p.index, err = readIndex(dir)
 	if err != nil {
 		return nil, err
 	}
-	return p, p.replan(batch{})
+	return p, p.replan(burstResult{})
 }
 
 // reconfigure derives the configuration anew, as if the server had also reported the batch limit that the bursts found.
-func (p *Probe) reconfigure(bursts batch) error {
+func (p *Probe) reconfigure(bursts burstResult) error {
 	// The served name may be an alias, so it counts only if nothing else names the model.
-	server := p.reported
+	server := p.reportedServer
 	namesModel := server.Settings.Args["model"] != nil || server.Settings.Args["model_path"] != nil
 	if !namesModel && !p.userConfig.Mentions(tunable.Model) {
-		server = server.with("model", server.Model)
+		server = server.withArgument("model", server.Model)
 	}
 
 	// If the bursts reached no limit, the assumed one stands, unless more requests ran at once than it allows.
@@ -74,36 +74,36 @@ func (p *Probe) reconfigure(bursts batch) error {
 			return nil
 		}
 	}
-	return p.resetFor(server.with(limitArgument, bursts.Running))
+	return p.resetFor(server.withArgument(batchLimitArg, bursts.Running))
 }
 
 // resetFor discards the merged configuration with its plan and findings, and derives them for server.
 func (p *Probe) resetFor(server *Server) error {
 	*p = Probe{
-		Server:      server,
-		Loads:       p.Loads,
-		dir:         p.dir,
-		index:       p.index,
-		reported:    p.reported,
-		userConfig:  p.userConfig,
-		peak:        p.peak,
-		predictedMs: p.predictedMs,
+		Server:         server,
+		Loads:          p.Loads,
+		dir:            p.dir,
+		index:          p.index,
+		reportedServer: p.reportedServer,
+		userConfig:     p.userConfig,
+		peakClients:    p.peakClients,
+		predictedMs:    p.predictedMs,
 	}
 	return p.mergeServerSettings(p.userConfig)
 }
 
 // replan derives the configuration anew, and plans the loads for it.
-func (p *Probe) replan(bursts batch) (err error) {
+func (p *Probe) replan(bursts burstResult) (err error) {
 	if err := p.reconfigure(bursts); err != nil {
 		return err
 	}
 
-	p.Loads, err = planLoads(p.plan, p.Server.Context, p.peak)
-	missesPeak := func(load Load) bool { return load.Name == heavy && load.Clients < p.peak }
+	p.Loads, err = planLoads(p.plan, p.Server.Context, p.peakClients)
+	missesPeak := func(load Load) bool { return load.Name == heavyLoad && load.Clients < p.peakClients }
 	if i := slices.IndexFunc(p.Loads, missesPeak); i >= 0 {
 		p.findings.Add("no_effect",
 			"--concurrency %d is more than the KV cache or the largest batch holds, so the heavy load has %s.",
-			p.peak, human.Plural(p.Loads[i].Clients, "client"))
+			p.peakClients, human.Plural(p.Loads[i].Clients, "client"))
 	}
 	return err
 }
@@ -120,7 +120,7 @@ func Open(base *config.Base, dir string) (p *Probe, err error) {
 			Remedy("Repeat the command with --target to measure the rest.")
 	}
 
-	p.reported = new(p.index.Server)
+	p.reportedServer = new(p.index.Server)
 	for _, r := range p.index.Runs {
 		p.Loads = append(p.Loads, r.Load)
 	}
@@ -141,12 +141,12 @@ func (p *Probe) Measure(ctx context.Context, o Options) error {
 	o.Say(fmt.Sprintf("measuring %s: %s", p.Server.URL, run.DescribeSystem(p.plan)))
 
 	// Saved runs count only if the server is unchanged, and has generated nothing since.
-	activity := status.activity(ctx)
-	if !p.index.isCurrent(activity) || !p.index.describes(p.reported) {
+	activity := status.readActivity(ctx)
+	if !p.index.isCurrent(activity) || !p.index.matchesServer(p.reportedServer) {
 		if p.index.Runs != nil {
 			o.Say("the runs in " + p.dir + " will be replaced: the server's counters do not show that it is unchanged")
 		}
-		p.index = index{Server: *p.reported, Outputs: activity.Outputs, Started: activity.Started}
+		p.index = runIndex{Server: *p.reportedServer, Outputs: activity.Outputs, Started: activity.Started}
 	}
 
 	missing, err := p.updatePlan(ctx, o)
@@ -164,7 +164,7 @@ func (p *Probe) Measure(ctx context.Context, o Options) error {
 	// Check the server before sending it any load.
 	isBusy := status.isBusy(ctx)
 	if isBusy && !o.WhileBusy {
-		err = usererr.New("%s is serving requests, which the measurement would slow down", p.Server.URL).Remedy(waitOrInsist)
+		err = usererr.New("%s is serving requests, which the measurement would slow down", p.Server.URL).Remedy(busyRemedy)
 	} else if !activity.Frontend { // a frontend names its workers only after a load, so replay checks it
 		err = p.checkInstances(activity, o)
 	}
@@ -184,7 +184,7 @@ func (p *Probe) Measure(ctx context.Context, o Options) error {
 	if ctx.Err() != nil {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 3*time.Second)
 		defer cancel()
-		p.index.Outputs = max(p.index.Outputs, status.settled(ctx, isIdle).Outputs)
+		p.index.Outputs = max(p.index.Outputs, status.pollUntil(ctx, isIdle).Outputs)
 	}
 	return errors.Join(err, p.index.write(p.dir))
 }
@@ -198,7 +198,7 @@ func (p *Probe) sendLoads(ctx context.Context, status *statusClient, burst Load,
 
 	// The batch limit that the bursts find may change the loads.
 	if burst.Clients > 0 && warmUp.Disturbed == "" {
-		p.index.Batch, err = p.findLimit(ctx, status, burst, o)
+		p.index.Batch, err = p.findBatchLimit(ctx, status, burst, o)
 		if err != nil {
 			return err
 		}
@@ -304,7 +304,7 @@ func (p *Probe) replay(ctx context.Context, status *statusClient, load Load, dir
 		return savedRun{}, cmp.Or(ctx.Err(), err)
 	}
 
-	activityBefore := status.settled(ctx, isIdle)
+	activityBefore := status.pollUntil(ctx, isIdle)
 	result, err := replayer.Run(ctx)
 	if err := cmp.Or(ctx.Err(), err); err != nil {
 		return savedRun{}, err
@@ -325,7 +325,7 @@ func (p *Probe) replay(ctx context.Context, status *statusClient, load Load, dir
 	}
 	if err == nil && !p.toleratesDisturbance(disturbance, o) {
 		err = usererr.New("during the load %s, the server %s, which would be mistaken for slower forward passes", load.Name, disturbance).
-			Remedy(waitOrInsist)
+			Remedy(busyRemedy)
 	}
 	if err := cmp.Or(ctx.Err(), err); err != nil {
 		return savedRun{}, err
@@ -343,10 +343,10 @@ func (p *Probe) replay(ctx context.Context, status *statusClient, load Load, dir
 // toleratesDisturbance reports whether a run counts. disturbance is the clause of [Probe.otherTraffic] on what else
 // the server did, or "".
 func (p *Probe) toleratesDisturbance(disturbance string, o Options) bool {
-	return disturbance == "" || o.WhileBusy || (disturbance == unobserved && p.statesInstances())
+	return disturbance == "" || o.WhileBusy || (disturbance == unobservedClause && p.statesInstances())
 }
 
-var errFailed = errors.New("requests failed")
+var errRequestsFailed = errors.New("requests failed")
 
 // failedRequestsError describes the failed requests of a load.
 func failedRequestsError(load Load, failed live.Failures) error {
@@ -356,7 +356,7 @@ func failedRequestsError(load Load, failed live.Failures) error {
 		cause = fmt.Sprintf("status %d: %s", first.Status, cause)
 	}
 
-	err := usererr.New("%d of %d %w in the load %s, the first with: %s", failed.Calls, load.Requests, errFailed, load.Name, cause)
+	err := usererr.New("%d of %d %w in the load %s, the first with: %s", failed.Calls, load.Requests, errRequestsFailed, load.Name, cause)
 	if first.Status == http.StatusTooManyRequests {
 		return err.Remedy("Limit the open requests, which were up to %d, with --concurrency N.", load.Clients)
 	}
@@ -366,13 +366,13 @@ func failedRequestsError(load Load, failed live.Failures) error {
 // Prepare returns the correction of a finished measurement, ready to be solved.
 func (p *Probe) Prepare() (*fitting.Correction, error) {
 	replays := fitting.Replays{
-		HeldOut: filepath.Join(p.dir, check),
+		HeldOut: filepath.Join(p.dir, heldOutLoad),
 		IDs:     !p.index.Runs[0].AsText,
 		// A simulated server chooses experts as its settings say, whatever the tokens are.
 		Random: !p.Server.Simulated,
 	}
 	for _, r := range p.index.Runs {
-		if r.Name != check {
+		if r.Name != heldOutLoad {
 			replays.Fitted = append(replays.Fitted, filepath.Join(p.dir, r.Name))
 		}
 	}
@@ -388,7 +388,7 @@ func (p *Probe) Prepare() (*fitting.Correction, error) {
 // measurementFindings returns p.findings, followed by the warnings about the server and the saved runs.
 func (p *Probe) measurementFindings() metrics.Findings {
 	findings := slices.Clone(p.findings)
-	if warning := p.reported.Unsimulated(); warning != "" {
+	if warning := p.reportedServer.Unsimulated(); warning != "" {
 		findings.Add("description_in_doubt", "%s", warning)
 	}
 	if p.index.Uncounted && !p.statesInstances() {

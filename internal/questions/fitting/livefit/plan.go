@@ -23,25 +23,25 @@ type Load struct {
 }
 
 // The load whose clients the user may choose, and the one that is not fitted.
-const heavy, check = "heavy", "check"
+const heavyLoad, heldOutLoad = "heavy", "check"
 
 // usualLoads tell the terms apart: the lightest pass, a large batch, long prompts and long contexts.
 var usualLoads = []Load{
 	{Name: "lone", Input: 500, Output: 100, Clients: 1},
-	{Name: heavy, Input: 1000, Output: 200, Clients: 64},
+	{Name: heavyLoad, Input: 1000, Output: 200, Clients: 64},
 	{Name: "long", Input: 6000, Output: 100, Clients: 4},
 	{Name: "deep", Input: 4000, Output: 600, Clients: 32},
-	{Name: check, Input: 2500, Output: 200, Clients: 12},
+	{Name: heldOutLoad, Input: 2500, Output: 200, Clients: 12},
 }
 
 const (
-	spread         = 0.3 // of the lengths, up and down; equal ones would keep the clients in lockstep
-	cacheShare     = 0.7 // that a load may fill, so that no request is preempted
-	shortestOutput = 16
-	// A load has some requests for each client, and at least fewestRequests.
-	requestsPerClient, fewestRequests = 3, 8
-	// leastContext is the context below which the loads would no longer differ.
-	leastContext = 128
+	lengthSpread     = 0.3 // of the lengths, up and down; equal ones would keep the clients in lockstep
+	maxCacheFraction = 0.7 // that a load may fill, so that no request is preempted
+	minOutputTokens  = 16
+	// A load has some requests for each client, and at least minRequests.
+	requestsPerClient, minRequests = 3, 8
+	// minContext is the context below which the loads would no longer differ.
+	minContext = 128
 )
 
 // planLoads shrinks the usual loads to the context, the KV cache and the largest batch of the servers. All lengths
@@ -49,52 +49,52 @@ const (
 // others, unless it is 0.
 func planLoads(plan *run.Plan, context, peak int) (loads []Load, err error) {
 	pool := &plan.Pools[len(plan.Pools)-1]
-	ranks := ranksOf(plan)
-	room := int(cacheShare * float64(cacheTokens(plan)))
-	longest := longestRequest(plan, context)
-	if longest < leastContext {
-		return nil, usererr.New("--target needs room for requests of at least %d tokens, but the server has room for %d", leastContext, longest).
+	ranks := numDecodeRanks(plan)
+	usableTokens := int(maxCacheFraction * float64(cacheTokens(plan)))
+	maxTokens := maxRequestTokens(plan, context)
+	if maxTokens < minContext {
+		return nil, usererr.New("--target needs room for requests of at least %d tokens, but the server has room for %d", minContext, maxTokens).
 			Remedy("Start the server with a longer context or a larger KV cache.")
 	}
 	scale := 1.0
 	for _, l := range usualLoads {
-		scale = min(scale, (float64(longest)/(1+spread)-shortestOutput)/float64(l.Input+l.Output))
+		scale = min(scale, (float64(maxTokens)/(1+lengthSpread)-minOutputTokens)/float64(l.Input+l.Output))
 	}
 	for _, l := range usualLoads {
 		l.Input = max(1, int(scale*float64(l.Input)))
-		l.Output = max(shortestOutput, int(scale*float64(l.Output)))
+		l.Output = max(minOutputTokens, int(scale*float64(l.Output)))
 		l.Clients *= ranks
-		if peak > 0 && (l.Name == heavy || l.Clients > peak) {
+		if peak > 0 && (l.Name == heavyLoad || l.Clients > peak) {
 			l.Clients = peak
 		}
-		l.Clients = min(l.Clients, ranks*min(room/(l.Input+l.Output), pool.Engine.MaxNumSeqs))
-		l.Requests = max(fewestRequests, requestsPerClient*l.Clients)
+		l.Clients = min(l.Clients, ranks*min(usableTokens/(l.Input+l.Output), pool.Engine.MaxNumSeqs))
+		l.Requests = max(minRequests, requestsPerClient*l.Clients)
 		loads = append(loads, l)
 	}
 	return loads, nil
 }
 
-// ranksOf returns the schedulers of the pool that decodes.
-func ranksOf(plan *run.Plan) int {
+// numDecodeRanks returns the schedulers of the pool that decodes.
+func numDecodeRanks(plan *run.Plan) int {
 	pool := &plan.Pools[len(plan.Pools)-1]
 	return pool.Instances * pool.Engine.DPSize
 }
 
-// longestRequest returns the most tokens that a request may have. context is the server's, or 0.
-func longestRequest(plan *run.Plan, context int) int {
-	room := int(cacheShare * float64(cacheTokens(plan)))
-	return min(room, cmp.Or(context, plan.Pools[len(plan.Pools)-1].Sharded.Model.Positions, room))
+// maxRequestTokens returns the most tokens that a request may have. context is the server's, or 0.
+func maxRequestTokens(plan *run.Plan, context int) int {
+	usableTokens := int(maxCacheFraction * float64(cacheTokens(plan)))
+	return min(usableTokens, cmp.Or(context, plan.Pools[len(plan.Pools)-1].Sharded.Model.Positions, usableTokens))
 }
 
 // warmUpFor returns a short load with the clients and the prompts of the load that has the most clients.
 func warmUpFor(loads []Load) Load {
-	w := Load{Name: "warm-up", Output: shortestOutput}
+	w := Load{Name: "warm-up", Output: minOutputTokens}
 	for _, l := range loads {
 		if l.Clients > w.Clients {
 			w.Input, w.Clients = l.Input, l.Clients
 		}
 	}
-	w.Requests = max(fewestRequests, w.Clients)
+	w.Requests = max(minRequests, w.Clients)
 	return w
 }
 
@@ -107,9 +107,9 @@ func (l Load) arrival() workload.Settings {
 // trace returns the requests of a load. A replay derives each prompt from its request's id, so another run name gives
 // other prompts. The fractions of multiples of an irrational number spread the lengths evenly.
 func (l Load) trace(runName string) trace.Trace {
-	length := func(mean int, at float64) int32 {
-		_, share := math.Modf(0.5 + at)
-		return int32(max(1, float64(mean)*(1-spread+float64(2*spread*share))))
+	length := func(mean int, multiple float64) int32 {
+		_, fraction := math.Modf(0.5 + multiple)
+		return int32(max(1, float64(mean)*(1-lengthSpread+float64(2*lengthSpread*fraction))))
 	}
 	tasks := make([]*trace.Task, l.Requests)
 	for i := range tasks {

@@ -30,7 +30,7 @@ func TestLoadsGrowWithTheRanksAndShrinkWithTheContext(t *testing.T) {
 	// With its spread and the shortest output, the longest load of 6,100 tokens fits half.
 	loads, err := planLoads(plan, 3986, 0)
 	expect.NoError(t, err)
-	expect.Same(t, "loads", loads[:3], []Load{{"lone", 250, 50, 6, 18}, {heavy, 500, 100, 60, 180}, {"long", 3000, 50, 24, 72}})
+	expect.Same(t, "loads", loads[:3], []Load{{"lone", 250, 50, 6, 18}, {heavyLoad, 500, 100, 60, 180}, {"long", 3000, 50, 24, 72}})
 	for context, want := range map[int]string{128: "", 127: "at least 128 tokens"} {
 		_, err = planLoads(plan, context, 0)
 		expect.Says(t, context, err, want)
@@ -43,7 +43,7 @@ func TestACacheDiffersFromTheDescribedOneBeyond15Percent(t *testing.T) {
 		p.compareCaches(1000, reported, "")
 		expect.Same(t, reported, len(p.findings), want)
 	}
-	expect.Same(t, "a counter's slack", slack(1000), 42)
+	expect.Same(t, "a counter's slack", tokenTolerance(1000), 42)
 }
 
 func TestReplicasMustBeTheDescribedInstancesOrRanks(t *testing.T) {
@@ -69,7 +69,7 @@ func TestOnlyAWholeIndexIsFittedWithoutItsServer(t *testing.T) {
 	} {
 		dir := t.TempDir()
 		expect.Same(t, "empty", IsFolder(dir), false)
-		expect.NoError(t, (&index{Server: Server{URL: "http://127.0.0.1"}, Runs: runs}).write(dir))
+		expect.NoError(t, (&runIndex{Server: Server{URL: "http://127.0.0.1"}, Runs: runs}).write(dir))
 		expect.Same(t, "written", IsFolder(dir), true)
 		_, err := Open(baseOf(t, gpu, model), dir)
 		expect.Says(t, len(runs), err, want)

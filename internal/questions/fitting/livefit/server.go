@@ -40,16 +40,16 @@ func (s *Server) Unsimulated() string {
 	return "The server is llama.cpp, which is not simulated, so a fit describes another engine: measure its capacity with reprise sweep --target."
 }
 
-// limitArgument is vLLM's name of its batch limit.
-const limitArgument = "max_num_seqs"
+// batchLimitArg is vLLM's name of its batch limit.
+const batchLimitArg = "max_num_seqs"
 
-// with returns a copy of the server that also reports one of vLLM's arguments.
-func (s Server) with(name string, value any) *Server {
+// withArgument returns a copy of the server that also reports one of vLLM's arguments.
+func (s Server) withArgument(name string, value any) *Server {
 	args := map[string]json.RawMessage{}
 	maps.Copy(args, s.Settings.Args)
 	args[name], _ = json.Marshal(value) // a number or a text
 	s.Settings.Args = args
-	if name == limitArgument { // it was read from vLLM's gauges
+	if name == batchLimitArg { // it was read from vLLM's gauges
 		s.Settings.Engine = cmp.Or(s.Settings.Engine, "vllm")
 	}
 	return &s
@@ -65,45 +65,45 @@ type statusClient struct {
 // newStatusClient uses the key and the dialer of o. The caller must close the client.
 func newStatusClient(url string, o *live.Options) *statusClient {
 	const timeout = 30 * time.Second
-	p := &statusClient{url: url, header: http.Header{}}
-	p.client = wire.NewClient(wire.Options{Dial: o.Dial, Timeout: timeout, Secrets: []string{o.Key}})
+	c := &statusClient{url: url, header: http.Header{}}
+	c.client = wire.NewClient(wire.Options{Dial: o.Dial, Timeout: timeout, Secrets: []string{o.Key}})
 	if o.Key != "" {
-		p.header.Set("Authorization", "Bearer "+o.Key)
+		c.header.Set("Authorization", "Bearer "+o.Key)
 	}
-	return p
+	return c
 }
 
 // get returns a page, or nil if the server has none.
-func (p *statusClient) get(ctx context.Context, path string) []byte {
-	text, status, err := p.client.Get(ctx, p.url+path, p.header)
+func (c *statusClient) get(ctx context.Context, path string) []byte {
+	text, status, err := c.client.Get(ctx, c.url+path, c.header)
 	if err != nil || status != http.StatusOK {
 		return nil
 	}
 	return text
 }
 
-func (p *statusClient) activity(ctx context.Context) serverinfo.Activity {
-	return serverinfo.ReadActivity(p.get(ctx, "/metrics"))
+func (c *statusClient) readActivity(ctx context.Context) serverinfo.Activity {
+	return serverinfo.ReadActivity(c.get(ctx, "/metrics"))
 }
 
 // Ask reads a server's description. Of several models that it serves, the first counts, as for a recording: vLLM and
 // SGLang list aliases and LoRA adapters after their model.
 func Ask(ctx context.Context, url string, o *live.Options) (*Server, error) {
-	p := newStatusClient(strings.TrimRight(url, "/"), o)
-	defer p.client.Close()
-	first := gjson.GetBytes(p.get(ctx, "/v1/models"), "data.0.id").Str
-	c, err := (&probe.Prober{Client: p.client, URL: p.url, Header: p.header, Recorded: first}).Describe(ctx)
+	status := newStatusClient(strings.TrimRight(url, "/"), o)
+	defer status.client.Close()
+	firstModel := gjson.GetBytes(status.get(ctx, "/v1/models"), "data.0.id").Str
+	description, err := (&probe.Prober{Client: status.client, URL: status.url, Header: status.header, Recorded: firstModel}).Describe(ctx)
 	if err != nil {
 		return nil, err
 	}
 	var info serverinfo.Info
 	for _, path := range serverinfo.Pages {
-		info.Read(path, p.get(ctx, path))
+		info.Read(path, status.get(ctx, path))
 	}
-	s := &Server{URL: p.url, Model: c.Model, Context: c.MaxModelLen, Simulated: info.Simulated(), Settings: *info.Server()}
-	s.LlamaCpp = c.Dialect == dialect.LlamaCpp
-	s.Workers = len(gjson.GetBytes(p.get(ctx, dialect.WorkersPage), "workers").Array())
+	s := &Server{URL: status.url, Model: description.Model, Context: description.MaxModelLen, Simulated: info.Simulated(), Settings: *info.Server()}
+	s.LlamaCpp = description.Dialect == dialect.LlamaCpp
+	s.Workers = len(gjson.GetBytes(status.get(ctx, dialect.WorkersPage), "workers").Array())
 	_, statesDrafts := config.Like(&s.Settings)["engine.speculative"]
-	s.Speculates = statesDrafts || p.activity(ctx).Speculates
+	s.Speculates = statesDrafts || status.readActivity(ctx).Speculates
 	return s, ctx.Err()
 }

@@ -14,7 +14,7 @@ import (
 )
 
 func TestRunsAreCurrentOnlyWhileTheCounterStands(t *testing.T) {
-	x := index{Outputs: 100, Started: 5}
+	x := runIndex{Outputs: 100, Started: 5}
 	for now, want := range map[serverinfo.Activity]bool{
 		{Outputs: 100, Started: 5}: true, {Outputs: 101, Started: 5}: false, {Outputs: 99, Started: 5}: false, {Outputs: 100, Started: 6}: false,
 	} {

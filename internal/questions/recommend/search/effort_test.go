@@ -49,14 +49,14 @@ func TestABriefSideQuestionLeavesTheTokenBudgetOnlyIfItHasNoFleet(t *testing.T) 
 		{brief: false, hasFleet: true, want: true},
 	} {
 		sel := NewSelection(sp, Effort{})
-		sel.isTooShort = true
-		sel.roughSides = c.brief
+		sel.isTrafficTooShort = true
+		sel.isBrief = c.brief
 		var own *Outcome
 		if c.hasFleet {
 			own = fleet
 		}
 		leaves := false
-		_, err := sel.undercut(fleet, own, UpTo(32), func(other space.Candidate, _ Limit) (*Outcome, error) {
+		_, err := sel.tryOtherShapes(fleet, own, UpTo(32), func(other space.Candidate, _ Limit) (*Outcome, error) {
 			leaves = leaves || other.Pools()[0].TokenBudget() != fleet.Pools()[0].TokenBudget()
 			return nil, nil
 		})

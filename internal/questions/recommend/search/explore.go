@@ -18,95 +18,95 @@ const splitAllowance = 1.5
 // must cost less than the single pool. gpus is a guess of their size, or 0. It returns the most GPUs up to which each
 // cell was searched.
 func (s *Search) Explore(ctx context.Context, gpus int) (map[space.Cell]int, error) {
-	cheaper := func(l Limit, one *Outcome, _ []*space.Shape) Limit { return l.Below(one) }
-	return s.explore(ctx, gpus, cheaper, s.guessWinner)
+	cheaper := func(limit Limit, single *Outcome, _ []*space.Shape) Limit { return limit.Below(single) }
+	return s.exploreWithLimit(ctx, gpus, cheaper, s.prefetchForWinner)
 }
 
 // splitLimit narrows a limit for the pairs that compete with a single pool, which may be nil.
-type splitLimit func(l Limit, one *Outcome, pairs []*space.Shape) Limit
+type splitLimit func(limit Limit, single *Outcome, pairs []*space.Shape) Limit
 
-// explore is [Search.Explore] with any limit on the splits.
-func (s *Search) explore(ctx context.Context, gpus int, narrow splitLimit, guess guesser) (map[space.Cell]int, error) {
+// exploreWithLimit is [Search.Explore] with any limit on the splits.
+func (s *Search) exploreWithLimit(ctx context.Context, gpus int, limitSplits splitLimit, prefetch prefetchFunc) (map[space.Cell]int, error) {
 	shapes := s.space.Shapes()
-	if s.takes(likelyRouters) {
+	if s.usesShortcut(likelyRouters) {
 		shapes = s.space.Likely()
 	}
-	types := space.GroupBy(shapes, func(h *space.Shape) string { return h.GPU })
-	limits, err := Each(ctx, s.scope.Lab, types, func(ctx context.Context, shapes []*space.Shape) (Limit, error) {
-		return s.exploreGPU(ctx, shapes, gpus, narrow, guess)
+	shapesByGPU := space.GroupBy(shapes, func(shape *space.Shape) string { return shape.GPU })
+	limits, err := Each(ctx, s.scope.Lab, shapesByGPU, func(ctx context.Context, shapes []*space.Shape) (Limit, error) {
+		return s.exploreGPU(ctx, shapes, gpus, limitSplits, prefetch)
 	})
-	reach := map[space.Cell]int{}
-	for i, shapes := range types {
-		for _, own := range space.GroupBy(shapes, func(h *space.Shape) space.Kind { return h.Kind }) {
-			reach[own[0].Cell] = s.scope.MaxGPUs
-			if own[0].Kind == space.PairedPools {
-				reach[own[0].Cell] = max(1, limits[i].reach(own))
+	searchedGPUs := map[space.Cell]int{}
+	for i, shapes := range shapesByGPU {
+		for _, cellShapes := range space.GroupBy(shapes, func(shape *space.Shape) space.Kind { return shape.Kind }) {
+			searchedGPUs[cellShapes[0].Cell] = s.scope.MaxGPUs
+			if cellShapes[0].Kind == space.PairedPools {
+				searchedGPUs[cellShapes[0].Cell] = max(1, limits[i].affordableGPUs(cellShapes))
 			}
 		}
 	}
-	return reach, err
+	return searchedGPUs, err
 }
 
-// exploreGPU is [Search.explore] for the shapes of one GPU type. It returns the limit of its splits.
-func (s *Search) exploreGPU(ctx context.Context, shapes []*space.Shape, gpus int, narrow splitLimit, guess guesser) (splits Limit, err error) {
-	l, singles := UpTo(s.scope.MaxGPUs), space.OfKind(shapes, space.OnePool)
-	one, err := s.cheapest(ctx, singles, l, gpus)
+// exploreGPU is [Search.exploreWithLimit] for the shapes of one GPU type. It returns the limit of its splits.
+func (s *Search) exploreGPU(ctx context.Context, shapes []*space.Shape, gpus int, limitSplits splitLimit, prefetch prefetchFunc) (splits Limit, err error) {
+	limit, singles := UpTo(s.scope.MaxGPUs), space.OfKind(shapes, space.OnePool)
+	single, err := s.findCheapest(ctx, singles, limit, gpus)
 	if err != nil {
-		return l, err
+		return limit, err
 	}
-	defer guess(one)()
+	defer prefetch(single)()
 	pairs := space.OfKind(shapes, space.PairedPools)
-	splits = narrow(l, one, pairs)
-	if one != nil {
-		gpus = one.NumGPUs()
+	splits = limitSplits(limit, single, pairs)
+	if single != nil {
+		gpus = single.NumGPUs()
 	}
-	if _, err := s.cheapestPair(ctx, pairs, splits, shares(gpus), guess); err != nil {
-		return l, err
+	if _, err := s.findCheapestPair(ctx, pairs, splits, guessPoolGPUs(gpus), prefetch); err != nil {
+		return limit, err
 	}
-	borders := space.GroupBy(space.OfKind(shapes, space.SeveralBuckets), func(h *space.Shape) string { return h.Labels()[space.PoolsAxis] })
-	_, err = Each(ctx, s.scope.Lab, borders, func(ctx context.Context, own []*space.Shape) (*Outcome, error) {
-		return s.cheapest(ctx, own, l, gpus)
+	shapesByBorder := space.GroupBy(space.OfKind(shapes, space.SeveralBuckets), func(shape *space.Shape) string { return shape.Labels()[space.PoolsAxis] })
+	_, err = Each(ctx, s.scope.Lab, shapesByBorder, func(ctx context.Context, borderShapes []*space.Shape) (*Outcome, error) {
+		return s.findCheapest(ctx, borderShapes, limit, gpus)
 	})
 	return splits, err
 }
 
 // forSplits is the [splitLimit] of [splitAllowance]. It admits at least the smallest pair.
-func (l Limit) forSplits(one *Outcome, pairs []*space.Shape) Limit {
+func (l Limit) forSplits(single *Outcome, pairs []*space.Shape) Limit {
 	const rounding = 1e-9
-	if one == nil || pairs == nil {
+	if single == nil || pairs == nil {
 		return l
 	}
-	gpus := float64(one.NumGPUs())
+	gpus := float64(single.NumGPUs())
 	bySmallestCost := func(a, b *space.Shape) int { return cmp.Compare(space.Smallest(a).Cost(), space.Smallest(b).Cost()) }
-	least := space.Smallest(slices.MinFunc(pairs, bySmallestCost))
-	l.cost = max(math.Ceil(splitAllowance*gpus)*one.Cost()/gpus+rounding, least.Cost())
+	smallestPair := space.Smallest(slices.MinFunc(pairs, bySmallestCost))
+	l.maxCost = max(math.Ceil(splitAllowance*gpus)*single.Cost()/gpus+rounding, smallestPair.Cost())
 	return l
 }
 
-// find returns the cheapest fleet that it finds among some shapes, or nil. It starts with the kind and the
+// findAcrossCells returns the cheapest fleet that it finds among some shapes, or nil. It starts with the kind and the
 // size of a similar fleet, which may be nil.
-func (s *Search) find(ctx context.Context, shapes []*space.Shape, l Limit, like *Outcome) (best *Outcome, err error) {
-	cells, gpus := space.GroupBy(shapes, func(h *space.Shape) space.Cell { return h.Cell }), 1
-	if like != nil {
-		gpus = like.NumGPUs()
+func (s *Search) findAcrossCells(ctx context.Context, shapes []*space.Shape, limit Limit, similar *Outcome) (best *Outcome, err error) {
+	cells, gpus := space.GroupBy(shapes, func(shape *space.Shape) space.Cell { return shape.Cell }), 1
+	if similar != nil {
+		gpus = similar.NumGPUs()
 		slices.SortStableFunc(cells, func(a, b []*space.Shape) int {
-			return space.OneIf(a[0].Cell != like.Cell) - space.OneIf(b[0].Cell != like.Cell)
+			return space.OneIf(a[0].Cell != similar.Cell) - space.OneIf(b[0].Cell != similar.Cell)
 		})
 	}
-	for _, own := range cells {
+	for _, cellShapes := range cells {
 		var o *Outcome
 		switch {
-		case own[0].Kind != space.PairedPools:
-			o, err = s.cheapest(ctx, own, l.Below(best), gpus)
-		case like != nil && like.Kind == space.PairedPools:
-			o, err = s.cheapestPair(ctx, own, l.Below(best), like.PoolSizes(), noGuess)
+		case cellShapes[0].Kind != space.PairedPools:
+			o, err = s.findCheapest(ctx, cellShapes, limit.Below(best), gpus)
+		case similar != nil && similar.Kind == space.PairedPools:
+			o, err = s.findCheapestPair(ctx, cellShapes, limit.Below(best), similar.PoolSizes(), noPrefetch)
 		default:
-			o, err = s.cheapestPair(ctx, own, l.Below(best), shares(gpus), noGuess)
+			o, err = s.findCheapestPair(ctx, cellShapes, limit.Below(best), guessPoolGPUs(gpus), noPrefetch)
 		}
 		if err != nil {
 			return nil, err
 		}
-		best = better(best, o)
+		best = betterPassing(best, o)
 	}
 	return best, nil
 }
@@ -117,37 +117,37 @@ func (s *Search) find(ctx context.Context, shapes []*space.Shape, l Limit, like 
 // screening run never counts as a trial here.
 func (s *Search) Prove(ctx context.Context, maxTrials int) (proven bool, err error) {
 	best := s.Leader()
-	var left []space.Candidate
-	for _, h := range s.space.Shapes() {
-		for c := range s.proofLimit(best, h).All(h) {
-			if s.tried.get(c) != nil || c.IsRedundant() {
+	var untried []space.Candidate
+	for _, shape := range s.space.Shapes() {
+		for c := range s.proofLimit(best, shape).All(shape) {
+			if s.outcomes.get(c) != nil || c.IsRedundant() {
 				continue
 			}
-			if len(left) == maxTrials {
+			if len(untried) == maxTrials {
 				return false, nil
 			}
-			left = append(left, c)
+			untried = append(untried, c)
 		}
 	}
-	slices.SortStableFunc(left, func(a, b space.Candidate) int { return cmp.Compare(a.Cost(), b.Cost()) })
-	for len(left) > 0 {
-		n := sort.Search(len(left), func(i int) bool { return left[i].Cost() > left[0].Cost() })
-		outcomes, err := Each(ctx, s.scope.Lab, left[:n], s.Try)
+	slices.SortStableFunc(untried, func(a, b space.Candidate) int { return cmp.Compare(a.Cost(), b.Cost()) })
+	for len(untried) > 0 {
+		n := sort.Search(len(untried), func(i int) bool { return untried[i].Cost() > untried[0].Cost() })
+		outcomes, err := Each(ctx, s.scope.Lab, untried[:n], s.Try)
 		if err != nil {
 			return false, err
 		}
 		if slices.ContainsFunc(outcomes, func(o *Outcome) bool { return o.Passed }) {
 			break
 		}
-		left = left[n:]
+		untried = untried[n:]
 	}
 	return true, nil
 }
 
 // proofLimit returns the limit of the candidates of a shape that the proof tries. It includes the cost of the best
 // fleet, which may be nil, only for single pools and for the user's own axes.
-func (s *Search) proofLimit(best *Outcome, h *space.Shape) Limit {
-	if best != nil && (h.Kind == space.OnePool || !s.scope.SearchesDefaults()) {
+func (s *Search) proofLimit(best *Outcome, shape *space.Shape) Limit {
+	if best != nil && (shape.Kind == space.OnePool || !s.scope.SearchesDefaults()) {
 		return Limit{s.scope.MaxGPUs, best.Cost()}
 	}
 	return UpTo(s.scope.MaxGPUs).Below(best)

@@ -12,9 +12,9 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// features words what a fleet relies on although a plain server lacks it. It leaves out what the search has set,
+// describeFeatures words what a fleet relies on although a plain server lacks it. It leaves out what the search has set,
 // because the answer names those settings by themselves.
-func features(plan *run.Plan, settings study.Object) (list []string) {
+func describeFeatures(plan *run.Plan, settings study.Object) (list []string) {
 	add := func(has bool, key, text string) {
 		searched := slices.ContainsFunc(settings, func(m study.Member) bool { return strings.Contains(m.Key, key) })
 		if has && !searched && !slices.Contains(list, text) {
@@ -24,7 +24,7 @@ func features(plan *run.Plan, settings study.Object) (list []string) {
 	for i := range plan.Pools {
 		e := &plan.Pools[i].Engine
 		if s := e.Speculative; s != nil {
-			add(true, tunable.Drafts+".method", plan.Pools[i].DescribeDrafts()+acceptanceOf(s))
+			add(true, tunable.Drafts+".method", plan.Pools[i].DescribeDrafts()+describeAcceptance(s))
 		}
 		add(plan.Pools[i].Latency.Weights != "", tunable.Weights, "weights in "+plan.Pools[i].Latency.Weights)
 		add(plan.Pools[i].Latency.KVCache == "fp8", tunable.KVCache, "an FP8 KV cache")
@@ -40,8 +40,8 @@ func features(plan *run.Plan, settings study.Object) (list []string) {
 	return list
 }
 
-// acceptanceOf words the rate at which drafts are accepted, or returns "" unless all have the same.
-func acceptanceOf(s *engine.Speculative) string {
+// describeAcceptance words the rate at which drafts are accepted, or returns "" unless all have the same.
+func describeAcceptance(s *engine.Speculative) string {
 	if rates := slices.Compact(slices.Clone(s.Acceptance.Rates)); len(rates) == 1 {
 		return fmt.Sprintf(" accepted at %.3g", rates[0])
 	}

@@ -20,12 +20,12 @@ func (s *Search) BisectLoad(fleet *Outcome, try func(percent float64) (sweep.Ver
 	b.Propose = func() float64 { return next(b.Meets, b.Fails) }
 	return b, b.Narrow(0, func(percent float64) (sweep.Verdict, error) {
 		var likely []int
-		for _, open := range [][2]float64{{b.Meets, percent}, {percent, b.Fails}} {
-			if load := next(open[0], open[1]); open[0] < load && load < open[1] && load <= sweep.MostPercent {
+		for _, interval := range [][2]float64{{b.Meets, percent}, {percent, b.Fails}} {
+			if load := next(interval[0], interval[1]); interval[0] < load && load < interval[1] && load <= sweep.MostPercent {
 				likely = append(likely, int(load))
 			}
 		}
-		defer s.guessLoads(fleet.Base, likely...)()
+		defer s.prefetchLoads(fleet.Base, likely...)()
 		return try(percent)
 	})
 }
@@ -33,13 +33,13 @@ func (s *Search) BisectLoad(fleet *Outcome, try func(percent float64) (sweep.Ver
 // nextLoad proposes the percentage of the load at which a fleet is tried next, between one that it meets and one that
 // it fails, which may be +Inf.
 func nextLoad(meets, fails float64, fleet *Outcome, step int) float64 {
-	ofAnInstance := max(10, 100/slices.Max(fleet.Counts)) // the cheapest size seldom has more to spare
+	instancePercent := max(10, 100/slices.Max(fleet.Counts)) // the cheapest size seldom has more to spare
 	middle := (meets + min(fails, float64(sweep.MostPercent+step))) / 2
-	return float64(min(int(middle), int(meets)+ofAnInstance) / step * step)
+	return float64(min(int(middle), int(meets)+instancePercent) / step * step)
 }
 
-// guessLoads starts a configuration under percentages of the load.
-func (s *Search) guessLoads(b *config.Base, percents ...int) (withdraw func()) {
+// prefetchLoads starts a configuration under percentages of the load.
+func (s *Search) prefetchLoads(b *config.Base, percents ...int) (withdraw func()) {
 	return s.scope.Lab.Runner.GuessEach(len(percents), func(ctx context.Context, i int) error {
 		_, err := s.Scaled(ctx, b, float64(percents[i])/100)
 		return err

@@ -63,7 +63,7 @@ func TestTheHeadroomGetsALongerRunIfTheWinnerHadOne(t *testing.T) {
 		expect.Same(t, minutes, []bool{answer.Confirmation != nil, sel.Uses().Headroom != nil}, []bool{runsLonger, runsLonger})
 
 		if minutes == 30 {
-			sel.excerpt = sel.baseSearch.on(sweep.Traffic{Every: 3})
+			sel.excerptSearch = sel.baseSearch.onTraffic(sweep.Traffic{Every: 3})
 			expect.Equal(t, "an excerpt is exempt", sel.Uses().Headroom == nil, true)
 		}
 	}

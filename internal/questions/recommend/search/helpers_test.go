@@ -71,7 +71,7 @@ func pairShape(t *testing.T) (*Search, *space.Shape) {
 
 // fared returns the outcome of a run that attained a share, and passed if that is all.
 func fared(c space.Candidate, attainment float64) *Outcome {
-	return &Outcome{Candidate: c, Trial: &study.Trial{Status: study.OK, Score: study.Score{Attainment: &attainment}}, Passed: attainment == 1, share: 1}
+	return &Outcome{Candidate: c, Trial: &study.Trial{Status: study.OK, Score: study.Score{Attainment: &attainment}}, Passed: attainment == 1, scaleFraction: 1}
 }
 
 // countsOf prints the instances of some candidates.
@@ -92,7 +92,7 @@ func fleetIn(o *Outcome) string {
 
 // triedBy prints the instances of all that a search has run, in the order of the grid.
 func triedBy(s *Search) (text string) {
-	for _, o := range s.tried.candidates() {
+	for _, o := range s.outcomes.inGridOrder() {
 		text += fleetIn(o)
 	}
 	return text
@@ -103,7 +103,7 @@ func needing(s *Search, h *space.Shape, instances int) *Search {
 	for c := range UpTo(32).All(h) {
 		o := fared(c, min(1, float64(c.Counts[0])/float64(instances)))
 		o.GPUs = new(float64(c.NumGPUs()))
-		s.tried.add(o)
+		s.outcomes.add(o)
 	}
 	return s
 }

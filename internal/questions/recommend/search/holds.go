@@ -17,11 +17,11 @@ func (sel *Selection) HoldsWith(ctx context.Context, best *Outcome, change []key
 	if err != nil || !o.Passed {
 		return false, err
 	}
-	attainsAsMuch := sel.roughSides && o.Attained() >= best.Attained()
+	attainsAsMuch := sel.isBrief && o.Attained() >= best.Attained()
 	if sel.stages == nil || sel.needsNoCopies(o) || attainsAsMuch {
 		return true, nil
 	}
-	o, err = sel.after(len(sel.stages)).Try(ctx, c)
+	o, err = sel.stageSearch(len(sel.stages)).Try(ctx, c)
 	return err == nil && o.Passed, err
 }
 
@@ -31,18 +31,18 @@ const failsWhenRepeated = "the fleet misses the SLO under sustained traffic"
 // Judged describes a whole run of a fleet that is no candidate. So that an answer has one verdict on each fleet, it
 // must also pass the stages that have refuted a candidate, and all stages if its own run has lacked the load.
 func (sel *Selection) Judged(ctx context.Context, o *Outcome) (*study.Fleet, error) {
-	lab := sel.scope.Lab
+	trialBuilder := sel.scope.Lab
 	f := FleetOf(sel.scope, o)
-	verdict := o.Verdict(&lab.Target)
+	verdict := o.Verdict(&trialBuilder.Target)
 	for i, stage := range sel.stages {
-		if verdict.Misses() || verdict == slo.Met && i >= sel.refuted {
+		if verdict.Misses() || verdict == slo.Met && i >= sel.lastFailedStage {
 			break
 		}
-		t, _, err := stage.traffic.Run(ctx, lab, o.Base, true)
+		t, _, err := stage.traffic.Run(ctx, trialBuilder, o.Base, true)
 		if err != nil {
 			return nil, err
 		}
-		if longer := t.Verdict(&lab.Target); longer.Misses() {
+		if longer := t.Verdict(&trialBuilder.Target); longer.Misses() {
 			f.Reason = failsWhenRepeated
 			return f, nil
 		} else if longer == slo.Met {

@@ -23,10 +23,10 @@ func TestALimitBoundsGPUsAndCost(t *testing.T) {
 	expect.Same(t, "below a cost", countsOf(slices.Collect(UpTo(9).Below(six).All(large))), "[1][2]")
 	expect.Same(t, "at a cost", countsOf(Limit{9, 18}.Largest(large, nil)), "[3]")
 	expect.Same(t, "too small", countsOf(UpTo(1).Largest(large, nil)), "")
-	expect.Same(t, "the GPUs that are left", countsOf(Limit{9, 99}.less(six.Candidate).Largest(small, nil)), "[3]")
-	expect.Same(t, "the cost that is left", countsOf(Limit{99, 24}.less(six.Candidate).Largest(small, nil)), "[2]")
+	expect.Same(t, "the GPUs that are left", countsOf(Limit{9, 99}.minus(six.Candidate).Largest(small, nil)), "[3]")
+	expect.Same(t, "the cost that is left", countsOf(Limit{99, 24}.minus(six.Candidate).Largest(small, nil)), "[2]")
 	shapes := []*space.Shape{small}
-	expect.Same(t, "reach", []int{Limit{9, 18}.reach(shapes), Limit{9, 17.9}.reach(shapes), Limit{4, 18}.reach(shapes)}, []int{6, 5, 4})
+	expect.Same(t, "reach", []int{Limit{9, 18}.affordableGPUs(shapes), Limit{9, 17.9}.affordableGPUs(shapes), Limit{4, 18}.affordableGPUs(shapes)}, []int{6, 5, 4})
 	expect.Same(t, "15 % below 23", countsOf(UpTo(32).clearlyBelow(fared(small.WithCounts(23), 1)).Largest(small, nil)), "[19]")
 }
 
@@ -37,18 +37,18 @@ func TestAPairDividesALimitLikeAnotherOrInThreeWays(t *testing.T) {
 	expect.Same(t, "three ways", countsOf(UpTo(17).Largest(pair, nil)), "[8 4][4 6][12 2]")
 	expect.Same(t, "as 6 GPUs to 2", countsOf(UpTo(17).Largest(pair, fared(pair.WithCounts(6, 1), 1))), "[12 2]")
 	expect.Same(t, "one fewer", countsOf(withOneFewer(pair.WithCounts(1, 3))), "[1 2]")
-	expect.Same(t, "a first guess", shares(16), [2]int{8, 4})
+	expect.Same(t, "a first guess", guessPoolGPUs(16), [2]int{8, 4})
 }
 
 func TestSplitsAreSoughtUpToOneAndAHalfTimesTheSinglePool(t *testing.T) {
 	_, small, _ := burst(t, 1, "cluster.usd_per_gpu_hour=3")
 	_, pair := pairShape(t)
 	pairs := []*space.Shape{pair}
-	if cost := UpTo(32).forSplits(fared(small.WithCounts(5), 1), pairs).cost; cost < 8*3 || cost > 8*3+1e-6 {
+	if cost := UpTo(32).forSplits(fared(small.WithCounts(5), 1), pairs).maxCost; cost < 8*3 || cost > 8*3+1e-6 {
 		t.Errorf("a cost of %v, want that of 8 GPUs", cost)
 	}
 	_, unpriced, _ := burst(t, 1)
-	expect.Near(t, "at least the smallest pair", UpTo(32).forSplits(fared(unpriced.WithCounts(1), 1), pairs).cost, 3)
+	expect.Near(t, "at least the smallest pair", UpTo(32).forSplits(fared(unpriced.WithCounts(1), 1), pairs).maxCost, 3)
 	expect.Same(t, "no single pool", UpTo(32).forSplits(nil, pairs), UpTo(32))
 }
 
@@ -56,7 +56,7 @@ func TestTheCheaperOutcomeThatPassesIsBetter(t *testing.T) {
 	_, small, large := burst(t, 1)
 	two, three, failed := fared(small.WithCounts(2), 1), fared(small.WithCounts(3), 1), fared(small.WithCounts(1), 0)
 	for i, c := range [][3]*Outcome{{two, three, two}, {three, two, two}, {failed, three, three}, {three, failed, three}, {nil, two, two}, {failed, nil, nil}} {
-		expect.Same(t, i, fleetIn(better(c[0], c[1])), fleetIn(c[2]))
+		expect.Same(t, i, fleetIn(betterPassing(c[0], c[1])), fleetIn(c[2]))
 	}
 	equal := fared(large.WithCounts(1), 1)
 	expect.Same(t, "costs more", fmt.Sprint(costsMore(three, two), costsMore(equal, two), costsMore(nil, two), costsMore(two, nil)), "true false true false")
@@ -73,11 +73,11 @@ func TestFeaturesAreThoseThatTheSearchHasNotSet(t *testing.T) {
 	pool.Engine.VLLM.Policy = "priority"
 	pool.Latency = latency.Settings{Weights: "fp4", KVCache: "fp8"}
 	plan := &run.Plan{Pools: []run.Pool{pool, pool}}
-	expect.Same(t, "all", features(plan, nil), []string{"2 MTP draft tokens accepted at 0.5", "weights in fp4", "an FP8 KV cache", "priority scheduling"})
+	expect.Same(t, "all", describeFeatures(plan, nil), []string{"2 MTP draft tokens accepted at 0.5", "weights in fp4", "an FP8 KV cache", "priority scheduling"})
 	searched := study.Object{{Key: tunable.Drafts + ".method"}, {Key: "cluster.decode." + tunable.Weights}}
-	expect.Same(t, "the others", features(plan, searched), []string{"an FP8 KV cache", "priority scheduling"})
+	expect.Same(t, "the others", describeFeatures(plan, searched), []string{"an FP8 KV cache", "priority scheduling"})
 	plan = &run.Plan{Pools: []run.Pool{{Role: metrics.PrefillPool}}}
-	expect.Same(t, "none", len(features(plan, nil)), 0)
+	expect.Same(t, "none", len(describeFeatures(plan, nil)), 0)
 	plan.Transfer.GBps = new(7.0)
-	expect.Same(t, "a link", features(plan, nil), []string{"KV sent at 7 GB/s per instance"})
+	expect.Same(t, "a link", describeFeatures(plan, nil), []string{"KV sent at 7 GB/s per instance"})
 }

@@ -9,26 +9,26 @@ import (
 )
 
 const (
-	// widest is the most shapes that run side by side against the same bound. It must not depend on the
+	// maxRoundWidth is the most shapes that run side by side against the same bound. It must not depend on the
 	// number of cores, or else the answer would.
-	widest = 16
+	maxRoundWidth = 16
 	// About so many initial shapes are tried before the GPUs double. Few suffice, because a size that is too
 	// large costs only a few more trials.
-	shapesAtASize = 6
+	shapesPerSize = 6
 )
 
-// minimizer finds the cheapest candidate among shapes that are sized as a whole. It assumes that fewer instances
+// costMinimizer finds the cheapest candidate among shapes that are sized as a whole. It assumes that fewer instances
 // are no better, which is nearly always so. One trial just below the best cost then rules a shape out.
-type minimizer struct {
+type costMinimizer struct {
 	search *Search
 	best   *Outcome
-	// hasUsual reports that the shapes include some with the usual router, so redundant candidates can be skipped.
-	hasUsual bool
-	failed   map[*space.Shape]*Outcome // the last miss of each shape
+	// hasUsualRouter reports that the shapes include some with the usual router, so redundant candidates can be skipped.
+	hasUsualRouter  bool
+	lastMissByShape map[*space.Shape]*Outcome // the last miss of each shape
 }
 
-func (s *Search) newMinimizer(shapes []*space.Shape) *minimizer {
-	return &minimizer{search: s, hasUsual: space.HasUsualRouter(shapes), failed: map[*space.Shape]*Outcome{}}
+func (s *Search) newMinimizer(shapes []*space.Shape) *costMinimizer {
+	return &costMinimizer{search: s, hasUsualRouter: space.HasUsualRouter(shapes), lastMissByShape: map[*space.Shape]*Outcome{}}
 }
 
 // run doubles the GPUs, from a first guess, until one of the initial shapes passes, and makes that fleet as small
@@ -36,84 +36,84 @@ func (s *Search) newMinimizer(shapes []*space.Shape) *minimizer {
 //
 // Last come the gaps. If a shape mostly misses TTFT with a budget of 512 tokens and TPOT with 2,048, it may meet
 // both with 1,024, so that budget gets such a trial too.
-func (m *minimizer) run(ctx context.Context, shapes []*space.Shape, l Limit, fromGPUs int) error {
+func (m *costMinimizer) run(ctx context.Context, shapes []*space.Shape, limit Limit, fromGPUs int) error {
 	initial := lists.Filter(shapes, (*space.Shape).IsInitial)
-	most := l.reach(shapes)
-	for turn, gpus := 0, max(1, fromGPUs); m.best == nil && gpus < most; turn++ {
-		size := Limit{gpus, l.cost}
-		fitting := lists.Filter(initial, func(h *space.Shape) bool { return size.admits(space.Smallest(h)) })
-		if m.search.takes(fewAtASize) {
-			fitting = inTurn(fitting, turn)
+	maxGPUs := limit.affordableGPUs(shapes)
+	for turn, gpus := 0, max(1, fromGPUs); m.best == nil && gpus < maxGPUs; turn++ {
+		sizeLimit := Limit{gpus, limit.maxCost}
+		fitting := lists.Filter(initial, func(shape *space.Shape) bool { return sizeLimit.allows(space.Smallest(shape)) })
+		if m.search.usesShortcut(fewAtASize) {
+			fitting = shapesForTurn(fitting, turn)
 		}
-		if err := m.improve(ctx, m.defaultsFirst(fitting), size); err != nil {
+		if err := m.tryBelowBest(ctx, m.defaultsFirst(fitting), sizeLimit); err != nil {
 			return err
 		}
 		gpus *= 2
 	}
-	others := lists.Filter(shapes, func(h *space.Shape) bool { return !h.IsInitial() })
-	if err := m.improve(ctx, slices.Concat(m.defaultsFirst(initial), others), l); err != nil {
+	others := lists.Filter(shapes, func(shape *space.Shape) bool { return !shape.IsInitial() })
+	if err := m.tryBelowBest(ctx, slices.Concat(m.defaultsFirst(initial), others), limit); err != nil {
 		return err
 	}
-	var between []*space.Shape
+	var gapShapes []*space.Shape
 	for _, g := range m.search.space.Gaps() {
-		below, above := m.failed[g.Below], m.failed[g.Above]
+		below, above := m.lastMissByShape[g.Below], m.lastMissByShape[g.Above]
 		missOtherBounds := below != nil && above != nil && below.MostlyTPOT != above.MostlyTPOT
-		if missOtherBounds && m.search.takes(budgetGaps) {
-			between = append(between, g.Between)
+		if missOtherBounds && m.search.usesShortcut(budgetGaps) {
+			gapShapes = append(gapShapes, g.Between)
 		}
 	}
-	return m.improve(ctx, between, l)
+	return m.tryBelowBest(ctx, gapShapes, limit)
 }
 
-// mostFailed returns the most instances with which a shape of one pool has failed, or 0.
-func (m *minimizer) mostFailed(h *space.Shape) int {
-	if o := m.failed[h]; o != nil && len(o.Counts) == 1 {
+// maxFailedInstances returns the most instances with which a shape of one pool has failed, or 0.
+func (m *costMinimizer) maxFailedInstances(shape *space.Shape) int {
+	if o := m.lastMissByShape[shape]; o != nil && len(o.Counts) == 1 {
 		return o.Counts[0]
 	}
 	return 0
 }
 
-// inTurn returns a few of some shapes, evenly spread over the list. The next turn gets others.
-func inTurn(initial []*space.Shape, turn int) (some []*space.Shape) {
-	stride := (len(initial) + shapesAtASize - 1) / shapesAtASize
-	for i, h := range initial {
+// shapesForTurn returns a few of some shapes, evenly spread over the list. The next turn gets others.
+func shapesForTurn(initial []*space.Shape, turn int) (subset []*space.Shape) {
+	stride := (len(initial) + shapesPerSize - 1) / shapesPerSize
+	for i, shape := range initial {
 		if i%stride == turn%stride {
-			some = append(some, h)
+			subset = append(subset, shape)
 		}
 	}
-	return some
+	return subset
 }
 
 // defaultsFirst sorts shapes so that those with the engine's defaults, which win a tie, reach a cost before others.
-func (m *minimizer) defaultsFirst(shapes []*space.Shape) []*space.Shape {
-	if m.search.takes(defaultsLead) {
+func (m *costMinimizer) defaultsFirst(shapes []*space.Shape) []*space.Shape {
+	if m.search.usesShortcut(defaultsLead) {
 		slices.SortStableFunc(shapes, func(a, b *space.Shape) int { return a.Tuned() - b.Tuned() })
 	}
 	return shapes
 }
 
-// improve tries each shape at the largest size that would be cheaper than the best. It runs 1, 2, 4, … shapes side
+// tryBelowBest tries each shape at the largest size that would be cheaper than the best. It runs 1, 2, 4, … shapes side
 // by side while they fail, and starts again with one when the best has changed.
-func (m *minimizer) improve(ctx context.Context, shapes []*space.Shape, l Limit) error {
+func (m *costMinimizer) tryBelowBest(ctx context.Context, shapes []*space.Shape, limit Limit) error {
 	for width := 1; len(shapes) > 0; {
 		var round []space.Candidate
 		for ; len(round) < width && len(shapes) > 0; shapes = shapes[1:] {
-			round = append(round, m.largestCheaper(shapes[0], l)...)
+			round = append(round, m.largestCheaper(shapes[0], limit)...)
 		}
-		withdraw := m.search.guess(m.likelyAfter(round, shapes, l)...)
+		withdraw := m.search.prefetch(m.likelyAfter(round, shapes, limit)...)
 		outcomes, err := Each(ctx, m.search.scope.Lab, round, m.search.Try)
 		withdraw()
 		if err != nil {
 			return err
 		}
-		before := m.best
+		previousBest := m.best
 		for _, o := range outcomes {
-			if err := m.take(ctx, o, l); err != nil {
+			if err := m.handleOutcome(ctx, o, limit); err != nil {
 				return err
 			}
 		}
-		width = min(2*width, widest)
-		if m.best != before { // the next shapes may pass too, and a pass costs far more than a miss
+		width = min(2*width, maxRoundWidth)
+		if m.best != previousBest { // the next shapes may pass too, and a pass costs far more than a miss
 			width = 1
 		}
 	}
@@ -121,9 +121,9 @@ func (m *minimizer) improve(ctx context.Context, shapes []*space.Shape, l Limit)
 }
 
 // likelyAfter returns the candidates that follow a round: those of the next shapes, and smaller sizes of any that pass.
-func (m *minimizer) likelyAfter(round []space.Candidate, next []*space.Shape, l Limit) (list []space.Candidate) {
-	for _, h := range next[:min(len(next), widest)] {
-		list = append(list, m.largestCheaper(h, l)...)
+func (m *costMinimizer) likelyAfter(round []space.Candidate, next []*space.Shape, limit Limit) (list []space.Candidate) {
+	for _, shape := range next[:min(len(next), maxRoundWidth)] {
+		list = append(list, m.largestCheaper(shape, limit)...)
 	}
 	for _, c := range round {
 		list = append(list, withOneFewer(c)...)
@@ -132,19 +132,19 @@ func (m *minimizer) likelyAfter(round []space.Candidate, next []*space.Shape, l 
 }
 
 // largestCheaper returns the largest candidates of a shape that would be cheaper, and that may pass.
-func (m *minimizer) largestCheaper(h *space.Shape, l Limit) []space.Candidate {
-	return slices.DeleteFunc(l.Below(m.best).Largest(h, m.best), func(c space.Candidate) bool {
-		isTooSmall := c.Counts[0] <= m.mostFailed(h)
-		return isTooSmall || m.hasUsual && c.IsRedundant()
+func (m *costMinimizer) largestCheaper(shape *space.Shape, limit Limit) []space.Candidate {
+	return slices.DeleteFunc(limit.Below(m.best).Largest(shape, m.best), func(c space.Candidate) bool {
+		isTooSmall := c.Counts[0] <= m.maxFailedInstances(shape)
+		return isTooSmall || m.hasUsualRouter && c.IsRedundant()
 	})
 }
 
-// take records a miss, or shrinks a candidate that has passed and makes it the best. Another shape of the same
+// handleOutcome records a miss, or shrinks a candidate that has passed and makes it the best. Another shape of the same
 // round may have lowered the best cost meanwhile. The candidate's shape is then tried again below that cost.
-func (m *minimizer) take(ctx context.Context, o *Outcome, l Limit) (err error) {
-	if o.Passed && !l.Below(m.best).admits(o.Candidate) {
-		m.best = better(m.best, o)
-		largest := m.largestCheaper(o.Shape, l)
+func (m *costMinimizer) handleOutcome(ctx context.Context, o *Outcome, limit Limit) (err error) {
+	if o.Passed && !limit.Below(m.best).allows(o.Candidate) {
+		m.best = betterPassing(m.best, o)
+		largest := m.largestCheaper(o.Shape, limit)
 		if len(largest) == 0 {
 			return nil
 		}
@@ -154,16 +154,16 @@ func (m *minimizer) take(ctx context.Context, o *Outcome, l Limit) (err error) {
 		}
 	}
 	if !o.Passed {
-		m.failed[o.Shape] = o
+		m.lastMissByShape[o.Shape] = o
 		return nil
 	}
-	z := m.search.newSizer(l)
-	if len(o.Counts) == 1 && m.failed[o.Shape] != nil {
-		z.failed = []*Outcome{m.failed[o.Shape]}
+	sizer := m.search.newSizer(limit)
+	if len(o.Counts) == 1 && m.lastMissByShape[o.Shape] != nil {
+		sizer.misses = []*Outcome{m.lastMissByShape[o.Shape]}
 	}
-	m.best, err = z.descend(ctx, o)
-	if z.failed != nil {
-		m.failed[o.Shape] = z.failed[len(z.failed)-1]
+	m.best, err = sizer.shrinkFleet(ctx, o)
+	if sizer.misses != nil {
+		m.lastMissByShape[o.Shape] = sizer.misses[len(sizer.misses)-1]
 	}
 	return err
 }

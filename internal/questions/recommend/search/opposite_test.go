@@ -34,7 +34,7 @@ func TestAnOppositeMovesAFleetByMoreThan15PercentAndOneGPU(t *testing.T) {
 		expect.NoError(t, err)
 		expect.Same(t, c, fmt.Sprint(d.Moves, *cmp.Or(d.GPUs, new(0.0))), c.want)
 	}
-	expect.Same(t, "the tolerance around 20 and 23", countsOf([]space.Candidate{tolerated(small.WithCounts(20), true), tolerated(small.WithCounts(23), false)}), "[23][19]")
+	expect.Same(t, "the tolerance around 20 and 23", countsOf([]space.Candidate{sizeAtTolerance(small.WithCounts(20), true), sizeAtTolerance(small.WithCounts(23), false)}), "[23][19]")
 }
 
 func TestUnderAnOppositeAnotherLayoutMayBeCheaper(t *testing.T) {

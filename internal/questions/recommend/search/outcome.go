@@ -19,11 +19,11 @@ import (
 type Outcome struct {
 	space.Candidate
 	*study.Trial
-	Base      *config.Base // without the changes of the traffic
-	Point     *sweep.Point // nil unless it ran whole
-	Passed    bool
-	share     float64 // the fraction of the instances and the traffic with which it ran
-	onExcerpt bool
+	Base          *config.Base // without the changes of the traffic
+	Point         *sweep.Point // nil unless it ran whole
+	Passed        bool
+	scaleFraction float64 // the fraction of the instances and the traffic with which it ran
+	onExcerpt     bool
 }
 
 // shapeOf returns the shape of an outcome, or nil for none.
@@ -47,9 +47,9 @@ func (o *Outcome) billedMs() float64 {
 	return 3600e3 * o.Figure(summarykey.ScalingGPUHours) / float64(o.NumGPUs())
 }
 
-// shortPool returns the pool of a pair that is likeliest to have made it fail: the one that was full at full load, or
+// bottleneckPool returns the pool of a pair that is likeliest to have made it fail: the one that was full at full load, or
 // else the one whose bound most calls have missed.
-func (o *Outcome) shortPool() int {
+func (o *Outcome) bottleneckPool() int {
 	if o.FullPool == metrics.DecodePool.String() || o.FullPool == "" && o.MostlyTPOT {
 		return space.Decode
 	}
@@ -59,74 +59,74 @@ func (o *Outcome) shortPool() int {
 // costsMore reports whether an outcome costs more than another. nil costs more than any.
 func costsMore(a, b *Outcome) bool { return b != nil && (a == nil || a.Cost() > b.Cost()) }
 
-// better returns the better of two outcomes that meet the target, or nil if neither does. Either may be nil.
-func better(a, b *Outcome) *Outcome {
+// betterPassing returns the better of two outcomes that meet the target, or nil if neither does. Either may be nil.
+func betterPassing(a, b *Outcome) *Outcome {
 	if a != nil && !a.Passed {
 		a = nil
 	}
 	if b == nil || !b.Passed {
 		return a
 	}
-	if a != nil && inOrderOfMerit(a, b) <= 0 {
+	if a != nil && betterFirst(a, b) <= 0 {
 		return a
 	}
 	return b
 }
 
-// inOrderOfMerit puts the better outcome first. The lower cost decides, then [space.BySimplicity], then the higher
+// betterFirst puts the better outcome first. The lower cost decides, then [space.BySimplicity], then the higher
 // attainment, and last the order of the axes.
-func inOrderOfMerit(a, b *Outcome) int {
+func betterFirst(a, b *Outcome) int {
 	return cmp.Or(cmp.Compare(a.Cost(), b.Cost()), simplerFirst(a, b))
 }
 
-// simplerFirst is [inOrderOfMerit] for equal costs.
+// simplerFirst is [betterFirst] for equal costs.
 func simplerFirst(a, b *Outcome) int {
 	return cmp.Or(space.BySimplicity(a.Shape, b.Shape), cmp.Compare(b.Attained(), a.Attained()), space.InGridOrder(a.Candidate, b.Candidate))
 }
 
 // FleetOf describes an outcome. It returns nil unless the outcome, which may be nil, ran whole.
-func FleetOf(s *space.Scope, o *Outcome) *study.Fleet {
+func FleetOf(scope *space.Scope, o *Outcome) *study.Fleet {
 	if o == nil || o.Status != study.OK {
 		return nil
 	}
-	f := &study.Fleet{
+	fleet := &study.Fleet{
 		System: o.System(), Deployments: o.Deployments(), GPUs: *cmp.Or(o.GPUs, new(0.0)), USDPerHour: o.USDPerHour,
 		USDPerMillion:       study.Known(o.Figure(summarykey.USDPerMillionOutputTokens)),
 		USDPerMillionTokens: study.Known(o.Figure(summarykey.USDPerMillionTokens)),
 		Attainment:          o.Attainment, Meets: o.Passed, Saturated: o.Saturated, WorstWindow: o.WorstWindow,
 		LongPrompts: o.LongPrompts, Misses: o.Misses, Digest: o.Digest,
 		Load: o.Load, Lowest: o.Lowest, MissedPeak: o.MissedPeak, Logged: o.Logged,
-		Job: o.Job(), Latency: o.LatencyAt(&s.Lab.Target), Expected: o.Expected(),
+		Job: o.Job(), Latency: o.LatencyAt(&scope.Lab.Target), Expected: o.Expected(),
 	}
 	if !o.Passed {
-		f.Reason = o.Verdict(&s.Lab.Target).Reason()
+		fleet.Reason = o.Verdict(&scope.Lab.Target).Reason()
 	}
-	isPart := 0 < o.share && o.share < 1
-	f.Estimated = isPart || o.onExcerpt
-	if f.Estimated {
-		f.Job = nil // only a part of it ran
+	isScreened := 0 < o.scaleFraction && o.scaleFraction < 1
+	fleet.Estimated = isScreened || o.onExcerpt
+	if fleet.Estimated {
+		fleet.Job = nil // only a part of it ran
 	}
 	plan := o.Point.Plan
-	if isPart {
-		whole, err := s.Lab.Point(o.Base)
+	if isScreened {
+		fullSize, err := scope.Lab.Point(o.Base)
 		if err != nil {
 			return nil
 		}
-		plan = whole.Plan
-		f.System = run.DescribeSystem(plan)
-		f.Deployments = plan.Deployments()
-		f.GPUs = float64(o.NumGPUs())
-		_, f.USDPerHour = trial.Cost(plan.Pools)
+		plan = fullSize.Plan
+		fleet.System = run.DescribeSystem(plan)
+		fleet.Deployments = plan.Deployments()
+		fleet.GPUs = float64(o.NumGPUs())
+		_, fleet.USDPerHour = trial.Cost(plan.Pools)
 	}
 	if o.Shape != nil {
-		f.Repairs = o.Repairs()
+		fleet.Repairs = o.Repairs()
 	}
-	f.Settings = slices.DeleteFunc(sweep.Settings(o.Base, s.Fixed), func(m study.Member) bool {
-		return strings.HasSuffix(m.Key, ".usd_per_gpu_hour") && !s.UserAxes().Sets(s.Fixed, m.Key)
+	fleet.Settings = slices.DeleteFunc(sweep.Settings(o.Base, scope.Fixed), func(m study.Member) bool {
+		return strings.HasSuffix(m.Key, ".usd_per_gpu_hour") && !scope.UserAxes().Sets(scope.Fixed, m.Key)
 	})
-	f.Features = features(plan, f.Settings)
+	fleet.Features = describeFeatures(plan, fleet.Settings)
 	for _, p := range plan.Pools {
-		f.Instances += p.Instances
+		fleet.Instances += p.Instances
 	}
-	return f
+	return fleet
 }

@@ -7,46 +7,46 @@ import (
 	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
 )
 
-// cheapestHolding is [Selection.confirm]. If the copies need a dearer fleet than the given traffic, it also searches
+// cheapestHolding is [Selection.confirmCheapest]. If the copies need a dearer fleet than the given traffic, it also searches
 // on them below that cost, in the cells that may still have a cheaper fleet. These are the splits that were tried only
 // below the first winner. After a rise of over a tenth, the shapes were compared at the wrong size, so each cell
 // that has passed below that cost is searched once more. A smaller rise bounds what that could save.
 func (sel *Selection) cheapestHolding(ctx context.Context) (*Outcome, error) {
-	const muchDearer = 1.1
-	best, err := sel.confirm(ctx)
-	first := sel.baseSearch.Leader()
-	if err != nil || sel.refuted == 0 || !costsMore(best, first) || !sel.baseSearch.takes(secondSearch) {
+	const muchDearerFactor = 1.1
+	best, err := sel.confirmCheapest(ctx)
+	leader := sel.baseSearch.Leader()
+	if err != nil || sel.lastFailedStage == 0 || !costsMore(best, leader) || !sel.baseSearch.usesShortcut(secondSearch) {
 		return best, err
 	}
-	isMuchDearer := best == nil || best.Cost() > muchDearer*first.Cost()
-	if isMuchDearer && (best == nil || best.Cost() > first.WithOneMore().Cost()) {
-		sel.isTooShort = true
+	isMuchDearer := best == nil || best.Cost() > muchDearerFactor*leader.Cost()
+	if isMuchDearer && (best == nil || best.Cost() > leader.WithOneMore().Cost()) {
+		sel.isTrafficTooShort = true
 	}
-	l := UpTo(sel.scope.MaxGPUs).Below(best)
-	cells := space.GroupBy(sel.space.Likely(), func(h *space.Shape) space.Cell { return h.Cell })
-	var open []*space.Shape
-	for _, own := range cells {
-		hasPassed := costsMore(best, sel.baseSearch.tried.best(inCell(own[0].Cell)))
+	limit := UpTo(sel.scope.MaxGPUs).Below(best)
+	cells := space.GroupBy(sel.space.Likely(), func(shape *space.Shape) space.Cell { return shape.Cell })
+	var shapesToSearch []*space.Shape
+	for _, cellShapes := range cells {
+		hasPassed := costsMore(best, sel.baseSearch.outcomes.bestPassing(inCell(cellShapes[0].Cell)))
 		deservesSecondSearch := isMuchDearer && !sel.searchedAgain && hasPassed
-		hasUntriedSizes := sel.reach[own[0].Cell] < l.reach(own)
+		hasUntriedSizes := sel.searchedGPUsByCell[cellShapes[0].Cell] < limit.affordableGPUs(cellShapes)
 		if deservesSecondSearch || hasUntriedSizes {
-			open = append(open, own...)
+			shapesToSearch = append(shapesToSearch, cellShapes...)
 		}
 	}
 	sel.searchedAgain = sel.searchedAgain || isMuchDearer
-	s := sel.baseSearch.on(sel.after(sel.rivalStages()).traffic)
-	if !sel.isTooShort {
-		s.ofPools = sel.baseSearch.apart()
+	onCopies := sel.baseSearch.onTraffic(sel.stageSearch(sel.numRivalStages()).traffic)
+	if !sel.isTrafficTooShort {
+		onCopies.poolSearch = sel.baseSearch.isolatedPoolSearch()
 	}
-	o, err := s.find(ctx, open, l, cmp.Or(best, first))
+	cheaper, err := onCopies.findAcrossCells(ctx, shapesToSearch, limit, cmp.Or(best, leader))
 	if err != nil {
 		return nil, err
 	}
-	for _, own := range cells {
-		sel.reach[own[0].Cell] = max(sel.reach[own[0].Cell], l.Below(o).reach(own))
+	for _, cellShapes := range cells {
+		sel.searchedGPUsByCell[cellShapes[0].Cell] = max(sel.searchedGPUsByCell[cellShapes[0].Cell], limit.Below(cheaper).affordableGPUs(cellShapes))
 	}
-	if o != nil {
-		sel.addFinalist(sel.baseSearch.tried.get(o.Candidate), sel.rivalStages())
+	if cheaper != nil {
+		sel.addFinalist(sel.baseSearch.outcomes.get(cheaper.Candidate), sel.numRivalStages())
 	}
-	return sel.confirm(ctx)
+	return sel.confirmCheapest(ctx)
 }

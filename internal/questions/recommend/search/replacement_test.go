@@ -30,18 +30,18 @@ func TestAfterAReplacementSplitsAreTriedUpToTheFinalSize(t *testing.T) {
 	} {
 		sel := NewSelection(sp, Effort{})
 		needing(sel.baseSearch, single, c.first)
-		copies := sel.baseSearch.on(sweep.Traffic{Copies: sweep.Repetition{Copies: 3}})
+		copies := sel.baseSearch.onTraffic(sweep.Traffic{Copies: sweep.Repetition{Copies: 3}})
 		sel.stages = []*Search{needing(copies, single, c.final)}
 		expect.NoError(t, sel.explore(t.Context(), 0))
-		expect.Same(t, "reach before", sel.reach[pair.Cell], c.first)
-		trials := sel.baseSearch.trials()
+		expect.Same(t, "reach before", sel.searchedGPUsByCell[pair.Cell], c.first)
+		trials := sel.baseSearch.numTrials()
 		best, err := sel.cheapestHolding(t.Context())
 		expect.NoError(t, err)
-		expect.Same(t, "larger pools have run", sel.baseSearch.trials() > trials, true)
-		expect.Same(t, "answer and reach", []int{best.NumGPUs(), sel.reach[pair.Cell]}, []int{c.final, c.final})
-		expect.Same(t, c, []bool{sel.searchedAgain, sel.isTooShort}, []bool{c.searchedAgain, c.isTooShort})
-		expect.NoError(t, (&finisher{Selection: sel}).exploreDearerSplits(t.Context()))
-		expect.Same(t, "reach of a full answer", sel.reach[pair.Cell] >= c.final, true)
+		expect.Same(t, "larger pools have run", sel.baseSearch.numTrials() > trials, true)
+		expect.Same(t, "answer and reach", []int{best.NumGPUs(), sel.searchedGPUsByCell[pair.Cell]}, []int{c.final, c.final})
+		expect.Same(t, c, []bool{sel.searchedAgain, sel.isTrafficTooShort}, []bool{c.searchedAgain, c.isTooShort})
+		expect.NoError(t, (&finalPhase{Selection: sel}).exploreDearerSplits(t.Context()))
+		expect.Same(t, "reach of a full answer", sel.searchedGPUsByCell[pair.Cell] >= c.final, true)
 	}
 }
 
@@ -53,7 +53,7 @@ func TestAPairThatLacksOneInstanceIsReplacedInTwoLongerRuns(t *testing.T) {
 	best, _ := selected(t, sel)
 	expect.Same(t, "answer", best.Counts, []int{2, 1})
 	expect.Same(t, "fleets on the copies", triedBy(sel.stages[0]), "[1 1][2 1]")
-	expect.Same(t, "and no pool alone", sel.stages[0].trials(), 2)
+	expect.Same(t, "and no pool alone", sel.stages[0].numTrials(), 2)
 	slower, err := sel.Size(t.Context(), sel.Uses().Checks, best.Shape, best.Candidate, UpTo(4))
 	expect.NoError(t, err)
 	expect.Same(t, "the fleet to plan with holds on them too", slower.Counts, best.Counts)
@@ -76,8 +76,8 @@ func TestOnlyABriefAnswerWithATightLimitSkipsTheFullLoadOfSideRows(t *testing.T)
 		isBrief, skips bool
 	}{{11_000, 20, true, true}, {12_000, 20, true, false}, {11_000, 19, true, false}, {11_000, 20, false, false}} {
 		sel := NewSelection(gridSpace(t, smallLayout, 4, 1000, "arrival.rate=1", fmt.Sprint("sla.ttft_ms=", c.ttftMs)), Effort{})
-		sel.roughSides = c.isBrief
-		sel.stages = []*Search{sel.baseSearch.on(sweep.Traffic{Copies: sweep.Repetition{Copies: c.copies, PeriodMs: 60e3}})}
+		sel.isBrief = c.isBrief
+		sel.stages = []*Search{sel.baseSearch.onTraffic(sweep.Traffic{Copies: sweep.Repetition{Copies: c.copies, PeriodMs: 60e3}})}
 		expect.Same(t, c, []bool{sel.Uses().Rivals.traffic.NoFullLoad, sel.Uses().Headroom.traffic.NoFullLoad}, []bool{c.skips, false})
 	}
 }

@@ -10,18 +10,18 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/study"
 )
 
-// value is a value of an axis.
-type value struct{ axis, label string }
+// axisValue is a value of an axis.
+type axisValue struct{ axis, label string }
 
 // otherValues lists the values that a fleet does not have on the compared axes. With borders it lists every value
 // of the pools, so that buckets can be compared with one pool.
-func (sel *Selection) otherValues(o *Outcome) (list []value) {
+func (sel *Selection) otherValues(o *Outcome) (list []axisValue) {
 	for _, axis := range sel.space.Axes() {
 		for _, v := range axis.Values {
-			isWanted := slices.Contains(sel.compared, axis.Name)
+			isWanted := slices.Contains(sel.comparedAxes, axis.Name)
 			comparesBuckets := axis.Name == space.PoolsAxis && sel.scope.HasBorders()
 			if isWanted && !o.Has(axis.Name, v.Label) || comparesBuckets {
-				list = append(list, value{axis.Name, v.Label})
+				list = append(list, axisValue{axis.Name, v.Label})
 			}
 		}
 	}
@@ -30,43 +30,43 @@ func (sel *Selection) otherValues(o *Outcome) (list []value) {
 
 // isShown reports whether the first screen has a row for the other values of an axis.
 func (sel *Selection) isShown(axis string) bool {
-	return axis == tunable.Router && slices.Contains(sel.compared, axis) || sel.scope.IsOwnAxis(axis)
+	return axis == tunable.Router && slices.Contains(sel.comparedAxes, axis) || sel.scope.IsOwnAxis(axis)
 }
 
-// withValue returns a test for the fleets that have a value. Advisory ones count only if no other shape has it.
-func (s *Search) withValue(v value) func(*Outcome) bool {
+// valueFilter returns a test for the fleets that have a value. Advisory ones count only if no other shape has it.
+func (s *Search) valueFilter(v axisValue) func(*Outcome) bool {
 	shapes := s.space.ShapesWith(v.axis, v.label)
 	advisory := shapes != nil && shapes[0].IsAdvisory()
 	return func(o *Outcome) bool { return o.Has(v.axis, v.label) && o.IsAdvisory() == advisory }
 }
 
-func inCell(at space.Cell) func(*Outcome) bool {
-	return func(o *Outcome) bool { return o.Cell == at && canWin(o) }
+func inCell(cell space.Cell) func(*Outcome) bool {
+	return func(o *Outcome) bool { return o.Cell == cell && canWin(o) }
 }
 
 func isMeasured(o *Outcome) bool { return o.IsMeasured() && canWin(o) }
 
-// shownRivals returns a test for each group of fleets whose cheapest may appear on the first screen.
-func (sel *Selection) shownRivals() []func(*Outcome) bool {
-	list := []func(*Outcome) bool{isMeasured}
-	for _, own := range space.GroupBy(sel.space.Shapes(), func(h *space.Shape) space.Cell { return h.Cell }) {
-		list = append(list, inCell(own[0].Cell))
+// shownRivalFilters returns a test for each group of fleets whose cheapest may appear on the first screen.
+func (sel *Selection) shownRivalFilters() []func(*Outcome) bool {
+	filters := []func(*Outcome) bool{isMeasured}
+	for _, cellShapes := range space.GroupBy(sel.space.Shapes(), func(shape *space.Shape) space.Cell { return shape.Cell }) {
+		filters = append(filters, inCell(cellShapes[0].Cell))
 	}
 	for _, axis := range sel.space.Axes() {
 		for _, v := range axis.Values {
 			if sel.isShown(axis.Name) || axis.Name == space.PoolsAxis {
-				list = append(list, sel.baseSearch.withValue(value{axis.Name, v.Label}))
+				filters = append(filters, sel.baseSearch.valueFilter(axisValue{axis.Name, v.Label}))
 			}
 		}
 	}
-	return list
+	return filters
 }
 
 // Alternatives lists the cheapest fleet that was found with each value that the best one lacks.
 func (sel *Selection) Alternatives(best *Outcome) []study.Alternative {
 	list := []study.Alternative{}
 	for _, v := range sel.otherValues(best) {
-		o := sel.cheapestWith(sel.baseSearch.withValue(v))
+		o := sel.cheapestWith(sel.baseSearch.valueFilter(v))
 		list = append(list, study.Alternative{
 			Axis: v.axis, Value: study.Literal(v.label), Fleet: FleetOf(sel.scope, o), Border: sel.scope.Border(v.label),
 			Excluded: sel.space.ShapesWith(v.axis, v.label) == nil, Advisory: o != nil && o.IsAdvisory(),
@@ -79,15 +79,15 @@ func (sel *Selection) Alternatives(best *Outcome) []study.Alternative {
 // Comparisons lists the cheapest single pool and the cheapest split of each GPU type.
 func (sel *Selection) Comparisons() []study.Comparison {
 	list := []study.Comparison{}
-	for _, own := range space.GroupBy(sel.space.Cells(), func(at space.Cell) string { return at.GPU }) {
-		for k, pools := range []string{space.OnePool: study.OnePool, space.PairedPools: study.SplitPools} {
-			at := space.Cell{GPU: own[0].GPU, Kind: space.Kind(k)}
-			if slices.Contains(own, at) {
-				one := study.Comparison{GPU: at.GPU, Pools: pools, Fleet: FleetOf(sel.scope, sel.cheapestWith(inCell(at))), MaxGPUs: sel.reach[at]}
-				if one.Fleet != nil { // an alternative or a confirmation may have gone further
-					one.MaxGPUs = max(one.MaxGPUs, int(one.Fleet.GPUs))
+	for _, gpuCells := range space.GroupBy(sel.space.Cells(), func(cell space.Cell) string { return cell.GPU }) {
+		for kind, pools := range []string{space.OnePool: study.OnePool, space.PairedPools: study.SplitPools} {
+			cell := space.Cell{GPU: gpuCells[0].GPU, Kind: space.Kind(kind)}
+			if slices.Contains(gpuCells, cell) {
+				comparison := study.Comparison{GPU: cell.GPU, Pools: pools, Fleet: FleetOf(sel.scope, sel.cheapestWith(inCell(cell))), MaxGPUs: sel.searchedGPUsByCell[cell]}
+				if comparison.Fleet != nil { // an alternative or a confirmation may have gone further
+					comparison.MaxGPUs = max(comparison.MaxGPUs, int(comparison.Fleet.GPUs))
 				}
-				list = append(list, one)
+				list = append(list, comparison)
 			}
 		}
 	}
@@ -110,19 +110,19 @@ func (s *Search) MostAttaining(ctx context.Context, list []space.Candidate) (*Ou
 	}), nil
 }
 
-// closest returns the initial shape that does best at its largest size, or nil. It is called if no fleet has
+// closestFleet returns the initial shape that does best at its largest size, or nil. It is called if no fleet has
 // passed. Sizing pools alone may have overlooked a pair that passes here, which is then made as small as it can
 // be.
-func (s *Search) closest(ctx context.Context) (*Outcome, error) {
+func (s *Search) closestFleet(ctx context.Context) (*Outcome, error) {
 	var list []space.Candidate
-	for _, h := range s.space.InitialShapes() {
-		list = append(list, UpTo(s.scope.MaxGPUs).Largest(h, nil)[0])
+	for _, shape := range s.space.InitialShapes() {
+		list = append(list, UpTo(s.scope.MaxGPUs).Largest(shape, nil)[0])
 	}
 	o, err := s.MostAttaining(ctx, list)
 	if err != nil || o == nil || !o.Passed {
 		return o, err
 	}
-	return s.newSizer(UpTo(s.scope.MaxGPUs)).descend(ctx, o)
+	return s.newSizer(UpTo(s.scope.MaxGPUs)).shrinkFleet(ctx, o)
 }
 
 // CheapestMeasured returns the cheapest fleet found that is like servers that have been measured, or nil.

@@ -14,16 +14,16 @@ import (
 // the traffic on which a search for the highest load would run.
 func (s *Search) Scaled(ctx context.Context, b *config.Base, factor float64) (*study.Trial, error) {
 	if b.Written().Arrival.Rate != nil {
-		return s.scaledOn(ctx, sweep.Rate, b, factor)
+		return s.runScaled(ctx, sweep.Rate, b, factor)
 	}
-	return s.scaledOn(ctx, sweep.Scale, b, factor)
+	return s.runScaled(ctx, sweep.Scale, b, factor)
 }
 
-// scaledOn runs a configuration under a multiple of the load on an axis. Unless that is the rate, a limit on calls grows
+// runScaled runs a configuration under a multiple of the load on an axis. Unless that is the rate, a limit on calls grows
 // too, so that the run covers the same part of the trace.
-func (s *Search) scaledOn(ctx context.Context, axis string, b *config.Base, factor float64) (*study.Trial, error) {
+func (s *Search) runScaled(ctx context.Context, axis string, b *config.Base, factor float64) (*study.Trial, error) {
 	if axis == sweep.Rate {
-		return s.scaledRate(ctx, b, factor)
+		return s.runScaledRate(ctx, b, factor)
 	}
 
 	if s.scope.HasOneClient() { // each step of its headroom is the same run of two
@@ -37,8 +37,8 @@ func (s *Search) scaledOn(ctx context.Context, axis string, b *config.Base, fact
 	return t, err
 }
 
-// scaledRate runs a configuration at a multiple of its rate.
-func (s *Search) scaledRate(ctx context.Context, b *config.Base, factor float64) (*study.Trial, error) {
+// runScaledRate runs a configuration at a multiple of its rate.
+func (s *Search) runScaledRate(ctx context.Context, b *config.Base, factor float64) (*study.Trial, error) {
 	b, err := b.With(space.AssignProduct(sweep.Rate, *b.Written().Arrival.Rate, factor))
 	if err != nil {
 		return nil, err

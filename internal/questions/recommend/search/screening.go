@@ -17,96 +17,96 @@ import (
 const (
 	// The part of a pool has at least so many instances and GPUs, and keeps so many calls and tasks of a log,
 	// or so many users.
-	leastPartInstances = 3
-	leastPartGPUs      = 4
-	leastPartCalls     = 2000
-	leastPartTasks     = 100
-	leastPartUsers     = 75
-	// partRoom is the factor by which a screened pool may exceed its limit on cost. A few instances smooth
+	minScreeningInstances = 3
+	minScreeningGPUs      = 4
+	minScreeningCalls     = 2000
+	minScreeningTasks     = 100
+	minScreeningUsers     = 75
+	// screeningCostSlack is the factor by which a screened pool may exceed its limit on cost. A few instances smooth
 	// out bursts less well than many, so they need more than their share.
-	partRoom = 1.1
-	// runnersUp is the number of shapes beside the best that go on to the whole traffic.
-	runnersUp = 2
+	screeningCostSlack = 1.1
+	// numRunnersUp is the number of shapes beside the best that go on to the whole traffic.
+	numRunnersUp = 2
 )
 
 // withScreening lets a search compare shapes in screening runs. There are none under --concurrency or for few
 // users, because still fewer must be measured for longer, which saves no calls.
 func (s *Search) withScreening() *Search {
-	hasParts := !s.scope.Traffic.FixedTasks || s.users() > leastPartUsers
-	if hasParts && s.takes(screeningRuns) {
-		s.screening = s.search(view{traffic: s.traffic, isPart: true})
+	canScaleDown := !s.scope.Traffic.FixedTasks || s.numUsers() > minScreeningUsers
+	if canScaleDown && s.usesShortcut(screeningRuns) {
+		s.screeningSearch = s.newSearch(trialMode{traffic: s.traffic, isScreening: true})
 	}
 	return s
 }
 
-// users returns the users of the load, or 0.
-func (s *Search) users() float64 {
+// numUsers returns the users of the load, or 0.
+func (s *Search) numUsers() float64 {
 	a := &s.scope.Base.Written().Arrival
 	return float64(*cmp.Or(a.Users, new(0))) * *cmp.Or(a.Scale, new(1.0))
 }
 
 // scaledDown returns the instances with which a candidate runs, and their share of all. The share is 1 unless this
 // is a screening run of a single pool, and its part has at most two thirds of the instances.
-func (s *Search) scaledDown(c space.Candidate) (counts []int, share float64) {
-	if !s.isPart || len(c.Counts) > 1 {
+func (s *Search) scaledDown(c space.Candidate) (counts []int, fraction float64) {
+	if !s.isScreening || len(c.Counts) > 1 {
 		return c.Counts, 1
 	}
-	n := c.Counts[0]
-	some := max(leastPartInstances, leastPartGPUs/int(c.Pools()[0].GPUs()))
-	if users := s.users(); users > 0 {
-		some = max(some, int(math.Ceil(leastPartUsers/users*float64(n))))
+	fullCount := c.Counts[0]
+	scaledCount := max(minScreeningInstances, minScreeningGPUs/int(c.Pools()[0].GPUs()))
+	if users := s.numUsers(); users > 0 {
+		scaledCount = max(scaledCount, int(math.Ceil(minScreeningUsers/users*float64(fullCount))))
 	} else if !s.scope.Traffic.Assumed {
-		leastOfTraffic := max(leastPartCalls/s.scope.Traffic.Calls, leastPartTasks/s.scope.Traffic.Tasks)
-		leastShare := min(1, float64(max(1, s.traffic.Every))*leastOfTraffic)
-		some = max(some, int(math.Ceil(leastShare*float64(n))))
+		minTrafficFraction := max(minScreeningCalls/s.scope.Traffic.Calls, minScreeningTasks/s.scope.Traffic.Tasks)
+		minFraction := min(1, float64(max(1, s.traffic.Every))*minTrafficFraction)
+		scaledCount = max(scaledCount, int(math.Ceil(minFraction*float64(fullCount))))
 	}
-	if 3*some > 2*n { // the part would save too little work
+	if 3*scaledCount > 2*fullCount { // the part would save too little work
 		return c.Counts, 1
 	}
-	return []int{some}, float64(some) / float64(n)
+	return []int{scaledCount}, float64(scaledCount) / float64(fullCount)
 }
 
-// cheapest returns the cheapest candidate of some shapes that it finds, or nil. With screening, only the best
+// findCheapest returns the cheapest candidate of some shapes that it finds, or nil. With screening, only the best
 // shape is sized on the whole traffic, and the runners-up get one trial there.
-func (s *Search) cheapest(ctx context.Context, shapes []*space.Shape, l Limit, fromGPUs int) (_ *Outcome, err error) {
-	first := cmp.Or(s.screening, s).newMinimizer(shapes)
-	if err := first.run(ctx, shapes, l, fromGPUs); err != nil || s.screening == nil {
-		return first.best, err
+func (s *Search) findCheapest(ctx context.Context, shapes []*space.Shape, limit Limit, fromGPUs int) (_ *Outcome, err error) {
+	firstPass := cmp.Or(s.screeningSearch, s).newMinimizer(shapes)
+	if err := firstPass.run(ctx, shapes, limit, fromGPUs); err != nil || s.screeningSearch == nil {
+		return firstPass.best, err
 	}
-	whole := s.newMinimizer(shapes)
-	if first.best != nil {
-		defer s.guess(whole.likelyAfter(nil, first.runnersUp(), l.Below(first.best))...)()
-		whole.best, err = s.Resize(ctx, first.best.Shape, first.best.Candidate, l)
+	fullSize := s.newMinimizer(shapes)
+	if firstPass.best != nil {
+		defer s.prefetch(fullSize.likelyAfter(nil, firstPass.runnerUpShapes(), limit.Below(firstPass.best))...)()
+		fullSize.best, err = s.Resize(ctx, firstPass.best.Shape, firstPass.best.Candidate, limit)
 		if err != nil {
 			return nil, err
 		}
 	}
-	err = whole.improve(ctx, first.runnersUp(), l)
-	return whole.best, err
+	err = fullSize.tryBelowBest(ctx, firstPass.runnerUpShapes(), limit)
+	return fullSize.best, err
 }
 
-// runnersUp returns the shapes that came nearest to passing, among those that cost no more than the best. A trial
+// runnerUpShapes returns the shapes that came nearest to passing, among those that cost no more than the best. A trial
 // is aborted at one miss too many, so the nearest are those that got furthest through their calls.
-func (m *minimizer) runnersUp() (list []*space.Shape) {
-	if !m.search.takes(runnerUpTrials) {
+func (m *costMinimizer) runnerUpShapes() (list []*space.Shape) {
+	if !m.search.usesShortcut(runnerUpTrials) {
 		return nil
 	}
-	nearest := slices.SortedFunc(maps.Values(m.failed), nearestFirst)
+	nearest := slices.SortedFunc(maps.Values(m.lastMissByShape), nearestFirst)
 	nearest = slices.DeleteFunc(nearest, func(o *Outcome) bool { return m.best != nil && o.Shape == m.best.Shape || costsMore(o, m.best) })
-	for _, o := range nearest[:min(len(nearest), runnersUp)] {
+	for _, o := range nearest[:min(len(nearest), numRunnersUp)] {
 		list = append(list, o.Shape)
 	}
 	return list
 }
 
 func nearestFirst(a, b *Outcome) int {
-	return cmp.Or(cmp.Compare(progress(b), progress(a)), cmp.Compare(b.Attained(), a.Attained()), space.InGridOrder(a.Candidate, b.Candidate))
+	return cmp.Or(cmp.Compare(trialProgress(b), trialProgress(a)), cmp.Compare(b.Attained(), a.Attained()), space.InGridOrder(a.Candidate, b.Candidate))
 }
 
-// progress returns how far a trial got, in calls of the whole fleet. o may be nil.
-func progress(o *Outcome) float64 {
+// trialProgress returns how far a trial got, in calls of the whole fleet. o may be nil.
+func trialProgress(o *Outcome) float64 {
 	if o == nil {
 		return 0
 	}
-	return float64(o.Calls) / o.share
+	return float64(o.Calls) / o.scaleFraction
 }

@@ -27,45 +27,45 @@ type Selection struct {
 	space  *space.Space
 	effort Effort
 
-	baseSearch *Search            // on the given traffic
-	reach      map[space.Cell]int // the result of [Search.Explore]
+	baseSearch         *Search            // on the given traffic
+	searchedGPUsByCell map[space.Cell]int // the result of [Search.Explore]
 
 	// OnConfirmed, if set, hears of the cheapest fleet that holds after each confirmation, and of its longer run, which
 	// may be nil. A later step may find another fleet.
 	OnConfirmed func(*Outcome, *study.Confirmation)
 
-	compared   []string // the axes whose other values have been sized
-	roughSides bool     // see [finisher.skipLosers]
+	comparedAxes []string // the axes whose other values have been sized
+	isBrief      bool     // see [finalPhase.skipLosers]
 
-	excerpt  *Search            // nil unless one has led to the winner
-	proposed space.CandidateKey // the winner on the excerpt
+	excerptSearch *Search            // nil unless one has led to the winner
+	excerptWinner space.CandidateKey // the winner on the excerpt
 
-	stages       []*Search // on 3 copies, 9, and all
-	callsPerCopy float64
-	isLong       bool // one copy lasts as long as a confirmation must, and reaches its load
+	stages        []*Search // on 3 copies, 9, and all
+	callsPerCopy  float64
+	isTrafficLong bool // one copy lasts as long as a confirmation must, and reaches its load
 	// winnerRanLonger reports that the cheapest fleet that holds was not exempt from the stages.
 	winnerRanLonger bool
 	// finalists has the cheapest size of each shape that has passed. entered has the sizes with which they began.
-	finalists []*finalist
-	entered   map[space.CandidateKey]bool
-	// refuted is the number of the last stage, counted from 1, on which a would-be winner has failed, or 0.
-	refuted       int
-	failedCost    float64  // cost of the last would-be winner that has failed
-	closest       *Outcome // if no fleet passes
-	searchedAgain bool     // the shapes have been searched on the copies too
-	isTooShort    bool     // the copies need over a tenth more than the given traffic, and over one instance more in each pool
-	nothingHolds  bool     // every finalist has failed on the copies
+	finalists     []*finalist
+	seenFinalists map[space.CandidateKey]bool
+	// lastFailedStage is the number of the last stage, counted from 1, on which a would-be winner has failed, or 0.
+	lastFailedStage   int
+	lastFailedCost    float64  // cost of the last would-be winner that has failed
+	closest           *Outcome // if no fleet passes
+	searchedAgain     bool     // the shapes have been searched on the copies too
+	isTrafficTooShort bool     // the copies need over a tenth more than the given traffic, and over one instance more in each pool
+	nothingHolds      bool     // every finalist has failed on the copies
 }
 
 // NewSelection returns a selection that has run no trial yet.
 func NewSelection(sp *space.Space, effort Effort) *Selection {
-	given := New(sp)
-	given.without = effort.Without
-	return newSelection(given, effort)
+	baseSearch := New(sp)
+	baseSearch.disabledShortcut = effort.Without
+	return newSelection(baseSearch, effort)
 }
 
 func newSelection(s *Search, effort Effort) *Selection {
-	return &Selection{scope: s.scope, space: s.space, effort: effort, baseSearch: s.withScreening(), entered: map[space.CandidateKey]bool{}}
+	return &Selection{scope: s.scope, space: s.space, effort: effort, baseSearch: s.withScreening(), seenFinalists: map[space.CandidateKey]bool{}}
 }
 
 // Space returns the shapes among which the selection picks.
@@ -79,7 +79,7 @@ func (sel *Selection) Closest() *Outcome { return sel.closest }
 
 // Run returns the cheapest fleet that holds, or nil, and records in a how it was found and confirmed. gpus is
 // a guess of its size, or 0. If fleets pass but none holds on the copies, it returns the refuted winner.
-func (sel *Selection) Run(ctx context.Context, gpus int, a *study.Recommendation) (best *Outcome, err error) {
+func (sel *Selection) Run(ctx context.Context, gpus int, answer *study.Recommendation) (best *Outcome, err error) {
 	if err := sel.explore(ctx, gpus); err != nil {
 		return nil, err
 	}
@@ -87,36 +87,36 @@ func (sel *Selection) Run(ctx context.Context, gpus int, a *study.Recommendation
 	if err != nil {
 		return nil, err
 	}
-	large := sel.effort.Large || isLarge(sel.scope) || sel.excerpt != nil
-	f := &finisher{Selection: sel, gpus: gpus, answer: a}
-	steps := f.fullSteps()
-	hasLead := best != nil || sel.excerpt != nil
+	large := sel.effort.Large || isLarge(sel.scope) || sel.excerptSearch != nil
+	phase := &finalPhase{Selection: sel, guessedGPUs: gpus, answer: answer}
+	steps := phase.fullSteps()
+	hasLead := best != nil || sel.excerptSearch != nil
 	if large && hasLead && !sel.effort.Thorough {
-		steps = f.briefSteps()
+		steps = phase.briefSteps()
 	}
-	for _, do := range steps {
-		if err := do(ctx); err != nil {
+	for _, step := range steps {
+		if err := step(ctx); err != nil {
 			return nil, err
 		}
 	}
-	best, err = sel.conclude(ctx, f.best, a)
+	best, err = sel.recordConfirmation(ctx, phase.best, answer)
 	if best != nil {
-		a.Search.Proven = a.Search.Proven && best.Cost() <= sel.baseSearch.Leader().Cost()
+		answer.Search.Proven = answer.Search.Proven && best.Cost() <= sel.baseSearch.Leader().Cost()
 	}
-	a.Search.Excerpt = sel.Uses().Checks != sel.baseSearch
+	answer.Search.Excerpt = sel.Uses().Checks != sel.baseSearch
 	return best, err
 }
 
-// smallWork is the number of simulated calls up to which a question is small. If finding and confirming the winner
+// maxSmallSearchCalls is the number of simulated calls up to which a question is small. If finding and confirming the winner
 // took more, the answer is brief: sizing the fleets that lose would take several times as long. Unlike a time, the
 // count is the same for any number of cores and of stored trials.
-const smallWork = 100_000
+const maxSmallSearchCalls = 100_000
 
-// isLarge reports whether the trials so far have exceeded [smallWork]. A call counts once more for every 16,000
+// isLarge reports whether the trials so far have exceeded [maxSmallSearchCalls]. A call counts once more for every 16,000
 // tokens of the median prompt.
 func isLarge(s *space.Scope) bool {
 	const tokensOfACall = 16_000
-	return s.Lab.Runner.Calls()*(tokensOfACall+s.Traffic.PromptQuantile(0.5))/tokensOfACall > smallWork
+	return s.Lab.Runner.Calls()*(tokensOfACall+s.Traffic.PromptQuantile(0.5))/tokensOfACall > maxSmallSearchCalls
 }
 
 // FindAny returns a fleet that holds, or nil. It explores and confirms, but proves nothing. gpus is a guess
@@ -125,23 +125,23 @@ func (sel *Selection) FindAny(ctx context.Context, gpus int) (*Outcome, error) {
 	if err := sel.explore(ctx, gpus); err != nil {
 		return nil, err
 	}
-	return sel.confirm(ctx)
+	return sel.confirmCheapest(ctx)
 }
 
 // ConfirmLike sizes and confirms the shape of a fleet that was found for another load. It returns nil if no size holds.
 func (sel *Selection) ConfirmLike(ctx context.Context, other *Outcome) (*Outcome, error) {
-	h := sel.space.Counterpart(other.Shape)
-	if h == nil {
+	shape := sel.space.Counterpart(other.Shape)
+	if shape == nil {
 		return nil, nil
 	}
-	if _, err := sel.baseSearch.Resize(ctx, h, other.Candidate, UpTo(sel.scope.MaxGPUs)); err != nil {
+	if _, err := sel.baseSearch.Resize(ctx, shape, other.Candidate, UpTo(sel.scope.MaxGPUs)); err != nil {
 		return nil, err
 	}
-	return sel.confirm(ctx)
+	return sel.confirmCheapest(ctx)
 }
 
 // Announce has the selection call tell with each fleet that is cheaper than those before.
-func (sel *Selection) Announce(tell func(*study.Fleet)) {
+func (sel *Selection) Announce(notify func(*study.Fleet)) {
 	var mu sync.Mutex
 	var best *Outcome
 	sel.baseSearch.onSized = func(o *Outcome) {
@@ -149,26 +149,26 @@ func (sel *Selection) Announce(tell func(*study.Fleet)) {
 		defer mu.Unlock()
 		if best == nil || o.Cost() < best.Cost() {
 			best = o
-			tell(FleetOf(sel.scope, o))
+			notify(FleetOf(sel.scope, o))
 		}
 	}
 }
 
 // Unrefuted returns the best fleet so far that has failed on no copies, or nil.
 func (sel *Selection) Unrefuted() *Outcome {
-	return sel.baseSearch.tried.best(func(o *Outcome) bool { return canWin(o) && !sel.isRefuted(o) })
+	return sel.baseSearch.outcomes.bestPassing(func(o *Outcome) bool { return canWin(o) && !sel.isRefuted(o) })
 }
 
 // Results lists the candidates that were tried and the shapes that were excluded, in the order of the axes. The
 // longer runs follow, stage by stage.
 func (sel *Selection) Results() study.Results {
 	rows := sel.space.ExcludedRows()
-	for _, o := range sel.baseSearch.tried.candidates() {
+	for _, o := range sel.baseSearch.outcomes.inGridOrder() {
 		rows = append(rows, o.RowOf(study.Row{Trial: o.Trial}, nil))
 	}
 	space.SortRows(rows)
 	for _, stage := range sel.stages {
-		for _, o := range stage.tried.candidates() {
+		for _, o := range stage.outcomes.inGridOrder() {
 			rows = append(rows, o.RowOf(study.Row{Trial: o.Trial, Longer: true}, nil))
 		}
 	}

@@ -44,8 +44,8 @@ func TestTheProofTriesAllThatIsCheaperUnlessThatIsTooMuch(t *testing.T) {
 	sel, small, large := burst(t, 5)
 	for maxTrials, want := range map[int]string{6: "false small[6]large[3]", 7: "true small[1]small[2]small[3]small[4]small[6]large[1]large[2]large[3]"} {
 		sel = NewSelection(sel.space, Effort{})
-		sel.baseSearch.tried.add(fared(large.WithCounts(3), 0))
-		sel.baseSearch.tried.add(fared(small.WithCounts(6), 1))
+		sel.baseSearch.outcomes.add(fared(large.WithCounts(3), 0))
+		sel.baseSearch.outcomes.add(fared(small.WithCounts(6), 1))
 		proven, err := sel.baseSearch.Prove(t.Context(), maxTrials)
 		expect.NoError(t, err)
 		// Seven fleets of up to six GPUs are left, and none is tried above the four of the first that passes.
@@ -79,16 +79,16 @@ func TestAWinnerThatFailsOnCopiesIsReplacedOrRefuted(t *testing.T) {
 	expect.Same(t, "20 minutes of 57 s", copies, []int{3, 9, 22})
 	expect.Same(t, "many copies", fmt.Sprint(sel.stages[0].HasManyCopies(), sel.stages[1].HasManyCopies()), "false true")
 	c := a.Confirmation
-	expect.Same(t, "answer", fmt.Sprint(fleetIn(best), " ", c.Replaced.GPUs, c.SpanMs/1000, a.Search.Proven, sel.refuted, sel.searchedAgain), "small[2] 1 1254 false 1 true")
+	expect.Same(t, "answer", fmt.Sprint(fleetIn(best), " ", c.Replaced.GPUs, c.SpanMs/1000, a.Search.Proven, sel.lastFailedStage, sel.searchedAgain), "small[2] 1 1254 false 1 true")
 	expect.Near(t, "two GPUs at 0.1 cents a second give a token in 9.5 s", *c.USDPerMillion, 1e6*2*0.001*9.5)
 	expect.Near(t, "and eight more of its prompt", *c.USDPerMillionTokens, *c.USDPerMillion/9)
 	u := sel.Uses()
 	expect.Same(t, "uses", u == Uses{Decisive: sel.stages[0], Checks: sel.baseSearch, Hints: sel.baseSearch, Headroom: sel.stages[0], Rivals: u.Rivals}, true)
-	expect.Same(t, "the rivals' trials", u.Rivals.tried == sel.stages[0].tried, true)
+	expect.Same(t, "the rivals' trials", u.Rivals.outcomes == sel.stages[0].outcomes, true)
 	expect.Same(t, "unrefuted", fleetIn(sel.Unrefuted()), "small[2]")
 	sized, err := sel.Size(t.Context(), u.Checks, best.Shape, best.Candidate, UpTo(4))
 	expect.Same(t, "a side row holds on copies too", fmt.Sprint(fleetIn(sized), err), "small[2]<nil>")
-	sized, err = sel.priceLevers(t.Context(), sel.space, UpTo(4), nil)
+	sized, err = sel.sizeWithLevers(t.Context(), sel.space, UpTo(4), nil)
 	expect.Same(t, "and so does a lever", fmt.Sprint(fleetIn(sized), err), "small[2]<nil>")
 
 	best, a = selected(t, slightlyOverloaded(t, 1))
@@ -99,7 +99,7 @@ func TestAWinnerThatFailsOnCopiesIsReplacedOrRefuted(t *testing.T) {
 func TestRivalsPassTheStagesThatHaveRefutedAFleet(t *testing.T) {
 	sel, _, _ := burst(t, 1)
 	for _, copies := range []int{3, 9, 100} {
-		sel.stages = append(sel.stages, sel.baseSearch.on(sweep.Traffic{Copies: sweep.Repetition{Copies: copies}}))
+		sel.stages = append(sel.stages, sel.baseSearch.onTraffic(sweep.Traffic{Copies: sweep.Repetition{Copies: copies}}))
 	}
 	for _, c := range []struct {
 		refuted int
@@ -107,18 +107,18 @@ func TestRivalsPassTheStagesThatHaveRefutedAFleet(t *testing.T) {
 		isLong  bool
 		want    int
 	}{{0, 1, true, 0}, {0, 1, false, 1}, {2, 1e6, true, 2}, {3, 1000, false, 3}, {3, 1001, false, 2}} {
-		sel.refuted, sel.callsPerCopy = c.refuted, c.calls
-		sel.isLong = c.isLong
-		expect.Same(t, c, sel.rivalStages(), c.want)
+		sel.lastFailedStage, sel.callsPerCopy = c.refuted, c.calls
+		sel.isTrafficLong = c.isLong
+		expect.Same(t, c, sel.numRivalStages(), c.want)
 	}
 	sel.stages = sel.stages[2:]
-	expect.Same(t, "the only stage", sel.rivalStages(), 1)
+	expect.Same(t, "the only stage", sel.numRivalStages(), 1)
 }
 
 func TestAnUndersizedFinalistCostsAtLeastOneInstanceMore(t *testing.T) {
 	_, pair := pairShape(t)
-	failed := &finalist{Outcome: fared(pair.WithCounts(2, 2), 1), undersized: true}
-	expect.Near(t, "the cheaper instance", failed.leastCost(), 7)
+	failed := &finalist{Outcome: fared(pair.WithCounts(2, 2), 1), isUndersized: true}
+	expect.Near(t, "the cheaper instance", failed.minCost(), 7)
 	preferred := &finalist{Outcome: fared(pair.WithCounts(3, 2), 1), preference: 1}
 	dearer := &finalist{Outcome: fared(pair.WithCounts(2, 3), 1), preference: 2}
 	expect.Same(t, "most promising", mostPromising([]*finalist{{}, dearer, failed, preferred}, canWin).Counts, preferred.Counts)
@@ -128,19 +128,19 @@ func TestAmongEqualCostsTheFleetWithMoreHeadroomWins(t *testing.T) {
 	// A call comes every 0.55 s. Two small instances serve 2 a second, and a large one 3.
 	sel := NewSelection(gridSpace(t, layouts, 40, 550, "sla.ttft_ms=2500", "limits.max_sim_time_ms=1e9"), Effort{})
 	small, large := sel.space.Shapes()[0], sel.space.Shapes()[1]
-	expect.NoError(t, sel.enter(t.Context(), []space.Candidate{small.WithCounts(2), small.WithCounts(1), small.WithCounts(3)}))
+	expect.NoError(t, sel.tryAsFinalists(t.Context(), []space.Candidate{small.WithCounts(2), small.WithCounts(1), small.WithCounts(3)}))
 	best := sel.cheapestWith(canWin)
 	expect.Same(t, "ties", countsOf(sel.baseSearch.nearTies(best)), "[1]")
-	expect.Same(t, "none at an odd cost", countsOf(sel.baseSearch.ties(fared(small.WithCounts(3), 1))), "")
-	list, err := sel.contenders(t.Context(), best, sel.baseSearch.ties, func(*space.Shape) bool { return true })
+	expect.Same(t, "none at an odd cost", countsOf(sel.baseSearch.tieCandidates(fared(small.WithCounts(3), 1))), "")
+	list, err := sel.pickContenders(t.Context(), best, sel.baseSearch.tieCandidates, func(*space.Shape) bool { return true })
 	expect.NoError(t, err)
 	expect.Same(t, "contenders", fmt.Sprint(len(list), fleetIn(list[0].Outcome), fleetIn(list[1].Outcome)), "2small[2]large[1]")
 	for handicap, want := range map[int]*space.Shape{0: large, 100: small} {
-		left, err := sel.baseSearch.outlasting(t.Context(), list, 10, func(k *finalist) int { return handicap * space.OneIf(k.Shape == large) })
+		left, err := sel.baseSearch.bisectContenders(t.Context(), list, 10, func(k *finalist) int { return handicap * space.OneIf(k.Shape == large) })
 		expect.NoError(t, err)
 		expect.Same(t, handicap, len(left) == 1 && left[0].Shape == want, true)
 	}
-	winner, err := sel.mostHeadroom(t.Context(), best, sel.baseSearch.ties)
+	winner, err := sel.mostHeadroom(t.Context(), best, sel.baseSearch.tieCandidates)
 	expect.Same(t, err, fleetIn(winner), "large[1]")
 
 	sel.scope.Lab.Target.Attain = 0.75
@@ -159,9 +159,9 @@ func TestAnExcerptIsAdoptedOnlyIfTheWholeJobAgrees(t *testing.T) {
 	for passes, want := range map[int]string{4: "small[6] true", 3: "small[8] false"} { // 3 leave the excerpt one pass, and so 12 instances
 		deadline := fmt.Sprint("sla={e2e_ms: ", 1000*passes+100, "}")
 		sel := NewSelection(gridSpace(t, smallLayout, 24, 0, "arrival.process=burst", "sla=null", deadline), Effort{})
-		expect.NoError(t, sel.exploreExcerpt(t.Context(), newSelection(sel.baseSearch.on(sweep.Traffic{Every: 2}), sel.effort), 0))
-		expect.Same(t, passes, fmt.Sprint(fleetIn(sel.baseSearch.Leader()), " ", sel.excerpt != nil), want)
-		if sel.excerpt == nil {
+		expect.NoError(t, sel.exploreExcerpt(t.Context(), newSelection(sel.baseSearch.onTraffic(sweep.Traffic{Every: 2}), sel.effort), 0))
+		expect.Same(t, passes, fmt.Sprint(fleetIn(sel.baseSearch.Leader()), " ", sel.excerptSearch != nil), want)
+		if sel.excerptSearch == nil {
 			continue
 		}
 		best, a := selected(t, sel)
@@ -187,16 +187,16 @@ func TestAnExcerptAgreesInCostHitsAndAttainment(t *testing.T) {
 		{4, 4, 1, 0.75, 0.5, true}, {4, 4, 1, 0.74, 0.5, false}, {4, 4, 0.8, 0.74, 0.5, true}, // it is stricter
 	} {
 		sel = NewSelection(sel.space, Effort{})
-		e := sel.baseSearch.on(sweep.Traffic{Every: 2})
-		agrees, _ := sel.agrees(t.Context(), e, fared(small.WithCounts(c.proposed), 1))
+		e := sel.baseSearch.onTraffic(sweep.Traffic{Every: 2})
+		agrees, _ := sel.agreesWithExcerpt(t.Context(), e, fared(small.WithCounts(c.proposed), 1))
 		expect.Same(t, "nothing passes on all traffic", agrees, false)
 		whole, part := fared(small.WithCounts(c.best), c.onAll), fared(small.WithCounts(c.best), c.attainment)
 		whole.Passed, part.Passed = true, c.attainment >= 0.75
 		whole.Summary = fmt.Appendf(nil, `{%q: 0.5}`, study.ReuseColumn)
 		part.Summary = fmt.Appendf(nil, `{%q: %v}`, study.ReuseColumn, c.reuse)
-		sel.baseSearch.tried.add(whole)
-		e.tried.add(part)
-		agrees, err := sel.agrees(t.Context(), e, fared(small.WithCounts(c.proposed), 1))
+		sel.baseSearch.outcomes.add(whole)
+		e.outcomes.add(part)
+		agrees, err := sel.agreesWithExcerpt(t.Context(), e, fared(small.WithCounts(c.proposed), 1))
 		expect.NoError(t, err)
 		expect.Same(t, i, agrees, c.want)
 	}
@@ -204,6 +204,6 @@ func TestAnExcerptAgreesInCostHitsAndAttainment(t *testing.T) {
 
 func TestAClosestFleetThatPassesIsMadeAsSmallAsItCanBe(t *testing.T) {
 	sel, small := smallBurst(t, 1)
-	o, err := needing(sel.baseSearch, small, 20).closest(t.Context())
+	o, err := needing(sel.baseSearch, small, 20).closestFleet(t.Context())
 	expect.Same(t, err, fleetIn(o), "small[20]")
 }

@@ -7,14 +7,14 @@ type Shortcut string
 const (
 	excerpts        Shortcut = "excerpt"          // see [Selection.explore]
 	screeningRuns   Shortcut = "screening"        // see [Search.withScreening]
-	runnerUpTrials  Shortcut = "runners-up"       // see [minimizer.runnersUp]
+	runnerUpTrials  Shortcut = "runners-up"       // see [costMinimizer.runnerUpShapes]
 	likelyRouters   Shortcut = "likely routers"   // see [space.Space.Likely]
-	fewAtASize      Shortcut = "few at a size"    // see [inTurn]
-	defaultsLead    Shortcut = "defaults first"   // see [minimizer.defaultsFirst]
-	budgetGaps      Shortcut = "budget gaps"      // see [minimizer.run]
-	trading         Shortcut = "trade"            // see [sizer.trade]
+	fewAtASize      Shortcut = "few at a size"    // see [shapesForTurn]
+	defaultsLead    Shortcut = "defaults first"   // see [costMinimizer.defaultsFirst]
+	budgetGaps      Shortcut = "budget gaps"      // see [costMinimizer.run]
+	trading         Shortcut = "trade"            // see [shapeSizer.tradeInstances]
 	pairWalk        Shortcut = "pair walk"        // see [pairSearch.walk]
-	fewCopiesFirst  Shortcut = "few copies first" // see [Search.stagesOf]
+	fewCopiesFirst  Shortcut = "few copies first" // see [Search.confirmationStages]
 	equalNeighbours Shortcut = "neighbours"       // see [Selection.settleWinner]
 	secondSearch    Shortcut = "second search"    // see [Selection.cheapestHolding]
 )
@@ -25,5 +25,5 @@ var Shortcuts = []Shortcut{
 	budgetGaps, trading, pairWalk, fewCopiesFirst, equalNeighbours, secondSearch,
 }
 
-// takes reports whether a shortcut is switched on, as all are outside the benchmark.
-func (s *Search) takes(c Shortcut) bool { return s.without != c }
+// usesShortcut reports whether a shortcut is switched on, as all are outside the benchmark.
+func (s *Search) usesShortcut(shortcut Shortcut) bool { return s.disabledShortcut != shortcut }

@@ -25,53 +25,53 @@ func (sel *Selection) otherShapes(fleet *Outcome, onlyLayouts bool) []*space.Sha
 	if fleet.Kind == space.OnePool {
 		single = fleet.Shape
 	}
-	held := sel.scope.HeldValues(fleet.Shape, single)
-	list := lists.Filter(space.OfKind(sel.space.Shapes(), space.OnePool), func(h *space.Shape) bool {
+	heldValues := sel.scope.HeldValues(fleet.Shape, single)
+	shapes := lists.Filter(space.OfKind(sel.space.Shapes(), space.OnePool), func(shape *space.Shape) bool {
 		switch {
-		case h == fleet.Shape || h.GPU != fleet.GPU:
+		case shape == fleet.Shape || shape.GPU != fleet.GPU:
 			return false
 		case onlyLayouts && sel.scope.Axes == nil:
-			return sel.scope.HasHeldValues(h, held, "")
+			return sel.scope.HasHeldValues(shape, heldValues, "")
 		}
-		return h.IsInitial() || h.Has(tunable.Router, held[tunable.Router])
+		return shape.IsInitial() || shape.Has(tunable.Router, heldValues[tunable.Router])
 	})
-	slices.SortStableFunc(list, func(a, b *space.Shape) int {
+	slices.SortStableFunc(shapes, func(a, b *space.Shape) int {
 		return cmp.Compare(a.Differences(fleet.Shape), b.Differences(fleet.Shape))
 	})
-	return list
+	return shapes
 }
 
-// undercut returns the cheapest fleet within a limit among o, which may be nil, and the other shapes. size finds that of
+// tryOtherShapes returns the cheapest fleet within a limit among cheapest, which may be nil, and the other shapes. size finds that of
 // one shape from its largest candidate. A brief answer that has a fleet tries only other layouts.
-func (sel *Selection) undercut(fleet, o *Outcome, l Limit, size func(space.Candidate, Limit) (*Outcome, error)) (*Outcome, error) {
-	onlyLayouts := sel.Uses().isRough || sel.roughSides && o != nil
-	for _, h := range sel.otherShapes(fleet, onlyLayouts) {
-		below := l.Below(o)
-		if o != nil && sel.Uses().isRough { // a smaller gain may be that of the rough sizes
-			below = l.clearlyBelow(o)
+func (sel *Selection) tryOtherShapes(fleet, cheapest *Outcome, limit Limit, sizeShape func(space.Candidate, Limit) (*Outcome, error)) (*Outcome, error) {
+	onlyLayouts := sel.Uses().isRough || sel.isBrief && cheapest != nil
+	for _, shape := range sel.otherShapes(fleet, onlyLayouts) {
+		below := limit.Below(cheapest)
+		if cheapest != nil && sel.Uses().isRough { // a smaller gain may be that of the rough sizes
+			below = limit.clearlyBelow(cheapest)
 		}
-		for _, largest := range below.Largest(h, nil) {
-			other, err := size(largest, below)
+		for _, largest := range below.Largest(shape, nil) {
+			other, err := sizeShape(largest, below)
 			if err != nil {
 				return nil, err
 			}
-			o = better(o, other)
+			cheapest = betterPassing(cheapest, other)
 		}
 	}
-	return o, nil
+	return cheapest, nil
 }
 
 // clearlyBelow narrows a limit to the candidates that undercut an outcome by more than [sweep.Tolerance].
 func (l Limit) clearlyBelow(o *Outcome) Limit {
 	const rounding = 1e-9
-	l.cost = min(l.cost, o.Cost()/sweep.Tolerance-rounding)
+	l.maxCost = min(l.maxCost, o.Cost()/sweep.Tolerance-rounding)
 	return l
 }
 
 // Changes returns the values of a shape, by their axes, that another lacks.
-func Changes(h, other *space.Shape) (changes map[string]string) {
+func Changes(shape, other *space.Shape) (changes map[string]string) {
 	changes = map[string]string{}
-	for axis, label := range h.Labels() {
+	for axis, label := range shape.Labels() {
 		if !other.Has(axis, label) {
 			changes[axis] = label
 		}
@@ -79,134 +79,134 @@ func Changes(h, other *space.Shape) (changes map[string]string) {
 	return changes
 }
 
-// SizeWith returns the cheapest fleet with a change to its servers, or nil. s and l are as for [Selection.Size].
+// SizeWith returns the cheapest fleet with a change to its servers, or nil. s and limit are as for [Selection.Size].
 // size guesses the result as a multiple of the best fleet. Above 1, the change cannot save GPUs.
 func (sel *Selection) SizeWith(
-	ctx context.Context, s *Search, best *Outcome, change func(*sweep.Point) []keys.Assignment, size float64, l Limit,
+	ctx context.Context, s *Search, best *Outcome, change func(*sweep.Point) []keys.Assignment, sizeFactor float64, limit Limit,
 ) (*Outcome, error) {
-	changed := func(h *space.Shape) *space.Shape {
-		b, _, err := space.Smallest(h).Configure()
+	withChange := func(shape *space.Shape) *space.Shape {
+		b, _, err := space.Smallest(shape).Configure()
 		if err != nil {
-			return h
+			return shape
 		}
 		p, err := sel.scope.Lab.Point(b)
 		if err != nil { // its trial is refused too
-			return h.AuxiliaryWith()
+			return shape.AuxiliaryWith()
 		}
-		return h.AuxiliaryWith(change(p)...)
+		return shape.AuxiliaryWith(change(p)...)
 	}
-	o, err := sel.Size(ctx, s, changed(best.Shape), best.Times(size), l)
-	isImplausible := size < 1 && costsMore(o, best) // a part of a fleet may need more than its share
+	o, err := sel.Size(ctx, s, withChange(best.Shape), best.Times(sizeFactor), limit)
+	isImplausible := sizeFactor < 1 && costsMore(o, best) // a part of a fleet may need more than its share
 	if err == nil && isImplausible && s != sel.Uses().Checks {
-		o, err = sel.Size(ctx, sel.Uses().Checks, changed(best.Shape), best.Candidate, l)
+		o, err = sel.Size(ctx, sel.Uses().Checks, withChange(best.Shape), best.Candidate, limit)
 	}
 	if err != nil {
 		return nil, err
 	}
-	if size > 1 && !costsMore(o, best) { // whatever a short trace shows
+	if sizeFactor > 1 && !costsMore(o, best) { // whatever a short trace shows
 		return sel.AtLeast(ctx, o, best)
 	}
-	return sel.undercut(best, o, l, func(c space.Candidate, l Limit) (*Outcome, error) {
-		other, err := sel.Size(ctx, s, changed(c.Shape), c, l)
-		if size > 1 && costsMore(best, other) { // it has passed by chance
+	return sel.tryOtherShapes(best, o, limit, func(c space.Candidate, limit Limit) (*Outcome, error) {
+		other, err := sel.Size(ctx, s, withChange(c.Shape), c, limit)
+		if sizeFactor > 1 && costsMore(best, other) { // it has passed by chance
 			return nil, err
 		}
 		return other, err
 	})
 }
 
-// OnAnyGPU returns the cheapest fleet of any GPU type with a change that cannot save GPUs, or nil. o is the result of
+// OnAnyGPU returns the cheapest fleet of any GPU type with a change that cannot save GPUs, or nil. cheapest is the result of
 // [Selection.SizeWith] for the best fleet. A type that costs as much as that even without the change needs no trial.
 func (sel *Selection) OnAnyGPU(
-	ctx context.Context, best, o *Outcome, change func(*sweep.Point) []keys.Assignment, size float64, l Limit,
+	ctx context.Context, best, cheapest *Outcome, change func(*sweep.Point) []keys.Assignment, sizeFactor float64, limit Limit,
 ) (*Outcome, error) {
-	for _, at := range sel.space.Cells() {
-		rival := sel.cheapestWith(inCell(at))
-		if at.GPU == best.GPU || !costsMore(o, rival) {
+	for _, cell := range sel.space.Cells() {
+		rival := sel.cheapestWith(inCell(cell))
+		if cell.GPU == best.GPU || !costsMore(cheapest, rival) {
 			continue
 		}
-		other, err := sel.SizeWith(ctx, sel.Uses().Checks, rival, change, size, l.Below(o))
+		other, err := sel.SizeWith(ctx, sel.Uses().Checks, rival, change, sizeFactor, limit.Below(cheapest))
 		if err != nil {
 			return nil, err
 		}
-		o = better(o, other)
+		cheapest = betterPassing(cheapest, other)
 	}
-	return o, nil
+	return cheapest, nil
 }
 
 // Moves tests the size of a fleet against an opposite. If that changes by more than [sweep.Tolerance], the new size is
 // found to a tenth. If the fleet is no answer, any size within the limit moves the answer. Moves returns nil if the
 // opposite cannot run.
-func (sel *Selection) Moves(ctx context.Context, opposite *sweep.SensitivityCase, fleet *Outcome, isAnswer bool, l Limit) (*study.Dependence, error) {
-	const firstGuess = 1.4
-	s := sel.Under(opposite, fleet)
-	d := opposite.Dependence()
-	near := l.Largest(fleet.Shape, fleet)[0]
+func (sel *Selection) Moves(ctx context.Context, sensitivity *sweep.SensitivityCase, fleet *Outcome, isAnswer bool, limit Limit) (*study.Dependence, error) {
+	const firstGuessFactor = 1.4
+	s := sel.Under(sensitivity, fleet)
+	dependence := sensitivity.Dependence()
+	probe := limit.Largest(fleet.Shape, fleet)[0]
 	if isAnswer {
-		d.GPUs = fleet.GPUs
-		near = tolerated(fleet.Candidate, d.Harder)
-		if !d.Harder {
-			l = l.clearlyBelow(fleet)
+		dependence.GPUs = fleet.GPUs
+		probe = sizeAtTolerance(fleet.Candidate, dependence.Harder)
+		if !dependence.Harder {
+			limit = limit.clearlyBelow(fleet)
 		}
 	}
-	var own *Outcome
-	z := s.newTenthSizer(l)
-	if d.Harder || l.admits(near) { // else it cannot shrink
-		o, err := z.test(ctx, near)
+	var sameShape *Outcome
+	sizer := s.newTenthSizer(limit)
+	if dependence.Harder || limit.allows(probe) { // else it cannot shrink
+		o, err := sizer.trySize(ctx, probe)
 		switch {
 		case err != nil || o.Status == study.Refused:
 			return nil, err
-		case o.Passed && d.Harder:
-			d.Trials = 1
-			return d, nil
-		case d.Harder:
-			own, err = z.from(ctx, near.Shape, near.Times(firstGuess))
+		case o.Passed && dependence.Harder:
+			dependence.Trials = 1
+			return dependence, nil
+		case dependence.Harder:
+			sameShape, err = sizer.sizeFrom(ctx, probe.Shape, probe.Times(firstGuessFactor))
 		case o.Passed:
-			z.guess = near.Times(1 / firstGuess).Counts
-			own, err = z.descend(ctx, o)
+			sizer.guessedCounts = probe.Times(1 / firstGuessFactor).Counts
+			sameShape, err = sizer.shrinkFleet(ctx, o)
 		}
 		if err != nil {
 			return nil, err
 		}
 	}
-	o, err := sel.undercut(fleet, own, l, func(c space.Candidate, l Limit) (*Outcome, error) {
-		return s.newTenthSizer(l).from(ctx, c.Shape, c)
+	cheapest, err := sel.tryOtherShapes(fleet, sameShape, limit, func(c space.Candidate, limit Limit) (*Outcome, error) {
+		return s.newTenthSizer(limit).sizeFrom(ctx, c.Shape, c)
 	})
-	d.Trials = s.trials()
+	dependence.Trials = s.numTrials()
 	switch {
-	case o == nil:
-		d.Moves = d.Harder
+	case cheapest == nil:
+		dependence.Moves = dependence.Harder
 	case !isAnswer:
-		d.Moves = true
+		dependence.Moves = true
 	default:
-		d.Moves = (!d.Harder || o.Cost() > sweep.Tolerance*fleet.Cost()) && !isRounding(o.NumGPUs(), fleet.NumGPUs())
+		dependence.Moves = (!dependence.Harder || cheapest.Cost() > sweep.Tolerance*fleet.Cost()) && !isRounding(cheapest.NumGPUs(), fleet.NumGPUs())
 	}
-	if d.Moves {
-		d.GPUs = nil
+	if dependence.Moves {
+		dependence.GPUs = nil
 	}
-	if d.Moves && o != nil {
-		d.GPUs = o.GPUs
-		d.Changes = Changes(o.Shape, fleet.Shape)
+	if dependence.Moves && cheapest != nil {
+		dependence.GPUs = cheapest.GPUs
+		dependence.Changes = Changes(cheapest.Shape, fleet.Shape)
 	}
-	return d, err
+	return dependence, err
 }
 
 // isRounding reports whether two fleets differ by a single GPU, as the least change of the traffic can make them do.
 // In the smallest fleets that GPU is a quarter or more, and counts.
-func isRounding(gpus, others int) bool {
-	const smallest = 4
-	return max(gpus, others)-min(gpus, others) == 1 && min(gpus, others) > smallest
+func isRounding(gpus, otherGPUs int) bool {
+	const smallFleetGPUs = 4
+	return max(gpus, otherGPUs)-min(gpus, otherGPUs) == 1 && min(gpus, otherGPUs) > smallFleetGPUs
 }
 
-func (s *Search) newTenthSizer(l Limit) *sizer {
-	z := s.newSizer(l)
-	z.roughAbove = 0
-	z.roughParts = 10
-	return z
+func (s *Search) newTenthSizer(limit Limit) *shapeSizer {
+	sizer := s.newSizer(limit)
+	sizer.roughAboveCost = 0
+	sizer.roughDivisor = 10
+	return sizer
 }
 
-// tolerated returns the largest size within the tolerance above a candidate, or the largest beyond it below.
-func tolerated(c space.Candidate, above bool) space.Candidate {
+// sizeAtTolerance returns the largest size within the tolerance above a candidate, or the largest beyond it below.
+func sizeAtTolerance(c space.Candidate, above bool) space.Candidate {
 	const rounding = 1e-9
 	for pool, n := range c.Counts {
 		size := float64(n)/sweep.Tolerance - rounding
@@ -221,38 +221,38 @@ func tolerated(c space.Candidate, above bool) space.Candidate {
 // LoadUnder is [sweep.Lab.LoadUnder] for the largest fleet of each layout. fleet has run at the load ran, which is
 // the answer, unless that is 0.
 func (sel *Selection) LoadUnder(
-	ctx context.Context, opposite *sweep.SensitivityCase, fleet *Outcome, axis string, ran, answer float64,
+	ctx context.Context, sensitivity *sweep.SensitivityCase, fleet *Outcome, axis string, fleetLoad, maxLoad float64,
 ) (*study.Dependence, error) {
-	s := sel.Under(opposite, fleet)
-	l := UpTo(sel.scope.MaxGPUs)
-	left := []space.Candidate{fleet.Candidate}
+	s := sel.Under(sensitivity, fleet)
+	limit := UpTo(sel.scope.MaxGPUs)
+	candidates := []space.Candidate{fleet.Candidate}
 	isNoLarger := func(c space.Candidate) bool { return c.Cost() <= fleet.Cost() }
-	left = append(left, slices.DeleteFunc(l.Largest(fleet.Shape, fleet), isNoLarger)...)
-	for _, h := range sel.otherShapes(fleet, true) {
-		left = append(left, l.Largest(h, nil)...)
+	candidates = append(candidates, slices.DeleteFunc(limit.Largest(fleet.Shape, fleet), isNoLarger)...)
+	for _, shape := range sel.otherShapes(fleet, true) {
+		candidates = append(candidates, limit.Largest(shape, nil)...)
 	}
-	trials := 0
-	d, err := sel.scope.Lab.LoadUnder(opposite, axis, answer, func(load float64) (first *study.Trial, err error) {
-		for i, c := range left {
+	numTrials := 0
+	dependence, err := sel.scope.Lab.LoadUnder(sensitivity, axis, maxLoad, func(load float64) (first *study.Trial, err error) {
+		for i, c := range candidates {
 			b, _, err := c.Configure()
 			if err != nil {
 				continue
 			}
-			t, err := s.scaledOn(ctx, axis, b, load/ran)
-			trials++
+			t, err := s.runScaled(ctx, axis, b, load/fleetLoad)
+			numTrials++
 			if err != nil || t.Meets(&sel.scope.Lab.Target) {
-				left = left[i:] // those that have failed here take no higher load
+				candidates = candidates[i:] // those that have failed here take no higher load
 				return t, err
 			}
 			first = cmp.Or(first, t)
 		}
 		return first, nil
 	})
-	if d != nil {
-		d.Trials = trials
-		if d.Moves {
-			d.Changes = Changes(left[0].Shape, fleet.Shape)
+	if dependence != nil {
+		dependence.Trials = numTrials
+		if dependence.Moves {
+			dependence.Changes = Changes(candidates[0].Shape, fleet.Shape)
 		}
 	}
-	return d, err
+	return dependence, err
 }

@@ -8,178 +8,178 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/study"
 )
 
-// sizer finds the cheapest size of one shape. It assumes that fewer instances are no better: if 4 prefill and 2
+// shapeSizer finds the cheapest size of one shape. It assumes that fewer instances are no better: if 4 prefill and 2
 // decode instances have failed, it does not try 3 and 2.
-type sizer struct {
-	search *Search
-	limit  Limit
-	guess  []int // the instances that each pool is thought to need; nil if nothing is known
-	failed []*Outcome
-	// roughAbove is the cost above which the result may have one instance in roughParts too many, and pools are
+type shapeSizer struct {
+	search        *Search
+	limit         Limit
+	guessedCounts []int // the instances that each pool is thought to need; nil if nothing is known
+	misses        []*Outcome
+	// roughAboveCost is the cost above which the result may have one instance in roughDivisor too many, and pools are
 	// not traded for each other.
-	roughAbove float64
-	roughParts int
+	roughAboveCost float64
+	roughDivisor   int
 }
 
-func (s *Search) newSizer(l Limit) *sizer {
-	return &sizer{search: s, limit: l, roughAbove: math.Inf(1), roughParts: 8}
+func (s *Search) newSizer(limit Limit) *shapeSizer {
+	return &shapeSizer{search: s, limit: limit, roughAboveCost: math.Inf(1), roughDivisor: 8}
 }
 
-func (z *sizer) isRough(c space.Candidate) bool { return c.Cost() > z.roughAbove }
+func (s *shapeSizer) isRough(c space.Candidate) bool { return c.Cost() > s.roughAboveCost }
 
 // Resize finds the cheapest size of a shape, starting from that of another candidate. It returns nil if
 // none meets the target.
-func (s *Search) Resize(ctx context.Context, h *space.Shape, like space.Candidate, l Limit) (*Outcome, error) {
-	return s.newSizer(l).from(ctx, h, like)
+func (s *Search) Resize(ctx context.Context, shape *space.Shape, like space.Candidate, limit Limit) (*Outcome, error) {
+	return s.newSizer(limit).sizeFrom(ctx, shape, like)
 }
 
-// from grows a shape from the size of another candidate until it passes, and then descends. It returns nil if no
+// sizeFrom grows a shape from the size of another candidate until it passes, and then descends. It returns nil if no
 // size within the limit passes.
-func (z *sizer) from(ctx context.Context, h *space.Shape, like space.Candidate) (*Outcome, error) {
-	c := space.Smallest(h)
-	if !z.limit.admits(c) {
+func (s *shapeSizer) sizeFrom(ctx context.Context, shape *space.Shape, like space.Candidate) (*Outcome, error) {
+	c := space.Smallest(shape)
+	if !s.limit.allows(c) {
 		return nil, nil
 	}
-	for pool, p := range h.Pools() {
-		gpus := like.NumGPUs() / len(h.Pools())
-		if len(like.Pools()) == len(h.Pools()) {
+	for pool, p := range shape.Pools() {
+		gpus := like.NumGPUs() / len(shape.Pools())
+		if len(like.Pools()) == len(shape.Pools()) {
 			gpus = like.PoolGPUs(pool)
 		}
-		c = c.With(pool, max(1, min(z.limit.most(c, pool), gpus/int(p.GPUs()))))
+		c = c.With(pool, max(1, min(s.limit.maxInstances(c, pool), gpus/int(p.GPUs()))))
 	}
-	z.guess = c.Counts
+	s.guessedCounts = c.Counts
 	next := []space.Candidate{c}
 	for step := 1; len(next) > 0; step *= 2 {
 		for _, c := range next {
-			o, err := z.test(ctx, c)
+			o, err := s.trySize(ctx, c)
 			if err != nil || o.Status == study.Refused { // for every size
 				return nil, err
 			}
 			if o.Passed {
-				return z.descend(ctx, o)
+				return s.shrinkFleet(ctx, o)
 			}
 		}
-		next = z.grown(next[0], step)
+		next = s.largerSizes(next[0], step)
 	}
 	return nil, nil
 }
 
-// test tries a size, and remembers if it fails.
-func (z *sizer) test(ctx context.Context, c space.Candidate) (*Outcome, error) {
-	defer z.search.guess(z.likelyAfter(c)...)()
-	o, err := z.search.Try(ctx, c)
+// trySize tries a size, and remembers if it fails.
+func (s *shapeSizer) trySize(ctx context.Context, c space.Candidate) (*Outcome, error) {
+	defer s.search.prefetch(s.likelyAfter(c)...)()
+	o, err := s.search.Try(ctx, c)
 	if err == nil && !o.Passed {
-		z.failed = append(z.failed, o)
+		s.misses = append(s.misses, o)
 	}
 	return o, err
 }
 
 // likelyAfter returns the sizes that are likely to follow a candidate, whether it passes or fails.
-func (z *sizer) likelyAfter(c space.Candidate) (list []space.Candidate) {
+func (s *shapeSizer) likelyAfter(c space.Candidate) (list []space.Candidate) {
 	for pool, n := range c.Counts {
-		if fewer := n - z.unit(c, pool); fewer > z.fails(c, pool) {
+		if fewer := n - s.minStep(c, pool); fewer > s.maxFailedInstances(c, pool) {
 			list = append(list, c.With(pool, fewer))
 		}
 	}
-	return append(list, z.grown(c, 1)...)
+	return append(list, s.largerSizes(c, 1)...)
 }
 
-// unit returns the fewest instances that are worth taking from a pool.
-func (z *sizer) unit(c space.Candidate, pool int) int {
-	if z.isRough(c) {
-		return max(1, c.Counts[pool]/z.roughParts)
+// minStep returns the fewest instances that are worth taking from a pool.
+func (s *shapeSizer) minStep(c space.Candidate, pool int) int {
+	if s.isRough(c) {
+		return max(1, c.Counts[pool]/s.roughDivisor)
 	}
 	return 1
 }
 
-// fails returns the most instances with which one pool of a candidate is known to fail, or 0.
-func (z *sizer) fails(c space.Candidate, pool int) (n int) {
-	for _, f := range z.failed {
+// maxFailedInstances returns the most instances with which one pool of a candidate is known to fail, or 0.
+func (s *shapeSizer) maxFailedInstances(c space.Candidate, pool int) (n int) {
+	for _, miss := range s.misses {
 		covers := true
 		for other := range c.Counts {
-			covers = covers && (other == pool || f.Counts[other] >= c.Counts[other])
+			covers = covers && (other == pool || miss.Counts[other] >= c.Counts[other])
 		}
 		if covers {
-			n = max(n, f.Counts[pool])
+			n = max(n, miss.Counts[pool])
 		}
 	}
 	return n
 }
 
-// grown returns a candidate with more instances in each pool, or nothing if it cannot grow. A step is a sixteenth
+// largerSizes returns a candidate with more instances in each pool, or nothing if it cannot grow. A step is a sixteenth
 // of a pool, or a quarter in a rough search, and at least one instance. If the limit leaves too little for all
 // pools, one result favours the first pool and another the last.
-func (z *sizer) grown(c space.Candidate, steps int) (list []space.Candidate) {
+func (s *shapeSizer) largerSizes(c space.Candidate, steps int) (list []space.Candidate) {
 	stepsToDouble := 16
-	if z.isRough(c) {
+	if s.isRough(c) {
 		stepsToDouble = 4
 	}
 	last := len(c.Counts) - 1
-	for _, from := range []int{0, last} {
-		more := c
+	for _, firstPool := range []int{0, last} {
+		larger := c
 		for i := range c.Counts {
-			pool := max(i-from, from-i)
+			pool := max(i-firstPool, firstPool-i)
 			n := c.Counts[pool]
-			more = more.With(pool, min(z.limit.most(more, pool), n+steps*max(1, n/stepsToDouble)))
+			larger = larger.With(pool, min(s.limit.maxInstances(larger, pool), n+steps*max(1, n/stepsToDouble)))
 		}
-		if space.InGridOrder(more, c) != 0 && (list == nil || space.InGridOrder(more, list[0]) != 0) {
-			list = append(list, more)
+		if space.InGridOrder(larger, c) != 0 && (list == nil || space.InGridOrder(larger, list[0]) != 0) {
+			list = append(list, larger)
 		}
 	}
 	return list
 }
 
-// descend moves from a candidate that passes to cheaper neighbours, while they pass.
-func (z *sizer) descend(ctx context.Context, o *Outcome) (_ *Outcome, err error) {
-	for before := (*Outcome)(nil); before == nil || o.Cost() < before.Cost(); {
-		before = o
+// shrinkFleet moves from a candidate that passes to cheaper neighbours, while they pass.
+func (s *shapeSizer) shrinkFleet(ctx context.Context, o *Outcome) (_ *Outcome, err error) {
+	for previous := (*Outcome)(nil); previous == nil || o.Cost() < previous.Cost(); {
+		previous = o
 		for pool := range o.Counts {
-			o, err = z.shrink(ctx, o, pool)
+			o, err = s.shrinkPool(ctx, o, pool)
 			if err != nil {
 				return nil, err
 			}
 		}
-		o, err = z.trade(ctx, o)
+		o, err = s.tradeInstances(ctx, o)
 		if err != nil {
 			return nil, err
 		}
-		z.guess = o.Counts
+		s.guessedCounts = o.Counts
 	}
-	if z.search.onSized != nil && !o.IsAuxiliary() && !o.IsAdvisory() {
-		z.search.onSized(o)
+	if s.search.onSized != nil && !o.IsAuxiliary() && !o.IsAdvisory() {
+		s.search.onSized(o)
 	}
 	return o, nil
 }
 
-// shrink takes instances from one pool while the candidate passes. It tries the guess first. From the guess
+// shrinkPool takes instances from one pool while the candidate passes. It tries the guess first. From the guess
 // or below, it takes 1, 2, 4, … instances at a time. Otherwise it takes 1, 2, 4, … eighths of the
 // pool until a size fails. No step goes beyond the middle between the sizes that pass and fail, so it ends as a
 // bisection.
-func (z *sizer) shrink(ctx context.Context, o *Outcome, pool int) (*Outcome, error) {
-	const part = 8
+func (s *shapeSizer) shrinkPool(ctx context.Context, o *Outcome, pool int) (*Outcome, error) {
+	const stepDivisor = 8
 	guess := 0
-	if z.guess != nil {
-		guess = z.guess[pool]
+	if s.guessedCounts != nil {
+		guess = s.guessedCounts[pool]
 	}
 	for step := 1; ; {
 		n := o.Counts[pool]
-		fails := z.fails(o.Candidate, pool)
-		unit := z.unit(o.Candidate, pool)
-		if n-fails <= unit {
+		maxFailed := s.maxFailedInstances(o.Candidate, pool)
+		minStep := s.minStep(o.Candidate, pool)
+		if n-maxFailed <= minStep {
 			return o, nil
 		}
-		next := (fails + n) / 2
+		next := (maxFailed + n) / 2
 		switch {
-		case fails < guess && guess < n:
+		case maxFailed < guess && guess < n:
 			next = guess
 		case n <= guess:
-			next = max(next, n-step*unit)
+			next = max(next, n-step*minStep)
 			step *= 2
-		case fails == 0:
-			next = max(next, n-step*max(1, n/part))
+		case maxFailed == 0:
+			next = max(next, n-step*max(1, n/stepDivisor))
 			step *= 2
 		}
-		smaller, err := z.test(ctx, o.With(pool, next))
+		smaller, err := s.trySize(ctx, o.With(pool, next))
 		if err != nil {
 			return nil, err
 		}
@@ -189,21 +189,21 @@ func (z *sizer) shrink(ctx context.Context, o *Outcome, pool int) (*Outcome, err
 	}
 }
 
-// trade gives one pool another instance, and takes just enough from another pool to lower the cost. It returns the
+// tradeInstances gives one pool another instance, and takes just enough from another pool to lower the cost. It returns the
 // first such neighbour that passes, or else o.
-func (z *sizer) trade(ctx context.Context, o *Outcome) (*Outcome, error) {
-	if z.isRough(o.Candidate) || !z.search.takes(trading) {
+func (s *shapeSizer) tradeInstances(ctx context.Context, o *Outcome) (*Outcome, error) {
+	if s.isRough(o.Candidate) || !s.search.usesShortcut(trading) {
 		return o, nil
 	}
-	l := UpTo(max(z.search.scope.MaxGPUs, o.NumGPUs())).Below(o)
-	for gains := range o.Counts {
-		for loses := range o.Counts {
-			c := o.With(gains, o.Counts[gains]+1)
-			c = c.With(loses, l.most(c, loses))
-			if gains == loses || c.Counts[loses] <= z.fails(c, loses) {
+	limit := UpTo(max(s.search.scope.MaxGPUs, o.NumGPUs())).Below(o)
+	for growingPool := range o.Counts {
+		for shrinkingPool := range o.Counts {
+			c := o.With(growingPool, o.Counts[growingPool]+1)
+			c = c.With(shrinkingPool, limit.maxInstances(c, shrinkingPool))
+			if growingPool == shrinkingPool || c.Counts[shrinkingPool] <= s.maxFailedInstances(c, shrinkingPool) {
 				continue
 			}
-			if other, err := z.test(ctx, c); err != nil || other.Passed {
+			if other, err := s.trySize(ctx, c); err != nil || other.Passed {
 				return other, err
 			}
 		}

@@ -9,24 +9,24 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/study"
 )
 
-// finisher runs the steps that follow the first confirmation, and that may still change the fleet.
-type finisher struct {
+// finalPhase runs the steps that follow the first confirmation, and that may still change the fleet.
+type finalPhase struct {
 	*Selection
-	gpus   int // a guess of the fleet's size, or 0
-	answer *study.Recommendation
-	best   *Outcome // the cheapest fleet that holds, or nil
+	guessedGPUs int // a guess of the fleet's size, or 0
+	answer      *study.Recommendation
+	best        *Outcome // the cheapest fleet that holds, or nil
 }
 
-type step func(context.Context) error
+type finalStep func(context.Context) error
 
 // fullSteps also size the fleets that lose, so that the answer can say how much more they cost.
-func (f *finisher) fullSteps() []step {
-	return []step{f.exploreDearerSplits, f.prove, f.countTrials, f.findClosest, f.sizeAllAlternatives, f.breakAllTies}
+func (f *finalPhase) fullSteps() []finalStep {
+	return []finalStep{f.exploreDearerSplits, f.prove, f.countTrials, f.findClosest, f.sizeAllAlternatives, f.breakAllTies}
 }
 
 // briefSteps size only the fleets that may win, and those of the user's own axes.
-func (f *finisher) briefSteps() []step {
-	steps := []step{f.skipLosers, f.countTrials, f.findClosest, f.sizeOwnAlternatives, f.breakNearTies}
+func (f *finalPhase) briefSteps() []finalStep {
+	steps := []finalStep{f.skipLosers, f.countTrials, f.findClosest, f.sizeOwnAlternatives, f.breakNearTies}
 	if f.effort.Prove {
 		return slices.Insert(steps, 1, f.prove)
 	}
@@ -34,18 +34,18 @@ func (f *finisher) briefSteps() []step {
 }
 
 // exploreDearerSplits searches splits up to [splitAllowance] times the cost of the best single pool.
-func (f *finisher) exploreDearerSplits(ctx context.Context) error {
-	reach, err := f.baseSearch.explore(ctx, f.gpus, Limit.forSplits, noGuess)
-	for at, gpus := range reach {
-		f.reach[at] = max(f.reach[at], gpus)
+func (f *finalPhase) exploreDearerSplits(ctx context.Context) error {
+	searchedGPUs, err := f.baseSearch.exploreWithLimit(ctx, f.guessedGPUs, Limit.forSplits, noPrefetch)
+	for cell, gpus := range searchedGPUs {
+		f.searchedGPUsByCell[cell] = max(f.searchedGPUsByCell[cell], gpus)
 	}
 	return err
 }
 
 // skipLosers records the axes whose dearer values are not sized, and the levers that are not priced. The side rows
 // then get rough sizes, unless the copies show that the given traffic is too short to size a fleet.
-func (f *finisher) skipLosers(context.Context) error {
-	f.roughSides = true
+func (f *finalPhase) skipLosers(context.Context) error {
+	f.isBrief = true
 	s := &f.answer.Search
 	s.Brief = true
 	for _, axis := range f.space.Axes() {
@@ -63,22 +63,22 @@ func (f *finisher) skipLosers(context.Context) error {
 	return nil
 }
 
-func (f *finisher) prove(ctx context.Context) (err error) {
+func (f *finalPhase) prove(ctx context.Context) (err error) {
 	f.answer.Search.Proven, err = f.baseSearch.Prove(ctx, f.effort.MaxTrials)
 	return err
 }
 
-func (f *finisher) countTrials(context.Context) error {
-	f.answer.Search.Trials = f.baseSearch.trials()
+func (f *finalPhase) countTrials(context.Context) error {
+	f.answer.Search.Trials = f.baseSearch.numTrials()
 	return nil
 }
 
 // findClosest records the fleet that misses the target least, if none has passed.
-func (f *finisher) findClosest(ctx context.Context) error {
+func (f *finalPhase) findClosest(ctx context.Context) error {
 	if f.baseSearch.Leader() != nil {
 		return nil
 	}
-	o, err := f.Uses().Checks.closest(ctx)
+	o, err := f.Uses().Checks.closestFleet(ctx)
 	if o != nil && o.onExcerpt {
 		o, err = f.baseSearch.RunWhole(ctx, o.Candidate)
 	}
@@ -93,25 +93,25 @@ func (f *finisher) findClosest(ctx context.Context) error {
 }
 
 // sizeAllAlternatives compares the values of every axis, and a measured fleet with a best one that is not.
-func (f *finisher) sizeAllAlternatives(ctx context.Context) (err error) {
-	f.compared = f.space.Axes().Names()
-	f.best, err = f.sizeAlternatives(ctx, func(w *alternativeSearch) []rivalGroup { return append(w.ofOtherValues(), w.measured()...) })
+func (f *finalPhase) sizeAllAlternatives(ctx context.Context) (err error) {
+	f.comparedAxes = f.space.Axes().Names()
+	f.best, err = f.sizeAlternatives(ctx, func(w *alternativeSearch) []rivalGroup { return append(w.otherValueGroups(), w.measuredGroups()...) })
 	return err
 }
 
 // sizeOwnAlternatives compares the values of the user's own axes.
-func (f *finisher) sizeOwnAlternatives(ctx context.Context) (err error) {
-	f.compared = slices.DeleteFunc(f.space.Axes().Names(), func(axis string) bool { return !f.scope.IsOwnAxis(axis) })
-	f.best, err = f.sizeAlternatives(ctx, (*alternativeSearch).ofOtherValues)
+func (f *finalPhase) sizeOwnAlternatives(ctx context.Context) (err error) {
+	f.comparedAxes = slices.DeleteFunc(f.space.Axes().Names(), func(axis string) bool { return !f.scope.IsOwnAxis(axis) })
+	f.best, err = f.sizeAlternatives(ctx, (*alternativeSearch).otherValueGroups)
 	return err
 }
 
-func (f *finisher) breakAllTies(ctx context.Context) (err error) {
-	f.best, err = f.breakTies(ctx, f.best, f.baseSearch.ties)
+func (f *finalPhase) breakAllTies(ctx context.Context) (err error) {
+	f.best, err = f.breakTies(ctx, f.best, f.baseSearch.tieCandidates)
 	return err
 }
 
-func (f *finisher) breakNearTies(ctx context.Context) (err error) {
+func (f *finalPhase) breakNearTies(ctx context.Context) (err error) {
 	f.best, err = f.breakTies(ctx, f.best, f.baseSearch.nearTies)
 	return err
 }

@@ -12,7 +12,7 @@ import (
 // A part of four instances is the largest that saves a third of six, and it gets two thirds of the traffic.
 func TestAScreenedPartKeeps2000CallsAnd100Tasks(t *testing.T) {
 	sel, small, _ := burst(t, 1)
-	part := sel.baseSearch.search(view{isPart: true})
+	part := sel.baseSearch.newSearch(trialMode{isScreening: true})
 	for _, c := range []struct {
 		calls, tasks float64
 		want         int
@@ -34,8 +34,8 @@ func TestAScreenedPartKeeps75Users(t *testing.T) {
 	}{{75, false, 6}, {76, true, 6}, {112, true, 6}, {113, true, 4}} {
 		sel.scope.Base, _ = sel.scope.Base.With(space.Assign("arrival.users", c.users))
 		s := New(sel.space).withScreening()
-		expect.Equal(t, c, s.screening != nil, c.isScreened)
-		counts, _ := s.search(view{isPart: true}).scaledDown(small.WithCounts(6))
+		expect.Equal(t, c, s.screeningSearch != nil, c.isScreened)
+		counts, _ := s.newSearch(trialMode{isScreening: true}).scaledDown(small.WithCounts(6))
 		expect.Equal(t, c, counts[0], c.instances)
 	}
 }

@@ -55,7 +55,7 @@ func axisOf[T any](key string, values ...T) keys.Axis {
 // Labels holds the value of each axis that applies, by the axis's name.
 type Labels map[string]string
 
-func (l Labels) with(axis, label string) Labels {
+func (l Labels) withLabel(axis, label string) Labels {
 	l = maps.Clone(l)
 	l[axis] = label
 	return l
@@ -63,58 +63,58 @@ func (l Labels) with(axis, label string) Labels {
 
 // gridPoint is one point of a grid: a value on each of its axes, and the assignments that give those values.
 type gridPoint struct {
-	labels Labels
-	set    []keys.Assignment
+	labels      Labels
+	assignments []keys.Assignment
 }
 
-// and joins two choices. If both have an axis, as the two pools of a pair have their layouts, its
+// merge joins two choices. If both have an axis, as the two pools of a pair have their layouts, its
 // label names both values.
-func (c gridPoint) and(other gridPoint) gridPoint {
-	joined := gridPoint{Labels{}, slices.Concat(c.set, other.set)}
-	maps.Copy(joined.labels, c.labels)
+func (p gridPoint) merge(other gridPoint) gridPoint {
+	joined := gridPoint{Labels{}, slices.Concat(p.assignments, other.assignments)}
+	maps.Copy(joined.labels, p.labels)
 	for axis, label := range other.labels {
-		if own, has := c.labels[axis]; has && own != label {
-			label = own + " + " + label
+		if existing, has := p.labels[axis]; has && existing != label {
+			label = existing + " + " + label
 		}
 		joined.labels[axis] = label
 	}
 	return joined
 }
 
-// choices lists the points of a grid. A value without a label leaves its axis to the default space.
-func choices(g sweep.Grid) (list []gridPoint) {
-	for point := range g.Size() {
-		c := gridPoint{labels: Labels{}}
-		for axis, i := range g.Choice(point) {
+// gridPoints lists the points of a grid. A value without a label leaves its axis to the default space.
+func gridPoints(g sweep.Grid) (points []gridPoint) {
+	for index := range g.Size() {
+		point := gridPoint{labels: Labels{}}
+		for axis, i := range g.Choice(index) {
 			v := g[axis].Values[i]
-			c.set = append(c.set, v.Set...)
+			point.assignments = append(point.assignments, v.Set...)
 			if v.Label != "" {
-				c.labels[g[axis].Name] = v.Label
+				point.labels[g[axis].Name] = v.Label
 			}
 		}
-		list = append(list, c)
+		points = append(points, point)
 	}
-	return list
+	return points
 }
 
 // fleetGrid holds the axes of the fleets with one kind of pools. In a pair, each pool has axes of its own, and the
 // searched router goes with the prefill pool.
 type fleetGrid struct {
-	routers         sweep.Grid // one axis, or none
-	common          sweep.Grid
-	prefill, decode sweep.Grid
+	routerAxes              sweep.Grid // one axis, or none
+	commonAxes              sweep.Grid
+	prefillAxes, decodeAxes sweep.Grid
 }
 
-// add gives each axis to the pool that has all its keys, if b has a pair of pools.
-func (f *fleetGrid) add(b *config.Base, axes ...keys.Axis) {
+// addAxes gives each axis to the pool that has all its keys, if b has a pair of pools.
+func (f *fleetGrid) addAxes(b *config.Base, axes ...keys.Axis) {
 	for _, axis := range axes {
 		switch {
 		case isPair(b) && staysWithin(axis, PrefillSection):
-			f.prefill = append(f.prefill, axis)
+			f.prefillAxes = append(f.prefillAxes, axis)
 		case isPair(b) && staysWithin(axis, DecodeSection):
-			f.decode = append(f.decode, axis)
+			f.decodeAxes = append(f.decodeAxes, axis)
 		default:
-			f.common = append(f.common, axis)
+			f.commonAxes = append(f.commonAxes, axis)
 		}
 	}
 }
@@ -127,49 +127,49 @@ func staysWithin(axis keys.Axis, section string) bool {
 
 // isPair reports whether a configuration has a prefill and a decode pool, and no others.
 func isPair(b *config.Base) bool {
-	k := &b.Written().Cluster
-	return k.Prefill != nil && k.Decode != nil && k.Buckets == nil
+	cluster := &b.Written().Cluster
+	return cluster.Prefill != nil && cluster.Decode != nil && cluster.Buckets == nil
 }
 
 // HasOwnPools reports whether a configuration has buckets, or prefill and decode pools.
 func HasOwnPools(b *config.Base) bool {
-	k := &b.Written().Cluster
-	return k.Buckets != nil || k.Prefill != nil || k.Decode != nil
+	cluster := &b.Written().Cluster
+	return cluster.Buckets != nil || cluster.Prefill != nil || cluster.Decode != nil
 }
 
 // fleetGrids returns the default axes for a configuration that already has values on the user's axes. If the fleet
 // may be split into prefill and decode pools, a second grid holds the splits. They keep the engine's defaults and
 // get a least_loaded decode router, since each further axis multiplies the many pairs of layouts.
 func (s *Scope) fleetGrids(b *config.Base) []fleetGrid {
-	var f fleetGrid
+	var grid fleetGrid
 	switch {
 	case s.Axes != nil:
-		f = s.unsearchedGrid(b)
+		grid = s.unsearchedGrid(b)
 	case s.Base.Deployment() != nil:
-		f = s.editableGrid(b)
+		grid = s.editableGrid(b)
 	case isPair(b):
-		f = s.pairGrid(b)
-		f.common = engineGrid(b)
+		grid = s.pairGrid(b)
+		grid.commonAxes = engineGrid(b)
 	default:
-		f = fleetGrid{routers: s.routers(b), common: slices.Concat(s.layouts(b, metrics.Aggregated), engineGrid(b))}
+		grid = fleetGrid{routerAxes: s.routerGrid(b), commonAxes: slices.Concat(s.layoutGrid(b, metrics.Aggregated), engineGrid(b))}
 	}
-	splits := s.SearchesDefaults() && maySplit(b) && !s.HasOneClient()
-	if splits || s.buckets != nil {
-		f.common = append(f.common, keys.Axis{Name: PoolsAxis, Values: append([]keys.Value{{Label: study.OnePool}}, s.buckets...)})
+	triesSplits := s.SearchesDefaults() && maySplit(b) && !s.HasOneClient()
+	if triesSplits || s.bucketAxisValues != nil {
+		grid.commonAxes = append(grid.commonAxes, keys.Axis{Name: PoolsAxis, Values: append([]keys.Value{{Label: study.OnePool}}, s.bucketAxisValues...)})
 	}
-	if !splits {
-		return []fleetGrid{f}
+	if !triesSplits {
+		return []fleetGrid{grid}
 	}
 	split := s.pairGrid(b)
-	split.common = sweep.Grid{{Name: PoolsAxis, Values: []keys.Value{{Label: splitPools, Set: []keys.Assignment{
+	split.commonAxes = sweep.Grid{{Name: PoolsAxis, Values: []keys.Value{{Label: splitPools, Set: []keys.Assignment{
 		Assign(tunable.In(PrefillSection, tunable.Instances), 1),
 		Assign(tunable.In(DecodeSection, tunable.Instances), 1),
 		Assign(tunable.In(DecodeSection, tunable.Router), "least_loaded"),
 	}}}}}
 	for _, key := range engineGrid(b).Names() {
-		split.common = append(split.common, keys.Axis{Name: key, Values: []keys.Value{{Label: DefaultValue}}})
+		split.commonAxes = append(split.commonAxes, keys.Axis{Name: key, Values: []keys.Value{{Label: DefaultValue}}})
 	}
-	return []fleetGrid{f, split}
+	return []fleetGrid{grid, split}
 }
 
 // maySplit reports whether the search may divide one pool into a prefill and a decode pool. The user must have
@@ -179,7 +179,7 @@ func maySplit(b *config.Base) bool {
 }
 
 func (s *Scope) pairGrid(b *config.Base) fleetGrid {
-	return fleetGrid{routers: s.routers(b), prefill: s.layouts(b, metrics.PrefillPool), decode: s.layouts(b, metrics.DecodePool)}
+	return fleetGrid{routerAxes: s.routerGrid(b), prefillAxes: s.layoutGrid(b, metrics.PrefillPool), decodeAxes: s.layoutGrid(b, metrics.DecodePool)}
 }
 
 // NotSearched names the default axes that the user's have replaced.
@@ -188,15 +188,15 @@ func (s *Scope) NotSearched() []string {
 	if s.Axes == nil {
 		return names
 	}
-	own := s.UserAxes()
+	userAxes := s.UserAxes()
 	varies := func(keys ...string) bool {
-		return slices.ContainsFunc(keys, func(key string) bool { return own.Sets(s.Fixed, key) })
+		return slices.ContainsFunc(keys, func(key string) bool { return userAxes.Sets(s.Fixed, key) })
 	}
 	if !varies(tunable.Router) && len(s.openRouters(s.Fixed)) < 2 {
-		names = append(names, s.routers(s.Fixed).Names()...)
+		names = append(names, s.routerGrid(s.Fixed).Names()...)
 	}
 	if !varies(tunable.TensorParallel, tunable.DataParallel) && !s.Fixed.Fixes(tunable.TensorParallel) {
-		names = append(names, s.layouts(s.Fixed, metrics.Aggregated).Names()...)
+		names = append(names, s.layoutGrid(s.Fixed, metrics.Aggregated).Names()...)
 	}
 	names = append(names, slices.DeleteFunc(engineGrid(s.Fixed).Names(), func(key string) bool { return varies(key) })...)
 	if !varies(PrefillSection) && maySplit(s.Fixed) {
@@ -205,12 +205,12 @@ func (s *Scope) NotSearched() []string {
 	return names
 }
 
-// drawingRouters are the default routers that draw at random.
-var drawingRouters = []string{"power_of_two", "random"}
+// randomRouters are the default routers that draw at random.
+var randomRouters = []string{"power_of_two", "random"}
 
-// routers returns the axis of routing policies, or nil if the user has fixed one. Policies that use prefixes or
+// routerGrid returns the axis of routing policies, or nil if the user has fixed one. Policies that use prefixes or
 // sessions are tried only on traffic that has them. The last two, those of Dynamo and llm-d, are usually advisory.
-func (s *Scope) routers(b *config.Base) sweep.Grid {
+func (s *Scope) routerGrid(b *config.Base) sweep.Grid {
 	if b.Fixes(tunable.Router) {
 		return nil
 	}
@@ -218,20 +218,20 @@ func (s *Scope) routers(b *config.Base) sweep.Grid {
 	if s.Traffic.sharesPrefixes {
 		modes = append(modes, "cache_aware")
 	}
-	if s.Traffic.sessions {
+	if s.Traffic.hasSessions {
 		modes = append(modes, "session_affinity")
 	}
-	modes = append(modes, drawingRouters...)
+	modes = append(modes, randomRouters...)
 	if s.Traffic.sharesPrefixes {
 		modes = append(modes, "kv_router", "llm_d")
 	}
 	return sweep.Grid{axisOf(tunable.Router, modes...)}
 }
 
-// likeliestRouter returns the one of [Scope.routers] that usually needs the fewest GPUs.
+// likeliestRouter returns the one of [Scope.routerGrid] that usually needs the fewest GPUs.
 func (s *Scope) likeliestRouter() string {
 	switch {
-	case s.Traffic.sharesPrefixes && s.Traffic.sessions:
+	case s.Traffic.sharesPrefixes && s.Traffic.hasSessions:
 		return "session_affinity"
 	case s.Traffic.sharesPrefixes:
 		return "cache_aware"
@@ -242,15 +242,15 @@ func (s *Scope) likeliestRouter() string {
 // bucketValues returns the values that --borders adds to the axis of pools. Each border divides the prompts into a
 // short and a long bucket, with strict and with scored routing, unless the user has chosen the bucket router.
 func (s *Scope) bucketValues() (values []keys.Value, byLabel map[string]*study.Border, err error) {
-	borders, own := s.Borders, s.UserAxes()
+	borders, userAxes := s.Borders, s.UserAxes()
 	if s.AutoBorders {
-		borders = s.Traffic.borders()
+		borders = s.Traffic.autoBorders()
 		if borders == nil {
 			return nil, nil, usererr.New("--borders auto finds no border").Because("nine in ten prompts have the same length").
 				Remedy("Give a length in tokens that divides the prompts, or remove --borders.")
 		}
 	}
-	if len(borders) > 0 && (HasOwnPools(s.Fixed) || own.Sets(s.Fixed, "cluster.buckets") || own.Sets(s.Fixed, PrefillSection)) {
+	if len(borders) > 0 && (HasOwnPools(s.Fixed) || userAxes.Sets(s.Fixed, "cluster.buckets") || userAxes.Sets(s.Fixed, PrefillSection)) {
 		return nil, nil, usererr.New("--borders cannot be used with a configuration that has buckets or pools of its own").
 			Remedy("Remove --borders, or those sections.")
 	}
@@ -260,23 +260,23 @@ func (s *Scope) bucketValues() (values []keys.Value, byLabel map[string]*study.B
 		byLabel[b.Label()] = &b
 	}
 	for _, border := range borders {
-		if !s.Traffic.divides(border) {
+		if !s.Traffic.isDividedBy(border) {
 			return nil, nil, usererr.New("--borders must divide the prompts, which have %d to %d tokens, but is %d",
 				s.Traffic.PromptQuantile(0), s.Traffic.PromptQuantile(1), border)
 		}
-		two := []keys.Assignment{
+		twoBuckets := []keys.Assignment{
 			Assign("cluster.buckets.0.name", "short"), Assign("cluster.buckets.0.input_length_max", border), Assign("cluster.buckets.0.num_instances", 1),
 			Assign("cluster.buckets.1.name", "long"), Assign("cluster.buckets.1.input_length_min", border+1), Assign("cluster.buckets.1.num_instances", 1),
 		}
 		if s.Fixed.Fixes(bucketRouterKey) {
-			add(study.Border{Tokens: border}, two)
+			add(study.Border{Tokens: border}, twoBuckets)
 			continue
 		}
-		scored := append(slices.Clone(two), Assign(bucketRouterKey, "bucket_score"))
+		scored := append(slices.Clone(twoBuckets), Assign(bucketRouterKey, "bucket_score"))
 		if !s.Traffic.sharesPrefixes {
 			scored = append(scored, Assign("cluster.global_router.cache_weight", 0))
 		}
-		add(study.Border{Tokens: border, Routing: "strict"}, append(two, Assign(bucketRouterKey, "strict_input_length")))
+		add(study.Border{Tokens: border, Routing: "strict"}, append(twoBuckets, Assign(bucketRouterKey, "strict_input_length")))
 		add(study.Border{Tokens: border, Routing: scoredBuckets}, scored)
 	}
 	return values, byLabel, nil

@@ -20,43 +20,43 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// builder lists the shapes of a space.
-type builder struct {
-	scope  *Scope
-	space  *Space
-	ctx    context.Context
-	held   Labels // an axis that has a value here keeps only that one
-	next   int    // the index of the next shape or exclusion
-	levers []string
-	seen   map[string]*Shape // by their labels, with the values that the defaults stand for
+// spaceBuilder lists the shapes of a space.
+type spaceBuilder struct {
+	scope          *Scope
+	space          *Space
+	ctx            context.Context
+	heldValues     Labels // an axis that has a value here keeps only that one
+	nextIndex      int    // the index of the next shape or exclusion
+	levers         []string
+	shapesByLabels map[string]*Shape // by their labels, with the values that the defaults stand for
 }
 
 // newSpace lists the shapes with each of some sets of levers. held is as for [Scope.List].
-func (s *Scope) newSpace(ctx context.Context, leverSets [][]*lever, held Labels) (*Space, error) {
-	b := &builder{scope: s, space: &Space{scope: s}, ctx: ctx, held: held, seen: map[string]*Shape{}}
-	var own fleetGrid
-	own.add(s.Fixed, s.UserAxes()...)
-	for _, outer := range b.choices(own.common) {
-		base, err := s.Fixed.With(outer.set...)
+func (s *Scope) newSpace(ctx context.Context, leverSets [][]*leverRule, heldValues Labels) (*Space, error) {
+	b := &spaceBuilder{scope: s, space: &Space{scope: s}, ctx: ctx, heldValues: heldValues, shapesByLabels: map[string]*Shape{}}
+	var userGrid fleetGrid
+	userGrid.addAxes(s.Fixed, s.UserAxes()...)
+	for _, outer := range b.expandGrid(userGrid.commonAxes) {
+		base, err := s.Fixed.With(outer.assignments...)
 		if err != nil {
 			return nil, err
 		}
 		for _, levers := range leverSets {
-			if err := b.addLevers(base, outer, levers, &own); err != nil {
+			if err := b.addLevers(base, outer, levers, &userGrid); err != nil {
 				return nil, err
 			}
 		}
 	}
 	b.space.axes = slices.DeleteFunc(b.space.axes, func(a keys.Axis) bool { return a.Name == "" }) // it only sets keys
-	b.space.today = s.todaysLabels()
+	b.space.todaysLabels = s.todaysLabels()
 	b.space.trimForOneClient()
 	b.fillGaps()
-	for _, h := range slices.Concat(b.space.shapes, b.space.advisory, b.space.between()) {
-		for axis := range h.labels {
-			h.changes += OneIf(b.space.changesOn(h, axis))
+	for _, shape := range slices.Concat(b.space.shapes, b.space.advisoryShapes, b.space.gapShapes()) {
+		for axis := range shape.labels {
+			shape.numChangedAxes += OneIf(b.space.differsFromToday(shape, axis))
 		}
 		for _, key := range engineKeys(s.Fixed) {
-			h.tuned += OneIf(h.labels[key] != "" && !h.Has(key, DefaultValue))
+			shape.numTunedAxes += OneIf(shape.labels[key] != "" && !shape.Has(key, DefaultValue))
 		}
 	}
 	return b.space, nil
@@ -64,10 +64,10 @@ func (s *Scope) newSpace(ctx context.Context, leverSets [][]*lever, held Labels)
 
 // addLevers adds the shapes that have one point of the user's axes and one set of levers. It adds nothing if one
 // of the levers does not apply. own holds the user's axes that belong to only one pool of a pair.
-func (b *builder) addLevers(base *config.Base, outer gridPoint, levers []*lever, own *fleetGrid) error {
+func (b *spaceBuilder) addLevers(base *config.Base, outer gridPoint, levers []*leverRule, userGrid *fleetGrid) error {
 	b.levers = nil
 	applied := gridPoint{labels: Labels{}}
-	for _, l := range b.scope.admitted {
+	for _, l := range b.scope.admittedLevers {
 		applied.labels[l.Key] = DefaultValue
 	}
 	for _, l := range levers {
@@ -76,237 +76,237 @@ func (b *builder) addLevers(base *config.Base, outer gridPoint, levers []*lever,
 			return nil
 		}
 		b.levers = append(b.levers, l.Name)
-		applied.set = append(applied.set, assignments...)
+		applied.assignments = append(applied.assignments, assignments...)
 		applied.labels[l.Key] = l.Name
 	}
 	for _, axis := range slices.Sorted(maps.Keys(applied.labels)) {
-		b.note(keys.Axis{Name: axis, Values: []keys.Value{{Label: applied.labels[axis], Set: applied.set}}})
+		b.recordAxis(keys.Axis{Name: axis, Values: []keys.Value{{Label: applied.labels[axis], Set: applied.assignments}}})
 	}
-	base, err := base.With(applied.set...)
+	base, err := base.With(applied.assignments...)
 	if err != nil {
 		return err
 	}
-	for _, f := range b.scope.fleetGrids(base) {
-		f.prefill = append(f.prefill, own.prefill...)
-		f.decode = append(f.decode, own.decode...)
-		if err := b.addGrid(base, outer.and(applied), &f); err != nil {
+	for _, grid := range b.scope.fleetGrids(base) {
+		grid.prefillAxes = append(grid.prefillAxes, userGrid.prefillAxes...)
+		grid.decodeAxes = append(grid.decodeAxes, userGrid.decodeAxes...)
+		if err := b.addGrid(base, outer.merge(applied), &grid); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// choices records the axes of a grid in the space, and returns the grid's points. An axis with a held value keeps
+// expandGrid records the axes of a grid in the space, and returns the grid's points. An axis with a held value keeps
 // only that.
-func (b *builder) choices(g sweep.Grid) []gridPoint {
+func (b *spaceBuilder) expandGrid(g sweep.Grid) []gridPoint {
 	g = slices.Clone(g)
 	for i := range g {
-		value, isHeld := b.held[g[i].Name]
-		if at := slices.IndexFunc(g[i].Values, func(v keys.Value) bool { return v.Label == value }); isHeld && at >= 0 {
-			g[i].Values = g[i].Values[at : at+1]
+		value, isHeld := b.heldValues[g[i].Name]
+		if heldIndex := slices.IndexFunc(g[i].Values, func(v keys.Value) bool { return v.Label == value }); isHeld && heldIndex >= 0 {
+			g[i].Values = g[i].Values[heldIndex : heldIndex+1]
 		}
-		b.note(g[i])
+		b.recordAxis(g[i])
 	}
-	return choices(g)
+	return gridPoints(g)
 }
 
-// note adds the values of an axis to those of the space.
-func (b *builder) note(axis keys.Axis) {
-	at := slices.Index(b.space.axes.Names(), axis.Name)
-	if at < 0 {
-		at = len(b.space.axes)
+// recordAxis adds the values of an axis to those of the space.
+func (b *spaceBuilder) recordAxis(axis keys.Axis) {
+	index := slices.Index(b.space.axes.Names(), axis.Name)
+	if index < 0 {
+		index = len(b.space.axes)
 		b.space.axes = append(b.space.axes, keys.Axis{Name: axis.Name})
 	}
-	known := &b.space.axes[at]
+	recorded := &b.space.axes[index]
 	for _, v := range axis.Values {
-		isFinal := v.Label != "" && axis.At != engineDefaults // see [builder.noteEngine]
-		if isFinal && !slices.ContainsFunc(known.Values, func(other keys.Value) bool { return other.Label == v.Label }) {
-			known.Values = append(known.Values, keys.Value{Label: v.Label})
+		isFinal := v.Label != "" && axis.At != engineAxesOrigin // see [spaceBuilder.recordEngineValues]
+		if isFinal && !slices.ContainsFunc(recorded.Values, func(other keys.Value) bool { return other.Label == v.Label }) {
+			recorded.Values = append(recorded.Values, keys.Value{Label: v.Label})
 		}
 		for _, a := range v.Set {
-			b.space.varied = lists.AppendMissing(b.space.varied, a.Key)
+			b.space.variedKeys = lists.AppendMissing(b.space.variedKeys, a.Key)
 		}
 	}
 }
 
-// noteEngine adds the values that a shape really has on the engine axes, which may depend on its ranks.
-func (b *builder) noteEngine(base *config.Base, own Labels) {
+// recordEngineValues adds the values that a shape really has on the engine axes, which may depend on its ranks.
+func (b *spaceBuilder) recordEngineValues(base *config.Base, labels Labels) {
 	for _, key := range engineKeys(base) {
-		if own[key] != "" {
-			b.note(keys.Axis{Name: key, Values: []keys.Value{{Label: own[key]}}})
+		if labels[key] != "" {
+			b.recordAxis(keys.Axis{Name: key, Values: []keys.Value{{Label: labels[key]}}})
 		}
 	}
 }
 
-// newCommonChoice applies one point of a grid's common axes. A single pool also gets its engine values here. The
-// pools of a pair get theirs in [builder.parts], because those values depend on the ranks of each pool.
-func newCommonChoice(base *config.Base, outer, common gridPoint) (f *commonChoice, err error) {
-	f = &commonChoice{gridPoint: outer.and(common), perRank: perRank(base, common)}
-	maps.DeleteFunc(f.labels, func(axis, _ string) bool { return f.perRank[axis] != "" })
-	f.base, err = base.With(common.set...)
-	if err != nil || isPair(f.base) {
-		return f, err
+// newCommonPoint applies one point of a grid's common axes. A single pool also gets its engine values here. The
+// pools of a pair get theirs in [spaceBuilder.buildParts], because those values depend on the ranks of each pool.
+func newCommonPoint(base *config.Base, outer, common gridPoint) (shared *commonPoint, err error) {
+	shared = &commonPoint{gridPoint: outer.merge(common), perRankValues: perRankValues(base, common)}
+	maps.DeleteFunc(shared.labels, func(axis, _ string) bool { return shared.perRankValues[axis] != "" })
+	shared.baseConfig, err = base.With(common.assignments...)
+	if err != nil || isPair(shared.baseConfig) {
+		return shared, err
 	}
-	own := forRanks(f.perRank, f.base, allPools)
-	f.gridPoint = f.and(own)
-	f.base, err = f.base.With(own.set...)
-	return f, err
+	engineValues := scaleForRanks(shared.perRankValues, shared.baseConfig, allPools)
+	shared.gridPoint = shared.merge(engineValues)
+	shared.baseConfig, err = shared.baseConfig.With(engineValues.assignments...)
+	return shared, err
 }
 
 // addGrid adds the shapes of a grid. outer is the choice that base has already.
-func (b *builder) addGrid(base *config.Base, outer gridPoint, f *fleetGrid) error {
-	routers, common := b.choices(f.routers), b.choices(f.common)
-	shared, starts := make([]*commonChoice, len(common)), make([]*startUp, len(common))
+func (b *spaceBuilder) addGrid(base *config.Base, outer gridPoint, grid *fleetGrid) error {
+	routers, common := b.expandGrid(grid.routerAxes), b.expandGrid(grid.commonAxes)
+	shared, starts := make([]*commonPoint, len(common)), make([]*startUpResult, len(common))
 	err := b.scope.Lab.Runner.Each(b.ctx, len(common), func(_ context.Context, i int) (err error) {
-		shared[i], err = newCommonChoice(base, outer, common[i])
-		if err == nil && !isPair(shared[i].base) {
-			starts[i] = b.scope.startUp(shared[i].base, metrics.Aggregated)
+		shared[i], err = newCommonPoint(base, outer, common[i])
+		if err == nil && !isPair(shared[i].baseConfig) {
+			starts[i] = b.scope.cachedStartUp(shared[i].baseConfig, metrics.Aggregated)
 		}
 		return err
 	})
 	if err != nil {
 		return err
 	}
-	for r, router := range routers {
-		for i, one := range shared {
+	for routerIndex, router := range routers {
+		for i, point := range shared {
 			switch {
 			case starts[i] == nil:
 			case starts[i].err == nil:
-				b.addWhole(one, router, starts[i])
+				b.addUnpaired(point, router, starts[i])
 			default:
-				b.exclude(one.base, one.and(router).labels, starts[i].err)
+				b.exclude(point.baseConfig, point.merge(router).labels, starts[i].err)
 			}
-			if starts[i] == nil && r == 0 {
-				b.addPairs(one, routers, b.choices(f.prefill), b.choices(f.decode))
+			if starts[i] == nil && routerIndex == 0 {
+				b.addPairs(point, routers, b.expandGrid(grid.prefillAxes), b.expandGrid(grid.decodeAxes))
 			}
 		}
 	}
 	return b.ctx.Err()
 }
 
-// addWhole adds a shape that is sized as a whole: one pool, or buckets.
-func (b *builder) addWhole(f *commonChoice, router gridPoint, start *startUp) {
+// addUnpaired adds a shape that is sized as a whole: one pool, or buckets.
+func (b *spaceBuilder) addUnpaired(shared *commonPoint, router gridPoint, start *startUpResult) {
 	isMeasured := run.IsInMeasuredRegion(start.plan, int64(b.scope.Traffic.PromptQuantile(0.9)))
-	h := &Shape{labels: f.and(router).labels, perRank: f.perRank, pools: poolsOf(start.plan), repairs: start.repairs, measured: isMeasured}
-	if len(h.pools) > 1 {
-		h.Kind = SeveralBuckets
+	shape := &Shape{labels: shared.merge(router).labels, perRankValues: shared.perRankValues, pools: poolsOf(start.plan), repairs: start.repairs, isMeasured: isMeasured}
+	if len(shape.pools) > 1 {
+		shape.Kind = SeveralBuckets
 	}
-	h.initial = b.isInitialRouter(router) && !f.isLate()
-	h.otherRouter = b.isOtherRouter(router)
-	b.add(h, f.base, router, slices.Concat(router.set, repairing(allPools, start.repairs)))
+	shape.isInitial = b.isInitialRouter(router) && !shared.isLate()
+	shape.hasOtherRouter = b.isOtherRouter(router)
+	b.addShape(shape, shared.baseConfig, router, slices.Concat(router.assignments, repairAssignments(allPools, start.repairs)))
 }
 
 // isInitialRouter reports whether the initial shapes have a choice of the router. They have the likeliest one,
 // unless the router is not varied.
-func (b *builder) isInitialRouter(router gridPoint) bool {
-	return router.set == nil || b.held != nil || router.labels[tunable.Router] == b.scope.likeliestRouter()
+func (b *spaceBuilder) isInitialRouter(router gridPoint) bool {
+	return router.assignments == nil || b.heldValues != nil || router.labels[tunable.Router] == b.scope.likeliestRouter()
 }
 
 // isOtherRouter reports whether a choice is a default router other than that of the initial shapes, and does
 // nothing but pick a rank. With a single rank, all such routers give the same run.
-func (b *builder) isOtherRouter(router gridPoint) bool {
+func (b *spaceBuilder) isOtherRouter(router gridPoint) bool {
 	return b.scope.Base.Deployment() == nil && !b.isInitialRouter(router) && fleetcmd.HasPolicy(router.labels[tunable.Router])
 }
 
 // addPairs adds a shape for each prefill part with each decode part.
-func (b *builder) addPairs(f *commonChoice, routers, prefills, decodes []gridPoint) {
-	own, others := b.parts(f, PrefillSection, prefills), b.parts(f, DecodeSection, decodes)
+func (b *spaceBuilder) addPairs(shared *commonPoint, routers, prefills, decodes []gridPoint) {
+	prefillParts, decodeParts := b.buildParts(shared, PrefillSection, prefills), b.buildParts(shared, DecodeSection, decodes)
 	for _, router := range routers {
-		for _, plain := range own {
-			p := *plain
-			p.gridPoint = router.and(p.gridPoint)
-			p.initial = b.isInitialRouter(router)
-			p.otherRouter = b.isOtherRouter(router)
-			for _, d := range others {
-				both := p.and(d.gridPoint)
-				h := &Shape{
-					labels: f.and(both).labels, parts: [2]*Part{&p, d},
-					pools: []*run.Pool{p.pool, d.pool}, repairs: slices.Concat(p.repair, d.repair),
+		for _, withoutRouter := range prefillParts {
+			prefill := *withoutRouter
+			prefill.gridPoint = router.merge(prefill.gridPoint)
+			prefill.isInitial = b.isInitialRouter(router)
+			prefill.hasOtherRouter = b.isOtherRouter(router)
+			for _, decode := range decodeParts {
+				both := prefill.merge(decode.gridPoint)
+				shape := &Shape{
+					labels: shared.merge(both).labels, parts: [2]*Part{&prefill, decode},
+					pools: []*run.Pool{prefill.pool, decode.pool}, repairs: slices.Concat(prefill.repairs, decode.repairs),
 				}
-				h.Kind = PairedPools
-				h.otherRouter = p.otherRouter
-				h.initial = p.initial && (!b.scope.SearchesDefaults() || p.pool.Layout() == d.pool.Layout())
-				b.add(h, f.base, router, both.set)
+				shape.Kind = PairedPools
+				shape.hasOtherRouter = prefill.hasOtherRouter
+				shape.isInitial = prefill.isInitial && (!b.scope.SearchesDefaults() || prefill.pool.Layout() == decode.pool.Layout())
+				b.addShape(shape, shared.baseConfig, router, both.assignments)
 			}
 		}
 	}
 }
 
-// parts returns the choices for one pool of a pair with which its servers start, and records the others as
+// buildParts returns the choices for one pool of a pair with which its servers start, and records the others as
 // excluded.
-func (b *builder) parts(f *commonChoice, section string, own []gridPoint) (list []*Part) {
-	for _, c := range own {
-		base, _ := f.base.With(c.set...) // the axes have been checked
-		ranks := forRanks(f.perRank, mirrored(base, section), section)
-		c = c.and(ranks)
-		base, _ = base.With(ranks.set...) // valid assignments
-		start := b.scope.startUp(mirrored(base, section), roleOf[section])
+func (b *spaceBuilder) buildParts(shared *commonPoint, section string, points []gridPoint) (parts []*Part) {
+	for _, point := range points {
+		base, _ := shared.baseConfig.With(point.assignments...) // the axes have been checked
+		engineValues := scaleForRanks(shared.perRankValues, mirroredPair(base, section), section)
+		point = point.merge(engineValues)
+		base, _ = base.With(engineValues.assignments...) // valid assignments
+		start := b.scope.cachedStartUp(mirroredPair(base, section), roleBySection[section])
 		if start.err != nil {
 			err := start.err
-			if !errors.As(err, new(*tooSmall)) {
-				_, whole := b.scope.Lab.Point(withoutTotal(base)) // it names the keys as the user wrote them
-				err = cmp.Or(whole, err)
+			if !errors.As(err, new(*tooSmallError)) {
+				_, unmirroredErr := b.scope.Lab.Point(withoutTotalInstances(base)) // it names the keys as the user wrote them
+				err = cmp.Or(unmirroredErr, err)
 			}
-			b.exclude(base, f.and(c).labels, err)
+			b.exclude(base, shared.merge(point).labels, err)
 			continue
 		}
-		p := &Part{gridPoint: c, common: f, pool: &start.plan.Pools[OneIf(section == DecodeSection)], initial: true}
-		p.set = slices.Concat(c.set, repairing(section, start.repairs))
+		part := &Part{gridPoint: point, common: shared, pool: &start.plan.Pools[OneIf(section == DecodeSection)], isInitial: true}
+		part.assignments = slices.Concat(point.assignments, repairAssignments(section, start.repairs))
 		for _, r := range start.repairs {
-			p.repair = append(p.repair, study.Repair{Pool: section[len("cluster."):], Key: r.Key, Value: r.Value})
+			part.repairs = append(part.repairs, study.Repair{Pool: section[len("cluster."):], Key: r.Key, Value: r.Value})
 		}
-		list = append(list, p)
+		parts = append(parts, part)
 	}
-	return list
+	return parts
 }
 
-// add completes a shape whose configuration is base with some assignments. It leaves out one that
+// addShape completes a shape whose configuration is base with some assignments. It leaves out one that
 // cannot run, or that an earlier one equals.
-func (b *builder) add(h *Shape, base *config.Base, router gridPoint, assignments []keys.Assignment) {
-	h.GPU = gpuOf(h.pools)
-	h.levers = b.levers
-	h.uncached = b.scope.dropsPrefixCaching(h)
-	h.byChance = h.otherRouter && slices.Contains(drawingRouters, router.labels[tunable.Router])
-	h.advisory = b.scope.isAdvisory(base, router, h.labels)
-	same := maps.Clone(h.labels)
-	maps.Copy(same, b.scope.defaultsInUse(h.labels, base, h.pools).labels)
-	key := fmt.Sprint(same)
-	if first := b.seen[key]; first != nil && (!first.advisory || h.advisory) {
-		first.aliases = append(first.aliases, h.labels)
-		first.initial = first.initial || h.initial
+func (b *spaceBuilder) addShape(shape *Shape, base *config.Base, router gridPoint, assignments []keys.Assignment) {
+	shape.GPU = gpuOf(shape.pools)
+	shape.levers = b.levers
+	shape.noPrefixCache = b.scope.dropsPrefixCaching(shape)
+	shape.hasRandomRouter = shape.hasOtherRouter && slices.Contains(randomRouters, router.labels[tunable.Router])
+	shape.isAdvisory = b.scope.isAdvisory(base, router, shape.labels)
+	resolvedLabels := maps.Clone(shape.labels)
+	maps.Copy(resolvedLabels, b.scope.defaultsInUse(shape.labels, base, shape.pools).labels)
+	key := fmt.Sprint(resolvedLabels)
+	if first := b.shapesByLabels[key]; first != nil && (!first.isAdvisory || shape.isAdvisory) {
+		first.aliases = append(first.aliases, shape.labels)
+		first.isInitial = first.isInitial || shape.isInitial
 		return
 	}
-	err := cmp.Or(b.scope.keepsPods(h.pools), checkHandOff(h))
-	if Smallest(h).NumGPUs() > b.scope.MaxGPUs {
-		err = &tooSmall{kind: tooManyGPUs, text: fmt.Sprintf("Its smallest fleet has more GPUs than --max-gpus, %d.", b.scope.MaxGPUs)}
+	err := cmp.Or(b.scope.checkPodsFit(shape.pools), checkHandOff(shape))
+	if Smallest(shape).NumGPUs() > b.scope.MaxGPUs {
+		err = &tooSmallError{kind: tooManyGPUs, text: fmt.Sprintf("Its smallest fleet has more GPUs than --max-gpus, %d.", b.scope.MaxGPUs)}
 	}
 	if err != nil {
-		b.exclude(base, h.labels, err)
+		b.exclude(base, shape.labels, err)
 		return
 	}
-	b.seen[key] = h
+	b.shapesByLabels[key] = shape
 	s := b.scope
-	h.setup = sync.OnceValues(func() (*setup, error) {
-		own, err := base.With(assignments...)
+	shape.resolveConfig = sync.OnceValues(func() (*shapeConfig, error) {
+		shapeBase, err := base.With(assignments...)
 		if err != nil {
 			return nil, err
 		}
-		return s.resolve(h, own)
+		return s.resolveShape(shape, shapeBase)
 	})
-	b.noteEngine(base, h.labels)
-	h.index = b.next
-	b.next++
-	if h.advisory {
-		b.space.advisory = append(b.space.advisory, h)
+	b.recordEngineValues(base, shape.labels)
+	shape.gridIndex = b.nextIndex
+	b.nextIndex++
+	if shape.isAdvisory {
+		b.space.advisoryShapes = append(b.space.advisoryShapes, shape)
 	} else {
-		b.space.shapes = append(b.space.shapes, h)
+		b.space.shapes = append(b.space.shapes, shape)
 	}
 }
 
 // exclude records why a shape, or a part of pairs, cannot run.
-func (b *builder) exclude(base *config.Base, own Labels, why error) {
-	e := &exclusion{index: b.next, labels: own, why: why}
-	b.next++
+func (b *spaceBuilder) exclude(base *config.Base, labels Labels, reason error) {
+	e := &excludedShape{gridIndex: b.nextIndex, labels: labels, err: reason}
+	b.nextIndex++
 	e.GPU = base.Written().Latency.GPU
 	if gpu, err := base.Loader().GPU(e.GPU); err == nil {
 		e.GPU = gpu.Name
@@ -317,5 +317,5 @@ func (b *builder) exclude(base *config.Base, own Labels, why error) {
 	case HasOwnPools(base):
 		e.Kind = SeveralBuckets
 	}
-	b.space.excluded = append(b.space.excluded, e)
+	b.space.excludedShapes = append(b.space.excludedShapes, e)
 }

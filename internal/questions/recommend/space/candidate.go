@@ -22,15 +22,17 @@ type Candidate struct {
 func (h *Shape) WithCounts(counts ...int) Candidate { return Candidate{h, counts} }
 
 // Smallest returns the candidate of a shape with one instance in each pool.
-func Smallest(h *Shape) Candidate { return Candidate{h, slices.Repeat([]int{1}, len(h.pools))} }
+func Smallest(shape *Shape) Candidate {
+	return Candidate{shape, slices.Repeat([]int{1}, len(shape.pools))}
+}
 
 // Size returns the candidate's GPUs and its cost. The cost is the price of an hour, or the number of GPUs if they
 // have no price.
 func (c Candidate) Size() (gpus int, cost float64) {
 	for i, p := range c.pools {
-		own := c.PoolGPUs(i)
-		gpus += own
-		cost += float64(float64(own) * *cmp.Or(p.USDPerGPUHour, new(1.0)))
+		poolGPUs := c.PoolGPUs(i)
+		gpus += poolGPUs
+		cost += float64(float64(poolGPUs) * *cmp.Or(p.USDPerGPUHour, new(1.0)))
 	}
 	return gpus, trial.Round(cost)
 }
@@ -69,11 +71,11 @@ func (c Candidate) WithOneMore() Candidate {
 // That is so if each pool has a single rank, which leaves a router nothing to choose, or if all ranks are idle.
 func (c Candidate) IsRedundant() bool {
 	for pool, p := range c.pools {
-		if c.Counts[pool]*p.Engine.DPSize > 1 && !c.oneClient {
+		if c.Counts[pool]*p.Engine.DPSize > 1 && !c.hasOneClient {
 			return false
 		}
 	}
-	return c.otherRouter
+	return c.hasOtherRouter
 }
 
 // CandidateKey is equal for equal candidates.
@@ -87,7 +89,7 @@ func (c Candidate) Key() CandidateKey { return CandidateKey{c.Shape, fmt.Sprint(
 
 // InGridOrder compares candidates by their shapes and then their counts.
 func InGridOrder(a, b Candidate) int {
-	return cmp.Or(cmp.Compare(a.index, b.index), slices.Compare(a.Counts, b.Counts))
+	return cmp.Or(cmp.Compare(a.gridIndex, b.gridIndex), slices.Compare(a.Counts, b.Counts))
 }
 
 // Times returns a candidate with a multiple of the instances in each pool.
@@ -105,18 +107,18 @@ func (c Candidate) PoolSizes() [2]int { return [2]int{c.PoolGPUs(Prefill), c.Poo
 // Configure returns the candidate's configuration, or why its shape cannot run. Unless answerTokens is 0,
 // a run must cut each answer to that length, as in [run.Variation].
 func (c Candidate) Configure() (b *config.Base, answerTokens int32, err error) {
-	u, err := c.setup()
+	cfg, err := c.resolveConfig()
 	if err != nil {
 		return nil, 0, err
 	}
 	instances := c.Counts
-	if u.counts != nil {
-		instances = u.counts(instances)
+	if cfg.sectionCounts != nil {
+		instances = cfg.sectionCounts(instances)
 	}
 	var assignments []keys.Assignment
-	for i, section := range u.sections {
+	for i, section := range cfg.sections {
 		assignments = append(assignments, Assign(tunable.In(section, tunable.Instances), instances[i]))
 	}
-	b, err = u.base.With(assignments...)
-	return b, u.answerTokens, err
+	b, err = cfg.base.With(assignments...)
+	return b, cfg.answerTokens, err
 }

@@ -24,41 +24,41 @@ const (
 // isAdvisory reports whether a shape may be shown, but cannot win, because the user could not deploy it. That
 // holds for scored buckets, for a router that launch.sh cannot start, and for another router than that of the
 // deployment's files. b does not have the choice of the router yet.
-func (s *Scope) isAdvisory(b *config.Base, router gridPoint, own Labels) bool {
-	if border := s.Border(own[PoolsAxis]); border != nil && border.Routing == scoredBuckets {
+func (s *Scope) isAdvisory(b *config.Base, router gridPoint, labels Labels) bool {
+	if border := s.Border(labels[PoolsAxis]); border != nil && border.Routing == scoredBuckets {
 		return true
 	}
 	mode := router.labels[tunable.Router]
 	switch {
-	case router.set == nil:
+	case router.assignments == nil:
 		return false
 	case s.Base.Deployment() != nil && !s.choosesRouter():
 		return true
 	case b.Mentions(tunable.Router) && mode == b.Written().Cluster.Router.Mode: // the user has it
 		return false
 	}
-	return !fleetcmd.HasPolicy(mode) || own[PoolsAxis] != splitPools && lacksThreshold(b, mode)
+	return !fleetcmd.HasPolicy(mode) || labels[PoolsAxis] != splitPools && lacksThreshold(b, mode)
 }
 
 // lacksThreshold reports whether a router would give one of the user's two pools a policy that no router can
 // combine with that of the other.
 func lacksThreshold(b *config.Base, mode string) bool {
-	k := &b.Written().Cluster
-	ownPrefill, ownDecode := b.Mentions(tunable.In(PrefillSection, tunable.Router)), b.Mentions(tunable.In(DecodeSection, tunable.Router))
+	cluster := &b.Written().Cluster
+	hasPrefillRouter, hasDecodeRouter := b.Mentions(tunable.In(PrefillSection, tunable.Router)), b.Mentions(tunable.In(DecodeSection, tunable.Router))
 	switch {
-	case !isPair(b) || ownPrefill == ownDecode:
+	case !isPair(b) || hasPrefillRouter == hasDecodeRouter:
 		return false
-	case ownPrefill:
-		return fleetcmd.ShareThreshold(k.Prefill.Router.Mode, mode)
+	case hasPrefillRouter:
+		return fleetcmd.ShareThreshold(cluster.Prefill.Router.Mode, mode)
 	}
-	return fleetcmd.ShareThreshold(mode, k.Decode.Router.Mode)
+	return fleetcmd.ShareThreshold(mode, cluster.Decode.Router.Mode)
 }
 
-// asLaunched returns assignments for what the user has left open and launch.sh must decide, so that the simulated
+// launchAssignments returns assignments for what the user has left open and launch.sh must decide, so that the simulated
 // fleet is the one that the script starts.
-func (s *Scope) asLaunched(h *Shape, p *sweep.Point) (assignments []keys.Assignment) {
+func (s *Scope) launchAssignments(shape *Shape, p *sweep.Point) (assignments []keys.Assignment) {
 	pools := p.Plan.Pools
-	if s.Axes == nil && h.labels[PoolsAxis] == splitPools && fleetcmd.ShareThreshold(pools[0].Router.Mode, pools[1].Router.Mode) {
+	if s.Axes == nil && shape.labels[PoolsAxis] == splitPools && fleetcmd.ShareThreshold(pools[0].Router.Mode, pools[1].Router.Mode) {
 		assignments = append(assignments, Assign(tunable.In(DecodeSection, tunable.Router), fleetcmd.LoadPolicy))
 	}
 	for i, section := range p.Sections {
@@ -77,7 +77,7 @@ func (s *Scope) asLaunched(h *Shape, p *sweep.Point) (assignments []keys.Assignm
 			assignments = append(assignments, Assign(tunable.In(section, positionsKey), *pool.Engine.MaxModelLen))
 		}
 	}
-	if first := &pools[0]; slices.Contains(h.levers, tunable.HostCache.Name) && first.Engine.Backend != "sglang" { // vLLM takes a size
+	if first := &pools[0]; slices.Contains(shape.levers, tunable.HostCache.Name) && first.Engine.Backend != "sglang" { // vLLM takes a size
 		gib := hostRatio * first.Memory.Bytes(first.Engine.NumGPUBlocks) * float64(first.GPUs()) / (1 << 30)
 		assignments = append(assignments, Assign(tunable.HostRatio, 0), Assign(tunable.HostGiB, math.Ceil(gib)))
 	}
@@ -90,12 +90,12 @@ func (s *Scope) withDeepEP(p *sweep.Point) (*sweep.Point, error) {
 	var assignments []keys.Assignment
 	for i, section := range p.Sections {
 		pool := &p.Plan.Pools[i]
-		assumed := pool.Sharded != nil && pool.Sharded.Exchange == work.DeepEP && pool.Latency.AllToAll == "" && pool.Engine.Backend != "trtllm"
-		if assumed {
+		assumesDeepEP := pool.Sharded != nil && pool.Sharded.Exchange == work.DeepEP && pool.Latency.AllToAll == "" && pool.Engine.Backend != "trtllm"
+		if assumesDeepEP {
 			assignments = append(assignments, Assign(tunable.In(section, launch.ExchangeKey), launch.DeepEP(pool)))
 		}
-		isUsers := !assumed && s.Base.Fleet() != nil && PoolSettings(s.Base, section)[launch.ExchangeKey] != nil
-		if n := pool.SequenceLimit(); n > 0 && !isUsers {
+		userHasDeepEP := !assumesDeepEP && s.Base.Fleet() != nil && PoolSettings(s.Base, section)[launch.ExchangeKey] != nil
+		if n := pool.SequenceLimit(); n > 0 && !userHasDeepEP {
 			assignments = append(assignments, Assign(tunable.In(section, tunable.Sequences), n))
 		}
 	}
@@ -106,32 +106,32 @@ func (s *Scope) withDeepEP(p *sweep.Point) (*sweep.Point, error) {
 }
 
 // checkHandOff returns why no KV would move between the pools of a shape.
-func checkHandOff(h *Shape) error {
-	if h.Kind != PairedPools {
+func checkHandOff(shape *Shape) error {
+	if shape.Kind != PairedPools {
 		return nil
 	}
-	if h.pools[0].CheckHandOff(&h.pools[1].Deployment) != nil && h.parts[Prefill].set != nil {
-		return &tooSmall{kind: "contexts", text: "No KV would move between the pools: their sizes of decode context parallelism do not go together."}
+	if shape.pools[0].CheckHandOff(&shape.pools[1].Deployment) != nil && shape.parts[Prefill].assignments != nil {
+		return &tooSmallError{kind: "contexts", text: "No KV would move between the pools: their sizes of decode context parallelism do not go together."}
 	}
-	decode := h.pools[1].After(h.pools[0].Deployment)
+	decode := shape.pools[1].After(shape.pools[0].Deployment)
 	refusals := decode.PairRefusals()
 	if refusals == nil {
 		return nil
 	}
-	return &tooSmall{kind: refusals[0].Rule, text: "No KV would move between the pools: " + refusals[0].Text + ".", remedy: refusals[0].Remedy}
+	return &tooSmallError{kind: refusals[0].Rule, text: "No KV would move between the pools: " + refusals[0].Text + ".", remedy: refusals[0].Remedy}
 }
 
 // ExtendedContext warns if the best fleet serves calls beyond the model's context only because the search
 // has taken the user's limit for an extension.
-func (s *Scope) ExtendedContext(best *sweep.Point) (found metrics.Findings) {
+func (s *Scope) ExtendedContext(best *sweep.Point) (findings metrics.Findings) {
 	for i := range best.Plan.Pools {
 		p := &best.Plan.Pools[i]
-		model, unknown := best.Base.Loader().Model(p.Latency.ModelName)
-		isAssumed := unknown == nil && p.Latency.Positions > 0 && !setsAnywhere(s.Fixed, positionsKey)
+		model, modelErr := best.Base.Loader().Model(p.Latency.ModelName)
+		isAssumed := modelErr == nil && p.Latency.Positions > 0 && !setsAnywhere(s.Fixed, positionsKey)
 		if isAssumed && s.Traffic.longestCall > model.Positions {
-			found.Add("beyond_context", "The longest request has %d tokens, and the context of %s is %d. launch.sh only lifts the server's check: add the RoPE scaling that the model's card gives, or such requests get poor outputs.",
+			findings.Add("beyond_context", "The longest request has %d tokens, and the context of %s is %d. launch.sh only lifts the server's check: add the RoPE scaling that the model's card gives, or such requests get poor outputs.",
 				s.Traffic.longestCall, p.ModelName(), model.Positions)
 		}
 	}
-	return found
+	return findings
 }

@@ -22,72 +22,72 @@ import (
 // editableGrid returns the default axes for a deployment's files. They hold the fleets that changed values in the
 // files can give, and the other routers as advice. The files' own value comes first, so that a tie changes
 // nothing.
-func (s *Scope) editableGrid(b *config.Base) (f fleetGrid) {
-	d := s.Base.Deployment()
-	for _, axis := range s.routers(b) {
-		axis = withOwnValue(axis, s.ownRouter())
+func (s *Scope) editableGrid(b *config.Base) (grid fleetGrid) {
+	deployment := s.Base.Deployment()
+	for _, axis := range s.routerGrid(b) {
+		axis = withTodaysValue(axis, s.todaysRouter())
 		if s.choosesRouter() { // a router that draws at random could win only by luck
-			axis.Values = slices.DeleteFunc(axis.Values, func(v keys.Value) bool { return slices.Contains(drawingRouters, v.Label) })
+			axis.Values = slices.DeleteFunc(axis.Values, func(v keys.Value) bool { return slices.Contains(randomRouters, v.Label) })
 		}
-		f.routers = append(f.routers, axis)
+		grid.routerAxes = append(grid.routerAxes, axis)
 	}
-	for i, p := range d.Pools {
-		if d.Sites[i].Pods > 1 { // another layout would need other pods, and other flags to join them
+	for i, p := range deployment.Pools {
+		if deployment.Sites[i].Pods > 1 { // another layout would need other pods, and other flags to join them
 			continue
 		}
 		section := SectionOf(p.Role)
-		for _, axis := range s.layouts(b, roleOf[section]) {
-			axis = withOwnValue(axis, s.ownLayout(section).label(axis.Name))
+		for _, axis := range s.layoutGrid(b, roleBySection[section]) {
+			axis = withTodaysValue(axis, s.todaysLayout(section).label(axis.Name))
 			if p.Role != "" {
 				axis.Name = tunable.In(section, axis.Name)
 			}
-			f.add(b, axis)
+			grid.addAxes(b, axis)
 		}
 	}
-	if len(d.Pools) == 1 {
+	if len(deployment.Pools) == 1 {
 		for _, axis := range engineGrid(b) {
-			own := keys.Value{Label: s.ownValue(axis.Name)}
+			todaysValue := keys.Value{Label: s.todaysValue(axis.Name)}
 			others := slices.DeleteFunc(axis.Values, func(v keys.Value) bool { return v.Set == nil })
-			axis.Values = append([]keys.Value{own}, others...) // a value with the same label stays, since it counts for each rank
-			f.add(b, axis)
+			axis.Values = append([]keys.Value{todaysValue}, others...) // a value with the same label stays, since it counts for each rank
+			grid.addAxes(b, axis)
 		}
 	}
-	return f
+	return grid
 }
 
 // choosesRouter reports whether a deployment has no router to keep, so that a larger fleet needs a new one anyway.
 func (s *Scope) choosesRouter() bool {
-	isAssumed := s.ownRouter() == "random" || s.ownRouter() == routing.VLLMDP
+	isAssumed := s.todaysRouter() == "random" || s.todaysRouter() == routing.VLLMDP
 	return isAssumed && !s.Fixed.Fixes(tunable.Router) && s.Base.Deployment().IsLoneServer()
 }
 
-// ownValue returns the label of today's value of an engine axis.
-func (s *Scope) ownValue(key string) string {
+// todaysValue returns the label of today's value of an engine axis.
+func (s *Scope) todaysValue(key string) string {
 	return cmp.Or(string(PoolSettings(s.Fixed, allPools)[key]), DefaultValue)
 }
 
-// ownRouter returns today's router, in front of the first pool.
-func (s *Scope) ownRouter() string {
+// todaysRouter returns today's router, in front of the first pool.
+func (s *Scope) todaysRouter() string {
 	section := allPools
 	if isPair(s.Fixed) {
 		section = PrefillSection
 	}
-	if own, ok := PoolSettings(s.Fixed, section)[tunable.Router]; ok {
-		return Unquoted(own)
+	if router, ok := PoolSettings(s.Fixed, section)[tunable.Router]; ok {
+		return Unquoted(router)
 	}
 	return s.Fixed.Written().Cluster.Router.Mode
 }
 
-// withOwnValue puts today's value first on an axis. That value sets nothing, and replaces the one with the same
+// withTodaysValue puts today's value first on an axis. That value sets nothing, and replaces the one with the same
 // label.
-func withOwnValue(axis keys.Axis, label string) keys.Axis {
+func withTodaysValue(axis keys.Axis, label string) keys.Axis {
 	others := slices.DeleteFunc(axis.Values, func(v keys.Value) bool { return v.Label == label })
 	axis.Values = append([]keys.Value{{Label: label}}, others...)
 	return axis
 }
 
-// ownLayout returns the layout that a pool has today.
-func (s *Scope) ownLayout(section string) layout {
+// todaysLayout returns the layout that a pool has today.
+func (s *Scope) todaysLayout(section string) parallelLayout {
 	settings := PoolSettings(s.Fixed, section)
 	size := func(key string) int {
 		n := 1
@@ -98,11 +98,11 @@ func (s *Scope) ownLayout(section string) layout {
 	if settings[tunable.ExpertParallel] == nil && string(settings[tunable.AllExpertParallel]) == "true" {
 		ep = size(tunable.TensorParallel) * size(tunable.DataParallel)
 	}
-	return layout{tp: size(tunable.TensorParallel), dp: size(tunable.DataParallel), ep: ep, dcp: size(deploy.DCPKey)}
+	return parallelLayout{tp: size(tunable.TensorParallel), dp: size(tunable.DataParallel), ep: ep, dcp: size(deploy.DCPKey)}
 }
 
-// roleOf holds the role of the pool in each section.
-var roleOf = map[string]metrics.Pool{"cluster": metrics.Aggregated, PrefillSection: metrics.PrefillPool, DecodeSection: metrics.DecodePool}
+// roleBySection holds the role of the pool in each section.
+var roleBySection = map[string]metrics.Pool{"cluster": metrics.Aggregated, PrefillSection: metrics.PrefillPool, DecodeSection: metrics.DecodePool}
 
 // SectionOf returns the section of the pool with a role.
 func SectionOf(role string) string { return strings.TrimSuffix("cluster."+role, ".") }
@@ -131,9 +131,9 @@ func PoolSettings(b *config.Base, section string) map[string]json.RawMessage {
 	return settings
 }
 
-// keepsPods returns an error if a pool needs more GPUs than a pod of the user's deployment can hold. A layout that
+// checkPodsFit returns an error if a pool needs more GPUs than a pod of the user's deployment can hold. A layout that
 // the user has asked for is not checked.
-func (s *Scope) keepsPods(pools []*run.Pool) error {
+func (s *Scope) checkPodsFit(pools []*run.Pool) error {
 	d := s.Base.Deployment()
 	if d == nil || len(pools) != len(d.Pools) {
 		return nil
@@ -146,7 +146,7 @@ func (s *Scope) keepsPods(pools []*run.Pool) error {
 		p := pools[i]
 		if gpus := int(p.GPUs()); site.Pods == 1 && gpus > d.Pools[i].Command().GPUs() && !site.Holds(p.GPU, gpus) {
 			varyTP := advice.On(tunable.TensorParallel, "--vary tp tries it anyway")
-			return &tooSmall{kind: "pods", text: fmt.Sprintf("One pod cannot hold %s; %s.", human.Plural(gpus, "GPU"), varyTP), advice: varyTP}
+			return &tooSmallError{kind: "pods", text: fmt.Sprintf("One pod cannot hold %s; %s.", human.Plural(gpus, "GPU"), varyTP), advice: varyTP}
 		}
 	}
 	return nil
@@ -163,7 +163,7 @@ func (s *Scope) AsDeployed() (*config.Base, error) {
 		return b, s.checkMeasuredLayout(b)
 	}
 	if d := b.Deployment(); d != nil {
-		b = onOwnGPUs(b, d)
+		b = withDeployedGPUs(b, d)
 	}
 	return b, nil
 }
@@ -171,17 +171,17 @@ func (s *Scope) AsDeployed() (*config.Base, error) {
 // checkMeasuredLayout refuses today's configuration if its times were measured on another layout.
 func (s *Scope) checkMeasuredLayout(today *config.Base) error {
 	path := today.Written().Latency.Path
-	own, searched := PoolSettings(today, allPools), PoolSettings(s.Base, allPools)
+	deployed, searched := PoolSettings(today, allPools), PoolSettings(s.Base, allPools)
 	for _, key := range []string{tunable.TensorParallel, tunable.DataParallel, tunable.ExpertParallel, tunable.PipelineParallel} {
-		if path != "" && cmp.Or(string(own[key]), "1") != cmp.Or(string(searched[key]), "1") {
+		if path != "" && cmp.Or(string(deployed[key]), "1") != cmp.Or(string(searched[key]), "1") {
 			return fmt.Errorf("the times of %s are for another %s", path, key)
 		}
 	}
 	return nil
 }
 
-// onOwnGPUs gives the pools of a configuration the GPUs that its files name.
-func onOwnGPUs(b *config.Base, d *manifest.Deployment) *config.Base {
+// withDeployedGPUs gives the pools of a configuration the GPUs that its files name.
+func withDeployedGPUs(b *config.Base, d *manifest.Deployment) *config.Base {
 	for i, site := range d.Sites {
 		section := SectionOf(d.Pools[i].Role)
 		chosen, _ := b.Loader().GPU(Unquoted(PoolSettings(b, section)[tunable.GPU])) // an unknown one has no name

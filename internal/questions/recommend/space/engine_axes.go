@@ -22,23 +22,23 @@ type engineAxis struct {
 	// data-parallel ranks.
 	key    func(backend string) (key string, shared bool)
 	values []int // for one rank, beside the engine's default
-	// late lists the values that are tried only once some fleet is known to pass. List those that rarely pass
+	// lateValues lists the values that are tried only once some fleet is known to pass. List those that rarely pass
 	// where the other values fail, because the first doubling of the GPUs then needs fewer trials.
-	late []int
-	// unit, if not 0, lets the search try a value between two neighbours that miss different bounds. That
+	lateValues []int
+	// gapUnit, if not 0, lets the search try a value between two neighbours that miss different bounds. That
 	// value is a multiple of unit.
-	unit  int
-	inUse func(*run.Pool) int // the value that a resolved pool has
+	gapUnit       int
+	resolvedValue func(*run.Pool) int // the value that a resolved pool has
 }
 
 var engineAxes = []engineAxis{
 	// The token budget. Its smallest value and the default are far apart, so another rarely passes where both
 	// fail, and the others are late.
-	{key: tunable.TokenBudget, values: tunable.TokenBudgets(), late: tunable.TokenBudgets()[1:], unit: 256, inUse: (*run.Pool).TokenBudget},
+	{key: tunable.TokenBudget, values: tunable.TokenBudgets(), lateValues: tunable.TokenBudgets()[1:], gapUnit: 256, resolvedValue: (*run.Pool).TokenBudget},
 }
 
-// engineDefaults is the origin of the axes that [engineGrid] returns.
-const engineDefaults = "the engine's default axes"
+// engineAxesOrigin is the origin of the axes that [engineGrid] returns.
+const engineAxesOrigin = "the engine's default axes"
 
 func (a engineAxis) keyIn(b *config.Base) string {
 	key, _ := a.key(b.Written().Engine.Backend)
@@ -59,7 +59,7 @@ func engineGrid(b *config.Base) (g sweep.Grid) {
 	for _, a := range engineAxes {
 		if key := a.keyIn(b); !b.Fixes(key) {
 			axis := axisOf(key, a.values...)
-			axis.At = engineDefaults
+			axis.At = engineAxesOrigin
 			axis.Values = slices.Insert(axis.Values, len(a.values)-1, keys.Value{Label: DefaultValue})
 			g = append(g, axis)
 		}
@@ -67,68 +67,68 @@ func engineGrid(b *config.Base) (g sweep.Grid) {
 	return g
 }
 
-// perRank returns the values that a choice has on the axes of [engineGrid]. Values that the user has listed are
+// perRankValues returns the values that a choice has on the axes of [engineGrid]. Values that the user has listed are
 // not among them, so those stay as written.
-func perRank(b *config.Base, c gridPoint) Labels {
+func perRankValues(b *config.Base, point gridPoint) Labels {
 	values := Labels{}
 	for _, key := range engineKeys(b) {
-		if c.labels[key] == DefaultValue || slices.ContainsFunc(c.set, func(a keys.Assignment) bool { return a.Key == key }) {
-			values[key] = c.labels[key]
+		if point.labels[key] == DefaultValue || slices.ContainsFunc(point.assignments, func(a keys.Assignment) bool { return a.Key == key }) {
+			values[key] = point.labels[key]
 		}
 	}
 	return values
 }
 
-// forRanks returns the choice that gives each rank of a pool some values. For example, SGLang divides its token
+// scaleForRanks returns the choice that gives each rank of a pool some values. For example, SGLang divides its token
 // budget among the ranks, so 2,048 tokens for each of 8 ranks become 16,384. The common keys of b must describe
 // the pool, whose own keys are in section.
-func forRanks(values Labels, b *config.Base, section string) gridPoint {
-	c, e := gridPoint{labels: Labels{}}, &b.Written().Engine
+func scaleForRanks(values Labels, b *config.Base, section string) gridPoint {
+	point, e := gridPoint{labels: Labels{}}, &b.Written().Engine
 	for _, a := range engineAxes {
 		key, shared := a.key(e.Backend)
 		if values[key] == "" {
 			continue
 		}
-		c.labels[key] = values[key]
+		point.labels[key] = values[key]
 		if n, err := strconv.Atoi(values[key]); err == nil && shared && e.DPSize > 1 {
-			c.labels[key] = strconv.Itoa(n * e.DPSize)
-			c.set = append(c.set, Assign(tunable.In(section, key), n*e.DPSize))
+			point.labels[key] = strconv.Itoa(n * e.DPSize)
+			point.assignments = append(point.assignments, Assign(tunable.In(section, key), n*e.DPSize))
 		}
 	}
-	return c
+	return point
 }
 
 // isLate reports whether a choice has an engine value that is tried only once a fleet is known to pass.
-func (f *commonChoice) isLate() bool {
+func (p *commonPoint) isLate() bool {
 	return slices.ContainsFunc(engineAxes, func(a engineAxis) bool {
-		n, _ := strconv.Atoi(f.perRank[a.keyIn(f.base)]) // the default is no number, and not late
-		return slices.Contains(a.late, n)
+		n, _ := strconv.Atoi(p.perRankValues[a.keyIn(p.baseConfig)]) // the default is no number, and not late
+		return slices.Contains(a.lateValues, n)
 	})
 }
 
 // defaultsInUse returns the engine's default for each axis on which a shape has that, if all its pools agree.
-func (s *Scope) defaultsInUse(own Labels, b *config.Base, pools []*run.Pool) gridPoint {
-	c := gridPoint{labels: Labels{}}
+func (s *Scope) defaultsInUse(labels Labels, b *config.Base, pools []*run.Pool) gridPoint {
+	point := gridPoint{labels: Labels{}}
 	for _, a := range engineAxes {
-		key, value := a.keyIn(b), a.inUse(pools[0])
-		differs := func(other *run.Pool) bool { return a.inUse(other) != value }
-		if s.Axes == nil && own[key] == DefaultValue && !slices.ContainsFunc(pools, differs) {
-			c.labels[key] = strconv.Itoa(value)
-			c.set = append(c.set, Assign(key, value))
+		key, value := a.keyIn(b), a.resolvedValue(pools[0])
+		differs := func(other *run.Pool) bool { return a.resolvedValue(other) != value }
+		if s.Axes == nil && labels[key] == DefaultValue && !slices.ContainsFunc(pools, differs) {
+			point.labels[key] = strconv.Itoa(value)
+			point.assignments = append(point.assignments, Assign(key, value))
 		}
 	}
-	return c
+	return point
 }
 
 // Tuned counts the engine axes on which a shape leaves the engine's default.
-func (h *Shape) Tuned() int { return h.tuned }
+func (h *Shape) Tuned() int { return h.numTunedAxes }
 
 // NearerToDefaults returns the shapes that are simpler than one by keeping more of the engine's defaults, the most
 // similar first. They have its GPU and its router. Only a single pool may have another layout, since pairs are many.
 func (sp *Space) NearerToDefaults(other *Shape) []*Shape {
-	list := lists.Filter(sp.shapes, func(h *Shape) bool {
-		isNear := h.Kind == OnePool && h.Has(tunable.Router, other.labels[tunable.Router]) || h.Differences(other) == 1
-		return h.Cell == other.Cell && isNear && h.tuned < other.tuned && BySimplicity(h, other) < 0
+	list := lists.Filter(sp.shapes, func(shape *Shape) bool {
+		isNear := shape.Kind == OnePool && shape.Has(tunable.Router, other.labels[tunable.Router]) || shape.Differences(other) == 1
+		return shape.Cell == other.Cell && isNear && shape.numTunedAxes < other.numTunedAxes && BySimplicity(shape, other) < 0
 	})
 	slices.SortStableFunc(list, func(a, b *Shape) int { return a.Differences(other) - b.Differences(other) })
 	return list
@@ -140,27 +140,27 @@ type Gap struct{ Below, Between, Above *Shape }
 
 // fillGaps adds a gap between each two neighbouring values of a default engine axis. Its value is their geometric
 // mean, rounded to the axis's unit: 1,024 lies between 512 and 2,048.
-func (b *builder) fillGaps() {
-	for _, a := range engineAxes {
-		key, value := a.keyIn(b.scope.Fixed), func(h *Shape) int { return a.inUse(h.pools[0]) }
-		varied := lists.Filter(slices.Concat(b.space.shapes, b.space.advisory), func(h *Shape) bool {
-			return b.scope.Axes == nil && a.unit > 0 && h.Kind != PairedPools && h.labels[key] != ""
+func (b *spaceBuilder) fillGaps() {
+	for _, axis := range engineAxes {
+		key, value := axis.keyIn(b.scope.Fixed), func(shape *Shape) int { return axis.resolvedValue(shape.pools[0]) }
+		varied := lists.Filter(slices.Concat(b.space.shapes, b.space.advisoryShapes), func(shape *Shape) bool {
+			return b.scope.Axes == nil && axis.gapUnit > 0 && shape.Kind != PairedPools && shape.labels[key] != ""
 		})
-		for _, row := range GroupBy(varied, func(h *Shape) string { return fmt.Sprint(h.labels.with(key, "")) }) {
-			slices.SortStableFunc(row, func(a, b *Shape) int { return value(a) - value(b) })
-			for i, above := range row[1:] {
-				low, high := max(0, value(row[i])), value(above)
-				middle := a.unit * int(math.Round(math.Sqrt(float64(low*high))/float64(a.unit)))
+		for _, group := range GroupBy(varied, func(shape *Shape) string { return fmt.Sprint(shape.labels.withLabel(key, "")) }) {
+			slices.SortStableFunc(group, func(a, b *Shape) int { return value(a) - value(b) })
+			for i, above := range group[1:] {
+				low, high := max(0, value(group[i])), value(above)
+				middle := axis.gapUnit * int(math.Round(math.Sqrt(float64(low*high))/float64(axis.gapUnit)))
 				if low < middle && middle < high {
-					b.space.gaps = append(b.space.gaps, Gap{row[i], b.withValue(above, key, middle), above})
+					b.space.gaps = append(b.space.gaps, Gap{group[i], b.withValue(above, key, middle), above})
 				}
 			}
 		}
 	}
 }
 
-// between returns the shapes in the gaps.
-func (sp *Space) between() (list []*Shape) {
+// gapShapes returns the shapes in the gaps.
+func (sp *Space) gapShapes() (list []*Shape) {
 	for _, g := range sp.gaps {
 		list = append(list, g.Between)
 	}
@@ -168,20 +168,20 @@ func (sp *Space) between() (list []*Shape) {
 }
 
 // withValue returns a new shape that differs from another in the value of a key.
-func (b *builder) withValue(other *Shape, key string, value int) *Shape {
-	h, s := *other, b.scope
-	h.labels = other.labels.with(key, strconv.Itoa(value))
-	h.aliases = nil
-	h.index = b.next
-	b.next++
-	h.setup = sync.OnceValues(func() (*setup, error) {
-		u, err := other.AuxiliaryWith(Assign(key, value)).setup()
+func (b *spaceBuilder) withValue(other *Shape, key string, value int) *Shape {
+	shape, s := *other, b.scope
+	shape.labels = other.labels.withLabel(key, strconv.Itoa(value))
+	shape.aliases = nil
+	shape.gridIndex = b.nextIndex
+	b.nextIndex++
+	shape.resolveConfig = sync.OnceValues(func() (*shapeConfig, error) {
+		cfg, err := other.AuxiliaryWith(Assign(key, value)).resolveConfig()
 		if err != nil {
 			return nil, err
 		}
-		return s.resolve(&h, u.base)
+		return s.resolveShape(&shape, cfg.base)
 	})
-	return &h
+	return &shape
 }
 
 // AtEngineDefault returns the keys of the engine axes on which the i-th pool of a point has the engine's default.
@@ -189,7 +189,7 @@ func (s *Scope) AtEngineDefault(p *sweep.Point, i int) (list []string) {
 	for _, a := range engineAxes {
 		key := a.keyIn(s.Fixed)
 		without, err := s.Lab.Point(p.Base.Without(key))
-		if err == nil && a.inUse(&without.Plan.Pools[i]) == a.inUse(&p.Plan.Pools[i]) {
+		if err == nil && a.resolvedValue(&without.Plan.Pools[i]) == a.resolvedValue(&p.Plan.Pools[i]) {
 			list = append(list, key)
 		}
 	}

@@ -65,7 +65,7 @@ func TestADeploymentKeepsItsBudgetBesideThoseForEachRank(t *testing.T) {
 		budgets = append(budgets, h.pools[0].TokenBudget())
 	}
 	// The layout comes with and without CUDA graphs for prompts.
-	if want := slices.Repeat([]int{8192, 2048, 32768}, 2); !slices.Equal(budgets, want) || sp.shapes[0].changes != 0 {
-		t.Errorf("budgets %v, want %v; today's shape has %d changes", budgets, want, sp.shapes[0].changes)
+	if want := slices.Repeat([]int{8192, 2048, 32768}, 2); !slices.Equal(budgets, want) || sp.shapes[0].numChangedAxes != 0 {
+		t.Errorf("budgets %v, want %v; today's shape has %d changes", budgets, want, sp.shapes[0].numChangedAxes)
 	}
 }

@@ -15,28 +15,28 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// exclusion is a shape, or a part of pairs, that cannot run.
-type exclusion struct {
+// excludedShape is a shape, or a part of pairs, that cannot run.
+type excludedShape struct {
 	Cell
-	index  int
-	labels Labels
-	why    error
+	gridIndex int
+	labels    Labels
+	err       error
 }
 
-// check builds the simulations of shapes, and excludes those that cannot run on the trace. It checks every shape
+// validateSpace builds the simulations of shapes, and excludes those that cannot run on the trace. It checks every shape
 // of the user's own axes, but of the many default shapes only those up to the first that can run. It refuses a
 // space in which no shape is even valid, or whose costs cannot be compared.
-func (s *Scope) check(ctx context.Context, sp *Space) error {
+func (s *Scope) validateSpace(ctx context.Context, sp *Space) error {
 	errs := make([]error, len(sp.shapes))
-	try := func(_ context.Context, i int) error {
+	checkOne := func(_ context.Context, i int) error {
 		errs[i] = s.checkShape(sp.shapes[i])
 		return nil
 	}
 	if s.Axes != nil {
-		_ = s.Lab.Runner.Each(ctx, len(errs), try) // only ctx can fail
+		_ = s.Lab.Runner.Each(ctx, len(errs), checkOne) // only ctx can fail
 	} else {
 		for i := 0; i < len(errs) && ctx.Err() == nil; i++ {
-			_ = try(ctx, i)
+			_ = checkOne(ctx, i)
 			if errs[i] == nil {
 				break
 			}
@@ -45,23 +45,23 @@ func (s *Scope) check(ctx context.Context, sp *Space) error {
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
-	all := sp.shapes
+	checked := sp.shapes
 	sp.shapes = nil
-	for i, h := range all {
+	for i, shape := range checked {
 		if errs[i] == nil {
-			sp.shapes = append(sp.shapes, h)
+			sp.shapes = append(sp.shapes, shape)
 		} else {
-			sp.excluded = append(sp.excluded, &exclusion{h.Cell, h.index, h.labels, errs[i]})
+			sp.excludedShapes = append(sp.excludedShapes, &excludedShape{shape.Cell, shape.gridIndex, shape.labels, errs[i]})
 		}
 	}
 	if sp.shapes != nil {
 		return checkPrices(sp.shapes, len(s.Lab.Prices) > 0)
 	}
-	return sp.refusal(errs)
+	return sp.emptySpaceError(errs)
 }
 
-func (s *Scope) checkShape(h *Shape) error {
-	b, _, err := Smallest(h).Configure()
+func (s *Scope) checkShape(shape *Shape) error {
+	b, _, err := Smallest(shape).Configure()
 	if err != nil {
 		return err
 	}
@@ -72,23 +72,23 @@ func (s *Scope) checkShape(h *Shape) error {
 	return p.Check()
 }
 
-// refusal returns the mistake in a question that has left no shape. It returns nil if the GPUs are merely too
+// emptySpaceError returns the mistake in a question that has left no shape. It returns nil if the GPUs are merely too
 // small, since "no fleet fits" is then a true answer. failed holds the errors of the shapes whose servers would
 // start.
-func (sp *Space) refusal(failed []error) error {
-	var all []error
-	for _, e := range sp.excluded {
-		all = append(all, e.why)
+func (sp *Space) emptySpaceError(checkErrs []error) error {
+	var errs []error
+	for _, e := range sp.excludedShapes {
+		errs = append(errs, e.err)
 	}
-	isSmall := func(err error) bool { return errors.As(err, new(*tooSmall)) }
-	if i := slices.IndexFunc(all, concernsTraffic); i >= 0 {
-		return all[i]
+	isTooSmall := func(err error) bool { return errors.As(err, new(*tooSmallError)) }
+	if i := slices.IndexFunc(errs, concernsTraffic); i >= 0 {
+		return errs[i]
 	}
-	if len(failed) > 0 && !isSmall(failed[0]) {
-		return failed[0]
+	if len(checkErrs) > 0 && !isTooSmall(checkErrs[0]) {
+		return checkErrs[0]
 	}
-	if len(all) > 0 && !slices.ContainsFunc(all, isSmall) {
-		return all[0]
+	if len(errs) > 0 && !slices.ContainsFunc(errs, isTooSmall) {
+		return errs[0]
 	}
 	return nil
 }
@@ -100,13 +100,13 @@ func concernsTraffic(err error) bool {
 }
 
 // checkPrices refuses shapes whose costs cannot be compared. priced says whether the user gave any price.
-func checkPrices(shapes []*Shape, priced bool) error {
-	var all, unpriced []string
-	for _, h := range shapes {
-		for i, p := range h.pools {
-			gpu := gpuOf(h.pools[i : i+1])
-			all = append(all, gpu)
-			priced = priced || p.USDPerGPUHour != nil
+func checkPrices(shapes []*Shape, hasPrices bool) error {
+	var gpus, unpriced []string
+	for _, shape := range shapes {
+		for i, p := range shape.pools {
+			gpu := gpuOf(shape.pools[i : i+1])
+			gpus = append(gpus, gpu)
+			hasPrices = hasPrices || p.USDPerGPUHour != nil
 			if p.USDPerGPUHour == nil {
 				unpriced = append(unpriced, gpu)
 			} else if *p.USDPerGPUHour == 0 {
@@ -115,8 +115,8 @@ func checkPrices(shapes []*Shape, priced bool) error {
 			}
 		}
 	}
-	all, unpriced = slices.Compact(slices.Sorted(slices.Values(all))), slices.Compact(slices.Sorted(slices.Values(unpriced)))
-	if unpriced != nil && (priced || len(all) > 1) {
+	gpus, unpriced = slices.Compact(slices.Sorted(slices.Values(gpus))), slices.Compact(slices.Sorted(slices.Values(unpriced)))
+	if unpriced != nil && (hasPrices || len(gpus) > 1) {
 		return usererr.Missing("price for "+usererr.And(unpriced)).
 			Remedy("Give the price of a GPU-hour for each type, such as --price %s=2.50.", unpriced[0])
 	}
@@ -127,16 +127,16 @@ func checkPrices(shapes []*Shape, priced bool) error {
 // has the figures of its first shape.
 func (sp *Space) Exclusions() []study.Exclusion {
 	list := []study.Exclusion{}
-	alike := GroupBy(sp.excluded, func(e *exclusion) string {
-		_, kind := sp.describe(e)
+	groups := GroupBy(sp.excludedShapes, func(e *excludedShape) string {
+		_, kind := sp.describeExclusion(e)
 		return kind
 	})
-	for _, group := range alike {
-		reason, kind := sp.describe(group[0])
-		excluded := study.Exclusion{Reason: reason, Shapes: len(group), Advice: sweep.Refusal(group[0].why).ReasonAdvice}
-		if small, ok := errors.AsType[*tooSmall](group[0].why); ok {
-			excluded.Remedy = small.remedy
-			excluded.Advice = small.advice
+	for _, group := range groups {
+		reason, kind := sp.describeExclusion(group[0])
+		excluded := study.Exclusion{Reason: reason, Shapes: len(group), Advice: sweep.Refusal(group[0].err).ReasonAdvice}
+		if tooSmall, ok := errors.AsType[*tooSmallError](group[0].err); ok {
+			excluded.Remedy = tooSmall.remedy
+			excluded.Advice = tooSmall.advice
 		}
 		if kind == tooManyGPUs {
 			excluded.Advice = advice.On("", " than --max-gpus allows")
@@ -147,19 +147,19 @@ func (sp *Space) Exclusions() []study.Exclusion {
 	return list
 }
 
-// tooManyGPUs is the kind of [tooSmall] whose shapes exceed the limit on GPUs, whatever their layout.
+// tooManyGPUs is the kind of [tooSmallError] whose shapes exceed the limit on GPUs, whatever their layout.
 const tooManyGPUs = "GPUs"
 
-// describe returns the reason for an exclusion, and a kind that is equal for reasons that differ only in their
+// describeExclusion returns the reason for an exclusion, and a kind that is equal for reasons that differ only in their
 // figures. If the GPUs are too small, both start with the GPU and the layout.
-func (sp *Space) describe(e *exclusion) (reason, kind string) {
-	small, ok := errors.AsType[*tooSmall](e.why)
+func (sp *Space) describeExclusion(e *excludedShape) (reason, kind string) {
+	tooSmall, ok := errors.AsType[*tooSmallError](e.err)
 	if !ok {
-		reason = sweep.Reason(e.why)
+		reason = sweep.Reason(e.err)
 		return reason, reason
 	}
-	if small.kind == tooManyGPUs {
-		return small.text, small.kind
+	if tooSmall.kind == tooManyGPUs {
+		return tooSmall.text, tooSmall.kind
 	}
 	var names []string
 	for _, axis := range sp.axes.Names() {
@@ -172,25 +172,25 @@ func (sp *Space) describe(e *exclusion) (reason, kind string) {
 		}
 	}
 	if names == nil {
-		return small.text, small.kind
+		return tooSmall.text, tooSmall.kind
 	}
-	where := strings.Join(names, " ") + ": "
-	return where + small.text, where + small.kind
+	prefix := strings.Join(names, " ") + ": "
+	return prefix + tooSmall.text, prefix + tooSmall.kind
 }
 
 // contextFinding warns of shapes that would start if the user's context limit were no longer than the longest
 // call.
-func (sp *Space) contextFinding() (found metrics.Findings) {
+func (sp *Space) contextFinding() (findings metrics.Findings) {
 	n := 0
-	for _, e := range sp.excluded {
-		if small, ok := errors.AsType[*tooSmall](e.why); ok && small.context {
+	for _, e := range sp.excludedShapes {
+		if tooSmall, ok := errors.AsType[*tooSmallError](e.err); ok && tooSmall.fitsShorterContext {
 			n++
 		}
 	}
 	if n > 0 {
 		longest := sp.scope.Traffic.longestCall
-		found.Add("unused_context", "%d of %d configurations would not start with so long a context, although the longest request has only %d tokens: %s.",
-			n, len(sp.shapes)+len(sp.excluded), longest, advice.On("engine.max_model_len", "set engine.max_model_len=%d to search them too", longest).To(longest))
+		findings.Add("unused_context", "%d of %d configurations would not start with so long a context, although the longest request has only %d tokens: %s.",
+			n, len(sp.shapes)+len(sp.excludedShapes), longest, advice.On("engine.max_model_len", "set engine.max_model_len=%d to search them too", longest).To(longest))
 	}
-	return found
+	return findings
 }

@@ -15,19 +15,19 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// layout is a way to spread a model over the GPUs of an instance. A size of 0 is left as the
+// parallelLayout is a way to spread a model over the GPUs of an instance. A size of 0 is left as the
 // configuration has it.
-type layout struct {
-	tp, dp, ep, pp, dcp int
-	deepEP, uncached    bool // see [layoutSearch.withOverrides]
-	eagerPrefill        bool // likewise
-	noCopies            bool // it drops the redundant experts of the user's server
+type parallelLayout struct {
+	tp, dp, ep, pp, dcp   int
+	deepEP, noPrefixCache bool // see [layoutSearch.withOverrides]
+	eagerPrefill          bool // likewise
+	noRedundantExperts    bool // it drops the redundant experts of the user's server
 }
 
 const redundantKey = "latency.experts.redundant"
 
 // label names a layout. On the axis of tensor parallelism, that size is a bare number.
-func (l layout) label(axis string) string {
+func (l parallelLayout) label(axis string) string {
 	label := fmt.Sprint("TP", l.tp)
 	switch {
 	case axis == tunable.TensorParallel: // the other sizes of experts and attention are the user's
@@ -49,14 +49,14 @@ func (l layout) label(axis string) string {
 	if l.eagerPrefill {
 		label += eagerPrefillLabel
 	}
-	if l.uncached {
-		label += uncachedLabel
+	if l.noPrefixCache {
+		label += noPrefixCacheLabel
 	}
 	return label
 }
 
 // assignments returns the layout's keys for the pool of a section.
-func (l layout) assignments(section string) (list []keys.Assignment) {
+func (l parallelLayout) assignments(section string) (list []keys.Assignment) {
 	names := []string{tunable.TensorParallel, tunable.DataParallel, tunable.ExpertParallel, tunable.PipelineParallel, deploy.DCPKey}
 	for i, size := range []int{l.tp, l.dp, l.ep, l.pp, l.dcp} {
 		if size > 0 {
@@ -69,10 +69,10 @@ func (l layout) assignments(section string) (list []keys.Assignment) {
 	if l.eagerPrefill {
 		list = append(list, Assign(tunable.In(section, prefillGraphKey), 0))
 	}
-	if l.uncached {
+	if l.noPrefixCache {
 		list = append(list, Assign(tunable.In(section, cachingKey), false))
 	}
-	if l.noCopies {
+	if l.noRedundantExperts {
 		list = append(list, Assign(tunable.In(section, redundantKey), 0))
 	}
 	return list
@@ -80,129 +80,129 @@ func (l layout) assignments(section string) (list []keys.Assignment) {
 
 // layoutSearch finds the layouts of one pool.
 type layoutSearch struct {
-	scope   *Scope
-	base    *config.Base // in which the common keys describe that pool
-	role    metrics.Pool
-	section string // with the pool's own keys
-	fixes   func(key string) bool
-	experts bool // the model has them, and the user has left their layout open
+	scope         *Scope
+	poolConfig    *config.Base // in which the common keys describe that pool
+	role          metrics.Pool
+	section       string // with the pool's own keys
+	isFixed       func(key string) bool
+	variesExperts bool // the model has them, and the user has left their layout open
 }
 
-// layouts returns the axis of the layouts for the pool with a role, or nil if there is no choice. Only
+// layoutGrid returns the axis of the layouts for the pool with a role, or nil if there is no choice. Only
 // the roofline prices them.
-func (s *Scope) layouts(b *config.Base, role metrics.Pool) sweep.Grid {
+func (s *Scope) layoutGrid(b *config.Base, role metrics.Pool) sweep.Grid {
 	model, err := b.Loader().Model(b.Written().Latency.ModelName)
 	if err != nil || !IsRoofline(b) {
 		return nil
 	}
-	y := &layoutSearch{scope: s, base: b, role: role, section: allPools}
+	search := &layoutSearch{scope: s, poolConfig: b, role: role, section: allPools}
 	if role != metrics.Aggregated {
-		y.section = SectionOf(role.String())
-		y.base = mirrored(b, y.section)
+		search.section = SectionOf(role.String())
+		search.poolConfig = mirroredPair(b, search.section)
 	}
-	y.fixes = func(key string) bool { return b.Fixes(key) || b.Fixes(tunable.In(y.section, key)) }
-	y.experts = model.MoE() && !y.fixes(tunable.ExpertParallel) && !y.fixes(tunable.AllExpertParallel)
-	list := y.withinNode()
+	search.isFixed = func(key string) bool { return b.Fixes(key) || b.Fixes(tunable.In(search.section, key)) }
+	search.variesExperts = model.MoE() && !search.isFixed(tunable.ExpertParallel) && !search.isFixed(tunable.AllExpertParallel)
+	layouts := search.withinNode()
 	if s.Base.Deployment() == nil { // its pods could not hold them
-		list = append(list, y.large(list)...)
+		layouts = append(layouts, search.acrossNodes(layouts)...)
 	}
-	for i := range list { // copies need expert parallelism
-		list[i].noCopies = list[i].ep == 1 && y.base.Mentions(redundantKey) && !y.fixes(redundantKey)
+	for i := range layouts { // copies need expert parallelism
+		layouts[i].noRedundantExperts = layouts[i].ep == 1 && search.poolConfig.Mentions(redundantKey) && !search.isFixed(redundantKey)
 	}
 	axis := keys.Axis{Name: tunable.TensorParallel, At: "the default space"}
-	if y.experts {
+	if search.variesExperts {
 		axis.Name = layoutAxis
 	}
-	for _, l := range y.withOverrides(y.withContextParallelism(list)) {
-		axis.Values = append(axis.Values, keys.Value{Label: l.label(axis.Name), Set: l.assignments(y.section)})
+	for _, l := range search.withOverrides(search.withContextParallelism(layouts)) {
+		axis.Values = append(axis.Values, keys.Value{Label: l.label(axis.Name), Set: l.assignments(search.section)})
 	}
-	if len(axis.Values) == 1 && !y.experts {
+	if len(axis.Values) == 1 && !search.variesExperts {
 		return nil
 	}
 	return sweep.Grid{axis}
 }
 
-func (y *layoutSearch) startUpOf(l layout) *startUp {
-	b, _ := y.base.With(l.assignments(allPools)...) // valid assignments
-	return y.scope.startUp(b, y.role)
+func (y *layoutSearch) startUpOf(l parallelLayout) *startUpResult {
+	b, _ := y.poolConfig.With(l.assignments(allPools)...) // valid assignments
+	return y.scope.cachedStartUp(b, y.role)
 }
 
 // withinNode returns the layouts of 1, 2, 4 and 8 GPUs with tensor parallelism. A model with experts also gets
 // each with expert parallelism, and with data-parallel attention beside that.
-func (y *layoutSearch) withinNode() (list []layout) {
-	e := &y.base.Written().Engine
+func (y *layoutSearch) withinNode() (layouts []parallelLayout) {
+	e := &y.poolConfig.Written().Engine
 	sizes, dp := []int{1, 2, 4, 8}, 1
-	if y.fixes(tunable.TensorParallel) {
+	if y.isFixed(tunable.TensorParallel) {
 		sizes = []int{e.TensorParallelSize}
 	}
-	ownSize := y.fixes(tunable.TensorParallel) || y.fixes(tunable.DataParallel)
-	if ownSize {
+	hasFixedSize := y.isFixed(tunable.TensorParallel) || y.isFixed(tunable.DataParallel)
+	if hasFixedSize {
 		dp = e.DPSize
 	}
 	for _, tp := range sizes {
-		if !y.experts {
-			list = append(list, layout{tp: tp})
+		if !y.variesExperts {
+			layouts = append(layouts, parallelLayout{tp: tp})
 			continue
 		}
-		list = append(list, layout{tp: tp, dp: dp, ep: 1})
+		layouts = append(layouts, parallelLayout{tp: tp, dp: dp, ep: 1})
 		if tp*dp > 1 {
-			list = append(list, layout{tp: tp, dp: dp, ep: tp * dp})
+			layouts = append(layouts, parallelLayout{tp: tp, dp: dp, ep: tp * dp})
 		}
-		if tp > 1 && !ownSize {
-			list = append(list, layout{tp: 1, dp: tp, ep: tp})
+		if tp > 1 && !hasFixedSize {
+			layouts = append(layouts, parallelLayout{tp: 1, dp: tp, ep: tp})
 		}
 	}
-	return list
+	return layouts
 }
 
-// large returns the layouts that span several nodes. If fewer than two sizes within a node can start, they are
+// acrossNodes returns the layouts that span several nodes. If fewer than two sizes within a node can start, they are
 // TP16, TP8 in 2 or 4 pipeline stages, and for a model with experts DP16 and DP32. Such a model also gets DP16,
 // DP32 and DP64 wherever the GPU's NVLink domain holds them.
-func (y *layoutSearch) large(small []layout) (list []layout) {
-	if y.fixes(tunable.TensorParallel) || y.fixes(tunable.DataParallel) {
+func (y *layoutSearch) acrossNodes(inNode []parallelLayout) (layouts []parallelLayout) {
+	if y.isFixed(tunable.TensorParallel) || y.isFixed(tunable.DataParallel) {
 		return nil
 	}
-	var sizes []int64
-	for _, l := range slices.Backward(small) {
-		if len(sizes) == 2 {
+	var startingSizes []int64
+	for _, l := range slices.Backward(inNode) {
+		if len(startingSizes) == 2 {
 			break
 		}
-		if f := y.startUpOf(l); f.err == nil && !slices.Contains(sizes, f.plan.Pools[0].GPUs()) {
-			sizes = append(sizes, f.plan.Pools[0].GPUs())
+		if result := y.startUpOf(l); result.err == nil && !slices.Contains(startingSizes, result.plan.Pools[0].GPUs()) {
+			startingSizes = append(startingSizes, result.plan.Pools[0].GPUs())
 		}
 	}
-	needed := len(sizes) < 2
-	if needed {
-		list = []layout{{tp: 16}}
-		if !y.base.Mentions(tunable.PipelineParallel) {
-			list = append(list, layout{tp: 8, pp: 2}, layout{tp: 8, pp: 4})
+	needsSeveralNodes := len(startingSizes) < 2
+	if needsSeveralNodes {
+		layouts = []parallelLayout{{tp: 16}}
+		if !y.poolConfig.Mentions(tunable.PipelineParallel) {
+			layouts = append(layouts, parallelLayout{tp: 8, pp: 2}, parallelLayout{tp: 8, pp: 4})
 		}
 	}
-	if !y.experts {
-		return list
+	if !y.variesExperts {
+		return layouts
 	}
-	for i := range list {
-		list[i].dp = 1
-		list[i].ep = 1
+	for i := range layouts {
+		layouts[i].dp = 1
+		layouts[i].ep = 1
 	}
-	gpu, _ := y.base.Loader().GPU(y.base.Written().Latency.GPU) // an unknown one has no domain
+	gpu, _ := y.poolConfig.Loader().GPU(y.poolConfig.Written().Latency.GPU) // an unknown one has no domain
 	for _, n := range []int{16, 32, 64} {
-		if needed && n <= 32 || n <= gpu.Domain {
-			list = append(list, layout{tp: 1, dp: n, ep: n})
+		if needsSeveralNodes && n <= 32 || n <= gpu.Domain {
+			layouts = append(layouts, parallelLayout{tp: 1, dp: n, ep: n})
 		}
 	}
-	return list
+	return layouts
 }
 
 // withContextParallelism adds layouts with decode context parallelism (DCP). If the GPUs of a layout would hold
 // copies of the KV cache, it is followed by the same layout with the largest DCP size. In a prefill pool
 // that enlarges the prefix cache.
-func (y *layoutSearch) withContextParallelism(plain []layout) (list []layout) {
-	if y.fixes(deploy.DCPKey) {
+func (y *layoutSearch) withContextParallelism(plain []parallelLayout) (list []parallelLayout) {
+	if y.isFixed(deploy.DCPKey) {
 		return plain
 	}
 	for _, l := range plain {
-		if y.base.Mentions(deploy.DCPKey) { // a server's command has it for its own layout
+		if y.poolConfig.Mentions(deploy.DCPKey) { // a server's command has it for its own layout
 			l.dcp = 1
 		}
 		list = append(list, l)

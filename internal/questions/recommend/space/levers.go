@@ -17,9 +17,9 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// lever adds to a [tunable.Lever] the rule of where it applies. A fleet with a lever can win only if the user has
+// leverRule adds to a [tunable.Lever] the rule of where it applies. A fleet with a lever can win only if the user has
 // admitted the lever by name. Otherwise the answer only says what it would save.
-type lever struct {
+type leverRule struct {
 	tunable.Lever
 	// apply returns the lever's assignments, or else why it does not apply.
 	apply func(*leverInput) (_ []keys.Assignment, whyNot string)
@@ -33,8 +33,8 @@ type leverInput struct {
 	traffic *Traffic
 	// setsSequences reports that the user has limited the sequences of a pass.
 	setsSequences bool
-	// admitted reports that the user has asked for the lever.
-	admitted bool
+	// isAdmitted reports that the user has asked for the lever.
+	isAdmitted bool
 }
 
 const (
@@ -46,37 +46,37 @@ const (
 	draftingSequences = 256
 )
 
-var levers = []*lever{
-	{tunable.FP8, func(s *leverInput) ([]keys.Assignment, string) { return s.weights("fp8", 2, s.gpu.FP8) }},
+var levers = []*leverRule{
+	{tunable.FP8, func(s *leverInput) ([]keys.Assignment, string) { return s.quantizeWeights("fp8", 2, s.gpu.FP8) }},
 	{tunable.FP4, func(s *leverInput) ([]keys.Assignment, string) {
 		if strings.HasPrefix(s.gpu.Generation, "cdna") {
-			return s.weights("mxfp4", 1, s.gpu.FP4)
+			return s.quantizeWeights("mxfp4", 1, s.gpu.FP4)
 		}
-		return s.weights("nvfp4", 1, s.gpu.FP4)
+		return s.quantizeWeights("nvfp4", 1, s.gpu.FP4)
 	}},
-	{tunable.FP8Cache, (*leverInput).smallerCache},
-	{tunable.MTP, (*leverInput).ownDrafts},
-	{tunable.HostCache, (*leverInput).hostCache},
-	{tunable.SharedStore, (*leverInput).store},
+	{tunable.FP8Cache, (*leverInput).quantizeKVCache},
+	{tunable.MTP, (*leverInput).enableMTP},
+	{tunable.HostCache, (*leverInput).enableHostCache},
+	{tunable.SharedStore, (*leverInput).enableStore},
 }
 
-func leversNamed(names []string) []*lever {
-	return slices.DeleteFunc(slices.Clone(levers), func(l *lever) bool { return !slices.Contains(names, l.Name) })
+func leversNamed(names []string) []*leverRule {
+	return slices.DeleteFunc(slices.Clone(levers), func(l *leverRule) bool { return !slices.Contains(names, l.Name) })
 }
 
-// weights returns the assignment of a smaller format for the weights. It applies if most weights now have at least
+// quantizeWeights returns the assignment of a smaller format for the weights. It applies if most weights now have at least
 // so many bytes, and if the GPU's peak rate in that format is not 0. If the user asks for it, it also applies
 // where the engine only stores the weights in that format.
-func (s *leverInput) weights(format string, leastBytesNow, peak float64) ([]keys.Assignment, string) {
-	bulk := s.model.Weights[arch.MLP]
+func (s *leverInput) quantizeWeights(format string, minCurrentBytes, peakRate float64) ([]keys.Assignment, string) {
+	mainFormat := s.model.Weights[arch.MLP]
 	if s.model.Model.MoE() {
-		bulk = s.model.Weights[arch.Experts]
+		mainFormat = s.model.Weights[arch.Experts]
 	}
-	triesWeightOnly := s.admitted && s.convertsWeights()
+	triesWeightOnly := s.isAdmitted && s.convertsWeights()
 	switch {
-	case bulk.Bytes < leastBytesNow:
-		return nil, "the weights are in " + bulk.Name + " already"
-	case peak == 0 && !triesWeightOnly:
+	case mainFormat.Bytes < minCurrentBytes:
+		return nil, "the weights are in " + mainFormat.Name + " already"
+	case peakRate == 0 && !triesWeightOnly:
 		return nil, s.gpu.Name + " does not compute in " + format
 	}
 	return []keys.Assignment{Assign(tunable.Weights, format)}, ""
@@ -88,7 +88,7 @@ func (s *leverInput) convertsWeights() bool {
 	return s.config.Engine.Backend == "vllm" && slices.Contains([]string{"turing", "ampere", "ada", "hopper"}, s.gpu.Generation)
 }
 
-func (s *leverInput) smallerCache() ([]keys.Assignment, string) {
+func (s *leverInput) quantizeKVCache() ([]keys.Assignment, string) {
 	switch {
 	case s.model.Cache.Bytes < 2:
 		return nil, "the KV cache is in " + s.model.Cache.Name + " already"
@@ -98,8 +98,8 @@ func (s *leverInput) smallerCache() ([]keys.Assignment, string) {
 	return []keys.Assignment{Assign(tunable.KVCache, "fp8")}, ""
 }
 
-// ownDrafts turns on multi-token prediction with two drafts, for a model that brings those layers.
-func (s *leverInput) ownDrafts() ([]keys.Assignment, string) {
+// enableMTP turns on multi-token prediction with two drafts, for a model that brings those layers.
+func (s *leverInput) enableMTP() ([]keys.Assignment, string) {
 	m := s.model.Model
 	switch {
 	case s.config.Engine.Speculative != nil:
@@ -115,8 +115,8 @@ func (s *leverInput) ownDrafts() ([]keys.Assignment, string) {
 	return assignments, ""
 }
 
-// keepsPrefixes returns why no tier below the GPUs would be used, or "".
-func (s *leverInput) keepsPrefixes() (whyNot string) {
+// whyNoOffload returns why no tier below the GPUs would be used, or "".
+func (s *leverInput) whyNoOffload() (whyNot string) {
 	switch {
 	case !s.traffic.sharesPrefixes:
 		return "the traffic shows no shared prefixes"
@@ -128,14 +128,14 @@ func (s *leverInput) keepsPrefixes() (whyNot string) {
 	return ""
 }
 
-func (s *leverInput) hostCache() ([]keys.Assignment, string) {
+func (s *leverInput) enableHostCache() ([]keys.Assignment, string) {
 	if s.config.Cluster.Cache.Host() {
 		return nil, "CPU offload is already on"
 	}
-	return []keys.Assignment{Assign(tunable.HostRatio, hostRatio)}, s.keepsPrefixes()
+	return []keys.Assignment{Assign(tunable.HostRatio, hostRatio)}, s.whyNoOffload()
 }
 
-func (s *leverInput) store() ([]keys.Assignment, string) {
+func (s *leverInput) enableStore() ([]keys.Assignment, string) {
 	assignments := []keys.Assignment{Assign(tunable.Store+".gib_per_gpu", storeGiB)}
 	switch cache := &s.config.Cluster.Cache; {
 	case cache.Store != nil:
@@ -143,31 +143,31 @@ func (s *leverInput) store() ([]keys.Assignment, string) {
 	case s.config.Engine.Backend == "sglang" && !cache.Host(): // HiCache reaches a store only through the host
 		assignments = append(assignments, Assign(tunable.HostRatio, hostRatio))
 	}
-	return assignments, s.keepsPrefixes()
+	return assignments, s.whyNoOffload()
 }
 
 // applyLever returns the assignments of a lever for a configuration, or else why it does not apply. A lever whose
 // key the user has set is left alone.
-func (s *Scope) applyLever(l *lever, b *config.Base) (_ []keys.Assignment, whyNot string) {
+func (s *Scope) applyLever(l *leverRule, b *config.Base) (_ []keys.Assignment, whyNot string) {
 	c := b.Written()
 	inPool := slices.ContainsFunc(b.Leaves(), func(leaf keys.Leaf) bool { return strings.Contains(leaf.Path, "."+l.Key) })
 	if b.Fixes(l.Key) || inPool {
 		return nil, l.Key + " is set"
 	}
-	gpu, noGPU := b.Loader().GPU(c.Latency.GPU)
-	model, noModel := b.Loader().Deployment(c.Latency, deploy.Server(c.Engine))
-	if noGPU != nil || noModel != nil || !IsRoofline(b) {
+	gpu, gpuErr := b.Loader().GPU(c.Latency.GPU)
+	model, modelErr := b.Loader().Deployment(c.Latency, deploy.Server(c.Engine))
+	if gpuErr != nil || modelErr != nil || !IsRoofline(b) {
 		return nil, "the times do not follow from a named GPU and model"
 	}
-	return l.apply(&leverInput{c, gpu, model, s.Traffic, setsAnywhere(b, tunable.Sequences), slices.Contains(s.admitted, l)})
+	return l.apply(&leverInput{c, gpu, model, s.Traffic, setsAnywhere(b, tunable.Sequences), slices.Contains(s.admittedLevers, l)})
 }
 
-// combinations returns every subset of some levers that sets no key twice, the empty one first.
-func combinations(some []*lever) [][]*lever {
-	sets := [][]*lever{nil}
-	for _, l := range some {
+// leverCombinations returns every subset of some levers that sets no key twice, the empty one first.
+func leverCombinations(rules []*leverRule) [][]*leverRule {
+	sets := [][]*leverRule{nil}
+	for _, l := range rules {
 		for _, others := range sets {
-			if !slices.ContainsFunc(others, func(other *lever) bool { return other.Key == l.Key }) {
+			if !slices.ContainsFunc(others, func(other *leverRule) bool { return other.Key == l.Key }) {
 				sets = append(sets, append(slices.Clone(others), l))
 			}
 		}
@@ -175,33 +175,33 @@ func combinations(some []*lever) [][]*lever {
 	return sets
 }
 
-// idleLevers names the admitted levers that apply to no shape. It names none if no shape can run at all.
-func (sp *Space) idleLevers() (found metrics.Findings) {
-	for _, l := range sp.scope.admitted {
-		if len(sp.shapes) > 0 && !slices.ContainsFunc(sp.shapes, func(h *Shape) bool { return slices.Contains(h.levers, l.Name) }) {
+// unusedLeverFindings names the admitted levers that apply to no shape. It names none if no shape can run at all.
+func (sp *Space) unusedLeverFindings() (findings metrics.Findings) {
+	for _, l := range sp.scope.admittedLevers {
+		if len(sp.shapes) > 0 && !slices.ContainsFunc(sp.shapes, func(shape *Shape) bool { return slices.Contains(shape.levers, l.Name) }) {
 			_, whyNot := sp.scope.applyLever(l, sp.scope.Fixed)
-			found.Join(metrics.NoEffect("--also "+l.Name, cmp.Or(whyNot, "no configuration can run with it")))
+			findings.Join(metrics.NoEffect("--also "+l.Name, cmp.Or(whyNot, "no configuration can run with it")))
 		}
 	}
-	return found
+	return findings
 }
 
 // OpenLevers returns the sets of levers whose savings the answer gives. Each lever that applies and that the user
 // has not admitted is a set by itself. For each GPU type, all those levers together are one more.
 func (s *Scope) OpenLevers() (sets [][]string) {
-	var together [][]string
-	for _, gpu := range choices(slices.DeleteFunc(s.UserAxes(), func(a keys.Axis) bool { return a.Name != tunable.GPU })) {
-		b, _ := s.Fixed.With(gpu.set...) // the axes have been checked
-		var all []string
+	var combinedSets [][]string
+	for _, gpu := range gridPoints(slices.DeleteFunc(s.UserAxes(), func(a keys.Axis) bool { return a.Name != tunable.GPU })) {
+		b, _ := s.Fixed.With(gpu.assignments...) // the axes have been checked
+		var combined []string
 		for _, l := range levers {
-			if _, whyNot := s.applyLever(l, b); whyNot == "" && !slices.Contains(s.admitted, l) {
+			if _, whyNot := s.applyLever(l, b); whyNot == "" && !slices.Contains(s.admittedLevers, l) {
 				sets = append(sets, []string{l.Name})
-				all = append(slices.DeleteFunc(all, func(name string) bool { return tunable.LeverNamed(name).Key == l.Key }), l.Name)
+				combined = append(slices.DeleteFunc(combined, func(name string) bool { return tunable.LeverNamed(name).Key == l.Key }), l.Name)
 			}
 		}
-		if len(all) > 1 {
-			together = append(together, all)
+		if len(combined) > 1 {
+			combinedSets = append(combinedSets, combined)
 		}
 	}
-	return Distinct(append(sets, together...), func(names []string) string { return fmt.Sprint(names) })
+	return Distinct(append(sets, combinedSets...), func(names []string) string { return fmt.Sprint(names) })
 }

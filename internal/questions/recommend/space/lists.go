@@ -8,29 +8,29 @@ import (
 
 // GroupBy divides a list by a key. Groups are in the order of their first members.
 func GroupBy[T any, K comparable](list []T, key func(T) K) (groups [][]T) {
-	place := map[K]int{}
+	indexByKey := map[K]int{}
 	for _, item := range list {
 		k := key(item)
-		if _, known := place[k]; !known {
-			place[k] = len(groups)
+		if _, known := indexByKey[k]; !known {
+			indexByKey[k] = len(groups)
 			groups = append(groups, nil)
 		}
-		groups[place[k]] = append(groups[place[k]], item)
+		groups[indexByKey[k]] = append(groups[indexByKey[k]], item)
 	}
 	return groups
 }
 
 // Distinct returns the first item of a list with each key.
 func Distinct[T any, K comparable](list []T, key func(T) K) (first []T) {
-	for _, same := range GroupBy(list, key) {
-		first = append(first, same[0])
+	for _, group := range GroupBy(list, key) {
+		first = append(first, group[0])
 	}
 	return first
 }
 
 // OneIf returns 1 if a condition holds, and otherwise 0. Sorting by it puts the items for which it holds last.
-func OneIf(holds bool) int {
-	if holds {
+func OneIf(condition bool) int {
+	if condition {
 		return 1
 	}
 	return 0
@@ -38,16 +38,16 @@ func OneIf(holds bool) int {
 
 // OfKind returns the shapes that have one kind of pools.
 func OfKind(shapes []*Shape, k Kind) []*Shape {
-	return lists.Filter(shapes, func(h *Shape) bool { return h.Kind == k })
+	return lists.Filter(shapes, func(shape *Shape) bool { return shape.Kind == k })
 }
 
 // HasUsualRouter reports whether some shapes include one that can stand for those with other routers, as
 // [Candidate.IsRedundant] needs.
 func HasUsualRouter(shapes []*Shape) bool {
-	return slices.ContainsFunc(shapes, func(h *Shape) bool { return !h.otherRouter })
+	return slices.ContainsFunc(shapes, func(shape *Shape) bool { return !shape.hasOtherRouter })
 }
 
 // Combinable divides pairs into groups within which any prefill part goes with any decode part.
 func Combinable(pairs []*Shape) [][]*Shape {
-	return GroupBy(pairs, func(h *Shape) *commonChoice { return h.parts[Prefill].common })
+	return GroupBy(pairs, func(shape *Shape) *commonPoint { return shape.parts[Prefill].common })
 }

@@ -25,20 +25,20 @@ func (sp *Space) trimForOneClient() {
 	if !sp.scope.HasOneClient() || sp.scope.Traffic.sharesPrefixes {
 		return
 	}
-	all := slices.Concat(sp.shapes, sp.advisory)
-	for _, h := range all {
-		h.oneClient = true
+	allShapes := slices.Concat(sp.shapes, sp.advisoryShapes)
+	for _, shape := range allShapes {
+		shape.hasOneClient = true
 	}
-	sp.shapes = slices.DeleteFunc(sp.shapes, func(h *Shape) bool {
-		p := h.pools[0]
+	sp.shapes = slices.DeleteFunc(sp.shapes, func(shape *Shape) bool {
+		p := shape.pools[0]
 		key, _ := tunable.TokenBudget(p.Engine.Backend)
 		isFaster := func(other *Shape) bool {
-			hasMore := other.Has(key, DefaultValue) && other.pools[0].TokenBudget() > p.TokenBudget()
-			return hasMore && maps.Equal(h.labels, other.labels.with(key, h.labels[key]))
+			hasLargerDefault := other.Has(key, DefaultValue) && other.pools[0].TokenBudget() > p.TokenBudget()
+			return hasLargerDefault && maps.Equal(shape.labels, other.labels.withLabel(key, shape.labels[key]))
 		}
-		return h.perRank[key] != "" && p.Latency.Pipeline <= 1 && slices.ContainsFunc(all, isFaster)
+		return shape.perRankValues[key] != "" && p.Latency.Pipeline <= 1 && slices.ContainsFunc(allShapes, isFaster)
 	})
 }
 
 // HasIdleInstances reports whether a pool has several instances, although one serves its only client as well.
-func (c Candidate) HasIdleInstances() bool { return c.oneClient && slices.Max(c.Counts) > 1 }
+func (c Candidate) HasIdleInstances() bool { return c.hasOneClient && slices.Max(c.Counts) > 1 }

@@ -37,6 +37,6 @@ func TestOneClientGetsOnlyWhatCanShortenItsCall(t *testing.T) {
 
 func TestTheLimitOnGPUsComesBeforeOtherReasons(t *testing.T) {
 	sp := spaceOf(t, "latency.gpu=rtx-5090 latency.model_name=Qwen3.6-35B-A3B-int4", func(c *Constraints) { c.MaxGPUs = 2 })
-	explainsHandOff := func(e *exclusion) bool { return strings.Contains(e.why.Error(), "No KV would move") }
-	expect.Same(t, "pairs beyond the limit", slices.ContainsFunc(sp.excluded, explainsHandOff), false)
+	explainsHandOff := func(e *excludedShape) bool { return strings.Contains(e.err.Error(), "No KV would move") }
+	expect.Same(t, "pairs beyond the limit", slices.ContainsFunc(sp.excludedShapes, explainsHandOff), false)
 }

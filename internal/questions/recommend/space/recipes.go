@@ -21,13 +21,13 @@ const (
 	prefillGraphKey = "latency.max_prefill_cudagraph_size"
 
 	// These end the label of a layout that has the override.
-	deepEPLabel       = " DeepEP"
-	eagerPrefillLabel = " no prefill graphs"
-	uncachedLabel     = " no prefix cache"
+	deepEPLabel        = " DeepEP"
+	eagerPrefillLabel  = " no prefill graphs"
+	noPrefixCacheLabel = " no prefix cache"
 )
 
-// medianPrompts returns how many prompts of the median length the KV cache of a rank holds.
-func (s *Scope) medianPrompts(p *run.Pool) float64 {
+// medianPromptCapacity returns how many prompts of the median length the KV cache of a rank holds.
+func (s *Scope) medianPromptCapacity(p *run.Pool) float64 {
 	return float64(p.Longest()) / float64(max(1, s.Traffic.PromptQuantile(0.5)))
 }
 
@@ -35,27 +35,27 @@ func (s *Scope) medianPrompts(p *run.Pool) float64 {
 // reserves memory for CUDA graphs of 512 requests on each data-parallel rank, unless it has a lower limit
 // (arg_groups/memory_hook.py). The limit is the smallest that the cache cannot exceed at the median prompt. If the
 // cache exceeds them all, it is the largest, provided that the cache of the plain start holds fewer requests.
-func (s *Scope) withSmallerGraphs(b *config.Base, role metrics.Pool, plain *startUp) *startUp {
-	const fewest, most = 32, 256
+func (s *Scope) withSmallerGraphs(b *config.Base, role metrics.Pool, plain *startUpResult) *startUpResult {
+	const minSequences, maxSequences = 32, 256
 	e := &b.Written().Engine
 	if e.Backend != "sglang" || e.DPSize == 1 || setsAnywhere(b, tunable.Sequences) || setsAnywhere(b, tunable.MemoryShare) {
 		return nil
 	}
-	held := 0.0
+	plainCapacity := 0.0
 	if plain.err == nil {
-		held = s.medianPrompts(plain.pool(role))
+		plainCapacity = s.medianPromptCapacity(plain.poolWithRole(role))
 	}
-	for n := fewest; n <= most; n *= 2 {
-		if float64(n) <= held {
+	for sequences := minSequences; sequences <= maxSequences; sequences *= 2 {
+		if float64(sequences) <= plainCapacity {
 			continue
 		}
-		f := s.start(b, role, n, 0)
-		if f.err != nil {
+		result := s.startWithLimits(b, role, sequences, 0)
+		if result.err != nil {
 			continue
 		}
-		room := s.medianPrompts(f.pool(role))
-		if suffices := room <= float64(n) || n == most; suffices && room > held {
-			return f
+		capacity := s.medianPromptCapacity(result.poolWithRole(role))
+		if suffices := capacity <= float64(sequences) || sequences == maxSequences; suffices && capacity > plainCapacity {
+			return result
 		}
 	}
 	return nil
@@ -63,64 +63,64 @@ func (s *Scope) withSmallerGraphs(b *config.Base, role metrics.Pool, plain *star
 
 // withOverrides adds to the layouts of SGLang a copy with DeepEP where that brings faster kernels, a copy without
 // CUDA graphs for prompts where those pad the ranks, and a copy without prefix caching where recurrent states cap the batch.
-func (y *layoutSearch) withOverrides(list []layout) []layout {
-	if y.base.Written().Engine.Backend != "sglang" {
-		return list
+func (y *layoutSearch) withOverrides(layouts []parallelLayout) []parallelLayout {
+	if y.poolConfig.Written().Engine.Backend != "sglang" {
+		return layouts
 	}
-	for _, l := range list {
-		if l.dp > 1 && !y.base.Mentions(launch.ExchangeKey) && y.startsWith(l, (*run.Pool).GainsByDeepEP) {
+	for _, l := range layouts {
+		if l.dp > 1 && !y.poolConfig.Mentions(launch.ExchangeKey) && y.startsWith(l, (*run.Pool).GainsByDeepEP) {
 			l.deepEP = true
-			list = append(list, l)
+			layouts = append(layouts, l)
 		}
 	}
-	mayDropGraphs := y.role != metrics.DecodePool && !setsAnywhere(y.base, prefillGraphKey)
-	for _, l := range list {
+	mayDropGraphs := y.role != metrics.DecodePool && !setsAnywhere(y.poolConfig, prefillGraphKey)
+	for _, l := range layouts {
 		if l.dp > 1 && mayDropGraphs && y.startsWith(l, y.padsPrefills) {
 			l.eagerPrefill = true
-			list = append(list, l)
+			layouts = append(layouts, l)
 		}
 	}
 	// A prefill pool runs few requests at once, and a decode pool has no prefix cache anyway.
-	if y.role != metrics.Aggregated || setsAnywhere(y.base, cachingKey) || y.base.Written().Cluster.Cache.Host() {
-		return list
+	if y.role != metrics.Aggregated || setsAnywhere(y.poolConfig, cachingKey) || y.poolConfig.Written().Cluster.Cache.Host() {
+		return layouts
 	}
-	for _, l := range list {
+	for _, l := range layouts {
 		if y.startsWith(l, y.scope.statesCapBatch) {
-			l.uncached = true
-			list = append(list, l)
+			l.noPrefixCache = true
+			layouts = append(layouts, l)
 		}
 	}
-	return list
+	return layouts
 }
 
 // startsWith reports whether the servers of a layout start, and have a property.
-func (y *layoutSearch) startsWith(l layout, has func(*run.Pool) bool) bool {
-	f := y.startUpOf(l)
-	return f.err == nil && has(f.pool(y.role))
+func (y *layoutSearch) startsWith(l parallelLayout, has func(*run.Pool) bool) bool {
+	result := y.startUpOf(l)
+	return result.err == nil && has(result.poolWithRole(y.role))
 }
 
 // padsPrefills reports whether DP ranks compute prompts in CUDA graphs. A graph has one size on all ranks, so each
 // then computes as many tokens as the rank with the longest prompt.
 func (y *layoutSearch) padsPrefills(p *run.Pool) bool {
-	setup, err := y.base.Loader().Setup(p.Latency, p.Server())
+	setup, err := y.poolConfig.Loader().Setup(p.Latency, p.Server())
 	return err == nil && setup.PromptGraphTokens != nil && *setup.PromptGraphTokens > 0
 }
 
 // statesCapBatch reports whether a rank runs out of recurrent states before it runs out of sequences or KV cache.
 // With prefix caching SGLang reserves up to five states for a request, and without it one.
 func (s *Scope) statesCapBatch(p *run.Pool) bool {
-	most := radix.StateCap(&p.Engine)
-	return most > 0 && most < p.Engine.MaxNumSeqs && float64(most) < s.medianPrompts(p)
+	stateCap := radix.StateCap(&p.Engine)
+	return stateCap > 0 && stateCap < p.Engine.MaxNumSeqs && float64(stateCap) < s.medianPromptCapacity(p)
 }
 
 // dropsPrefixCaching reports whether a shape lacks prefix caching although the user has not asked for that.
-func (s *Scope) dropsPrefixCaching(h *Shape) bool {
-	isOff := h.Kind != PairedPools && !h.pools[0].Engine.EnablePrefixCaching && radix.StateCap(&h.pools[0].Engine) > 0
+func (s *Scope) dropsPrefixCaching(shape *Shape) bool {
+	isOff := shape.Kind != PairedPools && !shape.pools[0].Engine.EnablePrefixCaching && radix.StateCap(&shape.pools[0].Engine) > 0
 	return isOff && !setsAnywhere(s.Fixed, cachingKey) && !s.UserAxes().Sets(s.Fixed, cachingKey)
 }
 
 // DropsPrefixCaching reports whether the search has turned off the shape's prefix caching.
-func (h *Shape) DropsPrefixCaching() bool { return h.uncached }
+func (h *Shape) DropsPrefixCaching() bool { return h.noPrefixCache }
 
 // withPrefixCaching returns the shapes that must fail at the cost of one that drops prefix caching, before that
 // may win. They have its GPU and its router, and the most similar come first.
@@ -128,18 +128,18 @@ func (sp *Space) withPrefixCaching(other *Shape) []*Shape {
 	if !other.DropsPrefixCaching() {
 		return nil
 	}
-	list := lists.Filter(sp.shapes, func(h *Shape) bool {
-		return h.Cell == other.Cell && !h.DropsPrefixCaching() && h.Has(tunable.Router, other.labels[tunable.Router])
+	list := lists.Filter(sp.shapes, func(shape *Shape) bool {
+		return shape.Cell == other.Cell && !shape.DropsPrefixCaching() && shape.Has(tunable.Router, other.labels[tunable.Router])
 	})
 	slices.SortStableFunc(list, func(a, b *Shape) int { return a.Differences(other) - b.Differences(other) })
 	return list
 }
 
 // CachingFindings says if the shape drops prefix caching.
-func (h *Shape) CachingFindings() (found metrics.Findings) {
+func (h *Shape) CachingFindings() (findings metrics.Findings) {
 	if h.DropsPrefixCaching() {
-		found.Add("state_cap", "This fleet runs without prefix caching, which saves GPUs because SGLang then holds one Mamba state for a request instead of up to five. "+
+		findings.Add("state_cap", "This fleet runs without prefix caching, which saves GPUs because SGLang then holds one Mamba state for a request instead of up to five. "+
 			"A log with only token counts does not show shared prefixes: %s.", advice.On(cachingKey, "if your prompts share more than this traffic shows, set %s=true", cachingKey))
 	}
-	return found
+	return findings
 }

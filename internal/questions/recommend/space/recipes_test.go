@@ -49,10 +49,10 @@ func TestAnOverrideIsTriedOnlyWhereItCanGain(t *testing.T) {
 		{"h200", "glm-5.2-fp8", 8000, "", "TP8" + eagerPrefillLabel, false},
 		{"h200", "glm-5.2-fp8", 8000, "", "DP8 EP8" + deepEPLabel + eagerPrefillLabel, false},
 		{"h200", "glm-5.2-fp8", 8000, prefillGraphKey + "=4096", "DP8 EP8" + eagerPrefillLabel, false},
-		{"h100", hybrid, 2000, "", "TP8" + uncachedLabel, true},
-		{"h100", hybrid, 100000, "", "TP8" + uncachedLabel, false},
-		{"h100", hybrid, 2000, cachingKey + "=true", "TP8" + uncachedLabel, false},
-		{"h100", hybrid, 2000, "engine.max_num_seqs=4", "TP8" + uncachedLabel, false},
+		{"h100", hybrid, 2000, "", "TP8" + noPrefixCacheLabel, true},
+		{"h100", hybrid, 100000, "", "TP8" + noPrefixCacheLabel, false},
+		{"h100", hybrid, 2000, cachingKey + "=true", "TP8" + noPrefixCacheLabel, false},
+		{"h100", hybrid, 2000, "engine.max_num_seqs=4", "TP8" + noPrefixCacheLabel, false},
 	} {
 		sp := underSGLang(t, c.gpu, c.model, c.prompt, strings.Fields(c.set)...)
 		if tried := sp.ShapesWith(layoutAxis, c.label) != nil; tried != c.tried {
@@ -73,7 +73,7 @@ func TestTheOneSidedAllToAllGetsOnlyLayoutsThatSGLangStarts(t *testing.T) {
 func TestPrefixCachingWinsATie(t *testing.T) {
 	sp := underSGLang(t, "h100", "qwen3.5-397b-a17b-fp8", 2000)
 	cached := sp.ShapesWith(layoutAxis, "TP8")[0]
-	uncached := sp.ShapesWith(layoutAxis, "TP8"+uncachedLabel)[0]
+	uncached := sp.ShapesWith(layoutAxis, "TP8"+noPrefixCacheLabel)[0]
 	if BySimplicity(cached, uncached) >= 0 || !slices.Contains(sp.NearerToToday(uncached), cached) {
 		t.Error("the shape with prefix caching is not preferred")
 	}

@@ -25,36 +25,36 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// startUp says whether the servers of a configuration start and hold the longest call.
-type startUp struct {
+// startUpResult says whether the servers of a configuration start and hold the longest call.
+type startUpResult struct {
 	plan    *run.Plan // with the repairs; it may be there even with an error
 	repairs []study.Repair
 	err     error // why they do not
 }
 
-// pool returns the pool of the plan that has a role.
-func (f *startUp) pool(role metrics.Pool) *run.Pool {
-	return &f.plan.Pools[OneIf(role == metrics.DecodePool)]
+// poolWithRole returns the pool of the plan that has a role.
+func (r *startUpResult) poolWithRole(role metrics.Pool) *run.Pool {
+	return &r.plan.Pools[OneIf(role == metrics.DecodePool)]
 }
 
-// tooSmall is the reason for excluding a valid shape: its GPUs cannot serve the trace.
-type tooSmall struct {
+// tooSmallError is the reason for excluding a valid shape: its GPUs cannot serve the trace.
+type tooSmallError struct {
 	kind string // equal for reasons that differ only in their figures
 	text string
-	// context reports that a lower engine.max_model_len would admit the shape.
-	context bool
-	remedy  string        // if no other GPU or layout helps
-	advice  advice.Advice // a part of text
+	// fitsShorterContext reports that a lower engine.max_model_len would admit the shape.
+	fitsShorterContext bool
+	remedy             string        // if no other GPU or layout helps
+	advice             advice.Advice // a part of text
 }
 
-func (e *tooSmall) Error() string { return e.text }
+func (e *tooSmallError) Error() string { return e.text }
 
 // errBeyondContext marks the reason for excluding a model that cannot take the trace's calls.
 var errBeyondContext = errors.New("a call is longer than the model's context")
 
-// startUp returns how the servers of a configuration start, with repairs. The result does not depend on the load,
+// cachedStartUp returns how the servers of a configuration start, with repairs. The result does not depend on the load,
 // so it is kept for all spaces of the scope. If role is that of one pool of a pair, only that pool must start.
-func (s *Scope) startUp(b *config.Base, role metrics.Pool) *startUp {
+func (s *Scope) cachedStartUp(b *config.Base, role metrics.Pool) *startUpResult {
 	var key strings.Builder
 	fmt.Fprintln(&key, role)
 	for _, l := range b.Leaves() {
@@ -62,59 +62,59 @@ func (s *Scope) startUp(b *config.Base, role metrics.Pool) *startUp {
 			fmt.Fprintf(&key, "%s=%s\n", l.Path, l.Value)
 		}
 	}
-	first, _ := s.startUps.LoadOrStore(key.String(), sync.OnceValue(func() *startUp { return s.repair(b, role) }))
-	return first.(func() *startUp)()
+	startOnce, _ := s.startUpCache.LoadOrStore(key.String(), sync.OnceValue(func() *startUpResult { return s.startWithRepairs(b, role) }))
+	return startOnce.(func() *startUpResult)()
 }
 
-// repair lowers defaults that keep a server from starting, although the traffic never uses them. max_num_seqs
+// startWithRepairs lowers defaults that keep a server from starting, although the traffic never uses them. max_num_seqs
 // falls to the largest power of two that fits, and max_model_len to the largest multiple of 1,024 that surely fits and
 // holds the longest call. A value that the user or the user's server has set never changes.
-func (s *Scope) repair(b *config.Base, role metrics.Pool) *startUp {
-	plain := s.start(b, role, 0, 0)
+func (s *Scope) startWithRepairs(b *config.Base, role metrics.Pool) *startUpResult {
+	plain := s.startWithLimits(b, role, 0, 0)
 	if roomier := s.withSmallerGraphs(b, role, plain); roomier != nil {
 		return roomier
 	}
-	if !errors.As(plain.err, new(*tooSmall)) {
+	if !errors.As(plain.err, new(*tooSmallError)) {
 		return plain
 	}
-	r := sweep.Repair{FixedSequences: setsAnywhere(b, tunable.Sequences), LongestCall: s.Traffic.longestCall, Longest: true}
+	repair := sweep.Repair{FixedSequences: setsAnywhere(b, tunable.Sequences), LongestCall: s.Traffic.longestCall, Longest: true}
 	model, err := b.Loader().Model(b.Written().Latency.ModelName)
 	if err == nil && !setsAnywhere(b, tunable.Context) {
-		r.Context = model.Positions
+		repair.Context = model.Positions
 	}
-	r.Start = func(sequences, context int) *run.Pool {
-		if f := s.start(b, role, sequences, context); f.err == nil {
-			return f.pool(role)
+	repair.Start = func(sequences, context int) *run.Pool {
+		if result := s.startWithLimits(b, role, sequences, context); result.err == nil {
+			return result.poolWithRole(role)
 		}
 		return nil
 	}
-	if sequences, context, ok := r.Limits(); ok {
-		return s.start(b, role, sequences, context)
+	if sequences, context, ok := repair.Limits(); ok {
+		return s.startWithLimits(b, role, sequences, context)
 	}
 	return plain
 }
 
 // Repairs returns the defaults that a search would lower so that the servers of a prepared sweep start. It returns
 // nil if that does not help, or if the sweep varies more than the load.
-func Repairs(lab *sweep.TrialBuilder, base *config.Base, g sweep.Grid) []study.Repair {
-	s := scopeOfSweep(lab, base, g)
+func Repairs(trialBuilder *sweep.TrialBuilder, base *config.Base, g sweep.Grid) []study.Repair {
+	s := scopeOfSweep(trialBuilder, base, g)
 	if s == nil {
 		return nil
 	}
-	return s.repair(s.Fixed, metrics.Aggregated).repairs
+	return s.startWithRepairs(s.Fixed, metrics.Aggregated).repairs
 }
 
 // StartingFits returns the fits with which the servers of a sweep also start and hold its longest call, after any
 // [Repairs]. If the smaller weights of a fit do not start, it tries int4.
-func StartingFits(lab *sweep.TrialBuilder, base *config.Base, g sweep.Grid, fits []study.Fit) (starting []study.Fit) {
-	s := scopeOfSweep(lab, base, g)
+func StartingFits(trialBuilder *sweep.TrialBuilder, base *config.Base, g sweep.Grid, fits []study.Fit) (starting []study.Fit) {
+	s := scopeOfSweep(trialBuilder, base, g)
 	if s == nil {
 		return nil
 	}
 
 	starts := func(fit study.Fit) bool {
 		changed, err := s.Fixed.With(keys.Assign("--set", fit.Key, string(fit.Value)))
-		return err == nil && s.repair(changed, metrics.Aggregated).err == nil
+		return err == nil && s.startWithRepairs(changed, metrics.Aggregated).err == nil
 	}
 	int4 := study.Fit{Key: tunable.Weights, Value: study.Literal("int4")}
 
@@ -129,8 +129,8 @@ func StartingFits(lab *sweep.TrialBuilder, base *config.Base, g sweep.Grid, fits
 }
 
 // LongestCall is [Traffic.LongestCall] for a sweep whose trace was opened. It is 0 if the sweep varies more than the load.
-func LongestCall(lab *sweep.TrialBuilder, base *config.Base, g sweep.Grid) int {
-	s := scopeOfSweep(lab, base, g)
+func LongestCall(trialBuilder *sweep.TrialBuilder, base *config.Base, g sweep.Grid) int {
+	s := scopeOfSweep(trialBuilder, base, g)
 	if s == nil {
 		return 0
 	}
@@ -138,16 +138,16 @@ func LongestCall(lab *sweep.TrialBuilder, base *config.Base, g sweep.Grid) int {
 }
 
 // scopeOfSweep returns the only fleet of a sweep with its traffic, or nil.
-func scopeOfSweep(lab *sweep.TrialBuilder, base *config.Base, g sweep.Grid) *Scope {
+func scopeOfSweep(trialBuilder *sweep.TrialBuilder, base *config.Base, g sweep.Grid) *Scope {
 	if g.Searches() {
 		g = g.At(1)
 	}
 	b, err := g.Apply(base, g.Choice(0))
 	isOneFleet := g.Size() == 1 || len(g) == 1 && sweep.IsLoad(g[0].Name)
-	if err != nil || !isOneFleet || lab.Trace(b) == nil {
+	if err != nil || !isOneFleet || trialBuilder.Trace(b) == nil {
 		return nil
 	}
-	t := lab.Trace(b)
+	t := trialBuilder.Trace(b)
 	if t.Header().Format == frommeans.Format { // the lab has drawn it without the load, on which the spread of its lengths depends
 		t, err = b.OpenTrace()
 	}
@@ -158,7 +158,7 @@ func scopeOfSweep(lab *sweep.TrialBuilder, base *config.Base, g sweep.Grid) *Sco
 	if err != nil {
 		return nil
 	}
-	return &Scope{Constraints: Constraints{Base: b}, Lab: lab, Fixed: b, Traffic: traffic}
+	return &Scope{Constraints: Constraints{Base: b}, Lab: trialBuilder, Fixed: b, Traffic: traffic}
 }
 
 // setsAnywhere reports whether a key has a value, for all pools or for one.
@@ -166,50 +166,50 @@ func setsAnywhere(b *config.Base, key string) bool {
 	return slices.ContainsFunc(b.Leaves(), func(l keys.Leaf) bool { return strings.HasSuffix("."+l.Path, "."+key) && string(l.Value) != "null" })
 }
 
-// start resolves a configuration with limits on the sequences and the context. A limit of 0 stays as it is.
-func (s *Scope) start(b *config.Base, role metrics.Pool, sequences, context int) *startUp {
-	f := &startUp{}
+// startWithLimits resolves a configuration with limits on the sequences and the context. A limit of 0 stays as it is.
+func (s *Scope) startWithLimits(b *config.Base, role metrics.Pool, sequences, context int) *startUpResult {
+	result := &startUpResult{}
 	if sequences > 0 {
-		f.repairs = append(f.repairs, study.Repair{Key: tunable.Sequences, Value: sequences})
+		result.repairs = append(result.repairs, study.Repair{Key: tunable.Sequences, Value: sequences})
 	}
 	if context > 0 {
-		f.repairs = append(f.repairs, study.Repair{Key: tunable.Context, Value: context})
+		result.repairs = append(result.repairs, study.Repair{Key: tunable.Context, Value: context})
 	}
-	p, err := s.Vary(withoutTotal(b), repairing(allPools, f.repairs)...)
+	p, err := s.Vary(withoutTotalInstances(b), repairAssignments(allPools, result.repairs)...)
 	if err == nil {
 		p, err = s.withDeepEP(p)
 	}
-	if short, ok := errors.AsType[*capacity.Shortage](err); ok {
-		err = &tooSmall{kind: "memory", text: short.Text}
+	if shortage, ok := errors.AsType[*capacity.Shortage](err); ok {
+		err = &tooSmallError{kind: "memory", text: shortage.Text}
 	}
 	if err == nil {
-		f.plan = p.Plan
-		err = s.guard(p.Plan, role)
+		result.plan = p.Plan
+		err = s.checkCanServe(p.Plan, role)
 	}
-	f.err = err
-	return f
+	result.err = err
+	return result
 }
 
-// repairing returns the assignments of repairs for the pool of a section.
-func repairing(section string, repairs []study.Repair) (list []keys.Assignment) {
+// repairAssignments returns the assignments of repairs for the pool of a section.
+func repairAssignments(section string, repairs []study.Repair) (list []keys.Assignment) {
 	for _, r := range repairs {
 		list = append(list, Assign(tunable.In(section, r.Key), r.Value))
 	}
 	return list
 }
 
-// withoutTotal drops today's number of instances from a configuration whose pools have their own.
-func withoutTotal(b *config.Base) *config.Base {
+// withoutTotalInstances drops today's number of instances from a configuration whose pools have their own.
+func withoutTotalInstances(b *config.Base) *config.Base {
 	if b.Written().Cluster.NumInstances != nil && HasOwnPools(b) {
 		b, _ = b.With(keys.Assign("the search", tunable.Instances, "null")) // a valid assignment
 	}
 	return b
 }
 
-// mirrored returns a pair whose two pools both have the servers of one pool of b, described by the common keys.
+// mirroredPair returns a pair whose two pools both have the servers of one pool of b, described by the common keys.
 // That pool can then be resolved before it has a partner, and still has the buffers of its KV connector.
-func mirrored(b *config.Base, section string) *config.Base {
-	own := []keys.Assignment{Assign(tunable.In(PrefillSection, tunable.Instances), 1), Assign(tunable.In(DecodeSection, tunable.Instances), 1)}
+func mirroredPair(b *config.Base, section string) *config.Base {
+	assignments := []keys.Assignment{Assign(tunable.In(PrefillSection, tunable.Instances), 1), Assign(tunable.In(DecodeSection, tunable.Instances), 1)}
 	chunkKey, _ := tunable.TokenBudget("sglang")
 	if section == DecodeSection { // it may lack the prefix cache that the tiers need
 		b = b.Without("cluster.cache")
@@ -218,46 +218,46 @@ func mirrored(b *config.Base, section string) *config.Base {
 		switch key, within := strings.CutPrefix(l.Path, section+"."); {
 		case within && section == DecodeSection && key == chunkKey && !b.Fixes(l.Path): // only a decode server takes any value
 		case within && (strings.HasPrefix(key, "engine.") || strings.HasPrefix(key, "latency.")):
-			own = append(own, keys.Assign("the search", key, string(l.Value)))
+			assignments = append(assignments, keys.Assign("the search", key, string(l.Value)))
 		case within && key == "usd_per_gpu_hour":
-			own = append(own, keys.Assign("the search", "cluster."+key, string(l.Value)))
+			assignments = append(assignments, keys.Assign("the search", "cluster."+key, string(l.Value)))
 		}
 	}
-	b, _ = b.Without(PrefillSection, DecodeSection, tunable.Instances).With(own...) // they were valid in the section
+	b, _ = b.Without(PrefillSection, DecodeSection, tunable.Instances).With(assignments...) // they were valid in the section
 	return b
 }
 
-// stops reports whether an engine's refusal excludes a shape. A context beyond the model's does not, because
-// [Scope.asLaunched] extends it.
-func stops(r deploy.Refusal) bool { return r.Kind != deploy.BeyondContext }
+// excludesShape reports whether an engine's refusal excludes a shape. A context beyond the model's does not, because
+// [Scope.launchAssignments] extends it.
+func excludesShape(r deploy.Refusal) bool { return r.Kind != deploy.BeyondContext }
 
-// guard returns why a real fleet of a plan's pools could not serve the trace. With the role of a pool, it
+// checkCanServe returns why a real fleet of a plan's pools could not serve the trace. With the role of a pool, it
 // looks only at that one.
-func (s *Scope) guard(plan *run.Plan, role metrics.Pool) error {
+func (s *Scope) checkCanServe(plan *run.Plan, role metrics.Pool) error {
 	for i := range plan.Pools {
-		p := &plan.Pools[i]
-		if role != metrics.Aggregated && role != p.Role {
+		pool := &plan.Pools[i]
+		if role != metrics.Aggregated && role != pool.Role {
 			continue
 		}
-		longest := min(s.Traffic.longestCall, int(plan.Buckets[p.Bucket].Max)+s.Traffic.longestOutput)
-		if w := p.Sharded; w != nil && p.Engine.MaxModelLen == nil && w.Model.Positions > 0 && longest > w.Model.Positions {
+		longestCall := min(s.Traffic.longestCall, int(plan.Buckets[pool.Bucket].Max)+s.Traffic.longestOutput)
+		if sharded := pool.Sharded; sharded != nil && pool.Engine.MaxModelLen == nil && sharded.Model.Positions > 0 && longestCall > sharded.Model.Positions {
 			if plan.Assumed == nil {
-				return usererr.New("the trace has calls of up to %d tokens, but the context of %s is %d", longest, p.ModelName(), w.Model.Positions).
+				return usererr.New("the trace has calls of up to %d tokens, but the context of %s is %d", longestCall, pool.ModelName(), sharded.Model.Positions).
 					Wrap(errBeyondContext).
 					Advise(tunable.Context, "Add --set %s=%d, which counts longer calls as misses, or a larger value if your servers extend the context.",
-						tunable.Context, w.Model.Positions)
+						tunable.Context, sharded.Model.Positions)
 			}
-			longest = w.Model.Positions // its calls are drawn to fit
+			longestCall = sharded.Model.Positions // its calls are drawn to fit
 		}
-		longest = min(longest, *cmp.Or(p.Engine.MaxModelLen, new(math.MaxInt)))
-		if held := p.Longest(); held < longest && p.Shortage == nil {
-			return &tooSmall{kind: "cache", text: fmt.Sprintf("The KV cache holds %d tokens, and the longest request has %d.", held, longest)}
+		longestCall = min(longestCall, *cmp.Or(pool.Engine.MaxModelLen, new(math.MaxInt)))
+		if cacheTokens := pool.Longest(); cacheTokens < longestCall && pool.Shortage == nil {
+			return &tooSmallError{kind: "cache", text: fmt.Sprintf("The KV cache holds %d tokens, and the longest request has %d.", cacheTokens, longestCall)}
 		}
-		if refusals := p.Refusals(); slices.ContainsFunc(refusals, stops) {
-			first := slices.IndexFunc(refusals, stops)
-			shorter, err := p.With(func(e *engine.Settings, _ *latency.Settings) { e.MaxModelLen = &longest })
-			fitsShorterContext := err == nil && !slices.ContainsFunc(shorter.Refusals(), stops)
-			return &tooSmall{kind: p.Name + refusals[first].Rule, text: p.StartUp(p.Name)[first].Text, context: fitsShorterContext}
+		if refusals := pool.Refusals(); slices.ContainsFunc(refusals, excludesShape) {
+			first := slices.IndexFunc(refusals, excludesShape)
+			shorter, err := pool.With(func(e *engine.Settings, _ *latency.Settings) { e.MaxModelLen = &longestCall })
+			fitsShorterContext := err == nil && !slices.ContainsFunc(shorter.Refusals(), excludesShape)
+			return &tooSmallError{kind: pool.Name + refusals[first].Rule, text: pool.StartUp(pool.Name)[first].Text, fitsShorterContext: fitsShorterContext}
 		}
 	}
 	return nil

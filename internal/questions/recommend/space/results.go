@@ -15,20 +15,20 @@ import (
 // Row is a line of results.csv.
 type Row struct {
 	study.Row
-	index  int // index of its shape
-	labels Labels
-	counts []string // the columns with its pools' instances
+	shapeIndex   int // index of its shape
+	labels       Labels
+	countColumns []string // the columns with its pools' instances
 }
 
 // RowOf returns the row of a candidate's trial. more holds its values in further columns, and may be nil.
 func (c Candidate) RowOf(trial study.Row, more Labels) Row {
-	r := Row{Row: trial, index: c.index, labels: maps.Clone(c.labels)}
+	r := Row{Row: trial, shapeIndex: c.gridIndex, labels: maps.Clone(c.labels)}
 	maps.Copy(r.labels, more)
-	if u, err := c.setup(); err == nil {
-		for pool, section := range u.sections {
+	if cfg, err := c.resolveConfig(); err == nil {
+		for pool, section := range cfg.sections {
 			column := tunable.In(section, tunable.Instances)
 			r.labels[column] = strconv.Itoa(c.Counts[pool])
-			r.counts = append(r.counts, column)
+			r.countColumns = append(r.countColumns, column)
 		}
 	}
 	return r
@@ -36,22 +36,22 @@ func (c Candidate) RowOf(trial study.Row, more Labels) Row {
 
 // ExcludedRows returns a row for each shape that cannot run.
 func (sp *Space) ExcludedRows() (rows []Row) {
-	for _, e := range sp.excluded {
-		rows = append(rows, Row{Row: study.Row{Trial: sweep.Refusal(e.why)}, index: e.index, labels: e.labels})
+	for _, e := range sp.excludedShapes {
+		rows = append(rows, Row{Row: study.Row{Trial: sweep.Refusal(e.err)}, shapeIndex: e.gridIndex, labels: e.labels})
 	}
 	return rows
 }
 
 // SortRows puts rows into the order of the axes.
 func SortRows(rows []Row) {
-	slices.SortStableFunc(rows, func(a, b Row) int { return cmp.Compare(a.index, b.index) })
+	slices.SortStableFunc(rows, func(a, b Row) int { return cmp.Compare(a.shapeIndex, b.shapeIndex) })
 }
 
 // Results returns the table of some rows. Its columns are the axes, the instances of each pool, and then more.
 func (sp *Space) Results(rows []Row, more ...string) study.Results {
 	columns := sp.axes.Names()
 	for _, r := range rows {
-		columns = lists.AppendMissing(columns, r.counts...)
+		columns = lists.AppendMissing(columns, r.countColumns...)
 	}
 	table := study.Results{Axes: append(columns, more...)}
 	for _, r := range rows {

@@ -35,7 +35,7 @@ func spaceOf(t *testing.T, set string, change func(*Constraints)) *Space {
 func scopeOf(t *testing.T, set string) *Scope {
 	t.Helper()
 	b := baseWith(t, strings.Fields(set)...)
-	return &Scope{Constraints: Constraints{Base: b}, Fixed: b, Lab: &sweep.TrialBuilder{}, Traffic: &Traffic{sharesPrefixes: true, prompts: []int32{10, 90}}}
+	return &Scope{Constraints: Constraints{Base: b}, Fixed: b, Lab: &sweep.TrialBuilder{}, Traffic: &Traffic{sharesPrefixes: true, promptLengths: []int32{10, 90}}}
 }
 
 func configured(t *testing.T, c Candidate, paths ...string) string {
@@ -104,8 +104,8 @@ func TestAskedForWeightsAreTriedWhereTheEngineConvertsThem(t *testing.T) {
 		{"fp8", "latency.gpu=a100 engine.backend=trtllm", false},
 	} {
 		s := scopeOf(t, smallModel+c.set)
-		s.admitted = leversNamed([]string{c.lever})
-		_, whyNot := s.applyLever(s.admitted[0], s.Fixed)
+		s.admittedLevers = leversNamed([]string{c.lever})
+		_, whyNot := s.applyLever(s.admittedLevers[0], s.Fixed)
 		expect.Same(t, c, whyNot == "", c.tried)
 	}
 }
@@ -116,13 +116,13 @@ func TestOpenLeversArePricedAloneAndTogether(t *testing.T) {
 	expect.Same(t, "on an H100", s.OpenLevers(), "[[fp8] [fp8-cache] [fp8 fp8-cache]]")
 	s.GPUs = []string{"h100-sxm", "b200-sxm"}
 	expect.Same(t, "and on a B200", s.OpenLevers(), "[[fp8] [fp8-cache] [fp4] [fp8 fp8-cache] [fp4 fp8-cache]]")
-	s.admitted = leversNamed([]string{"fp8-cache"})
+	s.admittedLevers = leversNamed([]string{"fp8-cache"})
 	expect.Same(t, "with one admitted", s.OpenLevers(), "[[fp8] [fp4]]")
 	expect.Same(t, "own axes", []bool{s.IsOwnAxis(tunable.KVCache), s.IsOwnAxis(tunable.GPU), s.IsOwnAxis(tunable.Weights)}, "[true true false]")
 
 	sp := spaceOf(t, smallModel+singleShape, func(c *Constraints) { c.Levers = []string{"fp8", "mtp"} })
-	expect.Same(t, "shapes and findings", []int{len(sp.shapes), len(sp.idleLevers())}, "[2 1]")
-	expect.Says(t, "an idle lever", sp.idleLevers(), "--also mtp*MTP layers")
+	expect.Same(t, "shapes and findings", []int{len(sp.shapes), len(sp.unusedLeverFindings())}, "[2 1]")
+	expect.Says(t, "an idle lever", sp.unusedLeverFindings(), "--also mtp*MTP layers")
 }
 
 func TestAShortSearchKeepsTheHeldValues(t *testing.T) {
@@ -149,14 +149,14 @@ func TestDefaultShapesAreMarkedByTheirRouterAndBudget(t *testing.T) {
 	expect.Same(t, "four routers with three budgets", len(sp.shapes), 12)
 	for i, h := range sp.shapes {
 		router, budget := routerOf(h), h.pools[0].TokenBudget()
-		expect.Same(t, h.labels, []any{h.index, h.IsInitial(), h.otherRouter, h.byChance, h.Tuned(), h.IsAdvisory(), h.Changes()},
+		expect.Same(t, h.labels, []any{h.gridIndex, h.IsInitial(), h.hasOtherRouter, h.hasRandomRouter, h.Tuned(), h.IsAdvisory(), h.Changes()},
 			[]any{i, router == "least_loaded" && budget != 2048, router != "least_loaded", router == "random" || router == "power_of_two", OneIf(budget != 8192), false, 0})
 	}
 	expect.Same(t, "gaps", len(sp.Gaps()), 8)
 	for i, want := range []string{"512 1024 2048", "2048 4096 8192"} {
 		g := sp.Gaps()[i]
 		expect.Same(t, "a gap", []string{configured(t, Smallest(g.Below), budgetKey), configured(t, Smallest(g.Between), budgetKey), configured(t, Smallest(g.Above), budgetKey)}, "["+want+"]")
-		expect.Same(t, "its index", g.Between.index, 12+i)
+		expect.Same(t, "its index", g.Between.gridIndex, 12+i)
 	}
 	for label, want := range map[string]int{"512": 0, DefaultValue: 1} {
 		b, _, err := Smallest(sp.ShapesWith(budgetKey, label)[0]).Configure()
@@ -224,20 +224,20 @@ func TestSplitsStartWithEqualLayoutsAndOneThreshold(t *testing.T) {
 		"": false,
 	} {
 		s := scopeOf(t, set)
-		expect.Same(t, set, s.isAdvisory(s.Fixed, choices(sweep.Grid{axisOf(tunable.Router, "cache_aware")})[0], nil), want)
+		expect.Same(t, set, s.isAdvisory(s.Fixed, gridPoints(sweep.Grid{axisOf(tunable.Router, "cache_aware")})[0], nil), want)
 	}
 	for set, want := range map[string]bool{"": true, tunable.Router + "=random": true, tunable.Router + "=kv_router": false} {
 		s := scopeOf(t, set)
-		expect.Same(t, set, s.isAdvisory(s.Fixed, choices(sweep.Grid{axisOf(tunable.Router, "kv_router")})[0], nil), want)
+		expect.Same(t, set, s.isAdvisory(s.Fixed, gridPoints(sweep.Grid{axisOf(tunable.Router, "kv_router")})[0], nil), want)
 	}
 }
 
 func TestABorderGivesAStrictFleetAndAnAdvisoryScoredOne(t *testing.T) {
 	sp := spaceOf(t, smallModel+singleShape, func(c *Constraints) { c.Borders = []int{1500} })
 	paths := []string{"cluster.buckets.0.input_length_max", "cluster.buckets.1.input_length_min", "cluster.buckets.1.num_instances", bucketRouterKey, "cluster.global_router.cache_weight"}
-	expect.Same(t, "shapes", []any{sp.scope.HasBorders(), len(sp.shapes), len(sp.advisory)}, "[true 2 1]")
+	expect.Same(t, "shapes", []any{sp.scope.HasBorders(), len(sp.shapes), len(sp.advisoryShapes)}, "[true 2 1]")
 	expect.Same(t, "strict", configured(t, OfKind(sp.shapes, SeveralBuckets)[0].WithCounts(2, 3), paths...), `1500 1501 3 "strict_input_length" -`)
-	expect.Same(t, "scored", configured(t, Smallest(sp.advisory[0]), paths...), `1500 1501 1 "bucket_score" 0`)
+	expect.Same(t, "scored", configured(t, Smallest(sp.advisoryShapes[0]), paths...), `1500 1501 1 "bucket_score" 0`)
 	for want, change := range map[string]func(*Constraints){
 		"which have 1000 to": func(c *Constraints) { c.Borders = []int{999} },
 		"pools of its own":   func(c *Constraints) { c.Also = gridOf(t, "cluster.prefill.num_instances=1") },
@@ -265,8 +265,8 @@ func TestTheUsersAxesReplaceTheDefaultOnes(t *testing.T) {
 	expect.Same(t, "--also keeps default values", []string{labelsOf(s.UserAxes()[0]), labelsOf(s.UserAxes()[1])}, "[,3 4]")
 
 	var f fleetGrid
-	f.add(baseWith(t, "cluster={prefill: {}, decode: {}}"), gridOf(t, "cluster.decode.engine.dp_size=2", "cluster.prefill.engine.dp_size=2", "seed=1")...)
-	expect.Same(t, "by pool", [][]string{f.prefill.Names(), f.decode.Names(), f.common.Names()}, "[[cluster.prefill.engine.dp_size] [cluster.decode.engine.dp_size] [seed]]")
+	f.addAxes(baseWith(t, "cluster={prefill: {}, decode: {}}"), gridOf(t, "cluster.decode.engine.dp_size=2", "cluster.prefill.engine.dp_size=2", "seed=1")...)
+	expect.Same(t, "by pool", [][]string{f.prefillAxes.Names(), f.decodeAxes.Names(), f.commonAxes.Names()}, "[[cluster.prefill.engine.dp_size] [cluster.decode.engine.dp_size] [seed]]")
 }
 
 func TestAShapeHasWhatItsScriptStarts(t *testing.T) {
@@ -283,7 +283,7 @@ func TestAShapeHasWhatItsScriptStarts(t *testing.T) {
 		p, err := s.Lab.Point(s.Fixed)
 		expect.NoError(t, err)
 		p.Plan.Pools[0].Router.Mode = "cache_aware"
-		expect.Same(t, set, keysOf(s.asLaunched(&Shape{}, p)) == "cluster.router.gateway", gateway)
+		expect.Same(t, set, keysOf(s.launchAssignments(&Shape{}, p)) == "cluster.router.gateway", gateway)
 	}
 
 	// A token takes 128 KiB, so twice 1,000 blocks of 16 are 3.9 GiB, on however many GPUs.
@@ -310,7 +310,7 @@ func TestTheLongestCallMustFitTheContextAndTheCache(t *testing.T) {
 		p, err := s.Lab.Point(s.Fixed)
 		expect.NoError(t, err)
 		s.Traffic.longestCall = c.longest
-		expect.Says(t, c, s.guard(p.Plan, roleOf[allPools]), c.want)
+		expect.Says(t, c, s.checkCanServe(p.Plan, roleBySection[allPools]), c.want)
 	}
 	sp := spaceOf(t, model+singleShape+"engine.max_model_len=140000", nil)
 	b, _, err := Smallest(sp.shapes[0]).Configure()
@@ -327,12 +327,12 @@ func TestTheLongestCallMustFitTheContextAndTheCache(t *testing.T) {
 func TestAPoolsOwnKeysOverrideTheCommonOnes(t *testing.T) {
 	s := scopeOf(t, "engine.tensor_parallel_size=2 engine.dp_size=4 cluster.router.mode=random cluster.cache.l1_ratio=2 latency.enable_expert_parallel=true "+
 		"cluster.prefill.engine.tensor_parallel_size=1 cluster.prefill.router.mode=round_robin cluster.prefill.usd_per_gpu_hour=3 cluster.decode.latency.expert_parallel_size=2")
-	expect.Same(t, "layouts", []string{s.ownLayout(allPools).label(layoutAxis), s.ownLayout(PrefillSection).label(layoutAxis), s.ownLayout(DecodeSection).label(layoutAxis)},
+	expect.Same(t, "layouts", []string{s.todaysLayout(allPools).label(layoutAxis), s.todaysLayout(PrefillSection).label(layoutAxis), s.todaysLayout(DecodeSection).label(layoutAxis)},
 		[]string{"TP2 DP4 EP8", "DP4 EP4", "TP2 DP4 EP2"})
-	expect.Same(t, "routers", []string{s.ownRouter(), scopeOf(t, tunable.Router+"=random").ownRouter()}, "[round_robin random]")
+	expect.Same(t, "routers", []string{s.todaysRouter(), scopeOf(t, tunable.Router+"=random").todaysRouter()}, "[round_robin random]")
 	paths := []string{tunable.TensorParallel, tunable.ExpertParallel, tunable.Price, tunable.HostRatio}
-	expect.Same(t, "as a prefill pool", valuesIn(mirrored(s.Fixed, PrefillSection), paths...), "1 - 3 2")
-	expect.Same(t, "as a decode pool", valuesIn(mirrored(s.Fixed, DecodeSection), paths...), "2 2 - -")
+	expect.Same(t, "as a prefill pool", valuesIn(mirroredPair(s.Fixed, PrefillSection), paths...), "1 - 3 2")
+	expect.Same(t, "as a decode pool", valuesIn(mirroredPair(s.Fixed, DecodeSection), paths...), "2 2 - -")
 }
 
 func TestTheSearchDropsScalingAndNamesIt(t *testing.T) {
@@ -378,7 +378,7 @@ spec:
 	expect.Same(t, "routers", routersOf(sp), "[random random]")
 	expect.Same(t, "today's layout is first", labelsOf(sp.axes[slices.Index(sp.axes.Names(), tunable.TensorParallel)]), "2,1,4,8")
 	for gpus, want := range map[int]string{2: "", 8: "", 16: "One pod cannot hold 16 GPUs"} {
-		expect.Says(t, gpus, sp.scope.keepsPods([]*run.Pool{poolOn("h200-sxm", gpus, 1, nil)}), want)
+		expect.Says(t, gpus, sp.scope.checkPodsFit([]*run.Pool{poolOn("h200-sxm", gpus, 1, nil)}), want)
 	}
 	today, err := sp.scope.AsDeployed()
 	expect.NoError(t, err)

@@ -31,49 +31,49 @@ type Constraints struct {
 // several spaces, such as that of the answer and one for each lever that is priced. It never changes.
 type Scope struct {
 	Constraints
-	Lab      *sweep.TrialBuilder
-	Fixed    *config.Base // Base without scaling and faults
-	Traffic  *Traffic
-	admitted []*lever                 // the levers that may win
-	buckets  []keys.Value             // the values that the borders add to the axis of pools
-	borders  map[string]*study.Border // by the labels of those values
-	startUps *sync.Map                // see [Scope.startUp]
+	Lab              *sweep.TrialBuilder
+	Fixed            *config.Base // Base without scaling and faults
+	Traffic          *Traffic
+	admittedLevers   []*leverRule             // the levers that may win
+	bucketAxisValues []keys.Value             // the values that the borders add to the axis of pools
+	bordersByLabel   map[string]*study.Border // by the labels of those values
+	startUpCache     *sync.Map                // see [Scope.cachedStartUp]
 }
 
 // NewScope reads the trace, which the lab must have opened, and checks the user's axes.
-func NewScope(lab *sweep.TrialBuilder, c Constraints) (s *Scope, err error) {
-	s = &Scope{Constraints: c, Lab: lab, Fixed: withoutChanges(c.Base), admitted: leversNamed(c.Levers), startUps: &sync.Map{}}
-	s.Traffic, err = readTraffic(lab.Trace(c.Base), c.Base.Written())
+func NewScope(trialBuilder *sweep.TrialBuilder, c Constraints) (s *Scope, err error) {
+	s = &Scope{Constraints: c, Lab: trialBuilder, Fixed: withoutScalingAndFaults(c.Base), admittedLevers: leversNamed(c.Levers), startUpCache: &sync.Map{}}
+	s.Traffic, err = readTraffic(trialBuilder.Trace(c.Base), c.Base.Written())
 	if err != nil {
 		return nil, err
 	}
-	s.buckets, s.borders, err = s.bucketValues()
+	s.bucketAxisValues, s.bordersByLabel, err = s.bucketValues()
 	if err != nil {
 		return nil, err
 	}
-	own := s.UserAxes()
-	if s.buckets != nil {
-		own = append(own, keys.Axis{Name: PoolsAxis, At: "--borders", Values: s.buckets})
+	userAxes := s.UserAxes()
+	if s.bucketAxisValues != nil {
+		userAxes = append(userAxes, keys.Axis{Name: PoolsAxis, At: "--borders", Values: s.bucketAxisValues})
 	}
-	return s, own.Check(s.Fixed)
+	return s, userAxes.Check(s.Fixed)
 }
 
 // WithBase returns the scope of a configuration that differs only in its load or in its limits on calls.
 func (s *Scope) WithBase(b *config.Base) *Scope {
 	other := *s
 	other.Base = b
-	other.Fixed = withoutChanges(b)
+	other.Fixed = withoutScalingAndFaults(b)
 	return &other
 }
 
 // List returns the shapes that can run, with each combination of the admitted levers. An axis that has a
 // value in held keeps only that one; held may be nil.
-func (s *Scope) List(ctx context.Context, held Labels) (*Space, error) {
-	sp, err := s.newSpace(ctx, combinations(s.admitted), held)
+func (s *Scope) List(ctx context.Context, heldValues Labels) (*Space, error) {
+	sp, err := s.newSpace(ctx, leverCombinations(s.admittedLevers), heldValues)
 	if err != nil {
 		return nil, err
 	}
-	return sp, s.check(ctx, sp)
+	return sp, s.validateSpace(ctx, sp)
 }
 
 // SearchesDefaults reports whether the default axes are searched, and not those of the user or of a
@@ -82,8 +82,8 @@ func (s *Scope) SearchesDefaults() bool { return s.Axes == nil && s.Base.Deploym
 
 // UserAxes returns the GPUs and the axes that the user has named.
 func (s *Scope) UserAxes() (g sweep.Grid) {
-	own, gpus := slices.Concat(s.Axes, s.Also), s.GPUs
-	if gpu := s.Fixed.Written().Latency.GPU; gpus == nil && gpu != "" && !own.Sets(s.Fixed, tunable.GPU) {
+	namedAxes, gpus := slices.Concat(s.Axes, s.Also), s.GPUs
+	if gpu := s.Fixed.Written().Latency.GPU; gpus == nil && gpu != "" && !namedAxes.Sets(s.Fixed, tunable.GPU) {
 		gpus = []string{gpu}
 	}
 	if gpus != nil {
@@ -102,20 +102,20 @@ func (s *Scope) UserAxes() (g sweep.Grid) {
 
 // IsOwnAxis reports whether the user has named an axis.
 func (s *Scope) IsOwnAxis(name string) bool {
-	return slices.Contains(s.UserAxes().Names(), name) || slices.ContainsFunc(s.admitted, func(l *lever) bool { return l.Key == name })
+	return slices.Contains(s.UserAxes().Names(), name) || slices.ContainsFunc(s.admittedLevers, func(l *leverRule) bool { return l.Key == name })
 }
 
-var changingSection = regexp.MustCompile(`^cluster\.(faults|(.*\.)?scaling)\b`)
+var scalingOrFaultsPattern = regexp.MustCompile(`^cluster\.(faults|(.*\.)?scaling)\b`)
 
-// withoutChanges returns a configuration without scaling and faults.
-func withoutChanges(b *config.Base) *config.Base {
-	return b.Without(append(changesOf(b), "cluster.scaling", "cluster.faults")...)
+// withoutScalingAndFaults returns a configuration without scaling and faults.
+func withoutScalingAndFaults(b *config.Base) *config.Base {
+	return b.Without(append(scalingAndFaultPaths(b), "cluster.scaling", "cluster.faults")...)
 }
 
-// changesOf returns the sections in which a configuration scales its fleet or gives it faults.
-func changesOf(b *config.Base) (paths []string) {
+// scalingAndFaultPaths returns the sections in which a configuration scales its fleet or gives it faults.
+func scalingAndFaultPaths(b *config.Base) (paths []string) {
 	for _, leaf := range b.Leaves() {
-		path := changingSection.FindString(leaf.Path)
+		path := scalingOrFaultsPattern.FindString(leaf.Path)
 		isEmpty := slices.Contains([]string{"null", "[]", `"none"`}, string(leaf.Value))
 		if path != "" && !isEmpty && !slices.Contains(paths, path) {
 			paths = append(paths, path)
@@ -125,8 +125,8 @@ func changesOf(b *config.Base) (paths []string) {
 }
 
 // RemovedChanges names the scaling and the faults that the user gave, since no candidate has them.
-func (s *Scope) RemovedChanges() (found metrics.Findings) {
-	for _, path := range changesOf(s.Base) {
+func (s *Scope) RemovedChanges() (findings metrics.Findings) {
+	for _, path := range scalingAndFaultPaths(s.Base) {
 		if path == "cluster.scaling" && s.hasOnlyUnsimulatedScaling() { // today's deployment has its own warning
 			continue
 		}
@@ -138,9 +138,9 @@ func (s *Scope) RemovedChanges() (found metrics.Findings) {
 		if path == "cluster.faults" {
 			advice = "to size a fleet that survives them, use reprise sweep --vary instances"
 		}
-		found.Add("no_effect", "%s has no effect on the answer, because the search tries only fixed fleets without faults: %s.", path, advice)
+		findings.Add("no_effect", "%s has no effect on the answer, because the search tries only fixed fleets without faults: %s.", path, advice)
 	}
-	return found
+	return findings
 }
 
 // hasOnlyUnsimulatedScaling reports whether all keys of cluster.scaling stand for a deployment's autoscaler that its
@@ -156,7 +156,7 @@ func (s *Scope) hasOnlyUnsimulatedScaling() bool {
 }
 
 // HasBorders reports whether fleets with two buckets are tried, as --borders asks.
-func (s *Scope) HasBorders() bool { return s.buckets != nil }
+func (s *Scope) HasBorders() bool { return s.bucketAxisValues != nil }
 
 // Border returns the border that a value of the axis of pools stands for, or nil.
-func (s *Scope) Border(label string) *study.Border { return s.borders[label] }
+func (s *Scope) Border(label string) *study.Border { return s.bordersByLabel[label] }

@@ -34,56 +34,56 @@ type Cell struct {
 // Shape is a fleet without its numbers of instances.
 type Shape struct {
 	Cell
-	index   int // in the order of the axes
-	labels  Labels
-	aliases []Labels // labels of the equal shapes that were left out
-	perRank Labels   // its values on the engine axes, for one rank
-	changes int      // the axes on which it differs from today's servers
-	tuned   int      // the engine axes on which it leaves the engine's default
-	levers  []string
-	pools   []*run.Pool // they say what an instance runs and costs
-	repairs []study.Repair
-	parts   [2]*Part // the prefill and decode pools of a pair
+	gridIndex      int // in the order of the axes
+	labels         Labels
+	aliases        []Labels // labels of the equal shapes that were left out
+	perRankValues  Labels   // its values on the engine axes, for one rank
+	numChangedAxes int      // the axes on which it differs from today's servers
+	numTunedAxes   int      // the engine axes on which it leaves the engine's default
+	levers         []string
+	pools          []*run.Pool // they say what an instance runs and costs
+	repairs        []study.Repair
+	parts          [2]*Part // the prefill and decode pools of a pair
 
-	// setup is resolved when a trial first needs it, because most pairs are never tried.
-	setup func() (*setup, error)
+	// resolveConfig is resolved when a trial first needs it, because most pairs are never tried.
+	resolveConfig func() (*shapeConfig, error)
 
-	// otherRouter marks a shape that differs from another only in its router. Where nothing is routed, the
+	// hasOtherRouter marks a shape that differs from another only in its router. Where nothing is routed, the
 	// other one stands for it.
-	otherRouter bool
-	// byChance marks a router that draws at random, which rarely beats one that knows the loads.
-	byChance  bool
-	oneClient bool // see [Space.trimForOneClient]
-	uncached  bool // see [Shape.DropsPrefixCaching]
+	hasOtherRouter bool
+	// hasRandomRouter marks a router that draws at random, which rarely beats one that knows the loads.
+	hasRandomRouter bool
+	hasOneClient    bool // see [Space.trimForOneClient]
+	noPrefixCache   bool // see [Shape.DropsPrefixCaching]
 	// The methods of these names explain them.
-	initial, measured, advisory, auxiliary bool
+	isInitial, isMeasured, isAdvisory, isAuxiliary bool
 }
 
-// setup is the configuration of a shape.
-type setup struct {
+// shapeConfig is the configuration of a shape.
+type shapeConfig struct {
 	base     *config.Base
 	sections []string // the section of each pool's own keys
-	// counts, if set, turns a candidate's numbers of instances into those of the sections.
-	counts       func([]int) []int
-	answerTokens int32 // as in [run.Variation]
+	// sectionCounts, if set, turns a candidate's numbers of instances into those of the sections.
+	sectionCounts func([]int) []int
+	answerTokens  int32 // as in [run.Variation]
 }
 
 // Part is one pool of a pair: its layout, its repairs, and for a prefill pool the router.
 type Part struct {
 	gridPoint
-	common *commonChoice
-	pool   *run.Pool
-	repair []study.Repair
+	common  *commonPoint
+	pool    *run.Pool
+	repairs []study.Repair
 	// These are as for a shape.
-	initial, otherRouter bool
+	isInitial, hasOtherRouter bool
 }
 
-// commonChoice is a point on the axes that all pools of a fleet share, such as the GPU and the levers. Pairs with
+// commonPoint is a point on the axes that all pools of a fleet share, such as the GPU and the levers. Pairs with
 // the same one can exchange their parts freely.
-type commonChoice struct {
+type commonPoint struct {
 	gridPoint
-	base    *config.Base
-	perRank Labels // its values from [engineGrid]
+	baseConfig    *config.Base
+	perRankValues Labels // its values from [engineGrid]
 }
 
 // Labels returns the shape's value on each axis that applies to it.
@@ -102,17 +102,17 @@ func (h *Shape) Repairs() []study.Repair { return h.repairs }
 func (h *Shape) Part(pool int) *Part { return h.parts[pool] }
 
 // IsInitial reports whether the shape is among the few that are tried while no fleet is known to pass.
-func (h *Shape) IsInitial() bool { return h.initial }
+func (h *Shape) IsInitial() bool { return h.isInitial }
 
 // IsMeasured reports whether the latency model has been compared with real servers like the shape's.
-func (h *Shape) IsMeasured() bool { return h.measured }
+func (h *Shape) IsMeasured() bool { return h.isMeasured }
 
 // IsAdvisory reports whether the shape is only shown among the alternatives, and cannot win.
-func (h *Shape) IsAdvisory() bool { return h.advisory }
+func (h *Shape) IsAdvisory() bool { return h.isAdvisory }
 
 // IsAuxiliary reports whether the shape only serves a step of the search: it is one pool of a pair alone, or
 // it was changed to check the winner. Its trials are not listed among the results.
-func (h *Shape) IsAuxiliary() bool { return h.auxiliary }
+func (h *Shape) IsAuxiliary() bool { return h.isAuxiliary }
 
 // Has reports whether a shape has a value of an axis.
 func (h *Shape) Has(axis, label string) bool {
@@ -131,46 +131,46 @@ func (h *Shape) Differences(other *Shape) (n int) {
 // order, it prefers one that can win, one that keeps prefix caching, one without buckets (no real router exists
 // for them), fewer levers, fewer changes to today's servers, a measured one, a single pool, and the engine's defaults.
 func BySimplicity(a, b *Shape) int {
-	ranks := func(h *Shape) []int {
+	sortKey := func(shape *Shape) []int {
 		return []int{
-			OneIf(h.advisory), OneIf(h.DropsPrefixCaching()), OneIf(h.Kind == SeveralBuckets), len(h.levers),
-			h.changes, OneIf(!h.measured), int(h.Kind), h.tuned,
+			OneIf(shape.isAdvisory), OneIf(shape.DropsPrefixCaching()), OneIf(shape.Kind == SeveralBuckets), len(shape.levers),
+			shape.numChangedAxes, OneIf(!shape.isMeasured), int(shape.Kind), shape.numTunedAxes,
 		}
 	}
-	return slices.Compare(ranks(a), ranks(b))
+	return slices.Compare(sortKey(a), sortKey(b))
 }
 
 // AuxiliaryWith returns an auxiliary copy of a shape with further assignments, such as slower passes.
 func (h *Shape) AuxiliaryWith(assignments ...keys.Assignment) *Shape {
 	other := *h
-	other.auxiliary = true
-	other.setup = sync.OnceValues(func() (*setup, error) {
-		own, err := h.setup()
+	other.isAuxiliary = true
+	other.resolveConfig = sync.OnceValues(func() (*shapeConfig, error) {
+		original, err := h.resolveConfig()
 		if err != nil {
 			return nil, err
 		}
-		changed := *own
-		changed.base, err = own.base.With(assignments...)
+		changed := *original
+		changed.base, err = original.base.With(assignments...)
 		return &changed, err
 	})
 	return &other
 }
 
-// resolve returns the setup of a shape with the configuration b, or why it cannot run.
-func (s *Scope) resolve(h *Shape, b *config.Base) (*setup, error) {
-	p, err := s.Lab.Point(withoutTotal(b))
+// resolveShape returns the setup of a shape with the configuration b, or why it cannot run.
+func (s *Scope) resolveShape(shape *Shape, b *config.Base) (*shapeConfig, error) {
+	p, err := s.Lab.Point(withoutTotalInstances(b))
 	if err == nil {
 		p, err = s.withDeepEP(p)
 	}
 	if err == nil {
-		err = s.guard(p.Plan, metrics.Aggregated)
+		err = s.checkCanServe(p.Plan, metrics.Aggregated)
 	}
 	if err != nil {
 		return nil, err
 	}
-	defaults := s.defaultsInUse(h.labels, b, poolsOf(p.Plan)) // so that the answer names them
-	b, err = p.Base.With(append(s.asLaunched(h, p), defaults.set...)...)
-	return &setup{base: b, sections: p.Sections}, err
+	defaults := s.defaultsInUse(shape.labels, b, poolsOf(p.Plan)) // so that the answer names them
+	b, err = p.Base.With(append(s.launchAssignments(shape, p), defaults.assignments...)...)
+	return &shapeConfig{base: b, sections: p.Sections}, err
 }
 
 // Vary resolves a configuration with further assignments.
@@ -200,6 +200,6 @@ func gpuOf(pools []*run.Pool) string {
 
 // CanRun reports whether the shape's configuration resolves. That of a pair is not checked before.
 func (h *Shape) CanRun() bool {
-	_, err := h.setup()
+	_, err := h.resolveConfig()
 	return err == nil
 }

@@ -25,7 +25,7 @@ func poolOn(gpu string, tp, dp int, usd *float64) *run.Pool {
 
 func indices(shapes []*Shape) (list []int) {
 	for _, h := range shapes {
-		list = append(list, h.index)
+		list = append(list, h.gridIndex)
 	}
 	return list
 }
@@ -37,7 +37,7 @@ func TestACandidateCostsTheGPUsOfItsPools(t *testing.T) {
 	expect.Near(t, "without a price", (&Shape{pools: []*run.Pool{poolOn("a", 4, 1, nil)}}).WithCounts(3).Cost(), 12)
 	expect.Same(t, "other counts", [][]int{c.Times(1.5).Counts, c.Times(0.1).Counts, c.With(Decode, 7).Counts, Smallest(pair).Counts, c.Counts}, "[[5 8] [1 1] [3 7] [1 1] [3 5]]")
 	expect.Same(t, "keys", []bool{c.Key() == pair.WithCounts(3, 5).Key(), c.Key() == pair.WithCounts(5, 3).Key()}, "[true false]")
-	expect.Same(t, "order", []int{InGridOrder(c, pair.WithCounts(3, 4)), InGridOrder(c, (&Shape{index: 1}).WithCounts(1))}, "[1 -1]")
+	expect.Same(t, "order", []int{InGridOrder(c, pair.WithCounts(3, 4)), InGridOrder(c, (&Shape{gridIndex: 1}).WithCounts(1))}, "[1 -1]")
 	expect.Same(t, "names", []string{gpuOf(pair.pools), gpuOf([]*run.Pool{pair.pools[0], pair.pools[0]})}, "[a + b a]")
 }
 
@@ -46,7 +46,7 @@ func TestAnotherRouterIsRedundantBeforeASingleRank(t *testing.T) {
 		instances, ranks  int
 		other, isNeedless bool
 	}{{1, 1, true, true}, {1, 1, false, false}, {2, 1, true, false}, {1, 2, true, false}} {
-		h := &Shape{pools: []*run.Pool{poolOn("a", 2, c.ranks, nil)}, otherRouter: c.other}
+		h := &Shape{pools: []*run.Pool{poolOn("a", 2, c.ranks, nil)}, hasOtherRouter: c.other}
 		expect.Same(t, c, []bool{h.WithCounts(c.instances).IsRedundant(), HasUsualRouter([]*Shape{h})}, []bool{c.isNeedless, !c.other})
 	}
 }
@@ -69,7 +69,7 @@ func TestCostsCompareOnlyIfAllOrNoneHaveAPrice(t *testing.T) {
 }
 
 func TestAnEmptySpaceIsAMistakeUnlessTheGPUsAreTooSmall(t *testing.T) {
-	small, invalid, failed := &tooSmall{text: "small"}, errors.New("invalid"), errors.New("failed")
+	small, invalid, failed := &tooSmallError{text: "small"}, errors.New("invalid"), errors.New("failed")
 	for i, c := range []struct {
 		excluded, failed []error
 		want             string
@@ -85,9 +85,9 @@ func TestAnEmptySpaceIsAMistakeUnlessTheGPUsAreTooSmall(t *testing.T) {
 	} {
 		sp := &Space{}
 		for _, why := range c.excluded {
-			sp.excluded = append(sp.excluded, &exclusion{why: why})
+			sp.excludedShapes = append(sp.excludedShapes, &excludedShape{err: why})
 		}
-		expect.Says(t, i, sp.refusal(c.failed), c.want)
+		expect.Says(t, i, sp.emptySpaceError(c.failed), c.want)
 	}
 }
 
@@ -99,13 +99,13 @@ func TestExclusionsAreCountedByLayoutAndKind(t *testing.T) {
 		scope:  &Scope{Traffic: &Traffic{longestCall: 900}},
 		axes:   sweep.Grid{{Name: tunable.GPU}, {Name: tunable.Router}, {Name: tunable.TensorParallel}, {Name: layoutAxis}},
 		shapes: []*Shape{{}},
-		excluded: []*exclusion{
-			{labels: on("1"), why: &tooSmall{kind: "memory", text: "3 GB short", context: true}},
-			{labels: on("2"), why: &tooSmall{kind: "memory", text: "1 GB short", remedy: "mend"}},
-			{labels: on("1"), why: &tooSmall{kind: "memory", text: "4 GB short", context: true}},
-			{labels: on("4"), why: &tooSmall{kind: tooManyGPUs}},
-			{labels: on("8"), why: &tooSmall{kind: tooManyGPUs}},
-			{why: &tooSmall{kind: "cache", text: "no room"}},
+		excludedShapes: []*excludedShape{
+			{labels: on("1"), err: &tooSmallError{kind: "memory", text: "3 GB short", fitsShorterContext: true}},
+			{labels: on("2"), err: &tooSmallError{kind: "memory", text: "1 GB short", remedy: "mend"}},
+			{labels: on("1"), err: &tooSmallError{kind: "memory", text: "4 GB short", fitsShorterContext: true}},
+			{labels: on("4"), err: &tooSmallError{kind: tooManyGPUs}},
+			{labels: on("8"), err: &tooSmallError{kind: tooManyGPUs}},
+			{err: &tooSmallError{kind: "cache", text: "no room"}},
 		},
 	}
 	var got []string
@@ -120,21 +120,21 @@ func TestShapesAreSelectedByTheirMarksAndLabels(t *testing.T) {
 	a, b := Cell{GPU: "a"}, Cell{GPU: "b", Kind: PairedPools}
 	sp := &Space{
 		shapes: []*Shape{
-			{index: 1, Cell: a, labels: Labels{"x": "1"}, aliases: []Labels{{"x": "one"}}},
-			{index: 2, Cell: a, labels: Labels{"x": "2"}, byChance: true},
-			{index: 3, Cell: b, labels: Labels{"x": "1"}},
+			{gridIndex: 1, Cell: a, labels: Labels{"x": "1"}, aliases: []Labels{{"x": "one"}}},
+			{gridIndex: 2, Cell: a, labels: Labels{"x": "2"}, hasRandomRouter: true},
+			{gridIndex: 3, Cell: b, labels: Labels{"x": "1"}},
 		},
-		advisory: []*Shape{{index: 4, labels: Labels{"x": "1"}}, {index: 5, labels: Labels{"x": "5"}}},
-		excluded: []*exclusion{{Cell: Cell{GPU: "d"}, index: 6}, {Cell: Cell{GPU: "c"}}},
-		varied:   []string{"engine.speculative"},
+		advisoryShapes: []*Shape{{gridIndex: 4, labels: Labels{"x": "1"}}, {gridIndex: 5, labels: Labels{"x": "5"}}},
+		excludedShapes: []*excludedShape{{Cell: Cell{GPU: "d"}, gridIndex: 6}, {Cell: Cell{GPU: "c"}}},
+		variedKeys:     []string{"engine.speculative"},
 	}
 	expect.Same(t, "likely, initial, pairs", [][]int{indices(sp.Likely()), indices(sp.InitialShapes()), indices(OfKind(sp.shapes, PairedPools))}, "[[1 3] [1 2 3] [3]]")
-	sp.shapes[1].initial = true
+	sp.shapes[1].isInitial = true
 	expect.Same(t, "initial", indices(sp.InitialShapes()), "[2]")
 	for label, want := range map[string]string{"1": "[1 3]", "one": "[1]", "5": "[5]", "6": "[]"} {
 		expect.Same(t, label, indices(sp.ShapesWith("x", label)), want)
 	}
-	expect.Same(t, "counterpart", sp.Counterpart(&Shape{Cell: b, labels: Labels{"x": "1"}}).index, 3)
+	expect.Same(t, "counterpart", sp.Counterpart(&Shape{Cell: b, labels: Labels{"x": "1"}}).gridIndex, 3)
 	expect.Same(t, "no counterpart", sp.Counterpart(&Shape{Cell: b, labels: Labels{"x": "2"}}) == nil, true)
 	expect.Same(t, "cells", sp.Cells(), "[{c 0} {a 0} {b 1} {d 0}]")
 	expect.Same(t, "varied", []bool{sp.Varies("engine.speculative.method"), sp.Varies("engine.dp_size")}, "[true false]")
@@ -143,16 +143,16 @@ func TestShapesAreSelectedByTheirMarksAndLabels(t *testing.T) {
 
 func TestNearerShapesOnlyTakeBackChanges(t *testing.T) {
 	shape := func(index, changes int, x, y, z string) *Shape {
-		return &Shape{index: index, changes: changes, labels: Labels{"x": x, "y": y, "z": z}}
+		return &Shape{gridIndex: index, numChangedAxes: changes, labels: Labels{"x": x, "y": y, "z": z}}
 	}
 	best := shape(0, 2, "new", "new", "free")
-	sp := &Space{today: Labels{"x": "old", "y": "old"}, shapes: []*Shape{
+	sp := &Space{todaysLabels: Labels{"x": "old", "y": "old"}, shapes: []*Shape{
 		best, shape(1, 1, "old", "new", "free"), shape(2, 0, "old", DefaultValue, "free"), shape(3, 1, "old", "other", "free"), shape(4, 0, "old", "old", "other"),
 	}}
 	expect.Same(t, "to today", indices(sp.NearerToToday(best)), "[2 1]")
 
 	tuned := func(index int, k Kind, tuned int, router, tp string) *Shape {
-		return &Shape{index: index, Cell: Cell{Kind: k}, tuned: tuned, labels: Labels{tunable.Router: router, "tp": tp, "budget": fmt.Sprint(tuned)}}
+		return &Shape{gridIndex: index, Cell: Cell{Kind: k}, numTunedAxes: tuned, labels: Labels{tunable.Router: router, "tp": tp, "budget": fmt.Sprint(tuned)}}
 	}
 	for kind, want := range map[Kind]string{OnePool: "[2 1]", PairedPools: "[2]"} {
 		best = tuned(0, kind, 1, "r", "1")
@@ -163,21 +163,21 @@ func TestNearerShapesOnlyTakeBackChanges(t *testing.T) {
 	}
 
 	best = tuned(0, OnePool, 0, "r", "1")
-	best.uncached = true
+	best.noPrefixCache = true
 	sp.shapes = []*Shape{best, tuned(1, OnePool, 1, "r", "2"), tuned(2, OnePool, 0, "r", "2"), tuned(3, OnePool, 0, "s", "1"), tuned(4, PairedPools, 0, "r", "1")}
 	expect.Same(t, "with prefix caching", indices(sp.withPrefixCaching(best)), "[2 1]")
 }
 
 func TestLayoutsAreNamedByTheirSizesAboveOne(t *testing.T) {
-	for l, want := range map[layout][2]string{
-		{tp: 1, dp: 1, ep: 1, pp: 1, dcp: 1}:   {"TP1", "1"},
-		{tp: 1, dp: 8, ep: 8, deepEP: true}:    {"DP8 EP8 DeepEP", "1 DeepEP"},
-		{tp: 2, dp: 2, ep: 4}:                  {"TP2 DP2 EP4", "2"},
-		{tp: 8, pp: 2, dcp: 4, uncached: true}: {"TP8 PP2 DCP4 no prefix cache", "8 PP2 DCP4 no prefix cache"},
+	for l, want := range map[parallelLayout][2]string{
+		{tp: 1, dp: 1, ep: 1, pp: 1, dcp: 1}:        {"TP1", "1"},
+		{tp: 1, dp: 8, ep: 8, deepEP: true}:         {"DP8 EP8 DeepEP", "1 DeepEP"},
+		{tp: 2, dp: 2, ep: 4}:                       {"TP2 DP2 EP4", "2"},
+		{tp: 8, pp: 2, dcp: 4, noPrefixCache: true}: {"TP8 PP2 DCP4 no prefix cache", "8 PP2 DCP4 no prefix cache"},
 	} {
 		expect.Same(t, l, [2]string{l.label(layoutAxis), l.label(tunable.TensorParallel)}, want)
 	}
-	expect.Same(t, "keys", keysOf(layout{tp: 2, ep: 1, noCopies: true}.assignments(DecodeSection)),
+	expect.Same(t, "keys", keysOf(parallelLayout{tp: 2, ep: 1, noRedundantExperts: true}.assignments(DecodeSection)),
 		"cluster.decode.engine.tensor_parallel_size cluster.decode.latency.expert_parallel_size cluster.decode.latency.experts.redundant")
 }
 
@@ -190,13 +190,13 @@ func keysOf(assignments []keys.Assignment) string {
 }
 
 func TestAPairsLabelNamesBothValuesIfTheyDiffer(t *testing.T) {
-	got := gridPoint{labels: Labels{"a": "1", "b": "2", "c": "3"}}.and(gridPoint{labels: Labels{"a": "1", "b": "4", "d": "5"}})
+	got := gridPoint{labels: Labels{"a": "1", "b": "2", "c": "3"}}.merge(gridPoint{labels: Labels{"a": "1", "b": "4", "d": "5"}})
 	expect.Same(t, "labels", got.labels, Labels{"a": "1", "b": "2 + 4", "c": "3", "d": "5"})
 }
 
 func TestLeversWithOneKeyAreNeverCombined(t *testing.T) {
 	var got []string
-	for _, set := range combinations(leversNamed([]string{"mtp", "fp4", "fp8"})) {
+	for _, set := range leverCombinations(leversNamed([]string{"mtp", "fp4", "fp8"})) {
 		var names []string
 		for _, l := range set {
 			names = append(names, l.Name)

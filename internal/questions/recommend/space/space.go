@@ -14,14 +14,14 @@ import (
 
 // Space holds the shapes that a search may try, and those that cannot run, in the order of the axes.
 type Space struct {
-	scope    *Scope
-	axes     sweep.Grid // each name once, with the labels of all its values
-	varied   []string   // the keys that the default axes and the levers set
-	shapes   []*Shape   // those that can win
-	advisory []*Shape
-	excluded []*exclusion
-	gaps     []Gap
-	today    Labels // see [Scope.todaysLabels]
+	scope          *Scope
+	axes           sweep.Grid // each name once, with the labels of all its values
+	variedKeys     []string   // the keys that the default axes and the levers set
+	shapes         []*Shape   // those that can win
+	advisoryShapes []*Shape
+	excludedShapes []*excludedShape
+	gaps           []Gap
+	todaysLabels   Labels // see [Scope.todaysLabels]
 }
 
 // Scope returns what the space was listed from.
@@ -39,13 +39,13 @@ func (sp *Space) Gaps() []Gap { return sp.gaps }
 // Likely returns the shapes that the search explores. It leaves out the routers that draw at random, because they
 // rarely beat least_loaded. The proof and the alternatives still try them.
 func (sp *Space) Likely() []*Shape {
-	return lists.Filter(sp.shapes, func(h *Shape) bool { return !h.byChance })
+	return lists.Filter(sp.shapes, func(shape *Shape) bool { return !shape.hasRandomRouter })
 }
 
 // InitialShapes returns the few shapes that are tried while no fleet is known to pass, or all if none is marked
 // so.
 func (sp *Space) InitialShapes() []*Shape {
-	if list := lists.Filter(sp.shapes, func(h *Shape) bool { return h.initial }); list != nil {
+	if list := lists.Filter(sp.shapes, func(shape *Shape) bool { return shape.isInitial }); list != nil {
 		return list
 	}
 	return sp.shapes
@@ -53,25 +53,25 @@ func (sp *Space) InitialShapes() []*Shape {
 
 // ShapesWith returns the shapes that have a value of an axis. Advisory ones count only if there are no others.
 func (sp *Space) ShapesWith(axis, label string) []*Shape {
-	has := func(h *Shape) bool { return h.Has(axis, label) }
+	has := func(shape *Shape) bool { return shape.Has(axis, label) }
 	if list := lists.Filter(sp.shapes, has); list != nil {
 		return list
 	}
-	return lists.Filter(sp.advisory, has)
+	return lists.Filter(sp.advisoryShapes, has)
 }
 
 // Beside returns the shapes in the gaps that differ from another only by having a value of an axis.
 func (sp *Space) Beside(other *Shape, axis, label string) []*Shape {
-	return lists.Filter(sp.between(), func(h *Shape) bool {
-		return h.Cell == other.Cell && maps.Equal(h.labels, other.labels.with(axis, label))
+	return lists.Filter(sp.gapShapes(), func(shape *Shape) bool {
+		return shape.Cell == other.Cell && maps.Equal(shape.labels, other.labels.withLabel(axis, label))
 	})
 }
 
 // Counterpart returns the shape that equals one of another space, or nil.
 func (sp *Space) Counterpart(other *Shape) *Shape {
-	for _, h := range slices.Concat(sp.shapes, sp.between()) {
-		if h.Cell == other.Cell && maps.Equal(h.labels, other.labels) {
-			return h
+	for _, shape := range slices.Concat(sp.shapes, sp.gapShapes()) {
+		if shape.Cell == other.Cell && maps.Equal(shape.labels, other.labels) {
+			return shape
 		}
 	}
 	return nil
@@ -79,12 +79,12 @@ func (sp *Space) Counterpart(other *Shape) *Shape {
 
 // Cells returns the cells of all shapes, including the excluded ones, in the order of the axes.
 func (sp *Space) Cells() (list []Cell) {
-	all := slices.Clone(sp.excluded)
-	for _, h := range sp.shapes {
-		all = append(all, &exclusion{Cell: h.Cell, index: h.index})
+	entries := slices.Clone(sp.excludedShapes)
+	for _, shape := range sp.shapes {
+		entries = append(entries, &excludedShape{Cell: shape.Cell, gridIndex: shape.gridIndex})
 	}
-	slices.SortStableFunc(all, func(a, b *exclusion) int { return cmp.Compare(a.index, b.index) })
-	for _, e := range all {
+	slices.SortStableFunc(entries, func(a, b *excludedShape) int { return cmp.Compare(a.gridIndex, b.gridIndex) })
+	for _, e := range entries {
 		list = lists.AppendMissing(list, e.Cell)
 	}
 	return list
@@ -92,25 +92,25 @@ func (sp *Space) Cells() (list []Cell) {
 
 // Varies reports whether the space sets a key.
 func (sp *Space) Varies(key string) bool {
-	return slices.ContainsFunc(sp.varied, func(own string) bool { return keys.Within(key, own) })
+	return slices.ContainsFunc(sp.variedKeys, func(varied string) bool { return keys.Within(key, varied) })
 }
 
 // Findings names what the user gave and no shape uses, and what the times of the shapes only assume.
 func (sp *Space) Findings() metrics.Findings {
-	return slices.Concat(sp.contextFinding(), sp.uncorrected(), sp.idleLevers())
+	return slices.Concat(sp.contextFinding(), sp.correctionFindings(), sp.unusedLeverFindings())
 }
 
-// uncorrected names the shapes of the search for which the correction is only assumed, or to which it
+// correctionFindings names the shapes of the search for which the correction is only assumed, or to which it
 // does not apply, and repeats the doubts of its fit.
-func (sp *Space) uncorrected() (found metrics.Findings) {
+func (sp *Space) correctionFindings() (findings metrics.Findings) {
 	seen := map[*run.Pool]bool{}
-	for _, h := range sp.shapes {
-		for _, p := range h.pools {
+	for _, shape := range sp.shapes {
+		for _, p := range shape.pools {
 			if !seen[p] {
-				found.Join(p.CorrectionFindings()...)
+				findings.Join(p.CorrectionFindings()...)
 			}
 			seen[p] = true
 		}
 	}
-	return found
+	return findings
 }

@@ -82,7 +82,7 @@ func TestLayoutsFollowTheModelAndTheLink(t *testing.T) {
 		sp := ask{trace: sparse(t), set: []string{hardware, "sla.ttft_ms=1000", tunable.Router + "=round_robin", "cluster.topology=aggregated", "engine.max_num_batched_tokens=8192"}, change: roomy}.list(t)
 		list := func(role metrics.Pool) string {
 			var all []string
-			for _, v := range sp.Scope().layouts(sp.Scope().Fixed, role)[0].Values {
+			for _, v := range sp.Scope().layoutGrid(sp.Scope().Fixed, role)[0].Values {
 				all = append(all, v.Label)
 			}
 			return strings.Join(all, ",")
@@ -105,7 +105,7 @@ func TestARepairLowersOnlyDefaultsAndNoFurtherThanNeeded(t *testing.T) {
 		"the user's batch":  {[]string{hardwareOf("h100-sxm", "qwen3.5-27b"), tunable.Sequences + "=1024"}, "would not start"},
 	} {
 		sp := ask{trace: sparse(t), set: append(c.set, "sla.ttft_ms=1000"), vary: []string{"seed=1"}}.list(t)
-		start := sp.Scope().startUp(sp.Scope().Fixed, metrics.Aggregated)
+		start := sp.Scope().cachedStartUp(sp.Scope().Fixed, metrics.Aggregated)
 		if start.err != nil {
 			if c.want == "" || !strings.Contains(start.err.Error(), c.want) {
 				t.Errorf("%s: %v", name, start.err)
@@ -121,12 +121,12 @@ func TestARepairLowersOnlyDefaultsAndNoFurtherThanNeeded(t *testing.T) {
 		sequences, context := 2*start.repairs[0].Value, 0
 		if c.want == tunable.Context {
 			const room = 1_000_000_000 / (128 << 10) // the tokens of this model in a GB
-			if err := sp.Scope().start(sp.Scope().Fixed, metrics.Aggregated, 0, start.repairs[0].Value+room-1).err; err != nil {
+			if err := sp.Scope().startWithLimits(sp.Scope().Fixed, metrics.Aggregated, 0, start.repairs[0].Value+room-1).err; err != nil {
 				t.Errorf("%s: %v leaves no room: %v", name, start.repairs, err)
 			}
 			sequences, context = 0, start.repairs[0].Value+room+sweep.ContextStep
 		}
-		if sp.Scope().start(sp.Scope().Fixed, metrics.Aggregated, sequences, context).err == nil {
+		if sp.Scope().startWithLimits(sp.Scope().Fixed, metrics.Aggregated, sequences, context).err == nil {
 			t.Errorf("%s: %v is lower than needed", name, start.repairs)
 		}
 	}
@@ -192,8 +192,8 @@ func TestShapesThatCannotServeAreExcluded(t *testing.T) {
 
 func TestTiesGoToTheSimplerFleet(t *testing.T) {
 	ranked := []*Shape{
-		{measured: true}, {}, {Cell: Cell{Kind: PairedPools}}, {measured: true, changes: 1}, {measured: true, levers: []string{"fp8"}},
-		{measured: true, Cell: Cell{Kind: SeveralBuckets}}, {measured: true, advisory: true},
+		{isMeasured: true}, {}, {Cell: Cell{Kind: PairedPools}}, {isMeasured: true, numChangedAxes: 1}, {isMeasured: true, levers: []string{"fp8"}},
+		{isMeasured: true, Cell: Cell{Kind: SeveralBuckets}}, {isMeasured: true, isAdvisory: true},
 	}
 	for i, h := range ranked[1:] {
 		if BySimplicity(ranked[i], h) >= 0 {

@@ -26,64 +26,64 @@ const (
 
 // Isolate returns an auxiliary shape for each part that some pairs have in one pool. It runs beside a
 // stand-in for the other pool. decodePool is the decode pool that was found alone, or nil.
-func (s *Scope) Isolate(pairs []*Shape, pool int, decodePool *Candidate) (alone []*Shape) {
-	for _, same := range GroupBy(pairs, func(h *Shape) *Part { return h.parts[pool] }) {
-		own := same[0].parts[pool]
-		h := &Shape{index: len(alone), pools: []*run.Pool{own.pool}, initial: own.initial, otherRouter: own.otherRouter, auxiliary: true}
-		h.parts[pool] = own
-		h.setup = sync.OnceValues(func() (*setup, error) { return s.beside(same, pool, decodePool) })
-		alone = append(alone, h)
+func (s *Scope) Isolate(pairs []*Shape, pool int, decodePool *Candidate) (isolated []*Shape) {
+	for _, group := range GroupBy(pairs, func(shape *Shape) *Part { return shape.parts[pool] }) {
+		part := group[0].parts[pool]
+		shape := &Shape{gridIndex: len(isolated), pools: []*run.Pool{part.pool}, isInitial: part.isInitial, hasOtherRouter: part.hasOtherRouter, isAuxiliary: true}
+		shape.parts[pool] = part
+		shape.resolveConfig = sync.OnceValues(func() (*shapeConfig, error) { return s.standInConfig(group, pool, decodePool) })
+		isolated = append(isolated, shape)
 	}
-	return alone
+	return isolated
 }
 
-// beside returns the setup in which one pool of some pairs runs beside a stand-in for the other. The stand-in is
+// standInConfig returns the setup in which one pool of some pairs runs beside a stand-in for the other. The stand-in is
 // the partner that is least likely to hold the pool back, and its passes take almost no time.
 //
 // A prefill pool is judged without the bound on TPOT, and its answers are cut to two tokens. But if calls wait for
 // earlier ones or for a slot, quicker answers would raise the load. The answers then keep their lengths, and the
 // partner has its real speed and twice the GPUs of decodePool.
-func (s *Scope) beside(pairs []*Shape, pool int, decodePool *Candidate) (u *setup, err error) {
-	other := 1 - pool
+func (s *Scope) standInConfig(pairs []*Shape, pool int, decodePool *Candidate) (cfg *shapeConfig, err error) {
+	otherPool := 1 - pool
 	callsWait := s.Traffic.MultiStep || s.Traffic.FixedTasks
-	answers := pool == Prefill && callsWait && decodePool != nil
-	room := func(h *Shape) []int {
-		partner := h.parts[other]
-		wasFound := answers && partner == decodePool.parts[Decode]
+	keepsAnswers := pool == Prefill && callsWait && decodePool != nil
+	partnerScore := func(shape *Shape) []int {
+		partner := shape.parts[otherPool]
+		wasFound := keepsAnswers && partner == decodePool.parts[Decode]
 		return []int{
-			OneIf(wasFound), OneIf(partner.initial), -partner.pool.Engine.DPSize,
+			OneIf(wasFound), OneIf(partner.isInitial), -partner.pool.Engine.DPSize,
 			OneIf(partner.pool.GPUs() <= 8), partner.pool.Longest(),
 		}
 	}
 	pairs = slices.Clone(pairs)
-	slices.SortStableFunc(pairs, func(a, b *Shape) int { return slices.Compare(room(b), room(a)) })
-	i := slices.IndexFunc(pairs, func(h *Shape) bool {
-		u, err = h.setup()
+	slices.SortStableFunc(pairs, func(a, b *Shape) int { return slices.Compare(partnerScore(b), partnerScore(a)) })
+	i := slices.IndexFunc(pairs, func(shape *Shape) bool {
+		cfg, err = shape.resolveConfig()
 		return err == nil
 	})
 	if i < 0 {
 		return nil, err
 	}
-	own, partner := int(pairs[i].pools[pool].GPUs()), int(pairs[i].pools[other].GPUs())
-	isolated := &setup{sections: u.sections, counts: func(n []int) []int {
+	poolGPUs, partnerGPUs := int(pairs[i].pools[pool].GPUs()), int(pairs[i].pools[otherPool].GPUs())
+	isolated := &shapeConfig{sections: cfg.sections, sectionCounts: func(n []int) []int {
 		counts := []int{n[0], n[0]}
-		counts[other] = max(standInInstances, n[0]*own/partner) // its network cards must not hold the pool back
-		if answers {
-			counts[other] = (2*decodePool.NumGPUs() + partner - 1) / partner
+		counts[otherPool] = max(standInInstances, n[0]*poolGPUs/partnerGPUs) // its network cards must not hold the pool back
+		if keepsAnswers {
+			counts[otherPool] = (2*decodePool.NumGPUs() + partnerGPUs - 1) / partnerGPUs
 		}
 		return counts
 	}}
 	var assignments []keys.Assignment
-	if !answers {
-		assignments = append(assignments, Assign(tunable.In(u.sections[other], "latency.speedup"), standInSpeedup))
+	if !keepsAnswers {
+		assignments = append(assignments, Assign(tunable.In(cfg.sections[otherPool], "latency.speedup"), standInSpeedup))
 	}
-	if pool == Prefill && u.base.Written().SLA != nil {
-		assignments = append(assignments, withoutTPOT(u.base)...)
+	if pool == Prefill && cfg.base.Written().SLA != nil {
+		assignments = append(assignments, withoutTPOT(cfg.base)...)
 	}
-	if pool == Prefill && !answers {
+	if pool == Prefill && !keepsAnswers {
 		isolated.answerTokens = 2
 	}
-	isolated.base, err = u.base.With(assignments...)
+	isolated.base, err = cfg.base.With(assignments...)
 	return isolated, err
 }
 

@@ -12,46 +12,46 @@ import (
 // todaysLabels returns the value that the user's own servers have on each axis, as far as their command, their
 // files or an earlier run say it.
 func (s *Scope) todaysLabels() Labels {
-	own := Labels{}
+	labels := Labels{}
 	isKnown := func(key string) bool { return s.Base.Fleet() != nil || s.Base.Mentions(key) && !s.Base.Fixes(key) }
 	today, err := s.AsDeployed()
 	if err != nil || !isKnown(tunable.TensorParallel) {
-		return own
+		return labels
 	}
-	own[PoolsAxis] = study.OnePool
-	own[tunable.GPU] = today.Written().Latency.GPU
-	own[tunable.Router] = s.ownRouter()
+	labels[PoolsAxis] = study.OnePool
+	labels[tunable.GPU] = today.Written().Latency.GPU
+	labels[tunable.Router] = s.todaysRouter()
 	for _, section := range []string{allPools, PrefillSection, DecodeSection} {
 		for _, axis := range []string{tunable.TensorParallel, layoutAxis} {
-			own[tunable.In(section, axis)] = s.ownLayout(section).label(axis)
+			labels[tunable.In(section, axis)] = s.todaysLayout(section).label(axis)
 		}
 	}
 	for _, key := range engineKeys(s.Fixed) {
-		own[key] = s.ownValue(key)
+		labels[key] = s.todaysValue(key)
 	}
-	return own
+	return labels
 }
 
-// changesOn reports whether a shape has another value on an axis than today's servers. The value "default" sets
+// differsFromToday reports whether a shape has another value on an axis than today's servers. The value "default" sets
 // nothing, so it is no change.
-func (sp *Space) changesOn(h *Shape, axis string) bool {
-	return sp.today[axis] != "" && !h.Has(axis, sp.today[axis]) && !h.Has(axis, DefaultValue)
+func (sp *Space) differsFromToday(shape *Shape, axis string) bool {
+	return sp.todaysLabels[axis] != "" && !shape.Has(axis, sp.todaysLabels[axis]) && !shape.Has(axis, DefaultValue)
 }
 
 // Changes counts the axes on which a shape differs from today's servers.
-func (h *Shape) Changes() int { return h.changes }
+func (h *Shape) Changes() int { return h.numChangedAxes }
 
 // NearerToToday returns the shapes that differ from one only by having more of today's values, those with the
 // fewest changes first. Before them come those of [Space.withPrefixCaching], which need no servers to be given.
 func (sp *Space) NearerToToday(best *Shape) []*Shape {
-	nearer := lists.Filter(sp.shapes, func(h *Shape) bool {
-		for axis, label := range h.labels {
-			if !best.Has(axis, label) && (sp.today[axis] == "" || sp.changesOn(h, axis)) {
+	nearer := lists.Filter(sp.shapes, func(shape *Shape) bool {
+		for axis, label := range shape.labels {
+			if !best.Has(axis, label) && (sp.todaysLabels[axis] == "" || sp.differsFromToday(shape, axis)) {
 				return false
 			}
 		}
-		return h.changes < best.changes
+		return shape.numChangedAxes < best.numChangedAxes
 	})
-	slices.SortStableFunc(nearer, func(a, b *Shape) int { return cmp.Compare(a.changes, b.changes) })
+	slices.SortStableFunc(nearer, func(a, b *Shape) int { return cmp.Compare(a.numChangedAxes, b.numChangedAxes) })
 	return append(sp.withPrefixCaching(best), nearer...)
 }

@@ -62,8 +62,8 @@ func TestTrafficHoldsTheCallsThatARunReleases(t *testing.T) {
 	} {
 		f, err := readTraffic(c.trace, baseWith(t, strings.Fields(c.set)...).Written())
 		expect.NoError(t, err)
-		got := fmt.Sprintf("%v %d %d, %v %v,", f.prompts, f.LongestCall(), f.longestOutput, f.Calls, f.Tasks)
-		for i, holds := range []bool{f.ClosedLoop, f.FixedTasks, f.MultiStep, f.sessions, f.Assumed} {
+		got := fmt.Sprintf("%v %d %d, %v %v,", f.promptLengths, f.LongestCall(), f.longestOutput, f.Calls, f.Tasks)
+		for i, holds := range []bool{f.ClosedLoop, f.FixedTasks, f.MultiStep, f.hasSessions, f.Assumed} {
 			if holds {
 				got += []string{" closed", " fixed", " steps", " sessions", " assumed"}[i]
 			}
@@ -109,7 +109,7 @@ func TestBordersAreQuantilesRoundedUpToTwoDigits(t *testing.T) {
 		{[]int32{7, 7, 7, 7, 7, 7, 7, 7, 7, 7, 8}, "[7]"},
 		{[]int32{6, 7, 7, 7, 7, 7, 7, 7, 7, 7, 7}, "[]"},
 	} {
-		expect.Same(t, c.prompts, (&Traffic{prompts: c.prompts}).borders(), c.want)
+		expect.Same(t, c.prompts, (&Traffic{promptLengths: c.prompts}).autoBorders(), c.want)
 	}
 }
 
@@ -141,8 +141,8 @@ func TestRoutersFollowWhatTheTrafficHas(t *testing.T) {
 		{true, false}:  "cache_aware: least_loaded,round_robin,cache_aware,power_of_two,random,kv_router,llm_d",
 		{true, true}:   "session_affinity: least_loaded,round_robin,cache_aware,session_affinity,power_of_two,random,kv_router,llm_d",
 	} {
-		s := &Scope{Traffic: &Traffic{sharesPrefixes: has[0], sessions: has[1]}}
-		expect.Same(t, has, s.likeliestRouter()+": "+labelsOf(s.routers(baseWith(t))[0]), want)
+		s := &Scope{Traffic: &Traffic{sharesPrefixes: has[0], hasSessions: has[1]}}
+		expect.Same(t, has, s.likeliestRouter()+": "+labelsOf(s.routerGrid(baseWith(t))[0]), want)
 	}
 }
 

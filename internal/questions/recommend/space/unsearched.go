@@ -15,22 +15,22 @@ import (
 
 // unsearchedGrid stands for the default axes that the user's have replaced. Each that is not given takes the value
 // that the default search tries first. For the engine's settings and the pools, that is their default.
-func (s *Scope) unsearchedGrid(b *config.Base) (f fleetGrid) {
+func (s *Scope) unsearchedGrid(b *config.Base) (grid fleetGrid) {
 	switch routers := s.openRouters(b); {
 	case len(routers) > 1:
-		f.routers = sweep.Grid{{Name: tunable.Router, Values: routers}}
+		grid.routerAxes = sweep.Grid{{Name: tunable.Router, Values: routers}}
 	case len(routers) == 1:
-		f.common = sweep.Grid{{Values: []keys.Value{{Set: routers[0].Set}}}}
+		grid.commonAxes = sweep.Grid{{Values: []keys.Value{{Set: routers[0].Set}}}}
 	}
 	switch {
 	case s.Base.Fleet() != nil: // today's servers give the layout
 	case isPair(b):
-		f.prefill = s.firstLayout(b, PrefillSection)
-		f.decode = s.firstLayout(b, DecodeSection)
+		grid.prefillAxes = s.firstLayout(b, PrefillSection)
+		grid.decodeAxes = s.firstLayout(b, DecodeSection)
 	default:
-		f.common = append(f.common, s.firstLayout(b, allPools)...)
+		grid.commonAxes = append(grid.commonAxes, s.firstLayout(b, allPools)...)
 	}
-	return f
+	return grid
 }
 
 // openRouters returns the routers for the user's own axes, or nil if one is given. If prompts share prefixes, only
@@ -39,7 +39,7 @@ func (s *Scope) openRouters(b *config.Base) []keys.Value {
 	if today := s.Base.Fleet(); b.Fixes(tunable.Router) || today != nil && today.Router != nil {
 		return nil
 	}
-	return lists.Filter(s.routers(b)[0].Values, func(v keys.Value) bool {
+	return lists.Filter(s.routerGrid(b)[0].Values, func(v keys.Value) bool {
 		isLikely := slices.Contains([]string{"least_loaded", "cache_aware", s.likeliestRouter()}, v.Label)
 		return isLikely && !s.isAdvisory(b, gridPoint{Labels{tunable.Router: v.Label}, v.Set}, nil)
 	})
@@ -47,31 +47,31 @@ func (s *Scope) openRouters(b *config.Base) []keys.Value {
 
 // firstLayout returns an axis with the first layout in which a pool starts, if it is too small as it is.
 func (s *Scope) firstLayout(b *config.Base, section string) sweep.Grid {
-	role := roleOf[section]
-	start := func(layout ...keys.Assignment) *startUp {
-		own, _ := b.With(layout...) // valid assignments
+	role := roleBySection[section]
+	start := func(layout ...keys.Assignment) *startUpResult {
+		withLayout, _ := b.With(layout...) // valid assignments
 		if role != metrics.Aggregated {
-			own = mirrored(own, section)
+			withLayout = mirroredPair(withLayout, section)
 		}
-		return s.startUp(own, role)
+		return s.cachedStartUp(withLayout, role)
 	}
 	hasOwnAxis := s.UserAxes().Sets(s.Fixed, section+".engine") // b lacks the values of one pool's axes
-	if hasOwnAxis || !errors.As(start().err, new(*tooSmall)) {
+	if hasOwnAxis || !errors.As(start().err, new(*tooSmallError)) {
 		return nil
 	}
 	search := deploy.LayoutSearch[keys.Value]{
-		Excused: []deploy.Kind{deploy.BeyondContext}, // see [stops]
+		Excused: []deploy.Kind{deploy.BeyondContext}, // see [excludesShape]
 		Resolve: func(v keys.Value) (*deploy.Deployment, error) {
-			f := start(v.Set...) // its context holds the longest call
-			if f.err != nil {
-				return nil, f.err
+			result := start(v.Set...) // its context holds the longest call
+			if result.err != nil {
+				return nil, result.err
 			}
-			return &f.pool(role).Deployment, nil
+			return &result.poolWithRole(role).Deployment, nil
 		},
 	}
-	for _, axis := range s.layouts(b, role) {
+	for _, axis := range s.layoutGrid(b, role) {
 		for v := range search.Starting(axis.Values) {
-			if int(start(v.Set...).pool(role).GPUs()) <= s.MaxGPUs {
+			if int(start(v.Set...).poolWithRole(role).GPUs()) <= s.MaxGPUs {
 				return sweep.Grid{{Name: axis.Name, Values: []keys.Value{v}}}
 			}
 		}

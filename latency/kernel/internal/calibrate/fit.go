@@ -10,62 +10,62 @@ import (
 	"github.com/reprise-sim/reprise/latency/kernel"
 )
 
-// constant identifies a fitted parameter of a law.
-type constant int
+// lawParam identifies a fitted parameter of a law.
+type lawParam int
 
 const (
-	launch constant = iota
-	compute
-	memory
-	side
-	ramp
-	fill
+	launchParam lawParam = iota
+	computeParam
+	memoryParam
+	sideParam
+	rampParam
+	fillParam
 )
 
-// move steps a constant on an unbounded scale: logit for efficiencies, which keeps them below 1,
+// applyStep steps a constant on an unbounded scale: logit for efficiencies, which keeps them below 1,
 // and logarithmic for the others.
-func (c constant) move(l *kernel.Law, step float64) {
-	v := [...]*float64{&l.LaunchMs, &l.Compute, &l.Memory, &l.Side, &l.Ramp, &l.Fill}[c]
+func (p lawParam) applyStep(l *kernel.Law, step float64) {
+	v := [...]*float64{&l.LaunchMs, &l.Compute, &l.Memory, &l.Side, &l.Ramp, &l.Fill}[p]
 	grown := *v * math.Exp(step)
-	if c == compute || c == memory {
+	if p == computeParam || p == memoryParam {
 		grown /= 1 - *v + grown
 	}
 	*v = grown
 }
 
-// kernels are measurements of one kind of kernel on one GPU.
-type kernels struct {
+// kernelSamples are measurements of one kind of kernel on one GPU.
+type kernelSamples struct {
 	gpu  hardware.GPU
 	rows []benchmarkRow
 }
 
-// ratio returns predicted / measured time for row i.
-func (k *kernels) ratio(l *kernel.Law, i int) float64 {
+// timeRatio returns predicted / measured time for row i.
+func (k *kernelSamples) timeRatio(l *kernel.Law, i int) float64 {
 	return l.Terms(&k.rows[i].op, &k.gpu).Ms() / k.rows[i].ms
 }
 
 const (
-	softError = 0.1  // the loss is linear above this error
-	stiffness = 0.02 // regularises towards the initial values
+	softError      = 0.1  // the loss is linear above this error
+	regularisation = 0.02 // regularises towards the initial values
 )
 
-// fit minimises ln(law / time) over the free constants by Gauss-Newton steps.
-func (k *kernels) fit(l kernel.Law, free ...constant) kernel.Law {
-	moved := make([]float64, len(free))
+// fitParams minimises ln(law / time) over the free constants by Gauss-Newton steps.
+func (k *kernelSamples) fitParams(l kernel.Law, free ...lawParam) kernel.Law {
+	totalSteps := make([]float64, len(free))
 	for range 40 {
 		normal, gradient := k.linearise(&l, free)
 		for j := range free {
-			normal[j][j] += stiffness
-			gradient[j] += stiffness * moved[j]
+			normal[j][j] += regularisation
+			gradient[j] += regularisation * totalSteps[j]
 		}
 		steps := linear.Factor(normal).Solve(gradient)
-		longest := max(slices.Max(steps), -slices.Min(steps))
+		maxStep := max(slices.Max(steps), -slices.Min(steps))
 		for j, c := range free {
-			step := -steps[j] * min(1, 0.5/longest)
-			c.move(&l, step)
-			moved[j] += step
+			step := -steps[j] * min(1, 0.5/maxStep)
+			c.applyStep(&l, step)
+			totalSteps[j] += step
 		}
-		if longest < 1e-3 {
+		if maxStep < 1e-3 {
 			break
 		}
 	}
@@ -73,21 +73,21 @@ func (k *kernels) fit(l kernel.Law, free ...constant) kernel.Law {
 }
 
 // linearise returns the lower half of the normal matrix and the gradient of the loss.
-func (k *kernels) linearise(l *kernel.Law, free []constant) (normal [][]float64, gradient []float64) {
+func (k *kernelSamples) linearise(l *kernel.Law, free []lawParam) (normal [][]float64, gradient []float64) {
 	const h = 1e-5
-	near := slices.Repeat([]kernel.Law{*l}, len(free))
+	perturbed := slices.Repeat([]kernel.Law{*l}, len(free))
 	for j, c := range free {
-		c.move(&near[j], h)
+		c.applyStep(&perturbed[j], h)
 	}
 	normal, gradient = linear.Square(len(free)), make([]float64, len(free))
 	slope := make([]float64, len(free))
 	for i := range k.rows {
-		at := k.ratio(l, i)
-		r := math.Log(at)
-		weight := 1 / math.Hypot(1, r/softError)
+		ratio := k.timeRatio(l, i)
+		residual := math.Log(ratio)
+		weight := 1 / math.Hypot(1, residual/softError)
 		for j := range slope {
-			slope[j] = (k.ratio(&near[j], i)/at - 1) / h
-			gradient[j] += weight * slope[j] * r
+			slope[j] = (k.timeRatio(&perturbed[j], i)/ratio - 1) / h
+			gradient[j] += weight * slope[j] * residual
 			for n := range j + 1 {
 				normal[j][n] += weight * slope[j] * slope[n]
 			}
@@ -97,20 +97,20 @@ func (k *kernels) linearise(l *kernel.Law, free []constant) (normal [][]float64,
 }
 
 // errors summarises the relative errors of a law.
-func (k *kernels) errors(l *kernel.Law) fit.Errors {
-	all := make([]float64, len(k.rows))
-	for i := range all {
-		all[i] = k.ratio(l, i) - 1
+func (k *kernelSamples) errors(l *kernel.Law) fit.Errors {
+	relative := make([]float64, len(k.rows))
+	for i := range relative {
+		relative[i] = k.timeRatio(l, i) - 1
 	}
-	return fit.SumUp(all)
+	return fit.SumUp(relative)
 }
 
-// best returns the P99.9 compute efficiency. The maximum may be a faulty measurement.
-func (k *kernels) best() float64 {
-	shares := make([]float64, len(k.rows))
-	for i := range shares {
+// bestEfficiency returns the P99.9 compute efficiency. The maximum may be a faulty measurement.
+func (k *kernelSamples) bestEfficiency() float64 {
+	efficiencies := make([]float64, len(k.rows))
+	for i := range efficiencies {
 		ms, _ := kernel.Limits(&k.rows[i].op, &k.gpu)
-		shares[i] = ms / k.rows[i].ms
+		efficiencies[i] = ms / k.rows[i].ms
 	}
-	return fit.Quantile(shares, 0.999)
+	return fit.Quantile(efficiencies, 0.999)
 }

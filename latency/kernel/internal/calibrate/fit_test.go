@@ -47,13 +47,13 @@ func TestRowsThatMeasureSomethingElseAreLeftOut(t *testing.T) {
 		parse            func(*table.Row) (benchmarkRow, bool)
 		cells, kept, not string
 	}{
-		{gemmRow, gemmCells, "latency=0.1; gemm_dtype=fp8-block latency=0.6", "n=1023; k=1023; m=16385; gemm_dtype=x; gemm_dtype=fp8-block latency=0.59"},
-		{contextRow, attentionCells, "", "isl=63; window_size=8"},
+		{parseGEMMRow, gemmCells, "latency=0.1; gemm_dtype=fp8-block latency=0.6", "n=1023; k=1023; m=16385; gemm_dtype=x; gemm_dtype=fp8-block latency=0.59"},
+		{parseContextRow, attentionCells, "", "isl=63; window_size=8"},
 		// A token has 1,000 bytes of KV.
-		{decodeRow, attentionCells, "; step=436; batch_size=400 step=436; step=8128; step=936 kv_cache_dtype=fp8", "step=191; window_size=8; step=437; batch_size=399 step=436; step=8127"},
-		{expertRow, expertCells, "", "moe_ep_size=2; num_experts=601; moe_dtype=x; kernel_source=modeloptfp8moe_flashinfer_cutlass"},
-		{latentDecodeRow, latentCells, "; isl=1 step=255", "isl=255; gemm_type=fp8; kv_cache_dtype=fp8"},
-		{latentContextRow, latentCells, "", "isl=255 step=9; gemm_type=fp8"},
+		{parseDecodeRow, attentionCells, "; step=436; batch_size=400 step=436; step=8128; step=936 kv_cache_dtype=fp8", "step=191; window_size=8; step=437; batch_size=399 step=436; step=8127"},
+		{parseExpertRow, expertCells, "", "moe_ep_size=2; num_experts=601; moe_dtype=x; kernel_source=modeloptfp8moe_flashinfer_cutlass"},
+		{parseLatentDecodeRow, latentCells, "; isl=1 step=255", "isl=255; gemm_type=fp8; kv_cache_dtype=fp8"},
+		{parseLatentContextRow, latentCells, "", "isl=255 step=9; gemm_type=fp8"},
 	} {
 		for want, changes := range map[bool]string{true: c.kept, false: c.not} {
 			for change := range strings.SplitSeq(changes, ";") {
@@ -65,23 +65,23 @@ func TestRowsThatMeasureSomethingElseAreLeftOut(t *testing.T) {
 }
 
 func TestARowBecomesTheWorkOfItsKernel(t *testing.T) {
-	m, _ := parsed(t, expertRow, expertCells)
+	m, _ := parsed(t, parseExpertRow, expertCells)
 	expect.Same(t, "balanced experts", fmt.Sprintln(m.family, m.op.Shape.Distinct), "marlin 6\n")
 	// With weights of 1, 1/2 and 1/3, one choice has the chances 6/11, 3/11 and 2/11. Of two, the first is certain.
-	expect.Near(t, "top 1", powerLaw(3, 1, "1", 2), 3-(25+64+81)/121.0)
-	expect.Near(t, "top 2", powerLaw(3, 2, "1", 2), 3-0.16-0.36)
+	expect.Near(t, "top 1", powerLawDistinct(3, 1, "1", 2), 3-(25+64+81)/121.0)
+	expect.Near(t, "top 2", powerLawDistinct(3, 2, "1", 2), 3-0.16-0.36)
 
 	// A head multiplies 576 numbers for its score and 512 for its value, or 192 and 128 when they are expanded.
-	m, _ = parsed(t, latentDecodeRow, latentCells+"step=44")
+	m, _ = parsed(t, parseLatentDecodeRow, latentCells+"step=44")
 	expect.Same(t, "latent decode", []float64{m.op.FLOPs, m.op.Cache, m.op.Moved}, []float64{2 * 3 * 1088 * 600, 1152 * 600, 4 * 512 * 6})
 	var weights []float64
-	for _, o := range m.beside {
+	for _, o := range m.otherOps {
 		weights = append(weights, o.Shape.N*o.Shape.K)
 	}
 	expect.Same(t, "weights of its projections", weights, []float64{2112 * 7168, 576 * 1536, 7168 * 384, 768 * 512})
-	m, _ = parsed(t, latentContextRow, latentCells+"step=10")
+	m, _ = parsed(t, parseLatentContextRow, latentCells+"step=10")
 	const pairs = 2 * (2560 + 32896)
-	expect.Same(t, "latent prefill", []float64{m.op.FLOPs, m.op.Cache, m.op.Moved, m.op.Shape.Pairs, m.op.Shape.Deepest, m.beside[0].FLOPs, m.beside[3].FLOPs},
+	expect.Same(t, "latent prefill", []float64{m.op.FLOPs, m.op.Cache, m.op.Moved, m.op.Shape.Pairs, m.op.Shape.Deepest, m.otherOps[0].FLOPs, m.otherOps[3].FLOPs},
 		[]float64{2 * 3 * 320 * pairs, 1152 * 532, 2 * 3 * 320 * 1044, pairs, 266, 2 * 512 * 2112 * 7168, 2 * 532 * 768 * 512})
 }
 
@@ -97,25 +97,25 @@ func gemms(t *testing.T, name string, l kernel.Law, n int) (rows []benchmarkRow)
 }
 
 // wantLaw allows for the 3 % by which a fit leans towards its start.
-func wantLaw(t *testing.T, got *law, want kernel.Law) {
+func wantLaw(t *testing.T, got *fittedLaw, want kernel.Law) {
 	t.Helper()
 	for _, ratio := range []float64{got.LaunchMs / want.LaunchMs, got.Compute / want.Compute, got.Memory / want.Memory} {
 		if !(math.Abs(ratio-1) < 0.03) {
-			t.Errorf("%s: %+v, want %+v", got.key.gpu, got.Law, want)
+			t.Errorf("%s: %+v, want %+v", got.lawKey.gpu, got.Law, want)
 		}
 	}
 }
 
 func TestAFitFindsTheLawOfItsRows(t *testing.T) {
 	truth := kernel.Law{LaunchMs: 0.004, Compute: 0.7, Memory: 0.9}
-	h100 := &operators{gpu: "h100-sxm", file: "a/b.csv.gz"}
+	h100 := &benchmarkTable{gpu: "h100-sxm", file: "a/b.csv.gz"}
 	rows := gemms(t, h100.gpu, truth, minRows)
 	faulty := rows[0]
 	faulty.ms = 1e-9
-	few, err := fitted{}.add(h100, append(rows[1:], faulty))
+	few, err := lawList{}.addTable(h100, append(rows[1:], faulty))
 	expect.NoError(t, err)
 	expect.Same(t, "laws of 59 sound rows", len(few), 0)
-	f, err := fitted{}.add(h100, append(rows, benchmarkRow{op: rows[0].op, ms: 99, backend: "fallback"}))
+	f, err := lawList{}.addTable(h100, append(rows, benchmarkRow{op: rows[0].op, ms: 99, backend: "fallback"}))
 	expect.NoError(t, err)
 	wantLaw(t, f[0], truth)
 	expect.Says(t, "its row", f, fmt.Sprintf("gemm,h100-sxm,bf16,,%.3g,*,60,0.*,b,,0,0,%.3f", 1000*f[0].LaunchMs, f[0].Compute))
@@ -123,22 +123,22 @@ func TestAFitFindsTheLawOfItsRows(t *testing.T) {
 	// The H200 reads 4.8 TB/s, and never less than the H100's 0.9 of 3.35.
 	for memory, want := range map[float64]float64{0.8: 0.8, 0.5: 0.9 * 3.35 / 4.8} {
 		truth.Memory = memory
-		both, err := f[:1:1].add(&operators{gpu: "h200-sxm"}, gemms(t, "h200-sxm", truth, minRows))
+		both, err := f[:1:1].addTable(&benchmarkTable{gpu: "h200-sxm"}, gemms(t, "h200-sxm", truth, minRows))
 		expect.NoError(t, err)
 		wantLaw(t, both[1], kernel.Law{LaunchMs: 0.004, Compute: 0.7, Memory: want})
 	}
 }
 
 func TestFixedCostsAreLimitedByTheShortestTimeAndByTheH100(t *testing.T) {
-	of := func(k key, timesMs ...float64) *law {
-		l := &law{key: k, Law: kernel.Law{LaunchMs: 5}}
+	of := func(k lawKey, timesMs ...float64) *fittedLaw {
+		l := &fittedLaw{lawKey: k, Law: kernel.Law{LaunchMs: 5}}
 		for _, ms := range timesMs {
-			l.rows = append(l.rows, benchmarkRow{wholeMs: ms})
+			l.rows = append(l.rows, benchmarkRow{totalMs: ms})
 		}
 		return l
 	}
-	f := fitted{of(key{gpu: "h100-sxm"}, 9, 3), of(key{gpu: "h200-sxm"}, 4), of(key{gpu: "b200-sxm"}, 9), of(key{work.Experts, "h100-sxm", "bf16", "triton", ""}, 1)}
-	f.limitLaunches()
+	f := lawList{of(lawKey{gpu: "h100-sxm"}, 9, 3), of(lawKey{gpu: "h200-sxm"}, 4), of(lawKey{gpu: "b200-sxm"}, 9), of(lawKey{work.Experts, "h100-sxm", "bf16", "triton", ""}, 1)}
+	f.capLaunchTimes()
 	expect.Same(t, "costs", []float64{f[0].LaunchMs, f[1].LaunchMs, f[2].LaunchMs, f[3].LaunchMs}, []float64{3, 3, 5, 5})
 }
 
@@ -150,7 +150,7 @@ func TestACollectiveIsFittedToTheBytesOnItsLink(t *testing.T) {
 		text += fmt.Sprintf("all_gather,half,2,%v,%v\n", elements, 0.02+elements/225e6)
 	}
 	expect.NoError(t, os.WriteFile(filepath.Join(dir, "nccl.csv"), []byte(text), 0o666))
-	lines, err := (&collectives{gpu: "h100-sxm", file: "nccl.csv", kernel: "nccl", class: ncclHalf}).fit(dir)
+	lines, err := (&collectiveTable{gpu: "h100-sxm", file: "nccl.csv", kernel: "nccl", classifyRow: selectNCCLHalf}).fit(dir)
 	expect.NoError(t, err)
 	expect.Says(t, "line", lines, "[all-gather,h100-sxm,nccl,2,20,0.500,40,0.")
 }

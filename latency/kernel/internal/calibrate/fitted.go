@@ -14,24 +14,24 @@ import (
 	"github.com/reprise-sim/reprise/latency/work"
 )
 
-// key names a law.
-type key struct {
+// lawKey names a law.
+type lawKey struct {
 	class                       work.Class
 	gpu, format, family, engine string
 }
 
-// law is a fitted law with the rows it was fitted to.
-type law struct {
-	key
+// fittedLaw is a fitted law with the rows it was fitted to.
+type fittedLaw struct {
+	lawKey
 	kernel.Law
-	kernels
+	kernelSamples
 }
 
-// fitted holds the laws fitted so far.
-type fitted []*law
+// lawList holds the laws fitted so far.
+type lawList []*fittedLaw
 
-func (f fitted) find(k key) *law {
-	if i := slices.IndexFunc(f, func(l *law) bool { return l.key == k }); i >= 0 {
+func (f lawList) find(k lawKey) *fittedLaw {
+	if i := slices.IndexFunc(f, func(l *fittedLaw) bool { return l.lawKey == k }); i >= 0 {
 		return f[i]
 	}
 	return nil
@@ -41,36 +41,36 @@ func (f fitted) find(k key) *law {
 // needs only a quarter as many.
 const minRows = 60
 
-// add fits a law for each kind of kernel in a table.
-func (f fitted) add(t *operators, rows []benchmarkRow) (fitted, error) {
+// addTable fits a law for each kind of kernel in a table.
+func (f lawList) addTable(t *benchmarkTable, rows []benchmarkRow) (lawList, error) {
 	gpu, err := hardware.Find(t.gpu)
 	if err != nil {
 		return nil, err
 	}
-	var kinds fitted
-	for _, m := range rows {
-		m.wholeMs = m.ms
-		for _, o := range m.beside {
-			m.ms -= f.find(key{class: o.Class, gpu: gpu.Name, format: o.Format.Name}).Terms(&o, &gpu).Ms()
+	var newLaws lawList
+	for _, row := range rows {
+		row.totalMs = row.ms
+		for _, o := range row.otherOps {
+			row.ms -= f.find(lawKey{class: o.Class, gpu: gpu.Name, format: o.Format.Name}).Terms(&o, &gpu).Ms()
 		}
 		// Rows above the peak are faulty, and a small remainder is mostly subtraction error.
-		if c, b := kernel.Limits(&m.op, &gpu); m.ms < max(c, b, m.wholeMs/5) {
+		if computeMs, memoryMs := kernel.Limits(&row.op, &gpu); row.ms < max(computeMs, memoryMs, row.totalMs/5) {
 			continue
 		}
-		k := key{m.op.Class, gpu.Name, m.op.Format.Name, m.family, t.engine}
-		l := kinds.find(k)
+		k := lawKey{row.op.Class, gpu.Name, row.op.Format.Name, row.family, t.engine}
+		l := newLaws.find(k)
 		if l == nil {
-			l = &law{key: k, kernels: kernels{gpu: gpu}}
-			kinds = append(kinds, l)
+			l = &fittedLaw{lawKey: k, kernelSamples: kernelSamples{gpu: gpu}}
+			newLaws = append(newLaws, l)
 		}
-		l.rows = append(l.rows, m)
+		l.rows = append(l.rows, row)
 	}
 	// The fp8-block GEMM law starts from the fp8 law. The family with most rows is the default.
-	slices.SortStableFunc(kinds, func(a, b *law) int { return cmp.Or(cmp.Compare(a.format, b.format), len(b.rows)-len(a.rows)) })
-	for _, l := range kinds {
+	slices.SortStableFunc(newLaws, func(a, b *fittedLaw) int { return cmp.Or(cmp.Compare(a.format, b.format), len(b.rows)-len(a.rows)) })
+	for _, l := range newLaws {
 		l.keepMainBackend()
 		if len(l.rows) >= minRows || len(l.rows) >= minRows/4 && f.find(l.general()) != nil {
-			l.Law = f.constants(l)
+			l.Law = f.fitLaw(l)
 			l.Source = strings.TrimSuffix(path.Base(t.file), ".csv.gz")
 			f = append(f, l)
 		}
@@ -79,111 +79,111 @@ func (f fitted) add(t *operators, rows []benchmarkRow) (fitted, error) {
 }
 
 // general returns the key of the law that k is a variant of, or k itself.
-func (k key) general() key {
+func (k lawKey) general() lawKey {
 	k.family = kernel.General(k.family)
 	return k
 }
 
 // keepMainBackend keeps the rows of the most measured attention backend. SGLang's tables
 // also have fallbacks for single models, which are up to ten times slower.
-func (l *law) keepMainBackend() {
+func (l *fittedLaw) keepMainBackend() {
 	count, main := map[string]int{}, ""
-	for _, m := range l.rows {
-		count[m.backend]++
-		if count[m.backend] > count[main] {
-			main = m.backend
+	for _, row := range l.rows {
+		count[row.backend]++
+		if count[row.backend] > count[main] {
+			main = row.backend
 		}
 	}
-	l.rows = slices.DeleteFunc(l.rows, func(m benchmarkRow) bool { return m.backend != main })
+	l.rows = slices.DeleteFunc(l.rows, func(row benchmarkRow) bool { return row.backend != main })
 }
 
 // promptFill is SMs × queries per tile. The 192 comes from cuDNN's chunks on B200.
 var promptFill = map[string]float64{"ampere": 108 * 128, "ada": 142 * 128, "hopper": 132 * 128, "blackwell": 148 * 192}
 
-// constants fits one law. Constants that its table cannot determine come from a related law.
-func (f fitted) constants(l *law) kernel.Law {
-	h100 := l.key
-	vllm := l.key
-	fp8 := l.key
-	h100.gpu = "h100-sxm"
-	vllm.engine = ""
-	fp8.format = precision.FP8.Name
-	blocks := l.class == work.GEMM && l.format == precision.FP8Block.Name
-	if twin := f.find(h100); twin != nil && l.key.gpu == "h200-sxm" {
-		c := l.likeTwin(twin)
-		if blocks {
-			c.Memory = f.find(fp8).Memory
+// fitLaw fits one law. Constants that its table cannot determine come from a related law.
+func (f lawList) fitLaw(l *fittedLaw) kernel.Law {
+	h100Key := l.lawKey
+	vllmKey := l.lawKey
+	fp8Key := l.lawKey
+	h100Key.gpu = "h100-sxm"
+	vllmKey.engine = ""
+	fp8Key.format = precision.FP8.Name
+	isBlockGEMM := l.class == work.GEMM && l.format == precision.FP8Block.Name
+	if twin := f.find(h100Key); twin != nil && l.lawKey.gpu == "h200-sxm" {
+		constants := l.fitFromTwin(twin)
+		if isBlockGEMM {
+			constants.Memory = f.find(fp8Key).Memory
 		}
-		return c
+		return constants
 	}
-	c := kernel.Law{LaunchMs: 0.01, Compute: 0.5, Memory: 0.8}
-	switch base := f.find(vllm); {
+	constants := kernel.Law{LaunchMs: 0.01, Compute: 0.5, Memory: 0.8}
+	switch vllmLaw := f.find(vllmKey); {
 	case f.find(l.general()) != nil && strings.HasSuffix(l.family, "-wide"): // may be compute-bound
-		return l.fit(f.find(l.general()).Law, launch, compute)
+		return l.fitParams(f.find(l.general()).Law, launchParam, computeParam)
 	case f.find(l.general()) != nil:
-		c = f.find(l.general()).Law
-		c.Fill = max(c.Fill, 8) // start within the measured batch sizes, where there is a gradient
-		return l.fit(c, launch, memory, fill)
-	case base != nil && l.class == work.ContextAttention: // these tables have long sequences only
-		return l.fit(base.Law, compute)
-	case base != nil:
-		return l.fit(base.Law, launch, compute, memory, fill)
+		constants = f.find(l.general()).Law
+		constants.Fill = max(constants.Fill, 8) // start within the measured batch sizes, where there is a gradient
+		return l.fitParams(constants, launchParam, memoryParam, fillParam)
+	case vllmLaw != nil && l.class == work.ContextAttention: // these tables have long sequences only
+		return l.fitParams(vllmLaw.Law, computeParam)
+	case vllmLaw != nil:
+		return l.fitParams(vllmLaw.Law, launchParam, computeParam, memoryParam, fillParam)
 	case l.class == work.ContextAttention:
-		c.Ramp, c.Fill = 400, promptFill[l.kernels.gpu.Generation]
-		return l.fit(c, launch, compute, ramp)
+		constants.Ramp, constants.Fill = 400, promptFill[l.kernelSamples.gpu.Generation]
+		return l.fitParams(constants, launchParam, computeParam, rampParam)
 	case l.class == work.LatentContext:
 		// No row has cached tokens, so their read cost cannot be fitted. Expanded keys are copied
 		// once before the kernel reads them, which halves the memory efficiency.
-		c.Ramp = 400
-		c.Fill = promptFill[l.kernels.gpu.Generation]
-		c.Memory = c.Memory / 2
-		c = l.fit(c, launch, compute, ramp)
+		constants.Ramp = 400
+		constants.Fill = promptFill[l.kernelSamples.gpu.Generation]
+		constants.Memory = constants.Memory / 2
+		constants = l.fitParams(constants, launchParam, computeParam, rampParam)
 	case l.class == work.DecodeAttention:
-		c.Ramp, c.Fill = 20, 3
-		return l.fit(c, launch, compute, memory, ramp, fill)
-	case blocks: // these rows include eager launch overhead, which masks small GEMMs
-		c = l.fit(f.find(fp8).Law, launch, compute, side)
-		c.LaunchMs = f.find(fp8).LaunchMs
+		constants.Ramp, constants.Fill = 20, 3
+		return l.fitParams(constants, launchParam, computeParam, memoryParam, rampParam, fillParam)
+	case isBlockGEMM: // these rows include eager launch overhead, which masks small GEMMs
+		constants = l.fitParams(f.find(fp8Key).Law, launchParam, computeParam, sideParam)
+		constants.LaunchMs = f.find(fp8Key).LaunchMs
 	case l.rows[0].op.Side > 0:
-		c.Side = 0.5
-		c = l.fit(c, launch, compute, memory, side)
+		constants.Side = 0.5
+		constants = l.fitParams(constants, launchParam, computeParam, memoryParam, sideParam)
 	default:
-		c = l.fit(c, launch, compute, memory)
+		constants = l.fitParams(constants, launchParam, computeParam, memoryParam)
 	}
-	c.Best = max(c.Compute, l.best())
-	return c
+	constants.Best = max(constants.Compute, l.bestEfficiency())
+	return constants
 }
 
-// likeTwin fits a GPU that differs from twin only in having faster memory. It refits just the
+// fitFromTwin fits a GPU that differs from twin only in having faster memory. It refits just the
 // memory efficiency, and never lets reads become slower than on twin.
-func (l *law) likeTwin(twin *law) kernel.Law {
-	c, slower := twin.Law, twin.kernels.gpu.Bandwidth/l.kernels.gpu.Bandwidth
+func (l *fittedLaw) fitFromTwin(twin *fittedLaw) kernel.Law {
+	constants, bandwidthRatio := twin.Law, twin.kernelSamples.gpu.Bandwidth/l.kernelSamples.gpu.Bandwidth
 	if l.class == work.ContextAttention {
-		return c
+		return constants
 	}
 	const rounding = 0.001
-	if c.Side > 0 {
-		c.Side = c.Side*slower + rounding
+	if constants.Side > 0 {
+		constants.Side = constants.Side*bandwidthRatio + rounding
 	}
-	c = l.fit(c, memory)
-	c.Memory = max(c.Memory, twin.Memory*slower+rounding)
-	return c
+	constants = l.fitParams(constants, memoryParam)
+	constants.Memory = max(constants.Memory, twin.Memory*bandwidthRatio+rounding)
+	return constants
 }
 
 // String returns the rows of efficiency.csv. The first match wins, so an engine's own rows come
 // before common ones, and variants before general laws.
-func (f fitted) String() string {
+func (f lawList) String() string {
 	var sections [4]string
 	for _, l := range f {
-		i, e := 0, l.errors(&l.Law)
+		section, fitErrors := 0, l.errors(&l.Law)
 		if l.engine == "" {
-			i += 2
+			section += 2
 		}
-		if l.key == l.general() {
-			i++
+		if l.lawKey == l.general() {
+			section++
 		}
-		sections[i] += fmt.Sprintf("%s,%s,%s,%s,%.3g,%#.3g,%.3f,%.3f,%d,%.1f,%.1f,%s,%s,%.0f,%.5g,%.3f,%.3g\n", l.class, l.key.gpu, l.format, l.family,
-			l.LaunchMs*1e3, l.Compute, l.Memory, l.Side, e.Count, e.MAPE, e.Median, l.Source, l.engine, l.Ramp, math.Round(10*l.Fill)/10, l.Best, l.shortest()*1e3)
+		sections[section] += fmt.Sprintf("%s,%s,%s,%s,%.3g,%#.3g,%.3f,%.3f,%d,%.1f,%.1f,%s,%s,%.0f,%.5g,%.3f,%.3g\n", l.class, l.lawKey.gpu, l.format, l.family,
+			l.LaunchMs*1e3, l.Compute, l.Memory, l.Side, fitErrors.Count, fitErrors.MAPE, fitErrors.Median, l.Source, l.engine, l.Ramp, math.Round(10*l.Fill)/10, l.Best, l.shortestMs()*1e3)
 	}
 	return strings.Join(sections[:], "")
 }

@@ -11,31 +11,31 @@ import (
 	"github.com/reprise-sim/reprise/latency/work"
 )
 
-// operators describes a kernel benchmark table and its row parser.
-type operators struct {
+// benchmarkTable describes a kernel benchmark table and its row parser.
+type benchmarkTable struct {
 	gpu, file string
 	engine    string // "": vLLM, whose laws hold for all engines without a table
-	row       func(r *table.Row) (benchmarkRow, bool)
+	parseRow  func(r *table.Row) (benchmarkRow, bool)
 }
 
 // benchmarkRow is one benchmark row. beside lists other operators that ms includes.
 type benchmarkRow struct {
-	op      work.Op
-	family  string
-	ms      float64
-	wholeMs float64 // as measured, while ms loses the operators beside
-	beside  []work.Op
-	backend string // the attention backend
+	op       work.Op
+	family   string
+	ms       float64
+	totalMs  float64 // as measured, while ms loses the operators beside
+	otherOps []work.Op
+	backend  string // the attention backend
 }
 
-// tables lists the benchmark tables in dependency order: some laws start from earlier ones.
-var tables = func() (list []operators) {
+// benchmarkTables lists the benchmark tables in dependency order: some laws start from earlier ones.
+var benchmarkTables = func() (list []benchmarkTable) {
 	add := func(name string, row func(r *table.Row) (benchmarkRow, bool), stems ...string) {
 		for _, stem := range stems {
-			t := operators{file: "aiconfigurator/" + stem + "_" + name + ".csv.gz", row: row}
-			words := strings.Split(stem, "_") // GPU, engine, version
-			t.gpu = strings.Join(words[:len(words)-2], "-")
-			if engine := words[len(words)-2]; engine != "vllm" {
+			t := benchmarkTable{file: "aiconfigurator/" + stem + "_" + name + ".csv.gz", parseRow: row}
+			fields := strings.Split(stem, "_") // GPU, engine, version
+			t.gpu = strings.Join(fields[:len(fields)-2], "-")
+			if engine := fields[len(fields)-2]; engine != "vllm" {
 				t.engine, t.file = engine, "aiconfigurator-long/"+stem+"_"+name+"_long.csv.gz"
 			}
 			list = append(list, t)
@@ -47,17 +47,17 @@ var tables = func() (list []operators) {
 		"a100_sxm_sglang_0.5.10", "h100_sxm_sglang_0.5.14", "h200_sxm_sglang_0.5.14", "b200_sxm_sglang_0.5.14",
 		"a100_sxm_trtllm_1.0.0", "h100_sxm_trtllm_1.3.0rc20", "h200_sxm_trtllm_1.3.0rc20", "b200_sxm_trtllm_1.3.0rc20",
 	}
-	add("gemm", gemmRow, a100, l40s, h100, h200, b200)
-	add("context_attention", contextRow, attention...)
+	add("gemm", parseGEMMRow, a100, l40s, h100, h200, b200)
+	add("context_attention", parseContextRow, attention...)
 	// SGLang's decodes reach half of the bandwidth in the A100's table, but its servers are as fast as vLLM's.
-	add("generation_attention", decodeRow, slices.DeleteFunc(attention, func(stem string) bool { return stem == "a100_sxm_sglang_0.5.10" })...)
-	add("mla_context_module", latentContextRow, h100, b200)
-	add("mla_generation_module", latentDecodeRow, h100, b200)
-	add("moe", expertRow, a100, h100, h200, b200, "rtx_pro_6000_server_vllm_0.24.0")
+	add("generation_attention", parseDecodeRow, slices.DeleteFunc(attention, func(stem string) bool { return stem == "a100_sxm_sglang_0.5.10" })...)
+	add("mla_context_module", parseLatentContextRow, h100, b200)
+	add("mla_generation_module", parseLatentDecodeRow, h100, b200)
+	add("moe", parseExpertRow, a100, h100, h200, b200, "rtx_pro_6000_server_vllm_0.24.0")
 	return list
 }()
 
-func (t *operators) read(folder string) ([]benchmarkRow, error) {
+func (t *benchmarkTable) read(folder string) ([]benchmarkRow, error) {
 	path := filepath.Join(folder, t.file)
 	f, err := os.Open(path)
 	if err != nil {
@@ -70,16 +70,16 @@ func (t *operators) read(folder string) ([]benchmarkRow, error) {
 	}
 	var list []benchmarkRow
 	for r := range rows.Rows() {
-		if m, ok := t.row(r); ok {
-			list = append(list, m)
+		if row, ok := t.parseRow(r); ok {
+			list = append(list, row)
 		}
 	}
 	return list, rows.Err()
 }
 
-// gemmRow skips tiny matrices. Short fp8-block rows measure eager launch overhead rather than the
+// parseGEMMRow skips tiny matrices. Short fp8-block rows measure eager launch overhead rather than the
 // kernel, so it skips those too.
-func gemmRow(r *table.Row) (benchmarkRow, bool) {
+func parseGEMMRow(r *table.Row) (benchmarkRow, bool) {
 	m := r.Number("m")
 	n := r.Number("n")
 	k := r.Number("k")
@@ -92,26 +92,26 @@ func gemmRow(r *table.Row) (benchmarkRow, bool) {
 	return benchmarkRow{op: work.GEMMOp(format, m, n, k), ms: ms}, true
 }
 
-// contextRow accepts prefill attention with at least one tile of queries.
-func contextRow(r *table.Row) (benchmarkRow, bool) {
-	m := attention(r, work.ContextAttention)
-	s := &m.op.Shape
-	return m, s.Window == 0 && s.Seqs*s.New >= 128
+// parseContextRow accepts prefill attention with at least one tile of queries.
+func parseContextRow(r *table.Row) (benchmarkRow, bool) {
+	row := parseAttentionRow(r, work.ContextAttention)
+	s := &row.op.Shape
+	return row, s.Window == 0 && s.Seqs*s.New >= 128
 }
 
-// decodeRow accepts decodes over at least 256 tokens. It skips KV caches of 1 to 200 MB, which stay
+// parseDecodeRow accepts decodes over at least 256 tokens. It skips KV caches of 1 to 200 MB, which stay
 // in L2 between repetitions. Long sequences are always kept, since they determine how many
 // sequences saturate the GPU.
-func decodeRow(r *table.Row) (benchmarkRow, bool) {
-	m := attention(r, work.DecodeAttention)
-	s := &m.op.Shape
-	avoidsL2 := m.op.Cache <= 1e6 || m.op.Cache >= 200e6
+func parseDecodeRow(r *table.Row) (benchmarkRow, bool) {
+	row := parseAttentionRow(r, work.DecodeAttention)
+	s := &row.op.Shape
+	avoidsL2 := row.op.Cache <= 1e6 || row.op.Cache >= 200e6
 	isLong := s.Before >= 8191
-	return m, s.Window == 0 && s.New+s.Before >= 256 && (avoidsL2 || isLong)
+	return row, s.Window == 0 && s.New+s.Before >= 256 && (avoidsL2 || isLong)
 }
 
-// expertRow skips expert-parallel rows, which time only the busiest GPU.
-func expertRow(r *table.Row) (benchmarkRow, bool) {
+// parseExpertRow skips expert-parallel rows, which time only the busiest GPU.
+func parseExpertRow(r *table.Row) (benchmarkRow, bool) {
 	format, err := precision.Find(r.Text("moe_dtype"))
 	if err != nil || r.Int("moe_ep_size") != 1 || r.Int("num_experts") > 600 {
 		return benchmarkRow{}, false
@@ -124,7 +124,7 @@ func expertRow(r *table.Row) (benchmarkRow, bool) {
 	experts := r.Int("num_experts")
 	distinct := min(float64(experts), tokens*float64(topK)) // balanced: round robin
 	if _, alpha, ok := strings.Cut(r.Text("distribution"), "power_law_"); ok {
-		distinct = powerLaw(experts, topK, alpha, tokens)
+		distinct = powerLawDistinct(experts, topK, alpha, tokens)
 	}
 	o := work.ExpertOp(format, work.Shape{
 		Tokens: tokens, Hidden: r.Int("hidden_size"), Width: r.Int("inter_size"), Experts: experts, TopK: topK,

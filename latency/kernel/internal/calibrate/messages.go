@@ -14,14 +14,14 @@ import (
 	"github.com/reprise-sim/reprise/latency/work"
 )
 
-// collectives is a table of measured collectives.
-type collectives struct {
+// collectiveTable is a table of measured collectives.
+type collectiveTable struct {
 	gpu, file, kernel string
-	class             func(r *table.Row) (work.Class, bool)
+	classifyRow       func(r *table.Row) (work.Class, bool)
 }
 
 // messageTables lists the benchmark tables of collectives.
-var messageTables = func() (list []collectives) {
+var messageTables = func() (list []collectiveTable) {
 	for _, g := range []struct{ gpu, nccl, custom string }{
 		{"a100-sxm-80", "a100_sxm_nccl_2.27.3", "a100_sxm_vllm_0.14.0"},
 		{"h100-sxm", "h100_sxm_nccl_2.29.2", "h100_sxm_vllm_0.24.0"},
@@ -30,33 +30,33 @@ var messageTables = func() (list []collectives) {
 		{"rtx-pro-6000", "rtx_pro_6000_server_nccl_2.29.2", "rtx_pro_6000_server_vllm_0.24.0"},
 	} {
 		list = append(list,
-			collectives{g.gpu, g.custom + "_custom_allreduce.csv.gz", "custom", inGraph},
-			collectives{g.gpu, g.nccl + "_nccl.csv.gz", "nccl", ncclHalf})
+			collectiveTable{g.gpu, g.custom + "_custom_allreduce.csv.gz", "custom", selectGraphAllReduce},
+			collectiveTable{g.gpu, g.nccl + "_nccl.csv.gz", "nccl", selectNCCLHalf})
 	}
 	return list
 }()
 
-// inGraph selects the engine's custom all-reduce inside a CUDA graph.
-func inGraph(r *table.Row) (work.Class, bool) {
+// selectGraphAllReduce selects the engine's custom all-reduce inside a CUDA graph.
+func selectGraphAllReduce(r *table.Row) (work.Class, bool) {
 	return work.AllReduce, strings.HasSuffix(r.Text("backend"), "graph")
 }
 
-// ncclHalf selects the half-precision NCCL collectives.
-func ncclHalf(r *table.Row) (work.Class, bool) {
+// selectNCCLHalf selects the half-precision NCCL collectives.
+func selectNCCLHalf(r *table.Row) (work.Class, bool) {
 	class, known := map[string]work.Class{
 		"all_reduce": work.AllReduce, "all_gather": work.AllGather, "reduce_scatter": work.ReduceScatter, "alltoall": work.AllToAll,
 	}[r.Text("op_name")]
 	return class, known && r.Text("nccl_dtype") == "half"
 }
 
-// group identifies the law of one collective.
-type group struct {
+// collectiveKey identifies the law of one collective.
+type collectiveKey struct {
 	class work.Class
 	ranks int
 }
 
 // fit returns a line of messages.csv for each collective and number of ranks.
-func (t *collectives) fit(folder string) ([]string, error) {
+func (t *collectiveTable) fit(folder string) ([]string, error) {
 	gpu, err := hardware.Find(t.gpu)
 	if err != nil {
 		return nil, err
@@ -65,15 +65,15 @@ func (t *collectives) fit(folder string) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	var order []group
-	samples := map[group][]benchmarkRow{}
+	var order []collectiveKey
+	samples := map[collectiveKey][]benchmarkRow{}
 	for r := range rows.Rows() {
-		class, ok := t.class(r)
+		class, ok := t.classifyRow(r)
 		if !ok {
 			continue
 		}
 		o := work.Op{Class: class, Ranks: r.Int("num_gpus"), Message: 2 * r.Number("message_size")}
-		k := group{class, o.Ranks}
+		k := collectiveKey{class, o.Ranks}
 		if samples[k] == nil {
 			order = append(order, k)
 		}
@@ -90,10 +90,10 @@ func (t *collectives) fit(folder string) ([]string, error) {
 
 // fitMessage models a collective as a memory-bound kernel with the bandwidth of the link, and returns
 // its line of messages.csv.
-func fitMessage(gpu hardware.GPU, k group, name, file string, samples []benchmarkRow) (line string, ok bool) {
-	wire := kernels{gpu, samples}
+func fitMessage(gpu hardware.GPU, k collectiveKey, name, file string, samples []benchmarkRow) (line string, ok bool) {
+	wire := kernelSamples{gpu, samples}
 	wire.gpu.Bandwidth = gpu.Between(k.ranks)
-	c := wire.fit(kernel.Law{LaunchMs: 0.01, Memory: 0.5}, launch, memory)
+	c := wire.fitParams(kernel.Law{LaunchMs: 0.01, Memory: 0.5}, launchParam, memoryParam)
 	return fmt.Sprintf("%s,%s,%s,%d,%.3g,%.3f,%d,%.1f,%s", k.class, gpu.Name, name, k.ranks,
 		c.LaunchMs*1e3, c.Memory, len(samples), wire.errors(&c).MAPE, strings.TrimSuffix(file, ".csv.gz")), c.Memory >= 1e-3
 }
@@ -127,7 +127,7 @@ func fitDeepEP(folder, name string, method work.Exchange) ([]string, error) {
 	}
 	var lines []string
 	for _, class := range []work.Class{work.Dispatch, work.Combine} {
-		line, _ := fitMessage(gpu, group{class, gpus}, method.String(), file, samples[class])
+		line, _ := fitMessage(gpu, collectiveKey{class, gpus}, method.String(), file, samples[class])
 		lines = append(lines, line)
 	}
 	return lines, rows.Err()

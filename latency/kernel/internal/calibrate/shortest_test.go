@@ -18,7 +18,7 @@ func TestNoFixedCostExceedsTheShortestTimeOfItsTable(t *testing.T) {
 		t.Fatal(err)
 	}
 	excepted := map[[5]string]bool{}
-	for k := range supported {
+	for k := range uncappedLaunches {
 		excepted[[5]string{k.class.String(), k.gpu, k.format, k.family, k.engine}] = true
 	}
 	for r := range laws.Rows() {

@@ -11,7 +11,7 @@ import (
 
 // Tell formats the tasks with each node's dependencies, then the calls left out and the notes. If
 // messages is set, it includes the text of calls.
-func Tell(r *graph.Recording, messages bool) string {
+func Tell(r *graph.Recording, withMessages bool) string {
 	var b strings.Builder
 	for task := range r.Tasks {
 		fmt.Fprintf(&b, "task %s\n", task.ID)
@@ -19,7 +19,7 @@ func Tell(r *graph.Recording, messages bool) string {
 			if err := task.Fill(i, &n); err != nil {
 				fmt.Fprintln(&b, err)
 			}
-			tellNode(&b, &task.Task, &n, messages)
+			writeNode(&b, &task.Task, &n, withMessages)
 		}
 	}
 	for _, c := range r.Calls {
@@ -42,17 +42,17 @@ func Tell(r *graph.Recording, messages bool) string {
 	return b.String()
 }
 
-func tellNode(b *strings.Builder, task *trace.Task, n *trace.Node, messages bool) {
-	d := n.Details
-	fmt.Fprintf(b, "  %s %s session=%s %v-%v", n.Kind, n.ID, n.Session, d.Recorded.StartMs, d.Recorded.EndMs)
+func writeNode(b *strings.Builder, task *trace.Task, n *trace.Node, withMessages bool) {
+	details := n.Details
+	fmt.Fprintf(b, "  %s %s session=%s %v-%v", n.Kind, n.ID, n.Session, details.Recorded.StartMs, details.Recorded.EndMs)
 	if n.Name != "" {
-		fmt.Fprintf(b, " name=%s args=%s result=%s", n.Name, string(d.Args), string(d.Result))
+		fmt.Fprintf(b, " name=%s args=%s result=%s", n.Name, string(details.Args), string(details.Result))
 	}
 	if n.Kind == trace.LLM {
 		fmt.Fprintf(b, " tokens=%d+%d keep=%d", n.InputTokens, n.OutputTokens, n.Keep)
 	}
-	if d.Attempt > 0 {
-		fmt.Fprintf(b, " attempt=%d", d.Attempt)
+	if details.Attempt > 0 {
+		fmt.Fprintf(b, " attempt=%d", details.Attempt)
 	}
 	b.WriteString("\n")
 	for _, e := range n.After {
@@ -71,7 +71,7 @@ func tellNode(b *strings.Builder, task *trace.Task, n *trace.Node, messages bool
 		}
 		b.WriteString("\n")
 	}
-	if d.Messages != nil && messages {
-		fmt.Fprintf(b, "    %s\n", d.Messages)
+	if details.Messages != nil && withMessages {
+		fmt.Fprintf(b, "    %s\n", details.Messages)
 	}
 }

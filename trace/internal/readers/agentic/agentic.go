@@ -35,16 +35,16 @@ func Open(inputs []*trace.Input, o readerkit.Options) (trace.Trace, error) {
 		h.BlockSize, h.IDs = 512, trace.IDsGlobal
 		return openLegacy(inputs, h, o)
 	}
-	plays := &plays{first: map[string]ordinal{}}
-	f := readerkit.Format[taskgraph.Row]{Header: h, Begin: begin, Parse: plays.parse, Label: (*taskgraph.Row).Label, Build: plays.build}
+	plays := &playOrdinals{byPlay: map[string]playOrdinal{}}
+	f := readerkit.Format[taskgraph.Row]{Header: h, Begin: parseHeader, Parse: plays.parse, Label: (*taskgraph.Row).Label, Build: plays.build}
 	t, err := f.Open(inputs, o)
 	if err != nil {
 		return nil, err
 	}
-	return t, plays.check()
+	return t, plays.validate()
 }
 
-func begin(p *readerkit.Pass, v jsonrow.Value) bool {
+func parseHeader(p *readerkit.Pass, v jsonrow.Value) bool {
 	if !v.Get("schema").Exists() {
 		message := usererr.New("the file does not begin with a header").Remedy("Add a first line whose schema is %s.", Schema)
 		v.Get("schema").Refuse("nothing", "a header line with the schema "+Schema, message)
@@ -56,69 +56,69 @@ func begin(p *readerkit.Pass, v jsonrow.Value) bool {
 	return true
 }
 
-// plays holds the source_play_ordinal of each play. Only the validation pass writes to it.
-type plays struct {
-	first map[string]ordinal
-	order []ordinal
+// playOrdinals holds the source_play_ordinal of each play. Only the validation pass writes to it.
+type playOrdinals struct {
+	byPlay   map[string]playOrdinal
+	ordinals []playOrdinal
 }
 
-type ordinal struct {
+type playOrdinal struct {
 	value int32 // -1 if absent
-	at    trace.Place
+	place trace.Place
 }
 
-func (o ordinal) String() string {
+func (o playOrdinal) String() string {
 	if o.value < 0 {
 		return "nothing"
 	}
 	return fmt.Sprint(o.value)
 }
 
-func (s *plays) parse(p *readerkit.Pass, v jsonrow.Value, r *taskgraph.Row) error {
-	r.At = p.At
-	r.Task = v.Get("play_id").Name()
-	r.Node = p.MooncakeCall(v.Get("request_id").Name(), v)
-	r.StartMs = v.Get("not_before_ms").Millis()
-	p.Record(&r.Node, r.StartMs, math.NaN(), r.StartMs+v.Opt("recorded_api_time_ms").Millis())
-	for _, d := range v.Opt("dependencies").List() {
-		e := trace.Edge{DelayMs: readerkit.Known(d.Opt("delay_ms").Millis(), 0)}
-		d.Opt("relation").Word("sequence", "spawn", "join", "replay_barrier")
-		if d.Opt("trigger").Word("completion", "dispatch") == "dispatch" {
-			e.Trigger = trace.Dispatch
-			d.Opt("relation").Word("spawn")
+func (s *playOrdinals) parse(p *readerkit.Pass, v jsonrow.Value, row *taskgraph.Row) error {
+	row.At = p.At
+	row.Task = v.Get("play_id").Name()
+	row.Node = p.MooncakeCall(v.Get("request_id").Name(), v)
+	row.StartMs = v.Get("not_before_ms").Millis()
+	p.Record(&row.Node, row.StartMs, math.NaN(), row.StartMs+v.Opt("recorded_api_time_ms").Millis())
+	for _, dependency := range v.Opt("dependencies").List() {
+		edge := trace.Edge{DelayMs: readerkit.Known(dependency.Opt("delay_ms").Millis(), 0)}
+		dependency.Opt("relation").Word("sequence", "spawn", "join", "replay_barrier")
+		if dependency.Opt("trigger").Word("completion", "dispatch") == "dispatch" {
+			edge.Trigger = trace.Dispatch
+			dependency.Opt("relation").Word("spawn")
 		}
-		r.Sources, r.Node.After = append(r.Sources, d.Get("request_id").Name()), append(r.Node.After, e)
+		row.Sources, row.Node.After = append(row.Sources, dependency.Get("request_id").Name()), append(row.Node.After, edge)
 	}
-	field, own := v.Opt("source_play_ordinal"), ordinal{-1, p.At}
+	field, ordinal := v.Opt("source_play_ordinal"), playOrdinal{-1, p.At}
 	if field.Exists() {
-		own.value = field.Count()
+		ordinal.value = field.Count()
 	}
-	if first, ok := s.first[r.Task]; !ok {
-		s.first[r.Task], s.order = own, append(s.order, own)
-	} else if first.value != own.value {
+	if first, ok := s.byPlay[row.Task]; !ok {
+		s.byPlay[row.Task], s.ordinals = ordinal, append(s.ordinals, ordinal)
+	} else if first.value != ordinal.value {
 		message := usererr.New("%s must be the same in all rows of a play, but line %d has %v and this one has %v",
-			usererr.This, first.at.Line, first, own)
+			usererr.This, first.place.Line, first, ordinal)
 		field.Refuse(field.Excerpt(), first.String(), message)
 	}
 	return nil
 }
 
-func (s *plays) build(_ *readerkit.Pass, rows []taskgraph.Row, t *trace.Task) error {
+func (s *playOrdinals) build(_ *readerkit.Pass, rows []taskgraph.Row, t *trace.Task) error {
 	index, err := taskgraph.Index(rows, "request_id")
 	if err != nil {
 		return err
 	}
-	t.ID, t.Ordinal = rows[0].Task, max(0, s.first[rows[0].Task].value)
+	t.ID, t.Ordinal = rows[0].Task, max(0, s.byPlay[rows[0].Task].value)
 	return taskgraph.Graph(t, rows, index, "dependencies")
 }
 
-// check requires that no play has an ordinal, or that the plays are numbered from 0.
-func (s *plays) check() error {
-	slices.SortStableFunc(s.order, func(a, b ordinal) int { return cmp.Compare(a.value, b.value) })
-	for i, o := range s.order {
-		if s.order[len(s.order)-1].value >= 0 && int(o.value) != i {
+// validate requires that no play has an ordinal, or that the plays are numbered from 0.
+func (s *playOrdinals) validate() error {
+	slices.SortStableFunc(s.ordinals, func(a, b playOrdinal) int { return cmp.Compare(a.value, b.value) })
+	for i, o := range s.ordinals {
+		if s.ordinals[len(s.ordinals)-1].value >= 0 && int(o.value) != i {
 			message := usererr.New("%s must number the plays from 0 without gaps or repeats, but this play has %v", usererr.This, o)
-			fault := o.at.Fault("source_play_ordinal", o.String(), "plays numbered from 0 without gaps or repeats")
+			fault := o.place.Fault("source_play_ordinal", o.String(), "plays numbered from 0 without gaps or repeats")
 			return &trace.Refusal{Faults: []*trace.Fault{fault.Worded(message)}}
 		}
 	}

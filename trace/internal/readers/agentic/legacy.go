@@ -18,15 +18,15 @@ func openLegacy(inputs []*trace.Input, h trace.Header, o readerkit.Options) (tra
 		return nil, err
 	}
 	links.Settle()
-	parse := func(p *readerkit.Pass, v jsonrow.Value, r *taskgraph.Row) error {
-		r.At = p.At
-		r.Node = p.MooncakeCall(v.Get("request_id").Name(), v)
-		r.Sources = readerkit.Texts(v.Opt("wait_for"))
-		r.Task, r.StartMs = links.Group(r.Node.ID), v.Opt("timestamp", "created_time").Millis()
-		p.Record(&r.Node, r.StartMs, math.NaN(), math.NaN())
-		delay := readerkit.Known(v.Opt("delay", "delay_ms").Millis(), 0) + readerkit.Known(v.Opt("tool_wait_ms").Millis(), 0)
-		for range r.Sources {
-			r.Node.After, r.StartMs = append(r.Node.After, trace.Edge{DelayMs: delay}), math.NaN()
+	parse := func(p *readerkit.Pass, v jsonrow.Value, row *taskgraph.Row) error {
+		row.At = p.At
+		row.Node = p.MooncakeCall(v.Get("request_id").Name(), v)
+		row.Sources = readerkit.Texts(v.Opt("wait_for"))
+		row.Task, row.StartMs = links.Group(row.Node.ID), v.Opt("timestamp", "created_time").Millis()
+		p.Record(&row.Node, row.StartMs, math.NaN(), math.NaN())
+		delayMs := readerkit.Known(v.Opt("delay", "delay_ms").Millis(), 0) + readerkit.Known(v.Opt("tool_wait_ms").Millis(), 0)
+		for range row.Sources {
+			row.Node.After, row.StartMs = append(row.Node.After, trace.Edge{DelayMs: delayMs}), math.NaN()
 		}
 		return nil
 	}

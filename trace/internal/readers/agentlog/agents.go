@@ -17,125 +17,125 @@ var (
 	messageTools = []string{"Task", "Agent", "SendMessage", "send_input", "send_message", "followup_task"}
 )
 
-// anyAgent stands in [call.answers] for all sub-agents that have answered.
+// anyAgent stands in [modelCall.endedTaskIDs] for all sub-agents that have answered.
 const anyAgent = ""
 
-// spawnDelayMs is the longest time from a tool's result to the first call of the sub-agent that it is
+// maxSpawnDelayMs is the longest time from a tool's result to the first call of the sub-agent that it is
 // taken to have started, where the log does not link the two.
-const spawnDelayMs = 60e3
+const maxSpawnDelayMs = 60e3
 
-// runner is an agent that has made a call.
-type runner struct {
+// agentState is an agent that has made a call.
+type agentState struct {
 	*taskgraph.Owner
-	parent   *runner
-	latest   *call
-	answered []*runner // sub-agents with an answer that no call of this agent has read
-	asked    []*tool   // its tools that start a sub-agent or write to one
+	parent         *agentState
+	lastCall       *modelCall
+	unreadChildren []*agentState // sub-agents with an answer that no call of this agent has read
+	agentTools     []*toolRun    // its tools that start a sub-agent or write to one
 }
 
-// runner returns the runner of a call's agent. A new one starts after the call that spawned it, or else
+// stateFor returns the runner of a call's agent. A new one starts after the call that spawned it, or else
 // after the latest call of the nearest agent above.
-func (b *builder) runner(c *call) *runner {
+func (b *taskBuilder) stateFor(c *modelCall) *agentState {
 	a := c.agent
-	if b.runners[a] != nil {
-		return b.runners[a]
+	if b.stateByAgent[a] != nil {
+		return b.stateByAgent[a]
 	}
-	r := &runner{}
-	b.runners[a] = r
-	for up := a.parent; up != nil && r.parent == nil; up = up.parent {
-		r.parent = b.runners[up]
+	state := &agentState{}
+	b.stateByAgent[a] = state
+	for ancestor := a.parent; ancestor != nil && state.parent == nil; ancestor = ancestor.parent {
+		state.parent = b.stateByAgent[ancestor]
 	}
-	if r.parent == nil {
-		r.Owner = b.nobody.Spawn(a.name)
-	} else if node, known := b.nodes[r.parent.spawner(c)]; known {
-		r.Owner = r.parent.SpawnAfter(node, a.name)
+	if state.parent == nil {
+		state.Owner = b.rootSpawner.Spawn(a.name)
+	} else if node, known := b.nodeByCall[state.parent.spawningCall(c)]; known {
+		state.Owner = state.parent.SpawnAfter(node, a.name)
 	} else {
-		r.Owner = r.parent.Spawn(a.name)
+		state.Owner = state.parent.Spawn(a.name)
 	}
-	return r
+	return state
 }
 
-// spawner returns the call whose tool started the sub-agent with this first call, or nil.
-func (r *runner) spawner(first *call) *call {
+// spawningCall returns the call whose tool started the sub-agent with this first call, or nil.
+func (s *agentState) spawningCall(first *modelCall) *modelCall {
 	a := first.agent
 	if a.spawnedBy != nil {
 		return a.spawnedBy.call
 	}
-	for _, t := range slices.Backward(r.asked) {
-		if a.fork || first.startMs > t.endMs+spawnDelayMs {
+	for _, t := range slices.Backward(s.agentTools) {
+		if a.isFork || first.startMs > t.endMs+maxSpawnDelayMs {
 			break
 		}
-		if slices.Contains(spawnTools, t.name) && t.startMs <= first.startMs && !t.spawned {
+		if slices.Contains(spawnTools, t.name) && t.startMs <= first.startMs && !t.spawnedAgent {
 			return t.call
 		}
 	}
 	return nil
 }
 
-// messenger returns the parent's call that woke a sub-agent after its answer, or nil.
-func (r *runner) messenger(next *call) *call {
-	if r.parent == nil || r.latest == nil || !r.latest.isAnswer() || next.agent.fork {
+// wakingCall returns the parent's call that woke a sub-agent after its answer, or nil.
+func (s *agentState) wakingCall(next *modelCall) *modelCall {
+	if s.parent == nil || s.lastCall == nil || !s.lastCall.isAnswer() || next.agent.isFork {
 		return nil
 	}
-	for _, t := range slices.Backward(r.parent.asked) {
-		if t.startMs < r.latest.endMs {
+	for _, t := range slices.Backward(s.parent.agentTools) {
+		if t.startMs < s.lastCall.endMs {
 			break
 		}
-		if slices.Contains(messageTools, t.name) && t.startMs <= next.startMs && !t.spawned {
+		if slices.Contains(messageTools, t.name) && t.startMs <= next.startMs && !t.spawnedAgent {
 			return t.call
 		}
 	}
 	return nil
 }
 
-// made notes the runner's latest call.
-func (r *runner) made(c *call) {
-	r.latest = c
+// recordCall notes the runner's latest call.
+func (s *agentState) recordCall(c *modelCall) {
+	s.lastCall = c
 	for _, t := range c.tools {
 		if slices.Contains(spawnTools, t.name) || slices.Contains(messageTools, t.name) {
-			r.asked = append(r.asked, t)
+			s.agentTools = append(s.agentTools, t)
 		}
 	}
-	if r.parent != nil && c.isAnswer() && !c.agent.fork && !slices.Contains(r.parent.answered, r) {
-		r.parent.answered = append(r.parent.answered, r)
+	if s.parent != nil && c.isAnswer() && !c.agent.isFork && !slices.Contains(s.parent.unreadChildren, s) {
+		s.parent.unreadChildren = append(s.parent.unreadChildren, s)
 	}
 }
 
-// collect returns the sub-agents whose latest call is an answer that fits, and marks those as read.
-func (r *runner) collect(fits func(answer *call) bool) (found []*runner) {
-	r.answered = slices.DeleteFunc(r.answered, func(child *runner) bool {
-		read := child.latest.isAnswer() && fits(child.latest)
-		if read {
-			found = append(found, child)
+// takeAnswers returns the sub-agents whose latest call is an answer that fits, and marks those as read.
+func (s *agentState) takeAnswers(matches func(answer *modelCall) bool) (children []*agentState) {
+	s.unreadChildren = slices.DeleteFunc(s.unreadChildren, func(child *agentState) bool {
+		isRead := child.lastCall.isAnswer() && matches(child.lastCall)
+		if isRead {
+			children = append(children, child)
 		}
-		return read
+		return isRead
 	})
-	return found
+	return children
 }
 
-// awaitedBy returns the sub-agents that answered while a tool waited for them.
-func (r *runner) awaitedBy(t *tool) []*runner {
+// takeAwaitedBy returns the sub-agents that answered while a tool waited for them.
+func (s *agentState) takeAwaitedBy(t *toolRun) []*agentState {
 	if !slices.Contains(waitTools, t.name) && t.name != "Task" && t.name != "Agent" {
 		return nil
 	}
-	return r.collect(func(answer *call) bool {
-		own := !t.spawned || answer.agent.spawnedBy == t
-		return own && answer.endMs >= t.startMs && answer.endMs <= t.endMs
+	return s.takeAnswers(func(answer *modelCall) bool {
+		belongsToTool := !t.spawnedAgent || answer.agent.spawnedBy == t
+		return belongsToTool && answer.endMs >= t.startMs && answer.endMs <= t.endMs
 	})
 }
 
-// readBy returns the sub-agents that answered in the background and whose answers the next call reads:
+// takeReadBy returns the sub-agents that answered in the background and whose answers the next call reads:
 // it was notified of them, or a tool fetched them.
-func (r *runner) readBy(next *call) []*runner {
-	return r.collect(func(answer *call) bool {
-		names := func(id string) bool { return id == anyAgent || strings.HasSuffix(answer.agent.name, "/"+id) }
-		fetches := func(t *tool) bool { return slices.Contains(waitTools, t.name) && answer.endMs <= t.endMs }
-		return answer.endMs <= next.startMs && (slices.ContainsFunc(next.answers, names) || slices.ContainsFunc(r.latest.tools, fetches))
+func (s *agentState) takeReadBy(next *modelCall) []*agentState {
+	return s.takeAnswers(func(answer *modelCall) bool {
+		namesAgent := func(id string) bool { return id == anyAgent || strings.HasSuffix(answer.agent.name, "/"+id) }
+		fetchesAnswer := func(t *toolRun) bool { return slices.Contains(waitTools, t.name) && answer.endMs <= t.endMs }
+		return answer.endMs <= next.startMs && (slices.ContainsFunc(next.endedTaskIDs, namesAgent) || slices.ContainsFunc(s.lastCall.tools, fetchesAnswer))
 	})
 }
 
-// await makes n wait for another node too. If that ended last, the time until n started counts from there.
-func (b *builder) await(n *trace.Node, node int32) {
+// addWaitWithDelay makes n wait for another node too. If that ended last, the time until n started counts from there.
+func (b *taskBuilder) addWaitWithDelay(n *trace.Node, node int32) {
 	endMs := func(node int32) float64 {
 		if r := tasks.Recorded(&b.task.Nodes[node]); r != nil {
 			return r.EndMs

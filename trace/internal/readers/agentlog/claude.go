@@ -26,109 +26,109 @@ var ClaudeBookkeeping = strings.Fields(`summary file-history-snapshot queue-oper
 	ai-title custom-title agent-name agent-color agent-setting tag mode pr-link worktree-state
 	api-request api-request-blob api-request-route api-request-shape atis-latch tools-used cost-state`)
 
-var claudeCounts = []count{
+var claudeUsageFields = []usageField{
 	{"input_tokens", usage.Named("input_tokens")}, {"output_tokens", usage.Named("output_tokens")},
 	{"cache_read_input_tokens", usage.Named("cache_read_input_tokens")}, {"cache_creation_input_tokens", usage.Named("cache_creation_input_tokens")},
 }
 
 // OpenClaude validates Claude Code's transcripts and returns their trace.
 func OpenClaude(inputs []*trace.Input, _ readerkit.Options) (trace.Trace, error) {
-	l := newLog(Claude)
-	return l.read(inputs, &claude{log: l, messages: map[uint64]*message{}, failed: map[uint64]bool{}, launched: map[*agent]bool{}})
+	l := newLogReader(Claude)
+	return l.readTrace(inputs, &claudeParser{logReader: l, responses: map[uint64]*claudeResponse{}, failedRows: map[uint64]bool{}, launchedAgents: map[*agent]bool{}})
 }
 
-type claude struct {
-	*log
-	messages map[uint64]*message // by id, in all files
-	failed   map[uint64]bool     // rows that report an API error
-	launched map[*agent]bool     // sub-agents that a tool result names
+type claudeParser struct {
+	*logReader
+	responses      map[uint64]*claudeResponse // by id, in all files
+	failedRows     map[uint64]bool            // rows that report an API error
+	launchedAgents map[*agent]bool            // sub-agents that a tool result names
 
-	rows   map[uint64]history // by uuid, in this file
-	latest map[*agent]history // in this file, for rows whose parent is absent
-	sent   map[uint64]float64 // the times of this file's api-request rows, by id
+	historyByRow   map[uint64]rowHistory // by uuid, in this file
+	historyByAgent map[*agent]rowHistory // in this file, for rows whose parent is absent
+	requestTimesMs map[uint64]float64    // the times of this file's api-request rows, by id
 }
 
-// message is a call and what its rows have shown so far.
-type message struct {
-	call
-	file     *trace.Input
-	bytes    int32       // size of its text and tool arguments
-	finished bool        // its last row has a stop reason
-	runs     []usage.Run // nil unless it holds several
+// claudeResponse is a call and what its rows have shown so far.
+type claudeResponse struct {
+	modelCall
+	file          *trace.Input
+	textBytes     int32       // size of its text and tool arguments
+	hasStopReason bool        // its last row has a stop reason
+	runs          []usage.Run // nil unless it holds several
 }
 
-// history is the state of a conversation at a row.
-type history struct {
-	agent                  *agent
-	last                   *call
-	ms                     float64  // time of the latest row; 0 before the first
-	answers                []string // as in [call]
-	afterPerson, rewritten bool
+// rowHistory is the state of a conversation at a row.
+type rowHistory struct {
+	agent                         *agent
+	lastCall                      *modelCall
+	lastRowMs                     float64  // time of the latest row; 0 before the first
+	endedTaskIDs                  []string // as in [modelCall]
+	afterPerson, historyRewritten bool
 }
 
-func (c *claude) begin() {
-	c.rows = map[uint64]history{}
-	c.latest = map[*agent]history{}
-	c.sent = map[uint64]float64{}
+func (c *claudeParser) beginFile() {
+	c.historyByRow = map[uint64]rowHistory{}
+	c.historyByAgent = map[*agent]rowHistory{}
+	c.requestTimesMs = map[uint64]float64{}
 }
 
-func (c *claude) row(kind string, v jsonrow.Value) bool {
-	known := slices.Contains([]string{"user", "assistant", "system", "attachment", "progress"}, kind)
-	if !known { // it may still be another row's parent
+func (c *claudeParser) parseRow(kind string, v jsonrow.Value) bool {
+	isConversation := slices.Contains([]string{"user", "assistant", "system", "attachment", "progress"}, kind)
+	if !isConversation { // it may still be another row's parent
 		if id, parent := v.Opt("uuid"), v.Opt("parentUuid"); id.IsText() && parent.IsText() {
-			c.rows[token.Identity(id.Text())] = c.rows[token.Identity(parent.Text())]
+			c.historyByRow[token.Identity(id.Text())] = c.historyByRow[token.Identity(parent.Text())]
 		}
 		if kind == "api-request" && v.Opt("id").IsText() && v.Opt("timestamp").IsText() {
-			c.sent[token.Identity(v.Opt("id").Text())] = v.Opt("timestamp").Date()
+			c.requestTimesMs[token.Identity(v.Opt("id").Text())] = v.Opt("timestamp").Date()
 		}
 		return slices.Contains(ClaudeBookkeeping, kind)
 	}
 	h, id := c.historyBefore(v), token.Identity(v.Opt("uuid").Text())
 	switch kind {
 	case "assistant":
-		c.response(v, &h, id)
+		c.parseResponse(v, &h, id)
 	case "user":
-		c.input(v, &h)
+		c.parseUserRow(v, &h)
 	case "attachment": // how a notification reaches an agent in the middle of its turn
-		if a := v.Opt("attachment"); a.IsObject() && h.notify(a.Opt("prompt")) {
-			h.ms = max(h.ms, readerkit.Known(v.Opt("timestamp").Date(), 0))
+		if a := v.Opt("attachment"); a.IsObject() && h.parseNotification(a.Opt("prompt")) {
+			h.lastRowMs = max(h.lastRowMs, readerkit.Known(v.Opt("timestamp").Date(), 0))
 		}
 	case "system":
-		h.ms = max(h.ms, readerkit.Known(v.Opt("timestamp").Date(), 0))
+		h.lastRowMs = max(h.lastRowMs, readerkit.Known(v.Opt("timestamp").Date(), 0))
 		if v.Opt("subtype").Text() == "compact_boundary" {
-			h.rewritten = true
+			h.historyRewritten = true
 		}
 	}
-	c.rows[id], c.latest[h.agent] = h, h
+	c.historyByRow[id], c.historyByAgent[h.agent] = h, h
 	return true
 }
 
 // historyBefore returns the conversation that a row continues. A sub-agent's rows carry the id of
 // its session; early versions give it no id of its own, so its first row names it.
-func (c *claude) historyBefore(v jsonrow.Value) history {
+func (c *claudeParser) historyBefore(v jsonrow.Value) rowHistory {
 	parent := cmp.Or(v.Opt("parentUuid").Text(), v.Opt("logicalParentUuid").Text())
-	h := c.rows[token.Identity(parent)]
+	h := c.historyByRow[token.Identity(parent)]
 	linked := parent != "" && h.agent != nil
-	a := c.agent(cmp.Or(v.Opt("sessionId").Text(), string(trace.Place{File: c.at.File}.AppendTaskID(nil))))
+	a := c.agentNamed(cmp.Or(v.Opt("sessionId").Text(), string(trace.Place{File: c.place.File}.AppendTaskID(nil))))
 	if v.Opt("isSidechain").Bool() {
 		switch id := v.Opt("agentId").Text(); {
 		case id == "" && linked && h.agent != a:
 			a = h.agent
 		default:
 			session := a
-			a = c.agent(session.name + "/" + cmp.Or(id, v.Opt("uuid").Text()))
+			a = c.agentNamed(session.name + "/" + cmp.Or(id, v.Opt("uuid").Text()))
 			a.parent = cmp.Or(a.parent, session)
 		}
 	}
 	if !linked {
-		h = c.latest[a]
+		h = c.historyByAgent[a]
 	}
 	h.agent = a
 	return h
 }
 
-// blocks returns the content blocks of a message.
-func blocks(m jsonrow.Value) []jsonrow.Value {
+// contentBlocks returns the content blocks of a message.
+func contentBlocks(m jsonrow.Value) []jsonrow.Value {
 	content := m.Opt("content")
 	if !content.IsList() {
 		return nil
@@ -138,97 +138,97 @@ func blocks(m jsonrow.Value) []jsonrow.Value {
 
 // A notification tells an agent that tasks in the background have ended: sub-agents or commands.
 var (
-	notification = regexp.MustCompile(`^"(\s|\\n)*(<|\\u003c)task-notification`)
-	taskID       = regexp.MustCompile(`task-id(?:>|\\u003e)([\w.@:-]+)`)
+	notificationPattern = regexp.MustCompile(`^"(\s|\\n)*(<|\\u003c)task-notification`)
+	taskIDPattern       = regexp.MustCompile(`task-id(?:>|\\u003e)([\w.@:-]+)`)
 )
 
-// notify reports whether a text is a notification, and notes the tasks that it names.
-func (h *history) notify(text jsonrow.Value) bool {
-	const tagWithin = 64 // bytes
-	if start := text.Raw(); !text.IsText() || !notification.Match(start[:min(len(start), tagWithin)]) {
+// parseNotification reports whether a text is a notification, and notes the tasks that it names.
+func (h *rowHistory) parseNotification(text jsonrow.Value) bool {
+	const maxTagBytes = 64 // bytes
+	if raw := text.Raw(); !text.IsText() || !notificationPattern.Match(raw[:min(len(raw), maxTagBytes)]) {
 		return false
 	}
-	h.noteTasks(text)
+	h.noteEndedTasks(text)
 	return true
 }
 
-func (h *history) noteTasks(text jsonrow.Value) {
-	for _, m := range taskID.FindAllSubmatch(text.Raw(), -1) {
-		h.answers = append(slices.Clip(h.answers), string(m[1]))
+func (h *rowHistory) noteEndedTasks(text jsonrow.Value) {
+	for _, m := range taskIDPattern.FindAllSubmatch(text.Raw(), -1) {
+		h.endedTaskIDs = append(slices.Clip(h.endedTaskIDs), string(m[1]))
 	}
 }
 
-// input reads a person's message, a notification or tool results.
-func (c *claude) input(v jsonrow.Value, h *history) {
-	ms, m := v.Get("timestamp").Date(), object(v.Opt("message"))
-	person := !v.Opt("isMeta").Bool() && !v.Opt("isCompactSummary").Bool() && !v.Opt("isSidechain").Bool()
+// parseUserRow reads a person's message, a notification or tool results.
+func (c *claudeParser) parseUserRow(v jsonrow.Value, h *rowHistory) {
+	ms, message := v.Get("timestamp").Date(), expectObject(v.Opt("message"))
+	fromPerson := !v.Opt("isMeta").Bool() && !v.Opt("isCompactSummary").Bool() && !v.Opt("isSidechain").Bool()
 	if origin := v.Opt("origin"); origin.IsObject() && origin.Opt("kind").Text() == "task-notification" {
-		h.noteTasks(m.Opt("content"))
-		person = false
-	} else if h.notify(m.Opt("content")) {
-		person = false
+		h.noteEndedTasks(message.Opt("content"))
+		fromPerson = false
+	} else if h.parseNotification(message.Opt("content")) {
+		fromPerson = false
 	}
-	var ended *tool
-	for _, b := range blocks(m) {
+	var endedTool *toolRun
+	for _, b := range contentBlocks(message) {
 		if b.Opt("type").Text() == "tool_result" {
-			person = false
-			ended = c.endTool(token.Identity(b.Opt("tool_use_id").Text()), ms)
-		} else if h.notify(b.Opt("text")) {
-			person = false
+			fromPerson = false
+			endedTool = c.endTool(token.Identity(b.Opt("tool_use_id").Text()), ms)
+		} else if h.parseNotification(b.Opt("text")) {
+			fromPerson = false
 		}
 	}
-	if result := v.Opt("toolUseResult"); result.IsObject() && result.Opt("agentId").IsText() && h.last != nil {
-		child := c.agent(v.Opt("sessionId").Text() + "/" + result.Opt("agentId").Text())
-		child.parent, c.launched[child] = h.last.agent, true
-		ended.spawn(child)
+	if result := v.Opt("toolUseResult"); result.IsObject() && result.Opt("agentId").IsText() && h.lastCall != nil {
+		child := c.agentNamed(v.Opt("sessionId").Text() + "/" + result.Opt("agentId").Text())
+		child.parent, c.launchedAgents[child] = h.lastCall.agent, true
+		endedTool.recordSpawn(child)
 	}
-	h.ms, h.afterPerson = max(h.ms, ms), h.afterPerson || person
+	h.lastRowMs, h.afterPerson = max(h.lastRowMs, ms), h.afterPerson || fromPerson
 }
 
-// response reads one row of a model's response.
-func (c *claude) response(v jsonrow.Value, h *history, row uint64) {
-	ms, m := v.Get("timestamp").Date(), object(v.Get("message"))
-	model := c.word(m.Opt("model"))
+// parseResponse reads one row of a model's response.
+func (c *claudeParser) parseResponse(v jsonrow.Value, h *rowHistory, rowID uint64) {
+	ms, message := v.Get("timestamp").Date(), expectObject(v.Get("message"))
+	model := c.internName(message.Opt("model"))
 	if failed := v.Opt("isApiErrorMessage").Bool(); failed || model == "<synthetic>" { // written by the program itself
-		if failed && !c.failed[row] {
-			c.failed[row] = true
+		if failed && !c.failedRows[rowID] {
+			c.failedRows[rowID] = true
 			c.leaveOut("failed request")
 		}
 		return
 	}
-	id := token.Identity(m.Get("id").Name())
-	one := c.messages[id]
-	if one == nil {
-		one = &message{call: c.newCall(h, ms), file: c.at.File}
-		one.model, c.messages[id] = model, one
+	id := token.Identity(message.Get("id").Name())
+	response := c.responses[id]
+	if response == nil {
+		response = &claudeResponse{modelCall: c.newCall(h, ms), file: c.place.File}
+		response.model, c.responses[id] = model, response
 		if ref := v.Opt("requestRef"); ref.IsText() {
-			one.startMs = min(max(one.startMs, c.sent[token.Identity(ref.Text())]), ms)
+			response.startMs = min(max(response.startMs, c.requestTimesMs[token.Identity(ref.Text())]), ms)
 		}
-		h.agent.calls = append(h.agent.calls, &one.call)
+		h.agent.calls = append(h.agent.calls, &response.modelCall)
 	}
 	// A fork's copy of a row adds nothing, and may have another time or no counts.
-	t, runs := c.usage(object(m.Opt("usage")))
-	own := one.file == c.at.File && ms >= one.endMs || t.Output > one.tokens.Output
-	if own && t.Prompt > 0 {
-		one.tokens = t
-		one.finished = m.Opt("stop_reason").Exists()
-		one.endMs = max(one.endMs, ms)
-		one.runs = runs
+	tokens, runs := c.parseUsage(expectObject(message.Opt("usage")))
+	isOriginal := response.file == c.place.File && ms >= response.endMs || tokens.Output > response.tokens.Output
+	if isOriginal && tokens.Prompt > 0 {
+		response.tokens = tokens
+		response.hasStopReason = message.Opt("stop_reason").Exists()
+		response.endMs = max(response.endMs, ms)
+		response.runs = runs
 	}
-	for _, b := range blocks(m) {
-		if own {
-			one.bytes += int32(len(b.Opt("text").Raw()) + len(b.Opt("thinking").Raw()) + len(b.Opt("input").Raw()))
+	for _, b := range contentBlocks(message) {
+		if isOriginal {
+			response.textBytes += int32(len(b.Opt("text").Raw()) + len(b.Opt("thinking").Raw()) + len(b.Opt("input").Raw()))
 		}
 		if b.Opt("type").Text() == "tool_use" {
-			c.startTool(&one.call, token.Identity(b.Opt("id").Text()), c.word(b.Opt("name")), ms)
+			c.startTool(&response.modelCall, token.Identity(b.Opt("id").Text()), c.internName(b.Opt("name")), ms)
 		}
 	}
-	*h = history{agent: h.agent, last: &one.call, ms: one.endMs}
+	*h = rowHistory{agent: h.agent, lastCall: &response.modelCall, lastRowMs: response.endMs}
 }
 
-// usage reads the usage of a response, and its runs if it has several.
-func (c *claude) usage(v jsonrow.Value) (usage.Tokens, []usage.Run) {
-	t, runs := c.tokens(v, claudeCounts), usage.Runs(gjson.ParseBytes(v.Opt("iterations").Raw()))
+// parseUsage reads the usage of a response, and its runs if it has several.
+func (c *claudeParser) parseUsage(v jsonrow.Value) (usage.Tokens, []usage.Run) {
+	t, runs := c.readTokenCounts(v, claudeUsageFields), usage.Runs(gjson.ParseBytes(v.Opt("iterations").Raw()))
 	if runs == nil {
 		checkLengths(v, t)
 	}
@@ -239,75 +239,75 @@ func (c *claude) usage(v jsonrow.Value) (usage.Tokens, []usage.Run) {
 }
 
 // newCall returns a call whose first row has the time ms. It started with its latest input.
-func (c *claude) newCall(h *history, ms float64) call {
-	startMs := cmp.Or(h.ms, ms)
-	if h.last != nil {
-		for _, t := range h.last.tools { // the results of parallel tools are siblings, not ancestors
+func (c *claudeParser) newCall(h *rowHistory, ms float64) modelCall {
+	startMs := cmp.Or(h.lastRowMs, ms)
+	if h.lastCall != nil {
+		for _, t := range h.lastCall.tools { // the results of parallel tools are siblings, not ancestors
 			if t.endMs > startMs && t.endMs <= ms {
 				startMs = t.endMs
 			}
 		}
-		if a := h.agent; a.parent == nil && len(a.calls) == 0 && h.last.agent != a {
-			a.parent = h.last.agent
-			a.fork = true
+		if a := h.agent; a.parent == nil && len(a.calls) == 0 && h.lastCall.agent != a {
+			a.parent = h.lastCall.agent
+			a.isFork = true
 		}
 	}
-	if h.rewritten {
-		c.compactions++
+	if h.historyRewritten {
+		c.numCompactions++
 	}
-	return call{agent: h.agent, previous: h.last, startMs: min(startMs, ms), endMs: ms, line: c.at.Line,
-		answers: h.answers, afterPerson: h.afterPerson, rewritten: h.rewritten}
+	return modelCall{agent: h.agent, prevCall: h.lastCall, startMs: min(startMs, ms), endMs: ms, line: c.place.Line,
+		endedTaskIDs: h.endedTaskIDs, afterPerson: h.afterPerson, historyRewritten: h.historyRewritten}
 }
 
-// Text has about usualBytes per token, and hardly ever mostBytes.
-const usualBytes, mostBytes = 4, 12
+// Text has about typicalBytesPerToken per token, and hardly ever maxBytesPerToken.
+const typicalBytesPerToken, maxBytesPerToken = 4, 12
 
 // finish reports what the logs lack. Some versions log the usage of the stream's first event, whose
 // output count is a placeholder.
-func (c *claude) finish() {
-	var early, logged, likely, missing int
-	for _, m := range c.messages {
-		if out := int(m.tokens.Output); !m.finished && out > 0 && int(m.bytes) > mostBytes*out {
-			early = early + 1
-			logged = logged + out
-			likely = likely + int(m.bytes)/usualBytes
+func (c *claudeParser) finish() {
+	var numUndercounted, loggedTokens, estimatedTokens, numMissing int
+	for _, response := range c.responses {
+		if out := int(response.tokens.Output); !response.hasStopReason && out > 0 && int(response.textBytes) > maxBytesPerToken*out {
+			numUndercounted = numUndercounted + 1
+			loggedTokens = loggedTokens + out
+			estimatedTokens = estimatedTokens + int(response.textBytes)/typicalBytesPerToken
 		}
 	}
-	c.warn(early, "call", fmt.Sprintf(" logged before the final output count: the run generates %s where the text suggests %d, so decoding is understated",
-		human.Plural(logged, "token"), likely))
+	c.warn(numUndercounted, "call", fmt.Sprintf(" logged before the final output count: the run generates %s where the text suggests %d, so decoding is understated",
+		human.Plural(loggedTokens, "token"), estimatedTokens))
 	// A fork repeats the tool result under its own session, so sub-agents are matched by their own id.
-	found := map[string]bool{}
+	isAccountedFor := map[string]bool{}
 	idOf := func(a *agent) string { return a.name[strings.LastIndexByte(a.name, '/')+1:] }
 	for _, a := range c.agents {
-		found[idOf(a)] = found[idOf(a)] || len(a.calls) > 0
+		isAccountedFor[idOf(a)] = isAccountedFor[idOf(a)] || len(a.calls) > 0
 	}
-	for a := range c.launched {
-		if !found[idOf(a)] {
-			found[idOf(a)] = true
-			missing++
+	for a := range c.launchedAgents {
+		if !isAccountedFor[idOf(a)] {
+			isAccountedFor[idOf(a)] = true
+			numMissing++
 		}
 	}
-	c.warn(missing, "sub-agent", missingLog)
+	c.warn(numMissing, "sub-agent", missingLogNote)
 	c.splitRuns()
 }
 
 // splitRuns makes a call of each run of a model.
-func (c *claude) splitRuns() {
-	runs := map[*call][]usage.Run{}
-	for _, m := range c.messages {
+func (c *claudeParser) splitRuns() {
+	runsByCall := map[*modelCall][]usage.Run{}
+	for _, m := range c.responses {
 		if m.runs != nil {
-			runs[&m.call] = m.runs
+			runsByCall[&m.modelCall] = m.runs
 		}
 	}
 	for _, a := range c.agents {
-		var calls []*call
-		for _, one := range a.calls {
-			if runs[one] != nil {
-				calls = append(calls, one.split(runs[one])...)
+		var calls []*modelCall
+		for _, call := range a.calls {
+			if runsByCall[call] != nil {
+				calls = append(calls, call.splitRuns(runsByCall[call])...)
 			}
-			calls = append(calls, one)
+			calls = append(calls, call)
 		}
 		a.calls = calls
 	}
-	c.remark(len(runs), "response", " with several runs of a model: each run is a call")
+	c.noteMinor(len(runsByCall), "response", " with several runs of a model: each run is a call")
 }

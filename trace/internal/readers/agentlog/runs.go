@@ -7,36 +7,36 @@ import (
 	"github.com/reprise-sim/reprise/trace/internal/jsonrow"
 )
 
-// split turns a response with several runs of a model into a call for each. c becomes the last, and
+// splitRuns turns a response with several runs of a model into a call for each. c becomes the last, and
 // the others are returned. The log has only the times of the whole, so each run gets a share by its output.
-func (c *call) split(runs []usage.Run) (earlier []*call) {
-	var outputs, written float64
+func (c *modelCall) splitRuns(runs []usage.Run) (earlier []*modelCall) {
+	var totalOutput, outputSoFar float64
 	for _, run := range runs {
-		outputs += float64(run.Output)
+		totalOutput += float64(run.Output)
 	}
-	whole := *c
-	at := func() float64 {
-		return jsonrow.Micros(whole.startMs + float64((whole.endMs-whole.startMs)*(written/outputs)))
+	response := *c
+	nowMs := func() float64 {
+		return jsonrow.Micros(response.startMs + float64((response.endMs-response.startMs)*(outputSoFar/totalOutput)))
 	}
-	previous, rewritten := whole.previous, whole.rewritten
+	previous, rewritten := response.prevCall, response.historyRewritten
 	for i, run := range runs {
-		one := call{agent: whole.agent, previous: previous, model: cmp.Or(run.Model, whole.model), line: whole.line,
-			tokens: run.Tokens, startMs: at(), rewritten: rewritten, goesOn: true}
-		written += float64(run.Output)
-		one.endMs = at()
+		call := modelCall{agent: response.agent, prevCall: previous, model: cmp.Or(run.Model, response.model), line: response.line,
+			tokens: run.Tokens, startMs: nowMs(), historyRewritten: rewritten, hasNextRun: true}
+		outputSoFar += float64(run.Output)
+		call.endMs = nowMs()
 		if i == 0 {
-			one.afterPerson = whole.afterPerson
-			one.answers = whole.answers
+			call.afterPerson = response.afterPerson
+			call.endedTaskIDs = response.endedTaskIDs
 		}
 		if i == len(runs)-1 {
-			one.tools = whole.tools
-			one.goesOn = false
-			*c = one
+			call.tools = response.tools
+			call.hasNextRun = false
+			*c = call
 			break
 		}
-		earlier = append(earlier, &one)
-		if one.model == whole.model { // an advisor's prompt is no part of the conversation
-			previous = &one
+		earlier = append(earlier, &call)
+		if call.model == response.model { // an advisor's prompt is no part of the conversation
+			previous = &call
 			rewritten = run.Compaction
 		}
 	}

@@ -24,7 +24,7 @@ const blockSize = 64
 // session holds the calls of an agent and of all agents below it, by start time.
 type session struct {
 	name  string
-	calls []*call
+	calls []*modelCall
 }
 
 // root returns the agent at the top. It cuts a cycle of parents, which only a damaged log has.
@@ -41,163 +41,165 @@ func (a *agent) root() *agent {
 	return a
 }
 
-// sessions groups the calls that can be replayed, by start time.
-func (l *log) sessions() (all []*session) {
+// groupSessions groups the calls that can be replayed, by start time.
+func (l *logReader) groupSessions() (sessions []*session) {
 	byRoot := map[*agent]*session{}
 	for _, a := range l.agents {
 		root := a.root()
 		for _, c := range a.calls {
-			if !c.dropped && (c.tokens.Prompt <= 0 || c.tokens.Output <= 0) {
-				c.dropped = true
+			if !c.isDropped && (c.tokens.Prompt <= 0 || c.tokens.Output <= 0) {
+				c.isDropped = true
 				l.leaveOut("no token counts")
 			}
-			if c.dropped {
+			if c.isDropped {
 				continue
 			}
 			if byRoot[root] == nil {
 				byRoot[root] = &session{name: root.name}
-				all = append(all, byRoot[root])
+				sessions = append(sessions, byRoot[root])
 			}
 			byRoot[root].calls = append(byRoot[root].calls, c)
 		}
 	}
-	for _, s := range all {
-		slices.SortStableFunc(s.calls, func(a, b *call) int { return cmp.Compare(a.startMs, b.startMs) })
+	for _, s := range sessions {
+		slices.SortStableFunc(s.calls, func(a, b *modelCall) int { return cmp.Compare(a.startMs, b.startMs) })
 		for _, c := range s.calls {
-			for steps := l.report.Rows; c.previous != nil && c.previous.dropped && steps > 0; steps-- {
-				c.previous = c.previous.previous
+			for steps := l.report.Rows; c.prevCall != nil && c.prevCall.isDropped && steps > 0; steps-- {
+				c.prevCall = c.prevCall.prevCall
 			}
 		}
 	}
-	slices.SortStableFunc(all, func(a, b *session) int {
+	slices.SortStableFunc(sessions, func(a, b *session) int {
 		return cmp.Or(cmp.Compare(a.calls[0].startMs, b.calls[0].startMs), cmp.Compare(a.name, b.name))
 	})
-	return all
+	return sessions
 }
 
 // newTrace returns the trace of the sessions. Each pass builds its tasks anew.
-func newTrace(h trace.Header, r trace.Report, sessions []*session) trace.Trace {
+func newTrace(header trace.Header, report trace.Report, sessions []*session) trace.Trace {
 	originMs := sessions[0].calls[0].startMs
 	open := func() (trace.Source, error) {
-		rest, slab := sessions, &trace.Slab{}
+		remaining, slab := sessions, &trace.Slab{}
 		return tasks.Func(func() (*trace.Task, error) {
-			if len(rest) == 0 {
+			if len(remaining) == 0 {
 				return nil, io.EOF
 			}
-			s := rest[0]
-			rest = rest[1:]
-			return build(s, originMs, slab), nil
+			s := remaining[0]
+			remaining = remaining[1:]
+			return buildTask(s, originMs, slab), nil
 		}), nil
 	}
-	h.Reading = trace.Reading{Unit: "ISO 8601", Origin: "first call", Prompts: trace.PromptsKept}
-	r.Tasks, r.Independent = len(sessions), true
+	header.Reading = trace.Reading{Unit: "ISO 8601", Origin: "first call", Prompts: trace.PromptsKept}
+	report.Tasks, report.Independent = len(sessions), true
 	slab := &trace.Slab{}
 	for _, s := range sessions {
-		t := build(s, originMs, slab)
-		r.Calls = r.Calls + len(s.calls)
-		r.LastMs = t.ReleaseMs
-		r.Independent = r.Independent && len(t.Nodes) == 1
+		t := buildTask(s, originMs, slab)
+		report.Calls = report.Calls + len(s.calls)
+		report.LastMs = t.ReleaseMs
+		report.Independent = report.Independent && len(t.Nodes) == 1
 		for i := range t.Nodes {
 			n := &t.Nodes[i]
-			r.InputTokens, r.OutputTokens = r.InputTokens+int64(n.InputTokens), r.OutputTokens+int64(n.OutputTokens)
-			h.Extended = h.Extended || n.Keep > 0
+			report.InputTokens, report.OutputTokens = report.InputTokens+int64(n.InputTokens), report.OutputTokens+int64(n.OutputTokens)
+			header.Extended = header.Extended || n.Keep > 0
 			hasBlocks := func(l token.Leaf) bool { return l.BlockIDs != nil }
 			if n.Keep == 0 && n.Input != nil && slices.ContainsFunc(tasks.Pieces(nil, n.Input, 0), hasBlocks) {
-				h.Depth = trace.Blocks
-				h.BlockSize = blockSize
-				h.IDs = trace.IDsGlobal
-				h.IDsCover = trace.CoverFull
+				header.Depth = trace.Blocks
+				header.BlockSize = blockSize
+				header.IDs = trace.IDsGlobal
+				header.IDsCover = trace.CoverFull
 			}
 		}
 	}
-	return &tasks.Derived{Head: h, Counts: r, Open: open}
+	return &tasks.Derived{Head: header, Counts: report, Open: open}
 }
 
-// builder makes the task of one session.
-type builder struct {
-	pass     *readerkit.Pass
-	task     *trace.Task
-	originMs float64
-	nobody   *taskgraph.Owner // starts the agents that have no caller
-	runners  map[*agent]*runner
-	nodes    map[*call]int32
+// taskBuilder makes the task of one session.
+type taskBuilder struct {
+	pass         *readerkit.Pass
+	task         *trace.Task
+	originMs     float64
+	rootSpawner  *taskgraph.Owner // starts the agents that have no caller
+	stateByAgent map[*agent]*agentState
+	nodeByCall   map[*modelCall]int32
 }
 
-func build(s *session, originMs float64, slab *trace.Slab) *trace.Task {
-	b := builder{pass: &readerkit.Pass{Slab: slab}, task: &trace.Task{}, originMs: originMs, runners: map[*agent]*runner{}, nodes: map[*call]int32{}}
-	b.nobody = taskgraph.Start(b.pass, b.task, s.name, b.ms(s.calls[0].startMs))
+func buildTask(s *session, originMs float64, slab *trace.Slab) *trace.Task {
+	b := taskBuilder{pass: &readerkit.Pass{Slab: slab}, task: &trace.Task{}, originMs: originMs, stateByAgent: map[*agent]*agentState{}, nodeByCall: map[*modelCall]int32{}}
+	b.rootSpawner = taskgraph.Start(b.pass, b.task, s.name, b.relativeMs(s.calls[0].startMs))
 	for _, c := range s.calls {
-		b.add(c)
+		b.addCall(c)
 	}
 	for _, c := range s.calls {
-		if r := b.runners[c.agent]; r.latest == c {
-			b.runTools(r, false)
+		if state := b.stateByAgent[c.agent]; state.lastCall == c {
+			b.addTools(state, false)
 		}
 	}
 	return b.task
 }
 
-func (b *builder) ms(unixMs float64) float64 { return max(0, jsonrow.Micros(unixMs-b.originMs)) }
+func (b *taskBuilder) relativeMs(unixMs float64) float64 {
+	return max(0, jsonrow.Micros(unixMs-b.originMs))
+}
 
-// add adds a call, after the tools of its agent's previous call.
-func (b *builder) add(c *call) {
-	r := b.runner(c)
-	own, joined := r.Last(), false
-	var read []*runner
-	if r.latest != nil {
-		joined = b.runTools(r, true)
-		read = r.readBy(c)
+// addCall adds a call, after the tools of its agent's previous call.
+func (b *taskBuilder) addCall(c *modelCall) {
+	state := b.stateFor(c)
+	prevNode, joined := state.Last(), false
+	var answeredChildren []*agentState
+	if state.lastCall != nil {
+		joined = b.addTools(state, true)
+		answeredChildren = state.takeReadBy(c)
 	}
 	n := trace.Node{Line: c.line, InputTokens: c.tokens.Prompt, OutputTokens: c.tokens.Output, Extends: -1}
 	b.setPrompt(&n, c)
 	b.pass.Details(&n).Model = c.model
-	b.pass.Record(&n, b.ms(c.startMs), math.NaN(), b.ms(c.endMs))
-	messenger, woken := b.nodes[r.messenger(c)]
-	before := taskgraph.Unknown
-	if c.afterPerson && !woken {
-		before = taskgraph.Person
+	b.pass.Record(&n, b.relativeMs(c.startMs), math.NaN(), b.relativeMs(c.endMs))
+	wakingNode, wasWoken := b.nodeByCall[state.wakingCall(c)]
+	pauseCause := taskgraph.Unknown
+	if c.afterPerson && !wasWoken {
+		pauseCause = taskgraph.Person
 	}
-	added := r.Call(n, before)
+	addedNode := state.Call(n, pauseCause)
 	if joined { // a sub-agent that an earlier call started does not wait for the latest one
-		waitFor(added, own)
+		addWait(addedNode, prevNode)
 	}
-	for _, child := range read {
-		b.await(added, child.Last())
+	for _, child := range answeredChildren {
+		b.addWaitWithDelay(addedNode, child.Last())
 	}
-	if woken {
-		b.await(added, messenger)
+	if wasWoken {
+		b.addWaitWithDelay(addedNode, wakingNode)
 	}
-	if r.latest == nil && n.Keep > 0 {
-		waitFor(added, n.Extends)
+	if state.lastCall == nil && n.Keep > 0 {
+		addWait(addedNode, n.Extends)
 	}
-	b.nodes[c] = r.Last()
-	r.made(c)
+	b.nodeByCall[c] = state.Last()
+	state.recordCall(c)
 }
 
-func waitFor(n *trace.Node, node int32) {
+func addWait(n *trace.Node, node int32) {
 	if !slices.ContainsFunc(n.After, func(e trace.Edge) bool { return e.From == node }) {
 		n.After = append(slices.Clip(n.After), trace.Edge{From: node})
 	}
 }
 
-// runTools adds the finished tools of a runner's latest call. A tool that waited for sub-agents is replaced
+// addTools adds the finished tools of a runner's latest call. A tool that waited for sub-agents is replaced
 // by them, so that its time follows their simulated calls. It reports whether a next call waits for any.
-func (b *builder) runTools(r *runner, goesOn bool) (joined bool) {
-	for _, t := range r.latest.tools {
-		children := r.awaitedBy(t)
+func (b *taskBuilder) addTools(state *agentState, hasNextCall bool) (joined bool) {
+	for _, t := range state.lastCall.tools {
+		children := state.takeAwaitedBy(t)
 		replaced := len(children) > 0
 		joined = joined || replaced
 		for _, child := range children {
-			if goesOn {
-				r.Join(child.Owner, 0)
+			if hasNextCall {
+				state.Join(child.Owner, 0)
 			}
 		}
-		what := taskgraph.Tool
+		cause := taskgraph.Tool
 		if slices.Contains(personTools, t.name) {
-			what = taskgraph.Person
+			cause = taskgraph.Person
 		}
 		if !replaced && !math.IsNaN(t.endMs) {
-			r.Run(what, t.name, b.ms(t.startMs), t.endMs-t.startMs)
+			state.Run(cause, t.name, b.relativeMs(t.startMs), t.endMs-t.startMs)
 		}
 	}
 	return joined
@@ -206,17 +208,17 @@ func (b *builder) runTools(r *runner, goesOn bool) (joined bool) {
 // setPrompt says what a prompt repeats. A conversation that only grew repeats its previous prompt, even
 // if the provider's cache had expired. Anything more, and anything after a compaction, needs logged
 // cache hits.
-func (b *builder) setPrompt(n *trace.Node, c *call) {
+func (b *taskBuilder) setPrompt(n *trace.Node, c *modelCall) {
 	cached := min(max(c.tokens.Cached, 0), n.InputTokens)
-	from, continues := b.nodes[c.previous]
+	from, continues := b.nodeByCall[c.prevCall]
 	if !continues {
 		n.Input = firstPrompt(c, cached)
 		return
 	}
-	p := c.previous.tokens
-	keep := int32(min(int64(cached), int64(p.Prompt)+int64(p.Output)))
-	if !c.rewritten && c.model == c.previous.model && p.Prompt <= n.InputTokens {
-		keep = max(keep, p.Prompt)
+	prevTokens := c.prevCall.tokens
+	keep := int32(min(int64(cached), int64(prevTokens.Prompt)+int64(prevTokens.Output)))
+	if !c.historyRewritten && c.model == c.prevCall.model && prevTokens.Prompt <= n.InputTokens {
+		keep = max(keep, prevTokens.Prompt)
 	}
 	if keep > 0 {
 		n.Extends, n.Keep = from, keep
@@ -226,7 +228,7 @@ func (b *builder) setPrompt(n *trace.Node, c *call) {
 
 // firstPrompt returns the full blocks of an agent's first prompt, or nil if it shares none. Its cache hits
 // are the program's instructions, which all sessions of a model share.
-func firstPrompt(c *call, cached int32) *token.Seq {
+func firstPrompt(c *modelCall, cached int32) *token.Seq {
 	if cached < blockSize {
 		return nil
 	}

@@ -21,118 +21,118 @@ const (
 	DAG  = "aiperf-dag"
 )
 
-const system = "system"
+const systemRole = "system"
 
 // conversation is one row: a session, or a single turn of one.
 type conversation struct {
-	at       trace.Place
-	id, mode string
-	turns    []turn
-	before   []string // sessions that start with this one, in the background
-	rounds   []round  // set for an orchestrator, which sends nothing itself
+	place           trace.Place
+	id, contextMode string
+	turns           []turn
+	preSpawns       []string            // sessions that start with this one, in the background
+	rounds          []orchestratorRound // set for an orchestrator, which sends nothing itself
 }
 
 type turn struct {
 	messages         []*chatcalls.Message
 	tools            json.RawMessage
 	model            string
-	output           int32
+	outputLimit      int32
 	startMs, delayMs float64
 	branches         []branch
-	media            bool
+	hasMedia         bool
 	onlySystem       bool // a bare system prompt, without times or settings
 }
 
 // branch is a session that starts when a turn ends.
 type branch struct {
-	child  string
-	fork   bool // it starts with its parent's context
-	joinAt int  // the turn that waits for it; 0: none
+	childID string
+	isFork  bool // it starts with its parent's context
+	joinAt  int  // the turn that waits for it; 0: none
 }
 
-type round struct {
+type orchestratorRound struct {
 	thinkMs  float64 // pause before the round
 	children []string
 }
 
 // Open validates multi-turn or single-turn files and returns their trace.
 func Open(inputs []*trace.Input, o readerkit.Options) (trace.Trace, error) {
-	return (&corpus{options: o}).open(Name, inputs)
+	return (&datasetReader{options: o}).open(Name, inputs)
 }
 
 // OpenDAG validates dag_jsonl files and returns their trace. Each root session is a task. Sessions
 // stay in memory, since several tasks may spawn the same one.
 func OpenDAG(inputs []*trace.Input, o readerkit.Options) (trace.Trace, error) {
-	s := &corpus{options: o, sessions: map[string]*conversation{}, isChild: map[string]bool{}, first: readerkit.Names{}}
+	reader := &datasetReader{options: o, sessionByID: map[string]*conversation{}, isChild: map[string]bool{}, firstRows: readerkit.Names{}}
 	err := readerkit.Scan(inputs, func(v jsonrow.Value) {
-		c := read(v)
-		s.sessions[c.id] = &c
+		c := readConversation(v)
+		reader.sessionByID[c.id] = &c
 		for _, child := range c.children() {
-			s.isChild[child] = true
+			reader.isChild[child] = true
 		}
 	})
 	if err != nil {
 		return nil, err
 	}
-	t, err := s.open(DAG, inputs)
+	t, err := reader.open(DAG, inputs)
 	if err == nil {
 		t.Report().LeftOut = nil // the rows of children are used by their parents
 	}
 	return t, err
 }
 
-type corpus struct {
-	options  readerkit.Options
-	sessions map[string]*conversation // nil unless the format is DAG
-	isChild  map[string]bool
-	first    readerkit.Names
+type datasetReader struct {
+	options     readerkit.Options
+	sessionByID map[string]*conversation // nil unless the format is DAG
+	isChild     map[string]bool
+	firstRows   readerkit.Names
 }
 
-func (s *corpus) open(name string, inputs []*trace.Input) (trace.Trace, error) {
+func (r *datasetReader) open(name string, inputs []*trace.Input) (trace.Trace, error) {
 	f := readerkit.Format[conversation]{
-		Header: chatcalls.Header(name, "ms", trace.PromptsAdded), Parse: s.parse, Build: s.build,
+		Header: chatcalls.Header(name, "ms", trace.PromptsAdded), Parse: r.parse, Build: r.build,
 		Label: func(c *conversation) trace.Label {
 			return trace.Label{Task: c.id, Named: true, TimeMs: trace.Untimed()}
 		},
 	}
-	return f.Open(inputs, s.options)
+	return f.Open(inputs, r.options)
 }
 
-func (s *corpus) parse(p *readerkit.Pass, v jsonrow.Value, c *conversation) error {
-	*c = read(v)
-	c.at, c.id = p.At, cmp.Or(c.id, p.RowName())
+func (r *datasetReader) parse(p *readerkit.Pass, v jsonrow.Value, c *conversation) error {
+	*c = readConversation(v)
+	c.place, c.id = p.At, cmp.Or(c.id, p.RowName())
 	for _, child := range c.children() {
-		if s.sessions[child] == nil {
+		if r.sessionByID[child] == nil {
 			message := usererr.New("the row forks or spawns %q, but no row in the format %s has that session_id", child, DAG)
 			return p.At.Fault("forks or spawns", strconv.Quote(child), "the session_id of a row").Worded(message)
 		}
 	}
-	if s.sessions != nil && s.first.Unique(p, c.id) != c.id {
+	if r.sessionByID != nil && r.firstRows.Unique(p, c.id) != c.id {
 		id := v.Get("session_id")
 		id.Refuse(id.Excerpt(), "a unique id", jsonrow.RepeatedID(c.id, "an earlier row"))
 	}
 	if v.Opt("think_time_sigma").Exists() {
 		p.Note("orchestrators with random think times, replayed with the median")
 	}
-	if !s.isChild[c.id] {
+	if !r.isChild[c.id] {
 		return nil
 	}
-	if path := s.path(c, c.id, map[string]bool{}); path != "" {
+	if path := r.spawnChain(c, c.id, map[string]bool{}); path != "" {
 		chain := strconv.Quote(c.id) + path
 		return p.At.Fault("forks or spawns", chain, "no cycle").Worded(jsonrow.Cycle(chain))
 	}
 	return trace.LeaveOut("child")
 }
 
-// path describes the chain of sessions from c to goal, or returns "" if there is none.
-func (s *corpus) path(c *conversation, goal string, seen map[string]bool) string {
+// spawnChain describes the chain of sessions from c to goal, or returns "" if there is none.
+func (r *datasetReader) spawnChain(c *conversation, goal string, seen map[string]bool) string {
 	for _, child := range c.children() {
 		if child == goal {
 			return " starts " + strconv.Quote(child)
 		}
-		if next := s.sessions[child]; next != nil && !seen[child] {
+		if next := r.sessionByID[child]; next != nil && !seen[child] {
 			seen[child] = true
-			if rest := s.path(next, goal, seen); rest != "" {
+			if rest := r.spawnChain(next, goal, seen); rest != "" {
 				return " starts " + strconv.Quote(child) + rest
 			}
 		}
@@ -141,14 +141,14 @@ func (s *corpus) path(c *conversation, goal string, seen map[string]bool) string
 }
 
 func (c *conversation) children() []string {
-	all := slices.Clone(c.before)
+	ids := slices.Clone(c.preSpawns)
 	for _, r := range c.rounds {
-		all = append(all, r.children...)
+		ids = append(ids, r.children...)
 	}
 	for _, t := range c.turns {
 		for _, b := range t.branches {
-			all = append(all, b.child)
+			ids = append(ids, b.childID)
 		}
 	}
-	return all
+	return ids
 }

@@ -18,40 +18,40 @@ import (
 // maxNodes limits the size of a task, since nested rounds multiply.
 const maxNodes = 100_000
 
-// builder expands a root conversation into a task.
-type builder struct {
-	*corpus
-	pass    *readerkit.Pass
-	task    *trace.Task
-	line    int32
-	runs    map[string]int // runs so far, by session
-	running map[string]bool
-	started int
+// taskBuilder expands a root conversation into a task.
+type taskBuilder struct {
+	*datasetReader
+	pass          *readerkit.Pass
+	task          *trace.Task
+	line          int32
+	runsBySession map[string]int // runs so far, by session
+	isExpanding   map[string]bool
+	numChildRuns  int
 }
 
-// history is the context for a session's next turn.
-type history struct {
+// turnHistory is the context for a session's next turn.
+type turnHistory struct {
 	thread   chatcalls.Thread
 	messages []*chatcalls.Message
 }
 
-func (s *corpus) build(p *readerkit.Pass, rows []conversation, t *trace.Task) error {
+func (r *datasetReader) build(p *readerkit.Pass, rows []conversation, t *trace.Task) error {
 	c := rows[0]
-	for _, more := range rows[1:] {
-		c.turns = append(c.turns, more.turns...)
+	for _, row := range rows[1:] {
+		c.turns = append(c.turns, row.turns...)
 	}
-	if c.mode != readerkit.WholeTurns {
+	if c.contextMode != readerkit.WholeTurns {
 		c.turns = hoistSystem(c.turns)
 	}
 	t.ID, t.ReleaseMs = c.id, trace.Untimed()
 	if len(c.turns) > 0 {
 		t.ReleaseMs = c.turns[0].startMs
 	}
-	b := builder{corpus: s, pass: p, task: t, line: c.at.Line, runs: map[string]int{}, running: map[string]bool{}}
-	b.session(&c, c.id, history{}, nil)
-	if b.full() {
+	b := taskBuilder{datasetReader: r, pass: p, task: t, line: c.place.Line, runsBySession: map[string]int{}, isExpanding: map[string]bool{}}
+	b.addSession(&c, c.id, turnHistory{}, nil)
+	if b.exceedsLimit() {
 		message := usererr.New("the session %q and those that it starts exceed the limit of %s calls", c.id, human.Count(maxNodes))
-		return c.at.Fault("session_id", strconv.Quote(c.id), fmt.Sprintf("a task of at most %d calls", maxNodes)).Worded(message)
+		return c.place.Fault("session_id", strconv.Quote(c.id), fmt.Sprintf("a task of at most %d calls", maxNodes)).Worded(message)
 	}
 	return nil
 }
@@ -59,7 +59,7 @@ func (s *corpus) build(p *readerkit.Pass, rows []conversation, t *trace.Task) er
 // hoistSystem makes a leading system turn part of the next one: AIPerf's multi_turn loader
 // sends no request for it (_try_hoist_system_message).
 func hoistSystem(turns []turn) []turn {
-	if len(turns) < 2 || !turns[0].onlySystem || turns[1].messages[0].Role == system {
+	if len(turns) < 2 || !turns[0].onlySystem || turns[1].messages[0].Role == systemRole {
 		return turns
 	}
 	rest := slices.Clone(turns[1:])
@@ -67,63 +67,63 @@ func hoistSystem(turns []turn) []turn {
 	return rest
 }
 
-func (b *builder) full() bool { return max(len(b.task.Nodes), b.started) > maxNodes }
+func (b *taskBuilder) exceedsLimit() bool { return max(len(b.task.Nodes), b.numChildRuns) > maxNodes }
 
-// child adds one run of a session and returns its final nodes.
-func (b *builder) child(id string, h history, after []int32) []int32 {
-	b.started++
-	if b.full() || b.running[id] || b.sessions[id] == nil { // the trace is refused
+// addChild adds one run of a session and returns its final nodes.
+func (b *taskBuilder) addChild(id string, h turnHistory, after []int32) []int32 {
+	b.numChildRuns++
+	if b.exceedsLimit() || b.isExpanding[id] || b.sessionByID[id] == nil { // the trace is refused
 		return nil
 	}
 	name := b.task.ID + "/" + id
-	b.runs[id]++
-	if b.runs[id] > 1 {
-		name += "#" + strconv.Itoa(b.runs[id])
+	b.runsBySession[id]++
+	if b.runsBySession[id] > 1 {
+		name += "#" + strconv.Itoa(b.runsBySession[id])
 	}
-	b.running[id] = true
-	defer delete(b.running, id)
-	return b.session(b.sessions[id], name, h, after)
+	b.isExpanding[id] = true
+	defer delete(b.isExpanding, id)
+	return b.addSession(b.sessionByID[id], name, h, after)
 }
 
-func (b *builder) session(c *conversation, name string, h history, after []int32) []int32 {
-	for _, id := range c.before {
-		b.child(id, history{}, after)
+func (b *taskBuilder) addSession(c *conversation, name string, history turnHistory, after []int32) []int32 {
+	for _, id := range c.preSpawns {
+		b.addChild(id, turnHistory{}, after)
 	}
 	for i, r := range c.rounds {
 		if r.thinkMs > 0 {
-			after = b.add(trace.Node{ID: fmt.Sprintf("%s/round%d", name, i), Session: name, Kind: trace.Think, DurationMs: r.thinkMs}, after, trace.Edge{})
+			after = b.addNode(trace.Node{ID: fmt.Sprintf("%s/round%d", name, i), Session: name, Kind: trace.Think, DurationMs: r.thinkMs}, after, trace.Edge{})
 		}
 		var ends []int32
 		for _, id := range r.children {
-			ends = append(ends, b.child(id, history{}, after)...)
+			ends = append(ends, b.addChild(id, turnHistory{}, after)...)
 		}
 		after = ends
 	}
-	joins := map[int][]int32{}
+	joinsByTurn := map[int][]int32{}
 	for i, t := range c.turns {
-		n := b.call(&t, fmt.Sprintf("%s:%d", name, i), c.mode, &h)
+		n := b.buildCall(&t, fmt.Sprintf("%s:%d", name, i), c.contextMode, &history)
 		n.Session, n.Turn = name, int32(i)
 		edge := trace.Edge{DelayMs: readerkit.Known(t.delayMs, 0)}
 		if i > 0 && math.IsNaN(t.delayMs) && !math.IsNaN(t.startMs-c.turns[i-1].startMs) {
 			edge = trace.Edge{DelayMs: taskgraph.Gap(c.turns[i-1].startMs, t.startMs), Inferred: true}
 			b.pass.Note(taskgraph.NoteServiceTime)
 		}
-		after = b.add(n, slices.Concat(after, joins[i]), edge)
+		after = b.addNode(n, slices.Concat(after, joinsByTurn[i]), edge)
 		for _, branch := range t.branches {
-			if branch.fork {
-				b.child(branch.child, h, after)
+			if branch.isFork {
+				b.addChild(branch.childID, history, after)
 			} else {
-				joins[branch.joinAt] = append(joins[branch.joinAt], b.child(branch.child, history{}, after)...)
+				joinsByTurn[branch.joinAt] = append(joinsByTurn[branch.joinAt], b.addChild(branch.childID, turnHistory{}, after)...)
 			}
 		}
 	}
 	return after
 }
 
-// call builds the call of a turn and appends the turn to h.
-func (b *builder) call(t *turn, id, mode string, h *history) trace.Node {
-	n := trace.Node{ID: id, OutputTokens: chatcalls.OutputLength(b.pass, t.output, b.options)}
-	if t.media {
+// buildCall builds the call of a turn and appends the turn to h.
+func (b *taskBuilder) buildCall(t *turn, id, mode string, h *turnHistory) trace.Node {
+	n := trace.Node{ID: id, OutputTokens: chatcalls.OutputLength(b.pass, t.outputLimit, b.options)}
+	if t.hasMedia {
 		b.pass.Note("turns whose images, audio or video are not replayed")
 	}
 	if mode == readerkit.WholeTurns {
@@ -139,7 +139,7 @@ func (b *builder) call(t *turn, id, mode string, h *history) trace.Node {
 	return n
 }
 
-func (b *builder) add(n trace.Node, after []int32, edge trace.Edge) []int32 {
+func (b *taskBuilder) addNode(n trace.Node, after []int32, edge trace.Edge) []int32 {
 	for _, edge.From = range after {
 		n.After = append(n.After, edge)
 	}

@@ -11,8 +11,8 @@ import (
 	"github.com/reprise-sim/reprise/trace/internal/readerkit"
 )
 
-func read(v jsonrow.Value) conversation {
-	c := conversation{id: v.Opt("session_id").Text(), mode: readerkit.ContextMode(v), before: readerkit.Texts(v.Opt("pre_session_spawns"))}
+func readConversation(v jsonrow.Value) conversation {
+	c := conversation{id: v.Opt("session_id").Text(), contextMode: readerkit.ContextMode(v), preSpawns: readerkit.Texts(v.Opt("pre_session_spawns"))}
 	turns := v.Opt("turns").List()
 	switch {
 	case v.Opt("orchestrator").Bool():
@@ -20,7 +20,7 @@ func read(v jsonrow.Value) conversation {
 	case !v.Opt("turns").Exists():
 		turns = []jsonrow.Value{v}
 		if !v.Opt("text_input").Exists() {
-			c.mode = cmp.Or(c.mode, readerkit.WholeTurns)
+			c.contextMode = cmp.Or(c.contextMode, readerkit.WholeTurns)
 		}
 	case len(turns) == 0:
 		v.Get("turns").Fail("a list of at least one turn")
@@ -33,14 +33,14 @@ func read(v jsonrow.Value) conversation {
 }
 
 func readTurn(v jsonrow.Value) turn {
-	t := turn{startMs: v.Opt("timestamp").Millis(), delayMs: v.Opt("delay").Millis(), output: cmp.Or(chatcalls.Limit(v), chatcalls.Limit(v.Opt("extra")))}
+	t := turn{startMs: v.Opt("timestamp").Millis(), delayMs: v.Opt("delay").Millis(), outputLimit: cmp.Or(chatcalls.Limit(v), chatcalls.Limit(v.Opt("extra")))}
 	if payload := v.Opt("payload"); payload.Exists() {
-		v, t.output = payload, cmp.Or(t.output, chatcalls.Limit(payload))
+		v, t.outputLimit = payload, cmp.Or(t.outputLimit, chatcalls.Limit(payload))
 	}
 	t.messages = chatcalls.ReadAll(v.Opt("messages"))
 	t.tools = chatcalls.List(v.Opt("tools"))
 	t.model = v.Opt("model").Text()
-	t.media = slices.ContainsFunc([]string{"image", "audio", "video"}, func(name string) bool { return v.Opt(name, name+"s").Exists() })
+	t.hasMedia = slices.ContainsFunc([]string{"image", "audio", "video"}, func(name string) bool { return v.Opt(name, name+"s").Exists() })
 	if t.messages != nil {
 		return t
 	}
@@ -52,57 +52,57 @@ func readTurn(v jsonrow.Value) turn {
 			texts = append(texts, text.Text())
 		}
 	}
-	if text := v.Get("text", "text_input"); text.Exists() || texts == nil && !t.media {
+	if text := v.Get("text", "text_input"); text.Exists() || texts == nil && !t.hasMedia {
 		texts = []string{text.Text()}
 	}
 	t.messages = []*chatcalls.Message{chatcalls.Text(cmp.Or(v.Opt("role").Text(), chatcalls.User), strings.Join(texts, "\n"))}
-	t.onlySystem = t.messages[0].Role == system && !t.media &&
+	t.onlySystem = t.messages[0].Role == systemRole && !t.hasMedia &&
 		!slices.ContainsFunc([]string{"timestamp", "delay", "output_length", "extra", "forks", "spawns"}, func(name string) bool { return v.Opt(name).Exists() })
 	return t
 }
 
-func readBranches(v jsonrow.Value, turn, turns int) (all []branch) {
+func readBranches(v jsonrow.Value, turnIndex, numTurns int) (branches []branch) {
 	for _, fork := range v.Opt("forks").List() {
 		child, background := fork, false
 		if fork.IsObject() {
 			child, background = fork.Get("child"), fork.Opt("background").Bool()
 		}
-		if !background && turn+1 < turns {
+		if !background && turnIndex+1 < numTurns {
 			message := usererr.New("%s is the foreground fork %s, which ends its parent, but more turns follow", usererr.This, fork.Excerpt()).
 				Remedy(`Move the fork to the last turn, or write it as {"child": "NAME", "background": true}.`)
 			fork.Refuse(fork.Excerpt(), "a background fork", message)
 		}
-		all = append(all, branch{child: child.Name(), fork: true})
+		branches = append(branches, branch{childID: child.Name(), isFork: true})
 	}
 	for _, spawn := range v.Opt("spawns").List() {
 		children, joinAt := []jsonrow.Value{spawn}, 0
 		if spawn.IsObject() {
-			children, joinAt = spawn.Get("children").List(), int(spawn.Opt("join_at").Int(int64(turn+1), int64(turns-1)))
+			children, joinAt = spawn.Get("children").List(), int(spawn.Opt("join_at").Int(int64(turnIndex+1), int64(numTurns-1)))
 		}
 		for _, child := range children {
-			all = append(all, branch{child: child.Name(), joinAt: cmp.Or(joinAt, turn+1)})
+			branches = append(branches, branch{childID: child.Name(), joinAt: cmp.Or(joinAt, turnIndex+1)})
 		}
 	}
-	return all
+	return branches
 }
 
-func readRounds(v jsonrow.Value) (all []round) {
-	usual := readerkit.Known(v.Opt("think_time_ms").Millis(), 0)
-	rounds := []jsonrow.Value{v}
+func readRounds(v jsonrow.Value) (rounds []orchestratorRound) {
+	defaultThinkMs := readerkit.Known(v.Opt("think_time_ms").Millis(), 0)
+	specs := []jsonrow.Value{v}
 	repeat := 1
-	thinkMs := usual
+	thinkMs := defaultThinkMs
 	if field := v.Opt("rounds"); field.IsList() && len(field.List()) > 0 {
-		rounds = field.List()
+		specs = field.List()
 	} else {
 		repeat = max(1, int(field.Int(1, maxNodes)))
 	}
-	for _, r := range rounds {
-		children := readerkit.Texts(r.Get("spawns"))
+	for _, spec := range specs {
+		children := readerkit.Texts(spec.Get("spawns"))
 		if len(children) == 0 {
-			r.Get("spawns").Fail("a list of at least one session")
+			spec.Get("spawns").Fail("a list of at least one session")
 		}
-		all = append(all, round{thinkMs, children})
-		thinkMs = readerkit.Known(r.Opt("think_time_ms").Millis(), usual)
+		rounds = append(rounds, orchestratorRound{thinkMs, children})
+		thinkMs = readerkit.Known(spec.Opt("think_time_ms").Millis(), defaultThinkMs)
 	}
-	return slices.Repeat(all, repeat)
+	return slices.Repeat(rounds, repeat)
 }

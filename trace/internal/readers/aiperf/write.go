@@ -18,10 +18,10 @@ import (
 // of its session and the row, so a prompt that is no longer than that starts a new session.
 type Writer struct {
 	flat.Writer
-	blockSize int
-	derive    bool // ids are hashes of the content, not the trace's own
-	line      jsonrow.Line
-	sizes     map[uint64]int // token count of each block id written
+	blockSize       int
+	derivesIDs      bool // ids are hashes of the content, not the trace's own
+	line            jsonrow.Line
+	tokensByBlockID map[uint64]int // token count of each block id written
 }
 
 // NewWriter writes rows, or conversations if the trace has only text.
@@ -29,8 +29,8 @@ func NewWriter(out flat.Output, h trace.Header) trace.Sink {
 	if h.TextOnly {
 		return NewDAGWriter(out, h)
 	}
-	return &Writer{Writer: flat.Writer{Output: out}, sizes: map[uint64]int{},
-		blockSize: cmp.Or(h.BlockSize, 512), derive: h.IDs != trace.IDsGlobal || h.IDsCover == trace.CoverFull}
+	return &Writer{Writer: flat.Writer{Output: out}, tokensByBlockID: map[uint64]int{},
+		blockSize: cmp.Or(h.BlockSize, 512), derivesIDs: h.IDs != trace.IDsGlobal || h.IDsCover == trace.CoverFull}
 }
 
 // Write adds a task, one call per line.
@@ -38,27 +38,27 @@ func (w *Writer) Write(t *trace.Task) error {
 	if err := flat.CheckIDs(t, w.blockSize); err != nil {
 		return err
 	}
-	sessions := map[string]string{} // current output name of each session
-	for u := range w.Flatten(t) {
-		n, context := u.Node, u.Context()
+	outputNames := map[string]string{} // current output name of each session
+	for turn := range w.Flatten(t) {
+		n, contextTokens := turn.Node, turn.Context()
 		w.line.Begin()
-		if context > 0 && context < int(n.InputTokens) {
-			w.line.Time("delay", u.PauseMs)
-			w.Lose(int(n.Keep) != context, "input.keep")
+		if contextTokens > 0 && contextTokens < int(n.InputTokens) {
+			w.line.Time("delay", turn.PauseMs)
+			w.Lose(int(n.Keep) != contextTokens, "input.keep")
 		} else {
-			context, sessions[u.Session] = 0, u.Session
-			if u.Number > 0 {
-				sessions[u.Session] += "#" + strconv.Itoa(u.Number)
+			contextTokens, outputNames[turn.Session] = 0, turn.Session
+			if turn.Number > 0 {
+				outputNames[turn.Session] += "#" + strconv.Itoa(turn.Number)
 				w.Lose(true, "after")
 			}
-			if ms := readerkit.Known(u.TimeMs, u.DueMs); !math.IsNaN(ms) {
+			if ms := readerkit.Known(turn.TimeMs, turn.DueMs); !math.IsNaN(ms) {
 				w.line.Time("timestamp", ms)
 			}
 		}
-		w.line.Int("input_length", int64(n.InputTokens)-int64(context))
+		w.line.Int("input_length", int64(n.InputTokens)-int64(contextTokens))
 		w.line.Int("output_length", int64(n.OutputTokens))
-		w.content(n, context)
-		w.line.Optional("session_id", sessions[u.Session])
+		w.writeBlockIDs(n, contextTokens)
+		w.line.Optional("session_id", outputNames[turn.Session])
 		w.line.Text("context_mode", readerkit.Deltas)
 		w.Lose(n.Priority != 0, "priority")
 		w.Lose(n.Details != nil && n.Details.StrictPriority != 0, "strict_priority")
@@ -70,14 +70,14 @@ func (w *Writer) Write(t *trace.Task) error {
 	return nil
 }
 
-// content writes the block ids of the tokens that a prompt adds to its context.
-func (w *Writer) content(n *trace.Node, context int) {
-	pieces := tasks.Pieces(nil, n.Input, context)
+// writeBlockIDs writes the block ids of the tokens that a prompt adds to its context.
+func (w *Writer) writeBlockIDs(n *trace.Node, contextTokens int) {
+	pieces := tasks.Pieces(nil, n.Input, contextTokens)
 	switch {
 	case len(pieces) == 0 || pieces[0].Stream != 0:
-	case !w.derive && len(pieces) == 1 && pieces[0].BlockIDs != nil && int(n.Keep) == context:
-		jsonrow.List(&w.line, "hash_ids", w.ofOneSize(pieces[0]))
-	case context == 0:
+	case !w.derivesIDs && len(pieces) == 1 && pieces[0].BlockIDs != nil && int(n.Keep) == contextTokens:
+		jsonrow.List(&w.line, "hash_ids", w.singleLengthIDs(pieces[0]))
+	case contextTokens == 0:
 		jsonrow.List(&w.line, "hash_ids", flat.DerivedIDs(n.Input, w.blockSize, false))
 	default:
 		w.Lose(pieces[0].BlockIDs != nil, "input.hash_ids")
@@ -89,14 +89,14 @@ func (w *Writer) content(n *trace.Node, context int) {
 	w.Lose(n.Output != nil && n.Output.Leaf().Tokens != nil, "output.tokens")
 }
 
-// ofOneSize returns the block ids of a piece. AIPerf refuses an id that stands for blocks of
+// singleLengthIDs returns the block ids of a piece. AIPerf refuses an id that stands for blocks of
 // two lengths, so each further length gets a new id.
-func (w *Writer) ofOneSize(piece token.Leaf) []uint64 {
+func (w *Writer) singleLengthIDs(piece token.Leaf) []uint64 {
 	ids := slices.Clone(piece.BlockIDs)
 	for i, id := range ids {
 		size := min(w.blockSize, piece.Length-i*w.blockSize)
-		if first, seen := w.sizes[id]; !seen {
-			w.sizes[id] = size
+		if first, seen := w.tokensByBlockID[id]; !seen {
+			w.tokensByBlockID[id] = size
 		} else if first != size {
 			ids[i] = tasks.BlockID(id, uint64(size))
 			w.Lose(true, "input.hash_ids")

@@ -42,9 +42,9 @@ type dagTurn struct {
 	Forks     []dagFork         `json:"forks,omitempty"`
 	Spawns    []*dagSpawn       `json:"spawns,omitempty"`
 
-	row            *dagRow
-	system, prompt []json.RawMessage
-	continues      bool // the prompt contains a response that is known only at run time
+	row              *dagRow
+	system, prompt   []json.RawMessage
+	usesLiveResponse bool // the prompt contains a response that is known only at run time
 }
 
 type dagFork struct {
@@ -59,39 +59,39 @@ type dagSpawn struct {
 
 func (w *dagWriter) Write(t *trace.Task) error {
 	var rows []*dagRow
-	turns := map[string]*dagTurn{} // by call
-	for u := range w.Flatten(t) {
-		w.Lose(t.ReleaseMs > 0 && len(u.Node.After) == 0, "not_before_ms")
-		turn, err := w.turn(u.Node, turns)
+	turnByCall := map[string]*dagTurn{} // by call
+	for flatTurn := range w.Flatten(t) {
+		w.Lose(t.ReleaseMs > 0 && len(flatTurn.Node.After) == 0, "not_before_ms")
+		turn, err := w.buildTurn(flatTurn.Node, turnByCall)
 		if err != nil {
 			return err
 		}
-		if u.Previous == nil {
-			turn.row = &dagRow{Session: cmp.Or(u.Session, t.ID)}
+		if flatTurn.Previous == nil {
+			turn.row = &dagRow{Session: cmp.Or(flatTurn.Session, t.ID)}
 			rows = append(rows, turn.row)
 		} else {
-			turn.row = turns[u.Previous.ID].row
-			if !turn.continues {
+			turn.row = turnByCall[flatTurn.Previous.ID].row
+			if !turn.usesLiveResponse {
 				turn.row.Mode = readerkit.WholeTurns
 			}
 		}
-		w.connect(t, u.Node, 0, turn, turns, map[int32]bool{})
-		turns[u.Node.ID], turn.row.Turns = turn, append(turn.row.Turns, turn)
+		w.connectTurn(t, flatTurn.Node, 0, turn, turnByCall, map[int32]bool{})
+		turnByCall[flatTurn.Node.ID], turn.row.Turns = turn, append(turn.row.Turns, turn)
 	}
-	lines := json.NewEncoder(w.Output)
-	lines.SetEscapeHTML(false)
+	encoder := json.NewEncoder(w.Output)
+	encoder.SetEscapeHTML(false)
 	for i, r := range rows {
 		w.Lose(i > 0 && r.parent == nil, "parallel roots")
 		w.Lose(r.spawn != nil && r.spawn.JoinAt == 0 && r.spawnTurn+1 < len(r.parent.Turns), "background sub-agents")
-		if err := lines.Encode(r); err != nil {
+		if err := encoder.Encode(r); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// turn restores the whole prompt of a call.
-func (w *dagWriter) turn(n *trace.Node, earlier map[string]*dagTurn) (*dagTurn, error) {
+// buildTurn restores the whole prompt of a call.
+func (w *dagWriter) buildTurn(n *trace.Node, turnByCall map[string]*dagTurn) (*dagTurn, error) {
 	var text struct {
 		API, Extends     string
 		Keep             int
@@ -102,42 +102,42 @@ func (w *dagWriter) turn(n *trace.Node, earlier map[string]*dagTurn) (*dagTurn, 
 		return nil, usererr.New("the format %s needs messages of OpenAI's chat API, but node %s has none", DAG, n.ID).
 			Remedy("Use --to %s, which writes lengths.", Name)
 	}
-	base := cmp.Or(earlier[text.Extends], &dagTurn{})
+	base := cmp.Or(turnByCall[text.Extends], &dagTurn{})
 	if text.Keep < 0 || text.Keep > len(base.prompt) {
 		return nil, usererr.Invalid("messages.keep", text.Keep, fmt.Sprintf("from 0 to %d", len(base.prompt))).At("node " + n.ID)
 	}
-	t := &dagTurn{
+	turn := &dagTurn{
 		Tools: base.Tools, Model: n.Details.Model, MaxTokens: n.OutputTokens, system: base.system,
 		prompt: slices.Concat(base.prompt[:text.Keep], text.Messages),
 	}
 	if text.System != nil {
-		t.system = text.System
+		turn.system = text.System
 	}
 	if text.Tools != nil {
-		t.Tools = text.Tools
+		turn.Tools = text.Tools
 	}
-	t.Messages = slices.Concat(t.system, t.prompt)
+	turn.Messages = slices.Concat(turn.system, turn.prompt)
 	if len(text.Messages) > 0 && gjson.GetBytes(text.Messages[0], "output_of").Exists() {
-		t.Messages, t.continues = text.Messages[1:], true
+		turn.Messages, turn.usesLiveResponse = text.Messages[1:], true
 	}
 	w.Lose(text.Reply != nil, "messages.reply")
 	w.Lose(n.Input != nil, "input.tokens")
-	return t, nil
+	return turn, nil
 }
 
-// connect follows the edges of n back to calls. Tools and waits on the way become the delay.
-func (w *dagWriter) connect(t *trace.Task, n *trace.Node, delayMs float64, turn *dagTurn, turns map[string]*dagTurn, seen map[int32]bool) {
+// connectTurn follows the edges of n back to calls. Tools and waits on the way become the delay.
+func (w *dagWriter) connectTurn(t *trace.Task, n *trace.Node, delayMs float64, turn *dagTurn, turnByCall map[string]*dagTurn, seen map[int32]bool) {
 	for _, e := range n.After {
 		from, row := &t.Nodes[e.From], turn.row
-		source, ms := turns[from.ID], delayMs+e.DelayMs+from.DurationMs
+		source, ms := turnByCall[from.ID], delayMs+e.DelayMs+from.DurationMs
 		turn.Delay = max(turn.Delay, jsonrow.Micros(ms))
 		w.Lose(e.Trigger != trace.Completion, "after.trigger")
 		switch {
 		case seen[e.From]:
 		case source == nil:
-			w.connect(t, from, ms, turn, turns, seen)
+			w.connectTurn(t, from, ms, turn, turnByCall, seen)
 		case source.row == row:
-		case row.Turns == nil && row.parent == nil && turn.continues:
+		case row.Turns == nil && row.parent == nil && turn.usesLiveResponse:
 			row.parent, source.Forks = source.row, append(source.Forks, dagFork{row.Session, true})
 		case row.Turns == nil && row.parent == nil:
 			row.parent = source.row

@@ -22,23 +22,23 @@ func Open(inputs []*trace.Input, o readerkit.Options) (trace.Trace, error) {
 }
 
 func parse(p *readerkit.Pass, v jsonrow.Value, t *trace.Task) error {
-	turns := int(v.Get("num_turns").Count())
-	inputs := append([]jsonrow.Value{v.Get("input_prompt_length")}, v.Get("tool_call_output_length").ListOf(turns, "as num_turns says")...)
-	outputs := append(v.Get("assistant_response_length").ListOf(turns, "as num_turns says"), v.Get("final_assistant_response_length"))
-	tools := v.Get("tool_call_latency").ListOf(turns, "as num_turns says")
+	numTurns := int(v.Get("num_turns").Count())
+	inputs := append([]jsonrow.Value{v.Get("input_prompt_length")}, v.Get("tool_call_output_length").ListOf(numTurns, "as num_turns says")...)
+	outputs := append(v.Get("assistant_response_length").ListOf(numTurns, "as num_turns says"), v.Get("final_assistant_response_length"))
+	toolLatencies := v.Get("tool_call_latency").ListOf(numTurns, "as num_turns says")
 	inputs[0].Int(1, math.MaxInt32)
 	if p.Failed() {
 		return nil
 	}
-	o := taskgraph.Start(p, t, strings.Replace(p.RowName(), "request", "applied_compute_agentic_session", 1), trace.Untimed())
+	agent := taskgraph.Start(p, t, strings.Replace(p.RowName(), "request", "applied_compute_agentic_session", 1), trace.Untimed())
 	for i, input := range inputs {
 		n := p.Call("", input.Tokens(), outputs[i].Tokens())
-		if !o.Keep(&n, o.Context()) {
+		if !agent.Keep(&n, agent.Context()) {
 			input.Fail(taskgraph.WantShorter)
 		}
-		o.Call(n, taskgraph.Unknown)
-		if i < turns {
-			o.Run(taskgraph.Tool, "", math.NaN(), tools[i].Seconds())
+		agent.Call(n, taskgraph.Unknown)
+		if i < numTurns {
+			agent.Run(taskgraph.Tool, "", math.NaN(), toolLatencies[i].Seconds())
 		}
 	}
 	return nil

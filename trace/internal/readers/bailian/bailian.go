@@ -18,13 +18,13 @@ const Name = "bailian"
 
 // Open validates the files and returns their trace.
 func Open(inputs []*trace.Input, o readerkit.Options) (trace.Trace, error) {
-	c := chats{map[string]string{}, readerkit.Links{}}
-	err := readerkit.Scan(inputs, func(v jsonrow.Value) { c.parents[v.Opt("chat_id").Text()] = v.Opt("parent_chat_id").Text() })
+	c := chatLinks{map[string]string{}, readerkit.Links{}}
+	err := readerkit.Scan(inputs, func(v jsonrow.Value) { c.parentByID[v.Opt("chat_id").Text()] = v.Opt("parent_chat_id").Text() })
 	if err != nil {
 		return nil, err
 	}
-	for id, parent := range c.parents {
-		if _, ok := c.parents[parent]; ok {
+	for id, parent := range c.parentByID {
+		if _, ok := c.parentByID[parent]; ok {
 			c.links.Connect(id, parent)
 		}
 	}
@@ -37,13 +37,13 @@ func Open(inputs []*trace.Input, o readerkit.Options) (trace.Trace, error) {
 	return f.Open(inputs, o)
 }
 
-// chats holds the parent links collected in a first pass. A request's group is its root.
-type chats struct {
-	parents map[string]string
-	links   readerkit.Links
+// chatLinks holds the parent links collected in a first pass. A request's group is its root.
+type chatLinks struct {
+	parentByID map[string]string
+	links      readerkit.Links
 }
 
-func (c chats) parse(p *readerkit.Pass, v jsonrow.Value, r *taskgraph.Row) error {
+func (c chatLinks) parse(p *readerkit.Pass, v jsonrow.Value, r *taskgraph.Row) error {
 	n := p.Call(v.Get("chat_id").Name(), v.Get("input_length").Tokens(), v.Get("output_length").Tokens())
 	n.Session = c.links.Group(n.ID)
 	r.At = p.At
@@ -53,7 +53,7 @@ func (c chats) parse(p *readerkit.Pass, v jsonrow.Value, r *taskgraph.Row) error
 	p.Record(&n, r.StartMs, math.NaN(), math.NaN())
 	p.Details(&n).Class = v.Opt("type").Text()
 	parent := v.Opt("parent_chat_id").Text()
-	if _, ok := c.parents[parent]; ok {
+	if _, ok := c.parentByID[parent]; ok {
 		r.Sources, n.After = []string{parent}, p.Slab.Edges(1)
 		p.Note(taskgraph.NoteServiceTime)
 	} else if parent != "" && parent != "-1" {

@@ -18,20 +18,20 @@ const Name = "openai-batch"
 func Open(inputs []*trace.Input, o readerkit.Options) (trace.Trace, error) {
 	return readerkit.Tasks(chatcalls.Header(Name, "", trace.PromptsWhole), func(p *readerkit.Pass, v jsonrow.Value, t *trace.Task) error {
 		body := v.Get("body")
-		c := chatcalls.Call{API: "chat", Tools: chatcalls.List(body.Opt("tools"))}
+		call := chatcalls.Call{API: "chat", Tools: chatcalls.List(body.Opt("tools"))}
 		switch url := v.Opt("url").Text(); {
 		case url == "" || strings.HasSuffix(url, "/chat/completions"):
-			c.Messages = chatcalls.ReadAll(body.Get("messages"))
+			call.Messages = chatcalls.ReadAll(body.Get("messages"))
 		case strings.HasSuffix(url, "/completions"):
-			c.API, c.Prompt = "completions", body.Get("prompt").Text()
+			call.API, call.Prompt = "completions", body.Get("prompt").Text()
 		case strings.HasSuffix(url, "/responses"):
-			c.Messages = responsesInput(body)
+			call.Messages = responsesInput(body)
 		default:
 			return trace.LeaveOut("not a text generation request")
 		}
 		n := p.Call(v.Get("custom_id").Name(), 0, chatcalls.OutputLength(p, chatcalls.Limit(body), o))
 		p.Details(&n).Model = body.Opt("model").Text()
-		c.Set(p, &n)
+		call.Set(p, &n)
 		p.Single(t, trace.Untimed(), n)
 		return nil
 	}).Open(inputs, o)

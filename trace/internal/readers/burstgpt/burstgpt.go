@@ -18,10 +18,10 @@ const Name = "burstgpt"
 // Origin describes time 0.
 const Origin = "midnight of day one"
 
-var columns = []string{"Timestamp", "Request tokens", "Response tokens"}
+var requiredColumns = []string{"Timestamp", "Request tokens", "Response tokens"}
 
 // Sniff reports whether head starts such a table.
-func Sniff(head []byte) bool { return readerkit.HasColumns(head, columns...) }
+func Sniff(head []byte) bool { return readerkit.HasColumns(head, requiredColumns...) }
 
 // HasSessions reports whether a file has a column of the third release.
 func HasSessions(in *trace.Input) bool {
@@ -29,22 +29,22 @@ func HasSessions(in *trace.Input) bool {
 	return readerkit.HasColumns(head, "Session ID") || readerkit.HasColumns(head, "Elapsed time")
 }
 
-type row struct {
+type requestRow struct {
 	call    trace.Node
 	startMs float64
 }
 
 // Open validates the files and returns their trace.
 func Open(inputs []*trace.Input, _ readerkit.Options) (trace.Trace, error) {
-	f := readerkit.Format[row]{
+	f := readerkit.Format[requestRow]{
 		Header: trace.Header{Format: Name, Reading: trace.Reading{Unit: "s", Origin: Origin, Prompts: trace.PromptsWhole}},
-		Label:  func(r *row) trace.Label { return trace.Label{Task: r.call.Session, TimeMs: r.startMs} },
+		Label:  func(r *requestRow) trace.Label { return trace.Label{Task: r.call.Session, TimeMs: r.startMs} },
 		Build:  build,
 	}
-	return f.OpenTable(inputs, columns, parse)
+	return f.OpenTable(inputs, requiredColumns, parse)
 }
 
-func parse(p *readerkit.Pass, c *readerkit.Cells, r *row) error {
+func parse(p *readerkit.Pass, c *readerkit.Cells, r *requestRow) error {
 	n := p.Call("", c.Count("Request tokens"), c.Count("Response tokens"))
 	r.startMs = c.Time("Timestamp", 1000)
 	n.Session = c.Text("Session ID")
@@ -63,16 +63,16 @@ func parse(p *readerkit.Pass, c *readerkit.Cells, r *row) error {
 	return nil
 }
 
-func build(p *readerkit.Pass, rows []row, t *trace.Task) error {
-	slices.SortStableFunc(rows, func(a, b row) int { return cmp.Compare(a.startMs, b.startMs) })
+func build(p *readerkit.Pass, rows []requestRow, t *trace.Task) error {
+	slices.SortStableFunc(rows, func(a, b requestRow) int { return cmp.Compare(a.startMs, b.startMs) })
 	first := &rows[0]
 	if first.call.Session == "" {
 		p.Single(t, first.startMs, first.call)
 		return nil
 	}
-	o := taskgraph.Start(p, t, first.call.Session, first.startMs)
+	agent := taskgraph.Start(p, t, first.call.Session, first.startMs)
 	for _, r := range rows {
-		o.Call(r.call, taskgraph.Person)
+		agent.Call(r.call, taskgraph.Person)
 	}
 	return nil
 }

@@ -35,24 +35,24 @@ func Open(inputs []*trace.Input, o readerkit.Options) (trace.Trace, error) {
 }
 
 func build(p *readerkit.Pass, t *trace.Task, id string, messages []*chatcalls.Message, tools json.RawMessage) error {
-	o := taskgraph.Start(p, t, id, trace.Untimed())
+	agent := taskgraph.Start(p, t, id, trace.Untimed())
 	var thread chatcalls.Thread
-	var answer *chatcalls.Message
+	var lastAnswer *chatcalls.Message
 	for i, m := range messages {
 		switch {
 		case m.Role == chatcalls.Assistant && i > 0:
-			if answer != nil && messages[i-1].Role == chatcalls.User {
-				o.Run(taskgraph.Person, "", math.NaN(), 0)
+			if lastAnswer != nil && messages[i-1].Role == chatcalls.User {
+				agent.Run(taskgraph.Person, "", math.NaN(), 0)
 			}
-			thread.Add(p, o.Call(p.Call("", 0, 0), taskgraph.Unknown), messages[:i], tools, m)
-			answer = m
-		case m.Role == chatcalls.Tool && answer != nil:
-			name, args := answer.ToolCall(m.ToolCallID)
-			d := p.Details(o.Run(taskgraph.Tool, cmp.Or(m.Name, name), math.NaN(), math.NaN()))
+			thread.Add(p, agent.Call(p.Call("", 0, 0), taskgraph.Unknown), messages[:i], tools, m)
+			lastAnswer = m
+		case m.Role == chatcalls.Tool && lastAnswer != nil:
+			name, args := lastAnswer.ToolCall(m.ToolCallID)
+			d := p.Details(agent.Run(taskgraph.Tool, cmp.Or(m.Name, name), math.NaN(), math.NaN()))
 			d.Args, d.Result = args, m.Content
 		}
 	}
-	if answer == nil {
+	if lastAnswer == nil {
 		return trace.LeaveOut("no answer")
 	}
 	return nil

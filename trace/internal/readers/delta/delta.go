@@ -20,35 +20,35 @@ import (
 // Name is the format's name.
 const Name = "mooncake-delta"
 
-type row struct {
-	at               trace.Place
+type turnRow struct {
+	place            trace.Place
 	call             trace.Node
 	startMs, delayMs float64
-	mode             string
+	contextMode      string
 }
 
 // Synthesized reports whether head starts a data set of aiperf synthesize agentic-code, whose
 // rows do not say that they are deltas. Only a session's first row has a group_id there, and
 // later rows do not repeat its first block (AIPerf 0.13, agentic_code_gen/writer.py).
-func Synthesized(head []byte) (found bool) {
+func Synthesized(head []byte) (hasDeltaRow bool) {
 	session, firstBlock := "", ""
 	for row := range trace.HeadRows(head) {
 		v := gjson.GetManyBytes(row, "session_id", "hash_ids.0", "group_id", "delay")
 		name := v[0].Raw
 		block := v[1].Raw
-		grouped := v[2].Exists()
-		delayed := v[3].Exists()
+		hasGroup := v[2].Exists()
+		hasDelay := v[3].Exists()
 		switch {
-		case grouped && !delayed:
+		case hasGroup && !hasDelay:
 			session, firstBlock = name, block
-		case !delayed: // cut off at the end of head
-		case grouped || name != session || block == firstBlock:
+		case !hasDelay: // cut off at the end of head
+		case hasGroup || name != session || block == firstBlock:
 			return false
 		default:
-			found = true
+			hasDeltaRow = true
 		}
 	}
-	return found
+	return hasDeltaRow
 }
 
 // Open validates the files and returns their trace.
@@ -62,13 +62,13 @@ func Open(inputs []*trace.Input, o readerkit.Options) (trace.Trace, error) {
 		}
 	}
 	o.BlockSize = cmp.Or(o.BlockSize, declared.BlockSize)
-	f := readerkit.Format[row]{
+	f := readerkit.Format[turnRow]{
 		Header: trace.Header{Format: Name, BlockSize: 512, IDs: trace.IDsGlobal, IDsCover: trace.CoverStarted,
 			Reading: trace.Reading{Unit: "ms", Origin: "0", Prompts: trace.PromptsAdded}},
 		Cut:   mooncaketable.Cut,
 		JSON:  tables.JSON,
 		Parse: parse,
-		Label: func(r *row) trace.Label { return trace.Label{Task: r.call.Session, Named: true, TimeMs: r.startMs} },
+		Label: func(r *turnRow) trace.Label { return trace.Label{Task: r.call.Session, Named: true, TimeMs: r.startMs} },
 		Build: build,
 	}
 	if o.Prompts == trace.PromptsWhole {
@@ -77,22 +77,22 @@ func Open(inputs []*trace.Input, o readerkit.Options) (trace.Trace, error) {
 	return f.Open(inputs, o)
 }
 
-func parse(p *readerkit.Pass, v jsonrow.Value, r *row) error {
+func parse(p *readerkit.Pass, v jsonrow.Value, r *turnRow) error {
 	id := v.Opt("request_id").Text()
 	if id == "" && v.Opt("session_id").Text() == "" {
 		id = p.RowName()
 	}
 	p.BlockSize(v.Opt("block_size"))
-	r.at = p.At
+	r.place = p.At
 	r.call = p.MooncakeCall(id, v)
-	r.mode = readerkit.ContextMode(v)
+	r.contextMode = readerkit.ContextMode(v)
 	r.startMs, r.delayMs = v.Opt("timestamp", "created_time").Millis(), v.Opt("delay", "delay_ms").Millis()
 	return nil
 }
 
-func build(p *readerkit.Pass, rows []row, t *trace.Task) error {
-	if !slices.ContainsFunc(rows, func(r row) bool { return math.IsNaN(r.startMs) }) {
-		slices.SortStableFunc(rows, func(a, b row) int { return cmp.Compare(a.startMs, b.startMs) })
+func build(p *readerkit.Pass, rows []turnRow, t *trace.Task) error {
+	if !slices.ContainsFunc(rows, func(r turnRow) bool { return math.IsNaN(r.startMs) }) {
+		slices.SortStableFunc(rows, func(a, b turnRow) int { return cmp.Compare(a.startMs, b.startMs) })
 	}
 	first := &rows[0]
 	if first.call.Session == "" {
@@ -100,23 +100,23 @@ func build(p *readerkit.Pass, rows []row, t *trace.Task) error {
 		return nil
 	}
 	if first.delayMs > 0 {
-		return readerkit.DelayOnFirstTurn(first.at, first.delayMs)
+		return readerkit.DelayOnFirstTurn(first.place, first.delayMs)
 	}
-	o, mode := taskgraph.Start(p, t, first.call.Session, first.startMs), ""
+	agent, mode := taskgraph.Start(p, t, first.call.Session, first.startMs), ""
 	for i, r := range rows {
-		keep := o.Context()
-		mode = cmp.Or(r.mode, mode)
+		keep := agent.Context()
+		mode = cmp.Or(r.contextMode, mode)
 		switch {
 		case i == 0 || mode == readerkit.WholeTurns || p.Header.Reading.Prompts == trace.PromptsWhole:
 			keep = 0
 		case mode == readerkit.DeltasWithResponses:
 			keep -= int(rows[i-1].call.OutputTokens)
 		}
-		if !o.Keep(&r.call, keep) {
-			return r.at.Fault("input_length", fmt.Sprint(r.call.InputTokens), taskgraph.WantShorter)
+		if !agent.Keep(&r.call, keep) {
+			return r.place.Fault("input_length", fmt.Sprint(r.call.InputTokens), taskgraph.WantShorter)
 		}
 		p.Record(&r.call, r.startMs, math.NaN(), math.NaN())
-		o.CallAfter(r.call, r.delayMs)
+		agent.CallAfter(r.call, r.delayMs)
 	}
 	return nil
 }

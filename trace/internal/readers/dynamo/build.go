@@ -12,125 +12,127 @@ import (
 	"github.com/reprise-sim/reprise/trace/internal/taskgraph"
 )
 
-// play is a task that is being built. Its edges are those of AISimulate 0.13's loader,
+// taskBuilder is a task that is being built. Its edges are those of AISimulate 0.13's loader,
 // with tool nodes in the pauses that tool events explain.
-type play struct {
-	task     *trace.Task
-	sessions map[string]*session
-	requests map[string]*event
+type taskBuilder struct {
+	task          *trace.Task
+	sessionByName map[string]*sessionEvents
+	requestByID   map[string]*event
 }
 
-// session holds a session's events, sorted by start time.
-type session struct {
+// sessionEvents holds a session's events, sorted by start time.
+type sessionEvents struct {
 	requests, tools []*event
-	parent          string
-	spawn           tool // the tool that started it, if recorded
+	parentID        string
+	spawnTool       toolEvent // the tool that started it, if recorded
 }
 
 func build(p *readerkit.Pass, events []event, t *trace.Task) error {
-	if e := &events[0]; e.session == "" {
+	if e := &events[0]; e.sessionID == "" {
 		p.Single(t, e.startMs, e.call)
 		return nil
 	}
 	slices.SortStableFunc(events, func(a, b event) int {
 		return cmp.Or(cmp.Compare(a.startMs, b.startMs), cmp.Compare(a.endMs, b.endMs), cmp.Compare(a.call.ID, b.call.ID))
 	})
-	y := play{t, map[string]*session{}, map[string]*event{}}
-	sessions := y.group(events)
+	builder := taskBuilder{t, map[string]*sessionEvents{}, map[string]*event{}}
+	sessions := builder.groupBySession(events)
 	if len(sessions) == 0 {
 		message := usererr.New("the session has only tools as its event_type, and no request").
 			Remedy("Add the session's requests, or remove its tool events.")
-		return events[0].at.Fault("event_type", "only tools", "a request in the session").Worded(message)
+		return events[0].place.Fault("event_type", "only tools", "a request in the session").Worded(message)
 	}
 	first := sessions[0].requests[0]
 	root := taskgraph.Start(p, t, "dynamo-play:"+first.call.ID, first.startMs)
 	for _, s := range sessions {
-		s.add(p, root.Spawn(s.requests[0].session))
+		s.addNodes(p, root.Spawn(s.requests[0].sessionID))
 	}
 	for _, s := range sessions {
-		y.connect(s)
+		builder.connectToParent(s)
 	}
-	return taskgraph.Sort(t, "agent_context", func(node int32) trace.Place { return cmp.Or(y.requests[t.Nodes[node].ID], first).at })
+	return taskgraph.Sort(t, "agent_context", func(node int32) trace.Place { return cmp.Or(builder.requestByID[t.Nodes[node].ID], first).place })
 }
 
-// group sorts events into sessions and returns those with requests, earliest first.
-func (y *play) group(events []event) (all []*session) {
+// groupBySession sorts events into sessions and returns those with requests, earliest first.
+func (b *taskBuilder) groupBySession(events []event) (sessions []*sessionEvents) {
 	for i := range events {
 		e := &events[i]
-		s := y.session(e.session)
-		s.parent = cmp.Or(s.parent, e.parent)
+		s := b.sessionNamed(e.sessionID)
+		s.parentID = cmp.Or(s.parentID, e.parentID)
 		switch {
 		case e.tool == nil:
-			s.requests, y.requests[e.call.ID] = append(s.requests, e), e
+			s.requests, b.requestByID[e.call.ID] = append(s.requests, e), e
 			if len(s.requests) == 1 {
-				all = append(all, s)
+				sessions = append(sessions, s)
 			}
-		case e.tool.child != "":
-			child := y.session(e.tool.child)
-			child.spawn, child.parent = *e.tool, e.session
+		case e.tool.childSessionID != "":
+			child := b.sessionNamed(e.tool.childSessionID)
+			child.spawnTool, child.parentID = *e.tool, e.sessionID
 		default:
 			s.tools = append(s.tools, e)
 		}
 	}
-	return all
+	return sessions
 }
 
-func (y *play) session(name string) *session {
-	if y.sessions[name] == nil {
-		y.sessions[name] = &session{}
+func (b *taskBuilder) sessionNamed(name string) *sessionEvents {
+	if b.sessionByName[name] == nil {
+		b.sessionByName[name] = &sessionEvents{}
 	}
-	return y.sessions[name]
+	return b.sessionByName[name]
 }
 
-// add adds the session's requests, each followed by the tools that started before the next. The next
+// addNodes adds the session's requests, each followed by the tools that started before the next. The next
 // request waits for the tools that ended in the pause before it.
-func (s *session) add(p *readerkit.Pass, o *taskgraph.Owner) {
+func (s *sessionEvents) addNodes(p *readerkit.Pass, agent *taskgraph.Owner) {
 	tools := s.tools
-	for i, r := range s.requests {
-		o.Call(r.call, taskgraph.Unknown)
-		r.node = o.Last()
-		nextMs := math.Inf(1)
+	for i, request := range s.requests {
+		agent.Call(request.call, taskgraph.Unknown)
+		request.nodeIndex = agent.Last()
+		nextStartMs := math.Inf(1)
 		if i+1 < len(s.requests) {
-			nextMs = s.requests[i+1].startMs
+			nextStartMs = s.requests[i+1].startMs
 		}
-		for ; len(tools) > 0 && tools[0].startMs < nextMs; tools = tools[1:] {
+		for ; len(tools) > 0 && tools[0].startMs < nextStartMs; tools = tools[1:] {
 			e := tools[0]
-			if e.startMs < r.startMs {
+			if e.startMs < request.startMs {
 				p.Note("tools before the first request of their session, not replayed")
 				continue
 			}
-			o.Run(taskgraph.Tool, e.tool.name, e.startMs, e.endMs-e.startMs)
-			if e.tool.background || e.endMs > nextMs || e.endMs < r.endMs {
-				o.Detach()
+			agent.Run(taskgraph.Tool, e.tool.name, e.startMs, e.endMs-e.startMs)
+			if e.tool.background || e.endMs > nextStartMs || e.endMs < request.endMs {
+				agent.Detach()
 			}
 		}
 	}
 }
 
-// connect adds the edges from a parent to its child session and back. If no tool event
+// connectToParent adds the edges from a parent to its child session and back. If no tool event
 // names the requests, they are inferred from the times.
-func (y *play) connect(s *session) {
-	parent := y.session(s.parent).requests
+func (b *taskBuilder) connectToParent(s *sessionEvents) {
+	parentRequests := b.sessionNamed(s.parentID).requests
 	first := s.requests[0]
 	last := s.requests[len(s.requests)-1]
-	source, stated := y.requests[s.spawn.source]
-	if i := sort.Search(len(parent), func(i int) bool { return parent[i].startMs > first.startMs }); !stated && i > 0 {
-		source = parent[i-1]
+	source, isExplicit := b.requestByID[s.spawnTool.sourceRequestID]
+	if i := sort.Search(len(parentRequests), func(i int) bool { return parentRequests[i].startMs > first.startMs }); !isExplicit && i > 0 {
+		source = parentRequests[i-1]
 	}
-	if n := &y.task.Nodes[first.node]; source != nil {
+	if n := &b.task.Nodes[first.nodeIndex]; source != nil {
 		n.NotBeforeMs = 0
 		n.After = append(n.After, trace.Edge{
-			From: source.node, Trigger: trace.Dispatch, DelayMs: taskgraph.Gap(source.startMs, first.startMs),
-			Inferred: !stated,
+			From: source.nodeIndex, Trigger: trace.Dispatch, DelayMs: taskgraph.Gap(source.startMs, first.startMs),
+			Inferred: !isExplicit,
 		})
 	}
-	consumer, stated := y.requests[s.spawn.consumer]
-	i := sort.Search(len(parent), func(i int) bool { return parent[i].startMs >= last.endMs && parent[i].startMs > first.startMs })
-	if !stated && !s.spawn.background && i < len(parent) {
-		consumer = parent[i]
+	consumer, isExplicit := b.requestByID[s.spawnTool.consumerRequestID]
+	i := sort.Search(len(parentRequests), func(i int) bool {
+		return parentRequests[i].startMs >= last.endMs && parentRequests[i].startMs > first.startMs
+	})
+	if !isExplicit && !s.spawnTool.background && i < len(parentRequests) {
+		consumer = parentRequests[i]
 	}
 	if consumer != nil {
-		n := &y.task.Nodes[consumer.node]
-		n.After = append(n.After, trace.Edge{From: last.node, DelayMs: taskgraph.Gap(last.endMs, consumer.startMs), Inferred: !stated})
+		n := &b.task.Nodes[consumer.nodeIndex]
+		n.After = append(n.After, trace.Edge{From: last.nodeIndex, DelayMs: taskgraph.Gap(last.endMs, consumer.startMs), Inferred: !isExplicit})
 	}
 }

@@ -18,30 +18,30 @@ const (
 
 // event is a finished request or tool.
 type event struct {
-	at                    trace.Place
-	task, session, parent string
-	startMs, endMs        float64
-	call                  trace.Node
-	tool                  *tool
-	node                  int32 // a request's index in the task, once added
+	place                       trace.Place
+	taskID, sessionID, parentID string
+	startMs, endMs              float64
+	call                        trace.Node
+	tool                        *toolEvent
+	nodeIndex                   int32 // a request's index in the task, once added
 }
 
-// tool holds the fields of a tool event. A tool with a child ran a sub-agent.
-type tool struct {
-	name, source, consumer, child string
-	background                    bool
+// toolEvent holds the fields of a tool event. A tool with a child ran a sub-agent.
+type toolEvent struct {
+	name, sourceRequestID, consumerRequestID, childSessionID string
+	background                                               bool
 }
 
-// sessions holds the session links collected in a first pass.
-type sessions struct {
-	links        readerkit.Links
-	withRequests map[string]bool
+// sessionLinks holds the session links collected in a first pass.
+type sessionLinks struct {
+	links       readerkit.Links
+	hasRequests map[string]bool
 }
 
 // Open validates the files and returns their trace.
 func Open(inputs []*trace.Input, o readerkit.Options) (trace.Trace, error) {
-	s := &sessions{readerkit.Links{}, map[string]bool{}}
-	if err := readerkit.Scan(inputs, s.connect); err != nil {
+	s := &sessionLinks{readerkit.Links{}, map[string]bool{}}
+	if err := readerkit.Scan(inputs, s.addEvent); err != nil {
 		return nil, err
 	}
 	s.links.Settle()
@@ -49,47 +49,47 @@ func Open(inputs []*trace.Input, o readerkit.Options) (trace.Trace, error) {
 		Header: trace.Header{Format: Name, IDs: trace.IDsGlobal, IDsCover: trace.CoverStarted,
 			Reading: trace.Reading{Unit: "ms since 1970", Origin: "first start", Prompts: trace.PromptsWhole}},
 		Parse: s.parse,
-		Label: func(e *event) trace.Label { return trace.Label{Task: e.task, Named: true, TimeMs: trace.Untimed()} },
+		Label: func(e *event) trace.Label { return trace.Label{Task: e.taskID, Named: true, TimeMs: trace.Untimed()} },
 		Build: build,
 	}
 	return f.Open(inputs, o)
 }
 
-func unwrap(v jsonrow.Value) jsonrow.Value {
+func unwrapEvent(v jsonrow.Value) jsonrow.Value {
 	if inner := v.Opt("event"); inner.IsObject() {
 		return inner
 	}
 	return v
 }
 
-func (s *sessions) connect(v jsonrow.Value) {
-	v = unwrap(v)
+func (s *sessionLinks) addEvent(v jsonrow.Value) {
+	v = unwrapEvent(v)
 	agent := v.Opt("agent_context")
 	session := agent.Opt("session_id").Text()
 	if session != "" && v.Opt("event_type").Text() == "request_end" {
-		s.withRequests[session] = true
+		s.hasRequests[session] = true
 	}
 	s.links.Connect(session, agent.Opt("parent_session_id").Text(), v.Opt("tool").Opt("claude").Opt("child_session_id").Text())
 }
 
-func (s *sessions) parse(p *readerkit.Pass, v jsonrow.Value, e *event) error {
-	v = unwrap(v)
+func (s *sessionLinks) parse(p *readerkit.Pass, v jsonrow.Value, e *event) error {
+	v = unwrapEvent(v)
 	v.Get("schema").Word(Schema)
 	kind := v.Get("event_type").Word("request_end", "tool_end", "tool_error", "request_payload", "tool_start")
 	if kind == "request_payload" || kind == "tool_start" {
 		return trace.LeaveOut(kind)
 	}
 	agent := v.Opt("agent_context")
-	e.at = p.At
-	e.session = agent.Opt("session_id").Text()
-	e.parent = agent.Opt("parent_session_id").Text()
-	e.task, e.endMs = s.links.Group(e.session), v.Get("event_time_unix_ms").Millis()
+	e.place = p.At
+	e.sessionID = agent.Opt("session_id").Text()
+	e.parentID = agent.Opt("parent_session_id").Text()
+	e.taskID, e.endMs = s.links.Group(e.sessionID), v.Get("event_time_unix_ms").Millis()
 	if kind == "request_end" {
 		e.readRequest(p, v.Get("request"))
 		return nil
 	}
 	e.readTool(v.Get("tool"))
-	if !s.withRequests[e.session] {
+	if !s.hasRequests[e.sessionID] {
 		return trace.LeaveOut("tool of a session without requests")
 	}
 	return nil
@@ -102,7 +102,7 @@ func (e *event) readRequest(p *readerkit.Pass, v jsonrow.Value) {
 	replay := v.Get("replay")
 	p.BlockSize(replay.Get("trace_block_size"))
 	e.call = p.Call(v.Get("request_id").Name(), replay.Get("input_length").Tokens(), v.Get("output_tokens").Tokens())
-	e.call.Session = e.session
+	e.call.Session = e.sessionID
 	p.Prompt(&e.call, replay.Get("input_sequence_hashes"))
 	p.Details(&e.call).Model = v.Opt("model").Text()
 	p.Record(&e.call, e.startMs, e.startMs+v.Opt("ttft_ms").Millis(), e.endMs)
@@ -114,9 +114,9 @@ func (e *event) readTool(v jsonrow.Value) {
 	e.endMs = readerkit.Known(v.Opt("ended_at_unix_ms").Millis(), startMs+durationMs, e.endMs)
 	e.startMs = readerkit.Known(startMs, e.endMs-durationMs, e.endMs)
 	claude := v.Opt("claude")
-	e.tool = &tool{
-		name: v.Opt("tool_class").Text(), source: claude.Opt("source_request_id").Text(),
-		consumer: claude.Opt("consumer_request_id").Text(), child: claude.Opt("child_session_id").Text(),
+	e.tool = &toolEvent{
+		name: v.Opt("tool_class").Text(), sourceRequestID: claude.Opt("source_request_id").Text(),
+		consumerRequestID: claude.Opt("consumer_request_id").Text(), childSessionID: claude.Opt("child_session_id").Text(),
 		background: claude.Opt("execution_mode").Word("blocking", "background") == "background",
 	}
 }

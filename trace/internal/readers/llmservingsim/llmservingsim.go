@@ -24,20 +24,20 @@ func Open(inputs []*trace.Input, o readerkit.Options) (trace.Trace, error) {
 func parse(p *readerkit.Pass, v jsonrow.Value, t *trace.Task) error {
 	releaseMs, turns := v.Get("arrival_time_ns").Nanos(), v.Opt("sub_requests").List()
 	if len(turns) == 0 {
-		p.Single(t, releaseMs, call(p, p.RowName(), v))
+		p.Single(t, releaseMs, readCall(p, p.RowName(), v))
 		return nil
 	}
-	o := taskgraph.Start(p, t, cmp.Or(v.Opt("session_id").Text(), p.RowName()), releaseMs)
-	for _, next := range turns {
-		o.Call(call(p, "", next), taskgraph.Unknown)
-		if ms := next.Opt("tool_duration_ns").Nanos(); ms > 0 {
-			o.Run(taskgraph.Tool, "", math.NaN(), ms)
+	agent := taskgraph.Start(p, t, cmp.Or(v.Opt("session_id").Text(), p.RowName()), releaseMs)
+	for _, turn := range turns {
+		agent.Call(readCall(p, "", turn), taskgraph.Unknown)
+		if ms := turn.Opt("tool_duration_ns").Nanos(); ms > 0 {
+			agent.Run(taskgraph.Tool, "", math.NaN(), ms)
 		}
 	}
 	return nil
 }
 
-func call(p *readerkit.Pass, id string, v jsonrow.Value) trace.Node {
+func readCall(p *readerkit.Pass, id string, v jsonrow.Value) trace.Node {
 	n := p.Call(id, v.Get("input_toks").Tokens(), v.Get("output_toks").Tokens())
 	n.Input, n.Output = p.Tokens(v.Opt("input_tok_ids"), n.InputTokens), p.Tokens(v.Opt("output_tok_ids"), n.OutputTokens)
 	if n.Input != nil {

@@ -24,34 +24,34 @@ func withConversations(t trace.Trace, err error) (trace.Trace, error) {
 	if err != nil {
 		return nil, err
 	}
-	return readerkit.Regroup(t, func(requests []*trace.Task) (all []*trace.Task) {
-		byName, latest := map[string]*trace.Task{}, map[string]int32{}
+	return readerkit.Regroup(t, func(requests []*trace.Task) (grouped []*trace.Task) {
+		taskByConversation, lastNodeBySession := map[string]*trace.Task{}, map[string]int32{}
 		for _, request := range requests {
 			n := request.Nodes[0]
-			name, _, _ := strings.Cut(n.Session, agentSeparator)
-			task := byName[name]
-			if name == "" || task == nil {
-				byName[name], latest[n.Session] = request, 0
-				all = append(all, request)
+			conversation, _, _ := strings.Cut(n.Session, agentSeparator)
+			task := taskByConversation[conversation]
+			if conversation == "" || task == nil {
+				taskByConversation[conversation], lastNodeBySession[n.Session] = request, 0
+				grouped = append(grouped, request)
 				continue
 			}
-			if previous, continues := latest[n.Session]; !continues {
-				n.After = []trace.Edge{after(task, lastEnded(task, 0, request.ReleaseMs), &n)}
+			if previous, continues := lastNodeBySession[n.Session]; !continues {
+				n.After = []trace.Edge{edgeFrom(task, lastEnded(task, 0, request.ReleaseMs), &n)}
 			} else {
-				n.Turn, n.After = task.Nodes[previous].Turn+1, []trace.Edge{after(task, previous, &n)}
-				if n.Session == name {
-					join(task, &n)
+				n.Turn, n.After = task.Nodes[previous].Turn+1, []trace.Edge{edgeFrom(task, previous, &n)}
+				if n.Session == conversation {
+					joinSubAgents(task, &n)
 				}
 			}
-			latest[n.Session] = int32(len(task.Nodes))
-			task.ID, task.Nodes = name, append(task.Nodes, n)
+			lastNodeBySession[n.Session] = int32(len(task.Nodes))
+			task.ID, task.Nodes = conversation, append(task.Nodes, n)
 		}
-		return all
+		return grouped
 	})
 }
 
-// after returns the edge to n from an earlier call: from its end, or from its start if they overlap.
-func after(t *trace.Task, from int32, n *trace.Node) trace.Edge {
+// edgeFrom returns the edge to n from an earlier call: from its end, or from its start if they overlap.
+func edgeFrom(t *trace.Task, from int32, n *trace.Node) trace.Edge {
 	source, startMs := &t.Nodes[from], n.Details.Recorded.StartMs
 	r := source.Details.Recorded
 	if r.EndMs <= startMs {
@@ -60,14 +60,14 @@ func after(t *trace.Task, from int32, n *trace.Node) trace.Edge {
 	return trace.Edge{From: from, Trigger: trace.Dispatch, DelayMs: taskgraph.Gap(r.StartMs, startMs), Inferred: true}
 }
 
-// join makes a call of the main agent wait for the sub-agent calls that ran since its previous call.
+// joinSubAgents makes a call of the main agent wait for the sub-agent calls that ran since its previous call.
 // The edge from the last one to end carries the rest of the pause.
-func join(t *trace.Task, n *trace.Node) {
+func joinSubAgents(t *trace.Task, n *trace.Node) {
 	previous := n.After[0].From
 	last := lastEnded(t, previous, n.Details.Recorded.StartMs)
 	n.After = nil
 	for from := previous; int(from) < len(t.Nodes); from++ {
-		e := after(t, from, n)
+		e := edgeFrom(t, from, n)
 		if from != last {
 			e.DelayMs = 0
 		}

@@ -10,10 +10,10 @@ import (
 	"github.com/reprise-sim/reprise/trace/internal/jsonrow"
 )
 
-// limits holds the distinct limits on concurrent requests that a result file states.
-type limits []int
+// concurrencyLimits holds the distinct limits on concurrent requests that a result file states.
+type concurrencyLimits []int
 
-func (l *limits) add(n int32) {
+func (l *concurrencyLimits) add(n int32) {
 	if n > 0 && !slices.Contains(*l, int(n)) {
 		*l = append(*l, int(n))
 	}
@@ -21,7 +21,7 @@ func (l *limits) add(n int32) {
 
 // addStrategy reads a guidellm benchmark's scheduling strategy (SynchronousStrategy,
 // ConcurrentStrategy and ThroughputStrategy in its source). Older versions store it under args.
-func (l *limits) addStrategy(benchmark jsonrow.Value) {
+func (l *concurrencyLimits) addStrategy(benchmark jsonrow.Value) {
 	strategy := benchmark.Opt("config").Opt("strategy")
 	if !strategy.Exists() {
 		strategy = benchmark.Opt("args").Opt("strategy")
@@ -38,40 +38,40 @@ func (l *limits) addStrategy(benchmark jsonrow.Value) {
 
 // noteClosedLoop tells the user if the benchmark started a task whenever another had ended. Its
 // start times then only reflect the speed of the measured server.
-func (l *limits) noteClosedLoop(t trace.Trace, err error) (trace.Trace, error) {
+func (l *concurrencyLimits) noteClosedLoop(t trace.Trace, err error) (trace.Trace, error) {
 	if err != nil {
 		return nil, err
 	}
-	starts, ends, err := spans(t)
+	starts, ends, err := taskSpans(t)
 	if err != nil || len(starts) == 0 {
 		return t, err
 	}
 	peak := 0 // unknown without the ends
 	if len(ends) == len(starts) {
-		peak = peakOf(starts, ends)
+		peak = peakConcurrency(starts, ends)
 	}
-	reached := slices.DeleteFunc(slices.Clone(*l), func(limit int) bool { return peak > 0 && peak < limit || limit >= len(starts) })
-	if len(reached) == 0 && peak > 0 && followsEnds(starts, ends, peak) {
-		reached = []int{peak}
+	loopSizes := slices.DeleteFunc(slices.Clone(*l), func(limit int) bool { return peak > 0 && peak < limit || limit >= len(starts) })
+	if len(loopSizes) == 0 && peak > 0 && looksClosedLoop(starts, ends, peak) {
+		loopSizes = []int{peak}
 	}
-	const form = "%s, whose start times only reflect the measured server's speed, and they are replayed as an open loop; use --concurrency %d"
+	const noteFormat = "%s, whose start times only reflect the measured server's speed, and they are replayed as an open loop; use --concurrency %d"
 	var note string
-	switch len(reached) {
+	switch len(loopSizes) {
 	case 0:
 		return t, nil
 	case 1:
-		t.Report().Concurrency = reached[0]
-		note = fmt.Sprintf(form, fmt.Sprintf("the benchmark was a closed loop of %d", reached[0]), reached[0])
+		t.Report().Concurrency = loopSizes[0]
+		note = fmt.Sprintf(noteFormat, fmt.Sprintf("the benchmark was a closed loop of %d", loopSizes[0]), loopSizes[0])
 	default:
-		note = fmt.Sprintf(form+" or another of them", fmt.Sprintf("the benchmarks were closed loops of %v", reached), reached[0])
+		note = fmt.Sprintf(noteFormat+" or another of them", fmt.Sprintf("the benchmarks were closed loops of %v", loopSizes), loopSizes[0])
 	}
 	r := t.Report()
 	r.AddNote(trace.Note{Text: note, OnArrivals: true})
 	return t, nil
 }
 
-// spans returns the known starts and ends of the tasks, each sorted.
-func spans(t trace.Trace) (starts, ends []float64, err error) {
+// taskSpans returns the known starts and ends of the tasks, each sorted.
+func taskSpans(t trace.Trace) (starts, ends []float64, err error) {
 	err = trace.Each(t, func(task *trace.Task) error {
 		if math.IsNaN(task.ReleaseMs) {
 			return nil
@@ -86,8 +86,8 @@ func spans(t trace.Trace) (starts, ends []float64, err error) {
 	return starts, ends, err
 }
 
-// peakOf returns the largest number of tasks in flight.
-func peakOf(starts, ends []float64) (peak int) {
+// peakConcurrency returns the largest number of tasks in flight.
+func peakConcurrency(starts, ends []float64) (peak int) {
 	ended := 0
 	for i, ms := range starts {
 		for ended < i && ends[ended] <= ms {
@@ -98,20 +98,20 @@ func peakOf(starts, ends []float64) (peak int) {
 	return peak
 }
 
-// followsEnds reports whether nine in ten later tasks started as soon as one of the slots was free:
+// looksClosedLoop reports whether nine in ten later tasks started as soon as one of the slots was free:
 // within 2 % of a task's mean duration.
-func followsEnds(starts, ends []float64, slots int) bool {
-	const fewTasks = 10
-	later := len(starts) - slots
-	prompt := 0
+func looksClosedLoop(starts, ends []float64, slots int) bool {
+	const minTasks = 10
+	numLater := len(starts) - slots
+	numImmediate := 0
 	busyMs := 0.0
 	for i := range starts {
 		busyMs += ends[i] - starts[i]
 	}
-	for i := range later {
+	for i := range numLater {
 		if starts[slots+i]-ends[i] <= busyMs/float64(len(starts))/50 {
-			prompt++
+			numImmediate++
 		}
 	}
-	return later >= max(slots, fewTasks) && 10*prompt >= 9*later
+	return numLater >= max(slots, minTasks) && 10*numImmediate >= 9*numLater
 }

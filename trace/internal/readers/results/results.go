@@ -24,19 +24,19 @@ const (
 	VLLMBench     = "vllm-bench"
 )
 
-func header(name, unit, origin string) trace.Header {
+func newHeader(name, unit, origin string) trace.Header {
 	return trace.Header{Format: name, Reading: trace.Reading{Unit: unit, Origin: origin, Prompts: trace.PromptsWhole}}
 }
 
 // OpenLLMServingSim reads the requests.jsonl of a vLLM run measured by LLMServingSim. Its
 // _ts fields are on a monotonic clock, so only their differences count.
 func OpenLLMServingSim(inputs []*trace.Input, o readerkit.Options) (trace.Trace, error) {
-	h, names := header(LLMServingSim, "s since 1970; s of another clock", "first row"), readerkit.Names{}
+	h, names := newHeader(LLMServingSim, "s since 1970; s of another clock", "first row"), readerkit.Names{}
 	return readerkit.Tasks(h, func(p *readerkit.Pass, v jsonrow.Value, t *trace.Task) error {
 		n := p.Call(names.Unique(p, v.Opt("request_id").Text()), v.Get("input_toks").Tokens(), v.Get("output_toks").Tokens())
 		startMs := p.Origin(v.Get("arrival_time").Seconds())
-		offset := startMs - v.Opt("queued_ts").Seconds()
-		p.Record(&n, startMs, v.Opt("first_token_ts").Seconds()+offset, v.Opt("last_token_ts").Seconds()+offset)
+		clockOffsetMs := startMs - v.Opt("queued_ts").Seconds()
+		p.Record(&n, startMs, v.Opt("first_token_ts").Seconds()+clockOffsetMs, v.Opt("last_token_ts").Seconds()+clockOffsetMs)
 		p.Single(t, startMs, n)
 		return nil
 	}).Open(inputs, o)
@@ -44,17 +44,17 @@ func OpenLLMServingSim(inputs []*trace.Input, o readerkit.Options) (trace.Trace,
 
 // OpenAIPerf reads profile_export.jsonl (AIPerf 0.13, MetricRecordInfo).
 func OpenAIPerf(inputs []*trace.Input, o readerkit.Options) (trace.Trace, error) {
-	f := readerkit.Tasks(header(AIPerf, "ns since 1970", "first start"), func(p *readerkit.Pass, v jsonrow.Value, t *trace.Task) error {
+	f := readerkit.Tasks(newHeader(AIPerf, "ns since 1970", "first start"), func(p *readerkit.Pass, v jsonrow.Value, t *trace.Task) error {
 		meta, metrics := v.Get("metadata"), v.Get("metrics")
 		if !o.Plain && meta.Opt("benchmark_phase").Text() == "warmup" {
 			return trace.LeaveOut(trace.WarmUp)
 		}
 		n := p.Call(cmp.Or(meta.Opt("x_request_id").Text(), p.RowName()), metrics.Opt("error_isl", "input_sequence_length").Opt("value").Tokens(), 0)
-		switch fault := v.Opt("error"); {
-		case fault.IsObject() && fault.Opt("message").Text() == aiperfCutOff && n.InputTokens > 0:
+		switch errorField := v.Opt("error"); {
+		case errorField.IsObject() && errorField.Opt("message").Text() == aiperfCutOff && n.InputTokens > 0:
 			n.OutputTokens = 1
 			p.Details(&n).Finish = tasks.FinishCutOff
-		case fault.Exists() || meta.Opt("was_cancelled").Bool():
+		case errorField.Exists() || meta.Opt("was_cancelled").Bool():
 			p.KeepFailed(n, meta.Opt("request_start_ns").Nanos(), meta.Opt("request_end_ns").Nanos())
 			return trace.LeaveOut(tasks.FailedRequest)
 		default:
@@ -70,29 +70,29 @@ func OpenAIPerf(inputs []*trace.Input, o readerkit.Options) (trace.Trace, error)
 		p.Single(t, startMs, n)
 		return nil
 	})
-	return new(limits).noteClosedLoop(withConversations(withOutputSoFar(f.Open(inputs, o))))
+	return new(concurrencyLimits).noteClosedLoop(withConversations(withCutOffOutputs(f.Open(inputs, o))))
 }
 
 // aiperfCutOff is the error of a request that AIPerf cancels when a phase ends (aiohttp_client.py).
 const aiperfCutOff = "Request cancelled by external signal"
 
-// withOutputSoFar estimates the output of cut-off requests, which AIPerf does not count. Each ran at the pace of
+// withCutOffOutputs estimates the output of cut-off requests, which AIPerf does not count. Each ran at the pace of
 // the last request before it that completed.
-func withOutputSoFar(t trace.Trace, err error) (trace.Trace, error) {
+func withCutOffOutputs(t trace.Trace, err error) (trace.Trace, error) {
 	if err != nil {
 		return nil, err
 	}
 	return readerkit.Regroup(t, func(requests []*trace.Task) []*trace.Task {
-		var tokens, tookMs float64
+		var lastOutputTokens, lastDurationMs float64
 		for _, request := range requests {
 			n := &request.Nodes[0]
 			ms, _ := tasks.Duration(n)
 			if n.Details.Finish != tasks.FinishCutOff {
-				tokens = float64(n.OutputTokens)
-				tookMs = ms
-			} else if soFar := tokens * min(1, ms/tookMs); soFar > 1 {
-				t.Report().OutputTokens += int64(soFar) - int64(n.OutputTokens)
-				n.OutputTokens = int32(soFar)
+				lastOutputTokens = float64(n.OutputTokens)
+				lastDurationMs = ms
+			} else if estimate := lastOutputTokens * min(1, ms/lastDurationMs); estimate > 1 {
+				t.Report().OutputTokens += int64(estimate) - int64(n.OutputTokens)
+				n.OutputTokens = int32(estimate)
 			}
 		}
 		return requests
@@ -102,42 +102,42 @@ func withOutputSoFar(t trace.Trace, err error) (trace.Trace, error) {
 // OpenGuideLLM reads benchmarks.json (guidellm 0.8, GenerativeBenchmarksReport). The
 // benchmarks of a sweep follow each other as they ran.
 func OpenGuideLLM(inputs []*trace.Input, _ readerkit.Options) (trace.Trace, error) {
-	var stated limits
-	return stated.noteClosedLoop(withConversations(readerkit.Requests(inputs, header(GuideLLM, "s since 1970", "first start"), func(p *readerkit.Pass, v jsonrow.Value) (calls []trace.Node) {
-		var completed, others int
-		for _, b := range v.Get("benchmarks").List() {
-			requests := b.Get("requests")
-			stated.addStrategy(b)
-			for _, r := range requests.Get("successful").List() {
-				n := p.Call(entryName(p, completed), r.Get("prompt_tokens").Tokens(), r.Get("output_tokens").Tokens())
-				calls = append(calls, recordGuideLLM(p, n, r))
-				completed++
+	var limits concurrencyLimits
+	return limits.noteClosedLoop(withConversations(readerkit.Requests(inputs, newHeader(GuideLLM, "s since 1970", "first start"), func(p *readerkit.Pass, v jsonrow.Value) (calls []trace.Node) {
+		var numCompleted, numUnfinished int
+		for _, benchmark := range v.Get("benchmarks").List() {
+			requests := benchmark.Get("requests")
+			limits.addStrategy(benchmark)
+			for _, request := range requests.Get("successful").List() {
+				n := p.Call(entryName(p, numCompleted), request.Get("prompt_tokens").Tokens(), request.Get("output_tokens").Tokens())
+				calls = append(calls, recordGuideLLM(p, n, request))
+				numCompleted++
 			}
 			for _, list := range []struct{ name, finish string }{{"errored", trace.FinishFailed}, {"incomplete", tasks.FinishCutOff}} {
-				for _, r := range requests.Opt(list.name).List() {
-					n := p.Call(entryName(p, others)+"."+list.name, r.Opt("prompt_tokens").Tokens(), r.Opt("output_tokens").Tokens())
-					others++
+				for _, request := range requests.Opt(list.name).List() {
+					n := p.Call(entryName(p, numUnfinished)+"."+list.name, request.Opt("prompt_tokens").Tokens(), request.Opt("output_tokens").Tokens())
+					numUnfinished++
 					if n.InputTokens == 0 && n.OutputTokens > 0 && calls != nil { // the usage comes with the last chunk
 						n.InputTokens = calls[len(calls)-1].InputTokens
 					}
-					switch start := r.Opt("request_start_time", "start_time"); {
+					switch start := request.Opt("request_start_time", "start_time"); {
 					case n.InputTokens > 0 && n.OutputTokens > 0 && start.Exists():
 						p.Details(&n).Finish = list.finish
-						calls = append(calls, recordGuideLLM(p, n, r))
+						calls = append(calls, recordGuideLLM(p, n, request))
 					case list.finish == trace.FinishFailed:
-						p.KeepFailed(n, start.Seconds(), r.Opt("request_end_time", "end_time").Seconds())
+						p.KeepFailed(n, start.Seconds(), request.Opt("request_end_time", "end_time").Seconds())
 						p.LeaveOut(tasks.FailedRequest)
 					default:
 						p.LeaveOut(tasks.NeverBegun)
 					}
 				}
 			}
-			served := int(b.Opt("metrics").Opt("request_totals").Opt("successful").Count())
-			if served > len(requests.Get("successful").List()) {
-				p.NoteOnCalls(served, "benchmarks that kept only a sample of their requests")
+			numServed := int(benchmark.Opt("metrics").Opt("request_totals").Opt("successful").Count())
+			if numServed > len(requests.Get("successful").List()) {
+				p.NoteOnCalls(numServed, "benchmarks that kept only a sample of their requests")
 			}
 		}
-		p.Entries(completed + others)
+		p.Entries(numCompleted + numUnfinished)
 		return calls
 	})))
 }
@@ -156,41 +156,41 @@ func recordGuideLLM(p *readerkit.Pass, n trace.Node, r jsonrow.Value) trace.Node
 
 // OpenVLLMBench reads the result of vllm bench serve --save-result --save-detailed.
 func OpenVLLMBench(inputs []*trace.Input, _ readerkit.Options) (trace.Trace, error) {
-	var stated limits
+	var limits concurrencyLimits
 	gapsMs := map[string][]float64{} // by call, since the files are read more than once
-	t, err := stated.noteClosedLoop(readerkit.Requests(inputs, header(VLLMBench, "s", "first start"), func(p *readerkit.Pass, v jsonrow.Value) (calls []trace.Node) {
-		stated.add(v.Opt("max_concurrency").Count())
-		lengths := v.Get("input_lens").List()
+	t, err := limits.noteClosedLoop(readerkit.Requests(inputs, newHeader(VLLMBench, "s", "first start"), func(p *readerkit.Pass, v jsonrow.Value) (calls []trace.Node) {
+		limits.add(v.Opt("max_concurrency").Count())
+		inputLens := v.Get("input_lens").List()
 		column := func(field jsonrow.Value) []jsonrow.Value {
-			if list := field.ListOf(len(lengths), "one for each of input_lens"); list != nil {
+			if list := field.ListOf(len(inputLens), "one for each of input_lens"); list != nil {
 				return list
 			}
-			return slices.Repeat([]jsonrow.Value{field}, len(lengths)) // absent in every request
+			return slices.Repeat([]jsonrow.Value{field}, len(inputLens)) // absent in every request
 		}
-		outputs := column(v.Get("output_lens"))
+		outputLens := column(v.Get("output_lens"))
 		starts := column(v.Opt("start_times"))
 		ttfts := column(v.Opt("ttfts"))
-		gaps, faults := column(v.Opt("itls")), column(v.Opt("errors"))
-		for i := 0; i < len(lengths) && !p.Failed(); i++ {
-			n := p.Call(entryName(p, i), lengths[i].Tokens(), outputs[i].Tokens())
-			if faults[i].Exists() && faults[i].Text() != "" || n.OutputTokens == 0 {
+		gaps, errorTexts := column(v.Opt("itls")), column(v.Opt("errors"))
+		for i := 0; i < len(inputLens) && !p.Failed(); i++ {
+			n := p.Call(entryName(p, i), inputLens[i].Tokens(), outputLens[i].Tokens())
+			if errorTexts[i].Exists() && errorTexts[i].Text() != "" || n.OutputTokens == 0 {
 				p.KeepFailed(n, starts[i].Seconds(), math.NaN())
 				p.LeaveOut(tasks.FailedRequest)
 				continue
 			}
 			startMs := p.Origin(starts[i].Seconds())
-			firstMs := startMs + ttfts[i].Seconds()
-			var ownMs []float64
+			firstTokenMs := startMs + ttfts[i].Seconds()
+			var callGapsMs []float64
 			decodeMs := readerkit.Sum(gaps[i], func(gap jsonrow.Value) float64 {
 				ms := gap.Seconds()
-				ownMs = append(ownMs, ms)
+				callGapsMs = append(callGapsMs, ms)
 				return ms
 			})
-			p.Record(&n, startMs, firstMs, firstMs+decodeMs)
-			gapsMs[n.ID] = ownMs
+			p.Record(&n, startMs, firstTokenMs, firstTokenMs+decodeMs)
+			gapsMs[n.ID] = callGapsMs
 			calls = append(calls, n)
 		}
-		p.Entries(len(lengths))
+		p.Entries(len(inputLens))
 		return calls
 	}))
 	if err != nil {

@@ -21,16 +21,16 @@ import (
 const Name = "tracelab"
 
 type round struct {
-	at            trace.Place
-	session       string
-	index, prefix int32
-	call          trace.Node // with the new tokens only
-	startMs       float64
-	before        taskgraph.Pause
-	tools         []tool
+	place               trace.Place
+	session             string
+	index, prefixTokens int32
+	call                trace.Node // with the new tokens only
+	startMs             float64
+	pauseCause          taskgraph.Pause
+	tools               []toolRun
 }
 
-type tool struct {
+type toolRun struct {
 	name                string
 	startMs, durationMs float64
 }
@@ -57,13 +57,13 @@ func Open(inputs []*trace.Input, o readerkit.Options) (trace.Trace, error) {
 }
 
 func parseCells(p *readerkit.Pass, c *readerkit.Cells, r *round) error {
-	r.at = p.At
+	r.place = p.At
 	r.session = cmp.Or(c.Text("session_id"), c.Text("id"))
 	r.index = c.Count("round_idx")
-	r.prefix = c.Count("prefix_len")
+	r.prefixTokens = c.Count("prefix_len")
 	r.call, r.startMs = p.Call("", c.Count("input_len"), c.Count("output_len")), readerkit.Known(c.Time("arrival_time", 1), 0)
 	if ms := c.Time("tool_wait_after_ms", 1); ms > 0 {
-		r.tools = []tool{{"", math.NaN(), ms}}
+		r.tools = []toolRun{{"", math.NaN(), ms}}
 	}
 	if r.session == "" {
 		c.Fail("session_id", "a name")
@@ -73,31 +73,31 @@ func parseCells(p *readerkit.Pass, c *readerkit.Cells, r *round) error {
 
 // parse reads a round. It starts with the last input event and ends with the last other one.
 func parse(p *readerkit.Pass, v jsonrow.Value, r *round) error {
-	r.at = p.At
+	r.place = p.At
 	r.session = v.Get("session_id").Name()
 	r.index = v.Get("round_index").Count()
-	r.prefix = v.Get("prefix_tokens").Tokens()
+	r.prefixTokens = v.Get("prefix_tokens").Tokens()
 	r.call = p.Call("", v.Get("newly_append_tokens").Tokens(), v.Get("output_tokens").Tokens())
 	p.Details(&r.call).Model = v.Opt("model").Text()
-	inputMs := math.NaN()
-	firstMs := math.NaN()
+	lastInputMs := math.NaN()
+	firstOutputMs := math.NaN()
 	endMs := math.NaN()
 	for _, e := range v.Get("timing_events").List() {
 		kind, ms := e.Get("event_type").Text(), p.Origin(e.Opt("timestamp").Date())
 		if kind == "user_message" || kind == "tool_result" {
-			inputMs = readerkit.Known(max(inputMs, ms), inputMs, ms)
+			lastInputMs = readerkit.Known(max(lastInputMs, ms), lastInputMs, ms)
 		} else {
-			firstMs, endMs = readerkit.Known(firstMs, ms), readerkit.Known(max(endMs, ms), endMs, ms)
+			firstOutputMs, endMs = readerkit.Known(firstOutputMs, ms), readerkit.Known(max(endMs, ms), endMs, ms)
 		}
 		if kind == "user_message" {
-			r.before = taskgraph.Person
+			r.pauseCause = taskgraph.Person
 		}
 	}
-	r.startMs = readerkit.Known(inputMs, firstMs)
+	r.startMs = readerkit.Known(lastInputMs, firstOutputMs)
 	p.Record(&r.call, r.startMs, math.NaN(), endMs)
 	for _, t := range v.Opt("tools").List() {
 		startMs := t.Opt("emitted_at").Date()
-		r.tools = append(r.tools, tool{t.Opt("tool_name").Text(), startMs, readerkit.Known(t.Opt("result_at").Date()-startMs, t.Opt("tool_wall_latency_ms").Millis())})
+		r.tools = append(r.tools, toolRun{t.Opt("tool_name").Text(), startMs, readerkit.Known(t.Opt("result_at").Date()-startMs, t.Opt("tool_wall_latency_ms").Millis())})
 	}
 	return nil
 }
@@ -107,20 +107,20 @@ func build(p *readerkit.Pass, rounds []round, t *trace.Task) error {
 	if last := &rounds[len(rounds)-1]; last.call.Details == nil {
 		last.tools = nil // in a table the wait only delays the next round
 	}
-	o := taskgraph.Start(p, t, rounds[0].session, rounds[0].startMs)
+	agent := taskgraph.Start(p, t, rounds[0].session, rounds[0].startMs)
 	for i, r := range rounds {
-		if int(r.prefix)+int(r.call.InputTokens) > math.MaxInt32 {
-			return r.at.Fault("prefix", fmt.Sprint(r.prefix), taskgraph.WantShorter)
+		if int(r.prefixTokens)+int(r.call.InputTokens) > math.MaxInt32 {
+			return r.place.Fault("prefix", fmt.Sprint(r.prefixTokens), taskgraph.WantShorter)
 		}
-		keep := min(int(r.prefix), o.Context())
-		if i > 0 && keep < int(r.prefix) {
+		keep := min(int(r.prefixTokens), agent.Context())
+		if i > 0 && keep < int(r.prefixTokens) {
 			p.Note("rounds whose prefix is longer than the context before them; the excess is taken as new")
 		}
-		r.call.InputTokens += r.prefix - int32(keep)
-		o.Keep(&r.call, keep)
-		tasks.Context(o.Call(r.call, r.before), 0) // the statistics count every prompt of this format
+		r.call.InputTokens += r.prefixTokens - int32(keep)
+		agent.Keep(&r.call, keep)
+		tasks.Context(agent.Call(r.call, r.pauseCause), 0) // the statistics count every prompt of this format
 		for _, tool := range r.tools {
-			o.Run(taskgraph.Tool, tool.name, tool.startMs, tool.durationMs)
+			agent.Run(taskgraph.Tool, tool.name, tool.startMs, tool.durationMs)
 		}
 	}
 	return nil

@@ -16,17 +16,17 @@ import (
 )
 
 type row struct {
-	at               trace.Place
-	call             trace.Node // without the prefix
-	round, prefix    int32
-	group            string
-	reset            bool // the context was compacted to the call's input
-	startMs, thinkMs float64
+	place               trace.Place
+	call                trace.Node // without the prefix
+	round, prefixTokens int32
+	prefixGroup         string
+	contextReset        bool // the context was compacted to the call's input
+	startMs, thinkMs    float64
 }
 
 const (
-	microsecond   = 0.001
-	longestPrompt = 10_000_000 // limit for prompts with a prefix group, whose block ids are generated here
+	microsecondMs    = 0.001
+	maxGroupedPrompt = 10_000_000 // limit for prompts with a prefix group, whose block ids are generated here
 )
 
 func parse(p *readerkit.Pass, c *readerkit.Cells, r *row) error {
@@ -40,18 +40,18 @@ func parse(p *readerkit.Pass, c *readerkit.Cells, r *row) error {
 	if id := c.Text("request_id"); id != "" {
 		n.ID = strings.TrimRight(n.ID, "0123456789") + id
 	}
-	if counted := c.Count("server_input_tokens"); counted > 0 && c.Text("prefix_group") == "" {
-		n.InputTokens = counted // with the chat template, as in effectiveInputTokenCount of BLIS
+	if serverTokens := c.Count("server_input_tokens"); serverTokens > 0 && c.Text("prefix_group") == "" {
+		n.InputTokens = serverTokens // with the chat template, as in effectiveInputTokenCount of BLIS
 	}
-	r.reset = c.Text("input_tokens_reset") != ""
-	if r.reset {
+	r.contextReset = c.Text("input_tokens_reset") != ""
+	if r.contextReset {
 		n.InputTokens = c.Count("input_tokens_reset")
 	}
-	r.group = c.Text("prefix_group")
-	if r.group != "" {
-		r.prefix = c.Count("prefix_length")
-		if int(r.prefix)+int(n.InputTokens) > longestPrompt {
-			c.Fail("prefix_length", "small enough for a prompt of at most "+human.Count(longestPrompt)+" tokens")
+	r.prefixGroup = c.Text("prefix_group")
+	if r.prefixGroup != "" {
+		r.prefixTokens = c.Count("prefix_length")
+		if int(r.prefixTokens)+int(n.InputTokens) > maxGroupedPrompt {
+			c.Fail("prefix_length", "small enough for a prompt of at most "+human.Count(maxGroupedPrompt)+" tokens")
 		}
 	}
 	n.Session, n.Priority = c.Text("session_id"), c.Count("vllm_priority")
@@ -60,15 +60,15 @@ func parse(p *readerkit.Pass, c *readerkit.Cells, r *row) error {
 	d.ImageTokens = c.Count("image_tokens")
 	d.Class = c.Text("slo_class")
 	d.Finish = c.Text("finish_reason")
-	r.startMs, r.thinkMs = c.Time("arrival_time_us", microsecond), c.Time("think_time_us", microsecond)
-	chunk := func(column string) float64 { // chunks are on the clock of send_time_us; 0 is unknown
-		if ms := c.Time(column, microsecond); ms > 0 {
-			return r.startMs + (ms - c.Time("send_time_us", microsecond))
+	r.startMs, r.thinkMs = c.Time("arrival_time_us", microsecondMs), c.Time("think_time_us", microsecondMs)
+	chunkMs := func(column string) float64 { // chunks are on the clock of send_time_us; 0 is unknown
+		if ms := c.Time(column, microsecondMs); ms > 0 {
+			return r.startMs + (ms - c.Time("send_time_us", microsecondMs))
 		}
 		return math.NaN()
 	}
-	p.Record(&n, r.startMs, chunk("first_chunk_time_us"), chunk("last_chunk_time_us"))
-	r.at = p.At
+	p.Record(&n, r.startMs, chunkMs("first_chunk_time_us"), chunkMs("last_chunk_time_us"))
+	r.place = p.At
 	r.call = n
 	r.round = c.Count("round_index")
 	return nil
@@ -82,20 +82,20 @@ func build(p *readerkit.Pass, rows []row, t *trace.Task) error {
 		p.Single(t, first.startMs, first.call)
 		return nil
 	}
-	o := taskgraph.Start(p, t, first.call.Session, first.startMs)
+	agent := taskgraph.Start(p, t, first.call.Session, first.startMs)
 	for i, r := range rows {
-		if i == 0 || r.reset || p.Header.Reading.Prompts == trace.PromptsWhole {
+		if i == 0 || r.contextReset || p.Header.Reading.Prompts == trace.PromptsWhole {
 			r.addPrefix(p)
-		} else if !o.Keep(&r.call, o.Context()) {
-			return r.at.Fault("input_tokens", fmt.Sprint(r.call.InputTokens), taskgraph.WantShorter)
+		} else if !agent.Keep(&r.call, agent.Context()) {
+			return r.place.Fault("input_tokens", fmt.Sprint(r.call.InputTokens), taskgraph.WantShorter)
 		}
 		if i > 0 && r.thinkMs > 0 {
-			o.Run(taskgraph.Person, "", math.NaN(), r.thinkMs)
+			agent.Run(taskgraph.Person, "", math.NaN(), r.thinkMs)
 		}
 		if math.IsNaN(r.thinkMs) {
-			o.Call(r.call, taskgraph.Person)
+			agent.Call(r.call, taskgraph.Person)
 		} else {
-			o.CallAfter(r.call, 0)
+			agent.CallAfter(r.call, 0)
 		}
 	}
 	return nil
@@ -103,18 +103,18 @@ func build(p *readerkit.Pass, rows []row, t *trace.Task) error {
 
 // addPrefix puts the group's prefix in front of the prompt. Its full blocks are shared.
 func (r *row) addPrefix(p *readerkit.Pass) {
-	if r.prefix == 0 {
+	if r.prefixTokens == 0 {
 		return
 	}
 	n, size := &r.call, p.Header.BlockSize
-	n.InputTokens += r.prefix
+	n.InputTokens += r.prefixTokens
 	ids := make([]uint64, (int(n.InputTokens)+size-1)/size)
-	owner, own := token.Identity("group/"+r.group), trace.SessionScope(r.at.File, n.ID)
+	scope, privateScope := token.Identity("group/"+r.prefixGroup), trace.SessionScope(r.place.File, n.ID)
 	for i := range ids {
-		if i == int(r.prefix)/size {
-			owner = own
+		if i == int(r.prefixTokens)/size {
+			scope = privateScope
 		}
-		ids[i] = tasks.BlockID(owner, uint64(i))
+		ids[i] = tasks.BlockID(scope, uint64(i))
 	}
 	n.Input = p.Blocks(ids, n.InputTokens, 0)
 }

@@ -26,8 +26,8 @@ const Name = "tracev2"
 const defaultBlockSize = 16
 
 var (
-	needed      = []string{"arrival_time_us", "input_tokens", "output_tokens"}
-	versionLine = regexp.MustCompile(`(?m)^["']?trace_version["']?\s*:`)
+	requiredColumns = []string{"arrival_time_us", "input_tokens", "output_tokens"}
+	versionLine     = regexp.MustCompile(`(?m)^["']?trace_version["']?\s*:`)
 )
 
 // Sniff reports whether head starts either file.
@@ -37,7 +37,7 @@ func Sniff(head []byte) bool {
 
 func isHeader(head []byte) bool { return versionLine.Match(head[:min(len(head), 4096)]) }
 
-type header struct {
+type yamlHeader struct {
 	Unit   string `yaml:"time_unit"`
 	Growth string `yaml:"session_context_growth"`
 	Server struct {
@@ -49,10 +49,10 @@ type header struct {
 // Open validates the files and returns their trace. Given one of the two files, it looks for
 // the other beside it.
 func Open(inputs []*trace.Input, o readerkit.Options) (trace.Trace, error) {
-	var h header
-	tables, err := h.separate(inputs)
+	var h yamlHeader
+	tables, err := h.extractHeader(inputs)
 	if err == nil && (len(tables) == 0 || len(tables) == len(inputs)) {
-		tables, err = h.withPartner(inputs, len(tables) == 0)
+		tables, err = h.openPairedFile(inputs, len(tables) == 0)
 	}
 	if err != nil {
 		return nil, err
@@ -67,11 +67,11 @@ func Open(inputs []*trace.Input, o readerkit.Options) (trace.Trace, error) {
 	if h.Growth != "" {
 		f.Header.Reading.Prompts = cmp.Or(o.Prompts, trace.PromptsAdded)
 	}
-	return f.OpenTable(tables, needed, parse)
+	return f.OpenTable(tables, requiredColumns, parse)
 }
 
-// separate reads the header among the inputs and returns the others.
-func (h *header) separate(inputs []*trace.Input) (tables []*trace.Input, err error) {
+// extractHeader reads the header among the inputs and returns the others.
+func (h *yamlHeader) extractHeader(inputs []*trace.Input) (tables []*trace.Input, err error) {
 	for _, in := range inputs {
 		head, err := in.Head()
 		if err != nil {
@@ -93,24 +93,24 @@ func (h *header) separate(inputs []*trace.Input) (tables []*trace.Input, err err
 	return tables, nil
 }
 
-// withPartner adds the other file of the pair NAME.yaml, NAME.csv or header.yaml, data.csv.
+// openPairedFile adds the other file of the pair NAME.yaml, NAME.csv or header.yaml, data.csv.
 // The header is optional.
-func (h *header) withPartner(inputs []*trace.Input, needTable bool) ([]*trace.Input, error) {
+func (h *yamlHeader) openPairedFile(inputs []*trace.Input, needTable bool) ([]*trace.Input, error) {
 	dir, name := filepath.Split(stem(inputs[0].Path()))
-	endings := []string{".yaml", ".yml"}
+	extensions := []string{".yaml", ".yml"}
 	if needTable {
-		endings = []string{".csv", ".csv.gz", ".csv.zst"}
+		extensions = []string{".csv", ".csv.gz", ".csv.zst"}
 	}
 	for _, name := range []string{name, strings.NewReplacer("header", "data", "data", "header").Replace(name)} {
-		for _, ending := range endings {
-			in, err := trace.OpenInput(dir + name + ending)
+		for _, ext := range extensions {
+			in, err := trace.OpenInput(dir + name + ext)
 			if errors.Is(err, os.ErrNotExist) {
 				continue
 			}
 			if err != nil || needTable {
 				return []*trace.Input{in}, err
 			}
-			_, err = h.separate([]*trace.Input{in})
+			_, err = h.extractHeader([]*trace.Input{in})
 			return inputs, err
 		}
 	}

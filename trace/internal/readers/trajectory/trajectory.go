@@ -22,22 +22,22 @@ const (
 	MiniSWEAgent = "mini-swe-agent"
 )
 
-// step is a call and its tool.
-type step struct {
+// agentStep is a call and its tool.
+type agentStep struct {
 	prompt         []*chatcalls.Message
 	answer, result *chatcalls.Message // result is nil if no tool ran
-	tool           string             // tool name, unless the response has a tool call
+	toolName       string             // tool name, unless the response has a tool call
 	toolMs         float64
 }
 
 // OpenSWEAgent validates SWE-agent's .traj files and returns their trace.
 func OpenSWEAgent(inputs []*trace.Input, o readerkit.Options) (trace.Trace, error) {
-	return format(SWEAgent, sweSteps).Open(inputs, o)
+	return newFormat(SWEAgent, sweSteps).Open(inputs, o)
 }
 
 // OpenMiniSWEAgent validates mini-SWE-agent's .traj.json files and returns their trace.
 func OpenMiniSWEAgent(inputs []*trace.Input, o readerkit.Options) (trace.Trace, error) {
-	f := format(MiniSWEAgent, miniSteps)
+	f := newFormat(MiniSWEAgent, miniSteps)
 	f.Header.Reading.Unit = "none"
 	f.Cut = func([]byte) trace.Cut { return trace.Values } // a list is one trajectory
 	return f.Open(inputs, o)
@@ -47,21 +47,21 @@ var extension = regexp.MustCompile(`(?i)(\.traj)?(\.jsonl?)?(\.gz|\.zst)?$`)
 
 func stem(in *trace.Input) string { return extension.ReplaceAllString(filepath.Base(in.Path()), "") }
 
-// format names a task after its file, and after its row too if that name is taken.
-func format(name string, read func(*readerkit.Pass, jsonrow.Value) []step) *readerkit.Format[trace.Task] {
+// newFormat names a task after its file, and after its row too if that name is taken.
+func newFormat(name string, readSteps func(*readerkit.Pass, jsonrow.Value) []agentStep) *readerkit.Format[trace.Task] {
 	names := readerkit.Names{}
 	return readerkit.Tasks(chatcalls.Header(name, "s", trace.PromptsWhole), func(p *readerkit.Pass, v jsonrow.Value, t *trace.Task) error {
-		steps := read(p, v)
+		steps := readSteps(p, v)
 		if len(steps) == 0 {
 			return trace.LeaveOut("no answer")
 		}
-		o := taskgraph.Start(p, t, names.Unique(p, stem(p.At.File)), trace.Untimed())
+		agent := taskgraph.Start(p, t, names.Unique(p, stem(p.At.File)), trace.Untimed())
 		var thread chatcalls.Thread
 		for _, s := range steps {
-			thread.Add(p, o.Call(p.Call("", 0, 0), taskgraph.Unknown), s.prompt, nil, s.answer)
+			thread.Add(p, agent.Call(p.Call("", 0, 0), taskgraph.Unknown), s.prompt, nil, s.answer)
 			if s.result != nil {
 				tool, args := s.answer.ToolCall(s.result.ToolCallID)
-				d := p.Details(o.Run(taskgraph.Tool, cmp.Or(tool, s.tool), math.NaN(), s.toolMs))
+				d := p.Details(agent.Run(taskgraph.Tool, cmp.Or(tool, s.toolName), math.NaN(), s.toolMs))
 				d.Args, d.Result = args, s.result.Content
 			}
 		}
@@ -70,13 +70,13 @@ func format(name string, read func(*readerkit.Pass, jsonrow.Value) []step) *read
 }
 
 // stepsOf finds the calls in a history. A demonstration is part of the prompt, not a call.
-func stepsOf(p *readerkit.Pass, history []jsonrow.Value) (steps []step) {
+func stepsOf(p *readerkit.Pass, history []jsonrow.Value) (steps []agentStep) {
 	messages := make([]*chatcalls.Message, len(history))
 	for i, v := range history {
 		m := chatcalls.Read(v)
 		messages[i] = m
 		if m.Role == chatcalls.Assistant && !v.Opt("is_demo").Bool() {
-			steps = append(steps, step{prompt: messages[:i], answer: m, toolMs: math.NaN()})
+			steps = append(steps, agentStep{prompt: messages[:i], answer: m, toolMs: math.NaN()})
 		} else if last := len(steps) - 1; last >= 0 && steps[last].result == nil {
 			steps[last].result = m
 		}
@@ -88,13 +88,13 @@ func stepsOf(p *readerkit.Pass, history []jsonrow.Value) (steps []step) {
 }
 
 // sweSteps prefers a step's query to the history: history processors shorten what the model sees.
-func sweSteps(p *readerkit.Pass, v jsonrow.Value) []step {
+func sweSteps(p *readerkit.Pass, v jsonrow.Value) []agentStep {
 	history := v.Opt("history").List()
 	steps := stepsOf(p, history)
 	for i, s := range v.Opt("trajectory").List() {
 		if len(history) == 0 {
 			s.Get("query").List()
-			steps = append(steps, step{answer: chatcalls.Text(chatcalls.Assistant, s.Get("response").Text()), result: chatcalls.Text(chatcalls.User, s.Opt("observation").Text())})
+			steps = append(steps, agentStep{answer: chatcalls.Text(chatcalls.Assistant, s.Get("response").Text()), result: chatcalls.Text(chatcalls.User, s.Opt("observation").Text())})
 		}
 		if i == len(steps) {
 			break
@@ -108,20 +108,20 @@ func sweSteps(p *readerkit.Pass, v jsonrow.Value) []step {
 }
 
 // miniSteps times a tool from the answer's extra.timestamp to that of its last result.
-func miniSteps(p *readerkit.Pass, v jsonrow.Value) []step {
+func miniSteps(p *readerkit.Pass, v jsonrow.Value) []agentStep {
 	if !v.IsList() {
 		v = v.Get("messages")
 	}
 	history := slices.DeleteFunc(v.List(), func(m jsonrow.Value) bool { return m.Opt("role").Text() == "exit" })
-	at := func(i int) float64 {
+	timestampMs := func(i int) float64 {
 		return readerkit.Known(history[i].Opt("extra").Opt("timestamp").Seconds(), history[i].Opt("timestamp").Seconds())
 	}
 	steps, end := stepsOf(p, history), len(history)
 	for i := range slices.Backward(steps) {
-		answer := len(steps[i].prompt)
-		steps[i].tool = "bash"
-		steps[i].toolMs = at(end-1) - at(answer)
-		end = answer
+		answerIndex := len(steps[i].prompt)
+		steps[i].toolName = "bash"
+		steps[i].toolMs = timestampMs(end-1) - timestampMs(answerIndex)
+		end = answerIndex
 		if !math.IsNaN(steps[i].toolMs) {
 			p.Header.Reading.Unit = "s"
 		}

@@ -31,7 +31,7 @@ func Open(inputs []*trace.Input, o readerkit.Options) (trace.Trace, error) {
 	if err != nil || !o.Sessions {
 		return t, err
 	}
-	return readerkit.Regroup(t, conversations)
+	return readerkit.Regroup(t, groupConversations)
 }
 
 func parse(p *readerkit.Pass, v jsonrow.Value, t *trace.Task) error {
@@ -41,21 +41,21 @@ func parse(p *readerkit.Pass, v jsonrow.Value, t *trace.Task) error {
 	n.Output = p.Tokens(v.Opt("output_token_ids"), n.OutputTokens)
 	d := p.Details(&n)
 	d.Finish = v.Opt("finish_reason").Text()
-	first := int64(n.OutputTokens) // tokens of the first chunk, which has no gap
+	firstChunkTokens := int64(n.OutputTokens) // tokens of the first chunk, which has no gap
 	for _, tokens := range v.Opt("itl_tokens").ListOf(len(v.Opt("itl_ms").List()), "one for each of itl_ms") {
 		d.Accepted = append(d.Accepted, int32(tokens.Int(1, int64(n.OutputTokens))))
-		first -= int64(tokens.Count())
+		firstChunkTokens -= int64(tokens.Count())
 	}
-	if d.Accepted != nil && first > 1 {
-		d.Accepted = slices.Insert(d.Accepted, 0, int32(first))
+	if d.Accepted != nil && firstChunkTokens > 1 {
+		d.Accepted = slices.Insert(d.Accepted, 0, int32(firstChunkTokens))
 	}
 	startMs, summary := v.Opt("arrival_ms").Millis(), v.Opt("itl_summary")
-	firstMs := startMs + v.Opt("ttft_ms").Millis()
+	firstTokenMs := startMs + v.Opt("ttft_ms").Millis()
 	decodeMs := readerkit.Known(readerkit.Sum(v.Opt("itl_ms"), jsonrow.Value.Millis), summary.Opt("mean_ms").Millis()*float64(summary.Opt("count").Count()))
 	if n.OutputTokens <= 1 {
 		decodeMs = 0
 	}
-	p.Record(&n, startMs, firstMs, firstMs+float64(decodeMs))
+	p.Record(&n, startMs, firstTokenMs, firstTokenMs+float64(decodeMs))
 	p.RecordCached(&n, v.Opt("cached_tokens"))
 	p.Single(t, startMs, n)
 	return nil
@@ -75,9 +75,9 @@ func blockIDs(p *readerkit.Pass, v jsonrow.Value, tokens int32) []uint64 {
 	return ids
 }
 
-// conversations groups requests into sessions. A request continues a finished session whose last
+// groupConversations groups requests into sessions. A request continues a finished session whose last
 // prompt is a proper prefix of its own. The longest match wins.
-func conversations(requests []*trace.Task) (all []*trace.Task) {
+func groupConversations(requests []*trace.Task) (sessions []*trace.Task) {
 	byLastHash := map[uint64]*trace.Task{}
 	for _, request := range requests {
 		n, session := request.Nodes[0], request
@@ -86,24 +86,24 @@ func conversations(requests []*trace.Task) (all []*trace.Task) {
 			hashes = tasks.Pieces(nil, n.Input, 0)[0].BlockIDs
 		}
 		for _, hash := range slices.Backward(hashes) {
-			if s := byLastHash[hash]; s != nil && extend(s, n) {
+			if s := byLastHash[hash]; s != nil && tryAppendTurn(s, n) {
 				delete(byLastHash, hash)
 				session = s
 				break
 			}
 		}
 		if session == request {
-			all = append(all, request)
+			sessions = append(sessions, request)
 		}
 		if len(hashes) > 0 {
 			byLastHash[hashes[len(hashes)-1]] = session
 		}
 	}
-	return all
+	return sessions
 }
 
-// extend appends n to a session if n starts after the last turn ends and has a longer prompt.
-func extend(t *trace.Task, n trace.Node) bool {
+// tryAppendTurn appends n to a session if n starts after the last turn ends and has a longer prompt.
+func tryAppendTurn(t *trace.Task, n trace.Node) bool {
 	last := &t.Nodes[len(t.Nodes)-1]
 	endMs, startMs := last.Details.Recorded.EndMs, n.Details.Recorded.StartMs
 	if !(endMs <= startMs) || n.InputTokens <= last.InputTokens {

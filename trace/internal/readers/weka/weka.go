@@ -25,22 +25,22 @@ func Open(inputs []*trace.Input, o readerkit.Options) (trace.Trace, error) {
 		Reading: trace.Reading{Unit: "s", Origin: "start of each conversation", Prompts: trace.PromptsWhole}}
 	t, err := readerkit.Tasks(h, parse).Open(inputs, o)
 	if err == nil && t.Report().Tasks > 1 {
-		note := "all conversations start at 0; " + keepActive.Text
+		note := "all conversations start at 0; " + usersAdvice.Text
 		r := t.Report()
-		r.AddNote(trace.Note{Text: note, Advice: keepActive, OnArrivals: true})
+		r.AddNote(trace.Note{Text: note, Advice: usersAdvice, OnArrivals: true})
 	}
 	return t, err
 }
 
-type conversation struct {
+type conversationReader struct {
 	*readerkit.Pass
 	scope uint64
 }
 
 func parse(p *readerkit.Pass, v jsonrow.Value, t *trace.Task) error {
 	p.BlockSize(v.Get("block_size"))
-	o := taskgraph.Start(p, t, cmp.Or(v.Opt("id").Text(), p.RowName()), 0)
-	c := conversation{Pass: p}
+	agent := taskgraph.Start(p, t, cmp.Or(v.Opt("id").Text(), p.RowName()), 0)
+	c := conversationReader{Pass: p}
 	if v.Opt("hash_id_scope").Word("local", "global") != "global" {
 		c.scope = trace.SessionScope(p.At.File, t.ID) // a file may hold many conversations
 	} else if p.Header.Depth != trace.Blocks {
@@ -49,7 +49,7 @@ func parse(p *readerkit.Pass, v jsonrow.Value, t *trace.Task) error {
 	if p.Failed() {
 		return nil
 	}
-	c.entries(o, v.Get("requests").List(), 0)
+	c.addEntries(agent, v.Get("requests").List(), 0)
 	if len(t.Nodes) == 0 {
 		return trace.LeaveOut("no requests")
 	}
@@ -57,56 +57,56 @@ func parse(p *readerkit.Pass, v jsonrow.Value, t *trace.Task) error {
 	return nil
 }
 
-// entries adds the calls and sub-agents of an owner whose clock starts at zeroMs. A prompt is stored
+// addEntries adds the calls and sub-agents of an owner whose clock starts at zeroMs. A prompt is stored
 // as a delta from the previous one, which it mostly repeats.
-func (c conversation) entries(o *taskgraph.Owner, entries []jsonrow.Value, zeroMs float64) (endMs float64) {
-	var previous []uint64
-	for _, e := range entries {
-		atMs := taskgraph.Gap(0, zeroMs+e.Get("t").Seconds())
-		if e.Opt("type").Word("n", "s", "subagent") == "subagent" {
-			c.subAgent(o, e, atMs)
+func (c conversationReader) addEntries(agent *taskgraph.Owner, entries []jsonrow.Value, zeroMs float64) (endMs float64) {
+	var prevIDs []uint64
+	for _, entry := range entries {
+		atMs := taskgraph.Gap(0, zeroMs+entry.Get("t").Seconds())
+		if entry.Opt("type").Word("n", "s", "subagent") == "subagent" {
+			c.addSubAgent(agent, entry, atMs)
 			continue
 		}
-		n := c.Call("", e.Get("in").Tokens(), e.Get("out").Tokens())
-		ids := c.blockIDs(e.Opt("hash_ids"), n.InputTokens)
-		kept := lists.CommonPrefixLen(previous, ids)
-		n.InputTokens -= int32(kept * c.Header.BlockSize)
-		n.Input, previous = c.Blocks(ids[kept:], n.InputTokens, c.scope), ids
-		o.Keep(&n, kept*c.Header.BlockSize)
-		c.Details(&n).Model = e.Opt("model").Text()
-		doneMs := atMs + e.Opt("api_time").Seconds()
-		c.Record(&n, atMs, atMs+e.Opt("ttft").Seconds(), doneMs)
-		before := taskgraph.Person
-		if bytes.Contains(e.Opt("input_types").Raw(), []byte(`"tool_result"`)) {
-			before = taskgraph.Tool
+		n := c.Call("", entry.Get("in").Tokens(), entry.Get("out").Tokens())
+		ids := c.blockIDs(entry.Opt("hash_ids"), n.InputTokens)
+		keptBlocks := lists.CommonPrefixLen(prevIDs, ids)
+		n.InputTokens -= int32(keptBlocks * c.Header.BlockSize)
+		n.Input, prevIDs = c.Blocks(ids[keptBlocks:], n.InputTokens, c.scope), ids
+		agent.Keep(&n, keptBlocks*c.Header.BlockSize)
+		c.Details(&n).Model = entry.Opt("model").Text()
+		doneMs := atMs + entry.Opt("api_time").Seconds()
+		c.Record(&n, atMs, atMs+entry.Opt("ttft").Seconds(), doneMs)
+		pauseCause := taskgraph.Person
+		if bytes.Contains(entry.Opt("input_types").Raw(), []byte(`"tool_result"`)) {
+			pauseCause = taskgraph.Tool
 		}
-		o.Call(n, before)
+		agent.Call(n, pauseCause)
 		endMs = max(endMs, readerkit.Known(doneMs, atMs))
 	}
 	return endMs
 }
 
 // blockIDs reads the ids of the full blocks. An empty list means that they are unknown.
-func (c conversation) blockIDs(v jsonrow.Value, tokens int32) []uint64 {
+func (c conversationReader) blockIDs(v jsonrow.Value, tokens int32) []uint64 {
 	if len(v.IDs()) == 0 {
 		return nil
 	}
 	return c.BlockIDs(v, tokens)
 }
 
-// subAgent adds a sub-agent. In kv-cache-tester's files its t is when its result arrived:
+// addSubAgent adds a sub-agent. In kv-cache-tester's files its t is when its result arrived:
 // it started duration_ms earlier, and nested times count from there. In SemiAnalysis's
 // files t is its start, and nested times are on the conversation's clock.
-func (c conversation) subAgent(parent *taskgraph.Owner, e jsonrow.Value, atMs float64) {
+func (c conversationReader) addSubAgent(parent *taskgraph.Owner, e jsonrow.Value, atMs float64) {
 	child := parent.Spawn(parent.Session() + "/" + e.Get("agent_id").Name())
 	durationMs, entries := e.Opt("duration_ms").Millis(), e.Get("requests").List()
 	status, joinMs := e.Opt("status").Text(), 0.0
 	background := status == "async_launched"
 	if slices.ContainsFunc(entries, func(n jsonrow.Value) bool { return n.Get("t").Seconds() < atMs-0.001 }) {
-		c.entries(child, entries, atMs-readerkit.Known(durationMs, 0))
+		c.addEntries(child, entries, atMs-readerkit.Known(durationMs, 0))
 		background = math.IsNaN(durationMs)
 	} else {
-		joinMs = c.entries(child, entries, 0) - 0.001
+		joinMs = c.addEntries(child, entries, 0) - 0.001
 	}
 	if background {
 		c.Note("sub-agents that their parent does not wait for")
@@ -115,4 +115,4 @@ func (c conversation) subAgent(parent *taskgraph.Owner, e jsonrow.Value, atMs fl
 	}
 }
 
-var keepActive = advice.On("arrival.users", "--users N keeps a number of them active")
+var usersAdvice = advice.On("arrival.users", "--users N keeps a number of them active")
